@@ -2,6 +2,7 @@ package notify_test
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"io"
@@ -147,6 +148,22 @@ func TestSyslogReportsALostConnectionOnce(t *testing.T) {
 		if e := <-server.got; e.ID != id {
 			t.Errorf("got %+v, want event %s", e, id)
 		}
+	}
+}
+
+// A feed is canceled when the service stops or another instance takes over.
+func TestSyslogCanceled(t *testing.T) {
+	server := newSyslogServer(t, nil)
+	target := must[notice.EventTarget](t)(notify.Syslog("tcp://"+server.address, nil))
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range 50 {
+		if err := target.Send(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		for target.Send(canceled, nil) == nil { // until the cancellation interrupts a write
+		}
+		_ = (<-server.conns).Close()
 	}
 }
 

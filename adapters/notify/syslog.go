@@ -77,8 +77,9 @@ func (s *syslog) Send(ctx context.Context, events []notice.Event) error {
 				return err
 			}
 		}
-		defer context.AfterFunc(ctx, func() { _ = s.conn.SetWriteDeadline(time.Now()) })()
-		_, err = s.conn.Write(text)
+		conn := s.conn // the function can run after hangUp
+		defer context.AfterFunc(ctx, func() { _ = conn.SetWriteDeadline(time.Now()) })()
+		_, err = conn.Write(text)
 	}
 	if err != nil {
 		s.hangUp()
