@@ -171,7 +171,9 @@ func (g *feeding) deliver(ctx context.Context) error {
 		for range batch {
 			g.Observer.NoticeSent(g.To.Name)
 		}
-		g.works()
+		if g.To.Target.Unsure() == 0 { // otherwise only check shows that the collector keeps the connection
+			g.works()
+		}
 		g.wake() // there may be more
 	}
 	for _, s := range g.sources {

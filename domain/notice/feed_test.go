@@ -388,6 +388,35 @@ func TestLatestEventsAreRepeatedAfterALostConnection(t *testing.T) {
 	}
 }
 
+// A proxy without its collector accepts a connection, and closes it. Only the next write fails.
+func TestCollectorThatHangsUpIsObservedAsUnreachable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, s := newWorld(t), &shelf{unsure: 10 * time.Minute}
+		stop := w.feed(s)
+		defer stop()
+		connected := false
+		s.set(func([]notice.Event) error {
+			if connected = !connected; connected {
+				return nil
+			}
+			return errAway
+		})
+		w.happens()
+		time.Sleep(2 * time.Hour)
+		w.figures.mu.Lock()
+		since := w.figures.waits["siem"]
+		w.figures.mu.Unlock()
+		if since.IsZero() || time.Since(since) < time.Hour {
+			t.Errorf("at %s, events wait since %s; want more than an hour", time.Now(), since)
+		}
+		s.set(nil)
+		time.Sleep(10 * time.Minute)
+		if w.figures.waiting("siem") {
+			t.Error("it got everything, and is still observed as waiting")
+		}
+	})
+}
+
 func TestRefusedBatchIsSentInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, s := newWorld(t), &shelf{}
