@@ -34,7 +34,7 @@ func (h *Host) PresentGuests(ctx context.Context) ([]outside.Guest, error) {
 	named, err := h.NamedGuests(ctx)
 	all := make([]outside.Guest, 0, len(named))
 	for _, g := range named {
-		all = append(all, outside.Guest{Guest: g.Guest, Node: g.Node, Name: g.Name})
+		all = append(all, outside.Guest{Guest: g.Guest, Node: g.Node, Name: g.Name, Unfinished: g.Lock == "create" || g.Lock == "clone"})
 	}
 	return all, err
 }

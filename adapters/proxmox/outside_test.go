@@ -98,6 +98,20 @@ func TestTasksAfterShowsWhatWasDestroyed(t *testing.T) {
 	}
 }
 
+func TestPresentGuestsShowsUnfinishedOnes(t *testing.T) {
+	r := proxmoxtest.NewRig(t)
+	for i, lock := range []string{"", "create", "backup", "clone"} {
+		if _, err := r.Sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 200 + i, Node: "pve1", Lock: lock}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all, err := r.Host.PresentGuests(t.Context())
+	all = slices.DeleteFunc(all, func(g outside.Guest) bool { return !g.Unfinished })
+	if err != nil || len(all) != 2 || all[0].VMID != 201 || all[1].VMID != 203 {
+		t.Errorf("got %+v, %v, want guests 201 and 203", all, err)
+	}
+}
+
 // The host leaves out other users' tasks without an error.
 func TestNodesOnRequiresTheRightToSeeAllTasks(t *testing.T) {
 	r := proxmoxtest.NewRig(t)

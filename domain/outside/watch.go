@@ -75,6 +75,7 @@ type Guest struct {
 	op.Guest
 
 	Node, Name string
+	Unfinished bool // it is being created, cloned or restored
 }
 
 // Config is what a Watcher needs.
@@ -277,6 +278,9 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 	for _, g := range list {
 		before := w.guests[g.VMID]
 		if before == nil || before.Type != g.Type {
+			if g.Unfinished {
+				continue // if that task fails, the host removes the guest again
+			}
 			before = &known{first: now}
 			w.guests[g.VMID] = before
 		}

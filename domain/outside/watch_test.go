@@ -232,6 +232,24 @@ func TestRestoredGuestReplacesNothing(t *testing.T) {
 	})
 }
 
+// If a clone or restore fails, the host removes the new guest again.
+func TestFailedCreationDestroysNothing(t *testing.T) {
+	in(t, func(w *world) {
+		time.AfterFunc(10*time.Minute-time.Second, func() {
+			w.guests[200] = outside.Guest{Guest: op.Guest{Type: op.QEMU, VMID: 200}, Node: "pve1", Unfinished: true}
+			g := w.guests[100]
+			g.Unfinished = true // a backup is restored over it
+			w.guests[100] = g
+			time.AfterFunc(20*time.Minute, func() {
+				delete(w.guests, 200)
+				w.ends("pve1", outside.Task{User: "bob@pve", Target: guest(100), Restores: true})
+			})
+		})
+		w.watches(time.Hour)
+		w.wants("web-1 (qemu 100, node pve1) was replaced by a backup")
+	})
+}
+
 // Between two looks, a guest leaves one node, and a backup is restored under its VMID on another.
 func TestTasksOfAllNodesAreJudgedInOrder(t *testing.T) {
 	there := guest(100)

@@ -18,6 +18,7 @@ type NamedGuest struct {
 	Status string
 	Uptime int64
 	Tags   []string
+	Lock   string
 }
 
 // NamedGuests lists the guests that the token may see, sorted by number, for people to pick one. The names may
@@ -32,13 +33,14 @@ func (h *Cluster) NamedGuests(ctx context.Context) ([]NamedGuest, error) {
 		Status string     `json:"status"`
 		Uptime api.Number `json:"uptime"`
 		Tags   string     `json:"tags"`
+		Lock   string     `json:"lock"`
 	}](ctx, h)
 	if err != nil {
 		return nil, err
 	}
 	all := make([]NamedGuest, 0, len(rows))
 	for _, row := range rows {
-		all = append(all, NamedGuest{Guest: op.Guest{Type: row.Type, VMID: int(row.VMID)}, Node: row.Node, Name: row.Name, Status: row.Status, Uptime: int64(row.Uptime), Tags: splitTags(row.Tags)})
+		all = append(all, NamedGuest{Guest: op.Guest{Type: row.Type, VMID: int(row.VMID)}, Node: row.Node, Name: row.Name, Status: row.Status, Uptime: int64(row.Uptime), Tags: splitTags(row.Tags), Lock: row.Lock})
 	}
 	slices.SortFunc(all, func(a, b NamedGuest) int { return cmp.Compare(a.Guest.VMID, b.Guest.VMID) })
 	return all, nil
