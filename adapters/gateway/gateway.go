@@ -172,7 +172,7 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
 	defer g.recycled.changed()
-	t, err := g.cfg.Orders.Order(ctx, orders.Caller{Client: who.Client, AuthID: who.AuthID, Page: fromPage(r)}, v.Intent)
+	t, err := g.cfg.Orders.Order(ctx, orders.Caller{Client: who.Client, AuthID: who.AuthID, Address: addressOf(r), Page: fromPage(r)}, v.Intent)
 	var no *orders.RefusedError
 	switch {
 	case errors.Is(err, orders.ErrNoGuest) && v.Intent.Class == op.RestoreOverwrite:

@@ -36,7 +36,8 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	var id [4]byte
 	_, _ = rand.Read(id[:]) // it never fails
 	by := orders.Caller{
-		Client: who.Client, AuthID: who.AuthID, Page: fromPage(r), Shared: &orders.SharedTask{ID: binary.BigEndian.Uint32(id[:]), At: g.cfg.Now()},
+		Client: who.Client, AuthID: who.AuthID, Address: addressOf(r), Page: fromPage(r),
+		Shared: &orders.SharedTask{ID: binary.BigEndian.Uint32(id[:]), At: g.cfg.Now()},
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()

@@ -64,17 +64,22 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 
 func recorded(r *http.Request, c call.Call, who caller.Caller, old map[string]string) change.Call {
 	user, token, _ := strings.Cut(who.AuthID, "!")
-	of := change.Call{User: user, Token: token, Address: r.RemoteAddr, Method: c.Method, Path: c.Path, Params: c.Recorded(old)}
+	of := change.Call{User: user, Token: token, Address: addressOf(r), Method: c.Method, Path: c.Path, Params: c.Recorded(old)}
 	if strings.HasSuffix(c.Path, "/config") {
 		of.Name = cmp.Or(old["name"], old["hostname"])
 	}
 	if who.Client != who.AuthID {
 		of.Client = who.Client
 	}
-	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
-		of.Address = host
-	}
 	return of
+}
+
+// addressOf returns the client's address, without the port.
+func addressOf(r *http.Request) string {
+	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
+		return host
+	}
+	return r.RemoteAddr
 }
 
 // resultOf returns what is recorded of an answer. Its text can hold secrets.

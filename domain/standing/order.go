@@ -171,6 +171,9 @@ func (d *Desk) document(w wish, order signedop.StandingOrder) (signedop.Document
 		Role: order.Role, RequestedBy: w.Client, NotBefore: from, ExpiresAt: from.Add(gate.LaunchWithin),
 		Reason: "ordered by the program itself, as a standing order allows", StandingOrder: order.Nonce,
 	}
+	if w.Address != "" {
+		doc.Reason += ", from " + w.Address
+	}
 	if order.ExpiresAt.Before(doc.ExpiresAt) {
 		doc.ExpiresAt = order.ExpiresAt
 	}

@@ -35,6 +35,8 @@ type Asked struct {
 	Client string
 	Nonce  op.Nonce // the op's. The same nonce means the same op
 	Intent op.Intent
+	// Address is where the call came from; empty if unknown.
+	Address string
 	// Seen is the guest that the client means, as it was read for this call. Order reads the target
 	// again, and rejects another guest.
 	Seen op.Observed

@@ -100,7 +100,7 @@ func TestCollectorsGetOperationsApprovalsAndAlarms(t *testing.T) {
 		t.Errorf("got %v, want %v", types, want)
 	}
 	started := all[slices.IndexFunc(all, func(e notice.Event) bool { return e.Type == "OpStarted" })]
-	if !slices.Equal(started.Approvers, []string{"bob"}) || started.Reason == "" || started.Kind != notice.Operation || all[0].Kind != notice.Approval {
+	if !slices.Equal(started.Approvers, []string{"bob"}) || !strings.Contains(started.Reason, "from 127.0.0.1") || started.Kind != notice.Operation || all[0].Kind != notice.Approval {
 		t.Errorf("got %+v", started)
 	}
 

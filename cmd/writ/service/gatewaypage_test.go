@@ -115,7 +115,7 @@ func TestPageShowsPendingApprovalAndWarnings(t *testing.T) {
 	if log := string(alice.call("GET", task+"/log?start=0&limit=510", "").Data); !strings.Contains(log, `{"n":1,"t":"`+waits) {
 		t.Errorf("waiting: the log is %s", log)
 	}
-	if !strings.Contains(string(r.Document), `"reason":"ui-alice clicked Remove in Proxmox VE"`) {
+	if !strings.Contains(string(r.Document), `"reason":"ui-alice clicked Remove in Proxmox VE, from 127.0.0.1"`) {
 		t.Errorf("the document to approve is %s", r.Document)
 	}
 	w.approveAll()
@@ -257,7 +257,7 @@ func TestBackupInStopMode(t *testing.T) {
 		t.Errorf("with notes: got %+v", a)
 	}
 	a := backUp("&notes-template=%7B%7Bguestname%7D%7D")
-	if open := w.requests(); len(open) != 1 || !strings.Contains(string(open[0].Document), `"reason":"ui-alice clicked Backup in Proxmox VE"`) {
+	if open := w.requests(); len(open) != 1 || !strings.Contains(string(open[0].Document), `"reason":"ui-alice clicked Backup in Proxmox VE, from 127.0.0.1"`) {
 		t.Fatalf("got %+v and the requests %+v", a, open)
 	}
 	w.approveAll()

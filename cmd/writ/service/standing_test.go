@@ -36,7 +36,9 @@ func (w *gatewayWorld) allow(on signedop.On, only signedop.Only, limit int, clas
 // A standing order covers the tool's own guests, up to its limit.
 func TestStandingOrderCoversOwnGuests(t *testing.T) {
 	t.Parallel()
-	w := newGatewayWorld(t)
+	w := newGatewaySite(t)
+	upTo := w.collect()
+	w.start()
 	w.allowOwn(3, op.GuestDestroy, op.GuestStop) // a stop and two destroys
 	for i, vmid := range []string{"101", "102", "103"} {
 		w.clone(101 + i)
@@ -61,6 +63,9 @@ func TestStandingOrderCoversOwnGuests(t *testing.T) {
 	w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105")
 	if open := len(w.requests()); open != 2 {
 		t.Errorf("guest of others: got %d open requests, want one more", open)
+	}
+	if all := upTo("OpStarted"); !strings.Contains(all[len(all)-1].Reason, "from 127.0.0.1") {
+		t.Errorf("got %+v, want the tool's address", all[len(all)-1])
 	}
 	w.wantSound()
 }

@@ -53,13 +53,17 @@ func (c Caller) user() string {
 // reason describes the order to the people who decide, with the arguments for and against it.
 func reason(w wish, m client.Meaning, why string) string {
 	var said []string
+	from := ""
+	if w.by.Address != "" {
+		from = ", from " + w.by.Address
+	}
 	if w.by.Page {
-		said = append(said, fmt.Sprintf("%s clicked %s in Proxmox VE", personOf(w.by.Client), button(w.in.Class)))
+		said = append(said, fmt.Sprintf("%s clicked %s in Proxmox VE", personOf(w.by.Client), button(w.in.Class))+from)
 		if m.Verdict != client.Means && !m.Unseen {
 			said = append(said, m.Why)
 		}
 	} else {
-		said = append(said, w.by.Client+" asked Proxmox VE for this", m.Why)
+		said = append(said, w.by.Client+" asked Proxmox VE for this"+from, m.Why)
 		if w.in.Class == op.GuestStop || w.in.Class == op.GuestShutdown {
 			said = append(said, "such a program usually stops a guest to destroy it next")
 		}

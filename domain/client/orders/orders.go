@@ -30,6 +30,8 @@ import (
 type Caller struct {
 	Client string // whose record it is
 	AuthID string // as the host knows it: user@realm or user@realm!token
+	// Address is where the call came from; empty if unknown.
+	Address string
 	// Page: a person clicked a button on the host's own page.
 	Page bool
 	// Shared is the task that the orders of one call share; nil if the order has its own.

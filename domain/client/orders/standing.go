@@ -40,7 +40,7 @@ func (d *Desk) orderStanding(ctx context.Context, w wish, o *client.Order, m cli
 	if d.cfg.Standing == nil || m.Verdict != client.Means {
 		return why, false, nil
 	}
-	a := standing.Asked{Client: w.by.Client, Nonce: o.Nonce, Intent: o.Intent, Seen: w.seen, DestroyedHere: before, Since: w.asked}
+	a := standing.Asked{Client: w.by.Client, Address: w.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: w.seen, DestroyedHere: before, Since: w.asked}
 	if m.Own != nil {
 		a.Own = &standing.OwnGuest{Stream: m.Own.Stream, Revision: m.Own.Revision}
 	}
