@@ -1,6 +1,7 @@
 package service
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -61,6 +62,10 @@ func TestGatewayRecordsChanges(t *testing.T) {
 	alice.call("POST", "/nodes/pve1/qemu/911/snapshot", "snapname=-")
 	w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105") // becomes an op
 	w.call(w.gateway, "GET", at)
+	var token struct{ Value string }
+	if err := json.Unmarshal(w.call(w.gateway, "POST", "/access/users/terraform@pve/token/next").Data, &token); err != nil || token.Value == "" {
+		t.Fatalf("a new token: got %+v, %v", token, err)
+	}
 	r, err := http.NewRequestWithContext(t.Context(), "PUT", w.gateway+"/api2/json"+at+"?memory=1", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -81,6 +86,7 @@ func TestGatewayRecordsChanges(t *testing.T) {
 		"terraform@pve!tf ci: PUT " + at + " cipassword description memory=2048 (was 512): 200",
 		"alice@pve! : PUT " + at + " delete=net0,cipassword memory=4096 (was 2048) net0 (was virtio=*,bridge=vmbr0): 200",
 		"alice@pve! : POST /nodes/pve1/qemu/911/snapshot snapname=-: 400",
+		"terraform@pve!tf ci: POST /access/users/terraform@pve/token/next: 200",
 		"terraform@pve!tf ci: POST /nodes/pve1/storage/local/upload filename=boot.iso: 400",
 	}
 	if got := w.changes(); !slices.Equal(got, want) {
@@ -90,8 +96,9 @@ func TestGatewayRecordsChanges(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}
+	secrets := regexp.MustCompile("hunter2|horse|" + token.Value)
 	for _, file := range files {
-		if text, err := os.ReadFile(file); err != nil || strings.Contains(string(text), "hunter2") || strings.Contains(string(text), "horse") {
+		if text, err := os.ReadFile(file); err != nil || secrets.Match(text) {
 			t.Errorf("%s holds a secret, or can't be read: %v\n%s", file, err, text)
 		}
 	}
