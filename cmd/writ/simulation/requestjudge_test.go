@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	pveeffect "github.com/writ-pve/writ/adapters/pvesim/effect"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -281,7 +282,7 @@ func (r *requests) due(lastFault time.Time) {
 		if newest[g] != o || !o.binding || o.withdrawn || o.doc.After != "" || o.doc.SetAside == "" || o.doc.NotBefore.Before(lastFault) || o.audience != r.sim.audience {
 			continue
 		}
-		if g.recycled.Add(r.undo + r.sim.longestDoze()).After(o.doc.ExpiresAt) {
+		if r.waitsSince(o, lastFault).Add(r.undo + r.sim.longestDoze()).After(o.doc.ExpiresAt) {
 			continue // it was put into the recycle bin so late that the document can expire before writ looks again
 		}
 		now, there := r.sim.world.pve.Guest(o.vmid)
@@ -292,4 +293,16 @@ func (r *requests) due(lastFault time.Time) {
 			r.sim.wrong("guest %s was to be destroyed on %s, and is still there", now.Name, o.doc.NotBefore)
 		}
 	}
+}
+
+// waitsSince returns when a guest's days in the recycle bin began. They count from the record, which a fault can delay until
+// the next leader finds the guest marked.
+func (r *requests) waitsSince(o *opRequest, lastFault time.Time) time.Time {
+	for _, c := range r.sim.copies {
+		stay := must(bin.Load(context.Background(), c.memory, o.doc.SetAside))
+		if stay.SetAside != nil && stay.SetAside.At.After(o.guest.recycled) && stay.SetAside.At.Before(lastFault) {
+			return stay.SetAside.At
+		}
+	}
+	return o.guest.recycled
 }
