@@ -410,6 +410,30 @@ func TestClockSetBackSuspendsLaunching(t *testing.T) {
 	})
 }
 
+// After a restart, only the engine's own events show that the clock was set back. Notices are also sent while it is ahead.
+func TestRestartComparesClockWithEnginesEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, f := newLedger(t)
+		w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Succeeded)
+		w.stop()
+		sent := eventstore.Proposed{ID: eventstore.EventID{1}, Type: "NoticeSent", Data: []byte(`{"at":"2100-01-01T00:00:00Z"}`)}
+		if _, err := w.memory.Append(t.Context(), "notices-ops", eventstore.NoStream(), sent); err != nil {
+			t.Fatal(err)
+		}
+		clock := new(roundClock)
+		clock.set(-time.Hour)
+		w.start(witnessedBy(f), func(c *engine.Config) { c.Clock = clock })
+		if got := w.runToEnd(signed(t, another("rival"))); !strings.Contains(got.Detail, "set the clock right") {
+			t.Errorf("an hour behind: got %s (%s)", got.Outcome, got.Detail)
+		}
+		clock.set(0)
+		pass(2 * time.Minute)
+		if err := w.engine.Suspended(); err != nil {
+			t.Errorf("once it is right: %v", err)
+		}
+	})
+}
+
 func TestNothingIsLaunchedBeforeHostWasAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -66,11 +66,10 @@ const TypeAlarm = "AlarmRaised"
 
 // A RaisedAlarm is an alarm of the log.
 type RaisedAlarm struct {
-	Agent    string `json:"agent"`
-	Instance string `json:"instance"`
-	// At may be wrong, because a wrong clock raises an alarm. Under the name "at", it would stop launching until that time.
-	At      time.Time `json:"raised"`
-	Message string    `json:"message"`
+	Agent    string    `json:"agent"`
+	Instance string    `json:"instance"`
+	At       time.Time `json:"at"`
+	Message  string    `json:"message"`
 }
 
 // Type implements journal.Event.

@@ -6,7 +6,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -165,28 +164,6 @@ func TestCollectorGetsEverythingInOrderAfterAnOutage(t *testing.T) {
 	}
 	if want = append(want, "OpSucceeded"); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
-// A wrong clock raises an alarm. If its time counted as the ledger's, nothing would be launched until then.
-func TestAlarmWithWrongTimeStopsNothing(t *testing.T) {
-	t.Parallel()
-	w := newGatewaySite(t)
-	w.collect()
-	w.away.Store(true)
-	w.start()
-	ahead := time.Now().AddDate(1, 0, 0)
-	if err := w.service.opts.Log.Handler().Handle(t.Context(), slog.NewRecord(ahead, slog.LevelError, "ALARM: the clock is wrong", 0)); err != nil {
-		t.Fatal(err)
-	}
-	for _, err := range w.service.Store.Subscribe(t.Context(), eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{notice.AlarmStream}}) {
-		if _, missing := w.service.Store.Head(t.Context(), notice.AlarmStream); missing == nil || err != nil {
-			break
-		}
-	}
-	w.restart()
-	if err := w.service.engine.Suspended(); err != nil {
-		t.Error(err)
 	}
 }
 

@@ -85,12 +85,16 @@ func (o *oldLedgerError) Error() string {
 
 type extent struct {
 	mark Mark
-	at   time.Time // the latest of the marked event and those after it
+	at   time.Time // the latest of the engine's events from the marked one on
 }
+
+// dated are the streams of the engine, which doesn't act while its clock is wrong. Others are written all the same, such as
+// the notice about that clock. If their times counted, nothing would be launched until then, even after a restart.
+var dated = eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.GateStream(""), op.AgentStream(""), op.AliveStream("")}}
 
 func (x *extent) include(rec eventstore.Recorded) {
 	x.mark.Position, x.mark.Event = rec.Position, rec.ID
-	if at, ok := op.TimeOf(rec.Data); ok && at.After(x.at) {
+	if at, ok := op.TimeOf(rec.Data); ok && at.After(x.at) && dated.Passes(rec.Stream) {
 		x.at = at
 	}
 }
