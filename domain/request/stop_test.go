@@ -167,6 +167,40 @@ func TestRunningGuestIsShutDownThenRecycled(t *testing.T) {
 	}
 }
 
+// The service dies during the shutdown. People use the guest again before the next leader records the shutdown's end.
+func TestStartBeforeTheShutdownIsOnRecordCounts(t *testing.T) {
+	for name, undo := range map[string]string{"in the recycle bin": "2d", "outside": ""} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.policy.Roles["operator"].Allow[0].Classes = []op.Class{op.GuestShutdown, op.GuestDestroy}
+				w.undo(undo)
+				w.enforce(w.service)
+				w.runs(105, 4711)
+				asked := destroyRunning()
+				asked.In = aDay
+				r, err := w.desk.Make(t.Context(), agent, asked)
+				if err != nil {
+					t.Fatal(err)
+				}
+				w.host.Hold = make(chan struct{})
+				if err := w.approveTogether(t.Context(), w.both(r)...); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+				w.store.Cut()
+				w.stop()
+				close(w.host.Hold)
+				time.Sleep(time.Hour)
+				w.use()
+				time.Sleep(time.Hour)
+				w.dies()
+				w.hours(75)
+				w.wantKept(r.Nonce, "ci was started")
+			})
+		})
+	}
+}
+
 func TestStoppedGuestNeedsNoShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStopWorld(t)

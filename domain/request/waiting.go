@@ -71,13 +71,17 @@ func (d *Desk) stayedOff(ctx context.Context, epoch uint64, h History) (bool, er
 	return d.stillWaits(ctx, epoch, h, stay)
 }
 
-// offSince returns when the guest of a request began to wait: at the request, or after its shutdown.
+// offSince returns when the guest of a request began to wait: at the request, or at the launch of its shutdown. The shutdown's
+// end can be recorded much later, after an outage.
 func (d *Desk) offSince(ctx context.Context, h History) (time.Time, error) {
 	if h.Order.After == "" {
 		return h.Made.At, nil
 	}
 	stop, err := d.loadOp(ctx, h.Order.After)
-	return stop.Since, err
+	if err != nil || stop.Launching == nil {
+		return h.Made.At, err
+	}
+	return stop.Launching.At, nil
 }
 
 // stillWaits checks that a guest has not been used since the last check, and records that. A guest that was used is kept. If
