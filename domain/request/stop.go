@@ -69,8 +69,12 @@ func (d *Desk) stopFailed(ctx context.Context, h History) string {
 	}
 	stop, err := d.loadOp(ctx, h.Order.After)
 	switch {
-	case err != nil || job.Stopped(&stop, h.Order.Target.Guest) || interrupted(&stop):
+	case err != nil || job.Stopped(&stop, h.Order.Target.Guest):
 		return ""
+	case interrupted(&stop): // it is retried while its request is open
+		if asked, err := Load(ctx, d.cfg.Store, h.Order.After); err == nil && asked.End != nil {
+			return "the guest's shutdown could not start in time: make a new request"
+		}
 	case stop.State == op.StateVoided:
 		return "the guest's shutdown was withdrawn: " + stop.Voided.Reason
 	case stop.State == op.StateFailed || stop.State == op.StateFailedClean:

@@ -201,6 +201,29 @@ func TestStartBeforeTheShutdownIsOnRecordCounts(t *testing.T) {
 	}
 }
 
+// The host is busy until the shutdown's document expires. The op must not wait for that shutdown until its own day.
+func TestShutdownThatNeverStartedWithdrawsItsOp(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.policy.Roles["operator"].Allow[0].Classes = []op.Class{op.GuestShutdown, op.GuestDestroy}
+		w.enforce(w.service)
+		w.runs(105, 4711)
+		r, err := w.desk.Make(t.Context(), agent, destroyRunning())
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.host.busy(errors.New("596 Connection timed out"))
+		if err := w.approveTogether(t.Context(), w.both(r)...); err != nil {
+			t.Fatal(err)
+		}
+		w.hours(21)
+		if got := w.inBin(); got == nil || got.State != request.StateOpen {
+			t.Errorf("while the shutdown is retried: got %+v, want the request open", got)
+		}
+		w.hours(6)
+		w.wantKept(r.Nonce, "the guest's shutdown could not start in time")
+	})
+}
+
 func TestStoppedGuestNeedsNoShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStopWorld(t)
