@@ -332,14 +332,16 @@ func TestSuccessorOfGuestInRecycleBinIsAnotherGuest(t *testing.T) {
 	wantStarted(r, pvesim.QEMU, since, ":qmcreate:107:")
 }
 
-// Nothing that a container is known by changes with a rollback, unlike a machine's generation ID.
-func TestRolledBackContainerCountsAsReplaced(t *testing.T) {
-	r := newBinRig(t)
-	r.Guest(pvesim.LXC)
-	since := time.Now()
-	r.Sim.AddSnapshot(107, "before", "")
-	r.AsRoot("POST", "/nodes/pve1/lxc/107/snapshot/before/rollback")
-	wantStarted(r, pvesim.LXC, since, ":vzrollback:107:")
+// A rollback changes nothing that identifies a container, or a machine without a generation ID.
+func TestRolledBackGuestCountsAsReplaced(t *testing.T) {
+	for kind, task := range map[pvesim.Kind]string{pvesim.QEMU: ":qmrollback:107:", pvesim.LXC: ":vzrollback:107:"} {
+		r := newBinRig(t)
+		r.Guest(kind)
+		since := time.Now()
+		r.Sim.AddSnapshot(107, "before", "")
+		r.AsRoot("POST", fmt.Sprintf("/nodes/pve1/%s/107/snapshot/before/rollback", kind))
+		wantStarted(r, kind, since, task)
+	}
 }
 
 // A late copy of a write names the digest from before. So no configuration may come back.

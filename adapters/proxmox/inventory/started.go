@@ -59,9 +59,9 @@ func (h *Cluster) Started(ctx context.Context, target op.Target, since time.Time
 }
 
 // startTypes are the tasks that start a guest, also for HA, at boot and from hibernation, or make another one with its number.
-// A restored container, or one that was rolled back, keeps everything that identifies it. A rollback of a machine changes its
-// generation ID.
-var startTypes = []string{"qmstart", "qmresume", "qmcreate", "qmrestore", "vzstart", "vzcreate", "vzrestore", "vzrollback"}
+// A restored container keeps everything that identifies it. So does a guest that is rolled back, unless it has a generation ID,
+// and a rollback to saved memory starts a machine without another task.
+var startTypes = []string{"qmstart", "qmresume", "qmcreate", "qmrestore", "qmrollback", "vzstart", "vzcreate", "vzrestore", "vzrollback"}
 
 // StartedOn is Started for one node. Moved reports whether the node has migrated the guest away.
 func (h *Cluster) StartedOn(ctx context.Context, node string, vmid int, since time.Time) (started string, moved bool, err error) {
