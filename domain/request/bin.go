@@ -81,6 +81,9 @@ func (d *Desk) tendBin(ctx context.Context, epoch uint64, h History) error {
 	case newer && d.continued(n):
 		return d.end(ctx, n, end)
 	case newer, o.State == op.StateVoided && (isPerson(o.Voided.VoidedBy) || slices.Contains([]string{byBin, byHand, byStop}, o.Voided.VoidedBy)):
+		if d.resting(n) { // each failed try is recorded, and a backup locks the guest for hours
+			return nil
+		}
 		return d.takeOut(ctx, epoch, h, &o, o.Voided.VoidedBy, o.Voided.Reason)
 	}
 	if !d.cfg.Bin {

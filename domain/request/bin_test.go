@@ -362,6 +362,27 @@ func TestKeep(t *testing.T) {
 	}
 }
 
+// The host can't change a guest while it is backed up, which can take hours.
+func TestKeepDuringABackup(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		r := w.recycle()
+		w.host.Change(105, func(g *op.Observed) { g.Lock = "backup" })
+		w.keep(r.Nonce)
+		for range 5 {
+			w.calm()
+		}
+		if all, err := w.ops(t.Context()); err != nil || len(all) > 3 {
+			t.Errorf("got %d ops within five minutes, %v; want no flood of failures", len(all), err)
+		}
+		if got := w.inBin(); got == nil || !strings.Contains(got.Why, "locked (backup)") {
+			t.Errorf("got %+v, want a reason why it is still protected", got)
+		}
+		w.host.Change(105, func(g *op.Observed) { g.Lock = "" })
+		w.hours(3)
+		w.wantKept(r.Nonce, "we need it")
+	})
+}
+
 func TestKeepListsMissingDisks(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.ask()

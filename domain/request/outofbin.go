@@ -137,6 +137,7 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, h History, by Caller
 			return err
 		}
 		d.note(n, "")
+		d.rest(n, 0)
 		d.doubt(n)
 	}
 	o, err := d.loadOp(ctx, h.Made.Nonce)
