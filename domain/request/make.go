@@ -223,6 +223,10 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 			return none(refused(reasonOther, "target", "%s", other))
 		}
 	}
+	if force := in.Params.Force; force != nil && *force && a.In > 0 && a.after == "" && seen.Status == "running" {
+		// While a request waits, a running guest counts as one that people have started to keep it.
+		return none(refused(reasonNotNow, "", "a running container can't wait to be destroyed with force: stop it first, or add --shut-down"))
+	}
 	wait, setAside := a.In, op.Nonce("")
 	if terms.Undo > 0 {
 		if a.after != "" {

@@ -148,6 +148,26 @@ func TestGuestInUseOnItsDayIsKept(t *testing.T) {
 	}
 }
 
+// Its request would be withdrawn within a minute, as if people had started the container again.
+func TestRunningContainerCannotWaitWithForce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.host.Change(105, func(g *op.Observed) {
+			g.Type, g.SMBIOSUUID, g.MACs, g.Status = op.LXC, "", []string{"BC:24:11:00:00:05"}, "running"
+		})
+		asked := destroy(105)
+		asked.Intent.Target.Guest.Type, asked.Intent.Params.Force = op.LXC, new(true)
+		if _, err := w.desk.Make(t.Context(), agent, asked); err != nil {
+			t.Errorf("at once: %v", err)
+		}
+		asked.In = aDay
+		_, err := w.desk.Make(t.Context(), agent, asked)
+		if no, ok := errors.AsType[*request.RefusedError](err); !ok || !strings.Contains(no.Why, "--shut-down") {
+			t.Errorf("got %v, want a refusal with advice", err)
+		}
+	})
+}
+
 // newLaterWorld returns a world without undo, in which days pass quickly. The host forgets its tasks after two days.
 func newLaterWorld(t *testing.T) *world {
 	t.Helper()
