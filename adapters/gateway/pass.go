@@ -120,6 +120,8 @@ func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		reply.Refuse(w, c.Format, http.StatusInternalServerError, "earlier orders for a guest with this number can't be withdrawn: "+err.Error()+"; nothing was done, try again", nil)
 		return
 	}
+	// The request for an earlier guest with this number may have ended.
+	g.recycled.changed()
 	g.pass(w, r, c, func(a relay.Answer) { //nolint:contextcheck // a guest is followed for longer than its call lasts
 		switch upid := taskOf(a); {
 		case a.Status == http.StatusOK && upid != "":

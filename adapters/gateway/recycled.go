@@ -42,7 +42,7 @@ const (
 	callsFree = 10 * time.Minute
 )
 
-// changed drops the cache after a destroy, which may have put a guest there.
+// changed drops the cache after a call that may have changed the recycle bin.
 func (s *recycled) changed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -105,6 +105,23 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 	}
 }
 
+// People destroy the guest in the recycle bin themselves, because the tool needs its number.
+func TestToolSeesSuccessorOfGuestInRecycleBin(t *testing.T) {
+	t.Parallel()
+	w := newRecyclingWorld(t)
+	w.call(w.gateway, "GET", "/nodes/pve1/qemu/105/config")
+	if got := w.task(w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105").text()); got != "OK" {
+		t.Fatalf("the task is %s", got)
+	}
+	w.sim.DestroyGuest(105)
+	if made := w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=105", "name=next"); !strings.HasPrefix(made.Status, "200") {
+		t.Fatalf("create: got %+v", made)
+	}
+	if got := w.call(w.gateway, "GET", "/nodes/pve1/qemu/105/config"); !strings.HasPrefix(got.Status, "200") {
+		t.Errorf("got %s, want the new guest", got.Status)
+	}
+}
+
 // The Cluster API provider retries until the number of its machine is free.
 func TestClusterAPIFinishesWithMachineInRecycleBin(t *testing.T) {
 	t.Parallel()
