@@ -243,6 +243,21 @@ func TestDestroyFromRecycleBin(t *testing.T) {
 	}
 }
 
+// The order names the node where the guest was put into the recycle bin.
+func TestMigratedGuestIsDestroyedFromRecycleBin(t *testing.T) {
+	r := newBinRig(t)
+	r.Guest(pvesim.QEMU)
+	do(r, op.GuestSetAside, pvesim.QEMU, op.Params{})
+	if err := r.Sim.MoveGuest(107, "pve2"); err != nil {
+		t.Fatal(err)
+	}
+	l, upid, err := launch(r, pvesim.QEMU)
+	if err != nil || l.Target.Node != "pve1" || !strings.HasPrefix(upid, "UPID:pve2:") {
+		t.Fatalf("ordered on %s: got %q, %v; want a task on pve2", l.Target.Node, upid, err)
+	}
+	proxmoxtest.WantEffect(t, r.Probe(l, r.Task(upid)), op.EffectDone, 0)
+}
+
 // Whatever becomes of the destroy, the guest is protected again unless it is gone.
 func TestFailedDestroyLeavesGuestProtected(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -251,6 +251,9 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 		"a snapshot removed": {change: func(w *world) { w.host.plan.TakesAway = nil }, destroyed: true},
 		"migrated":           {change: edit(func(g *op.Observed) { g.Node = "pve2" }), destroyed: true},
 		"being backed up":    {change: edit(func(g *op.Observed) { g.Status, g.Lock = "running", "backup" }), stays: "lock"},
+		"migrated, with renamed disks": {change: edit(func(g *op.Observed) {
+			g.Node, g.Volumes = "pve2", []string{"local-zfs:vm-105-disk-0"}
+		}), stays: changed + "expect.volumes"},
 	} {
 		for _, down := range []bool{false, true} {
 			t.Run(name+map[bool]string{false: "", true: " while writ was down"}[down], func(t *testing.T) {

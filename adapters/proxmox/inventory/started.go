@@ -31,6 +31,8 @@ func (h *Cluster) Running(ctx context.Context) (map[int]bool, error) {
 
 // Started returns a task since a time that can have started or replaced a guest; empty if there is none. The target names the
 // node where the guest was then. It returns an error if it can't find out, for example because a node's history is too short.
+//
+// Tasks also show starts while writ was down. Usage graphs reach back further, but show backups of a stopped machine as runs.
 func (h *Cluster) Started(ctx context.Context, target op.Target, since time.Time) (string, error) {
 	vmid := target.Guest.VMID
 	at, found, err := h.FindGuest(ctx, vmid)
