@@ -263,7 +263,8 @@ func (s *sim) leftProtected(vmid int) bool {
 	return slices.ContainsFunc(s.copies, func(c *copyOf) bool {
 		return slices.ContainsFunc(c.nonces, func(n op.Nonce) bool {
 			o := must(ledger.LoadOp(context.Background(), c.memory, ledgerID, n))
-			return o.Released != nil && !o.Released.Lifted && vmidOf(o.Started.Intent) == vmid
+			settled := o.Fenced != nil && o.Failed != nil && o.Failed.Resolution != nil
+			return (settled || o.Released != nil && !o.Released.Lifted) && vmidOf(o.Started.Intent) == vmid
 		})
 	})
 }
