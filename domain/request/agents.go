@@ -2,8 +2,9 @@ package request
 
 import "time"
 
-// A request by an AI agent changes nothing on the host before a person has approved it. So its guest is put into the recycle bin
-// with the first approval, and its document expires late enough for that.
+// A request by an AI agent changes nothing on the host before a person has approved it: agents can be misled, and a guest in the
+// recycle bin no longer starts at boot. So its guest is put there with the first approval, and its document expires late enough
+// for that.
 
 // firstApproval is how long people have for the first approval of such a request.
 const firstApproval = 24 * time.Hour
