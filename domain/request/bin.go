@@ -115,7 +115,7 @@ func (d *Desk) tendBin(ctx context.Context, epoch uint64, h History) error {
 			return err
 		}
 		return d.setAside(ctx, epoch, h)
-	case d.isRunning(ctx, h.Order.Target.Guest.VMID), now.Sub(stay.OffAt) >= offCheck,
+	case d.runningOrGone(ctx, h), now.Sub(stay.OffAt) >= offCheck,
 		stay.OffAt.Before(h.Made.At): // people may have kept the guest while the request was being made
 		if still, err := d.stillWaits(ctx, epoch, h, stay); !still || err != nil {
 			return err

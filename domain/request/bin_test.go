@@ -321,8 +321,9 @@ func TestGuestDestroyedOutsideWritLeavesTheRecycleBin(t *testing.T) {
 				w.bin.change(func(b *fakeBin) { delete(b.marks, 105) })
 				if w.host.Change(105, func(g *op.Observed) { *g = op.Observed{NodeOnline: true, Quorate: true} }); again {
 					w.host.Make(105)
+					w.hours(24) // the list of guests doesn't show that
 				}
-				w.hours(51)
+				w.hours(3)
 				w.wantKept(r.Nonce, "ci was destroyed outside writ")
 				if w.inBin() != nil {
 					t.Error("it is still listed")

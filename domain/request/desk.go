@@ -36,7 +36,7 @@ type Host interface {
 	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
 	Facts(ctx context.Context, target op.Target) (op.Facts, error)
 	Plan(ctx context.Context, in op.Intent) (op.Plan, error)
-	// Running returns the VMIDs of the running guests.
+	// Running returns for the VMID of each guest whether it is running.
 	Running(ctx context.Context) (map[int]bool, error)
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. The target
 	// names the node where the guest was then. It returns an error if it can't find out.
@@ -101,10 +101,10 @@ type Desk struct {
 	turns  map[int]chan struct{}    // see inTurn; by VMID
 	// lookedNow remembers the obstacles that were found for readers.
 	lookedNow map[op.Nonce]lookNow
-	// ran has the running guests.
-	ran struct {
-		at    time.Time
-		vmids map[int]bool
+	// guests is the last answer of Host.Running.
+	guests struct {
+		asked, listed time.Time
+		running       map[int]bool
 	}
 }
 

@@ -343,7 +343,9 @@ func (h *fakeHost) Time(context.Context) (time.Time, error) {
 func (h *fakeHost) Running(context.Context) (map[int]bool, error) {
 	running := make(map[int]bool)
 	for vmid := range 200 {
-		running[vmid] = h.See(vmid).Status == "running"
+		if g := h.See(vmid); g.Found {
+			running[vmid] = g.Status == "running"
+		}
 	}
 	return running, nil
 }

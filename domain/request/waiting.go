@@ -19,7 +19,7 @@ import (
 const (
 	// offCheck is the interval between checks that a guest has not run. The host keeps its tasks for longer.
 	offCheck = 24 * time.Hour
-	// runningCheck is the interval between lists of the running guests.
+	// runningCheck is the interval between lists of all guests.
 	runningCheck = time.Minute
 )
 
@@ -52,7 +52,7 @@ func (d *Desk) watch(ctx context.Context, epoch uint64, h History) (bool, error)
 	if last.IsZero() {
 		last = h.Made.At
 	}
-	if d.cfg.Clock.Now().Sub(last) < offCheck && !d.isRunning(ctx, h.Order.Target.Guest.VMID) {
+	if d.cfg.Clock.Now().Sub(last) < offCheck && !d.runningOrGone(ctx, h) {
 		return true, nil
 	}
 	still, err := d.stillWaits(ctx, epoch, h, stay)
@@ -144,25 +144,26 @@ func (d *Desk) stillWaits(ctx context.Context, epoch uint64, h History, stay bin
 	return true, nil
 }
 
-// isRunning reports whether a guest was running a minute ago.
-func (d *Desk) isRunning(ctx context.Context, vmid int) bool {
+// runningOrGone reports whether the list of guests showed a minute ago that a request's guest was running, or lacked it.
+func (d *Desk) runningOrGone(ctx context.Context, h History) bool {
 	now := d.cfg.Clock.Now()
 	d.mu.Lock()
-	old := now.Sub(d.ran.at) >= runningCheck
+	old := now.Sub(d.guests.asked) >= runningCheck
 	if old {
-		d.ran.at = now
+		d.guests.asked = now
 	}
 	d.mu.Unlock()
 	if old {
 		ctx, cancel := context.WithTimeout(ctx, lookNowTime)
 		defer cancel()
-		if vmids, err := d.cfg.Host.Running(ctx); err == nil {
+		if running, err := d.cfg.Host.Running(ctx); err == nil {
 			d.mu.Lock()
-			d.ran.vmids = vmids
+			d.guests.listed, d.guests.running = now, running
 			d.mu.Unlock()
 		}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.ran.vmids[vmid]
+	running, there := d.guests.running[h.Order.Target.Guest.VMID]
+	return running || !there && d.guests.listed.After(h.Made.At)
 }

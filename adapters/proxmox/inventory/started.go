@@ -12,8 +12,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Running returns the VMIDs of all running guests. A stopped machine that is being backed up runs paused, so it isn't among
-// them.
+// Running returns for the VMID of each guest whether it is running. A stopped machine that is being backed up runs paused, which
+// doesn't count.
 func (h *Cluster) Running(ctx context.Context) (map[int]bool, error) {
 	rows, err := listGuests[struct {
 		VMID   api.Number `json:"vmid"`
@@ -22,9 +22,7 @@ func (h *Cluster) Running(ctx context.Context) (map[int]bool, error) {
 	}](ctx, h)
 	running := make(map[int]bool)
 	for _, row := range rows {
-		if row.Status == "running" && row.Lock != "backup" {
-			running[int(row.VMID)] = true
-		}
+		running[int(row.VMID)] = row.Status == "running" && row.Lock != "backup"
 	}
 	return running, err
 }
