@@ -862,15 +862,21 @@ func TestGuestRequestedTwiceAtOnceCanBeKept(t *testing.T) {
 	})
 }
 
+// destroyFails lets the task that destroys guest 105 fail, and leave the guest there.
+func (w *world) destroyFails(effect op.Effect, protected bool) {
+	w.host.Exit, w.host.failedWith = "command 'lvremove' failed", effect
+	w.host.OnLaunch = func(op.Nonce) error {
+		g := w.host.See(105)
+		g.Protection = protected
+		time.AfterFunc(time.Millisecond, func() { w.host.Change(105, func(now *op.Observed) { *now = g }) })
+		return nil
+	}
+}
+
 func TestGuestThatCouldNotBeDestroyedStaysInTheRecycleBin(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
-		w.host.Exit, w.host.partial = "command 'lvremove' failed", "a volume is gone"
-		w.host.OnLaunch = func(op.Nonce) error {
-			g := w.host.See(105)
-			time.AfterFunc(time.Millisecond, func() { w.host.Change(105, func(now *op.Observed) { *now = g }) })
-			return nil
-		}
+		w.destroyFails(op.EffectPartial, true)
 		w.hours(54)
 		if got := w.inBin(); w.op(r.Nonce).State != op.StateFailed || got == nil || !strings.Contains(got.Why, "could not be destroyed") {
 			t.Fatalf("the op is %s, and the recycle bin lists %+v", w.op(r.Nonce).State, got)
@@ -888,17 +894,32 @@ func TestGuestThatCouldNotBeDestroyedStaysInTheRecycleBin(t *testing.T) {
 	})
 }
 
+// The op that marked the guest is older than its second request.
+func TestFailedDestroyOfSecondRequestIsNoProblem(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.recycle()
+		w.hours(6)
+		r := w.recycle()
+		w.calm()
+		w.destroyFails(op.EffectNone, true)
+		time.Sleep(time.Until(r.NotBefore) + time.Minute)
+		for range 3 {
+			if err := w.desk.Tend(t.Context()); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(time.Minute)
+		}
+		if got := w.op(r.Nonce).State; got != op.StateFailedClean || w.inBin() == nil {
+			t.Errorf("the op is %s, and the recycle bin lists %+v", got, w.inBin())
+		}
+	})
+}
+
 // A destroy that failed halfway has left the guest unprotected. The desk protects it again while people keep it.
 func TestGuestKeptAfterFailedDestroyIsNotMarkedAgain(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
-		w.host.Exit, w.host.partial = "command 'lvremove' failed", "a volume is gone"
-		w.host.OnLaunch = func(op.Nonce) error {
-			g := w.host.See(105)
-			g.Protection = false
-			time.AfterFunc(time.Millisecond, func() { w.host.Change(105, func(now *op.Observed) { *now = g }) })
-			return nil
-		}
+		w.destroyFails(op.EffectPartial, false)
 		time.Sleep(time.Until(r.NotBefore) + time.Minute)
 		_ = w.desk.Tend(t.Context())
 		synctest.Wait()

@@ -298,19 +298,19 @@ func policy() gate.PolicyDocument {
 type fakeHost struct {
 	*hosttest.Host
 
-	bin     *fakeBin // optional
-	fences  bool     // fences are on record
-	tasks   tasks
-	backups backups
-	mu      sync.Mutex // guards what follows
-	pool    string     // of all guests
-	plan    op.Plan
-	away    error         // of every call
-	partial string        // what a destroy leaves behind; empty: nothing
-	timeout error         // of Observe
-	slow    time.Duration // of FindGuest
-	behind  time.Duration // its clock
-	planned func()        // runs before the next plan. The request has looked at its guest by then
+	bin        *fakeBin // optional
+	fences     bool     // fences are on record
+	tasks      tasks
+	backups    backups
+	mu         sync.Mutex // guards what follows
+	pool       string     // of all guests
+	plan       op.Plan
+	away       error         // of every call
+	failedWith op.Effect     // of a destroy; empty if it succeeds
+	timeout    error         // of Observe
+	slow       time.Duration // of FindGuest
+	behind     time.Duration // its clock
+	planned    func()        // runs before the next plan. The request has looked at its guest by then
 }
 
 func newFakeHost() *fakeHost {
@@ -448,8 +448,8 @@ func (h *fakeHost) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 }
 
 func (h *fakeHost) Probe(ctx context.Context, l *op.Launching, exit string, log []string) (host.Finding, error) {
-	if h.partial != "" {
-		return host.Finding{Evidence: op.Evidence{Effect: op.EffectPartial, Reasons: []string{h.partial}}}, nil
+	if h.failedWith != "" {
+		return host.Finding{Evidence: op.Evidence{Effect: h.failedWith, Reasons: []string{"looked at"}}}, nil
 	}
 	return h.Host.Probe(ctx, l, exit, log)
 }

@@ -124,18 +124,23 @@ func (d *Desk) mark(ctx context.Context, h History) (opID, node string, err erro
 	idle, cancel := context.WithTimeout(ctx, lookNowTime) // other requests wait for Tend
 	defer cancel()
 	seen, err := d.lookIdle(idle, h)
+	var stay bin.Stay
+	if err == nil {
+		stay, err = d.loadStay(ctx, h)
+	}
 	switch {
 	case err != nil:
 	case !seen.Found:
 		return "", "", errGone
 	case !h.sameGuest(seen):
 		err = errors.New("another guest has its VMID now: request it again")
+	case h.marked(seen) && seen.Protection && stay.SetAside != nil:
+		return stay.SetAside.OpID, seen.Node, nil
 	case h.marked(seen) && seen.Protection:
 		opID, err = d.setAsideBy(ctx, h)
 		return opID, seen.Node, err
 	default:
-		stay, loadErr := d.loadStay(ctx, h)
-		if err = cmp.Or(loadErr, fitsBin(seen)); err == nil && stay.SetAside != nil && !h.marked(seen) {
+		if err = fitsBin(seen); err == nil && stay.SetAside != nil && !h.marked(seen) {
 			// People kept it after its destroy had failed. Marked again, it would be there without a request.
 			err = errors.New("it was kept: its notes no longer say that it is in the recycle bin")
 		}
