@@ -78,8 +78,10 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 		}
 	}
 	// Some tools take "already exists" for success, and would then use the old guest.
-	if made := w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=105", "name=next"); !strings.HasPrefix(made.Status, "400 number 105 isn't free") || strings.Contains(made.Status, "exists") {
-		t.Errorf("next guest: got %+v, want a refusal", made)
+	made := w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=105", "name=next")
+	if !strings.HasPrefix(made.Status, "400 number 105 isn't free") || strings.Contains(made.Status, "exists") ||
+		!strings.Contains(made.Status, open[0].NotBefore.Format(time.DateOnly)) {
+		t.Errorf("next guest: got %+v, want a refusal with the day", made)
 	}
 
 	if _, err := w.service.desk.Withdraw(t.Context(), request.Caller{Name: "bob", Voids: true}, open[0].Nonce, "it is needed"); err != nil {

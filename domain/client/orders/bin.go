@@ -95,5 +95,10 @@ func (d *Desk) stillTaken(ctx context.Context, o *client.Order) error {
 	case !seen.Found || !seen.Protection || client.GuestOf(seen).Compare(*o.Guest) != client.Same:
 		return nil
 	}
-	return refused("number %d isn't free: %s is in the recycle bin there. Take another number, or have it destroyed: writ bin ls", o.Guest.VMID, seen.Name)
+	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: o.Client, ReadsAll: true}, o.Nonce)
+	if err != nil {
+		return asRequested(err)
+	}
+	return refused("number %d isn't free: %s is in the recycle bin there, until %s at the earliest. Take another number, or have it destroyed: writ bin ls",
+		o.Guest.VMID, seen.Name, r.NotBefore.UTC().Format(time.DateOnly))
 }
