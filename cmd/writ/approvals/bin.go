@@ -76,6 +76,8 @@ func destroyed(g *requests.RecycledGuest, now time.Time) string {
 		return day + ", if approved"
 	case g.NoBackup:
 		return day + ", if backed up"
+	case !g.DestroyedAt.After(now) && g.Why != "":
+		return "not yet: see below"
 	case !g.DestroyedAt.After(now):
 		return "today, or as soon as possible"
 	}

@@ -17,3 +17,12 @@ func TestBinSaysWhyGuestIsNotThereYet(t *testing.T) {
 		t.Errorf("got %q, want the reason", text.String())
 	}
 }
+
+func TestBinDoesNotAnnounceDestroyOfChangedGuest(t *testing.T) {
+	guest := requests.RecycledGuest{State: "open", Why: "web-1 has changed: request it again, or keep it"}
+	var text strings.Builder
+	binText(&text, requests.RecycledList{Guests: []requests.RecycledGuest{guest}}, time.Now())
+	if got := text.String(); !strings.Contains(got, "not yet") || !strings.Contains(got, guest.Why) {
+		t.Errorf("got %q, want that it isn't destroyed, and why", got)
+	}
+}
