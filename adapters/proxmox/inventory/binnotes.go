@@ -9,7 +9,8 @@ import (
 )
 
 // A guest in the recycle bin has a line in its notes. It shows people in Proxmox VE what the guest is waiting for, and whether
-// it started with its node. So the write that changes the guest also records how it was.
+// it started with its node. So the write that changes the guest also records how it was. It gets no tag, because a cluster can
+// restrict tags, and rules of the policy depend on them.
 
 const (
 	binStart  = "In writ's recycle bin ("
