@@ -47,6 +47,9 @@ func (h *Cluster) Started(ctx context.Context, target op.Target, since time.Time
 	if err != nil {
 		return "", err
 	}
+	if _, member := state.Online[target.Node]; !member {
+		return "", fmt.Errorf("the guest was migrated, and node %s, where it may have run, has left the cluster", target.Node)
+	}
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
 		if !state.Online[node] {
 			return "", fmt.Errorf("the guest was migrated, and node %s, where it may have run, is off", node)
@@ -60,8 +63,12 @@ func (h *Cluster) Started(ctx context.Context, target op.Target, since time.Time
 
 // startTypes are the tasks that start a guest, also for HA, at boot and from hibernation, or make another one with its number.
 // A restored container keeps everything that identifies it. So does a guest that is rolled back, unless it has a generation ID,
-// and a rollback to saved memory starts a machine without another task.
-var startTypes = []string{"qmstart", "qmresume", "qmcreate", "qmrestore", "qmrollback", "vzstart", "vzcreate", "vzrestore", "vzrollback"}
+// and a rollback to saved memory starts a machine without another task. A tunnel brings a guest back from another cluster, where
+// it may have run.
+var startTypes = []string{
+	"qmstart", "qmresume", "qmcreate", "qmrestore", "qmrollback", "qmtunnel",
+	"vzstart", "vzcreate", "vzrestore", "vzrollback", "vzmtunnel",
+}
 
 // StartedOn is Started for one node. Moved reports whether the node has migrated the guest away.
 func (h *Cluster) StartedOn(ctx context.Context, node string, vmid int, since time.Time) (started string, moved bool, err error) {
@@ -72,12 +79,13 @@ func (h *Cluster) StartedOn(ctx context.Context, node string, vmid int, since ti
 	rows, from := 0, since.Add(time.Until(there)).Unix() // by the node's clock
 	reaches, err := h.EachTask(ctx, node, from, func(row TaskRow, u api.UPID) {
 		rows++
-		if u.ID != api.FormatVMID(vmid) || int64(u.Start) < from {
+		if u.ID != api.FormatVMID(vmid) || row.End != nil && int64(*row.End) < from {
 			return
 		}
-		if slices.Contains(startTypes, u.Type) {
+		if slices.Contains(startTypes, u.Type) && int64(u.Start) >= from {
 			started = row.UPID
 		}
+		// A migration moves the guest at its end, which can be hours after its start.
 		moved = moved || strings.HasSuffix(u.Type, "migrate")
 	})
 	if err == nil && started == "" && !reaches && rows >= rowsKept { // a shorter history was never cut off

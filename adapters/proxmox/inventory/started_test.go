@@ -1,0 +1,54 @@
+package inventory_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Guest 105 was on pve1 at the last check, a day ago.
+func TestStartedMissesNoStart(t *testing.T) {
+	const hour = 3600
+	since := time.Now().Add(-24 * time.Hour)
+	// The times are seconds after the last check.
+	task := func(node, typ string, start, end int64, status string) string {
+		return fmt.Sprintf(`{"upid":"UPID:%s:00002117:00026D28:%08X:%s:105:root@pam:","endtime":%d,"status":%q}`, node, since.Unix()+start, typ, since.Unix()+end, status)
+	}
+	for name, c := range map[string]struct {
+		on    string              // where the guest is now
+		tasks map[string][]string // of each node of the cluster, newest first
+		want  string              // in the task or the error; empty: it was not started
+	}{
+		"migrated": {"pve2", map[string][]string{"pve1": {task("pve1", "qmigrate", hour, 2*hour, "OK")}, "pve2": nil}, ""},
+		"on its way to another node during the check, and back now": {"pve1", map[string][]string{
+			"pve1": {task("pve1", "qmigrate", -hour, hour, "OK")},
+			"pve2": {task("pve2", "qmigrate", 3*hour, 4*hour, "OK"), task("pve2", "qmstart", 2*hour, 2*hour, "OK")},
+		}, ":qmstart:"},
+		"its node has left the cluster": {"pve2", map[string][]string{"pve2": nil}, "pve1, where it may have run, has left the cluster"},
+		"back from another cluster": {"pve1", map[string][]string{
+			"pve1": {task("pve1", "qmtunnel", 3*hour, 4*hour, "OK"), task("pve1", "qmigrate", hour, 2*hour, "OK")},
+		}, ":qmtunnel:"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			raw := proxmoxtest.NewRawHost(t).On(proxmoxtest.Resources, proxmoxtest.Data("["+proxmoxtest.Row("qemu", 105, c.on)+"]"))
+			status := []string{`{"type":"cluster","quorate":1}`}
+			for node, tasks := range c.tasks {
+				status = append(status, fmt.Sprintf(`{"type":"node","name":%q,"online":1}`, node))
+				raw.On("GET /nodes/"+node+"/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix())))
+				raw.On("GET /nodes/"+node+"/tasks?limit=500&source=all&start=0", proxmoxtest.Data("["+strings.Join(tasks, ",")+"]"))
+			}
+			raw.On("GET /cluster/status", proxmoxtest.Data("["+strings.Join(status, ",")+"]"))
+			got, err := raw.Host().Started(t.Context(), proxmoxtest.Target(op.QEMU, 105), since)
+			if err != nil {
+				got = err.Error()
+			}
+			if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
