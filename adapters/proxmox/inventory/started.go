@@ -76,9 +76,10 @@ func (h *Cluster) StartedOn(ctx context.Context, node string, vmid int, since ti
 	if err != nil {
 		return "", false, err
 	}
-	rows, from := 0, since.Add(time.Until(there)).Unix() // by the node's clock
+	rows, size, from := 0, 0, since.Add(time.Until(there)).Unix() // by the node's clock
 	reaches, err := h.EachTask(ctx, node, from, func(row TaskRow, u api.UPID) {
 		rows++
+		size += len(row.UPID) + len(" 6B03E1E0 \n") + len(row.Status) // its line in the node's index
 		if u.ID != api.FormatVMID(vmid) || row.End != nil && int64(*row.End) < from {
 			return
 		}
@@ -88,7 +89,7 @@ func (h *Cluster) StartedOn(ctx context.Context, node string, vmid int, since ti
 		// A migration moves the guest at its end, which can be hours after its start.
 		moved = moved || strings.HasSuffix(u.Type, "migrate")
 	})
-	if err == nil && started == "" && !reaches && rows >= rowsKept { // a shorter history was never cut off
+	if err == nil && started == "" && !reaches && (rows >= rowsKept || size >= bytesKept) { // a shorter history was never cut off
 		err = fmt.Errorf("the task history of node %s doesn't reach back to %s", node, since.UTC().Format(time.RFC3339))
 	}
 	return started, moved, err

@@ -2,6 +2,7 @@ package inventory_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +33,10 @@ func TestStartedMissesNoStart(t *testing.T) {
 		"back from another cluster": {"pve1", map[string][]string{
 			"pve1": {task("pve1", "qmtunnel", 3*hour, 4*hour, "OK"), task("pve1", "qmigrate", hour, 2*hour, "OK")},
 		}, ":qmtunnel:"},
+		"a new node with few tasks": {"pve1", map[string][]string{"pve1": slices.Repeat([]string{task("pve1", "vzdump", hour, hour, "OK")}, 300)}, ""},
+		"long errors have filled the history": {"pve1", map[string][]string{
+			"pve1": slices.Repeat([]string{task("pve1", "vncproxy", hour, hour, strings.Repeat("e", 100))}, 300),
+		}, "doesn't reach back"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			raw := proxmoxtest.NewRawHost(t).On(proxmoxtest.Resources, proxmoxtest.Data("["+proxmoxtest.Row("qemu", 105, c.on)+"]"))

@@ -136,9 +136,11 @@ type TaskHistory struct {
 	Kept    time.Duration // how long tasks are kept at least at that rate; zero if unknown
 }
 
-// rowsKept is how many tasks a node keeps at least. It rotates its index at 50,000 bytes, and a line has 85 to 110
-// (pve-common RESTEnvironment.pm#active_workers).
-const rowsKept = 450
+// A node rotates its index of tasks at 50,000 bytes (pve-common RESTEnvironment.pm#active_workers).
+const (
+	bytesKept = 45_000 // at least
+	rowsKept  = 450    // if a line has the usual 85 to 110 bytes. Errors and long names of tokens make it longer
+)
 
 // TaskHistory finds out how far a node's list of tasks goes back. Now is by the node's clock.
 func (h *Cluster) TaskHistory(ctx context.Context, node string, now time.Time) (TaskHistory, error) {
