@@ -13,8 +13,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// An op can wait for its day without the recycle bin. If its guest was off at the request and is started before the day, people
-// need it again, even if it is off on the day. So the guest is checked as in the recycle bin, but not changed.
+// An op can wait for its day without the recycle bin. If its guest is started before the day, people need it again, even if it
+// is off on the day. So the guest is checked as in the recycle bin, but not changed.
 
 const (
 	// offCheck is the interval between checks that a guest has not run. The host keeps its tasks for longer.
@@ -23,11 +23,14 @@ const (
 	runningCheck = time.Minute
 )
 
-// waitsOff reports whether an op waits for its day outside the recycle bin, and its guest has to stay off until then. Guests
-// that were running when the op was requested still have to be stopped.
+// waitsOff reports whether an op waits for its day outside the recycle bin, and its guest has to stay off until then.
 func (h History) waitsOff() bool {
-	return h.waits() && !h.inBin() && h.Order.Target.Guest != nil && h.Order.Intent().About().Requires(class.Stopped) &&
-		!slices.ContainsFunc(h.Made.Plan.Obstacles, op.ObstacleOn(op.FieldStatus))
+	return h.waits() && !h.inBin() && h.Order.Target.Guest != nil && h.Order.Intent().About().Requires(class.Stopped)
+}
+
+// wasRunning reports whether the guest was running at the request, perhaps only for a backup, and writ doesn't shut it down.
+func (h History) wasRunning() bool {
+	return slices.ContainsFunc(h.Made.Plan.Obstacles, op.ObstacleOn(op.FieldStatus))
 }
 
 // offRecord returns the name of the record that says until when the guest was off.
@@ -105,6 +108,10 @@ func (d *Desk) stillWaits(ctx context.Context, epoch uint64, h History, stay bin
 		return false, d.release(ctx, epoch, h, byBin, h.name()+" was destroyed outside writ")
 	case h.inBin() && !seen.Protection:
 		return false, d.release(ctx, epoch, h, byHand, h.name()+" is in use again, so it was kept")
+	case !h.inBin() && seen.Status != "stopped" && stay.OffAt.IsZero() && h.wasRunning():
+		// People still have to stop it. The first check after that finds all starts since the request.
+		d.rest(n, binPause)
+		return false, nil
 	case seen.Status != "stopped" && seen.Lock != "backup":
 		return false, d.release(ctx, epoch, h, byBin, h.name()+" is in use again, so it was kept")
 	}

@@ -226,6 +226,40 @@ func TestGuestUsedBeforeItsDayIsKept(t *testing.T) {
 	}
 }
 
+// A stopped machine also looks like this during its backup.
+func TestGuestThatWasRunningAtTheRequest(t *testing.T) {
+	set := func(status string) func(*world) {
+		return func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Status = status }) }
+	}
+	for name, c := range map[string]struct {
+		steps []func(*world)
+		want  request.State // on its day
+	}{
+		"never stopped":             {nil, request.StateOpen},
+		"stopped":                   {[]func(*world){set("stopped")}, request.StateSubmitted},
+		"stopped, and used briefly": {[]func(*world){set("stopped"), (*world).use}, request.StateWithdrawn},
+		"stopped, and in use again": {[]func(*world){set("stopped"), set("running")}, request.StateWithdrawn},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newLaterWorld(t)
+				set("running")(w)
+				w.host.plan.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
+				r := w.askIn(2 * aDay)
+				for _, step := range c.steps {
+					w.hours(3)
+					step(w)
+					w.hours(21)
+				}
+				w.hours(int(time.Until(r.NotBefore).Hours()) + 6)
+				if got := w.history(r.Nonce).State; got != c.want || (w.host.Launched(r.Nonce) == 1) != (c.want == request.StateSubmitted) {
+					t.Errorf("got %s, destroyed %d times; want %s", got, w.host.Launched(r.Nonce), c.want)
+				}
+			})
+		})
+	}
+}
+
 func TestRevokedApprovalIsReplacedOnTheDay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
