@@ -108,6 +108,10 @@ func (d *Desk) stillWaits(ctx context.Context, epoch uint64, h History, stay bin
 		return false, d.release(ctx, epoch, h, byBin, h.name()+" was destroyed outside writ")
 	case h.inBin() && !seen.Protection:
 		return false, d.release(ctx, epoch, h, byHand, h.name()+" is in use again, so it was kept")
+	case !h.inBin() && h.Order.Expect.Name == "" && seen.Name != "": // documents can't demand that a guest has no name
+		d.rest(n, binPause)
+		d.note(n, fmt.Sprintf("%s was named %q since, so the op doesn't run: request it again, or withdraw this request", h.name(), seen.Name))
+		return false, nil
 	case !h.inBin() && seen.Status != "stopped" && stay.OffAt.IsZero() && h.wasRunning():
 		// People still have to stop it. The first check after that finds all starts since the request.
 		d.rest(n, binPause)

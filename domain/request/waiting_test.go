@@ -260,6 +260,21 @@ func TestGuestThatWasRunningAtTheRequest(t *testing.T) {
 	}
 }
 
+// Its document can't demand that it has no name.
+func TestWaitingGuestThatGotANameIsNotDestroyed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newLaterWorld(t)
+		w.host.Change(105, func(g *op.Observed) { g.Name = "" })
+		r := w.askIn(aDay)
+		w.host.Change(105, func(g *op.Observed) { g.Name = "shop" })
+		w.hours(27)
+		got, err := w.desk.Get(t.Context(), agent, r.Nonce)
+		if err != nil || !strings.Contains(got.Why, `"shop"`) || w.host.Launched(r.Nonce) != 0 {
+			t.Errorf("got %s (%s), destroyed %d times, %v", got.State, got.Why, w.host.Launched(r.Nonce), err)
+		}
+	})
+}
+
 func TestRevokedApprovalIsReplacedOnTheDay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
