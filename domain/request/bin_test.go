@@ -558,6 +558,20 @@ func TestStartOnTheWayIntoTheRecycleBinCounts(t *testing.T) {
 	}
 }
 
+// The service dies after it has marked the guest. People keep the guest before that is on record.
+func TestProtectionRemovedOnTheWayIntoTheRecycleBinCounts(t *testing.T) {
+	inBinWorld(t, func(_ *testing.T, w *world) {
+		w.bin.change(func(b *fakeBin) { b.after = errors.New("the host is away") })
+		r := w.recycle()
+		w.store.Cut()
+		w.host.Change(105, func(g *op.Observed) { g.Protection = false })
+		w.bin.answers()
+		w.dies()
+		w.hours(54)
+		w.wantKept(r.Nonce, "ci is in use again")
+	})
+}
+
 // The guest is started and stopped again while the host takes long to mark it.
 func TestStartWhileGuestIsMarkedCounts(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {

@@ -79,7 +79,10 @@ func expectInBin(x signedop.Expect, seen op.Observed, setAside op.Nonce) signedo
 	return x
 }
 
-var errGone = errors.New("there is no such guest any more")
+var (
+	errGone = errors.New("there is no such guest any more")
+	errKept = errors.New("people have removed its protection")
+)
 
 // setAside puts the guest into the recycle bin. After a crash, the next leader repeats it.
 func (d *Desk) setAside(ctx context.Context, epoch uint64, h History) error {
@@ -95,6 +98,8 @@ func (d *Desk) setAside(ctx context.Context, epoch uint64, h History) error {
 	switch {
 	case errors.Is(err, errGone):
 		return d.release(ctx, epoch, h, byBin, h.name()+" was destroyed outside writ")
+	case errors.Is(err, errKept):
+		return d.release(ctx, epoch, h, byHand, h.name()+" is in use again, so it was kept")
 	case err != nil:
 		d.note(n, fmt.Sprintf("%s can't be put into the recycle bin yet: %v", h.name(), err))
 		return nil
@@ -139,6 +144,8 @@ func (d *Desk) mark(ctx context.Context, h History) (opID, node string, err erro
 	case h.marked(seen) && seen.Protection:
 		opID, err = d.setAsideBy(ctx, h)
 		return opID, seen.Node, err
+	case h.marked(seen) && stay.SetAside == nil: // one write has marked and protected it
+		return "", "", errKept
 	default:
 		if err = fitsBin(seen); err == nil && stay.SetAside != nil && !h.marked(seen) {
 			// People kept it after its destroy had failed. Marked again, it would be there without a request.
