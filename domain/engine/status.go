@@ -38,6 +38,14 @@ func (e *Engine) Ready() <-chan struct{} { return e.elector.Ready() }
 // Suspended returns the gravest reason why launching is stopped, or nil.
 func (e *Engine) Suspended() error { return e.suspension.Suspended() }
 
+// CheckClock compares the clock with the host's now, and then returns why launching is suspended, or nil.
+func (e *Engine) CheckClock(ctx context.Context) error {
+	if err := e.detector.CheckClock(ctx); err != nil {
+		return err
+	}
+	return e.Suspended()
+}
+
 // MarkUnsaved returns why the ledger's high-water mark can't be saved, or nil. Ops go on, because the host's
 // credentials reveal an old copy of the ledger, too.
 func (e *Engine) MarkUnsaved() error { return e.detector.Unsaved() }

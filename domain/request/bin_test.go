@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -1092,6 +1093,23 @@ func TestClockSetForwardDoesNotBringTheDayForward(t *testing.T) {
 		w.hours(3)
 		if w.host.Launched(r.Nonce) != 1 {
 			t.Error("it was not destroyed once the clock was right again")
+		}
+	})
+}
+
+// Once the clock is corrected, such a record would hide every start until its time.
+func TestClockSetForwardDoesNotRecordThatGuestStayedOff(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		r := w.recycle()
+		time.Sleep(25 * time.Hour)
+		synctest.Wait()
+		w.host.mu.Lock()
+		w.host.behind = 25 * time.Hour
+		w.host.mu.Unlock()
+		_ = w.desk.Tend(t.Context())
+		now, _ := w.host.Time(t.Context())
+		if stay, err := bin.Load(t.Context(), w.memory, r.SetAside); err != nil || stay.OffAt.After(now.Add(time.Minute)) {
+			t.Errorf("it is %s, and the record says that the guest was off until %s (%v)", now, stay.OffAt, err)
 		}
 	})
 }

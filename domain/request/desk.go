@@ -27,6 +27,8 @@ type Engine interface {
 	// WhileIdle calls do while no op has the target and no fence protects it. Otherwise it returns the reason.
 	WhileIdle(ctx context.Context, in op.Intent, do func()) error
 	Leadership() engine.LeadershipStatus
+	// CheckClock compares the clock with the host's now, and then returns why launching is suspended, or nil.
+	CheckClock(ctx context.Context) error
 }
 
 // A Host shows targets.

@@ -146,6 +146,11 @@ func (d *Desk) stillWaits(ctx context.Context, epoch uint64, h History, stay bin
 	case started != "":
 		return false, d.release(ctx, epoch, h, byBin, startedSince(h, started))
 	}
+	// The next check begins at the recorded time. If the clock has just been set forward, it would miss all starts until then.
+	if err := d.cfg.Engine.CheckClock(ctx); err != nil {
+		d.rest(n, binPause)
+		return false, unavailable("can't record that %s has stayed off: %v", h.name(), err)
+	}
 	_, err = bin.Confirm(ctx, d.cfg.Store, d.cfg.Clock, &bin.StayedOff{
 		SetAside: h.offRecord(), Node: seen.Node, Agent: d.cfg.Identity.Site.Agent, Instance: d.cfg.Identity.Instance, Epoch: epoch, At: began,
 	})
