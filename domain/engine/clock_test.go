@@ -134,6 +134,7 @@ func TestDelayedClockReadRaisesNoAlarm(t *testing.T) {
 		other.VMID, other.SMBIOSUUID = 106, "6d7f0f0e-7a3b-4d1c-9e2f-0a1b2c3d4e5f"
 		w.host.add(other)
 		first, second := signed(t, another("held up")), signed(t, order(other))
+		synctest.Wait() // or the engine's background work may be the next to read the clock
 		c.mu.Lock()
 		c.then = func() {
 			pass(10 * time.Second)
