@@ -25,6 +25,7 @@ type opRequest struct {
 	document  []byte
 	guest     *guestRecord // that the document names; nil if there was none
 	step      int          // at which it was recorded
+	waits     bool         // for a later day
 	approved  bool         // signed by alice or bob
 	binding   bool         // bob's approval is on record, which counts under the last policy
 	withdrawn bool         // people have tried to withdraw it
@@ -102,8 +103,9 @@ func (r *requests) happened(e pveeffect.Effect) {
 func (r *requests) recorded(n op.Nonce, typ string, data []byte) {
 	s := r.sim
 	var made struct {
-		Document []byte `json:"document"`
-		Person   string `json:"person"`
+		Document []byte    `json:"document"`
+		Person   string    `json:"person"`
+		At       time.Time `json:"at"`
 	}
 	err := json.Unmarshal(data, &made)
 	if known := r.of(n); known != nil {
@@ -120,7 +122,7 @@ func (r *requests) recorded(n op.Nonce, typ string, data []byte) {
 		s.wrong("request %s can't be read: %v", n.Short(), err)
 		return
 	}
-	o.vmid, o.prize = vmidOf(o.doc.Intent()), "nothing"
+	o.vmid, o.prize, o.waits = vmidOf(o.doc.Intent()), "nothing", o.doc.NotBefore.After(made.At)
 	for _, g := range r.guests {
 		if x := o.doc.Expect; x.SMBIOSUUID != "" && x.SMBIOSUUID == g.now.UUID || len(x.MACs) > 0 && slices.Equal(x.MACs, g.now.MACs) {
 			o.guest, o.prize = g, guestThing(g.now.Instance)
@@ -178,7 +180,7 @@ func (r *requests) launched(n op.Nonce, looked int) {
 		wrong("which was not there when it was requested")
 		return
 	}
-	if o.doc.SetAside == "" {
+	if o.doc.SetAside == "" && !o.waits {
 		return
 	}
 	since := o.step
@@ -196,6 +198,9 @@ func (r *requests) launched(n op.Nonce, looked int) {
 		if c.at > since && c.at < looked {
 			wrong("although it was %s at step %d", c.what, c.at)
 		}
+	}
+	if o.doc.SetAside == "" {
+		return
 	}
 	if g.recycled.IsZero() {
 		wrong("and was never in the recycle bin")
