@@ -24,7 +24,7 @@ const (
 	// lookEvery is the interval between looks. Each takes one call for each node, and three others.
 	lookEvery = 30 * time.Second
 	// recordAfter is the number of tasks on a node after which the progress is recorded. It is well below the 450 tasks
-	// that a node remembers at least, so a short restart leaves no gap.
+	// that a node usually remembers, so a short restart leaves no gap.
 	recordAfter = 100
 	// maxReports is the number of reports after which the progress is recorded.
 	maxReports = 1000
