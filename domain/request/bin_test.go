@@ -591,9 +591,26 @@ func TestNewRequestDoesNotHideAStart(t *testing.T) {
 		w.hours(30)
 		w.use()
 		time.Sleep(time.Hour)
+		w.bin.change(func(b *fakeBin) { b.tasks.slow = true })
 		r := w.ask()
 		w.calm()
+		w.bin.change(func(b *fakeBin) { b.tasks.slow = false })
+		w.hours(3)
 		w.wantKept(r.Nonce, "ci was started")
+	})
+}
+
+// The people who request it again have looked at the guest.
+func TestNewRequestReplacesLostTasks(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.recycle()
+		w.bin.change(func(b *fakeBin) { b.kept = 12 * time.Hour })
+		w.hours(54)
+		r := w.recycle()
+		w.hours(3)
+		if w.host.Launched(r.Nonce) != 1 {
+			t.Errorf("it wasn't destroyed: %+v", w.inBin())
+		}
 	})
 }
 

@@ -41,7 +41,7 @@ type Host interface {
 	// Running returns for the VMID of each guest whether it is running.
 	Running(ctx context.Context) (map[int]bool, error)
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. The target
-	// names the node where the guest was then. It returns an error if it can't find out.
+	// names the node where the guest was then. It returns an error if it can't find out, such as host.ErrTasksMissing.
 	Started(ctx context.Context, target op.Target, since time.Time) (string, error)
 	// FindBackup is a [host.FindBackup].
 	FindBackup(ctx context.Context, q host.BackupQuery) (*op.BackupSeen, string, error)

@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -330,6 +329,7 @@ type tasks struct {
 	starts map[int]time.Time
 	on     string // the node of those starts; empty: the guest's own
 	lost   bool   // the history
+	slow   bool   // older tasks can't be read in time
 	// kept is how far the history goes back; 0: to the beginning.
 	kept time.Duration
 }
@@ -355,7 +355,9 @@ func (h *fakeHost) Started(_ context.Context, t op.Target, since time.Time) (str
 	defer h.tasks.mu.Unlock()
 	switch at, started := h.tasks.starts[t.Guest.VMID]; {
 	case h.tasks.lost, h.tasks.kept > 0 && time.Since(since) > h.tasks.kept:
-		return "", errors.New("the task history is lost")
+		return "", host.ErrTasksMissing
+	case h.tasks.slow && time.Since(since) > time.Hour:
+		return "", context.DeadlineExceeded
 	case h.tasks.on != "" && h.See(t.Guest.VMID).Node == t.Node:
 		return "", nil // only that node was asked
 	case started && !at.Before(since):

@@ -3,12 +3,14 @@ package request
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -129,7 +131,7 @@ func (d *Desk) stillWaits(ctx context.Context, epoch uint64, h History, stay bin
 		before.Node = stay.Node
 	}
 	started, err := d.cfg.Host.Started(ctx, before, since)
-	if err != nil && h.Made.At.After(since) {
+	if errors.Is(err, host.ErrTasksMissing) && h.Made.At.After(since) {
 		// The people who requested it again have looked at the guest.
 		since = h.Made.At
 		started, err = d.cfg.Host.Started(ctx, h.Order.Target, since)

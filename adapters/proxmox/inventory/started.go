@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -48,11 +49,11 @@ func (h *Cluster) Started(ctx context.Context, target op.Target, since time.Time
 		return "", err
 	}
 	if _, member := state.Online[target.Node]; !member {
-		return "", fmt.Errorf("the guest was migrated, and node %s, where it may have run, has left the cluster", target.Node)
+		return "", fmt.Errorf("%w: the guest was migrated, and node %s, where it may have run, has left the cluster", host.ErrTasksMissing, target.Node)
 	}
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
 		if !state.Online[node] {
-			return "", fmt.Errorf("the guest was migrated, and node %s, where it may have run, is off", node)
+			return "", fmt.Errorf("%w: the guest was migrated, and node %s, where it may have run, is off", host.ErrTasksMissing, node)
 		}
 		if started, _, err := h.StartedOn(ctx, node, vmid, since); err != nil || started != "" {
 			return started, err
@@ -90,7 +91,7 @@ func (h *Cluster) StartedOn(ctx context.Context, node string, vmid int, since ti
 		moved = moved || strings.HasSuffix(u.Type, "migrate")
 	})
 	if err == nil && started == "" && !reaches && (rows >= rowsKept || size >= bytesKept) { // a shorter history was never cut off
-		err = fmt.Errorf("the task history of node %s doesn't reach back to %s", node, since.UTC().Format(time.RFC3339))
+		err = fmt.Errorf("%w: the history of node %s doesn't reach back to %s", host.ErrTasksMissing, node, since.UTC().Format(time.RFC3339))
 	}
 	return started, moved, err
 }

@@ -1,6 +1,7 @@
 package inventory_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
+	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -49,7 +51,9 @@ func TestStartedMissesNoStart(t *testing.T) {
 			raw.On("GET /cluster/status", proxmoxtest.Data("["+strings.Join(status, ",")+"]"))
 			got, err := raw.Host().Started(t.Context(), proxmoxtest.Target(op.QEMU, 105), since)
 			if err != nil {
-				got = err.Error()
+				if got = err.Error(); !errors.Is(err, host.ErrTasksMissing) {
+					t.Errorf("got %v, want ErrTasksMissing", err)
+				}
 			}
 			if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 				t.Errorf("got %q, want %q", got, c.want)

@@ -116,6 +116,9 @@ var ErrNoExecutor = errors.New("no executor")
 // ErrClassNotSupported means that the class has no executor here.
 var ErrClassNotSupported = errors.New("this service has no executor for the class")
 
+// ErrTasksMissing means that the host answers, but can't show all tasks of a period.
+var ErrTasksMissing = errors.New("tasks are missing")
+
 // A DefiniteError proves that the host started nothing for a request and never will.
 type DefiniteError struct {
 	Err       error
