@@ -77,7 +77,9 @@ const cannotGo = 10 * time.Minute
 // OfRecycled returns the notices about a guest in the recycle bin: when it is put there, a day before it is destroyed, and
 // if it can't be.
 func OfRecycled(r request.Recycled, now time.Time) []Notice {
-	if r.Since.IsZero() || r.State == request.StateWithdrawn {
+	overdue := now.After(r.NotBefore.Add(cannotGo))
+	// A guest also stays if writ itself has withdrawn the request, because the gate refuses it.
+	if r.Since.IsZero() || r.State == request.StateWithdrawn && (r.EndedBy != "" || !overdue) {
 		return nil
 	}
 	name := r.Name
@@ -95,8 +97,8 @@ func OfRecycled(r request.Recycled, now time.Time) []Notice {
 	all := []Notice{about("in", r.Since, fmt.Sprintf("%s is in the recycle bin until %s", name, clockTime(r.NotBefore)), fmt.Sprintf("%s says: “%s”", asker(r.Request), r.Cause))}
 	dayBefore := r.NotBefore.Add(-24 * time.Hour)
 	switch {
-	case now.After(r.NotBefore.Add(cannotGo)):
-		why := cmp.Or(r.Missing, r.Why, "It is approved, and hasn't run yet.")
+	case overdue && (r.Missing != "" || r.Why != ""): // without a reason it may only be late, such as after an outage
+		why := cmp.Or(r.Missing, r.Why)
 		if r.Missing != "" && r.NoBackup {
 			why += "\n" + r.Why
 		}

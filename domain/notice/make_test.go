@@ -71,6 +71,7 @@ func TestNoticesOfTheRecycleBin(t *testing.T) {
 			r.Missing, r.NoBackup, r.Why = "1 more person must sign", true, "old-shop has no backup"
 		}, []string{"old-shop is in", "old-shop can't be destroyed"}},
 		"being kept":          {day.Add(-time.Hour), func(r *request.Recycled) { r.State = request.StateWithdrawn }, nil},
+		"kept after its day":  {day.Add(time.Hour), func(r *request.Recycled) { r.State, r.EndedBy, r.Why = request.StateWithdrawn, "bob", "needed" }, nil},
 		"there for few hours": {day.Add(-time.Hour), func(r *request.Recycled) { r.Since = day.Add(-5 * time.Hour) }, []string{"old-shop is in"}},
 	} {
 		there := guest(c.change)

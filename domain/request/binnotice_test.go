@@ -1,0 +1,69 @@
+package request_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/domain/notice"
+)
+
+// stays returns the text of the notice that guest 105 can't be destroyed; empty if there is none.
+func (w *world) stays() string {
+	w.t.Helper()
+	if r := w.inBin(); r != nil {
+		for _, n := range notice.OfRecycled(*r, time.Now()) {
+			if strings.HasSuffix(n.ID, "-stays") {
+				return n.Text
+			}
+		}
+	}
+	return ""
+}
+
+// The next leader can send notices before it has tended the requests.
+func TestNoNoticeThatGuestStaysRightBeforeItIsDestroyed(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		r := w.recycle()
+		w.hours(45)
+		time.Sleep(time.Until(r.NotBefore.Add(time.Hour)))
+		w.dies()
+		if got := w.stays(); got != "" {
+			t.Errorf("people are notified that it stays: %s", got)
+		}
+		w.calm()
+		if w.host.Launched(r.Nonce) != 1 {
+			t.Errorf("got %+v, want it destroyed", w.inBin())
+		}
+	})
+}
+
+func TestNoticeSaysWhyGuestStays(t *testing.T) {
+	for why, change := range map[string]func(*world){
+		"the gate refuses it": func(w *world) {
+			w.policy.Roles["operator"].Allow[0].On.VMIDs = []string{"900"}
+			w.enforce(w.service)
+		},
+		"expired before it could run": func(w *world) {
+			w.undo("14d")
+			w.enforce(w.service)
+		},
+	} {
+		t.Run(why, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.recycle()
+				w.hours(3)
+				change(w)
+				first := ""
+				for range 32 { // only the first notice is sent
+					if w.hours(3); first == "" {
+						first = w.stays()
+					}
+				}
+				if !strings.Contains(first, why) {
+					t.Errorf("got the notice %q about %+v", first, w.inBin().Why)
+				}
+			})
+		})
+	}
+}
