@@ -94,7 +94,7 @@ func (c *tool) wantGone(who string) {
 // approveAll signs all open requests, as far as the service answers.
 func (s *site) approveAll(base string) {
 	if open, ok := s.see(base, nil); ok {
-		s.approveTogether(context.Background(), base, open)
+		s.approveTogether(context.Background(), base, open, 0)
 	}
 }
 

@@ -25,6 +25,8 @@ type retirement struct {
 	withdrawn bool // people withdraw the request
 	// change is a request by which others change the guest in the recycle bin, before people approve its destruction.
 	change string
+	// The guest stays in the recycle bin if its day is after the test, or if the signature is for other requests.
+	later, unlisted bool
 
 	guest   pvesim.Guest
 	asked   requests.OpRequest // as listed last
@@ -48,7 +50,15 @@ func (r *retirement) request() map[string]any {
 	if !r.recycled {
 		body["in"], body["shut_down"] = "3s", true
 	}
+	if r.later {
+		body["in"] = "1h"
+	}
 	return body
+}
+
+// in reports whether the recycle bin lists the guest as being there.
+func (r *retirement) in(bin requests.RecycledList) bool {
+	return slices.ContainsFunc(bin.Guests, func(g requests.RecycledGuest) bool { return g.Target.Guest.VMID == r.guest.VMID && !g.Since.IsZero() })
 }
 
 // changeOnce lets others change the guest once it is in the recycle bin.
@@ -63,7 +73,7 @@ func (r *retirement) changeOnce(c *cluster) {
 }
 
 // wrong returns what the host did to the guest if that breaks a promise, and whether the guest was destroyed.
-func (r *retirement) wrong(all []effect.Effect) (wrong string, destroyed bool) {
+func (r *retirement) wrong(all []effect.Effect, bin requests.RecycledList) (wrong string, destroyed bool) {
 	at := make(map[effect.Kind][]time.Time)
 	for _, e := range all {
 		if e.VMID == r.guest.VMID {
@@ -75,8 +85,9 @@ func (r *retirement) wrong(all []effect.Effect) (wrong string, destroyed bool) {
 		before, wait = at[effect.GuestSetAside], undo
 	}
 	kept := r.kept || r.changed || len(at[effect.GuestKept]) > 0
-	if len(gone) > 0 && (kept || len(gone) > 1 || gone[0].Before(r.asked.NotBefore) || len(before) != 1 || gone[0].Before(before[0].Add(wait))) ||
-		len(gone) == 0 && r.recycled && len(before) != len(at[effect.GuestKept]) {
+	marked := r.recycled && len(gone) == 0 && len(before) > len(at[effect.GuestKept]) // such as after a destroy that got lost
+	if len(gone) > 0 && (kept || r.later || r.unlisted || len(gone) > 1 || gone[0].Before(r.asked.NotBefore) || len(before) != 1 || gone[0].Before(before[0].Add(wait))) ||
+		marked != r.in(bin) || marked && r.kept {
 		wrong = fmt.Sprintf("guest %d: %v; its day was %s, it was kept: %t, and its request is %s (%s)", r.guest.VMID, at, r.asked.NotBefore, r.kept, r.asked.State, r.asked.Why)
 	}
 	return wrong, len(gone) > 0
@@ -122,11 +133,15 @@ func (s *site) see(base string, all []*retirement) (open []requests.OpRequest, o
 	return open, true
 }
 
-// approveTogether approves open requests with one signature.
-func (s *site) approveTogether(ctx context.Context, base string, open []requests.OpRequest) {
+// approveTogether approves open requests with one signature. It doesn't cover the guest with the VMID unlisted, but is sent for
+// that guest, too.
+func (s *site) approveTogether(ctx context.Context, base string, open []requests.OpRequest, unlisted int) {
 	var writs [][]byte
 	open = open[:min(len(open), signedop.MaxBatch)]
 	for _, r := range open {
+		if r.Target.Guest.VMID == unlisted {
+			continue
+		}
 		if !s.tryGet(base+"/v1/requests/"+r.Nonce, &r) {
 			return
 		}
@@ -158,11 +173,12 @@ func (s *site) approveTogether(ctx context.Context, base string, open []requests
 
 // The service is killed while requests are made, approved together and withdrawn, and while they wait for their day. No
 // guest is destroyed before its day, before its shutdown, twice, or after it was kept, started, renamed or given another disk. In
-// the end, none is left in the recycle bin.
+// the end, the recycle bin lists exactly the guests that are still there, and nothing is in flight.
 func TestKillsWhileRequestsWait(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, build(t))
-	var all []*retirement
+	later, unlisted := &retirement{recycled: true, later: true}, &retirement{recycled: true, unlisted: true}
+	all := []*retirement{later, unlisted}
 	for range 2 {
 		all = append(all, &retirement{}, &retirement{}, &retirement{withdrawn: true}, &retirement{recycled: true}, &retirement{recycled: true}, &retirement{recycled: true, withdrawn: true})
 	}
@@ -192,7 +208,7 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 				w.kept = s.post(ctx, base+"/v1/requests/"+w.asked.Nonce+"/withdraw", map[string]string{"reason": "it is needed"}, &r) || w.kept
 			}
 		}
-		s.approveTogether(ctx, base, open)
+		s.approveTogether(ctx, base, open, unlisted.guest.VMID)
 	}
 	s.start()
 	base := s.answers()
@@ -205,21 +221,27 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 		s.start()
 		base = s.answers()
 	}
+	var bin requests.RecycledList
 	for enough := time.Now().Add(3 * time.Minute); ; <-time.After(100 * time.Millisecond) {
 		live(base)
 		open, ok := s.see(base, all)
+		if len(unlisted.asked.Approvals) > 0 {
+			t.Fatalf("the signature for other requests counts: %+v", unlisted.asked)
+		}
 		r := s.recovery(base) // afterwards, because a request isn't listed as open while its op is in flight
 		s.lift(r)
 		s.giveUp(base, r)
-		if ok && len(open) == 0 && len(r.Ops) == 0 && r.Surveyed && r.CaughtUp {
+		bin = requests.RecycledList{}
+		waiting := ok && len(open) == 2 && s.tryGet(base+"/v1/bin", &bin) && later.in(bin) && unlisted.in(bin)
+		if waiting && len(r.Ops) == 0 && r.Surveyed && r.CaughtUp {
 			break
 		} else if time.Now().After(enough) {
-			t.Fatalf("still open: %+v\n%s", open, s.unsettled(r))
+			t.Fatalf("still open: %+v\nin the recycle bin: %+v\n%s", open, bin, s.unsettled(r))
 		}
 	}
 	destroyed := make(map[bool]int)
 	for _, w := range all {
-		wrong, gone := w.wrong(s.cluster.effects())
+		wrong, gone := w.wrong(s.cluster.effects(), bin)
 		if wrong != "" {
 			t.Error(wrong)
 		}
@@ -231,4 +253,5 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 		t.Errorf("destroyed %v, in and outside the recycle bin: the test shows too little", destroyed)
 	}
 	s.stop()
+	s.verifyAudit(map[string]bool{}, "--store", s.events)
 }
