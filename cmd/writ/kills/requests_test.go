@@ -24,7 +24,8 @@ type retirement struct {
 	recycled  bool
 	withdrawn bool // people withdraw the request
 	// change is a request by which others change the guest in the recycle bin, before people approve its destruction.
-	change string
+	change    string
+	whileDown bool // they do so while the service is down
 	// The guest stays in the recycle bin if its day is after the test, or if the signature is for other requests.
 	later, unlisted bool
 
@@ -172,19 +173,22 @@ func (s *site) approveTogether(ctx context.Context, base string, open []requests
 }
 
 // The service is killed while requests are made, approved together and withdrawn, and while they wait for their day. No
-// guest is destroyed before its day, before its shutdown, twice, or after it was kept, started, renamed or given another disk. In
-// the end, the recycle bin lists exactly the guests that are still there, and nothing is in flight.
+// guest is destroyed before its day, before its shutdown, twice, or after it was kept, started, renamed or given another disk, even
+// while the service was down. In the end, the recycle bin lists exactly the guests that are still there, and nothing is in flight.
 func TestKillsWhileRequestsWait(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, build(t))
 	later, unlisted := &retirement{recycled: true, later: true}, &retirement{recycled: true, unlisted: true}
 	all := []*retirement{later, unlisted}
+	var whileDown []*retirement
 	for range 2 {
 		all = append(all, &retirement{}, &retirement{}, &retirement{withdrawn: true}, &retirement{recycled: true}, &retirement{recycled: true}, &retirement{recycled: true, withdrawn: true})
 	}
 	for _, change := range []string{"POST status/start", "PUT config?name=other", "PUT config?scsi1=local-lvm:1"} {
 		all = append(all, &retirement{recycled: true, change: change})
+		whileDown = append(whileDown, &retirement{recycled: true, change: change, whileDown: true})
 	}
+	all = append(all, whileDown...)
 	for i, w := range all {
 		w.guest = pvesim.Guest{Node: s.cluster.node(i), Disks: []string{"local-lvm:1"}, MACs: []string{""}, Running: !w.recycled}
 		if w.recycled {
@@ -203,7 +207,9 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 				s.post(ctx, base+"/v1/requests", w.request(), &r)
 			case w.change != "" && !w.changed:
 				open = slices.DeleteFunc(open, func(r requests.OpRequest) bool { return r.Nonce == w.asked.Nonce })
-				w.changeOnce(s.cluster)
+				if !w.whileDown {
+					w.changeOnce(s.cluster)
+				}
 			case (w.withdrawn || w.halved || w.changed && time.Since(w.asked.NotBefore) > 3*time.Second) && w.asked.State == "open":
 				w.kept = s.post(ctx, base+"/v1/requests/"+w.asked.Nonce+"/withdraw", map[string]string{"reason": "it is needed"}, &r) || w.kept
 			}
@@ -222,23 +228,37 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 		base = s.answers()
 	}
 	var bin requests.RecycledList
-	for enough := time.Now().Add(3 * time.Minute); ; <-time.After(100 * time.Millisecond) {
-		live(base)
-		open, ok := s.see(base, all)
-		if len(unlisted.asked.Approvals) > 0 {
-			t.Fatalf("the signature for other requests counts: %+v", unlisted.asked)
-		}
-		r := s.recovery(base) // afterwards, because a request isn't listed as open while its op is in flight
-		s.lift(r)
-		s.giveUp(base, r)
-		bin = requests.RecycledList{}
-		waiting := ok && len(open) == 2 && s.tryGet(base+"/v1/bin", &bin) && later.in(bin) && unlisted.in(bin)
-		if waiting && len(r.Ops) == 0 && r.Surveyed && r.CaughtUp {
-			break
-		} else if time.Now().After(enough) {
-			t.Fatalf("still open: %+v\nin the recycle bin: %+v\n%s", open, bin, s.unsettled(r))
+	// rest returns once nothing is left to do, except for these guests in the recycle bin.
+	rest := func(waiters ...*retirement) {
+		for enough := time.Now().Add(3 * time.Minute); ; <-time.After(100 * time.Millisecond) {
+			live(base)
+			open, ok := s.see(base, all)
+			if len(unlisted.asked.Approvals) > 0 {
+				t.Fatalf("the signature for other requests counts: %+v", unlisted.asked)
+			}
+			r := s.recovery(base) // afterwards, because a request isn't listed as open while its op is in flight
+			s.lift(r)
+			s.giveUp(base, r)
+			bin = requests.RecycledList{}
+			waiting := ok && len(open) == len(waiters) && s.tryGet(base+"/v1/bin", &bin) &&
+				!slices.ContainsFunc(waiters, func(w *retirement) bool { return !w.in(bin) })
+			if waiting && len(r.Ops) == 0 && r.Surveyed && r.CaughtUp {
+				return
+			} else if time.Now().After(enough) {
+				t.Fatalf("still open: %+v\nin the recycle bin: %+v\n%s", open, bin, s.unsettled(r))
+			}
 		}
 	}
+	rest(append(whileDown, later, unlisted)...)
+	s.kill()
+	for _, w := range whileDown {
+		if w.changeOnce(s.cluster); !w.changed {
+			t.Fatalf("guest %d isn't protected", w.guest.VMID)
+		}
+	}
+	s.start()
+	base = s.answers()
+	rest(later, unlisted)
 	destroyed := make(map[bool]int)
 	for _, w := range all {
 		wrong, gone := w.wrong(s.cluster.effects(), bin)
