@@ -111,7 +111,7 @@ func (w *world) beset(one *sent, l *op.Launching) {
 		request.ClientGone = true
 		w.inject(request, lasts)
 	case n < 53:
-		request.Kind, request.Unlisted = fault.ActiveLock, d.per1000(500)
+		request.Kind, request.Unlisted = fault.ActiveLock, d.per1000(500) && w.sim.requests == nil // they need the tasks
 		w.inject(request, lasts)
 	case n < 56:
 		request.Kind, request.After = fault.Cut, true
@@ -157,7 +157,7 @@ func (w *world) fate() {
 		}
 		request(f)
 	case 3:
-		request(fault.Fault{Kind: fault.ActiveLock, Unlisted: r.per1000(500)})
+		request(fault.Fault{Kind: fault.ActiveLock, Unlisted: r.per1000(500) && s.requests == nil})
 	case 4:
 		request(fault.Fault{Kind: fault.Answer, Status: []int{595, 596, 502, 503}[r.upTo(4)]})
 	case 5:
