@@ -75,14 +75,20 @@ func TestKillsWhileClientsChange(t *testing.T) {
 	if err := report.AddChanges(t.Context(), changefiles.At(folder).Copy); err != nil || len(report.Findings) > 0 {
 		t.Fatalf("an audit finds %+v, %v", report.Findings, err)
 	}
-	page, err := changefiles.At(folder).List(t.Context(), change.Query{Limit: 1_000_000})
-	if err != nil || page.Next != 0 {
-		t.Fatal(page.Next, err)
+	var changes []change.Change
+	for q := (change.Query{Limit: 1000}); ; {
+		page, err := changefiles.At(folder).List(t.Context(), q)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if changes, q.After = append(changes, page.Changes...), page.Next; q.After == 0 {
+			break
+		}
 	}
 	unknown := 0
 	for i, path := range paths {
 		var recorded, old []string
-		for _, c := range slices.Backward(page.Changes) {
+		for _, c := range slices.Backward(changes) {
 			if c.Path != path {
 				continue
 			}
@@ -111,5 +117,5 @@ func TestKillsWhileClientsChange(t *testing.T) {
 			t.Errorf("%s was never changed", path)
 		}
 	}
-	t.Logf("%d changes, %d without a result", len(page.Changes), unknown)
+	t.Logf("%d changes, %d without a result", len(changes), unknown)
 }
