@@ -50,7 +50,8 @@ func overdue(ctx context.Context, root *cobra.Command, args []string) <-chan str
 	if cmd, _, err := root.Find(args); err == nil && slices.Contains([]string{"serve", "eventstore", "pvesim", "demo"}, cmd.Name()) {
 		return late
 	}
-	context.AfterFunc(ctx, func() { time.AfterFunc(unwindTime, func() { close(late) }) })
+	wait := unwindTime
+	context.AfterFunc(ctx, func() { time.AfterFunc(wait, func() { close(late) }) })
 	return late
 }
 

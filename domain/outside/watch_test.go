@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,8 +29,11 @@ const remembers = 450 // tasks of a node
 
 // A world is a cluster of two nodes, and a ledger.
 type world struct {
+	clocktest.Clock
+
 	t      *testing.T
 	store  *storetest.Faulty
+	mu     sync.Mutex // held by the watcher, except while it waits
 	guests map[int]outside.Guest
 	hidden map[int]bool              // guests that the token may not see
 	tasks  map[string][]outside.Task // ended ones by node, oldest first; without a target: such as a backup
@@ -50,6 +54,21 @@ func newWorld(t *testing.T) *world {
 		w.guests[vmid] = outside.Guest{Guest: op.Guest{Type: op.QEMU, VMID: vmid}, Node: "pve1", Name: name}
 	}
 	return w
+}
+
+func (w *world) Wait(ctx context.Context, d time.Duration) error {
+	w.mu.Unlock()
+	defer w.mu.Lock()
+	return w.Clock.Wait(ctx, d)
+}
+
+// after changes the world later, between two looks.
+func (w *world) after(d time.Duration, change func()) {
+	time.AfterFunc(d, func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		change()
+	})
 }
 
 func (w *world) NodesOn(context.Context) (map[string]bool, error) {
@@ -129,8 +148,10 @@ func (w *world) watches(d time.Duration) {
 	w.t.Helper()
 	ctx, stop := context.WithTimeout(w.t.Context(), d)
 	defer stop()
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	outside.New(outside.Config{
-		Identity: ledger.Identity{Instance: "i-1"}, Store: w.store, Clock: clocktest.Clock{}, Host: w, Expected: []string{"ci@pve!runner"},
+		Identity: ledger.Identity{Instance: "i-1"}, Store: w.store, Clock: w, Host: w, Expected: []string{"ci@pve!runner"},
 		Ordered: func(_ context.Context, t outside.Task) (bool, error) {
 			if t.UPID != "" && t.UPID == w.fails {
 				w.fails = ""
@@ -209,7 +230,7 @@ func TestReportsWhatOthersDestroy(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			in(t, func(w *world) {
-				time.AfterFunc(10*time.Minute-time.Second, func() { c.do(w) })
+				w.after(10*time.Minute-time.Second, func() { c.do(w) })
 				w.watches(time.Hour)
 				w.wants(c.want...)
 			})
@@ -220,10 +241,10 @@ func TestReportsWhatOthersDestroy(t *testing.T) {
 // A restore takes a while, and its new guest is listed from the beginning.
 func TestRestoredGuestReplacesNothing(t *testing.T) {
 	in(t, func(w *world) {
-		time.AfterFunc(10*time.Minute-time.Second, func() {
+		w.after(10*time.Minute-time.Second, func() {
 			began := time.Now().UTC()
 			w.guests[200] = outside.Guest{Guest: op.Guest{Type: op.QEMU, VMID: 200}, Node: "pve1"}
-			time.AfterFunc(20*time.Minute, func() {
+			w.after(20*time.Minute, func() {
 				w.ends("pve1", outside.Task{User: "bob@pve", Target: guest(200), Restores: true, Began: began})
 			})
 		})
@@ -235,12 +256,12 @@ func TestRestoredGuestReplacesNothing(t *testing.T) {
 // If a clone or restore fails, the host removes the new guest again.
 func TestFailedCreationDestroysNothing(t *testing.T) {
 	in(t, func(w *world) {
-		time.AfterFunc(10*time.Minute-time.Second, func() {
+		w.after(10*time.Minute-time.Second, func() {
 			w.guests[200] = outside.Guest{Guest: op.Guest{Type: op.QEMU, VMID: 200}, Node: "pve1", Unfinished: true}
 			g := w.guests[100]
 			g.Unfinished = true // a backup is restored over it
 			w.guests[100] = g
-			time.AfterFunc(20*time.Minute, func() {
+			w.after(20*time.Minute, func() {
 				delete(w.guests, 200)
 				w.ends("pve1", outside.Task{User: "bob@pve", Target: guest(100), Restores: true})
 			})
@@ -264,8 +285,8 @@ func TestTasksOfAllNodesAreJudgedInOrder(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			for range 8 { // nodes are read in any order
 				in(t, func(w *world) {
-					time.AfterFunc(10*time.Minute-2*time.Second, func() { c.leaves(w) })
-					time.AfterFunc(10*time.Minute-time.Second, func() {
+					w.after(10*time.Minute-2*time.Second, func() { c.leaves(w) })
+					w.after(10*time.Minute-time.Second, func() {
 						w.guests[100] = outside.Guest{Guest: *there.Guest, Node: "pve2"}
 						w.ends("pve2", outside.Task{User: "bob@pve", Target: there, Restores: true})
 					})
@@ -345,7 +366,7 @@ func TestReportsOnceDespiteLostAnswers(t *testing.T) {
 			t.Run(fmt.Sprint(fault, nth), func(t *testing.T) {
 				in(t, func(w *world) {
 					w.store.OnAppend = storetest.FailNth(nth, fault)
-					time.AfterFunc(10*time.Minute-time.Second, func() { w.destroys("root@pam", 100); w.destroys("root@pam", 101) })
+					w.after(10*time.Minute-time.Second, func() { w.destroys("root@pam", 100); w.destroys("root@pam", 101) })
 					w.watches(time.Hour)
 					w.watches(time.Hour)
 					w.wants("qemu 100", "qemu 101")
@@ -358,7 +379,7 @@ func TestReportsOnceDespiteLostAnswers(t *testing.T) {
 // The progress that is recorded must not separate a task from its report.
 func TestInterruptedLookReportsOnce(t *testing.T) {
 	in(t, func(w *world) {
-		time.AfterFunc(10*time.Minute-time.Second, func() {
+		w.after(10*time.Minute-time.Second, func() {
 			w.destroys("root@pam", 100)
 			w.fails = w.destroys("root@pam", 101)
 			w.busy("pve2", 200)

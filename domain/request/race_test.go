@@ -38,6 +38,7 @@ func (w *world) agree(t *testing.T, n op.Nonce) request.State {
 // slow makes appends take random times, and loses some answers.
 func (w *world) slow(s *service, rng *rand.Rand) {
 	var mu sync.Mutex
+	rng = rand.New(rand.NewPCG(rng.Uint64(), 1)) // the caller keeps using its own
 	s.store.Change(func(f *storetest.Faulty) {
 		f.Before = func(storetest.AppendCall) {
 			mu.Lock()

@@ -71,6 +71,7 @@ func TestHungHostLeavesOutcomeUnknown(t *testing.T) {
 				r := relay.New(relay.Config{Host: &url.URL{Scheme: "http", Host: "pve1"}, Transport: transport, Log: slog.New(slog.DiscardHandler)})
 				w, began := httptest.NewRecorder(), time.Now()
 				r.ServeHTTP(w, httptest.NewRequest(c.method, "/api2/json/nodes", strings.NewReader(strings.Repeat("x", c.size))))
+				synctest.Wait()
 				if took := time.Since(began); w.Code != 596 || w.Body.Len() > 0 || took != c.after || requests != 1 {
 					t.Errorf("after %s: %d %s, and the host got %d requests", took, w.Code, w.Body, requests)
 				}

@@ -437,7 +437,7 @@ func TestACrashRunsNoIntentionTwice(t *testing.T) {
 							}
 							f.After = func(storetest.AppendCall, eventstore.Appended, error) {
 								if appends >= n {
-									s.Store.Cut()
+									f.Cut()
 								}
 							}
 						})

@@ -204,8 +204,9 @@ func (l *life) ask(vmid int) {
 	}
 	l.asked = append(l.asked, a)
 	first := l.number(len(l.services))
+	services := slices.Concat(l.services[first:], l.services[:first])
 	l.asking.Go(func() {
-		for _, s := range slices.Concat(l.services[first:], l.services[:first]) {
+		for _, s := range services {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			_, err := s.Desk.Order(ctx, a)
 			cancel()
