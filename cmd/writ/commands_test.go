@@ -113,6 +113,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"recovery sign 00000000 --verdict ok":   `--verdict: "ok" is neither succeeded nor failed`,
 		"serve --grace soon":                    `--grace "soon" is not a duration such as 5m, 12h, 14d or 2w`,
 		"request --in 2weeks":                   `--in "2weeks" is not a duration such as 5m, 12h, 14d or 2w`,
+		"request --qemu 110-105":                "a range begins with the lower VMID: write 105-110",
 		"changes ls --from 24.12.2026":          `--from "24.12.2026": not a time such as 2026-11-23 or`,
 		"keep 101":                              "writ keep takes the guest's number as --qemu 101, or --lxc 101 for a container",
 		"changes ls --outcome finished":         `--outcome "finished" is none of running, done,`,

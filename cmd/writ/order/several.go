@@ -57,7 +57,10 @@ func (g *guestsFlag) Set(text string) error {
 		}
 		first, _ := strconv.Atoi(from) // they match the form
 		last, _ := strconv.Atoi(to)
-		if last < first || last-first >= signedop.MaxBatch {
+		if last < first {
+			return fmt.Errorf("a range begins with the lower VMID: write %d-%d", last, first)
+		}
+		if last-first >= signedop.MaxBatch {
 			return fmt.Errorf("%s is not a range of at most %d guests", item, signedop.MaxBatch)
 		}
 		for vmid := first; vmid <= last; vmid++ {
