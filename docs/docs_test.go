@@ -119,6 +119,26 @@ func TestPeopleFindProxmoxPage(t *testing.T) {
 	}
 }
 
+// Without these statements, people would miss undo, or rely on more than writ does.
+func TestDocsStateWhatPeopleMustKnow(t *testing.T) {
+	for page, patterns := range map[string][]string{
+		"../README.md":  {`\A# writ\n\n(?:.+\n)*.*undo`}, // in the first paragraph
+		"security.md":   {`deleted through a guest's configuration leaves no task`},
+		"agents.md":     {`claude mcp add`, `codex mcp add`, `writ doctor --bypass`},
+		"collectors.md": {`\n## rsyslog\n`, `\n## Fluent Bit\n`},
+	} {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, pattern := range patterns {
+			if !regexp.MustCompile(pattern).Match(text) {
+				t.Errorf("%s doesn't match %s", page, pattern)
+			}
+		}
+	}
+}
+
 // hasHeading reports whether a page has the heading of an anchor.
 func hasHeading(t *testing.T, page, anchor string) bool {
 	t.Helper()
