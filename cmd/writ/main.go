@@ -50,7 +50,7 @@ func overdue(ctx context.Context, root *cobra.Command, args []string) <-chan str
 	if cmd, _, err := root.Find(args); err == nil && slices.Contains([]string{"serve", "eventstore", "pvesim", "demo"}, cmd.Name()) {
 		return late
 	}
-	wait := unwindTime
+	wait := unwindTime // the interrupt can come after a test has changed it
 	context.AfterFunc(ctx, func() { time.AfterFunc(wait, func() { close(late) }) })
 	return late
 }

@@ -38,7 +38,7 @@ type Host interface {
 	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
 	Facts(ctx context.Context, target op.Target) (op.Facts, error)
 	Plan(ctx context.Context, in op.Intent) (op.Plan, error)
-	// Running returns for the VMID of each guest whether it is running.
+	// Running maps the VMID of each guest to whether it is running.
 	Running(ctx context.Context) (map[int]bool, error)
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. The target
 	// names the node where the guest was then. It returns an error if it can't find out, such as host.ErrTasksMissing.

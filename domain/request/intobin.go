@@ -144,7 +144,7 @@ func (d *Desk) mark(ctx context.Context, h History) (opID, node string, err erro
 	case h.marked(seen) && seen.Protection:
 		opID, err = d.setAsideBy(ctx, h)
 		return opID, seen.Node, err
-	case h.marked(seen) && stay.SetAside == nil: // one write has marked and protected it
+	case h.marked(seen) && stay.SetAside == nil: // the write that marked it also protected it, so people removed that
 		return "", "", errKept
 	default:
 		if err = fitsBin(seen); err == nil && stay.SetAside != nil && !h.marked(seen) {

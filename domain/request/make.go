@@ -224,7 +224,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		}
 	}
 	if force := in.Params.Force; force != nil && *force && a.In > 0 && a.after == "" && seen.Status == "running" {
-		// While a request waits, a running guest counts as one that people have started to keep it.
+		// The desk would see it running, assume that people have started it again, and withdraw the request.
 		return none(refused(reasonNotNow, "", "a running container can't wait to be destroyed with force: stop it first, or add --shut-down"))
 	}
 	wait, setAside := a.In, op.Nonce("")

@@ -13,7 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Running returns for the VMID of each guest whether it is running. A stopped machine that is being backed up runs paused, which
+// Running maps the VMID of each guest to whether it is running. A stopped machine that is being backed up runs paused, which
 // doesn't count.
 func (h *Cluster) Running(ctx context.Context) (map[int]bool, error) {
 	rows, err := listGuests[struct {

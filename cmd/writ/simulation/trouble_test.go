@@ -111,7 +111,7 @@ func (w *world) beset(one *sent, l *op.Launching) {
 		request.ClientGone = true
 		w.inject(request, lasts)
 	case n < 53:
-		request.Kind, request.Unlisted = fault.ActiveLock, d.per1000(500) && w.sim.requests == nil // they need the tasks
+		request.Kind, request.Unlisted = fault.ActiveLock, d.per1000(500) && w.sim.requests == nil // requests rely on task lists
 		w.inject(request, lasts)
 	case n < 56:
 		request.Kind, request.After = fault.Cut, true

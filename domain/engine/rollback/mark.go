@@ -88,13 +88,13 @@ type extent struct {
 	at   time.Time // the latest of the engine's events from the marked one on
 }
 
-// dated are the streams of the engine, which doesn't act while its clock is wrong. Others are written all the same, such as
-// the notice about that clock. If their times counted, nothing would be launched until then, even after a restart.
-var dated = eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.GateStream(""), op.AgentStream(""), op.AliveStream("")}}
+// engineStreams have the times that the clock is compared with. Other streams are also written while the engine has stopped for
+// a wrong clock. A notice dated in the future would otherwise stop launching until that time, even after a restart.
+var engineStreams = eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.GateStream(""), op.AgentStream(""), op.AliveStream("")}}
 
 func (x *extent) include(rec eventstore.Recorded) {
 	x.mark.Position, x.mark.Event = rec.Position, rec.ID
-	if at, ok := op.TimeOf(rec.Data); ok && at.After(x.at) && dated.Passes(rec.Stream) {
+	if at, ok := op.TimeOf(rec.Data); ok && at.After(x.at) && engineStreams.Passes(rec.Stream) {
 		x.at = at
 	}
 }
