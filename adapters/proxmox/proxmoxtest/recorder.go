@@ -29,13 +29,14 @@ func (c Call) String() string {
 // recorder records all requests to a simulated cluster.
 type recorder struct {
 	mu    sync.Mutex
-	calls []Call // guarded by mu
+	calls []Call         // guarded by mu
+	hooks map[int]func() // guarded by mu, by the number of earlier requests
 }
 
 // record puts a recorder before each node of a rig. At the end of the test, the versions of Proxmox VE in
 // testdata/contract must accept each request.
 func record(r *ClassRig) {
-	rec := new(recorder)
+	rec := &recorder{hooks: make(map[int]func())}
 	r.Calls = rec
 	r.T.Cleanup(func() { rec.check(r.T) })
 	r.Conf.Nodes = map[string]string{}
@@ -67,10 +68,20 @@ func (rec *recorder) before(next http.Handler) http.Handler {
 			}
 		}
 		rec.mu.Lock()
+		if hook := rec.hooks[len(rec.calls)]; hook != nil {
+			hook()
+		}
 		rec.calls = append(rec.calls, c)
 		rec.mu.Unlock()
 		next.ServeHTTP(w, req)
 	})
+}
+
+// After calls do between the next n requests and the one after them.
+func (rec *recorder) After(n int, do func()) {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	rec.hooks[len(rec.calls)+n] = do
 }
 
 // Number counts the requests whose path has this end.

@@ -148,7 +148,7 @@ func (l *runningSearch) read(ctx context.Context, g inventory.Placement) {
 	}
 	named, err := l.namedBy(ctx, g)
 	if inventory.IsNoGuest(err, g.Node, g.Guest) {
-		named, err = l.follow(ctx, g, err)
+		named, err = l.follow(ctx, g.Guest.VMID)
 	}
 	off := err != nil && l.present && api.Unanswered(err) && (!l.needs(g.Node) || l.isOff(ctx, g.Node))
 	l.mu.Lock()
@@ -162,24 +162,27 @@ func (l *runningSearch) read(ctx context.Context, g inventory.Placement) {
 	l.found = append(l.found, slices.DeleteFunc(named, func(r Reference) bool { return !l.Refers(r) })...)
 }
 
-// follow reads a guest that isn't where it was listed. In a large cluster, some guest is nearly always
-// being moved or removed.
-func (l *runningSearch) follow(ctx context.Context, g inventory.Placement, cause error) ([]Reference, error) {
-	now, listed, err := l.host.FindVMID(ctx, g.Guest.VMID)
+// follow reads the guest that has a VMID now, because the listed one is gone. In a large cluster, some guest
+// is nearly always being moved, removed or replaced.
+func (l *runningSearch) follow(ctx context.Context, vmid int) ([]Reference, error) {
+	ctx = api.ReadAgain(ctx) // the earlier list is outdated
+	now, listed, err := l.host.FindVMID(ctx, vmid)
 	switch {
 	case err != nil:
 		return nil, err
-	case listed && now.Node != g.Node:
-		return l.namedBy(ctx, now)
-	case listed:
-		return nil, fmt.Errorf("it is moving or being removed, ask again: %w", cause)
+	case !listed:
+		return nil, l.ownersListed(ctx, nil, []int{vmid})
 	}
-	return nil, l.ownersListed(ctx, nil, []int{g.Guest.VMID})
+	named, err := l.namedBy(ctx, now)
+	if inventory.IsNoGuest(err, now.Node, now.Guest) {
+		return nil, fmt.Errorf("it is moving or being removed, ask again: %w", err)
+	}
+	return named, err
 }
 
 // isOff reports whether the cluster considers a node offline; false if it can't be asked.
 func (l *runningSearch) isOff(ctx context.Context, node string) bool {
-	state, err := l.host.State(ctx, l.host.Front)
+	state, err := l.host.State(api.ReadAgain(ctx), l.host.Front)
 	return err == nil && !state.Online[node]
 }
 
