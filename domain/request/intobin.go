@@ -88,8 +88,7 @@ var (
 func (d *Desk) setAside(ctx context.Context, epoch uint64, h History) error {
 	n := h.Made.Nonce
 	if started, err := d.startedSinceMade(ctx, h); err != nil {
-		d.rest(n, binPause)
-		d.note(n, fmt.Sprintf("%s can't be put into the recycle bin yet: %v", h.name(), err))
+		d.postpone(h, "%s can't be put into the recycle bin yet: %v", h.name(), err)
 		return nil
 	} else if started != "" {
 		return d.release(ctx, epoch, h, byBin, startedSince(h, started))
@@ -99,7 +98,7 @@ func (d *Desk) setAside(ctx context.Context, epoch uint64, h History) error {
 	case errors.Is(err, errGone):
 		return d.release(ctx, epoch, h, byBin, h.name()+" was destroyed outside writ")
 	case errors.Is(err, errKept):
-		return d.release(ctx, epoch, h, byHand, h.name()+" is in use again, so it was kept")
+		return d.release(ctx, epoch, h, byHand, inUse(h))
 	case err != nil:
 		d.note(n, fmt.Sprintf("%s can't be put into the recycle bin yet: %v", h.name(), err))
 		return nil
@@ -226,9 +225,4 @@ func (d *Desk) startedSinceMade(ctx context.Context, h History) (string, error) 
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	return d.cfg.Host.Started(ctx, h.Order.Target, off)
-}
-
-// startedSince says why a guest is kept.
-func startedSince(h History, task string) string {
-	return fmt.Sprintf("%s was started or replaced since, so it was kept (%s)", h.name(), task)
 }

@@ -92,35 +92,48 @@ func (d *Desk) offSince(ctx context.Context, h History) (time.Time, error) {
 // stillWaits checks that a guest has not been used since the last check, and records that. A guest that was used is kept. If
 // the check fails, the guest is neither kept nor destroyed.
 func (d *Desk) stillWaits(ctx context.Context, epoch uint64, h History, stay bin.Stay) (bool, error) {
-	n := h.Made.Nonce
 	began := d.cfg.Clock.Now().UTC()
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	seen, err := observe(ctx, d.cfg.Host, h.Order.Intent())
-	switch {
-	case err != nil:
-		d.rest(n, binPause)
-		d.note(n, fmt.Sprintf("can't read %s from the host: %v", h.name(), err))
+	if err != nil {
+		d.postpone(h, "can't read %s from the host: %v", h.name(), err)
 		return false, nil
-	case !h.inBin() && (!seen.Found || !h.sameGuest(seen)):
-		// A container that was renamed looks like another one. On its day, the op says what has changed.
-		d.rest(n, binPause)
-		return true, nil
-	case !seen.Found || !h.sameGuest(seen):
-		return false, d.release(ctx, epoch, h, byBin, h.name()+" was destroyed outside writ")
-	case h.inBin() && !seen.Protection:
-		return false, d.release(ctx, epoch, h, byHand, h.name()+" is in use again, so it was kept")
-	case !h.inBin() && h.Order.Expect.Name == "" && seen.Name != "": // documents can't demand that a guest has no name
-		d.rest(n, binPause)
-		d.note(n, fmt.Sprintf("%s was named %q since, so the op doesn't run: request it again, or withdraw this request", h.name(), seen.Name))
-		return false, nil
-	case !h.inBin() && seen.Status != "stopped" && stay.OffAt.IsZero() && h.wasRunning():
-		// People still have to stop it. The first check after that finds all starts since the request.
-		d.rest(n, binPause)
-		return false, nil
-	case seen.Status != "stopped" && seen.Lock != "backup":
-		return false, d.release(ctx, epoch, h, byBin, h.name()+" is in use again, so it was kept")
 	}
+	gone := !seen.Found || !h.sameGuest(seen)
+	if h.inBin() {
+		switch {
+		case gone:
+			return false, d.release(ctx, epoch, h, byBin, h.name()+" was destroyed outside writ")
+		case !seen.Protection:
+			return false, d.release(ctx, epoch, h, byHand, inUse(h))
+		}
+	} else {
+		switch {
+		case gone: // a container that was renamed looks like another one. On its day, the request says what has changed
+			d.rest(h.Made.Nonce, binPause)
+			return true, nil
+		case h.Order.Expect.Name == "" && seen.Name != "": // documents can't demand that a guest has no name
+			d.postpone(h, "%s was named %q since, so the op doesn't run: request it again, or withdraw this request", h.name(), seen.Name)
+			return false, nil
+		case seen.Status != "stopped" && stay.OffAt.IsZero() && h.wasRunning():
+			// People still have to stop it. The first check after that finds all starts since the request.
+			d.rest(h.Made.Nonce, binPause)
+			return false, nil
+		}
+	}
+	if seen.Status != "stopped" && seen.Lock != "backup" {
+		return false, d.release(ctx, epoch, h, byBin, inUse(h))
+	}
+	if off, err := d.notStarted(ctx, epoch, h, stay); !off || err != nil {
+		return false, err
+	}
+	err = d.recordOff(ctx, epoch, h, seen.Node, began)
+	return err == nil, err
+}
+
+// notStarted checks that no task has started a guest since the last check. If one has, the guest is kept.
+func (d *Desk) notStarted(ctx context.Context, epoch uint64, h History, stay bin.Stay) (off bool, err error) {
 	since, before := stay.OffAt, h.Order.Target
 	if since.IsZero() || stay.SetAside != nil && since.Equal(stay.SetAside.At) && h.Made.At.Before(since) {
 		// This is the first check. The guest may have been used before it was marked.
@@ -142,24 +155,41 @@ func (d *Desk) stillWaits(ctx context.Context, epoch uint64, h History, stay bin
 		if !h.inBin() {
 			keep = "withdraw this request"
 		}
-		d.rest(n, binPause)
-		d.note(n, fmt.Sprintf("can't check whether %s ran since %s, so it isn't destroyed: request it again, or %s (%v)", h.name(), since.UTC().Format(time.RFC3339), keep, err))
+		d.postpone(h, "can't check whether %s ran since %s, so it isn't destroyed: request it again, or %s (%v)", h.name(), since.UTC().Format(time.RFC3339), keep, err)
 		return false, nil
 	case started != "":
 		return false, d.release(ctx, epoch, h, byBin, startedSince(h, started))
 	}
+	return true, nil
+}
+
+// recordOff records that a guest was off until a time.
+func (d *Desk) recordOff(ctx context.Context, epoch uint64, h History, node string, until time.Time) error {
 	// The next check begins at the recorded time. If the clock has just been set forward, it would miss all starts until then.
 	if err := d.cfg.Engine.CheckClock(ctx); err != nil {
-		d.rest(n, binPause)
-		return false, unavailable("can't record that %s has stayed off: %v", h.name(), err)
+		d.rest(h.Made.Nonce, binPause)
+		return unavailable("can't record that %s has stayed off: %v", h.name(), err)
 	}
-	_, err = bin.Confirm(ctx, d.cfg.Store, d.cfg.Clock, &bin.StayedOff{
-		SetAside: h.offRecord(), Node: seen.Node, Agent: d.cfg.Identity.Site.Agent, Instance: d.cfg.Identity.Instance, Epoch: epoch, At: began,
+	_, err := bin.Confirm(ctx, d.cfg.Store, d.cfg.Clock, &bin.StayedOff{
+		SetAside: h.offRecord(), Node: node, Agent: d.cfg.Identity.Site.Agent, Instance: d.cfg.Identity.Instance, Epoch: epoch, At: until,
 	})
 	if err != nil {
-		return false, unavailable("the record of the recycle bin can't be written: %v", err)
+		return unavailable("the record of the recycle bin can't be written: %v", err)
 	}
-	return true, nil
+	return nil
+}
+
+// postpone shows why a guest can't be checked, and pauses before the next try.
+func (d *Desk) postpone(h History, format string, args ...any) {
+	d.rest(h.Made.Nonce, binPause)
+	d.note(h.Made.Nonce, fmt.Sprintf(format, args...))
+}
+
+// inUse and startedSince say why a guest is kept.
+func inUse(h History) string { return h.name() + " is in use again, so it was kept" }
+
+func startedSince(h History, task string) string {
+	return fmt.Sprintf("%s was started or replaced since, so it was kept (%s)", h.name(), task)
 }
 
 // runningOrGone reports whether the list of guests showed a minute ago that a request's guest was running, or lacked it.
