@@ -104,6 +104,25 @@ func TestGatewayRecordsChanges(t *testing.T) {
 	}
 }
 
+// A read stays fast because it costs one request to the host, and no write to a disk. BenchmarkGatewayRead measures the time.
+func TestReadsCostOneRequestAndNoRecord(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	const reads, background = 100, 50 // the service also reads for itself
+	w.calls.take()
+	for range reads {
+		if a := w.call(w.gateway, "GET", "/nodes/pve1/qemu/911/config"); a.Status != "200 OK" {
+			t.Fatalf("got %+v", a)
+		}
+	}
+	if all := w.calls.take(); len(all) < reads || len(all) > reads+background {
+		t.Errorf("%d reads caused %d requests to the host:\n%s", reads, len(all), strings.Join(all, "\n"))
+	}
+	if got := w.changes(); len(got) > 0 {
+		t.Errorf("reads are recorded: %q", got)
+	}
+}
+
 // The folder for the record is a file.
 func TestChangesThatCannotBeRecorded(t *testing.T) {
 	t.Parallel()
