@@ -120,10 +120,8 @@ func (d *Desk) tendBin(ctx context.Context, epoch uint64, h History) error {
 		if still, err := d.stillWaits(ctx, epoch, h, stay); !still || err != nil {
 			return err
 		}
-		if now.Sub(stay.OffAt) >= offCheck {
-			d.expectBackup(ctx, h, stay)
-		}
 	}
+	d.expectBackup(ctx, h, stay)
 	if over {
 		if o.State == op.StateFailedClean && o.Running != nil && now.Sub(o.Since) < offCheck {
 			d.rest(n, offCheck)

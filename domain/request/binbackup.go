@@ -26,6 +26,11 @@ type lackingBackup struct {
 // expectBackup checks whether a guest has the backup that it needs on its day, so that people can make one in time. It runs
 // once a day, because the host has to read its storages.
 func (d *Desk) expectBackup(ctx context.Context, h History, stay bin.Stay) {
+	n, now := h.Made.Nonce, d.cfg.Clock.Now()
+	if now.Sub(stay.SetAside.At) < offCheck || now.Sub(d.remembered(n).expected) < offCheck {
+		return
+	}
+	d.remember(n, func(p *place) { p.expected = now })
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	if p, err := d.policy(ctx); err == nil {

@@ -100,6 +100,9 @@ func TestDestroyWaitsForABackup(t *testing.T) {
 					}
 				}
 				want("a day before")
+				w.dies()
+				w.calm()
+				want("after a restart")
 				w.hours(27)
 				want("on its day")
 				looks := w.host.backups.looks
