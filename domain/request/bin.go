@@ -213,16 +213,7 @@ func (d *Desk) dayHasCome(ctx context.Context, epoch uint64, h History) (bool, e
 
 // inBinOf returns the open requests that put a guest into the recycle bin.
 func (d *Desk) inBinOf(vmid int) []op.Nonce {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	var all []op.Nonce
-	for n, p := range d.places {
-		if p.vmid == vmid && !p.ended {
-			all = append(all, n)
-		}
-	}
-	slices.Sort(all)
-	return all
+	return d.openWith(func(p *place) bool { return p.vmid == vmid })
 }
 
 // continued reports whether another open request continues the guest's stay in the recycle bin. Concurrent requests each begin

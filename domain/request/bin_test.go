@@ -367,6 +367,34 @@ func TestKeep(t *testing.T) {
 	}
 }
 
+// Only the protection in the recycle bin holds back a request to destroy the guest at once.
+func TestKeepWithdrawsOtherRequestsToDestroyTheGuest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newLaterWorld(t)
+		var earlier []request.Request
+		for _, r := range []struct {
+			by   request.Caller
+			vmid int
+		}{{agent, 105}, {agent, 106}, {request.Caller{Name: "other"}, 105}} {
+			made, err := w.desk.Make(t.Context(), r.by, destroy(r.vmid))
+			if err != nil {
+				t.Fatal(err)
+			}
+			earlier = append(earlier, made)
+		}
+		w.undo("2d")
+		w.enforce(w.service)
+		r := w.ask()
+		w.keep(r.Nonce)
+		w.wantKept(r.Nonce, "we need it")
+		for i, want := range []request.State{request.StateWithdrawn, request.StateOpen, request.StateOpen} {
+			if got := w.history(earlier[i].Nonce).State; got != want {
+				t.Errorf("request %d is %s, want %s", i, got, want)
+			}
+		}
+	})
+}
+
 // The host can't change a guest while it is backed up, which can take hours.
 func TestKeepDuringABackup(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {

@@ -319,6 +319,11 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	if reason == "" {
 		reason = "the request was withdrawn"
 	}
+	if wasOpen && h.inBin() {
+		if err := d.withdrawDestroys(ctx, by, h.Order.Target.Guest.VMID, reason); err != nil {
+			return Request{}, err
+		}
+	}
 	// An attempt in flight can't be voided. If it has failed without effect by the end, another would follow.
 	for again := wasOpen; again; {
 		if err = d.withdrawStop(ctx, epoch, h, by.Name, reason); err == nil {

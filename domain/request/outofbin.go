@@ -124,6 +124,18 @@ func (d *Desk) notAsBefore(ctx context.Context, h History, keeper string) (diffe
 	return differs
 }
 
+// withdrawDestroys withdraws the requests to destroy a guest without the recycle bin, as far as the caller may. This comes before
+// the guest is kept, because only its protection holds them back.
+func (d *Desk) withdrawDestroys(ctx context.Context, by Caller, vmid int, why string) error {
+	for _, n := range d.openWith(func(p *place) bool { return p.destroys == vmid }) {
+		_, err := d.Withdraw(ctx, by, n, why)
+		if _, refused := errors.AsType[*RefusedError](err); err != nil && !refused && !errors.Is(err, ErrNotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
 // keepGuest takes a guest out of the recycle bin for a caller that has withdrawn a request for it. It also voids the other
 // requests for the guest that the caller may withdraw. If a newer one remains, the guest stays there.
 func (d *Desk) keepGuest(ctx context.Context, epoch uint64, h History, by Caller, why string) error {

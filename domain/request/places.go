@@ -3,6 +3,7 @@ package request
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +25,7 @@ type place struct {
 	waits     bool      // see [History.waits]
 	next      time.Time // the op isn't submitted earlier
 	vmid      int       // of the guest in the recycle bin; 0: it isn't put there
+	destroys  int       // the VMID of a guest that is to be destroyed without the recycle bin
 	stay      op.Nonce  // the guest's, in the recycle bin
 	madeAt    time.Time // of the request
 	rests     time.Time // until then, the host isn't asked about that guest
@@ -98,12 +100,14 @@ func (d *Desk) know(ctx context.Context, epoch uint64) error {
 }
 
 func placeOf(h History) *place {
-	vmid := 0
+	vmid, destroys := 0, 0
 	if h.inBin() {
 		vmid = h.Order.Target.Guest.VMID
+	} else if h.Order.Class == op.GuestDestroy {
+		destroys = h.Order.Target.Guest.VMID
 	}
 	return &place{
-		vmid: vmid, stay: h.Order.SetAside, madeAt: h.Made.At,
+		vmid: vmid, destroys: destroys, stay: h.Order.SetAside, madeAt: h.Made.At,
 		caller: h.Made.AskedBy, events: h.events(), until: h.Made.At.Add(placeHeld), waits: h.waits(), next: h.Order.NotBefore,
 		expiresAt: h.Order.ExpiresAt, signed: len(h.Approvals) > 0,
 	}
@@ -168,7 +172,8 @@ func (d *Desk) keep(h History) {
 		return // another call has read more
 	}
 	if p.events == 0 { // it was reserved before the request was made
-		p.waits, p.madeAt, p.vmid, p.stay = h.waits(), h.Made.At, placeOf(h).vmid, h.Order.SetAside
+		made := placeOf(h)
+		p.waits, p.madeAt, p.vmid, p.destroys, p.stay = made.waits, made.madeAt, made.vmid, made.destroys, made.stay
 	}
 	p.events = h.events()
 	if p.next.IsZero() {
@@ -199,6 +204,20 @@ func (d *Desk) remembered(n op.Nonce) place {
 		return *p
 	}
 	return place{}
+}
+
+// openWith returns the open requests whose places match.
+func (d *Desk) openWith(match func(*place) bool) []op.Nonce {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	var all []op.Nonce
+	for n, p := range d.places {
+		if !p.ended && match(p) {
+			all = append(all, n)
+		}
+	}
+	slices.Sort(all)
+	return all
 }
 
 // remember changes what the desk remembers of a request, if there is anything.
