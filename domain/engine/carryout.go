@@ -127,13 +127,21 @@ func (e *Engine) readStanding(ctx context.Context, c job.ReadStanding) job.Stand
 }
 
 func (e *Engine) readSetAside(ctx context.Context, c job.ReadSetAside) job.SetAsideRead {
+	if c.Outside {
+		// The ledger decides this, not the caller: people can also submit the document of a request as a writ.
+		if waits, err := e.cfg.Waits(ctx, c.SetAside); err != nil || !waits {
+			return job.SetAsideRead{NoWait: err == nil, Err: err}
+		}
+	}
 	stay, err := bin.Load(ctx, e.cfg.Store, c.SetAside)
 	off := stay.OffAt.UTC().Format(time.RFC3339)
 	switch {
-	case err != nil || stay.OffAt.IsZero():
+	case err != nil, stay.OffAt.IsZero() && !c.Outside: // the gate refuses a guest that was never put into the recycle bin
+	case stay.OffAt.IsZero():
+		err = errors.New("whether the guest has run was not checked: approve its request, which runs the op on its day")
 	case stay.MayHaveRun(e.cfg.Clock.Now()):
 		// Only the desk checks that for longer times, so a writ can't be submitted without it.
-		err = fmt.Errorf("whether the guest has run since %s was not checked: its request destroys it on its day", off)
+		err = fmt.Errorf("whether the guest has run since %s was not checked: approve its request, which runs the op on its day", off)
 	case e.cfg.Started == nil:
 		err = errors.New("this service has no recycle bin")
 	default:

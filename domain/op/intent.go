@@ -22,6 +22,11 @@ func (i Intent) Clone() Intent {
 // About returns the description of the intent's class for its target, which callers must not change.
 func (i Intent) About() *class.Description { return i.Class.On(i.Target) }
 
+// NeedsStoppedGuest reports whether the target is a guest that must be switched off.
+func (i Intent) NeedsStoppedGuest() bool {
+	return i.Target.Guest != nil && i.About().Requires(class.Stopped)
+}
+
 // Check validates an intent. Its errors name the field.
 func (i Intent) Check() error {
 	if !i.Class.Known() {

@@ -204,18 +204,17 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 			return h, nil
 		}
 	}
-	sub := job.Submission{Intent: h.Order.Intent(), SubmittedBy: h.Approvals[len(h.Approvals)-1].HandedInBy}
 	if h.waitsOff() {
 		if off, err := d.stayedOff(ctx, epoch, h); !off || err != nil {
 			d.later(n, d.cfg.Clock.Now().Add(obstaclePause))
 			return h, err
 		}
-		sub.OffRecord = h.offRecord()
 	}
-	if sub.Envelope, err = h.Envelope(); err != nil {
+	raw, err := h.Envelope()
+	if err != nil {
 		return h, err
 	}
-	a := d.cfg.Engine.RunSignedJob(ctx, sub)
+	a := d.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: h.Approvals[len(h.Approvals)-1].HandedInBy})
 	switch a.Outcome { //nolint:exhaustive // the others are in the op's record
 	case job.QueueFull, job.Unavailable, job.Corrupt:
 		d.note(n, fmt.Sprintf("enough people have signed, but the op could not be submitted yet: %s", a.Detail))

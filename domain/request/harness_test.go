@@ -82,7 +82,8 @@ func (w *world) start(instance string, lease time.Duration) *service {
 	var err error
 	s.engine, err = engine.New(w.t.Context(), engine.Config{
 		Identity: who, Store: s.store, Policies: s.book, Host: w.host, Executors: w.host.Executors(), Clock: engineClock, Draw: w.draw,
-		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.memory) }, Lease: lease, RecoverEvery: w.recoverEvery, Started: w.host.Started, FindBackup: w.host.FindBackup,
+		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.memory) }, Lease: lease, RecoverEvery: w.recoverEvery,
+		Waits: request.WaitsIn(s.store), Started: w.host.Started, FindBackup: w.host.FindBackup,
 		RollbackDetection: rollback.Detection{HostTime: w.host.Time},
 	})
 	if err != nil {

@@ -155,8 +155,16 @@ func (d *Desk) make(ctx context.Context, epoch uint64, n op.Nonce, by Caller, a 
 	if now, err := d.takes(); err != nil || now != epoch {
 		return nil, false, unavailable("another instance leads by now, or launching is stopped; nothing was asked for")
 	}
+	head := d.header(History{}, n, epoch)
+	if a.In > 0 || doc.SetAside != "" {
+		// The check for starts begins at the request's time. If the clock has just been set forward, it would miss all starts
+		// until then.
+		if err := d.cfg.Engine.CheckClock(ctx); err != nil {
+			return nil, false, unavailable("can't confirm the time: %v; nothing was asked for", err)
+		}
+	}
 	return &Made{
-		Header: d.header(History{}, n, epoch), AskedBy: by.Name, RequestedBy: by.Requester(),
+		Header: head, AskedBy: by.Name, RequestedBy: by.Requester(),
 		Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: p.Serial(),
 		ByAgent: by.Agent, Call: a.Call,
 	}, doc.Expect.Status == "stopped" && doc.Intent().About().Requires(class.Running), nil

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -27,7 +27,18 @@ const (
 
 // waitsOff reports whether an op waits for its day outside the recycle bin, and its guest has to stay off until then.
 func (h History) waitsOff() bool {
-	return h.waits() && !h.inBin() && h.Order.Target.Guest != nil && h.Order.Intent().About().Requires(class.Stopped)
+	return h.waits() && !h.inBin() && h.Order.Intent().NeedsStoppedGuest()
+}
+
+// WaitsIn returns engine.Config.Waits for the requests in a ledger.
+func WaitsIn(from journal.Ledger) func(context.Context, op.Nonce) (bool, error) {
+	return func(ctx context.Context, n op.Nonce) (bool, error) {
+		h, err := Load(ctx, from, n)
+		if err != nil {
+			return false, fmt.Errorf("its request can't be read: %s", ledger.Redacted(n, err))
+		}
+		return h.State != "" && h.waitsOff(), nil
+	}
 }
 
 // wasRunning reports whether the guest was running at the request, perhaps only for a backup, and writ doesn't shut it down.

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -343,4 +344,55 @@ func TestRolesLifetimeBeginsOnTheDay(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Only the desk knows whether the guest was used, also if it has never checked that.
+func TestWritOfWaitingRequestNeedsTheDesk(t *testing.T) {
+	for name, tended := range map[string]int{"never checked": 0, "checked hours ago": 27} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newLaterWorld(t)
+				r := w.askIn(30 * time.Hour)
+				w.hours(tended)
+				time.Sleep(time.Until(r.NotBefore) - time.Minute)
+				w.use()
+				time.Sleep(time.Hour)
+				h := w.history(r.Nonce)
+				raw, err := h.Envelope()
+				if err != nil {
+					t.Fatal(err)
+				}
+				w.engine.RunSignedJob(t.Context(), job.Submission{Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: "agent"})
+				if got := w.engine.Wait(t.Context(), r.Nonce); !strings.Contains(got.Detail, "was not checked") || w.host.Launched(r.Nonce) != 0 {
+					t.Fatalf("got %+v, want it left to the desk", got)
+				}
+				w.hours(3)
+				w.wantKept(r.Nonce, "ci was started")
+			})
+		})
+	}
+}
+
+// Once the clock is corrected, such a request would hide every start until its time.
+func TestClockSetForwardMakesNoWaitingRequest(t *testing.T) {
+	for name, newWorld := range map[string]func(*testing.T) *world{"in the recycle bin": newBinWorld, "outside": newLaterWorld} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				synctest.Wait()
+				w.host.mu.Lock()
+				w.host.behind = aDay
+				w.host.mu.Unlock()
+				asked := destroy(105)
+				asked.In = 3 * aDay
+				_, err := w.desk.Make(t.Context(), agent, asked)
+				if no, ok := errors.AsType[*request.UnavailableError](err); !ok || !strings.Contains(no.Why, "time server") {
+					t.Errorf("got %v, want advice about the clock", err)
+				}
+				if n, err := w.nonces(t.Context(), request.StreamPrefix); err != nil || len(n) > 0 {
+					t.Errorf("requests on record: %v, %v", n, err)
+				}
+			})
+		})
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
@@ -55,7 +56,8 @@ func (s *Service) startEngine(ctx context.Context) error {
 	s.engine, err = engine.New(ctx, engine.Config{
 		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.host),
 		Executors: s.metrics.Executors(s.host.Executors()),
-		Clock:     clock.System{}, Draw: newClaim, Log: s.opts.Log, Pending: inFlightOf(s.Store, s.inFlightView), StandingOrders: s.standingOrders, Started: s.host.Started, FindBackup: s.host.FindBackup,
+		Clock:     clock.System{}, Draw: newClaim, Log: s.opts.Log, Pending: inFlightOf(s.Store, s.inFlightView), StandingOrders: s.standingOrders,
+		Waits: request.WaitsIn(store), Started: s.host.Started, FindBackup: s.host.FindBackup,
 		RollbackDetection: s.rollbackDetection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
 		Timing: pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
 	})

@@ -136,7 +136,7 @@ func (s *sim) rise(i *instance) {
 		cfg.Lease = s.lease
 	}
 	if s.requests != nil {
-		cfg.Started = carried.Started
+		cfg.Waits, cfg.Started = request.WaitsIn(st), carried.Started
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p.endViews = cancel

@@ -276,7 +276,6 @@ func (r *requests) submit(p *process) {
 	o := open[r.sim.rng.upTo(len(open))]
 	raw := must(signedop.Seal(o.doc, bob))
 	r.sim.tell("a person submits", o.label())
-	o.waits = false // outside the recycle bin, only the desk checks whether the guest was used
 	r.call(func(ctx context.Context) {
 		r.sim.answered(p.engine.RunSignedJob(ctx, job.Submission{Intent: o.doc.Intent(), Envelope: raw, SubmittedBy: "caller"}))
 	})

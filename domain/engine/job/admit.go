@@ -122,7 +122,10 @@ func (j *Job) onPolicy(now time.Time, in PolicyRead) Command {
 func (j *Job) onSetAside(now time.Time, in SetAsideRead) Command {
 	if j.phase == phaseLookSetAside {
 		if in.Err != nil {
-			return j.lookAgain(now, "the record of the recycle bin doesn't allow it now", in.Err)
+			return j.lookAgain(now, "writ can't confirm that the guest stayed off", in.Err)
+		}
+		if in.NoWait {
+			j.offSince = time.Time{}
 		}
 		return j.to(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})
 	}

@@ -27,6 +27,9 @@ type (
 	ReadSetAside struct {
 		SetAside op.Nonce
 		Target   op.Target
+		// Outside means that the guest isn't in the recycle bin. SetAside is then the op's nonce, and there is only a record
+		// if the op has waited in a request.
+		Outside bool
 	}
 
 	// ReadFacts asks the host for the gate's facts. Answer: FactsRead.
@@ -161,6 +164,7 @@ type (
 	// SetAsideRead has no record if there is none, and Err set if it could not be read.
 	SetAsideRead struct {
 		Record *op.SetAside
+		NoWait bool // the op hasn't waited, so starts don't matter
 		Err    error
 	}
 	// FactsRead has Err set if the host could not be asked.

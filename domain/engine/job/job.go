@@ -59,6 +59,7 @@ const (
 // concurrently.
 type Job struct {
 	Resumable bool // recovery takes the op up again if the job lets go of it
+	MayWait   bool // the op may have a request in which it has waited for its day
 
 	who    ledger.Identity
 	timing timing.Intervals

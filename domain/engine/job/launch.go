@@ -53,10 +53,10 @@ func (j *Job) onLookPolicy(now time.Time, in PolicyRead) Command {
 	if r := j.sub.Recycling; r != nil {
 		return j.to(phaseLookRequest, ReadOp{Nonce: r.Nonce})
 	}
-	if n := cmp.Or(j.document().SetAside, j.sub.OffRecord); n != "" {
+	if in, n := j.sub.Intent, j.document().SetAside; n != "" || j.MayWait && in.NeedsStoppedGuest() {
 		// The guest may have been used, and switched off again, while the op waited for it.
 		j.offSince = now
-		return j.to(phaseLookSetAside, ReadSetAside{SetAside: n, Target: j.sub.Intent.Target})
+		return j.to(phaseLookSetAside, ReadSetAside{SetAside: cmp.Or(n, j.op.Nonce), Outside: n == "", Target: in.Target})
 	}
 	return j.to(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})
 }

@@ -20,9 +20,6 @@ type Submission struct {
 	// Standing means that the writ names a standing order and comes from its program. The caller has
 	// authenticated the program and counted the op.
 	Standing bool
-	// OffRecord is the name in package bin of the record that the guest was off while the op waited for its day. The op isn't
-	// launched if the guest was started since. Empty: that doesn't matter, or the document names the record (set_aside).
-	OffRecord op.Nonce
 	// Recycling is the requested destroy for which the request desk puts a guest into the recycle bin, or keeps it.
 	Recycling *signedop.Document
 }
