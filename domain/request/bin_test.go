@@ -395,6 +395,42 @@ func TestKeepWithdrawsOtherRequestsToDestroyTheGuest(t *testing.T) {
 	})
 }
 
+// askTwice returns a request that destroys guest 105 at once, and a later one that has put it into the recycle bin.
+func (w *world) askTwice() (atOnce, recycled request.Request) {
+	w.t.Helper()
+	atOnce = w.ask()
+	w.undo("2d")
+	w.enforce(w.service)
+	recycled = w.ask()
+	w.undo("")
+	w.enforce(w.service)
+	return atOnce, recycled
+}
+
+func TestKeepRightAfterARestart(t *testing.T) {
+	for name, c := range map[string]struct {
+		building bool
+		other    request.State
+	}{
+		"it withdraws other requests":              {false, request.StateWithdrawn},
+		"it works while the list is being rebuilt": {true, request.StateOpen},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newLaterWorld(t)
+				other, r := w.askTwice()
+				w.dies()
+				w.building = c.building
+				w.keep(r.Nonce)
+				w.wantKept(r.Nonce, "we need it")
+				if got := w.history(other.Nonce).State; got != c.other {
+					t.Errorf("the other request is %s, want %s", got, c.other)
+				}
+			})
+		})
+	}
+}
+
 // The host can't change a guest while it is backed up, which can take hours.
 func TestKeepDuringABackup(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {

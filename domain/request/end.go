@@ -319,7 +319,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 		reason = "the request was withdrawn"
 	}
 	if wasOpen && h.inBin() {
-		if err := d.withdrawDestroys(ctx, by, h.Order.Target.Guest.VMID, reason); err != nil {
+		if err := d.withdrawDestroys(ctx, epoch, by, h.Order.Target.Guest.VMID, reason); err != nil {
 			return Request{}, err
 		}
 	}

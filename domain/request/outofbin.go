@@ -126,7 +126,11 @@ func (d *Desk) notAsBefore(ctx context.Context, h History, keeper string) (diffe
 
 // withdrawDestroys withdraws the requests to destroy a guest without the recycle bin, as far as the caller may. This comes before
 // the guest is kept, because only its protection holds them back.
-func (d *Desk) withdrawDestroys(ctx context.Context, by Caller, vmid int, why string) error {
+func (d *Desk) withdrawDestroys(ctx context.Context, epoch uint64, by Caller, vmid int, why string) error {
+	// A new leader hasn't read the open requests yet. If their list is being rebuilt, people must still be able to keep the guest.
+	counting, cancel := context.WithTimeout(ctx, countTime)
+	defer cancel()
+	_ = d.know(counting, epoch)
 	for _, n := range d.openWith(func(p *place) bool { return p.destroys == vmid }) {
 		_, err := d.Withdraw(ctx, by, n, why)
 		if _, refused := errors.AsType[*RefusedError](err); err != nil && !refused && !errors.Is(err, ErrNotFound) {
