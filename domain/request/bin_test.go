@@ -431,6 +431,30 @@ func TestKeepRightAfterARestart(t *testing.T) {
 	}
 }
 
+// An op in flight can't be voided. If it is interrupted, its request submits it again.
+func TestKeepIsRefusedWhileAnotherDestroyIsInFlight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newLaterWorld(t)
+		other, r := w.askTwice()
+		w.host.busy(errors.New("the host is busy"))
+		w.approveBoth(other)
+		_, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
+		if no, ok := errors.AsType[*request.UnavailableError](err); !ok || !strings.Contains(no.Why, other.Nonce.Short()) {
+			t.Errorf("got %v, want an error that names the other op", err)
+		}
+		w.engine.Wait(t.Context(), other.Nonce)
+		if err != nil {
+			w.keep(r.Nonce)
+		}
+		w.host.busy(nil)
+		w.hours(3)
+		w.wantKept(r.Nonce, "we need it")
+		if w.host.Launched(other.Nonce) != 0 {
+			t.Error("the guest was destroyed after it was kept")
+		}
+	})
+}
+
 // The host can't change a guest while it is backed up, which can take hours.
 func TestKeepDuringABackup(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {

@@ -133,7 +133,10 @@ func (d *Desk) withdrawDestroys(ctx context.Context, epoch uint64, by Caller, vm
 	_ = d.know(counting, epoch)
 	for _, n := range d.openWith(func(p *place) bool { return p.destroys == vmid }) {
 		_, err := d.Withdraw(ctx, by, n, why)
-		if _, refused := errors.AsType[*RefusedError](err); err != nil && !refused && !errors.Is(err, ErrNotFound) {
+		switch no, refused := errors.AsType[*RefusedError](err); {
+		case refused && no.Reason == reasonRunning: // if it is interrupted, its request submits it again
+			return unavailable("the guest can't be kept yet, as op %s is trying to destroy it: try again once that has ended", n.Short())
+		case err != nil && !refused && !errors.Is(err, ErrNotFound):
 			return err
 		}
 	}
