@@ -124,6 +124,23 @@ func TestDestroyWaitsForABackup(t *testing.T) {
 	}
 }
 
+// After a power failure, writ often starts before the host answers.
+func TestMissingBackupIsShownOnceTheHostAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newBackupWorld(t, gate.BackupExists)
+		w.recycle()
+		w.hours(27)
+		w.host.lose(errors.New("the host is away"))
+		w.dies()
+		w.calm()
+		w.host.lose(nil)
+		w.hours(3)
+		if got := w.inBin(); got == nil || !got.NoBackup {
+			t.Errorf("got %+v, want a warning about its backup", got)
+		}
+	})
+}
+
 // The desk looks first, then the gate, and the gate once more right before the launch.
 func TestBackupDeletedAtTheLastMoment(t *testing.T) {
 	for when, look := range map[string]int{"before the gate decides": 2, "right before the launch": 3} {

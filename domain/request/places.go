@@ -36,7 +36,7 @@ type place struct {
 	judged    uint64 // serial of the policy by which they are too few; 0: unknown
 	said      string // why the op could not be submitted
 	backup    lackingBackup
-	expected  time.Time // when expectBackup last ran
+	expectAt  time.Time // when expectBackup runs next
 }
 
 // readers is the number of concurrent reads at the start of a term.
