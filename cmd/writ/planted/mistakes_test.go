@@ -189,7 +189,7 @@ var mistakes = []mistake{
 	{
 		is:   "starts of a guest in the recycle bin are overlooked",
 		cost: "a guest that is in use again is destroyed",
-		in:   "request.stillWaits", change: alwaysFalse("started"),
+		in:   "request.notStarted", change: alwaysFalse("started"),
 		test: "TestChangesInTheRecycleBin",
 	},
 	{
