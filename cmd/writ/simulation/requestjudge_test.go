@@ -253,7 +253,7 @@ func (r *requests) compare(listed []request.Recycled) {
 			s.wrong("guest %s is in the recycle bin, and not listed: %q", g.Name, g.Description)
 		case i >= 0 && !there:
 			s.wrong("guest %d is listed in the recycle bin, and is gone", vmid)
-		case i >= 0 && !protected && !listed[i].Since.IsZero():
+		case i >= 0 && !protected && !listed[i].Since.IsZero() && g.Lock == "": // a lock keeps writ from removing its marks
 			s.wrong("guest %s is listed in the recycle bin, and isn't there", g.Name)
 		}
 		if i >= 0 {
