@@ -191,7 +191,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 			return h, nil
 		}
 	}
-	if h.waits() && o.State == op.Absent {
+	if h.waits() {
 		// The people who approved it aren't watching any more. So the request stays open until the target allows the
 		// op, instead of ending with a failure.
 		if found := d.lookNow(ctx, h.Made.Document); len(found) > 0 {
@@ -227,6 +227,8 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 		if err := d.void(ctx, n, byGate, fmt.Sprintf("enough people had signed, but the gate refuses it (%s): %s", a.Reason, a.Detail)); err != nil {
 			return h, err
 		}
+	default:
+		d.note(n, "") // the op's record says more
 	}
 	if h.Order.Expect.Run != nil {
 		d.lookAtAll() // other requests may be for the same run

@@ -104,7 +104,7 @@ func (d *Desk) show(ctx context.Context, h History) Request {
 	if h.State == StateOpen && (h.inBin() || len(h.Approvals) > 0) {
 		// Its end isn't recorded while its op can still be interrupted, or its guest is in the recycle bin.
 		if o, err := d.loadOp(ctx, h.Made.Nonce); err == nil {
-			if interrupted(&o) {
+			if interrupted(&o) && known.said == "" {
 				cause, _, _ := strings.Cut(o.Failed.Message, "; nothing was sent")
 				why = "enough people have signed. The op could not start yet and is tried again: " + cause
 			}

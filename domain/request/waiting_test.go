@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -112,6 +113,36 @@ func TestTargetIsCheckedOnTheDay(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A backup locks the guest after a busy host has interrupted the first attempt.
+func TestTargetIsCheckedBeforeEachAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newLaterWorld(t)
+		r := w.askIn(aDay)
+		w.store.Change(func(f *storetest.Faulty) {
+			f.OnAppend = func(c storetest.AppendCall) storetest.Fault {
+				if c.Events[0].Type == op.TypeStarted {
+					w.host.busy(errors.New("the host is busy"))
+				}
+				return 0
+			}
+		})
+		w.until(r.NotBefore)
+		w.engine.Wait(t.Context(), r.Nonce)
+		w.store.Change(func(f *storetest.Faulty) { f.OnAppend = nil })
+		w.host.busy(nil)
+		w.host.Change(105, func(g *op.Observed) { g.Lock = "backup" })
+		w.hours(3)
+		if got, err := w.desk.Get(t.Context(), agent, r.Nonce); err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "locked (backup)") {
+			t.Errorf("during the backup: got %s (%s), %v", got.State, got.Why, err)
+		}
+		w.host.Change(105, func(g *op.Observed) { g.Lock = "" })
+		w.hours(3)
+		if w.host.Launched(r.Nonce) != 1 {
+			t.Error("it was not destroyed after the backup")
+		}
+	})
 }
 
 // It runs on its day, so it is in use again. Its next reboot must not be the end of it.
