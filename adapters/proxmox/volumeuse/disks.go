@@ -1,8 +1,10 @@
 package volumeuse
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,6 +21,10 @@ const listsAtOnce = 8 // lists of volumes read at a time
 type diskPlace struct {
 	node, storage string
 	owner         int
+}
+
+func (p diskPlace) compare(q diskPlace) int {
+	return cmp.Or(cmp.Compare(p.node, q.node), cmp.Compare(p.storage, q.storage), cmp.Compare(p.owner, q.owner))
 }
 
 // Disks looks for a guest's volumes on the node that will carry out an op. A guest's configuration can
@@ -98,7 +104,8 @@ func (l *diskLook) ask(ctx context.Context, volids []string, here bool) error {
 		}
 	}
 	readLists(ctx, l.host, l.lists)
-	for p, list := range l.lists {
+	for _, p := range slices.SortedFunc(maps.Keys(l.lists), diskPlace.compare) { // so that each look reports the same error
+		list := l.lists[p]
 		if list == nil || list.err == nil {
 			continue
 		}

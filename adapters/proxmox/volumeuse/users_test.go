@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/fault"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -160,4 +161,16 @@ func TestUsersOnOfflineNodes(t *testing.T) {
 		t.Errorf("a single volume: got %q, want it refused", why)
 	}
 	o.Play().Want(t, "none", op.EffectDone, "not seen whether", "qemu/106 on node pve2")
+}
+
+// A request shows the error, and would otherwise change with every look.
+func TestSeveralFailingNodesCauseTheSameError(t *testing.T) {
+	r := proxmoxtest.NewClassRig(t, true)
+	r.Guest(pvesim.QEMU)
+	r.Fault(fault.Fault{Kind: fault.Answer, Method: "GET", Path: "/nodes/*/storage/local-lvm/content", Status: 403, Times: -1})
+	for range 50 {
+		if _, why := r.Look(proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU)); !strings.Contains(why, "/nodes/pve1/storage") {
+			t.Fatalf("got %q, want the error of the first node", why)
+		}
+	}
 }
