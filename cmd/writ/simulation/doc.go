@@ -46,8 +46,7 @@
 // In requested histories (requestjudge_test.go):
 //
 //   - No guest is destroyed before its day. No waiting guest is destroyed after it was kept, started,
-//     renamed, rolled back or given another disk. The host lists every task in these histories, and outside the
-//     recycle bin, writs that people submit by hand are exempt.
+//     renamed, rolled back or given another disk. The host lists every task in these histories.
 //   - Only documents that people have approved are claimed, and not after an old copy of the ledger was accepted.
 //   - In the end, the recycle bin lists exactly the guests that are there, nothing is in flight, and every guest
 //     that was due and untouched is gone.
