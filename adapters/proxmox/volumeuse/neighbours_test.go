@@ -2,6 +2,7 @@ package volumeuse_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
@@ -84,5 +85,21 @@ func TestRequestsSkipNodesThatGoOffline(t *testing.T) {
 	seen, err := request.Look(ctx, r.Host, proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU))
 	if err != nil || !slices.Equal(seen.NotSeen, []string{"qemu/106 on node pve2"}) {
 		t.Errorf("got %q, %v; want guest 106 reported as not seen", seen.NotSeen, err)
+	}
+}
+
+// A task creates a guest's volumes before its configuration refers to them.
+func TestOwnerThatIsBeingCreatedAgainBlocksTheSearch(t *testing.T) {
+	r := proxmoxtest.NewClassRig(t, true)
+	r.Neighbour(106, "pve1", pvesim.QEMU, nil)
+	r.Volume(pvesim.Volume{VolID: "local-lvm:vm-106-disk-5", VMID: 106, Size: 1 << 30})
+	ctx := r.Host.ReadOnce(t.Context())
+	if _, err := r.Host.AllGuests(ctx); err != nil {
+		t.Fatal(err)
+	}
+	r.Sim.DestroyGuest(106)
+	r.Neighbour(106, "pve1", pvesim.LXC, map[string]string{"lock": "create"})
+	if seen, err := request.Look(ctx, r.Host, proxmoxtest.DeletionOf("local-lvm:vm-106-disk-5")); err == nil || !strings.Contains(err.Error(), "locked (create)") {
+		t.Errorf("got users %q, %v; want an error about the lock", seen.Users, err)
 	}
 }

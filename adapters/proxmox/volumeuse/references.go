@@ -45,6 +45,13 @@ type Search struct {
 
 func (s Search) needs(node string) bool { return s.Nodes == nil || slices.Contains(s.Nodes, node) }
 
+// isBusyOwner reports whether a task has locked one of the owners. Tasks create volumes before a configuration refers to
+// them. At the target of a migration, they are the guest's only disks a moment later.
+func (s Search) isBusyOwner(g inventory.Placement) bool {
+	idle := g.Lock == "" || g.Lock == "suspended" || g.Lock == "mounted" // no task holds these locks
+	return !idle && slices.Contains(s.owners, g.Guest.VMID)
+}
+
 // GuestsReferring returns where guests refer to something, such as "qemu/105 scsi1".
 func GuestsReferring(ctx context.Context, h *inventory.Cluster, refers func(value string) bool) ([]string, error) {
 	found, _, err := Find(ctx, h, Search{Refers: func(r Reference) bool { return refers(r.Value) }, raw: true})
@@ -76,9 +83,7 @@ func Find(ctx context.Context, h *inventory.Cluster, s Search) (found []Referenc
 		return nil, nil, err
 	}
 	for _, g := range guests {
-		// Tasks create volumes before a configuration refers to them. At the target of a migration, they are
-		// the guest's only disks a moment later. No task holds the locks suspended and mounted.
-		if idle := g.Lock == "" || g.Lock == "suspended" || g.Lock == "mounted"; !idle && slices.Contains(s.owners, g.Guest.VMID) {
+		if s.isBusyOwner(g) {
 			found = append(found, Reference{Guest: g, where: "locked (" + api.Clip(g.Lock) + ") by a task that may be making it: wait for its end, or unlock the guest if none is running"})
 		}
 	}
@@ -166,12 +171,17 @@ func (l *runningSearch) read(ctx context.Context, g inventory.Placement) {
 // is nearly always being moved, removed or replaced.
 func (l *runningSearch) follow(ctx context.Context, vmid int) ([]Reference, error) {
 	ctx = api.ReadAgain(ctx) // the earlier list is outdated
-	now, listed, err := l.host.FindVMID(ctx, vmid)
-	switch {
-	case err != nil:
+	guests, err := l.host.AllGuests(ctx)
+	if err != nil {
 		return nil, err
-	case !listed:
+	}
+	i := slices.IndexFunc(guests, func(g inventory.Placement) bool { return g.Guest.VMID == vmid })
+	if i < 0 {
 		return nil, l.ownersListed(ctx, nil, []int{vmid})
+	}
+	now := guests[i]
+	if l.isBusyOwner(now) {
+		return nil, fmt.Errorf("it was moved or replaced, and is locked (%s): ask again", api.Clip(now.Lock))
 	}
 	named, err := l.namedBy(ctx, now)
 	if inventory.IsNoGuest(err, now.Node, now.Guest) {
