@@ -39,8 +39,8 @@ func (e *Engine) work(ctx context.Context, l *liveJob, cmd job.Command) job.Resu
 		return e.readPolicy(ctx)
 	case job.ReadStanding:
 		return e.readStanding(ctx, c)
-	case job.ReadSetAside:
-		return e.readSetAside(ctx, c)
+	case job.ReadStay:
+		return e.readStay(ctx, c)
 	case job.ReadFacts:
 		f, err := e.cfg.Host.Facts(ctx, c.Target)
 		return job.FactsRead{Facts: f, Err: err}
@@ -126,22 +126,19 @@ func (e *Engine) readStanding(ctx context.Context, c job.ReadStanding) job.Stand
 	return job.StandingRead{Record: r, Err: err}
 }
 
-func (e *Engine) readSetAside(ctx context.Context, c job.ReadSetAside) job.SetAsideRead {
-	if c.Outside {
+func (e *Engine) readStay(ctx context.Context, c job.ReadStay) job.StayRead {
+	if c.OutsideBin {
 		// The ledger decides this, not the caller: people can also submit the document of a request as a writ.
-		if waits, err := e.cfg.Waits(ctx, c.SetAside); err != nil || !waits {
-			return job.SetAsideRead{NoWait: err == nil, Err: err}
+		if waits, err := e.cfg.Waits(ctx, c.Name); err != nil || !waits {
+			return job.StayRead{NeverWaited: err == nil, Err: err}
 		}
 	}
-	stay, err := bin.Load(ctx, e.cfg.Store, c.SetAside)
-	off := stay.OffAt.UTC().Format(time.RFC3339)
+	stay, err := bin.Load(ctx, e.cfg.Store, c.Name)
 	switch {
-	case err != nil, stay.OffAt.IsZero() && !c.Outside: // the gate refuses a guest that was never put into the recycle bin
-	case stay.OffAt.IsZero():
-		err = errors.New("whether the guest has run was not checked: approve its request, which runs the op on its day")
-	case stay.MayHaveRun(e.cfg.Clock.Now()):
-		// Only the desk checks that for longer times, so a writ can't be submitted without it.
-		err = fmt.Errorf("whether the guest has run since %s was not checked: approve its request, which runs the op on its day", off)
+	case err != nil, stay.OffAt.IsZero() && !c.OutsideBin: // the gate refuses a guest that was never put into the recycle bin
+	case stay.OffAt.IsZero(), stay.MayHaveRun(e.cfg.Clock.Now()):
+		// Only the desk checks longer periods, so a writ can't be submitted without it.
+		err = errors.New("the guest was not checked for starts: approve its request, which runs the op on its day")
 	case e.cfg.Started == nil:
 		err = errors.New("this service has no recycle bin")
 	default:
@@ -150,14 +147,14 @@ func (e *Engine) readSetAside(ctx context.Context, c job.ReadSetAside) job.SetAs
 		}
 		var task string
 		if task, err = e.cfg.Started(ctx, c.Target, stay.OffAt); err == nil && task != "" {
-			err = fmt.Errorf("the guest was started or replaced since %s (%s)", off, task)
+			err = fmt.Errorf("the guest was started or replaced since %s (%s)", stay.OffAt.UTC().Format(time.RFC3339), task)
 		}
 	}
 	if err == nil {
 		// A clock that was set forward would bring the guest's day forward. This stops all launches if it disagrees with the host's.
 		err = e.detector.CheckClock(ctx)
 	}
-	return job.SetAsideRead{Record: stay.SetAside, Err: err}
+	return job.StayRead{Record: stay.SetAside, Err: err}
 }
 
 // append makes one attempt at an append. It doesn't end with the caller, as its outcome must become known.

@@ -27,15 +27,15 @@ type lackingBackup struct {
 // once a day, because the host has to read its storages.
 func (d *Desk) expectBackup(ctx context.Context, h History, stay bin.Stay) {
 	n, now := h.Made.Nonce, d.cfg.Clock.Now()
-	if now.Sub(stay.SetAside.At) < offCheck || now.Before(d.remembered(n).expectAt) {
+	if now.Sub(stay.SetAside.At) < offCheck || now.Before(d.remembered(n).nextBackupCheck) {
 		return
 	}
-	d.remember(n, func(p *place) { p.expectAt = now.Add(binPause) }) // if the host doesn't answer
+	d.remember(n, func(p *place) { p.nextBackupCheck = now.Add(binPause) }) // retry soon if the host doesn't answer
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	if p, err := d.policy(ctx); err == nil {
 		if facts, err := d.cfg.Host.Facts(ctx, h.Order.Target); err == nil {
-			d.remember(n, func(p *place) { p.expectAt = now.Add(offCheck) })
+			d.remember(n, func(p *place) { p.nextBackupCheck = now.Add(offCheck) })
 			d.backedUp(ctx, h, p, facts, stay)
 		}
 	}

@@ -228,7 +228,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 			return h, err
 		}
 	default:
-		d.note(n, "") // the op's record says more
+		d.note(n, "") // from now on, the op's record shows any problem
 	}
 	if h.Order.Expect.Run != nil {
 		d.lookAtAll() // other requests may be for the same run

@@ -17,26 +17,26 @@ const placeHeld = time.Hour
 // A place is what a desk remembers of a request, so that it needn't read all requests again and again. Decisions only
 // use the ledger.
 type place struct {
-	caller    string
-	events    int       // in the ledger, as far as known; 0 while it is being made
-	looked    time.Time // when it was last checked
-	until     time.Time // the place is free then, if the request has ended
-	expiresAt time.Time
-	waits     bool      // see [History.waits]
-	next      time.Time // the op isn't submitted earlier
-	vmid      int       // of the guest in the recycle bin; 0: it isn't put there
-	destroys  int       // the VMID of a guest that is to be destroyed without the recycle bin
-	stay      op.Nonce  // the guest's, in the recycle bin
-	madeAt    time.Time // of the request
-	rests     time.Time // until then, the host isn't asked about that guest
-	makers    int       // calls that are making the request, or may have made it
-	ended     bool
-	doubtful  bool   // its op may have an end that the request lacks
-	signed    bool   // it has signatures
-	judged    uint64 // serial of the policy by which they are too few; 0: unknown
-	said      string // why the op could not be submitted
-	backup    lackingBackup
-	expectAt  time.Time // when expectBackup runs next
+	caller          string
+	events          int       // in the ledger, as far as known; 0 while it is being made
+	looked          time.Time // when it was last checked
+	until           time.Time // the place is free then, if the request has ended
+	expiresAt       time.Time
+	waits           bool      // see [History.waits]
+	next            time.Time // the op isn't submitted earlier
+	vmid            int       // of the guest in the recycle bin; 0: it isn't put there
+	destroys        int       // the VMID of a guest that is to be destroyed without the recycle bin
+	stay            op.Nonce  // the guest's, in the recycle bin
+	madeAt          time.Time // of the request
+	rests           time.Time // until then, the host isn't asked about that guest
+	makers          int       // calls that are making the request, or may have made it
+	ended           bool
+	doubtful        bool   // its op may have an end that the request lacks
+	signed          bool   // it has signatures
+	judged          uint64 // serial of the policy by which they are too few; 0: unknown
+	said            string // why the op could not be submitted
+	backup          lackingBackup
+	nextBackupCheck time.Time
 }
 
 // readers is the number of concurrent reads at the start of a term.

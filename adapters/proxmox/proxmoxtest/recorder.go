@@ -77,7 +77,7 @@ func (rec *recorder) before(next http.Handler) http.Handler {
 	})
 }
 
-// After calls do between the next n requests and the one after them.
+// After lets n more requests pass, and calls do before the next one.
 func (rec *recorder) After(n int, do func()) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()

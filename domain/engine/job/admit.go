@@ -113,18 +113,18 @@ func (j *Job) onPolicy(now time.Time, in PolicyRead) Command {
 	}
 	if j.unverified != nil {
 		if n := j.unverified.UnverifiedDocument().SetAside; n != "" {
-			return j.to(phaseGateSetAside, ReadSetAside{SetAside: n, Target: j.sub.Intent.Target})
+			return j.to(phaseGateStay, ReadStay{Name: n, Target: j.sub.Intent.Target})
 		}
 	}
 	return j.authenticate(now, nil)
 }
 
-func (j *Job) onSetAside(now time.Time, in SetAsideRead) Command {
-	if j.phase == phaseLookSetAside {
+func (j *Job) onStay(now time.Time, in StayRead) Command {
+	if j.phase == phaseLookStay {
 		if in.Err != nil {
 			return j.lookAgain(now, "writ can't confirm that the guest stayed off", in.Err)
 		}
-		if in.NoWait {
+		if in.NeverWaited {
 			j.offSince = time.Time{}
 		}
 		return j.to(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})

@@ -23,13 +23,11 @@ type (
 	// ReadStanding reads the record of a standing order. Answer: StandingRead.
 	ReadStanding struct{ Order op.Nonce }
 
-	// ReadSetAside reads the record of a guest in the recycle bin, and checks that it has not run. Answer: SetAsideRead.
-	ReadSetAside struct {
-		SetAside op.Nonce
-		Target   op.Target
-		// Outside means that the guest isn't in the recycle bin. SetAside is then the op's nonce, and there is only a record
-		// if the op has waited in a request.
-		Outside bool
+	// ReadStay reads the record of a guest that has waited for its day, and checks that it has not run. Answer: StayRead.
+	ReadStay struct {
+		Name       op.Nonce // the document's set_aside, or outside the recycle bin the op's nonce
+		Target     op.Target
+		OutsideBin bool // there is only a record if the op has waited in a request
 	}
 
 	// ReadFacts asks the host for the gate's facts. Answer: FactsRead.
@@ -122,7 +120,7 @@ type (
 func (ReadOp) command()          {}
 func (ReadPolicy) command()      {}
 func (ReadStanding) command()    {}
-func (ReadSetAside) command()    {}
+func (ReadStay) command()        {}
 func (ReadFacts) command()       {}
 func (FindBackup) command()      {}
 func (RecordRefusal) command()   {}
@@ -161,11 +159,11 @@ type (
 		Record gate.StandingRecord
 		Err    error
 	}
-	// SetAsideRead has no record if there is none, and Err set if it could not be read.
-	SetAsideRead struct {
-		Record *op.SetAside
-		NoWait bool // the op hasn't waited, so starts don't matter
-		Err    error
+	// StayRead has no record if there is none, and Err set if it could not be read.
+	StayRead struct {
+		Record      *op.SetAside
+		NeverWaited bool // then starts don't matter
+		Err         error
 	}
 	// FactsRead has Err set if the host could not be asked.
 	FactsRead struct {
@@ -256,7 +254,7 @@ type (
 func (OpRead) result()          {}
 func (PolicyRead) result()      {}
 func (StandingRead) result()    {}
-func (SetAsideRead) result()    {}
+func (StayRead) result()        {}
 func (FactsRead) result()       {}
 func (BackupFound) result()     {}
 func (RefusalRecorded) result() {}

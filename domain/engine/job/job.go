@@ -45,9 +45,9 @@ const (
 	phaseLift
 	phaseReleased
 	phaseGateStanding
-	phaseGateSetAside
+	phaseGateStay
 	phaseLookStanding
-	phaseLookSetAside
+	phaseLookStay
 	phaseLookRequest
 	phaseLastStanding
 	phaseGateBefore
@@ -154,8 +154,8 @@ func (j *Job) Step(now time.Time, in Result) Command {
 		return j.onPolicy(now, in)
 	case StandingRead:
 		return j.onStanding(now, in)
-	case SetAsideRead:
-		return j.onSetAside(now, in)
+	case StayRead:
+		return j.onStay(now, in)
 	case FactsRead:
 		return j.onFacts(now, in)
 	case BackupFound:

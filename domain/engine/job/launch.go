@@ -56,7 +56,7 @@ func (j *Job) onLookPolicy(now time.Time, in PolicyRead) Command {
 	if in, n := j.sub.Intent, j.document().SetAside; n != "" || j.MayWait && in.NeedsStoppedGuest() {
 		// The guest may have been used, and switched off again, while the op waited for it.
 		j.offSince = now
-		return j.to(phaseLookSetAside, ReadSetAside{SetAside: cmp.Or(n, j.op.Nonce), Outside: n == "", Target: in.Target})
+		return j.to(phaseLookStay, ReadStay{Name: cmp.Or(n, j.op.Nonce), OutsideBin: n == "", Target: in.Target})
 	}
 	return j.to(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})
 }

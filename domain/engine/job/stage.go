@@ -11,13 +11,13 @@ func (j *Job) Stage() Stage {
 	switch j.phase {
 	case phaseDedupe, phaseFresh:
 		return "dedupe"
-	case phaseGatePolicy, phaseGateStanding, phaseGateSetAside, phaseGateBefore, phaseGateFacts:
+	case phaseGatePolicy, phaseGateStanding, phaseGateStay, phaseGateBefore, phaseGateFacts:
 		return "gate"
 	case phaseReserve, phaseClaim:
 		return "claim"
 	case phaseLock, phaseReadAfterLock:
 		return "target lock"
-	case phaseLookPolicy, phaseLookStanding, phaseLookSetAside, phaseLookRequest, phaseLookFacts, phaseLookTarget:
+	case phaseLookPolicy, phaseLookStanding, phaseLookStay, phaseLookRequest, phaseLookFacts, phaseLookTarget:
 		return "second look"
 	case phaseAnnounce, phaseReread, phaseLastStanding:
 		return "announce"
