@@ -109,7 +109,7 @@ Exit codes:
 				g = op.Guest{Type: op.LXC, VMID: lxc}
 			}
 			if (qemu == 0) == (lxc == 0) {
-				return console.Usagef("either --qemu or --lxc is required, with the VMID of the guest")
+				return console.Usagef("name exactly one guest, with either --qemu VMID or --lxc VMID")
 			}
 			c, err := f.Open()
 			if err != nil {
