@@ -206,6 +206,7 @@ func TestProtectionOfLockedGuestIsLeftToPeople(t *testing.T) {
 // beside records another op on the same guest, announced at the same time.
 func (w *world) beside(d signedop.Document) op.Nonce {
 	w.t.Helper()
+	synctest.Wait() // a recovery that is due at this moment would end the op between its two events
 	first := w.op(d.Nonce)
 	n := nonce("beside it")
 	o := op.New(string(ledgerID), n)
