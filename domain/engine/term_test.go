@@ -39,6 +39,7 @@ func pair(t *testing.T) (a, b *world) {
 	pass(2 * lease)
 	b = newWorldOver(a, "node-b", sharing(a))
 	pass(time.Second)
+	synctest.Wait() // for the heartbeat that is due now, because callers set the store's hooks without its lock
 	if sa, sb := a.engine.Leadership(), b.engine.Leadership(); !sa.Leads || sb.Leads {
 		t.Fatalf("got %+v and %+v, want the first to lead alone", sa, sb)
 	}
