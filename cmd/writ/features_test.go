@@ -88,6 +88,7 @@ func TestNewMembersHaveFeatures(t *testing.T) {
 		"document.expect.run.started":                "as above",
 		"document.expect.run.pid":                    "as above",
 		"document.set_aside":                         "found in OpStarted.envelope",
+		"document.signed_at":                         "found in OpStarted.envelope",
 		"document.standing_order":                    "comes with OpStarted.standing",
 		"document.after":                             "found in OpStarted.envelope",
 		"document.params.destroy_unreferenced_disks": "comes with OpStarted.intent.params",

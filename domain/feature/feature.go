@@ -128,6 +128,9 @@ var features = append([]Feature{
 	{"waiting-request", "0.1.0", "a request that waits for its day", []mark{
 		inRequest(func(made request.Made, d signedop.Document) bool { return d.NotBefore.After(made.At) }),
 	}},
+	{"post-dated", "0.1.0", "a writ that was signed before it became valid", []mark{
+		inEnvelope(func(u *signedop.Unverified) bool { return !u.UnverifiedDocument().SignedAt.IsZero() }),
+	}},
 	{"batch", "0.1.0", "a signature that approves several ops", []mark{inEnvelope(signedTogether), member(request.TypeApproved, "batch")}},
 	{"after-shutdown", "0.1.0", "an op that had to follow the shutdown of its guest", []mark{
 		inEnvelope(func(u *signedop.Unverified) bool { return u.UnverifiedDocument().After != "" }),

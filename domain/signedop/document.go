@@ -14,8 +14,8 @@ import (
 // Version is the supported version of the op document.
 const Version = 1
 
-// A Document orders a single operation. All members are always written, even when empty, except pointers, slices and
-// those in Expect.
+// A Document orders a single operation. All members are always written, even when empty, except pointers, slices,
+// those in Expect, and those marked omitzero.
 type Document struct {
 	Version int      `json:"version"` // 1
 	Nonce   op.Nonce `json:"nonce"`   // identifies the operation
@@ -44,6 +44,17 @@ type Document struct {
 	// SetAside names the record of the guest's way into the recycle bin, where it waits to be destroyed. Such a
 	// document doesn't expect a plan, because backups and snapshots go on meanwhile.
 	SetAside op.Nonce `json:"set_aside,omitzero"`
+
+	// SignedAt is when a post-dated writ was made, in UTC and whole seconds. It is before NotBefore.
+	SignedAt time.Time `json:"signed_at,omitzero"`
+}
+
+// OrderedAt returns the time from which a writ's age counts: SignedAt if it is set, otherwise NotBefore.
+func (d Document) OrderedAt() time.Time {
+	if d.SignedAt.IsZero() {
+		return d.NotBefore
+	}
+	return d.SignedAt
 }
 
 // documentMembers returns the required members of a document.
@@ -82,10 +93,24 @@ func (d Document) Check() error {
 			return malformed("standing_order", "%s", strings.TrimPrefix(err.Error(), "nonce: "))
 		}
 	}
-	if err := cmp.Or(d.checkAfter(), d.checkSetAside()); err != nil {
+	if err := cmp.Or(d.checkAfter(), d.checkSetAside(), d.checkSignedAt()); err != nil {
 		return err
 	}
 	return d.Expect.check(d.Intent())
+}
+
+func (d Document) checkSignedAt() error {
+	if d.SignedAt.IsZero() {
+		return nil
+	}
+	if err := checkWholeSeconds("signed_at", d.SignedAt); err != nil {
+		return err
+	}
+	if !d.SignedAt.Before(d.NotBefore) {
+		return malformed("signed_at", "%s is not before not_before, %s: only a post-dated writ has it",
+			d.SignedAt.Format(timeLayout), d.NotBefore.Format(timeLayout))
+	}
+	return nil
 }
 
 func (d Document) checkSetAside() error {
@@ -157,7 +182,7 @@ func (d Document) Encode() ([]byte, error) {
 	if err := d.Check(); err != nil {
 		return nil, err
 	}
-	d.NotBefore, d.ExpiresAt = d.NotBefore.UTC(), d.ExpiresAt.UTC()
+	d.NotBefore, d.ExpiresAt, d.SignedAt = d.NotBefore.UTC(), d.ExpiresAt.UTC(), d.SignedAt.UTC()
 	data, err := json.Marshal(d)
 	if err != nil {
 		return nil, malformed("document", "%v", err)

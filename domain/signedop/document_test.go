@@ -75,6 +75,11 @@ func TestCheck(t *testing.T) {
 			d.Class, d.Params, d.Expect = op.GuestStart, op.Params{}, signedop.Expect{}
 		}), "", ""},
 
+		{"post-dated", qemu(func(d *signedop.Document) { d.SignedAt = d.NotBefore.Add(-time.Second) }), "", ""},
+		{"signed when it becomes valid", qemu(func(d *signedop.Document) { d.SignedAt = d.NotBefore }), "signed_at", "not before not_before"},
+		{"signed at a fraction of a second", qemu(func(d *signedop.Document) { d.SignedAt = d.NotBefore.Add(-time.Millisecond) }), "signed_at", "whole seconds"},
+		{"signed in another zone", qemu(func(d *signedop.Document) { d.SignedAt = d.NotBefore.Add(-time.Hour).In(time.FixedZone("", 3600)) }), "signed_at", "UTC"},
+
 		{"a guest in the recycle bin", qemu(func(d *signedop.Document) { d.SetAside = bin }), "", ""},
 		{"a recycle bin without a proper name", qemu(func(d *signedop.Document) { d.SetAside = "bin" }), "set_aside", "at least 32"},
 		{"a name too long for a mark", qemu(func(d *signedop.Document) { d.SetAside = bin + "00" }), "set_aside", "34 digits, want 32"},

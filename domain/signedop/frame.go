@@ -1,6 +1,7 @@
 package signedop
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -43,17 +44,18 @@ func (f frame) check() error {
 }
 
 func (f frame) checkTimes() error {
-	for _, t := range []struct {
-		field string
-		at    time.Time
-	}{{"not_before", f.notBefore}, {"expires_at", f.expiresAt}} {
-		_, offset := t.at.Zone()
-		if t.at.IsZero() || offset != 0 || t.at.Nanosecond() != 0 || t.at.Year() < 1 || t.at.Year() > 9999 {
-			return malformed(t.field, "%s is %v", t.at.Format(time.RFC3339Nano), errTimeForm)
-		}
+	if err := cmp.Or(checkWholeSeconds("not_before", f.notBefore), checkWholeSeconds("expires_at", f.expiresAt)); err != nil {
+		return err
 	}
 	if !f.notBefore.Before(f.expiresAt) {
 		return malformed("expires_at", "%s is not after not_before, %s", f.expiresAt.Format(timeLayout), f.notBefore.Format(timeLayout))
+	}
+	return nil
+}
+
+func checkWholeSeconds(field string, t time.Time) error {
+	if _, offset := t.Zone(); t.IsZero() || offset != 0 || t.Nanosecond() != 0 || t.Year() < 1 || t.Year() > 9999 {
+		return malformed(field, "%s is %v", t.Format(time.RFC3339Nano), errTimeForm)
 	}
 	return nil
 }

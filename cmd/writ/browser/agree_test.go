@@ -93,6 +93,7 @@ func readable() []signedop.Document {
 	for _, d := range all {
 		if d.Class == op.GuestDestroy {
 			d.SetAside, d.After = "1f2e3d4c5b6a79880716253443526170", "c1d2e3f40516273849a5b6c7d8e9f001"
+			d.SignedAt = d.NotBefore.Add(-time.Hour)
 			all = append(all, d)
 		}
 	}
@@ -294,7 +295,7 @@ func changedValues(t *testing.T, payload []byte) [][]byte {
 			members[name] = value
 			walk(value)
 		}
-		for _, more := range []string{"more", "name", "disk", "ctime", "plan", "status", "digest", "purge", "force", "timeout", "macs", "volume", "set_aside", "after", "__proto__"} {
+		for _, more := range []string{"more", "name", "disk", "ctime", "plan", "status", "digest", "purge", "force", "timeout", "macs", "volume", "set_aside", "after", "signed_at", "__proto__"} {
 			if _, there := members[more]; !there {
 				for _, o := range []string{`true`, `"x"`, `60`, `[]`, `"running"`, `"/dev/sda"`, `"0123456789012345678901234567890123456789"`, `"ffeeddccbbaa99887766554433221100"`} {
 					members[more] = json.RawMessage(o)

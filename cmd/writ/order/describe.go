@@ -34,6 +34,9 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	if d.SetAside != "" {
 		describeTerm(w, "Recycle bin", fmt.Sprintf("it waits there first (%s), and can be kept until it is destroyed", d.SetAside.Short()))
 	}
+	if !d.SignedAt.IsZero() {
+		describeTerm(w, "Signed on", utc(d.SignedAt.Unix()))
+	}
 	describeTerm(w, "Valid", validity(d.NotBefore, d.ExpiresAt, now))
 }
 

@@ -29,6 +29,11 @@ func (f signFlags) document(now time.Time) (signedop.Document, error) {
 	if d.NotBefore, d.ExpiresAt, err = f.Times(now); err != nil {
 		return signedop.Document{}, err
 	}
+	// Without this, the writ would seem newer than a keep that comes before its day. Other writs omit it, so that older
+	// versions can read them.
+	if signed := now.UTC().Truncate(time.Second); signed.Before(d.NotBefore) {
+		d.SignedAt = signed
+	}
 	if f.nonce == "" {
 		d.Nonce = order.NewNonce()
 		return d, nil

@@ -10,7 +10,7 @@ import { isHex, isName, isNonce, isText, isTime } from './text.js';
 const frame = {
   version: whole, nonce: text, audience: text, role: text, requested_by: text, not_before: text, expires_at: text, reason: text,
 };
-const order = { ...frame, class: text, target, params, expect: expectations, 'set_aside?': text, 'after?': text };
+const order = { ...frame, class: text, target, params, expect: expectations, 'set_aside?': text, 'after?': text, 'signed_at?': text };
 const resolution = { ...frame, attempt: whole, revision: whole, verdict: text, effect: text };
 
 // The two kinds, each with its own payload type and its own namespace of signatures, so that
@@ -24,6 +24,7 @@ export function readOrder(payload) {
   checkIntent(document);
   checkSetAside(document);
   checkAfter(document);
+  checkSignedAt(document);
   checkExpectations(document);
   return document;
 }
@@ -42,6 +43,12 @@ function checkAfter({ after, nonce, class: cls }) {
   if (after === undefined) return;
   if (!isNonce(after) || after === nonce) throw new Malformed('after', 'not the number of another order');
   if (!['guest-destroy', 'restore-overwrite'].includes(cls)) throw new Malformed('after', 'this needs no stopped guest');
+}
+
+// checkSignedAt is for post-dated orders, which say when they were made.
+function checkSignedAt({ signed_at: at, not_before: from }) {
+  if (at === undefined) return;
+  if (!isTime(at) || at >= from) throw new Malformed('signed_at', 'not a time before not_before');
 }
 
 // One signature can approve several orders. It is over the list of their digests.

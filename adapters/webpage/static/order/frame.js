@@ -89,6 +89,7 @@ function document(signed, sha256) {
       field('Reason', signed.reason, true),
       field('Requested by', signed.requested_by), field('Signed as', signed.role),
       field('Valid from', utcText(signed.not_before)), field('Valid until', utcText(signed.expires_at)),
+      signed.signed_at && field('Signed on', utcText(signed.signed_at)),
       signed.after && field('Only after this order has shut it down', element('code', {}, signed.after), true),
       signed.set_aside && field('Only after this stay in the recycle bin', element('code', {}, signed.set_aside), true),
       options.length > 0 && field('Options', element('code', {}, options.join(', ')), true),
