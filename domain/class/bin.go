@@ -30,7 +30,7 @@ var guestKeep = Description{
 		Must: map[string]string{"digest": "{digest}", "description": "{set_aside}"},
 		May:  map[string]string{"delete": "protection", "onboot": "1"},
 	}),
-	Params:        []Param{{Name: "set_aside", Required: true}, {Name: "digest", Required: true}, {Name: "leave_protected"}},
+	Params:        []Param{{Name: "set_aside", Required: true}, {Name: "digest", Required: true}, {Name: "leave_protected"}, {Name: "autostart"}},
 	Needs:         []Condition{AsOrdered, Unlocked},
 	ChangesConfig: true,
 	Rights:        []Right{{Privilege: "VM.Config.Options", On: OnGuest}},

@@ -56,6 +56,9 @@ type Observed struct {
 	Pool     *PoolSeen     `json:"pool,omitempty"`
 	Disk     *DiskSeen     `json:"disk,omitempty"`
 
+	// Config is what decides whether a guest can wait, and whether it has changed since. Never recorded.
+	Config ConfigSeen `json:"-"`
+
 	// Plan is the hex digest of what the operation would destroy. Empty if the document expects no plan.
 	Plan string `json:"plan,omitempty"`
 
@@ -65,6 +68,23 @@ type Observed struct {
 
 	NodeOnline bool `json:"node_online"`
 	Quorate    bool `json:"quorate"`
+}
+
+// ConfigSeen describes a guest's configuration without revealing its values.
+type ConfigSeen struct {
+	// Fingerprint is a digest of the configuration. It leaves out what backups and snapshots change, and the marks of the
+	// recycle bin: protection, autostart and writ's line in the notes.
+	Fingerprint string
+	Autostart   bool
+	// StartedAtBoot: writ's line in the notes says that the guest had autostart before it went into the recycle bin.
+	StartedAtBoot bool
+	// NotesFull: the notes have no room for that line.
+	NotesFull bool
+	// Pending lists the options of a stopped virtual machine with changes that any write would apply. It is only read for
+	// classes that need it.
+	Pending []string
+	// NotBackedUp lists the guest's own volumes that backups leave out, such as "mp0 (local:subvol-105-disk-1)".
+	NotBackedUp []string
 }
 
 // SnapshotSeen is the observed state of a snapshot.
@@ -179,6 +199,7 @@ func (o Observed) ForRecord(in Intent, from, until time.Time) Observed {
 	if o.Uptime > justStarted || in.About().Stops == "" { // only operations that stop the guest need the PID
 		o.PID = 0
 	}
+	o.Config = ConfigSeen{}
 	// VolumesSeen has all of it. Later steps only need the missing volumes, to tell whether the host
 	// has removed the rest.
 	if o.Disks != nil {

@@ -11,6 +11,9 @@ const (
 	FieldStatus     = "status"     // of the guest
 	FieldProtection = "protection" // of the guest
 	FieldExpect     = "expect"     // what the signers expect; its members are named like expect.name
+	FieldLock       = "lock"       // of the guest
+	FieldClones     = "clones"     // of the guest's disks
+	FieldUsers      = "users"      // other guests that use the guest's disks
 )
 
 // Obstacle returns what stops an op: the field that is wrong, and an explanation for people. Only the field may decide

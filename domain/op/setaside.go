@@ -12,6 +12,9 @@ const BinPrefix = "bin-"
 // name it in set_aside.
 func BinStream(setAside Nonce) string { return BinPrefix + string(setAside) }
 
+// RequestPrefix and an op's nonce make the name of the stream of its request.
+const RequestPrefix = "request-"
+
 // SetAside records that a guest is in the recycle bin: it is stopped, protected and marked. The time until it may be
 // destroyed begins here. So this is recorded after the host has confirmed the marks.
 type SetAside struct {

@@ -45,6 +45,9 @@ type Document struct {
 	// document doesn't expect a plan, because backups and snapshots go on meanwhile.
 	SetAside op.Nonce `json:"set_aside,omitzero"`
 
+	// AtOnce means that the guest in the recycle bin is destroyed as soon as people have approved, before its day.
+	AtOnce bool `json:"at_once,omitzero"`
+
 	// SignedAt is when a post-dated writ was made, in UTC and whole seconds. It is before NotBefore.
 	SignedAt time.Time `json:"signed_at,omitzero"`
 }
@@ -96,7 +99,7 @@ func (d Document) Check() error {
 	if err := cmp.Or(d.checkAfter(), d.checkSetAside(), d.checkSignedAt()); err != nil {
 		return err
 	}
-	return d.Expect.check(d.Intent())
+	return d.Expect.check(d.Intent(), d.SetAside != "")
 }
 
 func (d Document) checkSignedAt() error {
@@ -114,6 +117,9 @@ func (d Document) checkSignedAt() error {
 }
 
 func (d Document) checkSetAside() error {
+	if d.SetAside == "" && d.AtOnce {
+		return malformed("at_once", "only a guest in the recycle bin has it: add set_aside, or leave it out")
+	}
 	if d.SetAside == "" {
 		return nil
 	}

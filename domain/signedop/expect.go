@@ -71,7 +71,7 @@ const (
 )
 
 // check rejects expectations that are invalid, don't apply to the target, or lack what the class requires.
-func (e Expect) check(in op.Intent) error {
+func (e Expect) check(in op.Intent, inBin bool) error {
 	if err := e.checkForm(); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (e Expect) check(in op.Intent) error {
 	if class.Benign() || target.Guest == nil {
 		return nil
 	}
-	return e.checkIdentifies(class, target.Guest.Type)
+	return e.checkIdentifies(class, target.Guest.Type, inBin)
 }
 
 // ofGuest returns only the members about a guest.
@@ -117,8 +117,10 @@ func (e Expect) clone() Expect {
 	return e
 }
 
-// checkIdentifies rejects expectations that don't distinguish the guest from a later one with the same VMID.
-func (e Expect) checkIdentifies(class op.Class, kind op.GuestType) error {
+// checkIdentifies rejects expectations that don't distinguish the guest from a later one with the same VMID. The
+// marks of the recycle bin change a container's digest, and its notes may have no room for a writ_id. Its fingerprint on
+// record then takes their place.
+func (e Expect) checkIdentifies(class op.Class, kind op.GuestType, inBin bool) error {
 	missing := func(field, what string) error {
 		return malformed(field, "missing: %s of a guest of type %s must expect %s", class, kind, what)
 	}
@@ -136,7 +138,7 @@ func (e Expect) checkIdentifies(class op.Class, kind op.GuestType) error {
 		return missing("expect.name", "its hostname")
 	case e.MACs == nil:
 		return missing("expect.macs", "its MAC addresses ([] if it has none)")
-	case e.Digest == "" && e.WritID == "":
+	case e.Digest == "" && e.WritID == "" && !inBin:
 		return missing("expect.digest", "its config's digest, or instead its writ_id")
 	}
 	return nil
