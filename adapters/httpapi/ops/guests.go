@@ -36,6 +36,9 @@ type GuestDetail struct {
 	Disks    int            `json:"disks" doc:"The number of its own disks."`
 	Size     *int64         `json:"size,omitempty" doc:"Of all its own disks, in bytes as provisioned. Left out if it is unknown."`
 	Traffic  []GuestTraffic `json:"traffic,omitzero" nullable:"false" doc:"Of up to 60 days, the oldest first. Days without data are missing. Left out if Proxmox VE can't tell."`
+
+	Created   time.Time `json:"created,omitzero" doc:"A clone has the time of its original. Left out if it is unknown, as of a container whose creation is no longer in its node's list of tasks."`
+	LastStart time.Time `json:"last_start,omitzero" doc:"Left out if it is unknown, as of a stopped guest whose start is no longer in its node's list of tasks."`
 }
 
 // GuestTraffic is what a guest sent and received on one day.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +27,8 @@ type GuestDescription struct {
 	Size   *int64
 	// Traffic is nil if the host doesn't return it.
 	Traffic []Traffic
+	// Created and LastStart are zero if they are unknown. A clone has the creation time of its original.
+	Created, LastStart time.Time
 }
 
 // maxNotes is how many bytes of a guest's notes are shown.
@@ -79,7 +82,48 @@ func (h *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescripti
 	if d.Traffic, err = h.traffic(ctx, d.Seen.Node, path); err != nil {
 		d.Traffic = nil // a guest can be described without it
 	}
+	if d.Seen.CTime == 0 || d.Seen.Status == "stopped" {
+		d.Created, d.LastStart = h.datesFromTasks(ctx, d.Seen.Node, vmid)
+	}
+	if d.Seen.CTime != 0 {
+		d.Created = time.Unix(d.Seen.CTime, 0).UTC()
+	}
+	if d.Seen.Status != "stopped" {
+		d.LastStart = time.Unix(time.Now().Unix()-d.Seen.Uptime, 0).UTC()
+	}
 	return d, true, nil
+}
+
+// datesFromTasks returns when a guest was created and last started, as far as its node's list of tasks shows that.
+func (h *Cluster) datesFromTasks(ctx context.Context, node string, vmid int) (created, started time.Time) {
+	rows, err := h.ListTasks(ctx, node, url.Values{"vmid": {api.FormatVMID(vmid)}, "limit": {fmt.Sprint(PageRows)}})
+	if err != nil {
+		return created, started // a guest can be described without them
+	}
+	// Tasks before a creation or destruction are of another guest with this number. After a migration, the guest may have
+	// been started on another node.
+	var since time.Time
+	for _, row := range rows { // newest first
+		u, err := api.ParseUPID(row.UPID)
+		if err != nil || row.Status != "OK" && !strings.HasPrefix(row.Status, "WARNINGS") {
+			continue
+		}
+		at := time.Unix(int64(u.Start), 0).UTC()
+		switch u.Type {
+		case "qmstart", "vzstart":
+			// Creating a guest can start it, and that task may end first.
+			if started.IsZero() && !at.Before(since) {
+				started = at
+			}
+		case "qmcreate", "vzcreate":
+			if since.IsZero() {
+				created, since = at, at
+			}
+		case "qmdestroy", "vzdestroy", "qmigrate", "vzmigrate":
+			return created, started
+		}
+	}
+	return created, started
 }
 
 // trafficDays is how far back traffic is shown.

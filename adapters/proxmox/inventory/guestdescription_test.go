@@ -1,6 +1,7 @@
 package inventory_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -27,6 +28,9 @@ func TestGuestsAreDescribed(t *testing.T) {
 			if d.Seen.Status != "running" || d.Seen.Uptime < 50*3600 || !slices.Equal(d.Tags, []string{"shop", "legacy"}) ||
 				d.Cores != 4 || d.Memory != 8<<30 || !strings.HasPrefix(d.Notes, "Owner: the shop team") || len(d.Notes) > 300 || d.Disks != 2 || d.Size == nil || *d.Size != 232<<30 {
 				t.Errorf("got %+v", d)
+			}
+			if ran := time.Since(d.LastStart); (ran - time.Duration(d.Seen.Uptime)*time.Second).Abs() > time.Minute {
+				t.Errorf("got the last start %s, want it %d s ago", d.LastStart, d.Seen.Uptime)
 			}
 			var sum int64
 			for _, day := range d.Traffic {
@@ -76,4 +80,36 @@ func TestTrafficIsOfTheLast60Days(t *testing.T) {
 		Body: `{"data":[{"time":1795000000,"netin":1,"netout":1},{"time":1795604800,"netin":1,"netout":1}]}`,
 	})
 	describe(30)
+}
+
+func TestAgeAndLastStartAreOfThisGuest(t *testing.T) {
+	type task struct {
+		kind   string
+		start  int64
+		status string
+	}
+	for name, c := range map[string]struct {
+		tasks            []task // newest first
+		created, started int64
+	}{
+		"newest start":        {[]task{{"vzstart", 40, "no space"}, {"vzstart", 30, "WARNINGS: 1"}, {"vzstart", 20, "OK"}, {"vzcreate", 10, "OK"}}, 10, 30},
+		"started by creation": {[]task{{"vzcreate", 10, "OK"}, {"vzstart", 11, "OK"}}, 10, 11},
+		"number reused":       {[]task{{"vzcreate", 30, "OK"}, {"vzstart", 20, "OK"}, {"vzcreate", 10, "OK"}}, 30, 0},
+		"cloned":              {[]task{{"vzdestroy", 30, "OK"}, {"vzstart", 20, "OK"}, {"vzcreate", 10, "OK"}}, 0, 0},
+		"migrated and back":   {[]task{{"vzmigrate", 30, "OK"}, {"vzstart", 20, "OK"}}, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := proxmoxtest.NewClassRig(t, true)
+			r.Guest(pvesim.LXC)
+			var rows []string
+			for _, task := range c.tasks {
+				rows = append(rows, fmt.Sprintf(`{"upid":"UPID:pve1:00000001:00000001:%08X:%s:107:root@pam:","status":%q}`, task.start, task.kind, task.status))
+			}
+			r.Fault(fault.Fault{Kind: fault.Answer, Method: "GET", Path: "/nodes/*/tasks", Status: 200, Body: `{"data":[` + strings.Join(rows, ",") + `]}`})
+			d, _, err := r.Host.DescribeGuest(t.Context(), 107)
+			if err != nil || max(0, d.Created.Unix()) != c.created || max(0, d.LastStart.Unix()) != c.started {
+				t.Errorf("got created %s, started %s, %v; want %d and %d", d.Created, d.LastStart, err, c.created, c.started)
+			}
+		})
+	}
 }

@@ -69,11 +69,12 @@ func NewServer(service *client.Client, version string) *mcp.Server {
 	s := &server{service: service, shown: make(map[string]bool)}
 	m := mcp.NewServer(&mcp.Implementation{Name: "writ", Title: "writ for Proxmox VE", Version: version},
 		&mcp.ServerOptions{Instructions: instructions, Capabilities: &mcp.ServerCapabilities{}})
+	m.AddReceivingMiddleware(dropEmptyArguments)
 	reads, no := &mcp.ToolAnnotations{ReadOnlyHint: true}, false
 	asks := &mcp.ToolAnnotations{DestructiveHint: &no, IdempotentHint: true}
-	add(m, s, &mcp.Tool{Name: "find_guest", Annotations: reads, Description: "Find virtual machines and containers by number, or by a part of their name or tags. If only one matches, its notes are returned, too."}, s.findGuest)
-	add(m, s, &mcp.Tool{Name: "show_plan", Annotations: reads, Description: "Show what an operation would destroy, stop and leave, and what would keep it from running. Changes nothing.", InputSchema: operationSchema[planInput]()}, s.showPlan)
-	add(m, s, &mcp.Tool{Name: "request_operation", Annotations: asks, Description: "Ask people to approve an operation. It runs once, after they have. Give them the link in the answer.", InputSchema: operationSchema[requestInput]()}, s.request)
+	add(m, s, &mcp.Tool{Name: "find_guest", Annotations: reads, Description: "Find virtual machines and containers by number, or by a part of their name or tags, with their age and last start. If only one matches, its notes are returned, too."}, s.findGuest)
+	add(m, s, &mcp.Tool{Name: "show_plan", Annotations: reads, Description: "Show what an operation would destroy, stop and leave, and what would keep it from running. Changes nothing."}, s.showPlan)
+	add(m, s, &mcp.Tool{Name: "request_operation", Annotations: asks, Description: "Ask people to approve an operation. It runs once, after they have. Give them the link in the answer. If the call fails without an answer, repeat it with the same key."}, s.request)
 	add(m, s, &mcp.Tool{Name: "follow_request", Annotations: reads, Description: "Show the state of one of your requests, or list your newest ones."}, s.follow)
 	add(m, s, &mcp.Tool{Name: "withdraw_request", Annotations: asks, Description: "Withdraw one of your requests, so that it can never run."}, s.withdraw)
 	add(m, s, &mcp.Tool{Name: "explain_refusal", Annotations: reads, Description: "Explain why one of your requests was refused, has failed or can't run, and what to do about it."}, s.explain)
@@ -82,12 +83,14 @@ func NewServer(service *client.Client, version string) *mcp.Server {
 
 // add adds a tool that only works with an agent's own token.
 func add[In, Out any](m *mcp.Server, s *server, t *mcp.Tool, call func(context.Context, *mcp.CallToolRequest, In) (*mcp.CallToolResult, Out, error)) {
+	t.InputSchema, t.OutputSchema = schemaOf[In](), schemaOf[Out]()
 	mcp.AddTool(m, t, func(ctx context.Context, r *mcp.CallToolRequest, in In) (*mcp.CallToolResult, Out, error) {
 		if err := s.checkToken(ctx); err != nil {
 			var none Out
 			return nil, none, err
 		}
-		return call(ctx, r, in)
+		result, out, err := call(ctx, r, in)
+		return result, out, inToolTerms(err)
 	})
 }
 

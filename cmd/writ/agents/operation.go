@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/google/jsonschema-go/jsonschema"
-
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -22,29 +20,6 @@ type operation struct {
 	Pool   *op.Pool     `json:"pool,omitempty" jsonschema:"of storage-wipe: the pool"`
 	Disk   string       `json:"disk,omitempty" jsonschema:"of storage-wipe: the disk, such as /dev/sdb"`
 	Params op.Params    `json:"params,omitzero"`
-}
-
-// operationSchema returns the schema of an input with an operation. It describes classes and parameters as writ does
-// everywhere.
-func operationSchema[In any]() *jsonschema.Schema {
-	s, err := jsonschema.For[In](nil)
-	if err != nil {
-		panic(err) // impossible: it only depends on the type
-	}
-	about := s.Properties["operation"]
-	for _, c := range op.Orderable() {
-		if !c.Benign() {
-			about.Properties["class"].Enum = append(about.Properties["class"].Enum, string(c))
-		}
-	}
-	for _, p := range new(op.Params).Fields() {
-		if params := about.Properties["params"]; p.Orderable() {
-			params.Properties[p.Name].Description = p.Doc
-		} else {
-			delete(params.Properties, p.Name)
-		}
-	}
-	return s
 }
 
 func (o operation) intent() op.Intent {

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -20,79 +18,25 @@ import (
 )
 
 const (
-	maxGuests   = 20
 	maxRequests = 20
 	maxName     = 64  // characters of a name or tag
+	maxID       = 255 // characters of a volume's id, which the agent may pass on
 	maxNotes    = 200 // characters of notes
 	maxText     = 500 // characters of an explanation, which can quote names
 	// answerTime limits each call. The service may have to read the whole cluster.
 	answerTime = 3 * time.Minute
 )
 
-type findInput struct {
-	Search string `json:"search" jsonschema:"a number such as 105, or a part of a name or tag"`
-}
-
-type guest struct {
-	Type      string    `json:"type"`
-	VMID      int       `json:"vmid"`
-	Node      string    `json:"node"`
-	State     string    `json:"state"`
-	Size      *int64    `json:"size_bytes,omitempty"`
-	Untrusted untrusted `json:"untrusted"`
-}
-
-type findOutput struct {
-	Guests []guest `json:"guests"`
-	More   int     `json:"more,omitzero" jsonschema:"how many others match, too"`
-}
-
-func (s *server) findGuest(ctx context.Context, _ *mcp.CallToolRequest, in findInput) (*mcp.CallToolResult, findOutput, error) {
-	out := findOutput{Guests: []guest{}}
-	var all ops.GuestList
-	if err := s.service.Get(ctx, "/v1/guests", &all); err != nil {
-		return nil, out, err
-	}
-	search := strings.ToLower(strings.TrimSpace(in.Search))
-	matches := func(text string) bool { return strings.Contains(strings.ToLower(text), search) }
-	for _, g := range all.Guests {
-		switch {
-		case strconv.Itoa(g.VMID) != search && !matches(g.Name) && !slices.ContainsFunc(g.Tags, matches):
-		case len(out.Guests) == maxGuests:
-			out.More++
-		default:
-			out.Guests = append(out.Guests, guestOf(g, ""))
-		}
-	}
-	if len(out.Guests) == 1 {
-		var g ops.GuestDetail
-		if err := s.service.Get(ctx, fmt.Sprintf("/v1/guests/%d", out.Guests[0].VMID), &g); err != nil {
-			return nil, out, err
-		}
-		out.Guests[0] = guestOf(g.Guest, g.Notes)
-		out.Guests[0].Size = g.Size
-	}
-	return nil, out, nil
-}
-
-func guestOf(g ops.Guest, notes string) guest {
-	out := guest{Type: g.Type, VMID: g.VMID, Node: g.Node, State: g.State, Untrusted: untrusted{Name: short(g.Name, maxName), Notes: short(notes, maxNotes)}}
-	for _, tag := range g.Tags[:min(len(g.Tags), 10)] {
-		out.Untrusted.Tags = append(out.Untrusted.Tags, short(tag, maxName))
-	}
-	return out
-}
-
 type planInput struct {
 	Operation operation `json:"operation"`
 }
 
 type planItem struct {
-	Kind      string    `json:"kind"`
-	Size      *int64    `json:"size_bytes,omitempty"`
-	Made      time.Time `json:"made,omitzero"`
-	UsedBy    []string  `json:"used_by,omitempty"`
-	Untrusted untrusted `json:"untrusted"`
+	Kind      op.PlanKind `json:"kind"`
+	Size      *int64      `json:"size_bytes,omitempty"`
+	Made      time.Time   `json:"made,omitzero"`
+	UsedBy    []string    `json:"used_by,omitempty"`
+	Untrusted untrusted   `json:"untrusted"`
 }
 
 type planOutput struct {
@@ -118,7 +62,7 @@ func (s *server) showPlan(ctx context.Context, _ *mcp.CallToolRequest, in planIn
 func planItems(items []ops.PlanItem) []planItem {
 	out := []planItem{}
 	for _, i := range items {
-		out = append(out, planItem{Kind: i.Kind, Size: i.Size, Made: i.Made, UsedBy: texts(i.Users), Untrusted: untrusted{Name: short(i.Name, maxNotes), Notes: short(i.Note, maxNotes)}})
+		out = append(out, planItem{Kind: op.PlanKind(i.Kind), Size: i.Size, Made: i.Made, UsedBy: texts(i.Users), Untrusted: untrusted{Name: short(i.Name, maxID), Notes: short(i.Note, maxNotes)}})
 	}
 	return out
 }
@@ -140,19 +84,19 @@ type requestInput struct {
 
 // A requestView is one of the agent's requests.
 type requestView struct {
-	Request   string    `json:"request" jsonschema:"its id, for the other tools"`
-	State     string    `json:"state" jsonschema:"open: people have not decided; submitted: approved, see outcome; withdrawn and expired: it can never run"`
-	Outcome   string    `json:"outcome,omitempty" jsonschema:"of an approved operation"`
-	Class     string    `json:"class"`
-	Target    string    `json:"target"`
-	Reason    string    `json:"reason"`
-	Approvals string    `json:"approvals"`
-	MaySign   []string  `json:"may_approve,omitempty" jsonschema:"who can approve it"`
-	ExpiresAt time.Time `json:"expires_at"`
-	After     string    `json:"after,omitempty" jsonschema:"the request for the guest's shutdown"`
-	Obstacles []string  `json:"obstacles,omitempty" jsonschema:"what would keep it from running now"`
-	Link      string    `json:"approve_link,omitempty" jsonschema:"where people approve it"`
-	Untrusted untrusted `json:"untrusted"`
+	Request   string       `json:"request" jsonschema:"its id, for the other tools"`
+	State     requestState `json:"state" jsonschema:"open: people have not decided; submitted: approved, see outcome; withdrawn and expired: it can never run"`
+	Outcome   string       `json:"outcome,omitempty" jsonschema:"of an approved operation"`
+	Class     op.Class     `json:"class"`
+	Target    string       `json:"target"`
+	Reason    string       `json:"reason"`
+	Approvals string       `json:"approvals"`
+	MaySign   []string     `json:"may_approve,omitempty" jsonschema:"who can approve it"`
+	ExpiresAt time.Time    `json:"expires_at"`
+	After     string       `json:"after,omitempty" jsonschema:"the request for the guest's shutdown"`
+	Obstacles []string     `json:"obstacles,omitempty" jsonschema:"what would keep it from running now"`
+	Link      string       `json:"approve_link,omitempty" jsonschema:"where people approve it"`
+	Untrusted untrusted    `json:"untrusted"`
 }
 
 func (s *server) request(ctx context.Context, call *mcp.CallToolRequest, in requestInput) (*mcp.CallToolResult, requestView, error) {
@@ -162,10 +106,9 @@ func (s *server) request(ctx context.Context, call *mcp.CallToolRequest, in requ
 	}
 	v := s.viewWithLink(ctx, r)
 	if v.State == "open" && v.Link != "" && opensLinks(call) && s.markShown(v.Request) {
-		// After that the client repeats the call, which returns the same request by its key.
-		return &mcp.CallToolResult{InputRequests: mcp.InputRequestMap{"approve": &mcp.ElicitParams{
-			Mode: "url", ElicitationID: v.Request, URL: v.Link, Message: fmt.Sprintf("An agent requests %s of %s. Open the request to approve it?", v.Class, v.Target),
-		}}}, requestView{}, nil
+		if ask := offerLink(ctx, call.Session, v); ask != nil {
+			return ask, requestView{}, nil
+		}
 	}
 	return withText(v, howToApprove(v)), v, nil
 }
@@ -174,9 +117,9 @@ func (s *server) request(ctx context.Context, call *mcp.CallToolRequest, in requ
 func howToApprove(v requestView) string {
 	switch {
 	case v.State != "open":
-		return "The request is " + v.State + "."
+		return "The request is " + string(v.State) + "."
 	case v.Link == "":
-		return "Nothing happens until people approve it, with: writ approve " + op.Nonce(v.Request).Short()
+		return "Nothing happens until people approve it, with: writ approve " + v.Request
 	}
 	return "Nothing happens until people approve it, at " + v.Link
 }
@@ -188,21 +131,6 @@ func withText(v any, text string) *mcp.CallToolResult {
 		return nil // the SDK reports it
 	}
 	return &mcp.CallToolResult{Content: []mcp.Content{&mcp.TextContent{Text: text}, &mcp.TextContent{Text: string(data)}}}
-}
-
-// opensLinks reports whether the client can ask its user to open a link.
-func opensLinks(call *mcp.CallToolRequest) bool {
-	p := call.Session.InitializeParams()
-	return p != nil && p.Capabilities != nil && p.Capabilities.Elicitation != nil && p.Capabilities.Elicitation.URL != nil
-}
-
-// markShown reports whether the link of a request is shown for the first time.
-func (s *server) markShown(request string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	first := !s.shown[request]
-	s.shown[request] = true
-	return first
 }
 
 type followInput struct {
@@ -235,7 +163,7 @@ type withdrawInput struct {
 }
 
 func (s *server) withdraw(ctx context.Context, _ *mcp.CallToolRequest, in withdrawInput) (*mcp.CallToolResult, requestView, error) {
-	n, err := op.ParseNonce(in.Request)
+	n, err := parseID(in.Request)
 	if err != nil {
 		return nil, requestView{}, err
 	}
@@ -251,9 +179,9 @@ type explainInput struct {
 }
 
 type explanation struct {
-	State string   `json:"state"`
-	Why   []string `json:"why"`
-	Next  string   `json:"next" jsonschema:"what to do about it"`
+	State requestState `json:"state"`
+	Why   []string     `json:"why"`
+	Next  string       `json:"next" jsonschema:"what to do about it"`
 }
 
 func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explainInput) (*mcp.CallToolResult, explanation, error) {
@@ -261,7 +189,7 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 	if err != nil {
 		return nil, explanation{}, err
 	}
-	out := explanation{State: r.State, Why: []string{}}
+	out := explanation{State: requestState(r.State), Why: []string{}}
 	add := func(all ...string) {
 		for _, text := range all {
 			if text != "" {
@@ -294,7 +222,7 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 
 // find returns one of the agent's requests.
 func (s *server) find(ctx context.Context, id string) (requests.OpRequest, error) {
-	n, err := op.ParseNonce(id)
+	n, err := parseID(id)
 	if err != nil {
 		return requests.OpRequest{}, err
 	}
@@ -327,7 +255,7 @@ func (s *server) viewWithLink(ctx context.Context, r requests.OpRequest) request
 
 func viewOf(r requests.OpRequest) requestView {
 	v := requestView{
-		Request: r.Nonce, State: r.State, Class: r.Class, Target: client.TargetText(r.Target, ""), Reason: r.Reason, Approvals: fmt.Sprintf("%d of %d", len(r.Approvals), r.Needed),
+		Request: r.Nonce, State: requestState(r.State), Class: op.Class(r.Class), Target: client.TargetText(r.Target, ""), Reason: r.Reason, Approvals: fmt.Sprintf("%d of %d", len(r.Approvals), r.Needed),
 		MaySign: r.MaySign, ExpiresAt: r.ExpiresAt, After: r.After, Obstacles: texts(r.Obstacles), Untrusted: untrusted{Name: short(r.Name, maxName)},
 	}
 	if r.Op != nil && r.Op.Answer != nil {

@@ -160,6 +160,7 @@ func (s *Service) describeGuest(ctx context.Context, vmid int) (*ops.GuestDetail
 			State: d.Seen.Status, Uptime: d.Seen.Uptime, Tags: append([]string{}, d.Tags...),
 		},
 		Identity: status.IdentityOf(d.Seen), Notes: d.Notes, Cores: d.Cores, Memory: d.Memory, Disks: d.Disks, Size: d.Size,
+		Created: d.Created, LastStart: d.LastStart,
 	}
 	if d.Traffic != nil {
 		detail.Traffic = make([]ops.GuestTraffic, 0, len(d.Traffic))
