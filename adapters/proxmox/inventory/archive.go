@@ -89,9 +89,7 @@ func ParseArchive(text string) (Archive, error) {
 		if !volumeKey[a.Guest.Type].MatchString(key) || strings.HasPrefix(key, "unused") || media == "cdrom" || !strings.Contains(DriveVolume(value), ":") {
 			continue // such as a bind mount, which a destroy leaves alone
 		}
-		// pve-container LXC/Config.pm#mountpoint_backup_enabled
-		wanted, _ := Property(value, "backup")
-		if goes[key] != "" || a.Guest.Type == op.LXC && (key == "rootfs" || wanted == "1") {
+		if goes[key] != "" || a.Guest.Type == op.LXC && savesMountPoint(key, value) {
 			a.Holds[key] = value
 		} else {
 			a.Omits = append(a.Omits, key)
@@ -99,4 +97,41 @@ func ParseArchive(text string) (Archive, error) {
 	}
 	slices.Sort(a.Omits)
 	return a, nil
+}
+
+// savesMountPoint reports whether backups of a container hold a volume (pve-container
+// LXC/Config.pm#mountpoint_backup_enabled).
+func savesMountPoint(key, value string) bool {
+	wanted, _ := Property(value, "backup")
+	return key == "rootfs" || plainBoolean(wanted) == "1"
+}
+
+// saves reports whether a backup can restore the volume of an option (qemu-server QemuConfig.pm#get_backup_volumes). A
+// restore recreates the disk for cloud-init.
+func (c *GuestConfig) saves(key string) bool {
+	switch {
+	case strings.HasPrefix(key, "unused") || key == "vmstate":
+		return false
+	case c.Seen.Type == op.LXC:
+		return savesMountPoint(key, c.Option(key))
+	case strings.HasPrefix(key, "efidisk") && c.Option("bios") != "ovmf":
+		return false
+	}
+	return c.DriveOption(key, "media") == "cdrom" || plainBoolean(c.DriveOption(key, "backup")) != "0"
+}
+
+// notBackedUp returns op.ConfigSeen.NotBackedUp.
+func (c *GuestConfig) notBackedUp() []string {
+	saved := make(map[string]bool)
+	for key, volid := range c.Drives {
+		saved[volid] = saved[volid] || c.saves(key)
+	}
+	var names []string
+	for key, volid := range c.Drives {
+		if !saved[volid] && slices.Contains(c.Seen.Volumes, volid) {
+			names = append(names, fmt.Sprintf("%s (%s)", key, volid))
+		}
+	}
+	slices.Sort(names)
+	return names
 }

@@ -2,8 +2,11 @@ package inventory
 
 import (
 	"fmt"
+	"net/url"
 	"regexp"
 	"strings"
+	"time"
+	"unicode/utf8"
 
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -88,4 +91,18 @@ func AddLine(notes, line string) string {
 		return line
 	}
 	return notes + "\n\n" + line
+}
+
+const (
+	// MaxNotes is how many characters the host accepts in a guest's notes.
+	MaxNotes = 8192
+	// maxNotesSent leaves room for the other parameters in a body of 64 KiB. Newer hosts accept 512 KiB (pve-http-server
+	// AnyEvent.pm).
+	maxNotesSent = 63 << 10
+)
+
+// Full reports whether the notes have no room for the longest line that a guest can get.
+func (n GuestNotes) Full(g op.Guest) bool {
+	notes := AddLine(n.Rest, BinLine(strings.Repeat("0", 32), g, time.DateOnly)+startedAt)
+	return utf8.RuneCountInString(notes) > MaxNotes || len(url.QueryEscape(notes)) > maxNotesSent
 }

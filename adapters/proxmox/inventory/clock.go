@@ -12,11 +12,11 @@ import (
 
 // Time returns the clock of a quorate node, truncated to seconds.
 func (h *Cluster) Time(ctx context.Context) (time.Time, error) {
-	at, _, err := h.QuorateEndpoint(ctx, "")
+	at, state, err := h.findQuorate(ctx, "")
 	if err != nil {
 		return time.Time{}, fmt.Errorf("ask for the time: %w", err)
 	}
-	return h.TimeAt(ctx, at)
+	return h.localTime(ctx, at, state)
 }
 
 // Uptime returns how many seconds a node has been running.

@@ -23,12 +23,13 @@ type Cluster struct {
 	configs configReads
 
 	mu     sync.Mutex
-	direct map[string]bool // guarded by mu: nodes that answer at their own endpoint
+	direct map[string]bool        // guarded by mu: nodes that answer at their own endpoint
+	starts map[string]*nodeStarts // guarded by mu, by node
 }
 
 // NewCluster returns the cluster behind a client.
 func NewCluster(c *api.Client) *Cluster {
-	return &Cluster{Client: c, SyncTimeout: 30 * time.Second, direct: make(map[string]bool)}
+	return &Cluster{Client: c, SyncTimeout: 30 * time.Second, direct: make(map[string]bool), starts: make(map[string]*nodeStarts)}
 }
 
 // A State is the cluster as one of its nodes sees it.

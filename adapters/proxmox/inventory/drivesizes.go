@@ -23,11 +23,15 @@ func (c GuestConfig) Sizes() map[string]int64 {
 func (c GuestConfig) ExpectedSizes() map[string]int64 {
 	sizes := c.Sizes()
 	for key, volid := range c.Drives {
-		if strings.HasPrefix(key, "efidisk") || strings.HasPrefix(key, "tpmstate") || c.DriveOption(key, "media") == "cdrom" {
+		if !c.statesSize(key) {
 			delete(sizes, volid)
 		}
 	}
 	return sizes
+}
+
+func (c GuestConfig) statesSize(key string) bool {
+	return !strings.HasPrefix(key, "efidisk") && !strings.HasPrefix(key, "tpmstate") && c.DriveOption(key, "media") != "cdrom"
 }
 
 // DriveOption returns an option of a drive or mount point; empty if it isn't set.

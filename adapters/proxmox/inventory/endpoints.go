@@ -46,17 +46,19 @@ func (h *Cluster) DirectEndpoint(ctx context.Context, node string) (api.Endpoint
 
 // QuorateState returns the state that a node with quorum sees.
 func (h *Cluster) QuorateState(ctx context.Context) (State, error) {
-	at, _, err := h.QuorateEndpoint(ctx, "")
-	if err != nil {
-		return State{}, err
-	}
-	return h.State(ctx, at)
+	_, state, err := h.findQuorate(ctx, "")
+	return state, err
 }
 
 // QuorateEndpoint finds a quorate node, which can write to the cluster's files. It returns the node to avoid
 // only if there is no other one, because that node may hang, with the write queued behind the request that
 // the write should stop. Other is false then.
 func (h *Cluster) QuorateEndpoint(ctx context.Context, avoid string) (at api.Endpoint, other bool, err error) {
+	at, state, err := h.findQuorate(ctx, avoid)
+	return at, err == nil && state.Local != avoid, err
+}
+
+func (h *Cluster) findQuorate(ctx context.Context, avoid string) (api.Endpoint, State, error) {
 	var failed []error
 	for _, at := range h.endpoints(avoid) {
 		state, err := h.Identify(ctx, at)
@@ -66,10 +68,10 @@ func (h *Cluster) QuorateEndpoint(ctx context.Context, avoid string) (at api.End
 		case !state.Quorate:
 			failed = append(failed, fmt.Errorf("node %s is not part of a quorate cluster", state.Local))
 		default:
-			return at, state.Local != avoid, nil
+			return at, state, nil
 		}
 	}
-	return api.Endpoint{}, false, fmt.Errorf("no node of a quorate cluster can be asked: %w", errors.Join(failed...))
+	return api.Endpoint{}, State{}, fmt.Errorf("no node of a quorate cluster can be asked: %w", errors.Join(failed...))
 }
 
 // endpoints returns all endpoints, with that of the node to avoid last.
@@ -114,10 +116,14 @@ func (h *Cluster) NodeTime(ctx context.Context, node string) (time.Time, error) 
 // TimeAt reads the clock of the node that answers at an endpoint.
 func (h *Cluster) TimeAt(ctx context.Context, at api.Endpoint) (time.Time, error) {
 	state, err := h.Identify(ctx, at)
-	switch {
-	case err != nil:
+	if err != nil {
 		return time.Time{}, err
-	case state.Local == "":
+	}
+	return h.localTime(ctx, at, state)
+}
+
+func (h *Cluster) localTime(ctx context.Context, at api.Endpoint, state State) (time.Time, error) {
+	if state.Local == "" {
 		return time.Time{}, fmt.Errorf("the node at %s does not tell its name, so its clock can't be asked for", at.URL.Host)
 	}
 	return h.NodeTime(ctx, state.Local)

@@ -56,10 +56,11 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 			text[key] = strings.ToValidUTF8(s, "\uFFFD")
 		}
 	}
+	notes := ReadNotes(text["description"])
 	c := GuestConfig{Raw: raw, Drives: make(map[string]string), Seen: op.Observed{
 		Found: true, Node: node, Type: g.Type, VMID: g.VMID,
 		Name: text["name"], Digest: text["digest"], Lock: text["lock"],
-		WritID: writID(text["description"]), InBin: ReadNotes(text["description"]).InBin,
+		WritID: writID(text["description"]), InBin: notes.InBin,
 	}}
 	if g.Type == op.LXC {
 		c.Seen.Name = text["hostname"]
@@ -81,6 +82,9 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 		if err := c.readMachine(text); err != nil {
 			return GuestConfig{}, err
 		}
+	}
+	c.Seen.Config = op.ConfigSeen{
+		Fingerprint: c.fingerprint(notes), Autostart: text["onboot"] == "1", StartedAtBoot: notes.Autostart, NotesFull: notes.Full(g),
 	}
 	c.readNetworks(g.Type, text)
 	c.readVolumes(g, text)
@@ -199,6 +203,7 @@ func (c *GuestConfig) sortVolumes() {
 	}
 	slices.Sort(c.Storages)
 	c.Storages = slices.Compact(c.Storages)
+	c.Seen.Config.NotBackedUp = c.notBackedUp()
 }
 
 // DriveVolume returns the volume, device or folder of a drive or mount point.

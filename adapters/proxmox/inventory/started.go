@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
@@ -30,6 +29,9 @@ func (h *Cluster) Running(ctx context.Context) (map[int]bool, error) {
 
 // Started returns a task since a time that can have started or replaced a guest; empty if there is none. The target names the
 // node where the guest was then. It returns an error if it can't find out, for example because a node's history is too short.
+//
+// It reads only the tasks that are new since the last call or FollowStarts. Nodes date tasks in whole seconds, so a task up to two
+// seconds before the time counts too, unless it was read before that time.
 //
 // Tasks also show starts while writ was down. Usage graphs reach back further, but show backups of a stopped machine as runs.
 func (h *Cluster) Started(ctx context.Context, target op.Target, since time.Time) (string, error) {
@@ -62,35 +64,17 @@ func (h *Cluster) Started(ctx context.Context, target op.Target, since time.Time
 	return "", nil
 }
 
-// startTypes are the tasks that start a guest, also for HA, at boot and from hibernation, or make another one with its number.
-// A restored container keeps everything that identifies it. So does a guest that is rolled back, unless it has a generation ID,
-// and a rollback to saved memory starts a machine without another task. A tunnel brings a guest back from another cluster, where
-// it may have run.
-var startTypes = []string{
-	"qmstart", "qmresume", "qmcreate", "qmrestore", "qmrollback", "qmtunnel",
-	"vzstart", "vzcreate", "vzrestore", "vzrollback", "vzmtunnel",
-}
-
 // StartedOn is Started for one node. Moved reports whether the node has migrated the guest away.
 func (h *Cluster) StartedOn(ctx context.Context, node string, vmid int, since time.Time) (started string, moved bool, err error) {
-	there, err := h.NodeTime(ctx, node)
-	if err != nil {
-		return "", false, err
-	}
-	rows, size, from := 0, 0, since.Add(time.Until(there)).Unix() // by the node's clock
-	reaches, err := h.EachTask(ctx, node, from, func(row TaskRow, u api.UPID) {
-		rows++
-		size += len(row.UPID) + len(" 6B03E1E0 \n") + len(row.Status) // its line in the node's index
-		if u.ID != api.FormatVMID(vmid) || row.End != nil && int64(*row.End) < from {
-			return
+	complete := false
+	err = h.followStarts(ctx, node, func(n *nodeStarts) {
+		if s := n.started[vmid]; !s.at.Before(since) {
+			started = s.upid
 		}
-		if slices.Contains(startTypes, u.Type) && int64(u.Start) >= from {
-			started = row.UPID
-		}
-		// A migration moves the guest at its end, which can be hours after its start.
-		moved = moved || strings.HasSuffix(u.Type, "migrate")
+		at, migrated := n.moved[vmid]
+		moved, complete = migrated && !at.Before(since), n.from.IsZero() || n.from.Before(since)
 	})
-	if err == nil && started == "" && !reaches && (rows >= rowsKept || size >= bytesKept) { // a shorter history was never cut off
+	if err == nil && started == "" && !complete {
 		err = fmt.Errorf("%w: the history of node %s doesn't reach back to %s", host.ErrTasksMissing, node, since.UTC().Format(time.RFC3339))
 	}
 	return started, moved, err

@@ -46,7 +46,9 @@ func TestStartedMissesNoStart(t *testing.T) {
 			for node, tasks := range c.tasks {
 				status = append(status, fmt.Sprintf(`{"type":"node","name":%q,"online":1}`, node))
 				raw.On("GET /nodes/"+node+"/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix())))
-				raw.On("GET /nodes/"+node+"/tasks?limit=500&source=all&start=0", proxmoxtest.Data("["+strings.Join(tasks, ",")+"]"))
+				for _, limit := range []string{"500", "50"} {
+					raw.On("GET /nodes/"+node+"/tasks?limit="+limit+"&source=all&start=0", proxmoxtest.Data("["+strings.Join(tasks, ",")+"]"))
+				}
 			}
 			raw.On("GET /cluster/status", proxmoxtest.Data("["+strings.Join(status, ",")+"]"))
 			got, err := raw.Host().Started(t.Context(), proxmoxtest.Target(op.QEMU, 105), since)

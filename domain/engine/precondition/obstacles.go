@@ -48,9 +48,9 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) string {
 	case class.Unprotected:
 		return textIf(seen.Protection, op.FieldProtection, "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)")
 	case class.Unlocked:
-		return textIf(seen.Lock != "", "lock", "%s", locked(seen))
+		return textIf(seen.Lock != "", op.FieldLock, "%s", locked(seen))
 	case class.UnlockedOrAsleep:
-		return textIf(seen.Lock != "" && !hibernated(seen), "lock", "%s", locked(seen))
+		return textIf(seen.Lock != "" && !hibernated(seen), op.FieldLock, "%s", locked(seen))
 	case class.Stopped:
 		return textIf(seen.Status != "stopped" && !isSet(in.Params.Force), op.FieldStatus, "the guest is %s; stop it first", seen.Status)
 	case class.Running:
@@ -67,9 +67,9 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) string {
 		return textIf(seen.Template, "template", "the guest is a template; its snapshots can't be changed")
 	case class.NoClones:
 		// The host would destroy a container up to the volume with linked clones.
-		return textIf(len(seen.Clones) > 0, "clones", "other guests have disks that stand on its own (%s); delete those guests, or move their disks, first", list(seen.Clones))
+		return textIf(len(seen.Clones) > 0, op.FieldClones, "other guests have disks that stand on its own (%s); delete those guests, or move their disks, first", list(seen.Clones))
 	case class.DisksNotShared:
-		return textIf(len(seen.Users) > 0, "users", "other guests use disks that are its own (%s); take them away there, or give those guests disks of their own, first", list(seen.Users))
+		return textIf(len(seen.Users) > 0, op.FieldUsers, "other guests use disks that are its own (%s); take them away there, or give those guests disks of their own, first", list(seen.Users))
 	case class.StrayDisksBesideOwn:
 		apart := slices.DeleteFunc(slices.Clone(seen.Stray), func(volid string) bool { return besideOwn(volid, seen) })
 		return textIf(len(apart) > 0, "volumes", "disks with the guest's number that its configuration does not name are on storages where it has no others (%s); "+

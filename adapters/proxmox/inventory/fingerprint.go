@@ -1,0 +1,71 @@
+package inventory
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+)
+
+// unprinted are the options that backups, snapshots and migrations change, and the marks of the recycle bin. The host
+// returns neither snapshots nor its special sections with a configuration.
+var unprinted = []string{"digest", "lock", "parent", "snapstate", "protection", "onboot", "description"}
+
+// fingerprint returns op.ConfigSeen.Fingerprint. Ledgers hold fingerprints, so a change here strands the guests that wait.
+func (c *GuestConfig) fingerprint(notes GuestNotes) string {
+	sum := sha256.New()
+	// A virtual machine loses white space at the end of its notes.
+	_, _ = fmt.Fprintf(sum, "%q\n", strings.TrimRightFunc(notes.Rest, unicode.IsSpace))
+	for _, key := range slices.Sorted(maps.Keys(c.Raw)) {
+		if slices.Contains(unprinted, key) {
+			continue
+		}
+		// The host sends the same value as a number or as a string.
+		value, err := api.Scalar(c.Raw[key])
+		if err != nil {
+			list := c.Raw[key].Clone()
+			_ = list.Canonicalize() // if that fails, the bytes count as they came
+			value = string(list)
+		} else if volumeKey[c.Seen.Type].MatchString(key) {
+			value = c.plainDrive(key)
+		}
+		_, _ = fmt.Fprintf(sum, "%q %q\n", key, value)
+	}
+	return hex.EncodeToString(sum.Sum(nil))
+}
+
+// plainDrive returns a drive in one spelling. A migration parses each drive and prints it again, and corrects the sizes that
+// ExpectedSizes leaves out (pve-guest-common AbstractConfig.pm#update_volume_ids, qemu-server QemuMigrate.pm).
+func (c *GuestConfig) plainDrive(key string) string {
+	var parts []string
+	for part := range strings.SplitSeq(c.Option(key), ",") {
+		name, value, named := strings.Cut(part, "=")
+		if !named || name == "file" || name == "volume" || name == "size" && !c.statesSize(key) {
+			continue
+		}
+		if size, ok := ParseSize(value); ok && name == "size" {
+			value = strconv.FormatInt(size, 10)
+		}
+		parts = append(parts, name+"="+plainBoolean(value))
+	}
+	slices.Sort(parts)
+	return DriveVolume(c.Option(key)) + "," + strings.Join(parts, ",")
+}
+
+// plainBoolean returns 1 or 0 for the host's other spellings of them, and any other text as it is (pve-common
+// JSONSchema.pm#parse_boolean).
+func plainBoolean(text string) string {
+	switch strings.ToLower(text) {
+	case "on", "yes", "true":
+		return "1"
+	case "off", "no", "false":
+		return "0"
+	}
+	return text
+}

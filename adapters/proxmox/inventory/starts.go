@@ -1,0 +1,192 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+)
+
+// startTypes are the tasks that start a guest, also for HA, at boot and from hibernation, or make another one with its number.
+// A restored container keeps everything that identifies it. So does a guest that is rolled back, unless it has a generation ID,
+// and a rollback to saved memory starts a machine without another task. A tunnel brings a guest back from another cluster, where
+// it may have run.
+var startTypes = []string{
+	"qmstart", "qmresume", "qmcreate", "qmrestore", "qmrollback", "qmtunnel",
+	"vzstart", "vzcreate", "vzrestore", "vzrollback", "vzmtunnel",
+}
+
+// newRows is the size of the first page when only new tasks are read.
+const newRows = 50
+
+// nodeStarts is what a node's tasks have shown so far. It outlasts the node's own history. All times are by this machine's
+// clock, and are the latest at which something can have happened.
+type nodeStarts struct {
+	turn chan struct{} // a lock for the other fields that callers can stop waiting for
+
+	read    time.Time         // when the last successful read began
+	last    string            // the newest ended task
+	running map[string]bool   // the tasks that were running then
+	from    time.Time         // no task that ended later is missing
+	started map[int]start     // the last one of each VMID
+	moved   map[int]time.Time // when the last migration of each VMID ended
+}
+
+type start struct {
+	upid string
+	at   time.Time
+}
+
+// FollowStarts reads the new tasks of all nodes that are on. It returns for each VMID when a task last started or replaced
+// it, at the latest. That is a hint, because tasks can be missing: only Started proves that there was none. With an error it
+// returns what it knows of the other nodes.
+func (h *Cluster) FollowStarts(ctx context.Context) (map[int]time.Time, error) {
+	state, err := h.State(ctx, h.Front)
+	failed, all := []error{err}, make(map[int]time.Time)
+	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
+		if !state.Online[node] {
+			continue // it starts nothing, and keeps its list
+		}
+		failed = append(failed, h.followStarts(ctx, node, func(n *nodeStarts) {
+			for vmid, s := range n.started {
+				all[vmid] = later(all[vmid], s.at)
+			}
+		}))
+	}
+	return all, errors.Join(failed...)
+}
+
+// followStarts brings a node's record up to date, and passes it to use. Callers that have waited for one read share the next.
+func (h *Cluster) followStarts(ctx context.Context, node string, use func(*nodeStarts)) error {
+	asked := api.ReadSince(ctx)
+	h.mu.Lock()
+	n := h.starts[node]
+	if n == nil {
+		n = &nodeStarts{turn: make(chan struct{}, 1), started: make(map[int]start), moved: make(map[int]time.Time)}
+		h.starts[node] = n
+	}
+	h.mu.Unlock()
+	select {
+	case n.turn <- struct{}{}:
+		defer func() { <-n.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if !n.read.After(asked) {
+		if err := h.readStarts(api.ReadAgain(ctx), node, n); err != nil {
+			return err
+		}
+	}
+	use(n)
+	return nil
+}
+
+// readStarts adds a node's new tasks to its record. An error leaves the record as it was.
+func (h *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) error {
+	began := time.Now()
+	rows, joins, err := h.tasksAbove(ctx, node, n.last)
+	if err != nil {
+		return err
+	}
+	seen := time.Now()
+	// Reading the clock needs the same privilege as seeing all tasks. So a list that was silently filtered, which
+	// lacks the last task, ends in an error here.
+	var there, here time.Time
+	if !joins || slices.ContainsFunc(rows, startsOrMoves) {
+		if there, err = h.NodeTime(ctx, node); err != nil {
+			return err
+		}
+		here = time.Now()
+	}
+	latest := func(second int64) time.Time {
+		at := here.Add(time.Unix(second+1, 0).Sub(there))
+		if joins {
+			at = later(at, n.read) // the last read didn't show it, even if the node's clock was set since
+		}
+		if at.After(seen) {
+			return seen
+		}
+		return at
+	}
+	last, oldest, size, running := "", seen, 0, make(map[string]bool)
+	for _, row := range rows {
+		size += len(row.UPID) + len(" 6B03E1E0 \n") + len(row.Status) // its line in the node's index
+		ended := seen
+		if row.End == nil {
+			running[row.UPID] = true
+		} else {
+			ended = latest(int64(*row.End))
+			last, oldest = cmp.Or(last, row.UPID), ended
+		}
+		if startsOrMoves(row) {
+			n.note(row.UPID, latest, ended)
+		}
+	}
+	if !joins {
+		// A history that is read for the first time was never cut off if it is short.
+		if n.last != "" || len(rows) >= rowsKept || size >= bytesKept {
+			n.from = later(n.from, oldest)
+		}
+		n.last = ""
+	}
+	n.read, n.last, n.running = began, cmp.Or(last, n.last), running
+	return nil
+}
+
+// note records a task that starts or moves a guest.
+func (n *nodeStarts) note(upid string, latest func(second int64) time.Time, ended time.Time) {
+	u, _ := api.ParseUPID(upid) // startsOrMoves has parsed it
+	vmid, err := strconv.Atoi(u.ID)
+	switch at := latest(int64(u.Start)); {
+	case err != nil:
+	case strings.HasSuffix(u.Type, "migrate"):
+		// A migration moves the guest at its end, which can be hours after its start.
+		n.moved[vmid] = later(n.moved[vmid], ended)
+	case !n.running[upid] && at.After(n.started[vmid].at):
+		n.started[vmid] = start{upid, at}
+	}
+}
+
+func startsOrMoves(row TaskRow) bool {
+	u, err := api.ParseUPID(row.UPID)
+	return err == nil && (slices.Contains(startTypes, u.Type) || strings.HasSuffix(u.Type, "migrate"))
+}
+
+// tasksAbove returns a node's running tasks and those that ended after another one, newest first, and whether the list still has
+// that one. Tasks that begin meanwhile move rows to later pages, so a task can come twice.
+func (h *Cluster) tasksAbove(ctx context.Context, node, last string) (rows []TaskRow, found bool, err error) {
+	limit := PageRows
+	if last != "" {
+		limit = newRows
+	}
+	// Pages overlap: a task that has just ended can be listed twice, and later rows move up when that is over.
+	const overlap = 10
+	for from := 0; from < pagesMost*PageRows; from, limit = from+limit-overlap, PageRows {
+		page, err := h.ListTasks(ctx, node, url.Values{"limit": {fmt.Sprint(limit)}, "source": {"all"}, "start": {fmt.Sprint(from)}})
+		if err != nil {
+			return nil, false, err
+		}
+		if i := slices.IndexFunc(page, func(row TaskRow) bool { return row.UPID == last && row.End != nil }); i >= 0 {
+			return append(rows, page[:i]...), true, nil
+		}
+		if rows = append(rows, page...); len(page) < limit {
+			break
+		}
+	}
+	return rows, false, nil
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
