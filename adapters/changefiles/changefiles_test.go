@@ -18,6 +18,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -38,7 +39,7 @@ type record struct {
 func open(t testing.TB) *record {
 	t.Helper()
 	r := &record{dir: filepath.Join(t.TempDir(), "changes")}
-	r.Options = changefiles.Options{Instance: "one", Keep: 30 * day, Now: func() time.Time { return noon.Add(time.Duration(r.now.Load())) }, Log: slog.New(slog.NewTextHandler(&r.log, nil))}
+	r.Options = changefiles.Options{Instance: "one", Keep: 30 * day, Now: clocktest.Ticking(func() time.Time { return noon.Add(time.Duration(r.now.Load())) }), Log: slog.New(slog.NewTextHandler(&r.log, nil))}
 	r.Recorder = changefiles.Open(r.dir, r.Options)
 	t.Cleanup(func() { r.Close() })
 	return r
@@ -283,7 +284,7 @@ func TestFullDiskLeavesGap(t *testing.T) {
 		time.Sleep(11 * time.Second) // without another call
 		expect(t, "changes", r.list(t, change.Query{Limit: 9}), []string{"gap of 2", "100 done"})
 		page, err := r.List(t.Context(), change.Query{Limit: 1})
-		if gap := page.Changes[0].Gap; err != nil || !gap.From.Equal(noon) || !gap.Until.Equal(noon.Add(time.Minute)) {
+		if gap := page.Changes[0].Gap; err != nil || !gap.From.Round(time.Second).Equal(noon) || !gap.Until.Round(time.Second).Equal(noon.Add(time.Minute)) {
 			t.Errorf("gap: %+v, %v", gap, err)
 		}
 		full.Store(true)

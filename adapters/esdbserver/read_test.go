@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/writ-pve/writ/adapters/esdbserver"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 )
@@ -169,7 +170,7 @@ func TestReadLongLedgerBackwards(t *testing.T) {
 
 func TestReadEncodesEvent(t *testing.T) {
 	store := storetest.NewMemory(ledgerID).Served()
-	store.SetClock(func() time.Time { return time.Unix(1_600_000_000, 123_456_789) })
+	store.SetClock(clocktest.From(time.Unix(1_600_000_000, 123_456_789)))
 	id := eventstore.EventID{0xff, 1, 2, 3, 4, 5, 6, 7, 0x80, 9, 10, 11, 12, 13, 14, 15}
 	done, err := store.Append(t.Context(), "s", eventstore.NoStream(), eventstore.Proposed{ID: id, Type: "T", Data: []byte(`{"a":1}`), Metadata: []byte(`{"b":2}`)})
 	if err != nil {
@@ -209,7 +210,7 @@ func TestReadEncodesEvent(t *testing.T) {
 func TestMaxAgeHidesOldEvents(t *testing.T) {
 	store := newSystemStore()
 	now := time.Unix(1_700_000_000, 0)
-	store.SetClock(func() time.Time { return now })
+	store.SetClock(clocktest.Ticking(func() time.Time { return now }))
 	clock := make(chan time.Time, 1)
 	n := start(t, esdbserver.Config{Store: store, Writer: store, Clock: func() time.Time {
 		at := <-clock
@@ -219,7 +220,7 @@ func TestMaxAgeHidesOldEvents(t *testing.T) {
 	clock <- now
 	n.must(t, "s", noStream, numbered(0, 2)...)
 	n.must(t, "$$s", noStream, event("$metadata", `{"$maxAge":10}`))
-	store.SetClock(func() time.Time { return now.Add(6 * time.Second) })
+	store.SetClock(clocktest.From(now.Add(6 * time.Second)))
 	n.must(t, "s", 1, numbered(2, 1)...)
 	for _, tt := range []struct {
 		after                int

@@ -8,13 +8,14 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/domain/clocktest"
 )
 
 // The log may share the ledger's disk, so unauthenticated requests must not fill it.
 func TestUnauthenticatedRequestsDontFillTheLog(t *testing.T) {
 	newSite(t) // so that only this test calls the next one
 	now := since
-	s := newSite(t, withToken(callers.Read), func(c *httpapi.Config) { c.Now = func() time.Time { return now } })
+	s := newSite(t, withToken(callers.Read), func(c *httpapi.Config) { c.Now = clocktest.Ticking(func() time.Time { return now }) })
 	lines := func(holding string) int {
 		n := 0
 		for line := range strings.Lines(s.log.String()) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -27,7 +28,7 @@ func ask(t *testing.T, s *site, secret string) int {
 
 func TestTokensComeAndGo(t *testing.T) {
 	now := since
-	s := newSite(t, withToken(callers.Read), func(c *httpapi.Config) { c.Now = func() time.Time { return now } })
+	s := newSite(t, withToken(callers.Read), func(c *httpapi.Config) { c.Now = clocktest.Ticking(func() time.Time { return now }) })
 	fresh := func(name, secret string, expires time.Time) callers.Token {
 		return callers.Token{Name: name, SHA256: op.DigestOf([]byte(secret)), Scopes: []callers.Scope{callers.Read}, Expires: expires}
 	}
@@ -84,7 +85,7 @@ func TestACallerMayNotAskTooOften(t *testing.T) {
 	now := since
 	s := newSite(t, func(c *httpapi.Config) {
 		c.Callers.Tokens = append(tokenWith(callers.Read), callers.Token{Name: "other", SHA256: op.DigestOf([]byte("other")), Scopes: []callers.Scope{callers.Read}})
-		c.Callers.RequestsPerSecond, c.Now = 5, func() time.Time { return now }
+		c.Callers.RequestsPerSecond, c.Now = 5, clocktest.Ticking(func() time.Time { return now })
 	})
 	for i := range 10 {
 		if got := ask(t, s, token); got != 200 {

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
@@ -105,12 +106,12 @@ func TestUsableEnvelopeIsWithheld(t *testing.T) {
 		"in flight, expired":                     {func(s *viewtest.Story) { s.Launching() }, after, true},
 		"failed without an effect, expired":      {func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone) }, after, true},
 		"failed, expired by this clock just now": {func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone) }, since.Add(valid), false},
-		"failed, a moment before":                {func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone) }, after.Add(-1), false},
+		"failed, a moment before":                {func(s *viewtest.Story) { s.Failed(op.KindInterrupted, op.EffectNone) }, after.Add(-time.Millisecond), false},
 		"its stream is corrupt":                  {func(s *viewtest.Story) { s.Launching(); s.Write(op.TypeSucceeded, []byte(`{}`)) }, during, false},
 		"its stream is corrupt, expired":         {func(s *viewtest.Story) { s.Launching(); s.Write(op.TypeSucceeded, []byte(`{}`)) }, after, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = func() time.Time { return c.now } })
+			s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = clocktest.From(c.now) })
 			story := viewtest.NewStory(t, s.store, nonce)
 			envelope := signed(t, nonce, valid)
 			rec := claim(story, envelope)
@@ -148,7 +149,7 @@ func TestUsableEnvelopeIsWithheld(t *testing.T) {
 
 // The signature of a batch may still be valid for another op, so it is never shown.
 func TestBatchSignaturesAreAlwaysWithheld(t *testing.T) {
-	s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = func() time.Time { return since.AddDate(1, 0, 0) } })
+	s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = clocktest.From(since.AddDate(1, 0, 0)) })
 	seed := sha256.Sum256([]byte("alice"))
 	signer, err := signedop.NewRawSigner(ed25519.NewKeyFromSeed(seed[:]))
 	if err != nil {
@@ -249,7 +250,7 @@ func TestAnEnvelopeIsNotShownByAnyOtherWay(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = func() time.Time { return since } })
+			s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = clocktest.From(since) })
 			tell(t, s)
 			events, body := s.seen(t)
 			if bytes.Contains(body, []byte(secret)) {
@@ -265,7 +266,7 @@ func TestAnEnvelopeIsNotShownByAnyOtherWay(t *testing.T) {
 // An op that was tried again and again must not cost a look at all of its
 // attempts for each of them.
 func TestManyAttemptsCostOneLook(t *testing.T) {
-	s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = func() time.Time { return since } })
+	s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = clocktest.From(since) })
 	story, envelope := viewtest.NewStory(t, s.store, nonce), signed(t, nonce, time.Hour)
 	for range 50 {
 		claim(story, envelope)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/request/requesttest"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -33,7 +34,7 @@ func TestUsableSignatureIsWithheld(t *testing.T) {
 		"its op runs":        {func(s *site) { viewtest.NewStory(t, s.store, n).Started() }, time.Minute, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = func() time.Time { return requesttest.Start.Add(x.after) } })
+			s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = clocktest.From(requesttest.Start.Add(x.after)) })
 			story := requesttest.NewStory(t, s.store, n)
 			story.Made("bot", "alice")
 			approved := story.Approved("bob", bob)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/viewtest"
@@ -14,7 +15,7 @@ import (
 // flight: those that writ lifts, and those that it leaves to people, for as long as the
 // order could run.
 func TestRecoveryTellsOfProtectedGuests(t *testing.T) {
-	s := newSite(t, func(c *httpapi.Config) { c.Now = func() time.Time { return since.Add(time.Hour) } })
+	s := newSite(t, func(c *httpapi.Config) { c.Now = clocktest.From(since.Add(time.Hour)) })
 	behind := func(n uint64, valid time.Duration) *viewtest.Story {
 		st := viewtest.NewStory(t, s.store, viewtest.Nonce(n)).At(viewtest.Start.Add(time.Duration(n) * time.Minute))
 		claim(st, signed(t, viewtest.Nonce(n), valid))

@@ -201,7 +201,7 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 			},
 		},
 		Log: slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
-		Now: time.Now, Version: "test",
+		Now: clocktest.Clock{}.Now, Version: "test",
 	}
 	for _, o := range opts {
 		o(&s.cfg)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
@@ -190,7 +191,7 @@ func TestReadiness(t *testing.T) {
 	asked := 0
 	now := since
 	s := newSite(t, func(c *httpapi.Config) {
-		c.Now = func() time.Time { return now }
+		c.Now = clocktest.Ticking(func() time.Time { return now })
 		c.Ready = []httpapi.Check{
 			{Name: "policy", Test: func(context.Context) error { asked++; return broken }},
 			{Name: "views", Test: func(context.Context) error { return nil }},

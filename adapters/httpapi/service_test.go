@@ -100,7 +100,7 @@ func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)
 		t.Fatal(err)
 	}
 	w.api, err = httpapi.New(httpapi.Config{
-		Engine: e, Ledger: store, StoreName: "memory", Queue: queue, QueueLag: runner.Lag, Log: log, Now: time.Now, Version: "test",
+		Engine: e, Ledger: store, StoreName: "memory", Queue: queue, QueueLag: runner.Lag, Log: log, Now: clocktest.Clock{}.Now, Version: "test",
 		Ops:     ops.Config{Status: runStatus(t, store)},
 		Record:  record.Config{Changes: func(context.Context, io.Writer) error { return nil }},
 		Callers: callers.Config{Tokens: []callers.Token{{Name: "controller", SHA256: op.DigestOf([]byte(token)), Scopes: callers.Scopes()}}},

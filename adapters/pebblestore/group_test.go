@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
@@ -24,13 +25,13 @@ func TestOneOfSeveralAppendsInAGroupWins(t *testing.T) {
 			var hold atomic.Bool
 			deciding, decide := make(chan struct{}), make(chan struct{})
 			o := small(vfs.NewMem())
-			o.Clock = func() time.Time {
+			o.Clock = clocktest.Ticking(func() time.Time {
 				if hold.CompareAndSwap(true, false) {
 					close(deciding)
 					<-decide
 				}
 				return time.Unix(1_700_000_000, 0)
-			}
+			})
 			s := create(t, "ledger", o)
 			expected := eventstore.NoStream()
 			if before > 0 {

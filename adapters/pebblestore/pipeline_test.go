@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
@@ -88,10 +89,10 @@ func newBacklog(t *testing.T) *backlog {
 		written: make(chan struct{}, 100),
 	}
 	o := small(errorfs.Wrap(b.disk, b.syncs))
-	o.Clock = func() time.Time {
+	o.Clock = clocktest.Ticking(func() time.Time {
 		b.written <- struct{}{} // the previous group has been passed to pebble
 		return time.Unix(1_700_000_000, 0)
-	}
+	})
 	if err := pebblestore.Create("ledger", ledgerID, o); err != nil {
 		t.Fatal(err)
 	}

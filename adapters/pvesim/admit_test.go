@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/domain/clocktest"
 )
 
 // OnAdmit is called once for each admitted request, and not for one with refused credentials.
@@ -38,7 +39,7 @@ func TestOnAdmit(t *testing.T) {
 			manual := newManualClock(time.Unix(1795416000, 0).UTC())
 			var told []string
 			sim, err := pvesim.New(pvesim.Options{
-				Nodes: []string{"pve1"}, Now: manual.Now, AfterFunc: manual.AfterFunc, Pace: pvesim.Pace{Start: time.Second},
+				Nodes: []string{"pve1"}, Now: clocktest.Ticking(manual.Now), AfterFunc: manual.AfterFunc, Pace: pvesim.Pace{Start: time.Second},
 				OnAdmit: func(r pvesim.Request) { told = append(told, r.Tag) },
 			})
 			must(t, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/effect"
 	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/domain/clocktest"
 )
 
 const admin = "root@pam!t1"
@@ -24,7 +25,7 @@ type rig struct {
 func newRig(tb testing.TB, pace pvesim.Pace) *rig {
 	tb.Helper()
 	manual := newManualClock(time.Unix(1795416000, 0).UTC())
-	sim, err := pvesim.New(pvesim.Options{Nodes: []string{"pve1", "pve2"}, Now: manual.Now, AfterFunc: manual.AfterFunc, Pace: pace})
+	sim, err := pvesim.New(pvesim.Options{Nodes: []string{"pve1", "pve2"}, Now: clocktest.Ticking(manual.Now), AfterFunc: manual.AfterFunc, Pace: pace})
 	must(tb, err)
 	tb.Cleanup(sim.Close)
 	r := &rig{t: tb, sim: sim, clock: manual}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/domain/clocktest"
 )
 
 const labSecret = "11111111-2222-4333-8444-555555555555"
@@ -26,7 +27,7 @@ func newLab(t *testing.T) *lab {
 	t.Helper()
 	manual := newManualClock(time.Unix(1795416000, 0).UTC())
 	sim, err := pvesim.New(pvesim.Options{
-		Nodes: []string{"pve1", "pve2"}, Now: manual.Now, AfterFunc: manual.AfterFunc,
+		Nodes: []string{"pve1", "pve2"}, Now: clocktest.Ticking(manual.Now), AfterFunc: manual.AfterFunc,
 		Pace: pvesim.Pace{Start: 20 * time.Millisecond, Volume: 20 * time.Millisecond},
 	})
 	must(t, err)

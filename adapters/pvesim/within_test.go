@@ -162,7 +162,7 @@ func TestRepeatedRequest(t *testing.T) {
 	check(t, "hits", in.Hits(), 1)
 	reqs := r.sim.Requests()
 	check(t, "requests", len(reqs), 2)
-	check(t, "second after the first", reqs[1].At.Sub(reqs[0].Ended), time.Second)
+	check(t, "second after the first", reqs[1].At.Sub(reqs[0].Ended).Round(time.Millisecond), time.Second)
 }
 
 func TestActiveLockSaysWhy(t *testing.T) {

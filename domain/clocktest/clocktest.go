@@ -1,19 +1,30 @@
-// Package clocktest is the clock that tests run by: the machine's, and in the bubble of a synctest
-// the bubble's.
+// Package clocktest provides clocks for tests. They advance on every read, as a real clock does. A clock that stands still
+// hides code that stamps events in the wrong order, or assumes that two reads are equal.
 package clocktest
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
-// Clock implements engine.Clock.
+// Clock implements timing.Clock. It is the machine's clock, and in a synctest bubble the bubble's plus a nanosecond per read.
+//
+// All values share one count of reads, so the parts of a test agree on the order of their reads. Other tests add to that
+// count: don't compare a result with time.Now, or for equality. Use Ticking where the exact times must be reproducible.
 type Clock struct{}
 
-// Now implements engine.Clock.
-func (Clock) Now() time.Time { return time.Now() }
+var bubbleClock = Ticking(time.Now)
 
-// Wait implements engine.Clock.
+// Now implements timing.Clock.
+func (Clock) Now() time.Time {
+	if now := time.Now(); now != now.Round(0) { //nolint:staticcheck // only a time outside a bubble has a monotonic reading
+		return now
+	}
+	return bubbleClock()
+}
+
+// Wait implements timing.Clock.
 func (Clock) Wait(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -23,4 +34,18 @@ func (Clock) Wait(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// Ticking returns a clock that follows base, and gains a nanosecond after each read. It is safe for concurrent use if base is.
+func Ticking(base func() time.Time) func() time.Time {
+	var reads atomic.Int64
+	return func() time.Time {
+		now := base()
+		return now.Add(time.Duration(reads.Add(1) - 1))
+	}
+}
+
+// From returns a clock that starts at start, and gains a nanosecond after each read.
+func From(start time.Time) func() time.Time {
+	return Ticking(func() time.Time { return start })
 }

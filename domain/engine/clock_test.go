@@ -33,7 +33,7 @@ func (c *steppedClock) set(step time.Duration) {
 func (c *steppedClock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	t := time.Now().Add(c.step)
+	t := c.systemClock.Now().Add(c.step)
 	// Add moves both readings, so take the monotonic one back. There is no other way to make such a Time.
 	(*struct {
 		wall uint64
@@ -103,7 +103,7 @@ type roundClock struct{ steppedClock }
 func (c *roundClock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Now().Add(c.step).Round(0)
+	return c.systemClock.Now().Add(c.step).Round(0)
 }
 
 // A heldUpClock returns the time after a delay.

@@ -125,7 +125,7 @@ func TestJobStopsIfAnotherInstanceEndsOp(t *testing.T) {
 						return
 					}
 					o := w.op(d.Nonce)
-					h := o.Started.Header
+					h := nextHeader(o)
 					h.Instance = "node-b"
 					kind, effect := op.KindInterrupted, op.EffectNone
 					if n > 1 {
@@ -145,6 +145,13 @@ func TestJobStopsIfAnotherInstanceEndsOp(t *testing.T) {
 			})
 		})
 	}
+}
+
+// nextHeader returns the header for an event that happens now.
+func nextHeader(o op.Op) op.Header {
+	h := o.Started.Header
+	h.At = systemClock{}.Now().UTC()
+	return h
 }
 
 func appendEvent(w *world, o *op.Op, e op.Event) {

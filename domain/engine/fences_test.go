@@ -413,11 +413,11 @@ func TestFenceIsNotLiftedAfterVoid(t *testing.T) {
 		stood := w.op(d.Nonce)
 		w.wantOutcome(w.engine.Void(context.Background(), d.Nonce, "alice", "ticket closed"), job.Voided)
 		release := job.NewRecovery(ledger.Identity{}, timing.Intervals{}, stood)
-		release.Begin(time.Now())
-		if c, ok := release.Step(time.Now(), job.TargetLocked{}).(job.ReadOp); !ok {
+		release.Begin(systemClock{}.Now())
+		if c, ok := release.Step(systemClock{}.Now(), job.TargetLocked{}).(job.ReadOp); !ok {
 			t.Fatalf("got %T, want the op read again", c)
 		}
-		if c, lifts := release.Step(time.Now(), job.OpRead{Op: w.op(d.Nonce)}).(job.LiftFence); lifts {
+		if c, lifts := release.Step(systemClock{}.Now(), job.OpRead{Op: w.op(d.Nonce)}).(job.LiftFence); lifts {
 			t.Errorf("got %+v, want the protection left to people", c)
 		}
 	})

@@ -48,7 +48,7 @@ func TestWaitReturnsEndRecordedByAnotherInstance(t *testing.T) {
 				return
 			}
 			o := w.op(d.Nonce)
-			appendEvent(w, &o, &op.Succeeded{Header: o.Started.Header, ExitStatus: "OK", Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}})
+			appendEvent(w, &o, &op.Succeeded{Header: nextHeader(o), ExitStatus: "OK", Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}})
 		}
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Succeeded)
 	})
@@ -188,7 +188,7 @@ func TestStoreErrorsDoNotLeakNonce(t *testing.T) {
 				return
 			}
 			o := w.op(d.Nonce)
-			appendEvent(w, &o, &op.Failed{Header: o.Started.Header, Kind: op.KindResolved, Effect: op.EffectUnknown, Message: "x"})
+			appendEvent(w, &o, &op.Failed{Header: nextHeader(o), Kind: op.KindResolved, Effect: op.EffectUnknown, Message: "x"})
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
@@ -254,7 +254,7 @@ func TestNoLaunchIfAnotherInstanceEndedAnnouncedOp(t *testing.T) {
 			}
 			if announced++; announced == 2 {
 				o := w.op(d.Nonce)
-				appendEvent(w, &o, &op.Failed{Header: o.Started.Header, Kind: op.KindNotExecuted, Effect: op.EffectNone, Message: "fenced"})
+				appendEvent(w, &o, &op.Failed{Header: nextHeader(o), Kind: op.KindNotExecuted, Effect: op.EffectNone, Message: "fenced"})
 			}
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -29,7 +30,7 @@ func newPlace(t *testing.T, store eventstore.Store) *place {
 	t.Helper()
 	p := &place{t: t}
 	who := ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: string(store.LedgerID())}, Instance: "node-a"}
-	p.Store = feature.NewStore(store, who, time.Now, func(f *feature.Feature) { p.told = append(p.told, f.Name) })
+	p.Store = feature.NewStore(store, who, clocktest.Clock{}.Now, func(f *feature.Feature) { p.told = append(p.told, f.Name) })
 	return p
 }
 

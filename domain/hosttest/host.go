@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -155,7 +156,7 @@ func (h *Host) Launch(_ context.Context, _ host.Attempt, l *op.Launching) (strin
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.launches = append(h.launches, Launch{Nonce: l.Nonce, At: time.Now(), Guest: h.guests[l.Target.Guest.VMID]})
+	h.launches = append(h.launches, Launch{Nonce: l.Nonce, At: clocktest.Clock{}.Now(), Guest: h.guests[l.Target.Guest.VMID]})
 	switch {
 	case l.Class == op.GuestStop || l.Class == op.GuestShutdown:
 		g := h.guests[l.Target.Guest.VMID]

@@ -140,7 +140,7 @@ func (w *world) keep(n op.Nonce) {
 }
 
 // use starts guest 105, and stops it again.
-func (w *world) use() { w.bin.change(func(b *fakeBin) { b.starts[105] = time.Now() }) }
+func (w *world) use() { w.bin.change(func(b *fakeBin) { b.starts[105] = clocktest.Clock{}.Now() }) }
 
 func (w *world) wantNoRefusals() {
 	w.t.Helper()
@@ -618,7 +618,7 @@ func TestStartOnAnotherNodeCounts(t *testing.T) {
 		r := w.recycle()
 		w.host.Change(105, func(g *op.Observed) { g.Node = "pve2" })
 		w.hours(27)
-		w.bin.change(func(b *fakeBin) { b.starts[105], b.on = time.Now(), "pve2" })
+		w.bin.change(func(b *fakeBin) { b.starts[105], b.on = clocktest.Clock{}.Now(), "pve2" })
 		w.host.Change(105, func(g *op.Observed) { g.Node = "pve1" })
 		w.hours(30)
 		w.wantKept(r.Nonce, "ci was started")

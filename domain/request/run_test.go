@@ -135,6 +135,7 @@ func TestObstaclesAreCurrent(t *testing.T) {
 			t.Errorf("nothing has changed: got %q", got)
 		}
 		w.runs(105, 4800)
+		w.tendFor(time.Second) // the last look is reused for ten times as long as it took
 		if got := w.desk.Obstacles(t.Context(), r); len(got) != 1 || !strings.HasPrefix(got[0], "run: the guest was restarted since") {
 			t.Errorf("restarted: got %q", got)
 		}

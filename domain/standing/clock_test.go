@@ -20,7 +20,7 @@ type lateClock struct {
 	by time.Duration
 }
 
-func (c lateClock) Now() time.Time { return time.Now().Add(-c.by) }
+func (c lateClock) Now() time.Time { return c.Clock.Now().Add(-c.by) }
 
 // Limits still hold after the clock was set back, and people can stop programs.
 func TestClockSetBack(t *testing.T) {

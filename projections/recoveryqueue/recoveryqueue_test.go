@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
@@ -252,7 +253,7 @@ func TestCorruptOpsAreListed(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			store := storetest.NewMemory(ledger)
-			store.SetClock(func() time.Time { return clock })
+			store.SetClock(clocktest.From(clock))
 			tt.life(viewtest.NewStory(t, store, viewtest.Nonce(1)))
 			viewtest.NewStory(t, store, viewtest.Nonce(2)).Started()
 			items := listOf(t, store, viewtest.NewMemory())

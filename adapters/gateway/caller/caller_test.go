@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway/caller"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -53,7 +54,7 @@ func newLab(t *testing.T) *lab {
 	l.token(t, "tf@pve!ci")
 	l.callers = caller.New(caller.Config{
 		Host: u, Transport: http.DefaultTransport,
-		Clients: func() caller.Clients { return l.clients }, Now: func() time.Time { return l.now },
+		Clients: func() caller.Clients { return l.clients }, Now: clocktest.Ticking(func() time.Time { return l.now }),
 	})
 	return l
 }

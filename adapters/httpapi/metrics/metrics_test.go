@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/metrics"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -59,7 +60,7 @@ func figures(t *testing.T, m *metrics.Metrics) map[string]string {
 func want(t *testing.T, got map[string]string, figures map[string]string) {
 	t.Helper()
 	for name, value := range figures {
-		if got[name] != value {
+		if seen, _, _ := strings.Cut(got[name], ".000000"); seen != value { // ages include a nanosecond for each read of the clock
 			t.Errorf("%s is %q, want %q", name, got[name], value)
 		}
 	}
@@ -224,7 +225,7 @@ func checked(context.Context) map[string]bool { return map[string]bool{"host": t
 
 func TestHowThingsStand(t *testing.T) {
 	now := since
-	m := metrics.New("test", func() time.Time { return now })
+	m := metrics.New("test", clocktest.Ticking(func() time.Time { return now }))
 	s := &standing{}
 	lag := projections.Lag{CaughtUp: true}
 	m.Watch(metrics.Sources{

@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
 )
@@ -16,7 +17,7 @@ import (
 // planNow is the time of the simulated clusters, so that plans don't depend on when a test runs.
 var planNow = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 
-func atPlanNow(o *pvesim.Options) { o.Now = func() time.Time { return planNow } }
+func atPlanNow(o *pvesim.Options) { o.Now = clocktest.From(planNow) }
 
 func digestOf(t *testing.T, p op.Plan) string {
 	t.Helper()

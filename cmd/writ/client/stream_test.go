@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/cmd/writ/eventserver"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/projections"
@@ -89,7 +90,7 @@ func serveLedger(t *testing.T, name string, store eventstore.Store) *Client {
 	t.Helper()
 	api, err := httpapi.New(httpapi.Config{
 		Engine: idle{}, Ledger: store, StoreName: name, Queue: idle{}, QueueLag: func() projections.Lag { return projections.Lag{} },
-		Log: slog.New(slog.DiscardHandler), Now: time.Now,
+		Log: slog.New(slog.DiscardHandler), Now: clocktest.Clock{}.Now,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"testing"
 	"time"
+
+	"github.com/writ-pve/writ/domain/clocktest"
 )
 
 func TestProgressMeter(t *testing.T) {
@@ -41,7 +43,7 @@ func TestProgressMeter(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var out bytes.Buffer
 			now := time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
-			c := &Console{Err: &out, Now: func() time.Time { return now }, JSON: tt.json}
+			c := &Console{Err: &out, Now: clocktest.Ticking(func() time.Time { return now }), JSON: tt.json}
 			m := c.NewProgressMeter("checked")
 			m.bar = tt.bar
 			for _, s := range steps {

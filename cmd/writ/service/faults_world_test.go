@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/clock"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/ledger"
@@ -185,7 +186,7 @@ func (w *faultWorld) startEngine() {
 	w.engine = e
 	w.t.Cleanup(func() { _ = e.Stop(canceledContext()) })
 	w.api, err = httpapi.New(httpapi.Config{
-		Engine: e, Ledger: w.store, StoreName: "memory", Queue: w.queue, QueueLag: w.feed.Lag, Log: log, Now: time.Now, Version: "test",
+		Engine: e, Ledger: w.store, StoreName: "memory", Queue: w.queue, QueueLag: w.feed.Lag, Log: log, Now: clocktest.Clock{}.Now, Version: "test",
 		Callers: callers.Config{Tokens: []callers.Token{{Name: "controller", SHA256: op.DigestOf([]byte(faultToken)), Scopes: callers.Scopes()}}},
 	})
 	w.must(err)

@@ -25,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/cmd/writ/policyfile"
 	"github.com/writ-pve/writ/cmd/writ/sitetest"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/engine/rollback"
@@ -95,7 +96,7 @@ func (l *largeLedger) write(tb testing.TB, do func(*pebblestore.Store, *atomic.I
 	tb.Helper()
 	var now atomic.Int64
 	store, err := pebblestore.Open(l.ledger(), pebblestore.Options{
-		Clock: func() time.Time { return time.Unix(0, now.Load()) }, MaxGroup: fillers, CheckAtOpen: -1,
+		Clock: clocktest.Ticking(func() time.Time { return time.Unix(0, now.Load()) }), MaxGroup: fillers, CheckAtOpen: -1,
 	})
 	if err != nil {
 		tb.Fatal(err)
@@ -173,7 +174,7 @@ func (l *largeLedger) enforce(tb testing.TB, store *pebblestore.Store) *engine.P
 	if err != nil {
 		tb.Fatal(err)
 	}
-	book := engine.NewPolicyBook(store, l.identity(), stoppedClock{l.from})
+	book := engine.NewPolicyBook(store, l.identity(), pastClock(clocktest.From(l.from)))
 	if _, err := book.Enforce(tb.Context(), file.Document, file.Source); err != nil {
 		tb.Fatal(err)
 	}
@@ -193,12 +194,12 @@ func (l *largeLedger) identity() ledger.Identity {
 	return ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: string(l.id)}, Instance: "writ-1"}
 }
 
-// A stoppedClock never waits.
-type stoppedClock struct{ at time.Time }
+// A pastClock reads a function. Its waits never end.
+type pastClock func() time.Time
 
-func (c stoppedClock) Now() time.Time { return c.at }
+func (c pastClock) Now() time.Time { return c() }
 
-func (c stoppedClock) Wait(ctx context.Context, _ time.Duration) error {
+func (c pastClock) Wait(ctx context.Context, _ time.Duration) error {
 	<-ctx.Done()
 	return ctx.Err()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/rollback"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
@@ -235,7 +236,7 @@ func (s *sim) acceptRollback(c *copyOf) {
 		}
 	}
 	mark := c.witnessOf(s.instances[0].name)
-	p := &process{sim: s, of: s.instances[0], name: "people", copy: c}
+	p := &process{sim: s, of: s.instances[0], name: "people", copy: c, clock: clocktest.Ticking(s.now)}
 	done := make(chan error, 1)
 	go func() { done <- rollback.Accept(context.Background(), store{c, p}, mark, agent, accepted) }()
 	calm := s.calm

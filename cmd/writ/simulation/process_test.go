@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/ledger"
@@ -43,6 +44,7 @@ type process struct {
 	engine *engine.Engine
 	desk   *request.Desk // nil unless people request ops
 	book   *engine.PolicyBook
+	clock  func() time.Time // its own, so that the count of reads follows from the seed
 	skew   time.Duration
 
 	dead                           bool // written under the scheduler's lock
@@ -79,7 +81,7 @@ func (p *process) away(k callKind, now time.Time) error {
 }
 
 // Now returns the time by the machine's clock, which may be wrong.
-func (p *process) Now() time.Time { return p.sim.now().Round(0).Add(p.skew) }
+func (p *process) Now() time.Time { return p.clock().Round(0).Add(p.skew) }
 
 // Wait is sometimes late for what happens every second.
 func (p *process) Wait(ctx context.Context, d time.Duration) error {
@@ -105,6 +107,7 @@ func (s *sim) rise(i *instance) {
 	i.starts++
 	p := &process{
 		sim: s, of: i, name: fmt.Sprintf("%s.%d", i.name, i.starts), copy: i.copy, skew: i.skew, launched: make(map[string]bool),
+		clock: clocktest.Ticking(s.now),
 	}
 	st := store{i.copy, p}
 	who := ledger.Identity{Site: gate.Site{Agent: agent, Ledger: s.audience}, Instance: i.name}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
@@ -30,8 +31,10 @@ type copyOf struct {
 }
 
 func newCopy(s *sim, number int) *copyOf {
+	memory := storetest.NewMemory(ledgerID)
+	memory.SetClock(clocktest.Ticking(s.now))
 	return &copyOf{
-		sim: s, number: number, memory: storetest.NewMemory(ledgerID), steps: make(map[eventstore.Position]int),
+		sim: s, number: number, memory: memory, steps: make(map[eventstore.Position]int),
 		last: make(map[op.Nonce]string), fenced: make(map[op.Nonce]bool), marks: make(map[string]*witness),
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -48,7 +49,7 @@ func newWorld(s *sim, shared bool) *world {
 		births: make(map[string]int), accounts: newAccounts(),
 	}
 	pve, err := pvesim.New(pvesim.Options{
-		Nodes: w.names, Seed: s.seed, Now: func() time.Time { return s.now().Round(0) },
+		Nodes: w.names, Seed: s.seed, Now: clocktest.Ticking(s.now),
 		AfterFunc: func(d time.Duration, f func()) func() bool {
 			stopped := false
 			s.after(d, func() {

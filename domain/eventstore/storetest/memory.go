@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
@@ -28,11 +29,11 @@ type Memory struct {
 	changed chan struct{}                 // closed by the next append; nil if nothing waits
 }
 
-// NewMemory returns an empty ledger. Its clock is time.Now.
+// NewMemory returns an empty ledger. Its clock is clocktest.Clock.
 func NewMemory(ledger eventstore.LedgerID) *Memory {
 	return &Memory{
 		ledger:  ledger,
-		clock:   time.Now,
+		clock:   clocktest.Clock{}.Now,
 		streams: make(map[eventstore.StreamID][]int),
 	}
 }

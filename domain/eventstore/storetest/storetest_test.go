@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 )
@@ -29,7 +30,7 @@ func TestFaultyWithoutHooks(t *testing.T) {
 func TestMemoryUsesItsClock(t *testing.T) {
 	m := storetest.NewMemory(ledgerID)
 	at := time.Date(2026, 11, 23, 10, 0, 0, 0, time.FixedZone("CET", 3600))
-	m.SetClock(func() time.Time { return at })
+	m.SetClock(clocktest.From(at))
 	if _, err := m.Append(t.Context(), "s", eventstore.NoStream(), one(1)); err != nil {
 		t.Fatal(err)
 	}
