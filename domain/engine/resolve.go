@@ -96,12 +96,13 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.An
 		case o.State != op.Absent && o.State != op.StateFailedClean:
 			return job.AnswerFor(&o)
 		}
-		events := []op.Event{&op.Voided{Header: e.voidHeader(o), Reason: ledger.Text(reason), VoidedBy: ledger.Name(by)}}
+		h := e.voidHeader(o) // one time for the whole append, whose events must not go back in time
+		events := []op.Event{&op.Voided{Header: h, Reason: ledger.Text(reason), VoidedBy: ledger.Name(by)}}
 		left := ""
 		if o.FenceStands() {
 			// No job will lift the protection later, as nothing follows a voided writ.
 			left = "the writ was voided while the guest was protected against a late request. Remove the protection in a few minutes: " + recovery.UnprotectCommand(o.Launching)
-			events = []op.Event{&op.FenceReleased{Header: e.voidHeader(o), Reason: left}, events[0]}
+			events = []op.Event{&op.FenceReleased{Header: h, Reason: left}, events[0]}
 		}
 		recs, after, err := ledger.ProposeAll(o, events)
 		if err != nil {
