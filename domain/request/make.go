@@ -256,7 +256,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	if plan, err = fitPlan(plan); err != nil {
 		return none(err)
 	}
-	from := d.cfg.Clock.Now().UTC().Truncate(time.Second).Add(wait.Truncate(time.Second))
+	from := d.cfg.Clock.Now().UTC().Add(wait).Truncate(time.Second) // round once: wait may end at a fixed time
 	doc := signedop.Document{
 		Version: signedop.Version, Nonce: n, Audience: d.cfg.Identity.Site.Audience(),
 		Class: in.Class, Target: in.Target, Params: in.Params, Expect: signedop.ExpectSeen(in, seen, a.Strict),
