@@ -18,7 +18,7 @@ var bubbleClock = Ticking(time.Now)
 
 // Now implements timing.Clock.
 func (Clock) Now() time.Time {
-	if now := time.Now(); now != now.Round(0) { //nolint:staticcheck // only a time outside a bubble has a monotonic reading
+	if now := time.Now(); now != now.Round(0) { // only a time outside a bubble has a monotonic reading
 		return now
 	}
 	return bubbleClock()

@@ -8,9 +8,9 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
@@ -29,11 +29,13 @@ type Memory struct {
 	changed chan struct{}                 // closed by the next append; nil if nothing waits
 }
 
-// NewMemory returns an empty ledger. Its clock is clocktest.Clock.
+// NewMemory returns an empty ledger. Its clock is time.Now plus a nanosecond per read, so that it advances in a synctest
+// bubble too.
 func NewMemory(ledger eventstore.LedgerID) *Memory {
+	var reads atomic.Int64
 	return &Memory{
 		ledger:  ledger,
-		clock:   clocktest.Clock{}.Now,
+		clock:   func() time.Time { return time.Now().Add(time.Duration(reads.Add(1))) },
 		streams: make(map[eventstore.StreamID][]int),
 	}
 }
