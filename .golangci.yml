@@ -247,6 +247,7 @@ linters:
             - github.com/writ-pve/writ/domain/signedop$
             - github.com/writ-pve/writ/domain/gate$
             - github.com/writ-pve/writ/domain/eventstore$
+            - github.com/writ-pve/writ/domain/bin$
             - github.com/writ-pve/writ/domain/engine/host$
             - github.com/writ-pve/writ/domain/engine/ledger$
             - github.com/writ-pve/writ/domain/engine/precondition$
@@ -310,7 +311,7 @@ linters:
         domain-requests:
           list-mode: strict
           files: ["**/domain/bin/**", "**/domain/hosttest/**", "**/domain/journal/**", "**/domain/request/**", "**/domain/notice/**", "**/domain/outside/**", "**/domain/settlement/**", "**/domain/signin/**", "**/domain/standing/**", "**/domain/client/**", "**/domain/feature/**", "!$test"]
-          allow: [$gostd, github.com/writ-pve/writ/domain, github.com/go-json-experiment/json]
+          allow: [$gostd, github.com/writ-pve/writ/domain, github.com/go-json-experiment/json, github.com/looplab/fsm$]
           deny: *engine
         domain-new:
           list-mode: strict
@@ -516,8 +517,8 @@ linters:
         # --- libraries that only one package may import.
         behind-op:
           list-mode: lax
-          files: ["$all", "!**/domain/op/**"]
-          deny: [{pkg: github.com/looplab/fsm, desc: "the state machine is asked through op.Transition"}]
+          files: ["$all", "!**/domain/op/**", "!**/domain/bin/**"]
+          deny: [{pkg: github.com/looplab/fsm, desc: "state machines are asked through op.Transition and bin.Transition"}]
         behind-proxmox:
           list-mode: lax
           files: ["$all", "!$test", "!**/adapters/proxmox/api/**"]

@@ -3,10 +3,7 @@ package engine
 import (
 	"context"
 	"errors"
-	"fmt"
-	"time"
 
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/ledger"
@@ -124,37 +121,6 @@ func (e *Engine) readStanding(ctx context.Context, c job.ReadStanding) job.Stand
 	}
 	r, err := e.cfg.StandingOrders.Record(ctx, c.Order)
 	return job.StandingRead{Record: r, Err: err}
-}
-
-func (e *Engine) readStay(ctx context.Context, c job.ReadStay) job.StayRead {
-	if c.OutsideBin {
-		// The ledger decides this, not the caller: people can also submit the document of a request as a writ.
-		if waits, err := e.cfg.Waits(ctx, c.Name); err != nil || !waits {
-			return job.StayRead{NeverWaited: err == nil, Err: err}
-		}
-	}
-	stay, err := bin.Load(ctx, e.cfg.Store, c.Name)
-	switch {
-	case err != nil, stay.OffAt.IsZero() && !c.OutsideBin: // the gate refuses a guest that was never put into the recycle bin
-	case stay.OffAt.IsZero(), stay.MayHaveRun(e.cfg.Clock.Now()):
-		// Only the desk checks longer periods, so a writ can't be submitted without it.
-		err = errors.New("the guest was not checked for starts: approve its request, which runs the op on its day")
-	case e.cfg.Started == nil:
-		err = errors.New("this service has no recycle bin")
-	default:
-		if stay.Node != "" {
-			c.Target.Node = stay.Node
-		}
-		var task string
-		if task, err = e.cfg.Started(ctx, c.Target, stay.OffAt); err == nil && task != "" {
-			err = fmt.Errorf("the guest was started or replaced since %s (%s)", stay.OffAt.UTC().Format(time.RFC3339), task)
-		}
-	}
-	if err == nil {
-		// A clock that was set forward would bring the guest's day forward. This stops all launches if it disagrees with the host's.
-		err = e.detector.CheckClock(ctx)
-	}
-	return job.StayRead{Record: stay.SetAside, Err: err}
 }
 
 // append makes one attempt at an append. It doesn't end with the caller, as its outcome must become known.

@@ -37,8 +37,10 @@ type Config struct {
 	Executors map[op.Class]host.Executor
 	// StandingOrders is only needed for ops under standing orders.
 	StandingOrders StandingOrders
-	// Waits reports whether an op has a request in which it waits for its day outside the recycle bin. Nil: there are no requests.
+	// Waits reports whether an op has a request in which it waits for its day. Nil: there are no requests.
 	Waits func(ctx context.Context, n op.Nonce) (bool, error)
+	// ReadOwner reads the guest with a VMID, to which a volume belongs. It is required with Waits.
+	ReadOwner func(ctx context.Context, vmid int) (op.Observed, error)
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. Only ops that
 	// wait for their day need it.
 	Started func(ctx context.Context, target op.Target, since time.Time) (string, error)

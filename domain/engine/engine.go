@@ -38,6 +38,8 @@ type Engine struct {
 	queued int // jobs with a place in the queue of claimed ops
 	live   map[op.Nonce]*liveJob
 	closed bool
+	// keeping counts the keeps that are being recorded, by VMID.
+	keeping map[int]int
 }
 
 // New starts an engine. Stop must be called.
@@ -48,7 +50,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Engine{targets: targetlock.New(cfg.Parallel), suspension: suspension.New(cfg.Log), live: make(map[op.Nonce]*liveJob)}
+	e := &Engine{targets: targetlock.New(cfg.Parallel), suspension: suspension.New(cfg.Log), live: make(map[op.Nonce]*liveJob), keeping: make(map[int]int)}
 	e.running, e.kill = context.WithCancel(context.WithoutCancel(ctx))
 	e.stopping, e.stop = context.WithCancel(e.running)
 	e.detector = rollback.New(e.running, rollback.Config{

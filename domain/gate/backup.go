@@ -22,6 +22,11 @@ const (
 
 var backups = []Backup{BackupNone, BackupExists, BackupVerified}
 
+// AtLeast returns the greater of two demands.
+func (b Backup) AtLeast(o Backup) Backup {
+	return backups[max(0, slices.Index(backups, b), slices.Index(backups, o))]
+}
+
 // backup checks what a rule says about backups.
 func (c *compiler) backup(path string, said Rule) Backup {
 	switch {
@@ -82,7 +87,7 @@ func backupFault(demand Backup, doc signedop.Document, b *op.BackupSeen, record 
 
 // LacksBackup returns the backup that a guest in the recycle bin still needs before it may be destroyed, by the facts.
 func (p *Policy) LacksBackup(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) Backup {
-	if p == nil || p.roles[doc.Role] == nil || doc.Class != op.GuestDestroy || record == nil {
+	if p == nil || p.roles[doc.Role] == nil || doc.Class != op.GuestDestroy || doc.AtOnce || record == nil {
 		return BackupNone
 	}
 	lacks, _ := p.roles[doc.Role].lacksBackup(now, doc, facts, record)

@@ -30,7 +30,7 @@ func (p *Policy) permitRecycling(site Site, a *Authenticated, facts op.Facts) De
 		if p == nil || p.roles[role] == nil {
 			return p.refuse(RoleNotPermitted, fmt.Sprintf("role: the policy has no role %s", quote(role)))
 		}
-		undo, granted := p.roles[role].undo(op.GuestDestroy, in.Target, facts, true)
+		undo, granted := p.roles[role].undo(op.GuestDestroy, in.Target, facts, !a.recycling.AtOnce)
 		if !granted {
 			return p.refuse(OutOfScope, fmt.Sprintf("target: no rule of role %s with undo lets it destroy %s", role, in.Target))
 		}

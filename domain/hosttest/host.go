@@ -90,6 +90,24 @@ func (h *Host) Facts(_ context.Context, t op.Target) (op.Facts, error) {
 	return op.Facts{Found: g.Found, Node: g.Node, Name: g.Name, Storages: []string{"local-lvm"}}, nil
 }
 
+// ReadGuest implements request.Host.
+func (h *Host) ReadGuest(_ context.Context, t op.Target) (op.Observed, error) {
+	return h.See(t.Guest.VMID), nil
+}
+
+// MissingFiles implements request.Host.
+func (h *Host) MissingFiles(_ context.Context, t op.Target) ([]string, error) {
+	if disks := h.See(t.Guest.VMID).Disks; disks != nil {
+		return disks.Missing, nil
+	}
+	return nil, nil
+}
+
+// FollowStarts implements request.Host. It has no hints.
+func (*Host) FollowStarts(context.Context) (map[int]time.Time, error) {
+	return map[int]time.Time{}, nil
+}
+
 // ReadOnce implements request.Host.
 func (h *Host) ReadOnce(ctx context.Context) context.Context { return ctx }
 

@@ -147,7 +147,7 @@ func (t Target) Key() string {
 	case t.Guest != nil:
 		return fmt.Sprintf("guest/%d", t.Guest.VMID)
 	case t.Volume != "":
-		return "volume/" + t.Volume
+		return VolumeKey + t.Volume
 	}
 	return "node/" + t.Node
 }
@@ -232,6 +232,9 @@ func (p Pool) check() error {
 	}
 	return nil
 }
+
+// VolumeKey begins the Key of a volume.
+const VolumeKey = "volume/"
 
 // ownerForms find a guest's VMID in the name of a volume: in its folder, in the name of a disk, or in that of a backup.
 var ownerForms = []*regexp.Regexp{

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -47,12 +48,12 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 		}
 		return d.approve(ctx, epoch, h, by, s)
 	})
-	if err == nil {
-		if h.inBin() && h.Made.ByAgent && len(h.Approvals) == 1 {
-			if err := d.tendBin(ctx, epoch, h); err != nil { // it puts the guest there
-				d.note(n, err.Error()) // Tend tries again
-			}
-		}
+	switch {
+	case err != nil:
+	case h.hasWait():
+		d.advanceFor(ctx, epoch, h)
+		return d.reload(ctx, n)
+	default:
 		h, err = d.submit(ctx, epoch, h)
 	}
 	if err != nil {
@@ -79,12 +80,48 @@ func (d *Desk) approve(ctx context.Context, epoch uint64, h History, by Caller, 
 	if !d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
 		return nil, refused(reasonNotOpen, "", "the request has expired: make a new one")
 	}
+	if err := d.canStillRun(ctx, h); err != nil {
+		return nil, err
+	}
 	approved, err := d.worth(ctx, h, s)
 	if err != nil {
 		return nil, err
 	}
 	approved.Header, approved.HandedInBy = d.header(h, h.Made.Nonce, epoch), by.Name
 	return approved, nil
+}
+
+// canStillRun refuses an approval that could not lead to a run, because of the guest's state.
+func (d *Desk) canStillRun(ctx context.Context, h History) error {
+	if !h.hasWait() {
+		return nil
+	}
+	switch g, err := d.loadGuest(ctx, bin.StreamOf(h.Order.Target)); {
+	case err != nil || g.Request != h.Made.Nonce:
+		return err
+	case g.State == bin.StateStranded:
+		return refused(reasonNotOpen, "", "%s", d.waitOf(g).Why)
+	case !g.DayIfApproved(d.cfg.Clock.Now()).Before(h.Order.ExpiresAt):
+		return refused(reasonNotOpen, "", "it is too late: people get time to keep %s after a late approval, and the request expires before that. Request it again", g.Name())
+	}
+	return nil
+}
+
+// advanceFor moves the guest of a request on, after a person has made or approved that. If a step fails, the request shows why,
+// and Tend tries again.
+func (d *Desk) advanceFor(ctx context.Context, epoch uint64, h History) {
+	n := h.Made.Nonce
+	g, err := d.enter(ctx, epoch, h)
+	if err != nil {
+		d.note(n, err.Error())
+	} else if g.Request == n {
+		_, _ = d.advance(ctx, epoch, g.Stream, atOnce)
+	}
+	for _, n := range []op.Nonce{n, g.Replaces} {
+		if n != "" {
+			_, _, _ = d.close(ctx, epoch, n)
+		}
+	}
 }
 
 // worth returns the approval that a signature adds to those on record, or why it doesn't count.

@@ -3,35 +3,86 @@ package request
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Recycled is a guest in the recycle bin, or on its way there.
-type Recycled struct {
-	Request
-
-	Guest op.Guest
-	Node  string // when it was requested
-	Name  string
-	Size  int64  // of its disks, in bytes; 0: unknown
-	Cause string // the reason that the requester gave
+// A Wait is the recorded state of a guest that waits, or has waited, for a request. All interfaces show this, and derive none.
+type Wait struct {
+	State bin.State
+	At    time.Time // since when it has that state
+	// Day is when the op runs at the earliest. A late approval moves it: see Request.RunsAt.
+	Day   time.Time
+	Cause bin.Cause // why it was stranded or kept, or why its day has moved
+	// Why says that for people, or why the guest isn't moving on; empty if all is well.
+	Why string
+	// ProtectedUntil is set while a kept guest stays protected against a lost request.
+	ProtectedUntil time.Time
+	// Missing is what a kept guest's configuration names, and its storages have lost.
+	Missing []string
 }
 
-// sizeOf returns the size of all volumes that a plan takes away; 0 if one is unknown.
-func sizeOf(p op.Plan) (all int64) {
-	for _, item := range p.TakesAway {
-		if item.Kind == op.PlanVolume && item.Size == nil {
-			return 0
+// waitOf returns the wait of a guest.
+func (d *Desk) waitOf(g bin.Guest) *Wait {
+	f := d.following(g.Stream)
+	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause}
+	says := []string{g.Reason}
+	switch g.State { //nolint:exhaustive // the others have nothing to add
+	case bin.StateEntering, bin.StateWaiting, bin.StateDue:
+		if says = append(says, f.why); f.why == "" && f.backup != nil {
+			says = append(says, f.backup.Lacks)
 		}
-		if item.Kind == op.PlanVolume {
-			all += *item.Size
+	case bin.StateStranded:
+		says[0] += ". It stays until you request it again, or keep it"
+	case bin.StateLeaving:
+		if says = append(says, f.why); f.failures == 0 {
+			w.ProtectedUntil = f.next
+		}
+	case bin.StateKept:
+		if w.Missing = g.Left.Missing; g.Left.Protected {
+			says = append(says, "it is still protected, because people may rely on that")
+		}
+		if len(w.Missing) > 0 {
+			says = append(says, "its storage has lost "+strings.Join(w.Missing, ", "))
 		}
 	}
-	return all
+	w.Why = strings.Join(slices.DeleteFunc(says, func(s string) bool { return s == "" }), "; ")
+	return w
+}
+
+// A Recycled is a guest in the recycle bin, or on its way in or out.
+type Recycled struct {
+	Request // its order, with a Wait
+
+	Guest op.Guest
+	Node  string // where it was last seen
+	Name  string
+	Size  int64            // of its disks, in bytes; 0: unknown
+	Sizes map[string]int64 // the known sizes, by storage
+	Cause string           // the reason that the requester gave
+}
+
+// measure adds the size of all volumes that the request's plan takes away.
+func (r *Recycled) measure() {
+	r.Sizes = make(map[string]int64)
+	known := true
+	for _, item := range r.Plan.TakesAway {
+		switch storage, _, _ := strings.Cut(item.Name, ":"); {
+		case item.Kind != op.PlanVolume:
+		case item.Size == nil:
+			known = false
+		default:
+			r.Size += *item.Size
+			r.Sizes[storage] += *item.Size
+		}
+	}
+	if !known {
+		r.Size = 0
+	}
 }
 
 // UsesBin reports whether the policy puts guests into the recycle bin, or some are there. Only the leader knows the latter.
@@ -39,58 +90,43 @@ func (d *Desk) UsesBin(ctx context.Context) bool {
 	if p, err := d.policy(ctx); err == nil && p.Document().HasUndo() {
 		return true
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, p := range d.places {
-		if p.vmid != 0 && !p.ended {
-			return true
-		}
-	}
-	return false
+	return len(d.openWith(func(p *place) bool { return p.inBin })) > 0
 }
 
 // InBin returns the guests in the recycle bin that the caller may see, the next to be destroyed first.
 func (d *Desk) InBin(ctx context.Context, by Caller) ([]Recycled, error) {
-	nonces, err := d.cfg.Requests.Open(ctx)
-	if err != nil {
-		return nil, unavailable("the open requests can't be listed yet: %v", err)
+	if epoch, err := d.leads(); err == nil {
+		d.knowSoon(ctx, epoch) // after an upgrade, the streams lack the guests
 	}
-	newest := make(map[int]Recycled)
-	for _, n := range nonces {
-		h, err := Load(ctx, d.cfg.Store, n)
+	streams, err := d.cfg.Guests(ctx)
+	if err != nil {
+		return nil, unavailable("the guests that wait can't be listed yet: %v", err)
+	}
+	var all []Recycled
+	for _, stream := range streams {
+		var h History
+		g, err := bin.Load(ctx, d.cfg.Store, stream)
+		if err == nil && g.InBin() {
+			h, err = Load(ctx, d.cfg.Store, g.Request)
+		}
 		switch {
 		case isCorrupt(err):
 			continue // Tend and the audit report it
 		case err != nil:
-			return nil, unavailable("the requests can't be read: %v", err)
-		case h.State != StateOpen || !h.inBin() || !by.mayRead(h) || newest[h.Order.Target.Guest.VMID].MadeAt.After(h.Made.At):
+			return nil, unavailable("the recycle bin can't be read: %v", err)
+		case h.State == "" || !by.mayRead(h):
 			continue
 		}
-		o, err := d.loadOp(ctx, n)
-		if err == nil && o.State == op.StateSucceeded {
-			continue // destroyed a moment ago
+		r := Recycled{
+			Request: d.showWith(ctx, h, g), Guest: *g.Order.Target.Guest, Node: cmp.Or(g.Check.Node, g.Order.Target.Node),
+			Name: g.Order.Identity.Name, Cause: h.Order.Reason,
 		}
-		stay, err := bin.Load(ctx, d.cfg.Store, h.Order.SetAside)
-		switch {
-		case err != nil && !isCorrupt(err):
-			return nil, unavailable("the record of the recycle bin can't be read: %v", err)
-		case stay.SetAside == nil && h.isUnapproved():
-			continue
-		}
-		r := Recycled{Request: d.show(ctx, h), Guest: *h.Order.Target.Guest, Node: h.Order.Target.Node, Name: h.Order.Expect.Name, Cause: h.Order.Reason}
-		if stay.SetAside != nil {
-			r.Since = stay.SetAside.At
-		}
-		if r.State == StateSubmitted || r.Why == runsOnItsDay {
-			r.Why = "" // nothing keeps it from being destroyed
-		}
-		if o.Failed != nil && r.State == StateSubmitted {
-			r.Why = "it could not be destroyed: " + o.Failed.Message
-		}
-		r.Size = sizeOf(h.Made.Plan)
-		newest[r.Guest.VMID] = r
+		r.Why = r.Wait.Why
+		r.measure()
+		all = append(all, r)
 	}
-	return slices.SortedFunc(maps.Values(newest), func(a, b Recycled) int {
-		return cmp.Or(a.NotBefore.Compare(b.NotBefore), cmp.Compare(a.Guest.VMID, b.Guest.VMID))
-	}), nil
+	slices.SortFunc(all, func(a, b Recycled) int {
+		return cmp.Or(a.Wait.Day.Compare(b.Wait.Day), cmp.Compare(a.Guest.VMID, b.Guest.VMID))
+	})
+	return all, nil
 }

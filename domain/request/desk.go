@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -26,6 +25,8 @@ type Engine interface {
 	Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer
 	// WhileIdle calls do while no op has the target and no fence protects it. Otherwise it returns the reason.
 	WhileIdle(ctx context.Context, in op.Intent, do func()) error
+	// WhileKeeping calls do while no op has the target, or a volume of that guest. Otherwise it returns the reason.
+	WhileKeeping(ctx context.Context, t op.Target, do func()) error
 	Leadership() engine.LeadershipStatus
 	// CheckClock compares the clock with the host's now, and then returns why launching is suspended, or nil.
 	CheckClock(ctx context.Context) error
@@ -36,6 +37,12 @@ type Host interface {
 	Looker
 	// FindGuest returns the target with a VMID; false if there is none.
 	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
+	// ReadGuest reads a guest's configuration and status.
+	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
+	// MissingFiles returns what a guest's configuration names, and its storages don't have.
+	MissingFiles(ctx context.Context, target op.Target) ([]string, error)
+	// FollowStarts reads each node's new tasks, and returns when it last saw each guest started or replaced.
+	FollowStarts(ctx context.Context) (map[int]time.Time, error)
 	Facts(ctx context.Context, target op.Target) (op.Facts, error)
 	Plan(ctx context.Context, in op.Intent) (op.Plan, error)
 	// Running maps the VMID of each guest to whether it is running.
@@ -58,7 +65,7 @@ type Lister interface {
 	Open(ctx context.Context) ([]op.Nonce, error)
 }
 
-// Config is what a desk needs. Only the limits are optional.
+// Config is what a desk needs. The limits are optional, and so is what says so.
 type Config struct {
 	Identity ledger.Identity
 	Store    eventstore.Store
@@ -68,6 +75,16 @@ type Config struct {
 	Requests Lister
 	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
 	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
+	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
+	Guests func(ctx context.Context) ([]string, error)
+	// Witness leaves an entry for an event in the host's register. It may be repeated. Optional.
+	Witness func(ctx context.Context, stream string, revision uint64) error
+	// AliveAt is when the service last worked before this process, and NoteAlive remembers that for the next one. Optional: without
+	// them, every restart counts as a long outage.
+	AliveAt   time.Time
+	NoteAlive func(now time.Time)
+	// MaxPause is the longest time without work that is no outage, such as that of a machine that was suspended. Optional.
+	MaxPause time.Duration
 	// Bin: this service has a recycle bin, which needs a service user.
 	Bin bool
 	// Frozen returns why nothing may be destroyed unattended, or nil.
@@ -100,14 +117,12 @@ type Desk struct {
 	epoch  uint64     // of the term to which places belong; 0: none
 	places map[op.Nonce]*place
 	queues map[string]chan struct{} // like looks, for each caller
-	turns  map[int]chan struct{}    // see inTurn; by VMID
+	// entered is the term in which all open requests were compared with the streams of their guests.
+	entered   uint64
+	followers map[string]*follower // by stream
+	watch     watch
 	// lookedNow remembers the obstacles that were found for readers.
 	lookedNow map[op.Nonce]lookNow
-	// guests is the last answer of Host.Running.
-	guests struct {
-		asked, listed time.Time
-		running       map[int]bool
-	}
 }
 
 // How many requests are made at a time, and how long the host may take.
@@ -120,8 +135,8 @@ const (
 
 // NewDesk returns a desk.
 func NewDesk(cfg Config) (*Desk, error) {
-	if cfg.Store == nil || cfg.Policies == nil || cfg.Engine == nil || cfg.Host == nil || cfg.Requests == nil || cfg.OnGuest == nil || cfg.Clock == nil || cfg.Draw == nil || cfg.Room == nil || cfg.Frozen == nil {
-		return nil, errors.New("request: store, policies, engine, host, requests, ops, clock, draw, room and frozen are required")
+	if cfg.Store == nil || cfg.Policies == nil || cfg.Engine == nil || cfg.Host == nil || cfg.Requests == nil || cfg.OnGuest == nil || cfg.Guests == nil || cfg.Clock == nil || cfg.Draw == nil || cfg.Room == nil || cfg.Frozen == nil {
+		return nil, errors.New("request: store, policies, engine, host, requests, ops, guests, clock, draw, room and frozen are required")
 	}
 	if cfg.PerCaller < 0 || cfg.InAll < 0 || cfg.WaitingPerCaller < 0 {
 		return nil, fmt.Errorf("request: limits of %d and %d for each caller and %d in all must not be negative", cfg.PerCaller, cfg.WaitingPerCaller, cfg.InAll)
@@ -135,7 +150,10 @@ func NewDesk(cfg Config) (*Desk, error) {
 	if cfg.WaitingPerCaller == 0 {
 		cfg.WaitingPerCaller = 1000
 	}
-	return &Desk{cfg: cfg, looks: make(chan struct{}, maxLooks), counting: make(chan struct{}, 1), queues: make(map[string]chan struct{}), turns: make(map[int]chan struct{}), lookedNow: make(map[op.Nonce]lookNow)}, nil
+	return &Desk{
+		cfg: cfg, looks: make(chan struct{}, maxLooks), counting: make(chan struct{}, 1), queues: make(map[string]chan struct{}),
+		followers: make(map[string]*follower), watch: watch{aliveAt: cfg.AliveAt}, lookedNow: make(map[op.Nonce]lookNow),
+	}, nil
 }
 
 // looksOf returns the queue of a caller.
@@ -151,25 +169,6 @@ func (d *Desk) looksOf(caller string) chan struct{} {
 // opsSince returns the ops on a request's guest that may have ended since the request was being made.
 func (d *Desk) opsSince(ctx context.Context, h History) ([]op.Nonce, error) {
 	return d.cfg.OnGuest(ctx, h.Order.Target.Guest.VMID, h.Made.At.Add(-lookTime-clocksApart))
-}
-
-// inTurn calls do while no other call marks or unmarks the guest. Tend and callers often handle the same request at once, and
-// the second op would fail, because the first one changes the guest's digest.
-func (d *Desk) inTurn(ctx context.Context, vmid int, do func() error) error {
-	d.mu.Lock()
-	turn := d.turns[vmid]
-	if turn == nil {
-		turn = make(chan struct{}, 1)
-		d.turns[vmid] = turn
-	}
-	d.mu.Unlock()
-	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
-		return do()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // leads returns the epoch in which this instance leads, or an error if it doesn't.
@@ -211,15 +210,6 @@ func (d *Desk) load(ctx context.Context, n op.Nonce) (History, error) {
 // loadOp reads an op. If there is none, it is absent, which is no error.
 func (d *Desk) loadOp(ctx context.Context, n op.Nonce) (op.Op, error) {
 	return ledger.LoadOp(ctx, d.cfg.Store, d.cfg.Store.LedgerID(), n)
-}
-
-// loadStay reads since when the guest of a request is in the recycle bin, and until when it was off.
-func (d *Desk) loadStay(ctx context.Context, h History) (bin.Stay, error) {
-	stay, err := bin.Load(ctx, d.cfg.Store, h.offRecord())
-	if err != nil {
-		return stay, unavailable("the record of how long %s has been off can't be read: %v", h.name(), err)
-	}
-	return stay, nil
 }
 
 // policy returns the policy in force.

@@ -3,10 +3,10 @@ package request
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/gate"
@@ -30,11 +30,9 @@ func (d *Desk) ending(h History, epoch uint64, o *op.Op) Event {
 		return &Withdrawn{Header: head, Reason: "a standing order covers it now, so it needs no approval"}
 	case o.Started != nil && o.Started.PayloadSHA256 != h.Made.DocumentSHA256:
 		return &Withdrawn{Header: head, Reason: "another order was submitted with its nonce, so it can't run any more; ask again"}
-	case o.State == op.StateVoided && !o.Since.Before(h.Order.ExpiresAt) && o.Started == nil:
-		return &Expired{Header: head}
-	case o.State == op.StateVoided && o.Since.Before(h.Order.ExpiresAt):
+	case o.State == op.StateVoided && (o.Since.Before(h.Order.ExpiresAt) || h.inBin() && bin.IsCaller(o.Voided.VoidedBy)):
 		by := o.Voided.VoidedBy
-		if !isPerson(by) {
+		if !bin.IsCaller(by) {
 			by = ""
 		}
 		reason := o.Voided.Reason
@@ -42,6 +40,8 @@ func (d *Desk) ending(h History, epoch uint64, o *op.Op) Event {
 			reason = ledger.Text(reason + ". " + o.Released.Reason)
 		}
 		return &Withdrawn{Header: head, By: by, Reason: reason}
+	case o.State == op.StateVoided && o.Started == nil:
+		return &Expired{Header: head}
 	}
 	return &Submitted{Header: head, OpID: o.OpID}
 }
@@ -74,9 +74,6 @@ const (
 	lastRetryPause  = 5 * time.Minute
 )
 
-// obstaclePause is how long a request whose day has come waits after a look at a target that doesn't allow the op.
-const obstaclePause = time.Minute
-
 // retryAt returns when an interrupted op is tried again.
 func retryAt(o *op.Op) time.Time {
 	pause := firstRetryPause
@@ -94,10 +91,11 @@ const (
 )
 
 // close ends a request if the record of its op demands that, and returns both. While the op can still be
-// interrupted, the returned request is submitted, but that isn't recorded yet.
+// interrupted, or its guest is in the recycle bin, the returned request has an end that isn't recorded yet.
 func (d *Desk) close(ctx context.Context, epoch uint64, n op.Nonce) (History, *op.Op, error) {
 	var o op.Op
 	var end Event
+	var listed bool // its guest is still in the recycle bin
 	h, err := d.update(ctx, n, func(h History) (_ Event, err error) {
 		if end = nil; h.State != StateOpen {
 			return nil, nil
@@ -105,20 +103,30 @@ func (d *Desk) close(ctx context.Context, epoch uint64, n op.Nonce) (History, *o
 		if o, end, err = d.judge(ctx, epoch, h); err != nil {
 			return nil, err
 		}
-		if _, ok := end.(*Submitted); ok && mayBeInterrupted(&o) || h.inBin() { // tendBin ends those
+		if _, ok := end.(*Submitted); ok && mayBeInterrupted(&o) {
 			return nil, nil
+		}
+		if end != nil && h.inBin() {
+			// An older version's request may have left marks, so it enters the stream before it can end.
+			g, err := d.enter(ctx, epoch, h)
+			if listed = g.Request == n && g.State.Active(); listed || err != nil {
+				return nil, err
+			}
 		}
 		return end, nil
 	})
 	if err == nil && end != nil && h.State == StateOpen {
-		d.doubt(n)
+		if !listed {
+			d.doubt(n)
+		}
 		h = h.endingAs(end)
 	}
 	return h, &o, err
 }
 
 // judge returns the op of an open request, and the end that the op's record demands, if any. It voids the nonce first
-// if another op has ended the run of the guest for which the request was made, or if the guest's shutdown has failed.
+// if another op has ended the run of the guest for which the request was made, if the guest's shutdown has failed, or if the
+// guest was kept or has another order.
 func (d *Desk) judge(ctx context.Context, epoch uint64, h History) (op.Op, Event, error) {
 	n := h.Made.Nonce
 	for {
@@ -130,7 +138,16 @@ func (d *Desk) judge(ctx context.Context, epoch uint64, h History) (op.Op, Event
 			return o, end, nil
 		}
 		if why := d.stopFailed(ctx, h); why != "" {
-			if err := d.void(ctx, n, byStop, why); err != nil {
+			if err := d.void(ctx, n, bin.ByStop, why); err != nil {
+				return o, nil, err
+			}
+			continue
+		}
+		if no, err := d.isObsolete(ctx, h); no != nil || err != nil {
+			if err == nil {
+				err = d.void(ctx, n, no.by, no.why)
+			}
+			if err != nil {
 				return o, nil, err
 			}
 			continue
@@ -182,59 +199,43 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 		d.note(n, waitsForStop)
 		return h, err
 	}
-	if h.inBin() {
-		if ready, err := d.dayHasCome(ctx, epoch, h); err != nil || !ready {
-			if err != nil {
-				d.later(n, d.cfg.Clock.Now().Add(obstaclePause))
-				d.note(n, err.Error())
-			}
-			return h, nil
-		}
-	}
 	if h.waits() {
 		// The people who approved it aren't watching any more. So the request stays open until the target allows the
-		// op, instead of ending with a failure.
+		// op, instead of ending with a failure. Each look can read every guest, so the pauses grow.
 		if found := d.lookNow(ctx, h.Made.Document); len(found) > 0 {
-			d.later(n, d.cfg.Clock.Now().Add(obstaclePause))
-			what := "its day has come, but it can't run"
-			if h.inBin() && slices.ContainsFunc(found, op.ObstacleOn(op.FieldExpect)) {
-				what = h.name() + " has changed: request it again, or keep it"
-			}
-			d.note(n, what+": "+strings.Join(found, "; "))
+			now := d.cfg.Clock.Now()
+			d.later(n, now.Add(min(lastPause, max(time.Minute, now.Sub(h.Order.NotBefore)))))
+			d.note(n, "its day has come, but it can't run: "+strings.Join(found, "; "))
 			return h, nil
 		}
 	}
-	if h.waitsOff() {
-		if off, err := d.stayedOff(ctx, epoch, h); !off || err != nil {
-			d.later(n, d.cfg.Clock.Now().Add(obstaclePause))
-			return h, err
-		}
-	}
-	raw, err := h.Envelope()
-	if err != nil {
+	a, err := d.runOp(ctx, h)
+	switch {
+	case err != nil:
 		return h, err
-	}
-	a := d.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: h.Approvals[len(h.Approvals)-1].HandedInBy})
-	switch a.Outcome { //nolint:exhaustive // the others are in the op's record
-	case job.QueueFull, job.Unavailable, job.Corrupt:
+	case a.Outcome == job.QueueFull, a.Outcome == job.Unavailable, a.Outcome == job.Corrupt:
 		d.note(n, fmt.Sprintf("enough people have signed, but the op could not be submitted yet: %s", a.Detail))
 		return h, nil
-	case job.RefusedByGate:
-		if passes(a.Reason) {
-			d.note(n, "") // the policy has just changed
-			return h, nil
-		}
-		if err := d.void(ctx, n, byGate, fmt.Sprintf("enough people had signed, but the gate refuses it (%s): %s", a.Reason, a.Detail)); err != nil {
-			return h, err
-		}
-	default:
-		d.note(n, "") // from now on, the op's record shows any problem
 	}
+	d.note(n, "") // from now on, the op's record shows any problem
 	if h.Order.Expect.Run != nil {
 		d.lookAtAll() // other requests may be for the same run
 	}
 	h, _, err = d.close(ctx, epoch, n)
 	return h, err
+}
+
+// runOp hands the writ of an approved request to the engine. If the gate refuses it for good, its nonce is voided.
+func (d *Desk) runOp(ctx context.Context, h History) (job.Answer, error) {
+	raw, err := h.Envelope()
+	if err != nil {
+		return job.Answer{}, err
+	}
+	a := d.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: h.Approvals[len(h.Approvals)-1].HandedInBy})
+	if a.Outcome == job.RefusedByGate && !passes(a.Reason) {
+		err = d.void(ctx, h.Made.Nonce, byGate, fmt.Sprintf("enough people had signed, but the gate refuses it (%s): %s", a.Reason, a.Detail))
+	}
+	return a, err
 }
 
 // Again submits the writ of a request once more, after its op has failed without an effect. A valid writ may be
@@ -300,7 +301,7 @@ func (d *Desk) void(ctx context.Context, n op.Nonce, by, reason string) error {
 }
 
 // Withdraw ends a request. It voids the nonce first, so no signature can run the op any more. If the op is on record
-// by then, Withdraw returns an error.
+// by then, Withdraw returns an error. If the request has made a guest wait, the guest is kept: see [Desk.Keep].
 func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
 	epoch, err := d.leads()
 	if err != nil {
@@ -310,28 +311,26 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	if err != nil {
 		return Request{}, err
 	}
-	switch may := by.mayWithdraw(h); {
-	case !may && !by.ReadsAll:
-		return Request{}, ErrNotFound
-	case !may:
-		return Request{}, refused(reasonScopeMissing, "", "%s has asked for it: withdrawing it takes their token, or one with the scope void", h.Made.AskedBy)
+	if err := by.checkWithdraw(h); err != nil {
+		return Request{}, err
 	}
 	wasOpen := h.State == StateOpen
 	if reason == "" {
 		reason = "the request was withdrawn"
 	}
-	if wasOpen && h.inBin() {
-		if err := d.withdrawDestroys(ctx, epoch, by, h.Order.Target.Guest.VMID, reason); err != nil {
-			return Request{}, err
+	g, keeps, err := d.keptByWithdrawing(ctx, epoch, h)
+	if err == nil && keeps {
+		if err = d.keepGuest(ctx, epoch, g, by, reason); err == nil {
+			return d.reload(ctx, n)
 		}
+	}
+	if err != nil {
+		return Request{}, err
 	}
 	// An attempt in flight can't be voided. If it has failed without effect by the end, another would follow.
 	for again := wasOpen; again; {
 		if err = d.withdrawStop(ctx, epoch, h, by.Name, reason); err == nil {
 			err = d.void(ctx, n, by.Name, reason)
-		}
-		if err == nil && h.inBin() {
-			err = d.keepGuest(ctx, epoch, h, by, reason)
 		}
 		var o *op.Op
 		if err == nil {
@@ -345,13 +344,17 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	}
 	switch h.State {
 	case StateSubmitted:
-		if o, err := d.loadOp(ctx, n); err == nil && o.State == op.StateFailed && h.inBin() && wasOpen {
-			break // what was left of the guest is kept
-		}
 		return Request{}, refused(reasonRunning, "", "too late: enough people have signed, and its op is on record")
 	case StateExpired:
 		return Request{}, refused(reasonNotOpen, "", "the request has expired")
 	case StateOpen, StateWithdrawn:
+	}
+	// An approval may have made it the guest's order before it was void.
+	if g, keeps, err = d.keptByWithdrawing(ctx, epoch, h); keeps {
+		err = d.keepGuest(ctx, epoch, g, by, reason)
+	}
+	if err != nil {
+		return Request{}, err
 	}
 	return d.show(ctx, h), nil
 }

@@ -21,7 +21,7 @@ func EventTypes() []string {
 }
 
 // StreamPrefix and the op's nonce make the name of a request's stream.
-const StreamPrefix = "request-"
+const StreamPrefix = op.RequestPrefix
 
 // Stream returns the name of a request's stream.
 func Stream(n op.Nonce) string { return StreamPrefix + string(n) }

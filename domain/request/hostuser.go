@@ -37,3 +37,6 @@ func ownerOf(hostUser string, people map[string]gate.Person) string {
 	}
 	return name
 }
+
+// isHostUser reports whether a caller's name is that of a user or token of the host, user@realm.
+func isHostUser(caller string) bool { return strings.Contains(caller, "@") }

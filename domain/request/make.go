@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
@@ -25,8 +26,9 @@ const (
 	countTime = 10 * time.Second
 	// MaxOpenOfAgent is how many open requests an AI agent may have, so that people can read them all.
 	MaxOpenOfAgent = 5
-	// maxValid limits the default validity of a document.
-	maxValid = 24 * time.Hour
+	// maxValid limits the default validity of a document. That of a guest which waits is longer, because its day can move.
+	maxValid        = 24 * time.Hour
+	maxValidWaiting = 7 * 24 * time.Hour
 )
 
 // Make reads the target from the host, and records the document that orders the op, for people to sign. After an
@@ -83,9 +85,10 @@ func (d *Desk) Make(ctx context.Context, by Caller, a Asked) (Request, error) {
 			return Request{}, err
 		}
 	}
-	if h.inBin() {
-		if err := d.tendBin(ctx, epoch, h); err != nil {
-			d.note(n, err.Error()) // Tend tries again
+	if h.hasWait() {
+		d.advanceFor(ctx, epoch, h)
+		if now, err := d.load(ctx, n); err == nil {
+			h = now
 		}
 	}
 	return d.answer(ctx, h, a)
@@ -128,6 +131,12 @@ func (d *Desk) make(ctx context.Context, epoch uint64, n op.Nonce, by Caller, a 
 	}
 	if by.HostUser != "" {
 		by.Owner = ownerOf(by.HostUser, p.Document().People)
+	}
+	if in := a.Intent; in.Class == op.GuestDestroy || a.In > 0 {
+		// The new order depends on whether the guest has changed. If that can't be found out now, it is before its wait begins.
+		if g, err := d.loadGuest(ctx, bin.StreamOf(in.Target)); err == nil && g.State.Active() {
+			_, _ = d.advance(ctx, epoch, g.Stream, refresh)
+		}
 	}
 	doc, plan, err := d.draft(ctx, p, n, by, a)
 	if err != nil {
@@ -197,7 +206,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 			return none(unavailable("too many requests are being made; nothing was asked for"))
 		}
 	}
-	ctx = d.cfg.Host.ReadOnce(ctx)
+	fresh, ctx := ctx, d.cfg.Host.ReadOnce(ctx)
 	if g := in.Target.Guest; g != nil {
 		var err error
 		if in.Target.Node, err = findNode(ctx, d.cfg.Host, *g, in.Target.Node); err != nil {
@@ -215,12 +224,8 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	if terms.Role == "" {
 		return none(refused(string(no.Reason), "", "%s", no.Detail))
 	}
-	valid := a.ValidFor
-	switch {
-	case valid == 0:
-		valid = min(terms.MaxLifetime, maxValid)
-	case valid > terms.MaxLifetime:
-		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s", timespan.Format(valid), terms.Role, timespan.Format(terms.MaxLifetime)))
+	if a.ValidFor > terms.MaxLifetime {
+		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s", timespan.Format(a.ValidFor), terms.Role, timespan.Format(terms.MaxLifetime)))
 	}
 	seen, err := Look(ctx, d.cfg.Host, in)
 	if err != nil {
@@ -235,16 +240,15 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		// The desk would see it running, assume that people have started it again, and withdraw the request.
 		return none(refused(reasonNotNow, "", "a running container can't wait to be destroyed with force: stop it first, or add --shut-down"))
 	}
-	wait, setAside := a.In, op.Nonce("")
-	if terms.Undo > 0 {
-		if a.after != "" {
-			seen.Status = "stopped" // it will be, or never be put into the recycle bin
-		}
-		if setAside, wait, err = d.intoBin(ctx, by, a, seen, terms.Undo); err != nil {
-			return none(err)
-		}
-	}
 	in.Target.Node = seen.Node
+	var inBin bin.Terms
+	if terms.Undo > 0 {
+		inBin = termsOf(p, signedop.Document{Class: in.Class, Target: in.Target, Role: terms.Role, Expect: signedop.Expect{Volumes: seen.Volumes}, SetAside: n}, facts, a.In)
+	}
+	w, err := d.draftWait(ctx, by, a, in, seen, inBin)
+	if err != nil {
+		return none(err)
+	}
 	plan, err := d.cfg.Host.Plan(ctx, in)
 	if err != nil {
 		return none(awayOr(err))
@@ -256,16 +260,27 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	if plan, err = fitPlan(plan); err != nil {
 		return none(err)
 	}
-	from := d.cfg.Clock.Now().UTC().Add(wait).Truncate(time.Second) // round once: wait may end at a fixed time
+	valid := maxValid
+	if w.order != nil {
+		d.remember(n, func(p *place) { p.order = w.order })
+		if !w.marked {
+			d.outwaitStarts(fresh, in.Target)
+		}
+		if !w.atOnce {
+			valid = maxValidWaiting
+		}
+	}
+	valid = cmp.Or(a.ValidFor, min(terms.MaxLifetime, valid))
+	from := d.cfg.Clock.Now().UTC().Add(w.wait).Truncate(time.Second) // round once: the wait may end at a fixed time
 	doc := signedop.Document{
 		Version: signedop.Version, Nonce: n, Audience: d.cfg.Identity.Site.Audience(),
 		Class: in.Class, Target: in.Target, Params: in.Params, Expect: signedop.ExpectSeen(in, seen, a.Strict),
 		Role: terms.Role, RequestedBy: by.Requester(), NotBefore: from, ExpiresAt: from.Add(valid), Reason: a.Reason,
 	}
-	if doc.SetAside = setAside; setAside == "" {
+	if doc.SetAside, doc.AtOnce = w.setAside, w.atOnce; w.setAside == "" {
 		doc.Expect.Plan = digest.String()
 	} else {
-		doc.Expect = expectInBin(doc.Expect, seen, setAside)
+		doc.Expect = w.expect(doc.Expect, seen)
 	}
 	return doc, plan, nil
 }

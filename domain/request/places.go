@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -17,26 +18,23 @@ const placeHeld = time.Hour
 // A place is what a desk remembers of a request, so that it needn't read all requests again and again. Decisions only
 // use the ledger.
 type place struct {
-	caller          string
-	events          int       // in the ledger, as far as known; 0 while it is being made
-	looked          time.Time // when it was last checked
-	until           time.Time // the place is free then, if the request has ended
-	expiresAt       time.Time
-	waits           bool      // see [History.waits]
-	next            time.Time // the op isn't submitted earlier
-	vmid            int       // of the guest in the recycle bin; 0: it isn't put there
-	destroys        int       // the VMID of a guest that is to be destroyed without the recycle bin
-	stay            op.Nonce  // the guest's, in the recycle bin
-	madeAt          time.Time // of the request
-	rests           time.Time // until then, the host isn't asked about that guest
-	makers          int       // calls that are making the request, or may have made it
-	ended           bool
-	doubtful        bool   // its op may have an end that the request lacks
-	signed          bool   // it has signatures
-	judged          uint64 // serial of the policy by which they are too few; 0: unknown
-	said            string // why the op could not be submitted
-	backup          lackingBackup
-	nextBackupCheck time.Time
+	caller    string
+	events    int       // in the ledger, as far as known; 0 while it is being made
+	looked    time.Time // when it was last checked
+	until     time.Time // the place is free then, if the request has ended
+	expiresAt time.Time
+	waits     bool       // see [History.waits]
+	next      time.Time  // the op isn't submitted earlier
+	inBin     bool       // see [History.inBin]
+	hasWait   bool       // see [History.hasWait]
+	owner     int        // the VMID of its target's guest; 0 if there is none
+	order     *bin.Order // see draftWait
+	makers    int        // calls that are making the request, or may have made it
+	ended     bool
+	doubtful  bool   // its op may have an end that the request lacks
+	signed    bool   // it has signatures
+	judged    uint64 // serial of the policy by which they are too few; 0: unknown
+	said      string // why the op could not be submitted
 }
 
 // readers is the number of concurrent reads at the start of a term.
@@ -51,11 +49,43 @@ func (d *Desk) know(ctx context.Context, epoch uint64) error {
 		return unavailable("the open requests are still being counted; nothing was done, ask again")
 	}
 	d.mu.Lock()
-	known := d.epoch == epoch
+	known, entered := d.epoch == epoch, d.entered == epoch
 	d.mu.Unlock()
-	if known {
+	if !known {
+		if err := d.readOpen(ctx, epoch); err != nil {
+			return err
+		}
+	}
+	if entered {
 		return nil
 	}
+	// Before any guest moves on: a newer request may replace an order that is due.
+	for _, n := range d.openWith(func(p *place) bool { return p.hasWait }) {
+		h, err := d.load(ctx, n)
+		if err == nil && h.State == StateOpen {
+			_, err = d.enter(ctx, epoch, h)
+		}
+		if ctx.Err() != nil {
+			return unavailable("the open requests are still being counted; nothing was done, ask again")
+		}
+		if err != nil { // the others can still go on
+			d.note(n, err.Error())
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.entered = epoch
+	return nil
+}
+
+// knowSoon is know for callers that must also work while the list of requests is being rebuilt.
+func (d *Desk) knowSoon(ctx context.Context, epoch uint64) {
+	ctx, cancel := context.WithTimeout(ctx, countTime)
+	defer cancel()
+	_ = d.know(ctx, epoch)
+}
+
+func (d *Desk) readOpen(ctx context.Context, epoch uint64) error {
 	nonces, err := d.cfg.Requests.Open(ctx)
 	if err != nil {
 		return unavailable("the open requests can't be listed yet: %v; nothing was done", err)
@@ -100,14 +130,8 @@ func (d *Desk) know(ctx context.Context, epoch uint64) error {
 }
 
 func placeOf(h History) *place {
-	vmid, destroys := 0, 0
-	if h.inBin() {
-		vmid = h.Order.Target.Guest.VMID
-	} else if h.Order.Class == op.GuestDestroy {
-		destroys = h.Order.Target.Guest.VMID
-	}
 	return &place{
-		vmid: vmid, destroys: destroys, stay: h.Order.SetAside, madeAt: h.Made.At,
+		inBin: h.inBin(), hasWait: h.hasWait(), owner: h.Order.Target.Owner(),
 		caller: h.Made.AskedBy, events: h.events(), until: h.Made.At.Add(placeHeld), waits: h.waits(), next: h.Order.NotBefore,
 		expiresAt: h.Order.ExpiresAt, signed: len(h.Approvals) > 0,
 	}
@@ -123,7 +147,7 @@ func (d *Desk) take(n op.Nonce, by Caller, waits bool, now time.Time) error {
 	}
 	mine, all, open := 0, 0, 0
 	for n, p := range d.places {
-		if p.caller == by.Name && !p.ended {
+		if p.caller == by.Name && !p.ended && !(p.inBin && p.signed) { // people have read those
 			open++
 		}
 		if p.ended && !now.Before(p.until) {
@@ -173,7 +197,7 @@ func (d *Desk) keep(h History) {
 	}
 	if p.events == 0 { // it was reserved before the request was made
 		made := placeOf(h)
-		p.waits, p.madeAt, p.vmid, p.destroys, p.stay = made.waits, made.madeAt, made.vmid, made.destroys, made.stay
+		p.waits, p.inBin, p.hasWait, p.owner = made.waits, made.inBin, made.hasWait, made.owner
 	}
 	p.events = h.events()
 	if p.next.IsZero() {
@@ -234,14 +258,6 @@ func (d *Desk) doubt(n op.Nonce) { d.remember(n, func(p *place) { p.doubtful = t
 
 // later makes Tend submit an op at a certain time, and not earlier.
 func (d *Desk) later(n op.Nonce, at time.Time) { d.remember(n, func(p *place) { p.next = at }) }
-
-// rest makes Tend leave the host alone about a guest in the recycle bin for a while.
-func (d *Desk) rest(n op.Nonce, pause time.Duration) {
-	until := d.cfg.Clock.Now().Add(pause)
-	d.remember(n, func(p *place) { p.rests = until })
-}
-
-func (d *Desk) resting(n op.Nonce) bool { return d.cfg.Clock.Now().Before(d.remembered(n).rests) }
 
 // lookAtAll makes Tend check every open request soon.
 func (d *Desk) lookAtAll() {

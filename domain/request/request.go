@@ -41,6 +41,8 @@ type Caller struct {
 	// Agent: the caller is an AI agent. It only sees requests that it has made itself, and may have at most
 	// [MaxOpenOfAgent] open ones.
 	Agent bool
+	// Tool: the caller is a program behind the gateway, not a person in the host's page.
+	Tool bool
 }
 
 // owns reports whether a request is the caller's own, or was made in its name.
@@ -50,6 +52,17 @@ func (c Caller) owns(h History) bool {
 
 // mayWithdraw reports whether a caller may end a request.
 func (c Caller) mayWithdraw(h History) bool { return c.owns(h) || c.Voids }
+
+// checkWithdraw returns why a caller may not end a request.
+func (c Caller) checkWithdraw(h History) error {
+	switch may := c.mayWithdraw(h); {
+	case !may && !c.ReadsAll:
+		return ErrNotFound
+	case !may:
+		return refused(reasonScopeMissing, "", "%s has asked for it: withdrawing it takes their token, or one with the scope void", h.Made.AskedBy)
+	}
+	return nil
+}
 
 // Requester returns the owner, or else the caller's name.
 func (c Caller) Requester() string {
@@ -64,15 +77,14 @@ type Asked struct {
 	Intent   op.Intent
 	Reason   string
 	Role     string        // that people sign for; empty: the one that may order the op
-	ValidFor time.Duration // 0: the role's maximum, but at most a day
+	ValidFor time.Duration // 0: the role's maximum, but at most a day, or a week after a wait
 	In       time.Duration // how long the op waits before it may run; ValidFor begins then
-	AtOnce   bool          // don't put the guest into the recycle bin first
+	AtOnce   bool          // don't put the guest into the recycle bin first; if it is there, don't wait for its day
 	ShutDown bool          // request the guest's shutdown, too, and wait for it
 	Strict   bool          // the guest's configuration must not change either
 
-	// after is the nonce of the guest's shutdown, which may begin until stopBy.
-	after  op.Nonce
-	stopBy time.Time
+	// after is the nonce of the guest's shutdown.
+	after op.Nonce
 
 	// Nonce is the op's. Repeating the call with the same nonce makes at most one request. Empty: a new one.
 	Nonce op.Nonce
@@ -112,6 +124,17 @@ type Request struct {
 	Since       time.Time // when the guest was put there; zero until then
 	NotBefore   time.Time // the op doesn't run earlier
 	ExpiresAt   time.Time
+	AtOnce      bool // it empties the recycle bin: the guest there is destroyed as soon as this is approved
+	// RunsAt is when the op runs at the earliest. While approvals are missing, it assumes that they are given now.
+	RunsAt time.Time
+	// Wait is set while this is the newest order of a guest or volume that waits.
+	Wait *Wait
+	// Replaces is the order that the guest had before this one; empty if there was none.
+	Replaces op.Nonce
+	// GuestInBin: the target is a guest that another request has put into the recycle bin, or belongs to one.
+	GuestInBin bool
+	// KeptAt is when the target's guest was last kept; zero if it never was.
+	KeptAt time.Time
 	// Document is exactly what people sign: the payload of the writ.
 	Document []byte
 	// Plan is what would be lost when the request was made. The document contains its digest, which clients must

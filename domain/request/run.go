@@ -2,6 +2,7 @@ package request
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -67,24 +68,32 @@ func (d *Desk) lookNow(ctx context.Context, document []byte) []string {
 	if err != nil {
 		return nil // as above
 	}
-	doc := u.UnverifiedDocument()
+	_, found, err := d.observeFor(ctx, u.UnverifiedDocument(), lookNowTime)
+	if err != nil {
+		return []string{fmt.Sprintf("unknown: the target can't be looked at: %v", err)}
+	}
+	return found
+}
+
+// observeFor surveys the target of a document, and returns what would prevent its op.
+func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience time.Duration) (op.Observed, []string, error) {
 	x := d.cfg.Host.Executors()[doc.Class]
 	if x == nil {
-		return []string{fmt.Sprintf("class %s: nothing here carries it out", doc.Class)}
+		return op.Observed{}, []string{fmt.Sprintf("class %s: nothing here carries it out", doc.Class)}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	select {
 	case d.looks <- struct{}{}:
 		defer func() { <-d.looks }()
 	case <-ctx.Done():
-		return []string{"unknown: the service is busy with other looks at the host; ask again"}
+		return op.Observed{}, nil, errors.New("the service is busy with other looks at the host; ask again")
 	}
 	seen, err := x.Observe(ctx, host.Attempt{Intent: doc.Intent(), Planned: doc.Expect.Plan != ""})
 	if err != nil {
-		return []string{fmt.Sprintf("unknown: the target can't be looked at: %v", err)}
+		return seen, nil, err
 	}
-	return precondition.Unmet(doc.Intent(), doc, seen)
+	return seen, precondition.Unmet(doc.Intent(), doc, seen), nil
 }
 
 // runEnded returns the op that ended the run of the guest for which a request was made; empty if there is none. It can

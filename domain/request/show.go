@@ -1,12 +1,12 @@
 package request
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -96,11 +96,66 @@ func closed(r Request) int {
 // runsOnItsDay is the Why of an approved request that waits for its day.
 const runsOnItsDay = "enough people have signed. It runs on its day, unless it is withdrawn"
 
+// reload returns a request as it is on record now.
+func (d *Desk) reload(ctx context.Context, n op.Nonce) (Request, error) {
+	h, err := d.load(ctx, n)
+	if err != nil {
+		return Request{}, err
+	}
+	return d.show(ctx, h), nil
+}
+
 // show returns a request without its signatures.
 func (d *Desk) show(ctx context.Context, h History) Request {
+	var g bin.Guest
+	// Without its guest's record, people can still read the request.
+	if owner := h.Order.Target.Owner(); h.hasWait() {
+		g, _ = d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
+	} else if owner != 0 && h.State == StateOpen {
+		g, _ = d.loadGuest(ctx, bin.GuestStream(owner))
+	}
+	return d.showWith(ctx, h, g)
+}
+
+// showWith is show for a caller that has read the stream of the request's guest.
+func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
+	r := d.showRequest(ctx, h)
+	r.RunsAt = r.NotBefore
+	owner := g
+	if h.hasWait() && h.Order.Target.Guest == nil && r.State == StateOpen {
+		owner, _ = d.loadGuest(ctx, bin.GuestStream(h.Order.Target.Owner()))
+	}
+	r.GuestInBin = mayBeMarked(owner) && owner.State != bin.StateLeaving && owner.Request != r.Nonce
+	if k := bin.Covering(owner.Keeps, bin.IdentityIn(h.Order)); k != nil && k.At.Before(r.MadeAt) {
+		r.KeptAt = k.At
+	}
+	if g.Request != r.Nonce {
+		if r.State == StateOpen && r.Why == "" && h.inBin() && !r.AtOnce && len(h.Approvals) == 0 && !r.GuestInBin {
+			r.Why = untilApproved
+		}
+		return r
+	}
+	r.Wait, r.Replaces, r.RunsAt = d.waitOf(g), g.Replaces, g.Day
+	if r.Missing != "" {
+		r.RunsAt = g.DayIfApproved(d.cfg.Clock.Now())
+	}
+	if b := d.following(g.Stream).backup; b != nil && g.State.Active() {
+		r.NoBackup = b.None
+	}
+	switch {
+	case r.Wait.Why != "" && (r.State == StateOpen || g.State != bin.StateGone):
+		r.Why = r.Wait.Why
+	case r.State == StateOpen && r.Missing == "" && r.Why == "" && g.State == bin.StateWaiting:
+		r.Why = runsOnItsDay
+	}
+	return r
+}
+
+// showRequest returns what a request's own stream and its op say.
+func (d *Desk) showRequest(ctx context.Context, h History) Request {
 	d.meet(h)
 	known := d.remembered(h.Made.Nonce)
-	why := cmp.Or(known.said, known.backup.why)
+	why := known.said
 	if h.State == StateOpen && (h.inBin() || len(h.Approvals) > 0) {
 		// Its end isn't recorded while its op can still be interrupted, or its guest is in the recycle bin.
 		if o, err := d.loadOp(ctx, h.Made.Nonce); err == nil {
@@ -117,7 +172,7 @@ func (d *Desk) show(ctx context.Context, h History) Request {
 	}
 	r := Request{
 		Nonce: h.Made.Nonce, State: h.State, RequestedBy: h.Made.RequestedBy, AskedBy: h.Made.AskedBy, ByAgent: h.Made.ByAgent, MadeAt: h.Made.At,
-		After: h.Order.After, SetAside: h.Order.SetAside, NotBefore: h.Order.NotBefore, ExpiresAt: h.Order.ExpiresAt, Document: slices.Clone(h.Made.Document), Plan: h.Made.Plan,
+		After: h.Order.After, SetAside: h.Order.SetAside, AtOnce: h.Order.AtOnce, NotBefore: h.Order.NotBefore, ExpiresAt: h.Order.ExpiresAt, Document: slices.Clone(h.Made.Document), Plan: h.Made.Plan,
 	}
 	if h.inBin() {
 		// Without that record, people can still read the request.
@@ -147,22 +202,17 @@ func (d *Desk) show(ctx context.Context, h History) Request {
 	}
 	switch e := h.End.(type) {
 	case nil:
-		r.NoBackup = known.backup.none
 		r.Missing, r.MaySign, r.Why = count.Missing, count.MaySign, why
 		if count.Enough && why == "" && at.Before(r.NotBefore) {
 			r.Why = runsOnItsDay
-		} else if why == "" && h.isUnapproved() && r.Since.IsZero() {
-			r.Why = untilApproved
 		}
 	case *Submitted:
 		r.Why = "enough people have signed: its op is on record"
 	case *Withdrawn:
-		if r.EndedBy, r.Why = e.By, e.Reason; h.inBin() && known.said != "" {
-			r.Why += "; " + known.said // its end isn't recorded, as the guest is still there
-		}
+		r.EndedBy, r.Why = e.By, e.Reason
 	case *Expired:
 		if r.Why = "its document expired before enough people had signed"; count.Enough {
-			r.Why = strings.TrimSuffix("enough people had signed, but its document expired before it could run: "+known.backup.why, ": ")
+			r.Why = "enough people had signed, but its document expired before it could run"
 		}
 	}
 	return r

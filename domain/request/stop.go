@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/ledger"
@@ -47,11 +48,7 @@ func (d *Desk) makeWithStop(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 		made, _, err := d.make(ctx, epoch, n, by, a)
 		return made, nil, err
 	}
-	h, err := History{}.Apply(first)
-	if err != nil {
-		return nil, nil, err // impossible: it was just made
-	}
-	a.after, a.stopBy = first.Nonce, h.Order.ExpiresAt
+	a.after = first.Nonce
 	made, _, err := d.make(ctx, epoch, n, by, a)
 	return made, first, err
 }
@@ -88,7 +85,7 @@ func (d *Desk) stopFailed(ctx context.Context, h History) string {
 			return "the guest's shutdown was not approved in time"
 		case asked.State == "" && d.cfg.Clock.Now().Sub(h.Made.At) >= recordBoth:
 			// Its record may still be delayed. A void nonce keeps it from stopping the guest for nothing.
-			if d.void(ctx, h.Order.After, byStop, neverStops) == nil {
+			if d.void(ctx, h.Order.After, bin.ByStop, neverStops) == nil {
 				return neverStops
 			}
 		}
@@ -109,9 +106,6 @@ func (d *Desk) awaitsStop(ctx context.Context, h History) (bool, error) {
 	}
 	return !job.Stopped(&stop, h.Order.Target.Guest), nil
 }
-
-// byStop is the name under which the service voids an op whose shutdown has failed.
-const byStop = "(shutdown)"
 
 // withdrawStop voids the shutdown that belongs to a request, unless it has begun. This comes first: without it, the other op
 // can't run either, even if the service crashes in between.

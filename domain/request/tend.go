@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -14,7 +15,7 @@ import (
 const TendEvery = 2 * time.Second
 
 // Tend ends requests whose documents have expired or whose ops have ended, and submits approved ops that could not
-// be submitted before, for example because of a crash. It does nothing while another instance leads. It reports each
+// be submitted before, for example because of a crash. It also moves the guests on that wait. It does nothing while another instance leads. It reports each
 // new problem once, and the next call tries again.
 func (d *Desk) Tend(ctx context.Context) error {
 	epoch, err := d.leads()
@@ -24,6 +25,12 @@ func (d *Desk) Tend(ctx context.Context) error {
 	if err := d.know(ctx, epoch); err != nil {
 		return err
 	}
+	d.lastOutage()
+	errs := []error{d.tendRequests(ctx, epoch), d.tendGuests(ctx, epoch)}
+	return errors.Join(errs...)
+}
+
+func (d *Desk) tendRequests(ctx context.Context, epoch uint64) error {
 	var errs []error
 	for _, n := range d.due(ctx) {
 		if ctx.Err() != nil {
@@ -59,7 +66,7 @@ func (d *Desk) due(ctx context.Context) []op.Nonce {
 		switch {
 		case p.ended && !now.Before(p.until):
 			delete(d.places, n)
-		case !p.ended && (p.doubtful || p.vmid == 0 && !now.Before(p.expiresAt) || now.Before(p.expiresAt) && p.signed && !now.Before(p.next) && (p.judged == 0 || p.judged != serial)):
+		case !p.ended && (p.doubtful || !p.inBin && !now.Before(p.expiresAt) || now.Before(p.expiresAt) && p.signed && !p.hasWait && !now.Before(p.next) && (p.judged == 0 || p.judged != serial)):
 			p.looked = now
 			due = append(due, n)
 		case !p.ended && p.events > 0 && again < maxAgain && now.Sub(p.looked) >= lookAgain:
@@ -85,8 +92,9 @@ func (d *Desk) tend(ctx context.Context, epoch uint64, n op.Nonce) error {
 	if h.State != StateOpen {
 		return nil
 	}
-	if h.inBin() {
-		return d.tendBin(ctx, epoch, h)
+	d.remember(n, func(p *place) { p.doubtful = false }) // its op is checked now
+	if h.hasWait() {
+		return d.tendWait(ctx, epoch, h)
 	}
 	if !d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
 		return d.expire(ctx, epoch, h)
@@ -94,11 +102,35 @@ func (d *Desk) tend(ctx context.Context, epoch uint64, n op.Nonce) error {
 	if h, _, err = d.close(ctx, epoch, n); err != nil {
 		return err
 	}
-	d.remember(n, func(p *place) { p.doubtful = false }) // its op was checked
-	if still, err := d.watch(ctx, epoch, h); !still || err != nil {
+	_, err = d.submit(ctx, epoch, h)
+	return err
+}
+
+// tendWait is tend for a request whose guest waits. The guest's stream submits its op.
+func (d *Desk) tendWait(ctx context.Context, epoch uint64, h History) error {
+	n := h.Made.Nonce
+	g, err := d.enter(ctx, epoch, h)
+	if err != nil {
 		return err
 	}
-	_, err = d.submit(ctx, epoch, h)
+	own, now := g.Request == n, d.cfg.Clock.Now()
+	_, halted := d.takes() // the clock may be wrong
+	switch {
+	case !now.Before(h.Order.ExpiresAt) && (!own || !h.inBin()):
+		err = d.expire(ctx, epoch, h)
+	case !own && h.inBin() && !h.Order.AtOnce && len(h.Approvals) == 0 && now.Sub(h.Made.At) >= firstApproval && halted == nil:
+		err = d.void(ctx, n, bin.ByBin, notApproved)
+	}
+	if err != nil {
+		return err
+	}
+	_, o, err := d.close(ctx, epoch, n)
+	if err == nil && own && o.State == op.StateVoided && g.State.Active() && g.State != bin.StateLeaving {
+		d.wake(g.Stream) // writ void doesn't go through the desk
+	}
+	if err == nil {
+		d.note(n, "")
+	}
 	return err
 }
 

@@ -57,7 +57,7 @@ func (s *Service) startEngine(ctx context.Context) error {
 		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.host),
 		Executors: s.metrics.Executors(s.host.Executors()),
 		Clock:     clock.System{}, Draw: newClaim, Log: s.opts.Log, Pending: inFlightOf(s.Store, s.inFlightView), StandingOrders: s.standingOrders,
-		Waits: request.WaitsIn(store), Started: s.host.Started, FindBackup: s.host.FindBackup,
+		Waits: request.WaitsIn(store), ReadOwner: request.OwnerOn(s.host), Started: s.host.Started, FindBackup: s.host.FindBackup,
 		RollbackDetection: s.rollbackDetection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
 		Timing: pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
 	})

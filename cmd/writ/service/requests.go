@@ -3,11 +3,13 @@ package service
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/clock"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections/guests"
 	"github.com/writ-pve/writ/projections/requests"
 	"github.com/writ-pve/writ/projections/status"
 )
@@ -15,10 +17,15 @@ import (
 // startDesk accepts requests and maintains the open ones.
 func (s *Service) startDesk(ctx context.Context) error {
 	limits := s.opts.Config.Limits
+	alive := &signOfLife{path: filepath.Join(s.opts.Config.Store.Views, "last-worked")}
 	var err error
 	s.desk, err = request.NewDesk(request.Config{
 		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: s.policies, Engine: s.engine, Host: s.host,
 		Requests: requests.New(s.requestsView, s.Store), OnGuest: s.opsOnGuest,
+		Guests: func(ctx context.Context) ([]string, error) {
+			return guests.New(s.guestsView, s.Store).Streams(ctx, clock.System{}.Now())
+		},
+		AliveAt: alive.last(), NoteAlive: alive.note, MaxPause: maxPause,
 		Bin:    s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
 		Frozen: s.frozen, Clock: clock.System{}, Draw: newClaim, Room: s.checkDiskSpace,
 		PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,

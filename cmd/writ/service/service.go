@@ -68,6 +68,7 @@ type Service struct {
 	attemptsView *projections.Runner // announced requests
 	statuses     *projections.Runner
 	requestsView *projections.Runner // requests for approval
+	guestsView   *projections.Runner // guests that wait
 	desk         *request.Desk
 	bin          struct { // the recycle bin, for notifications
 		mu     sync.Mutex

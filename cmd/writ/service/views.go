@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/appliedkeys"
 	"github.com/writ-pve/writ/projections/attempts"
+	"github.com/writ-pve/writ/projections/guests"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/requests"
 	"github.com/writ-pve/writ/projections/status"
@@ -44,6 +45,7 @@ func (s *Service) startViews(ctx context.Context) error {
 		{&s.attemptsView, &attempts.Announced{}, func(v projections.ViewReader) { s.announcedAttempts = attempts.New(v) }},
 		{&s.inFlightView, &recoveryqueue.Queue{}, func(v projections.ViewReader) { s.opsInFlight = recoveryqueue.New(v) }},
 		{&s.requestsView, requests.View{}, nil},
+		{&s.guestsView, guests.View{}, nil},
 	} {
 		data, err := readmodels.Open(ctx, store, v.of.Name())
 		if err != nil {
@@ -61,7 +63,7 @@ func (s *Service) startViews(ctx context.Context) error {
 
 // views returns the views by name.
 func (s *Service) views() map[string]*projections.Runner {
-	return map[string]*projections.Runner{"appliedkeys": s.appliedKeys, "attempts": s.attemptsView, "recoveryqueue": s.inFlightView, "requests": s.requestsView, "status": s.statuses}
+	return map[string]*projections.Runner{"appliedkeys": s.appliedKeys, "attempts": s.attemptsView, "guests": s.guestsView, "recoveryqueue": s.inFlightView, "requests": s.requestsView, "status": s.statuses}
 }
 
 // startView keeps a view up to date until ctx ends.

@@ -15,7 +15,7 @@ import (
 
 // askPeople opens a request for signatures, for exactly the guest that was judged.
 func (d *Desk) askPeople(ctx context.Context, w wish, o *client.Order, m client.Meaning, why string) error {
-	by := request.Caller{Name: w.by.Client, HostUser: w.by.user()}
+	by := request.Caller{Name: w.by.Client, HostUser: w.by.user(), Tool: !w.by.Page}
 	cant := ""
 	_, err := d.cfg.Requests.Make(ctx, by, request.Asked{
 		Intent: o.Intent, Nonce: o.Nonce, Reason: reason(w, m, why),

@@ -51,7 +51,7 @@ func (d *Desk) recycledAt(ctx context.Context, t Task) (time.Time, error) {
 	case r.SetAside == "":
 		known = true
 	default:
-		stay, err := bin.Load(ctx, d.cfg.Store, r.SetAside)
+		stay, err := bin.LoadStay(ctx, d.cfg.Store, r.SetAside)
 		if err != nil {
 			return at, err
 		}

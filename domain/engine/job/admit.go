@@ -112,8 +112,8 @@ func (j *Job) onPolicy(now time.Time, in PolicyRead) Command {
 		return j.to(phaseGateStanding, j.readStanding())
 	}
 	if j.unverified != nil {
-		if n := j.unverified.UnverifiedDocument().SetAside; n != "" {
-			return j.to(phaseGateStay, ReadStay{Name: n, Target: j.sub.Intent.Target})
+		if doc := j.unverified.UnverifiedDocument(); doc.SetAside != "" {
+			return j.to(phaseGateStay, ReadStay{Document: doc, Owner: doc.Target.Owner()})
 		}
 	}
 	return j.authenticate(now, nil)
@@ -121,13 +121,7 @@ func (j *Job) onPolicy(now time.Time, in PolicyRead) Command {
 
 func (j *Job) onStay(now time.Time, in StayRead) Command {
 	if j.phase == phaseLookStay {
-		if in.Err != nil {
-			return j.lookAgain(now, "writ can't confirm that the guest stayed off", in.Err)
-		}
-		if in.NeverWaited {
-			j.offSince = time.Time{}
-		}
-		return j.to(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})
+		return j.onLookStay(now, in)
 	}
 	if in.Err != nil {
 		return j.unavailable("the record of the recycle bin doesn't allow it now: %v", in.Err)

@@ -15,14 +15,17 @@ func (j *Job) findBackup(now time.Time, facts *op.Facts) Command {
 		return nil
 	}
 	doc := j.document()
-	demand := j.policy.LacksBackup(now, doc, *facts, j.setAside)
+	demand, since := j.policy.LacksBackup(now, doc, *facts, j.setAside), j.setAside.At
+	if g := j.stay.Wait; g != nil && g.Began.Since.After(since) {
+		since = g.Began.Since // it was changed in the recycle bin
+	}
 	switch {
 	case demand == gate.BackupNone:
 		return nil
 	case j.backup == nil || j.backup.demand != demand:
 		j.backup = &backupFound{demand: demand}
 		return FindBackup{Query: host.BackupQuery{
-			Target: j.sub.Intent.Target, Since: j.setAside.At, Volumes: doc.Expect.Volumes, Verified: demand == gate.BackupVerified,
+			Target: j.sub.Intent.Target, Since: since, Volumes: doc.Expect.Volumes, Verified: demand == gate.BackupVerified,
 		}}
 	}
 	facts.Backup = j.backup.found

@@ -3,10 +3,12 @@ package job
 import (
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // A Command is the job's next action. It is carried out once, and its result goes to Job.Step.
@@ -23,11 +25,12 @@ type (
 	// ReadStanding reads the record of a standing order. Answer: StandingRead.
 	ReadStanding struct{ Order op.Nonce }
 
-	// ReadStay reads the record of a guest that has waited for its day, and checks that it has not run. Answer: StayRead.
+	// ReadStay reads what the ledger says about an op's guest: whether it was kept, and how it has waited. It also checks
+	// that a guest which has waited has not run. Answer: StayRead.
 	ReadStay struct {
-		Name       op.Nonce // the document's set_aside, or outside the recycle bin the op's nonce
-		Target     op.Target
-		OutsideBin bool // there is only a record if the op has waited in a request
+		Document signedop.Document // the op's; for an op that marks or unmarks a guest, that of the destroy
+		Owner    int               // the VMID of the guest that the target is, or belongs to
+		Marking  bool              // the op marks or unmarks the guest
 	}
 
 	// ReadFacts asks the host for the gate's facts. Answer: FactsRead.
@@ -159,11 +162,13 @@ type (
 		Record gate.StandingRecord
 		Err    error
 	}
-	// StayRead has no record if there is none, and Err set if it could not be read.
+	// StayRead has Err set if the op must not run now, or that isn't known.
 	StayRead struct {
-		Record      *op.SetAside
-		NeverWaited bool // then starts don't matter
-		Err         error
+		Record *op.SetAside // that the document names, if there is one
+		Wait   *bin.Guest   // nil unless the op has waited, or marks or unmarks a guest
+		Keeps  []bin.Keep   // that bar the op if they are about its guest
+		Owner  op.Observed  // of a volume; only read if there is a wait or a keep
+		Err    error
 	}
 	// FactsRead has Err set if the host could not be asked.
 	FactsRead struct {

@@ -48,7 +48,6 @@ const (
 	phaseGateStay
 	phaseLookStanding
 	phaseLookStay
-	phaseLookRequest
 	phaseLastStanding
 	phaseGateBefore
 	phaseOver
@@ -59,7 +58,7 @@ const (
 // concurrently.
 type Job struct {
 	Resumable bool // recovery takes the op up again if the job lets go of it
-	MayWait   bool // the op may have a request in which it has waited for its day
+	MayWait   bool // there are requests, so guests may wait and be kept
 
 	who    ledger.Identity
 	timing timing.Intervals
@@ -73,6 +72,8 @@ type Job struct {
 	releasing  bool // a recovery of an op that has ended, and whose fence stands
 
 	setAside  *op.SetAside // which the document names; it never changes
+	stay      StayRead     // of the second look
+	owner     int          // the VMID of a volume whose name has none, as the host lists it
 	policy    *gate.Policy
 	authentic *gate.Authenticated
 	decision  gate.Decision
@@ -225,8 +226,6 @@ func (j *Job) onRead(now time.Time, in OpRead) Command {
 		return j.onFresh(in)
 	case phaseGateBefore:
 		return j.onBeforeRead(now, in)
-	case phaseLookRequest:
-		return j.onRequestRead(now, in)
 	default:
 		return j.onOpRead(now, in)
 	}

@@ -2,7 +2,6 @@ package job
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -50,28 +49,7 @@ func (j *Job) onLookPolicy(now time.Time, in PolicyRead) Command {
 	if j.standing() {
 		return j.to(phaseLookStanding, j.readStanding())
 	}
-	if r := j.sub.Recycling; r != nil {
-		return j.to(phaseLookRequest, ReadOp{Nonce: r.Nonce})
-	}
-	if in, n := j.sub.Intent, j.document().SetAside; n != "" || j.MayWait && in.NeedsStoppedGuest() {
-		// The guest may have been used, and switched off again, while the op waited for it.
-		j.offSince = now
-		return j.to(phaseLookStay, ReadStay{Name: cmp.Or(n, j.op.Nonce), OutsideBin: n == "", Target: in.Target})
-	}
-	return j.to(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})
-}
-
-// onRequestRead checks that the request for a guest hasn't been withdrawn since it was submitted. People who withdraw it first
-// void its nonce, and then look at the guest under the lock that this job holds now. So no guest gets into the recycle bin
-// after they have kept it.
-func (j *Job) onRequestRead(now time.Time, in OpRead) Command {
-	switch {
-	case in.Err != nil:
-		return j.lookAgain(now, "the request for the guest can't be read", errors.New(ledger.Redacted(j.sub.Recycling.Nonce, in.Err)))
-	case in.Op.State == op.StateVoided && j.sub.Intent.Class == op.GuestSetAside:
-		return j.refuseLate(now, gate.Refuse(gate.NotPermitted, "the request for the guest was withdrawn"))
-	}
-	return j.to(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})
+	return j.readStay(now)
 }
 
 func (j *Job) onLookFacts(now time.Time, in FactsRead) Command {
@@ -140,8 +118,12 @@ func (j *Job) onObserved(now time.Time, in HostObserved) Command {
 		j.survey = nil // the target may have changed since
 		return j.lookAgain(now, "the target could not be looked at", in.Err)
 	}
-	if why := precondition.Unmet(j.sub.Intent, j.document(), in.Seen); len(why) > 0 {
-		if len(precondition.Unmet(j.sub.Intent, j.document(), atWork(in.Seen))) == 0 {
+	if v := in.Seen.Volume; j.MayWait && v != nil && v.VMID != 0 && v.VMID != j.ownerOfTarget() {
+		j.owner = v.VMID // its name doesn't show that
+		return j.to(phaseLookPolicy, ReadPolicy{})
+	}
+	if why := j.unmet(in.Seen); len(why) > 0 {
+		if len(j.unmet(atWork(in.Seen))) == 0 {
 			return j.interrupted(now, strings.Join(why, "; "))
 		}
 		text := strings.Join(why, "; ")

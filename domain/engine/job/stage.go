@@ -17,7 +17,7 @@ func (j *Job) Stage() Stage {
 		return "claim"
 	case phaseLock, phaseReadAfterLock:
 		return "target lock"
-	case phaseLookPolicy, phaseLookStanding, phaseLookStay, phaseLookRequest, phaseLookFacts, phaseLookTarget:
+	case phaseLookPolicy, phaseLookStanding, phaseLookStay, phaseLookFacts, phaseLookTarget:
 		return "second look"
 	case phaseAnnounce, phaseReread, phaseLastStanding:
 		return "announce"

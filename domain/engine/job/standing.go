@@ -28,7 +28,7 @@ func (j *Job) onStanding(now time.Time, in StandingRead) Command {
 			return j.lookAgain(now, "the standing order could not be read", in.Err)
 		}
 		j.authentic = j.authentic.Again(in.Record)
-		return j.to(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})
+		return j.readStay(now)
 	default:
 		return j.onLastStanding(now, in)
 	}

@@ -126,6 +126,15 @@ func (l *Locks) Held(key string) bool {
 	return len(l.queues[key]) > 0
 }
 
+// Busy returns the targets that are held or blocked, sorted.
+func (l *Locks) Busy() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(l.queues)), maps.Keys(l.blocked))
+	slices.Sort(keys)
+	return keys
+}
+
 // leaveQueue removes an op from the queue. If it had the target, the next op gets it.
 func (l *Locks) leaveQueue(key string, mine chan struct{}) {
 	l.mu.Lock()

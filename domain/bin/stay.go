@@ -1,7 +1,3 @@
-// Package bin records which guests are in the recycle bin, and until when guests were off that wait there or elsewhere to be
-// destroyed.
-//
-// Decisions about destroys use this record: when the guest was put there, and until when it was certainly off.
 package bin
 
 import (
@@ -16,11 +12,13 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
+// The stream bin-<set_aside> records when a guest got the marks of the recycle bin. The gate and the audit count its days from
+// there. Version 7bebeb9 also recorded its daily checks in it.
+
 // TypeStayedOff is the type of the events after the first one of a guest.
 const TypeStayedOff = "GuestStayedOff"
 
-// StayedOff records that the guest has not run since the event before. The host forgets its tasks after a while, so this is
-// checked, and recorded, once a day. Otherwise a guest could be used and switched off again unnoticed.
+// StayedOff records that the guest has not run since the event before. It is read, but no longer written.
 type StayedOff struct {
 	SetAside op.Nonce  `json:"set_aside"`      // outside the recycle bin, the nonce of the request
 	Node     string    `json:"node,omitempty"` // where the guest was
@@ -33,7 +31,7 @@ type StayedOff struct {
 // Type implements journal.Event.
 func (*StayedOff) Type() string { return TypeStayedOff }
 
-// EventTypes returns the types of all events.
+// EventTypes returns the types of the events of a stay.
 func EventTypes() []string { return []string{op.TypeSetAside, TypeStayedOff} }
 
 // A Stay is a guest's time in the recycle bin, as recorded.
@@ -43,16 +41,8 @@ type Stay struct {
 	Node     string       // where it was at OffAt
 }
 
-// offFor is how long a guest counts as unused after it was last checked. The service checks it right before it submits a
-// destroy.
-const offFor = 10 * time.Minute
-
-// MayHaveRun reports whether a guest may have been used since the last check. That is also true of guests that were kept,
-// because those aren't checked any more.
-func (s Stay) MayHaveRun(now time.Time) bool { return !s.OffAt.IsZero() && now.Sub(s.OffAt) > offFor }
-
-// Load returns the stay that documents name as set_aside.
-func Load(ctx context.Context, from journal.Ledger, setAside op.Nonce) (Stay, error) {
+// LoadStay returns the stay that documents name as set_aside.
+func LoadStay(ctx context.Context, from journal.Ledger, setAside op.Nonce) (Stay, error) {
 	return streamOf(setAside).Load(ctx, from)
 }
 
@@ -61,16 +51,6 @@ func Load(ctx context.Context, from journal.Ledger, setAside op.Nonce) (Stay, er
 func Begin(ctx context.Context, store eventstore.Store, clock timing.Clock, e *op.SetAside) (Stay, error) {
 	return journal.New(store, clock, streamOf(e.SetAside)).Update(ctx, func(s Stay) (journal.Event, error) {
 		if s.SetAside != nil {
-			return nil, nil
-		}
-		return e, nil
-	})
-}
-
-// Confirm records that the guest has not run.
-func Confirm(ctx context.Context, store eventstore.Store, clock timing.Clock, e *StayedOff) (Stay, error) {
-	return journal.New(store, clock, streamOf(e.SetAside)).Update(ctx, func(s Stay) (journal.Event, error) {
-		if !e.At.After(s.OffAt) {
 			return nil, nil
 		}
 		return e, nil

@@ -1,0 +1,119 @@
+package bin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// A keep bars every earlier order that takes data from the guest or its volumes, and every op under a standing order. The
+// bar depends only on the streams, and survives the guest's later states.
+
+// A Keep is a GuestKept on record.
+type Keep struct {
+	Identity Identity  `json:"identity"`
+	Revision uint64    `json:"revision"`
+	At       time.Time `json:"at"`
+	By       string    `json:"by"`
+	Reason   string    `json:"reason"`
+	Gone     bool      `json:"gone,omitzero"` // the guest was destroyed since, but a backup can bring it back
+}
+
+// Covers reports whether a keep may be about a guest. The identity of a missing guest is empty.
+func (k Keep) Covers(id Identity) bool {
+	if k.Gone && (id.Type == "" || k.Identity.otherMACs(id)) {
+		return false
+	}
+	return !k.Identity.Other(id)
+}
+
+// Covering returns the newest of some keeps that may be about a guest, or nil.
+func Covering(keeps []Keep, id Identity) *Keep {
+	for i, k := range slices.Backward(keeps) {
+		if k.Covers(id) {
+			return &keeps[i]
+		}
+	}
+	return nil
+}
+
+// Refusal says why a barred order doesn't run, and what to do.
+func (k Keep) Refusal(doc signedop.Document) string {
+	kept := fmt.Sprintf("it was kept at %s (%s)", stamp(k.At), k.Reason)
+	if doc.StandingOrder != "" {
+		return kept + ", so no standing order covers it: people must approve this"
+	}
+	return kept + ", and this was ordered before that: if you still want it, order it again"
+}
+
+// CanBeBarred reports whether a keep can bar an order.
+func CanBeBarred(doc signedop.Document) bool {
+	in := doc.Intent()
+	return (in.Target.Guest != nil || in.Target.Volume != "") && (doc.StandingOrder != "" || in.About().Takes != class.TakesNothing)
+}
+
+// KeepsAfter returns the keeps that bar an order if they are about its guest.
+//
+// Requests and ops are compared by their positions in the ledger, which no clock can change. Only a signed file has nothing
+// but its time, in whole seconds. A file of the same second counts as older.
+func (g Guest) KeepsAfter(ctx context.Context, from journal.Ledger, doc signedop.Document) ([]Keep, error) {
+	if len(g.Keeps) == 0 || doc.StandingOrder != "" {
+		return g.Keeps, nil
+	}
+	requested, isRequest, err := positionOf(ctx, from, op.RequestPrefix+string(doc.Nonce), 0)
+	if err != nil {
+		return nil, err
+	}
+	submitted, isOp, err := positionOf(ctx, from, doc.Nonce.Stream(), 0)
+	if err != nil {
+		return nil, err
+	}
+	var after []Keep
+	for _, k := range g.Keeps {
+		kept, found, err := positionOf(ctx, from, g.Stream, k.Revision)
+		if err != nil {
+			return nil, err
+		}
+		if !found || isRequest && requested < kept || isOp && submitted < kept || !isRequest && !doc.OrderedAt().After(k.At) {
+			after = append(after, k)
+		}
+	}
+	return after, nil
+}
+
+func positionOf(ctx context.Context, from journal.Ledger, stream string, revision uint64) (eventstore.Position, bool, error) {
+	for e, err := range from.ReadStream(ctx, eventstore.StreamID(stream), eventstore.Revision(revision)) {
+		if errors.Is(err, eventstore.ErrStreamNotFound) {
+			break
+		}
+		return e.Position, err == nil, err
+	}
+	return 0, false, nil
+}
+
+// releasedFor is how long after the desk's last check the engine may take up a released op.
+const releasedFor = 10 * time.Minute
+
+// HasReleased reports whether the stream lets an op run now.
+func (g Guest) HasReleased(n op.Nonce, now time.Time) bool {
+	return g.State == StateDestroying && g.Request == n && now.Sub(g.Check.OffAt) <= releasedFor
+}
+
+// Wants reports whether the guest's state calls for an op that marks it, or removes its marks.
+func (g Guest) Wants(in op.Intent) bool {
+	if string(g.Order.SetAside) != in.Params.SetAside {
+		return false
+	}
+	if in.Class == op.GuestKeep {
+		return g.State == StateLeaving || g.State == StateKept
+	}
+	return g.State == StateEntering || g.State == StateDestroying
+}

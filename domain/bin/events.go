@@ -1,0 +1,267 @@
+package bin
+
+import (
+	"time"
+
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Types of the events in a guest's stream.
+const (
+	TypeOrdered      = "WaitOrdered"
+	TypeReplaced     = "OrderReplaced"
+	TypeBegan        = "WaitBegan"
+	TypeUnchanged    = "StayedUnchanged"
+	TypeDayCame      = "DayCame"
+	TypeDayMoved     = "DayMoved"
+	TypeStranded     = "Stranded"
+	TypeReleased     = "Released"
+	TypeInterrupted  = "AttemptInterrupted"
+	TypeFailed       = "DestroyFailed"
+	TypeDestroyed    = "Destroyed"
+	TypeKept         = "GuestKept"
+	TypeMarksRemoved = "MarksRemoved"
+	TypeVanished     = "Vanished"
+)
+
+// An Event is an event in a guest's stream.
+type Event interface {
+	Type() string
+	// Head returns the part that all events have.
+	Head() *Header
+}
+
+// NewEvents returns an empty event of each type.
+func NewEvents() []Event {
+	return []Event{
+		new(Ordered), new(Replaced), new(Began), new(Unchanged), new(DayCame), new(DayMoved), new(Stranded), new(Released),
+		new(Interrupted), new(Failed), new(Destroyed), new(Kept), new(MarksRemoved), new(Vanished),
+	}
+}
+
+// WaitEventTypes returns the types of all events in a guest's stream.
+func WaitEventTypes() []string {
+	var types []string
+	for _, e := range NewEvents() {
+		types = append(types, e.Type())
+	}
+	return types
+}
+
+// Decode parses an event strictly.
+func Decode(typ string, data []byte) (Event, error) { return op.DecodeAs(typ, data, NewEvents()...) }
+
+// A Header is common to all events.
+type Header struct {
+	Request  op.Nonce  `json:"request"` // the guest's current order
+	Agent    string    `json:"agent"`
+	Instance string    `json:"instance"`
+	Epoch    uint64    `json:"epoch"` // of the leader's term
+	At       time.Time `json:"at"`    // UTC
+}
+
+// Head implements Event.
+func (h *Header) Head() *Header { return h }
+
+// An Order is what a request wants done to a guest, and when.
+type Order struct {
+	Document  op.Digest `json:"document_sha256"`
+	Class     op.Class  `json:"class"`
+	Target    op.Target `json:"target"`
+	Identity  Identity  `json:"identity,omitzero"` // empty for a volume
+	Disks     []Disk    `json:"disks,omitempty"`   // as its approvers see them
+	AskedBy   string    `json:"asked_by"`
+	ByTool    bool      `json:"by_tool,omitzero"` // a program removed the guest through the gateway, and believes that it is gone
+	MadeAt    time.Time `json:"made_at"`
+	NotBefore time.Time `json:"not_before"`
+	ExpiresAt time.Time `json:"expires_at"`
+	// SetAside names the guest's stay in the recycle bin; empty if it waits without marks.
+	SetAside op.Nonce `json:"set_aside,omitzero"`
+	AtOnce   bool     `json:"at_once,omitzero"` // people empty the recycle bin
+	Running  bool     `json:"running,omitzero"` // at the request, and people have to stop it
+
+	// The rest is only known if the order is recorded by the process that made its request.
+	Terms
+
+	Config    string `json:"config,omitempty"` // the fingerprint of a stopped guest's configuration
+	Autostart bool   `json:"autostart,omitzero"`
+}
+
+// Terms are what the policy demands before a guest in the recycle bin is destroyed.
+type Terms struct {
+	UndoSeconds int64       `json:"undo_seconds,omitzero"`
+	Backup      gate.Backup `json:"backup,omitzero"`
+}
+
+// Undo returns how long the guest must wait.
+func (t Terms) Undo() time.Duration { return time.Duration(t.UndoSeconds) * time.Second }
+
+// tightened returns the stricter of two terms, member by member.
+func (t Terms) tightened(by Terms) Terms {
+	return Terms{max(t.UndoSeconds, by.UndoSeconds), t.Backup.AtLeast(by.Backup)}
+}
+
+// A Cause says in one word why a guest was kept, was stranded, or got a later day.
+type Cause string
+
+// The causes.
+const (
+	KeptByPerson    Cause = "person"
+	KeptStarted     Cause = "started" // or rolled back, or restored
+	KeptUnprotected Cause = "unprotected"
+	KeptUnapproved  Cause = "never-approved"
+	KeptRunning     Cause = "never-stopped" // its shutdown was withdrawn, or has failed
+
+	StrandedChanged  Cause = "changed"
+	StrandedExpired  Cause = "expired"
+	StrandedRefused  Cause = "refused"
+	StrandedHistory  Cause = "history-lost"
+	StrandedUnmarked Cause = "not-marked"
+	StrandedFailed   Cause = "failed"
+
+	MovedByUndo     Cause = "longer-undo"
+	MovedByOutage   Cause = "outage"
+	MovedByApproval Cause = "late-approval"
+)
+
+// The events.
+type (
+	// Ordered begins a wait.
+	Ordered struct {
+		Header
+		Order
+	}
+	// Replaced gives a guest that waits another order. The one before can't run any more.
+	Replaced struct {
+		Header
+		Order
+	}
+	// Began records how the guest was when its order's wait began.
+	Began struct {
+		Header
+		Check
+		Terms
+
+		Fingerprint Fingerprint `json:"fingerprint"`
+		Since       time.Time   `json:"since"` // its days count from then
+		Day         time.Time   `json:"day"`
+		MarkedAt    time.Time   `json:"marked_at,omitzero"` // see op.SetAside
+		Autostart   bool        `json:"autostart,omitzero"` // before it was marked
+		Facts       op.Facts    `json:"facts"`              // by which later policies apply to it
+	}
+	// Unchanged records a check that found the guest as it was. The host forgets its tasks, so one is made every day.
+	Unchanged struct {
+		Header
+		Check
+	}
+	// DayCame records that the guest is approved, and its day has come.
+	DayCame struct{ Header }
+	// DayMoved gives people more time to keep the guest.
+	DayMoved struct {
+		Header
+		Terms
+
+		Day    time.Time `json:"day"`
+		Cause  Cause     `json:"cause"`
+		Reason string    `json:"reason"`
+	}
+	// Stranded records that the order can never run.
+	Stranded struct {
+		Header
+
+		Cause    Cause     `json:"cause"`
+		Reason   string    `json:"reason"`
+		MarkedAt time.Time `json:"marked_at,omitzero"`
+	}
+	// Released lets the engine launch the order.
+	Released struct {
+		Header
+		Check
+
+		Attempt int `json:"attempt"` // that its op is about to make
+	}
+	// Interrupted records that the attempt had no effect, for a reason that passes.
+	Interrupted struct {
+		Header
+
+		Reason string `json:"reason"`
+	}
+	// Failed records that the op has failed, or was refused.
+	Failed struct {
+		Header
+
+		Reason string `json:"reason"`
+	}
+	// Destroyed records that the op has succeeded.
+	Destroyed struct {
+		Header
+
+		OpID string `json:"op_id"`
+	}
+	// Kept ends the wait, and bars every earlier order.
+	Kept struct {
+		Header
+
+		By     string `json:"by"` // a caller, or one of the service's names in voided_by
+		Cause  Cause  `json:"cause"`
+		Reason string `json:"reason"`
+	}
+	// MarksRemoved records that a kept guest has its old configuration.
+	MarksRemoved struct {
+		Header
+
+		Protected bool     `json:"protected,omitzero"` // its protection stays, because people may rely on it
+		Missing   []string `json:"missing,omitempty"`  // what its configuration names, and its storages have lost
+	}
+	// Vanished records that the guest no longer exists, although the stream has not released its order.
+	Vanished struct{ Header }
+)
+
+// A Check says until when a guest had not been started, and where it was then.
+type Check struct {
+	OffAt time.Time `json:"off_at"`
+	Node  string    `json:"node,omitempty"`
+}
+
+// Type implements Event.
+func (*Ordered) Type() string { return TypeOrdered }
+
+// Type implements Event.
+func (*Replaced) Type() string { return TypeReplaced }
+
+// Type implements Event.
+func (*Began) Type() string { return TypeBegan }
+
+// Type implements Event.
+func (*Unchanged) Type() string { return TypeUnchanged }
+
+// Type implements Event.
+func (*DayCame) Type() string { return TypeDayCame }
+
+// Type implements Event.
+func (*DayMoved) Type() string { return TypeDayMoved }
+
+// Type implements Event.
+func (*Stranded) Type() string { return TypeStranded }
+
+// Type implements Event.
+func (*Released) Type() string { return TypeReleased }
+
+// Type implements Event.
+func (*Interrupted) Type() string { return TypeInterrupted }
+
+// Type implements Event.
+func (*Failed) Type() string { return TypeFailed }
+
+// Type implements Event.
+func (*Destroyed) Type() string { return TypeDestroyed }
+
+// Type implements Event.
+func (*Kept) Type() string { return TypeKept }
+
+// Type implements Event.
+func (*MarksRemoved) Type() string { return TypeMarksRemoved }
+
+// Type implements Event.
+func (*Vanished) Type() string { return TypeVanished }

@@ -1,0 +1,216 @@
+package bin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/writ-pve/writ/domain/engine/timing"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// StreamPrefix begins the names of the streams of guests and volumes.
+const StreamPrefix = "guest-"
+
+// StreamOf returns the stream of a guest, or of a volume that is named after one.
+func StreamOf(t op.Target) string {
+	if t.Guest != nil {
+		return GuestStream(t.Guest.VMID)
+	}
+	return GuestStream(t.Owner()) + "-" + op.DigestOf([]byte(t.Volume)).String()[:16]
+}
+
+// GuestStream returns the stream of the guests that have had a VMID.
+func GuestStream(vmid int) string { return StreamPrefix + strconv.Itoa(vmid) }
+
+var streamForm = regexp.MustCompile(`^` + StreamPrefix + `[1-9]\d{2,8}(-[0-9a-f]{16})?$`)
+
+// IsStream reports whether a name is that of a guest's or a volume's stream.
+func IsStream(name string) bool { return streamForm.MatchString(name) }
+
+// A Guest is the folded stream of a guest. Copies never change. All but Keeps describes its newest wait.
+type Guest struct {
+	Stream string `json:"stream"`
+	State  State  `json:"state"`
+	Events uint64 `json:"events"`
+	// At is when it entered its state.
+	At time.Time `json:"at"`
+
+	// OrderedAt is when the first request of this wait was made.
+	OrderedAt time.Time `json:"ordered_at"`
+
+	Request  op.Nonce `json:"request"`
+	Order    Order    `json:"order"`
+	Replaces op.Nonce `json:"replaces,omitzero"` // the request before
+	// Terms are the strictest since the order. A later policy can only tighten them.
+	Terms Terms     `json:"terms"`
+	Day   time.Time `json:"day"`
+
+	Began *Began `json:"began,omitzero"` // while it is entering, that of an earlier order
+	Check Check  `json:"check,omitzero"` // the newest
+	// Restart: it has changed, or may have been used, so a new order starts its days again.
+	Restart   bool      `json:"restart,omitzero"`
+	MarkedAt  time.Time `json:"marked_at,omitzero"`
+	Autostart bool      `json:"autostart,omitzero"` // before it was marked
+	Attempt   int       `json:"attempt,omitzero"`   // that was released last
+
+	// Cause and Reason say why it was stranded or kept, why its day has moved, or why its op was interrupted.
+	Cause  Cause         `json:"cause,omitzero"`
+	Reason string        `json:"reason,omitzero"`
+	Left   *MarksRemoved `json:"left,omitzero"`
+
+	// Keeps has the newest keep of each guest that has had the VMID, the oldest first.
+	Keeps []Keep `json:"keeps,omitempty"`
+	// Revoked is the revision of the newest event that took an order back; 0 if there is none. A ledger that was restored
+	// from before it would carry that order out.
+	Revoked uint64 `json:"revoked,omitzero"`
+}
+
+// New returns the state of an empty stream.
+func New(stream string) Guest { return Guest{Stream: stream, State: StateNone} }
+
+// InBin reports whether the guest is in the recycle bin, or on its way in or out.
+func (g Guest) InBin() bool { return g.State.Active() && g.Order.SetAside != "" }
+
+// Apply returns the guest after one more event, or why that can't follow.
+func (g Guest) Apply(e Event) (Guest, error) {
+	state, err := Transition(g.State, e.Type())
+	if err != nil {
+		return g, err
+	}
+	next, head := g, e.Head()
+	switch e := e.(type) {
+	case *Ordered:
+		next = Guest{Stream: g.Stream, Events: g.Events, OrderedAt: e.MadeAt, Keeps: g.Keeps, Revoked: g.Revoked}
+		err = next.take(head.Request, e.Order)
+	case *Replaced:
+		next.Replaces, next.Revoked = g.Request, g.Events
+		err = next.take(head.Request, e.Order)
+	default:
+		if head.Request != g.Request {
+			return g, fmt.Errorf("it is about request %s, the guest's order is %s", head.Request.Short(), g.Request.Short())
+		}
+		err = next.follow(e)
+	}
+	if err != nil {
+		return g, err
+	}
+	if next.Events++; state != g.State {
+		next.At = head.At
+	}
+	next.State = state
+	return next, nil
+}
+
+// take makes an order the current one.
+func (g *Guest) take(n op.Nonce, o Order) error {
+	sameStay := o.SetAside != "" && o.SetAside == g.Order.SetAside
+	switch _, err := op.ParseNonce(string(n)); {
+	case err != nil:
+		return err
+	case StreamOf(o.Target) != g.Stream:
+		return fmt.Errorf("its target is %s", o.Target)
+	case !sameStay && !g.MarkedAt.IsZero():
+		return errors.New("the guest has the marks of another stay in the recycle bin")
+	case !sameStay:
+		g.Began, g.Autostart = nil, o.Autostart
+	}
+	g.Request, g.Order, g.Terms, g.Day, g.Cause, g.Reason = n, o, o.Terms, o.NotBefore, "", ""
+	return nil
+}
+
+// follow applies an event about the current order.
+func (g *Guest) follow(e Event) error {
+	switch e := e.(type) {
+	case *Began:
+		g.Began, g.Check, g.Restart, g.MarkedAt, g.Autostart = e, e.Check, false, e.MarkedAt, e.Autostart
+		return g.moveDay(e.Day, e.Terms)
+	case *Unchanged:
+		g.Check = e.Check
+	case *DayMoved:
+		g.Cause, g.Reason = e.Cause, e.Reason
+		return g.moveDay(e.Day, e.Terms)
+	case *DayCame:
+		g.Cause, g.Reason = "", ""
+		return g.notBeforeDay(e.At)
+	case *Released:
+		g.Check, g.Attempt, g.Reason = e.Check, e.Attempt, ""
+		return g.notBeforeDay(e.At)
+	case *Interrupted:
+		g.Reason = e.Reason
+	case *Stranded:
+		g.Cause, g.Reason, g.MarkedAt = e.Cause, e.Reason, cmp.Or(g.MarkedAt, e.MarkedAt)
+		g.Restart = g.Restart || e.Cause == StrandedChanged || e.Cause == StrandedHistory
+	case *Failed:
+		g.Cause, g.Reason = StrandedFailed, e.Reason
+	case *Kept:
+		g.Cause, g.Reason, g.Revoked = e.Cause, e.Reason, g.Events
+		others := slices.DeleteFunc(slices.Clone(g.Keeps), func(k Keep) bool { return k.Identity.equal(g.Order.Identity) })
+		g.Keeps = append(others, Keep{Identity: g.Order.Identity, Revision: g.Events, At: e.At, By: e.By, Reason: e.Reason}) //nolint:gocritic // a copy
+	case *MarksRemoved:
+		g.Left = e
+	case *Destroyed, *Vanished:
+		if g.Order.Class == op.GuestDestroy {
+			g.Keeps = slices.Clone(g.Keeps)
+			for i := range g.Keeps {
+				g.Keeps[i].Gone = true
+			}
+		}
+	}
+	return nil
+}
+
+func (g *Guest) moveDay(day time.Time, t Terms) error {
+	if day.Before(g.Day) {
+		return fmt.Errorf("it brings the day forward from %s", stamp(g.Day))
+	}
+	g.Day, g.Terms = day, g.Terms.tightened(t)
+	return nil
+}
+
+func (g *Guest) notBeforeDay(at time.Time) error {
+	if at.Before(g.Day) {
+		return fmt.Errorf("it is earlier than the guest's day, %s", stamp(g.Day))
+	}
+	return nil
+}
+
+func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+func guestStream(name string) journal.Stream[Guest] {
+	return journal.Stream[Guest]{
+		Name: name, Correlation: name, Empty: New(name),
+		Fold: func(g Guest, rec op.Record) (Guest, error) {
+			e, err := Decode(rec.Type, rec.Data)
+			if err != nil {
+				return g, err
+			}
+			return g.Apply(e)
+		},
+	}
+}
+
+// Load reads a stream.
+func Load(ctx context.Context, from journal.Ledger, stream string) (Guest, error) {
+	return guestStream(stream).Load(ctx, from)
+}
+
+// ErrOutdated means that another event was appended since the caller read the stream.
+var ErrOutdated = errors.New("the guest's state has just changed")
+
+// Append appends an event directly after those of g, and returns the guest after it.
+func Append(ctx context.Context, store eventstore.Store, clock timing.Clock, g Guest, e Event) (Guest, error) {
+	return journal.New(store, clock, guestStream(g.Stream)).Update(ctx, func(now Guest) (journal.Event, error) {
+		if now.Events != g.Events {
+			return nil, ErrOutdated
+		}
+		return e, nil
+	})
+}

@@ -1,0 +1,92 @@
+package bin
+
+import (
+	"cmp"
+	"time"
+)
+
+// lateMarks is how long after a keep a late copy of the write that marked the guest can still arrive. It would succeed, because
+// the guest has its old digest again.
+const lateMarks = 15 * time.Minute
+
+// leave gives a kept guest its old configuration.
+func (g Guest) leave(l Look, now time.Time) Step {
+	switch {
+	case g.Order.SetAside == "":
+		return record(&MarksRemoved{})
+	case now.Before(l.FencedUntil):
+		return Step{Why: "it stays protected until " + stamp(l.FencedUntil) + ", as a lost request to destroy it may still arrive", At: l.FencedUntil}
+	case l.Guest == nil:
+		return Step{Do: Read}
+	case g.isGone(l.Guest.Observed):
+		return record(&Vanished{})
+	}
+	if s, marked := g.unmark(l); marked {
+		return s
+	}
+	return record(&MarksRemoved{Protected: l.Guest.Protection && !l.MarkedAt.IsZero()})
+}
+
+// unmark returns the step that removes a guest's marks; false if it has none.
+//
+// writ's line shows that the marks are its own. Without the line, people may have removed it and rely on the protection, or
+// have restored another configuration. Then only their own keep removes the protection.
+func (g Guest) unmark(l Look) (s Step, marked bool) {
+	seen, byPerson := l.Guest.Observed, g.Cause == KeptByPerson
+	line, was := g.hasLine(seen), Fingerprint{Config: g.Order.Config}
+	if g.Began != nil {
+		was = g.Began.Fingerprint
+	}
+	own := line || g.State == StateLeaving && !l.MarkedAt.IsZero() && !l.Unmarked && (byPerson || seen.Config.Fingerprint == was.Config)
+	leaveProtected := g.State == StateLeaving && g.Cause == KeptUnprotected || !line && was.Line && !byPerson
+	autostart := g.Autostart && !seen.Config.Autostart
+	if !own || !line && !autostart && (!seen.Protection || leaveProtected) {
+		return s, false
+	}
+	if why := cmp.Or(l.Failure, l.Halted); why != "" {
+		return Step{Do: Hold, Why: "it still has the marks of the recycle bin, which can't be removed yet: " + why}, true
+	}
+	s.Do = Unmark
+	if leaveProtected {
+		s.Params.LeaveProtected = new(true)
+	}
+	if autostart && !seen.Config.StartedAtBoot {
+		s.Params.Autostart = new(true)
+	}
+	return s, true
+}
+
+// recheck looks at a kept guest once more, and removes marks that have arrived late.
+func (g Guest) recheck(l Look, now time.Time) Step {
+	at := g.At.Add(lateMarks)
+	switch {
+	case g.Order.SetAside == "":
+		return Step{}
+	case l.Guest == nil && l.Wanted:
+		return Step{Do: Read}
+	case l.Guest != nil && !l.Guest.Found:
+		return record(&Vanished{})
+	case l.Guest != nil:
+		if s, marked := g.unmark(l); marked {
+			return s
+		}
+	}
+	switch {
+	case now.Before(at):
+		return Step{At: at}
+	case l.SeenAt.Before(at) && now.Before(g.At.Add(checkEvery)):
+		return Step{Do: Read, At: now.Add(checkEvery)}
+	}
+	return Step{}
+}
+
+// NeedsCare reports whether a new leader has to take the guest up.
+func (g Guest) NeedsCare(now time.Time) bool {
+	switch {
+	case g.State == StateKept:
+		return now.Before(later(g.At.Add(checkEvery), g.Order.ExpiresAt))
+	case g.State == StateStranded && !g.InBin():
+		return now.Before(g.Order.ExpiresAt.Add(checkEvery))
+	}
+	return g.State.Active()
+}

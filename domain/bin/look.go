@@ -1,0 +1,110 @@
+package bin
+
+import (
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A Look is what the desk knows besides the guest's stream. The host is only asked when [Next] demands it.
+type Look struct {
+	Op        op.Op // of the order
+	Approvals int
+	// ApprovedAt is since when the approvals have been enough; zero while they aren't.
+	ApprovedAt time.Time
+	AwaitsStop bool      // the guest's shutdown has not succeeded yet
+	MarkedAt   time.Time // when it got the marks of this stay; zero if that isn't on record
+	Unmarked   bool      // an op has removed them
+	// FencedUntil is until when a lost request to destroy the guest may still arrive. Only its protection stops that.
+	FencedUntil time.Time
+	Outage      Outage // the newest
+
+	Halted string // why nothing may be decided or changed, such as a wrong clock
+	Frozen string // why nothing may be destroyed unattended
+
+	Wanted bool      // a person or the host's lists call for a look at the guest
+	SeenAt time.Time // when this process last looked at it
+	Guest  *Seen     // nil unless it was just read
+	Survey *Seen     // nil unless the op's target was just surveyed
+	Backup *Backup   // the last search; nil if there was none
+	// Failure is why the op that marks or unmarks the guest has just failed.
+	Failure string
+}
+
+// Approved reports whether the approvals are enough.
+func (l Look) Approved() bool { return !l.ApprovedAt.IsZero() }
+
+// Seen is a guest as the host shows it. For a volume, it is the volume's owner.
+type Seen struct {
+	op.Observed
+
+	At    time.Time // when the look began
+	Facts op.Facts  // only read before the wait begins, and on the day
+	// Obstacles are what would stop the next op: the one that marks the guest, or the order's.
+	Obstacles []string
+	// Started is a task that has started or replaced the guest since its last check.
+	Started string
+	// HistoryLost is why the host can't show whether there is one. With Gap, it can only show the time since the newest order.
+	HistoryLost string
+	Gap         bool
+}
+
+// A Backup is the result of a search for the backup that a guest needs.
+type Backup struct {
+	At    time.Time
+	Lacks string // why the guest must not be destroyed; empty if it has one
+	None  bool   // there is no such backup; false if the search failed
+}
+
+// An Action is something that the desk does.
+type Action uint8
+
+// The actions.
+const (
+	// Rest does nothing until Step.At, or for ever if that is zero.
+	Rest Action = iota
+	// Hold tries again later, with exponential backoff, but by Step.At if that is set.
+	Hold
+	// Record appends Step.Event. Before Kept, the order is voided. After Released, it is submitted.
+	Record
+	Read       // fills Look.Guest
+	Survey     // fills Look.Survey, which can take a read of every guest in the cluster
+	FindBackup // fills Look.Backup
+	Mark       // runs a guest-set-aside
+	Unmark     // runs a guest-keep with Step.Params
+)
+
+// A Step is what to do next about a guest.
+type Step struct {
+	Do     Action
+	Event  Event // without its header
+	Params op.Params
+	Why    string // the guest isn't moving on, for people
+	At     time.Time
+	// Routine reads aren't urgent, so the desk spreads them over the day.
+	Routine bool
+}
+
+// The names under which the service voids the order of a guest. No caller has a name in parentheses.
+const (
+	ByBin   = "(recycle bin)"
+	ByHand  = "(protection removed)" // by people, so writ leaves the protection to them
+	ByNewer = "(newer request)"
+	ByStop  = "(shutdown)"
+)
+
+// IsCaller reports whether a caller voided an order, not the service.
+func IsCaller(voidedBy string) bool { return !strings.HasPrefix(voidedBy, "(") }
+
+// keptBy returns the keep that the voiding of an order stands for; nil if it stands for none.
+func keptBy(v *op.Voided) *Kept {
+	cause := map[string]Cause{ByBin: KeptStarted, ByHand: KeptUnprotected, ByStop: KeptRunning}[v.VoidedBy]
+	if IsCaller(v.VoidedBy) {
+		cause = KeptByPerson
+	}
+	if cause == "" {
+		return nil
+	}
+	return &Kept{By: v.VoidedBy, Cause: cause, Reason: v.Reason}
+}

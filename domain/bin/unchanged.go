@@ -1,0 +1,155 @@
+package bin
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// writ doesn't list signs of use. It records how a guest is when its wait begins, and any difference strands the guest.
+
+// A Fingerprint is how a guest was. That of a missing guest is empty.
+type Fingerprint struct {
+	Config     string `json:"config,omitempty"` // see op.ConfigSeen
+	Protection bool   `json:"protection,omitzero"`
+	Autostart  bool   `json:"autostart,omitzero"`
+	Line       bool   `json:"line,omitzero"` // its notes have writ's line
+}
+
+func fingerprintOf(seen op.Observed) Fingerprint {
+	return Fingerprint{Config: seen.Config.Fingerprint, Protection: seen.Protection, Autostart: seen.Config.Autostart, Line: seen.InBin != ""}
+}
+
+// A Disk is a volume of a guest.
+type Disk struct {
+	ID   string `json:"id"`
+	Size int64  `json:"size,omitzero"` // bytes; 0: unknown
+}
+
+// DisksOf returns the volumes that a document expects, with their sizes in the plan that its approvers see.
+func DisksOf(doc signedop.Document, plan op.Plan) []Disk {
+	var disks []Disk
+	for _, id := range doc.Expect.Volumes {
+		d := Disk{ID: id}
+		for _, item := range plan.TakesAway {
+			if item.Kind == op.PlanVolume && item.Name == id && item.Size != nil {
+				d.Size = *item.Size
+			}
+		}
+		disks = append(disks, d)
+	}
+	return disks
+}
+
+// Changed returns how a guest differs from the one whose wait began; empty if it doesn't. For a volume, seen is its owner.
+// Sizes are only compared if the storages were asked.
+func (g Guest) Changed(seen op.Observed) string {
+	was, now := g.Began.Fingerprint, fingerprintOf(seen)
+	switch {
+	case now.Config != was.Config:
+		return "its configuration has changed"
+	case now.Protection != was.Protection:
+		return "its protection has changed"
+	case now.Autostart != was.Autostart:
+		return "its autostart has changed"
+	case now.Line != was.Line:
+		return "writ's line in its notes has changed"
+	case seen.Disks == nil:
+		return ""
+	}
+	for _, d := range g.Order.Disks {
+		// The host makes a cloud-init disk again whenever it needs one, such as after a migration.
+		if d.Size == 0 || strings.Contains(d.ID, "-cloudinit") {
+			continue
+		}
+		if seen.IsMissing(d.ID) && len(seen.Disks.NotAsked) == 0 {
+			return fmt.Sprintf("its disk %s is missing", d.ID)
+		}
+		if slices.ContainsFunc(seen.Disks.Volumes, func(v op.ListedVolume) bool { return v.ID == d.ID && v.Size != d.Size }) {
+			return fmt.Sprintf("its disk %s has another size", d.ID)
+		}
+	}
+	return ""
+}
+
+// changedSinceRequest is Changed before the wait has begun. Less is known then.
+func (g Guest) changedSinceRequest(seen op.Observed) string {
+	o := g.Order
+	switch {
+	case o.Target.Guest == nil:
+		return ""
+	case o.Identity.Name != seen.Name:
+		return "it was renamed"
+	case o.Config != "" && o.Config != seen.Config.Fingerprint:
+		return "its configuration has changed"
+	}
+	for _, id := range seen.Volumes {
+		if !slices.ContainsFunc(o.Disks, func(d Disk) bool { return d.ID == id }) {
+			return "it has a new disk, " + id
+		}
+	}
+	return ""
+}
+
+// An Identity is what distinguishes a guest from others with its VMID.
+type Identity struct {
+	Type       op.GuestType `json:"type,omitempty"`
+	Name       string       `json:"name,omitempty"`
+	SMBIOSUUID string       `json:"smbios_uuid,omitempty"`
+	VMGenID    string       `json:"vmgenid,omitempty"`
+	CTime      int64        `json:"ctime,omitzero"`
+	MACs       []string     `json:"macs,omitempty"`
+}
+
+// IdentityOf returns the identity of an observed guest.
+func IdentityOf(seen op.Observed) Identity {
+	return Identity{seen.Type, seen.Name, seen.SMBIOSUUID, seen.VMGenID, seen.CTime, seen.MACs}
+}
+
+// IdentityIn returns the identity that a document expects; an empty one if its target is no guest.
+func IdentityIn(doc signedop.Document) Identity {
+	if doc.Target.Guest == nil {
+		return Identity{}
+	}
+	x := doc.Expect
+	id := Identity{Type: doc.Target.Guest.Type, Name: x.Name, SMBIOSUUID: x.SMBIOSUUID, VMGenID: x.VMGenID, MACs: x.MACs}
+	if x.CTime != nil {
+		id.CTime = *x.CTime
+	}
+	return id
+}
+
+func (i Identity) equal(o Identity) bool {
+	return i.Type == o.Type && i.Name == o.Name && i.SMBIOSUUID == o.SMBIOSUUID && i.VMGenID == o.VMGenID && i.CTime == o.CTime && slices.Equal(i.MACs, o.MACs)
+}
+
+// Other reports whether o is proven to be another guest. People can edit any one of a guest's UUID, name and addresses,
+// and a rollback changes its generation ID. So only two differences are proof, or one in the time of its creation.
+func (i Identity) Other(o Identity) bool {
+	switch {
+	case i.Type == "" || o.Type == "":
+		return false
+	case i.Type != o.Type:
+		return true
+	case i.Type == op.LXC:
+		return i.Name != o.Name && i.otherMACs(o)
+	}
+	return i.CTime != 0 && o.CTime != 0 && i.CTime != o.CTime || i.SMBIOSUUID != o.SMBIOSUUID && (i.VMGenID != o.VMGenID || i.VMGenID == "")
+}
+
+func (i Identity) otherMACs(o Identity) bool {
+	return len(i.MACs) > 0 && len(o.MACs) > 0 && !slices.ContainsFunc(i.MACs, func(mac string) bool { return slices.Contains(o.MACs, mac) })
+}
+
+// hasLine reports whether a guest's notes say that it is in the recycle bin for this stay.
+func (g Guest) hasLine(seen op.Observed) bool {
+	return seen.InBin != "" && g.Order.SetAside != "" && strings.HasPrefix(string(g.Order.SetAside), seen.InBin)
+}
+
+// isGone reports whether the guest that waits no longer exists.
+func (g Guest) isGone(seen op.Observed) bool {
+	return g.Order.Target.Guest != nil && (!seen.Found || g.Order.Identity.Other(IdentityOf(seen)) && !g.hasLine(seen))
+}

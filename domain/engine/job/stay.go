@@ -1,0 +1,66 @@
+package job
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/precondition"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// The second look reads the guest's stream while the job holds its target. A keep is only recorded while no op has the guest or
+// one of its volumes. So it never lands between this read and the launch.
+
+func (j *Job) ownerOfTarget() int { return cmp.Or(j.owner, j.sub.Intent.Target.Owner()) }
+
+// readStay continues the second look with the guest's stream, if that can matter.
+func (j *Job) readStay(now time.Time) Command {
+	j.stay, j.offSince = StayRead{}, time.Time{}
+	switch doc, owner := j.document(), j.ownerOfTarget(); {
+	case j.MayWait && j.sub.Recycling != nil:
+		return j.to(phaseLookStay, ReadStay{Document: *j.sub.Recycling, Owner: owner, Marking: true})
+	case doc.SetAside != "", j.MayWait && owner != 0 && (bin.CanBeBarred(doc) || doc.Intent().NeedsStoppedGuest()):
+		// The guest may have been used, and switched off again, while the op waited for it.
+		j.offSince = now
+		return j.to(phaseLookStay, ReadStay{Document: doc, Owner: owner})
+	}
+	return j.to(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})
+}
+
+func (j *Job) onLookStay(now time.Time, in StayRead) Command {
+	intent := j.sub.Intent
+	switch {
+	case in.Err != nil:
+		return j.lookAgain(now, "writ can't confirm that the guest may go", in.Err)
+	case j.sub.Recycling != nil && !in.Wait.Wants(intent):
+		// So no guest gets into the recycle bin after people have kept it.
+		return j.fail(now, op.KindPrecondition, op.EffectNone, "set_aside: the guest's state is "+string(in.Wait.State)+" by now; nothing was sent", nil)
+	case j.sub.Recycling == nil:
+		j.stay = in
+	}
+	if in.Wait == nil || intent.Target.Guest == nil {
+		j.offSince = time.Time{}
+	}
+	return j.to(phaseLookFacts, ReadFacts{Target: intent.Target})
+}
+
+// unmet returns why the op must not be launched on the target as it was observed.
+func (j *Job) unmet(seen op.Observed) []string {
+	why := precondition.Unmet(j.sub.Intent, j.document(), seen)
+	guest := seen
+	if j.sub.Intent.Target.Guest == nil {
+		guest = j.stay.Owner
+	} else if !seen.Found {
+		return why
+	}
+	if k := bin.Covering(j.stay.Keeps, bin.IdentityOf(guest)); k != nil {
+		return append([]string{op.Obstacle("kept", "%s", k.Refusal(j.document()))}, why...)
+	}
+	if g := j.stay.Wait; g != nil {
+		if change := g.Changed(guest); change != "" {
+			why = append(why, op.Obstacle("changed", "the guest is not as it was when its wait began: %s", change))
+		}
+	}
+	return why
+}

@@ -1,0 +1,334 @@
+package request
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// An urgency is why a guest is taken up.
+type urgency uint8
+
+const (
+	onTime  urgency = iota // by Tend, which spreads routine reads, and pauses after failures
+	atOnce                 // a person has acted on it
+	refresh                // a person is about to give it another order: it is looked at, but its present order isn't released
+)
+
+// maxSteps limits the steps in a row. The longest way, from a new order to its launch, has about ten.
+const maxSteps = 30
+
+// An advance carries out the steps of one guest, until it has to wait. [bin.Next] decides each step.
+type advance struct {
+	*Desk
+
+	epoch   uint64
+	urgency urgency
+	guest   bin.Guest
+	request History
+	policy  *gate.Policy
+	look    bin.Look
+	terms   bin.Terms // of the policy
+}
+
+// advance moves a guest on as far as possible, and returns its state.
+func (d *Desk) advance(ctx context.Context, epoch uint64, stream string, u urgency) (g bin.Guest, err error) {
+	var turn chan struct{}
+	d.follow(stream, func(f *follower) {
+		turn = f.turn
+		if f.wanted = f.wanted || u == refresh; u == atOnce {
+			f.failures, f.retryAt = 0, time.Time{}
+		}
+	})
+	// Tend and callers often take up the same guest at once. The second op on it would fail, as the first changes its digest.
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return bin.New(stream), unavailable("writ is still busy with the guest: try again")
+	}
+	a := &advance{Desk: d, epoch: epoch, urgency: u, guest: bin.New(stream)}
+	if err = a.run(ctx); err != nil {
+		d.backOff(stream, err.Error(), time.Time{})
+	}
+	a.witness(ctx)
+	return a.guest, err
+}
+
+func (a *advance) run(ctx context.Context) error {
+	stream := a.guest.Stream
+	a.follow(stream, func(f *follower) { f.woken = false }) // before the ledger is read, so that no wake is lost
+	for range maxSteps {
+		if err := a.gather(ctx); err != nil {
+			return err
+		}
+		step := bin.Next(a.guest, a.look, a.terms, a.cfg.Clock.Now())
+		switch {
+		case step.Do == bin.Rest:
+			a.follow(stream, func(f *follower) { f.rest(a.guest, step) })
+			return nil
+		case a.postponed(step):
+			return nil
+		case step.Do == bin.Hold:
+			a.backOff(stream, step.Why, step.At)
+			return nil
+		}
+		if err := a.carryOut(ctx, step); err != nil && !errors.Is(err, bin.ErrOutdated) {
+			return err
+		}
+		if _, ok := step.Event.(*bin.Interrupted); ok {
+			a.backOff(stream, "", time.Time{})
+			return nil
+		}
+	}
+	return errors.New("its state keeps changing")
+}
+
+// postponed reports whether a step has to wait, and then says when the guest is taken up again.
+func (a *advance) postponed(step bin.Step) bool {
+	stream, now := a.guest.Stream, a.cfg.Clock.Now()
+	_, releases := step.Event.(*bin.Released)
+	var until time.Time
+	switch f := a.following(stream); {
+	case a.urgency == refresh && (releases || step.Do == bin.Survey || step.Do == bin.FindBackup):
+		until = now.Add(lookTime) // the new order replaces this one by then
+	case a.urgency != onTime || step.Do == bin.Record && !needsClock(step.Event):
+		return false
+	case now.Before(f.retryAt):
+		until = f.retryAt
+	case step.Routine:
+		if until = a.nextRoutineRead(now); until.IsZero() {
+			return false
+		}
+	default:
+		return false
+	}
+	if step.At.After(now) && step.At.Before(until) {
+		until = step.At
+	}
+	a.follow(stream, func(f *follower) { f.next = until })
+	return true
+}
+
+// gather reads the guest's stream, and all else that the ledger says about it.
+func (a *advance) gather(ctx context.Context) error {
+	g, err := a.loadGuest(ctx, a.guest.Stream)
+	if err != nil {
+		return err
+	}
+	if g.Events != a.guest.Events { // what was seen before is about another state
+		a.look = bin.Look{}
+	}
+	if a.guest = g; g.State == bin.StateNone || g.State == bin.StateGone {
+		return nil
+	}
+	if a.request, err = a.load(ctx, g.Request); err != nil {
+		return err
+	}
+	if a.policy, err = a.Desk.policy(ctx); err != nil {
+		return err
+	}
+	h, l, now := a.request, &a.look, a.cfg.Clock.Now()
+	if l.Op, err = a.loadOp(ctx, g.Request); err != nil {
+		return unavailable("its op can't be read: %s", ledger.Redacted(g.Request, err))
+	}
+	if err := a.gatherApprovals(now); err != nil {
+		return err
+	}
+	if g.State == bin.StateEntering {
+		if l.AwaitsStop, err = a.awaitsStop(ctx, h); err != nil {
+			return err
+		}
+	}
+	if l.MarkedAt = g.MarkedAt; l.MarkedAt.IsZero() && h.inBin() {
+		stay, err := a.loadStay(ctx, h)
+		if err != nil {
+			return err
+		}
+		if stay.SetAside != nil {
+			l.MarkedAt = stay.SetAside.At
+		}
+	}
+	if g.InBin() && (g.State == bin.StateLeaving || g.State == bin.StateDue && g.Order.AtOnce) {
+		if l.FencedUntil, err = a.fencedUntil(ctx, g, &l.Op); err != nil {
+			return err
+		}
+	}
+	a.gatherService(ctx)
+	a.gatherTerms(now)
+	return nil
+}
+
+// gatherApprovals counts the order's approvals by the policy in force. A new policy can make them enough, too.
+func (a *advance) gatherApprovals(now time.Time) error {
+	h, l := a.request, &a.look
+	if l.Approvals, l.ApprovedAt = len(h.Approvals), (time.Time{}); l.Approvals == 0 {
+		return nil
+	}
+	count, err := h.count(now, a.policy)
+	a.follow(a.guest.Stream, func(f *follower) {
+		switch last := h.Approvals[l.Approvals-1].At; {
+		case !count.Enough:
+			f.tooFew = true
+		case f.tooFew:
+			f.tooFew, f.enoughAt, l.ApprovedAt = false, now, now
+		case f.enoughAt.After(last):
+			l.ApprovedAt = f.enoughAt
+		default:
+			l.ApprovedAt = last
+		}
+	})
+	return err
+}
+
+// gatherService adds what this process knows.
+func (a *advance) gatherService(ctx context.Context) {
+	l, f := &a.look, a.following(a.guest.Stream)
+	l.Wanted, l.SeenAt, l.Backup, l.Outage, l.Halted, l.Frozen = f.wanted, f.seenAt, f.backup, a.lastOutage(), "", ""
+	if _, err := a.takes(); err != nil {
+		l.Halted = err.Error()
+	} else if a.request.inBin() && !a.cfg.Bin {
+		l.Halted = noBin
+	}
+	if a.guest.State == bin.StateDue {
+		if err := a.cfg.Frozen(ctx); err != nil {
+			l.Frozen = err.Error()
+		}
+	}
+}
+
+// gatherTerms applies the policy in force to the guest, by the newest facts.
+func (a *advance) gatherTerms(now time.Time) {
+	g := a.guest
+	var facts op.Facts
+	switch seen := a.look.Guest; {
+	case seen != nil && seen.Facts.Found:
+		facts = seen.Facts
+	case g.Began != nil:
+		facts = g.Began.Facts
+	}
+	a.terms = termsOf(a.policy, a.request.Order, facts, g.Day.Sub(now))
+}
+
+// carryOut takes a step, and adds its result to the look.
+func (a *advance) carryOut(ctx context.Context, step bin.Step) error {
+	switch step.Do { //nolint:exhaustive // the others do nothing
+	case bin.Read:
+		return a.read(ctx)
+	case bin.Survey:
+		return a.survey(ctx)
+	case bin.FindBackup:
+		a.findBackup(ctx)
+		return nil
+	case bin.Mark:
+		return a.mark(ctx)
+	case bin.Unmark:
+		a.unmark(ctx, step.Params)
+		return nil
+	}
+	if needsClock(step.Event) {
+		// A clock that was set forward would bring the day forward. And the next check for starts begins at the recorded time.
+		if err := a.cfg.Engine.CheckClock(ctx); err != nil {
+			return unavailable("can't confirm the time: %v", err)
+		}
+	}
+	err := a.record(ctx, step.Event)
+	if err == nil && step.Event.Type() == bin.TypeReleased {
+		return a.launch(ctx)
+	}
+	return err
+}
+
+// needsClock reports whether an event rests on the time.
+func needsClock(e bin.Event) bool {
+	switch e := e.(type) {
+	case *bin.Began, *bin.Unchanged, *bin.DayCame, *bin.DayMoved, *bin.Released:
+		return true
+	case *bin.Stranded:
+		return e.Cause == bin.StrandedExpired
+	case *bin.Kept:
+		return e.Cause == bin.KeptUnapproved
+	}
+	return false
+}
+
+// record appends an event that was decided on the guest's present state.
+func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
+	g := a.guest
+	write := func() (bin.Guest, error) {
+		*e.Head() = a.guestHeader(g.Request, a.epoch)
+		return a.appendGuest(ctx, g, e)
+	}
+	switch e := e.(type) {
+	case *bin.Kept:
+		g, err = a.recordKeep(ctx, a.epoch, g, e)
+		a.look = bin.Look{} // a guest-set-aside may have ended meanwhile
+	case *bin.MarksRemoved:
+		e.Missing = a.missingFiles(ctx)
+		g, err = write()
+	case *bin.Interrupted, *bin.Failed:
+		// The engine reads this stream under the same lock. So an attempt whose claim was still on its way has either changed
+		// the op by now, or finds that it is no longer released.
+		err = a.whileKeeping(ctx, g.Order.Target, func() error {
+			o, err := a.loadOp(ctx, g.Request)
+			if err != nil || o.Tail != a.look.Op.Tail {
+				return bin.ErrOutdated
+			}
+			g, err = write()
+			return err
+		})
+	default:
+		g, err = write()
+	}
+	if err != nil {
+		return err
+	}
+	if g.State != a.guest.State {
+		a.doubt(g.Request) // it may end now
+	}
+	if e.Type() == bin.TypeMarksRemoved {
+		a.look = bin.Look{}
+	}
+	a.guest = g
+	return nil
+}
+
+// launch hands a released order to the engine. The op's record then shows what became of it.
+func (a *advance) launch(ctx context.Context) error {
+	a.look = bin.Look{}
+	answer, err := a.runOp(ctx, a.request)
+	switch answer.Outcome { //nolint:exhaustive // the others are in the op's record
+	case job.QueueFull, job.Unavailable, job.Corrupt, job.RefusedByGate:
+		a.look.Failure = ledger.Text(fmt.Sprintf("its operation could not be submitted yet: %s", answer.Detail))
+	}
+	return err
+}
+
+// witness leaves an entry in the host's register after an order was taken back. A ledger that is restored from before then
+// knows that it is an old copy. Without the host, the order is taken back all the same, and this is retried.
+func (a *advance) witness(ctx context.Context) {
+	g, now := a.guest, a.cfg.Clock.Now()
+	f := a.following(g.Stream)
+	if a.cfg.Witness == nil || g.Revoked == f.witnessed || g.State == bin.StateNone {
+		return
+	}
+	if !now.Before(f.witnessAt) {
+		ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+		defer cancel()
+		if a.cfg.Witness(ctx, g.Stream, g.Revoked) == nil {
+			a.follow(g.Stream, func(f *follower) { f.witnessed, f.witnessAt = g.Revoked, time.Time{} })
+			return
+		}
+		f.witnessAt = now.Add(witnessPause)
+	}
+	a.follow(g.Stream, func(now *follower) { now.witnessAt = f.witnessAt })
+}
+
+const witnessPause = 5 * time.Minute

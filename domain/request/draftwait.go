@@ -1,0 +1,156 @@
+package request
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/precondition"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// noBin is why guests stay in the recycle bin after host.proxmox.user was removed.
+const noBin = "the recycle bin needs a service user (host.proxmox.user), which this service no longer has"
+
+// A draftWait is how the guest of a new request waits.
+type draftWait struct {
+	wait     time.Duration
+	setAside op.Nonce   // empty outside the recycle bin
+	marked   bool       // it is there already
+	atOnce   bool       // people empty the recycle bin
+	order    *bin.Order // what is known now, and not part of the request; nil if no guest waits
+}
+
+// draftWait decides how the guest of a new request waits, or refuses the request. Terms are those of the request's role.
+func (d *Desk) draftWait(ctx context.Context, by Caller, a Asked, in op.Intent, seen op.Observed, terms bin.Terms) (draftWait, error) {
+	w, undo := draftWait{wait: a.In}, terms.Undo()
+	waits := undo > 0 || a.In > 0 && canWait(in)
+	if !waits && in.Class != op.GuestDestroy {
+		return w, nil
+	}
+	g, err := d.loadGuest(ctx, bin.StreamOf(in.Target))
+	if err != nil {
+		return w, err
+	}
+	if mayBeMarked(g) {
+		w.setAside, w.marked = g.Order.SetAside, !g.MarkedAt.IsZero()
+	}
+	if w.atOnce = !waits && w.marked; !waits && !w.atOnce {
+		return draftWait{}, nil
+	}
+	if err := d.mayReplace(ctx, by, g, w.atOnce); err != nil {
+		return w, err
+	}
+	w.order = &bin.Order{ByTool: by.Tool, Terms: terms, Autostart: seen.Config.Autostart}
+	if seen.Status == "stopped" {
+		w.order.Config = seen.Config.Fingerprint
+	}
+	switch {
+	case undo == 0 && !w.atOnce && w.setAside != "":
+		return w, refused(reasonNotNow, "", "%s is in the recycle bin: keep it first (writ keep --%s %d)", g.Name(), seen.Type, seen.VMID)
+	case undo == 0 && !w.atOnce:
+		return w, nil
+	case !d.cfg.Bin:
+		return w, refused(reasonNoExecutor, "", "the policy puts this guest into the recycle bin (undo), which needs a service user (host.proxmox.user)")
+	case w.atOnce:
+		return w, nil
+	case a.Strict:
+		return w, refused(reasonMalformed, "strict", "the guest's configuration changes when it is put into the recycle bin: leave this out")
+	}
+	if err := d.fitsBin(ctx, a, seen, w.marked, terms.Backup); err != nil {
+		return w, err
+	}
+	// The day isn't moved into working hours: people are notified a day before, and the policy says exactly how long it takes.
+	if since, ok := g.Continues(seen); ok && w.marked {
+		now := d.cfg.Clock.Now()
+		undo = bin.DayInBin(since, undo, now).Sub(now)
+	} else if !w.marked && (by.Agent || by.Tool && bin.Covering(g.Keeps, bin.IdentityOf(seen)) != nil) {
+		undo += firstApproval // so that its document doesn't expire too early
+	}
+	if w.wait = max(a.In, undo); w.setAside == "" {
+		w.setAside = op.NonceOf(d.cfg.Draw())
+	}
+	return w, nil
+}
+
+// mayReplace returns why a caller can't give a guest another order. It would replace the present one, and with it what people
+// have approved. An order to empty the recycle bin only does that once it is approved itself.
+func (d *Desk) mayReplace(ctx context.Context, by Caller, g bin.Guest, atOnce bool) error {
+	switch {
+	case g.State == bin.StateDestroying:
+		return refused(reasonNotNow, "", "the operation of request %s is running on %s: wait until it has ended", g.Request.Short(), g.Name())
+	case g.State == bin.StateLeaving:
+		return refused(reasonNotNow, "", "%s was kept, and is still being taken out of the recycle bin: see writ bin ls", g.Name())
+	case !g.State.Active() || g.State == bin.StateStranded || atOnce:
+		return nil
+	}
+	h, err := d.load(ctx, g.Request)
+	if err == nil && !by.mayWithdraw(h) {
+		return refused(reasonNotNow, "", "another request for %s is open: only its requester, or a caller with the scope void, can replace it", g.Name())
+	}
+	return err
+}
+
+// fitsBin returns why a guest can't wait in the recycle bin. It names all that before anything is written, because the guest's
+// protection would prevent some of the fixes.
+func (d *Desk) fitsBin(ctx context.Context, a Asked, seen op.Observed, marked bool, backup gate.Backup) error {
+	guest := op.Guest{Type: seen.Type, VMID: seen.VMID}
+	var why []string
+	if !marked {
+		in := markIntent(op.Target{Node: seen.Node, Guest: &guest})
+		fresh, err := observe(ctx, d.cfg.Host, in) // with its pending changes
+		if err != nil {
+			return awayOr(err)
+		}
+		if seen.Config.Pending = fresh.Config.Pending; a.after != "" {
+			seen.Status = "stopped" // it will be, or never be put into the recycle bin
+		}
+		if why = precondition.AtAGlance(in, seen); seen.Status == "running" {
+			why[len(why)-1] += ". With --shut-down, writ shuts it down first"
+		}
+	}
+	if lacks := seen.Config.NotBackedUp; backup != gate.BackupNone && len(lacks) > 0 {
+		why = append(why, fmt.Sprintf("the policy demands a backup of all its disks (backup: %s), and no backup will hold %s: "+
+			"include that in backups (backup=1), or delete it, first", backup, strings.Join(lacks, ", ")))
+	}
+	if len(why) == 0 {
+		return nil
+	}
+	name := cmp.Or(seen.Name, fmt.Sprintf("%s %d", guest.Type, guest.VMID))
+	return refused(reasonNotNow, "", "%s can't be put into the recycle bin: %s", name, strings.Join(why, "; "))
+}
+
+// expect returns what the document for a guest in the recycle bin expects. The marks change the configuration, so the digest of
+// a container can't identify it. The mark in its notes does.
+func (w draftWait) expect(x signedop.Expect, seen op.Observed) signedop.Expect {
+	if seen.Type == op.LXC && x.WritID == "" && !w.marked && !seen.Config.NotesFull {
+		x.WritID = string(w.setAside)
+	}
+	if x.Digest = ""; w.atOnce {
+		x.Digest = seen.Digest
+	}
+	return x
+}
+
+// outwaitStarts waits until a guest's last start lies clearly in the past. The host dates its tasks in whole seconds, by its own
+// clock. So the task that has just made the guest would look like a later one, and keep it.
+func (d *Desk) outwaitStarts(ctx context.Context, target op.Target) {
+	if target.Guest == nil {
+		owner, err := OwnerOn(d.cfg.Host)(ctx, target.Owner())
+		if err != nil || !owner.Found {
+			return
+		}
+		target = targetOf(owner)
+	}
+	for range 6 {
+		task, err := d.cfg.Host.Started(ctx, target, d.cfg.Clock.Now().Add(-2*time.Second))
+		if task == "" || err != nil || d.cfg.Clock.Wait(ctx, time.Second) != nil {
+			return // at worst, the guest is kept
+		}
+	}
+}

@@ -1,0 +1,224 @@
+package request
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/engine/precondition"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// OwnerOn returns engine.Config.ReadOwner for a host.
+func OwnerOn(h Host) func(ctx context.Context, vmid int) (op.Observed, error) {
+	return func(ctx context.Context, vmid int) (op.Observed, error) {
+		at, found, err := h.FindGuest(ctx, vmid)
+		if err != nil || !found {
+			return op.Observed{}, err
+		}
+		return h.ReadGuest(ctx, at)
+	}
+}
+
+func targetOf(seen op.Observed) op.Target {
+	return op.Target{Node: seen.Node, Guest: &op.Guest{Type: seen.Type, VMID: seen.VMID}}
+}
+
+// wasRunning reports whether the guest was running at the request, perhaps only for a backup, and writ doesn't shut it down.
+func (h History) wasRunning() bool {
+	return slices.ContainsFunc(h.Made.Plan.Obstacles, op.ObstacleOn(op.FieldStatus))
+}
+
+// termsOf returns what a policy demands of a guest in the recycle bin whose day is some time away.
+func termsOf(p *gate.Policy, doc signedop.Document, facts op.Facts, left time.Duration) bin.Terms {
+	if doc.SetAside == "" || doc.AtOnce {
+		return bin.Terms{}
+	}
+	undo := p.Undo(doc, facts)
+	// Only the rules count whose days have passed by then.
+	stay, day := &op.SetAside{}, time.Time{}.Add(max(undo, left))
+	return bin.Terms{UndoSeconds: int64((undo + time.Second - 1) / time.Second), Backup: p.LacksBackup(day, doc, facts, stay)}
+}
+
+// read looks at the guest. That takes a few requests, however large the cluster is.
+func (a *advance) read(ctx context.Context) (err error) {
+	g := a.guest
+	a.follow(g.Stream, func(f *follower) { f.wanted = false }) // before the look, so that no later wish is lost
+	defer func() {
+		if err != nil {
+			a.follow(g.Stream, func(f *follower) { f.wanted = f.wanted || a.look.Wanted })
+			err = unavailable("can't look at %s: %v", g.Name(), err)
+		}
+	}()
+	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	defer cancel()
+	seen := &bin.Seen{At: a.cfg.Clock.Now().UTC()}
+	if seen.Observed, err = a.readGuest(ctx); err != nil {
+		return err
+	}
+	decides := g.State.Active() && g.State != bin.StateLeaving && !a.look.AwaitsStop
+	if seen.Found && decides {
+		if err := a.checkStarts(ctx, seen); err != nil {
+			return err
+		}
+		if g.InBin() && (g.State == bin.StateEntering || g.State == bin.StateDue) {
+			if seen.Facts, err = a.cfg.Host.Facts(ctx, targetOf(seen.Observed)); err != nil {
+				return err
+			}
+		}
+		seen.Obstacles = a.obstacles(seen.Observed)
+	}
+	a.look.Guest, a.look.Survey = seen, nil
+	a.follow(g.Stream, func(f *follower) { f.seenAt = seen.At })
+	return nil
+}
+
+func (a *advance) readGuest(ctx context.Context) (seen op.Observed, err error) {
+	g := a.guest
+	target := g.Order.Target
+	if target.Guest == nil {
+		return OwnerOn(a.cfg.Host)(ctx, target.Owner())
+	}
+	target.Node = cmp.Or(g.Check.Node, target.Node)
+	if g.Order.SetAside == "" || g.State == bin.StateWaiting || g.State == bin.StateDue || g.State == bin.StateStranded && !g.MarkedAt.IsZero() {
+		return a.cfg.Host.ReadGuest(ctx, target)
+	}
+	// An op that marks or unmarks the guest outlives its caller's timeout, and a crash of the leader.
+	idle, cancel := context.WithTimeout(ctx, lookNowTime)
+	defer cancel()
+	if busy := a.cfg.Engine.WhileIdle(idle, op.Intent{Target: target}, func() { seen, err = a.cfg.Host.ReadGuest(idle, target) }); busy != nil || err != nil {
+		return seen, cmp.Or(busy, err)
+	}
+	return seen, a.findMarkOps(ctx, seen)
+}
+
+// obstacles returns what would stop the guest's next op, as far as its configuration and status show that.
+func (a *advance) obstacles(seen op.Observed) []string {
+	g := a.guest
+	switch {
+	case g.Order.Target.Guest == nil:
+		return nil
+	case g.InBin() && g.State != bin.StateDue:
+		return precondition.AtAGlance(markIntent(g.Order.Target), seen)
+	}
+	seen.Protection = seen.Protection && !g.InBin() // which writ itself lifts
+	why := precondition.AtAGlance(a.request.Order.Intent(), seen)
+	if !seen.Quorate || !seen.NodeOnline {
+		why = append(why, op.Obstacle("node", "%s is not online, or not quorate", seen.Node))
+	}
+	return why
+}
+
+// checkStarts looks for a task that has started or replaced the guest since its last check.
+func (a *advance) checkStarts(ctx context.Context, seen *bin.Seen) error {
+	at, last := targetOf(seen.Observed), a.guest.Check
+	first, err := a.offSince(ctx)
+	if err != nil {
+		return err
+	}
+	if last.OffAt.IsZero() {
+		// Version 7bebeb9 recorded its checks with the stay. The first event there is none: the guest may have been used
+		// before it was marked.
+		stay, err := a.loadStay(ctx, a.request)
+		if last = first; err != nil {
+			return err
+		} else if stay.Node != "" && (stay.SetAside == nil || stay.OffAt.After(stay.SetAside.At) || stay.OffAt.Before(first.OffAt)) {
+			last = bin.Check{OffAt: stay.OffAt, Node: stay.Node}
+		}
+	}
+	at.Node = cmp.Or(last.Node, at.Node)
+	seen.Started, err = a.cfg.Host.Started(ctx, at, last.OffAt)
+	if errors.Is(err, host.ErrTasksMissing) && a.guest.State == bin.StateEntering && first.OffAt.After(last.OffAt) {
+		// The people who requested it again have looked at the guest.
+		at.Node, seen.Gap = cmp.Or(first.Node, at.Node), true
+		seen.Started, err = a.cfg.Host.Started(ctx, at, first.OffAt)
+	}
+	if errors.Is(err, host.ErrTasksMissing) {
+		seen.HistoryLost = ledger.Text(err.Error())
+		return nil
+	}
+	return err
+}
+
+// offSince returns when the guest began to wait for its order: at the request, or at the launch of its shutdown. The shutdown's
+// end can be recorded much later, after an outage.
+func (a *advance) offSince(ctx context.Context) (bin.Check, error) {
+	h := a.request
+	since := bin.Check{OffAt: h.Made.At}
+	if h.Order.Target.Guest != nil {
+		since.Node = h.Order.Target.Node
+	}
+	if h.Order.After == "" {
+		return since, nil
+	}
+	stop, err := a.loadOp(ctx, h.Order.After)
+	if err != nil {
+		return since, fmt.Errorf("the shutdown can't be read: %s", ledger.Redacted(h.Order.After, err))
+	}
+	if stop.Launching != nil {
+		since = bin.Check{OffAt: stop.Launching.At, Node: stop.Launching.Node}
+	}
+	return since, nil
+}
+
+// loadStay reads since when the guest of a request is in the recycle bin.
+func (d *Desk) loadStay(ctx context.Context, h History) (bin.Stay, error) {
+	stay, err := bin.LoadStay(ctx, d.cfg.Store, cmp.Or(h.Order.SetAside, h.Made.Nonce))
+	if err != nil {
+		return stay, unavailable("the record of the recycle bin can't be read: %v", err)
+	}
+	return stay, nil
+}
+
+// survey looks at the order's target as the engine will.
+func (a *advance) survey(ctx context.Context) error {
+	seen, obstacles, err := a.observeFor(ctx, a.request.Order, lookTime)
+	if err != nil {
+		return unavailable("its day has come, but %s can't be looked at: %v", a.guest.Name(), err)
+	}
+	a.look.Survey = &bin.Seen{Observed: seen, Obstacles: obstacles}
+	return nil
+}
+
+// findBackup looks for the backup that the guest needs.
+//
+// writ doesn't make a missing backup itself. Backup jobs include guests in the recycle bin, so most have one by their day.
+// Those without one are often left out on purpose, or their backups fail. A backup by writ could fill the storage, and
+// prune older backups that people need. A guest that stays in the recycle bin loses nothing.
+func (a *advance) findBackup(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	defer cancel()
+	g, doc := a.guest, a.request.Order
+	demand := g.Terms.Backup.AtLeast(a.terms.Backup)
+	b := &bin.Backup{At: a.cfg.Clock.Now()}
+	found, lacks, err := a.cfg.Host.FindBackup(ctx, host.BackupQuery{
+		Target: doc.Target, Since: g.Began.Since, Volumes: doc.Expect.Volumes, Verified: demand == gate.BackupVerified,
+	})
+	switch needs := fmt.Sprintf("%s is only destroyed once it is backed up (backup: %s)", g.Name(), demand); {
+	case err != nil:
+		b.Lacks = fmt.Sprintf("%s, and its backups can't be checked: %v", needs, err)
+	case found == nil:
+		b.Lacks, b.None = needs+": "+lacks, true
+	}
+	a.follow(g.Stream, func(f *follower) { f.backup = b })
+}
+
+// missingFiles returns what a kept guest has lost in the recycle bin. Protection doesn't stop deletions on its storages, and the
+// tool that removed it deletes its cloud-init files.
+func (a *advance) missingFiles(ctx context.Context) []string {
+	if a.look.Guest == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+	defer cancel()
+	missing, _ := a.cfg.Host.MissingFiles(ctx, targetOf(a.look.Guest.Observed)) // the guest is kept all the same
+	return ledger.Lines(missing)
+}

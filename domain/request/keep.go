@@ -1,0 +1,135 @@
+package request
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Keep ends a guest's wait, and bars every order that is older. It returns the request that was the guest's order. While its
+// Wait is leaving, the guest can't be destroyed any more, but still has the marks of the recycle bin. Keep may be repeated.
+func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason string) (Request, error) {
+	epoch, err := d.leads()
+	if err != nil {
+		return Request{}, err
+	}
+	g, err := d.loadGuest(ctx, bin.GuestStream(guest.VMID))
+	if err == nil && !g.State.Active() {
+		d.knowSoon(ctx, epoch) // after an upgrade, the stream may lack the guest's request
+		g, err = d.loadGuest(ctx, g.Stream)
+	}
+	switch {
+	case err != nil:
+		return Request{}, err
+	case g.State == bin.StateNone || *g.Order.Target.Guest != guest:
+		return Request{}, ErrNotFound
+	}
+	h, err := d.load(ctx, g.Request)
+	if err == nil {
+		err = by.checkWithdraw(h)
+	}
+	if err == nil {
+		err = d.keepGuest(ctx, epoch, g, by, cmp.Or(reason, "it is needed"))
+	}
+	if err != nil {
+		return Request{}, err
+	}
+	return d.reload(ctx, g.Request)
+}
+
+// keepGuest keeps a guest for a caller, whichever order it has by then, and removes its marks if that is possible now.
+func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Caller, reason string) (err error) {
+	for g.State != bin.StateLeaving && g.State != bin.StateKept {
+		if g.State == bin.StateGone {
+			return refused(reasonRunning, "", "too late: %s no longer waits, because its operation has run, or it was destroyed", g.Name())
+		}
+		var kept bin.Guest
+		if kept, err = d.recordKeep(ctx, epoch, g, &bin.Kept{By: by.Name, Cause: bin.KeptByPerson, Reason: reason}); errors.Is(err, bin.ErrOutdated) {
+			kept, err = d.loadGuest(ctx, g.Stream)
+		}
+		if g = kept; err != nil {
+			return err
+		}
+	}
+	// The keep is on record. If a step fails from here on, the request shows why, and Tend tries again.
+	d.follow(g.Stream, func(f *follower) { f.wanted = true })
+	if now, _ := d.advance(ctx, epoch, g.Stream, atOnce); now.State == bin.StateGone {
+		return refused(reasonNotThere, "", "%s can't be kept: it was destroyed outside writ", g.Name())
+	}
+	// This only tidies up. The bar holds without it.
+	d.knowSoon(ctx, epoch)
+	for _, n := range append(d.openWith(func(p *place) bool { return p.owner == g.Order.Target.Owner() }), g.Request) {
+		if _, _, err := d.close(ctx, epoch, n); err != nil {
+			d.doubt(n)
+		}
+	}
+	return nil
+}
+
+// recordKeep voids a guest's order, and appends the keep.
+//
+// The void comes first: an older version ignores the guest's stream, and an op that has begun must not be called kept. If the
+// service dies in between, the next leader finds the void, and appends the keep.
+func (d *Desk) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin.Kept) (bin.Guest, error) {
+	h, err := d.load(ctx, g.Request)
+	if err == nil {
+		err = d.withdrawStop(ctx, epoch, h, e.By, e.Reason)
+	}
+	if err == nil {
+		err = d.void(ctx, g.Request, e.By, e.Reason)
+	}
+	if err != nil {
+		return g, err
+	}
+	d.wake(g.Stream)
+	switch o, err := d.loadOp(ctx, g.Request); {
+	case err != nil:
+		return g, unavailable("its op can't be read: %s", ledger.Redacted(g.Request, err))
+	case o.State == op.StateFailedClean:
+		return g, bin.ErrOutdated // its attempt has just ended, so it isn't void yet
+	case o.State.InFlight():
+		return g, refused(reasonRunning, "", "too late: the operation on %s has begun. If it fails, keep it again", g.Name())
+	case o.State == op.StateSucceeded && o.Payload == g.Order.Document:
+		return g, refused(reasonRunning, "", "too late: enough people have signed, and its op has run")
+	}
+	// Any other op on the guest has either ended by now, or reads this stream after the keep.
+	err = d.whileKeeping(ctx, g.Order.Target, func() (err error) {
+		e.Header, e.By, e.Reason = d.guestHeader(g.Request, epoch), ledger.Name(e.By), ledger.Text(e.Reason)
+		g, err = d.appendGuest(ctx, g, e)
+		return err
+	})
+	return g, err
+}
+
+// whileKeeping calls do while no op has a target, or one of its volumes.
+func (d *Desk) whileKeeping(ctx context.Context, t op.Target, do func() error) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+	defer cancel()
+	if busy := d.cfg.Engine.WhileKeeping(ctx, t, func() { err = do() }); busy != nil {
+		return unavailable("its own request can't run any more, but the guest isn't kept yet: %v; see writ ops ls, and try again", busy)
+	}
+	return err
+}
+
+// keptByWithdrawing returns the guest that is kept if a request is withdrawn; false if there is none. That is the guest of any
+// request that has made it wait, even if a newer one has replaced it.
+func (d *Desk) keptByWithdrawing(ctx context.Context, epoch uint64, h History) (g bin.Guest, keeps bool, err error) {
+	if !h.hasWait() {
+		return g, false, nil
+	}
+	if h.State == StateOpen {
+		g, err = d.enter(ctx, epoch, h)
+	} else {
+		g, err = d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
+	}
+	if err != nil || !g.State.Active() {
+		return g, false, err
+	}
+	// An older request that has not entered the stream could have replaced the order only with an approval.
+	older := !h.Made.At.After(g.Order.MadeAt) && !h.Made.At.Before(g.OrderedAt) && !h.Order.AtOnce && !d.needsApproval(h, bin.New(g.Stream))
+	return g, g.Request == h.Made.Nonce || older, nil
+}

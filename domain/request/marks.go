@@ -1,0 +1,123 @@
+package request
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A guest goes into the recycle bin without an approval, because that only marks a stopped guest, and one click reverts it.
+// Both are ops, bound to the digest of the configuration that the desk has just read.
+
+// fenceRests is how long a guest stays protected after the request to destroy it got lost. The host starts accepted
+// requests sooner, even if a clock is set in between.
+const fenceRests = 15 * time.Minute
+
+// markIntent returns an intent to mark a guest, with placeholders for the parameters. It only serves to look at the guest.
+func markIntent(t op.Target) op.Intent {
+	return op.Intent{Class: op.GuestSetAside, Target: t, Params: op.Params{
+		SetAside: strings.Repeat("0", op.MinNonceDigits), Digest: strings.Repeat("0", 40), Day: "2000-01-01",
+	}}
+}
+
+// mark puts the guest into the recycle bin, or protects it again after a failed destroy.
+func (a *advance) mark(ctx context.Context) error {
+	node, day := a.look.Guest.Node, a.guest.DayIfApproved(a.cfg.Clock.Now())
+	if opID, ok := a.changeMarks(ctx, op.GuestSetAside, op.Params{Day: day.UTC().Format(time.DateOnly)}, a.request.Made.AskedBy); ok {
+		return a.recordMarks(ctx, opID, node)
+	}
+	return nil
+}
+
+// unmark gives a kept guest its old configuration.
+func (a *advance) unmark(ctx context.Context, p op.Params) {
+	keeps := a.guest.Keeps
+	_, a.look.Unmarked = a.changeMarks(ctx, op.GuestKeep, p, keeps[len(keeps)-1].By)
+}
+
+// changeMarks runs an op on the guest's marks, and waits for its end. After a success, the guest has to be read again.
+func (a *advance) changeMarks(ctx context.Context, class op.Class, p op.Params, by string) (opID string, ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	defer cancel()
+	seen := a.look.Guest
+	p.SetAside, p.Digest = string(a.guest.Order.SetAside), seen.Digest
+	answer := a.cfg.Engine.RunSignedJob(ctx, job.Submission{
+		Intent: op.Intent{Class: class, Target: targetOf(seen.Observed), Params: p}, SubmittedBy: by, Recycling: &a.request.Order,
+	})
+	if answer.Outcome == job.InFlight {
+		answer = a.cfg.Engine.Wait(ctx, answer.Nonce)
+	}
+	if answer.Outcome != job.Succeeded {
+		a.look.Failure = answer.Detail
+		return "", false
+	}
+	a.look.Guest = nil
+	return answer.OpID, true
+}
+
+// recordMarks records that an op has put the guest into the recycle bin. The gate counts the guest's days from the first such
+// record.
+func (a *advance) recordMarks(ctx context.Context, opID, node string) error {
+	o := a.guest.Order
+	_, err := bin.Begin(ctx, a.cfg.Store, a.cfg.Clock, &op.SetAside{
+		SetAside: o.SetAside, OpID: opID, Guest: *o.Target.Guest, Name: o.Identity.Name, Node: node,
+		Agent: a.cfg.Identity.Site.Agent, Instance: a.cfg.Identity.Instance, Epoch: a.epoch, At: a.cfg.Clock.Now().UTC(),
+	})
+	if err != nil {
+		return unavailable("the record of the recycle bin can't be written: %v", err)
+	}
+	return nil
+}
+
+// findMarkOps looks for ops that have marked or unmarked the guest before a crash, or after their caller had given up. Without
+// writ's line in the notes, only they show whose protection it is.
+func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
+	g, l := a.guest, &a.look
+	if !seen.Found || !seen.Protection && seen.InBin == "" || l.Unmarked || !l.MarkedAt.IsZero() && (g.State != bin.StateLeaving || seen.InBin != "") {
+		return nil
+	}
+	nonces, err := a.cfg.OnGuest(ctx, seen.VMID, g.OrderedAt.Add(-clocksApart))
+	for _, n := range nonces {
+		o, err := a.loadOp(ctx, n)
+		switch {
+		case err != nil && !isCorrupt(err):
+			return err
+		case err != nil || o.State != op.StateSucceeded || o.Started.Intent.Params.SetAside != string(g.Order.SetAside):
+		case o.Started.Class == op.GuestKeep:
+			l.Unmarked = true
+		case l.MarkedAt.IsZero():
+			if err := a.recordMarks(ctx, o.OpID, seen.Node); err != nil {
+				return err
+			}
+		}
+	}
+	return err
+}
+
+// fencedUntil returns until when a lost request to destroy a guest may still arrive, even one that people have voided since.
+func (d *Desk) fencedUntil(ctx context.Context, g bin.Guest, own *op.Op) (time.Time, error) {
+	nonces, err := d.cfg.OnGuest(ctx, g.Order.Target.Owner(), d.cfg.Clock.Now().Add(-fenceRests))
+	if err != nil {
+		return time.Time{}, unavailable("can't check for lost requests: %v", err)
+	}
+	fences := []time.Time{{}}
+	note := func(o *op.Op) {
+		if o.Fenced != nil {
+			fences = append(fences, o.Fenced.At.Add(fenceRests))
+		}
+	}
+	note(own) // the list may lag behind
+	for _, n := range nonces {
+		o, err := d.loadOp(ctx, n)
+		if err != nil && !isCorrupt(err) {
+			return time.Time{}, unavailable("can't check for lost requests: an op can't be read")
+		}
+		note(&o)
+	}
+	return slices.MaxFunc(fences, time.Time.Compare), nil
+}

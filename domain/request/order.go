@@ -1,0 +1,208 @@
+package request
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A request only collects signatures. If its guest waits for a day, it becomes the guest's order, and the guest's stream decides
+// what happens (package bin). The request is recorded first. So a new leader finds those that the stream lacks, after a crash or
+// an upgrade.
+//
+// The request stays open on record while its guest is in the recycle bin, so that an older version still lists the guest.
+
+// firstApproval is how long people have for the first approval of a request that changes nothing before.
+const firstApproval = 24 * time.Hour
+
+const (
+	untilApproved = "the guest goes into the recycle bin with the first approval. Without one, this request ends after a day"
+	notApproved   = "no one approved it within a day"
+)
+
+// inBin reports whether the request is for a guest in the recycle bin.
+func (h History) inBin() bool { return h.Order.SetAside != "" }
+
+// hasWait reports whether a guest or its volume has to stay unchanged until the request's op runs.
+func (h History) hasWait() bool { return h.inBin() || h.waits() && canWait(h.Order.Intent()) }
+
+func canWait(in op.Intent) bool {
+	return in.NeedsStoppedGuest() || in.Class == op.VolumeDelete && in.Target.Owner() != 0
+}
+
+// WaitsIn returns engine.Config.Waits for the requests in a ledger.
+func WaitsIn(from journal.Ledger) func(context.Context, op.Nonce) (bool, error) {
+	return func(ctx context.Context, n op.Nonce) (bool, error) {
+		h, err := Load(ctx, from, n)
+		if err != nil {
+			return false, fmt.Errorf("its request can't be read: %s", ledger.Redacted(n, err))
+		}
+		return h.State != "" && h.hasWait(), nil
+	}
+}
+
+// loadGuest reads the stream of a guest or volume.
+func (d *Desk) loadGuest(ctx context.Context, stream string) (bin.Guest, error) {
+	g, err := bin.Load(ctx, d.cfg.Store, stream)
+	if err != nil {
+		return g, unavailable("the guest's record can't be read: %v", err)
+	}
+	return g, nil
+}
+
+// An obsolete says why a request can never run, and under which name its nonce is voided.
+type obsolete struct{ by, why string }
+
+// isObsolete returns why its guest's stream rules a request out; nil if it doesn't. The engine would refuse it anyway, but people
+// shouldn't be asked to approve it.
+func (d *Desk) isObsolete(ctx context.Context, h History) (*obsolete, error) {
+	target := h.Order.Target
+	if target.Owner() == 0 || !h.hasWait() && !bin.CanBeBarred(h.Order) {
+		return nil, nil //nolint:nilnil // it isn't
+	}
+	streams := []string{bin.StreamOf(target)}
+	if target.Guest == nil {
+		streams = append(streams, bin.GuestStream(target.Owner()))
+	}
+	for i, stream := range streams {
+		g, err := d.loadGuest(ctx, stream)
+		if err != nil {
+			return nil, err
+		}
+		if no := h.replacedIn(g); no != nil && i == 0 || g.Request == h.Made.Nonce {
+			return no, nil
+		}
+		keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.Order)
+		if err != nil {
+			return nil, unavailable("the guest's record can't be read: %s", ledger.Redacted(h.Made.Nonce, err))
+		}
+		if k := bin.Covering(keeps, bin.IdentityIn(h.Order)); k != nil {
+			return &obsolete{bin.ByBin, fmt.Sprintf("%s was kept after this was requested: %s", g.Name(), k.Reason)}, nil
+		}
+	}
+	return nil, nil //nolint:nilnil // it isn't
+}
+
+// replacedIn returns why a request with a wait is not its guest's order any more, or can't become it.
+func (h History) replacedIn(g bin.Guest) *obsolete {
+	switch own := g.Request == h.Made.Nonce; {
+	case !h.hasWait() || g.State == bin.StateNone, own && g.State != bin.StateGone:
+		return nil
+	case own:
+		return &obsolete{bin.ByBin, g.Name() + " was destroyed outside this request"}
+	case !h.Made.At.After(g.Order.MadeAt):
+		return &obsolete{bin.ByNewer, fmt.Sprintf("a newer request for %s replaces it: %s", g.Name(), g.Request.Short())}
+	case h.inBin() && h.Order.SetAside == g.Order.SetAside && (!g.State.Active() || g.State == bin.StateLeaving):
+		return &obsolete{bin.ByBin, g.Name() + " left the recycle bin while this was requested"}
+	case mayBeMarked(g) && h.Order.SetAside != g.Order.SetAside:
+		return &obsolete{bin.ByBin, fmt.Sprintf("request %s has put %s into the recycle bin at the same time", g.Request.Short(), g.Name())}
+	}
+	return nil
+}
+
+// mayBeMarked reports whether a guest has the marks of the recycle bin, or is getting them.
+func mayBeMarked(g bin.Guest) bool {
+	return g.InBin() && (g.State != bin.StateStranded || !g.MarkedAt.IsZero())
+}
+
+// needsApproval reports whether a request must not touch its guest before people have approved it. Agents can be misled, and a
+// tool that removes a kept guest repeats the mistake for which it was kept.
+func (d *Desk) needsApproval(h History, g bin.Guest) bool {
+	asked := d.remembered(h.Made.Nonce).order // nil after a crash, and then it may have been a tool
+	kept := bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil
+	return len(h.Approvals) == 0 && (h.Made.ByAgent || kept && (asked == nil || asked.ByTool))
+}
+
+// enter makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.
+func (d *Desk) enter(ctx context.Context, epoch uint64, h History) (bin.Guest, error) {
+	for {
+		g, err := d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
+		if err != nil {
+			return g, err
+		}
+		if g.Request == h.Made.Nonce {
+			d.follow(g.Stream, func(*follower) {})
+			return g, nil
+		}
+		if ready, err := d.mayEnter(ctx, h, g); !ready || err != nil {
+			return g, err
+		}
+		order := d.orderOf(h)
+		var e bin.Event = &bin.Ordered{Order: order}
+		if g.State.Active() {
+			e = &bin.Replaced{Order: order}
+		}
+		*e.Head() = d.guestHeader(h.Made.Nonce, epoch)
+		next, err := d.appendGuest(ctx, g, e)
+		if errors.Is(err, bin.ErrOutdated) {
+			continue
+		}
+		if err == nil {
+			d.wake(g.Stream)
+			d.doubt(g.Request) // which is obsolete now
+		}
+		return next, err
+	}
+}
+
+func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, error) {
+	if g.State == bin.StateDestroying || g.State == bin.StateLeaving || d.needsApproval(h, g) {
+		return false, nil
+	}
+	// The stream is read again here. If it has changed, the append fails.
+	if no, err := d.isObsolete(ctx, h); no != nil || err != nil {
+		return false, err
+	}
+	o, err := d.loadOp(ctx, h.Made.Nonce)
+	switch {
+	case err != nil:
+		return false, unavailable("its op can't be read: %s", ledger.Redacted(h.Made.Nonce, err))
+	case o.State == op.StateSucceeded:
+		return false, nil
+	case !h.Order.AtOnce:
+		// A void request of an older version may have left marks, which only its guest's stream removes.
+		return o.State != op.StateVoided || h.inBin() && g.State == bin.StateNone, nil
+	case o.State != op.Absent:
+		return false, nil
+	}
+	p, err := d.policy(ctx)
+	if err != nil {
+		return false, err
+	}
+	count, err := h.count(d.cfg.Clock.Now(), p)
+	return count.Enough && d.cfg.Clock.Now().Before(h.Order.ExpiresAt), err
+}
+
+// orderOf returns a request as its guest's order.
+func (d *Desk) orderOf(h History) bin.Order {
+	// Without the process that made the request, a client of the gateway counts as a tool. Its guest is then never given back
+	// unasked.
+	o := bin.Order{ByTool: isHostUser(h.Made.AskedBy)}
+	if asked := d.remembered(h.Made.Nonce).order; asked != nil {
+		o = *asked
+	}
+	doc := h.Order
+	o.Document, o.Class, o.Target, o.Identity, o.Disks = h.Made.DocumentSHA256, doc.Class, doc.Target, bin.IdentityIn(doc), bin.DisksOf(doc, h.Made.Plan)
+	o.AskedBy, o.MadeAt, o.NotBefore, o.ExpiresAt = h.Made.AskedBy, h.Made.At, doc.NotBefore, doc.ExpiresAt
+	o.SetAside, o.AtOnce, o.Running = doc.SetAside, doc.AtOnce, h.wasRunning()
+	return o
+}
+
+func (d *Desk) guestHeader(n op.Nonce, epoch uint64) bin.Header {
+	return bin.Header{Request: n, Agent: d.cfg.Identity.Site.Agent, Instance: d.cfg.Identity.Instance, Epoch: epoch, At: d.cfg.Clock.Now().UTC()}
+}
+
+// appendGuest appends an event directly after those of g. It returns bin.ErrOutdated if another one is there.
+func (d *Desk) appendGuest(ctx context.Context, g bin.Guest, e bin.Event) (bin.Guest, error) {
+	next, err := bin.Append(ctx, d.cfg.Store, d.cfg.Clock, g, e)
+	if err != nil && !errors.Is(err, bin.ErrOutdated) {
+		return g, unavailable("the guest's record can't be written: %v; try again", err)
+	}
+	return next, err
+}
