@@ -161,6 +161,9 @@ func (a *advance) gather(ctx context.Context) error {
 			return err
 		}
 	}
+	if l.Guest != nil && l.Guest.Found {
+		l.Guest.Obstacles = a.obstacles(l.Guest.Observed)
+	}
 	a.gatherService(ctx)
 	a.gatherTerms(now)
 	return nil

@@ -28,7 +28,6 @@ type fakeBin struct {
 	*tasks
 
 	host  *fakeHost
-	marks map[int]op.Nonce
 	acted map[op.Nonce]bool
 	away  error // of every question
 	after error // the answer to each write
@@ -38,12 +37,7 @@ type fakeBin struct {
 func (b *fakeBin) Observe(_ context.Context, a host.Attempt) (op.Observed, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	g := b.host.See(a.Intent.Target.Guest.VMID)
-	g.Digest = fmt.Sprintf("%x", sha1.Sum([]byte(g.Digest)))
-	if s := b.marks[g.VMID]; s != "" {
-		g.InBin = string(s[:8])
-	}
-	return g, b.away
+	return fingerprinted(b.host.See(a.Intent.Target.Guest.VMID)), nil
 }
 
 func (*fakeBin) Request(host.Attempt, op.Observed) (op.Request, string, error) {
@@ -60,15 +54,17 @@ func (b *fakeBin) Launch(_ context.Context, a host.Attempt, l *op.Launching) (st
 	p, vmid := a.Intent.Params, l.Target.Guest.VMID
 	b.acted[l.Nonce] = true
 	b.host.Change(vmid, func(g *op.Observed) {
-		switch g.Digest += "a"; {
-		case l.Class == op.GuestSetAside:
-			if b.marks[vmid], g.Protection = op.Nonce(p.SetAside), true; g.Type == op.LXC {
+		switch g.Digest = fmt.Sprintf("%x", sha1.Sum([]byte(g.Digest))); {
+		case l.Class == op.GuestKeep:
+			g.Config.Autostart = g.Config.Autostart || g.Config.StartedAtBoot || p.Autostart != nil
+			g.Protection, g.InBin, g.WritID, g.Config.StartedAtBoot = g.Protection && p.LeaveProtected != nil, "", "", false
+			return
+		case !g.Config.NotesFull:
+			if g.InBin, g.Config.StartedAtBoot = p.SetAside[:8], g.Config.StartedAtBoot || g.Config.Autostart; g.Type == op.LXC {
 				g.WritID = p.SetAside
 			}
-		default:
-			delete(b.marks, vmid)
-			g.Protection = g.Protection && p.LeaveProtected != nil
 		}
+		g.Protection, g.Config.Autostart = true, false
 	})
 	return "", b.after
 }
@@ -97,7 +93,7 @@ func newBinWorld(t *testing.T) *world {
 	t.Helper()
 	h := newFakeHost()
 	w := &world{t: t, memory: storetest.NewMemory(ledgerID), host: h, policy: policy(), recoverEvery: 10 * time.Minute}
-	w.bin = &fakeBin{Executor: h, tasks: &h.tasks, host: h, marks: make(map[int]op.Nonce), acted: make(map[op.Nonce]bool)}
+	w.bin = &fakeBin{Executor: h, tasks: &h.tasks, host: h, acted: make(map[op.Nonce]bool)}
 	h.bin = w.bin
 	w.undo("2d")
 	role := w.policy.Roles["operator"]
@@ -189,10 +185,34 @@ func (w *world) wantKept(n op.Nonce, why string) {
 	if err != nil || got.State != request.StateWithdrawn || !strings.Contains(got.Why, why) {
 		w.t.Errorf("got %s (%s), %v; want it kept: %s", got.State, got.Why, err, why)
 	}
-	w.bin.mu.Lock()
-	defer w.bin.mu.Unlock()
-	if g := w.host.See(105); w.host.Launched(n) != 0 || g.Protection || len(w.bin.marks) > 0 || w.history(n).State != request.StateWithdrawn {
-		w.t.Errorf("got %+v and marks %v, destroyed %d times, %s on record; want it as it was", g, w.bin.marks, w.host.Launched(n), w.history(n).State)
+	if g := w.host.See(105); w.host.Launched(n) != 0 || g.Protection || g.InBin != "" || w.history(n).State != request.StateWithdrawn {
+		w.t.Errorf("got %+v, destroyed %d times, %s on record; want it as it was", g, w.host.Launched(n), w.history(n).State)
+	}
+}
+
+// guest returns the record of guest 105.
+func (w *world) guest() bin.Guest {
+	w.t.Helper()
+	g, err := bin.Load(w.t.Context(), w.memory, bin.GuestStream(105))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return g
+}
+
+// wantState checks the recorded state of guest 105, and that its request and the list of the recycle bin show that.
+func (w *world) wantState(state bin.State, why string) {
+	w.t.Helper()
+	g := w.guest()
+	r, err := w.desk.Get(w.t.Context(), desk, g.Request)
+	if err != nil || g.State != state || r.Wait.State != state || !strings.Contains(r.Wait.Why, why) {
+		w.t.Errorf("got %s on record, shown as %+v, %v; want %s: %s", g.State, r.Wait, err, state, why)
+	}
+	if listed := w.inBin(); (listed != nil) != g.InBin() || listed != nil && listed.Wait.State != state {
+		w.t.Errorf("the guest is %s, and listed as %+v", g.State, listed)
+	}
+	if exists := w.host.See(105).Found; !exists && state != bin.StateGone {
+		w.t.Errorf("the guest is %s, and was destroyed", g.State)
 	}
 }
 
@@ -319,7 +339,7 @@ func TestGuestDestroyedOutsideWritLeavesTheRecycleBin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				r := w.recycle()
-				w.bin.change(func(b *fakeBin) { delete(b.marks, 105) })
+				w.host.Change(105, func(g *op.Observed) { g.InBin = "" })
 				if w.host.Change(105, func(g *op.Observed) { *g = op.Observed{NodeOnline: true, Quorate: true} }); again {
 					w.host.Make(105)
 					w.hours(24) // the list of guests doesn't show that
@@ -492,7 +512,7 @@ func TestKeepReportsThatGuestIsStillProtected(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.ask()
 		w.hours(3)
-		w.bin.change(func(b *fakeBin) { delete(b.marks, 105) }) // with the guest's notes
+		w.host.Change(105, func(g *op.Observed) { g.InBin = "" }) // with the guest's notes
 		got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
 		if err != nil || !strings.Contains(got.Why, "we need it. It is still protected") || !w.host.See(105).Protection {
 			t.Errorf("got %q, %v; want advice about its protection", got.Why, err)
@@ -1051,10 +1071,8 @@ func TestGuestKeptAfterFailedDestroyIsNotMarkedAgain(t *testing.T) {
 		time.AfterFunc(time.Second, func() { _ = w.desk.Tend(t.Context()) })
 		w.keep(r.Nonce)
 		w.hours(6)
-		w.bin.mu.Lock()
-		defer w.bin.mu.Unlock()
-		if g := w.host.See(105); g.Protection || len(w.bin.marks) > 0 {
-			t.Errorf("got %+v and marks %v, want it kept", g, w.bin.marks)
+		if g := w.host.See(105); g.Protection || g.InBin != "" {
+			t.Errorf("got %+v, want it kept", g)
 		}
 	})
 }
@@ -1205,7 +1223,7 @@ func TestClockSetForwardDoesNotBringTheDayForward(t *testing.T) {
 // Once the clock is corrected, such a record would hide every start until its time.
 func TestClockSetForwardDoesNotRecordThatGuestStayedOff(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
-		r := w.recycle()
+		w.recycle()
 		time.Sleep(25 * time.Hour)
 		synctest.Wait()
 		w.host.mu.Lock()
@@ -1213,8 +1231,8 @@ func TestClockSetForwardDoesNotRecordThatGuestStayedOff(t *testing.T) {
 		w.host.mu.Unlock()
 		_ = w.desk.Tend(t.Context())
 		now, _ := w.host.Time(t.Context())
-		if stay, err := bin.Load(t.Context(), w.memory, r.SetAside); err != nil || stay.OffAt.After(now.Add(time.Minute)) {
-			t.Errorf("it is %s, and the record says that the guest was off until %s (%v)", now, stay.OffAt, err)
+		if off := w.guest().Check.OffAt; off.After(now.Add(time.Minute)) {
+			t.Errorf("it is %s, and the record says that the guest was off until %s", now, off)
 		}
 	})
 }

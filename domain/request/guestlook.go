@@ -74,7 +74,6 @@ func (a *advance) read(ctx context.Context) (err error) {
 				return err
 			}
 		}
-		seen.Obstacles = a.obstacles(seen.Observed)
 	}
 	a.look.Guest, a.look.Survey = seen, nil
 	a.follow(g.Stream, func(f *follower) { f.seenAt = seen.At })

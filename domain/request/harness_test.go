@@ -6,7 +6,9 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +17,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/host"
@@ -48,6 +51,10 @@ type world struct {
 	frozen   error // why nothing is destroyed unattended
 	// asked runs after each read of the policy.
 	asked func()
+
+	mu        sync.Mutex // guards what follows
+	aliveAt   time.Time
+	witnessed []string // events in the host's register
 
 	*service
 }
@@ -83,14 +90,14 @@ func (w *world) start(instance string, lease time.Duration) *service {
 	s.engine, err = engine.New(w.t.Context(), engine.Config{
 		Identity: who, Store: s.store, Policies: s.book, Host: w.host, Executors: w.host.Executors(), Clock: engineClock, Draw: w.draw,
 		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.memory) }, Lease: lease, RecoverEvery: w.recoverEvery,
-		Waits: request.WaitsIn(s.store), Started: w.host.Started, FindBackup: w.host.FindBackup,
+		Waits: request.WaitsIn(s.store), ReadOwner: request.OwnerOn(w.host), Started: w.host.Started, FindBackup: w.host.FindBackup,
 		RollbackDetection: rollback.Detection{HostTime: w.host.Time},
 	})
 	if err != nil {
 		w.t.Fatalf("start the engine: %v", err)
 	}
 	s.desk, err = request.NewDesk(request.Config{
-		Bin:      w.bin != nil,
+		Bin: w.bin != nil, Guests: w.guests, Witness: w.witness, AliveAt: w.aliveAt, NoteAlive: w.noteAlive,
 		Identity: who, Store: s.store, Policies: policies{s.book, w}, Engine: s.engine, Host: w.host, Requests: lister{w}, OnGuest: w.onGuest, Clock: clocktest.Clock{}, Draw: w.draw,
 		Room: func() error { return s.full }, Frozen: func(context.Context) error { return w.frozen }, PerCaller: w.limits[0], InAll: w.limits[1],
 	})
@@ -159,6 +166,30 @@ func (w *world) draw() op.Claim {
 	return op.Claim(sum[:16])
 }
 
+func (w *world) noteAlive(now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.aliveAt = now
+}
+
+func (w *world) witness(ctx context.Context, stream string, revision uint64) error {
+	if _, _, err := w.host.FindGuest(ctx, 105); err != nil {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.witnessed = append(w.witnessed, fmt.Sprintf("%s@%d", stream, revision))
+	return nil
+}
+
+func (w *world) guests(ctx context.Context) (streams []string, err error) {
+	rest, err := w.nonces(ctx, bin.StreamPrefix)
+	for _, r := range rest {
+		streams = append(streams, bin.StreamPrefix+string(r))
+	}
+	return streams, err
+}
+
 // ops returns the nonces of all ops.
 func (w *world) ops(ctx context.Context) ([]op.Nonce, error) { return w.nonces(ctx, op.StreamPrefix) }
 
@@ -166,7 +197,7 @@ func (w *world) onGuest(ctx context.Context, vmid int, since time.Time) ([]op.No
 	all, err := w.ops(ctx)
 	return slices.DeleteFunc(all, func(n op.Nonce) bool {
 		o := w.op(n)
-		return o.Started == nil || o.Started.Target.Guest.VMID != vmid || !o.State.InFlight() && o.Since.Before(since)
+		return o.Started == nil || o.Started.Target.Owner() != vmid || !o.State.InFlight() && o.Since.Before(since)
 	}), err
 }
 
@@ -298,19 +329,20 @@ func policy() gate.PolicyDocument {
 type fakeHost struct {
 	*hosttest.Host
 
-	bin        *fakeBin // optional
-	fences     bool     // fences are on record
-	tasks      tasks
-	backups    backups
-	mu         sync.Mutex // guards what follows
-	pool       string     // of all guests
-	plan       op.Plan
-	away       error         // of every call
-	failedWith op.Effect     // of a destroy; empty if it succeeds
-	timeout    error         // of Observe
-	slow       time.Duration // of FindGuest
-	behind     time.Duration // its clock
-	planned    func()        // runs before the next plan. The request has looked at its guest by then
+	bin            *fakeBin // optional
+	fences         bool     // fences are on record
+	tasks          tasks
+	backups        backups
+	mu             sync.Mutex // guards what follows
+	pool           string     // of all guests
+	plan           op.Plan
+	away           error         // of every call
+	failedWith     op.Effect     // of a destroy; empty if it succeeds
+	timeout        error         // of Observe
+	slow           time.Duration // of FindGuest
+	behind         time.Duration // its clock
+	reads, surveys int
+	planned        func() // runs before the next plan. The request has looked at its guest by then
 }
 
 func newFakeHost() *fakeHost {
@@ -409,6 +441,32 @@ func (h *fakeHost) FindGuest(ctx context.Context, vmid int) (op.Target, bool, er
 	return op.Target{Node: g.Node, Guest: &op.Guest{Type: g.Type, VMID: vmid}}, g.Found, h.away
 }
 
+func (h *fakeHost) ReadGuest(_ context.Context, t op.Target) (op.Observed, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.reads++
+	seen := fingerprinted(h.See(t.Guest.VMID))
+	seen.Disks = nil
+	return seen, h.away
+}
+
+// fingerprinted adds the fingerprint to a guest. Tests change its other options by setting the fingerprint.
+func fingerprinted(g op.Observed) op.Observed {
+	if g.Found {
+		g.Config.Fingerprint = op.DigestOf(fmt.Append(nil, g.Name, g.SMBIOSUUID, g.VMGenID, g.MACs, g.Volumes, g.Config.Fingerprint)).String()
+	}
+	return g
+}
+
+func (h *fakeHost) FollowStarts(context.Context) (map[int]time.Time, error) {
+	h.tasks.mu.Lock()
+	defer h.tasks.mu.Unlock()
+	if h.tasks.slow {
+		return nil, context.DeadlineExceeded
+	}
+	return maps.Clone(h.tasks.starts), nil
+}
+
 func (h *fakeHost) Facts(ctx context.Context, t op.Target) (op.Facts, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -443,7 +501,9 @@ func (h *fakeHost) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	if h.timeout != nil {
 		return op.Observed{}, h.timeout
 	}
+	h.surveys++
 	seen, err := h.Host.Observe(ctx, a)
+	seen = fingerprinted(seen)
 	if digest, digestErr := p.Digest(); digestErr == nil {
 		seen.Plan = digest.String()
 	}

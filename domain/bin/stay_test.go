@@ -16,7 +16,7 @@ const setAside = op.Nonce("1f2e3d4c5b6a79880716253443526170")
 func TestMarkingAGuestAgainDoesNotProlongItsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := storetest.NewMemory("3f9c2ab41d6e4a70")
-		if r, err := bin.Load(t.Context(), store, setAside); r.SetAside != nil || err != nil {
+		if r, err := bin.LoadStay(t.Context(), store, setAside); r.SetAside != nil || err != nil {
 			t.Fatalf("before: got %v, %v", r, err)
 		}
 		first := time.Now().UTC()
@@ -26,22 +26,6 @@ func TestMarkingAGuestAgainDoesNotProlongItsWait(t *testing.T) {
 				t.Errorf("got %v, %v; want the record of %s", r, err, first)
 			}
 			time.Sleep(time.Hour) // of the bubble's clock
-		}
-		for range 2 {
-			if r, err := bin.Confirm(t.Context(), store, clocktest.Clock{}, &bin.StayedOff{SetAside: setAside, At: time.Now().UTC()}); err != nil || !r.OffAt.Equal(time.Now()) || !r.SetAside.At.Equal(first) {
-				t.Errorf("got %v, %v; want it off until now", r, err)
-			}
-		}
-	})
-}
-
-// A guest that waits outside the recycle bin was never put there.
-func TestGuestCanStayOffElsewhere(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := storetest.NewMemory("3f9c2ab41d6e4a70")
-		r, err := bin.Confirm(t.Context(), store, clocktest.Clock{}, &bin.StayedOff{SetAside: setAside, At: time.Now().UTC()})
-		if err != nil || r.SetAside != nil || r.MayHaveRun(time.Now()) || !r.MayHaveRun(time.Now().Add(time.Hour)) {
-			t.Errorf("got %v, %v; want it off until now", r, err)
 		}
 	})
 }
