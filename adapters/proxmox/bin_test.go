@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"regexp"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -109,7 +109,6 @@ func config(r *proxmoxtest.Rig, kind pvesim.Kind) map[string]string {
 	r.T.Helper()
 	values := rawConfig(r, kind)
 	delete(values, "digest")
-	values["description"] = strings.TrimRight(regexp.MustCompile(`Kept by writ \(.*`).ReplaceAllString(values["description"], ""), "\n")
 	for name, value := range values {
 		if value == "0" || value == "" {
 			delete(values, name)
@@ -118,32 +117,56 @@ func config(r *proxmoxtest.Rig, kind pvesim.Kind) map[string]string {
 	return values
 }
 
+func readGuest(r *proxmoxtest.Rig, kind pvesim.Kind) op.Observed {
+	r.T.Helper()
+	seen, err := r.Host.ReadGuest(r.T.Context(), proxmoxtest.Target(op.GuestType(kind), 107))
+	if err != nil {
+		r.T.Fatal(err)
+	}
+	return seen
+}
+
 func TestRecycleBinKeepsGuestsAsTheyWere(t *testing.T) {
 	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
 		for name, options := range map[string]map[string]string{
 			"plain": {}, "started at boot": {"onboot": "1"}, "with notes": {"description": "# of team web\n\n100 % theirs", "onboot": "0"},
+			"with JSON": {"description": `{"owner": "web"}`}, "with blanks at the end": {"description": "\n a \r\n "},
+			"with long notes": {"description": strings.Repeat("备", 5000)}, "with full notes": {"description": strings.Repeat("x", 8192)},
 			"with an identity": {"description": "writ-id:" + strings.Repeat("0a", 16)},
 		} {
 			t.Run(string(kind)+" "+name, func(t *testing.T) {
 				r := newBinRig(t)
 				r.Guest(kind)
+				if kind == pvesim.QEMU { // which loses white space at the end
+					options["description"] = strings.TrimRight(options["description"], " \r\n")
+				}
 				r.Sim.EditGuest(107, options)
-				before, target := config(r, kind), proxmoxtest.Target(op.GuestType(kind), 107)
+				before := config(r, kind)
+				first := readGuest(r, kind)
 				o := do(r, op.GuestSetAside, kind, op.Params{})
 				if strings.Contains(o.l.Request.Query, "theirs") {
 					t.Errorf("the record has the guest's notes: %s", o.l.Request.Query)
 				}
-				seen, err := r.Host.ReadGuest(t.Context(), target)
-				inBin := config(r, kind)
-				if err != nil || !seen.Protection || seen.InBin != string(setAside[:8]) || inBin["onboot"] != "" || strings.Count(inBin["description"], "recycle bin") != 1 {
-					t.Errorf("in the bin: got %v, %v", inBin, err)
+				seen, inBin, lines := readGuest(r, kind), config(r, kind), 1
+				if name == "with full notes" {
+					lines = 0
 				}
-				if kind == pvesim.LXC && seen.WritID == "" {
+				if !seen.Protection || inBin["onboot"] != "" || strings.Count(inBin["description"], "recycle bin ("+string(setAside[:8])) != lines {
+					t.Errorf("in the bin: got %v", inBin)
+				}
+				if kind == pvesim.LXC && lines == 1 && seen.WritID == "" {
 					t.Error("nothing distinguishes the container from a later one")
+				}
+				want := op.ConfigSeen{Fingerprint: first.Config.Fingerprint, StartedAtBoot: first.Config.Autostart, NotesFull: lines == 0, NotBackedUp: first.Config.NotBackedUp}
+				if !reflect.DeepEqual(seen.Config, want) || first.Config.Autostart != (options["onboot"] == "1") {
+					t.Errorf("in the bin: got %+v after %+v, want %+v", seen.Config, first.Config, want)
 				}
 				do(r, op.GuestKeep, kind, op.Params{})
 				if now := config(r, kind); !maps.Equal(now, before) {
 					t.Errorf("kept: got %v, want %v", now, before)
+				}
+				if now := readGuest(r, kind); now.Digest != first.Digest || !reflect.DeepEqual(now.Config, first.Config) {
+					t.Errorf("kept: got %+v, want %+v", now, first)
 				}
 			})
 		}
@@ -169,51 +192,53 @@ func TestRecycleBinTouchesOnlyItsGuest(t *testing.T) {
 	if err := o.launch(); !host.IsDefinite(err) || config(r, pvesim.QEMU)["protection"] != "" {
 		t.Errorf("got %v and %v, want the guest left alone", err, config(r, pvesim.QEMU))
 	}
-	r.Sim.EditGuest(107, map[string]string{"description": strings.Repeat("x", 7000)})
-	if err := order(r, op.GuestSetAside, pvesim.QEMU, op.Params{}).launch(); !host.IsDefinite(err) || !strings.Contains(err.Error(), "shorten them") {
-		t.Errorf("got %v, want advice about its notes", err)
-	}
 }
 
 // The answer gets lost, and the host may have carried out the request or not. Afterwards a late copy changes nothing.
 func TestLostAnswerAboutRecycleBin(t *testing.T) {
 	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
-		for _, class := range []op.Class{op.GuestSetAside, op.GuestKeep} {
-			for _, after := range []bool{false, true} {
-				t.Run(fmt.Sprintf("%s of %s, carried out: %t", class, kind, after), func(t *testing.T) {
-					r := newBinRig(t)
-					r.Guest(kind)
-					if class == op.GuestKeep {
-						do(r, op.GuestSetAside, kind, op.Params{})
+		lostAnswers(t, kind, "")
+		t.Run("full notes", func(t *testing.T) { lostAnswers(t, kind, fullNotes) })
+	}
+}
+
+func lostAnswers(t *testing.T, kind pvesim.Kind, notes string) {
+	for _, class := range []op.Class{op.GuestSetAside, op.GuestKeep} {
+		for _, after := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s of %s, carried out: %t", class, kind, after), func(t *testing.T) {
+				r := newBinRig(t)
+				r.Guest(kind)
+				r.Sim.EditGuest(107, map[string]string{"description": notes})
+				if class == op.GuestKeep {
+					do(r, op.GuestSetAside, kind, op.Params{})
+				}
+				path := fmt.Sprintf("/nodes/pve1/%s/107/config", kind)
+				r.Fault(fault.Fault{Kind: fault.Cut, Method: "PUT", Path: path, After: after})
+				o := order(r, class, kind, op.Params{})
+				if err := o.launch(); err == nil || host.IsDefinite(err) {
+					t.Fatalf("got %v, want an unknown outcome", err)
+				}
+				want := map[bool]op.Effect{false: op.EffectNone, true: op.EffectDone}[after]
+				if got := o.effect(); got != want {
+					t.Errorf("got effect %s, want %s", got, want)
+				}
+				if !after {
+					f, err := o.x.Fence(t.Context(), o.l, nil)
+					if err != nil || !f.Confirmed || f.Protection != nil || f.Digest == o.l.Observed.Digest {
+						t.Fatalf("fence: got %+v, %v", f, err)
 					}
-					path := fmt.Sprintf("/nodes/pve1/%s/107/config", kind)
-					r.Fault(fault.Fault{Kind: fault.Cut, Method: "PUT", Path: path, After: after})
-					o := order(r, class, kind, op.Params{})
-					if err := o.launch(); err == nil || host.IsDefinite(err) {
-						t.Fatalf("got %v, want an unknown outcome", err)
+					o.l.Observed.Digest = f.Digest
+					if got := o.effect(); got != op.EffectNone {
+						t.Errorf("behind the fence: got effect %s", got)
 					}
-					want := map[bool]op.Effect{false: op.EffectNone, true: op.EffectDone}[after]
-					if got := o.effect(); got != want {
-						t.Errorf("got effect %s, want %s", got, want)
-					}
-					if !after {
-						f, err := o.x.Fence(t.Context(), o.l, nil)
-						if err != nil || !f.Confirmed || f.Protection != nil || f.Digest == o.l.Observed.Digest {
-							t.Fatalf("fence: got %+v, %v", f, err)
-						}
-						o.l.Observed.Digest = f.Digest
-						if got := o.effect(); got != op.EffectNone {
-							t.Errorf("behind the fence: got effect %s", got)
-						}
-					}
-					late := order(r, class, kind, op.Params{})
-					late.a.Intent.Params.Digest, late.l.Request, late.l.Observed = o.a.Intent.Params.Digest, o.l.Request, o.l.Observed
-					before := rawConfig(r, kind)
-					if err := late.launch(); err == nil || !maps.Equal(rawConfig(r, kind), before) {
-						t.Errorf("a late copy: got %v and %v, want %v", err, rawConfig(r, kind), before)
-					}
-				})
-			}
+				}
+				late := order(r, class, kind, op.Params{})
+				late.a.Intent.Params.Digest, late.l.Request, late.l.Observed = o.a.Intent.Params.Digest, o.l.Request, o.l.Observed
+				before := rawConfig(r, kind)
+				if err := late.launch(); err == nil || !maps.Equal(rawConfig(r, kind), before) {
+					t.Errorf("a late copy: got %v and %v, want %v", err, rawConfig(r, kind), before)
+				}
+			})
 		}
 	}
 }
@@ -359,26 +384,6 @@ func TestRolledBackGuestCountsAsReplaced(t *testing.T) {
 	}
 }
 
-// A late copy of a write names the digest from before. So no configuration may come back.
-func TestKeptGuestNeverLooksAsBefore(t *testing.T) {
-	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
-		r := newBinRig(t)
-		r.Guest(kind)
-		seen := map[string]bool{rawConfig(r, kind)["digest"]: true}
-		for stay := range 4 {
-			p := op.Params{SetAside: fmt.Sprintf("%08x", stay) + string(setAside[8:])}
-			for _, class := range []op.Class{op.GuestSetAside, op.GuestKeep} {
-				do(r, class, kind, p)
-				if now := rawConfig(r, kind)["digest"]; seen[now] {
-					t.Errorf("%s, stay %d: after %s the configuration is as it was before", kind, stay, class)
-				} else {
-					seen[now] = true
-				}
-			}
-		}
-	}
-}
-
 // People remove the protection of a guest in the recycle bin, and request its destruction again.
 func TestAutostartOutlastsSecondStay(t *testing.T) {
 	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
@@ -419,22 +424,5 @@ func TestStartRightBeforeDestroyCounts(t *testing.T) {
 	}
 	if now := rawConfig(r, pvesim.QEMU); !maps.Equal(now, before) {
 		t.Errorf("got %v, want it as it was in the bin: %v", now, before)
-	}
-}
-
-// People who don't know writ want to keep the guest, and find it protected already.
-func TestGuestWithoutItsMarkIsNotDestroyed(t *testing.T) {
-	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
-		r := newBinRig(t)
-		r.Guest(kind)
-		do(r, op.GuestSetAside, kind, op.Params{})
-		r.Sim.EditGuest(107, map[string]string{"description": "still needed!"})
-		before := rawConfig(r, kind)
-		if _, _, err := launch(r, kind); !host.IsDefinite(err) || !strings.Contains(err.Error(), "people may want it") {
-			t.Errorf("%s: got %v", kind, err)
-		}
-		if now := rawConfig(r, kind); !maps.Equal(now, before) {
-			t.Errorf("%s: got %v, want it left alone: %v", kind, now, before)
-		}
 	}
 }

@@ -70,8 +70,8 @@ func (h *Host) mark(ctx context.Context, config inventory.GuestConfig, g op.Gues
 	id := hex.EncodeToString(bits[:])
 	marked := inventory.AddLine(description, "writ-id:"+id)
 	query := url.Values{"description": {marked}, "digest": {config.Seen.Digest}}
-	if n := len(query.Encode()); n > api.MaxQuery {
-		return "", fmt.Errorf("its description is too long to be written together with a mark (%d bytes in a request, %d fit): shorten it, or add the line writ-id:%s by hand", n, api.MaxQuery, id)
+	if !inventory.NotesFit(marked) {
+		return "", fmt.Errorf("its description has no room for a mark (the host accepts %d characters): shorten it", inventory.MaxNotes)
 	}
 	node := config.Seen.Node
 	m := api.Mutation{

@@ -47,7 +47,7 @@ func TestEnrolRefuses(t *testing.T) {
 	}{
 		"half a mark":                {"writ-id:0a0b", true, "reads like a mark and is none"},
 		"two marks":                  {"writ-id:" + strings.Repeat("0a", 16) + "\nwrit-id:" + strings.Repeat("0b", 16), true, "reads like a mark"},
-		"a description without room": {strings.Repeat("x", 7000), true, "too long"},
+		"a description without room": {strings.Repeat("x", 8190), true, "no room"},
 		"a token without the right":  {"", false, "VM.Config.Options"},
 	} {
 		t.Run(name, func(t *testing.T) {

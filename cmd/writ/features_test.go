@@ -97,6 +97,7 @@ func TestNewMembersHaveFeatures(t *testing.T) {
 		"document.params.set_aside":                  "no document has it",
 		"document.params.digest":                     "as above",
 		"document.params.day":                        "as above",
+		"document.params.autostart":                  "as above",
 		"document.params.leave_protected":            "as above",
 	}
 	for _, member := range slices.Sorted(maps.Keys(now)) {
@@ -165,7 +166,7 @@ func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 			t.Errorf("%s: the second release wrote it, and it can't be read any more", member)
 		}
 	}
-	for _, name := range []string{"set_aside", "digest", "day", "leave_protected"} { // programs can't order classes with these
+	for _, name := range []string{"set_aside", "digest", "day", "leave_protected", "autostart"} { // programs can't order classes with these
 		delete(now, "ClientOrdered.intent.params."+name)
 		delete(now, "ClientRefused.intent.params."+name)
 	}

@@ -3,35 +3,35 @@ package class
 var binClasses = []*Description{&guestSetAside, &guestKeep}
 
 // guestSetAside puts a stopped guest into the recycle bin: it is protected, doesn't start with its node, and a line in its
-// notes says why. The digest binds the write to the present configuration. So it can't take effect twice, or after another
-// change.
+// notes says why, if they have room. The digest binds the write to the present configuration.
 var guestSetAside = Description{
 	Name:      "guest-set-aside",
 	Since:     "0.1.0",
 	Benign:    true,
 	OrderedBy: "writ request",
 	Requests: configure(Request{
-		Must: map[string]string{"digest": "{digest}", "protection": "1", "onboot": "0", "description": "{set_aside}"},
+		Must: map[string]string{"digest": "{digest}", "protection": "1"},
+		May:  map[string]string{"onboot": "0", "description": "{set_aside}"},
 	}),
 	Params:        []Param{{Name: "set_aside", Required: true}, {Name: "digest", Required: true}, {Name: "day", Required: true}},
-	Needs:         []Condition{AsOrdered, Unprotected, Unlocked, Stopped, OutsideHA},
+	Needs:         []Condition{AsOrdered, Unprotected, Unlocked, Stopped, OutsideHA, NothingPending},
 	ChangesConfig: true,
 	Rights:        []Right{{Privilege: "VM.Config.Options", On: OnGuest}},
 	Order:         "Into the recycle bin", Outcome: "into the recycle bin",
 }
 
-// guestKeep takes a guest out of the recycle bin.
+// guestKeep takes a guest out of the recycle bin, and restores its notes and autostart.
 var guestKeep = Description{
 	Name:      "guest-keep",
 	Since:     "0.1.0",
 	Benign:    true,
 	OrderedBy: "writ keep",
 	Requests: configure(Request{
-		Must: map[string]string{"digest": "{digest}", "description": "{set_aside}"},
-		May:  map[string]string{"delete": "protection", "onboot": "1"},
+		Must: map[string]string{"digest": "{digest}"},
+		May:  map[string]string{"delete": "protection", "onboot": "1", "description": "{set_aside}"},
 	}),
 	Params:        []Param{{Name: "set_aside", Required: true}, {Name: "digest", Required: true}, {Name: "leave_protected"}, {Name: "autostart"}},
-	Needs:         []Condition{AsOrdered, Unlocked},
+	Needs:         []Condition{AsOrdered, Unlocked, NothingPending},
 	ChangesConfig: true,
 	Rights:        []Right{{Privilege: "VM.Config.Options", On: OnGuest}},
 	Order:         "Keep", Outcome: "kept",

@@ -24,7 +24,8 @@ const (
 	DisksInPlace        // the node has its disks, and no other node has volumes with the same names
 	DisksComplete       // no disk is missing
 	SnapshotNameFree
-	AsOrdered // its configuration is still the one that the order names by digest
+	AsOrdered      // its configuration is still the one that the order names by digest
+	NothingPending // any write to the configuration of a stopped virtual machine applies its pending changes
 )
 
 // The conditions on volumes, pools and disks.

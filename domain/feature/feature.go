@@ -141,7 +141,7 @@ var features = append([]Feature{
 		member(request.TypeMade, "by_agent"), member(request.TypeMade, "call_sha256"),
 	}},
 	{"recycle-bin", "0.1.0", "a policy with undo, or an op on a guest in the recycle bin", slices.Concat(
-		parameter("set_aside"), parameter("digest"), parameter("day"), parameter("leave_protected"), []mark{
+		parameter("set_aside"), parameter("digest"), parameter("day"), parameter("leave_protected"), parameter("autostart"), []mark{
 			member(gate.TypeLoaded, "policy.roles.*.allow.*.undo"), member(gate.TypeLoaded, "policy.roles.*.allow.*.backup"),
 			member(op.TypeStarted, "facts.backup"), member(op.TypeLaunching, "facts.backup"),
 			inEnvelope(func(u *signedop.Unverified) bool { return u.UnverifiedDocument().SetAside != "" }),

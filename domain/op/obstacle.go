@@ -12,6 +12,7 @@ const (
 	FieldProtection = "protection" // of the guest
 	FieldExpect     = "expect"     // what the signers expect; its members are named like expect.name
 	FieldLock       = "lock"       // of the guest
+	FieldPending    = "pending"    // changes of a stopped virtual machine
 	FieldClones     = "clones"     // of the guest's disks
 	FieldUsers      = "users"      // other guests that use the guest's disks
 )
@@ -28,4 +29,10 @@ func ObstacleOn(fields ...string) func(obstacle string) bool {
 		wrong, _, _ := strings.Cut(obstacle, ": ")
 		return slices.ContainsFunc(fields, func(f string) bool { return wrong == f || strings.HasPrefix(wrong, f+".") })
 	}
+}
+
+// PendingAdvice says what to do about the pending changes of a stopped virtual machine.
+func PendingAdvice(node string, vmid int, options []string) string {
+	return fmt.Sprintf("the virtual machine has pending changes (%s), which any write to its configuration would apply; "+
+		"start and stop it to apply them, or discard them with qm set %d --revert %s on node %s", strings.Join(options, ", "), vmid, strings.Join(options, ","), node)
 }

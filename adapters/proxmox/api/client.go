@@ -158,8 +158,8 @@ func (c *Client) GetAs(ctx context.Context, at Endpoint, path string, as *Creden
 func (c *Client) Send(ctx context.Context, at Endpoint, m Mutation, as *Credential, timeout time.Duration) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	req := m.Request
-	x := &call{host: at.URL.Host, as: as, want: req, change: &m}
+	req, form := m.onWire()
+	x := &call{host: at.URL.Host, as: as, want: req, change: &m, form: form}
 	target := req.Path
 	if req.Query != "" {
 		target += "?" + req.Query

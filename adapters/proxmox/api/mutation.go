@@ -32,11 +32,8 @@ const (
 	Unprotect                           // the guest, as a fence had protected it
 	RemoveToken                         // the tombstone of an attempt that can't be repeated
 	Mark                                // the guest, in its description
-	Outdate                             // the digest of the guest's configuration, by a line in its description
+	Outdate                             // the digest of the guest's configuration, by a change without effect
 )
-
-// MaxQuery limits the query of a mutation, as the host accepts 8 KiB of header (pve-http-server AnyEvent.pm).
-const MaxQuery = 6000
 
 // Scope is what an attempt is about. A mutation may name nothing else.
 type Scope struct {
@@ -129,11 +126,35 @@ func (m Mutation) Check() error {
 	case Protect:
 		return m.is(http.MethodPut, path+"/config", Params{"digest": DigestForm, "protection": Exactly("1")}, nil)
 	case Outdate:
-		return m.is(http.MethodPut, path+"/config", Params{"digest": DigestForm, "description": keptForm}, nil)
+		return m.outdates(path)
 	case Unprotect:
 		return m.liftsOwn(path)
 	}
 	return fmt.Errorf("kind %d is none", m.Kind)
+}
+
+// outdates allows a line in the notes, or another spelling of autostart that is off.
+func (m Mutation) outdates(path string) error {
+	for name, form := range (Params{"description": keptForm, "onboot": Exactly("0"), "delete": Exactly("onboot")}) {
+		if m.is(http.MethodPut, path+"/config", Params{"digest": DigestForm, name: form}, nil) == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s %s does more than change the digest of %s", Clip(m.Request.Method), Clip(m.Request.Path), path)
+}
+
+// onWire returns the request and its body as they are sent. A guest's notes go into the body: the host accepts only 8 KiB of
+// header, and logs the query.
+func (m Mutation) onWire() (op.Request, url.Values) {
+	r := m.Request
+	query, err := url.ParseQuery(r.Query)
+	if err != nil || r.Method != http.MethodPut || !query.Has("description") {
+		return r, m.Body
+	}
+	body := url.Values{"description": query["description"]}
+	query.Del("description")
+	r.Query = query.Encode()
+	return r, body
 }
 
 // liftsOwn allows removing a protection only from the exact configuration that a fence has left.

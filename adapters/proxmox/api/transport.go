@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -77,6 +78,7 @@ type call struct {
 	want op.Request // for reads only the method is set
 	// change is nil for reads.
 	change *Mutation
+	form   url.Values // its body; nil if there is none
 
 	used atomic.Bool
 	// connected is set after the TLS handshake. Before that, no byte of the request can have been sent.
@@ -144,8 +146,8 @@ func (c *guardedTransport) send(req *http.Request) (*http.Response, error) {
 	// Request.isReplayable).
 	out.GetBody = nil
 	x.as.setOn(out.Header)
-	if x.change != nil && x.change.Body != nil {
-		form := x.change.Body.Encode()
+	if x.form != nil {
+		form := x.form.Encode()
 		out.Body, out.ContentLength = io.NopCloser(strings.NewReader(form)), int64(len(form))
 		out.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}

@@ -92,10 +92,11 @@ func valueForm(value string, known map[string]string) *regexp.Regexp {
 			return numberForm
 		}
 	}
-	return map[string]*regexp.Regexp{"storage": inventory.StorageForm, "snapshot": snapshotForm, "set_aside": inventory.NotesForm}[name]
+	return map[string]*regexp.Regexp{"storage": inventory.StorageForm, "snapshot": snapshotForm, "set_aside": notesForm}[name]
 }
 
 var (
+	notesForm    = regexp.MustCompile(`(?s).*`) // a guest's own notes, with or without writ's line
 	numberForm   = regexp.MustCompile(`^[1-9][0-9]{0,5}$`)
 	snapshotForm = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]{1,39}$`)
 )

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/adapters/proxmox/tokens"
 	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // Limits of the search for tasks.
@@ -151,8 +152,20 @@ func addTasks(s *host.TaskSearch, upids ...string) {
 	}
 }
 
-// Configure changes a guest's configuration as the service user, or with the API token if there is none.
+// ErrPending means that a write was not sent, because it would have applied changes that writ was not ordered to make.
+var ErrPending = errors.New("the configuration was left alone")
+
+// Configure changes a guest's configuration as the service user, or with the API token if there is none. The host can report an
+// error after it has written: see inventory.MayHaveWritten.
 func (h *TaskFinder) Configure(ctx context.Context, m api.Mutation) error {
+	switch pending, err := h.PendingChanges(ctx, m.Scope.Node, m.Scope.Guest); {
+	case inventory.IsNoGuest(err, m.Scope.Node, m.Scope.Guest):
+		return err
+	case err != nil:
+		return api.NotSent(m, fmt.Errorf("look for pending changes: %w", err))
+	case len(pending) > 0:
+		return fmt.Errorf("%w: %s", ErrPending, op.PendingAdvice(m.Scope.Node, m.Scope.Guest.VMID, pending))
+	}
 	at := h.At(m.Scope.Node)
 	if h.Service != nil {
 		_, err := h.Service.SendAsUser(ctx, at, m)

@@ -2,10 +2,12 @@ package classes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"regexp"
+	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/attempt"
@@ -21,37 +23,59 @@ import (
 // notes may hold secrets, so the announced request has only the line that is added. The notes are read right before the
 // request is sent, from the configuration with that digest.
 //
-// Every such write leaves a line that no other one leaves, so the guest never has the same digest again, and a late copy
-// of the request fails.
+// A kept guest gets its old digest back, so a late copy of the first write can mark it again. That takes no data, and the desk
+// looks at kept guests once more.
 func binDrivers() []*Driver {
 	return []*Driver{
-		binDriver(op.GuestSetAside, func(p op.Params, g op.Guest) url.Values {
-			return url.Values{"protection": {"1"}, "onboot": {"0"}, "description": {inventory.BinLine(p.SetAside, g, p.Day)}}
+		binDriver(op.GuestSetAside, func(p op.Params, g op.Guest, config op.ConfigSeen) url.Values {
+			query := url.Values{"protection": {"1"}}
+			if config.Autostart {
+				query.Set("onboot", "0")
+			}
+			if !config.NotesFull {
+				query.Set("description", inventory.BinLine(p.SetAside, g, p.Day))
+			}
+			return query
 		}),
-		binDriver(op.GuestKeep, func(p op.Params, _ op.Guest) url.Values {
-			query := url.Values{"description": {inventory.KeptLine(p.SetAside)}}
+		binDriver(op.GuestKeep, func(p op.Params, _ op.Guest, config op.ConfigSeen) url.Values {
+			query := make(url.Values)
 			if p.LeaveProtected == nil || !*p.LeaveProtected {
 				query.Set("delete", "protection")
+			}
+			if config.StartedAtBoot || p.Autostart != nil && *p.Autostart {
+				query.Set("onboot", "1")
 			}
 			return query
 		}),
 	}
 }
 
-func binDriver(class op.Class, changes func(op.Params, op.Guest) url.Values) *Driver {
+func binDriver(class op.Class, changes func(op.Params, op.Guest, op.ConfigSeen) url.Values) *Driver {
 	return &Driver{
 		Class:   class,
-		Observe: observeGuest,
+		Observe: observePending,
 		Compose: func(in op.Intent, seen op.Observed) op.Request {
-			query := changes(in.Params, *in.Target.Guest)
+			query := changes(in.Params, *in.Target.Guest, seen.Config)
 			query.Set("digest", in.Params.Digest)
 			return op.Request{Method: http.MethodPut, Path: api.GuestPath(seen.Node, *in.Target.Guest) + "/config", Query: query.Encode()}
 		},
 		Complete: addNotes,
 		Refusals: beforeConfigWrite,
 		Recheck:  sameConfig,
-		Probe:    probeNotes,
+		Probe:    probeMarks,
 	}
+}
+
+// observePending is observeGuest with the changes that a write would apply.
+func observePending(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
+	seen, err := observeGuest(ctx, h, a)
+	if err != nil || !seen.Found {
+		return seen, err
+	}
+	if seen.Config.Pending, err = h.PendingChanges(ctx, seen.Node, *a.Intent.Target.Guest); err != nil {
+		return op.Observed{}, fmt.Errorf("look for pending changes of %s: %w", a.Intent.Target, err)
+	}
+	return seen, nil
 }
 
 // beforeConfigWrite are the refusals before the host changes a configuration (qemu-server API2/Qemu.pm#update_vm_api,
@@ -69,38 +93,63 @@ func addNotes(ctx context.Context, h *inventory.Cluster, t attempt.Attempt) (op.
 	case config.Seen.Digest != t.Seen.Digest:
 		return op.Request{}, fmt.Errorf("the configuration of %s %d has just changed", t.Guest.Type, t.Guest.VMID)
 	}
-	query, notes := t.Query(), inventory.ReadNotes(config.Option("description"))
-	line := query.Get("description")
-	if t.Class == op.GuestSetAside {
-		line = notes.Remember(line, config.Option("onboot") == "1", config.Seen.WritID)
-	} else if notes.Autostart {
-		query.Set("onboot", "1")
+	// A machine that was running at the last look may have shut itself down since, which leaves the digest alone.
+	switch pending, err := h.PendingChanges(ctx, t.Node, t.Guest); {
+	case err != nil:
+		return op.Request{}, err
+	case len(pending) > 0:
+		return op.Request{}, errors.New(op.PendingAdvice(t.Node, t.Guest.VMID, pending))
 	}
-	query.Set("description", inventory.AddLine(notes.Rest, line))
-	if n := len(query.Encode()); n > api.MaxQuery {
-		return op.Request{}, fmt.Errorf("the notes of %s %d are too long to add a line (%d bytes in a request, %d fit): shorten them", t.Guest.Type, t.Guest.VMID, n, api.MaxQuery)
+	query, now := t.Query(), config.Option("description")
+	notes := inventory.ReadNotes(now)
+	switch {
+	case query.Has("description"):
+		line := notes.Remember(query.Get("description"), config.Seen.Config.Autostart, config.Seen.WritID)
+		query.Set("description", inventory.AddLine(notes.Rest, line))
+	case notes.Rest != now && !notes.Stuck(), len(query) == 1: // the host refuses a write without options
+		query.Set("description", strings.TrimRight(notes.Rest, "\n")) // an empty text removes the notes
 	}
 	r := t.Request
 	r.Query = query.Encode()
 	return r, nil
 }
 
-// probeNotes decides by the line that the write leaves.
-func probeNotes(ctx context.Context, p *probe.Probe) (host.Finding, error) {
+// probeMarks decides by the guest's configuration.
+func probeMarks(ctx context.Context, p *probe.Probe) (host.Finding, error) {
 	if p.SaysDone() {
 		return probe.Finding(op.EffectDone, nil, "the host has confirmed the change"), nil
 	}
-	line := inventory.ReadNotes(p.Attempt.Query().Get("description"))
 	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
 	if err != nil {
 		return host.Finding{}, err
 	}
-	now := inventory.ReadNotes(at.Config.Option("description"))
 	switch {
-	case at.Found && (line.InBin != "" && now.InBin == line.InBin && at.Config.Seen.Protection || line.Kept != "" && now.Kept == line.Kept):
-		return probe.Finding(op.EffectDone, nil, "the guest's notes have the line that this writes"), nil
+	case at.Found && asWritten(p.Attempt, at.Config):
+		return probe.Finding(op.EffectDone, nil, "the guest's configuration is as this write leaves it"), nil
 	case at.Found && at.Config.Seen.Digest == p.Before.Digest:
 		return probe.Finding(op.EffectNone, nil, "the guest's configuration is as it was"), nil
 	}
 	return probe.Finding(op.EffectUnknown, nil, "the guest's configuration was changed by others since, or the guest is gone"), nil
+}
+
+// asWritten reports whether a configuration has what an announced write sets.
+func asWritten(t attempt.Attempt, config inventory.GuestConfig) bool {
+	query, now, before := t.Query(), config.Seen, t.Seen
+	line, notes := inventory.ReadNotes(query.Get("description")), inventory.ReadNotes(config.Option("description"))
+	switch {
+	case line.InBin != "":
+		return notes.InBin == line.InBin && now.Protection
+	case line.Kept != "": // an older version has announced it
+		return notes.Kept == line.Kept
+	}
+	before.WritID = "" // it may have been in the line that this removes
+	switch {
+	case len(inventory.MatchIdentity(before, now).Unequal) > 0,
+		notes.InBin != "" && !notes.Stuck(),
+		query.Has("onboot") && now.Config.Autostart != (query.Get("onboot") == "1"):
+		return false
+	case t.Class == op.GuestSetAside:
+		return now.Protection
+	}
+	return !query.Has("delete") || !now.Protection
 }

@@ -22,28 +22,10 @@ func (h *Launcher) openBin(ctx context.Context, t attempt.Attempt, p *tokenIssue
 	if p == nil {
 		return host.Definite(errors.New("the guest is in the recycle bin, and nothing can hold back a lost request to destroy it without a service user (host.proxmox.user)"))
 	}
-	if err := h.checkMark(ctx, t); err != nil {
-		p.discard(ctx)
-		return host.Definite(err)
-	}
 	if err := fence.OpenBin(ctx, h.TaskFinder, t); err != nil {
 		p.discard(ctx)
 		h.closeBin(ctx, t, p.log) // the write may have taken effect
 		return host.Definite(fmt.Errorf("the protection of the guest in the recycle bin could not be removed: %w", err))
-	}
-	return nil
-}
-
-// checkMark returns an error if the guest's notes no longer say that it is in the recycle bin. People may have removed that line
-// to keep the guest, and rely on its protection. OpenBin only changes the configuration that was announced, so the notes can't
-// change in between.
-func (h *Launcher) checkMark(ctx context.Context, t attempt.Attempt) error {
-	config, err := h.ReadConfig(ctx, t.Node, t.Guest)
-	switch {
-	case err != nil:
-		return fmt.Errorf("read the notes of the guest in the recycle bin: %w", err)
-	case config.Seen.InBin == "" && config.Seen.Digest == t.Seen.Digest:
-		return errors.New("its notes no longer say that it is in the recycle bin, so people may want it. To destroy it, remove its protection, and request this again")
 	}
 	return nil
 }

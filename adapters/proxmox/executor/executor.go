@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"sync"
 	"time"
 
@@ -193,6 +194,16 @@ func (x *executor) send(ctx context.Context, t attempt.Attempt, as *api.Credenti
 	}
 	// From here until the answer is read, the host may have started the task without anyone here knowing.
 	body, err := h.Send(ctx, h.At(t.Node), m, as, h.Timeout)
+	if t.TaskType == "" && inventory.MayHaveWritten(err) {
+		switch f, unread := x.Probe(ctx, announced, "", nil); {
+		case unread == nil && f.Evidence.Effect == op.EffectDone:
+			log.Warn("the host has reported an error after it had written the change", "err", err)
+			err = nil
+		case api.AsStatus(err).Status == http.StatusBadRequest && (unread != nil || f.Evidence.Effect != op.EffectNone):
+			log.Warn("launch failed", "definite", false, "err", err)
+			return "", fmt.Errorf("launch as %s: %v; yet the guest's configuration may have been changed", announced.Credential, err)
+		}
+	}
 	if err != nil {
 		proof, err := verdict(d, t, fmt.Errorf("launch as %s: %w", announced.Credential, err))
 		if p != nil && host.IsDefinite(err) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/attempt"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -28,5 +29,18 @@ const protectAgainTime = 30 * time.Second
 // A copy of this write that arrives later than that leaves the guest unprotected, and it is then kept. It can't lead to a
 // destroy: the attempt's token is void by then.
 func OpenBin(ctx context.Context, h *attempt.TaskFinder, t attempt.Attempt) error {
-	return unprotect(ctx, h, op.Observed{Node: t.Node}, t.Guest, &op.Protection{After: t.Seen.Digest})
+	before, err := h.ReadConfig(ctx, t.Node, t.Guest)
+	if err != nil {
+		return err
+	}
+	err = unprotect(ctx, h, op.Observed{Node: t.Node}, t.Guest, &op.Protection{After: t.Seen.Digest})
+	if !inventory.MayHaveWritten(err) || before.Seen.Digest != t.Seen.Digest {
+		return err
+	}
+	// If the error came before the host compared the digest, only this comparison shows that nothing else has changed.
+	after, unread := h.ReadConfig(ctx, t.Node, t.Guest)
+	if now := after.Seen; unread != nil || now.Protection || now.Lock != "" || now.Config.Fingerprint != before.Seen.Config.Fingerprint {
+		return err
+	}
+	return nil
 }

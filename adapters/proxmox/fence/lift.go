@@ -41,6 +41,9 @@ func Lift(ctx context.Context, h *attempt.TaskFinder, t attempt.Attempt, own *op
 			return host.Lifting{State: host.NotYet, Reason: fmt.Sprintf("the clock of node %s says %s, it is due at %s", now.Node, api.FormatTime(at), api.FormatTime(notBefore))}, nil
 		}
 		err = unprotect(ctx, h, now, t.Guest, own)
+		if errors.Is(err, attempt.ErrPending) {
+			return host.Lifting{State: host.LeftToPeople, Reason: fmt.Sprintf("%v. If it is to go: %s", err, unprotectCommand(now, own))}, nil
+		}
 		written = err == nil
 		if written || inventory.IsConfigConflict(err) || inventory.IsNoGuest(err, now.Node, t.Guest) {
 			continue // read it again

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/attempt"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -42,7 +44,7 @@ func (f *fencing) protect(ctx context.Context) bool {
 		}
 		err := f.setProtection(ctx, now)
 		refused := inventory.IsConfigConflict(err) || inventory.IsNoGuest(err, now.Node, f.attempt.Guest) // it has changed since the read
-		f.written = !refused
+		f.written = !refused && !errors.Is(err, attempt.ErrPending)
 		if err == nil {
 			f.say("protection was set on the guest (protection=1, digest %s before)", now.Digest)
 		}
@@ -84,6 +86,17 @@ func (f *fencing) onlyProtected(config *inventory.GuestConfig) bool {
 	}
 	rest, planned := f.recorded.Planned()
 	return planned && rest == restOf(config) || f.recorded.After == config.Seen.Digest
+}
+
+// stayedInBin reports whether a guest without an identity is the one that OpenBin has unprotected: no task has made another
+// one since. A container has no identity if it has no network, and no room for writ's line.
+func (f *fencing) stayedInBin(ctx context.Context, now op.Observed) bool {
+	before := f.attempt.Seen
+	if !before.Protection || now.Node != before.Node || now.Name != before.Name || !slices.Equal(now.Volumes, before.Volumes) {
+		return false
+	}
+	task, moved, err := f.host.StartedOn(ctx, now.Node, now.VMID, f.attempt.Announced.At)
+	return err == nil && task == "" && !moved
 }
 
 // protectionLine is the configuration key that a fence changes.
@@ -135,7 +148,7 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 	}
 	alike := inventory.MatchIdentity(f.attempt.Seen, now)
 	switch is := alike.Verdict(false); {
-	case is == inventory.SameGuest, is == inventory.Undecided && len(alike.Unequal) == 0 && (now.Digest == f.attempt.Seen.Digest || f.onlyProtected(&where.Config)):
+	case is == inventory.SameGuest, is == inventory.Undecided && len(alike.Unequal) == 0 && (now.Digest == f.attempt.Seen.Digest || f.onlyProtected(&where.Config) || f.stayedInBin(ctx, now)):
 		return where.Config, true
 	case is == inventory.OtherGuest:
 		f.gone = true

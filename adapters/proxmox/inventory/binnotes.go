@@ -3,7 +3,6 @@ package inventory
 import (
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -23,10 +22,6 @@ const (
 	idDigits  = 8
 )
 
-// NotesForm matches notes that end with one of these lines. A request must not write any others.
-var NotesForm = regexp.MustCompile(`(?s)\A(?:.*\n)?(?:In writ's recycle bin \([0-9a-f]{8}\), can be destroyed from [0-9-]{10} on\. To keep it: writ keep --(?:qemu|lxc) \d+\.` +
-	`(?: It started at boot\.| writ-id:[0-9a-f]{32})*|Kept by writ \([0-9a-f]{8}\)\.)\z`)
-
 // BinLine returns the line of a guest in the recycle bin. That of a container ends with a mark by which documents recognise
 // it. Virtual machines have an identity of their own.
 //
@@ -40,8 +35,8 @@ func BinLine(setAside string, g op.Guest, day string) string {
 	return line
 }
 
-// KeptLine returns the line that replaces a BinLine. It makes the configuration differ from every earlier one, so a late copy
-// of an earlier write never matches.
+// KeptLine returns a line that makes the configuration differ from every earlier one, so a late copy of an earlier write never
+// matches. Fences write it, and older versions left it in guests that were kept.
 func KeptLine(id string) string { return fmt.Sprintf("%s%.*s).", keptStart, idDigits, id) }
 
 // GuestNotes are a guest's notes without writ's lines, and what those lines say.
@@ -103,6 +98,16 @@ const (
 
 // Full reports whether the notes have no room for the longest line that a guest can get.
 func (n GuestNotes) Full(g op.Guest) bool {
-	notes := AddLine(n.Rest, BinLine(strings.Repeat("0", 32), g, time.DateOnly)+startedAt)
-	return utf8.RuneCountInString(notes) > MaxNotes || len(url.QueryEscape(notes)) > maxNotesSent
+	return !NotesFit(AddLine(n.Rest, BinLine(strings.Repeat("0", 32), g, time.DateOnly)+startedAt))
+}
+
+// NotesFit reports whether every host accepts these notes.
+func NotesFit(notes string) bool {
+	return utf8.RuneCountInString(notes) <= MaxNotes && len(url.QueryEscape(notes)) <= maxNotesSent
+}
+
+// Stuck reports whether writ's lines can't be removed, because the host would refuse the rest. Only an edit of the file makes
+// notes that long.
+func (n GuestNotes) Stuck() bool {
+	return utf8.RuneCountInString(strings.TrimRight(n.Rest, "\n")) > MaxNotes
 }

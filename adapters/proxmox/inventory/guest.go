@@ -255,3 +255,10 @@ func IsConfigConflict(err error) bool {
 	return e != nil && e.Status == http.StatusInternalServerError &&
 		(strings.HasPrefix(e.Text(), "checksum mismatch") || strings.HasPrefix(e.Text(), "detected modified configuration"))
 }
+
+// MayHaveWritten reports whether the host has answered a write to a configuration with an error that can come after the write:
+// 400 for a pending change that it can't apply, and 500 for a container whose device is missing. The configuration then decides.
+func MayHaveWritten(err error) bool {
+	e := api.AsStatus(err)
+	return e != nil && (e.Status == http.StatusBadRequest || e.Status == http.StatusInternalServerError) && !IsConfigConflict(err)
+}

@@ -1,6 +1,7 @@
 package guest
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -28,23 +29,13 @@ func guestConfig(kind guestcfg.Kind) func(*call) {
 			}
 			return
 		}
-		c.OK(g.show())
-	}
-}
-
-// guestPending lists the config keys, each with the current value and one that waits for a restart. Here changes never
-// wait.
-func guestPending(kind guestcfg.Kind) func(*call) {
-	return func(c *call) {
-		g := c.theGuest(kind)
-		if g == nil {
+		if c.On("current") || len(g.Conf.Pending) == 0 {
+			c.OK(g.show())
 			return
 		}
-		values, rows := g.show(), []map[string]any{}
-		for _, key := range slices.Sorted(maps.Keys(values)) {
-			rows = append(rows, map[string]any{"key": key, "value": values[key]})
-		}
-		c.OK(rows)
+		next := guestcfg.JSONValues(kind, g.Conf.Next())
+		next["digest"] = g.Conf.Digest()
+		c.OK(next)
 	}
 }
 
@@ -77,11 +68,14 @@ func (c *call) underConfigLock(kind guestcfg.Kind, write func() string) {
 		}
 		text := write()
 		l.Release()
-		if text != "" {
+		switch {
+		case len(c.unapplied) > 0:
+			c.FailParams(c.unapplied)
+		case text != "":
 			c.Fail(text)
-			return
+		default:
+			c.OK(nil)
 		}
-		c.OK(nil)
 	})
 }
 
@@ -151,7 +145,14 @@ func (c *call) applyConfig(kind guestcfg.Kind) string {
 	if text := Unwritable(c.Node, kind, g.VMID, c.Node.DaemonPID()); text != "" {
 		return text
 	}
+	reverted := notation.List(c.Params["revert"])
+	if len(set)+len(del)+len(reverted) == 0 {
+		return "no options specified"
+	}
 	wasInBin := g.inBin()
+	for _, k := range slices.Concat(reverted, del, slices.Collect(maps.Keys(set))) {
+		delete(g.Conf.Pending, k)
+	}
 	for _, k := range del {
 		if text := c.deleteKey(g, k); text != "" {
 			return text
@@ -163,6 +164,11 @@ func (c *call) applyConfig(kind guestcfg.Kind) string {
 			return "can't update CT " + strconv.Itoa(g.VMID) + " drive '" + k + "' - protection mode enabled"
 		}
 		switch {
+		case v != "" && g.waits(k, v):
+			g.Conf.Defer(k, guestcfg.Change{Value: c.s.allocated(g.Node, g, v)})
+			continue
+		case k == "description":
+			v = strings.TrimRight(guestcfg.ShownDescription(kind, v), "\n")
 		case guestcfg.DriveKey.MatchString(k):
 			if text := c.s.putDrive(g, k, v); text != "" {
 				return text
@@ -178,12 +184,37 @@ func (c *call) applyConfig(kind guestcfg.Kind) string {
 			delete(g.Conf.Values, k)
 		}
 	}
+	if !g.Running {
+		lacks := func(path, privilege string) string { return c.Rights().All(path, privilege) }
+		c.unapplied = g.applyPending(lacks, func(volid string) { c.s.recordEffectOfCall(c.Auth, effect.VolumeFreed, g, volid) })
+	}
 	c.s.NoteStatus(g)
 	switch {
 	case g.inBin() && !wasInBin:
 		c.s.recordEffectOfCall(c.Auth, effect.GuestSetAside, g, "")
 	case wasInBin && !g.inBin():
 		c.s.recordEffectOfCall(c.Auth, effect.GuestKept, g, "")
+	}
+	// The host reports these after it has written.
+	if len(c.unapplied) > 0 {
+		return "Parameter verification failed."
+	}
+	return g.missingDevice()
+}
+
+// devices are those that every node has.
+var devices = []string{"/dev/null", "/dev/zero", "/dev/fuse", "/dev/kvm", "/dev/net/tun"}
+
+// missingDevice returns the error for a device of a container that its node lacks (pve-container: PVE::LXC#update_lxc_config).
+func (g *Guest) missingDevice() string {
+	for _, k := range slices.Sorted(maps.Keys(g.Conf.Values)) {
+		if m := guestcfg.Numbered.FindStringSubmatch(k); m == nil || m[1] != "dev" {
+			continue
+		}
+		path, _, _ := strings.Cut(g.Conf.Values[k], ",")
+		if path = cmp.Or(guestcfg.Option(g.Conf.Values[k], "path"), path); !slices.Contains(devices, path) {
+			return "Device " + path + " does not exist"
+		}
 	}
 	return ""
 }
@@ -205,11 +236,18 @@ func (c *call) deleteKey(g *Guest, key string) string {
 		return "unable to delete required option '" + key + "'"
 	}
 	if disk && g.Conf.Values["protection"] == "1" {
+		if g.Kind == guestcfg.QEMU && guestcfg.UnusedKey.MatchString(key) {
+			return "can't remove unused disk '" + volid + "' - protection mode enabled"
+		}
 		whose := "drive"
 		if g.Kind == guestcfg.LXC {
 			whose = "CT " + strconv.Itoa(g.VMID) + " drive"
 		}
 		return "can't remove " + whose + " '" + key + "' - protection mode enabled"
+	}
+	if g.waits(key, "") {
+		g.Conf.Defer(key, guestcfg.Change{Force: c.On("force")})
+		return ""
 	}
 	delete(g.Conf.Values, key)
 	switch {

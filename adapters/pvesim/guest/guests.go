@@ -50,6 +50,8 @@ type call struct {
 	*api.Call
 
 	s *Guests
+	// unapplied are the errors of pending changes that a write could not apply, by key.
+	unapplied map[string]string
 }
 
 func (s *Guests) with(f func(*call)) func(*api.Call) {

@@ -125,12 +125,14 @@ func (s *Guests) SpawnStart(n *cluster.Node, kind guestcfg.Kind, vmid int, user 
 
 // StartGuest starts a guest and records the effect.
 func (s *Guests) StartGuest(t *task.Task, g *Guest) {
+	s.applyPendingIn(t, g)
 	g.Start()
 	s.RecordEffect(t, effect.GuestStarted, g, "")
 }
 
 // StopGuest stops a guest and records the effect.
 func (s *Guests) StopGuest(t *task.Task, g *Guest) {
+	s.applyPendingIn(t, g)
 	g.Stop()
 	s.RecordEffect(t, effect.GuestStopped, g, "")
 	s.RestartByHA(g.VMID)

@@ -129,7 +129,7 @@ func (j *snapshotJob) applySnapshot(t *task.Task) string {
 	if id := values["vmgenid"]; id != "" && id != "0" {
 		values["vmgenid"] = j.s.cluster.Random.UUID()
 	}
-	g.Conf.Values = values
+	g.Conf.Values, g.Conf.Pending = values, nil
 	for _, d := range guestcfg.Drives(old) {
 		g.Conf.AddUnused(d.VolID)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/writ-pve/writ/adapters/pvesim/notation"
 )
@@ -51,6 +52,32 @@ func (k Kind) File(node string, vmid int) string {
 type Config struct {
 	Values    map[string]string
 	Snapshots []Snapshot
+	Pending   map[string]Change // by key
+}
+
+// A Change waits for the restart of a machine.
+type Change struct {
+	Value string // empty: the key is deleted
+	Force bool   // with its volume
+}
+
+// Defer makes a change wait, unless it changes nothing.
+func (c *Config) Defer(key string, change Change) {
+	if c.Pending == nil {
+		c.Pending = map[string]Change{}
+	}
+	if c.Pending[key] = change; change.Value == c.Values[key] {
+		delete(c.Pending, key)
+	}
+}
+
+// Next returns the values with the pending changes.
+func (c *Config) Next() map[string]string {
+	next := Config{Values: maps.Clone(c.Values)}
+	for key, change := range c.Pending {
+		next.Set(key, change.Value)
+	}
+	return next.Values
 }
 
 // Snapshot is the section of a snapshot.
@@ -81,6 +108,19 @@ func (sn *Snapshot) Keys() map[string]string {
 func (c *Config) text() string {
 	var b strings.Builder
 	Section(&b, c.Values)
+	if len(c.Pending) > 0 {
+		b.WriteString("\n[PENDING]\n")
+	}
+	for _, key := range slices.Sorted(maps.Keys(c.Pending)) {
+		switch change := c.Pending[key]; {
+		case change.Force:
+			b.WriteString("delete: !" + key + "\n")
+		case change.Value == "":
+			b.WriteString("delete: " + key + "\n")
+		default:
+			b.WriteString(key + ": " + change.Value + "\n")
+		}
+	}
 	snaps := slices.SortedFunc(slices.Values(c.Snapshots), func(x, y Snapshot) int { return strings.Compare(x.Name, y.Name) })
 	for i := range snaps {
 		b.WriteString("\n[" + snaps[i].Name + "]\n")
@@ -91,7 +131,7 @@ func (c *Config) text() string {
 
 // Section writes one section of the file: the description as comments, then the sorted keys.
 func Section(b *strings.Builder, values map[string]string) {
-	if d := values["description"]; d != "" {
+	if d := strings.TrimRight(values["description"], "\n"); d != "" {
 		for line := range strings.SplitSeq(d, "\n") {
 			b.WriteString("#" + notation.Escape(line) + "\n")
 		}
@@ -132,9 +172,13 @@ func JSONValues(kind Kind, values map[string]string) map[string]any {
 	return out
 }
 
-// ShownDescription returns a description as the API shows it. Those of containers end in a newline.
+// ShownDescription returns a description as the API shows it. Those of containers end in a newline, and those of machines
+// never in white space.
 func ShownDescription(kind Kind, text string) string {
-	if kind == LXC && text != "" {
+	if kind == QEMU {
+		return strings.TrimRightFunc(text, unicode.IsSpace)
+	}
+	if text != "" {
 		return strings.TrimRight(text, "\n") + "\n"
 	}
 	return text

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
@@ -80,6 +79,5 @@ func sceneRegret() scene {
 
 // settingsOf returns what the recycle bin changes.
 func settingsOf(g pvesim.Guest) string {
-	notes, _, _ := strings.Cut(g.Description, "\n\nKept by writ (")
-	return fmt.Sprintf("notes %q, start at boot: %t, protected: %t", notes, g.Config["onboot"] == "1", g.Protection)
+	return fmt.Sprintf("notes %q, start at boot: %t, protected: %t", g.Description, g.Config["onboot"] == "1", g.Protection)
 }

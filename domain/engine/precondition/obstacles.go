@@ -27,7 +27,7 @@ func AtAGlance(in op.Intent, seen op.Observed) []string {
 	var why []string
 	for _, c := range in.About().Needs {
 		switch c { //nolint:exhaustive // the others are about disks, snapshots and storages
-		case class.Unprotected, class.Unlocked, class.UnlockedOrAsleep, class.Stopped, class.Running, class.OutsideHA, class.NoTemplateToChange:
+		case class.Unprotected, class.Unlocked, class.UnlockedOrAsleep, class.Stopped, class.Running, class.OutsideHA, class.NoTemplateToChange, class.NothingPending:
 			if text := obstacle(c, in, seen); text != "" {
 				why = append(why, text)
 			}
@@ -91,6 +91,8 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) string {
 		return textIf(seen.Snapshot != nil, "params.snapshot", "the guest has a snapshot %s already; choose another name", in.Params.Snapshot)
 	case class.AsOrdered:
 		return textIf(seen.Digest != in.Params.Digest, "params.digest", "the guest's configuration has changed")
+	case class.NothingPending:
+		return textIf(len(seen.Config.Pending) > 0, op.FieldPending, "%s", op.PendingAdvice(seen.Node, seen.VMID, seen.Config.Pending))
 	case class.HoldsBackup:
 		return textIf(seen.Volume.Content != "backup", "target.volume", "it holds %s, which class %s is not for", seen.Volume.Content, in.Class)
 	case class.HoldsNoBackup:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 type rule struct {
 	call   string            // method and path of its request
 	form   map[string]string // the request's parameters, besides the ordered ones
+	may    map[string]string // parameters that depend on options of the guest that aren't on record
 	task   string            // the type of its task
 	ends   bool              // it leaves nothing by which to recognise the target
 	benign bool              // it takes nothing away, so it may run without a signature
@@ -46,11 +48,13 @@ var onGuests = map[op.Class]rule{
 	op.GuestResume:   {call: "POST {guest}/status/resume", task: "{qm}resume", benign: true, needs: []need{lockedByNoTask, outsideHA, asleep, machine}},
 	op.GuestSetAside: {
 		call: "PUT {guest}/config", benign: true, needs: []need{asOrdered, unprotected, unlocked, stopped, outsideHA},
-		form: map[string]string{"digest": "{digest}", "protection": "1", "onboot": "0", "description": "In writ's recycle bin ({stay}), can be destroyed from {day} on. To keep it: writ keep --{type} {vmid}.{mark}"},
+		form: map[string]string{"digest": "{digest}", "protection": "1"},
+		may:  map[string]string{"onboot": "0", "description": "In writ's recycle bin ({stay}), can be destroyed from {day} on. To keep it: writ keep --{type} {vmid}.{mark}"},
 	},
 	op.GuestKeep: {
 		call: "PUT {guest}/config", benign: true, needs: []need{asOrdered, unlocked},
-		form: map[string]string{"digest": "{digest}", "delete": "protection", "description": "Kept by writ ({stay})."},
+		form: map[string]string{"digest": "{digest}", "delete": "protection"},
+		may:  map[string]string{"onboot": "1", "description": "Kept by writ ({stay})."}, // only older versions write that line
 	},
 	op.BackupCreate: {
 		call: "POST {node}/vzdump", task: "vzdump", benign: true, needs: []need{unlocked},
@@ -136,6 +140,21 @@ func requestOf(in op.Intent, node string) op.Request {
 		}
 	}
 	return op.Request{Method: method, Path: n.Replace(path), Query: form.Encode()}
+}
+
+// withoutOptional returns a query without the parameters that an op's request may have or lack.
+func withoutOptional(query string, in op.Intent, node string) string {
+	may, n := ruleOf(in.Class, in.Target).may, names(in, node)
+	values, err := url.ParseQuery(query)
+	if err != nil || len(may) == 0 {
+		return query
+	}
+	for name, value := range may {
+		if slices.Equal(values[name], []string{n.Replace(value)}) {
+			values.Del(name)
+		}
+	}
+	return values.Encode()
 }
 
 // orderedForm returns the parameters that are sent as ordered.

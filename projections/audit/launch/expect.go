@@ -137,7 +137,7 @@ func RequestMismatch(s *op.Started, l *op.Launching) string {
 		return fmt.Sprintf("a request sent as %s", l.Credential)
 	}
 	want := requestOf(s.Intent, l.Node)
-	if l.Request.Method == want.Method && l.Request.Path == want.Path && sameForm(l.Request.Query, want.Query) {
+	if l.Request.Method == want.Method && l.Request.Path == want.Path && sameForm(withoutOptional(l.Request.Query, s.Intent, l.Node), want.Query) {
 		return ""
 	}
 	return fmt.Sprintf("%s %s, where %s %s was ordered", l.Request.Method, l.Request.URI(), want.Method, want.URI())

@@ -1,0 +1,43 @@
+package inventory
+
+import (
+	"context"
+	"slices"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// PendingChanges returns the options whose changes any write to a guest's configuration would apply, sorted. Only a stopped
+// virtual machine has such changes (qemu-server API2/Qemu.pm#update_vm_api). The digest covers them, so the result holds for a
+// write that names a digest which was read earlier.
+func (h *Cluster) PendingChanges(ctx context.Context, node string, g op.Guest) ([]string, error) {
+	if g.Type != op.QEMU {
+		return nil, nil
+	}
+	var rows []struct {
+		Key     string         `json:"key"`
+		Pending jsontext.Value `json:"pending"`
+		Delete  api.Number     `json:"delete"`
+	}
+	if err := h.ReadNode(ctx, node, pendingPath(Placement{Node: node, Guest: g}), &rows); err != nil {
+		return nil, err
+	}
+	var options []string
+	for _, row := range rows {
+		if len(row.Pending) > 0 || row.Delete != 0 {
+			options = append(options, api.Clip(row.Key))
+		}
+	}
+	if len(options) == 0 {
+		return nil, nil
+	}
+	seen := op.Observed{Node: node}
+	if err := h.ReadStatus(ctx, g, &seen, false); err != nil || seen.Status != "stopped" {
+		return nil, err
+	}
+	slices.Sort(options)
+	return options, nil
+}

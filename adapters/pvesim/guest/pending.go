@@ -1,0 +1,99 @@
+package guest
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/pvesim/effect"
+	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
+	"github.com/writ-pve/writ/adapters/pvesim/task"
+)
+
+// Changes that a running machine can't take wait in its config. Starting or stopping it through the API applies them, and so
+// does any write to its config while it is stopped. A shutdown from inside doesn't. Changes of containers never wait here.
+// (qemu-server: PVE::QemuServer#vmconfig_hotplug_pending, #vmconfig_apply_pending)
+
+var (
+	// fastKeys never wait.
+	fastKeys = []string{"description", "hookscript", "lock", "name", "onboot", "protection", "shares", "startup", "tags"}
+	// coldKeys always wait, as hotplug of memory and CPUs is off by default.
+	coldKeys = []string{"memory", "cores", "sockets", "cpu", "smbios1", "bios", "machine", "scsihw", "vga"}
+)
+
+// waits reports whether a change of a key waits for a restart. The value is empty for a deletion.
+func (g *Guest) waits(key, value string) bool {
+	if g.Kind != guestcfg.QEMU || !g.Running || slices.Contains(fastKeys, key) || guestcfg.UnusedKey.MatchString(key) {
+		return false
+	}
+	now := g.Conf.Values[key]
+	if guestcfg.Option(now, "media") == "cdrom" || guestcfg.Option(value, "media") == "cdrom" {
+		return false
+	}
+	return g.Conf.Values["hotplug"] == "0" || slices.Contains(coldKeys, key) || strings.HasPrefix(key, "ide") || strings.HasPrefix(key, "sata")
+}
+
+// applyPending applies the waiting changes, and returns the errors by key of those that go on waiting. Lacks returns the text for
+// a missing privilege. Freed is called for each deleted volume.
+func (g *Guest) applyPending(lacks func(path, privilege string) string, freed func(volid string)) map[string]string {
+	failed := map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(g.Conf.Pending)) {
+		change := g.Conf.Pending[key]
+		volid, _, _ := strings.Cut(g.Conf.Values[key], ",")
+		own := guestcfg.DriveKey.MatchString(key) && g.s.storages.OwnerOf(g.Node, volid) == g.VMID
+		if own && change.Force {
+			if text := lacks("/vms/"+strconv.Itoa(g.VMID), "VM.Config.Disk"); text != "" {
+				failed[key] = "unable to apply pending change " + key + " : 403 " + strings.TrimSpace(text) + "\n"
+				continue
+			}
+		}
+		g.Conf.Set(key, change.Value)
+		delete(g.Conf.Pending, key)
+		if _, v := g.s.storages.Volume(g.Node, volid); own && change.Force && v != nil && !g.Conf.Refers(volid) {
+			v.Drop()
+			freed(volid)
+		} else if own {
+			g.Conf.AddUnused(volid)
+		}
+	}
+	return failed
+}
+
+// applyPendingIn applies the waiting changes in a task that starts or stops the machine.
+func (s *Guests) applyPendingIn(t *task.Task, g *Guest) {
+	g.applyPending(func(_, _ string) string { return "" }, func(volid string) { s.RecordEffect(t, effect.VolumeFreed, g, volid) })
+}
+
+// guestPending lists the config keys, each with the current value and the change that waits.
+func guestPending(kind guestcfg.Kind) func(*call) {
+	return func(c *call) {
+		g := c.theGuest(kind)
+		if g == nil {
+			return
+		}
+		byKey := map[string]map[string]any{}
+		for key, value := range g.show() {
+			byKey[key] = map[string]any{"key": key, "value": value}
+		}
+		next := guestcfg.JSONValues(kind, g.Conf.Next())
+		for key, change := range g.Conf.Pending {
+			if byKey[key] == nil {
+				byKey[key] = map[string]any{"key": key}
+			}
+			switch {
+			case change.Force:
+				byKey[key]["delete"] = 2
+			case change.Value == "":
+				byKey[key]["delete"] = 1
+			default:
+				byKey[key]["pending"] = next[key]
+			}
+		}
+		rows := []map[string]any{}
+		for _, key := range slices.Sorted(maps.Keys(byKey)) {
+			rows = append(rows, byKey[key])
+		}
+		c.OK(rows)
+	}
+}
