@@ -72,6 +72,14 @@ func (h *Host) Register() host.Register {
 	return h.service
 }
 
+// Entries returns the host's record of orders that were taken back. It is nil with a shared token.
+func (h *Host) Entries() host.Entries {
+	if h.service == nil {
+		return nil
+	}
+	return h.service
+}
+
 // ForeignAttempts is tokens.ServiceUser.ForeignAttempts. It returns nothing with a shared token.
 func (h *Host) ForeignAttempts(ctx context.Context, known func(credential string) bool) ([]string, error) {
 	if h.service == nil {

@@ -3,6 +3,7 @@ package proxmox_test
 import (
 	"maps"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -181,5 +182,25 @@ func TestFenceSparesSuccessorOfContainerWithoutIdentity(t *testing.T) {
 	r.AsRoot("POST", "/nodes/pve1/lxc/107/status/start") // stands for any task that can replace it
 	if f, err := r.Exec.Fence(t.Context(), l, nil); err != nil || f.Confirmed || readGuest(r, pvesim.LXC).Protection {
 		t.Errorf("got %+v, %v; want it left alone", f, err)
+	}
+}
+
+// The machine gets a change that the attempt's token can't apply, and the host answers 400 after it has written.
+func TestWriteThatHostAnswersWith400(t *testing.T) {
+	r := newBinRig(t)
+	r.Guest(pvesim.QEMU)
+	o := order(r, op.GuestSetAside, pvesim.QEMU, op.Params{})
+	r.Sim.EditGuest(107, map[string]string{"hotplug": "0"})
+	r.Sim.PowerGuest(107, true)
+	r.AsRoot("PUT", machinePath+"/config?delete=scsi1&force=1")
+	r.Sim.PowerGuest(107, false)
+	o.l.Request.Query = strings.Replace(o.l.Request.Query, o.l.Observed.Digest, readGuest(r, pvesim.QEMU).Digest, 1)
+	o.l.Observed.Digest = readGuest(r, pvesim.QEMU).Digest
+	r.Fault(fault.Fault{Kind: fault.Answer, Method: "GET", Path: machinePath + "/pending", Status: 200, Body: `{"data":[]}`})
+	if err := o.launch(); err != nil || o.effect() != op.EffectDone {
+		t.Errorf("got %v and %v, want it set aside", err, config(r, pvesim.QEMU))
+	}
+	if !slices.ContainsFunc(r.Sim.Requests(), func(q pvesim.RequestRecord) bool { return q.Method == "PUT" && q.Status == 400 }) {
+		t.Error("the host did not answer 400")
 	}
 }

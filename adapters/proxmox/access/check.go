@@ -202,6 +202,7 @@ func (h *Reader) OwnTokens(ctx context.Context, now time.Time) (alive, spent int
 	for _, t := range list {
 		until := expiry(int64(t.Expire))
 		switch {
+		case api.EntryTokenForm.MatchString(t.Name):
 		case !api.AttemptTokenForm.MatchString(t.Name):
 			others = append(others, h.Service.User+"!"+t.Name)
 		case until == nil || now.Before(*until):

@@ -234,7 +234,7 @@ func (h *Reader) compareAccess(ctx context.Context, a *Access, progress func(str
 	for _, user := range slices.Sorted(maps.Keys(a.Users)) {
 		all := []string{user}
 		for _, name := range slices.Sorted(maps.Keys(a.Users[user].Tokens)) {
-			if !api.AttemptTokenForm.MatchString(name) {
+			if !api.InRegister(name) {
 				all = append(all, user+"!"+name)
 			}
 		}

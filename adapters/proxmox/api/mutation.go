@@ -71,6 +71,13 @@ func (s Scope) TokenPath() string { return TokensPath(s.User) + "/" + s.Token }
 // FullToken returns the token's name with its user.
 func (s Scope) FullToken() string { return s.User + "!" + s.Token }
 
+func (s Scope) isEntry() bool { return s.User != "" && EntryTokenForm.MatchString(s.Token) }
+
+// InRegister reports whether a token's name is that of an attempt or of an entry.
+func InRegister(name string) bool {
+	return AttemptTokenForm.MatchString(name) || EntryTokenForm.MatchString(name)
+}
+
 // RoleFor returns the role that has only this privilege. The configured role is the one for destroying guests.
 func (s Scope) RoleFor(privilege string) string {
 	if privilege == "VM.Allocate" {
@@ -88,6 +95,8 @@ var (
 	anyText     = regexp.MustCompile(`^[ -~]+$`)
 	// AttemptTokenForm matches the name of an attempt's token.
 	AttemptTokenForm = regexp.MustCompile(`^w-[0-9a-f]{40}-[1-9][0-9]{0,8}$`)
+	// EntryTokenForm matches the name of a token that stands for an event in a guest's stream. It never gets rights.
+	EntryTokenForm = regexp.MustCompile(`^k-guest-[1-9][0-9]{2,8}(?:-[0-9a-f]{16})?-r[0-9]{1,19}-[0-9a-f]{16}$`)
 	// keptForm matches a text that ends in the line of a guest that was kept.
 	keptForm = regexp.MustCompile(`(?s)\A.*Kept by writ \([0-9a-f]{8}\)\.\z`)
 	// markForm matches a text that ends in a mark.
@@ -114,12 +123,18 @@ func (m Mutation) Check() error {
 		}
 		return m.is(http.MethodPost, ticketPath, nil, nil)
 	case MakeToken:
+		if s.isEntry() {
+			return m.is(http.MethodPost, s.TokenPath(), Params{"comment": anyText, "expire": Exactly("1"), "privsep": Exactly("1")}, nil)
+		}
 		return m.ofAttempt(http.MethodPost, s.TokenPath(), Params{"comment": anyText, "expire": unixForm, "privsep": Exactly("1")})
 	case GrantRight:
 		return m.grantsNoMore()
 	case ExpireToken:
 		return m.ofAttempt(http.MethodPut, s.TokenPath(), Params{"expire": Exactly("1")})
 	case RemoveToken:
+		if s.isEntry() {
+			return m.is(http.MethodDelete, s.TokenPath(), nil, nil)
+		}
 		return m.ofAttempt(http.MethodDelete, s.TokenPath(), nil)
 	case Mark:
 		return m.is(http.MethodPut, path+"/config", Params{"digest": DigestForm, "description": markForm}, nil)

@@ -20,10 +20,12 @@ import (
 // ledger is older than one that has acted, and nothing may be launched. Call this before the first launch and
 // regularly, as another copy may start later.
 //
+// The result includes Entries, which rollback.Unwitnessed compares with the ledger.
+//
 // An error means that the host couldn't be asked, and proves nothing. The service user must belong to this ledger
 // only.
 func (s *ServiceUser) ForeignAttempts(ctx context.Context, known func(credential string) bool) ([]string, error) {
-	_, list, err := s.attemptTokens(ctx)
+	_, list, err := s.tokensLike(ctx, api.InRegister)
 	if err != nil {
 		return nil, err
 	}
@@ -36,8 +38,8 @@ func (s *ServiceUser) ForeignAttempts(ctx context.Context, known func(credential
 	return foreign, nil
 }
 
-// attemptTokens lists the attempts' tokens as a quorate node has them.
-func (s *ServiceUser) attemptTokens(ctx context.Context) (at api.Endpoint, list []Info, err error) {
+// tokensLike lists the tokens with matching names as a quorate node has them.
+func (s *ServiceUser) tokensLike(ctx context.Context, matches func(name string) bool) (at api.Endpoint, list []Info, err error) {
 	at, _, err = s.QuorateEndpoint(ctx, "")
 	if err == nil {
 		list, err = s.List(ctx, at)
@@ -45,12 +47,12 @@ func (s *ServiceUser) attemptTokens(ctx context.Context) (at api.Endpoint, list 
 	if err != nil {
 		return api.Endpoint{}, nil, fmt.Errorf("list the tokens of attempts: %w", err)
 	}
-	return at, slices.DeleteFunc(list, func(t Info) bool { return !api.AttemptTokenForm.MatchString(t.Name) }), nil
+	return at, slices.DeleteFunc(list, func(t Info) bool { return !matches(t.Name) }), nil
 }
 
 // Kept implements host.Register.
 func (s *ServiceUser) Kept(ctx context.Context) ([]host.KeptCredential, time.Time, error) {
-	at, list, err := s.attemptTokens(ctx)
+	at, list, err := s.tokensLike(ctx, api.AttemptTokenForm.MatchString)
 	if err != nil {
 		return nil, time.Time{}, err
 	}
@@ -102,10 +104,10 @@ func (s *ServiceUser) Retire(ctx context.Context, credential string) error {
 	return nil
 }
 
-// writeAbout returns a node for a write, and refuses tokens that aren't an attempt's.
+// writeAbout returns a node for a write, and refuses tokens that aren't in the register.
 func (s *ServiceUser) writeAbout(ctx context.Context, credential string) (api.Endpoint, api.Scope, error) {
 	user, name, _ := strings.Cut(credential, "!")
-	if user != s.User || !api.AttemptTokenForm.MatchString(name) {
+	if user != s.User || !api.InRegister(name) {
 		return api.Endpoint{}, api.Scope{}, fmt.Errorf("it is not the token of an attempt by %s", s.User)
 	}
 	at, _, err := s.QuorateEndpoint(ctx, "")

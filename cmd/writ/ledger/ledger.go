@@ -169,9 +169,12 @@ func CreateEmbedded(dir, highWater string, id eventstore.LedgerID) error {
 }
 
 // UnknownAttempts returns the attempts that the host remembers and the ledger has never announced.
-// It reads the whole ledger.
+// It adds the entries for events that the ledger lacks. It reads the whole ledger.
 func UnknownAttempts(ctx context.Context, store eventstore.Store, ask func(known func(string) bool) ([]string, error)) ([]string, error) {
 	strangers, err := ask(func(string) bool { return false })
+	if err == nil {
+		strangers, err = rollback.Unwitnessed(ctx, store, strangers)
+	}
 	if err != nil || len(strangers) == 0 {
 		return nil, err
 	}

@@ -20,6 +20,7 @@ func (s *Service) startDesk(ctx context.Context) error {
 	alive := &signOfLife{path: filepath.Join(s.opts.Config.Store.Views, "last-worked")}
 	var err error
 	s.desk, err = request.NewDesk(request.Config{
+		Witness:  s.witness,
 		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: s.policies, Engine: s.engine, Host: s.host,
 		Requests: requests.New(s.requestsView, s.Store), OnGuest: s.opsOnGuest,
 		Guests: func(ctx context.Context) ([]string, error) {

@@ -36,6 +36,9 @@ func (s *Service) rollbackDetection() rollback.Detection {
 // an up-to-date view contains it.
 func (s *Service) foreignAttempts(ctx context.Context) ([]string, error) {
 	at, err := s.host.ForeignAttempts(ctx, func(c string) bool { _, accepted := s.provenance.Accepted[c]; return accepted })
+	if err == nil && len(at) > 0 {
+		at, err = rollback.Unwitnessed(ctx, s.Store, at)
+	}
 	if err != nil || len(at) == 0 {
 		return nil, err
 	}
@@ -61,6 +64,15 @@ func (s *Service) foreignAttempts(ctx context.Context) ([]string, error) {
 			return nil, errors.Join(err, viewReady(s.attemptsView))
 		}
 	}
+}
+
+// witness leaves an entry on the host for an event that took an order back, so that a ledger without it launches nothing.
+func (s *Service) witness(ctx context.Context, stream string, revision uint64) error {
+	register := s.host.Entries()
+	if register == nil {
+		return nil
+	}
+	return rollback.Witness(ctx, s.Store, register, s.provenance.Accepted, stream, revision)
 }
 
 // checkDiskSpace fails if the disk only has room for compactions and the last events of operations.

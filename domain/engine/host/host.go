@@ -161,6 +161,16 @@ type Register interface {
 	Retire(ctx context.Context, credential string) error
 }
 
+// Entries are the host's memory of events that took an order back: one credential without rights for each.
+type Entries interface {
+	// Entries returns the full names of those credentials.
+	Entries(ctx context.Context) ([]string, error)
+	// Enter makes one. It succeeds if the host has it already.
+	Enter(ctx context.Context, name string) error
+	// Forget removes one by its full name. It succeeds if there is none.
+	Forget(ctx context.Context, credential string) error
+}
+
 // A KeptCredential is a credential in the Register.
 type KeptCredential struct {
 	ID      string

@@ -22,3 +22,28 @@ func TestWhatIsOrderedStaysAValue(t *testing.T) {
 		t.Errorf("got %s, want %s", got.Query, want)
 	}
 }
+
+func TestBothFormsOfTheBinsWrites(t *testing.T) {
+	const line = "description=In+writ%27s+recycle+bin+%281f2e3d4c%29%2C+can+be+destroyed+from+2027-01-06+on.+To+keep+it%3A+writ+keep+--qemu+105.&"
+	for class, queries := range map[op.Class]map[string]bool{
+		op.GuestSetAside: {
+			line + "digest=d&onboot=0&protection=1": true, line + "digest=d&protection=1": true, "digest=d&protection=1": true,
+			"digest=d": false, "digest=d&onboot=1&protection=1": false, "description=x&digest=d&protection=1": false,
+		},
+		op.GuestKeep: {
+			"delete=protection&description=Kept+by+writ+%281f2e3d4c%29.&digest=d": true, "delete=protection&digest=d": true, "delete=protection&digest=d&onboot=1": true,
+			"delete=protection": false, "delete=scsi0&digest=d": false,
+		},
+	} {
+		in := op.Intent{
+			Class: class, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
+			Params: op.Params{SetAside: "1f2e3d4c5b6a79880716253443526170", Digest: "d", Day: "2027-01-06"},
+		}
+		for query, sound := range queries {
+			l := &op.Launching{Node: "pve1", Observed: op.Observed{Node: "pve1"}, Request: op.Request{Method: "PUT", Path: "/nodes/pve1/qemu/105/config", Query: query}}
+			if got := RequestMismatch(&op.Started{Intent: in}, l); (got == "") != sound {
+				t.Errorf("%s %s: got %q, want it sound: %t", class, query, got, sound)
+			}
+		}
+	}
+}
