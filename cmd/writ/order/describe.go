@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/timespan"
@@ -34,10 +35,26 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	if d.SetAside != "" {
 		describeTerm(w, "Recycle bin", fmt.Sprintf("it waits there first (%s), and can be kept until it is destroyed", d.SetAside.Short()))
 	}
+	describeTerm(w, "Data is lost", withoutBin(d, now))
 	if !d.SignedAt.IsZero() {
 		describeTerm(w, "Signed on", utc(d.SignedAt.Unix()))
 	}
 	describeTerm(w, "Valid", validity(d.NotBefore, d.ExpiresAt, now))
+}
+
+// AtOnce tells a signer that an operation takes data that can't be brought back. Describe prints it where it applies.
+const AtOnce = "at once, no recycle bin"
+
+// withoutBin says when a writ takes data past the recycle bin; empty if it doesn't. The document alone decides: without
+// set_aside, a policy with undo can refuse the writ, but never delays it.
+func withoutBin(d signedop.Document, now time.Time) string {
+	switch {
+	case d.SetAside != "" || d.Intent().About().Takes == class.TakesNothing:
+		return ""
+	case d.NotBefore.Sub(now) > gate.MaxClockSkew:
+		return "on its day, no recycle bin"
+	}
+	return AtOnce
 }
 
 // describeOrigin prints members that all kinds of documents have.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/cmd/writ/policyfile"
 	"github.com/writ-pve/writ/cmd/writ/strictyaml"
 	"github.com/writ-pve/writ/domain/feature"
@@ -27,6 +28,8 @@ type policySummary struct {
 	Roles    []roleSummary   `json:"roles"`
 	// Benign are the rules for operations without a signature.
 	Benign []gate.BenignRule `json:"benign"`
+	// AtOnce is what still takes data at once, if the policy has undo.
+	AtOnce []gate.UndoGap `json:"at_once,omitempty"`
 	// Features are the parts that older versions can't read.
 	Features []policyFeature `json:"features,omitempty"`
 }
@@ -96,6 +99,7 @@ func (a *app) policyCheck(path string) error {
 	default:
 		s.OK = true
 		s.Warnings = append(append(s.Warnings, policy.Warnings()...), policy.Shortages(a.Now())...)
+		s.AtOnce = policy.UndoGaps()
 		s.fill(a.Now(), policy.Document())
 	}
 	if err := a.Show(s, func(w io.Writer) { s.text(w, err) }); err != nil {
@@ -205,6 +209,7 @@ func (s policySummary) text(w io.Writer, err error) {
 		}
 		fmt.Fprintf(w, "  - %s: %s\n", strings.Join(b.Callers, ", "), ruleWords(gate.Rule{Classes: b.Classes, On: b.On, Only: b.Only}))
 	}
+	s.atOnceText(w)
 	for _, warning := range s.Warnings {
 		fmt.Fprintf(w, "\nWarning: %s\n", warning)
 	}
@@ -215,6 +220,18 @@ func (s policySummary) text(w io.Writer, err error) {
 		fmt.Fprintf(w, "  - %s\n", f.What)
 	}
 	fmt.Fprintf(w, "\n%s: no errors.\n", s.File)
+}
+
+func (s policySummary) atOnceText(w io.Writer) {
+	for i, gap := range s.AtOnce {
+		if i == 0 {
+			fmt.Fprintf(w, "\n%s\n", strings.ToUpper(order.AtOnce))
+		}
+		role := slices.IndexFunc(s.Roles, func(r roleSummary) bool { return r.Name == gap.Role })
+		rule := s.Roles[role].Allow[gap.Rule]
+		rule.Classes = gap.Classes
+		fmt.Fprintf(w, "  - %s: %s\n    %s\n", gap.Path(), ruleWords(rule), gap.Why)
+	}
 }
 
 func (r roleSummary) demands() string {

@@ -71,7 +71,8 @@ const firstRoles = `roles:
     holders: [@person@]
     quorum: 1
     requester_counts: true
-    max_lifetime: 24h
+    # An order from the recycle bin stays valid this long after its day, at most a week.
+    max_lifetime: 7d
     allow:
       - classes: [guest-destroy, guest-stop, guest-shutdown, snapshot-rollback, snapshot-delete]
         on: {vmids: ["@vmids@"]}

@@ -50,6 +50,8 @@ func TestRemovingOneCharacterTurnsRecycleBinOn(t *testing.T) {
 	}
 	if policy := policyfile.InForce(path); policy == nil || !policy.Document().HasUndo() {
 		t.Errorf("got no valid policy with undo:\n%s", undo)
+	} else if got := policy.Document().Roles["operator"].MaxLifetime; got != "7d" {
+		t.Errorf("max_lifetime: got %s, want the week for which an order from the recycle bin stays valid", got)
 	}
 }
 
