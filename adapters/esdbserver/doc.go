@@ -9,7 +9,8 @@
 // The server implements ServerFeatures, Streams (Read with catch-up subscriptions and, if writable,
 // Append, Delete and Tombstone), and Gossip for a single member. It answers BatchAppend and
 // persistent subscriptions with UNIMPLEMENTED and doesn't advertise them, so clients fall back to
-// Append or report the missing feature.
+// Append or report the missing feature. It runs no projections, and rejects reads of their streams,
+// such as $ce-op, with INVALID_ARGUMENT.
 //
 // What the protocol has and the event store lacks is stored as ordinary events, and applied by reads:
 //

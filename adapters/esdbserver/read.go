@@ -28,6 +28,9 @@ func (s *streamsService) Read(req *streams.ReadReq, out streams.Streams_ReadServ
 		return err
 	}
 	ctx := out.Context()
+	if err := s.refuseProjected(ctx, r.stream); err != nil {
+		return readFailure(err)
+	}
 	switch {
 	case r.subscribe:
 		err = s.subscribe(ctx, r, out)
