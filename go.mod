@@ -35,6 +35,7 @@ require (
 	golang.org/x/term v0.45.0
 	google.golang.org/grpc v1.84.0
 	google.golang.org/protobuf v1.36.11
+	mvdan.cc/xurls/v2 v2.6.0
 )
 
 require (

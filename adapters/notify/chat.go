@@ -46,7 +46,7 @@ type slack struct {
 // Slack sends notices to an incoming webhook of Slack or of a compatible chat: Mattermost,
 // Rocket.Chat, or Discord with /slack at the end of the address. The address is the credential.
 func Slack(address string, cas *x509.CertPool) (notice.Target, error) {
-	p, err := newPoster(address, cas)
+	p, err := newPoster(address, TLS{CAs: cas})
 	if err != nil {
 		return nil, err
 	}
@@ -56,12 +56,19 @@ func Slack(address string, cas *x509.CertPool) (notice.Target, error) {
 	return &slack{poster: p, most: chatMost}, nil
 }
 
-// plainSlack disables links and mentions: a notice contains the reason, which any requester
-// can write. U+2060 is invisible.
-var plainSlack = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "@", "@\u2060", "](", "]\u2060(")
+var escapeSlack = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
+
+// plain returns a text of a notice without links and mentions.
+func (s *slack) plain(n notice.Notice, text string) string {
+	text = mention.ReplaceAllString(withoutLinks(n, text), "$0 ")
+	if s.most == discordMost {
+		text = discordMention.ReplaceAllString(text, "@ $1")
+	}
+	return escapeSlack.Replace(text)
+}
 
 func (s *slack) Send(ctx context.Context, n notice.Notice) error {
-	title := "*" + plainSlack.Replace(shorten.Text(n.Title, s.most/8)) + "*"
+	title := "*" + s.plain(n, shorten.Text(n.Title, s.most/8)) + "*"
 	link := ""
 	if n.Link != "" {
 		link = "\n<" + n.Link + ">"
@@ -70,7 +77,7 @@ func (s *slack) Send(ctx context.Context, n notice.Notice) error {
 		if text == "" {
 			return title + link
 		}
-		return title + "\n" + plainSlack.Replace(text) + link
+		return title + "\n" + s.plain(n, text) + link
 	}
 	text := fitting(n.Text, func(text string) bool { return len(message(text)) <= s.most })
 	body, err := json.Marshal(map[string]string{"text": message(text)})
@@ -89,7 +96,7 @@ type ntfy struct {
 // Ntfy sends notices to a topic of an ntfy server, given as https://SERVER/TOPIC. The access
 // token may be empty.
 func Ntfy(address, token string, cas *x509.CertPool) (notice.Target, error) {
-	p, err := newPoster(address, cas)
+	p, err := newPoster(address, TLS{CAs: cas})
 	if err != nil {
 		return nil, err
 	}
@@ -121,9 +128,9 @@ func (t *ntfy) Send(ctx context.Context, n notice.Notice) error {
 	var body []byte
 	var err error
 	fitting(cmp.Or(n.Text, n.Title), func(text string) bool { // ntfy would replace an empty message with "triggered"
-		message.Message = text
+		message.Message = withoutLinks(n, text)
 		body, err = json.Marshal(message)
-		return err != nil || len(text) <= ntfyMost && len(body) <= ntfyBodyMost
+		return err != nil || len(message.Message) <= ntfyMost && len(body) <= ntfyBodyMost
 	})
 	if err != nil {
 		return &notice.RefusedError{Why: "it can't be encoded as JSON: " + err.Error()}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/writ-pve/writ/adapters/notify"
 	"github.com/writ-pve/writ/domain/notice"
@@ -104,7 +106,7 @@ func TestSyslog(t *testing.T) {
 	cas.AddCert(cert.Certificate())
 	for scheme, config := range map[string]*tls.Config{"tcp": nil, "tls": cert.TLS} {
 		server := newSyslogServer(t, config)
-		target := must[notice.EventTarget](t)(notify.Syslog(scheme+"://"+server.address+"\n", cas))
+		target := must[notice.EventTarget](t)(notify.Syslog(scheme+"://"+server.address+"\n", "", notify.TLS{CAs: cas}))
 		long := happened("2")
 		long.Kind, long.Outcome, long.Message, long.Reason = notice.Approval, "", strings.Repeat("ü𝄞\x01", 3000)+"the end", strings.Repeat("ü", 1000)
 		alarm := notice.Event{ID: "3", Time: time.Now(), Kind: notice.AlarmEvent, Message: "launching is stopped"}
@@ -122,10 +124,10 @@ func TestSyslog(t *testing.T) {
 		}
 	}
 	server := newSyslogServer(t, cert.TLS)
-	if unsure := must[notice.EventTarget](t)(notify.Syslog("tcp://"+server.address, nil)).Unsure(); unsure != 10*time.Minute {
+	if unsure := must[notice.EventTarget](t)(notify.Syslog("tcp://"+server.address, "", notify.TLS{})).Unsure(); unsure != 10*time.Minute {
 		t.Errorf("after a lost connection, the events of %s are repeated; docs/collectors.md says ten minutes", unsure)
 	}
-	if err := must[notice.EventTarget](t)(notify.Syslog("tls://"+server.address, nil)).Send(t.Context(), nil); err == nil {
+	if err := must[notice.EventTarget](t)(notify.Syslog("tls://"+server.address, "", notify.TLS{})).Send(t.Context(), nil); err == nil {
 		t.Error("an unknown certificate was trusted")
 	}
 }
@@ -133,7 +135,7 @@ func TestSyslog(t *testing.T) {
 // The error makes the feed repeat what the connection may have lost.
 func TestSyslogReportsALostConnectionOnce(t *testing.T) {
 	server := newSyslogServer(t, nil)
-	target := must[notice.EventTarget](t)(notify.Syslog("tcp://"+server.address, nil))
+	target := must[notice.EventTarget](t)(notify.Syslog("tcp://"+server.address, "", notify.TLS{}))
 	if err := target.Send(t.Context(), []notice.Event{happened("1")}); err != nil {
 		t.Fatal(err)
 	}
@@ -154,7 +156,7 @@ func TestSyslogReportsALostConnectionOnce(t *testing.T) {
 // A feed is canceled when the service stops or another instance takes over.
 func TestSyslogCanceled(t *testing.T) {
 	server := newSyslogServer(t, nil)
-	target := must[notice.EventTarget](t)(notify.Syslog("tcp://"+server.address, nil))
+	target := must[notice.EventTarget](t)(notify.Syslog("tcp://"+server.address, "", notify.TLS{}))
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 50 {
@@ -169,7 +171,7 @@ func TestSyslogCanceled(t *testing.T) {
 
 func TestHTTPJSON(t *testing.T) {
 	address, got := listen(t, http.StatusOK)
-	target := must[notice.EventTarget](t)(notify.HTTPJSON(address+"/in", http.Header{"Dd-Api-Key": {"SECRET"}}, nil))
+	target := must[notice.EventTarget](t)(notify.HTTPJSON(address+"/in", http.Header{"Dd-Api-Key": {"SECRET"}}, notify.TLS{}))
 	if err := target.Send(t.Context(), nil); err != nil {
 		t.Error(err)
 	}
@@ -188,5 +190,67 @@ func TestHTTPJSON(t *testing.T) {
 	}
 	if r.path != "/in" || r.header.Get("DD-API-KEY") != "SECRET" || r.header.Get("Content-Type") != "application/json" {
 		t.Errorf("got %s with %v", r.path, r.header)
+	}
+}
+
+// Wazuh and Fluent Bit end a message at each line feed.
+func TestSyslogByLines(t *testing.T) {
+	l := must[net.Listener](t)(net.Listen("tcp", "127.0.0.1:0"))
+	defer l.Close()
+	broken := happened("1")
+	broken.Message = "first\r\n<13>1 second\u2028third"
+	target := must[notice.EventTarget](t)(notify.Syslog("tcp://"+l.Addr().String(), notify.Lines, notify.TLS{}))
+	if err := target.Send(t.Context(), []notice.Event{broken, happened("2")}); err != nil {
+		t.Fatal(err)
+	}
+	c := must[net.Conn](t)(l.Accept())
+	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(time.Minute))
+	lines := bufio.NewScanner(c)
+	for _, want := range []notice.Event{broken, happened("2")} {
+		lines.Scan()
+		var e notice.Event
+		if m := syslogForm.FindSubmatch(lines.Bytes()); m == nil || json.Unmarshal(m[4], &e) != nil || e.Message != want.Message {
+			t.Errorf("got the line %q, want event %s", lines.Text(), want.ID)
+		}
+	}
+}
+
+// The format is that of "Format events for HTTP Event Collector" in Splunk's manual.
+func TestSplunkGetsEnvelopes(t *testing.T) {
+	address, got := listen(t, http.StatusOK)
+	for given, path := range map[string]string{"": "/services/collector/event", "/": "/services/collector/event", "/hec/services/collector": "/hec/services/collector"} {
+		target := must[notice.EventTarget](t)(notify.Splunk(address+given, "TOKEN", notify.TLS{}))
+		early := happened("2")
+		early.Time = early.Time.Truncate(time.Second).Add(5 * time.Millisecond)
+		if err := errors.Join(target.Send(t.Context(), nil), target.Send(t.Context(), []notice.Event{happened("1"), early})); err != nil {
+			t.Fatal(err)
+		}
+		r := got() // Splunk refuses an empty batch
+		if r.path != path || r.header.Get("Authorization") != "Splunk TOKEN" {
+			t.Errorf("got %s with %v", r.path, r.header)
+		}
+		batch := jsontext.NewDecoder(strings.NewReader(r.body))
+		for i, at := range []string{"1797931800.123", "1797931800.005"} {
+			var envelope struct {
+				Time   jsontext.Value `json:"time"`
+				Host   string         `json:"host"`
+				Source string         `json:"source"`
+				Event  notice.Event   `json:"event"`
+			}
+			err := json.UnmarshalDecode(batch, &envelope, json.RejectUnknownMembers(true))
+			if err != nil || string(envelope.Time) != at || envelope.Host == "" || envelope.Source != "writ" || envelope.Event.ID != strconv.Itoa(i+1) {
+				t.Errorf("got %s, %v; want event %d at %s", r.body, err, i+1, at)
+			}
+		}
+	}
+}
+
+func TestClientCertificateNeedsEncryption(t *testing.T) {
+	secure := notify.TLS{Certificate: func() (tls.Certificate, error) { return tls.Certificate{}, nil }}
+	_, bySyslog := notify.Syslog("tcp://127.0.0.1:514", "", secure)
+	_, byHTTP := notify.HTTPJSON("http://127.0.0.1:9880", nil, secure)
+	if bySyslog == nil || byHTTP == nil {
+		t.Errorf("got %v and %v, want two errors", bySyslog, byHTTP)
 	}
 }

@@ -2,7 +2,6 @@ package notify
 
 import (
 	"context"
-	"crypto/x509"
 	"net/http"
 	"time"
 
@@ -23,8 +22,8 @@ type httpJSON struct {
 }
 
 // HTTPJSON posts batches of events as JSON arrays. The header may hold credentials.
-func HTTPJSON(address string, header http.Header, cas *x509.CertPool) (notice.EventTarget, error) {
-	p, err := newPoster(address, cas)
+func HTTPJSON(address string, header http.Header, secure TLS) (notice.EventTarget, error) {
+	p, err := newPoster(address, secure)
 	if err != nil {
 		return nil, err
 	}

@@ -76,7 +76,7 @@ func (t *mailer) compose(n notice.Notice) (*mail.Msg, error) {
 	if n.Urgent() {
 		msg.SetImportance(mail.ImportanceHigh)
 	}
-	text := []string{n.Text}
+	text := []string{withoutLinks(n, n.Text)}
 	if n.Link != "" {
 		text = append(text, n.Link)
 	}

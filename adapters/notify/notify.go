@@ -3,8 +3,6 @@ package notify
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -25,19 +23,23 @@ const sendTime = 15 * time.Second
 type poster struct {
 	address *url.URL
 	client  *http.Client
+	tls     *handshaker
 	gone    atomic.Bool // the address answered 410 Gone
 }
 
-// newPoster returns a poster that trusts the CAs, or those of the system if they are nil.
-func newPoster(address string, cas *x509.CertPool) (*poster, error) {
+func newPoster(address string, secure TLS) (*poster, error) {
 	u, err := url.Parse(strings.TrimSpace(address))
 	if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Host == "" {
 		return nil, errors.New("not an address that begins with https:// or http://")
 	}
+	if u.Scheme == "http" && secure.Certificate != nil {
+		return nil, errUnencrypted
+	}
+	h := &handshaker{TLS: secure}
 	transport := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck // it is one, by its documentation
-	transport.TLSClientConfig = &tls.Config{RootCAs: cas, MinVersion: tls.VersionTLS12}
+	transport.TLSClientConfig = h.config()
 	transport.IdleConnTimeout = 5 * time.Second // Fluent Bit closes idle connections after 10 s, and logs that as an error
-	return &poster{address: u, client: &http.Client{
+	return &poster{address: u, tls: h, client: &http.Client{
 		// A redirect would send the message and the credential to an address that isn't configured.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport:     transport,
@@ -107,7 +109,7 @@ func (p *poster) failed(err error) error {
 	if errors.As(err, &of) {
 		err = of.Err
 	}
-	return fmt.Errorf("send to %s: %w", p.address.Host, err)
+	return fmt.Errorf("send to %s: %w", p.address.Host, p.tls.explain(err))
 }
 
 func oneLine(s string) string { return strings.Join(strings.Fields(strings.ToValidUTF8(s, "?")), " ") }

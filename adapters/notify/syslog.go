@@ -3,7 +3,6 @@ package notify
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -35,28 +34,42 @@ const (
 	auditFacility = 13
 )
 
+// A Framing separates messages on a connection (RFC 6587).
+type Framing string
+
+// The framings.
+const (
+	Octets Framing = "octets" // each message follows its length; also the zero value's meaning
+	Lines  Framing = "lines"  // each message is a line
+)
+
 type syslog struct {
 	address, hostname string
+	framing           Framing
+	handshaker        *handshaker
 	tls               *tls.Config // nil: not encrypted
 
 	mu   sync.Mutex // guards what follows
 	conn net.Conn   // nil: none
-	lost chan struct{}
+	lost chan error // gets why the connection has ended
 }
 
-// Syslog sends events as RFC 5424 messages with octet counting (RFC 6587), each with a JSON object.
+// Syslog sends events as RFC 5424 messages, each with a JSON object.
 // The address is tcp://HOST:PORT or tls://HOST:PORT.
-func Syslog(address string, cas *x509.CertPool) (notice.EventTarget, error) {
+func Syslog(address string, framing Framing, secure TLS) (notice.EventTarget, error) {
 	u, err := url.Parse(strings.TrimSpace(address))
 	if err != nil || u.Scheme != "tcp" && u.Scheme != "tls" || u.Hostname() == "" || u.Port() == "" || u.Path != "" || u.User != nil {
 		return nil, errors.New("not an address such as tls://siem.example.org:6514 or tcp://127.0.0.1:514")
 	}
-	s := &syslog{address: u.Host, hostname: "-"}
+	s := &syslog{address: u.Host, hostname: "-", framing: framing, handshaker: &handshaker{TLS: secure}}
 	if name, err := os.Hostname(); err == nil && name != "" {
 		s.hostname = name
 	}
 	if u.Scheme == "tls" {
-		s.tls = &tls.Config{ServerName: u.Hostname(), RootCAs: cas, MinVersion: tls.VersionTLS12}
+		s.tls = s.handshaker.config()
+		s.tls.ServerName = u.Hostname()
+	} else if secure.Certificate != nil {
+		return nil, errUnencrypted
 	}
 	return s, nil
 }
@@ -83,7 +96,7 @@ func (s *syslog) Send(ctx context.Context, events []notice.Event) error {
 	}
 	if err != nil {
 		s.hangUp()
-		return fmt.Errorf("send to %s: %w", s.address, err)
+		return fmt.Errorf("send to %s: %w", s.address, s.handshaker.explain(err))
 	}
 	return nil
 }
@@ -94,7 +107,10 @@ var errHungUp = errors.New("the collector has closed the connection")
 func (s *syslog) connect(ctx context.Context) error {
 	if s.conn != nil {
 		select {
-		case <-s.lost:
+		case why := <-s.lost:
+			if why != nil {
+				return fmt.Errorf("%w: %w", errHungUp, why)
+			}
 			return errHungUp
 		default:
 			return nil
@@ -113,10 +129,10 @@ func (s *syslog) connect(ctx context.Context) error {
 		}
 		conn = encrypted
 	}
-	lost := make(chan struct{})
+	lost := make(chan error, 1)
 	go func() {
-		_, _ = io.Copy(io.Discard, conn) // collectors send nothing: this returns when the connection ends
-		close(lost)
+		_, err := io.Copy(io.Discard, conn) // collectors send nothing: this returns when the connection ends
+		lost <- err
 	}()
 	s.conn, s.lost = conn, lost
 	return nil
@@ -142,6 +158,9 @@ func (s *syslog) frame(text []byte, e notice.Event) ([]byte, error) {
 	}
 	message := fmt.Sprintf("<%d>1 %s %s writ - %s - %s",
 		auditFacility*8+severity(e), e.Time.UTC().Format("2006-01-02T15:04:05.000000Z"), s.hostname, kind, ascii(body))
+	if s.framing == Lines { // JSON escapes every line break
+		return append(text, message+"\n"...), nil
+	}
 	return append(text, strconv.Itoa(len(message))+" "+message...), nil
 }
 

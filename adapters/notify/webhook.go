@@ -22,7 +22,7 @@ type webhook struct {
 // Webhook sends notices as JSON, signed according to the Standard Webhooks specification. The
 // secret begins with whsec_. If cas is nil, it trusts the system's, like all targets here.
 func Webhook(address, secret string, cas *x509.CertPool, now func() time.Time) (notice.Target, error) {
-	p, err := newPoster(address, cas)
+	p, err := newPoster(address, TLS{CAs: cas})
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,9 @@ type Event struct {
 	Instance string  `json:"instance,omitempty"`
 	// User is the person or program that caused the event.
 	User string `json:"user,omitempty"`
+	// AskedBy is the caller that made a request, which may work for User. ByAgent says that it is an AI agent.
+	AskedBy string `json:"asked_by,omitempty"`
+	ByAgent bool   `json:"by_agent,omitzero"`
 	// Approvers are the people whose signatures allow an operation.
 	Approvers []string `json:"approvers,omitempty"`
 	// Reason is what the requester wrote.

@@ -3,6 +3,7 @@ package notice
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -35,11 +36,13 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 		warning = "It can't run yet: " + strings.Join(r.Plan.Obstacles, "; ") + "\n"
 	}
 	return &Notice{
-		ID: "request-" + r.Nonce.Short() + "-waiting", Kind: RequestWaiting, At: r.MadeAt,
+		// Among 100,000 requests, two probably share the beginning of their nonce, and receivers drop an id that they know.
+		ID: fmt.Sprintf("request-%s-%d-waiting", r.Nonce.Short(), r.MadeAt.Unix()), Kind: RequestWaiting, At: r.MadeAt,
 		Title: fmt.Sprintf("%s asks for %s on %s", asker(r), d.Class, d.Target),
 		Text:  warning + fmt.Sprintf("%s says: “%s”\n%s\nLook at it and sign until %s: writ approve %s", asker(r), d.Reason, r.Missing, clockTime(r.ExpiresAt), r.Nonce.Short()),
 		Details: map[string]string{
 			"request": r.Nonce.Short(), "class": string(d.Class), "target": d.Target.String(), "requested_by": r.RequestedBy,
+			"asked_by": r.AskedBy, "by_agent": strconv.FormatBool(r.ByAgent),
 		},
 		view: "request/" + string(r.Nonce), people: append([]string{}, r.MaySign...),
 	}

@@ -102,3 +102,12 @@ func TestNoticesOfWhatOthersDestroyed(t *testing.T) {
 		t.Errorf("with a gap: got %+v", n)
 	}
 }
+
+func TestRequestsWithSimilarNoncesGetDifferentIDs(t *testing.T) {
+	r := request.Request{Nonce: "00112233445566778899aabbccddeeff", State: request.StateOpen, MaySign: []string{"bob"}, MadeAt: time.Now()}
+	later := r
+	later.Nonce, later.MadeAt = "00112233000000000000000000000000", r.MadeAt.Add(time.Minute)
+	if a, b := notice.OfRequest(r, signedop.Document{}), notice.OfRequest(later, signedop.Document{}); a.ID == b.ID {
+		t.Errorf("both have the id %s", a.ID)
+	}
+}

@@ -7,7 +7,9 @@ package notice
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -32,7 +34,7 @@ func Kinds() []Kind {
 
 // A Notice is one message. It contains no credential, and opening its link changes nothing.
 type Notice struct {
-	ID    string // the same in each try
+	ID    string // the same in each try. Targets get only ASCII letters, digits, - and _
 	Kind  Kind
 	At    time.Time // when it happened
 	Title string    // one line
@@ -89,4 +91,30 @@ func (r Recipient) wants(n Notice) bool {
 		return false
 	}
 	return len(r.People) == 0 || n.people == nil || slices.ContainsFunc(r.People, func(p string) bool { return slices.Contains(n.people, p) })
+}
+
+// Send tries once to deliver a notice, with a link to the web page at an address unless that is empty.
+func (r Recipient) Send(ctx context.Context, n Notice, page string) error {
+	if page != "" {
+		n.Link = page + "/#/" + n.view
+	}
+	n.ID, n.Details = plainID(n.ID), maps.Clone(n.Details)
+	for name, value := range n.Details {
+		n.Details[name] = strings.TrimSuffix(value, ellipsis)
+	}
+	return r.Target.Send(ctx, n)
+}
+
+// ellipsis ends a nonce that was shortened for people.
+const ellipsis = "…"
+
+// plainID returns an id that is valid in a header. Receivers decode other bytes in different ways, and then reject a webhook's
+// signature. Standard Webhooks also forbids full stops.
+func plainID(id string) string {
+	return strings.Map(func(r rune) rune {
+		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || r == '-' {
+			return r
+		}
+		return '_'
+	}, strings.ReplaceAll(id, ellipsis, ""))
 }

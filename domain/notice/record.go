@@ -62,7 +62,7 @@ func progressOf(recipient string) journal.Stream[progress] {
 		Fold: func(p progress, rec op.Record) (progress, error) {
 			p.newest = new(Handled)
 			err := op.Unmarshal(rec.Data, p.newest)
-			p.done[p.newest.ID] = true
+			p.done[plainID(p.newest.ID)] = true // older versions recorded ids with an ellipsis
 			return p, err
 		},
 		Check: func(progress, op.Record) error { return nil },

@@ -222,14 +222,12 @@ func (d *delivery) send(ctx context.Context, make func(context.Context) (*Notice
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		wait := pause
 		n, err := make(ctx)
-		if err == nil && (n == nil || d.done[n.ID] || !d.to.wants(*n)) {
+		if err == nil && (n == nil || d.done[plainID(n.ID)] || !d.to.wants(*n)) {
 			return nil
 		}
 		if err == nil {
-			if d.cfg.Page != "" {
-				n.Link = d.cfg.Page + "/#/" + n.view
-			}
-			err = d.to.Target.Send(ctx, *n)
+			err = d.to.Send(ctx, *n, d.cfg.Page)
+			id := plainID(n.ID)
 			var refused *RefusedError
 			var later *LaterError
 			now := d.cfg.Clock.Now()
@@ -242,13 +240,13 @@ func (d *delivery) send(ctx context.Context, make func(context.Context) (*Notice
 			case err == nil:
 				d.cfg.Observer.NoticeSent(d.to.Name)
 				// If the process ends before this, the notice is sent again.
-				return d.save(ctx, Handled{ID: n.ID, Kind: n.Kind})
+				return d.save(ctx, Handled{ID: id, Kind: n.Kind})
 			case ctx.Err() != nil:
 				return ctx.Err()
 			case errors.As(err, &refused) || old:
-				d.cfg.Log.Error("gave up a notice", "recipient", d.to.Name, "notice", n.ID, "err", err)
+				d.cfg.Log.Error("gave up a notice", "recipient", d.to.Name, "notice", id, "err", err)
 				d.cfg.Observer.NoticeGivenUp(d.to.Name)
-				return d.save(ctx, Handled{ID: n.ID, Kind: n.Kind, Why: shorten.Text(err.Error(), 300)})
+				return d.save(ctx, Handled{ID: id, Kind: n.Kind, Why: shorten.Text(err.Error(), 300)})
 			}
 		}
 		d.cfg.Observer.NoticeWaits(d.to.Name, began)

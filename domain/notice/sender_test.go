@@ -14,7 +14,9 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // figures is an observer that counts.
@@ -334,5 +336,23 @@ func TestNewRecordBeginsWhereTheFollowedOneIs(t *testing.T) {
 			w.want(bob, b)
 			stop()
 		}
+	})
+}
+
+func TestNoticesOfOlderVersionsAreNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, box := newWorld(t), &mailbox{}
+		record := journal.New(w.store, clocktest.Clock{}, journal.Stream[int]{
+			Name: notice.StreamPrefix + "team", Correlation: "team",
+			Fold: func(int, op.Record) (int, error) { return 0, nil }, Check: func(int, op.Record) error { return nil },
+		})
+		sent := notice.Handled{Recipient: "team", ID: "bin-7865daa7…-in", At: time.Now().UTC()}
+		if _, err := record.Update(t.Context(), func(int) (journal.Event, error) { return sent, nil }); err != nil {
+			t.Fatal(err)
+		}
+		w.now = []notice.Notice{{ID: "bin-7865daa7…-in"}, {ID: "bin-7865daa7…-tomorrow"}, {ID: "a.b ü"}}
+		defer w.run(notice.Recipient{Name: "team", Target: box})()
+		time.Sleep(time.Minute)
+		w.want(box, "bin-7865daa7-tomorrow", "a_b__")
 	})
 }

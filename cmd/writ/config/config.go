@@ -183,7 +183,8 @@ func (c *Config) paths() []*string {
 		&c.Host.Proxmox.TokenSecretFile, &c.Host.Proxmox.PasswordFile, &c.Host.Proxmox.WipePasswordFile, &c.Host.Proxmox.CAFile, &c.Tracing.HeadersFile, &c.Tracing.CAFile,
 	}
 	for i := range c.Notify {
-		all = append(all, &c.Notify[i].URLFile, &c.Notify[i].SecretFile)
+		n := &c.Notify[i]
+		all = append(all, &n.URLFile, &n.SecretFile, &n.CAFile, &n.CertFile, &n.KeyFile)
 	}
 	return all
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"net/http"
@@ -17,17 +18,22 @@ import (
 // A Notify is a recipient of notifications.
 type Notify struct {
 	Name string `yaml:"name"` // in metrics and on record; a new name gets all notifications again
-	// Type is webhook (Standard Webhooks), slack (and compatible chats), ntfy or mail; or syslog or
-	// http-json for a collector, which gets every event.
+	// Type is webhook (Standard Webhooks), slack (and compatible chats), ntfy or mail; or syslog,
+	// http-json or splunk for a collector, which gets every event.
 	Type string `yaml:"type"`
 	// URLFile holds only the address, which for Slack is also the credential. Not for mail.
 	URLFile string `yaml:"url_file"`
-	// SecretFile holds the signing secret of webhooks (whsec_…), the access token of ntfy, the
+	// SecretFile holds the signing secret of webhooks (whsec_…), the token of ntfy or splunk, the
 	// password of mail, or headers for http-json, one per line, such as Authorization: Bearer …
 	SecretFile string `yaml:"secret_file"`
 	// CAFile holds the certificate authorities of the server. Default: those of the system.
 	CAFile string `yaml:"ca_file"`
-	Mail   Mail   `yaml:"mail"`
+	// CertFile and KeyFile are the client certificate for a collector that demands one.
+	CertFile string `yaml:"cert_file"`
+	KeyFile  string `yaml:"key_file"`
+	// Framing separates the messages of syslog: octets (the default) or lines.
+	Framing notify.Framing `yaml:"framing"`
+	Mail    Mail           `yaml:"mail"`
 	// People are the readers, by their names in the policy. They are only notified of open
 	// decisions that one of them can still make. Default: of all.
 	People []string `yaml:"people"`
@@ -46,7 +52,7 @@ type Mail struct {
 	Helo string `yaml:"helo"`
 }
 
-var notifyTypes = []string{"webhook", "slack", "ntfy", "mail", "syslog", "http-json"}
+var notifyTypes = []string{"webhook", "slack", "ntfy", "mail", "syslog", "http-json", "splunk"}
 
 func (c *Config) checkNotify() *keyError {
 	for i, n := range c.Notify {
@@ -75,6 +81,10 @@ func (c *Config) checkNotify() *keyError {
 			if n.SecretFile == "" {
 				return bad("secret_file", "make one: (printf whsec_; head -c 32 /dev/urandom | base64) >webhook.secret", "missing")
 			}
+		case "splunk":
+			if n.SecretFile == "" {
+				return bad("secret_file", "name a file that holds the token of the HTTP Event Collector alone", "missing")
+			}
 		case "syslog":
 			if n.SecretFile != "" {
 				return bad("secret_file", "leave it out", "syslog has no secret")
@@ -89,6 +99,16 @@ func (c *Config) checkNotify() *keyError {
 			if len(n.Mail.To) == 0 {
 				return bad("mail.to", "such as to: [ops@example.org]", "missing")
 			}
+		}
+		switch {
+		case n.Framing != "" && n.Type != "syslog":
+			return bad("framing", "leave it out", "only syslog has this key")
+		case n.Framing != "" && n.Framing != notify.Octets && n.Framing != notify.Lines:
+			return bad("framing", "octets, or lines for collectors that read line by line", "%q is unknown", n.Framing)
+		case n.CertFile+n.KeyFile != "" && !n.collects():
+			return bad("cert_file", "leave out cert_file and key_file", "only collectors get a client certificate")
+		case (n.CertFile == "") != (n.KeyFile == ""):
+			return bad("cert_file", "give both, or neither", "cert_file and key_file go together")
 		}
 		if n.collects() && (len(n.Of) > 0 || len(n.People) > 0) {
 			return bad("of", "leave out of and people", "type %s gets every event", n.Type)
@@ -135,7 +155,9 @@ func (c *Config) Recipients(now func() time.Time) ([]notice.Recipient, error) {
 }
 
 // collects reports whether it is a collector.
-func (n Notify) collects() bool { return n.Type == "syslog" || n.Type == "http-json" }
+func (n Notify) collects() bool {
+	return n.Type == "syslog" || n.Type == "http-json" || n.Type == "splunk"
+}
 
 // CollectorNames returns the names of the collectors.
 func (c *Config) CollectorNames() []string {
@@ -173,8 +195,22 @@ func (n Notify) collector() (notice.EventTarget, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ca_file: %w", err)
 	}
-	if n.Type == "syslog" {
-		return notify.Syslog(address, cas)
+	secure := notify.TLS{CAs: cas}
+	if n.CertFile != "" {
+		secure.Certificate = func() (tls.Certificate, error) { return files.ReadKeyPair(n.CertFile, n.KeyFile) }
+		if _, err := secure.Certificate(); err != nil {
+			return nil, fmt.Errorf("cert_file: %w", err)
+		}
+	}
+	switch n.Type {
+	case "syslog":
+		return notify.Syslog(address, n.Framing, secure)
+	case "splunk":
+		token, err := readLine(n.SecretFile, files.ReadToken)
+		if err != nil {
+			return nil, fmt.Errorf("secret_file: %w", err)
+		}
+		return notify.Splunk(address, token, secure)
 	}
 	var header http.Header
 	if n.SecretFile != "" {
@@ -186,7 +222,7 @@ func (n Notify) collector() (notice.EventTarget, error) {
 			return nil, fmt.Errorf("secret_file: %w", err)
 		}
 	}
-	return notify.HTTPJSON(address, header, cas)
+	return notify.HTTPJSON(address, header, secure)
 }
 
 // targets returns one target for each address of mail, or else one.

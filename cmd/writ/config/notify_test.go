@@ -1,6 +1,13 @@
 package config
 
 import (
+	"bytes"
+	"crypto/tls"
+	"encoding/pem"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -29,6 +36,11 @@ func TestLoadRejectsInvalidNotify(t *testing.T) {
 		"part of a record":     {func(n *Notify) { n.Type, n.Of = "syslog", []notice.Kind{notice.Alarm} }, "notify[0].of"},
 		"syslog's secret":      {func(n *Notify) { n.Type, n.SecretFile = "syslog", "secret" }, "notify[0].secret_file"},
 		"nowhere":              {func(n *Notify) { n.Type, n.URLFile = "http-json", "" }, "notify[0].url_file"},
+		"framing of chat":      {func(n *Notify) { n.Framing = "lines" }, "notify[0].framing"},
+		"unknown framing":      {func(n *Notify) { n.Type, n.Framing = "syslog", "lf" }, "notify[0].framing"},
+		"certificate of chat":  {func(n *Notify) { n.CertFile, n.KeyFile = "cert", "key" }, "notify[0].cert_file"},
+		"no key":               {func(n *Notify) { n.Type, n.CertFile = "syslog", "cert" }, "notify[0].cert_file"},
+		"splunk without token": {func(n *Notify) { n.Type = "splunk" }, "notify[0].secret_file"},
 		"unknown kind":         {func(n *Notify) { n.Of = []notice.Kind{"everything"} }, "notify[0].of"},
 	} {
 		n := good
@@ -89,5 +101,34 @@ func TestCollectorsAreNoRecipients(t *testing.T) {
 		if _, err := c.Collectors(); err == nil {
 			t.Errorf("%s was accepted as an address of syslog", wrong)
 		}
+	}
+}
+
+func TestNamesFromOlderChatMessagesMatch(t *testing.T) {
+	p := Proxmox{URL: "https://pve1.example.org:8006", TokenID: "writ@pve!writ", Secret: "secret", NoAlarmFor: []string{"ci@\u2060pve!runner"}}
+	if bad := p.check(); p.NoAlarmFor[0] != "ci@pve!runner" {
+		t.Errorf("got %+q, %v", p.NoAlarmFor, bad)
+	}
+}
+
+func TestRenewedClientCertificateNeedsNoRestart(t *testing.T) {
+	shown := make(chan []byte, 2)
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Connection", "close")
+		shown <- r.TLS.PeerCertificates[0].Raw
+	}))
+	server.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, MinVersion: tls.VersionTLS12}
+	server.StartTLS()
+	defer server.Close()
+	ca := writtest.File(t, "ca", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+	cert, key := writtest.Certificate(t)
+	target, err := Notify{Type: "http-json", URLFile: writtest.File(t, "url", server.URL), CAFile: ca, CertFile: cert, KeyFile: key}.collector()
+	must(t, err)
+	must(t, target.Send(t.Context(), []notice.Event{{}}))
+	newCert, newKey := writtest.Certificate(t)
+	must(t, errors.Join(os.Rename(newCert, cert), os.Rename(newKey, key)))
+	must(t, target.Send(t.Context(), []notice.Event{{}}))
+	if before, after := <-shown, <-shown; bytes.Equal(before, after) {
+		t.Error("the collector got the old certificate")
 	}
 }

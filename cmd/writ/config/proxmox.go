@@ -80,7 +80,8 @@ func (p *Proxmox) check() *keyError {
 	if d := time.Duration(p.LiftFenceAfter); d != 0 && d < minLiftFenceAfter {
 		return &keyError{at + "lift_fence_after", fmt.Sprintf("%s is less than %s: a node may take longer to start a request that it has accepted", d, minLiftFenceAfter), "such as 5m, or 0 to leave the protection to people"}
 	}
-	for _, who := range p.NoAlarmFor {
+	for i, who := range p.NoAlarmFor {
+		p.NoAlarmFor[i] = strings.ReplaceAll(who, "\u2060", "") // invisible, and in names that people copy from older chat messages
 		if !strings.Contains(who, "@") {
 			return &keyError{at + "no_alarm_for", fmt.Sprintf("%q is neither a user nor an API token", who), "such as root@pam or ci@pve!runner"}
 		}

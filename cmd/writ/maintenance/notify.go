@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/cmd/writ/clock"
 	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/domain/notice"
@@ -50,7 +51,7 @@ func (a *app) testNotify(cmd *cobra.Command, path string, names []string) error 
 	if err != nil {
 		return err
 	}
-	tests, err := notifyTests(c, a.Now())
+	tests, err := notifyTests(c, a.Now)
 	if err != nil {
 		return err
 	}
@@ -92,8 +93,8 @@ type notifyTry struct {
 	send func(context.Context) error
 }
 
-func notifyTests(c *config.Config, at time.Time) ([]notifyTry, error) {
-	recipients, err := c.Recipients(func() time.Time { return at })
+func notifyTests(c *config.Config, now func() time.Time) ([]notifyTry, error) {
+	recipients, err := c.Recipients(now)
 	if err != nil {
 		return nil, err
 	}
@@ -101,19 +102,15 @@ func notifyTests(c *config.Config, at time.Time) ([]notifyTry, error) {
 	if err != nil {
 		return nil, err
 	}
-	id := fmt.Sprintf("test-%d", at.UnixNano())
-	text := func(name string) string {
-		return fmt.Sprintf("Agent %s notifies %s here. Nothing has happened.", c.Agent, name)
-	}
 	var all []notifyTry
 	for _, r := range recipients {
 		all = append(all, notifyTry{r.Name, func(ctx context.Context) error {
-			return r.Target.Send(ctx, notice.Notice{ID: id, Kind: notice.Test, At: at, Title: "writ: a test", Text: text(r.Name)})
+			return r.Send(ctx, notice.OfTest(c.Agent, r.Name, now()), c.Serve.LinkedPage())
 		}})
 	}
 	for _, to := range collectors {
 		all = append(all, notifyTry{to.Name, func(ctx context.Context) error {
-			return to.Target.Send(ctx, []notice.Event{{ID: id, Time: at, Kind: notice.TestEvent, Type: "Test", Message: text(to.Name), Agent: c.Agent, Instance: c.Instance}})
+			return to.Test(ctx, clock.System{}, c.Agent, c.Instance)
 		}})
 	}
 	return all, nil

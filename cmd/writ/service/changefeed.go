@@ -96,6 +96,10 @@ func (s *Service) changesForCollectors(ctx context.Context, after eventstore.Cur
 // maxParams limits how many names of parameters an event has. No call of Proxmox VE's own page has as many.
 const maxParams = 100
 
+// maxParamName is longer than the name of any parameter of Proxmox VE. Longer names are left out, because programs would take
+// a shortened one for a name.
+const maxParamName = 60
+
 // changed describes an entry of the record of changes, or returns nil if it isn't for collectors.
 func (s *Service) changed(l changefiles.Line) *notice.Event {
 	e := &notice.Event{
@@ -127,7 +131,9 @@ func (s *Service) changed(l changefiles.Line) *notice.Event {
 			e.Node = part[2]
 		}
 		for _, p := range l.Call.Params[:min(len(l.Call.Params), maxParams)] {
-			e.Params = append(e.Params, shorten.Text(p.Name, 60))
+			if len(p.Name) <= maxParamName {
+				e.Params = append(e.Params, p.Name)
+			}
 		}
 		e.Message = shorten.Text(l.Call.String(), maxMessage)
 	default:

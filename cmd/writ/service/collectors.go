@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,14 +79,6 @@ func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*noti
 		e.Nonce, known = nonce.Short(), ofOp(e, rec)
 	case isRequest:
 		e.Nonce, known = asked.Short(), ofRequest(e, rec)
-		r, err := s.desk.Get(ctx, request.Caller{Name: "notify", ReadsAll: true}, asked)
-		var damaged *op.CorruptStreamError
-		if err != nil && !errors.Is(err, request.ErrNotFound) && !errors.As(err, &damaged) {
-			return nil, err
-		}
-		if raw, err := signedop.Assemble(r.Document); err == nil {
-			describe(e, raw)
-		}
 	case isSettlement:
 		var signed settlement.Signed
 		known = op.Unmarshal(rec.Data, &signed) == nil
@@ -118,9 +111,28 @@ func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*noti
 	if !known {
 		return nil, nil //nolint:nilnil // not for collectors; audits report unreadable events
 	}
+	// The void of a writ that never ran has no target, unless a request names it.
+	if isRequest || isOp && e.Target == "" {
+		if err := s.describeRequest(ctx, e, cmp.Or(asked, nonce)); err != nil {
+			return nil, err
+		}
+	}
 	e.Nonce = strings.TrimSuffix(e.Nonce, "…")
 	e.Message, e.Reason = shorten.Text(e.Message, maxMessage), shorten.Text(e.Reason, maxReason)
 	return e, nil
+}
+
+// describeRequest adds what the request with a nonce asks for, if there is one.
+func (s *Service) describeRequest(ctx context.Context, e *notice.Event, n op.Nonce) error {
+	r, err := s.desk.Get(ctx, request.Caller{Name: "notify", ReadsAll: true}, n)
+	var damaged *op.CorruptStreamError
+	if err != nil && !errors.Is(err, request.ErrNotFound) && !errors.As(err, &damaged) {
+		return err
+	}
+	if raw, err := signedop.Assemble(r.Document); err == nil {
+		describe(e, raw)
+	}
+	return nil
 }
 
 // ofOp describes an event of an op. It returns false if it can't read the event.
@@ -160,7 +172,7 @@ func ofRequest(e *notice.Event, rec eventstore.Recorded) bool {
 	e.Kind, e.Time, e.Instance, e.Message = notice.Approval, h.At, h.Instance, eventtext.OfRequest(event)
 	switch event := event.(type) {
 	case *request.Made:
-		e.User = event.RequestedBy
+		e.User, e.AskedBy, e.ByAgent = event.RequestedBy, event.AskedBy, event.ByAgent
 	case *request.Approved:
 		e.User = event.Person
 	case *request.Withdrawn:
@@ -181,7 +193,7 @@ func ofOutside(e *notice.Event, rec eventstore.Recorded) bool {
 			e.Kind = notice.Operation
 		}
 		e.Time, e.Instance, e.User, e.Message = event.Time, event.Instance, event.User, event.String()
-		e.Target, e.Node = event.Target.String(), event.Target.Node
+		aim(e, "", event.Target)
 	case *outside.TasksRead:
 		e.Time, e.Instance, e.Message = event.At, event.Instance, outside.Missed(event.Missed)
 		return err == nil && len(event.Missed) > 0
@@ -219,11 +231,15 @@ func ofStanding(e *notice.Event, rec eventstore.Recorded) bool {
 func describe(e *notice.Event, envelope []byte) {
 	if u, err := signedop.Parse(envelope); err == nil {
 		d := u.UnverifiedDocument()
-		e.Reason = d.Reason
+		e.Reason = cmp.Or(e.Reason, d.Reason)
 		aim(e, d.Class, d.Target)
 	}
 }
 
+// aim adds class and target. A refused or voided writ may lack the target, or its node.
 func aim(e *notice.Event, class op.Class, target op.Target) {
-	e.Class, e.Target, e.Node = string(class), target.String(), target.Node
+	e.Class, e.Node = string(class), target.Node
+	if target != (op.Target{}) {
+		e.Target = strings.TrimSuffix(target.String(), " (node )")
+	}
 }

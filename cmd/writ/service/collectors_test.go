@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -15,6 +16,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -27,6 +29,7 @@ import (
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // collect adds an http-json collector to the configuration, and returns a function that waits for
@@ -164,6 +167,62 @@ func TestCollectorGetsEverythingInOrderAfterAnOutage(t *testing.T) {
 	}
 	if want = append(want, "OpSucceeded"); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestCollectorsGetAgentsAndTargetsOfVoids(t *testing.T) {
+	t.Parallel()
+	c, _ := oneSignerSite(t)
+	s, err := startTest(t, c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stopTest(t, s)
+	agent := request.Caller{Name: "claude", Owner: "alice", Agent: true}
+	r, err := s.desk.Make(t.Context(), agent, destroy105())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const unseen = op.Nonce("00112233445566778899aabbccddeeff")
+	s.engine.Void(t.Context(), r.Nonce, "bob", "wrong guest")
+	s.engine.Void(t.Context(), unseen, "bob", "lost file")
+	first := func(stream string) *notice.Event {
+		for rec, err := range s.Store.ReadStream(t.Context(), eventstore.StreamID(stream), 0) {
+			e, failed := s.collected(t.Context(), rec)
+			if err != nil || failed != nil || e == nil {
+				t.Fatalf("%s: got %v, %v, %v", stream, e, err, failed)
+			}
+			return e
+		}
+		t.Fatalf("%s is empty", stream)
+		return nil
+	}
+	if e := first(request.StreamPrefix + string(r.Nonce)); e.User != "alice" || e.AskedBy != "claude" || !e.ByAgent {
+		t.Errorf("the request: got %+v", e)
+	}
+	if e := first(r.Nonce.Stream()); e.Type != op.TypeVoided || e.Target != "qemu 105 (node pve1)" || e.Class != "guest-destroy" || e.Reason != "wrong guest" {
+		t.Errorf("its void: got %+v", e)
+	}
+	if e := first(unseen.Stream()); e.Type != op.TypeVoided || e.Target != "" {
+		t.Errorf("the void of an unknown writ: got %+v", e)
+	}
+}
+
+func TestEventsHaveNoFragments(t *testing.T) {
+	s := &Service{opts: Options{Config: new(config.Config)}}
+	for want, target := range map[string]op.Target{"": {}, "qemu 105": {Guest: &op.Guest{Type: op.QEMU, VMID: 105}}} {
+		data, err := op.Marshal(op.Refused{NonceShort: "00112233…", Intent: op.Intent{Target: target}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		e, err := s.collected(t.Context(), eventstore.Recorded{Stream: "gate-a", Type: op.TypeRefused, Data: data})
+		if err != nil || e == nil || e.Target != want || e.Nonce != "00112233" {
+			t.Errorf("got %+v, %v; want the target %q", e, err, want)
+		}
+	}
+	call := &change.Call{Params: []change.Param{{Name: strings.Repeat("x", 100)}, {Name: "memory"}}}
+	if e := s.changed(changefiles.Line{Entry: change.Entry{Call: call}}); !slices.Equal(e.Params, []string{"memory"}) {
+		t.Errorf("got the parameters %q", e.Params)
 	}
 }
 
@@ -322,4 +381,41 @@ func TestWithRsyslog(t *testing.T) {
 	}
 	w.call(w.gateway, "PUT", "/nodes/pve1/qemu/911/config", "memory=2048") // fails, as the guest is gone
 	r.upTo("ChangeAnswered", 1)
+}
+
+// Here rsyslog demands a client certificate like syslog-ng, and reads only lines like Wazuh.
+func TestWithRsyslogByLinesAndCertificate(t *testing.T) {
+	writtest.OtherPrograms(t)
+	t.Parallel()
+	r := newRsyslog(t)
+	cert, key := writtest.Certificate(t)
+	text, err := os.ReadFile(r.conf)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ca := filepath.Join(filepath.Dir(r.conf), "ca.pem")
+	strict := strings.NewReplacer(`"anon"`, `"x509/certvalid"`, `ruleset="writ"`, `ruleset="writ" supportOctetCountedFraming="off"`, ca, cert).Replace(string(text))
+	if err := os.WriteFile(r.conf, []byte(strict), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r.start()
+	test := func(cert, key string) error {
+		all, err := (&config.Config{Notify: []config.Notify{{
+			Name: "siem", Type: "syslog", Framing: "lines", URLFile: writtest.File(t, "siem", "tls://127.0.0.1:"+r.port), CAFile: ca, CertFile: cert, KeyFile: key,
+		}}}).Collectors()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return all[0].Test(t.Context(), clock.System{}, "lab", "a")
+	}
+	for err = test(cert, key); errors.Is(err, syscall.ECONNREFUSED); err = test(cert, key) { // until rsyslog listens
+		_ = clock.System{}.Wait(t.Context(), 50*time.Millisecond)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.upTo("Test", 1)
+	if err := test("", ""); err == nil || !strings.Contains(err.Error(), "cert_file") {
+		t.Errorf("without a certificate: got %v", err)
+	}
 }
