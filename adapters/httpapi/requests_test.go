@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -52,6 +54,11 @@ func (d *fakeDesk) Withdraw(_ context.Context, by request.Caller, n op.Nonce, re
 	return d.called("withdraw "+n.Short(), by)
 }
 
+func (d *fakeDesk) Keep(_ context.Context, by request.Caller, g op.Guest, reason string) (request.Request, error) {
+	d.reason = reason
+	return d.called(fmt.Sprint("keep ", g.Type, " ", g.VMID), by)
+}
+
 func (d *fakeDesk) Get(_ context.Context, by request.Caller, n op.Nonce) (request.Request, error) {
 	return d.called("get "+n.Short(), by)
 }
@@ -65,7 +72,15 @@ func (d *fakeDesk) List(_ context.Context, by request.Caller, q request.Query) (
 func (d *fakeDesk) InBin(_ context.Context, by request.Caller) ([]request.Recycled, error) {
 	r, err := d.called("bin", by)
 	r.Since = since.Add(time.Second)
-	return []request.Recycled{{Request: r, Guest: op.Guest{Type: op.LXC, VMID: 110}, Node: "pve1", Name: "old-shop", Size: 1 << 30, Cause: "the new shop is live"}}, err
+	var all []request.Recycled
+	for i, state := range []bin.State{bin.StateWaiting, bin.StateStranded, bin.StateLeaving} {
+		r.Wait = &request.Wait{State: state}
+		all = append(all, request.Recycled{
+			Request: r, Guest: op.Guest{Type: op.LXC, VMID: 110 + i}, Node: "pve1", Name: "old-shop", Cause: "the new shop is live",
+			Size: 1 << 30, Sizes: map[string]int64{"zfs": 1 << 28, "ceph": 3 << 28},
+		})
+	}
+	return all, err
 }
 
 func (d *fakeDesk) UsesBin(context.Context) bool { return d.answer.SetAside != "" }
@@ -113,6 +128,7 @@ func requestCalls() map[string]call {
 		"make":     {method: "POST", path: "/v1/requests", body: asking},
 		"approve":  {method: "POST", path: oneRequest + "/signatures", body: signing},
 		"withdraw": {method: "POST", path: oneRequest + "/withdraw", body: `{"reason":"changed my mind"}`},
+		"keep":     {method: "POST", path: "/v1/bin/lxc/110/keep", body: `{"reason":"it is needed"}`},
 		"bin":      {method: "GET", path: "/v1/bin"},
 		"get":      get(oneRequest),
 		"list":     get("/v1/requests"),
@@ -121,7 +137,7 @@ func requestCalls() map[string]call {
 
 func TestWhatEachScopeMayDoWithRequests(t *testing.T) {
 	all := map[callers.Scope][]string{
-		callers.Request: {"bin", "get", "list", "make", "withdraw"}, callers.Read: {"bin", "get", "list"}, callers.Submit: {"approve"}, callers.Void: {"withdraw"},
+		callers.Request: {"bin", "get", "keep", "list", "make", "withdraw"}, callers.Read: {"bin", "get", "list"}, callers.Submit: {"approve"}, callers.Void: {"keep", "withdraw"},
 		callers.Agent: {"get", "list", "make", "withdraw"},
 	}
 	for _, has := range callers.Scopes() {
@@ -317,10 +333,16 @@ func TestRequestsOutOfForm(t *testing.T) {
 func TestListBin(t *testing.T) {
 	s := newSite(t)
 	s.desk.answer = openRequest(t)
+	s.desk.answer.RunsAt = since.Add(100 * time.Hour)
 	w := s.do(get("/v1/bin"))
 	wantStatus(t, w, 200)
-	got := decode[requests.RecycledList](t, w).Guests
-	if len(got) != 1 || got[0].Nonce != string(nonce) || got[0].Target.Guest.VMID != 110 || got[0].Name != "old-shop" || got[0].Size != 1<<30 ||
+	list := decode[requests.RecycledList](t, w)
+	if want := []requests.StorageSpace{{Storage: "ceph", Size: 6 << 28}, {Storage: "zfs", Size: 2 << 28}}; !slices.Equal(list.Storages, want) {
+		t.Errorf("got the space %v, want %v: a kept guest frees none", list.Storages, want)
+	}
+	got := list.Guests
+	if len(got) != 3 || got[1].Wait.State != "stranded" || !got[0].DestroyedAt.Equal(s.desk.answer.RunsAt) || len(got[0].Storages) != 2 ||
+		got[0].Nonce != string(nonce) || got[0].Target.Guest.VMID != 110 || got[0].Name != "old-shop" || got[0].Size != 1<<30 ||
 		got[0].Reason != "the new shop is live" || got[0].Since.IsZero() || got[0].State != "open" || got[0].AskedBy != "bot" || got[0].Signed != 1 || got[0].Needed != 2 {
 		t.Errorf("got %+v", got)
 	}
@@ -333,5 +355,29 @@ func TestListBin(t *testing.T) {
 		if got := decode[requests.OpRequest](t, s.do(get(oneRequest))); got.SetAside != string(stay) {
 			t.Errorf("got the stay %q, want %q", got.SetAside, stay)
 		}
+	}
+}
+
+func TestKeepReturnsRecordedState(t *testing.T) {
+	s := newSite(t)
+	s.desk.answer = openRequest(t)
+	s.desk.answer.Wait = &request.Wait{State: bin.StateLeaving, Cause: bin.KeptByPerson, ProtectedUntil: since}
+	w := s.do(requestCalls()["keep"])
+	wantStatus(t, w, 200)
+	got := decode[requests.OpRequest](t, w).Wait
+	if !slices.Equal(s.desk.calls, []string{"keep lxc 110"}) || s.desk.reason != "it is needed" || got.State != "leaving" || got.Cause != "person" || !got.ProtectedUntil.Equal(since) {
+		t.Errorf("got %+v after the calls %q", got, s.desk.calls)
+	}
+	s.desk.err = request.ErrNotFound
+	w = s.do(requestCalls()["keep"])
+	if wantStatus(t, w, 404); !strings.HasPrefix(problemOf(t, w).Detail, "lxc 110 isn't in the recycle bin") {
+		t.Errorf("got %s", w.Body)
+	}
+}
+
+func TestAPIDeclaresEveryStateOfAWait(t *testing.T) {
+	field, _ := reflect.TypeFor[requests.GuestWait]().FieldByName("State")
+	if got, want := "[none "+strings.ReplaceAll(field.Tag.Get("enum"), ",", " ")+"]", fmt.Sprint(bin.States()); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

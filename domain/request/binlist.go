@@ -39,7 +39,7 @@ func (d *Desk) waitOf(g bin.Guest) *Wait {
 	case bin.StateStranded:
 		says[0] += ". It stays until you request it again, or keep it"
 	case bin.StateLeaving:
-		if says = append(says, f.why); f.failures == 0 {
+		if says = append(says, f.why); f.failures == 0 && !f.woken {
 			w.ProtectedUntil = f.next
 		}
 	case bin.StateKept:
@@ -129,4 +129,16 @@ func (d *Desk) InBin(ctx context.Context, by Caller) ([]Recycled, error) {
 		return cmp.Or(a.Wait.Day.Compare(b.Wait.Day), cmp.Compare(a.Guest.VMID, b.Guest.VMID))
 	})
 	return all, nil
+}
+
+// KeepFirst rewords the obstacles of an op on a guest in the recycle bin. Its protection is writ's own, and people who removed
+// that would keep the guest without knowing it.
+func KeepFirst(obstacles []string, t op.Target) []string {
+	i := slices.IndexFunc(obstacles, op.ObstacleOn(op.FieldProtection))
+	if i < 0 || t.Guest == nil {
+		return obstacles
+	}
+	obstacles = slices.Clone(obstacles)
+	obstacles[i] = op.Obstacle("set_aside", "the guest is in the recycle bin: keep it first (writ keep --%s %d)", t.Guest.Type, t.Guest.VMID)
+	return obstacles
 }

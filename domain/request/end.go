@@ -321,7 +321,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	g, keeps, err := d.keptByWithdrawing(ctx, epoch, h)
 	if err == nil && keeps {
 		if err = d.keepGuest(ctx, epoch, g, by, reason); err == nil {
-			return d.reload(ctx, n)
+			return d.reloadKept(ctx, n, g.Stream)
 		}
 	}
 	if err != nil {

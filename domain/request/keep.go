@@ -41,6 +41,19 @@ func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	return d.reload(ctx, g.Request)
 }
 
+// reloadKept returns a request whose withdrawal has kept a guest, with the guest's wait even if it had another order.
+func (d *Desk) reloadKept(ctx context.Context, n op.Nonce, stream string) (Request, error) {
+	r, err := d.reload(ctx, n)
+	if err != nil || r.Wait != nil {
+		return r, err
+	}
+	g, err := d.loadGuest(ctx, stream)
+	if err == nil {
+		r.Wait = d.waitOf(g)
+	}
+	return r, err
+}
+
 // keepGuest keeps a guest for a caller, whichever order it has by then, and removes its marks if that is possible now.
 func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Caller, reason string) (err error) {
 	for g.State != bin.StateLeaving && g.State != bin.StateKept {

@@ -222,7 +222,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	}
 	terms, no := gate.RoleFor(p, d.cfg.Identity.Site, in, facts, a.Role, by.Requester(), a.AtOnce)
 	if terms.Role == "" {
-		return none(refused(string(no.Reason), "", "%s", no.Detail))
+		return none(refused(string(no.Reason), "", "%s", cmp.Or(d.howToDestroyAtOnce(p, in, facts, by, a), no.Detail)))
 	}
 	if a.ValidFor > terms.MaxLifetime {
 		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s", timespan.Format(a.ValidFor), terms.Role, timespan.Format(terms.MaxLifetime)))

@@ -46,6 +46,9 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) []string {
 		// Until the guest is there, it lacks the marks that the order expects.
 		found = without(found, op.FieldProtection, op.FieldExpect+".writ_id")
 	}
+	if r.GuestInBin && r.SetAside == "" {
+		found = KeepFirst(found, r.Plan.Target)
+	}
 	if ctx.Err() != nil {
 		return found // canceled by the reader, so it says nothing about the host
 	}

@@ -129,9 +129,17 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 	if k := bin.Covering(owner.Keeps, bin.IdentityIn(h.Order)); k != nil && k.At.Before(r.MadeAt) {
 		r.KeptAt = k.At
 	}
+	if r.GuestInBin {
+		r.Plan.Obstacles = KeepFirst(r.Plan.Obstacles, h.Order.Target)
+	}
 	if g.Request != r.Nonce {
-		if r.State == StateOpen && r.Why == "" && h.inBin() && !r.AtOnce && len(h.Approvals) == 0 && !r.GuestInBin {
-			r.Why = untilApproved
+		if r.State == StateOpen && h.inBin() && !r.AtOnce && len(h.Approvals) == 0 {
+			if ends := r.MadeAt.Add(firstApproval); ends.Before(r.ExpiresAt) {
+				r.ExpiresAt = ends
+			}
+			if r.Why == "" && !r.GuestInBin {
+				r.Why = untilApproved
+			}
 		}
 		return r
 	}

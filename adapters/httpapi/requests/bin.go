@@ -2,22 +2,70 @@ package requests
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
+
+// A GuestWait is the recorded state of a guest or volume that waits, or has waited.
+type GuestWait struct {
+	State string    `json:"state" enum:"entering,waiting,due,destroying,stranded,leaving,kept,gone" doc:"entering: its days haven't begun. waiting: for its day, or for approvals. due: it is approved, and its day has come. destroying: its op was released. stranded: its order can't run, so it stays until people decide. leaving: it is kept, but still has the marks of the recycle bin. kept: the wait has ended, and it stays. gone: the op has run, or the guest was destroyed in another way."`
+	At    time.Time `json:"at" doc:"Since when it has that state."`
+	Day   time.Time `json:"day" doc:"The recorded day. The op doesn't run earlier."`
+	Cause string    `json:"cause,omitempty" doc:"Why it was kept (person, started, unprotected, never-approved, never-stopped), was stranded (changed, expired, refused, history-lost, not-marked, failed), or got a later day (longer-undo, outage, late-approval)."`
+	Why   string    `json:"why,omitempty" doc:"The same for people, or why it isn't moving on."`
+
+	ProtectedUntil time.Time `json:"protected_until,omitzero" doc:"Set while it is leaving only because a lost request to destroy it may still arrive. Its marks are removed then."`
+	Missing        []string  `json:"missing,omitempty" nullable:"false" doc:"What a kept guest's configuration names, and its storages have lost."`
+}
+
+func waitOf(w *request.Wait) *GuestWait {
+	if w == nil {
+		return nil
+	}
+	return &GuestWait{
+		State: string(w.State), At: w.At.UTC(), Day: w.Day.UTC(), Cause: string(w.Cause), Why: w.Why, ProtectedUntil: w.ProtectedUntil.UTC(), Missing: w.Missing,
+	}
+}
+
+// A StorageSpace is the size of some disks on one storage.
+type StorageSpace struct {
+	Storage string `json:"storage"`
+	Size    int64  `json:"size" doc:"In bytes, as configured. A thin disk may use less. Disks of unknown size don't count."`
+}
+
+func spacesOf(sizes map[string]int64) []StorageSpace {
+	all := make([]StorageSpace, 0, len(sizes))
+	for _, name := range slices.Sorted(maps.Keys(sizes)) {
+		all = append(all, StorageSpace{name, sizes[name]})
+	}
+	return all
+}
 
 // A RecycledGuest is a guest that is destroyed on its day, unless it is kept.
 type RecycledGuest struct {
-	Nonce  string     `json:"nonce" doc:"Of the request to destroy it. To keep the guest, withdraw that."`
-	State  string     `json:"state" enum:"open,submitted,withdrawn,expired" doc:"Of the request. Only with open, the guest is destroyed on its day. submitted: that is happening, or has failed. withdrawn: it is being taken out. expired: it stays until it is kept or requested again."`
+	Nonce  string     `json:"nonce" doc:"Of the request to destroy it."`
+	State  string     `json:"state" enum:"open,submitted,withdrawn,expired" doc:"Of the request. The state of the guest is in wait."`
 	Target ops.Target `json:"target"`
 	Name   string     `json:"name,omitempty"`
 	Size   int64      `json:"size" doc:"Of its disks, in bytes. 0: unknown."`
 
+	Wait     GuestWait      `json:"wait"`
+	Storages []StorageSpace `json:"storages" nullable:"false" doc:"Its disks, by storage."`
+	AtOnce   bool           `json:"at_once,omitzero" doc:"People have approved that it is destroyed now."`
+	Replaces string         `json:"replaces,omitempty" doc:"The request that was its order before."`
+
 	Since       time.Time `json:"since,omitzero" doc:"When it was put into the recycle bin. Left out while it is on its way."`
-	DestroyedAt time.Time `json:"destroyed_at" doc:"The day, at the earliest."`
+	DestroyedAt time.Time `json:"destroyed_at" doc:"The day, at the earliest. While approvals are missing, it assumes that they are given now."`
 	RequestedBy string    `json:"requested_by"`
 	AskedBy     string    `json:"asked_by" doc:"The caller that asked."`
 	ByAgent     bool      `json:"by_agent,omitzero" doc:"The caller is an AI agent, which wrote the reason."`
@@ -31,7 +79,8 @@ type RecycledGuest struct {
 
 // A RecycledList is the content of the recycle bin.
 type RecycledList struct {
-	Guests []RecycledGuest `json:"guests" nullable:"false" doc:"The next to be destroyed first."`
+	Guests   []RecycledGuest `json:"guests" nullable:"false" doc:"The next to be destroyed first."`
+	Storages []StorageSpace  `json:"storages" nullable:"false" doc:"The space that these guests hold on each storage, without those that are leaving."`
 }
 
 type recycledOutput struct{ Body RecycledList }
@@ -42,16 +91,46 @@ func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error)
 		return nil, a.requestProblem(ctx, err)
 	}
 	out := &recycledOutput{Body: RecycledList{Guests: make([]RecycledGuest, 0, len(all))}}
+	held := make(map[string]int64)
 	for i := range all {
 		r := &all[i]
 		g := RecycledGuest{
 			Nonce: string(r.Nonce), State: string(r.State), Target: ops.TargetOf(op.Target{Node: r.Node, Guest: &r.Guest}), Name: r.Name, Size: r.Size,
-			DestroyedAt: r.NotBefore.UTC(), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent, Reason: r.Cause, Signed: len(r.Approvals), Needed: r.Needed, Missing: r.Missing, NoBackup: r.NoBackup, Why: r.Why,
+			Wait: *waitOf(r.Wait), Storages: spacesOf(r.Sizes), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
+			DestroyedAt: r.RunsAt.UTC(), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent, Reason: r.Cause, Signed: len(r.Approvals), Needed: r.Needed, Missing: r.Missing, NoBackup: r.NoBackup, Why: r.Why,
 		}
 		if !r.Since.IsZero() {
 			g.Since = r.Since.UTC()
 		}
 		out.Body.Guests = append(out.Body.Guests, g)
+		if r.Wait.State != bin.StateLeaving {
+			for storage, size := range r.Sizes {
+				held[storage] += size
+			}
+		}
 	}
+	out.Body.Storages = spacesOf(held)
 	return out, nil
+}
+
+type keepInput struct {
+	Type string `path:"type" enum:"qemu,lxc" doc:"The guest's type."`
+	VMID int    `path:"vmid" minimum:"100" maximum:"999999999" doc:"The guest's number."`
+	Body struct {
+		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"Why. People and auditors will read it."`
+	}
+}
+
+func (a *api) keepGuest(ctx context.Context, in *keepInput) (*requestOutput, error) {
+	r, p := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
+		r, err := a.desk.Keep(ctx, requester(ctx), op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}, in.Body.Reason)
+		if errors.Is(err, request.ErrNotFound) {
+			err = problem.New(http.StatusNotFound, problem.NotFound, fmt.Sprintf("%s %d isn't in the recycle bin, or you may not see it there", in.Type, in.VMID))
+		}
+		return r, err
+	})
+	if p != nil {
+		return nil, p
+	}
+	return &requestOutput{Body: r}, nil
 }

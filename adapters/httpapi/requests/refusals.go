@@ -19,7 +19,10 @@ const fullRetryAfter = 600
 func (a *api) requestProblem(ctx context.Context, err error) *problem.Problem {
 	var no *request.RefusedError
 	var away *request.UnavailableError
+	var made *problem.Problem
 	switch {
+	case errors.As(err, &made):
+		return made
 	case errors.Is(err, request.ErrNotFound):
 		return problem.New(http.StatusNotFound, problem.NotFound, err.Error()+", or you may not see it: the scope request shows your own alone")
 	case errors.As(err, &no):

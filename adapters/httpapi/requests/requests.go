@@ -19,6 +19,7 @@ type Desk interface {
 	Make(ctx context.Context, by request.Caller, a request.Asked) (request.Request, error)
 	Approve(ctx context.Context, by request.Caller, n op.Nonce, s request.Signature) (request.Request, error)
 	Withdraw(ctx context.Context, by request.Caller, n op.Nonce, reason string) (request.Request, error)
+	Keep(ctx context.Context, by request.Caller, guest op.Guest, reason string) (request.Request, error)
 	Get(ctx context.Context, by request.Caller, n op.Nonce) (request.Request, error)
 	List(ctx context.Context, by request.Caller, q request.Query) (request.Page, error)
 	Obstacles(ctx context.Context, r request.Request) []string
@@ -36,10 +37,17 @@ type OpRequest struct {
 	ByAgent     bool      `json:"by_agent,omitzero" doc:"The caller is an AI agent, which wrote the reason."`
 	MadeAt      time.Time `json:"made_at"`
 	After       string    `json:"after,omitempty" doc:"The nonce of the request for the guest's shutdown, which must succeed first."`
-	SetAside    string    `json:"set_aside,omitempty" doc:"The name of the guest's stay in the recycle bin, where it waits until not_before. GET /v1/bin shows how that stands."`
+	SetAside    string    `json:"set_aside,omitempty" doc:"The name of the guest's stay in the recycle bin, where it waits until its day."`
 	SetAsideAt  time.Time `json:"set_aside_at,omitzero" doc:"When the guest was put into the recycle bin. Left out until then."`
 	NotBefore   time.Time `json:"not_before" doc:"The op doesn't run earlier."`
-	ExpiresAt   time.Time `json:"expires_at" doc:"When the document expires, and with it the request."`
+	ExpiresAt   time.Time `json:"expires_at" doc:"When the request ends unless it has run: when its document expires, or a day after it was made if its guest only goes into the recycle bin with the first approval."`
+
+	RunsAt     time.Time  `json:"runs_at,omitzero" doc:"When the op runs at the earliest. It is later than not_before if the day has moved. While approvals are missing, it assumes that they are given now."`
+	Wait       *GuestWait `json:"wait,omitempty" doc:"Set while this is the newest order of a guest or volume that waits, and in the answer to a withdrawal that has kept the guest."`
+	AtOnce     bool       `json:"at_once,omitzero" doc:"It destroys a guest in the recycle bin as soon as it is approved."`
+	Replaces   string     `json:"replaces,omitempty" doc:"The request that was the guest's order before this one, and can't run any more."`
+	GuestInBin bool       `json:"guest_in_bin,omitzero" doc:"The target is a guest that another request has put into the recycle bin, or belongs to one."`
+	KeptAt     time.Time  `json:"kept_at,omitzero" doc:"When the target's guest was last kept, before this was requested."`
 
 	Class  string     `json:"class" doc:"This and the next four members are for lists. Before signing, read them in the document."`
 	Target ops.Target `json:"target"`
@@ -94,6 +102,7 @@ func requestItem(r *request.Request) OpRequest {
 		MadeAt: r.MadeAt.UTC(), After: string(r.After), SetAside: string(r.SetAside), NotBefore: r.NotBefore.UTC(), ExpiresAt: r.ExpiresAt.UTC(), DocumentSHA256: op.DigestOf(r.Document).String(),
 		Approvals: make([]Approval, 0, len(r.Approvals)), Needed: r.Needed, Missing: r.Missing, MaySign: append([]string{}, r.MaySign...),
 		EndedBy: r.EndedBy, Why: r.Why,
+		RunsAt: r.RunsAt.UTC(), Wait: waitOf(r.Wait), AtOnce: r.AtOnce, Replaces: string(r.Replaces), GuestInBin: r.GuestInBin, KeptAt: r.KeptAt.UTC(),
 	}
 	if !r.EndedAt.IsZero() {
 		v.EndedAt = r.EndedAt.UTC()

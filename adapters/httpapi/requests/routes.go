@@ -30,9 +30,9 @@ type askInput struct {
 		Intent   askedIntent `json:"intent" doc:"What is asked for."`
 		Reason   string      `json:"reason" minLength:"1" maxLength:"1024" doc:"Why, in one line. People read it before they sign, and it goes on record."`
 		Role     string      `json:"role,omitempty" maxLength:"255" doc:"The role in which people are to sign. Left out: the one by which the fewest people can order it."`
-		ValidFor string      `json:"valid_for,omitempty" maxLength:"16" example:"8h" doc:"How long people have to sign, and the op to begin: such as 8h or 2d. Left out: as long as the role allows, and a day at most."`
+		ValidFor string      `json:"valid_for,omitempty" maxLength:"16" example:"8h" doc:"How long people have to sign, and the op to begin: such as 8h or 2d. Left out: as long as the role allows, and a day at most, or a week if a guest waits."`
 		In       string      `json:"in,omitempty" maxLength:"16" example:"14d" doc:"How long the op waits before it may run, even if it is approved earlier. valid_for begins then. Withdrawing the request keeps the target."`
-		AtOnce   bool        `json:"at_once,omitempty" doc:"guest-destroy: don't put the guest into the recycle bin first. The policy must allow that."`
+		AtOnce   bool        `json:"at_once,omitempty" doc:"guest-destroy: don't put the guest into the recycle bin first; if it is there, don't wait for its day. The policy must allow that."`
 		ShutDown bool        `json:"shut_down,omitempty" doc:"If the guest is running, also request its shutdown, with the parameters timeout and force_stop. The op runs once that has succeeded. Both need signatures: after names the request for the shutdown."`
 		Strict   bool        `json:"strict,omitempty" doc:"Any change to the guest's configuration voids the order, too."`
 	}
@@ -120,7 +120,7 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 	}, callers.Submit), a.signRequest)
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "withdraw-request", Path: "/v1/requests/{nonce}/withdraw", Summary: "Withdraw a request",
-		Description: "Its operation can then never run. Others than the requester need the scope void. Repeating this is safe.",
+		Description: "Its operation can then never run. If it has made a guest wait, the guest is kept. Others than the requester need the scope void. Repeating this is safe.",
 	}, map[int]string{200: "The request, withdrawn."}, map[int]string{
 		403: "The caller isn't the requester and lacks the scope void.",
 		404: "There is no such request, or the caller may not see it.",
@@ -134,6 +134,15 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 		OperationID: "list-bin", Path: "/v1/bin", Summary: "List the guests in the recycle bin",
 		Description: "Guests come there if the policy says undo, and are destroyed on their day. With only the scope request, callers see those of their own requests.",
 	}, RecycledList{}, "The guests.", nil, callers.Read, callers.Request), a.listBin)
+	huma.Register(a.API, a.changes(huma.Operation{
+		OperationID: "keep-guest", Path: "/v1/bin/{type}/{vmid}/keep", Summary: "Keep a guest that waits",
+		Description: "No earlier order can take data from the guest any more. Others than the requester need the scope void. Repeating this is safe.",
+	}, map[int]string{200: "The request that was the guest's order. While wait.state is leaving, the guest still has the marks of the recycle bin."}, map[int]string{
+		403: "The caller isn't the requester and lacks the scope void.",
+		404: "The guest has never waited, or the caller may not see its request.",
+		409: "Too late: its op has begun, or has run.",
+		412: "The guest was destroyed outside writ.",
+	}, callers.Request, callers.Void), a.keepGuest)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-request", Path: "/v1/requests/{nonce}", Summary: "Show a request with the document to sign",
 		Description: "With only the scope request, callers see those in their list.",

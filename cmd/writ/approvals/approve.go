@@ -201,5 +201,7 @@ func approvedText(w io.Writer, r *requests.OpRequest) {
 	fmt.Fprintf(w, "request %s has all signatures that it needs, and is %s\n", short, r.State)
 	if r.Op != nil {
 		requestedOpText(w, r)
+	} else {
+		guestText(w, r)
 	}
 }

@@ -1,21 +1,22 @@
 package approvals
 
 import (
+	"context"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 func newBinCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "bin", Short: "List the guests in the recycle bin",
+		Use: "bin", Short: "List the guests in the recycle bin, or destroy one now",
 		Long: `If a rule of the policy says undo: 14d, guests that people want destroyed first spend 14 days in
 the recycle bin, switched off and protected. Until their day, writ keep takes them out.`,
 	}
@@ -31,118 +32,157 @@ the recycle bin, switched off and protected. Until their day, writ keep takes th
 			if err != nil {
 				return err
 			}
-			return a.Show(list, func(w io.Writer) { binText(w, list, a.Now()) })
+			return a.Show(list, func(w io.Writer) { binText(w, list) })
 		},
 	}
 	f.Register(ls)
-	cmd.AddCommand(ls)
+	cmd.AddCommand(ls, newBinDestroyCmd(a))
 	return cmd
 }
 
-func binText(w io.Writer, list requests.RecycledList, now time.Time) {
+func binText(w io.Writer, list requests.RecycledList) {
 	w = console.SafeWriter{W: w}
 	if len(list.Guests) == 0 {
 		fmt.Fprintln(w, "The recycle bin is empty.")
 		return
 	}
 	t := console.NewTable(w)
-	fmt.Fprintln(t, "GUEST\tDESTROYED\tSIZE\tFOR\tREASON")
+	fmt.Fprintln(t, "GUEST\tSTATE\tDESTROYED\tSIZE\tFOR\tREASON")
 	for i := range list.Guests {
 		g, size := &list.Guests[i], "unknown"
 		if g.Size > 0 {
 			size = console.HumanBytes(g.Size)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", client.TargetText(g.Target, g.Name), destroyed(g, now), size, console.OneLine(g.RequestedBy), console.OneLine(g.Reason))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", client.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g), size, console.OneLine(g.RequestedBy), console.OneLine(g.Reason))
 	}
 	_ = t.Flush()
 	for i := range list.Guests {
-		if g := &list.Guests[i]; g.Why != "" && (g.Missing == "" || g.NoBackup || g.Since.IsZero()) {
+		if g := &list.Guests[i]; g.Why != "" {
 			fmt.Fprintf(w, "%s: %s\n", client.TargetText(g.Target, g.Name), g.Why)
 		}
 	}
+	if len(list.Storages) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	t = console.NewTable(w)
+	fmt.Fprintln(t, "STORAGE\tHELD BY THE BIN")
+	for _, s := range list.Storages {
+		fmt.Fprintf(t, "%s\t%s\n", s.Storage, console.HumanBytes(s.Size))
+	}
+	_ = t.Flush()
+	fmt.Fprintln(w, "To free space now: writ bin destroy --qemu VMID")
 }
 
-// destroyed says when a guest is destroyed, or what is missing for that.
-func destroyed(g *requests.RecycledGuest, now time.Time) string {
+// destroyed says when a guest is destroyed, and what is missing for that.
+func destroyed(g *requests.RecycledGuest) string {
 	day := g.DestroyedAt.Format("2006-01-02 15:04")
-	switch {
-	case g.State == "withdrawn":
-		return "no: it is being kept"
-	case g.State != "open":
+	switch state := bin.State(g.Wait.State); {
+	case state == bin.StateLeaving:
+		return "no: it was kept"
+	case state == bin.StateStranded:
 		return "no: request it again, or keep it"
+	case state == bin.StateDestroying:
+		return "now"
 	case g.Missing != "" && g.NoBackup:
 		return day + ", if approved and backed up"
 	case g.Missing != "":
 		return day + ", if approved"
 	case g.NoBackup:
 		return day + ", if backed up"
-	case !g.DestroyedAt.After(now) && g.Why != "":
+	case state == bin.StateDue && g.Why != "":
 		return "not yet: see below"
-	case !g.DestroyedAt.After(now):
-		return "today, or as soon as possible"
+	case state == bin.StateDue:
+		return "as soon as possible"
 	}
 	return day
 }
 
-func newKeepCmd(a *app) *cobra.Command {
-	var f client.Flags
-	var qemu, lxc int
-	var reason string
-	cmd := &cobra.Command{
-		Use:   "keep --qemu VMID|--lxc VMID",
-		Short: "Take a guest out of the recycle bin",
-		Long: `Keeps a guest that was to be destroyed. It gets its autostart back, loses its protection, and stays
-switched off. The requester may keep it; others need a token with the scope void.
+// guestFlags name one guest.
+type guestFlags struct{ qemu, lxc int }
 
-Exit codes:
-  0  it is kept
-  1  the service could not be asked, the guest isn't in the recycle bin, or the command failed
-  2  the command line is wrong
-  3  too late: it is being destroyed
-  5  refused, with the reason
-  8  undecided: keep it again`,
-		Example: "  writ keep --qemu 110",
+func (f *guestFlags) register(cmd *cobra.Command) {
+	cmd.Flags().IntVar(&f.qemu, "qemu", 0, "the virtual machine")
+	cmd.Flags().IntVar(&f.lxc, "lxc", 0, "the container")
+}
+
+func (f *guestFlags) guest() (op.Guest, error) {
+	switch {
+	case (f.qemu == 0) == (f.lxc == 0):
+		return op.Guest{}, console.Usagef("name exactly one guest, with either --qemu VMID or --lxc VMID")
+	case f.lxc != 0:
+		return op.Guest{Type: op.LXC, VMID: f.lxc}, nil
+	}
+	return op.Guest{Type: op.QEMU, VMID: f.qemu}, nil
+}
+
+// findInBin returns a guest's entry in the recycle bin, or an error if it has none.
+func findInBin(ctx context.Context, c *client.Client, g op.Guest) (*requests.RecycledGuest, error) {
+	list, err := c.Bin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i := range list.Guests {
+		if t := list.Guests[i].Target.Guest; t != nil && op.GuestType(t.Type) == g.Type && t.VMID == g.VMID {
+			return &list.Guests[i], nil
+		}
+	}
+	// A guest that was restored from a backup can have the marks, but writ only changes guests that are on record.
+	return nil, fmt.Errorf("%s %d isn't in the recycle bin, or you may not see it there (writ bin ls). If it was restored from a backup made there, "+
+		"remove its protection and the line in its notes in Proxmox VE", g.Type, g.VMID)
+}
+
+func newBinDestroyCmd(a *app) *cobra.Command {
+	var f requestFlags
+	var guest guestFlags
+	cmd := &cobra.Command{
+		Use:   "destroy --qemu VMID|--lxc VMID",
+		Short: "Request that a guest in the recycle bin is destroyed now",
+		Long: `Requests that a guest in the recycle bin is destroyed before its day. That happens as soon as a role
+without undo has approved it. Until then, and if people decline it, the guest waits as before.
+If the policy has no such role, the refusal shows the lines to add.
+
+The exit codes are those of writ request. It is 1 if the guest isn't in the recycle bin.`,
+		Example: "  writ bin destroy --qemu 110 --reason 'OPS-131: local-lvm is full'",
 		Args:    console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			g := op.Guest{Type: op.QEMU, VMID: qemu}
-			if lxc != 0 {
-				g = op.Guest{Type: op.LXC, VMID: lxc}
-			}
-			if (qemu == 0) == (lxc == 0) {
-				return console.Usagef("name exactly one guest, with either --qemu VMID or --lxc VMID")
-			}
-			c, err := f.Open()
+			g, err := guest.guest()
 			if err != nil {
 				return err
 			}
-			list, err := c.Bin(cmd.Context())
-			if err != nil {
-				return err
-			}
-			for _, r := range list.Guests {
-				if r.Target.Guest == nil || op.GuestType(r.Target.Guest.Type) != g.Type || r.Target.Guest.VMID != g.VMID {
-					continue
-				}
-				o := postRequest(cmd.Context(), c, "/v1/requests/"+r.Nonce+"/withdraw", map[string]string{"reason": reason}, "Keep it again to be certain.")
-				if o.Problem != nil {
-					o.Code = client.ExitCodeOfVoid(o.Problem)
-				}
-				return a.showRequest(o, func(w io.Writer, kept *requests.OpRequest) {
-					fmt.Fprintf(w, "kept: %s\n", client.TargetText(kept.Target, kept.Name))
-					if kept.Why != reason {
-						fmt.Fprintln(w, kept.Why) // also lists missing disks
-					}
-				})
-			}
-			// A guest that was restored from a backup can have the marks, but writ only changes guests that are on record.
-			return fmt.Errorf("%s %d isn't in the recycle bin, or you may not see it there (writ bin ls). If it was restored from a backup made there, "+
-				"remove its protection and the line in its notes in Proxmox VE", g.Type, g.VMID)
+			return a.destroyNow(cmd.Context(), f, g)
 		},
 	}
-	f.Register(cmd)
+	f.client.Register(cmd)
+	guest.register(cmd)
 	fl := cmd.Flags()
-	fl.IntVar(&qemu, "qemu", 0, "the virtual machine")
-	fl.IntVar(&lxc, "lxc", 0, "the container")
-	fl.StringVar(&reason, "reason", "it is needed", "why, in one line, for the record")
+	fl.StringVar(&f.reason, "reason", "its space is needed", "why, in one line: people read it before they sign")
+	fl.StringVar(&f.role, "role", "", "the role in which people approve (default: the one that needs the fewest)")
+	fl.BoolVar(&f.wait, "wait", false, "wait until it is approved and has run")
 	return cmd
+}
+
+// destroyNow requests the op that a guest in the recycle bin waits for, without the wait.
+func (a *app) destroyNow(ctx context.Context, f requestFlags, g op.Guest) error {
+	c, err := f.client.Open()
+	if err != nil {
+		return err
+	}
+	there, err := findInBin(ctx, c, g)
+	if err != nil {
+		return err
+	}
+	if there.Since.IsZero() {
+		return fmt.Errorf("%s %d hasn't reached the recycle bin: see writ bin ls", g.Type, g.VMID)
+	}
+	r, err := c.Request(ctx, op.Nonce(there.Nonce))
+	if err != nil {
+		return err
+	}
+	v, err := reviewOf(op.Nonce(there.Nonce), r)
+	if err != nil {
+		return err
+	}
+	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &g}, Params: v.order.Params}
+	return a.request(ctx, f, asking{Intent: in, Reason: f.reason, Role: f.role, AtOnce: true})
 }

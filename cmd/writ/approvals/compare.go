@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/cmd/writ/pvehost"
 	"github.com/writ-pve/writ/domain/engine/precondition"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -70,6 +71,12 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 		return errors.New("nothing is signed: the list of what would be lost has changed, so the request would be refused; request it again (writ request)")
 	default:
 		fmt.Fprintln(w, "\n  It shows the same list of what would be lost.")
+	}
+	switch {
+	case v.order.SetAside != "" && (seen.InBin != "" || !v.said.SetAsideAt.IsZero()): // writ lifts its own protection
+		passing = slices.DeleteFunc(passing, op.ObstacleOn(op.FieldProtection))
+	case v.said.GuestInBin:
+		passing = request.KeepFirst(passing, in.Target)
 	}
 	order.PlanTexts(w, "Would keep it from running now:", passing)
 	return nil

@@ -75,13 +75,7 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 	if r.After != "" {
 		fmt.Fprintf(w, "  first     the guest is shut down (request %s)\n", op.Nonce(r.After).Short())
 	}
-	if r.NotBefore.After(r.MadeAt) {
-		keep := "to keep the target, withdraw the request"
-		if r.SetAside != "" && r.Target.Guest != nil {
-			keep = fmt.Sprintf("it waits in the recycle bin until then, and writ keep --%s %d takes it out", r.Target.Guest.Type, r.Target.Guest.VMID)
-		}
-		fmt.Fprintf(w, "  runs      on %s at the earliest; %s\n", r.NotBefore.Format(time.RFC3339), keep)
-	}
+	waitText(w, r)
 	if r.Missing != "" {
 		fmt.Fprintf(w, "  missing   %s\n", r.Missing)
 	}

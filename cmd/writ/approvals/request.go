@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/clock"
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/cmd/writ/order"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -93,10 +94,10 @@ With --wait also:
 	fl := cmd.Flags()
 	fl.StringVar(&f.reason, "reason", "", "why, in one line: people read it before they sign (required)")
 	fl.StringVar(&f.role, "role", "", "the role in which people approve (default: the one that needs the fewest)")
-	fl.DurationVar(&f.validFor, "valid-for", 0, "how long people have to sign, such as 8h or 2d (default: as the role allows, a day at most)")
+	fl.DurationVar(&f.validFor, "valid-for", 0, "how long people have to sign, such as 8h or 2d (default: as the role allows, a day at most, or a week if the guest waits)")
 	fl.DurationVar(&f.in, "in", 0, "let the approved operation wait, such as 12h or 14d; --valid-for begins then, and withdrawing the request keeps the target")
 	fl.BoolVar(&f.strict, "strict", false, "expect every detail of a guest, so that any change to it voids the order")
-	fl.BoolVar(&f.now, "now", false, "destroy the guest without putting it into the recycle bin first, if the policy allows that")
+	fl.BoolVar(&f.now, "now", false, "destroy the guest at once, even if it is in the recycle bin, if the policy allows that")
 	fl.BoolVar(&f.shutDown, "shut-down", false, "shut down the guest first, if it is running (with --timeout and --force-stop)")
 	fl.BoolVar(&f.wait, "wait", false, "wait until it is approved and has run")
 	return cmd
@@ -143,7 +144,7 @@ func (a *app) request(ctx context.Context, f requestFlags, body asking) error {
 	made := postRequest(ctx, c, "/v1/requests", body, checkBeforeRepeating)
 	show := func(w io.Writer, r *requests.OpRequest) {
 		madeText(w, r, f.wait)
-		if link := c.RequestLink(ctx, op.Nonce(r.Nonce)); link != "" {
+		if link := c.RequestLink(ctx, op.Nonce(r.Nonce)); link != "" && r.State == "open" {
 			fmt.Fprintf(w, "      or open %s\n", link)
 		}
 	}
@@ -188,6 +189,9 @@ func (a *app) requestSeveral(ctx context.Context, f requestFlags, bodies []askin
 
 func madeText(w io.Writer, r *requests.OpRequest, waits bool) {
 	requestedText(w, r)
+	if r.State != "open" { // its guest was started meanwhile, for example
+		return
+	}
 	if waits {
 		fmt.Fprintf(w, "Waiting until they run writ approve %s --key FILE\n", op.Nonce(r.Nonce).Short())
 		return
@@ -197,12 +201,14 @@ func madeText(w io.Writer, r *requests.OpRequest, waits bool) {
 
 // requestedText prints a new request.
 func requestedText(w io.Writer, r *requests.OpRequest) {
-	if obstaclesText(w, r); len(r.Obstacles) > 0 {
+	if obstaclesText(w, r); len(r.Obstacles) > 0 || r.GuestInBin || !r.KeptAt.IsZero() {
 		fmt.Fprintln(w)
 	}
 	fmt.Fprintf(w, "requested: %s of %s, for %s\n", r.Class, client.TargetText(r.Target, r.Name), r.RequestedBy)
 	fmt.Fprintf(w, "  nonce     %s\n", r.Nonce)
-	signersText(w, r)
+	if signersText(w, r); r.State != "open" {
+		endedText(w, r)
+	}
 }
 
 // requestedOpText prints the outcome of a request's operation.
@@ -211,6 +217,9 @@ func requestedOpText(w io.Writer, r *requests.OpRequest) {
 	o.Text(w)
 	if o.Problem != nil && o.Problem.Effect == string(op.EffectNone) {
 		fmt.Fprintln(w, "Nothing was done, and this request has ended. If the operation is still wanted, request it again.")
+	}
+	if r.Wait != nil && bin.State(r.Wait.State).Active() {
+		guestText(w, r)
 	}
 }
 
@@ -225,4 +234,5 @@ func endedText(w io.Writer, r *requests.OpRequest) {
 		by = " by " + r.EndedBy
 	}
 	fmt.Fprintf(w, "%s%s: %s\n", r.State, by, r.Why)
+	guestText(w, r)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -80,8 +81,10 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 		fmt.Fprintln(t, "NONCE\tCLASS\tTARGET\tSTATE\tSIGNED\tFOR\tREASON")
 		for _, r := range list.Requests {
 			state := r.State
-			if state == string(request.StateOpen) && r.NotBefore.After(now) {
-				state += ", runs from " + r.NotBefore.UTC().Format("2006-01-02 15:04")
+			if r.Wait != nil && bin.State(r.Wait.State) != bin.StateWaiting {
+				state += ", " + r.Wait.State
+			} else if day := dayOf(&r); state == string(request.StateOpen) && day.After(now) {
+				state += ", runs from " + day.UTC().Format("2006-01-02 15:04")
 			} else if left := r.ExpiresAt.Sub(now).Round(time.Minute); state == string(request.StateOpen) && left > 0 {
 				state += fmt.Sprintf(", %d:%02d h left", int(left.Hours()), int(left.Minutes())%60)
 			}
@@ -106,6 +109,7 @@ func newRequestsWithdrawCmd(a *app) *cobra.Command {
 		Use:   "withdraw NONCE --reason TEXT",
 		Short: "Withdraw a request, so that it can never run",
 		Long: `Withdraws a request: its nonce is void from then on, including signatures that it already has.
+If it has made a guest wait, the guest is kept, as with writ keep.
 The requester may withdraw it; others need a token with the scope void. Withdrawing again is safe.
 
 Exit codes:

@@ -104,9 +104,10 @@ func (v *review) print(w io.Writer, now time.Time) {
 	order.PlanBackups(w, p)
 }
 
-// obstaclesText warns of what would make the operation fail now.
+// obstaclesText warns of what would make the operation fail now, and of earlier decisions about its guest.
 func obstaclesText(w io.Writer, r *requests.OpRequest) {
 	order.PlanTexts(w, "WARNING: it can't run now, the service says. Signatures don't change that:", r.Obstacles)
+	warnOfGuest(w, r)
 }
 
 // lostTotal sums up a list that may be too long for the screen.
