@@ -20,7 +20,7 @@ export const classes = [
   {"name":"backup-create","benign":true,"on":["qemu","lxc"],"params":[{"name":"storage","required":true}],"order":"Make","outcome":"made","part":"backup","headline":"","losses":[]},
   {"name":"backup-offline","on":["qemu","lxc"],"params":[{"name":"storage","required":true}],"run":true,"order":"Shut down and back up","outcome":"backed up","headline":"SHUT DOWN FOR A BACKUP {target}","losses":["whatever it is doing; it is started again"]},
   {"name":"guest-set-aside","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"day","required":true}],"order":"Into the recycle bin","outcome":"into the recycle bin","headline":"","losses":[]},
-  {"name":"guest-keep","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"leave_protected"}],"order":"Keep","outcome":"kept","headline":"","losses":[]},
+  {"name":"guest-keep","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"leave_protected"},{"name":"autostart"}],"order":"Keep","outcome":"kept","headline":"","losses":[]},
 ];
 
 // What each parameter is, and what the command line says of it.
@@ -41,4 +41,5 @@ export const parameters = {
   digest: { is: "text", doc: "guest-set-aside, guest-keep: the digest of the configuration to change." },
   day: { is: "text", doc: "guest-set-aside: the day on which the guest may be destroyed." },
   leave_protected: { is: "truth", doc: "guest-keep: leave the guest's protection as it is, because people have changed it." },
+  autostart: { is: "truth", doc: "guest-keep: turn autostart on, although the guest's notes don't say that it was on." },
 };
