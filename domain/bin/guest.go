@@ -46,9 +46,9 @@ type Guest struct {
 	// OrderedAt is when the first request of this wait was made.
 	OrderedAt time.Time `json:"ordered_at"`
 
-	Request  op.Nonce `json:"request"`
-	Order    Order    `json:"order"`
-	Replaces op.Nonce `json:"replaces,omitzero"` // the request before
+	Request  op.Nonce   `json:"request"`
+	Order    Order      `json:"order"`
+	Replaced []op.Nonce `json:"replaced,omitempty"` // the earlier orders of this wait, the oldest first
 	// Terms are the strictest since the order. A later policy can only tighten them.
 	Terms Terms     `json:"terms"`
 	Day   time.Time `json:"day"`
@@ -79,6 +79,14 @@ func New(stream string) Guest { return Guest{Stream: stream, State: StateNone} }
 // InBin reports whether the guest is in the recycle bin, or on its way in or out.
 func (g Guest) InBin() bool { return g.State.Active() && g.Order.SetAside != "" }
 
+// Replaces returns the order before the present one; empty if there was none.
+func (g Guest) Replaces() op.Nonce {
+	if len(g.Replaced) == 0 {
+		return ""
+	}
+	return g.Replaced[len(g.Replaced)-1]
+}
+
 // Apply returns the guest after one more event, or why that can't follow.
 func (g Guest) Apply(e Event) (Guest, error) {
 	state, err := Transition(g.State, e.Type())
@@ -91,7 +99,7 @@ func (g Guest) Apply(e Event) (Guest, error) {
 		next = Guest{Stream: g.Stream, Events: g.Events, OrderedAt: e.MadeAt, Keeps: g.Keeps, Revoked: g.Revoked}
 		err = next.take(head.Request, e.Order)
 	case *Replaced:
-		next.Replaces, next.Revoked = g.Request, g.Events
+		next.Replaced, next.Revoked = append(slices.Clip(g.Replaced), g.Request), g.Events
 		err = next.take(head.Request, e.Order)
 	default:
 		if head.Request != g.Request {

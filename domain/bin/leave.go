@@ -2,6 +2,7 @@ package bin
 
 import (
 	"cmp"
+	"strings"
 	"time"
 )
 
@@ -43,8 +44,12 @@ func (g Guest) unmark(l Look) (s Step, marked bool) {
 	if !own || !line && !autostart && (!seen.Protection || leaveProtected) {
 		return s, false
 	}
-	if why := cmp.Or(l.Failure, l.Halted); why != "" {
-		return Step{Do: Hold, Why: "it still has the marks of the recycle bin, which can't be removed yet: " + why}, true
+	if why := cmp.Or(l.Failure, l.Halted, strings.Join(l.Guest.Obstacles, "; ")); why != "" {
+		s = Step{Do: Hold, Why: "it still has the marks of the recycle bin, which can't be removed yet: " + why}
+		if l.Failure == "" { // each failure is recorded, but a look is cheap, and people are waiting
+			s.At = l.Guest.At.Add(5 * time.Minute)
+		}
+		return s, true
 	}
 	s.Do = Unmark
 	if leaveProtected {

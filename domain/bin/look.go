@@ -23,6 +23,8 @@ type Look struct {
 	Halted string // why nothing may be decided or changed, such as a wrong clock
 	Frozen string // why nothing may be destroyed unattended
 
+	Keep *Kept // that a person asked for while an attempt was in flight
+
 	Wanted bool      // a person or the host's lists call for a look at the guest
 	SeenAt time.Time // when this process last looked at it
 	Guest  *Seen     // nil unless it was just read

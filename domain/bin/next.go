@@ -88,6 +88,8 @@ func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
 		return Step{At: now.Add(soon)}, true
 	case o.State == op.StateVoided && keptBy(o.Voided) != nil:
 		return record(keptBy(o.Voided)), true
+	case l.Keep != nil && o.State != op.StateSucceeded:
+		return record(l.Keep), true
 	case !own:
 		failure = "another order was submitted with its nonce"
 	case o.State == op.StateSucceeded && g.State == StateDestroying:
@@ -97,7 +99,7 @@ func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
 	case o.State == op.StateVoided && !now.Before(g.Order.ExpiresAt) && g.State != StateDestroying:
 		return Step{}, false // see expire
 	case o.State == op.StateVoided:
-		failure = o.Voided.Reason
+		failure = cmp.Or(o.Voided.Reason, "its order is void")
 	case o.Failed != nil && (o.State == op.StateFailed || o.Failed.Kind != op.KindInterrupted):
 		cause, failure = StrandedFailed, "its operation has failed: "+o.Failed.Message
 	case g.State == StateDestroying && o.Failed != nil && o.Attempt >= g.Attempt:

@@ -49,6 +49,8 @@ func DisksOf(doc signedop.Document, plan op.Plan) []Disk {
 func (g Guest) Changed(seen op.Observed) string {
 	was, now := g.Began.Fingerprint, fingerprintOf(seen)
 	switch {
+	case seen.Found && g.Order.Target.Guest != nil && seen.Name != g.Order.Identity.Name:
+		return fmt.Sprintf("it was renamed to %q", seen.Name)
 	case now.Config != was.Config:
 		return "its configuration has changed"
 	case now.Protection != was.Protection:
@@ -82,7 +84,7 @@ func (g Guest) changedSinceRequest(seen op.Observed) string {
 	case o.Target.Guest == nil:
 		return ""
 	case o.Identity.Name != seen.Name:
-		return "it was renamed"
+		return fmt.Sprintf("it was renamed to %q", seen.Name)
 	case o.Config != "" && o.Config != seen.Config.Fingerprint:
 		return "its configuration has changed"
 	}

@@ -195,6 +195,9 @@ func (a *advance) gatherApprovals(now time.Time) error {
 func (a *advance) gatherService(ctx context.Context) {
 	l, f := &a.look, a.following(a.guest.Stream)
 	l.Wanted, l.SeenAt, l.Backup, l.Outage, l.Halted, l.Frozen = f.wanted, f.seenAt, f.backup, a.lastOutage(), "", ""
+	if l.Keep = nil; f.keepOf == a.guest.Request {
+		l.Keep = op.CloneOf(f.keep)
+	}
 	if _, err := a.takes(); err != nil {
 		l.Halted = err.Error()
 	} else if a.request.inBin() && !a.cfg.Bin {

@@ -117,7 +117,7 @@ func (d *Desk) advanceFor(ctx context.Context, epoch uint64, h History) {
 	} else if g.Request == n {
 		_, _ = d.advance(ctx, epoch, g.Stream, atOnce)
 	}
-	for _, n := range []op.Nonce{n, g.Replaces} {
+	for _, n := range []op.Nonce{n, g.Replaces()} {
 		if n != "" {
 			_, _, _ = d.close(ctx, epoch, n)
 		}

@@ -118,11 +118,14 @@ func (w *world) recycle() request.Request {
 
 func (w *world) approveBoth(r request.Request) request.Request {
 	w.t.Helper()
-	for _, who := range []string{"alice", "bob"} {
-		var err error
-		if r, err = w.desk.Approve(w.t.Context(), desk, r.Nonce, sign(w.t, r, signer(who))); err != nil {
-			w.t.Fatalf("%s approves: %v", who, err)
-		}
+	return w.approveAs("bob", w.approveAs("alice", r))
+}
+
+func (w *world) approveAs(who string, r request.Request) request.Request {
+	w.t.Helper()
+	r, err := w.desk.Approve(w.t.Context(), desk, r.Nonce, sign(w.t, r, signer(who)))
+	if err != nil {
+		w.t.Fatalf("%s approves: %v", who, err)
 	}
 	return r
 }
@@ -233,7 +236,9 @@ func TestGuestIsDestroyedAfterItsDaysInTheRecycleBin(t *testing.T) {
 				if got := w.inBin(); got == nil || got.Since.IsZero() || got.Missing != "" || w.host.Launched(r.Nonce) != 0 {
 					t.Fatalf("before its day: got %+v, destroyed %d times", got, w.host.Launched(r.Nonce))
 				}
-				w.hours(6)
+				if w.hours(6); crash {
+					w.hours(21) // people get a day after the last outage
+				}
 				if got := w.history(r.Nonce).State; got != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 || w.inBin() != nil {
 					t.Errorf("after its day: %s, destroyed %d times, listed %v", got, w.host.Launched(r.Nonce), w.inBin())
 				}
@@ -248,7 +253,7 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 	edit := func(change func(*op.Observed)) func(*world) {
 		return func(w *world) { w.host.Change(105, change) }
 	}
-	const changed = "ci has changed: request it again, or keep it: "
+	const changed = "ci is not as it was: "
 	for name, c := range map[string]struct {
 		change    func(*world)
 		kept      string // why it was kept
@@ -261,11 +266,18 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 		"started, and stopped again": {change: func(w *world) {
 			w.use()
 		}, kept: "ci was started or replaced since, so it was kept"},
-		"started, and the tasks forgotten": {change: func(w *world) { w.bin.change(func(b *fakeBin) { b.lost = true }) }, stays: "so it isn't destroyed"},
-		"renamed":                          {change: edit(func(g *op.Observed) { g.Name = "shop" }), stays: changed + "expect.name"},
-		"rolled back":                      {change: edit(func(g *op.Observed) { g.VMGenID = "other" }), stays: changed + "expect.vmgenid"},
-		"a disk added":                     {change: edit(func(g *op.Observed) { g.Volumes = append(g.Volumes, "local-lvm:vm-105-disk-1") }), stays: changed + "expect.volumes"},
-		"a disk removed":                   {change: edit(func(g *op.Observed) { g.Volumes = nil }), stays: changed + "expect.volumes"},
+		"started, and the tasks forgotten": {change: func(w *world) { w.bin.change(func(b *fakeBin) { b.lost = true }) }, stays: "can't check whether ci was used"},
+		"renamed":                          {change: edit(func(g *op.Observed) { g.Name = "shop" }), stays: changed + `it was renamed to "shop"`},
+		"rolled back":                      {change: edit(func(g *op.Observed) { g.VMGenID = "other" }), stays: changed},
+		"a disk added":                     {change: edit(func(g *op.Observed) { g.Volumes = append(g.Volumes, "local-lvm:vm-105-disk-1") }), stays: changed},
+		"a disk removed":                   {change: edit(func(g *op.Observed) { g.Volumes = nil }), stays: changed},
+		"tagged":                           {change: edit(func(g *op.Observed) { g.Config.Fingerprint = "tags: needed" }), stays: changed + "its configuration"},
+		"autostart on again":               {change: edit(func(g *op.Observed) { g.Config.Autostart = true }), stays: changed + "its autostart"},
+		"writ's line removed":              {change: edit(func(g *op.Observed) { g.InBin = "" }), stays: changed + "writ's line"},
+		"a disk resized on its storage": {change: edit(func(g *op.Observed) {
+			g.Disks = &op.DisksSeen{Volumes: []op.ListedVolume{{VolumeSeen: op.VolumeSeen{ID: g.Volumes[0], Size: 2 << 30}}}}
+		}), stays: changed + "its disk local-lvm:vm-105-disk-0 has another size"},
+		"a linked clone made": {change: edit(func(g *op.Observed) { g.Clones = []string{"local-lvm:vm-106-disk-0"} }), stays: changed + "clones"},
 		"a snapshot added": {change: func(w *world) {
 			w.host.plan.TakesAway = append(w.host.plan.TakesAway, op.PlanItem{Kind: op.PlanVolume, Name: "snap"})
 		}, destroyed: true},
@@ -274,7 +286,7 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 		"being backed up":    {change: edit(func(g *op.Observed) { g.Status, g.Lock = "running", "backup" }), stays: "lock"},
 		"migrated, with renamed disks": {change: edit(func(g *op.Observed) {
 			g.Node, g.Volumes = "pve2", []string{"local-zfs:vm-105-disk-0"}
-		}), stays: changed + "expect.volumes"},
+		}), stays: changed},
 	} {
 		for _, down := range []bool{false, true} {
 			t.Run(name+map[bool]string{false: "", true: " while writ was down"}[down], func(t *testing.T) {
@@ -362,7 +374,7 @@ func TestKeep(t *testing.T) {
 	}{
 		"at once":            {0, func(*world) {}},
 		"on the last day":    {45, func(*world) {}},
-		"after it expired":   {78, func(*world) {}},
+		"after it expired":   {78, func(w *world) { w.wantState(bin.StateStranded, "expired") }},
 		"the host is away":   {6, func(w *world) { w.bin.change(func(b *fakeBin) { b.away = errAway }) }},
 		"the answer is lost": {6, func(w *world) { w.bin.change(func(b *fakeBin) { b.after = errAway }) }},
 	} {
@@ -371,6 +383,8 @@ func TestKeep(t *testing.T) {
 				r := w.ask()
 				if c.after < 48 {
 					w.approveBoth(r)
+				} else {
+					w.approveAs("alice", r)
 				}
 				w.hours(c.after)
 				c.crash(w)
@@ -407,7 +421,7 @@ func TestKeepWithdrawsOtherRequestsToDestroyTheGuest(t *testing.T) {
 		r := w.ask()
 		w.keep(r.Nonce)
 		w.wantKept(r.Nonce, "we need it")
-		for i, want := range []request.State{request.StateWithdrawn, request.StateOpen, request.StateOpen} {
+		for i, want := range []request.State{request.StateWithdrawn, request.StateOpen, request.StateWithdrawn} {
 			if got := w.history(earlier[i].Nonce).State; got != want {
 				t.Errorf("request %d is %s, want %s", i, got, want)
 			}
@@ -459,8 +473,8 @@ func TestKeepIsRefusedWhileAnotherDestroyIsInFlight(t *testing.T) {
 		w.host.busy(errors.New("the host is busy"))
 		w.approveBoth(other)
 		_, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
-		if no, ok := errors.AsType[*request.UnavailableError](err); !ok || !strings.Contains(no.Why, other.Nonce.Short()) {
-			t.Errorf("got %v, want an error that names the other op", err)
+		if no, ok := errors.AsType[*request.UnavailableError](err); !ok || !strings.Contains(no.Why, "isn't kept yet") {
+			t.Errorf("got %v, want an error because of the other op", err)
 		}
 		w.engine.Wait(t.Context(), other.Nonce)
 		if err != nil {
@@ -484,7 +498,7 @@ func TestKeepDuringABackup(t *testing.T) {
 		for range 5 {
 			w.calm()
 		}
-		if all, err := w.ops(t.Context()); err != nil || len(all) > 3 {
+		if all, err := w.ops(t.Context()); err != nil || len(all) > 2 {
 			t.Errorf("got %d ops within five minutes, %v; want no flood of failures", len(all), err)
 		}
 		if got := w.inBin(); got == nil || !strings.Contains(got.Why, "locked (backup)") {
@@ -502,37 +516,20 @@ func TestKeepListsMissingDisks(t *testing.T) {
 		w.hours(3)
 		w.host.Change(105, func(g *op.Observed) { g.Disks = &op.DisksSeen{Missing: []string{"local-lvm:vm-105-disk-0"}} })
 		got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
-		if want := "we need it. Its storage has lost local-lvm:vm-105-disk-0"; err != nil || got.Why != want {
+		if want := "we need it; its storage has lost local-lvm:vm-105-disk-0"; err != nil || got.Why != want {
 			t.Errorf("got %q, %v; want %q", got.Why, err, want)
 		}
 	})
 }
 
-func TestKeepReportsThatGuestIsStillProtected(t *testing.T) {
+// People may have removed the line because they want the guest, and rely on its protection.
+func TestStartedGuestWithoutItsLineStaysProtected(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
-		r := w.ask()
+		w.recycle()
+		w.host.Change(105, func(g *op.Observed) { g.InBin, g.Status = "", "running" }) // with the guest's notes
 		w.hours(3)
-		w.host.Change(105, func(g *op.Observed) { g.InBin = "" }) // with the guest's notes
-		got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
-		if err != nil || !strings.Contains(got.Why, "we need it. It is still protected") || !w.host.See(105).Protection {
-			t.Errorf("got %q, %v; want advice about its protection", got.Why, err)
-		}
-	})
-}
-
-func TestKeepWhileAnEarlierRequestIsOpen(t *testing.T) {
-	inBinWorld(t, func(t *testing.T, w *world) {
-		w.ask()
-		w.hours(3)
-		r := w.ask()
-		got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
-		if want := "we need it; it stays protected until an earlier request to destroy it has ended"; err != nil || got.Why != want {
-			t.Errorf("got %q, %v; want %q", got.Why, err, want)
-		}
-		w.calm()
-		w.wantKept(r.Nonce, "we need it")
-		if got := w.history(r.Nonce).End; got.(*request.Withdrawn).Reason != "we need it" {
-			t.Errorf("got %+v on record", got)
+		if w.wantState(bin.StateKept, "it is still protected"); !w.host.See(105).Protection {
+			t.Error("its protection is gone")
 		}
 	})
 }
@@ -545,7 +542,7 @@ func TestNextLeaderPutsGuestIntoTheRecycleBin(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.bin.change(fault)
 				r := w.recycle()
-				if got := w.inBin(); got == nil || !got.Since.IsZero() || !strings.Contains(got.Why, "away") {
+				if got := w.inBin(); got == nil || !got.Since.IsZero() || got.Wait.State != bin.StateEntering || got.Why == "" {
 					t.Errorf("got %+v, want it on its way", got)
 				}
 				w.hours(12)
@@ -564,34 +561,6 @@ func TestNextLeaderPutsGuestIntoTheRecycleBin(t *testing.T) {
 			})
 		})
 	}
-}
-
-// Without an approval in time, the guest stays. A new request doesn't start the wait over.
-func TestNewRequestForGuestInTheRecycleBin(t *testing.T) {
-	inBinWorld(t, func(t *testing.T, w *world) {
-		first := w.ask()
-		w.hours(75)
-		if got := w.inBin(); got == nil || got.State != request.StateExpired || !w.host.See(105).Protection {
-			t.Fatalf("got %+v, want it still there", got)
-		}
-		w.host.plan.Obstacles = []string{"protection: the guest is protected"}
-		second := w.ask()
-		if got := second.Plan.Obstacles; len(got) > 0 {
-			t.Errorf("people are warned of writ's own protection: %q", got)
-		}
-		if second.NotBefore.After(time.Now()) {
-			t.Errorf("it has to wait until %s again", second.NotBefore)
-		}
-		w.calm()
-		if got := w.history(first.Nonce).State; got == request.StateOpen {
-			t.Error("the first request is still open")
-		}
-		w.approveBoth(second)
-		w.calm()
-		if w.host.Launched(second.Nonce) != 1 || w.host.Launched(first.Nonce) != 0 || w.inBin() != nil {
-			t.Errorf("destroyed %d and %d times, listed: %v", w.host.Launched(first.Nonce), w.host.Launched(second.Nonce), w.inBin())
-		}
-	})
 }
 
 // The guest was kept by hand and requested again. The first request's day must not count.
@@ -686,8 +655,7 @@ func TestStartWhileGuestIsMarkedCounts(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
 		w.bin.slow = 25 * time.Second
 		time.AfterFunc(10*time.Second, w.use)
-		r := w.recycle()
-		w.hours(54)
+		r := w.ask()
 		w.wantKept(r.Nonce, "ci was started")
 	})
 }
@@ -714,8 +682,12 @@ func TestNewRequestReplacesLostTasks(t *testing.T) {
 		w.recycle()
 		w.bin.change(func(b *fakeBin) { b.kept = 12 * time.Hour })
 		w.hours(54)
+		w.wantState(bin.StateStranded, "can't check whether ci was used")
 		r := w.recycle()
-		w.hours(3)
+		w.bin.change(func(b *fakeBin) { b.kept = 2 * aDay })
+		w.hours(45)
+		w.wantState(bin.StateWaiting, "") // it may have been used, so its days have started again
+		w.hours(6)
 		if w.host.Launched(r.Nonce) != 1 {
 			t.Errorf("it wasn't destroyed: %+v", w.inBin())
 		}
@@ -757,7 +729,7 @@ func TestRenamedContainerStaysInTheRecycleBin(t *testing.T) {
 		w.approveBoth(r)
 		w.host.Change(105, func(g *op.Observed) { g.Name = "shop" })
 		w.hours(60)
-		if got := w.inBin(); got == nil || !strings.Contains(got.Why, "expect.name") || w.host.Launched(r.Nonce) != 0 {
+		if got := w.inBin(); got == nil || !strings.Contains(got.Why, "renamed") || w.host.Launched(r.Nonce) != 0 {
 			t.Errorf("got %+v, want it still there", got)
 		}
 	})
@@ -820,10 +792,8 @@ func TestServiceWithoutRecycleBinLeavesGuestsThere(t *testing.T) {
 		}
 		w.bin = recycleBin
 		w.dies()
-		w.hours(6)
-		if w.host.Launched(r.Nonce) != 1 {
-			t.Error("it was not destroyed with a recycle bin again")
-		}
+		w.keep(r.Nonce)
+		w.wantKept(r.Nonce, "we need it")
 	})
 }
 
@@ -892,40 +862,21 @@ func TestRandomDaysInTheRecycleBin(t *testing.T) {
 	}
 }
 
-// A newer request replaces the older one, and withdrawing it keeps the guest. So both take the right to withdraw the older one.
-func TestOthersDoNotEndRequestsInTheRecycleBin(t *testing.T) {
-	for name, others := range map[string]func(t *testing.T, w *world, first request.Request) request.Request{
-		"request it again": func(t *testing.T, w *world, first request.Request) request.Request {
-			w.approveBoth(first)
-			_, err := w.desk.Make(t.Context(), claude, destroy(105))
-			if no, ok := errors.AsType[*request.RefusedError](err); !ok || no.Reason != "not-now" || !strings.Contains(no.Why, "another request to destroy qemu 105 is open") {
-				t.Errorf("got %v", err)
-			}
-			return first
-		},
-		"withdraw what was replaced": func(t *testing.T, w *world, first request.Request) request.Request {
-			time.Sleep(time.Second)
-			second, err := w.desk.Make(t.Context(), desk, destroy(105))
-			if err != nil {
-				t.Fatal(err)
-			}
-			w.approveBoth(second)
-			if _, err := w.desk.Withdraw(t.Context(), agent, first.Nonce, "not needed"); err != nil {
-				t.Fatal(err)
-			}
-			return second
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inBinWorld(t, func(t *testing.T, w *world) {
-				r := others(t, w, w.ask())
-				w.hours(54)
-				if w.host.Launched(r.Nonce) != 1 {
-					t.Errorf("not destroyed on its day: %s", w.history(r.Nonce).State)
-				}
-			})
-		})
-	}
+// A newer request replaces the older one, and with it what people have approved.
+func TestOthersDoNotReplaceAnOrder(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		r := w.recycle()
+		_, err := w.desk.Make(t.Context(), claude, destroy(105))
+		if no, ok := errors.AsType[*request.RefusedError](err); !ok || no.Reason != "not-now" || !strings.Contains(no.Why, "another request for ci is open") {
+			t.Errorf("got %v", err)
+		}
+		if _, err := w.desk.Keep(t.Context(), claude, op.Guest{Type: op.QEMU, VMID: 105}, ""); !errors.Is(err, request.ErrNotFound) {
+			t.Errorf("keep: got %v", err)
+		}
+		if w.hours(54); w.host.Launched(r.Nonce) != 1 {
+			t.Errorf("not destroyed on its day: %s", w.history(r.Nonce).State)
+		}
+	})
 }
 
 // A destroy that was to run at once got lost before the guest was put into the recycle bin.
@@ -990,27 +941,22 @@ func TestGuestRequestedTwiceAtOnceCanBeKept(t *testing.T) {
 		var first sync.WaitGroup
 		first.Go(func() { w.ask() })
 		time.Sleep(500 * time.Millisecond)
-		r := w.ask()
+		second := w.ask()
 		first.Wait()
 		w.hours(3)
-		if got := w.inBin(); got == nil || got.Nonce != r.Nonce || got.Since.IsZero() {
-			t.Errorf("got %+v, want the newer request's guest there", got)
+		w.wantState(bin.StateWaiting, "")
+		if second.State != request.StateWithdrawn || !strings.Contains(second.Why, "at the same time") {
+			t.Errorf("the second request is %s (%s)", second.State, second.Why)
 		}
-		w.keep(r.Nonce)
-		w.hours(3)
-		w.wantKept(r.Nonce, "we need it")
+		w.keep(second.Nonce)
+		w.wantKept(w.guest().Request, "we need it")
 	})
 }
 
 // destroyFails lets the task that destroys guest 105 fail, and leave the guest there.
 func (w *world) destroyFails(effect op.Effect, protected bool) {
 	w.host.Exit, w.host.failedWith = "command 'lvremove' failed", effect
-	w.host.OnLaunch = func(op.Nonce) error {
-		g := w.host.See(105)
-		g.Protection = protected
-		time.AfterFunc(time.Millisecond, func() { w.host.Change(105, func(now *op.Observed) { *now = g }) })
-		return nil
-	}
+	w.host.leftProtected = protected
 }
 
 func TestGuestThatCouldNotBeDestroyedStaysInTheRecycleBin(t *testing.T) {
@@ -1018,7 +964,7 @@ func TestGuestThatCouldNotBeDestroyedStaysInTheRecycleBin(t *testing.T) {
 		r := w.recycle()
 		w.destroyFails(op.EffectPartial, true)
 		w.hours(54)
-		if got := w.inBin(); w.op(r.Nonce).State != op.StateFailed || got == nil || !strings.Contains(got.Why, "could not be destroyed") {
+		if got := w.inBin(); w.op(r.Nonce).State != op.StateFailed || got == nil || !strings.Contains(got.Why, "its operation has failed") {
 			t.Fatalf("the op is %s, and the recycle bin lists %+v", w.op(r.Nonce).State, got)
 		}
 		w.dies()
@@ -1042,7 +988,7 @@ func TestFailedDestroyOfSecondRequestIsNoProblem(t *testing.T) {
 		r := w.recycle()
 		w.calm()
 		w.destroyFails(op.EffectNone, true)
-		time.Sleep(time.Until(r.NotBefore) + time.Minute)
+		time.Sleep(time.Until(r.RunsAt) + time.Minute)
 		for range 3 {
 			if err := w.desk.Tend(t.Context()); err != nil {
 				t.Error(err)
@@ -1061,8 +1007,9 @@ func TestGuestKeptAfterFailedDestroyIsNotMarkedAgain(t *testing.T) {
 		r := w.recycle()
 		w.destroyFails(op.EffectPartial, false)
 		time.Sleep(time.Until(r.NotBefore) + time.Minute)
+		w.host.Hold = make(chan struct{})
 		_ = w.desk.Tend(t.Context())
-		synctest.Wait()
+		close(w.host.Hold)
 		time.Sleep(time.Minute)
 		if got := w.op(r.Nonce).State; got != op.StateFailed || w.host.See(105).Protection {
 			t.Fatalf("the op is %s, and the guest %+v; want it failed and unprotected", got, w.host.See(105))
@@ -1120,7 +1067,7 @@ func TestKeepWaitsForFenceOfVoidedOp(t *testing.T) {
 		r := w.ask()
 		w.keep(r.Nonce)
 		w.calm()
-		if got := w.inBin(); got == nil || !strings.Contains(got.Why, "we need it; it stays protected for a few minutes") {
+		if got := w.inBin(); got == nil || !strings.Contains(got.Why, "we need it; it stays protected until") || got.Wait.ProtectedUntil.IsZero() {
 			t.Errorf("got %+v, want a reason why it is still protected", got)
 		}
 		if !w.host.See(105).Protection {

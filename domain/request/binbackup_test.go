@@ -175,7 +175,7 @@ func TestGuestWithoutBackupStaysInTheRecycleBin(t *testing.T) {
 		}
 		w.backUp(false)
 		again := w.recycle()
-		w.hours(3)
+		w.hours(27)
 		if w.host.Launched(again.Nonce) != 1 {
 			t.Errorf("requested again: got %+v, want it destroyed", w.inBin())
 		}

@@ -23,15 +23,16 @@ func (w *world) stays() string {
 
 // The next leader can send notices before it has tended the requests.
 func TestNoNoticeThatGuestStaysRightBeforeItIsDestroyed(t *testing.T) {
-	inBinWorld(t, func(t *testing.T, w *world) {
+	inWeekWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
 		w.hours(45)
-		time.Sleep(time.Until(r.NotBefore.Add(time.Hour)))
+		time.Sleep(time.Until(r.NotBefore.Add(-time.Minute)))
 		w.dies()
 		if got := w.stays(); got != "" {
 			t.Errorf("people are notified that it stays: %s", got)
 		}
 		w.calm()
+		w.hours(24) // people get a day after an outage
 		if w.host.Launched(r.Nonce) != 1 {
 			t.Errorf("got %+v, want it destroyed", w.inBin())
 		}
@@ -44,7 +45,7 @@ func TestNoticeSaysWhyGuestStays(t *testing.T) {
 			w.policy.Roles["operator"].Allow[0].On.VMIDs = []string{"900"}
 			w.enforce(w.service)
 		},
-		"expired before it could run": func(w *world) {
+		"its order expires before that": func(w *world) {
 			w.undo("14d")
 			w.enforce(w.service)
 		},

@@ -105,6 +105,8 @@ func (a *advance) obstacles(seen op.Observed) []string {
 	switch {
 	case g.Order.Target.Guest == nil:
 		return nil
+	case g.State == bin.StateLeaving || g.State == bin.StateKept:
+		return precondition.AtAGlance(op.Intent{Class: op.GuestKeep, Target: g.Order.Target}, seen)
 	case g.InBin() && g.State != bin.StateDue:
 		return precondition.AtAGlance(markIntent(g.Order.Target), seen)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // A follower is what a desk remembers of a guest that waits, to know when to take it up. The guest's stream decides what happens
@@ -29,6 +30,9 @@ type follower struct {
 	backup   *bin.Backup
 	failures int
 	retryAt  time.Time // the host isn't asked earlier
+
+	keep   *bin.Kept // that came while an attempt was in flight
+	keepOf op.Nonce  // the order of that attempt
 
 	tooFew   bool      // the order had approvals, but not enough
 	enoughAt time.Time // when that ended

@@ -338,6 +338,7 @@ type fakeHost struct {
 	plan           op.Plan
 	away           error         // of every call
 	failedWith     op.Effect     // of a destroy; empty if it succeeds
+	leftProtected  bool          // by such a destroy
 	timeout        error         // of Observe
 	slow           time.Duration // of FindGuest
 	behind         time.Duration // its clock
@@ -414,7 +415,7 @@ func (h *fakeHost) lose(err error) {
 }
 
 func (h *fakeHost) Executors() map[op.Class]host.Executor {
-	all := map[op.Class]host.Executor{op.GuestDestroy: h, op.GuestStop: h, op.GuestShutdown: h, op.GuestReset: h}
+	all := map[op.Class]host.Executor{op.GuestDestroy: h, op.GuestStop: h, op.GuestShutdown: h, op.GuestReset: h, op.SnapshotDelete: h, op.VolumeDelete: fakeVolumes{h}}
 	if h.bin != nil {
 		all[op.GuestSetAside], all[op.GuestKeep] = h.bin, h.bin
 	}
@@ -470,6 +471,9 @@ func (h *fakeHost) FollowStarts(context.Context) (map[int]time.Time, error) {
 func (h *fakeHost) Facts(ctx context.Context, t op.Target) (op.Facts, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if t.Guest == nil {
+		return op.Facts{Found: true, Node: t.Node, Storages: []string{"local-lvm"}}, h.away
+	}
 	f, _ := h.Host.Facts(ctx, t)
 	f.Pool = h.pool
 	return f, h.away
@@ -508,6 +512,16 @@ func (h *fakeHost) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 		seen.Plan = digest.String()
 	}
 	return seen, err
+}
+
+func (h *fakeHost) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (string, error) {
+	before := h.See(l.Target.Guest.VMID)
+	upid, err := h.Host.Launch(ctx, a, l)
+	if h.failedWith != "" {
+		before.Protection = h.leftProtected
+		h.Change(before.VMID, func(g *op.Observed) { *g = before })
+	}
+	return upid, err
 }
 
 func (h *fakeHost) Probe(ctx context.Context, l *op.Launching, exit string, log []string) (host.Finding, error) {

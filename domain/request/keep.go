@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -83,6 +86,9 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 	return nil
 }
 
+// attemptTime is how long a keep waits for the end of an attempt.
+const attemptTime = 5 * time.Second
+
 // recordKeep voids a guest's order, and appends the keep.
 //
 // The void comes first: an older version ignores the guest's stream, and an op that has begun must not be called kept. If the
@@ -105,7 +111,14 @@ func (d *Desk) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin
 	case o.State == op.StateFailedClean:
 		return g, bin.ErrOutdated // its attempt has just ended, so it isn't void yet
 	case o.State.InFlight():
-		return g, refused(reasonRunning, "", "too late: the operation on %s has begun. If it fails, keep it again", g.Name())
+		// The attempt may still turn out to have no effect, and no other one must follow then.
+		d.follow(g.Stream, func(f *follower) { f.keep, f.keepOf = &bin.Kept{By: e.By, Cause: e.Cause, Reason: e.Reason}, g.Request })
+		brief, cancel := context.WithTimeout(ctx, attemptTime)
+		defer cancel()
+		if a := d.cfg.Engine.Wait(brief, g.Request); a.Outcome == job.Failed {
+			return g, bin.ErrOutdated
+		}
+		return g, refused(reasonRunning, "", "too late: the operation on %s has begun. If it turns out to have no effect, keep the guest again to be certain", g.Name())
 	case o.State == op.StateSucceeded && o.Payload == g.Order.Document:
 		return g, refused(reasonRunning, "", "too late: enough people have signed, and its op has run")
 	}
@@ -142,7 +155,7 @@ func (d *Desk) keptByWithdrawing(ctx context.Context, epoch uint64, h History) (
 	if err != nil || !g.State.Active() {
 		return g, false, err
 	}
-	// An older request that has not entered the stream could have replaced the order only with an approval.
-	older := !h.Made.At.After(g.Order.MadeAt) && !h.Made.At.Before(g.OrderedAt) && !h.Order.AtOnce && !d.needsApproval(h, bin.New(g.Stream))
-	return g, g.Request == h.Made.Nonce || older, nil
+	// A request that was made at the same time as the order may never have entered the stream.
+	concurrent := !h.Made.At.Before(g.OrderedAt) && !h.Order.AtOnce && !d.needsApproval(h, g)
+	return g, g.Request == h.Made.Nonce || slices.Contains(g.Replaced, h.Made.Nonce) || concurrent, nil
 }

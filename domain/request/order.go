@@ -75,8 +75,11 @@ func (d *Desk) isObsolete(ctx context.Context, h History) (*obsolete, error) {
 		if err != nil {
 			return nil, err
 		}
-		if no := h.replacedIn(g); no != nil && i == 0 || g.Request == h.Made.Nonce {
+		if no := h.replacedIn(g); no != nil && i == 0 {
 			return no, nil
+		}
+		if g.Request == h.Made.Nonce {
+			continue // if it was kept since, it is void already
 		}
 		keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.Order)
 		if err != nil {
@@ -95,7 +98,7 @@ func (h History) replacedIn(g bin.Guest) *obsolete {
 	case !h.hasWait() || g.State == bin.StateNone, own && g.State != bin.StateGone:
 		return nil
 	case own:
-		return &obsolete{bin.ByBin, g.Name() + " was destroyed outside this request"}
+		return &obsolete{bin.ByBin, g.Name() + " was destroyed outside writ, or by another order"}
 	case !h.Made.At.After(g.Order.MadeAt):
 		return &obsolete{bin.ByNewer, fmt.Sprintf("a newer request for %s replaces it: %s", g.Name(), g.Request.Short())}
 	case h.inBin() && h.Order.SetAside == g.Order.SetAside && (!g.State.Active() || g.State == bin.StateLeaving):
@@ -167,7 +170,7 @@ func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, erro
 		return false, nil
 	case !h.Order.AtOnce:
 		// A void request of an older version may have left marks, which only its guest's stream removes.
-		return o.State != op.StateVoided || h.inBin() && g.State == bin.StateNone, nil
+		return o.State != op.StateVoided || h.inBin() && (g.State == bin.StateNone || g.Order.SetAside == h.Order.SetAside), nil
 	case o.State != op.Absent:
 		return false, nil
 	}

@@ -48,6 +48,7 @@ func (d *Desk) know(ctx context.Context, epoch uint64) error {
 	case <-ctx.Done():
 		return unavailable("the open requests are still being counted; nothing was done, ask again")
 	}
+	d.lastOutage() // before any request of this term
 	d.mu.Lock()
 	known, entered := d.epoch == epoch, d.entered == epoch
 	d.mu.Unlock()
@@ -60,7 +61,9 @@ func (d *Desk) know(ctx context.Context, epoch uint64) error {
 		return nil
 	}
 	// Before any guest moves on: a newer request may replace an order that is due.
-	for _, n := range d.openWith(func(p *place) bool { return p.hasWait }) {
+	open := d.openWith(func(p *place) bool { return p.hasWait })
+	slices.SortStableFunc(open, func(a, b op.Nonce) int { return d.remembered(a).until.Compare(d.remembered(b).until) }) // the oldest first
+	for _, n := range open {
 		h, err := d.load(ctx, n)
 		if err == nil && h.State == StateOpen {
 			_, err = d.enter(ctx, epoch, h)

@@ -102,7 +102,7 @@ func TestWithdrawalWhileAttemptFails(t *testing.T) {
 		fails int // at which read of the request
 	}{
 		"at once":            {"", 2},
-		"in the recycle bin": {"2d", 3},
+		"in the recycle bin": {"2d", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {

@@ -144,6 +144,7 @@ func TestObstaclesAreCurrent(t *testing.T) {
 			t.Errorf("approved all the same: got %s, %+v", o.State, o.Failed)
 		}
 		w.host.lose(errors.New("no route to host"))
+		w.tendFor(time.Second)
 		if got := w.desk.Obstacles(t.Context(), r); !slices.Equal(got, []string{"unknown: the target can't be looked at: no route to host"}) {
 			t.Errorf("the host is away: got %q", got)
 		}

@@ -143,7 +143,7 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 		}
 		return r
 	}
-	r.Wait, r.Replaces, r.RunsAt = d.waitOf(g), g.Replaces, g.Day
+	r.Wait, r.Replaces, r.RunsAt = d.waitOf(g), g.Replaces(), g.Day
 	if r.Missing != "" {
 		r.RunsAt = g.DayIfApproved(d.cfg.Clock.Now())
 	}

@@ -140,7 +140,7 @@ func TestRunningGuestIsShutDownThenRecycled(t *testing.T) {
 				w.enforce(w.service)
 				w.runs(105, 4711)
 				r, err := w.desk.Make(t.Context(), agent, destroyRunning())
-				if err != nil || r.After == "" || r.NotBefore.Sub(r.MadeAt.Truncate(time.Second)) != 72*time.Hour {
+				if err != nil || r.After == "" || r.NotBefore.Sub(r.MadeAt.Truncate(time.Second)) != 48*time.Hour {
 					t.Fatalf("got %+v, %v", r, err)
 				}
 				rs := w.both(r)

@@ -25,7 +25,6 @@ func (d *Desk) Tend(ctx context.Context) error {
 	if err := d.know(ctx, epoch); err != nil {
 		return err
 	}
-	d.lastOutage()
 	errs := []error{d.tendRequests(ctx, epoch), d.tendGuests(ctx, epoch)}
 	return errors.Join(errs...)
 }
@@ -114,6 +113,12 @@ func (d *Desk) tendWait(ctx context.Context, epoch uint64, h History) error {
 		return err
 	}
 	own, now := g.Request == n, d.cfg.Clock.Now()
+	if own && g.State == bin.StateWaiting && h.Order.Target.Guest != nil {
+		// Most requests spend weeks like this. Only a void can end one without an event in its guest's stream.
+		if o, err := d.loadOp(ctx, n); err == nil && o.State == op.Absent {
+			return nil
+		}
+	}
 	_, halted := d.takes() // the clock may be wrong
 	switch {
 	case !now.Before(h.Order.ExpiresAt) && (!own || !h.inBin()):

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
@@ -40,12 +41,12 @@ func (w *world) until(at time.Time) {
 }
 
 func TestApprovedOpWaitsForItsDay(t *testing.T) {
-	for name, meanwhile := range map[string]func(*world){"served": func(*world) {}, "killed": (*world).dies} {
+	for name, meanwhile := range map[string]func(*world){"served": func(*world) {}, "restarted": (*world).dies} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+				w := newLaterWorld(t)
 				r := w.askIn(aDay)
-				if r.State != request.StateOpen || !strings.Contains(r.Why, "runs on its day") || r.NotBefore.Sub(r.MadeAt.Truncate(time.Second)) != aDay || r.ExpiresAt.Sub(r.NotBefore) != 2*time.Hour {
+				if r.State != request.StateOpen || !strings.Contains(r.Why, "runs on its day") || r.NotBefore.Sub(r.MadeAt.Truncate(time.Second)) != aDay || !r.RunsAt.Equal(r.NotBefore) {
 					t.Errorf("got %+v", r)
 				}
 				w.until(r.NotBefore.Add(-time.Second))
@@ -66,7 +67,7 @@ func TestApprovedOpWaitsForItsDay(t *testing.T) {
 
 func TestWithdrawingAWaitingRequestKeepsTheGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newLaterWorld(t)
 		r := w.askIn(aDay)
 		time.Sleep(aDay / 2)
 		w.keep(r.Nonce)
@@ -78,37 +79,31 @@ func TestWithdrawingAWaitingRequestKeepsTheGuest(t *testing.T) {
 	})
 }
 
-// People have approved it weeks ago, so a target that doesn't allow the op must not end the request at once.
+// People have approved it weeks ago. An obstacle that passes must not end the request, but a change does, even if it is undone.
 func TestTargetIsCheckedOnTheDay(t *testing.T) {
-	for name, tt := range map[string]struct {
-		again bool // the target is as before within the day
-		want  request.State
-		died  int
+	for name, c := range map[string]struct {
+		change func(*world)
+		state  bin.State
+		why    string
 	}{
-		"it changed":             {false, request.StateExpired, 0},
-		"it changed for an hour": {true, request.StateSubmitted, 1},
+		"it is managed by HA": {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.HAManaged = true }) }, bin.StateDue, "can't run: ha"},
+		"it has another snapshot": {func(w *world) {
+			w.host.plan.TakesAway = append([]op.PlanItem{{Kind: op.PlanSnapshot, Name: "new"}}, w.host.plan.TakesAway...)
+		}, bin.StateStranded, "expect.plan"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t)
+				w := newLaterWorld(t)
 				r := w.askIn(aDay)
-				before := w.host.plan
-				w.host.plan.TakesAway = append([]op.PlanItem{{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-1"}}, before.TakesAway...)
+				plan, guest := w.host.plan, w.host.See(105)
+				c.change(w)
 				w.until(r.NotBefore)
-				got, err := w.desk.Get(t.Context(), agent, r.Nonce)
-				if err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "can't run: ") {
-					t.Errorf("on its day: got %s, %q, %v", got.State, got.Why, err)
-				}
-				if tt.again {
-					w.host.plan = before
-				}
-				w.until(r.NotBefore.Add(time.Hour))
-				w.until(r.ExpiresAt)
-				if got := w.agree(t, r.Nonce); got != tt.want || w.host.Launched(r.Nonce) != tt.died {
-					t.Errorf("got %s, and the guest died %d times, want %s and %d", got, w.host.Launched(r.Nonce), tt.want, tt.died)
-				}
-				if got, err = w.desk.Get(t.Context(), agent, r.Nonce); err != nil || tt.died == 0 && !strings.Contains(got.Why, "expired before it could run") {
-					t.Errorf("at the end: got %q, %v", got.Why, err)
+				w.wantState(c.state, c.why)
+				w.host.plan = plan
+				w.host.Change(105, func(g *op.Observed) { *g = guest })
+				w.hours(27)
+				if got := w.agree(t, r.Nonce); (got == request.StateSubmitted) != (c.state == bin.StateDue) || got == request.StateOpen {
+					t.Errorf("in the end, the request is %s", got)
 				}
 			})
 		})
@@ -212,7 +207,7 @@ func newLaterWorld(t *testing.T) *world {
 
 // On its day the guest is off, but it may have been used since it was requested.
 func TestGuestUsedBeforeItsDayIsKept(t *testing.T) {
-	const unknown = "so it isn't destroyed: request it again, or withdraw this request"
+	const unknown = "can't check whether ci was used"
 	for name, c := range map[string]struct {
 		change func(*world)
 		down   time.Duration // for how long writ is down afterwards
@@ -225,11 +220,11 @@ func TestGuestUsedBeforeItsDayIsKept(t *testing.T) {
 		"used while writ was down":   {(*world).use, aDay / 2, request.StateWithdrawn, "ci was started or replaced since, so it was kept"},
 		"writ was down for too long": {(*world).use, 3 * aDay, request.StateOpen, unknown},
 		"the task history is lost":   {func(w *world) { w.bin.change(func(b *fakeBin) { b.lost = true }) }, 0, request.StateOpen, unknown},
-		"renamed":                    {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Name = "shop" }) }, 0, request.StateOpen, "expect.name"},
+		"renamed":                    {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Name = "shop" }) }, 0, request.StateOpen, "renamed"},
 		"migrated":                   {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Node = "pve2" }) }, 0, request.StateSubmitted, ""},
 		"its disks were exchanged": {func(w *world) {
 			w.host.Change(105, func(g *op.Observed) { g.Volumes = []string{"local-lvm:vm-105-disk-7"} })
-		}, 0, request.StateOpen, "expect.volumes"},
+		}, 0, request.StateOpen, "its configuration has changed"},
 		"running, and switched off on that day": {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Status = "running" }) }, 0, request.StateWithdrawn, "ci is in use again, so it was kept"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -309,8 +304,8 @@ func TestWaitingGuestThatGotANameIsNotDestroyed(t *testing.T) {
 
 func TestRevokedApprovalIsReplacedOnTheDay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		r := w.askIn(aDay)
+		w := newLaterWorld(t)
+		r := w.askIn(time.Hour)
 		delete(w.policy.People, "bob")
 		role := w.policy.Roles["operator"]
 		role.Holders = []string{"alice", "carol"}
@@ -320,10 +315,10 @@ func TestRevokedApprovalIsReplacedOnTheDay(t *testing.T) {
 		if got := w.history(r.Nonce).State; got != request.StateOpen || w.host.Launched(r.Nonce) != 0 {
 			t.Fatalf("without bob: the request is %s, and the guest died %d times", got, w.host.Launched(r.Nonce))
 		}
-		if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("carol"))); err != nil {
-			t.Fatal(err)
-		}
-		synctest.Wait()
+		time.Sleep(time.Minute)
+		w.approveAs("carol", r)
+		w.wantState(bin.StateWaiting, "it was approved late")
+		w.hours(3)
 		if got := w.agree(t, r.Nonce); got != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 {
 			t.Errorf("with carol: the request is %s, and the guest died %d times", got, w.host.Launched(r.Nonce))
 		}

@@ -1,0 +1,356 @@
+package request_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+var (
+	guest105 = op.Guest{Type: op.QEMU, VMID: 105}
+	tool     = request.Caller{Name: "ci@pve!tofu", HostUser: "ci@pve", Tool: true}
+)
+
+const spareDisk = "local-lvm:vm-105-disk-1"
+
+// fakeVolumes deletes volumes of a fake host. Its guests don't notice.
+type fakeVolumes struct{ *fakeHost }
+
+func (v fakeVolumes) Observe(ctx context.Context, a host.Attempt) (op.Observed, error) {
+	t := a.Intent.Target
+	p, err := v.planOf(ctx, a.Intent)
+	digest, _ := p.Digest()
+	return op.Observed{
+		Found: true, Node: t.Node, Volume: &op.VolumeSeen{ID: t.Volume, Size: 1 << 30, Content: "images", VMID: 105}, Plan: digest.String(), NodeOnline: true, Quorate: true,
+	}, err
+}
+
+func (fakeVolumes) Request(host.Attempt, op.Observed) (op.Request, string, error) {
+	return op.Request{Method: "DELETE", Path: "/content"}, "writ@pve!launch", nil
+}
+
+func (fakeVolumes) Launch(context.Context, host.Attempt, *op.Launching) (string, error) {
+	return "UPID:pve1:00000001:00000001:386D4380:imgdel:105@local-lvm:writ@pve!launch:", nil
+}
+
+func (fakeVolumes) Probe(context.Context, *op.Launching, string, []string) (host.Finding, error) {
+	return host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"the volume is gone"}}}, nil
+}
+
+func deleteVolume(id string) request.Asked {
+	return request.Asked{Intent: op.Intent{Class: op.VolumeDelete, Target: op.Target{Node: "pve1", Volume: id}}, Reason: "no longer needed"}
+}
+
+// allowAtOnce adds the role urgent, which destroys guests without the recycle bin, and deletes their snapshots and volumes.
+func (w *world) allowAtOnce() {
+	w.policy.Roles["urgent"] = gate.Role{Holders: []string{"alice", "bob"}, Quorum: 2, MaxLifetime: "30d", Allow: []gate.Rule{
+		{Classes: []op.Class{op.GuestDestroy, op.SnapshotDelete}, On: gate.On{VMIDs: []string{"100-199"}}},
+		{Classes: []op.Class{op.VolumeDelete}, On: gate.On{Storages: []string{"local-lvm"}}},
+	}}
+	w.enforce(w.service)
+}
+
+func (w *world) make(by request.Caller, a request.Asked) request.Request {
+	w.t.Helper()
+	r, err := w.desk.Make(w.t.Context(), by, a)
+	if err != nil {
+		w.t.Fatalf("make a request: %v", err)
+	}
+	return r
+}
+
+// signFile returns a writ of the role urgent that is valid from some time on.
+func (w *world) signFile(in op.Intent, from time.Duration) job.Submission {
+	w.t.Helper()
+	in.Target.Node = "pve1"
+	seen, err := w.host.Executors()[in.Class].Observe(w.t.Context(), host.Attempt{Intent: in})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	now := time.Now().UTC().Truncate(time.Second)
+	doc := signedop.Document{
+		Version: signedop.Version, Nonce: op.NonceOf(w.draw()), Audience: "lab/" + string(ledgerID), Class: in.Class, Target: in.Target, Params: in.Params,
+		Expect: signedop.ExpectSeen(in, seen, false), Role: "urgent", RequestedBy: "carol", NotBefore: now.Add(from), ExpiresAt: now.Add(from + 20*aDay), Reason: "by file",
+	}
+	if from > 0 {
+		doc.SignedAt = now
+	}
+	payload, err := doc.Encode()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	var sigs []signedop.GivenSignature
+	for _, who := range []string{"alice", "bob"} {
+		s := sign(w.t, request.Request{Document: payload}, signer(who))
+		sigs = append(sigs, signedop.GivenSignature{KeyID: s.Key, Signature: s.Signature})
+	}
+	raw, err := signedop.Assemble(payload, sigs...)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return job.Submission{Intent: in, Envelope: raw, SubmittedBy: "cron"}
+}
+
+func (w *world) run(sub job.Submission) job.Answer {
+	a := w.engine.RunSignedJob(w.t.Context(), sub)
+	if a.Outcome == job.InFlight {
+		a = w.engine.Wait(w.t.Context(), a.Nonce)
+	}
+	return a
+}
+
+func TestKeepBarsEarlierFiles(t *testing.T) {
+	deleteSnapshot := op.Intent{Class: op.SnapshotDelete, Target: op.Target{Guest: &guest105}, Params: op.Params{Snapshot: "daily"}}
+	orders := map[string]struct {
+		in   op.Intent
+		from time.Duration
+	}{
+		"destroy":            {in: destroy(105).Intent},
+		"post-dated destroy": {in: destroy(105).Intent, from: 2 * time.Hour},
+		"delete a snapshot":  {in: deleteSnapshot},
+		"delete a disk":      {in: deleteVolume(spareDisk).Intent},
+		"delete a disk whose name doesn't show whose": {in: deleteVolume("local-lvm:pm-3fa9c2").Intent},
+	}
+	keeps := map[string]func(*world, request.Request){
+		"withdrawn": func(w *world, r request.Request) { w.keep(r.Nonce) },
+		"voided":    func(w *world, r request.Request) { w.engine.Void(w.t.Context(), r.Nonce, "desk", "we need it") },
+		"started":   func(w *world, _ request.Request) { w.use() },
+	}
+	for order, o := range orders {
+		for how, keep := range keeps {
+			t.Run(order+", "+how, func(t *testing.T) {
+				inBinWorld(t, func(t *testing.T, w *world) {
+					w.allowAtOnce()
+					w.host.Change(105, func(g *op.Observed) { g.Snapshot = &op.SnapshotSeen{Name: "daily", Time: 1} })
+					if o.in.Class != op.SnapshotDelete {
+						w.host.Change(105, func(g *op.Observed) { g.Snapshot = nil })
+					}
+					file := w.signFile(o.in, o.from)
+					w.host.Change(105, func(g *op.Observed) { g.Snapshot = nil })
+					r := w.ask()
+					time.Sleep(time.Minute)
+					keep(w, r)
+					w.hours(3)
+					w.dies()
+					if o.in.Class == op.SnapshotDelete {
+						w.host.Change(105, func(g *op.Observed) { g.Snapshot = &op.SnapshotSeen{Name: "daily", Time: 1} })
+					}
+					if got := w.run(file); got.Outcome != job.Failed || !strings.Contains(got.Detail, "ordered before that") {
+						t.Errorf("the earlier file: got %s: %s", got.Outcome, got.Detail)
+					}
+					w.wantState(bin.StateKept, "")
+					if got := w.run(w.signFile(o.in, 0)); got.Outcome != job.Succeeded {
+						t.Errorf("a later file: got %s: %s", got.Outcome, got.Detail)
+					}
+				})
+			})
+		}
+	}
+}
+
+// The signer's clock was ahead, or an older version has post-dated the file. But its first attempt is on record.
+func TestKeepBarsOpThatWasSubmittedBefore(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.allowAtOnce()
+		r := w.ask()
+		file := w.signFile(destroy(105).Intent, 0)
+		if got := w.run(file); got.Outcome != job.Failed {
+			t.Fatalf("in the recycle bin: got %s", got.Outcome)
+		}
+		w.keep(r.Nonce)
+		u, _ := signedop.Parse(file.Envelope)
+		doc := u.UnverifiedDocument()
+		doc.NotBefore = time.Now().Add(time.Hour)
+		if keeps, err := w.guest().KeepsAfter(t.Context(), w.memory, doc); len(keeps) != 1 || err != nil {
+			t.Errorf("got %v, %v; want it barred", keeps, err)
+		}
+	})
+}
+
+// People can also submit the document of a request as a writ, and the desk may not have withdrawn that request.
+func TestKeepBarsEarlierRequestWithoutTheDesk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newLaterWorld(t)
+		other, r := w.askTwice()
+		w.dies()
+		w.building = true
+		w.keep(r.Nonce)
+		var sigs []signedop.GivenSignature
+		for _, who := range []string{"alice", "bob"} {
+			s := sign(t, other, signer(who))
+			sigs = append(sigs, signedop.GivenSignature{KeyID: s.Key, Signature: s.Signature})
+		}
+		h := w.history(other.Nonce)
+		raw, _ := h.Envelope(sigs...)
+		if got := w.run(job.Submission{Intent: h.Order.Intent(), Envelope: raw}); !strings.Contains(got.Detail, "it was kept at") {
+			t.Errorf("got %s: %s", got.Outcome, got.Detail)
+		}
+	})
+}
+
+func TestBarSurvivesLaterWaitsButSparesOtherGuests(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.allowAtOnce()
+		kept := w.host.See(105)
+		file := w.signFile(destroy(105).Intent, 0)
+		w.keep(w.ask().Nonce)
+		w.recycle()
+		w.hours(51)
+		w.wantState(bin.StateGone, "")
+		if next := w.host.Make(105); bin.Covering(w.guest().Keeps, bin.IdentityOf(next)) != nil {
+			t.Error("the keep covers the next guest with the number")
+		}
+		w.host.Change(105, func(g *op.Observed) { *g = kept }) // restored from a backup
+		if got := w.run(file); !strings.Contains(got.Detail, "it was kept at") {
+			t.Errorf("got %s: %s", got.Outcome, got.Detail)
+		}
+	})
+}
+
+func TestKeepFailsWhileAVolumeOfTheGuestIsDeleted(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.allowAtOnce()
+		r := w.ask()
+		w.host.Hold = make(chan struct{})
+		a := w.engine.RunSignedJob(t.Context(), w.signFile(deleteVolume(spareDisk).Intent, 0))
+		synctest.Wait()
+		_, err := w.desk.Keep(t.Context(), desk, guest105, "we need it")
+		if no, ok := errors.AsType[*request.UnavailableError](err); !ok || !strings.Contains(no.Why, spareDisk) {
+			t.Errorf("got %v, want an error that names the volume", err)
+		}
+		close(w.host.Hold)
+		w.engine.Wait(t.Context(), a.Nonce)
+		w.calm()
+		w.wantKept(r.Nonce, "we need it")
+	})
+}
+
+// The request to destroy the guest is lost, and people try to keep the guest before writ knows that.
+func TestKeepDuringALostRequestStopsTheNextAttempt(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		r := w.recycle()
+		w.host.fences = true
+		w.host.Lossy.Store(true)
+		w.hours(48)
+		w.wantState(bin.StateDestroying, "")
+		if _, err := w.desk.Keep(t.Context(), desk, guest105, "we need it"); err == nil {
+			t.Error("it counts as kept while its request may still arrive")
+		}
+		w.host.Lossy.Store(false)
+		w.hours(6)
+		w.wantKept(r.Nonce, "we need it")
+	})
+}
+
+func TestToolsRetryChangesNothingUntilPeopleApprove(t *testing.T) {
+	for name, crash := range map[string]bool{"served": false, "killed": true} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.make(tool, destroy(105))
+				if _, err := w.desk.Keep(t.Context(), desk, guest105, "production"); err != nil {
+					t.Fatal(err)
+				}
+				again := w.make(tool, destroy(105))
+				if crash {
+					w.dies()
+				}
+				w.hours(3)
+				if w.wantState(bin.StateKept, "production"); w.host.See(105).Protection || again.KeptAt.IsZero() {
+					t.Errorf("got %+v, and approvers read that it was kept at %s", w.host.See(105), again.KeptAt)
+				}
+				w.approveBoth(again)
+				w.wantState(bin.StateWaiting, "")
+			})
+		})
+	}
+}
+
+func TestWithdrawingAnyRequestOfAWaitKeepsTheGuest(t *testing.T) {
+	for name, newWorld := range map[string]func(*testing.T) *world{"in the recycle bin": newBinWorld, "outside": newLaterWorld} {
+		for which, i := range map[string]int{"the first": 0, "the second": 1, "the last": 2} {
+			t.Run(name+", "+which, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newWorld(t)
+					var all []request.Request
+					for days := range 3 {
+						asked := destroy(105)
+						asked.In = time.Duration(days+2) * aDay
+						all = append(all, w.approveBoth(w.make(agent, asked)))
+					}
+					if all[2].Replaces != all[1].Nonce || w.history(all[1].Nonce).State != request.StateWithdrawn {
+						t.Errorf("the last request replaces %q, and the one before is %s", all[2].Replaces, w.history(all[1].Nonce).State)
+					}
+					w.hours(51) // the first day has passed
+					w.keep(all[i].Nonce)
+					w.hours(54)
+					w.wantKept(all[2].Nonce, "we need it")
+					w.wantState(bin.StateKept, "we need it")
+				})
+			})
+		}
+	}
+}
+
+// A ledger that is restored from before such an event would carry the order out.
+func TestOrdersThatAreTakenBackLeaveAnEntryOnTheHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newLaterWorld(t)
+		w.askIn(aDay)
+		r := w.askIn(2 * aDay)
+		if want := []string{"guest-105@3"}; !slices.Equal(w.witnessed, want) {
+			t.Errorf("postponed: got %q, want %q", w.witnessed, want)
+		}
+		w.host.lose(errors.New("the host is away"))
+		w.keep(r.Nonce)
+		w.wantState(bin.StateKept, "we need it")
+		w.dies()
+		w.calm()
+		w.host.lose(nil)
+		w.hours(3)
+		if want := []string{"guest-105@3", "guest-105@5"}; !slices.Equal(w.witnessed, want) {
+			t.Errorf("withdrawn: got %q, want %q", w.witnessed, want)
+		}
+	})
+}
+
+func TestVolumeThatWaitsStaysIfItsOwnerIsUsed(t *testing.T) {
+	for name, c := range map[string]struct {
+		use func(*world)
+		why string // empty: it is deleted
+	}{
+		"left alone":        {func(*world) {}, ""},
+		"running all along": {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Status = "running" }) }, ""},
+		"started":           {(*world).use, "the owner of " + spareDisk + " was started"},
+		"changed":           {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Config.Fingerprint = "scsi1" }) }, "its configuration has changed"},
+		"replaced":          {func(w *world) { w.host.Make(105) }, "its configuration has changed"},
+		"kept":              {func(w *world) { w.keep(w.ask().Nonce) }, "was kept after this was requested"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.allowAtOnce()
+				asked := deleteVolume(spareDisk)
+				asked.In = aDay
+				r := w.approveBoth(w.make(agent, asked))
+				w.hours(3)
+				c.use(w)
+				w.hours(24)
+				got, err := w.desk.Get(t.Context(), desk, r.Nonce)
+				if deleted := w.op(r.Nonce).State == op.StateSucceeded; err != nil || deleted != (c.why == "") || !strings.Contains(got.Why, c.why) {
+					t.Errorf("got %s (%s), deleted: %t, %v", got.State, got.Why, deleted, err)
+				}
+			})
+		})
+	}
+}
