@@ -9,7 +9,8 @@
 //   - policies, take-overs and adopted tasks;
 //   - every request for approval: its document, its signatures by the policy of their time, and its end;
 //   - every standing order: who signed it, and that each op under it was allowed;
-//   - every guest in the recycle bin: that it was there for as long as the policy demands before it was destroyed.
+//   - every guest in the recycle bin: that it was there for as long as the policy demands before it was destroyed;
+//   - every guest that has waited: only legal transitions, no launch before its release, and none that a keep had barred.
 //
 // What doesn't hold is a Finding. Decisions that can't be repeated, because only a digest is on record, are counted with
 // the reason. A ledger can hold arbitrary bytes: none of them causes a panic.
@@ -68,6 +69,7 @@ func Verify(ctx context.Context, src source.Reader, o Options) (*Report, error) 
 	a.snapshot = &snapshot{audience: a.ledger}
 	a.standing.orders = make(map[op.Nonce]*standingOrder)
 	a.bin.guests, a.bin.asked = make(map[op.Nonce]*recycledGuest), make(map[string][]op.Nonce)
+	a.waits.streams, a.waits.writers = make(map[string]*waitingGuest), make(map[leaderTerm]bool)
 	a.stops = make(map[uint64]eventstore.Position)
 	a.standing.made, a.takeOvers = hashSet{}, takeOvers{}
 	_, a.part = src.(*ledgerSubset)

@@ -24,6 +24,19 @@ type recycledGuest struct {
 	stay    bin.Stay
 	marks   []marking
 	kept    bool // since the last of marks
+
+	// From the guest's stream.
+	orders []stayOrder
+	keptBy []string
+}
+
+// A stayOrder has what the gate needs of a request that was the order of a guest in the recycle bin.
+type stayOrder struct {
+	askedBy string
+	guest   op.Guest
+	class   op.Class
+	role    string
+	atOnce  bool
 }
 
 // A marking is an op that has put a guest into the recycle bin.
@@ -107,8 +120,18 @@ func (a *auditor) setAside(u *signedop.Unverified) *op.SetAside {
 }
 
 // recycling returns the requested destroy that justifies an op which puts a guest into the recycle bin, or keeps it; nil if
-// there is none on record. The request must be the caller's own, or one that the caller has withdrawn.
+// there is none on record. The caller must have made the request, or kept the guest.
 func (a *auditor) recycling(e *op.Started) *signedop.Document {
+	// The guest's state can change between the decision and the claim, so the whole stay counts. See opOnGuest for the launch.
+	stay := op.Nonce(e.Intent.Params.SetAside)
+	if g := a.bin.guests[stay]; g != nil {
+		for _, o := range slices.Backward(g.orders) {
+			if e.Class == op.GuestSetAside && o.askedBy == e.SubmittedBy || e.Class == op.GuestKeep && slices.Contains(g.keptBy, e.SubmittedBy) {
+				return &signedop.Document{Class: o.class, Target: op.Target{Guest: &o.guest}, Role: o.role, SetAside: stay, AtOnce: o.atOnce}
+			}
+		}
+	}
+	// Older versions have no such stream.
 	for _, n := range a.bin.asked[e.Intent.Params.SetAside] {
 		r := a.asked[n]
 		if r.damaged || r.end.Type != "" || e.Target.Guest == nil || *r.history.Order.Target.Guest != *e.Target.Guest {

@@ -237,6 +237,11 @@ func (r *record) telling(d deed) *telling {
 	if d.in.Class.OrderedBy() != "" {
 		r.asksToDestroy(d)
 	}
+	return r.tellingAlone(d)
+}
+
+// tellingAlone records no request for the deed.
+func (r *record) tellingAlone(d deed) *telling {
 	t := &telling{story: r.story(d.name, 105), deed: d}
 	t.doc.Class, t.doc.Target, t.doc.Params, t.doc.Expect = d.in.Class, d.in.Target, d.in.Params, d.expect
 	t.doc.Reason = "OPS-124: " + d.name

@@ -56,6 +56,7 @@ type auditor struct {
 
 	standing       standingOrders
 	bin            recycled
+	waits          waitingGuests
 	part           bool // the source is only one op's part of a ledger
 	adopted        map[string]*adoption
 	stops          map[uint64]eventstore.Position // successful shutdowns and stops, by the hash of op and guest
@@ -171,6 +172,8 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		a.volumesEvent(e)
 	case strings.HasPrefix(stream, op.BinPrefix):
 		a.binEvent(e)
+	case strings.HasPrefix(stream, bin.StreamPrefix):
+		a.guestEvent(e)
 	case isStanding(stream):
 		a.standingEvent(e)
 	default:
@@ -194,7 +197,7 @@ func ours(typ string) bool {
 		op.TypeRollbackAccepted, op.TypeStoreClosed, gate.TypeLoaded, notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned:
 		return true
 	}
-	return slices.Contains(slices.Concat(request.EventTypes(), signin.EventTypes(), client.EventTypes(), standing.EventTypes(), bin.EventTypes(), outside.EventTypes()), typ)
+	return slices.Contains(slices.Concat(request.EventTypes(), signin.EventTypes(), client.EventTypes(), standing.EventTypes(), bin.EventTypes(), bin.WaitEventTypes(), outside.EventTypes()), typ)
 }
 
 func recordOf(e *eventstore.Recorded) op.Record {

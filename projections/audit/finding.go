@@ -45,6 +45,8 @@ const (
 	ApprovalDiffers   Kind = "approval-differs"
 	RequestEndDiffers Kind = "request-end-differs"
 	StandingExceeded  Kind = "standing-exceeded"
+	KeepIgnored       Kind = "keep-ignored"
+	NotReleased       Kind = "not-released"
 	ChangesAltered    Kind = "changes-altered"
 )
 
@@ -83,6 +85,8 @@ var kinds = []struct {
 	{ApprovalDiffers, "a recorded approval didn't count by the policy of its time"},
 	{RequestEndDiffers, "a request for approval didn't end as its op's record says"},
 	{StandingExceeded, "a program ordered something that its standing order doesn't allow"},
+	{KeepIgnored, "an op was launched that takes data from a kept guest, by an order that the keep had barred"},
+	{NotReleased, "an op was launched on a guest that waits or was kept, although the guest's state didn't allow it"},
 	{ChangesAltered, "a line in the record of changes was edited, or the one before it was removed"},
 }
 

@@ -29,6 +29,7 @@ type opState struct {
 	volumes *op.VolumesSeen      // of the newest attempt, until its announcement; nil if not on record
 	judged  uint64               // revision of the newest event that people must have seen to settle the op
 	late    bool                 // the newest attempt was announced by a superseded instance
+	first   eventstore.Position
 	last    eventstore.Position
 }
 
@@ -38,6 +39,7 @@ type retryableOp struct {
 	payload op.Digest
 	attempt int
 	since   time.Time
+	first   eventstore.Position
 }
 
 // opEvent checks an event of an op's stream.
@@ -67,7 +69,7 @@ func (w *opsAuditor) opEvent(e *eventstore.Recorded) {
 		w.seen.ended.add(key)
 	case s.op.State == op.StateFailedClean && !s.op.FenceStands():
 		delete(w.ops, stream)
-		w.retryable[key] = retryableOp{tail: s.op.Tail, payload: s.op.Payload, attempt: s.op.Attempt, since: s.op.Since}
+		w.retryable[key] = retryableOp{tail: s.op.Tail, payload: s.op.Payload, attempt: s.op.Attempt, since: s.op.Since, first: s.first}
 	default:
 		w.ops[stream] = s
 	}
@@ -87,11 +89,11 @@ func (w *opsAuditor) state(ev *eventstore.Recorded, stream string, key uint64) *
 		w.damageEnded(stream, key, ev)
 		return nil
 	}
-	s := &opState{op: op.New(w.ledger, n)}
+	s := &opState{op: op.New(w.ledger, n), first: ev.Position}
 	if r, ok := w.retryable[key]; ok {
 		delete(w.retryable, key)
 		s.op.State, s.op.Tail, s.op.Payload, s.op.Pinned = op.StateFailedClean, r.tail, r.payload, true
-		s.op.Attempt, s.op.Since = r.attempt, r.since
+		s.op.Attempt, s.op.Since, s.first = r.attempt, r.since, r.first
 	}
 	return s
 }
@@ -150,6 +152,7 @@ func (w *opsAuditor) happened(ev *eventstore.Recorded, s *opState) {
 	w.opUnderStanding(ev, s)
 	w.opInOrder(ev, s)
 	w.opInBin(ev, s)
+	w.opOnGuest(ev, s)
 }
 
 // checkTask checks that the announced request started the task, and that no other op has it.

@@ -176,6 +176,7 @@ func (a *auditor) report(source string) *Report {
 	a.checkOrder()
 	a.checkRequestEnds()
 	a.checkStanding()
+	a.checkUnreleased()
 	t.counts.Ops.FailedClean = uint64(len(a.ops.retryable))
 	var inFlight []InFlight
 	for _, s := range a.ops.ops {

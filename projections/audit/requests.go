@@ -23,6 +23,8 @@ type askedOp struct {
 	damaged  bool
 	made     eventstore.Position
 	document op.Digest
+	role     string
+	ordered  bool                // it has become its guest's order
 	sizes    map[string]int64    // of the volumes in the plan that people signed
 	end      eventstore.Recorded // without data and metadata; zero while it is open
 
@@ -31,6 +33,7 @@ type askedOp struct {
 	other         bool                // the op has another document
 	voidedBy      string
 	failed        bool
+	succeeded     string // the op's id
 }
 
 // requestEvent checks an event of a request for approval.
@@ -92,7 +95,7 @@ func (a *auditor) requestEvent(e *eventstore.Recorded) {
 		}
 		made := *ev
 		made.Plan = op.Plan{} // Apply compared it with the document
-		next.Made, r.document = &made, ev.DocumentSHA256
+		next.Made, r.document, r.role = &made, ev.DocumentSHA256, next.Order.Role
 		if s := string(next.Order.SetAside); s != "" {
 			a.bin.asked[s] = append(a.bin.asked[s], n)
 		}
@@ -163,6 +166,9 @@ func (w *opsAuditor) opOfRequest(ev *eventstore.Recorded, s *opState) {
 	r := w.asked[s.op.Nonce]
 	if r != nil && s.op.State == op.StateFailed {
 		r.failed = true
+	}
+	if r != nil && s.op.State == op.StateSucceeded && !r.other {
+		r.succeeded = s.op.OpID
 	}
 	if ev.Type != op.TypeStarted && ev.Type != op.TypeVoided {
 		return

@@ -24,7 +24,12 @@ type filed struct {
 // file makes a request to destroy guest 105, with a plan.
 func file(t *testing.T, r *record, lost ...op.PlanItem) *filed {
 	t.Helper()
-	s := r.story("asked for", 105)
+	return fileFor(t, r, 105, lost...)
+}
+
+func fileFor(t *testing.T, r *record, vmid int, lost ...op.PlanItem) *filed {
+	t.Helper()
+	s := r.story("asked for", vmid)
 	plan := op.Plan{Class: s.doc.Class, Target: s.doc.Target, TakesAway: lost}
 	digest, err := plan.Digest()
 	if err != nil {

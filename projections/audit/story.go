@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -56,8 +57,8 @@ var ErrNotOnRecord = errors.New("nothing is on record under this nonce: it never
 // maxStoryEvents bounds the events of a story.
 const maxStoryEvents = 4096
 
-// Why tells the story of the op whose nonce is given, or begins as given: its request for approval, its attempts and the
-// refusals of its writ. It returns ErrNotOnRecord if there is nothing, and another error if several ops match. Damage is
+// Why tells the story of the op whose nonce is given, or begins as given: its request for approval, the wait of its
+// guest, its attempts and the refusals of its writ. It returns ErrNotOnRecord if there is nothing, and another error if several ops match. Damage is
 // part of the story.
 func Why(ctx context.Context, src source.Reader, given string) (*Story, error) {
 	given = strings.TrimSuffix(given, "…")
@@ -89,7 +90,11 @@ func Why(ctx context.Context, src source.Reader, given string) (*Story, error) {
 	} else if waits != "" {
 		s.Headline = waits + "; " + s.Headline
 	}
-	s.Steps = append(s.Steps, asked...)
+	waited, stands := guestSteps(events, given)
+	if stands != "" {
+		s.Headline += "; " + stands
+	}
+	s.Steps = append(append(s.Steps, asked...), waited...)
 	s.NotRerun = r.NotRerun
 	s.Findings, s.Refusals = []Finding{}, []Refusal{}
 	for _, f := range r.Findings {
@@ -203,7 +208,7 @@ func collect(ctx context.Context, src source.Reader, given string) (events []eve
 			return events, gaps, about, err
 		}
 	}
-	filter := eventstore.Filter{StreamPrefixes: append(slices.Clone(restsOn), op.StreamPrefix+given, request.StreamPrefix+given, agentPrefix, upidPrefix, gatePrefix, standing.Register, op.VolumesPrefix, op.BinPrefix)}
+	filter := eventstore.Filter{StreamPrefixes: append(slices.Clone(restsOn), op.StreamPrefix+given, request.StreamPrefix+given, agentPrefix, upidPrefix, gatePrefix, standing.Register, op.VolumesPrefix, op.BinPrefix, bin.StreamPrefix)}
 	var found []string
 	told := 0
 	for e, err := range src.Events(ctx, filter) {
@@ -234,7 +239,7 @@ func collect(ctx context.Context, src source.Reader, given string) (events []eve
 			events = append(events, e)
 		}
 	}
-	return events, gaps, about, nil
+	return dropOtherGuests(events), gaps, about, nil
 }
 
 // restsOn lists streams that decisions depend on, besides those of agents.
@@ -282,6 +287,11 @@ func collectStreams(ctx context.Context, l streamReader, n op.Nonce, about *gate
 	}
 	if n := setAsideNamed(events); n != "" {
 		if err := read(op.BinStream(n)); err != nil {
+			return nil, nil, err
+		}
+	}
+	for _, stream := range guestStreamsOf(events) {
+		if err := read(stream); err != nil {
 			return nil, nil, err
 		}
 	}

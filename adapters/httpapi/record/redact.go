@@ -47,7 +47,7 @@ func EventTypes() []string {
 		op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded, op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
 		op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver, op.TypeAlive,
 		op.TypeRollbackAccepted, op.TypeStoreClosed, gate.TypeLoaded, feature.TypeUsed, settlement.TypeSigned, notice.TypeAlarm,
-	}, request.EventTypes(), client.EventTypes(), signin.EventTypes(), standing.EventTypes(), bin.EventTypes(), outside.EventTypes())
+	}, request.EventTypes(), client.EventTypes(), signin.EventTypes(), standing.EventTypes(), bin.EventTypes(), bin.WaitEventTypes(), outside.EventTypes())
 }
 
 func known(typ string) bool { return slices.Contains(EventTypes(), typ) }
@@ -154,6 +154,13 @@ func (f *feed) redact(ctx context.Context, rec eventstore.Recorded) (data []byte
 	if slices.Contains(standing.EventTypes(), rec.Type) {
 		// What people have signed is good for what it says alone, and that is on record by now.
 		if _, err := standing.Decode(rec.Type, rec.Data); err != nil {
+			return nil, withheldData, nil //nolint:nilerr // as above
+		}
+		return rec.Data, "", nil
+	}
+	if slices.Contains(bin.WaitEventTypes(), rec.Type) {
+		// They name nonces, as the request's own events do. Only signatures make a nonce usable, and these hold none.
+		if _, err := bin.Decode(rec.Type, rec.Data); err != nil {
 			return nil, withheldData, nil //nolint:nilerr // as above
 		}
 		return rec.Data, "", nil

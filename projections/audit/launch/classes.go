@@ -74,6 +74,11 @@ func TakesGuest(in op.Intent) bool {
 	return in.Target.Guest != nil && ruleOf(in.Class, in.Target).ends
 }
 
+// TakesData reports whether an op removes or overwrites data of a guest or a volume.
+func TakesData(in op.Intent) bool {
+	return in.Target.Pool == nil && ruleOf(in.Class, in.Target).ends || in.Class == op.SnapshotRollback || in.Class == op.SnapshotDelete
+}
+
 // ruleOf returns the rule of an op. It has no request if the class doesn't act on such a target.
 func ruleOf(c op.Class, t op.Target) rule {
 	switch {
