@@ -2,8 +2,8 @@
 //
 // A world has two instances of the service, up to two submissions of the op, one target and some faults,
 // which come in every order. The jobs are the engine's own step function (engine/job) over the real aggregate
-// (package op). Around them are models of the ledger, the host, and the rest of the engine. Time stands
-// still, so no check of an age or an expiry can hide a missing check.
+// (package op). Around them are models of the ledger, the host, and the rest of the engine. A job's clock
+// gains only a nanosecond per step, so no check of an age or an expiry can hide a missing check.
 //
 //	host_test.go      the host: its target, tokens, requests and tasks
 //	world_test.go     the state of a world, the ledger, and the instances of the service

@@ -3,6 +3,7 @@ package modelcheck_test
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"reflect"
 	"testing"
 	"time"
@@ -16,13 +17,13 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// now is the time of everything.
+// now is when every job begins.
 var now = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 
 // pace gives up early, because one more retry of the same question shows nothing new.
 var pace = timing.Intervals{
 	AppendRetry: time.Millisecond, AppendRetryMax: time.Millisecond, HostRetry: time.Millisecond, HostRetryMax: time.Millisecond,
-	FindTries: 2, LookTries: 2, Poll: time.Millisecond, PollMax: time.Millisecond, StaleLook: time.Second,
+	FindTries: 2, LookTries: 2, Poll: time.Millisecond, PollMax: time.Millisecond, StaleLook: time.Second, StaleSurvey: time.Second,
 }
 
 // A memo holds every state that a job has been in, and what each result led to. The step function
@@ -55,6 +56,13 @@ type jobState struct {
 	cmd   job.Command
 	seed  uint8 // of its claims: no two jobs of a history have the same
 	draws uint8
+	reads time.Duration // of its clock; not in its portrait
+}
+
+// now reads the job's clock, which gains a nanosecond on each read.
+func (s *jobState) now() time.Time {
+	s.reads++
+	return now.Add(s.reads)
 }
 
 type input struct {
@@ -110,7 +118,7 @@ func (m *memo) begin(key string, seed uint8, newJob func() *job.Job) uint32 {
 	}
 	s := jobState{job: *newJob(), seed: seed}
 	m.drawing = &s
-	s.cmd = s.job.Begin(now)
+	s.cmd = s.job.Begin(s.now())
 	m.begun[key] = m.keep(s)
 	return m.begun[key]
 }
@@ -123,7 +131,7 @@ func (m *memo) step(id uint32, what string, result job.Result) uint32 {
 	}
 	s := m.jobs[id]
 	m.drawing = &s
-	s.cmd = s.job.Step(now, result)
+	s.cmd = s.job.Step(s.now(), result)
 	m.next[in] = m.keep(s)
 	return m.next[in]
 }
@@ -144,6 +152,9 @@ func (m *memo) record(rec op.Record) uint16 {
 	key := fmt.Sprintf("%d %s %s %s %s", rec.Revision, rec.ID, rec.Type, rec.Data, rec.Metadata)
 	n, ok := m.byRecord[key]
 	if !ok {
+		if len(m.records) > math.MaxUint16 {
+			panic("modelcheck: too many different records for their numbers")
+		}
 		m.records, m.facts = append(m.records, rec), append(m.facts, readFact(rec))
 		n = uint16(len(m.records) - 1)
 		m.byRecord[key] = n
@@ -180,7 +191,7 @@ func keyOf(stream []uint16) string {
 }
 
 // portrait is equal for two jobs if and only if they behave alike from now on. It covers every
-// field of the job and its command, except those that are equal in all jobs of a memo.
+// field of the job and its command, except times and those that are equal in all jobs of a memo.
 func portrait(s *jobState) string {
 	b := append(make([]byte, 0, 1024), s.seed, s.draws)
 	b = draw(b, reflect.ValueOf(&s.job).Elem())
