@@ -46,6 +46,10 @@ type Guest struct {
 	// OrderedAt is when the first request of this wait was made.
 	OrderedAt time.Time `json:"ordered_at"`
 
+	// RemovedBy is the caller whose request began its stay in the recycle bin. Later orders don't change that.
+	RemovedBy     string `json:"removed_by,omitzero"`
+	RemovedByTool bool   `json:"removed_by_tool,omitzero"`
+
 	Request  op.Nonce   `json:"request"`
 	Order    Order      `json:"order"`
 	Replaced []op.Nonce `json:"replaced,omitempty"` // the earlier orders of this wait, the oldest first
@@ -78,6 +82,9 @@ func New(stream string) Guest { return Guest{Stream: stream, State: StateNone} }
 
 // InBin reports whether the guest is in the recycle bin, or on its way in or out.
 func (g Guest) InBin() bool { return g.State.Active() && g.Order.SetAside != "" }
+
+// Removed reports whether the guest has got into the recycle bin, and was not kept.
+func (g Guest) Removed() bool { return g.InBin() && g.State != StateLeaving && !g.MarkedAt.IsZero() }
 
 // Replaces returns the order before the present one; empty if there was none.
 func (g Guest) Replaces() op.Nonce {
@@ -128,7 +135,7 @@ func (g *Guest) take(n op.Nonce, o Order) error {
 	case !sameStay && !g.MarkedAt.IsZero():
 		return errors.New("the guest has the marks of another stay in the recycle bin")
 	case !sameStay:
-		g.Began, g.Autostart = nil, o.Autostart
+		g.Began, g.Autostart, g.RemovedBy, g.RemovedByTool = nil, o.Autostart, o.AskedBy, o.ByTool
 	}
 	g.Request, g.Order, g.Terms, g.Day, g.Cause, g.Reason = n, o, o.Terms, o.NotBefore, "", ""
 	return nil

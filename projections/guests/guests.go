@@ -90,23 +90,12 @@ func New(view *projections.Runner, ledger eventstore.Reader) *List {
 // view doesn't have yet.
 func (l *List) Streams(ctx context.Context, now time.Time) ([]string, error) {
 	var all []string
-	var from eventstore.Cursor
-	if err := l.view.ReadCaughtUp(ctx, func(view projections.ViewReader, applied eventstore.Cursor) error {
-		from = applied
-		for e, err := range view.Scan(ctx, present) {
-			var r row
-			if err == nil {
-				err = op.Unmarshal(e.Value, &r)
-			}
-			if err != nil {
-				return fmt.Errorf("list the guests that wait: %w", err)
-			}
-			if r.Corrupt || r.Guest.NeedsCare(now) {
-				all = append(all, r.Guest.Stream)
-			}
+	from, err := scan(ctx, l.view, func(r *row) {
+		if r.Corrupt || r.Guest.NeedsCare(now) {
+			all = append(all, r.Guest.Stream)
 		}
-		return nil
-	}); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
 	for e, err := range l.ledger.ReadAll(ctx, from, View{}.Filter()) {
@@ -119,4 +108,23 @@ func (l *List) Streams(ctx context.Context, now time.Time) ([]string, error) {
 	}
 	slices.Sort(all)
 	return slices.Compact(all), nil
+}
+
+// scan calls each for the guests that aren't gone, and returns how much of the ledger the view holds.
+func scan(ctx context.Context, view *projections.Runner, each func(*row)) (from eventstore.Cursor, err error) {
+	err = view.ReadCaughtUp(ctx, func(view projections.ViewReader, applied eventstore.Cursor) error {
+		from = applied
+		for e, err := range view.Scan(ctx, present) {
+			var r row
+			if err == nil {
+				err = op.Unmarshal(e.Value, &r)
+			}
+			if err != nil {
+				return fmt.Errorf("list the guests that wait: %w", err)
+			}
+			each(&r)
+		}
+		return nil
+	})
+	return from, err
 }

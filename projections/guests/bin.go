@@ -1,0 +1,108 @@
+package guests
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/projections"
+)
+
+// A Bin holds the guests in the recycle bin in memory, for callers that need them with every request. It begins with the view.
+// Each call adds the events that are new in the ledger, so it never lags. Its methods may be called concurrently.
+type Bin struct {
+	view   *projections.Runner
+	ledger journal.Ledger
+	now    func() time.Time
+
+	begun atomic.Uint64 // counts the updates
+
+	mu     sync.Mutex
+	guests map[int]*bin.Guest // replaced, never changed; nil until the view was read
+	from   eventstore.Cursor
+	tryAt  time.Time
+}
+
+// An update holds up all callers. So it has a timeout, and there is a pause after a failure.
+const (
+	updateTime  = 2 * time.Second
+	updatePause = 5 * time.Second
+)
+
+// NewBin returns the recycle bin of a view whose projection is View.
+func NewBin(view *projections.Runner, ledger journal.Ledger, now func() time.Time) *Bin {
+	return &Bin{view: view, ledger: ledger, now: now}
+}
+
+// Guests returns the guests in the recycle bin by VMID, with those on their way in or out. Callers must not change them. If the
+// ledger can't be read, it returns the guests that it knew last, and reports the error once for each pause.
+func (b *Bin) Guests(ctx context.Context) (map[int]*bin.Guest, error) {
+	begun := b.begun.Load()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	// An update that began while this call waited has read all that was recorded before the call.
+	if b.begun.Load() != begun || b.now().Before(b.tryAt) {
+		return b.guests, nil
+	}
+	b.begun.Add(1)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), updateTime) // others share the result
+	defer cancel()
+	err := b.update(ctx)
+	if err != nil {
+		b.tryAt = b.now().Add(updatePause)
+	}
+	return b.guests, err
+}
+
+func (b *Bin) update(ctx context.Context) error {
+	if b.guests == nil {
+		guests := make(map[int]*bin.Guest)
+		from, err := scan(ctx, b.view, func(r *row) {
+			if !r.Corrupt && r.Guest.InBin() {
+				guests[r.Guest.Order.Target.Owner()] = &r.Guest
+			}
+		})
+		if err != nil {
+			return err
+		}
+		b.guests, b.from = guests, from
+	}
+	// The view also moves past the events of other streams, which the next update then needn't search.
+	reached, _ := b.from.Position()
+	applied, _ := b.view.Lag().Applied.Position()
+	reached = max(reached, applied)
+	changed := make(map[string]bool)
+	for e, err := range b.ledger.ReadAll(ctx, b.from, View{}.Filter()) {
+		if err != nil {
+			return err
+		}
+		if reached = max(reached, e.Position); bin.IsStream(string(e.Stream)) {
+			changed[string(e.Stream)] = true
+		}
+	}
+	if len(changed) > 0 {
+		guests := maps.Clone(b.guests)
+		maps.DeleteFunc(guests, func(_ int, g *bin.Guest) bool { return changed[g.Stream] })
+		for stream := range changed {
+			g, err := bin.Load(ctx, b.ledger, stream)
+			if _, corrupt := errors.AsType[*op.CorruptStreamError](err); err != nil && !corrupt {
+				return err
+			}
+			if err == nil && g.InBin() {
+				guests[g.Order.Target.Owner()] = &g
+			}
+		}
+		b.guests = guests
+	}
+	if reached > 0 {
+		b.from = eventstore.After(reached)
+	}
+	return nil
+}
