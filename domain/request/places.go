@@ -30,6 +30,7 @@ type place struct {
 	owner     int        // the VMID of its target's guest; 0 if there is none
 	order     *bin.Order // see draftWait
 	makers    int        // calls that are making the request, or may have made it
+	entered   bool       // it is the order of a guest in the recycle bin
 	ended     bool
 	doubtful  bool   // its op may have an end that the request lacks
 	signed    bool   // it has signatures

@@ -79,6 +79,12 @@ func (d *Desk) due(ctx context.Context) []op.Nonce {
 }
 
 func (d *Desk) tend(ctx context.Context, epoch uint64, n op.Nonce) error {
+	// Hundreds of guests can wait for weeks. Their streams report their own changes, so only a void or a foreign op is news.
+	if p := d.remembered(n); p.entered && !p.doubtful {
+		if o, err := d.loadOp(ctx, n); err == nil && o.State == op.Absent {
+			return nil
+		}
+	}
 	h, err := d.load(ctx, n)
 	switch {
 	case errors.Is(err, ErrNotFound):
@@ -91,7 +97,7 @@ func (d *Desk) tend(ctx context.Context, epoch uint64, n op.Nonce) error {
 	if h.State != StateOpen {
 		return nil
 	}
-	d.remember(n, func(p *place) { p.doubtful = false }) // its op is checked now
+	d.remember(n, func(p *place) { p.doubtful, p.entered = false, false }) // its op is checked now
 	if h.hasWait() {
 		return d.tendWait(ctx, epoch, h)
 	}
@@ -135,6 +141,7 @@ func (d *Desk) tendWait(ctx context.Context, epoch uint64, h History) error {
 	}
 	if err == nil {
 		d.note(n, "")
+		d.remember(n, func(p *place) { p.entered = own && g.InBin() })
 	}
 	return err
 }
