@@ -30,6 +30,10 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		return
 	}
 	about := v.PassesIf[0] // all are about the same guest
+	if about.Fact == harmless.RemovedSeed && len(removedBy(g.recycled(r.Context()), who)) == 0 {
+		g.order(w, r, c, v) // without reading every guest of the cluster first
+		return
+	}
 	g.awaitMaking(r.Context(), about.Guest.VMID)
 	l, why, err := g.cfg.Harmless.Judge(r.Context(), who.Client, v.PassesIf)
 	var later *orders.UnavailableError

@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway/caller"
 	"github.com/writ-pve/writ/adapters/gateway/relay"
 	"github.com/writ-pve/writ/adapters/gateway/reply"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/harmless"
 	"github.com/writ-pve/writ/domain/client/orders"
@@ -43,8 +44,8 @@ type Config struct {
 	ArchiveStorages func(ctx context.Context, node, archive string) (all, lacking []string, err error)
 	// Waiting describes the operations on a guest that wait for approval, for its notes. Optional.
 	Waiting func(ctx context.Context, vmid int) ([]string, error)
-	// Recycled returns the guests in the recycle bin. nil: there is none.
-	Recycled func(ctx context.Context) ([]Recycled, error)
+	// Recycled returns the guests in the recycle bin by VMID; after an error, those that it knew last. nil: there is no bin.
+	Recycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	// HadOp reports whether an op on record had a guest with this VMID as its target.
 	HadOp func(ctx context.Context, vmid int) (bool, error)
 	// Record keeps the writes that pass.
@@ -55,9 +56,8 @@ type Config struct {
 
 // A Gateway answers API calls in place of the host.
 type Gateway struct {
-	cfg      Config
-	given    numbers
-	recycled recycled
+	cfg   Config
+	given numbers
 }
 
 // New returns a gateway.
@@ -81,7 +81,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		reply.Refuse(w, c.Format, http.StatusBadRequest, err.Error(), nil)
 		return
 	}
-	if g.hide(w, r, c) {
+	if g.refuseClone(w, r, c) || g.hide(w, r, c) {
 		return
 	}
 	if c.Reads() {
@@ -171,8 +171,7 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	// client disconnects, and its next try finds it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
-	defer g.recycled.changed()
-	t, err := g.cfg.Orders.Order(ctx, orders.Caller{Client: who.Client, AuthID: who.AuthID, Address: addressOf(r), Page: fromPage(r)}, v.Intent)
+	t, err := g.cfg.Orders.Order(ctx, orderer(r, who), v.Intent)
 	var no *orders.RefusedError
 	switch {
 	case errors.Is(err, orders.ErrNoGuest) && v.Intent.Class == op.RestoreOverwrite:
@@ -189,6 +188,10 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	default:
 		reply.Data(w, c.Format, t.Order.UPID)
 	}
+}
+
+func orderer(r *http.Request, who caller.Caller) orders.Caller {
+	return orders.Caller{Client: who.Client, AuthID: who.AuthID, Address: addressOf(r), Page: fromPage(r)}
 }
 
 // may checks that the host would allow the call that an order replaces. It adds a missing guest type to the intent.

@@ -35,10 +35,8 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	}
 	var id [4]byte
 	_, _ = rand.Read(id[:]) // it never fails
-	by := orders.Caller{
-		Client: who.Client, AuthID: who.AuthID, Address: addressOf(r), Page: fromPage(r),
-		Shared: &orders.SharedTask{ID: binary.BigEndian.Uint32(id[:]), At: g.cfg.Now()},
-	}
+	by := orderer(r, who)
+	by.Shared = &orders.SharedTask{ID: binary.BigEndian.Uint32(id[:]), At: g.cfg.Now()}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
 	upids, reasons := make([]string, len(v.Many)), make([]string, len(v.Many))

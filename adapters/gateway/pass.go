@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"maps"
 	"net/http"
 	"regexp"
@@ -17,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway/relay"
 	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -112,16 +110,13 @@ func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		return
 	}
 	making := op.Target{Node: v.Makes.Node, Guest: &v.Makes.Guest}
-	var no *orders.RefusedError
-	if err := g.cfg.Orders.BeforeMaking(r.Context(), who.Client, making); errors.As(err, &no) {
-		reply.Refuse(w, c.Format, http.StatusBadRequest, no.Why, map[string]string{"vmid": no.Why})
+	if !g.freeNumber(w, r, c, who, making.Guest.VMID) {
 		return
-	} else if err != nil {
+	}
+	if err := g.cfg.Orders.BeforeMaking(r.Context(), who.Client, making); err != nil {
 		reply.Refuse(w, c.Format, http.StatusInternalServerError, "earlier orders for a guest with this number can't be withdrawn: "+err.Error()+"; nothing was done, try again", nil)
 		return
 	}
-	// The request for an earlier guest with this number may have ended.
-	g.recycled.changed()
 	g.pass(w, r, c, func(a relay.Answer) { //nolint:contextcheck // a guest is followed for longer than its call lasts
 		switch upid := taskOf(a); {
 		case a.Status == http.StatusOK && upid != "":

@@ -2,100 +2,123 @@ package gateway
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/relay"
+	"github.com/writ-pve/writ/adapters/gateway/caller"
 	"github.com/writ-pve/writ/adapters/gateway/reply"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // Programs don't see the guests that they have put into the recycle bin: they would wait until such a guest is gone, or keep
-// using it. People see them, because they sign in with tickets instead of API tokens.
+// using it. People see them in their browsers, even if they sign in as the same user.
 
-// A Recycled is a guest in the recycle bin.
-type Recycled struct {
-	Client string // that removed it
-	Guest  op.Guest
-	Since  time.Time
-}
+// callsFree is how long the client of a removed guest sees its VMID as free. Cluster API waits for that, and doesn't reuse the
+// VMID for this long.
+const callsFree = 10 * time.Minute
 
-// recycled caches the guests in the recycle bin.
-type recycled struct {
-	mu     sync.Mutex
-	at     time.Time
-	guests []Recycled
-}
-
-const (
-	// recycledFor is how long a guest may stay hidden after it was kept.
-	recycledFor = 5 * time.Second
-	// callsFree is how long the client of a removed guest sees its VMID as free. Cluster API waits for that, and doesn't
-	// reuse the VMID for this long.
-	callsFree = 10 * time.Minute
-)
-
-// changed drops the cache after a call that may have changed the recycle bin.
-func (s *recycled) changed() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.at = time.Time{}
-}
-
-func (g *Gateway) recycledNow(ctx context.Context) []Recycled {
+// recycled returns the guests in the recycle bin. Reads must also pass while the ledger is unavailable.
+func (g *Gateway) recycled(ctx context.Context) map[int]*bin.Guest {
 	if g.cfg.Recycled == nil {
 		return nil
 	}
-	g.recycled.mu.Lock()
-	defer g.recycled.mu.Unlock()
-	if now := g.cfg.Now(); now.Sub(g.recycled.at) >= recycledFor {
-		g.recycled.at = now
-		if guests, err := g.cfg.Recycled(ctx); err != nil {
-			g.cfg.Log.Warn("the recycle bin can't be read, so programs may see guests that they have removed", "err", err)
-		} else {
-			g.recycled.guests = guests
+	guests, err := g.cfg.Recycled(ctx)
+	if err != nil {
+		g.cfg.Log.Warn("the recycle bin can't be read, so programs see its guests as they were before", "err", err)
+	}
+	return guests
+}
+
+// removedBy returns the guests that a program has removed. A token is always a program's. A password can also be a person's.
+func removedBy(all map[int]*bin.Guest, who caller.Caller) map[int]bool {
+	removed, token := make(map[int]bool), strings.Contains(who.AuthID, "!")
+	for vmid, x := range all {
+		if x.RemovedBy == who.Client && (token || x.RemovedByTool) && x.Removed() {
+			removed[vmid] = true
 		}
 	}
-	return g.recycled.guests
+	return removed
 }
+
+// fromBrowser reports whether a request comes from the host's page or one of its consoles, which lack the page's header.
+func fromBrowser(r *http.Request) bool { return fromPage(r) || r.Header.Get("Sec-Fetch-Site") != "" }
 
 // hide answers calls about guests that the caller has removed. It reports whether it has answered.
 func (g *Gateway) hide(w http.ResponseWriter, r *http.Request, c call.Call) bool {
-	all := g.recycledNow(r.Context())
 	at, one := guestIn(c)
-	asksFor, _ := strconv.Atoi(c.Params.Get("vmid"))
 	list := c.Reads() && (c.Path == "/cluster/resources" || listsGuests(c))
-	number := c.Reads() && c.Path == "/cluster/nextid" && asksFor != 0
-	if len(all) == 0 || !one && !list && !number {
+	vmid := 0
+	if one {
+		vmid = at.Guest.VMID
+	} else if c.Reads() && c.Path == "/cluster/nextid" {
+		vmid, _ = strconv.Atoi(c.Params.Get("vmid"))
+	}
+	if vmid == 0 && !list || fromBrowser(r) {
+		return false
+	}
+	all := g.recycled(r.Context())
+	if len(all) == 0 || !list && all[vmid] == nil {
 		return false
 	}
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
-	if err != nil || !strings.Contains(who.AuthID, "!") {
+	if err != nil {
 		return false // the host answers
 	}
-	hidden := func(vmid int) bool {
-		return slices.ContainsFunc(all, func(x Recycled) bool { return x.Guest.VMID == vmid && x.Client == who.Client })
-	}
-	switch {
-	case one && hidden(at.Guest.VMID):
-		sayRemoved(w, c, at)
-	case number && hidden(asksFor) && slices.ContainsFunc(all, func(x Recycled) bool {
-		return x.Guest.VMID == asksFor && g.cfg.Now().Sub(x.Since) < callsFree
-	}):
-		reply.Data(w, c.Format, strconv.Itoa(asksFor))
-	case list && slices.ContainsFunc(all, func(x Recycled) bool { return x.Client == who.Client }):
+	switch hidden := removedBy(all, who); {
+	case list && len(hidden) > 0:
 		g.listWithout(w, r, c, hidden)
+	case !hidden[vmid]:
+		return false
+	case one:
+		sayRemoved(w, c, at)
+	case g.cfg.Now().Sub(all[vmid].MarkedAt) < callsFree:
+		reply.Data(w, c.Format, strconv.Itoa(vmid))
 	default:
 		return false
 	}
 	return true
+}
+
+// refuseClone refuses to clone a guest in the recycle bin. It reports whether it has answered.
+func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Call) bool {
+	at, one := guestIn(c)
+	if !one || c.Reads() || !strings.HasSuffix(c.Path, "/clone") {
+		return false
+	}
+	x := g.recycled(r.Context())[at.Guest.VMID]
+	if x == nil || x.State == bin.StateStranded && x.MarkedAt.IsZero() {
+		return false
+	}
+	fix := fmt.Sprintf("keep it first (writ keep --%s %d)", x.Order.Target.Guest.Type, at.Guest.VMID)
+	if x.State == bin.StateLeaving {
+		fix = "it was kept, so try again once it has left (writ bin ls)"
+	}
+	g.refuse(w, r, c, call.Verdict{Why: x.Name() + " is in the recycle bin, and a clone would inherit its protection and the line in its notes: " + fix})
+	return true
+}
+
+// freeNumber reports whether a client may go on to create a guest under a number. If not, it has answered.
+func (g *Gateway) freeNumber(w http.ResponseWriter, r *http.Request, c call.Call, who caller.Caller, vmid int) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime) // as for an order
+	defer cancel()
+	err := g.cfg.Orders.FreeNumber(ctx, orderer(r, who), vmid)
+	if no, ok := errors.AsType[*orders.RefusedError](err); ok {
+		reply.Refuse(w, c.Format, http.StatusBadRequest, no.Why, map[string]string{"vmid": no.Why})
+	} else if err != nil {
+		reply.Refuse(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
+	}
+	return err == nil
 }
 
 // guestIn returns the guest that a call is about.
@@ -133,25 +156,24 @@ func sayRemoved(w http.ResponseWriter, c call.Call, at op.Target) {
 }
 
 // listWithout answers with the host's list of guests, without the hidden ones.
-func (g *Gateway) listWithout(w http.ResponseWriter, r *http.Request, c call.Call, hidden func(vmid int) bool) {
+func (g *Gateway) listWithout(w http.ResponseWriter, r *http.Request, c call.Call, hidden map[int]bool) {
 	a := g.ask(r.Clone(r.Context()))
 	var answer struct {
-		Data []json.RawMessage `json:"data"`
+		Data []jsontext.Value `json:"data"`
 	}
-	if failed(a) || json.Unmarshal(a.Body, &answer) != nil {
+	lenient := json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	if failed(a) || json.Unmarshal(a.Body, &answer, lenient) != nil {
 		g.passRefusal(w, r, a)
 		return
 	}
-	shown := slices.DeleteFunc(answer.Data, func(row json.RawMessage) bool {
-		var guest struct {
-			VMID json.Number `json:"vmid"`
-		}
-		_ = json.Unmarshal(row, &guest) // other rows have none
-		vmid, err := strconv.Atoi(guest.VMID.String())
-		return err == nil && hidden(vmid)
+	answer.Data = slices.DeleteFunc(answer.Data, func(text jsontext.Value) bool {
+		var guest row
+		_ = json.Unmarshal(text, &guest, lenient) // other rows have no VMID
+		return hidden[int(guest.VMID)]
 	})
-	if body, err := json.Marshal(map[string]any{"data": shown}); err == nil {
-		g.noteShown(r, shownBy(c), relay.Answer{Status: a.Status, Reason: a.Reason, Body: body})
+	var err error
+	if a.Body, err = json.Marshal(answer, lenient); err == nil {
+		g.noteShown(r, shownBy(c), a)
 	}
-	reply.Data(w, c.Format, shown)
+	reply.Data(w, c.Format, answer.Data)
 }

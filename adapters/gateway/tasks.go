@@ -65,9 +65,6 @@ func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 			t = known
 		}
 	}
-	if t.Phase == orders.Ended {
-		g.recycled.changed() // its guest may be in the recycle bin now
-	}
 	var log []string
 	if err == nil && asked.part == "log" {
 		log, err = g.logOf(r, who, asked.upid, t)

@@ -77,6 +77,15 @@ func (d *Desk) following(stream string) follower {
 // wake makes the next Tend take a guest up.
 func (d *Desk) wake(stream string) { d.follow(stream, func(f *follower) { f.woken = true }) }
 
+// Refresh looks at a guest that waits, and records what has become of it. It doesn't release the guest's order.
+func (d *Desk) Refresh(ctx context.Context, vmid int) error {
+	epoch, err := d.leads()
+	if err == nil {
+		_, err = d.advance(ctx, epoch, bin.GuestStream(vmid), refresh)
+	}
+	return err
+}
+
 // Pauses after failures. A guest can be held for weeks, and each try can read every guest of the cluster.
 const (
 	firstPause = 5 * time.Second

@@ -88,9 +88,14 @@ func deletesVolume(m matched) Verdict {
 		if id, err := vmid(made[1]); err == nil {
 			v.PassesIf = []harmless.Condition{{Fact: harmless.OwnImage, Node: m.named["node"], Guest: op.Guest{Type: op.QEMU, VMID: id}, Disk: v.Intent.Target.Volume}}
 		}
+	} else if cloudInitFile.MatchString(name) && v.Kind == Orders {
+		v.PassesIf = []harmless.Condition{{Fact: harmless.RemovedSeed, Node: m.named["node"], Disk: v.Intent.Target.Volume}}
 	}
 	return v
 }
+
+// cloudInitFile matches snippets, and the images of Telmate's Terraform provider. Terraform deletes them after their machines.
+var cloudInitFile = regexp.MustCompile(`^(?:snippets/[^/]+|iso/tf-ci-[^/]+\.iso)$`)
 
 // cloudInitImage matches the image that go-proxmox, and so Cluster API, makes for each machine. It
 // deletes the image before the machine, while the image is still in the drive.

@@ -1,6 +1,8 @@
 package service
 
 import (
+	"context"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -8,19 +10,24 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/clock"
 	"github.com/writ-pve/writ/cmd/writ/simcluster"
 	"github.com/writ-pve/writ/cmd/writ/writtest"
 	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
 
-func newRecyclingWorld(t *testing.T) *gatewayWorld {
+// newRecyclingWorld returns a world with a recycle bin. Roles are added to its policy.
+func newRecyclingWorld(t *testing.T, roles ...string) *gatewayWorld {
 	t.Helper()
 	w := newGatewaySite(t)
 	policy, err := os.ReadFile(w.conf.Policy.Path)
 	if err == nil {
-		err = os.WriteFile(w.conf.Policy.Path, []byte(strings.Replace(string(policy), "on: {vmids: [100-9999]}", "on: {vmids: [100-9999]}, undo: 14d", 1)), 0o600)
+		wider := strings.NewReplacer("on: {vmids: [100-9999]}", "on: {vmids: [100-9999]}, undo: 14d", "tank]}", "tank]}, standing: true",
+			"roles: {", "roles: {"+strings.Join(roles, ""))
+		err = os.WriteFile(w.conf.Policy.Path, []byte(wider.Replace(string(policy))), 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -30,12 +37,70 @@ func newRecyclingWorld(t *testing.T) *gatewayWorld {
 	return w
 }
 
+// ended waits for the end of a task, and returns its exit status.
+func (w *gatewayWorld) ended(upid string) (exit string) {
+	w.t.Helper()
+	w.until("the end of "+upid, func() bool { exit = w.task(upid); return exit != "running" })
+	return exit
+}
+
+func (w *gatewayWorld) until(what string, happened func() bool) {
+	w.t.Helper()
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+	defer cancel()
+	for !happened() {
+		if (clock.System{}).Wait(ctx, 10*time.Millisecond) != nil {
+			w.t.Fatalf("still waiting for %s; open requests: %d", what, len(w.requests()))
+		}
+	}
+}
+
+// remove lets the tool put a machine into the recycle bin.
+func (w *gatewayWorld) remove(vmid int) (upid string) {
+	w.t.Helper()
+	path := fmt.Sprint("/nodes/pve1/qemu/", vmid)
+	w.call(w.gateway, "GET", path+"/config")
+	a := w.call(w.gateway, "DELETE", path+"?purge=1")
+	if a.text() == "" || w.ended(a.text()) != "OK" {
+		w.t.Fatalf("remove guest %d: got %+v", vmid, a)
+	}
+	return a.text()
+}
+
+func (w *gatewayWorld) keep(vmid int) {
+	w.t.Helper()
+	if _, err := w.service.desk.Keep(w.t.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: op.QEMU, VMID: vmid}, "production"); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// sign approves a request, whose op may have to wait.
+func (w *gatewayWorld) sign(r request.Request) {
+	w.t.Helper()
+	sign(w.t, w.service, w.bob, r)
+}
+
+func (w *gatewayWorld) hasVolume(id string) bool {
+	return slices.ContainsFunc(w.sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == id })
+}
+
+func (w *gatewayWorld) addFile(id string) {
+	w.t.Helper()
+	v := pvesim.Volume{VolID: id, Node: "pve1", Size: 1 << 20, Content: "iso", Format: "iso"}
+	if strings.Contains(id, "snippets/") {
+		v.Content, v.Format = "snippets", "snippet"
+	}
+	if err := w.sim.AddVolume(v); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
 func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.call(w.gateway, "GET", "/nodes/pve1/qemu/105/config")
 	upid := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105").text()
-	if got := w.task(upid); got != "OK" {
+	if got := w.ended(upid); got != "OK" {
 		t.Errorf("the task is %s: %s", got, w.log(upid))
 	}
 	if log := w.log(upid); !strings.Contains(log, `{"n":1,"t":"the guest is in the recycle bin, and can be destroyed from `) || !strings.Contains(log, "TASK OK") {
@@ -80,8 +145,8 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 	// Some tools take "already exists" for success, and would then use the old guest.
 	made := w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=105", "name=next")
 	if !strings.HasPrefix(made.Status, "400 number 105 isn't free") || strings.Contains(made.Status, "exists") ||
-		!strings.Contains(made.Status, open[0].NotBefore.Format(time.DateOnly)) {
-		t.Errorf("next guest: got %+v, want a refusal with the day", made)
+		!strings.Contains(made.Status, open[0].RunsAt.Format(time.DateOnly)) || !strings.Contains(made.Status, "no role may destroy it at once") {
+		t.Errorf("next guest: got %+v, want a refusal with the day and the cause", made)
 	}
 
 	if _, err := w.service.desk.Withdraw(t.Context(), request.Caller{Name: "bob", Voids: true}, open[0].Nonce, "it is needed"); err != nil {
@@ -90,6 +155,9 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 	if got := w.task(upid); got != "OK" {
 		t.Errorf("after the guest was kept, the task is %s", got)
 	}
+	if got := sees(w.gateway); slices.Contains(slices.Collect(maps.Values(got)), false) || !strings.Contains(w.log(upid), "is kept (it is needed)") {
+		t.Errorf("after the guest was kept, the tool sees %v, and the log %s", got, w.log(upid))
+	}
 	if again := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105"); !strings.Contains(again.Status, "refused by bob: it is needed") {
 		t.Errorf("destroy after that: got %+v, want bob's reason", again)
 	}
@@ -97,11 +165,7 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 	// People still see guests that they have put there themselves.
 	carol := w.page("ui-carol")
 	upid = carol.call("DELETE", "/nodes/pve1/qemu/105", "").text()
-	for w.task(upid) == "running" { // until the guest is there
-		if err := (clock.System{}).Wait(t.Context(), 5*time.Millisecond); err != nil {
-			t.Fatal(err)
-		}
-	}
+	w.ended(upid)
 	if g, _ := w.sim.Guest(105); !g.Protection || !strings.Contains(string(carol.call("GET", "/nodes/pve1/qemu", "").Data), `"web-3"`) {
 		t.Errorf("protected: %t; want carol to see the guest that she has removed", g.Protection)
 	}
@@ -112,7 +176,7 @@ func TestToolSeesSuccessorOfGuestInRecycleBin(t *testing.T) {
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.call(w.gateway, "GET", "/nodes/pve1/qemu/105/config")
-	if got := w.task(w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105").text()); got != "OK" {
+	if got := w.ended(w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105").text()); got != "OK" {
 		t.Fatalf("the task is %s", got)
 	}
 	w.sim.DestroyGuest(105)
@@ -129,12 +193,13 @@ func TestClusterAPIFinishesWithMachineInRecycleBin(t *testing.T) {
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	c, _ := newCapmox(w)
-	for round, done := 0, false; !done; round++ {
-		var err error
-		if done, err = capmoxRound(t.Context(), c, 911); err != nil || round == 5 {
-			t.Fatalf("round %d: %v", round, err)
+	w.until("the provider", func() bool {
+		done, err := capmoxRound(t.Context(), c, 911)
+		if err != nil && !strings.Contains(err.Error(), "does not exist") { // a machine can go in the middle of a round
+			t.Fatal(err)
 		}
-	}
+		return done && err == nil
+	})
 	if g, there := w.sim.Guest(911); !there || !g.Protection || len(w.requests()) != 1 {
 		t.Errorf("got %+v and %d requests, want the machine in the recycle bin", g, len(w.requests()))
 	}

@@ -9,11 +9,13 @@ import (
 	front "github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/cmd/writ/clock"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/harmless"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections/guests"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -32,26 +34,14 @@ func (s *Service) answering(ctx context.Context, g *gateway) *front.Gateway {
 	if s.opts.Config.Serve.ProxmoxNotes {
 		waiting = func(ctx context.Context, vmid int) ([]string, error) { return s.waitingOn(ctx, desk, vmid) }
 	}
-	var recycled func(ctx context.Context) ([]front.Recycled, error)
+	var recycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	if s.opts.Config.Host.Proxmox.User != "" {
-		recycled = s.inRecycleBin
+		recycled = guests.NewBin(s.guestsView, store, clock.System{}.Now).Guests
 	}
 	return front.New(front.Config{
 		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, Makings: makings, Harmless: &harmless.Judge{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects},
 		Engine: s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: recycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
 	})
-}
-
-// inRecycleBin returns the guests that are in the recycle bin.
-func (s *Service) inRecycleBin(ctx context.Context) ([]front.Recycled, error) {
-	all, err := s.desk.InBin(ctx, request.Caller{Name: "gateway", ReadsAll: true})
-	var there []front.Recycled
-	for i := range all {
-		if x := &all[i]; !x.Since.IsZero() {
-			there = append(there, front.Recycled{Client: x.AskedBy, Guest: x.Guest, Since: x.Since})
-		}
-	}
-	return there, err
 }
 
 // taskOf names an operation's task as the host would.
@@ -76,7 +66,7 @@ func (s *Service) waitingOn(ctx context.Context, desk *orders.Desk, vmid int) (t
 			return texts, err
 		}
 		for _, r := range page.Requests {
-			if g := r.Plan.Target.Guest; g != nil && g.VMID == vmid && r.SetAside == "" { // or else its own notes say so
+			if g := r.Plan.Target.Guest; g != nil && g.VMID == vmid && (r.SetAside == "" || r.Wait == nil) { // or else its own notes say so
 				texts = append(texts, desk.WaitsFor(r.Nonce))
 			}
 		}

@@ -132,6 +132,15 @@ func (w *gatewayWorld) callAs(token, at, method, path string, form ...string) an
 	if body != nil {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
+	a := w.send(r)
+	if at == w.gateway && method != http.MethodGet {
+		w.prepared(a.text(), func(path string) string { return string(w.callAs(token, at, "GET", path).Data) })
+	}
+	return a
+}
+
+func (w *gatewayWorld) send(r *http.Request) answer {
+	w.t.Helper()
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		w.t.Fatal(err)
@@ -139,10 +148,7 @@ func (w *gatewayWorld) callAs(token, at, method, path string, form ...string) an
 	defer resp.Body.Close()
 	a := answer{Status: resp.Status}
 	if text, err := io.ReadAll(resp.Body); err != nil || len(text) > 0 && json.Unmarshal(text, &a) != nil {
-		w.t.Fatalf("%s %s: %s, %q, %v", method, path, resp.Status, text, err)
-	}
-	if at == w.gateway && method != http.MethodGet {
-		w.prepared(a.text(), func(path string) string { return string(w.callAs(token, at, "GET", path).Data) })
+		w.t.Fatalf("%s %s: %s, %q, %v", r.Method, r.URL.Path, resp.Status, text, err)
 	}
 	return a
 }

@@ -81,21 +81,30 @@ func destroy105() request.Asked {
 // approve signs a request and submits the signature.
 func approve(t *testing.T, s *Service, signer signedop.Signer, r request.Request) request.Request {
 	t.Helper()
+	if r = sign(t, s, signer, r); r.State != request.StateSubmitted {
+		t.Fatalf("got %+v, want it submitted", r)
+	}
+	return r
+}
+
+// sign adds an approval to a request.
+func sign(tb testing.TB, s *Service, signer signedop.Signer, r request.Request) request.Request {
+	tb.Helper()
 	raw, err := signedop.Assemble(r.Document)
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 	pae, err := signedop.PAEOf(raw)
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 	sig, err := signer.Sign(pae)
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
-	r, err = s.desk.Approve(t.Context(), request.Caller{Name: "bob"}, r.Nonce, request.Signature{Key: signer.Key().Fingerprint, Signature: sig})
-	if err != nil || r.State != request.StateSubmitted {
-		t.Fatalf("got %+v, %v", r, err)
+	r, err = s.desk.Approve(tb.Context(), request.Caller{Name: "bob"}, r.Nonce, request.Signature{Key: signer.Key().Fingerprint, Signature: sig})
+	if err != nil {
+		tb.Fatal(err)
 	}
 	return r
 }

@@ -33,12 +33,14 @@ const (
 	SoleUser                     // it is an own guest, and nothing else uses the disk
 	NeverStarted                 // the same, and the guest has never run, so that its disks hold nothing new
 	OwnImage                     // the disk is a cloud-init image made for an own guest, and nothing else uses it
+	RemovedSeed                  // the disk is a cloud-init file, and only guests that the client has removed use it
 )
 
 func (f Fact) String() string {
 	return map[Fact]string{
 		Stopped: "is stopped", MayUnprotect: "is not protected, or only by the client itself", SoleUser: "is the client's own and the only user of the disk",
 		NeverStarted: "is the client's own, the only user of the disk, and was never started", OwnImage: "is the client's own and the only user of the image",
+		RemovedSeed: "was removed by the client, and only such guests use the file",
 	}[f]
 }
 
@@ -137,7 +139,15 @@ func (j *Judge) unmet(ctx context.Context, l *Look, cond Condition) (string, err
 		}
 		return cond.Why, nil
 	case OwnImage:
-		return j.usesImage(ctx, l.Client, cond)
+		switch removed, err := j.Orders.HasRemoved(ctx, l.Client, cond.Guest.VMID); {
+		case err != nil:
+			return "", err
+		case !removed:
+			return j.usesImage(ctx, l.Client, cond)
+		}
+		return j.seedsRemoved(ctx, l.Client, cond)
+	case RemovedSeed:
+		return j.seedsRemoved(ctx, l.Client, cond)
 	case MayUnprotect, SoleUser, NeverStarted:
 	}
 	seen, err := j.Host.ReadDisk(ctx, op.Target{Node: cond.Node, Guest: &cond.Guest}, cond.Disk)
@@ -211,6 +221,11 @@ func (j *Judge) unsafeToDelete(ctx context.Context, l *Look, cond Condition) (st
 				return "", err
 			}
 		}
+		if safe && cond.Fact == NeverStarted { // unlike a move, it leaves no copy
+			if why, err := j.Orders.Kept(ctx, l.Seen); why != "" || err != nil {
+				return why, err
+			}
+		}
 		if made && safe {
 			l.Deletes = append(l.Deletes, disk.ID)
 		}
@@ -241,6 +256,30 @@ func (j *Judge) usesImage(ctx context.Context, name string, cond Condition) (str
 		return !strings.HasPrefix(user, fmt.Sprintf("%s/%d ", cond.Guest.Type, cond.Guest.VMID))
 	}) {
 		return no, err
+	}
+	return "", nil
+}
+
+// seedsRemoved reports, by "", that a cloud-init file belongs to guests that the client has put into the recycle bin. Tools
+// delete such files next. An op would fail, because the guests still use them.
+func (j *Judge) seedsRemoved(ctx context.Context, name string, cond Condition) (string, error) {
+	const no = "it isn't a cloud-init file of a guest that the client has removed"
+	volume, err := j.Host.ReadVolumeUsers(ctx, cond.Node, cond.Disk)
+	if err != nil || volume == nil || len(volume.Users) == 0 && cond.Fact == RemovedSeed {
+		return no, err
+	}
+	// Hook scripts are snippets, too.
+	if volume.Content == "snippets" && !slices.ContainsFunc(volume.Users, func(user string) bool { return strings.Contains(user, " cicustom") }) {
+		return no, nil
+	}
+	for _, user := range volume.Users {
+		var vmid int
+		if n, _ := fmt.Sscanf(user, "qemu/%d ", &vmid); n != 1 {
+			return no, nil
+		}
+		if removed, err := j.Orders.HasRemoved(ctx, name, vmid); err != nil || !removed {
+			return no, err
+		}
 	}
 	return "", nil
 }

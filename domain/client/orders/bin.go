@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -48,14 +47,20 @@ func (d *Desk) recycledAt(ctx context.Context, t Task) (time.Time, error) {
 		known = host.Succeeded(t.Exit) // under a standing order
 	case err != nil:
 		return at, err
-	case r.SetAside == "":
+	case r.SetAside == "" || r.AtOnce:
 		known = true
 	default:
 		stay, err := bin.LoadStay(ctx, d.cfg.Store, r.SetAside)
 		if err != nil {
 			return at, err
 		}
-		if known = stay.SetAside != nil; known {
+		g, err := d.guest(ctx, o.Intent.Target.Owner())
+		if err != nil {
+			return at, err
+		}
+		// The guest's stream hides it from its tool, and records the marks a moment after the stay does.
+		entering := g.Order.SetAside == r.SetAside && g.State == bin.StateEntering && !g.Removed()
+		if known = stay.SetAside != nil && !entering; known {
 			at = stay.SetAside.At
 		}
 		if known && at.Before(o.At) {
@@ -73,32 +78,64 @@ func (d *Desk) recycledAt(ctx context.Context, t Task) (time.Time, error) {
 	return at, nil
 }
 
-// recycledLog is the log of a task that has put its guest into the recycle bin.
-func (d *Desk) recycledLog(r request.Request) []string {
-	return []string{
-		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. Approve that, or keep the guest: %s", r.NotBefore.UTC().Format(time.DateOnly), d.cfg.Link(r.Nonce)),
-		LastLine(OK),
+// recycledLog is the log of a task that has put its guest into the recycle bin. It shows the guest's present state.
+func (d *Desk) recycledLog(ctx context.Context, r request.Request) ([]string, error) {
+	g, err := d.guest(ctx, r.Plan.Target.Owner())
+	if err == nil && g.Order.SetAside == r.SetAside && g.Request != r.Nonce {
+		r, err = d.cfg.Requests.Get(ctx, request.Caller{Name: r.AskedBy, ReadsAll: true}, g.Request)
 	}
+	if err != nil {
+		return nil, err
+	}
+	var line string
+	switch w, link := r.Wait, d.cfg.Link(r.Nonce); {
+	case w == nil:
+		line = "the guest went into the recycle bin, and has left it since"
+	case w.State == bin.StateWaiting && r.Missing != "":
+		line = fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. Approve that, or keep the guest: %s", date(r.RunsAt), link)
+	default:
+		line = "the guest went into the recycle bin, and is " + stateOf(r)
+	}
+	return []string{line, LastLine(OK)}, nil
 }
 
-// stillTaken returns an error if a client wants to create a guest with the VMID of one that it has put into the recycle bin.
-// The host would answer "already exists". Some programs treat that as success, and would use the old guest as the new one.
-func (d *Desk) stillTaken(ctx context.Context, o *client.Order) error {
-	at, err := d.recycledAt(ctx, d.task(ctx, o))
-	if at.IsZero() || err != nil {
-		return asRequested(err)
+// stateOf describes the recorded state of a request's guest.
+func stateOf(r request.Request) string {
+	state := string(r.Wait.State)
+	switch r.Wait.State { //nolint:exhaustive // the others need no more words
+	case bin.StateWaiting:
+		state += " until " + date(r.RunsAt) + " at the earliest"
+	case bin.StateDestroying:
+		state = "being destroyed"
 	}
-	seen, err := d.cfg.Host.ReadGuest(ctx, o.Intent.Target)
-	switch {
-	case err != nil:
-		return unavailable("the guest that has the number can't be looked at: %v", err)
-	case !seen.Found || !seen.Protection || client.GuestOf(seen).Compare(*o.Guest) != client.Same:
-		return nil
+	if r.Wait.Why != "" {
+		state += " (" + r.Wait.Why + ")"
 	}
-	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: o.Client, ReadsAll: true}, o.Nonce)
+	return state
+}
+
+func date(t time.Time) string { return t.UTC().Format(time.DateOnly) }
+
+// guest reads the stream of the guests that have had a VMID.
+func (d *Desk) guest(ctx context.Context, vmid int) (bin.Guest, error) {
+	g, err := bin.Load(ctx, d.cfg.Store, bin.GuestStream(vmid))
 	if err != nil {
-		return asRequested(err)
+		return g, unavailable("the record of guest %d can't be read: %v; nothing was done", vmid, err)
 	}
-	return refused("number %d isn't free: %s is in the recycle bin there, until %s at the earliest. Take another number, or have it destroyed: writ bin ls",
-		o.Guest.VMID, seen.Name, r.NotBefore.UTC().Format(time.DateOnly))
+	return g, nil
+}
+
+// HasRemoved reports whether a client has put a guest into the recycle bin, and people haven't kept it.
+func (d *Desk) HasRemoved(ctx context.Context, name string, vmid int) (bool, error) {
+	g, err := d.guest(ctx, vmid)
+	if err != nil || !g.Removed() || g.RemovedBy != name {
+		return false, err
+	}
+	seen, err := d.cfg.Host.ReadGuest(ctx, g.Order.Target)
+	return err == nil && isStill(g, seen), err
+}
+
+// isStill reports whether the host agrees that a guest is in the recycle bin. The stream learns of changes up to a minute later.
+func isStill(g bin.Guest, seen op.Observed) bool {
+	return seen.Found && seen.Protection && seen.Status != "running" && !g.Order.Identity.Other(bin.IdentityOf(seen))
 }

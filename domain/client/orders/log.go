@@ -24,7 +24,7 @@ func (d *Desk) Log(ctx context.Context, t Task) (log []string, err error) {
 	case err != nil:
 		return nil, err
 	case t.recycled:
-		return d.recycledLog(r), nil
+		return d.recycledLog(ctx, r)
 	default:
 		// Some tools show no line but the first.
 		log = append(log, d.WaitsFor(o.Nonce), "it runs as soon as it is approved, whether or not you wait for it; the request expires at "+r.ExpiresAt.UTC().Format(time.RFC3339))

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
@@ -67,6 +68,7 @@ type Requests interface {
 	Get(ctx context.Context, by request.Caller, n op.Nonce) (request.Request, error)
 	Again(ctx context.Context, by request.Caller, n op.Nonce) error
 	Withdraw(ctx context.Context, by request.Caller, n op.Nonce, reason string) (request.Request, error)
+	Refresh(ctx context.Context, vmid int) error
 }
 
 // Config is what a desk needs. All of it is required but Standing.
@@ -175,6 +177,10 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 			w.cant = d.atAGlance(ctx, w) // for several guests, the task's log says which ones can't
 		}
 	}
+	var err error
+	if w.kept, err = d.keepOf(ctx, w); err != nil {
+		return Task{}, err
+	}
 	t, meaning, err := d.intend(ctx, &w)
 	if err != nil {
 		return Task{}, err
@@ -245,6 +251,8 @@ type wish struct {
 	needless bool
 	// cant is why the op can't run, according to the guest's configuration and status.
 	cant error
+	// kept is the newest keep of the guest, or of the volume's owner; nil if there is none.
+	kept *bin.Keep
 	// asked is when people were asked for the same, if they are still deciding or have recently refused it. Only
 	// standing orders that were added later can let it run.
 	asked time.Time
@@ -287,6 +295,9 @@ func (d *Desk) intend(ctx context.Context, w *wish) (t Task, m client.Meaning, e
 			}
 			if (before.Phase == Ended || before.Phase == Waiting) && olderThanRun(o, w.seen, now) {
 				break // it would be refused, as the guest was restarted since
+			}
+			if w.kept != nil && o.At.Before(w.kept.At) && (before.Phase == Waiting || now.Before(before.approved)) {
+				break // approvals from before the keep don't count, so people are asked again
 			}
 			if before.Phase == Waiting || now.Before(before.Until) {
 				w.refusal = cmp.Or(w.refusal, before.Exit)

@@ -154,6 +154,8 @@ func (w *world) Withdraw(_ context.Context, _ request.Caller, n op.Nonce, _ stri
 	return request.Request{}, nil
 }
 
+func (*world) Refresh(context.Context, int) error { return nil }
+
 func (w *world) Again(context.Context, request.Caller, op.Nonce) error { return nil }
 
 func (w *world) destroy() (orders.Task, error) {

@@ -115,8 +115,8 @@ func (d *Desk) ago(t time.Time) time.Duration { return d.cfg.Clock.Now().Sub(t).
 // numberIn finds what can be a VMID in the name of a volume, such as vm-105-disk-0 or iso/user-data-105.iso.
 var numberIn = regexp.MustCompile(`[0-9]+`)
 
-// DoubtVolume returns why a call to delete a volume may mean that of another guest, or "". Volumes are named after
-// the numbers of their guests.
+// DoubtVolume returns why a call to delete a volume may mean that of another guest, or of a kept one; "" if it can't.
+// Volumes are named after the numbers of their guests.
 func (d *Desk) DoubtVolume(ctx context.Context, name string, in op.Intent) (string, error) {
 	_, volume, _ := strings.Cut(in.Target.Volume, ":")
 	for _, number := range numberIn.FindAllString(volume, -1) {
@@ -134,6 +134,9 @@ func (d *Desk) DoubtVolume(ctx context.Context, name string, in op.Intent) (stri
 		}
 		if err != nil {
 			return "", unavailable("guest %d can't be looked at: %v; nothing was done", vmid, err)
+		}
+		if why, err := d.Kept(ctx, seen); why != "" || err != nil {
+			return why, err
 		}
 		guest, m, used := client.GuestOf(seen), client.Meaning{}, false
 		err = d.cfg.Book.Read(ctx, name, func(h *client.History) { m, used = h.Judge(guest, d.cfg.Clock.Now()), h.Used(vmid) })

@@ -13,6 +13,10 @@ import (
 
 // orderStanding lets the op run by itself if a standing order covers it, or says why none does.
 func (d *Desk) orderStanding(ctx context.Context, w wish, o *client.Order, m client.Meaning) (why string, covered bool, _ error) {
+	// The engine would refuse the op, but only after it has used up the order's nonce and a part of the limit.
+	if k, err := d.keepOf(ctx, w); k != nil || err != nil {
+		return whyKept(k), false, err
+	}
 	var before *time.Time
 	if w.in.Class == op.VolumeDelete {
 		if why, err := d.DoubtVolume(ctx, w.by.Client, w.in); why != "" || err != nil {

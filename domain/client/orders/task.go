@@ -222,8 +222,7 @@ func (d *Desk) Withdraw(ctx context.Context, clientName, upid string) error {
 
 // BeforeMaking must be called before a client creates a guest. It records that the number is in use from now
 // on, and withdraws the client's open orders for an earlier guest: the next one can look exactly like it, and approvals
-// must not apply to both. A *RefusedError says that the client's last guest
-// is still there, in the recycle bin.
+// must not apply to both. Call [Desk.FreeNumber] first.
 func (d *Desk) BeforeMaking(ctx context.Context, clientName string, at op.Target) error {
 	if err := d.withdrawOrders(ctx, clientName, at); err != nil {
 		return err
@@ -241,9 +240,6 @@ func (d *Desk) withdrawOrders(ctx context.Context, clientName string, at op.Targ
 	}
 	for _, o := range before {
 		if err := d.awaitPrepared(ctx, o.Nonce); err != nil {
-			return err
-		}
-		if err := d.stillTaken(ctx, o); err != nil {
 			return err
 		}
 		if phase := d.task(ctx, o).Phase; phase == Ended || phase == Preparing {

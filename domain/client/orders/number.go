@@ -1,0 +1,121 @@
+package orders
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// A guest in the recycle bin holds its number. If its tool creates another guest there, the host answers "already exists". Some
+// programs treat that as success, and would use the old guest as the new one.
+
+// FreeNumber must be called before a client creates a guest. If a guest that the client has removed holds the number, it asks
+// people to destroy that guest now, and returns a *RefusedError with the link. Other errors are an *UnavailableError.
+func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
+	g, err := d.guest(ctx, vmid)
+	if err != nil || !g.Removed() {
+		return err
+	}
+	if g.State == bin.StateDestroying {
+		brief, cancel := context.WithTimeout(ctx, soon)
+		defer cancel()
+		d.cfg.Engine.Wait(brief, g.Request)
+	}
+	seen, err := d.cfg.Host.ReadGuest(ctx, g.Order.Target)
+	if err != nil {
+		return unavailable("the guest that has the number can't be looked at: %v; nothing was done", err)
+	}
+	if !isStill(g, seen) {
+		// Until the stream knows that, the next guest with the number would be hidden from the client.
+		failed := d.cfg.Requests.Refresh(ctx, vmid)
+		if g, err = d.guest(ctx, vmid); err != nil || !g.Removed() {
+			return err
+		}
+		if failed != nil && g.RemovedBy == by.Client {
+			return unavailable("number %d was in the recycle bin, and writ can't check whether it is free: %v; try again", vmid, failed)
+		}
+	}
+	if g.RemovedBy != by.Client {
+		return nil // the host says that the number is taken
+	}
+	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: by.Client, ReadsAll: true}, g.Request)
+	if err != nil || r.Wait == nil {
+		return unavailable("number %d is in the recycle bin, and its state can't be read at the moment; try again", vmid)
+	}
+	var next string
+	switch {
+	case g.State == bin.StateDestroying, g.Order.AtOnce && g.State != bin.StateStranded, !seen.Found:
+		next = "Try again once it is gone"
+	case by.Page:
+		next = "Take another number, or have it destroyed: writ bin ls"
+	default:
+		if next, err = d.askToDestroyNow(ctx, by, g, seen); err != nil {
+			return err
+		}
+	}
+	// Some tools show only the beginning of an error, so the link comes before the state.
+	return refused("number %d isn't free: %s is in the recycle bin. %s. The guest is %s", vmid, g.Name(), next, stateOf(r))
+}
+
+// askToDestroyNow asks people once, however often the client repeats its call. It returns what the client's owner can do.
+func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen op.Observed) (string, error) {
+	t, err := d.intendNow(ctx, by, g, seen)
+	if err != nil {
+		return "", unavailable("the order can't be put on record: %v; nothing was done", err)
+	}
+	switch o := t.Order; {
+	case t.untried:
+		_, err = d.cfg.Requests.Make(ctx, request.Caller{Name: by.Client, HostUser: by.user(), Tool: true}, request.Asked{
+			Intent: o.Intent, Nonce: o.Nonce, AtOnce: true,
+			Reason: fmt.Sprintf("%s removed this guest on %s, and needs its number for a new one", by.Client, date(g.MarkedAt)),
+			Means: func(now op.Observed) string {
+				if now.Digest != seen.Digest { // it may have been kept
+					return fmt.Sprintf("guest %d has changed while it was looked at: try again", seen.VMID)
+				}
+				return ""
+			},
+		})
+		switch no, ok := errors.AsType[*request.RefusedError](err); {
+		case ok && no.Reason == string(gate.OutOfScope): // its lines for the policy wouldn't survive in a tool's error
+			return fmt.Sprintf("Take another number, because no role may destroy it at once (writ bin destroy --%s %d shows how to allow that)", seen.Type, seen.VMID), nil
+		case ok:
+			return fmt.Sprintf("People can't be asked to destroy it at once: %v", no), nil
+		case err != nil:
+			return "", unavailable("number %d is in the recycle bin, and people can't be asked to free it: %v", seen.VMID, err)
+		}
+	case t.Phase == Ended:
+		return "Take another number. The request to destroy it at once has ended: " + t.Exit, nil
+	}
+	return "Try again once people have approved to destroy it at once: " + d.cfg.Link(t.Order.Nonce), nil
+}
+
+// intendNow returns the client's order to destroy a guest in the recycle bin at once. It records a new one unless the last one
+// is still open, or people have just refused it.
+func (d *Desk) intendNow(ctx context.Context, by Caller, g bin.Guest, seen op.Observed) (t Task, err error) {
+	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: seen.Node, Guest: g.Order.Target.Guest}}
+	err = d.cfg.Book.Record(ctx, by.Client, func(h *client.History) (client.Event, error) {
+		now, all := d.cfg.Clock.Now(), h.OrdersOn(in.Target)
+		if i := slices.IndexFunc(all, func(o *client.Order) bool { return o.Intent.Class == op.GuestDestroy }); i >= 0 {
+			last := all[i]
+			in.Params = last.Intent.Params // such as purge
+			// The client doesn't see the guest, so any later order is one of these.
+			if last.At.After(g.MarkedAt) && last.Intent.Target.Equal(in.Target) {
+				if t = d.task(ctx, last); t.Phase != Ended || now.Before(t.Until) {
+					return nil, nil //nolint:nilnil // it joins this one
+				}
+			}
+		}
+		n := op.NonceOf(d.cfg.Draw())
+		made := &client.Ordered{Nonce: n, Intent: in, Guest: new(client.GuestOf(seen)), UPID: d.cfg.UPID(by, in, now, uniqueOf(n))}
+		t = Task{Order: &client.Order{Ordered: *made}, Phase: Preparing, untried: true}
+		return made, nil
+	})
+	return t, err
+}
