@@ -42,7 +42,10 @@ func (g Guest) unmark(l Look) (s Step, marked bool) {
 	leaveProtected := g.State == StateLeaving && g.Cause == KeptUnprotected || !line && was.Line && !byPerson
 	autostart := g.Autostart && !seen.Config.Autostart
 	if !own || !line && !autostart && (!seen.Protection || leaveProtected) {
-		return s, false
+		if !l.FenceLine || l.Unmarked || g.State != StateLeaving {
+			return s, false
+		}
+		leaveProtected, autostart = true, false // only that line goes
 	}
 	if why := cmp.Or(l.Failure, l.Halted, strings.Join(l.Guest.Obstacles, "; ")); why != "" {
 		s = Step{Do: Hold, Why: "it still has the marks of the recycle bin, which can't be removed yet: " + why}

@@ -16,6 +16,7 @@ type Look struct {
 	AwaitsStop bool      // the guest's shutdown has not succeeded yet
 	MarkedAt   time.Time // when it got the marks of this stay; zero if that isn't on record
 	Unmarked   bool      // an op has removed them
+	FenceLine  bool      // such an op got lost, and its fence has left a line in the notes
 	// FencedUntil is until when a lost request to destroy the guest may still arrive. Only its protection stops that.
 	FencedUntil time.Time
 	Outage      Outage // the newest

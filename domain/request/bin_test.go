@@ -31,6 +31,7 @@ type fakeBin struct {
 	acted map[op.Nonce]bool
 	away  error // of every question
 	after error // the answer to each write
+	lossy bool  // writes never arrive
 	slow  time.Duration
 }
 
@@ -50,6 +51,9 @@ func (b *fakeBin) Launch(_ context.Context, a host.Attempt, l *op.Launching) (st
 	defer b.mu.Unlock()
 	if b.away != nil {
 		return "", host.Definite(b.away)
+	}
+	if b.lossy {
+		return "", errors.New("the connection broke")
 	}
 	p, vmid := a.Intent.Params, l.Target.Guest.VMID
 	b.acted[l.Nonce] = true

@@ -384,3 +384,19 @@ func TestEngineRefusesAGuestThatHasJustChanged(t *testing.T) {
 		})
 	}
 }
+
+// The fence against the lost write adds a line to the guest's notes.
+func TestKeepCleansUpAfterALostWrite(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.host.fences = true
+		w.bin.change(func(b *fakeBin) { b.lossy = true })
+		r := w.ask()
+		time.Sleep(time.Hour)
+		w.bin.change(func(b *fakeBin) { b.lossy = false })
+		w.keep(r.Nonce)
+		w.hours(3)
+		if w.wantKept(r.Nonce, "we need it"); len(w.bin.acted) != 1 {
+			t.Errorf("got %d writes, want the one that removes writ's lines", len(w.bin.acted))
+		}
+	})
+}

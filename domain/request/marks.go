@@ -78,7 +78,8 @@ func (a *advance) recordMarks(ctx context.Context, opID, node string) error {
 // writ's line in the notes, only they show whose protection it is.
 func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 	g, l := a.guest, &a.look
-	if !seen.Found || !seen.Protection && seen.InBin == "" || l.Unmarked || !l.MarkedAt.IsZero() && (g.State != bin.StateLeaving || seen.InBin != "") {
+	unexplained := l.MarkedAt.IsZero() && (seen.Protection || seen.InBin != "")
+	if !seen.Found || l.Unmarked || !unexplained && (g.State != bin.StateLeaving || seen.InBin != "") {
 		return nil
 	}
 	nonces, err := a.cfg.OnGuest(ctx, seen.VMID, g.OrderedAt.Add(-clocksApart))
@@ -87,7 +88,9 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 		switch {
 		case err != nil && !isCorrupt(err):
 			return err
-		case err != nil || o.State != op.StateSucceeded || o.Started.Intent.Params.SetAside != string(g.Order.SetAside):
+		case err != nil || o.Started == nil || o.Started.Intent.Params.SetAside != string(g.Order.SetAside):
+		case o.State != op.StateSucceeded:
+			l.FenceLine = l.FenceLine || o.Fenced != nil
 		case o.Started.Class == op.GuestKeep:
 			l.Unmarked = true
 		case l.MarkedAt.IsZero():
