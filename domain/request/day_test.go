@@ -28,9 +28,9 @@ func inWeekWorld(t *testing.T, do func(*testing.T, *world)) {
 }
 
 // wantDestroyedIn checks that guest 105 is destroyed in so many hours from now, and not earlier.
-func (w *world) wantDestroyedIn(hours time.Duration) {
+func (w *world) wantDestroyedIn(hours int) {
 	w.t.Helper()
-	day := time.Now().Add(hours * time.Hour)
+	day := time.Now().Add(time.Duration(hours) * time.Hour)
 	w.calm()
 	if got := w.inBin(); got == nil || got.RunsAt.Sub(day).Abs() > 30*time.Minute {
 		w.t.Fatalf("got %+v, want it listed for %s", got.Wait, day)
@@ -60,7 +60,7 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		happens func(*world, request.Request)
-		hours   time.Duration
+		hours   int
 		why     string
 	}{
 		"approved early":        {func(w *world, r request.Request) { w.hours(12); w.approveBoth(r) }, 36, ""},
