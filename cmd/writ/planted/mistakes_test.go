@@ -189,20 +189,20 @@ var mistakes = []mistake{
 	{
 		is:   "starts of a guest in the recycle bin are overlooked",
 		cost: "a guest that is in use again is destroyed",
-		in:   "request.notStarted", change: alwaysFalse("started"),
+		in:   "bin.judge", change: alwaysFalse("Started"),
 		test: "TestChangesInTheRecycleBin",
 	},
 	{
 		is:   "guest that could not be destroyed leaves the list of the recycle bin",
 		cost: "it stays protected, and people can no longer keep it",
-		in:   "request.tendBin", change: alwaysTrue("StateFailed", "newer"),
+		in:   "bin.InBin", change: replacedCall("Active", "g.State.Active() && g.State != StateStranded"),
 		test: "TestGuestThatCouldNotBeDestroyedStaysInTheRecycleBin",
 	},
 	{
-		is:   "marks of a replaced request are left",
-		cost: "its guest stays in the recycle bin, and is not listed",
-		in:   "request.tendBin", change: alwaysTrue("continued"),
-		test: "TestGuestRequestedTwiceAtOnceCanBeKept",
+		is:   "withdrawing a request does not keep its guest",
+		cost: "the command reports success, and a newer request destroys the guest",
+		in:   "request.keptByWithdrawing", change: alwaysTrue("Active"),
+		test: "TestWithdrawingAnyRequestOfAWaitKeepsTheGuest",
 	},
 
 	// The record, and who reads it.

@@ -80,7 +80,11 @@ func (p *process) carried(guard *rollback.Detection) (asked, map[op.Class]host.E
 		executors[class] = adapter{x, p}
 	}
 	guard.Foreign = func(ctx context.Context) ([]string, error) {
-		return h.ForeignAttempts(asking(ctx, "look for", "others"), func(credential string) bool { return p.sim.knows(p.copy, credential) || p.sim.accepted[credential] })
+		found, err := h.ForeignAttempts(asking(ctx, "look for", "others"), func(credential string) bool { return !p.isForeign(credential) })
+		if err != nil {
+			return nil, err
+		}
+		return rollback.Unwitnessed(ctx, p.copy.memory, found)
 	}
 	guard.HostTime = func(ctx context.Context) (time.Time, error) { return h.Time(asking(ctx, "ask for", "the time")) }
 	if r := h.Register(); r != nil {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/rollback"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -15,6 +17,10 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 	s := p.sim
 	p.desk = must(request.NewDesk(request.Config{
 		Identity: cfg.Identity, Store: cfg.Store, Policies: p.book, Engine: p.engine, Host: h, Bin: true, Requests: openRequests{p},
+		Guests: p.guestsInCare, AliveAt: p.of.aliveAt, NoteAlive: func(now time.Time) { p.of.aliveAt = now },
+		Witness: func(ctx context.Context, stream string, revision uint64) error {
+			return rollback.Witness(asking(ctx, "witness", stream), cfg.Store, h.Entries(), s.accepted, stream, revision)
+		},
 		OnGuest: p.opsOnGuest, Clock: p, Draw: p.draw, Room: func() error { return nil },
 		Frozen: func(context.Context) error { return s.requests.frozen },
 	}))
@@ -42,6 +48,18 @@ func (l openRequests) Open(ctx context.Context) (open []op.Nonce, err error) {
 
 func (openRequests) List(context.Context, string, request.Query, eventstore.Position) ([]op.Nonce, string, error) {
 	panic("nothing here asks for pages")
+}
+
+// guestsInCare lists no more guests than it must.
+func (p *process) guestsInCare(ctx context.Context) (found []string, err error) {
+	err = store{p.copy, p}.read(ctx, "the guests that wait", func() {
+		for _, stream := range p.copy.guests {
+			if must(bin.Load(context.Background(), p.copy.memory, stream)).NeedsCare(p.Now()) {
+				found = append(found, stream)
+			}
+		}
+	})
+	return found, err
 }
 
 // opsOnGuest also returns the ops that the desk has ordered for other guests.

@@ -232,7 +232,7 @@ func (s *sim) acceptRollback(c *copyOf) {
 	for _, name := range s.attemptTokens() {
 		if !s.knows(c, name) {
 			accepted.Attempts = append(accepted.Attempts, name)
-			s.accepted[name] = true
+			s.accepted[name] = must(c.memory.Newest(context.Background()))
 		}
 	}
 	mark := c.witnessOf(s.instances[0].name)

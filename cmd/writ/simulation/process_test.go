@@ -33,6 +33,8 @@ type instance struct {
 	up     *process      // nil while none is running
 	copy   *copyOf       // the ledger that it uses
 	coming bool          // its next process is on its way
+
+	aliveAt time.Time // when its desk last worked
 }
 
 // A process is one process of an instance.
@@ -139,7 +141,7 @@ func (s *sim) rise(i *instance) {
 		cfg.Lease = s.lease
 	}
 	if s.requests != nil {
-		cfg.Waits, cfg.Started = request.WaitsIn(st), carried.Started
+		cfg.Waits, cfg.ReadOwner, cfg.Started = request.WaitsIn(st), request.OwnerOn(carried), carried.Started
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p.endViews = cancel
@@ -225,12 +227,18 @@ func (p *process) foreign(ctx context.Context) (strange []string, err error) {
 	}
 	err = store{p.copy, p}.read(ctx, "announcements", func() {
 		for _, name := range names {
-			if !p.sim.knows(p.copy, name) && !p.sim.accepted[name] {
+			if p.isForeign(name) {
 				strange = append(strange, name)
 			}
 		}
 	})
 	return strange, err
+}
+
+// isForeign reports whether the ledger neither knows a credential, nor has accepted it.
+func (p *process) isForeign(credential string) bool {
+	_, accepted := p.sim.accepted[credential]
+	return !accepted && !p.sim.knows(p.copy, credential)
 }
 
 func (p *process) hostTime(ctx context.Context) (at time.Time, err error) {

@@ -305,7 +305,7 @@ func (r *requests) due(lastFault time.Time) {
 // the next leader finds the guest marked.
 func (r *requests) waitsSince(o *opRequest, lastFault time.Time) time.Time {
 	for _, c := range r.sim.copies {
-		stay := must(bin.Load(context.Background(), c.memory, o.doc.SetAside))
+		stay := must(bin.LoadStay(context.Background(), c.memory, o.doc.SetAside))
 		if stay.SetAside != nil && stay.SetAside.At.After(o.guest.recycled) && stay.SetAside.At.Before(lastFault) {
 			return stay.SetAside.At
 		}

@@ -32,7 +32,7 @@ type sim struct {
 	host      *fakeHost
 	vmids     []int
 	audience  string // the ledger's part of it
-	accepted  map[string]bool
+	accepted  map[string]eventstore.Position
 	policies  []gate.PolicyDocument
 	policy    int           // the one in force
 	lease     time.Duration // how long a leader may be silent
@@ -103,7 +103,7 @@ func play(seed uint64, verbose io.Writer, into []byte) *sim {
 
 func newSim(seed uint64, verbose io.Writer, into []byte) *sim {
 	s := &sim{
-		accepted: make(map[string]bool), orders: make(map[op.Nonce]*order), settled: make(map[string]bool), settledOn: make(map[int]bool), saidNone: make(map[string]int), drawn: make(map[string]int),
+		accepted: make(map[string]eventstore.Position), orders: make(map[op.Nonce]*order), settled: make(map[string]bool), settledOn: make(map[int]bool), saidNone: make(map[string]int), drawn: make(map[string]int),
 		announcements: make(map[string]*announcement), credentials: make(map[string]rollback.Announcement), audience: string(ledgerID), verbose: verbose,
 		policies: policies, lease: time.Minute,
 	}

@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 	"strconv"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -24,6 +26,7 @@ type copyOf struct {
 	last     map[op.Nonce]string         // the newest event of each op
 	fenced   map[op.Nonce]bool           // its newest attempt has a whole fence
 	nonces   []op.Nonce                  // in the order of their first event
+	guests   []string                    // the streams of guests and volumes
 	marks    map[string]*witness         // outside the store: of each instance
 	records  int
 	terms    []int // at which record each epoch began
@@ -81,6 +84,9 @@ func (c *copyOf) append(stream eventstore.StreamID, expected eventstore.Expected
 	c.records += len(events)
 	if stream == eventstore.StreamID(op.AgentStream(agent)) {
 		c.terms = append(c.terms, c.records)
+	}
+	if bin.IsStream(string(stream)) && !slices.Contains(c.guests, string(stream)) {
+		c.guests = append(c.guests, string(stream))
 	}
 	if n, ok := request.NonceOfStream(string(stream)); ok && c.number >= c.sim.newest().number {
 		c.sim.requests.recorded(n, events[len(events)-1].Type, events[len(events)-1].Data)
