@@ -65,6 +65,12 @@ func CanBeBarred(doc signedop.Document) bool {
 // Requests and ops are compared by their positions in the ledger, which no clock can change. Only a signed file has nothing
 // but its time, in whole seconds. A file of the same second counts as older.
 func (g Guest) KeepsAfter(ctx context.Context, from journal.Ledger, doc signedop.Document) ([]Keep, error) {
+	if g.State == StateLeaving {
+		// People may have changed the guest's identity, which is only recorded with MarksRemoved.
+		anyGuest := g.Keeps[len(g.Keeps)-1]
+		anyGuest.Identity = Identity{}
+		g.addKeep(anyGuest)
+	}
 	if len(g.Keeps) == 0 || doc.StandingOrder != "" {
 		return g.Keeps, nil
 	}

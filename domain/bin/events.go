@@ -199,18 +199,21 @@ type (
 
 		OpID string `json:"op_id"`
 	}
-	// Kept ends the wait, and bars every earlier order.
+	// Kept ends the wait, and bars every earlier order. People can repeat it, to bar those since.
 	Kept struct {
 		Header
 
 		By     string `json:"by"` // a caller, or one of the service's names in voided_by
 		Cause  Cause  `json:"cause"`
 		Reason string `json:"reason"`
+		// Identity is that of the guest that has the VMID when a keep is repeated.
+		Identity Identity `json:"identity,omitzero"`
 	}
 	// MarksRemoved records that a kept guest has its old configuration.
 	MarksRemoved struct {
 		Header
 
+		Identity  Identity `json:"identity,omitzero"`  // which people may have changed in the recycle bin
 		Protected bool     `json:"protected,omitzero"` // its protection stays, because people may rely on it
 		Missing   []string `json:"missing,omitempty"`  // what its configuration names, and its storages have lost
 	}

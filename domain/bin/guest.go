@@ -70,7 +70,7 @@ type Guest struct {
 	Reason string        `json:"reason,omitzero"`
 	Left   *MarksRemoved `json:"left,omitzero"`
 
-	// Keeps has the newest keep of each guest that has had the VMID, the oldest first.
+	// Keeps has the newest keep of each identity that the VMID has had, the oldest first.
 	Keeps []Keep `json:"keeps,omitempty"`
 	// Revoked is the revision of the newest event that took an order back; 0 if there is none. A ledger that was restored
 	// from before it would carry that order out.
@@ -166,11 +166,26 @@ func (g *Guest) follow(e Event) error {
 	case *Failed:
 		g.Cause, g.Reason = StrandedFailed, e.Reason
 	case *Kept:
-		g.Cause, g.Reason, g.Revoked = e.Cause, e.Reason, g.Events
-		others := slices.DeleteFunc(slices.Clone(g.Keeps), func(k Keep) bool { return k.Identity.equal(g.Order.Identity) })
-		g.Keeps = append(others, Keep{Identity: g.Order.Identity, Revision: g.Events, At: e.At, By: e.By, Reason: e.Reason}) //nolint:gocritic // a copy
+		if g.State != StateLeaving && g.State != StateKept {
+			g.Cause, g.Reason = e.Cause, e.Reason
+		}
+		ids := []Identity{g.Order.Identity}
+		if g.Left != nil && g.Left.Identity.Type != "" {
+			ids = append(ids, g.Left.Identity)
+		}
+		if e.Identity.Type != "" {
+			ids = append(ids, e.Identity)
+		}
+		for _, id := range ids {
+			g.addKeep(Keep{Identity: id, Revision: g.Events, At: e.At, By: e.By, Reason: e.Reason})
+		}
+		g.Revoked = g.Events
 	case *MarksRemoved:
-		g.Left = e
+		if g.Left = e; e.Identity.Type != "" {
+			k := g.Keeps[len(g.Keeps)-1]
+			k.Identity = e.Identity
+			g.addKeep(k)
+		}
 	case *Destroyed, *Vanished:
 		if g.Order.Class == op.GuestDestroy {
 			g.Keeps = slices.Clone(g.Keeps)
@@ -180,6 +195,11 @@ func (g *Guest) follow(e Event) error {
 		}
 	}
 	return nil
+}
+
+func (g *Guest) addKeep(k Keep) {
+	g.Keeps = slices.DeleteFunc(slices.Clone(g.Keeps), func(old Keep) bool { return old.Identity.equal(k.Identity) })
+	g.Keeps = append(g.Keeps, k)
 }
 
 func (g *Guest) moveDay(day time.Time, t Terms) error {

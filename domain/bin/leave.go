@@ -19,13 +19,13 @@ func (g Guest) leave(l Look, now time.Time) Step {
 		return Step{Why: "it stays protected until " + stamp(l.FencedUntil) + ", as a lost request to destroy it may still arrive", At: l.FencedUntil}
 	case l.Guest == nil:
 		return Step{Do: Read}
-	case g.isGone(l.Guest.Observed):
+	case g.isGone(l.Guest.Observed) && !(l.Unmarked && l.Guest.Found): // it may have been known only by its line
 		return record(&Vanished{})
 	}
 	if s, marked := g.unmark(l); marked {
 		return s
 	}
-	return record(&MarksRemoved{Protected: l.Guest.Protection && !l.MarkedAt.IsZero()})
+	return record(&MarksRemoved{Identity: IdentityOf(l.Guest.Observed), Protected: l.Guest.Protection && !l.MarkedAt.IsZero()})
 }
 
 // unmark returns the step that removes a guest's marks; false if it has none.
@@ -40,7 +40,7 @@ func (g Guest) unmark(l Look) (s Step, marked bool) {
 	}
 	own := line || g.State == StateLeaving && !l.MarkedAt.IsZero() && !l.Unmarked && (byPerson || seen.Config.Fingerprint == was.Config)
 	leaveProtected := g.State == StateLeaving && g.Cause == KeptUnprotected || !line && was.Line && !byPerson
-	autostart := g.Autostart && !seen.Config.Autostart
+	autostart := (g.Autostart || l.Autostart) && !seen.Config.Autostart
 	if !own || !line && !autostart && (!seen.Protection || leaveProtected) {
 		if !l.FenceLine || l.Unmarked || g.State != StateLeaving {
 			return s, false

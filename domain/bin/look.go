@@ -15,6 +15,7 @@ type Look struct {
 	ApprovedAt time.Time
 	AwaitsStop bool      // the guest's shutdown has not succeeded yet
 	MarkedAt   time.Time // when it got the marks of this stay; zero if that isn't on record
+	Autostart  bool      // the op that marked it has turned that off
 	Unmarked   bool      // an op has removed them
 	FenceLine  bool      // such an op got lost, and its fence has left a line in the notes
 	// FencedUntil is until when a lost request to destroy the guest may still arrive. Only its protection stops that.
@@ -24,7 +25,7 @@ type Look struct {
 	Halted string // why nothing may be decided or changed, such as a wrong clock
 	Frozen string // why nothing may be destroyed unattended
 
-	Keep *Kept // that a person asked for while an attempt was in flight
+	Keep *Kept // that could not be recorded, for example because an attempt was in flight
 
 	Wanted bool      // a person or the host's lists call for a look at the guest
 	SeenAt time.Time // when this process last looked at it
@@ -99,6 +100,9 @@ const (
 
 // IsCaller reports whether a caller voided an order, not the service.
 func IsCaller(voidedBy string) bool { return !strings.HasPrefix(voidedBy, "(") }
+
+// Keeps reports whether the guest is to be kept, because of how its order was voided.
+func Keeps(o *op.Op) bool { return o.State == op.StateVoided && keptBy(o.Voided) != nil }
 
 // keptBy returns the keep that the voiding of an order stands for; nil if it stands for none.
 func keptBy(v *op.Voided) *Kept {

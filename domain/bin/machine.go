@@ -59,6 +59,8 @@ func transitions() fsm.Events {
 		on(TypeFailed, StateStranded, StateDestroying),
 		on(TypeDestroyed, StateGone, StateDestroying),
 		on(TypeKept, StateLeaving, StateEntering, StateWaiting, StateDue, StateStranded, StateDestroying),
+		on(TypeKept, StateLeaving, StateLeaving),
+		on(TypeKept, StateKept, StateKept),
 		on(TypeMarksRemoved, StateKept, StateLeaving),
 		on(TypeVanished, StateGone, StateEntering, StateWaiting, StateDue, StateStranded, StateLeaving, StateKept),
 	}

@@ -86,7 +86,7 @@ func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
 	switch {
 	case o.State.InFlight():
 		return Step{At: now.Add(soon)}, true
-	case o.State == op.StateVoided && keptBy(o.Voided) != nil:
+	case Keeps(&o):
 		return record(keptBy(o.Voided)), true
 	case l.Keep != nil && o.State != op.StateSucceeded:
 		return record(l.Keep), true
@@ -197,7 +197,7 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 	}
 	e := &Began{
 		Check: Check{seen.At, seen.Node}, Terms: g.Terms.tightened(policy), Fingerprint: fingerprintOf(seen.Observed), Since: now.UTC(), Day: g.Day,
-		MarkedAt: l.MarkedAt, Autostart: g.Autostart, Facts: seen.Facts.ForRecord(),
+		MarkedAt: l.MarkedAt, Autostart: g.Autostart || l.Autostart, Facts: seen.Facts.ForRecord(),
 	}
 	if since, ok := g.Continues(seen.Observed); ok && !seen.Gap {
 		e.Since = since

@@ -41,8 +41,12 @@ func (b *fakeBin) Observe(_ context.Context, a host.Attempt) (op.Observed, error
 	return fingerprinted(b.host.See(a.Intent.Target.Guest.VMID)), nil
 }
 
-func (*fakeBin) Request(host.Attempt, op.Observed) (op.Request, string, error) {
-	return op.Request{Method: "PUT", Path: "/config"}, "writ@pve!launch", nil
+func (*fakeBin) Request(a host.Attempt, seen op.Observed) (op.Request, string, error) {
+	r := op.Request{Method: "PUT", Path: "/config"}
+	if a.Intent.Class == op.GuestSetAside && seen.Config.NotesFull && seen.Config.Autostart {
+		r.Query = "onboot=0"
+	}
+	return r, "writ@pve!launch", nil
 }
 
 func (b *fakeBin) Launch(_ context.Context, a host.Attempt, l *op.Launching) (string, error) {
@@ -226,7 +230,7 @@ func (w *world) wantState(state bin.State, why string) {
 func TestGuestIsDestroyedAfterItsDaysInTheRecycleBin(t *testing.T) {
 	for name, crash := range map[string]bool{"served": false, "killed again and again": true} {
 		t.Run(name, func(t *testing.T) {
-			inBinWorld(t, func(t *testing.T, w *world) {
+			inWeekWorld(t, func(t *testing.T, w *world) {
 				r := w.recycle()
 				if g := w.host.See(105); !g.Protection || r.NotBefore.Sub(r.MadeAt.Truncate(time.Second)) != 48*time.Hour {
 					t.Errorf("got %+v, to be destroyed at %s", g, r.NotBefore)

@@ -350,7 +350,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	case StateOpen, StateWithdrawn:
 	}
 	// An approval may have made it the guest's order before it was void.
-	if g, keeps, err = d.keptByWithdrawing(ctx, epoch, h); keeps {
+	if g, keeps, err = d.keptByWithdrawing(ctx, epoch, h); keeps && err == nil {
 		err = d.keepGuest(ctx, epoch, g, by, reason)
 	}
 	if err != nil {

@@ -31,8 +31,8 @@ type follower struct {
 	failures int
 	retryAt  time.Time // the host isn't asked earlier
 
-	keep   *bin.Kept // that came while an attempt was in flight
-	keepOf op.Nonce  // the order of that attempt
+	keep   *bin.Kept // that may not be on record
+	keepOf op.Nonce  // the order that it ends
 
 	tooFew   bool      // the order had approvals, but not enough
 	enoughAt time.Time // when that ended
@@ -129,14 +129,10 @@ type watch struct {
 }
 
 // tendGuests takes up the guests whose time has come.
-func (d *Desk) tendGuests(ctx context.Context, epoch uint64) error {
-	p, err := d.policy(ctx)
-	if err != nil {
-		return err
-	}
+func (d *Desk) tendGuests(ctx context.Context, epoch, policy uint64) error {
 	errs := []error{d.listGuests(ctx, epoch)}
 	d.watchHost(ctx)
-	for _, stream := range d.dueGuests(p.Serial()) {
+	for _, stream := range d.dueGuests(policy) {
 		if ctx.Err() != nil {
 			break
 		}
@@ -236,7 +232,14 @@ func (d *Desk) watchHost(ctx context.Context) {
 // settled is how long after an outage the service counts as back. A crash before that makes it one long outage.
 const settled = 10 * time.Minute
 
-// lastOutage notes that this process works, and returns the last time in which it didn't.
+// noteDown notes that people can't keep guests now, although this process leads.
+func (d *Desk) noteDown() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.watch.term = 0
+}
+
+// lastOutage notes that this process works, and returns the last time in which it didn't. The caller has just read the ledger.
 func (d *Desk) lastOutage() bin.Outage {
 	now, term := d.cfg.Clock.Now().Round(0), d.cfg.Engine.Leadership() // the wall clock also counts while the machine sleeps
 	d.mu.Lock()

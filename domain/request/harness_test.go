@@ -98,7 +98,7 @@ func (w *world) start(instance string, lease time.Duration) *service {
 	}
 	s.desk, err = request.NewDesk(request.Config{
 		Bin: w.bin != nil, Guests: w.guests, Witness: w.witness, AliveAt: w.aliveAt, NoteAlive: w.noteAlive,
-		Identity: who, Store: s.store, Policies: policies{s.book, w}, Engine: s.engine, Host: w.host, Requests: lister{w}, OnGuest: w.onGuest, Clock: clocktest.Clock{}, Draw: w.draw,
+		Identity: who, Store: s.store, Policies: policies{s.book, w, s.store}, Engine: s.engine, Host: w.host, Requests: lister{w}, OnGuest: w.onGuest, Clock: clocktest.Clock{}, Draw: w.draw,
 		Room: func() error { return s.full }, Frozen: func(context.Context) error { return w.frozen }, PerCaller: w.limits[0], InAll: w.limits[1],
 	})
 	if err != nil {
@@ -125,10 +125,14 @@ func (c idleClock) Wait(ctx context.Context, d time.Duration) error {
 type policies struct {
 	*engine.PolicyBook
 
-	w *world
+	w     *world
+	store *storetest.Faulty
 }
 
 func (p policies) Current(ctx context.Context) (*gate.Policy, error) {
+	if _, err := p.store.Head(ctx, gate.PolicyStream); err != nil { // the book has a store without faults
+		return nil, err
+	}
 	current, err := p.PolicyBook.Current(ctx)
 	if p.w.asked != nil {
 		p.w.asked()

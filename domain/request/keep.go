@@ -14,7 +14,7 @@ import (
 )
 
 // Keep ends a guest's wait, and bars every order that is older. It returns the request that was the guest's order. While its
-// Wait is leaving, the guest can't be destroyed any more, but still has the marks of the recycle bin. Keep may be repeated.
+// Wait is leaving, the guest can't be destroyed any more, but still has the marks of the recycle bin. A repeated Keep bars the orders since.
 func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason string) (Request, error) {
 	epoch, err := d.leads()
 	if err != nil {
@@ -41,7 +41,38 @@ func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	if err != nil {
 		return Request{}, err
 	}
-	return d.reload(ctx, g.Request)
+	return d.reloadKept(ctx, g.Request, g.Stream)
+}
+
+// Void is the engine's Void. If the nonce is that of a request which has made a guest wait, it also keeps the guest.
+func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
+	a := d.cfg.Engine.Void(ctx, n, by, reason)
+	if a.Outcome != job.Voided && a.Outcome != job.InFlight && a.Outcome != job.Indeterminate {
+		return a
+	}
+	h, err := Load(ctx, d.cfg.Store, n)
+	if isCorrupt(err) || err == nil && (h.State == "" || !h.hasWait()) {
+		return a
+	}
+	var g bin.Guest
+	if err == nil {
+		g, err = d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
+	}
+	if err == nil {
+		if !slices.Contains(g.Replaced, n) && (g.Request != n || !g.State.Active()) {
+			return a
+		}
+		_, err = d.Withdraw(ctx, Caller{Name: by, Voids: true}, n, reason)
+	}
+	switch _, final := errors.AsType[*RefusedError](err); {
+	case err == nil && a.Outcome != job.Voided:
+		return d.cfg.Engine.Void(ctx, n, by, reason) // its attempt has ended without effect
+	case err == nil || g.Request == n: // the leader finds the void of a guest's order, and keeps the guest
+		return a
+	case final:
+		return job.Answer{Outcome: job.Conflict, Nonce: n, State: a.State, Detail: "a newer request has replaced it: " + err.Error()}
+	}
+	return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: "it can't run, but its guest may have a newer order, and isn't kept yet: " + err.Error()}
 }
 
 // reloadKept returns a request whose withdrawal has kept a guest, with the guest's wait even if it had another order.
@@ -58,17 +89,31 @@ func (d *Desk) reloadKept(ctx context.Context, n op.Nonce, stream string) (Reque
 }
 
 // keepGuest keeps a guest for a caller, whichever order it has by then, and removes its marks if that is possible now.
-func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Caller, reason string) (err error) {
-	for g.State != bin.StateLeaving && g.State != bin.StateKept {
-		if g.State == bin.StateGone {
-			return refused(reasonRunning, "", "too late: %s no longer waits, because its operation has run, or it was destroyed", g.Name())
+func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Caller, reason string) error {
+	for {
+		e := &bin.Kept{By: by.Name, Cause: bin.KeptByPerson, Reason: reason}
+		switch g.State { //nolint:exhaustive // the others are kept as they are
+		case bin.StateGone:
+			return tooLate(g)
+		case bin.StateKept: // perhaps long ago, and people mean the guest that has the VMID now
+			brief, cancel := context.WithTimeout(ctx, lookNowTime)
+			seen, _ := OwnerOn(d.cfg.Host)(brief, g.Order.Target.Owner())
+			cancel()
+			e.Identity = bin.IdentityOf(seen)
 		}
-		var kept bin.Guest
-		if kept, err = d.recordKeep(ctx, epoch, g, &bin.Kept{By: by.Name, Cause: bin.KeptByPerson, Reason: reason}); errors.Is(err, bin.ErrOutdated) {
-			kept, err = d.loadGuest(ctx, g.Stream)
+		_, err := d.recordKeep(ctx, epoch, g, e)
+		if err == nil {
+			break
 		}
-		if g = kept; err != nil {
+		now, unread := d.loadGuest(ctx, g.Stream)
+		if unread == nil && now.Revoked >= g.Events && (now.State == bin.StateLeaving || now.State == bin.StateKept) {
+			break // Tend has found the void, and was faster
+		}
+		if !errors.Is(err, bin.ErrOutdated) {
 			return err
+		}
+		if g = now; unread != nil {
+			return unread
 		}
 	}
 	// The keep is on record. If a step fails from here on, the request shows why, and Tend tries again.
@@ -86,6 +131,10 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 	return nil
 }
 
+func tooLate(g bin.Guest) error {
+	return refused(reasonRunning, "", "too late: %s no longer waits, because its operation has run, or it was destroyed", g.Name())
+}
+
 // attemptTime is how long a keep waits for the end of an attempt.
 const attemptTime = 5 * time.Second
 
@@ -94,6 +143,8 @@ const attemptTime = 5 * time.Second
 // The void comes first: an older version ignores the guest's stream, and an op that has begun must not be called kept. If the
 // service dies in between, the next leader finds the void, and appends the keep.
 func (d *Desk) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin.Kept) (bin.Guest, error) {
+	// If this fails because the ledger is away, or an attempt is in flight that turns out to have no effect, none must follow.
+	d.follow(g.Stream, func(f *follower) { f.keep, f.keepOf, f.woken = op.CloneOf(e), g.Request, true })
 	h, err := d.load(ctx, g.Request)
 	if err == nil {
 		err = d.withdrawStop(ctx, epoch, h, e.By, e.Reason)
@@ -111,8 +162,6 @@ func (d *Desk) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin
 	case o.State == op.StateFailedClean:
 		return g, bin.ErrOutdated // its attempt has just ended, so it isn't void yet
 	case o.State.InFlight():
-		// The attempt may still turn out to have no effect, and no other one must follow then.
-		d.follow(g.Stream, func(f *follower) { f.keep, f.keepOf = &bin.Kept{By: e.By, Cause: e.Cause, Reason: e.Reason}, g.Request })
 		brief, cancel := context.WithTimeout(ctx, attemptTime)
 		defer cancel()
 		if a := d.cfg.Engine.Wait(brief, g.Request); a.Outcome == job.Failed {
@@ -151,6 +200,9 @@ func (d *Desk) keptByWithdrawing(ctx context.Context, epoch uint64, h History) (
 		g, err = d.enter(ctx, epoch, h)
 	} else {
 		g, err = d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
+	}
+	if g.State == bin.StateGone && slices.Contains(g.Replaced, h.Made.Nonce) {
+		return g, false, tooLate(g)
 	}
 	if err != nil || !g.State.Active() {
 		return g, false, err

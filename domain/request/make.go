@@ -129,6 +129,7 @@ func (d *Desk) make(ctx context.Context, epoch uint64, n op.Nonce, by Caller, a 
 	if err != nil {
 		return nil, false, err
 	}
+	d.lastOutage() // which has ended before this request
 	if by.HostUser != "" {
 		by.Owner = ownerOf(by.HostUser, p.Document().People)
 	}

@@ -2,6 +2,7 @@ package request
 
 import (
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -27,9 +28,10 @@ func markIntent(t op.Target) op.Intent {
 
 // mark puts the guest into the recycle bin, or protects it again after a failed destroy.
 func (a *advance) mark(ctx context.Context) error {
-	node, day := a.look.Guest.Node, a.guest.DayIfApproved(a.cfg.Clock.Now())
+	seen, day := a.look.Guest, a.guest.DayIfApproved(a.cfg.Clock.Now())
 	if opID, ok := a.changeMarks(ctx, op.GuestSetAside, op.Params{Day: day.UTC().Format(time.DateOnly)}, a.request.Made.AskedBy); ok {
-		return a.recordMarks(ctx, opID, node)
+		a.look.Autostart = seen.Config.Autostart
+		return a.recordMarks(ctx, opID, seen.Node)
 	}
 	return nil
 }
@@ -78,7 +80,7 @@ func (a *advance) recordMarks(ctx context.Context, opID, node string) error {
 // writ's line in the notes, only they show whose protection it is.
 func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 	g, l := a.guest, &a.look
-	unexplained := l.MarkedAt.IsZero() && (seen.Protection || seen.InBin != "")
+	unexplained := l.MarkedAt.IsZero() && seen.InBin != "" || g.Began == nil && seen.Protection && seen.InBin == ""
 	if !seen.Found || l.Unmarked || !unexplained && (g.State != bin.StateLeaving || seen.InBin != "") {
 		return nil
 	}
@@ -93,7 +95,10 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 			l.FenceLine = l.FenceLine || o.Fenced != nil
 		case o.Started.Class == op.GuestKeep:
 			l.Unmarked = true
-		case l.MarkedAt.IsZero():
+		default:
+			// The notes have no line that says it. Older versions always wrote both.
+			sent, _ := url.ParseQuery(o.Launching.Request.Query)
+			l.Autostart = l.Autostart || sent.Has("onboot") && !sent.Has("description")
 			if err := a.recordMarks(ctx, o.OpID, seen.Node); err != nil {
 				return err
 			}

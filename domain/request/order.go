@@ -158,6 +158,17 @@ func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, erro
 	if g.State == bin.StateDestroying || g.State == bin.StateLeaving || d.needsApproval(h, g) {
 		return false, nil
 	}
+	if g.State.Active() {
+		// A keep begins with the void of the guest's order. Another order must not take its place before the keep is on record.
+		current, err := d.loadOp(ctx, g.Request)
+		if err != nil {
+			return false, unavailable("the op of the guest's order can't be read: %s", ledger.Redacted(g.Request, err))
+		}
+		if bin.Keeps(&current) || d.following(g.Stream).keepOf == g.Request {
+			d.wake(g.Stream)
+			return false, nil
+		}
+	}
 	// The stream is read again here. If it has changed, the append fails.
 	if no, err := d.isObsolete(ctx, h); no != nil || err != nil {
 		return false, err

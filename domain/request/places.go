@@ -49,7 +49,6 @@ func (d *Desk) know(ctx context.Context, epoch uint64) error {
 	case <-ctx.Done():
 		return unavailable("the open requests are still being counted; nothing was done, ask again")
 	}
-	d.lastOutage() // before any request of this term
 	d.mu.Lock()
 	known, entered := d.epoch == epoch, d.entered == epoch
 	d.mu.Unlock()

@@ -15,23 +15,31 @@ import (
 const TendEvery = 2 * time.Second
 
 // Tend ends requests whose documents have expired or whose ops have ended, and submits approved ops that could not
-// be submitted before, for example because of a crash. It also moves the guests on that wait. It does nothing while another instance leads. It reports each
-// new problem once, and the next call tries again.
+// be submitted before, for example because of a crash. It also moves on the guests that wait. It does nothing while
+// another instance leads. It reports each new problem of a request once, and the next call tries again.
 func (d *Desk) Tend(ctx context.Context) error {
 	epoch, err := d.leads()
 	if err != nil {
 		return nil //nolint:nilerr // another instance does it
 	}
+	p, unread := d.policy(ctx) // which reads the ledger
+	if unread != nil {
+		d.noteDown()
+	} else {
+		d.lastOutage()
+	}
 	if err := d.know(ctx, epoch); err != nil {
 		return err
 	}
-	errs := []error{d.tendRequests(ctx, epoch), d.tendGuests(ctx, epoch)}
-	return errors.Join(errs...)
+	if unread != nil {
+		return d.tendRequests(ctx, epoch, 0) // some can end without a policy
+	}
+	return errors.Join(d.tendRequests(ctx, epoch, p.Serial()), d.tendGuests(ctx, epoch, p.Serial()))
 }
 
-func (d *Desk) tendRequests(ctx context.Context, epoch uint64) error {
+func (d *Desk) tendRequests(ctx context.Context, epoch, policy uint64) error {
 	var errs []error
-	for _, n := range d.due(ctx) {
+	for _, n := range d.due(policy) {
 		if ctx.Err() != nil {
 			break
 		}
@@ -51,11 +59,7 @@ const (
 
 // due returns the requests to check: those that have expired, those whose op may be on record, those whose signatures
 // may be enough by the present policy, and some of the others.
-func (d *Desk) due(ctx context.Context) []op.Nonce {
-	serial := uint64(0)
-	if p, err := d.policy(ctx); err == nil {
-		serial = p.Serial()
-	}
+func (d *Desk) due(serial uint64) []op.Nonce {
 	now := d.cfg.Clock.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -119,12 +123,6 @@ func (d *Desk) tendWait(ctx context.Context, epoch uint64, h History) error {
 		return err
 	}
 	own, now := g.Request == n, d.cfg.Clock.Now()
-	if own && g.State == bin.StateWaiting && h.Order.Target.Guest != nil {
-		// Most requests spend weeks like this. Only a void can end one without an event in its guest's stream.
-		if o, err := d.loadOp(ctx, n); err == nil && o.State == op.Absent {
-			return nil
-		}
-	}
 	_, halted := d.takes() // the clock may be wrong
 	switch {
 	case !now.Before(h.Order.ExpiresAt) && (!own || !h.inBin()):
@@ -137,11 +135,13 @@ func (d *Desk) tendWait(ctx context.Context, epoch uint64, h History) error {
 	}
 	_, o, err := d.close(ctx, epoch, n)
 	if err == nil && own && o.State == op.StateVoided && g.State.Active() && g.State != bin.StateLeaving {
-		d.wake(g.Stream) // writ void doesn't go through the desk
+		d.wake(g.Stream) // a standby may have voided it
 	}
 	if err == nil {
 		d.note(n, "")
-		d.remember(n, func(p *place) { p.entered = own && g.InBin() })
+		d.remember(n, func(p *place) {
+			p.entered = own && h.Order.Target.Guest != nil && (g.State == bin.StateWaiting || g.InBin() && g.State != bin.StateEntering)
+		})
 	}
 	return err
 }

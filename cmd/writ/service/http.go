@@ -97,7 +97,7 @@ func (s *Service) apiConfig(tokens []callers.Token) httpapi.Config {
 		changes = s.changes
 	}
 	return httpapi.Config{
-		Engine: s.engine, Ledger: s.Store.Store, StoreName: s.Store.StoreName, Queue: s.opsInFlight, QueueLag: s.inFlightView.Lag,
+		Engine: keepingEngine{s.engine, s.desk}, Ledger: s.Store.Store, StoreName: s.Store.StoreName, Queue: s.opsInFlight, QueueLag: s.inFlightView.Lag,
 		Callers: callers.Config{
 			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),
 			URL: c.Serve.URL, RequestsPerSecond: float64(c.Limits.RequestsPerSecond),

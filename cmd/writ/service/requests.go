@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/clock"
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections/guests"
@@ -74,4 +76,15 @@ func (s *Service) opsOnGuest(ctx context.Context, vmid int, since time.Time) (no
 			return nonces, nil
 		}
 	}
+}
+
+// A keepingEngine voids through the request desk, so that voiding a request also keeps its guest.
+type keepingEngine struct {
+	*engine.Engine
+
+	desk *request.Desk
+}
+
+func (e keepingEngine) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
+	return e.desk.Void(ctx, n, by, reason)
 }

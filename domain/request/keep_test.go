@@ -1,0 +1,153 @@
+package request_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// keepGuest keeps the guest that has VMID 105.
+func (w *world) keepGuest() {
+	w.t.Helper()
+	if _, err := w.desk.Keep(w.t.Context(), desk, op.Guest{Type: w.host.See(105).Type, VMID: 105}, "we need it"); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func TestRepeatedKeepBarsTheOrdersSince(t *testing.T) {
+	for name, between := range map[string]func(*world){
+		"kept":                         func(w *world) { w.keepGuest() },
+		"still leaving":                func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Lock = "backup" }); w.keepGuest() },
+		"another guest has the number": func(w *world) { w.keepGuest(); w.host.Make(105) },
+		"started, and so kept by writ": func(w *world) { w.use(); w.hours(3) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.allowAtOnce()
+				w.make(tool, destroy(105))
+				between(w)
+				time.Sleep(time.Minute)
+				file := w.signFile(destroy(105).Intent, 0)
+				retry, refused := w.desk.Make(t.Context(), claude, destroy(105))
+				time.Sleep(time.Minute)
+				w.keepGuest()
+				w.host.Change(105, func(g *op.Observed) { g.Lock = "" })
+				w.hours(3)
+				if got := w.run(file); !strings.Contains(got.Detail, "ordered before that") {
+					t.Errorf("the file: got %s: %s", got.Outcome, got.Detail)
+				}
+				if refused == nil && w.history(retry.Nonce).State != request.StateWithdrawn {
+					t.Errorf("the request is %s", w.history(retry.Nonce).State)
+				}
+			})
+		})
+	}
+}
+
+// Only writ's line in its notes shows that it is the same container.
+func TestKeepCoversAContainerWithAnotherNameAndAddress(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.host.Change(105, func(g *op.Observed) { g.Type, g.SMBIOSUUID, g.MACs = op.LXC, "", []string{"BC:24:11:00:00:01"} })
+		asked := destroy(105)
+		asked.Intent.Target.Guest.Type = op.LXC
+		w.make(agent, asked)
+		w.host.Change(105, func(g *op.Observed) { g.Name, g.MACs = "rescued", []string{"BC:24:11:00:00:02"} })
+		w.keepGuest()
+		if w.wantState(bin.StateKept, ""); bin.Covering(w.guest().Keeps, bin.IdentityOf(w.host.See(105))) == nil {
+			t.Errorf("none of %+v covers it", w.guest().Keeps)
+		}
+	})
+}
+
+// The void is on record, but not the keep.
+func TestNoOrderReplacesOneThatIsBeingKept(t *testing.T) {
+	for name, meanwhile := range map[string]func(*world){"served": func(*world) {}, "killed": (*world).dies} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.allowAtOnce()
+				r, asked := w.recycle(), destroy(105)
+				asked.AtOnce = true
+				now := w.approveAs("alice", w.make(agent, asked))
+				w.engine.Void(t.Context(), r.Nonce, "desk", "we need it")
+				meanwhile(w)
+				w.approveAs("bob", now)
+				w.hours(3)
+				w.wantKept(r.Nonce, "we need it")
+				w.wantKept(now.Nonce, "left the recycle bin")
+			})
+		})
+	}
+}
+
+func TestVoidOfAReplacedRequest(t *testing.T) {
+	for name, c := range map[string]struct {
+		hours int
+		want  job.Outcome
+		state bin.State
+	}{"keeps the guest": {3, job.Voided, bin.StateKept}, "says if it is too late": {54, job.Conflict, bin.StateGone}} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				first := w.recycle()
+				w.recycle()
+				w.hours(c.hours)
+				if got := w.desk.Void(t.Context(), first.Nonce, "desk", "we need it"); got.Outcome != c.want {
+					t.Errorf("got %s: %s", got.Outcome, got.Detail)
+				}
+				w.wantState(c.state, "")
+			})
+		})
+	}
+}
+
+// Only the op that marks the guest knows that it had autostart.
+func TestAutostartReturnsWithoutALineAfterARestart(t *testing.T) {
+	for name, lost := range map[string]error{"answered": nil, "the answer is lost": errors.New("the connection broke")} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.host.Change(105, func(g *op.Observed) { g.Config.NotesFull, g.Config.Autostart = true, true })
+				r := w.make(claude, destroy(105))
+				w.dies()
+				w.bin.change(func(b *fakeBin) { b.after = lost })
+				w.approveAs("alice", r)
+				w.bin.answers()
+				w.hours(3)
+				if w.keepGuest(); !w.host.See(105).Config.Autostart {
+					t.Error("its autostart is still off")
+				}
+			})
+		})
+	}
+}
+
+func TestOutageOfTheLedgerMovesTheDay(t *testing.T) {
+	inWeekWorld(t, func(_ *testing.T, w *world) {
+		w.recycle()
+		w.hours(21)
+		w.store.Cut()
+		w.hours(30)
+		w.store.Heal()
+		w.wantDestroyedIn(24)
+	})
+}
+
+func TestKeepThatTheLedgerRefusedIsRecordedLater(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		r := w.recycle()
+		w.store.Change(func(f *storetest.Faulty) {
+			f.OnAppend = func(storetest.AppendCall) storetest.Fault { return storetest.Lost }
+		})
+		if _, err := w.desk.Keep(t.Context(), desk, guest105, "we need it"); err == nil {
+			t.Error("it counts as kept")
+		}
+		w.store.Change(func(f *storetest.Faulty) { f.OnAppend = nil })
+		w.hours(51)
+		w.wantKept(r.Nonce, "we need it")
+	})
+}
