@@ -1,7 +1,6 @@
 package notice
 
 import (
-	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -34,6 +33,9 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	warning := ""
 	if len(r.Plan.Obstacles) > 0 {
 		warning = "It can't run yet: " + strings.Join(r.Plan.Obstacles, "; ") + "\n"
+	}
+	if r.AtOnce {
+		warning += "It destroys a guest in the recycle bin as soon as it is approved.\n"
 	}
 	return &Notice{
 		// Among 100,000 requests, two probably share the beginning of their nonce, and receivers drop an id that they know.
@@ -72,51 +74,6 @@ func OfOp(e op.Event) *Notice {
 		return nil
 	}
 	return n
-}
-
-// cannotGo is how long after its day a guest may still be in the recycle bin before people are notified.
-const cannotGo = 10 * time.Minute
-
-// OfRecycled returns the notices about a guest in the recycle bin: when it is put there, a day before it is destroyed, and
-// if it can't be.
-func OfRecycled(r request.Recycled, now time.Time) []Notice {
-	overdue := now.After(r.NotBefore.Add(cannotGo))
-	// A guest also stays if writ itself has withdrawn the request, because the gate refuses it.
-	if r.Since.IsZero() || r.State == request.StateWithdrawn && (r.EndedBy != "" || !overdue) {
-		return nil
-	}
-	name := r.Name
-	if name == "" {
-		name = fmt.Sprintf("%s %d", r.Guest.Type, r.Guest.VMID)
-	}
-	keep := fmt.Sprintf("To keep it: writ keep --%s %d", r.Guest.Type, r.Guest.VMID)
-	about := func(what string, at time.Time, title, text string) Notice {
-		return Notice{
-			ID: "bin-" + r.Nonce.Short() + "-" + what, Kind: GuestRecycled, At: at, Title: title, Text: text + "\n" + keep,
-			Details: map[string]string{"request": r.Nonce.Short(), "target": op.Target{Node: r.Node, Guest: &r.Guest}.String(), "requested_by": r.RequestedBy},
-			view:    "bin",
-		}
-	}
-	all := []Notice{about("in", r.Since, fmt.Sprintf("%s is in the recycle bin until %s", name, clockTime(r.NotBefore)), fmt.Sprintf("%s says: “%s”", asker(r.Request), r.Cause))}
-	dayBefore := r.NotBefore.Add(-24 * time.Hour)
-	switch {
-	case overdue && (r.Missing != "" || r.Why != ""): // without a reason it may only be late, such as after an outage
-		why := cmp.Or(r.Missing, r.Why)
-		if r.Missing != "" && r.NoBackup {
-			why += "\n" + r.Why
-		}
-		all = append(all, about("stays", now, name+" can't be destroyed and stays in the recycle bin", why))
-	case r.State == request.StateOpen && r.Since.Before(dayBefore) && !now.Before(dayBefore) && now.Before(r.NotBefore):
-		text := "It is approved."
-		if r.Missing != "" {
-			text = "Only if it is approved by then: " + r.Missing
-		}
-		if r.NoBackup {
-			text += "\n" + r.Why
-		}
-		all = append(all, about("tomorrow", dayBefore, fmt.Sprintf("%s is destroyed at %s", name, clockTime(r.NotBefore)), text))
-	}
-	return all
 }
 
 // OfOutside returns the notice of something that was destroyed without an op, or of tasks that were never read. It is nil if

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -27,7 +28,7 @@ func TestReasonsAreQuoted(t *testing.T) {
 func TestNoticesNameAgents(t *testing.T) {
 	r := request.Request{Nonce: "00112233445566778899aabbccddeeff", State: request.StateOpen, RequestedBy: "alice", AskedBy: "claude", ByAgent: true, MaySign: []string{"bob"}}
 	n := notice.OfRequest(r, signedop.Document{Class: op.GuestDestroy, Reason: "unused"})
-	r.Since = time.Now()
+	r.Since, r.Wait = time.Now(), &request.Wait{State: bin.StateWaiting}
 	recycled := notice.OfRecycled(request.Recycled{Request: r, Cause: "unused"}, time.Now())
 	for _, text := range []string{n.Title, n.Text, recycled[0].Text} {
 		if !strings.HasPrefix(text, "AI agent claude, for alice, ") {
@@ -49,40 +50,61 @@ func TestNoticesOfFailuresSayWhy(t *testing.T) {
 func TestNoticesOfTheRecycleBin(t *testing.T) {
 	since := time.Date(2026, 12, 23, 9, 0, 0, 0, time.UTC)
 	day := since.Add(14 * 24 * time.Hour)
-	guest := func(change func(*request.Recycled)) request.Recycled {
-		r := request.Recycled{Guest: op.Guest{Type: op.QEMU, VMID: 110}, Node: "pve1", Name: "old-shop", Cause: "the new shop is live"}
-		r.Since = since
-		r.Nonce, r.State, r.NotBefore, r.RequestedBy = "7865daa7f1c94e0ab2d35c6e8f901a2b", request.StateOpen, day, "alice"
-		change(&r)
-		return r
-	}
+	const in, tomorrow, stays, lacks = "old-shop is in the recycle bin until 6 January 09:00 UTC", "old-shop is destroyed at 6 January 09:00 UTC", "old-shop can't be destroyed", "1 more person must sign"
+	const moved = "The day of old-shop has moved to 6 January 09:00 UTC"
+	before, after := day.Add(-time.Hour), day.Add(time.Hour)
 	for name, c := range map[string]struct {
-		now    time.Time
-		change func(*request.Recycled)
-		want   []string
+		now     time.Time
+		wait    request.Wait
+		missing string
+		want    []string
 	}{
-		"on its way":       {since, func(r *request.Recycled) { r.Since = time.Time{} }, nil},
-		"there":            {since, func(*request.Recycled) {}, []string{"old-shop is in the recycle bin until 6 January 09:00 UTC"}},
-		"a day before":     {day.Add(-time.Hour), func(*request.Recycled) {}, []string{"old-shop is in", "old-shop is destroyed at 6 January 09:00 UTC"}},
-		"being destroyed":  {day.Add(time.Minute), func(*request.Recycled) {}, []string{"old-shop is in"}},
-		"still there":      {day.Add(time.Hour), func(r *request.Recycled) { r.Missing = "1 more person must sign" }, []string{"old-shop is in", "old-shop can't be destroyed"}},
-		"without a backup": {day.Add(-time.Hour), func(r *request.Recycled) { r.NoBackup, r.Why = true, "old-shop has no backup" }, []string{"old-shop is in", "old-shop is destroyed"}},
-		"still there without a backup": {day.Add(time.Hour), func(r *request.Recycled) {
-			r.Missing, r.NoBackup, r.Why = "1 more person must sign", true, "old-shop has no backup"
-		}, []string{"old-shop is in", "old-shop can't be destroyed"}},
-		"being kept":          {day.Add(-time.Hour), func(r *request.Recycled) { r.State = request.StateWithdrawn }, nil},
-		"kept after its day":  {day.Add(time.Hour), func(r *request.Recycled) { r.State, r.EndedBy, r.Why = request.StateWithdrawn, "bob", "needed" }, nil},
-		"there for few hours": {day.Add(-time.Hour), func(r *request.Recycled) { r.Since = day.Add(-5 * time.Hour) }, []string{"old-shop is in"}},
+		"on its way":              {since, request.Wait{State: bin.StateEntering}, "", nil},
+		"there":                   {since, request.Wait{State: bin.StateWaiting}, "", []string{in}},
+		"a day before":            {before, request.Wait{State: bin.StateWaiting}, "", []string{in, tomorrow}},
+		"its day has come":        {after, request.Wait{State: bin.StateDue}, "", []string{in}},
+		"being destroyed":         {after, request.Wait{State: bin.StateDestroying}, "", nil},
+		"not approved":            {after, request.Wait{State: bin.StateWaiting}, lacks, []string{in, stays}},
+		"held":                    {after, request.Wait{State: bin.StateDue, Why: "it is locked"}, "", []string{in, stays}},
+		"without a backup":        {before, request.Wait{State: bin.StateWaiting, Why: "no backup"}, "", []string{in, tomorrow}},
+		"lacks both":              {after, request.Wait{State: bin.StateWaiting, Why: "no backup"}, lacks, []string{in, stays}},
+		"being kept":              {after, request.Wait{State: bin.StateLeaving, Why: "needed"}, "", nil},
+		"stranded before its day": {since, request.Wait{State: bin.StateStranded, Cause: bin.StrandedChanged, Why: "it has a new disk"}, "", []string{stays}},
+		"approved late":           {before, request.Wait{State: bin.StateWaiting, Cause: bin.MovedByApproval, Why: "it was approved late"}, "", []string{in, moved}},
+		"longer undo":             {since, request.Wait{State: bin.StateWaiting, Cause: bin.MovedByUndo, Why: "the policy demands more"}, "", []string{in, moved}},
 	} {
-		there := guest(c.change)
-		got := notice.OfRecycled(there, c.now)
-		right := len(got) == len(c.want) && (!there.NoBackup || strings.Contains(got[1].Text, there.Why))
+		r := request.Recycled{Guest: op.Guest{Type: op.QEMU, VMID: 110}, Node: "pve1", Name: "old-shop", Cause: "the new shop is live"}
+		c.wait.Day = day
+		r.Request = request.Request{
+			Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b", SetAside: "1f2e", State: request.StateOpen, Since: since, NotBefore: since.Add(time.Hour), RequestedBy: "alice",
+			Wait: &c.wait, Why: c.wait.Why, Missing: c.missing, NoBackup: c.wait.Why == "no backup",
+		}
+		got := notice.OfRecycled(r, c.now)
+		right := len(got) == len(c.want) && (len(got) == 0 || strings.Contains(got[len(got)-1].Text, r.Why))
 		for i := range min(len(got), len(c.want)) {
 			right = right && strings.HasPrefix(got[i].Title, c.want[i]) && strings.HasSuffix(got[i].Text, "writ keep --qemu 110")
 		}
 		if !right {
 			t.Errorf("%s: got %+v, want %q", name, got, c.want)
 		}
+	}
+}
+
+// A recipient gets each id once.
+func TestEachSetbackOfAWaitHasItsOwnNotice(t *testing.T) {
+	day := time.Date(2027, 1, 6, 9, 0, 0, 0, time.UTC)
+	doc := signedop.Document{Target: op.Target{Node: "pve1", Volume: "local-lvm:vm-110-disk-1"}}
+	ids := make(map[string]bool)
+	for _, wait := range []request.Wait{
+		{State: bin.StateWaiting, Day: day, Cause: bin.MovedByOutage, Why: "writ was down"},
+		{State: bin.StateWaiting, Day: day.Add(time.Hour), Cause: bin.MovedByOutage, Why: "writ was down"},
+		{State: bin.StateStranded, Day: day.Add(time.Hour), Cause: bin.StrandedExpired, Why: "its order has expired"},
+	} {
+		n := notice.OfWait(request.Request{Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b", Wait: &wait}, doc, day)
+		if n == nil || ids[n.ID] || !strings.HasPrefix(n.Text, wait.Why+"\nTo keep it: writ requests withdraw 7865daa7") {
+			t.Fatalf("%+v: got %+v after %v", wait, n, ids)
+		}
+		ids[n.ID] = true
 	}
 }
 

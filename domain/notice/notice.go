@@ -21,7 +21,7 @@ const (
 	RequestWaiting Kind = "request.waiting" // people can sign
 	OpSucceeded    Kind = "op.succeeded"    // a signed op has succeeded
 	OpFailed       Kind = "op.failed"       // a signed op has failed, perhaps after a part of its effect
-	GuestRecycled  Kind = "guest.recycled"  // a guest is in the recycle bin, is about to be destroyed, or can't be
+	GuestRecycled  Kind = "guest.recycled"  // a guest is in the recycle bin, has a later day, is about to be destroyed, or can't be
 	OpUnresolved   Kind = "op.unresolved"   // people have to find out how an op ended
 	Alarm          Kind = "alarm"           // writ launches no ops, or something was destroyed without one
 	Test           Kind = "test"            // sent by hand

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/clock"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/notice"
@@ -37,7 +38,7 @@ func (s *Service) startNotices(ctx context.Context) error {
 	observer := s.metrics.Notices(names)
 	sender := notice.NewSender(notice.Config{
 		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: s.endOfLedger,
-		Streams: eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, outside.Stream}},
+		Streams: eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream}},
 		Make:    s.noticeOf, Now: s.noticesNow, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
 	})
 	ctx = s.untilClosed(ctx)
@@ -99,29 +100,40 @@ func (s *Service) noticeOf(ctx context.Context, e eventstore.Recorded) (*notice.
 		}
 		return notice.OfOutside(op.ID(e.ID), event), nil
 	}
-	if e.Type != request.TypeMade {
-		return nil, nil //nolint:nilnil // no notification
+	if e.Type == bin.TypeDayMoved || e.Type == bin.TypeStranded || e.Type == bin.TypeFailed {
+		event, err := bin.Decode(e.Type, e.Data)
+		if err != nil {
+			return nil, nil //nolint:nilerr,nilnil // as above
+		}
+		return s.noticeOfRequest(ctx, event.Head().Request, func(r request.Request, d signedop.Document) *notice.Notice {
+			return notice.OfWait(r, d, event.Head().At)
+		})
 	}
 	n, ok := request.NonceOfStream(string(e.Stream))
-	if !ok {
-		return nil, nil //nolint:nilnil // as above
+	if !ok || e.Type != request.TypeMade {
+		return nil, nil //nolint:nilnil // no notification
 	}
+	return s.noticeOfRequest(ctx, n, notice.OfRequest)
+}
+
+// noticeOfRequest returns a notification about a request as it is now, or nil.
+func (s *Service) noticeOfRequest(ctx context.Context, n op.Nonce, of func(request.Request, signedop.Document) *notice.Notice) (*notice.Notice, error) {
 	r, err := s.desk.Get(ctx, request.Caller{Name: "notify", ReadsAll: true}, n)
 	if errors.Is(err, request.ErrNotFound) {
-		return nil, nil //nolint:nilnil // as above
+		return nil, nil //nolint:nilnil // no notification
 	}
 	if err != nil {
 		return nil, err
 	}
 	raw, err := signedop.Assemble(r.Document)
 	if err != nil {
-		return nil, nil //nolint:nilerr,nilnil // as above
+		return nil, nil //nolint:nilerr,nilnil // audits report unreadable events
 	}
 	u, err := signedop.Parse(raw)
 	if err != nil {
 		return nil, nil //nolint:nilerr,nilnil // as above
 	}
-	return notice.OfRequest(r, u.UnverifiedDocument()), nil
+	return of(r, u.UnverifiedDocument()), nil
 }
 
 // noticesNow returns notifications about the current state.

@@ -1,0 +1,102 @@
+package notice
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// cannotGo is how long after its day a guest may still be in the recycle bin before people are notified.
+const cannotGo = 10 * time.Minute
+
+// A waiter is a guest or volume that waits for a request.
+type waiter struct {
+	request.Request
+
+	target op.Target
+	name   string
+}
+
+func (w waiter) notice(what string, at time.Time, title, text string) Notice {
+	view, keep := "request/"+string(w.Nonce), "writ requests withdraw "+w.Nonce.Short()
+	if w.SetAside != "" {
+		view = "bin"
+	}
+	if g := w.target.Guest; g != nil {
+		keep = fmt.Sprintf("writ keep --%s %d", g.Type, g.VMID)
+	}
+	return Notice{
+		ID: "bin-" + w.Nonce.Short() + "-" + what, Kind: GuestRecycled, At: at, Title: title, Text: text + "\nTo keep it: " + keep,
+		Details: map[string]string{
+			"request": w.Nonce.Short(), "target": w.target.String(), "requested_by": w.RequestedBy,
+			"asked_by": w.AskedBy, "by_agent": strconv.FormatBool(w.ByAgent),
+			"state": string(w.Wait.State), "day": w.Wait.Day.UTC().Format(time.RFC3339),
+		},
+		view: view,
+	}
+}
+
+// setback returns the notice that the day has moved, or that the order can't run any more; nil if neither is so.
+func (w waiter) setback(now time.Time) *Notice {
+	switch wait := w.Wait; {
+	case wait.State == bin.StateStranded:
+		title := "The request for " + w.name + " can't run any more"
+		if w.SetAside != "" && !w.Since.IsZero() {
+			title = w.name + " can't be destroyed and stays in the recycle bin"
+		}
+		return new(w.notice(string(wait.Cause)+"-stays", wait.At, title, wait.Why))
+	case wait.State == bin.StateWaiting && wait.Cause != "":
+		return new(w.notice(fmt.Sprint("moved-", wait.Day.Unix()), now, fmt.Sprintf("The day of %s has moved to %s", w.name, clockTime(wait.Day)), wait.Why))
+	}
+	return nil
+}
+
+// OfWait returns the notice that a guest or volume which waits outside the recycle bin has a later day, or is stranded; nil
+// otherwise.
+func OfWait(r request.Request, d signedop.Document, now time.Time) *Notice {
+	if r.Wait == nil || r.SetAside != "" {
+		return nil
+	}
+	return waiter{r, d.Target, cmp.Or(d.Expect.Name, d.Target.String())}.setback(now)
+}
+
+// OfRecycled returns the notices about a guest in the recycle bin, by its recorded state: when it is put there, when its day
+// moves, a day before it is destroyed, and if it can't be.
+func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
+	w := waiter{r.Request, op.Target{Node: r.Node, Guest: &r.Guest}, cmp.Or(r.Name, fmt.Sprintf("%s %d", r.Guest.Type, r.Guest.VMID))}
+	day, waits := r.Wait.Day, r.Wait.State == bin.StateWaiting || r.Wait.State == bin.StateDue
+	if waits && !r.AtOnce {
+		all = append(all, w.notice("in", r.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(day)), fmt.Sprintf("%s says: “%s”", asker(r.Request), r.Cause)))
+	}
+	if n := w.setback(now); n != nil {
+		all = append(all, *n)
+	}
+	dayBefore := day.Add(-24 * time.Hour)
+	// After an outage or a late approval, the notice of the move is the reminder. Its reason doesn't hold the guest back.
+	justMoved, held := r.Wait.Cause == bin.MovedByOutage || r.Wait.Cause == bin.MovedByApproval, r.Wait.State == bin.StateDue && r.Why != ""
+	switch {
+	case !waits:
+	case now.After(day.Add(cannotGo)) && (r.Missing != "" || held): // without a reason it may only be late, such as after an outage
+		why := cmp.Or(r.Missing, r.Why)
+		if r.Missing != "" && r.NoBackup {
+			why += "\n" + r.Why
+		}
+		all = append(all, w.notice("stays", now, w.name+" can't be destroyed and stays in the recycle bin", why))
+	case !justMoved && r.Since.Before(dayBefore) && !now.Before(dayBefore) && now.Before(day):
+		text := "It is approved."
+		if r.Missing != "" {
+			text = "Only if it is approved: " + r.Missing + ". An approval this late moves its day."
+		}
+		if r.NoBackup {
+			text += "\n" + r.Why
+		}
+		all = append(all, w.notice(fmt.Sprint("tomorrow-", day.Unix()), dayBefore, fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(day)), text))
+	}
+	return all
+}
