@@ -18,6 +18,7 @@ import (
 type (
 	guestState   string
 	requestState string
+	waitState    string
 )
 
 // enums has the schemas of types with a fixed set of values.
@@ -28,6 +29,7 @@ var enums = map[reflect.Type]*jsonschema.Schema{
 	reflect.TypeFor[op.PoolKind]():  enum([]op.PoolKind{op.ZFS, op.LVM, op.LVMThin, op.Directory}),
 	reflect.TypeFor[guestState]():   enumOfAPI[ops.Guest]("State"),
 	reflect.TypeFor[requestState](): enumOfAPI[requests.OpRequest]("State"),
+	reflect.TypeFor[waitState]():    enumOfAPI[requests.GuestWait]("State"),
 }
 
 func enum[S ~string](values []S) *jsonschema.Schema {

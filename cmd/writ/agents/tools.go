@@ -85,14 +85,16 @@ type requestInput struct {
 // A requestView is one of the agent's requests.
 type requestView struct {
 	Request   string       `json:"request" jsonschema:"its id, for the other tools"`
-	State     requestState `json:"state" jsonschema:"open: people have not decided; submitted: approved, see outcome; withdrawn and expired: it can never run"`
+	State     requestState `json:"state" jsonschema:"open: it has not run yet, see status; submitted: its operation has begun, see outcome; withdrawn and expired: it can never run"`
+	Status    string       `json:"status" jsonschema:"how it stands, in words"`
+	Wait      *waitView    `json:"wait,omitempty" jsonschema:"the recorded state of a guest that waits for a day"`
 	Outcome   string       `json:"outcome,omitempty" jsonschema:"of an approved operation"`
 	Class     op.Class     `json:"class"`
 	Target    string       `json:"target"`
 	Reason    string       `json:"reason"`
 	Approvals string       `json:"approvals"`
 	MaySign   []string     `json:"may_approve,omitempty" jsonschema:"who can approve it"`
-	ExpiresAt time.Time    `json:"expires_at"`
+	ExpiresAt time.Time    `json:"expires_at" jsonschema:"when it ends unless it has run"`
 	After     string       `json:"after,omitempty" jsonschema:"the request for the guest's shutdown"`
 	Obstacles []string     `json:"obstacles,omitempty" jsonschema:"what would keep it from running now"`
 	Link      string       `json:"approve_link,omitempty" jsonschema:"where people approve it"`
@@ -105,23 +107,23 @@ func (s *server) request(ctx context.Context, call *mcp.CallToolRequest, in requ
 		return nil, requestView{}, err
 	}
 	v := s.viewWithLink(ctx, r)
-	if v.State == "open" && v.Link != "" && opensLinks(call) && s.markShown(v.Request) {
+	if v.Link != "" && opensLinks(call) && s.markShown(v.Request) {
 		if ask := offerLink(ctx, call.Session, v); ask != nil {
 			return ask, requestView{}, nil
 		}
 	}
-	return withText(v, howToApprove(v)), v, nil
+	return withText(v, howToApprove(r, v)), v, nil
 }
 
 // howToApprove says what people do with a request.
-func howToApprove(v requestView) string {
+func howToApprove(r requests.OpRequest, v requestView) string {
 	switch {
-	case v.State != "open":
-		return "The request is " + string(v.State) + "."
+	case !needsApproval(r):
+		return v.Status
 	case v.Link == "":
-		return "Nothing happens until people approve it, with: writ approve " + v.Request
+		return v.Status + " They approve it with: writ approve " + v.Request
 	}
-	return "Nothing happens until people approve it, at " + v.Link
+	return v.Status + " They approve it at " + v.Link
 }
 
 // withText adds a sentence to a result, whose JSON older clients only read as text.
@@ -180,6 +182,7 @@ type explainInput struct {
 
 type explanation struct {
 	State requestState `json:"state"`
+	Wait  *waitView    `json:"wait,omitempty" jsonschema:"the recorded state of a guest that waits for a day"`
 	Why   []string     `json:"why"`
 	Next  string       `json:"next" jsonschema:"what to do about it"`
 }
@@ -189,7 +192,7 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 	if err != nil {
 		return nil, explanation{}, err
 	}
-	out := explanation{State: requestState(r.State), Why: []string{}}
+	out := explanation{State: requestState(r.State), Wait: waitOf(r), Why: []string{}}
 	add := func(all ...string) {
 		for _, text := range all {
 			if text != "" {
@@ -197,11 +200,10 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 			}
 		}
 	}
-	const again = "Nothing was done. If it is still wanted, remove the cause and request it again, with a new key."
 	switch {
 	case r.Op != nil && r.Op.Problem != nil:
 		add(r.Op.Problem.Error())
-		if out.Next = again; r.Op.Problem.Effect != string(op.EffectNone) {
+		if out.Next = s.whatWasDone(ctx, r); r.Op.Problem.Effect != string(op.EffectNone) {
 			out.Next = "It may have taken effect, at least in part. Ask people to check the target before you do anything else."
 		}
 	case r.Op != nil && r.Op.Answer != nil:
@@ -210,12 +212,14 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 	case r.State == "open":
 		add(r.Obstacles...)
 		add(r.Why, r.Missing)
-		out.Next = "It was not refused. People still have to approve it, and any obstacle that is listed must be removed."
+		if out.Next = statusOf(r); len(r.Obstacles) > 0 {
+			out.Next += " The obstacles that are listed must be removed."
+		}
 	default:
 		if add(r.Why); r.EndedBy != "" {
 			add("it was withdrawn by " + r.EndedBy)
 		}
-		out.Next = again
+		out.Next = s.whatWasDone(ctx, r)
 	}
 	return nil, out, nil
 }
@@ -247,7 +251,7 @@ func (s *server) post(ctx context.Context, header http.Header, path string, body
 
 func (s *server) viewWithLink(ctx context.Context, r requests.OpRequest) requestView {
 	v := viewOf(r)
-	if v.State == "open" {
+	if needsApproval(r) {
 		v.Link = s.service.RequestLink(ctx, op.Nonce(r.Nonce))
 	}
 	return v
@@ -256,7 +260,7 @@ func (s *server) viewWithLink(ctx context.Context, r requests.OpRequest) request
 func viewOf(r requests.OpRequest) requestView {
 	v := requestView{
 		Request: r.Nonce, State: requestState(r.State), Class: op.Class(r.Class), Target: client.TargetText(r.Target, ""), Reason: r.Reason, Approvals: fmt.Sprintf("%d of %d", len(r.Approvals), r.Needed),
-		MaySign: r.MaySign, ExpiresAt: r.ExpiresAt, After: r.After, Obstacles: texts(r.Obstacles), Untrusted: untrusted{Name: short(r.Name, maxName)},
+		Status: statusOf(r), Wait: waitOf(r), MaySign: r.MaySign, ExpiresAt: r.ExpiresAt, After: r.After, Obstacles: texts(r.Obstacles), Untrusted: untrusted{Name: short(r.Name, maxName)},
 	}
 	if r.Op != nil && r.Op.Answer != nil {
 		v.Outcome = short(r.Op.Answer.Outcome+": "+r.Op.Answer.Detail, maxText)
