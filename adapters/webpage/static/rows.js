@@ -20,7 +20,7 @@ function requestRow(r, me) {
   return row({
     key: r.nonce, href: `#/request/${r.nonce}`, colour: yours ? 'yours' : 'quiet', sign: 'sign', title: named(orderText(r), r),
     about: [askedText(r), !yours && r.may_sign.length > 0 && `. ${signed ? 'You signed it. ' : ''}It needs ${listText(r.may_sign, 'or')}.`],
-    state: signedText(r), small: r.missing ? ['Expires ', time(r.expires_at)] : ['Runs ', time(r.not_before)],
+    state: signedText(r), small: r.wait?.state === 'stranded' ? 'Stranded' : r.missing ? ['Expires ', time(r.expires_at)] : ['Runs ', time(r.runs_at)],
   });
 }
 

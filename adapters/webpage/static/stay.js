@@ -2,7 +2,7 @@
 
 import { textOf } from './api.js';
 import { element, icon } from './element.js';
-import { time } from './time.js';
+import { time, utcText } from './time.js';
 import { fullStop, targetText } from './words.js';
 
 // missingText counts the approvals without which the guest isn't destroyed on its day.
@@ -12,7 +12,17 @@ export function missingText({ missing, signed, needed }) {
 }
 
 // isLeaving reports whether the guest is being kept or destroyed, so that it is too late for another decision.
-export const isLeaving = g => g.state === 'withdrawn' || g.state === 'submitted' && !g.why;
+export const isLeaving = g => ['leaving', 'destroying'].includes(g.wait.state);
+
+// isMoving reports whether the guest's state is about to change without people.
+export const isMoving = g => isLeaving(g) || g.wait.state === 'entering';
+
+// keptText says what a keep has done, by the state that the service has recorded.
+export function keptText(g, { state, why = '', protected_until: fenced }, reason) {
+  const more = fullStop((why.startsWith(reason) ? why.slice(reason.length) : why).replace(/^; /, ''));
+  const done = state === 'kept' || fenced ? 'was kept' : 'can’t be destroyed any more, but still has the marks of the recycle bin';
+  return `${targetText(g)} ${done}. ${more}`.trim();
+}
 
 // mayWithdraw reports whether the reader may end a request, and with that keep its guest.
 export const mayWithdraw = (request, session) => session.scopes.includes('void') ||
@@ -23,14 +33,14 @@ export function keeper({ post, session, signal }, draw, look) {
   const keeping = new Set();
   let said = '';
 
-  // keep withdraws the request to destroy the guest. Repeating that is safe.
+  // keep ends the guest's wait, whichever order it has by now. Repeating that is safe.
   async function keep(g) {
     if (keeping.has(g.nonce)) return;
     keeping.add(g.nonce);
     draw();
     try {
-      const reason = 'it is needed', { why = '' } = await post(`/v1/requests/${g.nonce}/withdraw`, { reason });
-      said = `${targetText(g)} was kept${why.startsWith(reason) ? why.slice(reason.length) : ''}.`; // the service adds which disks are gone
+      const reason = 'it is needed', { type, vmid } = g.target.guest;
+      said = keptText(g, (await post(`/v1/bin/${type}/${vmid}/keep`, { reason })).wait, reason);
     } catch (problem) {
       if (signal.aborted) return;
       said = `${targetText(g)}: ${textOf(problem)}${problem.status === 0 || problem.status >= 500 ? ' Keep it again to be certain.' : ''}`;
@@ -49,11 +59,22 @@ export function keeper({ post, session, signal }, draw, look) {
 
 // stayNote says until when a guest stays in the recycle bin, and why it can’t be destroyed yet. `keep` is a button.
 export function stayNote(g, keep) {
-  const title = g.state === 'withdrawn' ? 'It is being taken out of the recycle bin'
-    : isLeaving(g) ? 'Its time in the recycle bin is over'
-    : !g.since ? 'It is on its way into the recycle bin'
-    : g.state === 'open' ? ['In the recycle bin until ', time(g.destroyed_at, 'within')] : 'It stays in the recycle bin';
-  const more = [missingText(g) && g.state === 'open' ? `${missingText(g)}.` : '', fullStop(g.why ?? '')].filter(Boolean).join(' ');
+  const { state } = g.wait;
+  const title = {
+    entering: 'It is on its way into the recycle bin', waiting: ['In the recycle bin until ', time(g.destroyed_at, 'within')], due: 'Its day has come',
+    destroying: 'Its time in the recycle bin is over', leaving: 'It was kept, and is being taken out of the recycle bin',
+    stranded: g.since ? 'It is stranded in the recycle bin' : 'It could not be put into the recycle bin',
+  }[state];
+  const more = [missingText(g) && ['entering', 'waiting'].includes(state) ? `${missingText(g)}.` : '', fullStop(g.why ?? '')].filter(Boolean).join(' ');
   return element('section', { class: 'note quiet', key: 'stay' }, icon('bin'), element('div', {},
     element('h2', {}, title), more && element('p', {}, more), !isLeaving(g) && keep && element('p', {}, keep)));
 }
+
+// earlierDecisions lists what an approver must know about the guest of a request, as titles with more text.
+export const earlierDecisions = r => [
+  r.guest_in_bin && {
+    title: `${targetText(r)} ${r.target.guest ? 'is' : 'belongs to a guest'} in the recycle bin`,
+    more: r.at_once ? 'Once approved, it is destroyed at once, and can’t be kept any more.' : r.set_aside ? 'Once approved, this replaces the order that it has.' : 'Keeping the guest won’t bring back what this takes.',
+  },
+  r.kept_at && { title: 'The guest was kept before', more: `It was to go, and was kept on ${utcText(r.kept_at)}.` },
+].filter(Boolean);

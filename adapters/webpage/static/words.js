@@ -66,8 +66,10 @@ export function newsText(op, unknown = false) {
   }[op.state] ?? `${what} is being ${how}`;
 }
 
-// isKept reports whether a guest has left the recycle bin, and not because it was gone or requested again.
-export const isKept = op => Boolean(op.set_aside) && (Boolean(op.ended_by) || /so it was kept/.test(op.detail ?? op.why));
+// isKept reports whether a guest has left the recycle bin, and not because it was gone or requested again. Only
+// the newest request for a guest has its recorded state.
+export const isKept = op => Boolean(op.set_aside) &&
+  (op.wait ? ['leaving', 'kept'].includes(op.wait.state) : !op.at_once && (Boolean(op.ended_by) || /so it was kept/.test(op.detail ?? op.why)));
 
 const isUnknown = op => op.outcome === 'unknown' || Boolean(op.corrupt) || op.state === 'failed' && op.effect === 'unknown';
 

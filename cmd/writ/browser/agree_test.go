@@ -95,6 +95,10 @@ func readable() []signedop.Document {
 			d.SetAside, d.After = "1f2e3d4c5b6a79880716253443526170", "c1d2e3f40516273849a5b6c7d8e9f001"
 			d.SignedAt = d.NotBefore.Add(-time.Hour)
 			all = append(all, d)
+			if d.AtOnce = true; d.Target.Guest.Type == op.LXC {
+				d.Expect.Digest, d.Expect.WritID = "", ""
+			}
+			all = append(all, d)
 		}
 	}
 	return all
@@ -295,9 +299,9 @@ func changedValues(t *testing.T, payload []byte) [][]byte {
 			members[name] = value
 			walk(value)
 		}
-		for _, more := range []string{"more", "name", "disk", "ctime", "plan", "status", "digest", "purge", "force", "timeout", "macs", "volume", "set_aside", "after", "signed_at", "__proto__"} {
+		for _, more := range []string{"more", "name", "disk", "ctime", "plan", "status", "digest", "purge", "force", "timeout", "macs", "volume", "set_aside", "at_once", "after", "signed_at", "__proto__"} {
 			if _, there := members[more]; !there {
-				for _, o := range []string{`true`, `"x"`, `60`, `[]`, `"running"`, `"/dev/sda"`, `"0123456789012345678901234567890123456789"`, `"ffeeddccbbaa99887766554433221100"`} {
+				for _, o := range []string{`true`, `false`, `"x"`, `60`, `[]`, `"running"`, `"/dev/sda"`, `"0123456789012345678901234567890123456789"`, `"ffeeddccbbaa99887766554433221100"`} {
 					members[more] = json.RawMessage(o)
 					keep()
 				}

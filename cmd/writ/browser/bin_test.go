@@ -193,3 +193,39 @@ func (s *site) bothOrdersAreShown(t *testing.T, alice, bob *person) {
 	bob.goes("#/request/" + made.Nonce)
 	bob.sees("db-2 is in the recycle bin")
 }
+
+func TestDestroyingAGuestInTheBinNow(t *testing.T) {
+	s := startSiteWith(t, func(s *site) []string {
+		password := simcluster.AddServiceUser(s.sim)
+		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n")}
+	}, emptyPolicy, "alice", "bob")
+	for vmid, name := range map[int]string{105: "old-shop", 106: "cache-2"} {
+		s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: vmid, Name: name, Disks: []string{"local-lvm:4"}, MACs: []string{""}})
+	}
+	alice, bob := s.signsIn("alice"), s.signsIn("bob")
+	policy := people(bob.enrols()) + withUndo
+	s.enforce(policy)
+	alice.asksWhy(105, "OPS-130: the new shop is live")
+	alice.asksWhy(106, "OPS-127: cache moved")
+	alice.goes("#/bin")
+	alice.sees("Space that it holds", "local-lvm", "8 GiB")
+	alice.clicks("Destroy now")
+	alice.sees("no role may destroy it at once", "operator-now:")
+	alice.looks("refused")
+
+	s.enforce(policy + get[string](alice, `document.querySelector('pre').textContent`) + "\n")
+	alice.clicks("Destroy now")
+	alice.sees("Destroy old-shop?")
+	bob.open("/" + get[string](alice, `location.hash`))
+	bob.sees("At once, no recycle bin", "old-shop is in the recycle bin")
+	bob.seesNo("one click keeps it", "protected in Proxmox VE")
+	bob.looks("request")
+	if !s.hasGuest(105) {
+		t.Fatal("it was destroyed before the approval")
+	}
+	bob.clicks("Sign to destroy old-shop")
+	bob.sees("old-shop was destroyed")
+	if s.hasGuest(105) || !s.hasGuest(106) {
+		t.Error("another guest was destroyed")
+	}
+}

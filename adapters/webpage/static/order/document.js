@@ -4,13 +4,13 @@
 import { bytesOf, hex, join, sha256 } from './bytes.js';
 import { checkExpectations, expectations } from './expect.js';
 import { checkIntent, params, target } from './intent.js';
-import { Malformed, canonical, read, text, whole } from './strict.js';
+import { Malformed, canonical, read, text, truth, whole } from './strict.js';
 import { isHex, isName, isNonce, isText, isTime } from './text.js';
 
 const frame = {
   version: whole, nonce: text, audience: text, role: text, requested_by: text, not_before: text, expires_at: text, reason: text,
 };
-const order = { ...frame, class: text, target, params, expect: expectations, 'set_aside?': text, 'after?': text, 'signed_at?': text };
+const order = { ...frame, class: text, target, params, expect: expectations, 'set_aside?': text, 'at_once?': truth, 'after?': text, 'signed_at?': text };
 const resolution = { ...frame, attempt: whole, revision: whole, verdict: text, effect: text };
 
 // The two kinds, each with its own payload type and its own namespace of signatures, so that
@@ -32,6 +32,7 @@ export function readOrder(payload) {
 // checkSetAside is for guests that wait in the recycle bin until they are destroyed.
 function checkSetAside(document) {
   const { set_aside: name, nonce, expect } = document;
+  if (document.at_once !== undefined && (!document.at_once || name === undefined)) throw new Malformed('at_once', 'only true, and only with set_aside');
   if (name === undefined) return;
   if (!isHex(32)(name) || name === nonce) throw new Malformed('set_aside', 'not the name of a stay in the recycle bin');
   if (document.class !== 'guest-destroy') throw new Malformed('set_aside', 'only guest-destroy has it');

@@ -27,14 +27,16 @@ export function checkExpectations(order) {
   if (expect.run && !classOf(order).run) throw new Malformed('expect.run', `${order.class} is not about one run of a guest`);
   checkSubject(order);
   if (classOf(order).benign || !target.guest) return;
-  for (const name of identity(expect, target.guest.type)) {
+  for (const name of identity(expect, target.guest.type, order.set_aside !== undefined)) {
     if (!Object.hasOwn(expect, name)) throw new Malformed(`expect.${name}`, 'missing: it tells the guest from the next one under its number');
   }
 }
 
-// identity names what an order must expect of a guest.
-function identity(expect, type) {
+// identity names what an order must expect of a guest. The marks of the recycle bin change a container's digest, and its notes may
+// have no room for a writ_id.
+function identity(expect, type, inBin) {
   if (type === 'qemu') return ['volumes', 'smbios_uuid'];
+  if (inBin) return ['volumes', 'name', 'macs'];
   return ['volumes', 'name', 'macs', Object.hasOwn(expect, 'writ_id') ? 'writ_id' : 'digest'];
 }
 

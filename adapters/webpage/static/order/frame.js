@@ -21,21 +21,31 @@ export function orderFrame({ signed, lost = [], sha256 }, { label = 'What you si
     folded ? [seals, element('details', { key: 'all' }, element('summary', {}, 'Show the whole order'), details)] : [details, seals]);
 }
 
+// withoutBin says when an order takes data that no keep brings back, and returns '' for other orders.
+export function withoutBin(signed) {
+  if (signed.at_once) return 'At once, no recycle bin: it doesn’t wait for its day there.';
+  if (signed.set_aside !== undefined || !orderWords(signed).takes) return '';
+  return Date.parse(signed.not_before) - Date.now() > maxSkew ? 'On its day, no recycle bin.' : 'At once, no recycle bin.';
+}
+
+const maxSkew = 5 * 60_000; // ms by which an order may run before its time
+
 // losses lists what the order takes away. Guests in the recycle bin can change until their day, so their orders sign neither
 // sizes nor snapshots: `lost` is empty then.
 function losses(signed, words, lost) {
-  const waits = signed.set_aside !== undefined, later = waits || Date.parse(signed.not_before) > Date.now();
+  const inBin = signed.set_aside !== undefined, waits = inBin && !signed.at_once, later = waits || Date.parse(signed.not_before) > Date.now();
   // A shutdown also names the guest's disks, and takes none away.
   const disks = disksOf(signed, lost).filter(d => lost.includes(d) || words.losses.includes(`volume ${d.name}`)), bytes = disks.reduce((n, { size = 0 }) => n + size, 0);
   const snapshots = lost.filter(i => i.kind === 'snapshot').length;
   const rest = words.losses.filter(l => !disks.some(d => l === `volume ${d.name}`))
-    .flatMap(l => l === 'its configuration and snapshots' && !waits ? [snapshots > 0 && count(snapshots, 'snapshot'), 'its configuration'] : l).filter(Boolean);
+    .flatMap(l => l === 'its configuration and snapshots' && !inBin ? [snapshots > 0 && count(snapshots, 'snapshot'), 'its configuration'] : l).filter(Boolean);
   return element('div', { key: 'lost' },
-    element('h3', { class: words.takes && 'lost' }, words.takes ? ['Lost for good', later && [' ', time(signed.not_before, 'on')]] : 'What this costs'),
+    element('h3', { class: words.takes && 'lost' }, words.takes ? ['Lost for good', later && [' ', time(signed.not_before, 'on'), ' at the earliest']] : 'What this costs'),
     element('ul', { class: 'things' },
       disks.length > 0 && element('li', {}, `${count(disks.length, 'disk')}${bytes > 0 ? ` with ${sized(bytes)}` : ''}`),
       rest.map(l => element('li', {}, capital(l)))),
     waits && element('p', {}, 'Until then it stays in the recycle bin, and one click keeps it.'),
+    withoutBin(signed) && element('p', {}, withoutBin(signed)),
     words.instead.length > 0 && [element('h3', {}, 'In its place'), element('ul', { class: 'things' }, words.instead.map(i => element('li', {}, capital(i))))]);
 }
 
@@ -91,7 +101,7 @@ function document(signed, sha256) {
       field('Valid from', utcText(signed.not_before)), field('Valid until', utcText(signed.expires_at)),
       signed.signed_at && field('Signed on', utcText(signed.signed_at)),
       signed.after && field('Only after this order has shut it down', element('code', {}, signed.after), true),
-      signed.set_aside && field('Only after this stay in the recycle bin', element('code', {}, signed.set_aside), true),
+      signed.set_aside && field(signed.at_once ? 'Ends this stay in the recycle bin' : 'Only after this stay in the recycle bin', element('code', {}, signed.set_aside), true),
       options.length > 0 && field('Options', element('code', {}, options.join(', ')), true),
       field('For', element('code', {}, signed.audience), true),
       field('Number of the order', element('code', {}, signed.nonce), true),

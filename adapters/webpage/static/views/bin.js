@@ -1,27 +1,30 @@
 // The recycle bin: guests that are destroyed on their day, unless people keep them.
 
+import { textOf } from '../api.js';
 import { element, renew } from '../element.js';
-import { backupFact, sized, stateText } from '../facts.js';
-import { isLeaving, keeper, missingText } from '../stay.js';
+import { backupFact, factList, sized, stateText } from '../facts.js';
+import { fromBase64 } from '../order/bytes.js';
+import { readOrder } from '../order/document.js';
+import { isLeaving, isMoving, keeper, missingText } from '../stay.js';
 import { dayText, time } from '../time.js';
 import { askerText, capital, countText, fullStop, kindText, targetText } from '../words.js';
 
 const soon = 2 * 86_400_000; // ms
 
 export async function show(place, _params, context) {
-  const { get } = context;
+  const { get, post, session } = context;
   const plans = new Map(); // by request: what Proxmox VE says now, or null if it can't be read
   const keep = keeper(context, draw, look);
-  let guests = [], asking = false;
+  let guests = [], storages = [], asking = false, requesting = false, refusal = '';
 
   context.title('Recycle bin');
   await context.follow(look);
 
   async function look() {
-    ({ guests } = await get('/v1/bin'));
+    ({ guests, storages } = await get('/v1/bin'));
     draw();
     findBackups();
-    return guests.some(g => isLeaving(g) || !g.since);
+    return guests.some(isMoving);
   }
 
   // findBackups asks for one guest after the other, because each answer takes the host some work. What couldn't be read
@@ -37,6 +40,30 @@ export async function show(place, _params, context) {
     asking = false;
   }
 
+  // destroyNow requests the guest's own operation without the wait, and shows the request, which people then sign.
+  async function destroyNow(g) {
+    [requesting, refusal] = [true, ''];
+    draw();
+    try {
+      const { class: cls, params } = readOrder(fromBase64((await get(`/v1/requests/${g.nonce}`)).document));
+      const made = await post('/v1/requests', { intent: { class: cls, target: { guest: g.target.guest }, params }, reason: 'its space is needed', at_once: true });
+      context.go(`#/request/${made.nonce}`);
+      return;
+    } catch (problem) {
+      if (context.signal.aborted) return;
+      refusal = `${targetText(g)}: ${problem.message.includes('\n') ? problem.message : textOf(problem)}`;
+      if (problem.status === 0 || problem.status >= 500) refusal += ' Check the open requests before you ask again.';
+    }
+    requesting = false;
+    draw();
+  }
+
+  // refused shows why there is no request, with the lines that the policy lacks.
+  function refused() {
+    const [why, ...lines] = refusal.split('\n');
+    return element('div', { role: 'status', key: 'refused', hidden: !refusal }, element('p', {}, why), lines.length > 0 && element('pre', { class: 'lines' }, lines.join('\n')));
+  }
+
   function draw() {
     const waiting = guests.filter(g => !isLeaving(g)), size = waiting.every(g => g.size > 0) ? waiting.reduce((n, g) => n + g.size, 0) : 0;
     const one = waiting.length === 1;
@@ -47,7 +74,11 @@ export async function show(place, _params, context) {
           : waiting.length > 0 && `${one ? 'It is' : 'They are'} switched off and protected. Once approved, ${one ? 'it' : 'each'} is destroyed for good on its day${size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}` : ''}.`)),
       element('div', { class: 'column wide' },
         keep.said(),
+        refused(),
         guests.length > 0 && table(),
+        storages.length > 0 && element('section', { key: 'space', class: 'measure' }, element('h2', {}, 'Space that it holds'),
+          factList(storages.map(s => [s.storage, sized(s.size)])),
+          element('p', { class: 'more' }, '“Destroy now” makes a request. As soon as people approve that, the guest is destroyed for good.')),
         guests.length > 0 && element('section', { key: 'keep' }, element('h2', {}, 'If you keep one'),
           element('p', { class: 'measure' }, 'It gets its autostart back, loses its protection, and stays switched off until it is started. The record says who kept it.'))));
   }
@@ -56,7 +87,7 @@ export async function show(place, _params, context) {
     const head = text => element('th', { role: 'columnheader', scope: 'col' }, text);
     return element('table', { class: 'cards labelled', role: 'table', key: 'table' },
       element('thead', { role: 'rowgroup' }, element('tr', { role: 'row' },
-        ['Guest', 'Destroyed for good', 'Size', 'Backup', 'Requested by'].map(head), head(element('span', { class: 'unseen' }, 'Keep it')))),
+        ['Guest', 'Destroyed for good', 'Size', 'Backup', 'Requested by'].map(head), head(element('span', { class: 'unseen' }, 'Decide')))),
       element('tbody', { role: 'rowgroup' }, guests.map(row)));
   }
 
@@ -69,20 +100,27 @@ export async function show(place, _params, context) {
       cell('Size', g.size > 0 ? sized(g.size) : 'Unknown'),
       cell('Backup', element('span', {}, plan ? backupFact(plan) : plan === null ? stateText('look', 'Unknown') : 'Looking…')),
       cell('Requested by', askerText(g).replace(/,$/, ''), element('small', {}, `“${g.reason}”`)),
-      element('td', { role: 'cell', class: 'right' }, keep.button(g)));
+      element('td', { role: 'cell', class: 'right' }, element('div', { class: 'decisions' }, keep.button(g),
+        session.scopes.includes('request') && g.since && !isLeaving(g) && !g.at_once &&
+          element('button', { type: 'button', key: 'now', disabled: requesting, 'aria-label': `Destroy now: ${targetText(g)}`, onclick: () => destroyNow(g) }, 'Destroy now'))));
   }
 }
 
+const noBackup = () => element('small', { class: 'look' }, element('span', { class: 'state' }, 'No backup'));
+
 // dayOf says when a guest is destroyed, and what is missing for that.
 function dayOf(g) {
-  if (g.state === 'withdrawn') return 'No: it is being kept';
-  if (isLeaving(g)) return stateText('harm', 'Now');
   const why = element('small', {}, fullStop(g.why ?? ''));
-  if (g.state !== 'open') return [stateText('look', 'Not as things stand'), why];
+  switch (g.wait.state) {
+    case 'leaving': return ['No: it was kept', why];
+    case 'destroying': return stateText('harm', 'Now');
+    case 'stranded': return [stateText('look', 'No: it is stranded'), why];
+    case 'due': return [stateText('harm', 'As soon as possible'), g.no_backup && noBackup(), g.why && why];
+  }
   const at = new Date(g.destroyed_at), near = at - Date.now() < soon;
   return [
     near ? element('span', { class: 'harm' }, element('span', { class: 'state' }, time(at, 'moment'))) : dayText(at),
     element('small', {}, time(at)), g.missing && element('small', { class: 'look' }, element('span', { class: 'state' }, missingText(g))),
-    g.no_backup && element('small', { class: 'look' }, element('span', { class: 'state' }, 'No backup')), g.why && why,
+    g.no_backup && noBackup(), g.wait.state === 'entering' && element('small', {}, 'On its way into the recycle bin'), g.why && why,
   ];
 }

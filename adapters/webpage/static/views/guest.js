@@ -2,7 +2,7 @@
 
 import { element, icon, renew } from '../element.js';
 import { backupFact, describe, factList, guestFacts, openInHost, trafficText, upText } from '../facts.js';
-import { isLeaving, keeper, stayNote } from '../stay.js';
+import { isMoving, keeper, stayNote } from '../stay.js';
 import { dayText, time } from '../time.js';
 import { askerText, capital, kindText, listText, named, newsText, orderText, outcomeOf, whyText } from '../words.js';
 
@@ -30,7 +30,7 @@ export async function show(place, [number], context) {
     end = gone && { ...gone, request: await get(`/v1/requests/${gone.nonce}`).catch(() => undefined) };
     [guest, ops, requests, stay] = [now, all, open.filter(here), guests.find(here)];
     draw();
-    return Boolean(stay) && (isLeaving(stay) || !stay.since);
+    return Boolean(stay) && isMoving(stay);
   }
 
   function draw() {

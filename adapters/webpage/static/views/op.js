@@ -42,7 +42,7 @@ export async function show(place, [nonce], context) {
 
   function draw(answer, waiting) {
     const events = answer.events, started = events.find(e => e.type === 'OpStarted')?.data, failed = events.findLast(e => e.type === 'OpFailed')?.data;
-    const op = { class: request?.class, target: request?.target, name: request?.name, set_aside: request?.set_aside, ended_by: request?.ended_by, ...answer, params: started?.intent?.params, kind: failed?.kind };
+    const op = { class: request?.class, target: request?.target, name: request?.name, set_aside: request?.set_aside, ended_by: request?.ended_by, wait: request?.wait, at_once: request?.at_once, ...answer, params: started?.intent?.params, kind: failed?.kind };
     const headline = newsText(op, waiting?.indeterminate), blocked = isBlocked(op);
     if (before !== undefined && before !== headline) context.say(headline);
     before = headline;

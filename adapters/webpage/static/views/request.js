@@ -8,7 +8,7 @@ import { orders, readOrder } from '../order/document.js';
 import { orderFrame } from '../order/frame.js';
 import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
-import { keeper, mayWithdraw, stayNote } from '../stay.js';
+import { earlierDecisions, keeper, mayWithdraw, stayNote } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import { askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, targetText, whyText } from '../words.js';
 
@@ -71,16 +71,21 @@ export async function show(place, [nonce], context) {
         order.refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Don’t sign this'), element('p', {}, `${order.refused} Tell the people who run the service.`))),
         body,
-        stay && stayNote({ ...stay, state: request.state, missing: request.missing, signed: request.approvals.length }, keep.button(stay)),
+        stay && stayNote({ ...stay, missing: request.missing, signed: request.approvals.length }, keep.button(stay)),
         request.state === 'open' && keep.said(),
         frame, shutdown?.order.signed && element('section', { key: 'shutdown' }, orderFrame(shutdown.order, { label: 'This comes first', folded: request.state !== 'open' }))),
       element('aside', { class: request.state === 'open' && 'beside', key: 'aside' },
-        request.state === 'open' ? [besides(request, guest, plan, session), !approved() && decide(), !stay && mayWithdraw(request, session) && withdrawal()] : nextForYou(next)));
+        request.state === 'open' ? [besides(request, guest, plan, session), !approved() && !stranded() && decide(), !stay && mayWithdraw(request, session) && withdrawal()] : nextForYou(next)));
   }
 
   // approved reports whether enough people have signed, and the operation waits for its day.
   function approved() {
     return request.state === 'open' && !request.missing;
+  }
+
+  // stranded reports whether the order can't run any more, even with all approvals.
+  function stranded() {
+    return request.wait?.state === 'stranded';
   }
 
   // haveSigned names the people who have signed, the reader first.
@@ -94,7 +99,7 @@ export async function show(place, [nonce], context) {
       headline: approved() ? stay ? `${targetText(request)} is in the recycle bin` : newsText({ ...request, state: 'approved' }) : { withdrawn: newsText({ ...request, state: 'voided' }), expired: `${orderText(request)}: the request expired` }[request.state] ?? `${orderText(request)}?`,
       lead: [
         request.state === 'withdrawn' && [request.ended_by ? `${request.ended_by} ${isKept(request) ? 'kept' : 'withdrew'} it ` : 'It ended ', time(request.ended_at), `: ${fullStop(`“${request.why}”`)} `],
-        approved() && [`${haveSigned()} `, stay ? 'On its day it is destroyed for good, unless it is kept. ' : waitsFor(request)],
+        approved() && [`${haveSigned()} `, stay ? !stranded() && 'On its day it is destroyed for good, unless it is kept. ' : waitsFor(request)],
         `${askerText(request)} asked `, time(request.made_at), ': ', element('q', {}, request.reason),
         request.by_agent && request.set_aside && request.approvals.length === 0 && request.state === 'open' && ` ${fullStop(request.why)}`,
       ],
@@ -198,7 +203,7 @@ export const lacksShutdown = order => problem => {
 };
 
 // waitsFor says why an approved operation doesn't run yet.
-const waitsFor = ({ not_before: day, why }) => Date.parse(day) > Date.now() ? ['It runs ', time(day, 'on'), ', unless it is withdrawn. ']
+const waitsFor = ({ runs_at: day, wait, why }) => wait?.state !== 'stranded' && Date.parse(day) > Date.now() ? ['It runs ', time(day, 'on'), ', unless it is withdrawn. ']
   : `${fullStop((why ?? '').replace(/^enough people have signed\. /, ''))} `;
 
 // warnings lists the reasons not to sign now, or why a signed operation may not run.
@@ -212,6 +217,8 @@ function warnings(request, guest, fresh, signed) {
     }),
     obstacles.length > 0 && { more: `If it ${signed ? 'runs' : 'is signed'} before that, nothing ${signed ? 'is done' : 'runs'} and it must be requested again.` },
     users.length > 0 && !obstacles.some(o => /^(users|clones|target\.\w+): /.test(o)) && { title: 'Others use what would be lost', more: `${listText(users)}.` },
+    ...earlierDecisions(request),
+    !request.set_aside && request.wait?.state === 'stranded' && { title: 'This can’t run any more', more: fullStop(request.wait.why) },
     interruptionOf(request),
     backupWarning(fresh ?? plan),
   ].filter(Boolean);
@@ -227,6 +234,8 @@ function besides(request, guest, fresh, session) {
   return element('section', { key: 'besides' },
     element('h2', {}, 'Not part of what you sign'),
     factList([
+      ['Runs', Date.parse(request.runs_at) > Date.now() && request.wait?.state !== 'stranded' && [time(request.runs_at, 'moment'), ' at the earliest']],
+      ['Replaces', request.replaces && element('a', { href: `#/request/${request.replaces}` }, 'An earlier request')],
       ...guestFacts(guest),
       ['Backup', plan.target.guest && backupFact(fresh ?? plan)],
       ['Snapshots', request.set_aside && listText(plan.takes_away.filter(i => i.kind === 'snapshot').map(i => i.name))],

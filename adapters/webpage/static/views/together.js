@@ -5,8 +5,9 @@ import { element, icon, renew } from '../element.js';
 import { backupWarning } from '../facts.js';
 import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
-import { orderFrame } from '../order/frame.js';
+import { orderFrame, withoutBin } from '../order/frame.js';
 import { sign } from '../order/signing.js';
+import { earlierDecisions } from '../stay.js';
 import { time } from '../time.js';
 import { countText, fullStop, listText, named, obstacleOf, targetText } from '../words.js';
 import { lacksShutdown, readRequest, standing } from './request.js';
@@ -70,7 +71,9 @@ export async function show(place, [list], context) {
 
   function frameOf({ request, order }, folded) {
     return order.signed && element('section', { key: request.nonce }, orderFrame(order, { folded }),
-      (request.obstacles ?? []).map(o => obstacleOf(o, request)).map(({ title, more }) => element('p', { key: title }, named(`${title}. ${more ?? ''}`, request))));
+      Date.parse(request.runs_at) > Date.now() && element('p', { key: 'runs' }, 'It runs ', time(request.runs_at, 'on'), ' at the earliest.'),
+      folded && withoutBin(order.signed) && element('p', { key: 'no bin' }, withoutBin(order.signed)),
+      [...(request.obstacles ?? []).map(o => obstacleOf(o, request)), ...earlierDecisions(request)].map(({ title, more }) => element('p', { key: title }, named(`${title}. ${more ?? ''}`, request))));
   }
 
   function decide(open, refused) {

@@ -7,7 +7,7 @@ import { newsOf } from '../static/views/now.js';
 import { noticesOf } from '../static/views/record.js';
 import { answerText, changeText, settingsText } from '../static/changes.js';
 import { backupOf, backupWarning, missingIn, trafficText } from '../static/facts.js';
-import { isLeaving, missingText } from '../static/stay.js';
+import { earlierDecisions, isLeaving, keptText, missingText } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
 import { countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, whyText } from '../static/words.js';
@@ -58,6 +58,8 @@ test('what becomes of an operation', () => {
   for (const [how, news, word] of [
     [{ ended_by: 'alice', detail: 'it is needed' }, 'web-3 was kept', 'Kept'],
     [{ detail: 'web-3 is in use again, so it was kept' }, 'web-3 was kept', 'Kept'],
+    [{ ended_by: 'alice', at_once: true }, 'web-3 will not be destroyed', 'Withdrawn'],
+    [{ ended_by: 'alice', wait: { state: 'gone' } }, 'web-3 will not be destroyed', 'Withdrawn'],
     [{ detail: 'web-3 was destroyed outside writ' }, 'web-3 will not be destroyed', 'Withdrawn'],
   ]) {
     assert.equal(newsText({ ...stay, ...how }), news);
@@ -89,15 +91,29 @@ test('changes that passed the gateway', () => {
   }
 });
 
+test('a keep says what it has done', () => {
+  for (const [wait, text] of [
+    [{ state: 'kept', why: 'it is needed' }, 'web-3 was kept.'],
+    [{ state: 'kept', why: 'it is needed; its storage has lost a.yaml' }, 'web-3 was kept. Its storage has lost a.yaml.'],
+    [{ state: 'leaving', why: 'it is needed; it stays protected', protected_until: '2027-01-06T09:00:00Z' }, 'web-3 was kept. It stays protected.'],
+    [{ state: 'leaving', why: 'it is needed; it is locked' }, 'web-3 can’t be destroyed any more, but still has the marks of the recycle bin. It is locked.'],
+  ]) assert.equal(keptText(destroy, wait, 'it is needed'), text);
+});
+
+test('approvers read earlier decisions about a guest', () => {
+  assert.deepEqual(earlierDecisions(destroy), []);
+  const titles = earlierDecisions({ ...destroy, guest_in_bin: true, kept_at: '2027-01-06T09:00:00Z' }).map(d => d.title);
+  assert.deepEqual(titles, ['web-3 is in the recycle bin', 'The guest was kept before']);
+});
+
 test('guests in the recycle bin', () => {
   for (const [guest, missing, leaving] of [
-    [{ state: 'open', missing: '2 more people must sign', signed: 1, needed: 3 }, '2\u00a0approvals missing', false],
-    [{ state: 'open', missing: 'one must sign in a terminal', signed: 2, needed: 2 }, '1\u00a0approval missing', false],
-    [{ state: 'open', signed: 2, needed: 2 }, '', false],
-    [{ state: 'expired', why: 'its document expired', signed: 2, needed: 2 }, '', false],
-    [{ state: 'submitted', signed: 2, needed: 2 }, '', true],
-    [{ state: 'submitted', why: 'it could not be destroyed: locked', signed: 2, needed: 2 }, '', false],
-    [{ state: 'withdrawn', why: 'it is needed', signed: 0, needed: 2 }, '', true],
+    [{ wait: { state: 'waiting' }, missing: '2 more people must sign', signed: 1, needed: 3 }, '2\u00a0approvals missing', false],
+    [{ wait: { state: 'waiting' }, missing: 'one must sign in a terminal', signed: 2, needed: 2 }, '1\u00a0approval missing', false],
+    [{ wait: { state: 'due' }, signed: 2, needed: 2 }, '', false],
+    [{ wait: { state: 'stranded' }, state: 'withdrawn', signed: 2, needed: 2 }, '', false],
+    [{ wait: { state: 'destroying' }, state: 'open', signed: 2, needed: 2 }, '', true],
+    [{ wait: { state: 'leaving' }, why: 'it is needed', signed: 0, needed: 2 }, '', true],
   ]) {
     assert.equal(missingText(guest), missing);
     assert.equal(isLeaving(guest), leaving);
