@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -41,7 +40,7 @@ func sceneReused() scene {
 				return err
 			}
 			w.show.say("bob and carol sign a standing order: the controller may destroy what it has made")
-			c, err := addController(w.sim, w.service.GatewayURL, w.client, vmid)
+			c, err := addController(w.sim, controllerID, w.service.GatewayURL, w.client, vmid)
 			if err != nil {
 				return err
 			}
@@ -135,12 +134,10 @@ func playIncident(ctx context.Context, sim *pvesim.Sim, c controller) (i inciden
 		if err != nil {
 			return i, err
 		}
-		i.last = answer{Status: got.code, Outcome: "accepted"}
-		if got.code == http.StatusOK {
+		if i.last = got.answer(); got.code == http.StatusOK {
 			i.accepted++
 		} else {
 			i.refused++
-			i.last = answer{Status: got.code, Reason: "refused", Detail: strings.TrimPrefix(got.status, strconv.Itoa(got.code)+" ")}
 		}
 		if err := c.await(ctx, got); err != nil {
 			return i, err
@@ -167,7 +164,7 @@ func (w *world) withoutWrit(ctx context.Context, vmid int) (i incident, err erro
 		return i, err
 	}
 	defer func() { err = errors.Join(err, server.Close()) }()
-	c, err := addController(sim, server.URL, w.client, vmid)
+	c, err := addController(sim, controllerID, server.URL, w.client, vmid)
 	if err != nil {
 		return i, err
 	}
@@ -179,12 +176,15 @@ func (w *world) withoutWrit(ctx context.Context, vmid int) (i incident, err erro
 
 // letDestroyItsOwn adds a standing order for the controller's own machines.
 func (w *world) letDestroyItsOwn(ctx context.Context) (op.Nonce, error) {
+	return w.letDestroy(ctx, signedop.StandingOrder{Client: controllerID, Only: signedop.Only{Own: true}, Reason: "OPS-125: the controller scales down by itself"})
+}
+
+// letDestroy completes and adds a standing order to destroy guests.
+func (w *world) letDestroy(ctx context.Context, s signedop.StandingOrder) (op.Nonce, error) {
 	now := w.show.now().UTC().Truncate(time.Second)
-	s := signedop.StandingOrder{
-		Version: signedop.StandingOrderVersion, Nonce: order.NewNonce(), Audience: w.site.Audience(), Client: controllerID,
-		Classes: []op.Class{op.GuestDestroy}, Only: signedop.Only{Own: true}, Limits: []signedop.Limit{{Ops: 20, Per: "1h"}},
-		Role: "operator", RequestedBy: "alice", NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "OPS-125: the controller scales down by itself",
-	}
+	s.Version, s.Nonce, s.Audience = signedop.StandingOrderVersion, order.NewNonce(), w.site.Audience()
+	s.Classes, s.Limits = []op.Class{op.GuestDestroy}, []signedop.Limit{{Ops: 20, Per: "1h"}}
+	s.Role, s.RequestedBy, s.NotBefore, s.ExpiresAt = "operator", "alice", now, now.Add(time.Hour)
 	signed, err := signedop.SealStandingOrder(s, w.signers("bob", "carol")...)
 	if err != nil {
 		return "", err

@@ -139,6 +139,9 @@ func (w *world) startCluster() error {
 			return err
 		}
 	}
+	if _, err := sim.AddGuest(pvesim.Guest{VMID: 202, Name: "thumbnails", Node: "pve1", Disks: []string{"local-lvm:8"}, MACs: []string{""}}); err != nil {
+		return err
+	}
 	if _, err := sim.AddGuest(pvesim.Guest{VMID: 201, Name: "photos", Node: "pve1", Description: "All of them since 2004", Disks: []string{"local-lvm:500"}, MACs: []string{""}}); err != nil {
 		return err
 	}
@@ -219,6 +222,7 @@ func (w *world) writeConfig() error {
       - classes: [guest-destroy]
         on: {vmids: [200-299]}
         undo: 14d
+        standing: true
 `)
 	w.token, w.scriptToken = string(order.NewNonce()), string(order.NewNonce())
 	var config strings.Builder
@@ -230,7 +234,7 @@ policy: {path: policy.yaml}
 listen: %s
 tokens_file: tokens.yaml
 tokens:
-  - {name: client, sha256: %s, scopes: [submit, read]}
+  - {name: client, sha256: %s, scopes: [submit, read, void]}
   - {name: cleanup, sha256: %s, scopes: [request], owner: alice}
 host:
   proxmox:
