@@ -22,6 +22,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/writ-pve/writ/adapters/proxmox"
+	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/cmd/writ/service"
@@ -219,6 +220,9 @@ func selfSigned(t *testing.T) config.TLS {
 //	sim METHOD PATH FILE send the simulator's own interface, below /sim, a file
 //	eventually RE CMD... run a command again and again until its output matches
 //	account EFFECT...    as in TestClassScript
+//	backup VMID STORAGE VAR
+//	                     as in TestClassScript
+//	settings VMID FILE   write a guest's notes, protection and configuration to a file
 //	tool METHOD PATH FORM
 //	                     call the API of Proxmox VE through $GATEWAY
 //	printed PAGE HEADING FILE
@@ -247,9 +251,26 @@ func serviceCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"sim":        scriptSim,
 		"eventually": scriptEventually,
 		"account":    scriptAccount,
+		"backup":     scriptBackup,
+		"settings":   scriptSettings,
 		"printed":    scriptPrinted,
 		"tool":       scriptTool,
 	}
+}
+
+func scriptSettings(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: settings VMID FILE")
+	}
+	var guests []pvesim.Guest
+	ts.Check(json.Unmarshal(askSim(ts, http.MethodGet, "/guests", ""), &guests))
+	for _, g := range guests {
+		if strconv.Itoa(g.VMID) == args[0] {
+			ts.Check(os.WriteFile(ts.MkAbs(args[1]), fmt.Appendf(nil, "notes %q\nprotected %t\n%q\n", g.Description, g.Protection, g.Config), 0o600))
+			return
+		}
+	}
+	ts.Fatalf("the cluster has no guest %s", args[0])
 }
 
 // plainVariable names a writ that was built without the race detector.

@@ -218,7 +218,7 @@ func requestedOpText(w io.Writer, r *requests.OpRequest) {
 	if o.Problem != nil && o.Problem.Effect == string(op.EffectNone) {
 		fmt.Fprintln(w, "Nothing was done, and this request has ended. If the operation is still wanted, request it again.")
 	}
-	if r.Wait != nil && bin.State(r.Wait.State).Active() {
+	if r.Wait != nil && bin.State(r.Wait.State).Active() && bin.State(r.Wait.State) != bin.StateDestroying {
 		guestText(w, r)
 	}
 }

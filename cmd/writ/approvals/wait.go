@@ -69,6 +69,8 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 	var notes []string
 	switch {
 	case !r.GuestInBin:
+	case r.AtOnce:
+		notes = append(notes, "The guest is in the recycle bin. Once approved, it is destroyed at once, and can't be kept any more.")
 	case r.SetAside != "":
 		notes = append(notes, "The guest is in the recycle bin already. Once approved, this replaces the order that it has.")
 	default:

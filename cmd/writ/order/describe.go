@@ -32,7 +32,9 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	if d.After != "" {
 		describeTerm(w, "Only after", fmt.Sprintf("operation %s has stopped the guest", d.After.Short()))
 	}
-	if d.SetAside != "" {
+	if d.AtOnce {
+		describeTerm(w, "Recycle bin", fmt.Sprintf("it is there now (%s), and doesn't wait for its day", d.SetAside.Short()))
+	} else if d.SetAside != "" {
 		describeTerm(w, "Recycle bin", fmt.Sprintf("it waits there first (%s), and can be kept until it is destroyed", d.SetAside.Short()))
 	}
 	describeTerm(w, "Data is lost", withoutBin(d, now))
@@ -49,7 +51,7 @@ const AtOnce = "at once, no recycle bin"
 // set_aside, a policy with undo can refuse the writ, but never delays it.
 func withoutBin(d signedop.Document, now time.Time) string {
 	switch {
-	case d.SetAside != "" || d.Intent().About().Takes == class.TakesNothing:
+	case d.SetAside != "" && !d.AtOnce || d.Intent().About().Takes == class.TakesNothing:
 		return ""
 	case d.NotBefore.Sub(now) > gate.MaxClockSkew:
 		return "on its day, no recycle bin"
