@@ -97,12 +97,12 @@ test('a keep says what it has done', () => {
     [{ state: 'kept', why: 'it is needed; its storage has lost a.yaml' }, 'web-3 was kept. Its storage has lost a.yaml.'],
     [{ state: 'leaving', why: 'it is needed; it stays protected', protected_until: '2027-01-06T09:00:00Z' }, 'web-3 was kept. It stays protected.'],
     [{ state: 'leaving', why: 'it is needed; it is locked' }, 'web-3 can’t be destroyed any more, but still has the marks of the recycle bin. It is locked.'],
-  ]) assert.equal(keptText(destroy, wait, 'it is needed'), text);
+  ]) assert.equal(keptText(vm, wait, 'it is needed'), text);
 });
 
 test('approvers read earlier decisions about a guest', () => {
-  assert.deepEqual(earlierDecisions(destroy), []);
-  const titles = earlierDecisions({ ...destroy, guest_in_bin: true, kept_at: '2027-01-06T09:00:00Z' }).map(d => d.title);
+  assert.deepEqual(earlierDecisions(vm), []);
+  const titles = earlierDecisions({ ...vm, guest_in_bin: true, kept_at: '2027-01-06T09:00:00Z' }).map(d => d.title);
   assert.deepEqual(titles, ['web-3 is in the recycle bin', 'The guest was kept before']);
 });
 
