@@ -23,7 +23,7 @@ var leastRights = map[string]string{
 	"VM.Audit on /vms/*":                    "look at a guest",
 	"VM.Config.Disk on /vms/*":              "see a guest's disks in the list of a storage",
 	"VM.Backup on /vms/*":                   "see a guest's backups in the list of a storage",
-	"VM.Config.Options on /vms/*":           "mark or protect a guest",
+	"VM.Config.Options on /vms/*":           "mark or protect a guest, and read a container with environment variables",
 	"Datastore.Audit on /storage":           "look at all storages",
 	"Datastore.Audit on /storage/*":         "see disks, ISO images and templates in the list of a storage",
 	"Datastore.AllocateSpace on /storage/*": "see backups in the list of a storage",
@@ -150,6 +150,7 @@ func TestAdviceHelpsAndNothingLessDoes(t *testing.T) {
 				r := proxmoxtest.NewClassRig(t, false)
 				last = r
 				r.Guest(pvesim.QEMU)
+				r.Backup(107)
 				look := []string{"Sys.Audit", "Sys.Syslog", "Pool.Audit", "Datastore.Audit", "Datastore.AllocateSpace", "VM.Audit", "VM.Config.Disk", "VM.Backup", "VM.Config.Options"}
 				less := slices.DeleteFunc(slices.Clone(look), func(p string) bool { return slices.Contains(tt.without, p) })
 				r.Sim.AddRole("Look", look...)

@@ -40,8 +40,7 @@ type Config struct {
 	Nodes map[string]string
 
 	// TokenID is the API token, user@realm!name, that reads and, without a service user, also destroys. With a service
-	// user it only needs to read: Sys.Audit on /nodes to see attempts' tasks, and Sys.Syslog on / to find those that
-	// no list has.
+	// user it only needs audit rights: the user makes the reads that take more.
 	TokenID string
 	Secret  api.Secret
 
@@ -64,6 +63,10 @@ type Config struct {
 	// WipePassword is the password of root@pam, the only user who may wipe disks. If it is empty, disks can't be
 	// wiped. It is used for a login right before such a request, and the ticket is dropped after that request.
 	WipePassword api.Secret
+
+	// ForSigner makes a Host that can change nothing, and that reads as much as the role PVEAuditor shows; see
+	// inventory.Signer.
+	ForSigner bool
 
 	// CAPEM are the certificate authorities to trust instead of the system's. A cluster's own is in
 	// /etc/pve/pve-root-ca.pem.

@@ -93,7 +93,7 @@ func TestEnrolWithTheRightsOfSetup(t *testing.T) {
 	}
 	t.Run("without", func(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
-		r.SetUp(map[op.Class]access.Reach{op.GuestStart: {Guests: true}})
+		r.SetUp(map[op.Class]access.Reach{op.BackupDelete: {}})
 		r.Guest(pvesim.LXC)
 		if _, err := r.Host.Enrol(t.Context(), proxmoxtest.Target(op.LXC, 107)); err == nil || !strings.Contains(err.Error(), "VM.Config.Options on /vms/107") || strings.Contains(err.Error(), proxmoxtest.Token) {
 			t.Errorf("got %v, want the right that the service user lacks", err)

@@ -46,6 +46,10 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (*op.BackupSe
 		if !time.Unix(began(b), 0).After(q.Since) {
 			break
 		}
+		if b.NameOnly != "" {
+			doubts = append(doubts, api.Clip(b.VolID)+" can't be read: "+b.NameOnly)
+			continue
+		}
 		archive, err := h.ReadArchive(ctx, b.Node, b.VolID)
 		if err != nil {
 			doubts = append(doubts, api.Clip(b.VolID)+" can't be read: "+api.Clip(err.Error()))

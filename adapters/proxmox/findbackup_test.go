@@ -141,7 +141,7 @@ func TestFindBackup(t *testing.T) {
 		"no right to see backups": {play: func(r *recycledRig) {
 			r.save("pbs")
 			r.Sim.AddRole("Cluster", "Sys.Audit", "Pool.Audit", "Datastore.Audit")
-		}, unknown: "give it Datastore.AllocateSpace on /storage/pbs and VM.Backup on /vms/107"},
+		}, unknown: "give token svc@pve!writ Datastore.AllocateSpace on /storage/pbs and VM.Backup on /vms/107"},
 		"a node is off": {play: func(r *recycledRig) { r.Node("pve2", pvesim.NodeControl{Up: new(bool)}) }, unknown: "on storage local of node pve2 can't be listed: the node is not online"},
 	} {
 		t.Run(name, func(t *testing.T) {

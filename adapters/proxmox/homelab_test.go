@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
@@ -402,6 +403,8 @@ func TestRequestsOfADestroy(t *testing.T) {
 			r.Neighbour(110+i, "pve1", pvesim.QEMU, nil)
 			r.Neighbour(210+i, "pve2", pvesim.LXC, nil)
 		}
+		r.SetUp(map[op.Class]access.Reach{op.GuestDestroy: {Guests: true}})
+		r.Order(proxmoxtest.OfVM) // only the first look has to find out who lists storages
 		before := r.Calls.Number("")
 		r.Facts(proxmoxtest.OfVM.Target)
 		r.Order(proxmoxtest.OfVM)

@@ -42,7 +42,7 @@ func New(c Config, log *slog.Logger) (*Host, error) {
 	}
 	client, err := api.NewClient(api.Options{
 		BaseURL: c.BaseURL, Nodes: c.Nodes, TokenID: c.TokenID, Secret: c.Secret, TLS: tlsConf,
-		PollTimeout: c.PollTimeout, Dial: c.Dial, Carrier: c.Carrier, Observe: c.Observe,
+		PollTimeout: c.PollTimeout, ReadOnly: c.ForSigner, Dial: c.Dial, Carrier: c.Carrier, Observe: c.Observe,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("configure proxmox: %w", err)
@@ -51,6 +51,10 @@ func New(c Config, log *slog.Logger) (*Host, error) {
 	var service *tokens.ServiceUser
 	if c.ServiceUser != "" {
 		service = tokens.NewServiceUser(cluster, c.ServiceUser, c.ServicePassword, c.AttemptRole, c.AttemptLease)
+		cluster.UserReader = service
+	}
+	if c.ForSigner {
+		cluster.Signer = new(inventory.Signer)
 	}
 	l := executor.NewLauncher(&attempt.TaskFinder{Cluster: cluster, Service: service}, c.LaunchTimeout, c.WipePassword, log)
 	l.Digest = func(ctx context.Context, in op.Intent, seen op.Observed) (string, error) {

@@ -196,7 +196,7 @@ func TestDoctorCommandsSetUpHost(t *testing.T) {
 	}
 	want := []string{
 		"api", "version", "certificate", "certificate", "quorum", "node pve1", "clock of pve1", "tasks of pve1", "node pve2", "clock of pve2", "tasks of pve2",
-		"credentials", "service user", "attempt roles", "privileges", "least privilege", "user.cfg", "policy", "keys", "ledger", "policy in force", "older versions", "high-water mark", "disk", "fsync",
+		"credentials", "service user", "attempt roles", "privileges", "least privilege", "guests", "backups", "user.cfg", "policy", "keys", "ledger", "policy in force", "older versions", "high-water mark", "disk", "fsync",
 	}
 	if !slices.Equal(checks, want) {
 		t.Errorf("checks: got %q, want %q", checks, want)
@@ -235,9 +235,9 @@ func TestDoctorFindings(t *testing.T) {
 			[]string{"VM.Allocate on /vms/100 for writ-launch@pve: something else is said there"},
 		},
 		"a privilege that is wanted": {
-			func(w *doctorWorld) { w.sim.AddRole("WritLookHere") },
+			func(w *doctorWorld) { w.sim.AddRole("WritServiceHere") },
 			console.ExitOK, "privileges warn",
-			[]string{"Sys.Syslog on / for writ@pve!writ", "every class"},
+			[]string{"Sys.Syslog on / for writ-launch@pve", "every class"},
 		},
 		"blind to what others destroy": {
 			func(w *doctorWorld) {

@@ -192,9 +192,6 @@ func TestBackupsAreKnownAfterSetup(t *testing.T) {
 		older := slices.DeleteFunc(strings.Split(r.Privs, ","), func(p string) bool { return p == "VM.Backup" })
 		must(t, root.Do(t.Context(), http.MethodPut, "/access/roles/"+r.ID, url.Values{"privs": {strings.Join(older, ",")}}, nil))
 	}
-	if said := plan(); !strings.Contains(said, gap) {
-		t.Errorf("without VM.Backup the plan takes unknown backups for none: %s", said)
-	}
 	if said, _ := runs(t, "doctor", "--config", at("site/writ.yaml")); !strings.Contains(said, "VM.Backup") {
 		t.Errorf("doctor does not name the missing right:\n%s", said)
 	}

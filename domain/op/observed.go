@@ -42,8 +42,10 @@ type Observed struct {
 	// Users lists other guests that use this guest's volumes, such as "qemu/106 scsi1". Only set for an
 	// operation that would remove those volumes.
 	Users []string `json:"users,omitempty"`
-	// NotSeen lists guests that might use them too, but whose nodes are offline.
+	// NotSeen lists guests that might use them too, but couldn't be read.
 	NotSeen []string `json:"not_seen,omitempty"`
+	// Unread are the entries of NotSeen that the host refused to show. The others are on offline nodes. Never recorded.
+	Unread []string `json:"-"`
 	// Stays lists volumes that the host can't remove with the guest, and why: their storage is offline or gone.
 	Stays []string `json:"stays,omitempty"`
 	// Disks is nil where no disks were looked for.

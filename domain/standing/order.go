@@ -131,6 +131,8 @@ func (d *Desk) look(ctx context.Context, w *wish) error {
 		// appear later, so those stop the op.
 		return fmt.Errorf("%w: disks would go with guest %d that its configuration does not name (%s): people have to check them",
 			ErrNotCovered, seen.VMID, strings.Join(seen.Stray, ", "))
+	case len(seen.Unread) > 0:
+		return fmt.Errorf("%w: %s can't be read, and may use disks of guest %d: people have to decide", ErrNotCovered, strings.Join(seen.Unread, "; "), seen.VMID)
 	}
 	if w.Seen = seen; seen.Node != "" {
 		w.Intent.Target.Node = seen.Node

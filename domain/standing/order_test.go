@@ -142,6 +142,9 @@ func TestOrderRejectsUncoveredOps(t *testing.T) {
 			g.Volumes = append(g.Volumes, g.Stray...)
 		})
 		s.want(a, 0, "disks would go with guest 109 that its configuration does not name (local-lvm:vm-109-disk-7)")
+		a = s.guest(110)
+		s.Host.Change(110, func(g *op.Observed) { g.Unread = []string{"lxc/471 on node pve1"} })
+		s.want(a, 0, "lxc/471 on node pve1 can't be read, and may use disks of guest 110: people have to decide")
 		a = s.guest(108)
 		s.Host.Change(108, func(g *op.Observed) { g.Status = "running" })
 		var notReady *standing.NotReadyError

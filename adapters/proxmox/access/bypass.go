@@ -20,6 +20,8 @@ type Bypass struct {
 	Holders []Holder `json:"holders"`
 	// Own are the service's users and tokens, except those of attempts.
 	Own []Holder `json:"own"`
+	// Spare are the privileges by which the API token can destroy, and which it doesn't need beside a service user.
+	Spare []string `json:"spare_privileges,omitempty"`
 	// Attempts are the valid tokens of attempts. Spent counts the others.
 	Attempts []Holder `json:"attempts"`
 	Spent    int      `json:"spent_attempts"`
@@ -110,6 +112,26 @@ func (a *Access) Bypass(own []string, now time.Time) Bypass {
 		}
 	}
 	return b
+}
+
+// privilegesOf returns the sorted privileges behind the powers of one of the service's tokens.
+func (b *Bypass) privilegesOf(who string) []string {
+	var all []string
+	for _, h := range b.Own {
+		if h.Who != who {
+			continue
+		}
+		if h.As != "" {
+			return b.privilegesOf(h.As)
+		}
+		for _, g := range h.By {
+			for _, p := range g.Lets {
+				all = append(all, p.Privileges...)
+			}
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // tokenHolder returns a token's powers, or false if it has none.

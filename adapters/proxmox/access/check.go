@@ -41,6 +41,8 @@ func (h *Reader) RefusesLogin(ctx context.Context) bool {
 type MissingPrivilege struct {
 	Need
 	Has string // in words: nothing, or not passed on
+	// WithToken means that the API token has it instead of the service user, which is enough for operations.
+	WithToken bool
 }
 
 // MissingPrivileges asks the host which needs are unmet.
@@ -52,25 +54,34 @@ func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingP
 	known := make(map[place]map[string]api.Flag)
 	var lacks []MissingPrivilege
 	for _, x := range list {
-		k := place{x.Launch, x.Object}
-		if _, asked := known[k]; !asked {
-			byPath, err := h.permissionsOf(ctx, x.Launch, "?path="+url.QueryEscape(x.Object))
+		for _, k := range []place{{x.Launch, x.Object}, {x.Launch && !x.orToken, x.Object}} {
+			if _, asked := known[k]; asked {
+				continue
+			}
+			byPath, err := h.permissionsOf(ctx, k.launch, "?path="+url.QueryEscape(x.Object))
 			if err != nil {
 				return nil, err
 			}
 			known[k] = byPath[x.Object]
 		}
-		passedOn, held := known[k][x.Privilege]
-		instead, other := known[k][x.Instead]
-		switch {
-		case held && (bool(passedOn) || !x.PassedOn), x.Instead != "" && other && (bool(instead) || !x.PassedOn):
-		case held || x.Instead != "" && other:
-			lacks = append(lacks, MissingPrivilege{x, "it is not passed on to what is below"})
-		default:
-			lacks = append(lacks, MissingPrivilege{x, "it is missing"})
+		if has := x.unmetBy(known[place{x.Launch, x.Object}]); has != "" {
+			lacks = append(lacks, MissingPrivilege{x, has, x.orToken && x.unmetBy(known[place{false, x.Object}]) == ""})
 		}
 	}
 	return lacks, nil
+}
+
+// unmetBy says why some privileges on the need's object don't meet it; empty if they do.
+func (x Need) unmetBy(privileges map[string]api.Flag) string {
+	passedOn, held := privileges[x.Privilege]
+	instead, other := privileges[x.Instead]
+	switch {
+	case held && (bool(passedOn) || !x.PassedOn), x.Instead != "" && other && (bool(instead) || !x.PassedOn):
+		return ""
+	case held || x.Instead != "" && other:
+		return "it is not passed on to what is below"
+	}
+	return "it is missing"
 }
 
 // Exceptions returns where a deeper entry, such as NoAccess on a guest, removes a needed privilege.

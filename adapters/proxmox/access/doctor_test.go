@@ -95,11 +95,11 @@ func TestNeedsThatAreNotMet(t *testing.T) {
 		got = append(got, l.Object+" "+l.Privilege+": "+l.Has)
 	}
 	want := []string{
-		"/storage Datastore.AllocateSpace: it is missing",
 		"/storage Datastore.Audit: it is missing",
 		"/vms VM.Audit: it is not passed on to what is below",
-		"/vms VM.Backup: it is not passed on to what is below",
-		"/vms VM.Config.Disk: it is not passed on to what is below",
+		"/vms VM.Audit: it is missing",
+		"/vms VM.Backup: it is missing",
+		"/vms VM.Config.Disk: it is missing",
 		"/vms VM.Config.Options: it is missing",
 	}
 	if !slices.Equal(got, want) {
@@ -123,7 +123,7 @@ func TestNeedsThatAnotherPrivilegeMeets(t *testing.T) {
 	}
 	r.Sim.Revoke("/storage", proxmoxtest.Token)
 	r.Sim.Grant("/storage", proxmoxtest.Token, "WritLookStorages", false)
-	if lacks, err := r.Host.Access.MissingPrivileges(t.Context(), needs); err != nil || len(lacks) != 2 {
+	if lacks, err := r.Host.Access.MissingPrivileges(t.Context(), needs); err != nil || len(lacks) != 1 {
 		t.Errorf("got %+v, %v, want it to be missed where it is not passed on", lacks, err)
 	}
 }

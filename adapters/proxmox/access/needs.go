@@ -22,8 +22,8 @@ type Reach struct {
 
 // Need is a privilege that the service must have on an object.
 type Need struct {
-	// Launch means that the service user needs it, to grant it to attempts' tokens or to fence. Otherwise the API
-	// token does.
+	// Launch means that the service user needs it: to grant it to attempts' tokens, to fence, or for reads that take more
+	// than audit rights. Otherwise the API token does.
 	Launch    bool   `json:"launch,omitzero"`
 	Object    string `json:"object"`
 	Privilege string `json:"privilege"`
@@ -38,6 +38,8 @@ type Need struct {
 
 	// request means that an attempt's token needs it.
 	request bool
+	// orToken means that operations also run if the API token has it instead, as earlier versions granted it.
+	orToken bool
 }
 
 type needs struct {
@@ -51,7 +53,7 @@ func Needs(mode tokens.Mode, classes map[op.Class]Reach) []Need {
 	pools := Need{Object: "/pool", Privilege: "Pool.Audit", PassedOn: true, Why: "see in which pool a guest is, without which no rule grants it by pool"}
 	for _, x := range []Need{
 		{Object: "/", Privilege: "Sys.Audit", PassedOn: true, Must: true, Why: "see quorum, clocks and all tasks"},
-		{Object: "/", Privilege: "Sys.Syslog", Why: "find tasks that never got into a list"},
+		{Launch: n.own, orToken: n.own, Object: "/", Privilege: "Sys.Syslog", Why: "find tasks that never got into a list"},
 		{Object: "/vms", Privilege: "VM.Audit", PassedOn: true, Must: true, Why: "see all guests, and what they refer to"},
 		{Object: "/storage", Privilege: "Datastore.Audit", PassedOn: true, Must: true, Why: "see all storages and volumes", Instead: "Datastore.Allocate"},
 		pools,
@@ -66,6 +68,7 @@ func Needs(mode tokens.Mode, classes map[op.Class]Reach) []Need {
 			continue
 		}
 		n.see(d, false)
+		n.seeContainers(d, reach)
 		n.act(d, reach)
 		if len(reach.Pools) > 0 {
 			n.add(pools, c)
@@ -87,10 +90,10 @@ func compareBool(x, y bool) int {
 	return 1
 }
 
-// PlanNeeds returns what the API token needs in addition for complete plans. Without it plans are incomplete, and some
-// orders that expect a plan don't run. It is optional because it also lets the token delete.
-func PlanNeeds(classes map[op.Class]Reach) []Need {
-	n := &needs{}
+// PlanNeeds returns what the service needs in addition for complete plans. Without it plans are incomplete, and some
+// orders that expect a plan don't run. It is optional because it also allows deleting.
+func PlanNeeds(mode tokens.Mode, classes map[op.Class]Reach) []Need {
+	n := &needs{own: mode == tokens.ModeAttempt}
 	for _, d := range class.All() {
 		if _, allowed := classes[op.Class(d.Name)]; allowed {
 			n.see(d, true)
@@ -101,13 +104,36 @@ func PlanNeeds(classes map[op.Class]Reach) []Need {
 
 // see adds what a class needs to read, either for its operations or only for plans.
 func (n *needs) see(d *class.Description, forPlans bool) {
+	if n.own && !forPlans && len(d.Looks) > 0 {
+		x := need("/storage", "Datastore.Audit", true, "list disks and backups")
+		x.Launch, x.orToken = true, true
+		n.add(x, op.Class(d.Name))
+	}
 	for _, l := range d.Looks {
 		if l.ForPlans != forPlans {
 			continue
 		}
 		x := need(l.Object, l.Privilege, true, l.Why)
-		x.Must, x.Instead = l.Must, l.Instead
+		x.Must, x.Instead, x.Launch, x.orToken = l.Must, l.Instead, n.own, n.own
 		n.add(x, op.Class(d.Name))
+	}
+}
+
+// seeContainers adds what it takes to read containers with environment variables: those in reach, or all if the class looks
+// for other users of a disk.
+func (n *needs) seeContainers(d *class.Description, reach Reach) {
+	const why = "read containers with environment variables"
+	c := op.Class(d.Name)
+	if slices.ContainsFunc([]class.Condition{class.DisksNotShared, class.HoldsNoBackup, class.PoolNotUsed, class.DiskNotUsed}, d.Requires) {
+		reach.Guests = true
+	} else if !c.ActsOnGuest() {
+		return
+	}
+	for object, passedOn := range reach.guestObjects() {
+		n.may(need(object, "VM.Config.Options", passedOn, why), c)
+		if n.own {
+			n.may(need(object, "VM.Audit", passedOn, why), c)
+		}
 	}
 }
 
@@ -270,7 +296,7 @@ func (n *needs) add(x Need, classes ...op.Class) {
 		return
 	}
 	y := &n.list[i]
-	y.request = y.request || x.request
+	y.request, y.orToken = y.request || x.request, y.orToken && x.orToken
 	switch {
 	case x.Must && !y.Must:
 		y.Must, y.Why, y.Instead = true, x.Why, x.Instead

@@ -36,6 +36,9 @@ func (h *Reader) Bypass(ctx context.Context, now time.Time, progress func(what s
 		return Bypass{}, err
 	}
 	b := a.Bypass(h.users(), now)
+	if h.Service != nil {
+		b.Spare = b.privilegesOf(h.TokenID)
+	}
 	// The host shows others' rights only to those who may see everything.
 	if len(unread) == 0 {
 		unread = h.compareAccess(ctx, a, progress)

@@ -135,14 +135,18 @@ func (s Setup) Steps(have *Access) []Step {
 	if have == nil {
 		have = &Access{}
 	}
-	var out []Step
+	var out, last []Step
 	contested := s.Contested(have)
 	for _, role := range slices.Sorted(maps.Keys(s.Roles)) {
 		want := s.Roles[role]
 		switch now, there := have.Roles[role]; {
 		case !there:
 			out = append(out, addRole(role, want))
-		case !slices.Equal(now, want) && contested[role] == nil && !s.OnlyAdd:
+		case slices.Equal(now, want) || contested[role] != nil || s.OnlyAdd:
+		case strings.HasPrefix(role, s.Prefix+"Look"):
+			// The token keeps its rights until the service user has them, so a running service never goes without.
+			last = append(last, modifyRole(role, want))
+		default:
 			out = append(out, modifyRole(role, want))
 		}
 	}
@@ -168,6 +172,7 @@ func (s Setup) Steps(have *Access) []Step {
 			out = append(out, grant(e))
 		}
 	}
+	out = append(out, last...)
 	for _, e := range slices.SortedFunc(slices.Values(have.ACL), compareEntries) {
 		// The step above replaces an entry that only propagates differently.
 		wanted := slices.ContainsFunc(s.Entries, func(w Entry) bool { w.Propagate = e.Propagate; return w == e })

@@ -27,6 +27,7 @@ type Client struct {
 	Nodes map[string]Endpoint
 
 	reads, writes *http.Transport
+	readOnly      bool
 }
 
 // Endpoint is the API of one node.
@@ -45,6 +46,8 @@ type Options struct {
 	TLS     *tls.Config
 
 	PollTimeout time.Duration
+	// ReadOnly makes the client refuse every request except reads and logins.
+	ReadOnly bool
 
 	// Dial, Carrier and Observe are those of Config.
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error)
@@ -55,7 +58,7 @@ type Options struct {
 // NewClient makes a client and sends nothing. Its errors name the field.
 func NewClient(o Options) (*Client, error) {
 	c := &Client{
-		TokenID: o.TokenID, Token: &Credential{ID: o.TokenID, Secret: o.Secret}, PollTimeout: o.PollTimeout,
+		TokenID: o.TokenID, Token: &Credential{ID: o.TokenID, Secret: o.Secret}, PollTimeout: o.PollTimeout, readOnly: o.ReadOnly,
 		Nodes:  make(map[string]Endpoint),
 		reads:  newTransport(o.TLS.Clone(), o.Dial, readConnect),
 		writes: newTransport(o.TLS.Clone(), o.Dial, launchConnect),
@@ -117,6 +120,19 @@ func (c *Client) Get(ctx context.Context, at Endpoint, path string) (Reply, erro
 	return answersOf(ctx).get(at.URL.Host+" "+path, func() (Reply, error) { return c.GetAs(ctx, at, path, c.Token) })
 }
 
+// A UserReader reads as a user who has logged in. It has no way to send anything but GET.
+type UserReader interface {
+	Name() string
+	// HasTicket reports whether a read needs no login.
+	HasTicket() bool
+	GetAsUser(ctx context.Context, at Endpoint, path string) (Reply, error)
+}
+
+// GetAsUser is Client.Get for a user.
+func GetAsUser(ctx context.Context, user UserReader, at Endpoint, path string) (Reply, error) {
+	return answersOf(ctx).get(user.Name()+" "+at.URL.Host+" "+path, func() (Reply, error) { return user.GetAsUser(ctx, at, path) })
+}
+
 // Read decodes a path at an endpoint.
 func (c *Client) Read(ctx context.Context, at Endpoint, path string, into any) error {
 	r, err := c.Get(ctx, at, path)
@@ -156,6 +172,9 @@ func (c *Client) GetAs(ctx context.Context, at Endpoint, path string, as *Creden
 
 // Send sends a request that changes something once, over its own connection, and returns the answer's body.
 func (c *Client) Send(ctx context.Context, at Endpoint, m Mutation, as *Credential, timeout time.Duration) ([]byte, error) {
+	if c.readOnly && m.Kind != LogIn {
+		return nil, NotSent(m, errors.New("refused: this client only reads"))
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	req, form := m.onWire()

@@ -97,11 +97,13 @@ func (h *TaskFinder) SearchNode(ctx context.Context, t inventory.TaskFilter, s *
 
 // SearchLog searches the cluster's log, the only place with tasks that never got into a node's list.
 func (h *TaskFinder) SearchLog(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
-	if t.User != h.TokenID {
-		if rights, err := h.Rights(ctx, "/"); err != nil || !rights["Sys.Syslog"] {
-			s.Reasons = append(s.Reasons, fmt.Sprintf("the cluster's log, which shows tasks that never got into a list, is hidden from %s: give it Sys.Syslog on /", h.TokenID))
-			return
+	if t.User != h.TokenID && !h.SeesLog(ctx) {
+		who := h.TokenID
+		if h.Service != nil {
+			who = h.Service.User
 		}
+		s.Reasons = append(s.Reasons, fmt.Sprintf("the cluster's log, which shows tasks that never got into a list, is hidden from %s: give it Sys.Syslog on /", who))
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
 	defer cancel()

@@ -156,7 +156,7 @@ func backupsSince(ctx context.Context, p *probe.Probe) (made []string, blind str
 	}
 	sees, err := p.Host.SeesBackups(ctx, storage, p.Guest.VMID)
 	if err == nil && !sees {
-		blind = fmt.Sprintf("(token %s would need Datastore.AllocateSpace on /storage/%s and VM.Backup on /vms/%d to see it)", p.Host.TokenID, storage, p.Guest.VMID)
+		blind = fmt.Sprintf("(%s would need Datastore.AllocateSpace on /storage/%s and VM.Backup on /vms/%d to see it)", p.Host.Lister(), storage, p.Guest.VMID)
 	}
 	slices.Sort(made)
 	return made, blind, err

@@ -29,12 +29,12 @@ func observeEnd(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.O
 	return whole, nil
 }
 
-// withNotSeen makes a probe name the guests on offline nodes, which may have used a removed disk.
+// withNotSeen makes a probe name the guests that couldn't be read, which may have used a removed disk.
 func withNotSeen(look func(context.Context, *probe.Probe) (host.Finding, error)) func(context.Context, *probe.Probe) (host.Finding, error) {
 	return func(ctx context.Context, p *probe.Probe) (host.Finding, error) {
 		f, err := look(ctx, p)
 		if err == nil && f.Evidence.Effect != op.EffectNone && len(p.Before.NotSeen) > 0 {
-			f.Evidence.Reasons = append(f.Evidence.Reasons, "not seen whether these guests use its volumes, as their nodes were off: "+strings.Join(p.Before.NotSeen, "; "))
+			f.Evidence.Reasons = append(f.Evidence.Reasons, "not seen whether these guests use its volumes, as their nodes were off or they couldn't be read: "+strings.Join(p.Before.NotSeen, "; "))
 		}
 		return f, err
 	}

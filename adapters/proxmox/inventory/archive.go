@@ -35,7 +35,7 @@ func (a Archive) Storages() []string {
 func (h *Cluster) ReadArchivedConfig(ctx context.Context, node, volid string) (string, error) {
 	path := "/nodes/" + url.PathEscape(node) + "/vzdump/extractconfig?volume=" + url.QueryEscape(volid)
 	var text string
-	if err := h.ReadNode(ctx, node, path, &text); err != nil {
+	if err := h.readStorage(ctx, node, path, &text); err != nil {
 		return "", fmt.Errorf("read the configuration in the backup: %w", err)
 	}
 	return text, nil

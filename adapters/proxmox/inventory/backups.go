@@ -4,8 +4,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
 )
 
 // A ListedBackup is a backup as a storage lists it. Earlier guests may have had its VMID.
@@ -14,6 +17,8 @@ type ListedBackup struct {
 
 	Node   string // can read it
 	Shared bool   // its storage is shared, so other nodes can, too
+	// NameOnly says why size, verification and content are hidden, and what to do; empty if they aren't.
+	NameOnly string
 }
 
 // An Unseen is a place that can't be searched.
@@ -39,11 +44,9 @@ func (h *Cluster) BackupsOf(ctx context.Context, node string, vmid int, storages
 			miss("the storage is disabled")
 		case err != nil:
 			miss(err.Error())
-		case !sees:
-			miss(fmt.Sprintf("token %s does not see them, give it Datastore.AllocateSpace on /storage/%s and VM.Backup on /vms/%d", h.TokenID, s.Name, vmid))
 		default:
 			for _, at := range s.nodesToAsk(node, state) {
-				rows, why := h.backupsOn(ctx, s, at, state, vmid)
+				rows, why := h.backupsOn(ctx, s, at, state, vmid, sees)
 				if why != "" {
 					unseen = append(unseen, Unseen{fmt.Sprintf("on storage %s of node %s", s.Name, at), why})
 				}
@@ -54,20 +57,54 @@ func (h *Cluster) BackupsOf(ctx context.Context, node string, vmid int, storages
 	return found, unseen, nil
 }
 
-func (h *Cluster) backupsOn(ctx context.Context, s Storage, node string, state State, vmid int) (found []ListedBackup, why string) {
+func (h *Cluster) backupsOn(ctx context.Context, s Storage, node string, state State, vmid int, sees bool) (found []ListedBackup, why string) {
 	if !state.Online[node] {
 		return nil, "the node is not online"
 	}
-	rows, err := h.Backups(ctx, node, s.Name)
+	var rows []Volume
+	var err error
+	nameOnly := ""
+	if sees {
+		rows, err = h.Backups(ctx, node, s.Name)
+	} else {
+		nameOnly = h.Grant(rightsToSeeBackups(s.Name, vmid))
+		if rows, err = h.backupNames(ctx, node, s.Name, vmid); err != nil {
+			err = fmt.Errorf("%w; to list them in another way: %s", err, nameOnly)
+		}
+	}
 	if err != nil {
 		return nil, err.Error()
 	}
 	for _, row := range rows {
 		if row.Content == "backup" && row.VMID != nil && int(*row.VMID) == vmid {
-			found = append(found, ListedBackup{row, node, bool(s.Shared)})
+			found = append(found, ListedBackup{row, node, bool(s.Shared), nameOnly})
 		}
 	}
 	return found, ""
+}
+
+// backupNames lists the backups of a guest, or of all if the VMID is 0, without their sizes. It asks for the preview of a
+// pruning that keeps everything, for which Datastore.Audit is enough (pve-storage API2/Storage/PruneBackups.pm#dryrun).
+func (h *Cluster) backupNames(ctx context.Context, node, storage string, vmid int) ([]Volume, error) {
+	query := url.Values{"prune-backups": {"keep-all=1"}}
+	if vmid != 0 {
+		query.Set("vmid", api.FormatVMID(vmid))
+	}
+	var marked []struct {
+		Volume
+
+		Mark string `json:"mark"`
+	}
+	path := "/nodes/" + url.PathEscape(node) + "/storage/" + url.PathEscape(storage) + "/prunebackups?" + query.Encode()
+	if err := h.ReadNode(ctx, node, path, &marked); err != nil {
+		return nil, err
+	}
+	rows := make([]Volume, len(marked))
+	for i, m := range marked {
+		rows[i] = m.Volume
+		rows[i].Content, rows[i].Protected = "backup", m.Mark == "protected"
+	}
+	return rows, nil
 }
 
 // nodesToAsk returns the nodes that show everything on a storage: one that shares it, or all.

@@ -7,20 +7,27 @@ import (
 	"net/http"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Cluster reads a Proxmox VE cluster as one API token sees it. Its methods may be called concurrently.
+// A Cluster reads a Proxmox VE cluster as an API token and a service user see it. Its methods may be called concurrently.
 type Cluster struct {
 	*api.Client
 
 	// SyncTimeout is how long a node may take to see writes of another one. It normally takes 20 ms.
 	SyncTimeout time.Duration
 
-	configs configReads
+	// UserReader is the service user, for reads that take more than audit rights; nil if there is none.
+	UserReader api.UserReader
+	// Signer is nil for a service.
+	Signer *Signer
+
+	userLists atomic.Bool // see lister
+	configs   configReads
 
 	mu     sync.Mutex
 	direct map[string]bool        // guarded by mu: nodes that answer at their own endpoint

@@ -183,7 +183,7 @@ func (h *Cluster) ReadDigest(ctx context.Context, node string, g op.Guest) (stri
 
 func (h *Cluster) readConfig(ctx context.Context, node string, g op.Guest, query string) (GuestConfig, error) {
 	path := api.GuestPath(node, g) + "/config" + query
-	r, err := h.Get(ctx, h.At(node), path)
+	r, err := h.getConfig(ctx, node, g, path)
 	if err != nil {
 		return GuestConfig{}, err
 	}

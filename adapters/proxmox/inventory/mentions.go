@@ -157,7 +157,7 @@ func (h *Cluster) readMentions(ctx context.Context, g Placement, path string, pa
 	case <-ctx.Done():
 		return nil, fmt.Errorf("GET %s: %w", path, ctx.Err())
 	}
-	reply, err := h.Get(api.ReadAgain(ctx), h.At(g.Node), path) // other searches use it, too
+	reply, err := h.getConfig(api.ReadAgain(ctx), g.Node, g.Guest, path) // other searches use it, too
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +213,7 @@ var deviceForm = regexp.MustCompile(`/dev/[^\s,;="'\\]+`)
 
 // mentionsAt returns what one key of a configuration refers to.
 func mentionsAt(typ op.GuestType, key string, value jsontext.Value) []Mention {
-	if key == "description" {
+	if key == "description" || key == "env" {
 		return nil
 	}
 	var found []Mention

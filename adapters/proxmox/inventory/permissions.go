@@ -2,7 +2,6 @@ package inventory
 
 import (
 	"context"
-	"net/url"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 )
@@ -20,13 +19,5 @@ func (h *Cluster) Permissions(ctx context.Context, query string) (map[string]map
 
 // Rights returns the token's own privileges on one object.
 func (h *Cluster) Rights(ctx context.Context, object string) (map[string]bool, error) {
-	byPath, err := h.Permissions(ctx, "?path="+url.QueryEscape(object))
-	if err != nil {
-		return nil, err
-	}
-	held := make(map[string]bool)
-	for name := range byPath[object] {
-		held[name] = true
-	}
-	return held, nil
+	return h.token().rights(ctx, object)
 }

@@ -106,8 +106,12 @@ type LogRow struct {
 // callers only see their own lines.
 func (h *Cluster) Log(ctx context.Context, at api.Endpoint) ([]LogRow, error) {
 	path := fmt.Sprintf("/cluster/log?max=%d", logRows)
+	r, err := h.logReader(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var rows []LogRow
-	if err := h.Read(ctx, at, path, &rows); err != nil {
+	if err := r.read(ctx, at, path, &rows); err != nil {
 		return nil, err
 	}
 	return rows, nil

@@ -66,41 +66,41 @@ func (h *Cluster) findOnStorage(ctx context.Context, node string, vmid int, stor
 	if len(absent) == 0 {
 		return
 	}
-	// The host silently leaves out volumes that the token may not see.
+	// The host silently leaves out volumes that the reader may not see.
 	sees, err := h.seesDisks(ctx, storage, vmid)
 	switch {
 	case err != nil:
 		if p.Failed == nil && api.Unanswered(err) {
 			p.Failed = err
 		}
-		unclear(absent, "not listed, and the token's rights could not be read: "+err.Error())
+		unclear(absent, "not listed, and the reader's rights could not be read: "+err.Error())
 	case !sees:
-		unclear(absent, "not listed, which says nothing: give the token "+rightsToSeeDisks(storage, vmid))
+		unclear(absent, "not listed, which says nothing: "+h.Grant(rightsToSeeDisks(storage, vmid)))
 	default:
 		p.Missing = append(p.Missing, absent...)
 	}
 }
 
-// seesDisks reports whether the token may see the disks of a guest on a storage (pve-storage
+// seesDisks reports whether the reader may see the disks of a guest on a storage (pve-storage
 // Storage.pm#check_volume_access).
 func (h *Cluster) seesDisks(ctx context.Context, storage string, vmid int) (bool, error) {
-	onStorage, err := h.Rights(ctx, "/storage/"+storage)
+	onStorage, err := h.ListerRights(ctx, "/storage/"+storage)
 	if err != nil || onStorage["Datastore.Allocate"] {
 		return err == nil, err
 	}
 	if !onStorage["Datastore.Audit"] {
 		return false, nil
 	}
-	onGuest, err := h.Rights(ctx, "/vms/"+api.FormatVMID(vmid))
+	onGuest, err := h.ListerRights(ctx, "/vms/"+api.FormatVMID(vmid))
 	return onGuest["VM.Config.Disk"], err
 }
 
-// WouldListDisks returns an error unless the token may see the disks of a guest on a storage. The error says
+// WouldListDisks returns an error unless the reader may see the disks of a guest on a storage. The error says
 // what is unknown without them.
 func (h *Cluster) WouldListDisks(ctx context.Context, storage string, vmid int, what string) error {
 	sees, err := h.seesDisks(ctx, storage, vmid)
 	if err == nil && !sees {
-		err = LacksPrivilege("%s can't be told: give token %s %s", what, h.TokenID, rightsToSeeDisks(storage, vmid))
+		err = LacksPrivilege("%s can't be told: %s", what, h.Grant(rightsToSeeDisks(storage, vmid)))
 	}
 	return err
 }

@@ -60,7 +60,7 @@ func VolumePath(node, volid string) string {
 
 // ListVolumes lists everything on a storage, as a node sees it. On a storage of files the host
 // opens each image, which takes about 100 ms: prefer VolumesOf and VolumesLike. The host
-// silently leaves out what the token may not see.
+// silently leaves out what the reader may not see.
 func (h *Cluster) ListVolumes(ctx context.Context, node, storage string) ([]Volume, error) {
 	return h.listVolumes(ctx, node, storage, "")
 }
@@ -89,13 +89,13 @@ func (h *Cluster) VolumesLike(ctx context.Context, node, storage, name string) (
 func (h *Cluster) listVolumes(ctx context.Context, node, storage, query string) ([]Volume, error) {
 	path := contentPath(node, storage) + query
 	var rows []Volume
-	if err := h.ReadNode(ctx, node, path, &rows); err != nil {
+	if err := h.readStorage(ctx, node, path, &rows); err != nil {
 		return nil, err
 	}
 	return rows, nil
 }
 
-// ReadVolume finds a volume on its storage; nil if there is none. It returns an error if the token may not see
+// ReadVolume finds a volume on its storage; nil if there is none. It returns an error if the reader may not see
 // the volume, or if the storage isn't defined (IsNoStorage), because the volume may still exist. The rows are
 // those of VolumesLike.
 func (h *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.VolumeSeen, []Volume, error) {
@@ -126,7 +126,8 @@ func (h *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.Volum
 		return v, rows, nil
 	}
 	if err := h.WouldList(ctx, node, storage, name); err != nil {
-		return nil, nil, err
+		v, err := h.claimedVolume(ctx, node, volid, err)
+		return v, nil, err
 	}
 	return nil, rows, nil
 }
@@ -134,17 +135,25 @@ func (h *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.Volum
 // backupOwnerForm finds the VMID in a backup's name, on file storages and backup servers.
 var backupOwnerForm = regexp.MustCompile(`^backup/(?:vzdump-[a-z]+-([1-9]\d{2,8})-[^/]+|(?:vm|ct)/([1-9]\d{2,8})/[^/]+)$`)
 
-// WouldList returns an error unless the token may see a volume of that name on a storage, so that a missing row
+// backupOwner returns the VMID in a backup's name; 0 if there is none.
+func backupOwner(name string) (vmid int) {
+	if m := backupOwnerForm.FindStringSubmatch(name); m != nil {
+		vmid, _ = strconv.Atoi(m[1] + m[2]) // at most nine digits
+	}
+	return vmid
+}
+
+// WouldList returns an error unless the reader may see a volume of that name on a storage, so that a missing row
 // means a missing volume (pve-storage Storage.pm#check_volume_access).
 func (h *Cluster) WouldList(ctx context.Context, node, storage, name string) error {
 	lacks, err := h.lacksToSee(ctx, storage, name)
 	if err == nil && lacks != "" {
-		err = LacksPrivilege("storage %s of node %s does not list %s:%s, which says nothing: give token %s %s", storage, node, storage, name, h.TokenID, lacks)
+		err = LacksPrivilege("storage %s of node %s does not list %s:%s, which says nothing: %s", storage, node, storage, name, h.Grant(lacks))
 	}
 	return err
 }
 
-// lacksToSee returns the privileges that the token lacks to see a volume of that name; empty if it has them.
+// lacksToSee returns the privileges that the reader lacks to see a volume of that name; empty if it has them.
 func (h *Cluster) lacksToSee(ctx context.Context, storage, name string) (string, error) {
 	var owner int
 	var sees bool
@@ -152,19 +161,15 @@ func (h *Cluster) lacksToSee(ctx context.Context, storage, name string) (string,
 	kind, _, inFolder := strings.Cut(name, "/")
 	switch {
 	case inFolder && kind == "backup":
-		if m := backupOwnerForm.FindStringSubmatch(name); m != nil {
-			if owner, err = strconv.Atoi(m[1] + m[2]); err != nil {
-				return "", err
-			}
-		}
+		owner = backupOwner(name)
 		if sees, err = h.SeesBackups(ctx, storage, owner); err != nil || sees {
 			return "", err
 		}
 		if owner != 0 {
-			return fmt.Sprintf("Datastore.AllocateSpace on /storage/%s and VM.Backup on /vms/%d", storage, owner), nil
+			return rightsToSeeBackups(storage, owner), nil
 		}
 	case inFolder && (kind == "iso" || kind == "vztmpl"):
-		held, err := h.Rights(ctx, "/storage/"+storage)
+		held, err := h.ListerRights(ctx, "/storage/"+storage)
 		if err != nil || held["Datastore.Allocate"] || held["Datastore.AllocateSpace"] || held["Datastore.Audit"] {
 			return "", err
 		}
@@ -176,7 +181,7 @@ func (h *Cluster) lacksToSee(ctx context.Context, storage, name string) (string,
 		}
 		return rightsToSeeDisks(storage, owner), nil
 	}
-	held, err := h.Rights(ctx, "/storage/"+storage)
+	held, err := h.ListerRights(ctx, "/storage/"+storage)
 	if err != nil || held["Datastore.Allocate"] {
 		return "", err
 	}
@@ -188,14 +193,19 @@ func rightsToSeeDisks(storage string, vmid int) string {
 	return fmt.Sprintf("Datastore.Audit on /storage/%s and VM.Config.Disk on /vms/%d", storage, vmid)
 }
 
-// SeesBackups reports whether the token may see the backups of a guest on a storage, or backups without an owner
+// rightsToSeeBackups names the privileges for seeing the backups of a guest.
+func rightsToSeeBackups(storage string, vmid int) string {
+	return fmt.Sprintf("Datastore.AllocateSpace on /storage/%s and VM.Backup on /vms/%d", storage, vmid)
+}
+
+// SeesBackups reports whether the reader may see the backups of a guest on a storage, or backups without an owner
 // if the VMID is 0.
 func (h *Cluster) SeesBackups(ctx context.Context, storage string, vmid int) (bool, error) {
-	held, err := h.Rights(ctx, "/storage/"+storage)
+	held, err := h.ListerRights(ctx, "/storage/"+storage)
 	if err != nil || held["Datastore.Allocate"] || vmid == 0 || !held["Datastore.AllocateSpace"] {
 		return held["Datastore.Allocate"], err
 	}
-	onGuest, err := h.Rights(ctx, "/vms/"+api.FormatVMID(vmid))
+	onGuest, err := h.ListerRights(ctx, "/vms/"+api.FormatVMID(vmid))
 	return onGuest["VM.Backup"], err
 }
 

@@ -36,6 +36,8 @@ type backup struct {
 	err     error // of reading the archive
 }
 
+var errHidden = errors.New("its content is hidden")
+
 // tellBackups lists the backups, newest first, and checks whose they are until one is the guest's.
 func (x *planner) tellBackups(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, archivesTime)
@@ -102,6 +104,9 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 	places := make(chan struct{}, archivesAtOnce)
 	var wg sync.WaitGroup
 	for _, b := range all {
+		if b.read {
+			continue
+		}
 		wg.Go(func() {
 			places <- struct{}{}
 			defer func() { <-places }()
@@ -109,7 +114,7 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 			b.archive, b.err = x.host.ReadArchive(ctx, b.node, b.Name)
 			switch refused := api.AsStatus(b.err); {
 			case refused != nil && refused.Status == http.StatusForbidden:
-				b.err = fmt.Errorf("%s for token %s", refused.Text(), x.host.TokenID)
+				b.err = fmt.Errorf("%s for %s", refused.Text(), x.host.Lister())
 			case refused != nil:
 				b.err = errors.New(refused.Text())
 			case b.err != nil && ctx.Err() != nil:

@@ -82,6 +82,7 @@ func (x Planner) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	if in.About().Expects == class.SnapshotThere && seen.Snapshot == nil {
 		p.Unknown = append(p.Unknown, nothingThere)
 	}
+	p.Unknown = append(p.Unknown, h.Signer.Hidden()...)
 	p.Sort()
 	return p, nil
 }
@@ -207,9 +208,7 @@ func (x *planner) remains(ctx context.Context) {
 
 // sharers finds other guests that refer to the guest's volumes.
 func (x *planner) sharers(ctx context.Context) {
-	if len(x.seen.NotSeen) > 0 {
-		x.gap("other guests that refer to its disks", "not seen, as their nodes are off: "+strings.Join(x.seen.NotSeen, "; "), false)
-	}
+	x.notSeen(x.seen.NotSeen, x.seen.Unread)
 	if x.unsettled != nil {
 		x.unread("other guests that refer to its disks", x.unsettled)
 		return
@@ -223,17 +222,38 @@ func (x *planner) sharers(ctx context.Context) {
 		x.unread("other guests that refer to its disks", err)
 		return
 	}
-	uses, away, err := m.Users(ctx, volumeuse.Query{Node: x.seen.Node, VolIDs: x.disks, Own: x.in.Target.Guest, OnlineOnly: true})
+	uses, skipped, err := m.Users(ctx, volumeuse.Query{Node: x.seen.Node, VolIDs: x.disks, Own: x.in.Target.Guest, SkipUnreadable: true})
 	if err != nil {
 		x.unread("other guests that refer to its disks", err)
 		return
 	}
-	if len(away) > 0 && !looked {
-		x.gap("other guests that refer to its disks", "not seen, as their nodes are off: "+strings.Join(volumeuse.OfflineTexts(away), "; "), false)
+	if !looked {
+		x.notSeen(skipped.Texts())
 	}
 	for i := range x.plan.TakesAway {
 		if item := &x.plan.TakesAway[i]; item.Kind == op.PlanVolume || item.Kind == op.PlanContent {
 			item.Users = volumeuse.UseTexts(slices.DeleteFunc(slices.Clone(uses), func(u volumeuse.Use) bool { return u.VolID != item.Name }))
 		}
 	}
+}
+
+func (x *planner) notSeen(all, unread []string) {
+	x.plan.Unknown = append(x.plan.Unknown, NotSeen(x.host, all, unread)...)
+}
+
+// NotSeen names the guests that couldn't be read, and may use the target's volumes. The lists are as in op.Observed.
+func NotSeen(h *inventory.Cluster, all, unread []string) []op.PlanGap {
+	var gaps []op.PlanGap
+	if off := slices.DeleteFunc(slices.Clone(all), func(text string) bool { return slices.Contains(unread, text) }); len(off) > 0 {
+		why := "not seen, as their nodes are off: " + strings.Join(off, "; ")
+		gaps = append(gaps, op.PlanGap{What: "other guests that refer to its disks", Why: api.ClipTo(why, api.MaxReason)})
+	}
+	why := "the host refuses to show the configuration, and a guest that uses one would lose it. writ doctor says which right is missing"
+	if h.Signer != nil && h.UserReader == nil {
+		why = "the role PVEAuditor can't show a container with environment variables; the service reads it if writ doctor finds no right missing"
+	}
+	for _, guests := range unread {
+		gaps = append(gaps, op.PlanGap{What: "whether its disks are used by " + guests, Why: why})
+	}
+	return gaps
 }

@@ -165,14 +165,12 @@ func TestPrivilegesForPlansAreEnough(t *testing.T) {
 	if err := planned(); err == nil || !strings.Contains(err.Error(), "Datastore.Allocate on /storage/on-vg1") {
 		t.Errorf("without: got error %v, want it to name the right", err)
 	}
-	plans := access.PlanNeeds(classes)
+	plans := access.PlanNeeds(r.Host.Mode(), classes)
 	if lacks, err := r.Host.Access.MissingPrivileges(t.Context(), plans); err != nil || len(lacks) != 1 || lacks[0].Must {
 		t.Errorf("what is missing: got %+v, %v, want one that nothing else needs", lacks, err)
 	}
-	for _, who := range []string{proxmoxtest.Token, "svc@pve"} {
-		r.Sim.AddRole("Plans", "Datastore.Allocate", "Datastore.Audit")
-		r.Sim.Grant("/storage", who, "Plans", true)
-	}
+	r.Sim.AddRole("Plans", "Datastore.Allocate", "Datastore.Audit")
+	r.Sim.Grant("/storage", proxmoxtest.ServiceUser, "Plans", true)
 	if lacks, err := r.Host.Access.MissingPrivileges(t.Context(), plans); err != nil || len(lacks) > 0 {
 		t.Errorf("what is missing once it is given: got %+v, %v, want nothing", lacks, err)
 	}

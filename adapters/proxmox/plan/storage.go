@@ -61,14 +61,14 @@ func lookInto(p op.Pool) string {
 
 func (x *planner) contentOf(ctx context.Context, storage string) {
 	what := "what is on storage " + storage
-	held, err := x.host.Rights(ctx, "/storage/"+storage)
+	held, err := x.host.ListerRights(ctx, "/storage/"+storage)
 	switch {
 	case err != nil:
 		x.lost(what, err)
 		return
 	case !held["Datastore.Allocate"]:
-		// The host silently leaves out what the token may not see.
-		x.gap(what, fmt.Sprintf("token %s does not see all of it, give it Datastore.Allocate on /storage/%s", x.host.TokenID, storage), true)
+		// The host silently leaves out what the reader may not see.
+		x.gap(what, "not all of it is listed: "+x.host.Grant(fmt.Sprintf("Datastore.Allocate on /storage/%s", storage)), true)
 	}
 	rows, err := x.host.ListVolumes(ctx, x.seen.Node, storage)
 	if err != nil {
@@ -156,6 +156,12 @@ func (x *planner) backups(ctx context.Context, vmid int, taken string) {
 		if !b.Shared {
 			addNote(&i, "on node "+b.Node)
 		}
-		x.found = append(x.found, &backup{PlanItem: i, node: b.Node})
+		listed := &backup{PlanItem: i, node: b.Node}
+		if b.NameOnly != "" {
+			storage, _, _ := strings.Cut(b.VolID, ":")
+			x.gap(what+" on storage "+storage, "only names and times are shown, not sizes, verification or content: "+b.NameOnly, false)
+			listed.read, listed.err = true, errHidden
+		}
+		x.found = append(x.found, listed)
 	}
 }

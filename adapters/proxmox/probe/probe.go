@@ -76,7 +76,7 @@ func (p *Probe) lacksStart(ctx context.Context) string {
 		return ""
 	}
 	// What can't be read proves nothing.
-	if rights, err := p.Host.Rights(ctx, "/"); err != nil || !rights["Sys.Syslog"] {
+	if !p.Host.SeesLog(ctx) {
 		return ""
 	}
 	tasks, err := p.tasks(ctx)

@@ -147,6 +147,7 @@ func (m method) complain(got Call, inPath map[string]string) string {
 
 // formats are the API's own formats of writ's parameters.
 var formats = map[string]*regexp.Regexp{
+	"prune-backups":       regexp.MustCompile(`^keep-(?:all=[01]|(?:last|hourly|daily|weekly|monthly|yearly)=[0-9]+)$`),
 	"pve-configid-list":   regexp.MustCompile(`^[a-z][a-z0-9_]*(?:,[a-z][a-z0-9_]*)*$`),
 	"pve-node":            regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?$`),
 	"pve-vmid":            regexp.MustCompile(`^[1-9][0-9]{2,8}$`),

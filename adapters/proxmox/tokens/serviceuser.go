@@ -36,25 +36,40 @@ type ServiceUser struct {
 	// UserConfig is the file's length when it was last read, or 0.
 	UserConfig atomic.Int64
 
-	mu   sync.Mutex
-	held *api.Credential // guarded by mu: the newest ticket; nil if there is none
-	got  time.Time       // guarded by mu: when it was requested
+	mu     sync.Mutex
+	held   *api.Credential          // guarded by mu: the newest ticket; nil if there is none
+	got    time.Time                // guarded by mu: when it was requested
+	logins map[string]chan struct{} // guarded by mu: a lock for each endpoint
 }
 
 // NewServiceUser makes a service user.
 func NewServiceUser(c *inventory.Cluster, user string, password api.Secret, role string, lease time.Duration) *ServiceUser {
-	return &ServiceUser{Cluster: c, User: user, password: password, Role: role, Lease: lease, writeLock: make(chan struct{}, 1)}
+	return &ServiceUser{
+		Cluster: c, User: user, password: password, Role: role, Lease: lease,
+		writeLock: make(chan struct{}, 1), logins: make(map[string]chan struct{}),
+	}
 }
 
 // Format implements fmt.Formatter, for every verb.
 func (*ServiceUser) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, api.Redacted) }
 
+// Name implements api.UserReader.
+func (s *ServiceUser) Name() string { return s.User }
+
 // Ticket returns the service user's ticket, which is valid at every node. It replaces an old one.
 func (s *ServiceUser) Ticket(ctx context.Context, at api.Endpoint) (*api.Credential, error) {
-	s.mu.Lock()
-	held, age := s.held, time.Since(s.got)
-	s.mu.Unlock()
-	if held != nil && age < ticketAge {
+	if held := s.fresh(); held != nil {
+		return held, nil
+	}
+	// Concurrent reads share one login. A node that hangs doesn't hold up logins at the others.
+	turn := s.loginLock(at)
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("log in as %s: %w", s.User, ctx.Err())
+	}
+	if held := s.fresh(); held != nil {
 		return held, nil
 	}
 	asked := time.Now()
@@ -66,6 +81,28 @@ func (s *ServiceUser) Ticket(ctx context.Context, at api.Endpoint) (*api.Credent
 	defer s.mu.Unlock()
 	s.held, s.got = c, asked
 	return c, nil
+}
+
+// HasTicket implements api.UserReader.
+func (s *ServiceUser) HasTicket() bool { return s.fresh() != nil }
+
+// fresh returns the ticket; nil if there is none, or if it is old.
+func (s *ServiceUser) fresh() *api.Credential {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.got) >= ticketAge {
+		return nil
+	}
+	return s.held
+}
+
+func (s *ServiceUser) loginLock(at api.Endpoint) chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.logins[at.URL.Host] == nil {
+		s.logins[at.URL.Host] = make(chan struct{}, 1)
+	}
+	return s.logins[at.URL.Host]
 }
 
 // forget drops a rejected ticket, unless there is a newer one.

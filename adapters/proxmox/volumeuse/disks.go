@@ -183,8 +183,7 @@ func (l *diskLook) compare(ctx context.Context, volid string, size int64) error 
 		wrong("node %s does not have it, but node %s does; move the guest's configuration back there, or the volume to node %s", l.node, others, l.node)
 		return nil
 	case here == nil:
-		l.seen.Missing = append(l.seen.Missing, volid)
-		return l.host.WouldListDisks(ctx, at.storage, at.owner, "whether "+volid+" is there")
+		return l.unlisted(ctx, at, volid)
 	}
 	now := sizeOf(here)
 	seen := op.ListedVolume{VolumeSeen: op.VolumeSeen{ID: volid, Size: now, Content: here.Content, VMID: at.owner}, Expected: size}
@@ -205,6 +204,19 @@ func (l *diskLook) compare(ctx context.Context, volid string, size int64) error 
 			l.node, now, size, tool, l.guest.VMID, l.node)
 	}
 	return nil
+}
+
+// unlisted records a volume that no node lists as missing, if the reader would have seen it.
+func (l *diskLook) unlisted(ctx context.Context, at diskPlace, volid string) error {
+	err := l.host.WouldListDisks(ctx, at.storage, at.owner, "whether "+volid+" is there")
+	if signer := l.host.Signer; signer.Excuses(err, "whether the guest's disks are on its node, as large as its configuration says") {
+		if v, claimed := signer.Claimed[volid]; !claimed || v != nil {
+			return nil
+		}
+		err = nil
+	}
+	l.seen.Missing = append(l.seen.Missing, volid)
+	return err
 }
 
 func sizeOf(v *inventory.Volume) int64 {

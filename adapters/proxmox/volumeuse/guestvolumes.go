@@ -30,6 +30,9 @@ func ObserveVolumes(ctx context.Context, h *inventory.Cluster, g op.Guest, seen 
 		return seen, err
 	}
 	for _, volid := range slices.Sorted(maps.Keys(doubts)) {
+		if h.Signer.Excuses(doubts[volid], "whose "+volid+" is") {
+			delete(doubts, volid)
+		}
 		if inventory.IsPrivilegeError(doubts[volid]) {
 			return seen, doubts[volid]
 		}
@@ -63,7 +66,7 @@ func ObserveVolumes(ctx context.Context, h *inventory.Cluster, g op.Guest, seen 
 			look = append(look, volid)
 		}
 	}
-	uses, away, err := m.Users(ctx, Query{Node: seen.Node, VolIDs: volids, Own: &g, OnlineOnly: true})
+	uses, skipped, err := m.Users(ctx, Query{Node: seen.Node, VolIDs: volids, Own: &g, SkipUnreadable: true})
 	if err != nil {
 		return seen, err
 	}
@@ -79,7 +82,8 @@ func ObserveVolumes(ctx context.Context, h *inventory.Cluster, g op.Guest, seen 
 		seen.Users = append(seen.Users, text)
 	}
 	slices.Sort(seen.Users)
-	seen.Users, seen.NotSeen = slices.Compact(seen.Users), OfflineTexts(away)
+	seen.Users = slices.Compact(seen.Users)
+	seen.NotSeen, seen.Unread = skipped.Texts()
 	if seen.Disks, err = m.Disks(ctx, seen.Node, g, look, config.ExpectedSizes()); err != nil {
 		return seen, err
 	}

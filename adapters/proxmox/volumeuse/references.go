@@ -3,6 +3,7 @@ package volumeuse
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
@@ -40,7 +41,7 @@ type Search struct {
 	others  bool     // also read guests of other nodes that are online
 	owners  []int    // also search the snapshots of these guests
 	raw     bool     // also search raw LXC options, which takes another read
-	present bool     // skip guests on offline nodes, and return them
+	present bool     // skip the guests that can't be read, and return them
 }
 
 func (s Search) needs(node string) bool { return s.Nodes == nil || slices.Contains(s.Nodes, node) }
@@ -50,6 +51,30 @@ func (s Search) needs(node string) bool { return s.Nodes == nil || slices.Contai
 func (s Search) isBusyOwner(g inventory.Placement) bool {
 	idle := g.Lock == "" || g.Lock == "suspended" || g.Lock == "mounted" // no task holds these locks
 	return !idle && slices.Contains(s.owners, g.Guest.VMID)
+}
+
+// Skipped are the guests that a search couldn't read.
+type Skipped struct {
+	Offline []inventory.Placement // their nodes are off
+	Refused []inventory.Placement // the host doesn't show their configurations
+}
+
+// Texts names all of the guests, and the refused ones alone.
+func (s Skipped) Texts() (all, refused []string) {
+	refused = OfflineTexts(s.Refused)
+	return append(OfflineTexts(s.Offline), refused...), refused
+}
+
+// isRefused reports whether the host has denied a read. Other errors may pass, so they fail a search, which is then repeated.
+func isRefused(err error) bool {
+	e := api.AsStatus(err)
+	return e != nil && e.Status == http.StatusForbidden
+}
+
+// UnreadableGuests reads all guests as a search does, and returns those that it skips.
+func UnreadableGuests(ctx context.Context, h *inventory.Cluster) (Skipped, error) {
+	_, skipped, err := Find(ctx, h, Search{Refers: func(Reference) bool { return false }, present: true})
+	return skipped, err
 }
 
 // GuestsReferring returns where guests refer to something, such as "qemu/105 scsi1".
@@ -69,18 +94,18 @@ func ReferenceTexts(found []Reference) []string {
 }
 
 // Find reads each guest of the cluster once. It fails unless the token sees all guests, because the host
-// doesn't check who uses a volume. Away are the guests that were skipped because their nodes are offline.
-func Find(ctx context.Context, h *inventory.Cluster, s Search) (found []Reference, away []inventory.Placement, err error) {
+// doesn't check who uses a volume.
+func Find(ctx context.Context, h *inventory.Cluster, s Search) (found []Reference, _ Skipped, err error) {
 	if err := h.SeesAllGuests(ctx); err != nil {
-		return nil, nil, err
+		return nil, Skipped{}, err
 	}
 	guests, err := h.AllGuests(ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, Skipped{}, err
 	}
 	l := &runningSearch{Search: s, host: h, began: api.ReadSince(ctx), off: make(map[string]bool)}
 	if err := l.ownersListed(ctx, guests, s.owners); err != nil {
-		return nil, nil, err
+		return nil, Skipped{}, err
 	}
 	for _, g := range guests {
 		if s.isBusyOwner(g) {
@@ -89,8 +114,9 @@ func Find(ctx context.Context, h *inventory.Cluster, s Search) (found []Referenc
 	}
 	state, err := h.State(ctx, h.Front)
 	if err != nil {
-		return nil, nil, err
+		return nil, Skipped{}, err
 	}
+	var away []inventory.Placement
 	guests = slices.DeleteFunc(guests, func(g inventory.Placement) bool {
 		off := !state.Online[g.Node]
 		// The guest that a volume is named for most likely uses it.
@@ -100,7 +126,7 @@ func Find(ctx context.Context, h *inventory.Cluster, s Search) (found []Referenc
 		return off || !s.others && !s.needs(g.Node)
 	})
 	if len(away) > 0 && !s.present {
-		return nil, nil, fmt.Errorf("whether a guest uses it can't be told: %s can't be read, as their nodes are off: turn them on", strings.Join(OfflineTexts(away), "; "))
+		return nil, Skipped{}, fmt.Errorf("whether a guest uses it can't be told: %s can't be read, as their nodes are off: turn them on", strings.Join(OfflineTexts(away), "; "))
 	}
 	l.away, l.found = away, found
 	h.LongestUnread(guests)
@@ -124,7 +150,7 @@ func Find(ctx context.Context, h *inventory.Cluster, s Search) (found []Referenc
 		}
 	}
 	readers.Wait()
-	return l.found, l.away, l.failed
+	return l.found, Skipped{l.away, l.refused}, l.failed
 }
 
 // A runningSearch is a search under way.
@@ -134,11 +160,12 @@ type runningSearch struct {
 	host  *inventory.Cluster
 	began time.Time // reads of other searches since then count
 
-	mu     sync.Mutex
-	found  []Reference           // guarded by mu
-	off    map[string]bool       // guarded by mu: nodes that went offline meanwhile
-	away   []inventory.Placement // guarded by mu
-	failed error                 // guarded by mu: the first error, which ends the search
+	mu      sync.Mutex
+	found   []Reference           // guarded by mu
+	off     map[string]bool       // guarded by mu: nodes that went offline meanwhile
+	away    []inventory.Placement // guarded by mu
+	refused []inventory.Placement // guarded by mu
+	failed  error                 // guarded by mu: the first error, which ends the search
 }
 
 func (l *runningSearch) read(ctx context.Context, g inventory.Placement) {
@@ -161,6 +188,9 @@ func (l *runningSearch) read(ctx context.Context, g inventory.Placement) {
 	switch {
 	case off:
 		l.off[g.Node], l.away = true, append(l.away, g)
+	case l.present && isRefused(err):
+		l.refused = append(l.refused, g)
+	case isRefused(err) && l.host.Signer.Excuses(err, "whether "+g.String()+" uses it"):
 	case err != nil && l.failed == nil:
 		l.failed = fmt.Errorf("whether %s guest %d uses it: %w", g.Guest.Type, g.Guest.VMID, err)
 	}

@@ -30,8 +30,18 @@ func (g *Storages) stray(ctx context.Context, node string, guest op.Guest, own [
 		case why != "":
 			return nil, fmt.Errorf("the host would stop half-way, as it looks for unreferenced disks everywhere and %s: disable the storage, or leave destroy_unreferenced_disks out", why)
 		}
-		if err := g.host.WouldListDisks(ctx, s.Name, guest.VMID, fmt.Sprintf("which disks of guest %d storage %s has", guest.VMID, s.Name)); err != nil {
-			return nil, err
+		what := fmt.Sprintf("which disks of guest %d storage %s has", guest.VMID, s.Name)
+		if err := g.host.WouldListDisks(ctx, s.Name, guest.VMID, what); err != nil {
+			signer := g.host.Signer
+			if signer == nil || signer.Claimed == nil || !signer.Excuses(err, what) {
+				return nil, err
+			}
+			for volid := range signer.Claimed {
+				if strings.HasPrefix(volid, s.Name+":") && !slices.Contains(own, volid) {
+					found = append(found, volid)
+				}
+			}
+			continue
 		}
 		rows, err := g.host.VolumesOf(ctx, node, s.Name, guest.VMID)
 		if err != nil {

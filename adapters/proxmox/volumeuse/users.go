@@ -49,21 +49,22 @@ func UseTexts(uses []Use) []string {
 
 // A Query asks who uses volumes that a node is about to remove.
 type Query struct {
-	Node       string
-	VolIDs     []string
-	Own        *op.Guest // a guest to ignore
-	Owners     []int     // also search the snapshots of these guests
-	OnlineOnly bool      // skip guests on offline nodes, and return them
+	Node   string
+	VolIDs []string
+	Own    *op.Guest // a guest to ignore
+	Owners []int     // also search the snapshots of these guests
+	// SkipUnreadable skips and returns the guests that are on offline nodes, or that the host doesn't show.
+	SkipUnreadable bool
 }
 
 // Users finds the guests that refer to volumes, by any storage's name or by path. If each node has its own
 // storage of that name, only guests of the same node count.
-func (g *Storages) Users(ctx context.Context, q Query) ([]Use, []inventory.Placement, error) {
+func (g *Storages) Users(ctx context.Context, q Query) ([]Use, Skipped, error) {
 	if len(q.VolIDs) == 0 {
-		return nil, nil, nil
+		return nil, Skipped{}, nil
 	}
 	s := Search{
-		Nodes: []string{q.Node}, owners: q.Owners, present: q.OnlineOnly,
+		Nodes: []string{q.Node}, owners: q.Owners, present: q.SkipUnreadable,
 		others: len(q.Owners) > 0, // a guest may have moved to another node without the volume
 	}
 	paths := make(map[string]string)
@@ -76,7 +77,7 @@ func (g *Storages) Users(ctx context.Context, q Query) ([]Use, []inventory.Place
 		}
 		spread, err := g.seenElsewhere(ctx, q.Node, storage)
 		if err != nil {
-			return nil, nil, err
+			return nil, Skipped{}, err
 		}
 		if spread {
 			s.Nodes = nil
@@ -102,9 +103,9 @@ func (g *Storages) Users(ctx context.Context, q Query) ([]Use, []inventory.Place
 		_, name, _ := strings.Cut(r.Value, ":")
 		return byName[withoutBase(name)] != nil || byName[baseOf(name)] != nil
 	}
-	found, away, err := Find(ctx, g.host, s)
+	found, skipped, err := Find(ctx, g.host, s)
 	if err != nil {
-		return nil, nil, err
+		return nil, Skipped{}, err
 	}
 	var uses []Use
 	for _, r := range found {
@@ -133,7 +134,7 @@ func (g *Storages) Users(ctx context.Context, q Query) ([]Use, []inventory.Place
 			}
 		}
 	}
-	return uses, away, nil
+	return uses, skipped, nil
 }
 
 // seenElsewhere reports whether guests of other nodes can use what a storage holds on a node, because the

@@ -22,7 +22,7 @@ func guestConfig(kind guestcfg.Kind) func(*call) {
 			return
 		}
 		if name := c.Params["snapshot"]; name != "" {
-			if sn := c.theSnapshot(kind, name); sn != nil {
+			if sn := c.theSnapshot(kind, name); sn != nil && c.mayRead(kind, sn.Values) {
 				m := guestcfg.JSONValues(kind, sn.Keys())
 				m["digest"] = g.Conf.Digest()
 				c.OK(m)
@@ -30,13 +30,30 @@ func guestConfig(kind guestcfg.Kind) func(*call) {
 			return
 		}
 		if c.On("current") || len(g.Conf.Pending) == 0 {
-			c.OK(g.show())
+			if c.mayRead(kind, g.Conf.Values) {
+				c.OK(g.show())
+			}
 			return
 		}
-		next := guestcfg.JSONValues(kind, g.Conf.Next())
-		next["digest"] = g.Conf.Digest()
-		c.OK(next)
+		if c.mayRead(kind, g.Conf.Next()) {
+			next := guestcfg.JSONValues(kind, g.Conf.Next())
+			next["digest"] = g.Conf.Digest()
+			c.OK(next)
+		}
 	}
+}
+
+// mayRead answers with an error if a container has environment variables that the caller may not change.
+// (pve-container: PVE::LXC#delete_read_restricted_options)
+func (c *call) mayRead(kind guestcfg.Kind, sections ...map[string]string) bool {
+	if kind != guestcfg.LXC || !slices.ContainsFunc(sections, func(values map[string]string) bool { return values["env"] != "" }) {
+		return true
+	}
+	text := c.Rights().All("/vms/"+strconv.Itoa(c.VMID()), "VM.Config.Options")
+	if text != "" {
+		c.Forbid(text)
+	}
+	return text == ""
 }
 
 // setConfig is PUT config. It works without a task, and checks the digest if there is one.

@@ -51,7 +51,7 @@ var qemuKeys = map[string]schema.Param{
 
 var lxcKeys = map[string]schema.Param{
 	"arch": schema.String, "cmode": schema.String, "console": schema.Boolean, "cores": schema.Positive, "cpulimit": schema.String, "cpuunits": schema.Natural,
-	"debug": schema.Boolean, "description": {Kind: "string", MaxLen: 8192}, "features": schema.String, "hookscript": schema.String, "hostname": schema.String,
+	"debug": schema.Boolean, "description": {Kind: "string", MaxLen: 8192}, "env": schema.String, "features": schema.String, "hookscript": schema.String, "hostname": schema.String,
 	"lock":   schema.Enum("backup", "create", "destroyed", "disk", "fstrim", "migrate", "mounted", "rollback", "snapshot", "snapshot-delete"),
 	"memory": {Kind: "integer", Min: new(16)}, "nameserver": schema.String, "onboot": schema.Boolean, "ostype": schema.String, "protection": schema.Boolean,
 	"rootfs": schema.String, "searchdomain": schema.String, "startup": schema.String, "swap": schema.Natural, "tags": schema.StringList, "template": schema.Boolean, "timezone": schema.String,

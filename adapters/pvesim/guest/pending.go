@@ -69,7 +69,7 @@ func (s *Guests) applyPendingIn(t *task.Task, g *Guest) {
 func guestPending(kind guestcfg.Kind) func(*call) {
 	return func(c *call) {
 		g := c.theGuest(kind)
-		if g == nil {
+		if g == nil || !c.mayRead(kind, g.Conf.Values, g.Conf.Next()) {
 			return
 		}
 		byKey := map[string]map[string]any{}

@@ -11,10 +11,21 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
-// PruneBackups removes all but the newest backups of a guest, or of each guest if vmid is 0, and returns their ids. Of the
-// retention options it only knows keep-last. Without it, all backups stay.
-// (pve-storage: PVE::Storage::Plugin#prune_backups)
+// PruneBackups removes all but the newest backups of a guest, or of each guest if vmid is 0, and returns their ids.
 func (s *Storages) PruneBackups(t *task.Task, store, keep string, vmid int) (removed []string) {
+	st := s.Stores[store]
+	for _, v := range outdated(st.VolumesOn(t.Node, vmid), keep) {
+		v.Drop()
+		removed = append(removed, st.VolID(v))
+		s.tasks.Record(t, effect.Effect{Kind: effect.BackupDeleted, VMID: v.VMID, Volume: st.VolID(v)})
+	}
+	return removed
+}
+
+// outdated returns the backups among some volumes that a pruning removes. Of the retention options it only knows keep-last.
+// Without it, all backups stay.
+// (pve-storage: PVE::Storage::Plugin#prune_backups)
+func outdated(volumes []*Volume, keep string) []*Volume {
 	last := 0
 	for _, option := range notation.List(keep) {
 		if n, ok := strings.CutPrefix(option, "keep-last="); ok {
@@ -24,18 +35,52 @@ func (s *Storages) PruneBackups(t *task.Task, store, keep string, vmid int) (rem
 	if last == 0 {
 		return nil
 	}
-	st := s.Stores[store]
-	backups := slices.DeleteFunc(st.VolumesOn(t.Node, vmid), func(v *Volume) bool { return v.Content != "backup" || v.Protected })
+	backups := slices.DeleteFunc(slices.Clone(volumes), func(v *Volume) bool { return v.Content != "backup" || v.Protected })
 	slices.SortFunc(backups, func(a, b *Volume) int { return cmp.Compare(b.CTime, a.CTime) })
 	seen := map[int]int{}
+	var old []*Volume
 	for _, v := range backups {
 		if seen[v.VMID]++; seen[v.VMID] > last {
-			v.Drop()
-			removed = append(removed, st.VolID(v))
-			s.tasks.Record(t, effect.Effect{Kind: effect.BackupDeleted, VMID: v.VMID, Volume: st.VolID(v)})
+			old = append(old, v)
 		}
 	}
-	return removed
+	return old
+}
+
+// previewPruning is GET prunebackups. Unlike the list of a storage's content, it shows every backup to the caller.
+func previewPruning(c *call) {
+	id := c.Params["storage"]
+	st := c.s.Stores[id]
+	text := c.s.Usable(id, c.Node)
+	switch {
+	case st != nil && !slices.Contains(st.Content, "backup"):
+		text = "storage '" + id + "' does not support backups"
+	case st != nil && !c.Has("prune-backups"):
+		text = "no prune-backups options configured for storage '" + id + "'"
+	}
+	if text != "" {
+		c.Fail(text)
+		return
+	}
+	volumes := st.VolumesOn(c.Node, c.VMID())
+	old, rows := outdated(volumes, c.Params["prune-backups"]), []map[string]any{}
+	for _, v := range volumes {
+		if v.Content != "backup" || c.Has("type") && c.Params["type"] != subtype(v.VolID) {
+			continue
+		}
+		row := map[string]any{"volid": st.VolID(v), "ctime": v.CTime, "type": subtype(v.VolID), "vmid": v.VMID, "mark": "keep"}
+		if v.VMID == 0 {
+			row["type"], row["mark"] = "unknown", "renamed"
+			delete(row, "vmid")
+		}
+		if v.Protected {
+			row["mark"] = "protected"
+		} else if slices.Contains(old, v) {
+			row["mark"] = "remove"
+		}
+		rows = append(rows, row)
+	}
+	c.OK(rows)
 }
 
 // pruneBackups is DELETE prunebackups.

@@ -73,6 +73,9 @@ func (s *Storages) storageMethods() []api.Method {
 		api.Del(one+"/content/{volume...}", api.Method{Protected: true, Handle: s.with(deleteVolume), Params: map[string]schema.Param{
 			"delay": {Kind: "integer", Min: new(1), Max: new(30)},
 		}}),
+		api.Get(one+"/prunebackups", api.Method{Protected: true, Perm: seen, Handle: s.with(previewPruning), Params: map[string]schema.Param{
+			"prune-backups": schema.String, "vmid": vmid, "type": schema.Enum("qemu", "lxc"),
+		}}),
 		api.Del(one+"/prunebackups", api.Method{Protected: true, Params: map[string]schema.Param{"prune-backups": schema.String, "vmid": vmid}, Handle: s.with(pruneBackups)}),
 	}
 }

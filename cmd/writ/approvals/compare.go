@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/precondition"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // compareWithHost reads the host directly, and returns an error if it differs from the request.
@@ -23,6 +24,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 		return err
 	}
 	defer host.Close()
+	host.Signer.Claimed = v.volumes()
 	w := console.SafeWriter{W: a.Err}
 	in := v.order.Intent()
 	if g := in.Target.Guest; g != nil {
@@ -78,8 +80,32 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 	case v.said.GuestInBin:
 		passing = request.KeepFirst(passing, in.Target)
 	}
+	order.PlanList(w, "Backups that remain:", slices.DeleteFunc(plan.Remains, func(i op.PlanItem) bool { return i.Kind != op.PlanBackup }), "")
+	order.PlanGaps(w, plan.Unknown)
 	order.PlanTexts(w, "Would keep it from running now:", passing)
 	return nil
+}
+
+// volumes returns what the request says about volumes; nil for those that it lists as missing.
+func (v *review) volumes() map[string]*op.VolumeSeen {
+	all := make(map[string]*op.VolumeSeen)
+	for _, i := range v.lost.TakesAway {
+		if i.Kind != op.PlanVolume && i.Kind != op.PlanContent {
+			continue
+		}
+		if all[i.Name] = nil; i.Size != nil {
+			all[i.Name] = &op.VolumeSeen{Size: *i.Size}
+		}
+	}
+	for volid, x := range map[string]*signedop.VolumeExpect{v.order.Target.Volume: v.order.Expect.Volume, v.order.Params.Archive: v.order.Expect.Archive} {
+		if x == nil {
+			continue
+		}
+		if all[volid] = (&op.VolumeSeen{Size: x.Size}); x.CTime != nil {
+			all[volid].CTime = *x.CTime
+		}
+	}
+	return all
 }
 
 // unseen adds how to approve without reading the host.

@@ -96,11 +96,7 @@ func (v *review) print(w io.Writer, now time.Time) {
 	order.PlanTexts(w, "About what is taken away:", notes)
 	order.PlanList(w, "Stopped:", p.Stops, "")
 	order.PlanList(w, "Remains:", p.Remains, "")
-	var unknown []string
-	for _, g := range p.Unknown {
-		unknown = append(unknown, g.What+": "+g.Why)
-	}
-	order.PlanTexts(w, "Could not be read:", unknown)
+	order.PlanGaps(w, p.Unknown)
 	order.PlanBackups(w, p)
 }
 

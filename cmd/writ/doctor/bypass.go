@@ -100,6 +100,9 @@ func bypassText(w console.SafeWriter, p palette, b access.Bypass) {
 	if len(b.Own) == 0 {
 		fmt.Fprint(w, "  nothing of it was found\n\n")
 	}
+	if len(b.Spare) > 0 {
+		fmt.Fprintf(w, "These rights of writ's API token can go: %s.\nThe service user can read in its place. writ doctor prints the commands.\n\n", strings.Join(b.Spare, ", "))
+	}
 	if len(b.Attempts) > 0 {
 		fmt.Fprint(w, "Valid tokens of attempts:\n\n")
 	}

@@ -155,9 +155,9 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 
 const doctorLong = `Checks everything that a service needs, changes nothing, and reports each finding with what to
 do: the host's API, version and certificates; quorum, clocks and task history of the nodes; the
-service user with its roles and tokens; missing and unnecessary privileges; the policy and keys
-that expire soon; the ledger and its disk. At the end it prints the pveum commands that grant
-exactly the privileges that the policy needs.
+service user with its roles and tokens; missing and unnecessary privileges; whether guests, disks
+and backups can really be read; the policy and keys that expire soon; the ledger and its disk. At
+the end it prints the pveum commands that grant exactly the privileges that the policy needs.
 
 With --bypass it lists who can destroy guests without a writ: every user, group member and API
 token of the cluster, with path, role and the commands that remove the right. Disabled and

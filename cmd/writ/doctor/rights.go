@@ -50,6 +50,7 @@ func (dr *doctor) checkRights(ctx context.Context) {
 	}
 	if login {
 		dr.checkPrivileges(ctx, have)
+		dr.checkReads(ctx)
 	}
 	dr.addCommands(have)
 }
@@ -152,7 +153,12 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 		return
 	}
 	short := make(map[op.Class]bool) // classes that can't run
+	var toMove []string
 	for _, l := range lacks {
+		if l.WithToken {
+			toMove = append(toMove, l.Privilege+" on "+l.Object)
+			continue
+		}
 		state := Warn
 		if l.Must {
 			state = Fail
@@ -163,7 +169,11 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 		dr.diagnosis.add(state, "privileges", "run the commands below", "%s on %s for %s: %s (to %s; for %s)",
 			l.Privilege, l.Object, dr.credential(l.Launch), l.Has, l.Why, forClasses(l.Classes))
 	}
-	plans := access.PlanNeeds(dr.classes)
+	if len(toMove) > 0 {
+		dr.diagnosis.add(Warn, "privileges", "run the commands below: the token then only needs audit rights",
+			"%s still makes the reads that %s should make, for which that user lacks\n%s", dr.credential(false), dr.credential(true), strings.Join(toMove, "\n"))
+	}
+	plans := access.PlanNeeds(dr.host.Mode(), dr.classes)
 	dr.checkPlans(ctx, plans)
 	if have != nil {
 		for _, e := range dr.host.Access.Exceptions(have, needs) {
@@ -189,7 +199,7 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 }
 
 // checkPlans reports what plans can't show. It is no failure, because the missing rights would also
-// let the token delete.
+// allow deleting.
 func (dr *doctor) checkPlans(ctx context.Context, plans []access.Need) {
 	lacks, err := dr.host.Access.MissingPrivileges(ctx, plans)
 	if err != nil {
@@ -198,10 +208,12 @@ func (dr *doctor) checkPlans(ctx context.Context, plans []access.Need) {
 	}
 	var without []string
 	for _, l := range lacks {
-		without = append(without, fmt.Sprintf("%s: %s on %s for %s (to %s)", forClasses(l.Classes), l.Privilege, l.Object, dr.credential(false), l.Why))
+		if !l.WithToken {
+			without = append(without, fmt.Sprintf("%s: %s on %s for %s (to %s)", forClasses(l.Classes), l.Privilege, l.Object, dr.credential(l.Launch), l.Why))
+		}
 	}
 	if len(without) > 0 {
-		dr.diagnosis.ok("plans", "plans (writ plan, writ sign --plan, requests) would also take\n%s\nOnly grant it if you need complete plans: it also lets the token delete", strings.Join(without, "\n"))
+		dr.diagnosis.ok("plans", "plans (writ plan, writ sign --plan, requests) would also take\n%s\nOnly grant it if you need complete plans: it also allows deleting", strings.Join(without, "\n"))
 	}
 }
 

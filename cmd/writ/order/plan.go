@@ -18,11 +18,7 @@ func ShowPlan(w io.Writer, p op.Plan) {
 	PlanList(w, "Stopped:", p.Stops, "")
 	PlanList(w, "Remains:", p.Remains, "")
 	PlanTexts(w, "Keeps it from running:", p.Obstacles)
-	var unknown []string
-	for _, g := range p.Unknown {
-		unknown = append(unknown, g.What+": "+g.Why)
-	}
-	PlanTexts(w, "Could not be read:", unknown)
+	PlanGaps(w, p.Unknown)
 	PlanBackups(w, p)
 	digest, err := p.Digest()
 	if err != nil {
@@ -76,6 +72,15 @@ func PlanTexts(w io.Writer, title string, texts []string) {
 	for _, text := range texts {
 		fmt.Fprintf(w, "    - %s\n", text)
 	}
+}
+
+// PlanGaps prints what couldn't be read, if anything.
+func PlanGaps(w io.Writer, gaps []op.PlanGap) {
+	var texts []string
+	for _, g := range gaps {
+		texts = append(texts, g.What+": "+g.Why)
+	}
+	PlanTexts(w, "Could not be read:", texts)
 }
 
 // PlanBackups warns if no backup of a lost guest was found, or if it can't be known.

@@ -72,22 +72,25 @@ func (f Flags) Check(cmd *cobra.Command) error {
 
 // Open returns a host for reading. It doesn't connect yet.
 func (f Flags) Open() (*proxmox.Host, error) {
-	return f.openAs(func(c *config.Config) (*proxmox.Host, error) { return OpenReader(c) })
+	return f.open(true)
 }
 
 // OpenToWrite returns a host for changing the configuration of guests, as the service user if there
 // is one.
 func (f Flags) OpenToWrite() (*proxmox.Host, error) {
-	return f.openAs(func(c *config.Config) (*proxmox.Host, error) { return Open(c, nil) })
+	return f.open(false)
 }
 
-func (f Flags) openAs(open func(*config.Config) (*proxmox.Host, error)) (*proxmox.Host, error) {
+func (f Flags) open(forSigner bool) (*proxmox.Host, error) {
 	if f.Config != "" {
 		c, err := config.Load(f.Config, os.Environ())
 		if err != nil {
 			return nil, err
 		}
-		return open(c)
+		if forSigner {
+			return OpenReader(c)
+		}
+		return Open(c, nil)
 	}
 	secret, err := files.ReadToken(f.tokenSecretFile)
 	if err != nil {
@@ -98,7 +101,7 @@ func (f Flags) openAs(open func(*config.Config) (*proxmox.Host, error)) (*proxmo
 		return nil, fmt.Errorf("--ca-file: %w", err)
 	}
 	host, err := proxmox.New(proxmox.Config{
-		BaseURL: f.url, TokenID: f.tokenID, Secret: api.Secret(secret), CAPEM: authorities, Fingerprints: f.fingerprints,
+		BaseURL: f.url, TokenID: f.tokenID, Secret: api.Secret(secret), CAPEM: authorities, Fingerprints: f.fingerprints, ForSigner: forSigner,
 	}, nil)
 	return host, renamed(err, map[string]string{
 		"BaseURL": "--" + f.urlFlag, "TokenID": "--token-id", "Secret": "--token-secret-file", "CAPEM": "--ca-file", "Fingerprints": "--fingerprint",

@@ -55,12 +55,23 @@ func OpenObserved(c *config.Config, log *slog.Logger, observe api.Observer) (*pr
 	return New(conf, log)
 }
 
-// OpenReader returns the configured host with only the API token, for reading.
+// OpenReader returns the configured host for a signer: it can't change anything. It uses the service
+// user only if this user can read its password.
 func OpenReader(c *config.Config) (*proxmox.Host, error) {
-	reader := *c
-	p := &reader.Host.Proxmox
-	p.User, p.Password, p.PasswordFile = "", "", ""
-	return Open(&reader, nil)
+	conf, bad := Settings(c)
+	conf.ForSigner = true
+	var all []error
+	for _, b := range bad {
+		if b.Key == PasswordFileKey {
+			conf.ServiceUser, conf.ServicePassword = "", ""
+		} else {
+			all = append(all, b)
+		}
+	}
+	if len(all) > 0 {
+		return nil, errors.Join(all...)
+	}
+	return New(conf, nil)
 }
 
 // Settings returns the configuration of the host client. Secrets that can't be read are replaced

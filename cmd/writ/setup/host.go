@@ -244,7 +244,7 @@ func writeSecret(path, secret string) error {
 	return files.Replace(path, []byte(secret+"\n"))
 }
 
-// lostToken returns the step that removes the service's reading token if its secret is lost, and
+// lostToken returns the step that removes the service's API token if its secret is lost, and
 // removes the token from have. The service user must stay, because its tokens are the host's memory
 // of attempts.
 func lostToken(p config.Proxmox, have *access.Access) ([]access.Step, error) {

@@ -7,7 +7,10 @@ import (
 	"os"
 	"strings"
 
+	"github.com/writ-pve/writ/adapters/proxmox/plan"
 	"github.com/writ-pve/writ/cmd/writ/config"
+	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/cmd/writ/policyfile"
 	"github.com/writ-pve/writ/cmd/writ/pvehost"
 	"github.com/writ-pve/writ/domain/engine/host"
@@ -69,6 +72,7 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 		seen.Plan = d.Expect.Plan
 	} else {
 		a.showBackups(ctx, pve, d.Intent())
+		order.PlanGaps(console.SafeWriter{W: a.Err}, append(pve.Signer.Hidden(), plan.NotSeen(pve.Cluster, seen.NotSeen, seen.Unread)...))
 	}
 	return precondition.Unmet(d.Intent(), *d, seen), err
 }

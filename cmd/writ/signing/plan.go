@@ -26,8 +26,8 @@ nothing.
 The digest at the end covers what would be destroyed. A writ that contains it (writ sign --plan
 or --expect-plan) only runs if exactly the same would be destroyed.
 
-The token only needs the role PVEAuditor; to see backups also VM.Backup on the guest and
-Datastore.AllocateSpace on their storage. The plan lists what it can't read.`
+The token only needs the role PVEAuditor. That shows the names and times of backups, but not their
+sizes or content, nor the disks on a storage. The plan lists what it can't read.`
 
 func newPlanCmd(a *app) *cobra.Command {
 	var what order.Flags
@@ -97,7 +97,7 @@ func (a *app) expectPlan(ctx context.Context, host *proxmox.Host, d *signedop.Do
 	order.ShowPlan(console.SafeWriter{W: a.Err}, shown)
 	digest, err := p.Digest()
 	if err != nil {
-		return fmt.Errorf("--plan: %w. Give the token what it lacks, or sign without --plan", err)
+		return fmt.Errorf("--plan: %w. Sign without --plan, or let the service read it (writ request)", err)
 	}
 	d.Expect.Plan = digest.String()
 	return nil

@@ -224,10 +224,10 @@ func AddServiceUser(sim *pvesim.Sim) string {
 			onStorages = append(onStorages, privilege)
 		}
 	}
-	sim.AddRole("WritService", append(onGuests, "VM.Config.Options")...)
-	sim.AddRole("WritServiceStorage", onStorages...)
+	sim.AddRole("WritService", append(onGuests, "VM.Config.Options", "VM.Audit", "VM.Config.Disk")...)
+	sim.AddRole("WritServiceStorage", append(onStorages, "Datastore.Audit")...)
 	// Without a suitable privilege, delegating a right needs Permissions.Modify.
-	sim.AddRole("WritServicePools", "Sys.Modify", "Permissions.Modify")
+	sim.AddRole("WritServicePools", "Sys.Modify", "Sys.Syslog", "Permissions.Modify")
 	sim.AddRole("WritServiceDevices", "SDN.Use", "Mapping.Use", "Permissions.Modify")
 	sim.AddUser(ServiceUser, password)
 	sim.Grant("/vms", ServiceUser, "WritService", true)

@@ -20,7 +20,16 @@ func Unmet(in op.Intent, doc signedop.Document, seen op.Observed) []string {
 		kept = keptInBin(doc, seen)
 		seen.Protection = false // which writ itself lifts, right before the launch
 	}
-	return slices.Concat(kept, unmet(in, doc.Expect, seen), disksLost(doc.Expect, seen))
+	return slices.Concat(kept, unmet(in, doc.Expect, seen), disksLost(doc.Expect, seen), needsPeople(doc, seen))
+}
+
+// needsPeople reports guests that can't be read and may use the target's disks. People can accept that, but a standing order
+// can't.
+func needsPeople(doc signedop.Document, seen op.Observed) []string {
+	if doc.StandingOrder == "" || len(seen.Unread) == 0 {
+		return nil
+	}
+	return []string{op.Obstacle("users", "%s can't be read, and may use its disks; run writ doctor, or let people approve this", list(seen.Unread))}
 }
 
 // keptInBin returns why a guest is no longer in the recycle bin under this request. People who want to use a guest have to

@@ -94,3 +94,22 @@ func TestObstaclesNameFieldsForDecisions(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyPeopleAcceptUnreadableGuests(t *testing.T) {
+	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 107}}}
+	seen := op.Observed{
+		Found: true, Node: "pve1", Type: op.QEMU, VMID: 107, Status: "stopped", NodeOnline: true, Quorate: true,
+		NotSeen: []string{"lxc/471 on node pve1"},
+	}
+	signed, standing := signedop.Document{}, signedop.Document{StandingOrder: "6f1c9a0e5d7b4c2f8a3e1d0c9b8a7f6e"}
+	if why := precondition.Unmet(in, standing, seen); len(why) > 0 {
+		t.Errorf("standing order, node off: got %q, want nothing", why)
+	}
+	seen.Unread = seen.NotSeen
+	if why := precondition.Unmet(in, signed, seen); len(why) > 0 {
+		t.Errorf("signed by people: got %q, want nothing", why)
+	}
+	if why := precondition.Unmet(in, standing, seen); len(why) != 1 || !strings.Contains(why[0], "lxc/471") {
+		t.Errorf("standing order: got %q, want it to name the container", why)
+	}
+}

@@ -1,0 +1,199 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Proxmox VE shows disks, backups and some containers only to accounts that may also change or delete them. The API token
+// has only audit rights, so the service user makes those reads. Earlier versions granted the rights for disks and
+// backups to the token, which then still lists them.
+
+// A reader is the API token or the service user. It can only send GET.
+type reader struct {
+	h    *Cluster
+	user api.UserReader // nil for the token
+}
+
+func (h *Cluster) token() reader       { return reader{h: h} }
+func (h *Cluster) serviceUser() reader { return reader{h, h.UserReader} }
+
+func (r reader) String() string {
+	if r.user == nil {
+		return "token " + r.h.TokenID
+	}
+	return "user " + r.user.Name()
+}
+
+func (r reader) get(ctx context.Context, at api.Endpoint, path string) (api.Reply, error) {
+	if r.user == nil {
+		return r.h.Get(ctx, at, path)
+	}
+	return api.GetAsUser(ctx, r.user, at, path)
+}
+
+func (r reader) read(ctx context.Context, at api.Endpoint, path string, into any) error {
+	reply, err := r.get(ctx, at, path)
+	if err != nil {
+		return err
+	}
+	if err := reply.Decode(into); err != nil {
+		return fmt.Errorf("GET %s: %w", path, err)
+	}
+	return nil
+}
+
+// rights returns the reader's own privileges on one object.
+func (r reader) rights(ctx context.Context, object string) (map[string]bool, error) {
+	var byPath map[string]map[string]api.Flag
+	if err := r.read(ctx, r.h.Front, "/access/permissions?path="+url.QueryEscape(object), &byPath); err != nil {
+		return nil, err
+	}
+	held := make(map[string]bool)
+	for name := range byPath[object] {
+		held[name] = true
+	}
+	return held, nil
+}
+
+// sight is a set of what storages list for a reader (pve-storage Storage.pm#check_volume_access).
+type sight uint8
+
+const (
+	ofTemplates sight = 1 << iota // and of ISO images
+	ofDisks
+	ofBackups
+	ofTheRest
+)
+
+// sight returns what all storages list for the reader. It is empty without Datastore.Audit, which earlier versions never
+// granted to the service user.
+func (r reader) sight(ctx context.Context) (sight, error) {
+	onStorages, err := r.rights(ctx, "/storage")
+	switch {
+	case err != nil || !onStorages["Datastore.Audit"]:
+		return 0, err
+	case onStorages["Datastore.Allocate"]:
+		return ofTemplates | ofDisks | ofBackups | ofTheRest, nil
+	}
+	onGuests, err := r.rights(ctx, "/vms")
+	s := ofTemplates
+	if onGuests["VM.Config.Disk"] {
+		s |= ofDisks
+	}
+	if onGuests["VM.Backup"] && onStorages["Datastore.AllocateSpace"] {
+		s |= ofBackups
+	}
+	return s, err
+}
+
+// lister returns the reader of storages: the service user as soon as it sees all that the token sees.
+//
+// A volume counts as missing if a list lacks it and the reader may see it, so list and check must have the same reader.
+// Therefore only the choice of the service user is remembered, and for good. A remembered token could have lost its rights
+// since, and its empty list would then be judged by the user's rights.
+func (h *Cluster) lister(ctx context.Context) (reader, error) {
+	switch {
+	case h.UserReader == nil:
+		return h.token(), nil
+	case h.userLists.Load():
+		return h.serviceUser(), nil
+	}
+	if !h.UserReader.HasTicket() { // a token that lists disks doesn't depend on a login
+		if tokens, err := h.token().sight(ctx); err != nil || tokens&ofDisks != 0 {
+			return h.token(), err
+		}
+	}
+	users, err := h.serviceUser().sight(ctx)
+	if err != nil || users == 0 {
+		return h.token(), err
+	}
+	if tokens, err := h.token().sight(ctx); err != nil || tokens&^users != 0 {
+		return h.token(), err
+	}
+	h.userLists.Store(true)
+	return h.serviceUser(), nil
+}
+
+// readStorage decodes a path about what is on a node's storage.
+func (h *Cluster) readStorage(ctx context.Context, node, path string, into any) error {
+	r, err := h.lister(ctx)
+	if err != nil {
+		return err
+	}
+	return r.read(ctx, h.At(node), path, into)
+}
+
+// ListerRights returns the privileges on an object of the account that lists storages.
+func (h *Cluster) ListerRights(ctx context.Context, object string) (map[string]bool, error) {
+	r, err := h.lister(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.rights(ctx, object)
+}
+
+// Lister names the account that has listed storages, such as "token writ@pve!look".
+func (h *Cluster) Lister() string {
+	if h.userLists.Load() {
+		return h.serviceUser().String()
+	}
+	return h.token().String()
+}
+
+// Grant says what to do about privileges that are missing for listing a storage. Signers aren't told to get them.
+func (h *Cluster) Grant(privileges string) string {
+	if h.Signer != nil {
+		return fmt.Sprintf("that takes %s, which also allow deleting; the service can read it for you (writ request)", privileges)
+	}
+	return fmt.Sprintf("give %s %s", h.Lister(), privileges)
+}
+
+// getConfig reads a path with a guest's configuration. The host refuses that of a container with environment variables unless
+// the caller has VM.Config.Options as well as VM.Audit (pve-container LXC.pm#delete_read_restricted_options).
+func (h *Cluster) getConfig(ctx context.Context, node string, g op.Guest, path string) (api.Reply, error) {
+	reply, err := h.Get(ctx, h.At(node), path)
+	if e := api.AsStatus(err); e == nil || e.Status != http.StatusForbidden || !strings.Contains(e.Text(), "VM.Config.Options") {
+		return reply, err
+	}
+	r := h.token()
+	if h.UserReader != nil {
+		r = h.serviceUser()
+		reply, err = r.get(ctx, h.At(node), path)
+	}
+	switch {
+	case !IsPrivilegeError(err):
+		return reply, err
+	case h.Signer != nil:
+		return reply, fmt.Errorf("%w: the role PVEAuditor can't show a container with environment variables", err)
+	}
+	return reply, fmt.Errorf("%w: the container has environment variables, give %s VM.Audit and VM.Config.Options on /vms/%d", err, r, g.VMID)
+}
+
+// logReader returns the reader of the cluster's log: the service user, unless the token may see all of it.
+func (h *Cluster) logReader(ctx context.Context) (reader, error) {
+	if h.UserReader == nil {
+		return h.token(), nil
+	}
+	held, err := h.Rights(ctx, "/")
+	if held["Sys.Syslog"] {
+		return h.token(), nil
+	}
+	return h.serviceUser(), err
+}
+
+// SeesLog reports whether Log certainly returns the lines of all users.
+func (h *Cluster) SeesLog(ctx context.Context) bool {
+	r, err := h.logReader(ctx)
+	if err != nil {
+		return false
+	}
+	held, _ := r.rights(ctx, "/") // empty after an error
+	return held["Sys.Syslog"]
+}

@@ -1,0 +1,78 @@
+package inventory
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A Signer is a person who checks the host before signing, usually with the role PVEAuditor. That role can't list disks or
+// backups. Reads for a signer go on without them, and note what was hidden. The service checks all of it before a launch.
+type Signer struct {
+	// Claimed are the volumes as a request describes them, nil for those that it calls missing. They stand in for hidden ones,
+	// so that everything else can be compared.
+	Claimed map[string]*op.VolumeSeen
+
+	mu     sync.Mutex
+	hidden []op.PlanGap // guarded by mu
+}
+
+// Excuses reports whether reading goes on after an error, and then notes what was hidden. That is only so for a signer who lacks
+// a privilege.
+func (s *Signer) Excuses(err error, what string) bool {
+	if s == nil || !IsPrivilegeError(err) {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	gap := op.PlanGap{What: what, Why: "the role PVEAuditor can't show that; the service checks it before it acts"}
+	if !slices.Contains(s.hidden, gap) {
+		s.hidden = append(s.hidden, gap)
+	}
+	return true
+}
+
+// Hidden returns what the signer couldn't see so far; nothing for a nil Signer.
+func (s *Signer) Hidden() []op.PlanGap {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.hidden)
+}
+
+// claimedVolume returns what a request says about a volume that the signer can't list, or else the cause. Of a backup, only the
+// size is taken from the request.
+func (h *Cluster) claimedVolume(ctx context.Context, node, volid string, cause error) (*op.VolumeSeen, error) {
+	if h.Signer == nil {
+		return nil, cause
+	}
+	claimed, ok := h.Signer.Claimed[volid]
+	storage, name, _ := strings.Cut(volid, ":")
+	what, backup := "whether "+volid+" is there, and its size", strings.HasPrefix(name, "backup/")
+	if backup {
+		what = "the size of " + volid
+	}
+	if !ok || !h.Signer.Excuses(cause, what) {
+		return nil, cause
+	}
+	if claimed == nil {
+		return nil, nil //nolint:nilnil // it is missing
+	}
+	v := &op.VolumeSeen{ID: volid, Size: claimed.Size, CTime: claimed.CTime, Content: "images", VMID: VolumeOwner(name)}
+	if !backup {
+		return v, nil
+	}
+	v.Content, v.VMID = "backup", backupOwner(name)
+	rows, err := h.backupNames(ctx, node, storage, v.VMID)
+	i := slices.IndexFunc(rows, func(row Volume) bool { return row.VolID == volid && row.CTime != nil })
+	if i < 0 {
+		return nil, err
+	}
+	v.CTime, v.Protected = int64(*rows[i].CTime), bool(rows[i].Protected)
+	return v, nil
+}

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/config"
+	"github.com/writ-pve/writ/cmd/writ/console"
+)
+
+// guest adds a stopped guest with one disk, and changes its configuration.
+func (w *doctorWorld) guest(kind pvesim.Kind, vmid int, values map[string]string) {
+	w.t.Helper()
+	_, err := w.sim.AddGuest(pvesim.Guest{Kind: kind, VMID: vmid, Node: "pve1", Name: "web", Disks: []string{"local-lvm:1"}, MACs: []string{""}})
+	w.must(err)
+	w.sim.EditGuest(vmid, values)
+}
+
+func (w *doctorWorld) backup(vmid int) string {
+	w.t.Helper()
+	v, err := w.sim.AddBackup(vmid, "local")
+	w.must(err)
+	return v.VolID
+}
+
+// serve starts the service. request makes a request there, and returns the command that approves it.
+func (w *doctorWorld) serve() (request func(flags ...string) (approve []string)) {
+	w.t.Helper()
+	w.t.Setenv("WRIT_LISTEN", "127.0.0.1:0")
+	c, err := config.Load(w.file(config.FileName), os.Environ())
+	w.must(err)
+	s, err := start(w.t, c, nil)
+	w.must(err)
+	w.t.Cleanup(func() { stop(w.t, s) })
+	return func(flags ...string) []string {
+		w.t.Helper()
+		made := mustRun(w.t, append([]string{"request", "--reason", "test", "--url", s.URL, "--json"}, flags...)...)
+		return []string{"approve", regexp.MustCompile(`[0-9a-f]{32,}`).FindString(made), "--key", w.file("alice.key"), "--yes", "--url", s.URL}
+	}
+}
+
+func wantSaid(t *testing.T, said string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(said, part) {
+			t.Errorf("got\n%s\nwant it to say %q", said, part)
+		}
+	}
+}
+
+func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
+	w := newDoctorWorld(t)
+	w.setUp()
+	w.sim.AddRole("WritLookGuests", "VM.Audit", "VM.Backup", "VM.Config.Disk")
+	w.sim.AddRole("WritLookStorages", "Datastore.AllocateSpace", "Datastore.Audit")
+	w.sim.AddRole("WritLookHere", "Sys.Syslog")
+	w.sim.Grant("/", "writ@pve", "WritLookHere", false)
+	w.sim.Grant("/", "writ@pve!writ", "WritLookHere", false)
+	w.sim.AddRole("WritServiceGuests", "VM.Allocate", "VM.Backup", "VM.Config.Options", "VM.PowerMgmt")
+	w.sim.Revoke("/storage", "writ-launch@pve")
+	w.sim.Revoke("/", "writ-launch@pve")
+	w.guest(pvesim.QEMU, 150, nil)
+	w.guest(pvesim.LXC, 471, map[string]string{"env": "A=1"})
+	w.backup(150)
+	doctor := []string{"doctor", "--config", w.file(config.FileName)}
+
+	wantSaid(t, mustRun(t, doctor...), "0 failures", "writ@pve!writ may do more than it needs", "on /vms: VM.Backup, VM.Config.Disk",
+		"on /storage: Datastore.AllocateSpace", "can't read lxc/471 on node pve1", "token writ@pve!writ listed those of qemu/150")
+	wantSaid(t, mustRun(t, append(doctor, "--bypass")...), "These rights of writ's API token can go: VM.Backup, VM.Config.Disk.")
+	commands := w.examine(console.ExitOK).Commands
+
+	t.Run("approvers are told", func(t *testing.T) {
+		w := *w
+		w.t = t
+		wantSaid(t, mustRun(t, w.serve()("--qemu", "150")...), "whether its disks are used by lxc/471 on node pve1")
+	})
+
+	w.guest(pvesim.QEMU, 151, nil)
+	backup := w.backup(151)
+	for _, line := range commands {
+		_, err := w.sim.Pveum(line, "")
+		w.must(err)
+	}
+	wantSaid(t, mustRun(t, doctor...), "nothing beyond that", "read the configuration of ", "user writ-launch@pve listed those of qemu/15", "user writ-launch@pve read local:backup/")
+	wantSaid(t, mustRun(t, "plan", "--config", w.file(config.FileName), "--qemu", "151"), backup, "of this guest")
+	if said := mustRun(t, append(doctor, "--bypass")...); strings.Contains(said, "can go") || strings.Contains(said, "writ@pve") {
+		t.Errorf("got\n%s\nwant that the token can destroy nothing", said)
+	}
+}
+
+func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
+	w := newDoctorWorld(t)
+	w.edit("policy.yaml", `guest-stop\]`, "restore-overwrite, snapshot-rollback]")
+	w.edit("policy.yaml", `\[backup-delete\]\n.*`, "[backup-delete, volume-delete]\n        on: {storages: [local, local-lvm]}")
+	w.setUp()
+	w.sim.AddUser("alice@pve", "")
+	w.sim.Grant("/", "alice@pve", "PVEAuditor", true)
+	secret, err := w.sim.AddToken("alice@pve!look", pvesim.Token{})
+	w.must(err)
+	w.write("look", secret)
+	url, token := os.Getenv("WRIT_HOST_PROXMOX_URL"), []string{"--token-id", "alice@pve!look", "--token-secret-file", w.file("look"), "--ca-file", w.file("ca.pem")}
+	disk := func(vmid, n int) string {
+		volid := fmt.Sprintf("local-lvm:vm-%d-disk-%d", vmid, n)
+		w.must(w.sim.AddVolume(pvesim.Volume{VolID: volid, Node: "pve1", VMID: vmid, Size: 1 << 30, Content: "images", Format: "raw"}))
+		return volid
+	}
+	w.guest(pvesim.LXC, 471, map[string]string{"env": "A=1"})
+	w.guest(pvesim.QEMU, 150, nil)
+	w.guest(pvesim.QEMU, 151, map[string]string{"unused0": disk(151, 7)})
+	w.guest(pvesim.QEMU, 152, map[string]string{"scsi3": "local-lvm:vm-152-disk-3,size=1G"})
+	for vmid := 153; vmid <= 156; vmid++ {
+		w.guest(pvesim.QEMU, vmid, nil)
+	}
+	disk(153, 7)
+	w.sim.AddSnapshot(154, "before", "")
+	backup, archive, old := w.backup(150), w.backup(155), w.backup(156)
+	const disks, container = "whether the guest's disks are on its node", "lxc/471"
+
+	for _, command := range [][]string{
+		{"plan"},
+		{"sign", "--audience", "lab/3f9c2ab41d6e4a70", "--requested-by", "alice", "--reason", "test", "--key", w.file("alice.key"), "--yes", "--out", w.file("a.writ")},
+	} {
+		said := mustRun(t, slices.Concat(command, []string{"--qemu", "150", "--url", url}, token)...)
+		wantSaid(t, said, backup, "only names and times are shown", disks, container, "PVEAuditor can't show")
+		if strings.Contains(said, "give token") || strings.Contains(said, "missing") && !strings.Contains(said, "right missing") {
+			t.Errorf("got\n%s\nwant no advice to grant more, and no missing disk", said)
+		}
+	}
+
+	request := w.serve()
+	for flags, hidden := range map[string][]string{
+		"--qemu 150": {disks, container, backup},
+		"--qemu 151": {"whether local-lvm:vm-151-disk-7 is there"},
+		"--qemu 152": {disks},
+		"--qemu 153 --destroy-unreferenced-disks":                    {"which disks of guest 153 storage local-lvm has"},
+		"--qemu 154 --class snapshot-rollback --snapshot before":     {disks},
+		"--qemu 155 --class restore-overwrite --archive " + archive:  {"the size of " + archive},
+		"--class backup-delete --node pve1 --volume " + old:          {"the size of " + old},
+		"--class volume-delete --node pve1 --volume " + disk(300, 0): {"whether local-lvm:vm-300-disk-0 is there", container},
+	} {
+		said := mustRun(t, slices.Concat(request(strings.Fields(flags)...), []string{"--host-url", url}, token)...)
+		_, own, _ := strings.Cut(said, "read from here and not by the service")
+		wantSaid(t, own, append(hidden, "It shows the same list")...)
+	}
+
+	// What the role does show is still compared.
+	w.guest(pvesim.QEMU, 160, nil)
+	archive = w.backup(160)
+	changed, gone := request("--qemu", "160"), request("--class", "backup-delete", "--node", "pve1", "--volume", archive)
+	w.sim.AddSnapshot(160, "new", "")
+	w.sim.DropVolume("pve1", archive)
+	for _, approve := range [][]string{changed, gone} {
+		said, _ := runs(t, slices.Concat(approve, []string{"--host-url", url}, token)...)
+		wantSaid(t, said, "nothing is signed")
+	}
+}
