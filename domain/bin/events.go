@@ -84,7 +84,7 @@ type Order struct {
 	// The rest is only known if the order is recorded by the process that made its request.
 	Terms
 
-	Config    string `json:"config,omitempty"` // the fingerprint of a stopped guest's configuration
+	Config    string `json:"config,omitempty"` // the fingerprint of the guest's configuration
 	Autostart bool   `json:"autostart,omitzero"`
 }
 

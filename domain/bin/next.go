@@ -209,6 +209,8 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 	}
 	if g.InBin() && !g.Order.AtOnce {
 		e.Day = later(g.Day, wholeSecond(DayInBin(e.Since, e.Undo(), now)))
+	} else if !g.InBin() && now.After(g.Day) { // it was still in use on its day, so people don't expect it to go when they stop it
+		e.Day = wholeSecond(now.Add(g.notice()))
 	}
 	return record(e)
 }

@@ -226,22 +226,23 @@ func TestStreamRejectsEventsThatShortenTheWait(t *testing.T) {
 }
 
 func TestOnlyProofMakesAnotherGuest(t *testing.T) {
-	vm := bin.Identity{Type: op.QEMU, Name: "web", SMBIOSUUID: "a", VMGenID: "a", CTime: 1}
+	vm := bin.Identity{Type: op.QEMU, Name: "web", SMBIOSUUID: "a", VMGenID: "a", CTime: 1, MACs: []string{"a"}}
 	container := bin.Identity{Type: op.LXC, Name: "web", MACs: []string{"a"}}
 	for name, c := range map[string]struct {
 		kept   bin.Identity
 		change func(*bin.Identity)
 		other  bool
 	}{
-		"renamed":                      {vm, func(i *bin.Identity) { i.Name = "shop" }, false},
-		"rolled back":                  {vm, func(i *bin.Identity) { i.VMGenID = "b" }, false},
-		"its UUID edited":              {vm, func(i *bin.Identity) { i.SMBIOSUUID = "b" }, false},
-		"a clone":                      {vm, func(i *bin.Identity) { i.SMBIOSUUID, i.VMGenID = "b", "b" }, true},
-		"made again with a fixed UUID": {vm, func(i *bin.Identity) { i.VMGenID, i.CTime = "b", 2 }, true},
-		"a container now":              {vm, func(i *bin.Identity) { *i = container }, true},
-		"a renamed container":          {container, func(i *bin.Identity) { i.Name = "shop" }, false},
-		"a new network card":           {container, func(i *bin.Identity) { i.MACs = []string{"b"} }, false},
-		"another container":            {container, func(i *bin.Identity) { i.Name, i.MACs = "shop", []string{"b"} }, true},
+		"renamed":                          {vm, func(i *bin.Identity) { i.Name = "shop" }, false},
+		"rolled back":                      {vm, func(i *bin.Identity) { i.VMGenID = "b" }, false},
+		"its UUID edited":                  {vm, func(i *bin.Identity) { i.SMBIOSUUID = "b" }, false},
+		"a clone":                          {vm, func(i *bin.Identity) { i.SMBIOSUUID, i.VMGenID, i.MACs = "b", "b", []string{"b"} }, true},
+		"its UUID edited after a rollback": {vm, func(i *bin.Identity) { i.SMBIOSUUID, i.VMGenID = "b", "b" }, false},
+		"made again with a fixed UUID":     {vm, func(i *bin.Identity) { i.VMGenID, i.CTime = "b", 2 }, true},
+		"a container now":                  {vm, func(i *bin.Identity) { *i = container }, true},
+		"a renamed container":              {container, func(i *bin.Identity) { i.Name = "shop" }, false},
+		"a new network card":               {container, func(i *bin.Identity) { i.MACs = []string{"b"} }, false},
+		"another container":                {container, func(i *bin.Identity) { i.Name, i.MACs = "shop", []string{"b"} }, true},
 	} {
 		now := c.kept
 		if c.change(&now); (bin.Covering([]bin.Keep{{Identity: c.kept}}, now) == nil) != c.other {

@@ -128,8 +128,8 @@ func (i Identity) equal(o Identity) bool {
 	return i.Type == o.Type && i.Name == o.Name && i.SMBIOSUUID == o.SMBIOSUUID && i.VMGenID == o.VMGenID && i.CTime == o.CTime && slices.Equal(i.MACs, o.MACs)
 }
 
-// Other reports whether o is proven to be another guest. People can edit any one of a guest's UUID, name and addresses,
-// and a rollback changes its generation ID. So only two differences are proof, or one in the time of its creation.
+// Other reports whether o is proven to be another guest. People can edit a guest's UUID, name and addresses, and a rollback
+// changes its generation ID. So the proof is another time of creation, or a difference in all the rest that is known.
 func (i Identity) Other(o Identity) bool {
 	switch {
 	case i.Type == "" || o.Type == "":
@@ -139,11 +139,16 @@ func (i Identity) Other(o Identity) bool {
 	case i.Type == op.LXC:
 		return i.Name != o.Name && i.otherMACs(o)
 	}
-	return i.CTime != 0 && o.CTime != 0 && i.CTime != o.CTime || i.SMBIOSUUID != o.SMBIOSUUID && (i.VMGenID != o.VMGenID || i.VMGenID == "")
+	return i.CTime != 0 && o.CTime != 0 && i.CTime != o.CTime || // clones copy it
+		i.SMBIOSUUID != o.SMBIOSUUID && (i.VMGenID != o.VMGenID || i.VMGenID == "") && !i.sharesMAC(o)
+}
+
+func (i Identity) sharesMAC(o Identity) bool {
+	return slices.ContainsFunc(i.MACs, func(mac string) bool { return slices.Contains(o.MACs, mac) })
 }
 
 func (i Identity) otherMACs(o Identity) bool {
-	return len(i.MACs) > 0 && len(o.MACs) > 0 && !slices.ContainsFunc(i.MACs, func(mac string) bool { return slices.Contains(o.MACs, mac) })
+	return len(i.MACs) > 0 && len(o.MACs) > 0 && !i.sharesMAC(o)
 }
 
 // hasLine reports whether a guest's notes say that it is in the recycle bin for this stay.

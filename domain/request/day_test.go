@@ -400,3 +400,34 @@ func TestKeepCleansUpAfterALostWrite(t *testing.T) {
 		}
 	})
 }
+
+func TestGuestThatRunsOnItsDayGetsAnotherDay(t *testing.T) {
+	inWeekWorld(t, func(_ *testing.T, w *world) {
+		w.undo("")
+		w.enforce(w.service)
+		w.host.Change(105, func(g *op.Observed) { g.Status = "running" })
+		w.host.plan.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
+		w.askIn(aDay)
+		w.hours(48)
+		w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })
+		w.hours(21)
+		w.wantState(bin.StateWaiting, "")
+		w.hours(9)
+		w.wantState(bin.StateGone, "")
+	})
+}
+
+// Its wait changes nothing on the host, so it begins with the request, not with the first approval.
+func TestChangeBeforeAnAgentsLaterOpIsApprovedCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newLaterWorld(t)
+		asked := destroy(105)
+		asked.In = aDay
+		r := w.make(claude, asked)
+		w.dies()
+		w.host.Change(105, func(g *op.Observed) { g.Config.Fingerprint = "tags" })
+		w.approveBoth(r)
+		w.hours(51)
+		w.wantState(bin.StateStranded, "its configuration has changed")
+	})
+}

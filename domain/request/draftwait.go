@@ -46,10 +46,7 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, a Asked, in op.Intent, 
 	if err := d.mayReplace(ctx, by, g, w.atOnce); err != nil {
 		return w, err
 	}
-	w.order = &bin.Order{ByTool: by.Tool, Terms: terms, Autostart: seen.Config.Autostart}
-	if seen.Status == "stopped" {
-		w.order.Config = seen.Config.Fingerprint
-	}
+	w.order = &bin.Order{ByTool: by.Tool, Terms: terms, Identity: bin.IdentityOf(seen), Config: seen.Config.Fingerprint, Autostart: seen.Config.Autostart}
 	switch {
 	case undo == 0 && !w.atOnce && w.setAside != "":
 		return w, refused(reasonNotNow, "", "%s is in the recycle bin: keep it first (writ keep --%s %d)", g.Name(), seen.Type, seen.VMID)

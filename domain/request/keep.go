@@ -56,10 +56,10 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 	}
 	var g bin.Guest
 	if err == nil {
-		g, err = d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
+		g, err = d.guestOf(ctx, h)
 	}
 	if err == nil {
-		if !slices.Contains(g.Replaced, n) && (g.Request != n || !g.State.Active()) {
+		if !d.madeWait(h, g) || !g.State.Active() && (g.Request == n || g.State != bin.StateGone) {
 			return a
 		}
 		_, err = d.Withdraw(ctx, Caller{Name: by, Voids: true}, n, reason)
@@ -97,8 +97,10 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 			return tooLate(g)
 		case bin.StateKept: // perhaps long ago, and people mean the guest that has the VMID now
 			brief, cancel := context.WithTimeout(ctx, lookNowTime)
-			seen, _ := OwnerOn(d.cfg.Host)(brief, g.Order.Target.Owner())
-			cancel()
+			seen, err := OwnerOn(d.cfg.Host)(brief, g.Order.Target.Owner())
+			if cancel(); err != nil {
+				return unavailable("%s was kept before, but writ can't check whether it still has its VMID: %v; try again", g.Name(), err)
+			}
 			e.Identity = bin.IdentityOf(seen)
 		}
 		_, err := d.recordKeep(ctx, epoch, g, e)
@@ -199,15 +201,38 @@ func (d *Desk) keptByWithdrawing(ctx context.Context, epoch uint64, h History) (
 	if h.State == StateOpen {
 		g, err = d.enter(ctx, epoch, h)
 	} else {
-		g, err = d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
+		g, err = d.guestOf(ctx, h)
 	}
-	if g.State == bin.StateGone && slices.Contains(g.Replaced, h.Made.Nonce) {
-		return g, false, tooLate(g)
-	}
-	if err != nil || !g.State.Active() {
+	if err != nil || !d.madeWait(h, g) {
 		return g, false, err
 	}
+	if g.State == bin.StateGone && g.Request != h.Made.Nonce && !h.Made.At.After(g.Order.MadeAt) {
+		return g, false, tooLate(g)
+	}
+	return g, g.State.Active(), nil
+}
+
+// guestOf reads the stream of a request's guest. After an upgrade, that lacks the guest's order until the leader has read the open
+// requests.
+func (d *Desk) guestOf(ctx context.Context, h History) (bin.Guest, error) {
+	g, err := d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
+	if epoch, standby := d.leads(); err == nil && g.State == bin.StateNone && standby == nil {
+		d.knowSoon(ctx, epoch)
+		return d.loadGuest(ctx, g.Stream)
+	}
+	return g, err
+}
+
+// madeWait reports whether a request belongs to a guest's newest wait.
+func (d *Desk) madeWait(h History, g bin.Guest) bool {
+	switch {
+	case g.Request == h.Made.Nonce || slices.Contains(g.Replaced, h.Made.Nonce):
+		return true
+	case g.State == bin.StateNone || h.Order.AtOnce:
+		return false
+	case h.Made.At.Before(g.OrderedAt): // an older version has replaced it
+		return h.inBin() && h.Order.SetAside == g.Order.SetAside
+	}
 	// A request that was made at the same time as the order may never have entered the stream.
-	concurrent := !h.Made.At.Before(g.OrderedAt) && !h.Order.AtOnce && !d.needsApproval(h, g)
-	return g, g.Request == h.Made.Nonce || slices.Contains(g.Replaced, h.Made.Nonce) || concurrent, nil
+	return !d.needsApproval(h, g)
 }

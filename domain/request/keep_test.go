@@ -151,3 +151,14 @@ func TestKeepThatTheLedgerRefusedIsRecordedLater(t *testing.T) {
 		w.wantKept(r.Nonce, "we need it")
 	})
 }
+
+func TestRepeatedKeepNeedsTheHost(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.keep(w.ask().Nonce)
+		w.host.Make(105)
+		w.host.lose(errors.New("the host is away"))
+		if _, err := w.desk.Keep(t.Context(), desk, guest105, "we need it"); err == nil {
+			t.Error("the next guest with the number counts as kept")
+		}
+	})
+}

@@ -114,12 +114,12 @@ func mayBeMarked(g bin.Guest) bool {
 	return g.InBin() && (g.State != bin.StateStranded || !g.MarkedAt.IsZero())
 }
 
-// needsApproval reports whether a request must not touch its guest before people have approved it. Agents can be misled, and a
+// needsApproval reports whether a request must not mark its guest before people have approved it. Agents can be misled, and a
 // tool that removes a kept guest repeats the mistake for which it was kept.
 func (d *Desk) needsApproval(h History, g bin.Guest) bool {
 	asked := d.remembered(h.Made.Nonce).order // nil after a crash, and then it may have been a tool
 	kept := bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil
-	return len(h.Approvals) == 0 && (h.Made.ByAgent || kept && (asked == nil || asked.ByTool))
+	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || kept && (asked == nil || asked.ByTool))
 }
 
 // enter makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.
@@ -155,8 +155,14 @@ func (d *Desk) enter(ctx context.Context, epoch uint64, h History) (bin.Guest, e
 }
 
 func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, error) {
-	if g.State == bin.StateDestroying || g.State == bin.StateLeaving || d.needsApproval(h, g) {
+	if g.State == bin.StateDestroying || g.State == bin.StateLeaving {
 		return false, nil
+	}
+	if d.needsApproval(h, g) {
+		// In an older version, it may have taken over a guest that was in the recycle bin already.
+		if stay, err := d.loadStay(ctx, h); err != nil || stay.SetAside == nil || g.State != bin.StateNone {
+			return false, err
+		}
 	}
 	if g.State.Active() {
 		// A keep begins with the void of the guest's order. Another order must not take its place before the keep is on record.
@@ -202,7 +208,10 @@ func (d *Desk) orderOf(h History) bin.Order {
 		o = *asked
 	}
 	doc := h.Order
-	o.Document, o.Class, o.Target, o.Identity, o.Disks = h.Made.DocumentSHA256, doc.Class, doc.Target, bin.IdentityIn(doc), bin.DisksOf(doc, h.Made.Plan)
+	if o.Identity.Type == "" {
+		o.Identity = bin.IdentityIn(doc) // which lacks the addresses of a virtual machine
+	}
+	o.Document, o.Class, o.Target, o.Disks = h.Made.DocumentSHA256, doc.Class, doc.Target, bin.DisksOf(doc, h.Made.Plan)
 	o.AskedBy, o.MadeAt, o.NotBefore, o.ExpiresAt = h.Made.AskedBy, h.Made.At, doc.NotBefore, doc.ExpiresAt
 	o.SetAside, o.AtOnce, o.Running = doc.SetAside, doc.AtOnce, h.wasRunning()
 	return o

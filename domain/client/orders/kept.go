@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -27,8 +28,11 @@ func (d *Desk) keepOf(ctx context.Context, w wish) (*bin.Keep, error) {
 		return nil, nil //nolint:nilnil // there is none
 	}
 	g, err := d.guest(ctx, target.Owner())
-	if err != nil || target.Guest != nil {
-		return bin.Covering(g.Keeps, bin.IdentityOf(w.seen)), err
+	if err != nil {
+		return nil, err
+	}
+	if target.Guest != nil {
+		return d.keepCovering(ctx, w.by.Client, g, w.seen)
 	}
 	volume, err := bin.Load(ctx, d.cfg.Store, bin.StreamOf(target))
 	if err != nil {
@@ -46,8 +50,27 @@ func (d *Desk) keepOf(ctx context.Context, w wish) (*bin.Keep, error) {
 	if err != nil {
 		return nil, unavailable("guest %d can't be looked at: %v; nothing was done", target.Owner(), err)
 	}
-	if of := bin.Covering(g.Keeps, bin.IdentityOf(owner)); of != nil && (k == nil || of.At.After(k.At)) {
+	of, err := d.keepCovering(ctx, w.by.Client, g, owner)
+	if of != nil && (k == nil || of.At.After(k.At)) {
 		k = of
+	}
+	return k, err
+}
+
+// keepCovering returns the newest keep of a guest. A client can give its own guest another identity, but its record shows that it
+// has had the guest since before the keep.
+func (d *Desk) keepCovering(ctx context.Context, name string, g bin.Guest, seen op.Observed) (*bin.Keep, error) {
+	k := bin.Covering(g.Keeps, bin.IdentityOf(seen))
+	if k != nil || len(g.Keeps) == 0 || !seen.Found {
+		return k, nil
+	}
+	newest := g.Keeps[len(g.Keeps)-1]
+	if err := d.cfg.Book.Read(ctx, name, func(h *client.History) {
+		if own := h.Judge(client.GuestOf(seen), d.cfg.Clock.Now()).Own; own != nil && own.At.Before(newest.At) {
+			k = &newest
+		}
+	}); err != nil {
+		return nil, unavailable("%v; nothing was done", err)
 	}
 	return k, nil
 }

@@ -1,0 +1,80 @@
+package request_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// upgrade restarts on the ledger as version 7bebeb9 would have left it, without the streams of guests. One request may also lose
+// its approvals.
+func (w *world) upgrade(unapproved op.Nonce) {
+	w.t.Helper()
+	old := storetest.NewMemory(ledgerID)
+	w.store.Cut()
+	for e, err := range w.memory.ReadAll(w.t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		if strings.HasPrefix(string(e.Stream), bin.StreamPrefix) || string(e.Stream) == request.Stream(unapproved) && e.Revision > 0 {
+			continue
+		}
+		expected := eventstore.NoStream()
+		if e.Revision > 0 {
+			expected = eventstore.At(e.Revision - 1)
+		}
+		if _, err := old.Append(w.t.Context(), e.Stream, expected, eventstore.Proposed{ID: e.ID, Type: e.Type, Data: e.Data, Metadata: e.Metadata}); err != nil {
+			w.t.Fatal(err)
+		}
+	}
+	w.stop()
+	w.memory = old
+	w.service = w.start("node-b", 0)
+}
+
+func TestGuestGoesOnWaitingAfterAnUpgrade(t *testing.T) {
+	inWeekWorld(t, func(_ *testing.T, w *world) {
+		w.recycle()
+		w.hours(12)
+		w.upgrade("")
+		w.wantDestroyedIn(36)
+	})
+}
+
+func TestRequestThatWasReplacedBeforeAnUpgradeKeepsTheGuest(t *testing.T) {
+	for name, keep := range map[string]func(*world, op.Nonce){
+		"withdrawn": (*world).keep,
+		"voided":    func(w *world, n op.Nonce) { w.desk.Void(w.t.Context(), n, "desk", "we need it") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(_ *testing.T, w *world) {
+				first := w.recycle()
+				time.Sleep(time.Minute)
+				second := w.recycle()
+				w.upgrade("")
+				keep(w, first.Nonce)
+				w.wantKept(second.Nonce, "we need it")
+			})
+		})
+	}
+}
+
+// That version let an agent's request replace another one without an approval.
+func TestGuestOfAnUnapprovedAgentIsListedAfterAnUpgrade(t *testing.T) {
+	inBinWorld(t, func(_ *testing.T, w *world) {
+		w.approveBoth(w.make(claude, destroy(105)))
+		time.Sleep(time.Minute)
+		second := w.approveAs("alice", w.make(claude, destroy(105)))
+		w.upgrade(second.Nonce)
+		w.calm()
+		w.wantState(bin.StateWaiting, "")
+		w.keepGuest()
+		w.wantKept(second.Nonce, "we need it")
+	})
+}
