@@ -24,8 +24,8 @@ func newKeepCmd(a *app) *cobra.Command {
 		Use:   "keep --qemu VMID|--lxc VMID",
 		Short: "Take a guest out of the recycle bin",
 		Long: `Keeps a guest that was to be destroyed. It gets its notes and autostart back, loses its protection,
-and stays switched off. No earlier order can take data from it any more, and no standing order covers
-it. The requester may keep it; others need a token with the scope void. Keeping it again is safe.
+and stays switched off. No earlier order can take data from it any more, and no standing order
+covers it. The requester may keep it; others need a token with the scope void. Repeating it is safe.
 
 Exit codes:
   0  it is kept; after a lost request to destroy it, it stays protected for up to 15 minutes
