@@ -1,0 +1,228 @@
+package gate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// Diff describes in sentences how a policy differs from the one before. It returns at least one. New keys come first,
+// because long notices get shortened. Neither policy has to be valid.
+func Diff(before, after PolicyDocument) []string {
+	var d diff
+	people := namesOf(before.People, after.People)
+	for _, name := range people {
+		for _, k := range after.People[name].Keys {
+			if _, had := before.People[name].Key(k.Fingerprint()); !had {
+				d.say("%s got a %s (%s).", name, k.noun(), k.short())
+			}
+		}
+	}
+	for _, name := range people {
+		was, had := before.People[name]
+		is, has := after.People[name]
+		d.flag(had, has, name+" is new in the policy.", name+" is no longer in the policy.")
+		for _, k := range was.Keys {
+			d.key(name, k, is)
+		}
+	}
+	for _, name := range namesOf(before.Roles, after.Roles) {
+		was, had := before.Roles[name]
+		switch is, has := after.Roles[name]; {
+		case !has:
+			d.say("The role %s was removed.", name)
+		case !had:
+			d.say("The role %s is new: %s can approve %s.", name, is.Approvers(), strings.Join(is.Powers(), "; "))
+		default:
+			d.role(name, was, is)
+		}
+	}
+	d.list(before.Unsigned(), after.Unsigned(), "Without approval, now allowed: %s.", "Without approval, no longer allowed: %s.")
+	d.value("The tolerance for clocks", before.ClockSkew, after.ClockSkew)
+	if len(d) == 0 {
+		d.say("Only the order of entries changed.")
+	}
+	return d
+}
+
+type diff []string
+
+func (d *diff) say(format string, args ...any) { *d = append(*d, fmt.Sprintf(format, args...)) }
+
+func (d *diff) flag(was, is bool, on, off string) {
+	switch {
+	case is && !was:
+		*d = append(*d, on)
+	case was && !is:
+		*d = append(*d, off)
+	}
+}
+
+func (d *diff) value(what, was, is string) {
+	if was != is {
+		d.say("%s changed from %s to %s.", what, cmp.Or(was, "none"), cmp.Or(is, "none"))
+	}
+}
+
+// list describes each new and each missing item with a format.
+func (d *diff) list(was, is []string, added, removed string) {
+	for _, item := range is {
+		if !slices.Contains(was, item) {
+			d.say(added, item)
+		}
+	}
+	for _, item := range was {
+		if !slices.Contains(is, item) {
+			d.say(removed, item)
+		}
+	}
+}
+
+func (d *diff) key(name string, was Key, now Person) {
+	key := fmt.Sprintf("%s's %s (%s)", name, was.noun(), was.short())
+	is, has := now.Key(was.Fingerprint())
+	if !has {
+		d.say("%s was removed.", key)
+		return
+	}
+	switch {
+	case is.RevokedAt == was.RevokedAt:
+	case is.RevokedAt == "":
+		d.say("%s is no longer revoked.", key)
+	default:
+		d.say("%s is revoked from %s.", key, is.RevokedAt)
+	}
+	d.value("The first valid time of "+key, was.NotBefore, is.NotBefore)
+	d.value("The expiry of "+key, was.NotAfter, is.NotAfter)
+	d.value("The format of "+key, was.Format, is.Format)
+	d.value("The list of web pages for "+key, strings.Join(was.Origins, ", "), strings.Join(is.Origins, ", "))
+	if was.Key != is.Key || was.Comment != is.Comment {
+		d.say("The comment on %s changed.", key)
+	}
+}
+
+func (d *diff) role(name string, was, is Role) {
+	role, inFormat := "The role "+name, strings.ReplaceAll(name, "%", "%%")
+	d.list(was.Holders, is.Holders, "%s can now approve as "+inFormat+".", "%s can no longer approve as "+inFormat+".")
+	if was.Quorum != is.Quorum {
+		d.say("%s now needs %s instead of %d.", role, approvals(is.Quorum), was.Quorum)
+	}
+	d.flag(was.RequesterCounts, is.RequesterCounts, role+" now counts the requester's own approval.", role+" no longer counts the requester's own approval.")
+	d.flag(was.FIDO.Touch, is.FIDO.Touch, role+" now needs a touch of the key.", role+" no longer needs a touch of the key.")
+	d.flag(was.FIDO.PIN, is.FIDO.PIN, role+" now needs a PIN.", role+" no longer needs a PIN.")
+	if was.OffWeb != is.OffWeb {
+		d.say("%s now needs %s outside the web page instead of %d.", role, approvals(is.OffWeb), was.OffWeb)
+	}
+	d.list(was.Powers(), is.Powers(), "The role "+inFormat+" can now approve %s.", "The role "+inFormat+" can no longer approve %s.")
+	d.value("The longest lifetime of a writ in the role "+name, was.MaxLifetime, is.MaxLifetime)
+	d.value("The longest lifetime of a standing order in the role "+name, was.MaxStandingLifetime, is.MaxStandingLifetime)
+}
+
+func approvals(n int) string {
+	if n == 1 {
+		return "1 approval"
+	}
+	return fmt.Sprintf("%d approvals", n)
+}
+
+func namesOf[V any](a, b map[string]V) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b)))))
+}
+
+// Key returns the person's key with a fingerprint.
+func (p Person) Key(fingerprint string) (Key, bool) {
+	for _, k := range p.Keys {
+		if k.Fingerprint() == fingerprint {
+			return k, true
+		}
+	}
+	return Key{}, false
+}
+
+// Fingerprint identifies the key as signatures on record do. For an invalid key, it is the key's text.
+func (k Key) Fingerprint() string {
+	format, _ := signedop.ParseFormat(k.Format) // ParseKey rejects an invalid one
+	if parsed, err := signedop.ParseKey(k.Key, format); err == nil {
+		return parsed.Fingerprint
+	}
+	return k.Key
+}
+
+func (k Key) short() string { return ShortFingerprint(k.Fingerprint()) }
+
+// ShortFingerprint returns enough of a fingerprint for people to compare it.
+func ShortFingerprint(fingerprint string) string { return fmt.Sprintf("%.19s…", fingerprint) }
+
+func (k Key) noun() string {
+	if k.Format == signedop.WebAuthn.String() {
+		return "passkey"
+	}
+	return "key"
+}
+
+// Approvers describes whose approvals the role needs, such as "2 of alice, bob, carol (not the requester)".
+func (r Role) Approvers() string {
+	requester := "not the requester"
+	if r.RequesterCounts {
+		requester = "the requester counts"
+	}
+	return fmt.Sprintf("%d of %s (%s)", r.Quorum, strings.Join(r.Holders, ", "), requester)
+}
+
+// Powers describes what the role can approve.
+func (r Role) Powers() []string {
+	var all []string
+	for _, rule := range r.Allow {
+		text := scopeText(rule.Classes, rule.On, rule.Only)
+		if rule.Undo != "" {
+			text += ", destroying only after " + rule.Undo + " in the recycle bin"
+		}
+		if rule.Backup != BackupNone {
+			text += ", with a backup (" + string(rule.Backup) + ")"
+		}
+		if rule.Standing {
+			text += ", also as a standing order"
+		}
+		all = append(all, text)
+	}
+	if r.Resolve {
+		all = append(all, "settling unknown outcomes")
+	}
+	if r.Unfreeze {
+		all = append(all, "ending a freeze of standing orders")
+	}
+	return all
+}
+
+// Unsigned describes what callers can do without approval.
+func (d PolicyDocument) Unsigned() []string {
+	var all []string
+	for _, rule := range d.Benign {
+		all = append(all, scopeText(rule.Classes, rule.On, rule.Only)+", by "+strings.Join(rule.Callers, ", "))
+	}
+	return all
+}
+
+func scopeText(classes []op.Class, on On, only Only) string {
+	var names, grants, limits []string
+	for _, c := range classes {
+		names = append(names, string(c))
+	}
+	add := func(to *[]string, what string, items []string, separator string) {
+		if len(items) > 0 {
+			*to = append(*to, what+strings.Join(items, separator))
+		}
+	}
+	add(&grants, "guests ", on.VMIDs, ", ")
+	add(&grants, "pools ", on.Pools, ", ")
+	add(&grants, "storages ", on.Storages, ", ")
+	add(&limits, ", only if named ", only.Names, " or ")
+	add(&limits, ", only if tagged ", only.Tags, " and ")
+	add(&limits, ", only on node ", only.Nodes, " or ")
+	return strings.Join(names, ", ") + " on " + strings.Join(grants, " and ") + strings.Join(limits, "")
+}
