@@ -310,7 +310,7 @@ linters:
         # Users of the engine.
         domain-requests:
           list-mode: strict
-          files: ["**/domain/bin/**", "**/domain/hosttest/**", "**/domain/journal/**", "**/domain/request/**", "**/domain/notice/**", "**/domain/outside/**", "**/domain/settlement/**", "**/domain/signin/**", "**/domain/standing/**", "**/domain/client/**", "**/domain/feature/**", "!$test"]
+          files: ["**/domain/bin/**", "**/domain/hosttest/**", "**/domain/journal/**", "**/domain/request/**", "**/domain/notice/**", "**/domain/outside/**", "**/domain/seal/**", "**/domain/settlement/**", "**/domain/signin/**", "**/domain/standing/**", "**/domain/client/**", "**/domain/feature/**", "!$test"]
           allow: [$gostd, github.com/writ-pve/writ/domain, github.com/go-json-experiment/json, github.com/looplab/fsm$]
           deny: *engine
         domain-new:
@@ -329,6 +329,7 @@ linters:
             - "!**/domain/request/**"
             - "!**/domain/notice/**"
             - "!**/domain/outside/**"
+            - "!**/domain/seal/**"
             - "!**/domain/settlement/**"
             - "!**/domain/signin/**"
             - "!**/domain/standing/**"
@@ -366,7 +367,7 @@ linters:
         projections-audit:
           list-mode: strict
           files: ["**/projections/audit/**", "!$test"]
-          allow: [$gostd, github.com/writ-pve/writ/domain, github.com/writ-pve/writ/projections$, github.com/writ-pve/writ/projections/audit/]
+          allow: [$gostd, github.com/writ-pve/writ/domain, github.com/writ-pve/writ/projections$, github.com/writ-pve/writ/projections/audit]
           deny: *reader
         audit-alone:
           list-mode: lax

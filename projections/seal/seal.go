@@ -1,0 +1,54 @@
+// Package seal keeps the number and the running hash of a ledger's events, so that a new seal needs no replay.
+package seal
+
+import (
+	"context"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/seal"
+	"github.com/writ-pve/writ/projections"
+)
+
+// View is the projection.
+type View struct{}
+
+// Name implements projections.Projection.
+func (View) Name() string { return "seal" }
+
+// Format implements projections.Projection.
+func (View) Format() int { return 1 }
+
+// Filter implements projections.Projection.
+func (View) Filter() eventstore.Filter { return eventstore.Filter{} }
+
+const key = "state"
+
+// Apply implements projections.Projection.
+func (View) Apply(ctx context.Context, view *projections.Changes, e eventstore.Recorded) error {
+	s, err := stateOf(view.Get(ctx, key))
+	if err != nil {
+		return err
+	}
+	s.Apply(&e)
+	data, err := op.Marshal(s)
+	view.Set(key, data)
+	return err
+}
+
+// Current waits until the view has caught up, and returns its state.
+func Current(ctx context.Context, r *projections.Runner, ledger eventstore.LedgerID) (s seal.State, err error) {
+	err = r.ReadCaughtUp(ctx, func(view projections.ViewReader, _ eventstore.Cursor) error {
+		s, err = stateOf(view.Get(ctx, key))
+		return err
+	})
+	s.Ledger = string(ledger)
+	return s, err
+}
+
+func stateOf(data []byte, found bool, err error) (s seal.State, _ error) {
+	if found && err == nil {
+		err = op.Unmarshal(data, &s)
+	}
+	return s, err
+}
