@@ -47,6 +47,7 @@ type Recorder struct {
 	failing bool
 	closing bool
 	end     change.Position // of what is durable
+	newest  string          // digest of the line before end
 	grown   chan struct{}   // closed when end changes
 }
 
@@ -217,7 +218,7 @@ func (r *Recorder) run() {
 		if err != nil {
 			r.alarm(err)
 		}
-		r.wrote(batch, gap, w.end, err)
+		r.wrote(batch, gap, w.end, w.prev, err)
 		if closing {
 			return
 		}
@@ -226,7 +227,7 @@ func (r *Recorder) run() {
 }
 
 // wrote handles the result of a write.
-func (r *Recorder) wrote(batch []waiting, gap change.Gap, end change.Position, err error) {
+func (r *Recorder) wrote(batch []waiting, gap change.Gap, end change.Position, newest string, err error) {
 	r.mu.Lock()
 	if err != nil {
 		kept := slices.DeleteFunc(slices.Clone(batch), func(w waiting) bool { return w.Kind == "" || w.Call != nil })
@@ -240,7 +241,7 @@ func (r *Recorder) wrote(batch []waiting, gap change.Gap, end change.Position, e
 			r.opts.Log.Warn("changes are recorded again")
 			r.failing = false
 		}
-		r.end = end
+		r.end, r.newest = end, newest
 		for _, w := range batch {
 			if w.Result != nil {
 				delete(r.running, w.ID)
@@ -320,6 +321,13 @@ func (r *Recorder) Follow(ctx context.Context, from change.Position) iter.Seq2[L
 			}
 		}
 	}
+}
+
+// Newest returns the digest of the newest durable line; empty before the first write.
+func (r *Recorder) Newest() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.newest
 }
 
 // End returns the position of the next change.

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/signin"
@@ -181,7 +182,7 @@ func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 // The first release only ignores unknown streams.
 func TestNewEventTypesHaveFeatures(t *testing.T) {
 	t.Parallel()
-	ownStreams := slices.Concat(request.EventTypes(), standing.EventTypes(), client.EventTypes(), signin.EventTypes(), bin.EventTypes(), outside.EventTypes(), notice.Types(), []string{feature.TypeUsed, op.TypeVolumesSeen, settlement.TypeSigned, notice.TypeAlarm})
+	ownStreams := slices.Concat(request.EventTypes(), standing.EventTypes(), client.EventTypes(), signin.EventTypes(), bin.EventTypes(), outside.EventTypes(), notice.Types(), []string{feature.TypeUsed, op.TypeVolumesSeen, settlement.TypeSigned, seal.TypeSealed, notice.TypeAlarm})
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "upgrade.md"))
 	must(t, err)
 	for _, f := range feature.All() {

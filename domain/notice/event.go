@@ -49,6 +49,8 @@ const (
 	Approval    EventKind = "approval"
 	ChangeEvent EventKind = "change" // passed the gateway
 	AlarmEvent  EventKind = "alarm"
+	PolicyEvent EventKind = "policy"
+	SealEvent   EventKind = "seal"
 	TestEvent   EventKind = "test" // sent by hand
 )
 

@@ -24,12 +24,14 @@ const (
 	GuestRecycled  Kind = "guest.recycled"  // a guest is in the recycle bin, has a later day, is about to be destroyed, or can't be
 	OpUnresolved   Kind = "op.unresolved"   // people have to find out how an op ended
 	Alarm          Kind = "alarm"           // writ launches no ops, or something was destroyed without one
+	PolicyChanged  Kind = "policy.changed"  // every recipient gets it
+	Seal           Kind = "seal"            // the daily one, for recipients that name this kind
 	Test           Kind = "test"            // sent by hand
 )
 
 // Kinds returns the kinds that a recipient can choose.
 func Kinds() []Kind {
-	return []Kind{RequestWaiting, OpSucceeded, OpFailed, GuestRecycled, OpUnresolved, Alarm}
+	return []Kind{RequestWaiting, OpSucceeded, OpFailed, GuestRecycled, OpUnresolved, Alarm, PolicyChanged, Seal}
 }
 
 // A Notice is one message. It contains no credential, and opening its link changes nothing.
@@ -79,7 +81,7 @@ type Recipient struct {
 	// Follows names the recipient whose notices it also got before it had its own record; empty:
 	// none. A new recipient gets what happens from now on.
 	Follows string
-	// Kinds are the kinds of notices it gets; empty: all.
+	// Kinds are the kinds of notices it gets, besides PolicyChanged; empty: all but Seal.
 	Kinds []Kind
 	// People are its readers; empty: everybody. It gets a notice that asks people to act only
 	// if one of its readers can.
@@ -87,7 +89,10 @@ type Recipient struct {
 }
 
 func (r Recipient) wants(n Notice) bool {
-	if len(r.Kinds) > 0 && !slices.Contains(r.Kinds, n.Kind) {
+	if n.Kind == PolicyChanged {
+		return true
+	}
+	if (len(r.Kinds) > 0 || n.Kind == Seal) && !slices.Contains(r.Kinds, n.Kind) {
 		return false
 	}
 	return len(r.People) == 0 || n.people == nil || slices.ContainsFunc(r.People, func(p string) bool { return slices.Contains(n.people, p) })

@@ -7,6 +7,7 @@
 //   - every decision: the gate runs again on the recorded envelope, facts, policy and time. At the launch, the target
 //     must be as the signers expected;
 //   - policies, take-overs and adopted tasks;
+//   - seals: those on record, and those that the auditor has kept;
 //   - every request for approval: its document, its signatures by the policy of their time, and its end;
 //   - every standing order: who signed it, and that each op under it was allowed;
 //   - every guest in the recycle bin: that it was there for as long as the policy demands before it was destroyed;
@@ -29,6 +30,8 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/seal"
+	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/projections/audit/foreign"
 	"github.com/writ-pve/writ/projections/audit/source"
 )
@@ -42,8 +45,23 @@ type Options struct {
 	// Known lists the PolicyDigests of the policies that the auditor knows. Any other recorded policy is a
 	// finding. Policies aren't signed, so nothing else reveals a forged one.
 	Known []op.Digest
+	// Seals are those that the auditor has kept. Without them, a shortened or rewritten record can be sound.
+	Seals []seal.Seal
+	// Observe is called with each event after it was checked.
+	Observe func(Observed)
 	// Progress is called now and then, by one goroutine at a time.
 	Progress func(source.Progress)
+}
+
+// Observed is an event of the replay. Its pointers are only valid during the call.
+type Observed struct {
+	Event *eventstore.Recorded
+	// Number is the event's, as seals count.
+	Number uint64
+	// Op is the op after the event; nil for other streams, and for damaged ones.
+	Op *op.Op
+	// Writ is that of an OpStarted; nil if it has none.
+	Writ *signedop.Unverified
 }
 
 // PolicyDigest identifies a policy, independent of its file's layout.
@@ -66,6 +84,7 @@ func Verify(ctx context.Context, src source.Reader, o Options) (*Report, error) 
 		agents: make(map[string]*chain), adopted: make(map[string]*adoption), asked: make(map[op.Nonce]*askedOp), audiences: make(map[string]bool),
 		types: make(map[string]uint64), unknownStreams: make(map[string]int),
 	}
+	a.seals, a.observe = newSealing(a.ledger, o.Seals), o.Observe
 	a.snapshot = &snapshot{audience: a.ledger}
 	a.standing.orders = make(map[op.Nonce]*standingOrder)
 	a.bin.guests, a.bin.asked = make(map[op.Nonce]*recycledGuest), make(map[string][]op.Nonce)
@@ -78,6 +97,7 @@ func Verify(ctx context.Context, src source.Reader, o Options) (*Report, error) 
 		auditor: a, tally: a.main, ops: make(map[string]*opState), retryable: make(map[uint64]retryableOp), otherStreams: make(map[string]*chain),
 	}
 	err := a.dispatch(ctx, src, o.Progress)
+	a.stopped = err != nil
 	r := a.report(src.Name())
 	r.Complete = err == nil && !r.cut
 	if err != nil {

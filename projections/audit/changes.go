@@ -37,6 +37,10 @@ func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.
 	in := bufio.NewScanner(lines)
 	in.Buffer(make([]byte, 64<<10), maxLine)
 	line, prev := uint64(0), ""
+	missing, instances := make(map[string]bool), make(map[string]bool)
+	for _, s := range r.sealedChanges {
+		missing[s.digest] = true
+	}
 	for in.Scan() {
 		line++
 		var e change.ChainedEntry
@@ -48,6 +52,8 @@ func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.
 			r.changed(line, "the digest of the line before, "+prev, e.Prev)
 		}
 		prev = change.Digest(in.Bytes())
+		delete(missing, prev)
+		instances[e.Instance] = true
 		if c.From.IsZero() {
 			c.From = e.At
 		}
@@ -74,8 +80,21 @@ func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.
 	if err != nil {
 		err = fmt.Errorf("read the changes that passed the gateway: %w", err)
 		r.Sound, r.Complete, r.Stopped = false, false, foreign.Line(err.Error())
+		return err
 	}
-	return err
+	// Seals also name the lines of other instances, and lines that have expired.
+	for _, s := range r.sealedChanges {
+		if missing[s.digest] && instances[s.instance] && s.at.After(c.From) {
+			r.Sound = false
+			r.FindingsByKind[SealDiffers]++
+			r.Findings = append(r.Findings, Finding{
+				Kind: SealDiffers, Stream: string(s.event.Stream), Revision: uint64(s.event.Revision), Position: uint64(s.event.Position),
+				Expected: "the changes that had passed the gateway by " + s.at.UTC().Format(time.RFC3339), Found: "their newest line is missing or was rewritten",
+			})
+			break
+		}
+	}
+	return nil
 }
 
 func (r *Report) changed(line uint64, expected, found string) {

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signin"
 	"github.com/writ-pve/writ/domain/standing"
@@ -42,6 +43,11 @@ type auditor struct {
 	main   *tally
 	ops    *opsAuditor
 
+	seals                 *sealing
+	observe               func(Observed)
+	observed              Observed // the present event
+	alarms, policyChanges News
+
 	policies    chain
 	ledgerChain chain
 	storeChain  chain
@@ -53,6 +59,7 @@ type auditor struct {
 	types       map[string]uint64
 	last        uint64 // position
 	cut         bool   // the source is incomplete
+	stopped     bool   // reading it failed
 
 	standing       standingOrders
 	bin            recycled
@@ -85,7 +92,12 @@ func (a *auditor) dispatch(ctx context.Context, src source.Reader, progress func
 			continue
 		}
 		a.arrived(&e)
+		a.seals.add(&e)
+		a.observed = Observed{Event: &e, Number: a.seals.now.Events}
 		a.route(&e)
+		if a.observe != nil {
+			a.observe(a.observed)
+		}
 		if a.main.counts.Events%source.ProgressEvery == 0 {
 			tell()
 		}
@@ -160,6 +172,8 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		a.policyEvent(e)
 	case stream == op.LedgerStream:
 		a.ledgerEvent(e)
+	case stream == seal.Stream:
+		a.sealEvent(e)
 	case stream == op.StoreStream:
 		a.storeEvent(e)
 	case strings.HasPrefix(stream, agentPrefix):
@@ -194,7 +208,7 @@ func ours(typ string) bool {
 	switch typ {
 	case op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded, op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
 		op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver, op.TypeAlive,
-		op.TypeRollbackAccepted, op.TypeStoreClosed, gate.TypeLoaded, notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned:
+		op.TypeRollbackAccepted, op.TypeStoreClosed, gate.TypeLoaded, notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned, seal.TypeSealed:
 		return true
 	}
 	return slices.Contains(slices.Concat(request.EventTypes(), signin.EventTypes(), client.EventTypes(), standing.EventTypes(), bin.EventTypes(), bin.WaitEventTypes(), outside.EventTypes()), typ)

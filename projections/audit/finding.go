@@ -48,6 +48,8 @@ const (
 	KeepIgnored       Kind = "keep-ignored"
 	NotReleased       Kind = "not-released"
 	ChangesAltered    Kind = "changes-altered"
+	SealDiffers       Kind = "seal-differs"
+	SealBeyondEnd     Kind = "seal-beyond-end"
 )
 
 // kinds explains every kind, in the order of the documentation.
@@ -88,6 +90,8 @@ var kinds = []struct {
 	{KeepIgnored, "an op was launched that takes data from a kept guest, by an order that the keep had barred"},
 	{NotReleased, "an op was launched on a guest that waits or was kept, although the guest's state didn't allow it"},
 	{ChangesAltered, "a line in the record of changes was edited, or the one before it was removed"},
+	{SealDiffers, "something that a seal covers was removed, added or changed"},
+	{SealBeyondEnd, "a seal covers more events than the record has"},
 }
 
 // Kinds returns every kind, in the order of the documentation.

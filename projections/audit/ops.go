@@ -62,6 +62,7 @@ func (w *opsAuditor) opEvent(e *eventstore.Recorded) {
 	}
 	s.last = e.Position
 	w.happened(e, s)
+	w.observed.Op, w.observed.Writ = &s.op, s.writ
 	switch {
 	case s.op.State.Final():
 		w.counts.ended(s.op.State)

@@ -39,7 +39,8 @@ func (w *opsAuditor) alarmEvent(e *eventstore.Recorded) {
 	if !w.follow(e) {
 		return
 	}
-	if _, ok := decode[notice.RaisedAlarm](w.tally, e, notice.TypeAlarm); ok {
+	if alarm, ok := decode[notice.RaisedAlarm](w.tally, e, notice.TypeAlarm); ok {
+		w.alarms.add(alarm.At, alarm.Message)
 		w.counts.Notices++
 	}
 }
@@ -49,13 +50,20 @@ func (w *opsAuditor) outsideEvent(e *eventstore.Recorded) {
 	if !w.follow(e) {
 		return
 	}
-	switch _, err := outside.Decode(e.Type, e.Data); {
+	ev, err := outside.Decode(e.Type, e.Data)
+	switch {
 	case errors.Is(err, op.ErrUnknownEvent):
 		w.find(UnknownEvent, e, "", "an event about what was destroyed without an op", e.Type)
 	case err != nil:
 		w.find(BadEvent, e, "", "data in the form of "+e.Type, err.Error())
 	default:
 		w.counts.Notices++
+	}
+	if d, ok := ev.(*outside.Destroyed); ok && !d.Expected {
+		w.alarms.add(d.At, d.String())
+	}
+	if t, ok := ev.(*outside.TasksRead); ok && len(t.Missed) > 0 {
+		w.alarms.add(t.At, outside.Missed(t.Missed))
 	}
 }
 

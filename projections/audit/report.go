@@ -23,6 +23,8 @@ type Report struct {
 	Stopped  string `json:"stopped,omitempty"`
 	// Sound reports whether the audit is complete and has no findings.
 	Sound bool `json:"sound"`
+	// Seals is nil without Options.Seals: then nothing shows that the record is whole.
+	Seals *Seals `json:"seals"`
 
 	// LastPosition is the position of the newest event that was read.
 	LastPosition uint64            `json:"last_position"`
@@ -34,6 +36,9 @@ type Report struct {
 	Notes map[string]int `json:"notes"`
 	// Rollbacks lists when people accepted an older copy of the ledger.
 	Rollbacks []Rollback `json:"rollbacks"`
+	// Alarms and PolicyChanges don't make the record unsound.
+	Alarms        News `json:"alarms"`
+	PolicyChanges News `json:"policy_changes"`
 	// Others counts events in streams that writ doesn't write, by the beginning of the stream's name.
 	Others map[string]int `json:"others"`
 
@@ -48,7 +53,8 @@ type Report struct {
 	// Changes is nil without a record of changes.
 	Changes *Changes `json:"changes,omitempty"`
 
-	cut bool
+	cut           bool
+	sealedChanges []sealedChanges
 }
 
 // Counts holds what was read and confirmed.
@@ -79,6 +85,7 @@ type Counts struct {
 	StandingOrders uint64 `json:"standing_orders,omitzero"`
 	StandingUses   uint64 `json:"standing_uses,omitzero"` // ops under standing orders
 
+	Seals       uint64 `json:"seals,omitzero"`       // on record, and matching
 	Notices     uint64 `json:"notices,omitzero"`     // events about notifications
 	SignIns     uint64 `json:"sign_ins,omitzero"`    // events about sign-ins to the web page
 	Clients     uint64 `json:"clients,omitzero"`     // events about clients of the gateway
@@ -134,6 +141,8 @@ type Rollback struct {
 	// Attempts is the number of attempts that the host knew and the copy lacked.
 	Attempts int    `json:"attempts"`
 	Position uint64 `json:"position"`
+	// Seals is the number of the auditor's seals whose events it can have lost.
+	Seals int `json:"seals,omitzero"`
 }
 
 // An InFlight op has not ended. At and Position are those of its newest event.
@@ -177,6 +186,7 @@ func (a *auditor) report(source string) *Report {
 	a.checkRequestEnds()
 	a.checkStanding()
 	a.checkUnreleased()
+	seals := a.checkSeals()
 	t.counts.Ops.FailedClean = uint64(len(a.ops.retryable))
 	var inFlight []InFlight
 	for _, s := range a.ops.ops {
@@ -194,6 +204,7 @@ func (a *auditor) report(source string) *Report {
 		Version: ReportVersion, Ledger: a.ledger, Source: source, LastPosition: a.last, Types: a.types, Counts: t.counts,
 		NotRerun: t.notRerun, Notes: t.notes, Rollbacks: append([]Rollback{}, a.rollbacks...), Others: a.unknownStreams, Findings: append([]Finding{}, t.sorted()...), FindingsByKind: t.kinds,
 		InFlight: append([]InFlight{}, inFlight[:min(len(inFlight), a.limit)]...), cut: a.cut,
+		Seals: seals, Alarms: a.alarms, PolicyChanges: a.policyChanges, sealedChanges: a.seals.changes,
 	}
 	if a.today != nil {
 		slices.SortFunc(t.today.refused, func(x, y TodayRefused) int { return cmp.Compare(x.Position, y.Position) })

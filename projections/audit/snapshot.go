@@ -144,6 +144,11 @@ func (a *auditor) policyEvent(e *eventstore.Recorded) {
 		return // a reported repetition: the first one stays
 	}
 	p.at = loaded.At
+	if p.policy != nil && p.before != nil && p.before.policy != nil {
+		for _, change := range gate.Diff(p.before.policy.Document(), loaded.Policy) {
+			a.policyChanges.add(p.at, change)
+		}
+	}
 	a.main.counts.Policies++
 	a.snapshot.policy = p
 	if p.before != nil {
@@ -202,6 +207,7 @@ func (a *auditor) ledgerEvent(e *eventstore.Recorded) {
 		a.rollbacks = append(a.rollbacks, Rollback{
 			At: r.At, By: foreign.Line(r.By), Reason: foreign.Line(r.Reason), Audience: r.Audience, Attempts: len(r.Attempts), Position: uint64(e.Position),
 		})
+		a.seals.rollbacks = append(a.seals.rollbacks, a.seals.newest)
 		a.snapshot.audience = r.Audience
 	}
 }

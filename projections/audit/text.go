@@ -73,6 +73,9 @@ func (r *Report) CheckedRows() []Row {
 			Row{"requests for approval", fmt.Sprint(c.Requests)},
 			Row{"approvals that counted when they were given", of(c.ApprovalsConfirmed, c.Approvals)})
 	}
+	if c.Seals > 0 {
+		rows = append(rows, Row{"seals on record that match the events before them", fmt.Sprint(c.Seals)})
+	}
 	if c.Notices > 0 {
 		rows = append(rows, Row{"records of notifications", fmt.Sprint(c.Notices)})
 	}
@@ -150,10 +153,12 @@ func (f Finding) Where() string {
 // WriteText writes the report as plain text.
 func (r *Report) WriteText(w io.Writer) error {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "Audit of ledger %s, read from the %s\n\n%s.\n", foreign.Line(r.Ledger), r.Source, r.Verdict())
+	fmt.Fprintf(&b, "Audit of ledger %s, read from the %s\n\n%s.\n%s\n", foreign.Line(r.Ledger), r.Source, r.Verdict(), r.Completeness())
 	if r.Stopped != "" {
 		fmt.Fprintf(&b, "Reading stopped: %s\n", r.Stopped)
 	}
+	table(&b, "Alarms on record", r.Alarms.Rows())
+	table(&b, "Changes of the policy", r.PolicyChanges.Rows())
 	table(&b, "Ops", r.OpRows())
 	table(&b, "Checked", r.CheckedRows())
 	table(&b, "Decisions that can't be repeated from the record", r.OpenRows())

@@ -55,13 +55,13 @@ func (a *api) backup(ctx context.Context, in *backupInput) (*backupOutput, error
 
 type rebuildInput struct {
 	Body struct {
-		View string `json:"view" enum:"appliedkeys,attempts,recoveryqueue,requests,status" doc:"Which view."`
+		View string `json:"view" enum:"appliedkeys,attempts,guests,recoveryqueue,requests,seal,status" doc:"Which view."`
 	}
 }
 
 // A Rebuild says what was asked for.
 type Rebuild struct {
-	View string `json:"view" enum:"appliedkeys,attempts,recoveryqueue,requests,status" doc:"The view that is built again."`
+	View string `json:"view" enum:"appliedkeys,attempts,guests,recoveryqueue,requests,seal,status" doc:"The view that is built again."`
 }
 
 type rebuildOutput struct{ Body Rebuild }

@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/signin"
@@ -46,7 +47,7 @@ func EventTypes() []string {
 	return slices.Concat([]string{
 		op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded, op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
 		op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver, op.TypeAlive,
-		op.TypeRollbackAccepted, op.TypeStoreClosed, gate.TypeLoaded, feature.TypeUsed, settlement.TypeSigned, notice.TypeAlarm,
+		op.TypeRollbackAccepted, op.TypeStoreClosed, gate.TypeLoaded, feature.TypeUsed, settlement.TypeSigned, notice.TypeAlarm, seal.TypeSealed,
 	}, request.EventTypes(), client.EventTypes(), signin.EventTypes(), standing.EventTypes(), bin.EventTypes(), bin.WaitEventTypes(), outside.EventTypes())
 }
 
@@ -83,6 +84,8 @@ func other(typ string) any {
 		return new(feature.Used)
 	case settlement.TypeSigned:
 		return new(settlement.Signed)
+	case seal.TypeSealed:
+		return new(seal.Sealed)
 	case notice.TypeAlarm:
 		return new(notice.RaisedAlarm)
 	case outside.TypeDestroyed:

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signin"
 	"github.com/writ-pve/writ/domain/standing"
@@ -204,6 +205,7 @@ func ledgerText(e record.LedgerEvent) string {
 	var used feature.Used
 	var settled settlement.Signed
 	var alarm notice.RaisedAlarm
+	var sealed seal.Sealed
 	var signedIn signin.SignedIn
 	var signedOut signin.SignedOut
 	switch {
@@ -227,6 +229,8 @@ func ledgerText(e record.LedgerEvent) string {
 		return used.What + "; older versions can't read that"
 	case e.Type == notice.TypeAlarm && op.Unmarshal(e.Data, &alarm) == nil:
 		return "ALARM: " + alarm.Message
+	case e.Type == seal.TypeSealed && op.Unmarshal(e.Data, &sealed) == nil:
+		return sealed.Seal.String()
 	case e.Type == signin.TypeSignedIn && op.Unmarshal(e.Data, &signedIn) == nil:
 		return signedIn.Caller + " has signed in to the web page"
 	case e.Type == signin.TypeSignedOut && op.Unmarshal(e.Data, &signedOut) == nil:

@@ -36,7 +36,7 @@ func Delete(dir string) error {
 }
 
 // Names are the views of a service.
-var Names = []string{"appliedkeys", "attempts", "guests", "recoveryqueue", "requests", "status"}
+var Names = []string{"appliedkeys", "attempts", "guests", "recoveryqueue", "requests", "seal", "status"}
 
 // StartNeeds are the views that must be complete before anything is launched. If one missed an
 // operation in flight, another one could get its target.

@@ -16,7 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/shorten"
 )
 
-// alarms keeps the alarms of the log until they are in the ledger, for collectors.
+// alarms keeps the alarms of the log until they are in the ledger, for collectors and audits.
 type alarms struct {
 	agent, instance string
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,9 +45,9 @@ func (s *Service) feed(ctx context.Context, c notice.Collector, leads bool, obse
 
 // forCollectors returns what happened after a position in the ledger.
 func (s *Service) forCollectors(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
-	streams := eventstore.Filter{StreamPrefixes: []string{
+	streams := eventstore.Filter{StreamPrefixes: append([]string{
 		op.StreamPrefix, request.StreamPrefix, settlement.StreamPrefix, standing.Register, op.GateStream(""), notice.AlarmStream, outside.Stream,
-	}}
+	}, witnessed...)}
 	return func(yield func(notice.Happened, error) bool) {
 		for n, err := range s.Store.Subscribe(ctx, after, streams) {
 			h := notice.Happened{At: n.At, CaughtUp: n.Kind == eventstore.CaughtUp}
@@ -84,6 +85,11 @@ func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*noti
 		known = op.Unmarshal(rec.Data, &signed) == nil
 		e.Kind, e.Nonce, e.User, e.Instance = notice.Approval, settled.Short(), signed.HandedInBy, signed.Instance
 		e.Message = signed.HandedInBy + " signed what became of the op; more people must sign"
+	case slices.Contains(witnessed, stream):
+		if _, err := s.witness(ctx, e, rec); err != nil {
+			return nil, err
+		}
+		known = e.Kind != ""
 	case rec.Type == notice.TypeAlarm:
 		var alarm notice.RaisedAlarm
 		known = op.Unmarshal(rec.Data, &alarm) == nil

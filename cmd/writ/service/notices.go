@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,8 +22,10 @@ import (
 // leadershipCheck is how often notifications check whether this instance still leads.
 const leadershipCheck = time.Second
 
-// startNotices sends notifications while this instance leads, and events to collectors.
+// startNotices records alarms, and sends notifications while this instance leads, and events to collectors.
 func (s *Service) startNotices(ctx context.Context) error {
+	ctx = s.untilClosed(ctx)
+	s.running.Go(func() { s.alarms.record(ctx, s.Store) })
 	recipients, err := s.opts.Config.Recipients(clock.System{}.Now)
 	if err != nil || len(s.opts.Config.Notify) == 0 {
 		return err
@@ -38,13 +41,9 @@ func (s *Service) startNotices(ctx context.Context) error {
 	observer := s.metrics.Notices(names)
 	sender := notice.NewSender(notice.Config{
 		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: s.endOfLedger,
-		Streams: eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream}},
+		Streams: eventstore.Filter{StreamPrefixes: append([]string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream}, witnessed...)},
 		Make:    s.noticeOf, Now: s.noticesNow, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
 	})
-	ctx = s.untilClosed(ctx)
-	if len(collectors) > 0 {
-		s.running.Go(func() { s.alarms.record(ctx, s.Store) })
-	}
 	s.running.Go(func() {
 		s.eachTerm(ctx, func(ctx context.Context, leads bool) {
 			var all sync.WaitGroup
@@ -86,6 +85,9 @@ func (s *Service) endOfLedger(ctx context.Context) (end eventstore.Cursor, err e
 
 // noticeOf returns the notification for an event, or nil.
 func (s *Service) noticeOf(ctx context.Context, e eventstore.Recorded) (*notice.Notice, error) {
+	if slices.Contains(witnessed, string(e.Stream)) {
+		return s.witness(ctx, new(notice.Event), e)
+	}
 	if e.Type == op.TypeSucceeded || e.Type == op.TypeFailed {
 		event, err := op.Decode(e.Type, e.Data)
 		if err != nil {

@@ -40,6 +40,8 @@ type Options struct {
 	Listener net.Listener
 	// Pace replaces the engine's default intervals unless it is zero.
 	Pace timing.Intervals
+	// SealEvery replaces seal.Every unless it is zero.
+	SealEvery time.Duration
 	// Version is shown in the OpenAPI document.
 	Version string
 }
@@ -69,6 +71,7 @@ type Service struct {
 	statuses     *projections.Runner
 	requestsView *projections.Runner // requests for approval
 	guestsView   *projections.Runner // guests that wait
+	sealView     *projections.Runner
 	desk         *request.Desk
 	bin          struct { // the recycle bin, for notifications
 		mu     sync.Mutex
@@ -86,7 +89,7 @@ type Service struct {
 	opsInFlight       *recoveryqueue.Queue
 	announcedAttempts *attempts.Announced
 	provenance        rollback.Provenance
-	alarms            *alarms      // nil unless there are collectors
+	alarms            *alarms
 	plainLog          *slog.Logger // for alarms that have an event of their own
 
 	failed    chan error
@@ -99,10 +102,8 @@ type Service struct {
 func Start(ctx context.Context, o Options) (_ *Service, err error) {
 	s := &Service{opts: o, plainLog: o.Log, failed: make(chan error, 4), metrics: metrics.New(o.Version, clock.System{}.Now)}
 	s.Failed = s.failed
-	if len(o.Config.CollectorNames()) > 0 {
-		s.alarms = &alarms{agent: o.Config.Agent, instance: o.Config.Instance, raised: make(chan struct{}, 1)}
-		s.opts.Log = slog.New(&alarmHandler{Handler: o.Log.Handler(), alarms: s.alarms})
-	}
+	s.alarms = &alarms{agent: o.Config.Agent, instance: o.Config.Instance, raised: make(chan struct{}, 1)}
+	s.opts.Log = slog.New(&alarmHandler{Handler: o.Log.Handler(), alarms: s.alarms})
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
@@ -116,7 +117,7 @@ func Start(ctx context.Context, o Options) (_ *Service, err error) {
 	if _, err := policy.Compile(1); err != nil {
 		return nil, fmt.Errorf("policy can't be put in force:\n%w", err)
 	}
-	for _, step := range []func(context.Context) error{s.startTracing, s.openHost, s.openStore, s.startViews, s.startEngine, s.startDesk, s.startStanding, s.watchOutside, s.startEvents, s.startGateway, s.startNotices, s.startHTTP} {
+	for _, step := range []func(context.Context) error{s.startTracing, s.openHost, s.openStore, s.startViews, s.startEngine, s.startDesk, s.startStanding, s.watchOutside, s.startEvents, s.startGateway, s.startNotices, s.startSeals, s.startHTTP} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}

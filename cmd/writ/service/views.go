@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/projections/guests"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/requests"
+	"github.com/writ-pve/writ/projections/seal"
 	"github.com/writ-pve/writ/projections/status"
 )
 
@@ -58,12 +59,16 @@ func (s *Service) startViews(ctx context.Context) error {
 			v.to(data)
 		}
 	}
-	return nil
+	data, err := readmodels.Open(ctx, store, seal.View{}.Name())
+	if err == nil {
+		s.startSealView(ctx, data)
+	}
+	return err
 }
 
 // views returns the views by name.
 func (s *Service) views() map[string]*projections.Runner {
-	return map[string]*projections.Runner{"appliedkeys": s.appliedKeys, "attempts": s.attemptsView, "guests": s.guestsView, "recoveryqueue": s.inFlightView, "requests": s.requestsView, "status": s.statuses}
+	return map[string]*projections.Runner{"appliedkeys": s.appliedKeys, "attempts": s.attemptsView, "guests": s.guestsView, "recoveryqueue": s.inFlightView, "requests": s.requestsView, "seal": s.sealView, "status": s.statuses}
 }
 
 // startView keeps a view up to date until ctx ends.

@@ -20,9 +20,12 @@ func HideNonces(name string) string { return nonceLike.ReplaceAllString(name, "$
 const maxShown = 512
 
 // Line returns the text as one line of limited length, without control characters.
-func Line(s string) string {
-	if len(s) > 2*maxShown {
-		s = s[:2*maxShown]
+func Line(s string) string { return Text(s, maxShown) }
+
+// Text is Line with another limit in bytes.
+func Text(s string, most int) string {
+	if len(s) > 2*most {
+		s = s[:2*most]
 	}
 	s = strings.Map(func(r rune) rune {
 		if !unicode.IsGraphic(r) {
@@ -30,10 +33,10 @@ func Line(s string) string {
 		}
 		return r
 	}, strings.ToValidUTF8(s, "\uFFFD"))
-	if len(s) <= maxShown {
+	if len(s) <= most {
 		return s
 	}
-	cut := maxShown
+	cut := most
 	for !utf8.RuneStart(s[cut]) {
 		cut--
 	}

@@ -1,0 +1,59 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/seal"
+)
+
+// witnessed are the streams whose events must leave the machine, because its administrators could hide them.
+var witnessed = []string{gate.PolicyStream, op.LedgerStream, seal.Stream}
+
+// witness describes an event of those streams for collectors in e, and returns its notice for people, if it has one. It
+// leaves e without a kind if there is nothing to report.
+func (s *Service) witness(ctx context.Context, e *notice.Event, rec eventstore.Recorded) (n *notice.Notice, err error) {
+	id := op.ID(rec.ID)
+	var policy gate.Loaded
+	var rollback op.RollbackAccepted
+	var sealed seal.Sealed
+	switch {
+	case rec.Type == gate.TypeLoaded && rec.Revision > 0 && op.Unmarshal(rec.Data, &policy) == nil: // the first one changes nothing
+		before, err := s.policyBefore(ctx, rec.Revision)
+		if err != nil {
+			return nil, err
+		}
+		n = notice.OfPolicy(id, before, policy)
+		e.Kind, e.Time, e.Instance = notice.PolicyEvent, policy.At, policy.Instance
+		e.Message = fmt.Sprintf("policy %d is in force: %s", policy.Serial, strings.Join(gate.Diff(before.Policy, policy.Policy), " "))
+	case rec.Type == op.TypeRollbackAccepted && op.Unmarshal(rec.Data, &rollback) == nil:
+		n = notice.OfRollback(id, rollback)
+		e.Kind, e.Time, e.User, e.Reason, e.Message = notice.AlarmEvent, rollback.At, rollback.By, rollback.Reason, n.Title
+	case rec.Type == seal.TypeSealed && op.Unmarshal(rec.Data, &sealed) == nil:
+		n = notice.OfSeal(id, sealed)
+		e.Kind, e.Time, e.Instance, e.Message = notice.SealEvent, sealed.At, sealed.Instance, sealed.Seal.String()
+	}
+	return n, nil
+}
+
+// policyBefore returns the policy before a revision. If that is damaged, it returns an empty one, so that all of the new
+// policy is announced.
+func (s *Service) policyBefore(ctx context.Context, revision eventstore.Revision) (gate.Loaded, error) {
+	for rec, err := range s.Store.ReadStream(ctx, gate.PolicyStream, revision-1) {
+		if _, damaged := errors.AsType[*eventstore.CorruptError](err); err != nil && !damaged {
+			return gate.Loaded{}, fmt.Errorf("read the previous policy: %w", err)
+		}
+		var before gate.Loaded
+		if op.Unmarshal(rec.Data, &before) == nil {
+			return before, nil
+		}
+		break
+	}
+	return gate.Loaded{}, nil
+}

@@ -1,0 +1,232 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/seal"
+	"github.com/writ-pve/writ/projections/audit/foreign"
+	"github.com/writ-pve/writ/projections/audit/source"
+)
+
+// Seals is the result of comparing the record with the auditor's seals.
+type Seals struct {
+	Matched int `json:"matched"`
+	Failed  int `json:"failed"` // each is a finding
+	// Explained counts the failed seals that can be from events which an accepted rollback has lost.
+	Explained    int `json:"explained"`
+	OtherLedgers int `json:"other_ledgers"`
+	// Events is how many events the newest matching seal covers, and Until the time of the last one.
+	Events uint64    `json:"events"`
+	Until  time.Time `json:"until,omitzero"`
+	// Unsealed is the number of later events.
+	Unsealed uint64 `json:"unsealed"`
+}
+
+// sealing is what an audit knows about seals.
+type sealing struct {
+	now    seal.Seal
+	recent []op.Digest // hashes by number of events, modulo recentHashes
+	chain  chain
+
+	// The auditor's seals.
+	result  *Seals      // nil without any
+	waiting []seal.Seal // for later events, in order
+	other   string      // a ledger of the others
+	failed  []failedSeal
+
+	// The seals on record.
+	recorded  map[seal.Seal]bool // those of the auditor's that are on record too
+	newest    uint64             // events of the newest one that matches
+	broken    bool               // one differs, so all later ones do
+	rollbacks []uint64           // newest, at each accepted rollback
+	changes   []sealedChanges
+}
+
+type failedSeal struct {
+	seal.Seal
+
+	found op.Digest
+	event eventstore.Recorded
+}
+
+// sealedChanges is a line that the record of changes had.
+type sealedChanges struct {
+	digest, instance string
+	at               time.Time
+	event            eventstore.Recorded
+}
+
+// recentHashes is how many events a seal on record may lag behind, and still be checked.
+const recentHashes = 1 << 14
+
+func newSealing(ledger string, given []seal.Seal) *sealing {
+	s := &sealing{now: seal.Seal{Ledger: ledger}, recent: make([]op.Digest, 1), recorded: make(map[seal.Seal]bool)}
+	if len(given) > 0 {
+		s.result = new(Seals)
+	}
+	for _, g := range given {
+		if _, repeated := s.recorded[g]; repeated {
+			continue
+		}
+		s.recorded[g] = false
+		switch {
+		case g.Ledger != ledger:
+			s.result.OtherLedgers++
+			s.other = g.Ledger
+		case g.Events > 0: // a seal of no events says nothing
+			s.waiting = append(s.waiting, g)
+		}
+	}
+	slices.SortStableFunc(s.waiting, func(x, y seal.Seal) int { return cmp.Compare(x.Events, y.Events) })
+	return s
+}
+
+// add adds an event to the running hash, and compares the seals that end with it.
+func (s *sealing) add(e *eventstore.Recorded) {
+	if !s.now.Add(e) {
+		return
+	}
+	if len(s.recent) < recentHashes {
+		s.recent = append(s.recent, op.Digest{})
+	}
+	s.recent[s.now.Events%recentHashes] = s.now.Hash
+	for ; len(s.waiting) > 0 && s.waiting[0].Events == s.now.Events; s.waiting = s.waiting[1:] {
+		if s.waiting[0] != s.now {
+			s.failed = append(s.failed, failedSeal{s.waiting[0], s.now.Hash, withoutData(e)})
+			continue
+		}
+		s.result.Matched++
+		s.result.Events, s.result.Until = s.now.Events, TimeOf(e)
+	}
+}
+
+// TimeOf returns when an event happened. The store's own time comes last: it isn't sealed, and a copy changes it.
+func TimeOf(e *eventstore.Recorded) time.Time {
+	if at, ok := op.TimeOf(e.Data); ok {
+		return at.UTC()
+	}
+	return e.RecordedAt
+}
+
+// sealEvent checks a seal on record. That reveals a removed event unless the seals were rewritten too.
+func (a *auditor) sealEvent(e *eventstore.Recorded) {
+	s := a.seals
+	if !s.chain.check(a.main, e) {
+		return
+	}
+	sealed, ok := decode[seal.Sealed](a.main, e, seal.TypeSealed)
+	if !ok {
+		return
+	}
+	if _, given := s.recorded[sealed.Seal]; given {
+		s.recorded[sealed.Seal] = true
+	}
+	if n := len(s.changes); sealed.Changes != "" && (n == 0 || s.changes[n-1].digest != sealed.Changes) {
+		s.changes = append(s.changes, sealedChanges{sealed.Changes, sealed.Instance, sealed.At, withoutData(e)})
+	}
+	switch before := s.now.Events - 1; {
+	case s.broken || a.cut:
+	case sealed.Events <= before && before-sealed.Events >= recentHashes-1:
+		a.main.notRerun["a seal was recorded long after the events that it covers"]++
+	case sealed.Events > before || s.recent[sealed.Events%recentHashes] != sealed.Hash:
+		s.broken = true
+		a.main.find(SealDiffers, e, "", fmt.Sprintf("the %d events that were sealed at %s", sealed.Events, sealed.At.UTC().Format(time.RFC3339)),
+			"other events: some were removed, added or changed since")
+	default:
+		s.newest = sealed.Events
+		a.main.counts.Seals++
+	}
+}
+
+// checkSeals reports the auditor's seals that don't match. It runs after all events were read.
+//
+// A rollback never excuses a seal: the events are lost all the same, and an administrator can invent a rollback.
+func (a *auditor) checkSeals() *Seals {
+	s := a.seals
+	if s.result == nil {
+		return nil
+	}
+	fail := func(kind Kind, e *eventstore.Recorded, given seal.Seal, found string) {
+		s.result.Failed++
+		if r := a.explains(given); r != nil {
+			s.result.Explained++
+			r.Seals++
+			found += fmt.Sprintf(". The rollback that %s accepted at %s explains this, if you got the seal before then", r.By, r.At.UTC().Format(time.RFC3339))
+		} else if kind == SealBeyondEnd {
+			found += ": the record was shortened, or this copy is older than the seal"
+		}
+		a.main.find(kind, e, "", given.String(), found)
+	}
+	for _, f := range s.failed {
+		fail(SealDiffers, &f.event, f.Seal, fmt.Sprintf("hash %s after as many events", f.found))
+	}
+	end := &eventstore.Recorded{Position: eventstore.Position(a.last)}
+	for _, given := range s.waiting {
+		if !a.stopped { // otherwise the end is unknown
+			fail(SealBeyondEnd, end, given, "only "+plural(s.now.Events, "event", "events"))
+		}
+	}
+	if s.other != "" && s.result.OtherLedgers == len(s.recorded) {
+		s.result.Failed++
+		a.main.find(SealDiffers, end, "", "ledger "+s.other+", which the seals name", "ledger "+a.ledger)
+	}
+	s.result.Unsealed = s.now.Events - s.result.Events
+	return s.result
+}
+
+// explains returns the newest rollback that can have lost a seal's events, or nil. The restored copy didn't lose what it
+// had sealed itself, and it can't have a lost seal on record.
+func (a *auditor) explains(given seal.Seal) *Rollback {
+	for i, sealed := range slices.Backward(a.seals.rollbacks) {
+		if given.Events > sealed && !a.seals.recorded[given] {
+			return &a.rollbacks[i]
+		}
+	}
+	return nil
+}
+
+// Completeness says in a sentence or two whether events can be missing.
+func (r *Report) Completeness() string {
+	s := r.Seals
+	switch {
+	case s == nil:
+		return "Completeness was not checked: only seals that were kept elsewhere (--seals) rule out a shortened or rewritten record."
+	case s.Failed > 0:
+		text := fmt.Sprintf("The record was shortened or rewritten: it contradicts %s, and matches %d.", plural(uint64(s.Failed), "seal", "seals"), s.Matched)
+		if s.Explained > 0 {
+			text += fmt.Sprintf(" An accepted rollback can explain %d of the contradictions.", s.Explained)
+		}
+		return text
+	case s.Matched == 0:
+		return "Completeness was not checked: no seal covers any of these events."
+	}
+	text := fmt.Sprintf("Complete up to %s, according to %s.", s.Until.Format(time.RFC3339), plural(uint64(s.Matched), "seal", "seals"))
+	if s.Unsealed > 0 {
+		text += fmt.Sprintf(" No seal covers the last %s.", plural(s.Unsealed, "event", "events"))
+	}
+	return text
+}
+
+// SealOf returns the seal of all events of a source. It fails if any is missing or unreadable, and checks nothing else.
+func SealOf(ctx context.Context, src source.Reader, progress func(source.Progress)) (seal.Seal, error) {
+	if m, ok := src.(interface{ Measure() }); ok {
+		m.Measure()
+	}
+	s := seal.Seal{Ledger: foreign.Line(string(src.LedgerID()))}
+	for e, err := range src.Events(ctx, eventstore.Filter{}) {
+		if err != nil {
+			return seal.Seal{}, fmt.Errorf("read the ledger: %w", err)
+		}
+		if s.Add(&e) && s.Events%source.ProgressEvery == 0 {
+			done, total := src.Progress()
+			progress(source.Progress{Events: s.Events, Done: done, Total: total})
+		}
+	}
+	return s, ctx.Err()
+}
