@@ -35,15 +35,15 @@ func TestAuditThroughTheInterface(t *testing.T) {
 		t.Fatalf("submit: %d %+v", code, a)
 	}
 	var last record.LastAudit
-	if code := w.ask("GET", "/v1/audit", "", &last); code != 200 || !last.At.IsZero() {
-		t.Errorf("before any audit: %d %+v; want no time", code, last)
+	if code := w.ask("GET", "/v1/audit", "", &last); code != 200 || last.Checked || !last.At.IsZero() {
+		t.Errorf("before any audit: %d %+v; want it unchecked, without a time", code, last)
 	}
 	began := time.Now()
 	var report audit.Report
 	if code := w.ask("GET", "/v1/audit/report", "", &report); code != 200 || !report.Sound || !report.Complete || report.Counts.Events < 5 || report.Counts.Ops.Succeeded != 1 {
 		t.Errorf("report: %d %+v; want a sound ledger with one op", code, report)
 	}
-	if code := w.ask("GET", "/v1/audit", "", &last); code != 200 || last.At.Before(began) || !last.Sound {
+	if code := w.ask("GET", "/v1/audit", "", &last); code != 200 || last.At.Before(began) || !last.Checked || !last.Sound {
 		t.Errorf("after it: %d %+v; want it sound, and just now", code, last)
 	}
 	r, err := http.NewRequestWithContext(t.Context(), "GET", w.url+"/v1/audit/export", nil)

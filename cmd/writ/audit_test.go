@@ -62,11 +62,12 @@ func runAuditScripts(t *testing.T, byHand bool) {
 			return byHand, nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"cluster": scriptCluster,
-			"await":   scriptAwait,
-			"grepenv": scriptGrepEnv,
-			"hangup":  scriptHangup,
-			"blocks":  scriptBlocks,
+			"cluster":    scriptCluster,
+			"await":      scriptAwait,
+			"grepenv":    scriptGrepEnv,
+			"hangup":     scriptHangup,
+			"eventually": scriptEventually,
+			"blocks":     scriptBlocks,
 		},
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/projections/audit/period"
 )
 
 // An Observer counts streams of events. Its methods may be called concurrently and must return at once.
@@ -25,6 +26,8 @@ type Config struct {
 	Backup func(ctx context.Context, name string) (BackupMade, error)
 	// Changes writes the record of changes that passed the gateway.
 	Changes func(ctx context.Context, w io.Writer) error
+	// Origin has the version and the style for reports.
+	Origin period.Origin
 	// Rebuild has the view of a name built again, and returns at once; nil:
 	// there is no such path.
 	Rebuild func(view string)

@@ -36,8 +36,9 @@ type exportInput struct {
 
 // A LastAudit is the result of the newest audit that this service has finished.
 type LastAudit struct {
-	At    time.Time `json:"at,omitzero" doc:"When it finished. Left out if none has since the service started."`
-	Sound bool      `json:"sound" doc:"The audit read the whole ledger and found nothing wrong."`
+	Checked bool      `json:"checked" doc:"An audit has finished since the service started. If not, sound is no verdict."`
+	At      time.Time `json:"at,omitzero" doc:"When it finished. Left out if none has since the service started."`
+	Sound   bool      `json:"sound" doc:"The audit read the whole ledger and found nothing wrong. Also false if checked is."`
 }
 
 type lastAuditOutput struct{ Body LastAudit }
@@ -72,6 +73,11 @@ func (a *api) registerAudit() {
 			"meanwhile an empty line comes every 15 s. An incomplete report says why. Auditors who don't trust the service " +
 			"verify an export instead.",
 	}, "application/json", "The report, as writ audit verify --json prints it.", callers.Read, &huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}), a.auditReport)
+	huma.Register(a.API, stream(huma.Operation{
+		OperationID: "audit-period", Path: periodPath, Summary: "Download the report for a period or a guest",
+		Description: "Verifies the whole ledger, which can take long, and reports as writ audit report does. The service has no seals that others have kept, " +
+			"so the report says that completeness was not checked.",
+	}, zipType, "An archive with report.html and operations.csv.", callers.Read, &huma.Schema{Type: huma.TypeString, Format: "binary"}), a.auditPeriod)
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-export", Path: "/v1/audit/export", Summary: "Export the ledger as lines of JSON",
 		Description: "One event per line with its data in base64, then a manifest with counts and a digest. An export without a manifest is incomplete. " +
@@ -189,7 +195,7 @@ func (a *api) auditReport(context.Context, *struct{}) (*huma.StreamResponse, err
 					return cmp.Or(r.err, ctx.Err()) // it may have been whole already, and is not sent
 				}
 				if r.err == nil {
-					a.lastAudit.Store(&LastAudit{At: a.Now().UTC(), Sound: r.report.Sound})
+					a.lastAudit.Store(&LastAudit{Checked: true, At: a.Now().UTC(), Sound: r.report.Sound})
 				}
 				text, err := op.Marshal(r.report) // after an error it says itself that it is not complete
 				if err != nil {

@@ -26,6 +26,8 @@ jq and sha256sum.
   writ audit verify                   check the running service's ledger, or
   writ audit verify --store DIR       a ledger's folder, or
   writ audit verify --export FILE     an export
+  writ audit report --out FOLDER      write the report for a period or a guest
+  writ audit seal                     print the line that reveals later changes of the ledger
   writ audit export --out FILE        export the service's ledger, or with --store a folder
   writ audit why NONCE --export FILE  explain one operation
 
@@ -34,9 +36,9 @@ folder may change files in it, so use a copy if every byte matters.`
 
 func newAuditCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "audit", Short: "Check or export the ledger, or explain an operation", Long: auditLong,
+		Use: "audit", Short: "Check or export the ledger, or report on its operations", Long: auditLong,
 	}
-	cmd.AddCommand(newAuditVerifyCmd(a), newAuditExportCmd(a), newAuditWhyCmd(a))
+	cmd.AddCommand(newAuditVerifyCmd(a), newAuditReportCmd(a), newAuditSealCmd(a), newAuditExportCmd(a), newAuditWhyCmd(a))
 	return cmd
 }
 

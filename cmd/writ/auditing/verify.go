@@ -17,9 +17,9 @@ import (
 
 type auditVerifyFlags struct {
 	auditFlags
+	evidenceFlags
 
 	html, today string
-	known       []string
 	limit       int
 }
 
@@ -32,6 +32,9 @@ func newAuditVerifyCmd(a *app) *cobra.Command {
 what is wrong and where, what can't be checked, and the operations in flight. It contains no
 writs and only shortened nonces.
 
+A ledger alone can't show that it is complete. Pass the seals that were kept elsewhere with --seals;
+a shortened or rewritten record is then a finding.
+
 With --today it also checks which past operations a policy would have allowed.
 
 Policies aren't signed. List the policy files that you know with --known-policy; every other
@@ -42,11 +45,11 @@ completely.`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.auditVerify(cmd, &f) },
 	}
-	f.register(cmd)
+	f.auditFlags.register(cmd)
+	f.evidenceFlags.register(cmd)
 	fl := cmd.Flags()
 	fl.StringVar(&f.html, "html", "", "also write the report to this file, as a page that prints well")
 	fl.StringVar(&f.today, "today", "", "policy file: would it have allowed what is on record?")
-	fl.StringArrayVar(&f.known, "known-policy", nil, "policy file that you know; repeat it for each: a policy on record that is none of them is a finding")
 	fl.IntVar(&f.limit, "limit", 1000, "how many findings, and ops in flight, are listed at most; all are counted")
 	return cmd
 }
@@ -66,16 +69,8 @@ func (a *app) auditVerify(cmd *cobra.Command, f *auditVerifyFlags) error {
 			return err
 		}
 	}
-	for _, path := range f.known {
-		policy, err := policyfile.Read(path)
-		if err != nil {
-			return fmt.Errorf("policy: %w", err)
-		}
-		digest, err := audit.PolicyDigest(policy.Document)
-		if err != nil {
-			return err
-		}
-		o.Known = append(o.Known, digest)
+	if err := f.read(a, &o); err != nil {
+		return err
 	}
 	r, err := a.verifySource(cmd, f, o)
 	if r == nil {

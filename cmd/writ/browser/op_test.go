@@ -105,6 +105,15 @@ func TestTheRecordIsVerifiedOnThePage(t *testing.T) {
 	if !get[bool](alice, `fetch([...document.querySelectorAll('a')].find(a => a.innerText.startsWith('The whole report')).href).then(a => a.json()).then(r => r.sound)`) {
 		t.Error("the link to the report does not lead to it")
 	}
+	alice.sees("Completeness was not checked")
+	get[bool](alice, `(HTMLAnchorElement.prototype.click = function () { window.downloaded = this.getAttribute('href'); }, true)`)
+	get[bool](alice, `Object.entries({first: '2026-10-01', last: '2026-12-31', vmid: '105'}).every(([name, value]) =>
+		Object.assign(document.querySelector('[name=' + name + ']'), {value}).dispatchEvent(new Event('input')))`)
+	alice.clicks("Download the report")
+	alice.until("downloads the period with its last day", `() => window.downloaded === '/v1/audit/period?from=2026-10-01&until=2027-01-01&vmid=105'`)
+	if got := get[string](alice, `fetch(window.downloaded).then(a => a.text()).then(zip => zip.slice(0, 2))`); got != "PK" {
+		t.Errorf("the download begins with %q, want an archive", got)
+	}
 	alice.looks("record")
 }
 

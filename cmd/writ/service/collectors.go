@@ -47,7 +47,7 @@ func (s *Service) feed(ctx context.Context, c notice.Collector, leads bool, obse
 func (s *Service) forCollectors(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
 	streams := eventstore.Filter{StreamPrefixes: append([]string{
 		op.StreamPrefix, request.StreamPrefix, settlement.StreamPrefix, standing.Register, op.GateStream(""), notice.AlarmStream, outside.Stream,
-	}, witnessed...)}
+	}, announcedStreams...)}
 	return func(yield func(notice.Happened, error) bool) {
 		for n, err := range s.Store.Subscribe(ctx, after, streams) {
 			h := notice.Happened{At: n.At, CaughtUp: n.Kind == eventstore.CaughtUp}
@@ -85,8 +85,8 @@ func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*noti
 		known = op.Unmarshal(rec.Data, &signed) == nil
 		e.Kind, e.Nonce, e.User, e.Instance = notice.Approval, settled.Short(), signed.HandedInBy, signed.Instance
 		e.Message = signed.HandedInBy + " signed what became of the op; more people must sign"
-	case slices.Contains(witnessed, stream):
-		if _, err := s.witness(ctx, e, rec); err != nil {
+	case slices.Contains(announcedStreams, stream):
+		if _, err := s.announce(ctx, e, rec); err != nil {
 			return nil, err
 		}
 		known = e.Kind != ""

@@ -39,6 +39,10 @@ func (s *Service) startHTTP(ctx context.Context) error {
 	}
 	s.registerMetrics()
 	conf := s.apiConfig(tokens)
+	conf.Record.Origin.Version = "writ " + s.opts.Version
+	if conf.Record.Origin.Style, err = webpage.BaseStyle(); err != nil {
+		return err
+	}
 	if s.tracer != nil {
 		conf.Ops.ContinueTrace = tracing.ContinueFrom
 	}

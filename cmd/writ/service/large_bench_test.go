@@ -1,15 +1,19 @@
 package service
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"math/big"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/metrics"
 	"slices"
 	"strconv"
@@ -29,6 +33,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/projections/audit"
+	"github.com/writ-pve/writ/projections/audit/period"
 	"github.com/writ-pve/writ/projections/audit/source"
 )
 
@@ -62,6 +67,7 @@ func BenchmarkLargeLedger(b *testing.B) {
 			run  func(*testing.B, *largeLedger)
 		}{
 			{"audit", benchLargeAudit},
+			{"report", benchLargeReport},
 			{"rebuild", func(b *testing.B, work *largeLedger) {
 				benchLargeRebuild(b, work)
 				linkFolder(b, work.config(b).Store.Views, l.config(b).Store.Views) // for a run without this part
@@ -184,6 +190,49 @@ func benchLargeAudit(b *testing.B, l *largeLedger) {
 	ops := float64(l.ops + largeInFlight)
 	b.ReportMetric(ops/time.Since(began).Seconds(), "ops/s")
 	b.ReportMetric(float64((processorTime(b)-used).Microseconds())/ops, "cpu-µs/op")
+}
+
+// benchLargeReport writes the report about all ops, between two audits of the same ledger.
+func benchLargeReport(b *testing.B, l *largeLedger) {
+	store, err := ledger.OpenWhole(l.ledger())
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer store.Close()
+	measure := func(do func() error) (seconds, cpu float64) {
+		runtime.GC()
+		began, used := time.Now(), processorTime(b)
+		if err := do(); err != nil {
+			b.Fatal(err)
+		}
+		return time.Since(began).Seconds(), (processorTime(b) - used).Seconds()
+	}
+	verify := func() error {
+		_, err := audit.Verify(b.Context(), source.OfStore(store), audit.Options{})
+		return err
+	}
+	before, beforeCPU := measure(verify)
+	page, csv := new(bytes.Buffer), new(bytes.Buffer)
+	took, cpu := measure(func() error {
+		r, err := period.Build(b.Context(), source.OfStore(store), func(context.Context, io.Writer) error { return nil }, period.Scope{}, audit.Options{})
+		if err != nil || len(r.Operations) < l.ops*9/10 {
+			return errors.Join(err, errors.New("the report lacks ops"))
+		}
+		files, dir := map[string]*bytes.Buffer{period.PageFile: page, period.CSVFile: csv}, b.TempDir()
+		err = r.Write(period.Origin{}, func(name string) (io.Writer, error) { return files[name], nil })
+		for name, data := range files {
+			err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), data.Bytes(), 0o600))
+		}
+		return err
+	})
+	b.ReportMetric(float64(page.Len())/1e6, "MB-page")
+	b.ReportMetric(float64(csv.Len())/1e6, "MB-csv")
+	page, csv = nil, nil
+	after, afterCPU := measure(verify)
+	b.ReportMetric(took, "s-report")
+	b.ReportMetric((before+after)/2, "s-verify")
+	b.ReportMetric(cpu, "cpu-s-report")
+	b.ReportMetric((beforeCPU+afterCPU)/2, "cpu-s-verify")
 }
 
 // benchLargeRebuild builds all views of the service from nothing, all at once,

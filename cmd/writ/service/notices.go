@@ -41,7 +41,7 @@ func (s *Service) startNotices(ctx context.Context) error {
 	observer := s.metrics.Notices(names)
 	sender := notice.NewSender(notice.Config{
 		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: s.endOfLedger,
-		Streams: eventstore.Filter{StreamPrefixes: append([]string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream}, witnessed...)},
+		Streams: eventstore.Filter{StreamPrefixes: append([]string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream}, announcedStreams...)},
 		Make:    s.noticeOf, Now: s.noticesNow, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
 	})
 	s.running.Go(func() {
@@ -85,8 +85,8 @@ func (s *Service) endOfLedger(ctx context.Context) (end eventstore.Cursor, err e
 
 // noticeOf returns the notification for an event, or nil.
 func (s *Service) noticeOf(ctx context.Context, e eventstore.Recorded) (*notice.Notice, error) {
-	if slices.Contains(witnessed, string(e.Stream)) {
-		return s.witness(ctx, new(notice.Event), e)
+	if slices.Contains(announcedStreams, string(e.Stream)) {
+		return s.announce(ctx, new(notice.Event), e)
 	}
 	if e.Type == op.TypeSucceeded || e.Type == op.TypeFailed {
 		event, err := op.Decode(e.Type, e.Data)

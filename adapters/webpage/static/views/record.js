@@ -10,6 +10,7 @@ const hour = 3_600_000;
 
 export async function show(place, _params, context) {
   let report, failure, running = false, state;
+  const scope = { first: '', last: '', vmid: '' };
   context.title('The record');
   await context.follow(async () => {
     const [recovery, figures] = await Promise.all([context.get('/v1/recovery'), getText('/metrics', { signal: context.signal })]);
@@ -29,12 +30,31 @@ export async function show(place, _params, context) {
         element('section', { key: 'sound' }, element('h2', {}, 'Is it sound?'),
           report ? verdict(report) : element('p', {}, 'writ can read all of it, check every chain and signature, and repeat every decision.'),
           failure && element('p', { role: 'alert' }, textOf(failure)),
-          element('p', { class: 'after' }, element('button', { class: !report && 'first', type: 'button', onclick: verify, disabled: running }, running ? 'Reading it…' : report ? 'Check it again' : 'Check it now')))),
+          element('p', { class: 'after' }, element('button', { class: !report && 'first', type: 'button', onclick: verify, disabled: running }, running ? 'Reading it…' : report ? 'Check it again' : 'Check it now'))),
+        element('section', { key: 'report' }, element('h2', {}, 'A report for auditors'),
+          element('p', {}, 'A page to print and a CSV, with the exceptions, the changes of the rules and every destructive operation. Leave a field empty for all.'),
+          element('form', { class: 'after', onsubmit: download },
+            field('first', 'First day (UTC)', { type: 'date', max: scope.last || '9998-12-31' }), field('last', 'Last day (UTC)', { type: 'date', max: '9998-12-31' }),
+            field('vmid', 'Number of one guest', { type: 'number', min: 100, max: 999999999 }),
+            element('p', {}, element('button', {}, 'Download the report'))))),
       element('aside', {},
         element('section', {}, element('h2', {}, 'Check it yourself'), element('p', {}, 'This page only repeats what the service says about itself. Verify a copy on your own machine:'),
           element('p', { class: 'after' }, element('code', { class: 'command' }, 'writ audit export --out record.jsonl\nwrit audit verify --export record.jsonl'))),
         element('section', {}, element('h2', {}, 'Alarms'), element('p', {}, alarms.length > 0 ? `${alarms.length}` : 'None.')),
         state.notices.length > 0 && element('section', {}, element('h2', {}, 'Notices'), factList(state.notices.map(n => [n.recipient, noticeText(n)])))));
+  }
+
+  function field(name, label, attributes) {
+    return element('label', { key: name }, label, element('input', { name, ...attributes, oninput: event => { scope[name] = event.target.value; draw(); } }));
+  }
+
+  // The browser shows the download's progress, and continues it after the person has left this view.
+  function download(event) {
+    event.preventDefault();
+    const until = scope.last && new Date(Date.parse(scope.last) + 24 * hour).toISOString().slice(0, 10);
+    const query = new URLSearchParams(Object.entries({ from: scope.first, until, vmid: scope.vmid }).filter(([, value]) => value));
+    element('a', { href: `/v1/audit/period?${query}`, download: 'writ-report.zip' }).click();
+    context.say('The download has begun');
   }
 
   async function verify() {
@@ -63,6 +83,8 @@ function verdict(report) {
   return [
     element('p', {}, stateText(report.sound ? 'safe' : 'harm', report.sound ? 'Yes' : 'No'), ', checked ', time(report.at, 'within'), '. ', report.stopped && `${fullStop(report.stopped)} `,
       `${countText(counts.events, 'event was', 'events were')} read, ${countText(counts.signatures_verified, 'signature', 'signatures').toLowerCase()} verified, and ${countText(counts.claims_confirmed, 'decision', 'decisions').toLowerCase()} repeated.`),
+    element('p', {}, 'Completeness was not checked: that takes seals that were kept elsewhere. ',
+      report.alarms?.count > 0 && `${countText(report.alarms.count, 'alarm is', 'alarms are')} on record: see the report for auditors.`),
     all > 0 && element('p', {}, `${countText(all, 'thing is', 'things are')} wrong:`),
     findings?.length > 0 && element('ul', { class: 'plain' }, findings.slice(0, 50).map(f => element('li', {},
       `${f.kind}, ${f.kind === 'changes-altered' ? `line ${f.position} of the changes` : `${f.stream ?? 'the record'}, event ${f.revision}`}: expected ${f.expected}, found ${f.found}`))),

@@ -13,12 +13,12 @@ import (
 	"github.com/writ-pve/writ/domain/seal"
 )
 
-// witnessed are the streams whose events must leave the machine, because its administrators could hide them.
-var witnessed = []string{gate.PolicyStream, op.LedgerStream, seal.Stream}
+// announcedStreams are the streams whose events must leave the machine, because its administrators could hide them.
+var announcedStreams = []string{gate.PolicyStream, op.LedgerStream, seal.Stream}
 
-// witness describes an event of those streams for collectors in e, and returns its notice for people, if it has one. It
+// announce describes an event of those streams for collectors in e, and returns its notice for people, if it has one. It
 // leaves e without a kind if there is nothing to report.
-func (s *Service) witness(ctx context.Context, e *notice.Event, rec eventstore.Recorded) (n *notice.Notice, err error) {
+func (s *Service) announce(ctx context.Context, e *notice.Event, rec eventstore.Recorded) (n *notice.Notice, err error) {
 	id := op.ID(rec.ID)
 	var policy gate.Loaded
 	var rollback op.RollbackAccepted

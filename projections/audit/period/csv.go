@@ -1,0 +1,108 @@
+package period
+
+import (
+	"encoding/csv"
+	"io"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+type column struct {
+	name string
+	of   func(*Operation) string
+}
+
+var columns = []column{
+	{"began", func(o *Operation) string { return stamp(o.Began) }},
+	{"ended", func(o *Operation) string { return stamp(o.Ended) }},
+	{"op", func(o *Operation) string { return o.ID }},
+	{"nonce", func(o *Operation) string { return o.Nonce }},
+	{"class", func(o *Operation) string { return o.Class }},
+	{"what", (*Operation).What},
+	{"vmid", func(o *Operation) string { return number(uint64(o.VMID)) }},
+	{"name", func(o *Operation) string { return o.Name }},
+	{"identity", func(o *Operation) string { return o.Identity }},
+	{"reason", func(o *Operation) string { return o.Reason }},
+	{"requester", func(o *Operation) string { return o.Requester }},
+	{"via", func(o *Operation) string { return o.Via }},
+	{"approvers", func(o *Operation) string { return list(o.Approvers) }},
+	{"keys", func(o *Operation) string { return list(o.Keys) }},
+	{"second_person", func(o *Operation) string { return strconv.FormatBool(o.Second) }},
+	{"role", func(o *Operation) string { return o.Role }},
+	{"policy", func(o *Operation) string { return number(o.Policy) }},
+	{"standing_order", func(o *Operation) string {
+		if o.Order == nil {
+			return ""
+		}
+		return o.Order.Nonce
+	}},
+	{"outcome", func(o *Operation) string { return string(o.Outcome) }},
+	{"evidence", func(o *Operation) string { return o.Evidence }},
+	{"volumes", func(o *Operation) string { return list(o.Volumes) }},
+	{"left_behind", func(o *Operation) string { return list(o.LeftBehind) }},
+	{"backups", func(o *Operation) string {
+		if o.Backups == nil {
+			return ""
+		}
+		return o.Backups.Text(math.MaxInt)
+	}},
+	{"sealed", func(o *Operation) string { return strconv.FormatBool(o.Sealed) }},
+	{"exceptions", func(o *Operation) string { return list(o.Exceptions) }},
+}
+
+func stamp(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339)
+}
+
+func number(n uint64) string {
+	if n == 0 {
+		return ""
+	}
+	return strconv.FormatUint(n, 10)
+}
+
+func list[S ~string](all []S) string {
+	var b strings.Builder
+	for i, s := range all {
+		if i > 0 {
+			b.WriteString(", ")
+		}
+		b.WriteString(string(s))
+	}
+	return b.String()
+}
+
+// formula matches what a spreadsheet would evaluate. In many locales, spreadsheets begin a new cell after a semicolon.
+var formula = regexp.MustCompile(`(^|;)([\pZ"]*[=+\-@])`)
+
+func neutral(cell string) string {
+	if rest := strings.TrimLeft(cell, ` "`); rest == "" || rest[0] > '@' && rest[0] < 0x80 && !strings.Contains(rest, ";") {
+		return cell // most begin with a letter, and the pattern is slow
+	}
+	return formula.ReplaceAllString(cell, "$1'$2")
+}
+
+func (r *Report) writeCSV(w io.Writer) error {
+	if _, err := io.WriteString(w, "\ufeff"); err != nil { // without it, Excel doesn't read UTF-8
+		return err
+	}
+	out, cells := csv.NewWriter(w), make([]string, len(columns))
+	for i, c := range columns {
+		cells[i] = c.name
+	}
+	_ = out.Write(cells) // Error reports it
+	for _, row := range r.Operations {
+		for i, c := range columns {
+			cells[i] = neutral(c.of(row))
+		}
+		_ = out.Write(cells)
+	}
+	out.Flush()
+	return out.Error()
+}

@@ -1,0 +1,205 @@
+package period
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/projections/audit/foreign"
+)
+
+// A Kind is a kind of exception, as the CSV names it.
+type Kind string
+
+// The kinds.
+const (
+	NewKey         Kind = "new-key"
+	RequesterAlone Kind = "requester-alone"
+	WithoutOrder   Kind = "without-order"
+	SettledByHand  Kind = "settled-by-hand"
+	OutcomeUnknown Kind = "outcome-unknown"
+	DisksLeft      Kind = "disks-left"
+	Rollback       Kind = "rollback"
+	Alarm          Kind = "alarm"
+	Forgotten      Kind = "forgotten"
+)
+
+type heading struct {
+	Kind           Kind
+	Title, Meaning string
+}
+
+// headings explain the kinds to readers who have never seen writ, in the order of the page. A new key comes first, because
+// all other signs of such an operation are normal.
+var headings = []heading{
+	{NewKey, "Approved with a key that was less than a day old", "An administrator can add a key under any person's name, and then approve in that name. Ask the person whether the approval is theirs."},
+	{RequesterAlone, "Approved by the requester alone", "The record doesn't show that a second person approved."},
+	{WithoutOrder, "Destroyed without an order", "This happened directly in Proxmox VE, without approval. It isn't among the operations below."},
+	{SettledByHand, "Settled by hand", "Proxmox VE didn't prove the outcome, so it rests on the word of people."},
+	{OutcomeUnknown, "Outcome unknown or partial", "The record doesn't show that the operation was either completed or without effect."},
+	{DisksLeft, "Disks left behind", "Proxmox VE didn't remove these disks, so their data may still exist."},
+	{Rollback, "Accepted rollbacks", "The record was replaced with an older copy. Operations after that copy are missing from this report."},
+	{Alarm, "Alarms", "The service reported a problem that needed a person."},
+	{Forgotten, "Periods that the host had forgotten", "Proxmox VE no longer listed its tasks of these periods. A deletion without an order may have gone unnoticed."},
+}
+
+// An Exception is something that an auditor should ask about.
+type Exception struct {
+	Kind        Kind
+	At          time.Time
+	Title, Text string
+	Op          string // the id of its operation, if it has one
+
+	rank int // within its kind, the lowest first
+}
+
+// A settlement is the word of people about one attempt.
+type settlement struct {
+	by   Approval
+	at   time.Time
+	said string
+}
+
+// mayConcern reports whether an alarm or a rollback is in the period, or can be about events of the period that were lost.
+func (p *replay) mayConcern(at time.Time) bool {
+	return !at.Before(p.From) && (p.before(at) || p.before(p.active))
+}
+
+func (p *replay) rollbackAccepted(e op.RollbackAccepted) {
+	if !p.mayConcern(e.At) {
+		return
+	}
+	x := Exception{Kind: Rollback, At: e.At, Title: foreign.Line(e.By) + " accepted an older copy of the record", Text: fmt.Sprintf("Reason: “%s”", text(e.Reason))}
+	if !p.active.IsZero() {
+		x.Text += fmt.Sprintf(" Anything after %s may be missing.", when(p.active))
+	}
+	if n := len(e.Attempts); n > 0 {
+		x.Text += fmt.Sprintf(" Proxmox VE knew %s that the copy lacks.", count(n, "attempt"))
+	}
+	p.Exceptions = append(p.Exceptions, x)
+}
+
+func (p *replay) alarmRaised(e notice.RaisedAlarm) {
+	if !p.mayConcern(e.At) {
+		return
+	}
+	x := Exception{Kind: Alarm, At: e.At, Title: "Instance " + foreign.Line(e.Instance) + " raised an alarm", Text: text(e.Message)}
+	if p.VMID != 0 {
+		x.Text = "Its text can name other guests, so only the report for all guests has it."
+	}
+	p.Exceptions = append(p.Exceptions, x)
+}
+
+func (p *replay) destroyedOutside(e outside.Destroyed) {
+	at := e.Time
+	if e.UPID == "" { // Time is when it was last seen
+		at = e.At
+	}
+	if !p.has(at) || p.VMID != 0 && vmidOf(e.Target) != p.VMID {
+		return
+	}
+	x := Exception{Kind: WithoutOrder, At: at, Title: text(e.String())}
+	if e.Expected {
+		x.Text, x.rank = "The configuration expects this of the user, so there was no alarm.", 1
+	}
+	p.Exceptions = append(p.Exceptions, x)
+}
+
+func (p *replay) tasksRead(e outside.TasksRead) {
+	for _, gap := range e.Missed {
+		if p.before(gap.From) && !gap.To.Before(p.From) {
+			p.Exceptions = append(p.Exceptions, Exception{
+				Kind: Forgotten, At: gap.From, Title: fmt.Sprintf("Node %s, until %s", foreign.Line(gap.Node), when(gap.To)),
+			})
+		}
+	}
+}
+
+// findExceptions adds those of operations and standing orders. It runs after the last event, because keys are removed and
+// outcomes are settled later.
+func (p *replay) findExceptions() {
+	for _, o := range p.Orders {
+		found := o.exceptions(o.Signed)
+		for _, x := range found {
+			x.Title = fmt.Sprintf("Standing order %s, under which %s ordered %s", o.Nonce, o.Client, count(len(o.Operations), "operation"))
+			p.Exceptions = append(p.Exceptions, x)
+			for _, row := range o.Operations {
+				row.mark(x.Kind)
+			}
+		}
+	}
+	for _, row := range p.Operations {
+		for _, x := range row.ownExceptions() {
+			x.Title, x.Op = row.What(), row.ID
+			p.Exceptions = append(p.Exceptions, x)
+			row.mark(x.Kind)
+		}
+	}
+	order := func(k Kind) int { return slices.IndexFunc(headings, func(h heading) bool { return h.Kind == k }) }
+	slices.SortStableFunc(p.Exceptions, func(a, b Exception) int {
+		return cmp.Or(cmp.Compare(order(a.Kind), order(b.Kind)), cmp.Compare(a.rank, b.rank), a.At.Compare(b.At))
+	})
+}
+
+func (row *Operation) mark(k Kind) {
+	if !slices.Contains(row.Exceptions, k) {
+		row.Exceptions = append(row.Exceptions, k)
+	}
+}
+
+func (row *Operation) ownExceptions() (all []Exception) {
+	if row.Order == nil && row.ID != "" { // without an id, even its claim is damaged
+		all = row.exceptions(row.Began)
+	}
+	for _, s := range row.settlements {
+		all = append(all, Exception{Kind: SettledByHand, At: s.at, Text: s.said})
+		for _, k := range s.by.newKeys {
+			all = append(all, k.exception("settled the outcome"))
+		}
+	}
+	if row.Outcome != Done && row.Outcome != NoEffect {
+		all = append(all, Exception{Kind: OutcomeUnknown, At: row.Began, Text: strings.TrimSuffix(row.State()+": "+row.Evidence, ": ")})
+	}
+	if len(row.LeftBehind) > 0 && row.Outcome != Unsettled {
+		all = append(all, Exception{Kind: DisksLeft, At: row.Began, Text: strings.Join(row.LeftBehind, ", ")})
+	}
+	return all
+}
+
+func (a Approval) exceptions(at time.Time) (all []Exception) {
+	for _, k := range a.newKeys {
+		all = append(all, k.exception("approved a request by "+a.Requester))
+	}
+	switch {
+	case len(a.Approvers) == 0:
+		all = append(all, Exception{Kind: RequesterAlone, At: at, Text: a.Requester + " requested it, and no approval is on record."})
+	case !a.Second && a.Requester == gate.Tokenless:
+		all = append(all, Exception{Kind: RequesterAlone, At: at, Text: "Only " + a.Approvers[0] + " approved, and the record doesn't show who requested it: the caller had no token."})
+	case !a.Second:
+		all = append(all, Exception{Kind: RequesterAlone, At: at, Text: fmt.Sprintf("%s requested and approved it, as policy %d allowed.", a.Requester, a.Policy)})
+	}
+	return all
+}
+
+// exception ranks keys that look borrowed before those that look like a newcomer's.
+func (k newKey) exception(did string) Exception {
+	person := foreign.Line(k.Person)
+	x := Exception{Kind: NewKey, At: k.signed, Text: fmt.Sprintf("A key was added under the name %s on %s. After %s, it %s.",
+		person, when(k.added), span(k.signed.Sub(k.added)), did)}
+	if !k.removed.IsZero() {
+		x.Text += fmt.Sprintf(" After another %s, the key was removed again.", span(k.removed.Sub(k.signed)))
+		x.rank -= 2
+	}
+	if k.another {
+		x.Text += fmt.Sprintf(" %s already had another key.", person)
+		x.rank--
+	}
+	x.Text += " The new key is " + foreign.Line(gate.ShortFingerprint(k.Key))
+	return x
+}

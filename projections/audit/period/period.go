@@ -1,0 +1,172 @@
+// Package period writes the report that auditors hand in: a page and a CSV about the destructive operations of a period,
+// or of one guest.
+//
+// It collects everything during the verifying replay, from the first event on, and never from views. So the counts and the
+// verdict describe the same events.
+package period
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/outside"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/seal"
+	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/projections/audit"
+	"github.com/writ-pve/writ/projections/audit/foreign"
+	"github.com/writ-pve/writ/projections/audit/source"
+)
+
+// A Scope selects what a report is about. The zero value selects everything.
+type Scope struct {
+	From, Until time.Time // Until is excluded
+	VMID        int
+}
+
+// ParseScope parses dates in UTC or times in RFC 3339, which may be empty. Its errors begin with the name of the field.
+func ParseScope(from, until string, vmid int) (s Scope, err error) {
+	if s.From, err = parseTime("from", from); err != nil {
+		return s, err
+	}
+	if s.Until, err = parseTime("until", until); err != nil {
+		return s, err
+	}
+	if !s.before(s.From) {
+		return s, fmt.Errorf("until: %s is not after %s. The period ends before this time, so name the day after its last day", until, from)
+	}
+	if s.VMID = vmid; vmid != 0 && (vmid < op.MinVMID || vmid > op.MaxVMID) {
+		return s, fmt.Errorf("vmid: %d is not within %d to %d", vmid, op.MinVMID, op.MaxVMID)
+	}
+	return s, nil
+}
+
+func parseTime(field, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	for _, layout := range []string{time.DateOnly, time.RFC3339} {
+		if t, err := time.Parse(layout, strings.TrimSpace(text)); err == nil {
+			return t.UTC(), nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("%s: %q is neither a date such as 2026-10-01 nor a time such as 2026-10-01T00:00:00+02:00", field, text)
+}
+
+// before reports whether a time is before the period's end.
+func (s Scope) before(t time.Time) bool { return s.Until.IsZero() || t.Before(s.Until) }
+
+func (s Scope) has(t time.Time) bool { return !t.Before(s.From) && s.before(t) }
+
+// A Report is the result of a replay. Its texts are safe to display, and hold neither whole nonces nor writs.
+type Report struct {
+	Scope
+	Audit *audit.Report
+
+	Operations []*Operation     // by the time at which they began
+	Orders     []*StandingOrder // those with operations
+	Exceptions []Exception      // by kind
+	Harmless   int              // operations that need no approval, and aren't listed
+	// Changes are those of the policy, and Policy the one at the period's end; its Serial is 0 if there was none.
+	Changes []Change
+	Policy  gate.Loaded
+	// First and Last are the times of the record's first and last event.
+	First, Last time.Time
+}
+
+// A replay collects a report.
+type replay struct {
+	*Report
+
+	rows     map[string]*Operation // by stream
+	damaged  map[string]bool
+	requests map[op.Nonce]*asked
+	orders   map[op.Nonce]*StandingOrder
+	keys     keys
+	newest   gate.Loaded
+	// active is the time of the newest event that an old copy of the ledger wouldn't write. A rollback loses what
+	// happened between then and its discovery.
+	active time.Time
+}
+
+// Build verifies a ledger, and returns its report. It fails if the ledger can't be read to its end. changes writes the
+// record of changes that passed the gateway.
+func Build(ctx context.Context, src source.Reader, changes func(context.Context, io.Writer) error, s Scope, o audit.Options) (*Report, error) {
+	p := &replay{
+		Report: &Report{Scope: s}, rows: make(map[string]*Operation), damaged: make(map[string]bool),
+		requests: make(map[op.Nonce]*asked), orders: make(map[op.Nonce]*StandingOrder), keys: make(keys),
+	}
+	var last eventstore.Recorded
+	o.Observe = func(e audit.Observed) {
+		if last = *e.Event; p.First.IsZero() {
+			p.First = audit.TimeOf(&last)
+		}
+		p.observe(e)
+	}
+	var err error
+	if p.Audit, err = audit.Verify(ctx, src, o); err == nil {
+		err = p.Audit.AddChanges(ctx, changes)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.Last = audit.TimeOf(&last)
+	slices.SortStableFunc(p.Operations, func(a, b *Operation) int { return a.Began.Compare(b.Began) })
+	p.sumUp()
+	p.findExceptions()
+	return p.Report, nil
+}
+
+// observe collects an event. It skips unreadable ones, which the audit reports.
+func (p *replay) observe(e audit.Observed) {
+	rec := e.Event
+	switch stream := string(rec.Stream); {
+	case strings.HasPrefix(stream, op.StreamPrefix):
+		p.opEvent(e)
+	case strings.HasPrefix(stream, request.StreamPrefix):
+		p.requestEvent(rec)
+	case strings.HasPrefix(stream, standing.Register) && rec.Type == standing.TypeMade:
+		decoded(rec.Data, p.standingMade)
+	case stream == gate.PolicyStream:
+		decoded(rec.Data, p.policyLoaded)
+	case stream == op.LedgerStream:
+		decoded(rec.Data, p.rollbackAccepted)
+	case stream == notice.AlarmStream:
+		decoded(rec.Data, p.alarmRaised)
+	case stream == outside.Stream && rec.Type == outside.TypeDestroyed:
+		decoded(rec.Data, p.destroyedOutside)
+	case stream == outside.Stream:
+		decoded(rec.Data, p.tasksRead)
+	case stream == seal.Stream:
+		p.active = audit.TimeOf(rec)
+	}
+}
+
+func decoded[E any](data []byte, use func(E)) {
+	var e E
+	if op.Unmarshal(data, &e) == nil {
+		use(e)
+	}
+}
+
+// text makes free text from the ledger safe to display.
+func text(s string) string { return foreign.Text(foreign.HideNonces(s), maxText) }
+
+// maxText is more than any reason has.
+const maxText = 4096
+
+func texts(all []string) []string {
+	safe := make([]string, len(all))
+	for i, s := range all {
+		safe[i] = foreign.Line(s)
+	}
+	return safe
+}

@@ -1,0 +1,190 @@
+package period
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/projections/audit/foreign"
+)
+
+func when(t time.Time) string { return t.UTC().Format("2 January 2006, 15:04") }
+
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
+func span(d time.Duration) string {
+	switch {
+	case d < 2*time.Minute:
+		return count(max(int(d/time.Second), 1), "second")
+	case d < 2*time.Hour:
+		return count(int(d/time.Minute), "minute")
+	case d < 48*time.Hour:
+		return count(int(d/time.Hour), "hour")
+	}
+	return count(int(d/(24*time.Hour)), "day")
+}
+
+// Second counts the operations that a person other than the requester approved.
+func (r *Report) Second() (n int) {
+	for _, row := range r.Operations {
+		if row.Second {
+			n++
+		}
+	}
+	return n
+}
+
+// Headline sums up the report in one sentence.
+func (r *Report) Headline() string {
+	return fmt.Sprintf("%s, %d approved by a second person, %s.", count(len(r.Operations), "destructive operation"), r.Second(), count(len(r.Exceptions), "exception"))
+}
+
+// Period describes the period, with its last day if it ends at midnight.
+func (s Scope) Period() string {
+	const day = "2 January 2006"
+	midnight := func(t time.Time) bool { return t.Equal(t.Truncate(24 * time.Hour)) }
+	from, until := "From the beginning of the record", "its end"
+	switch {
+	case s.From.IsZero():
+	case midnight(s.From):
+		from, until = s.From.Format(day), "the end of the record"
+	default:
+		from, until = when(s.From), "the end of the record"
+	}
+	switch {
+	case s.Until.IsZero():
+	case midnight(s.Until):
+		until = s.Until.Add(-time.Second).Format(day) + " inclusive"
+	default:
+		until = when(s.Until)
+	}
+	return from + " to " + until
+}
+
+// Sealed reports whether the auditor's seals match, and cover the whole period.
+func (r *Report) Sealed() bool {
+	s := r.Audit.Seals
+	return s != nil && s.Failed == 0 && s.Matched > 0 && r.unsealed() == 0 && (r.Until.IsZero() && s.Unsealed == 0 || !r.before(s.Until))
+}
+
+func (r *Report) unsealed() (n int) {
+	for _, row := range r.Operations {
+		if !row.Sealed {
+			n++
+		}
+	}
+	return n
+}
+
+// Coverage says how far the auditor's seals cover the period.
+func (r *Report) Coverage() string {
+	s := r.Audit.Seals
+	if s == nil || s.Failed > 0 || s.Matched == 0 {
+		return r.Audit.Completeness()
+	}
+	text := fmt.Sprintf("The record is complete up to %s, according to %s.", when(s.Until), count(s.Matched, "seal"))
+	switch n := r.unsealed(); {
+	case r.Sealed():
+		return text + " That covers the whole period."
+	case n > 0:
+		return text + fmt.Sprintf(" No seal covers the rest of the period, or %d of the operations.", n)
+	}
+	return text + " That covers every operation listed, but not the rest of the period."
+}
+
+// Guests counts the different guests that had the report's VMID.
+func (r *Report) Guests() int {
+	seen := make(map[string]bool)
+	for _, row := range r.Operations {
+		if row.Identity != "" {
+			seen[row.Identity] = true
+		}
+	}
+	return len(seen)
+}
+
+// A Power says who could approve what.
+type Power struct {
+	Role, Approvers string
+	What            []string
+}
+
+// Powers describes the policy at the period's end.
+func (r *Report) Powers() (all []Power) {
+	doc := r.Policy.Policy
+	for _, name := range slices.Sorted(maps.Keys(doc.Roles)) {
+		all = append(all, Power{foreign.Line(name), text(doc.Roles[name].Approvers()), texts(doc.Roles[name].Powers())})
+	}
+	if unsigned := doc.Unsigned(); len(unsigned) > 0 {
+		all = append(all, Power{"–", "no approval needed", texts(unsigned)})
+	}
+	return all
+}
+
+// What names the operation and its target.
+func (row *Operation) What() string {
+	if row.Name == "" {
+		return row.Action + " " + row.Target
+	}
+	return row.Action + " " + row.Name + ", " + row.Target
+}
+
+// State is the outcome in words.
+func (row *Operation) State() string {
+	switch row.Outcome {
+	case Done:
+		word := cmp.Or(row.Result, "done")
+		return strings.ToUpper(word[:1]) + word[1:]
+	case NoEffect:
+		return "Nothing was changed"
+	case Partial:
+		return "Partly done"
+	case Unsettled:
+		return "Not ended"
+	case Damaged:
+		return "Record damaged"
+	case Unknown:
+	}
+	return "Unknown"
+}
+
+// Outcomes sums up the operations under a standing order.
+func (o *StandingOrder) Outcomes() []string {
+	counts := make(map[string]int)
+	for _, row := range o.Operations {
+		counts[row.Class+", "+strings.ToLower(row.State())]++
+	}
+	var all []string
+	for _, what := range slices.Sorted(maps.Keys(counts)) {
+		all = append(all, fmt.Sprintf("%d × %s", counts[what], what))
+	}
+	return all
+}
+
+// Text lists at most so many backups. It never claims that there were none unless a whole plan shows that.
+func (b *Backups) Text(most int) string {
+	text := strings.Join(b.Listed[:min(most, len(b.Listed))], ", ")
+	if len(b.Listed) > most {
+		text += fmt.Sprintf(" and %d more", len(b.Listed)-most)
+	}
+	switch {
+	case text == "" && b.Whole:
+		text = "the plan listed no backup"
+	case text == "" && b.Checked == "":
+		text = "backups not recorded"
+	case text != "" && !b.Whole:
+		text += " (the plan's list may be incomplete)"
+	}
+	if b.Checked != "" {
+		text = strings.TrimPrefix(text+"; seen right before the launch: "+b.Checked, "; ")
+	}
+	return text
+}
