@@ -3,7 +3,6 @@ package proxmox
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -149,7 +148,7 @@ func (h *Host) destroyedBy(ctx context.Context, row inventory.TaskRow) (t outsid
 	case class.Container:
 		return guest(op.LXC)
 	case class.Volume:
-		t.Target.Volume, err = h.deletedVolume(ctx, u)
+		t.Target.Volume, err = h.deletedVolume(ctx, u, row.Status)
 		return t, t.Target.Volume != "", err
 	case class.ZFSPool, class.VolumeGroup, class.ThinPool, class.Directory:
 		t.Target.Pool = &op.Pool{Kind: op.PoolKindOf(d.kind), Name: u.ID}
@@ -172,31 +171,3 @@ func changedNothing(c op.Class, status string) bool {
 	})
 }
 
-// removedVolume is the line with which a task names the volume that it has deleted (pve-storage API2/Storage/Content.pm).
-var removedVolume = regexp.MustCompile(`^Removed volume '([^'\n]+)'$`)
-
-// deletedVolume returns the disk or backup that a task has deleted, and an empty string for anything else, such as an ISO
-// image. The task's id only has the storage, and the owner if there is one.
-func (h *Host) deletedVolume(ctx context.Context, u api.UPID) (string, error) {
-	owner, storage, owned := strings.Cut(u.ID, "@")
-	if u.ID == "" {
-		return "", nil // it overwrites what another task has deleted
-	}
-	lines, err := h.TaskLog(ctx, u.String())
-	if ctx.Err() != nil {
-		return "", err
-	}
-	for _, line := range lines {
-		if m := removedVolume.FindStringSubmatch(line); m != nil {
-			_, name, _ := strings.Cut(m[1], ":")
-			if kind, _, _ := strings.Cut(name, "/"); slices.Contains([]string{"iso", "vztmpl", "snippets", "import"}, kind) {
-				return "", nil
-			}
-			return m[1], nil
-		}
-	}
-	if !owned {
-		return "", nil // probably an ISO image or a template
-	}
-	return storage + ":? of guest " + owner, nil
-}

@@ -2,6 +2,8 @@ package proxmox_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/task"
 	"github.com/writ-pve/writ/domain/outside"
 )
 
@@ -121,5 +124,93 @@ func TestNodesOnRequiresTheRightToSeeAllTasks(t *testing.T) {
 	r.Sim.Revoke("/", "svc@pve")
 	if _, err := r.Host.NodesOn(t.Context()); err == nil || !strings.Contains(err.Error(), "Sys.Audit on /nodes") {
 		t.Errorf("without the right: got %v", err)
+	}
+}
+
+// lostVolumes returns the volumes that the tasks of a node have deleted.
+func lostVolumes(t *testing.T, r *proxmoxtest.Rig, node string) (lost []string) {
+	t.Helper()
+	tasks, err := r.Host.TasksAfter(t.Context(), node, &outside.Mark{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, task := range tasks.List {
+		if task.Target.Volume != "" {
+			lost = append(lost, task.Target.Volume)
+		}
+	}
+	return lost
+}
+
+func TestDeletingAMissingVolumeLosesNothing(t *testing.T) {
+	for typ, name := range map[string]string{
+		"dir": "300/vm-300-disk-0.qcow2", "nfs": "backup/vzdump-qemu-300-2026_01_02-03_04_05.vma.zst", "lvmthin": "vm-300-disk-0", "lvm": "vm-300-disk-0",
+		"pbs": "backup/vm/300/2026-01-02T03:04:05Z",
+	} {
+		t.Run(typ, func(t *testing.T) {
+			r := proxmoxtest.NewAttemptRig(t)
+			r.Sim.AddStorage(pvesim.Storage{ID: "st", Type: typ, Content: []string{"images", "backup"}})
+			path := "/nodes/pve1/storage/st/content/st:" + name
+			r.AsRoot("DELETE", path)
+			if lost := lostVolumes(t, r, "pve1"); lost != nil {
+				t.Errorf("without the volume: got %q, want no loss", lost)
+			}
+			if err := r.Sim.AddVolume(pvesim.Volume{VolID: "st:" + name, Node: "pve1", VMID: 300, Size: 512}); err != nil {
+				t.Fatal(err)
+			}
+			r.AsRoot("DELETE", path)
+			if lost := lostVolumes(t, r, "pve1"); !slices.Equal(lost, []string{"st:" + name}) {
+				t.Errorf("with the volume: got %q, want it lost", lost)
+			}
+		})
+	}
+}
+
+func TestAbortedMigrationLosesNothing(t *testing.T) {
+	for name, c := range map[string]struct {
+		running bool
+		fault   fault.Kind
+	}{
+		"cancelled": {false, fault.TaskHold}, "failed": {false, fault.TaskFail}, "cancelled while the guest runs": {true, fault.TaskHold},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := proxmoxtest.NewAttemptRig(t)
+			r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Running, g.Disks = c.running, []string{"local:1", "local-lvm:1"} })
+			const migrate = "/nodes/pve1/qemu/107/migrate?target=pve2&online=1&with-local-disks=1"
+			r.Fault(fault.Fault{Kind: c.fault, TaskType: "qmigrate", Stage: task.StageAct, Text: "no space left"})
+			r.AsRoot("POST", migrate)
+			for _, running := range r.Sim.Running() {
+				r.AsRoot("DELETE", "/nodes/pve1/tasks/"+running.UPID)
+			}
+			if rows, err := r.Host.ListTasks(t.Context(), "pve2", url.Values{"typefilter": {"imgdel"}}); err != nil || len(rows) != 2 {
+				t.Fatalf("the clean-up: got %+v, %v, want two tasks", rows, err)
+			}
+			if lost := lostVolumes(t, r, "pve2"); lost != nil {
+				t.Errorf("got %q, want no loss", lost)
+			}
+
+			// What root deletes around that time still counts.
+			const other = "local-lvm:vm-107-disk-7"
+			if err := r.Sim.AddVolume(pvesim.Volume{VolID: other, Node: "pve2", VMID: 107, Size: 512}); err != nil {
+				t.Fatal(err)
+			}
+			ticket, csrf := r.Sim.Ticket("root@pam")
+			free := func(node, volid string) {
+				r.Sim.Do(t.Context(), pvesim.Request{
+					Method: "DELETE", Path: "/api2/json/nodes/" + node + "/storage/local-lvm/content/" + volid,
+					Header: http.Header{"Cookie": {"PVEAuthCookie=" + ticket}, "Csrfpreventiontoken": {csrf}},
+				})
+			}
+			free("pve2", other)
+			if lost := lostVolumes(t, r, "pve2"); !slices.Equal(lost, []string{other}) {
+				t.Errorf("another volume on the target: got %q, want it lost", lost)
+			}
+			const own = "local-lvm:vm-107-disk-0"
+			r.AsRoot("POST", migrate)
+			free("pve2", own)
+			if lost := lostVolumes(t, r, "pve2"); len(lost) == 0 || lost[len(lost)-1] != own {
+				t.Errorf("the guest's disk after a second migration: got %q, want it lost", lost)
+			}
+		})
 	}
 }

@@ -259,7 +259,12 @@ func (w *Watcher) judge(ctx context.Context, t Task) error {
 		}
 		return nil
 	case t.Restores && (before == nil || !before.first.Add(clocksApart).Before(t.Began)):
-		return nil // a new guest, which is listed as soon as its restore begins
+		// A new guest is listed as soon as its restore begins, and a virtual machine has no lock meanwhile. If the restore
+		// fails, the host may remove the guest again.
+		if t.Failed != "" {
+			delete(w.guests, vmid)
+		}
+		return nil
 	}
 	if err := w.report(ctx, t, name); err != nil {
 		return err

@@ -271,6 +271,21 @@ func TestFailedCreationDestroysNothing(t *testing.T) {
 	})
 }
 
+func TestFailedRestoreOfUnlockedMachineDestroysNothing(t *testing.T) {
+	in(t, func(w *world) {
+		w.after(10*time.Minute-time.Second, func() {
+			began := time.Now().UTC()
+			w.guests[200] = outside.Guest{Guest: op.Guest{Type: op.QEMU, VMID: 200}, Node: "pve1"}
+			w.after(20*time.Minute, func() {
+				delete(w.guests, 200)
+				w.ends("pve1", outside.Task{User: "bob@pve", Target: guest(200), Restores: true, Began: began, Failed: "no space left"})
+			})
+		})
+		w.watches(time.Hour)
+		w.wants()
+	})
+}
+
 // Between two looks, a guest leaves one node, and a backup is restored under its VMID on another.
 func TestTasksOfAllNodesAreJudgedInOrder(t *testing.T) {
 	there := guest(100)

@@ -114,7 +114,7 @@ func migrate(c *call) {
 // the config.
 func (s *Guests) migrationStages(kind guestcfg.Kind, vmid int, to *cluster.Node) []task.Stage {
 	lock := flockStage(task.StageMigration, Migration, vmid, task.LockFailure(migrationPath(vmid)))
-	return []task.Stage{s.tasks.StartStage(), lock, task.Instant(task.StageAct, s.cluster.Pace.Power, func(t *task.Task) string {
+	move := task.Instant(task.StageAct, s.cluster.Pace.Power, func(t *task.Task) string {
 		g := s.GuestOn(t.Node, kind, vmid)
 		switch {
 		case g == nil:
@@ -126,7 +126,31 @@ func (s *Guests) migrationStages(kind guestcfg.Kind, vmid int, to *cluster.Node)
 		}
 		s.Move(g, to)
 		return ""
-	})}
+	})
+	move.Cleanup = func(t *task.Task) {
+		if g := s.GuestOn(t.Node, guestcfg.QEMU, vmid); g != nil && g.Locked() == "" && t.Node.Quorate {
+			s.abortMigration(t, g, to)
+		}
+	}
+	return []task.Stage{s.tasks.StartStage(), lock, move}
+}
+
+// abortMigration ends a VM's migration whose disks were copied. It frees the copies by pvesm on the target.
+// (qemu-server: PVE::QemuMigrate#cleanup_remotedisks)
+func (s *Guests) abortMigration(t *task.Task, g *Guest, to *cluster.Node) {
+	say := func(text string) { t.Print(t.Node.Now().Format("2006-01-02 15:04:05 ") + text) }
+	say("starting migration of VM " + t.ID + " to node '" + to.Name + "' (192.0.2.12)")
+	for _, volid := range g.Disks() {
+		st, v := s.storages.Volume(g.Node, volid)
+		if _, there := s.storages.Volume(to, volid); v == nil || st.ClusterWide || there != nil {
+			continue // shared or replicated
+		}
+		s.storages.PutVolume(st, to, v.VolumeInfo)
+		say("volume '" + volid + "' is '" + volid + "' on the target")
+		defer s.storages.FreeAsRoot(to, volid, v.VMID)
+	}
+	say("aborting phase 1 - cleanup resources")
+	t.Unwind = func(string) string { return "migration aborted" }
 }
 
 // refuseLocalDisks ends the migration of a running guest with local disks.

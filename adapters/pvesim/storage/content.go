@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/api"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/effect"
 	"github.com/writ-pve/writ/adapters/pvesim/lock"
 	"github.com/writ-pve/writ/adapters/pvesim/notation"
@@ -165,6 +166,12 @@ func deleteVolume(c *call) {
 	c.s.tasks.ForkAndWait(c.Call, time.Duration(c.Int("delay", 0))*time.Second, "imgdel", id, c.s.deletionStages(st.ID, volid)...)
 }
 
+// FreeAsRoot is pvesm free on a node, which leaves the same task as the API.
+func (s *Storages) FreeAsRoot(n *cluster.Node, volid string, owner int) {
+	store := StorageOf(volid)
+	s.tasks.Spawn(n, "imgdel", strconv.Itoa(owner)+"@"+store, "root@pam", s.deletionStages(store, volid)...)
+}
+
 func (s *Storages) deletionStages(store, volid string) []task.Stage {
 	return []task.Stage{
 		s.tasks.StartStage(),
@@ -178,6 +185,9 @@ func (s *Storages) deletionStages(store, volid string) []task.Stage {
 		}},
 		task.Instant(task.StageFree+"0", s.cluster.Pace.Volume, func(t *task.Task) string {
 			failure := s.FreeVolume(t, volid, func(v *Volume) {
+				if typ := s.Stores[store].Type; typ == "lvm" || typ == "lvmthin" {
+					t.Print(`  Logical volume "` + NameOf(volid) + `" successfully removed.`)
+				}
 				kind := effect.VolumeDeleted
 				if v.Content == "backup" {
 					kind = effect.BackupDeleted

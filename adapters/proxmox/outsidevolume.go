@@ -1,0 +1,104 @@
+package proxmox
+
+import (
+	"context"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+)
+
+var (
+	// removedVolume ends the log of a deletion, even if the volume didn't exist (pve-storage API2/Storage/Content.pm).
+	removedVolume = regexp.MustCompile(`^Removed volume '([^'\n]+)'$`)
+	// noSuchFile is a line of that log (pve-storage Plugin.pm#free_image).
+	noSuchFile = regexp.MustCompile(`^disk image '[^'\n]+' does not exist$`)
+	// noSuchVolume are the errors of storages that refuse to delete a missing volume: thick LVM, backup servers and Ceph.
+	noSuchVolume = api.WholeTexts(
+		`lvremove '[^'\n]+' error: +Failed to find logical volume "[^"\n]+"`,
+		`proxmox-backup-client failed: Error: snapshot (?:\S+ )?does not exist\.?`,
+		`rbd error: rbd: error opening image \S+: \(2\) No such file or directory`,
+	)
+)
+
+// deletedVolume returns the disk or backup that a task has deleted. It returns an empty string for anything else: an ISO
+// image, a volume that didn't exist, or a copy that a migration made. The task's id only has the storage, and the owner if
+// there is one. If the host can't be asked whether a deletion was harmless, it counts as a loss.
+func (h *Host) deletedVolume(ctx context.Context, u api.UPID, status string) (string, error) {
+	owner, storage, owned := strings.Cut(u.ID, "@")
+	// Without an id, the task overwrites what another task has deleted.
+	if u.ID == "" || api.MatchAny(noSuchVolume, status) {
+		return "", nil
+	}
+	lines, _ := h.TaskLog(ctx, u.String())
+	for _, line := range lines {
+		m := removedVolume.FindStringSubmatch(line)
+		if m == nil {
+			continue
+		}
+		_, name, _ := strings.Cut(m[1], ":")
+		kind, _, _ := strings.Cut(name, "/")
+		if slices.Contains([]string{"iso", "vztmpl", "snippets", "import"}, kind) || h.foundNothing(ctx, storage, lines) ||
+			owned && h.abortedCopy(ctx, u, owner, m[1]) {
+			return "", nil
+		}
+		return m[1], ctx.Err()
+	}
+	if !owned {
+		return "", ctx.Err() // probably an ISO image or a template
+	}
+	return storage + ":? of guest " + owner, ctx.Err()
+}
+
+// foundNothing reports whether the log of a successful deletion shows that the volume didn't exist. On thin LVM, lvremove
+// adds a line if it runs (pve-storage LvmThinPlugin.pm#free_image). On ZFS, both logs are the same.
+func (h *Host) foundNothing(ctx context.Context, storage string, log []string) bool {
+	if len(log) > 1 {
+		return slices.ContainsFunc(log, noSuchFile.MatchString)
+	}
+	all, err := h.Storages(ctx)
+	return err == nil && slices.ContainsFunc(all, func(s inventory.Storage) bool { return s.Name == storage && s.Type == "lvmthin" })
+}
+
+// nodesApart is how many seconds the clocks of two nodes may differ.
+const nodesApart = 60
+
+// abortedCopy reports whether a deletion was the clean-up of a virtual machine's migration, which runs pvesm free as root on
+// its target (qemu-server QemuMigrate.pm#cleanup_remotedisks). The migration may still be running.
+func (h *Host) abortedCopy(ctx context.Context, deletion api.UPID, vmid, volid string) bool {
+	if deletion.User != "root@pam" {
+		return false
+	}
+	state, err := h.QuorateState(ctx)
+	if err != nil {
+		return false
+	}
+	at := deletion.StartTime().Unix()
+	for node, on := range state.Online {
+		if !on || node == deletion.Node {
+			continue
+		}
+		rows, _ := h.ListTasks(ctx, node, url.Values{"typefilter": {"qmigrate"}, "vmid": {vmid}, "source": {"all"}})
+		for _, row := range rows {
+			u, err := api.ParseUPID(row.UPID)
+			if err != nil || u.StartTime().Unix() > at+nodesApart || row.End != nil && int64(*row.End) < at-nodesApart {
+				continue
+			}
+			lines, _ := h.TaskLog(ctx, row.UPID)
+			log := strings.Join(lines, "\n")
+			if strings.Contains(log, " to node '"+deletion.Node+"'") && strings.Contains(log, " is '"+volid+"' on the target") &&
+				strings.Contains(log, " aborting phase ") {
+				// After a second, successful migration, the same volume is the guest's disk.
+				return !slices.ContainsFunc(rows, func(r inventory.TaskRow) bool { return r.Status == "OK" && endedBetween(r, u.StartTime().Unix(), at) })
+			}
+		}
+	}
+	return false
+}
+
+func endedBetween(row inventory.TaskRow, from, to int64) bool {
+	return row.End != nil && int64(*row.End) >= from && int64(*row.End) <= to
+}
