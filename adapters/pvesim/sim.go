@@ -54,6 +54,8 @@ type Sim struct {
 	guests   *guest.Guests
 	backups  *backup.Backups
 	servers  map[*cluster.Node][]*server.Node
+
+	heldLocks []func() // taken through /sim/locks, by id - 1; nil once released
 }
 
 // New makes a cluster without guests. Each node has the storages "local" (directory) and "local-lvm" (LVM thin), and

@@ -2,6 +2,7 @@ package pvesim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -34,6 +35,18 @@ func (s *Sim) RemoveStorage(id string) (found bool) {
 	found = s.storages.Stores[id] != nil
 	delete(s.storages.Stores, id)
 	return found
+}
+
+// Storages lists all storages by id.
+func (s *Sim) Storages() (all []Storage) {
+	s.clock.Lock()
+	defer s.clock.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(s.storages.Stores)) {
+		st := s.storages.Stores[id].Definition
+		st.Content, st.Nodes = slices.Clone(st.Content), slices.Clone(st.Nodes)
+		all = append(all, st)
+	}
+	return all
 }
 
 // AddVolume adds a volume: an unreferenced disk, an image or a backup.

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"io/fs"
 	"maps"
+	"net/http/httptest"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,14 +15,16 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/cmd/writ/strictyaml"
 )
 
-// Scripts, configurations, dashboards and programs depend on the names of commands, flags,
-// variables and so config keys, metrics, JSON members, alarms and the HTTP API. Released names
-// stay: the lists in testdata/released only grow with a release. If this test misses a name, put
-// the name back.
+// Scripts, configurations, dashboards and programs depend on the names of commands, flags, variables, keys of the
+// configuration and the policy, metrics, JSON members, alarms, and the routes of the service and the simulator. Released
+// names stay: testdata/released/interface derives the lists from a release's source. If this test misses a name, put the
+// name back.
 func TestReleasedNamesStay(t *testing.T) {
 	t.Parallel()
 	lists, err := filepath.Glob(filepath.Join("testdata", "released", "*", "names.txt"))
@@ -28,18 +32,24 @@ func TestReleasedNamesStay(t *testing.T) {
 		t.Fatalf("no names of a release: %v", err)
 	}
 	there := make(map[string]bool)
-	for _, name := range slices.Concat(commandNames(newRootCmd(&console.Console{})), apiNames(t), figureNames(t), memberNames(t), alarmNames(t)) {
+	for _, name := range slices.Concat(
+		commandNames(newRootCmd(&console.Console{})), keyNames(reflect.TypeFor[config.Config](), "config:"), apiNames(t), figureNames(t), alarmNames(t),
+		tagNames(t, "json:", "json", "cmd/writ", "domain", "projections"), tagNames(t, "policy:", "yaml", "domain/gate"), tagNames(t, "sim:", "json", "adapters/pvesim"),
+	) {
 		there[name] = true
 	}
 	for _, list := range lists {
 		names := strings.Fields(read(t, list))
-		if len(names) < 100 {
+		if len(names) < 20 {
 			t.Errorf("%s has %d names, want those of a release", list, len(names))
 		}
 		for _, name := range names {
 			if strings.HasPrefix(name, config.EnvPrefix) {
 				_, err := new(config.Config).ApplyEnviron([]string{name + "=?"})
 				there[name] = err == nil || !strings.Contains(err.Error(), "there is no such key in the configuration")
+			}
+			if method, path, _ := strings.Cut(name, ":"); strings.HasPrefix(path, "/sim/") {
+				there[name] = simulatorServes(t, method, path)
 			}
 			if !there[name] {
 				t.Errorf("%s: %s is gone", list, name)
@@ -53,7 +63,7 @@ func commandNames(c *cobra.Command) []string {
 	path := strings.ReplaceAll(c.CommandPath(), " ", "/")
 	names := []string{path}
 	for _, flags := range []*pflag.FlagSet{c.LocalFlags(), c.InheritedFlags()} {
-		flags.VisitAll(func(f *pflag.Flag) { names = append(names, path+"--"+f.Name) })
+		flags.VisitAll(func(f *pflag.Flag) { names = append(names, path+"--"+f.Name, path+"-"+f.Shorthand) })
 	}
 	for _, below := range c.Commands() {
 		names = append(names, commandNames(below)...)
@@ -116,15 +126,38 @@ func figureNames(t *testing.T) (names []string) {
 	return names
 }
 
-// memberNames returns what members are called in all that is printed with --json or put on record, as
-// json:nonce. It does not tell which object has them.
-func memberNames(t *testing.T) []string {
+// tagNames returns the names in the struct tags of some folders, as in json:nonce. It does not tell which object has them.
+func tagNames(t *testing.T, prefix, tag string, dirs ...string) []string {
 	t.Helper()
-	names := inSource(t, regexp.MustCompile(`json:"([a-z_0-9]+)`), "cmd/writ", "domain", "projections")
+	names := inSource(t, regexp.MustCompile(tag+`:"([a-z_0-9]+)`), dirs...)
 	for i := range names {
-		names[i] = "json:" + names[i]
+		names[i] = prefix + names[i]
 	}
 	return names
+}
+
+// keyNames returns the keys of a YAML file, also those in lists, as in config:tokens.name.
+func keyNames(t reflect.Type, path string) (names []string) {
+	if k := t.Kind(); k == reflect.Pointer || k == reflect.Slice || k == reflect.Map {
+		return keyNames(t.Elem(), path)
+	}
+	if t.Kind() == reflect.Struct {
+		for _, f := range strictyaml.Fields(t) {
+			names = append(append(names, path+f.Name), keyNames(f.Type, path+f.Name+".")...)
+		}
+	}
+	return names
+}
+
+// simulatorServes reports whether the simulator has a route. Its handlers refuse in JSON, and the router in plain text.
+func simulatorServes(t *testing.T, method, path string) bool {
+	t.Helper()
+	sim, err := pvesim.New(pvesim.Options{})
+	must(t, err)
+	defer sim.Close()
+	w := httptest.NewRecorder()
+	sim.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), method, regexp.MustCompile(`\{\w+\}`).ReplaceAllString(path, "1"), nil))
+	return w.Code < 300 || json.Valid(w.Body.Bytes())
 }
 
 // alarmNames returns the lines of the log for which people are woken, with _ for each space.
