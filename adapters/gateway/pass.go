@@ -204,8 +204,8 @@ func taskOf(a relay.Answer) string {
 	return ""
 }
 
-// changedBy returns the guest whose configuration a call changes, and whether its identity may change: the UUID of a
-// virtual machine, or hostname and network cards of a container.
+// changedBy returns the guest whose configuration a call changes, and whether its identity may change: the UUID or generation
+// id of a virtual machine, or hostname and network cards of a container.
 func changedBy(c call.Call) (at op.Target, identity bool) {
 	part := strings.Split(c.Path, "/")
 	if len(part) != 6 || part[1] != "nodes" || part[5] != "config" {
@@ -216,7 +216,7 @@ func changedBy(c call.Call) (at op.Target, identity bool) {
 		return op.Target{}, false
 	}
 	at = op.Target{Node: part[2], Guest: &op.Guest{Type: op.GuestType(part[3]), VMID: vmid}}
-	known := func(name string) bool { return name == "smbios1" }
+	known := func(name string) bool { return name == "smbios1" || name == "vmgenid" }
 	if at.Guest.Type == op.LXC {
 		known = func(name string) bool {
 			return name == "hostname" || name == "description" || networkIn.MatchString(name)

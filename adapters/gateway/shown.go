@@ -117,7 +117,7 @@ func named(body []byte, g client.Guest) []client.Guest {
 
 var (
 	uuidIn    = regexp.MustCompile(`(?:^|,)uuid=([0-9A-Fa-f-]{36})(?:,|$)`)
-	macIn     = regexp.MustCompile(`(?:^|,)hwaddr=([0-9A-Fa-f:]{17})(?:,|$)`)
+	macIn     = regexp.MustCompile(`(?:^|,)[\w-]+=((?:[0-9A-Fa-f]{2}:){5}[0-9A-Fa-f]{2})(?:,|$)`) // after hwaddr, macaddr or a model
 	networkIn = regexp.MustCompile(`^net[0-9]+$`)
 )
 
@@ -137,10 +137,11 @@ func configured(body []byte, g client.Guest) []client.Guest {
 		}
 	} else {
 		g.Name = text("hostname")
-		for _, key := range slices.Sorted(maps.Keys(config.Data)) {
-			if m := macIn.FindStringSubmatch(text(key)); m != nil && networkIn.MatchString(key) {
-				g.MACs = append(g.MACs, strings.ToUpper(m[1]))
-			}
+	}
+	// The generation id is left out: older versions can't read it, and a mere look must not end the way back to them.
+	for _, key := range slices.Sorted(maps.Keys(config.Data)) {
+		if m := macIn.FindStringSubmatch(text(key)); m != nil && networkIn.MatchString(key) && g.SMBIOSUUID == "" {
+			g.MACs = append(g.MACs, strings.ToUpper(m[1]))
 		}
 	}
 	if g.Name == "" && !g.Identified() {

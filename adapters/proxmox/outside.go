@@ -170,4 +170,3 @@ func changedNothing(c op.Class, status string) bool {
 		return d.Class == c && api.MatchAny(d.NoEffect, status)
 	})
 }
-

@@ -11,7 +11,9 @@ import (
 
 func TestAdminInterface(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
-	ask := func(method, path, body string) *httptest.ResponseRecorder { return askAdmin(t, r.sim, method, path, body) }
+	ask := func(method, path, body string) *httptest.ResponseRecorder {
+		return askAdmin(t, r.sim, method, path, body)
+	}
 	const made, done, bad, missing, clash = 201, 204, 400, 404, 409
 	for _, c := range []struct {
 		method, path, body string

@@ -103,11 +103,7 @@ func TestNewMembersHaveFeatures(t *testing.T) {
 	}
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")
-		data := "1"
-		for _, name := range slices.Backward(strings.Split(path, ".")) {
-			data = fmt.Sprintf("{%q:%s}", name, data)
-		}
-		has := len(feature.Of(typ, []byte(data))) > 0
+		has := len(feature.Of(typ, withMember(path))) > 0
 		switch known := slices.Contains(first, member); {
 		case known && has:
 			t.Errorf("%s: the first release can read it, and it has a feature", member)
@@ -115,6 +111,15 @@ func TestNewMembersHaveFeatures(t *testing.T) {
 			t.Errorf("%s: the first release can't read it, and domain/feature says nothing of it", member)
 		}
 	}
+}
+
+// withMember returns an event that has only the member at a path.
+func withMember(path string) []byte {
+	data := "1"
+	for _, name := range slices.Backward(strings.Split(path, ".")) {
+		data = fmt.Sprintf("{%q:%s}", name, data)
+	}
+	return []byte(data)
 }
 
 // laterEvents are those that came after the first release, in streams that it leaves alone.
@@ -173,7 +178,7 @@ func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 	}
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")
-		if !slices.Contains(second, member) && len(feature.Of(typ, fmt.Appendf(nil, "{%q:1}", path))) == 0 {
+		if !slices.Contains(second, member) && len(feature.Of(typ, withMember(path))) == 0 {
 			t.Errorf("%s: the second release can't read it, and refuses all of its stream: see docs/architecture.md, A new event, or a new member", member)
 		}
 	}

@@ -325,9 +325,9 @@ func TestDescribeEveryClass(t *testing.T) {
 func TestSignExplainsMissingIdentity(t *testing.T) {
 	w := newDoctorWorld(t)
 	w.setUp()
-	g, err := w.sim.AddGuest(pvesim.Guest{Node: "pve2", Config: map[string]string{"smbios1": ""}})
+	g, err := w.sim.AddGuest(pvesim.Guest{Node: "pve2", Config: map[string]string{"smbios1": "", "vmgenid": "0"}})
 	w.must(err)
-	want := fmt.Sprintf(`qm set %d --smbios1 "uuid=$(cat /proc/sys/kernel/random/uuid)"`, g.VMID)
+	want := fmt.Sprintf("qm set %d --vmgenid 1", g.VMID)
 	order := []string{
 		"sign", "--audience", "lab/3f9c2ab41d6e4a70", "--qemu", fmt.Sprint(g.VMID), "--requested-by", "alice", "--reason", "old", "--key", w.file("alice.key"), "--yes", "--out", w.file("x.writ"),
 	}

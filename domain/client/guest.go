@@ -11,13 +11,14 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Guest is the known identity of a guest. Virtual machines have an SMBIOS UUID. Containers don't, so their MAC
-// addresses or the marker in their description count. Lists only show names.
+// A Guest is the known identity of a guest. Most virtual machines have an SMBIOS UUID. Of the others, the generation
+// id and MAC addresses count, and of containers, the MAC addresses or the marker in their description. Lists only show names.
 type Guest struct {
 	Type       op.GuestType `json:"type"`
 	VMID       int          `json:"vmid"`
 	Name       string       `json:"name,omitempty"`
 	SMBIOSUUID string       `json:"smbios_uuid,omitempty"` // lower case
+	VMGenID    string       `json:"vmgenid,omitempty"`     // lower case; only without a UUID
 	MACs       []string     `json:"macs,omitempty"`        // upper case
 	WritID     string       `json:"writ_id,omitempty"`
 }
@@ -25,10 +26,13 @@ type Guest struct {
 // GuestOf returns the identity of a guest that was read.
 func GuestOf(seen op.Observed) Guest {
 	g := Guest{Type: seen.Type, VMID: seen.VMID, Name: seen.Name}
-	if seen.Type == op.QEMU {
-		g.SMBIOSUUID = seen.SMBIOSUUID
-	} else {
+	switch {
+	case seen.Type != op.QEMU:
 		g.MACs, g.WritID = slices.Clone(seen.MACs), seen.WritID
+	case seen.SMBIOSUUID == "":
+		g.MACs, g.VMGenID = slices.Clone(seen.MACs), seen.VMGenID
+	default:
+		g.SMBIOSUUID = seen.SMBIOSUUID
 	}
 	return g
 }
@@ -60,9 +64,15 @@ func (g Guest) Compare(o Guest) Match {
 	switch {
 	case g.SMBIOSUUID != "" && o.SMBIOSUUID != "":
 		return sameOr(Another, g.SMBIOSUUID == o.SMBIOSUUID)
+	case g.VMGenID != "" && o.VMGenID != "":
+		// A rollback or restore makes a new generation id, so another one alone proves nothing.
+		if byName == PerhapsOther && !g.sharesMAC(o) {
+			return sameOr(Another, g.VMGenID == o.VMGenID)
+		}
+		return sameOr(PerhapsOther, g.VMGenID == o.VMGenID)
 	case g.WritID != "" && o.WritID != "":
 		return sameOr(Another, g.WritID == o.WritID)
-	case len(g.MACs) > 0 && len(o.MACs) > 0 && slices.ContainsFunc(g.MACs, func(mac string) bool { return slices.Contains(o.MACs, mac) }):
+	case g.sharesMAC(o):
 		return Same
 	case len(g.MACs) > 0 && len(o.MACs) > 0 && byName != PerhapsSame:
 		return Another
@@ -71,6 +81,10 @@ func (g Guest) Compare(o Guest) Match {
 		return PerhapsOther
 	}
 	return byName
+}
+
+func (g Guest) sharesMAC(o Guest) bool {
+	return slices.ContainsFunc(g.MACs, func(mac string) bool { return slices.Contains(o.MACs, mac) })
 }
 
 func sameOr(other Match, same bool) Match {
@@ -90,4 +104,6 @@ func (g Guest) adds(o Guest) bool {
 func (g Guest) unknown() bool { return g.Name == "" && !g.Identified() }
 
 // Identified reports whether more than the name is known.
-func (g Guest) Identified() bool { return g.SMBIOSUUID != "" || g.WritID != "" || len(g.MACs) > 0 }
+func (g Guest) Identified() bool {
+	return g.SMBIOSUUID != "" || g.VMGenID != "" || g.WritID != "" || len(g.MACs) > 0
+}

@@ -185,7 +185,8 @@ func (h *History) knows(g Guest) bool {
 		return false
 	}
 	last := n.met[len(n.met)-1].guest
-	return last.Type == g.Type && last.Name == g.Name && last.SMBIOSUUID == g.SMBIOSUUID && last.WritID == g.WritID && slices.Equal(last.MACs, g.MACs)
+	return last.Type == g.Type && last.Name == g.Name && last.SMBIOSUUID == g.SMBIOSUUID && last.VMGenID == g.VMGenID &&
+		last.WritID == g.WritID && slices.Equal(last.MACs, g.MACs)
 }
 
 // hadOther reports whether the client met a guest other than g there.

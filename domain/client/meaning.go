@@ -64,8 +64,10 @@ func (h *History) Judge(found Guest, now time.Time) Meaning {
 		m, since = n.meant(now)
 		match = m.guest.Compare(found)
 	}
+	// Clients can give any machine the MAC addresses of their own, and that isn't recorded.
+	onlyMACs := found.Type == op.QEMU && found.SMBIOSUUID == "" && (found.VMGenID == "" || m.guest.VMGenID == "")
 	switch {
-	case m.made != nil && match == Same:
+	case m.made != nil && match == Same && !onlyMACs:
 		return Meaning{Verdict: Means, Own: m.made, Why: fmt.Sprintf("%s made it itself on %s", h.Client, day(m.made.At))}
 	case !n.taken.IsZero():
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf(
@@ -96,6 +98,8 @@ func (g Guest) String() string {
 	switch {
 	case g.SMBIOSUUID != "":
 		return fmt.Sprintf("%s (UUID %s)", name, g.SMBIOSUUID)
+	case g.VMGenID != "":
+		return fmt.Sprintf("%s (generation id %s)", name, g.VMGenID)
 	case len(g.MACs) > 0:
 		return fmt.Sprintf("%s (MAC %s)", name, g.MACs[0])
 	}

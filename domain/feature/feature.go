@@ -11,10 +11,12 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
 )
 
 // A Feature is something in a ledger that versions before Since can't read.
@@ -85,6 +87,19 @@ func inRequest(is func(request.Made, signedop.Document) bool) mark {
 
 func endsOneRun(u *signedop.Unverified) bool { return u.UnverifiedDocument().Expect.Run != nil }
 
+func lacksUUID(d signedop.Document) bool {
+	return d.Target.Guest != nil && d.Target.Guest.Type == op.QEMU && d.Expect.SMBIOSUUID == ""
+}
+
+// listsGeneration reports whether the envelope of a standing order names a guest by its generation id.
+func listsGeneration(v jsontext.Value) bool {
+	var raw []byte
+	var envelope struct {
+		Payload []byte `json:"payload"`
+	}
+	return json.Unmarshal(v, &raw) == nil && json.Unmarshal(raw, &envelope) == nil && has(envelope.Payload, []string{"guests", "*", "vmgenid"}, nil)
+}
+
 func signedTogether(u *signedop.Unverified) bool {
 	return slices.ContainsFunc(u.Signatures(), func(s signedop.SignatureInfo) bool { return s.Batch != nil })
 }
@@ -147,6 +162,14 @@ var features = append([]Feature{
 			inEnvelope(func(u *signedop.Unverified) bool { return u.UnverifiedDocument().SetAside != "" }),
 		},
 	)},
+	{"no-uuid", "0.1.0", "an order for a virtual machine without an SMBIOS UUID, or such a machine of a program", []mark{
+		inEnvelope(func(u *signedop.Unverified) bool { return lacksUUID(u.UnverifiedDocument()) }),
+		inRequest(func(_ request.Made, d signedop.Document) bool { return lacksUUID(d) }),
+		member(client.TypeMadeGuest, "guest.vmgenid"), member(client.TypeSawGuests, "guests.*.vmgenid"),
+		member(client.TypeOrdered, "guest.vmgenid"), member(client.TypeRefused, "guest.vmgenid"),
+		member(standing.TypeUsed, "own.guest.vmgenid"),
+		{standing.TypeMade, []string{"envelope"}, []byte(`"envelope":`), listsGeneration},
+	}},
 	{"missing-disks", "0.1.0", "an op on a guest with disks that no node has", []mark{member(op.TypeLaunching, "observed.disks")}},
 	{"passkeys", "0.1.0", "a policy with passkeys or off_web", []mark{
 		value(gate.TypeLoaded, "policy.people.*.keys.*.format", "webauthn"),

@@ -5,11 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-json-experiment/json"
+
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
 )
 
 func TestFeaturesOfEvents(t *testing.T) {
@@ -117,6 +120,36 @@ func TestFeaturesOfValues(t *testing.T) {
 	for value, policy := range policies {
 		if got, want := len(feature.OfPolicy(policy)) > 0, !slices.Contains(first, value); got != want {
 			t.Errorf("%s: got a feature: %v, want %v", value, got, want)
+		}
+	}
+}
+
+func TestMachineWithoutUUIDIsAFeature(t *testing.T) {
+	const id = "0b9e2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42"
+	for want, x := range map[bool]signedop.Expect{true: {VMGenID: id, Volumes: []string{}}, false: {SMBIOSUUID: id, VMGenID: id, Volumes: []string{}}} {
+		at := time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
+		doc, err := signedop.Document{
+			Version: 1, Nonce: "6f1c9a0e5d7b4c2f8a3e1d0c9b8a7f6e", Audience: "lab/3f9c2ab41d6e4a70", Class: op.GuestStop, Role: "operator",
+			Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Expect: x,
+			RequestedBy: "alice", Reason: "old", NotBefore: at, ExpiresAt: at.Add(time.Hour),
+		}.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		envelope, err := signedop.Assemble(doc)
+		if err != nil {
+			t.Fatal(err)
+		}
+		listed, _ := json.Marshal(map[string]any{"guests": []signedop.GuestIdentity{{VMGenID: map[bool]string{true: id}[want]}}})
+		order, _ := json.Marshal(map[string][]byte{"payload": listed})
+		for typ, event := range map[string]any{
+			op.TypeStarted: map[string][]byte{"envelope": envelope}, standing.TypeMade: map[string][]byte{"envelope": order},
+			request.TypeMade: map[string]any{"document": doc, "at": at},
+		} {
+			data, _ := json.Marshal(event)
+			if got := feature.Of(typ, data); slices.ContainsFunc(got, func(f *feature.Feature) bool { return f.Name == "no-uuid" }) != want {
+				t.Errorf("%s: got %v, want no-uuid: %t", typ, got, want)
+			}
 		}
 	}
 }

@@ -118,7 +118,7 @@ func (h *Host) Executors() map[op.Class]host.Executor {
 
 // LacksIdentity implements request.Looker.
 func (*Host) LacksIdentity(_ context.Context, _ op.Intent, seen op.Observed) string {
-	if seen.Type == op.QEMU && seen.SMBIOSUUID == "" {
+	if seen.Type == op.QEMU && seen.SMBIOSUUID == "" && seen.VMGenID == "" && len(seen.MACs) == 0 {
 		return "it has no SMBIOS UUID"
 	}
 	return ""

@@ -112,10 +112,14 @@ func TestCheck(t *testing.T) {
 		{"a reason with a noncharacter", qemu(func(d *signedop.Document) { d.Reason = "a\U0001ffffb" }), "reason", "U+1FFFF"},
 
 		{"unknown volumes", qemu(func(d *signedop.Document) { d.Expect.Volumes = nil }), "expect.volumes", "must expect its volumes"},
-		{"no SMBIOS UUID", qemu(func(d *signedop.Document) { d.Expect.SMBIOSUUID = "" }), "expect.smbios_uuid", "must expect"},
-		{"stop without SMBIOS UUID", qemu(func(d *signedop.Document) {
-			d.Class, d.Params, d.Expect.SMBIOSUUID = op.GuestStop, op.Params{}, ""
-		}), "expect.smbios_uuid", "guest-stop"},
+		{"only a generation id", qemu(func(d *signedop.Document) { d.Expect.SMBIOSUUID = "" }), "", ""},
+		{"no SMBIOS UUID", qemu(anonymous), "expect.smbios_uuid", "must expect"},
+		{"no MAC address either", qemu(anonymous, func(d *signedop.Document) { d.Expect.MACs = []string{} }), "expect.smbios_uuid", "MAC addresses"},
+		{"only MAC addresses", qemu(anonymous, func(d *signedop.Document) { d.Expect.MACs = []string{"BC:24:11:00:00:06"} }), "expect.digest", "writ_id"},
+		{"MAC addresses and a digest", qemu(anonymous, func(d *signedop.Document) {
+			d.Expect.MACs, d.Expect.Digest = []string{"BC:24:11:00:00:06"}, strings.Repeat("0a", 20)
+		}), "", ""},
+		{"stop without SMBIOS UUID", qemu(anonymous, func(d *signedop.Document) { d.Class, d.Params = op.GuestStop, op.Params{} }), "expect.smbios_uuid", "guest-stop"},
 		{"a container without hostname", lxc(func(d *signedop.Document) { d.Expect.Name = "" }), "expect.name", "hostname"},
 		{"a container without MACs", lxc(func(d *signedop.Document) { d.Expect.MACs = nil }), "expect.macs", "MAC"},
 		{"a container without volumes", lxc(func(d *signedop.Document) { d.Expect.Volumes = nil }), "expect.volumes", "volumes"},
@@ -146,7 +150,7 @@ func TestCheck(t *testing.T) {
 
 		{"a rollback", qemu(rollback), "", ""},
 		{"a rollback to a snapshot of any time", qemu(rollback, func(d *signedop.Document) { d.Expect.Snapshot = nil }), "expect.snapshot", "when the snapshot was made"},
-		{"a rollback of any machine", qemu(rollback, func(d *signedop.Document) { d.Expect.SMBIOSUUID = "" }), "expect.smbios_uuid", "must expect"},
+		{"a rollback of any machine", qemu(rollback, anonymous), "expect.smbios_uuid", "must expect"},
 		{"a snapshot of no time", qemu(rollback, func(d *signedop.Document) { d.Expect.Snapshot.Time = 0 }), "expect.snapshot.time", "UNIX seconds"},
 		{"a snapshot of a destroy", qemu(func(d *signedop.Document) { d.Expect.Snapshot = &signedop.SnapshotExpect{Time: 1} }), "expect.snapshot", "is not about one"},
 		{"a restore", qemu(restore), "", ""},
@@ -235,3 +239,5 @@ func disk(d *signedop.Document) {
 }
 
 func ctime(n int64) *int64 { return &n }
+
+func anonymous(d *signedop.Document) { d.Expect.SMBIOSUUID, d.Expect.VMGenID = "", "" }

@@ -117,9 +117,9 @@ func (e Expect) clone() Expect {
 	return e
 }
 
-// checkIdentifies rejects expectations that don't distinguish the guest from a later one with the same VMID. The
-// marks of the recycle bin change a container's digest, and its notes may have no room for a writ_id. Its fingerprint on
-// record then takes their place.
+// checkIdentifies rejects expectations that don't distinguish the guest from a later one with the same VMID. A
+// virtual machine with neither a UUID nor a generation id is identified like a container. The marks of the recycle bin
+// change the digest, and the notes may have no room for a writ_id. The fingerprint on record then takes their place.
 func (e Expect) checkIdentifies(class op.Class, kind op.GuestType, inBin bool) error {
 	missing := func(field, what string) error {
 		return malformed(field, "missing: %s of a guest of type %s must expect %s", class, kind, what)
@@ -127,14 +127,11 @@ func (e Expect) checkIdentifies(class op.Class, kind op.GuestType, inBin bool) e
 	if e.Volumes == nil {
 		return missing("expect.volumes", "its volumes ([] if it has none)")
 	}
-	if kind == op.QEMU {
-		if e.SMBIOSUUID == "" {
-			return missing("expect.smbios_uuid", "its SMBIOS UUID")
-		}
-		return nil
-	}
 	switch {
-	case e.Name == "":
+	case kind == op.QEMU && (e.SMBIOSUUID != "" || e.VMGenID != ""):
+	case kind == op.QEMU && len(e.MACs) == 0:
+		return missing("expect.smbios_uuid", "its SMBIOS UUID, or if it has none, its generation id or else its MAC addresses")
+	case kind != op.QEMU && e.Name == "":
 		return missing("expect.name", "its hostname")
 	case e.MACs == nil:
 		return missing("expect.macs", "its MAC addresses ([] if it has none)")

@@ -8,7 +8,8 @@ import (
 )
 
 // ExpectSeen returns expectations that identify an observed target. Containers have no identity of their own, so their
-// name, MAC addresses and configuration identify them. With strict, any change to the guest voids the writ.
+// name, MAC addresses and configuration identify them, as they do machines with neither a UUID nor a generation id. With
+// strict, any change to the guest voids the writ.
 func ExpectSeen(in op.Intent, seen op.Observed, strict bool) Expect {
 	var x Expect
 	if seen.VMID != 0 {
@@ -51,7 +52,8 @@ func expectGuest(seen op.Observed, strict bool) Expect {
 		if seen.CTime != 0 {
 			x.CTime = &seen.CTime
 		}
-	} else {
+	}
+	if seen.Type != op.QEMU || x.SMBIOSUUID == "" && x.VMGenID == "" {
 		x.MACs = notNil(seen.MACs)
 		if seen.WritID == "" {
 			x.Digest = seen.Digest

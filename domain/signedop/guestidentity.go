@@ -15,6 +15,8 @@ type GuestIdentity struct {
 	VMID int          `json:"vmid"`
 	// SMBIOSUUID identifies a virtual machine.
 	SMBIOSUUID string `json:"smbios_uuid,omitzero"`
+	// VMGenID identifies a virtual machine without a UUID, until it is rolled back or restored.
+	VMGenID string `json:"vmgenid,omitzero"`
 	// Name and MACs identify a container, which has no UUID.
 	Name string   `json:"name,omitzero"`
 	MACs []string `json:"macs,omitzero"`
@@ -22,7 +24,7 @@ type GuestIdentity struct {
 
 // IdentityOf returns the identity of an observed guest, or an error if nothing identifies it.
 func IdentityOf(seen op.Observed) (GuestIdentity, error) {
-	return identityOf(op.Guest{Type: seen.Type, VMID: seen.VMID}, seen.SMBIOSUUID, seen.Name, seen.MACs)
+	return identityOf(op.Guest{Type: seen.Type, VMID: seen.VMID}, seen.SMBIOSUUID, seen.VMGenID, seen.Name, seen.MACs)
 }
 
 // IdentityExpected returns the identity that a document expects.
@@ -30,13 +32,15 @@ func (d Document) IdentityExpected() (GuestIdentity, error) {
 	if d.Target.Guest == nil {
 		return GuestIdentity{}, errors.New("the target is no guest")
 	}
-	return identityOf(*d.Target.Guest, d.Expect.SMBIOSUUID, d.Expect.Name, d.Expect.MACs)
+	return identityOf(*d.Target.Guest, d.Expect.SMBIOSUUID, d.Expect.VMGenID, d.Expect.Name, d.Expect.MACs)
 }
 
-func identityOf(guest op.Guest, uuid, name string, macs []string) (GuestIdentity, error) {
+func identityOf(guest op.Guest, uuid, generation, name string, macs []string) (GuestIdentity, error) {
 	g := GuestIdentity{Type: guest.Type, VMID: guest.VMID}
 	if guest.Type == op.QEMU {
-		g.SMBIOSUUID = uuid
+		if g.SMBIOSUUID = uuid; uuid == "" {
+			g.VMGenID = generation
+		}
 	} else {
 		g.Name, g.MACs = name, slices.Sorted(slices.Values(macs))
 	}
@@ -45,7 +49,8 @@ func identityOf(guest op.Guest, uuid, name string, macs []string) (GuestIdentity
 
 // Same reports whether two identities belong to the same guest.
 func (g GuestIdentity) Same(o GuestIdentity) bool {
-	return g.Type == o.Type && g.VMID == o.VMID && g.SMBIOSUUID == o.SMBIOSUUID && g.Name == o.Name && slices.Equal(g.MACs, o.MACs)
+	return g.Type == o.Type && g.VMID == o.VMID && g.SMBIOSUUID == o.SMBIOSUUID && g.VMGenID == o.VMGenID &&
+		g.Name == o.Name && slices.Equal(g.MACs, o.MACs)
 }
 
 func (g GuestIdentity) check() error {
@@ -54,18 +59,22 @@ func (g GuestIdentity) check() error {
 	}
 	switch g.Type {
 	case op.QEMU:
-		if err := checkUUID(g.SMBIOSUUID); err != nil {
-			return fmt.Errorf("smbios_uuid: %w", err)
+		field, id := "smbios_uuid", g.SMBIOSUUID
+		if g.VMGenID != "" {
+			field, id = "vmgenid", g.VMGenID
 		}
-		if g.Name != "" || g.MACs != nil {
-			return errors.New("a virtual machine is identified only by its SMBIOS UUID")
+		if err := checkUUID(id); err != nil {
+			return fmt.Errorf("%s: %w", field, err)
+		}
+		if g.Name != "" || g.MACs != nil || g.SMBIOSUUID != "" && g.VMGenID != "" {
+			return errors.New("a virtual machine is identified only by its SMBIOS UUID, or if it has none, by its generation id")
 		}
 		return nil
 	case op.LXC:
 		if err := checkHostText(g.Name); err != nil {
 			return fmt.Errorf("name: %w", err)
 		}
-		if len(g.MACs) == 0 || g.SMBIOSUUID != "" {
+		if len(g.MACs) == 0 || g.SMBIOSUUID != "" || g.VMGenID != "" {
 			return errors.New("macs: at least one is required, because a container is identified by its hostname and MAC addresses")
 		}
 		if err := checkList("macs", g.MACs, checkMAC); err != nil {

@@ -190,7 +190,7 @@ func documentCases() []malformedCase {
 		{"an end that is no later", `"2026-11-23T10:00:00Z"`, `"2026-11-23T09:00:00Z"`, "expires_at", "not after not_before"},
 		{"an SMBIOS UUID in upper case", "5c6f0a1e", "5C6F0A1E", "expect.smbios_uuid", "not a UUID in lower case"},
 		{"a UUID without hyphens", "5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e", "5c6f0a1e7b2d4c3f8a4e9d0b1c2f3a5e", "expect.smbios_uuid", "not a UUID"},
-		{"no SMBIOS UUID", uuid + `,`, ``, "expect.smbios_uuid", "must expect its SMBIOS UUID"},
+		{"no SMBIOS UUID", uuid + `,"vmgenid":"0b9e4f6a-1c2d-4e3f-9a5b-7c8d9e0f1a2b",`, ``, "expect.smbios_uuid", "must expect its SMBIOS UUID"},
 		{"no volumes", `,"volumes":["local-lvm:vm-105-disk-0"]`, ``, "expect.volumes", "must expect its volumes"},
 	}
 }

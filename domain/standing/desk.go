@@ -119,7 +119,7 @@ func (d *Desk) ownGuest(ctx context.Context, name string, at *OwnGuest) (*OwnEvi
 
 // IdentityOf returns the identity of a guest in a client's record.
 func IdentityOf(g client.Guest) (signedop.GuestIdentity, error) {
-	return signedop.IdentityOf(op.Observed{Type: g.Type, VMID: g.VMID, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, MACs: g.MACs})
+	return signedop.IdentityOf(op.Observed{Type: g.Type, VMID: g.VMID, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, MACs: g.MACs})
 }
 
 // A Book reads and records standing orders. Its methods may be called concurrently.

@@ -154,7 +154,7 @@ func notOwn(terms signedop.StandingOrder, doc signedop.Document, own *standing.O
 			return false
 		}
 		if g.Type == op.QEMU {
-			return id.SMBIOSUUID != "" && id.SMBIOSUUID == doc.Expect.SMBIOSUUID
+			return id.SMBIOSUUID == doc.Expect.SMBIOSUUID && (id.SMBIOSUUID != "" || id.VMGenID != "" && id.VMGenID == doc.Expect.VMGenID)
 		}
 		return id.Name == doc.Expect.Name && len(id.MACs) > 0 && slices.Equal(slices.Sorted(slices.Values(id.MACs)), slices.Sorted(slices.Values(doc.Expect.MACs)))
 	}

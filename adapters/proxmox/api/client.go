@@ -184,7 +184,7 @@ func (c *Client) Send(ctx context.Context, at Endpoint, m Mutation, as *Credenti
 		target += "?" + req.Query
 	}
 	if err := at.writes.Req(withCall(ctx, x), req.Method, target, nil, nil); err != nil {
-		return nil, ownError(req.Method, target, err)
+		return nil, ownError(req.Method, req.Path, err)
 	}
 	return x.body, nil
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
@@ -26,6 +27,9 @@ func ParseReply(body []byte) (Reply, error) {
 		Total Number         `json:"total"`
 	}
 	if err := unmarshal(body, &shape); err != nil {
+		if bytes.Contains(body, []byte(`"data":`)) { // perhaps a guest's configuration, which may hold secrets
+			return Reply{}, fmt.Errorf("the answer of %d bytes is not JSON of Proxmox VE: %w", len(body), err)
+		}
 		return Reply{}, fmt.Errorf("the answer %q is not JSON of Proxmox VE: %w", Clip(string(body)), err)
 	}
 	if shape.Data == nil {

@@ -8,11 +8,30 @@ import (
 	"time"
 )
 
-// Clip makes text from outside short, valid and one line long.
+// Clip makes text from outside short, valid and one line long, and removes quoted configurations.
 func Clip(s string) string { return ClipTo(s, 200) }
+
+// quotes are the places where errors and task logs quote a guest's configuration, which may hold secrets. The quote
+// follows the first group, and ends before the second one.
+var quotes = []struct {
+	hint string // a fast test
+	form *regexp.Regexp
+}{
+	// The command line of a machine that didn't start (qemu-server QemuServer.pm#vm_start_nolock).
+	{"command '", regexp.MustCompile(`(?s)(command '[^']{0,200}/(?:kvm|qemu-system-\w+) )(?:.*(' failed: )|.*)`)},
+	// QEMU's complaint about one of its options.
+	{"kvm: -", regexp.MustCompile(`(?s)(kvm: -[\w-]+ )(?:.*(: )|.*)`)},
+	// A line that the host can't parse (QemuServer.pm#parse_vm_config, pve-container LXC/Config.pm#parse_pct_config).
+	{"unable to parse config: ", regexp.MustCompile(`(?s)(unable to parse config: ).*`)},
+}
 
 // ClipTo is Clip with a number of bytes.
 func ClipTo(s string, limit int) string {
+	for _, q := range quotes {
+		if strings.Contains(s, q.hint) {
+			s = q.form.ReplaceAllString(s, "${1}[redacted]${2}")
+		}
+	}
 	if len(s) > 4*limit {
 		s = s[:4*limit] // the rest doesn't show and may be megabytes
 	}

@@ -407,3 +407,24 @@ func TestFenceEndsWithItsContext(t *testing.T) {
 	}
 	held.Release()
 }
+
+func TestFenceProtectsMachineWithoutUUID(t *testing.T) {
+	for name, config := range map[string]map[string]string{
+		"by its generation id": {"smbios1": "serial=1", "net0": ""}, "by its MAC address": {"smbios1": "", "vmgenid": ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := proxmoxtest.NewAttemptRig(t)
+			r.Guest(pvesim.QEMU)
+			r.Sim.EditGuest(107, config)
+			a, l := r.Attempt(1)
+			held := r.Fault(fault.Fault{Kind: fault.Hold, Method: "DELETE", Point: fault.PointFork, ClientGone: true})
+			_, err := r.Exec.Launch(t.Context(), a, l)
+			proxmoxtest.WantKind(t, err, "ambiguous")
+			f := r.Fence(l)
+			proxmoxtest.WantFence(t, f, true, false, "protection was set")
+			held.Release()
+			r.WantEffects(0, 0)
+			proxmoxtest.WantEffect(t, r.Probe(proxmoxtest.Fenced(l, f), host.Task{}), op.EffectNone, 0)
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -108,7 +109,7 @@ func (c *GuestConfig) readMachine(text map[string]string) error {
 		// With base64=1 the other parts are encoded, but never the uuid.
 		if uuid, ok := Property(s, "uuid"); ok {
 			if c.Seen.SMBIOSUUID = strings.ToLower(uuid); !uuidForm.MatchString(c.Seen.SMBIOSUUID) {
-				return fmt.Errorf("the configuration's smbios1 uuid is %q, not a UUID", api.Clip(uuid))
+				return errors.New("the configuration's smbios1 uuid is not a UUID") // smbios1 may hold secrets
 			}
 		}
 	}
@@ -122,7 +123,7 @@ func (c *GuestConfig) readMachine(text map[string]string) error {
 	if s, ok := Property(text["meta"], "ctime"); ok {
 		n, err := strconv.ParseInt(s, 10, 64)
 		if err != nil {
-			return fmt.Errorf("the configuration's meta ctime is %q, not a number of seconds", api.Clip(s))
+			return errors.New("the configuration's meta ctime is not a number of seconds")
 		}
 		c.Seen.CTime = n
 	}

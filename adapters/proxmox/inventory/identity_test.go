@@ -1,60 +1,63 @@
 package inventory_test
 
 import (
-	"os/exec"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/fault"
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// The plan of a machine without a UUID shows the command that sets one and keeps the rest of smbios1.
 func TestPlanTellsHowToAddIdentity(t *testing.T) {
-	const command = `qm set 107 --smbios1 "uuid=$(cat /proc/sys/kernel/random/uuid)"`
+	const secret = "serial=c2VjcmV0,base64=1"
 	for name, tt := range map[string]struct {
-		kind    pvesim.Kind
-		class   op.Class
-		smbios1 string
-		want    string // the command; empty if nothing lacks
+		kind   pvesim.Kind
+		class  op.Class
+		config map[string]string
+		lacks  bool
 	}{
-		"none at all":              {pvesim.QEMU, op.GuestDestroy, "", command},
-		"one without a UUID":       {pvesim.QEMU, op.GuestStop, "manufacturer=QUNNRQ==,base64=1", command + `',manufacturer=QUNNRQ==,base64=1'`},
-		"with a UUID":              {pvesim.QEMU, op.GuestDestroy, "serial=1,uuid=5c6f0f0e-7a3b-4d1c-9e2f-0a1b2c3d4e5f", ""},
-		"nothing is signed for it": {pvesim.QEMU, op.GuestStart, "", ""},
-		"a container has none":     {pvesim.LXC, op.GuestDestroy, "", ""},
+		"nothing at all":           {pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": "", "vmgenid": "", "net0": ""}, true},
+		"only a serial number":     {pvesim.QEMU, op.GuestStop, map[string]string{"smbios1": secret, "vmgenid": "0", "net0": ""}, true},
+		"a UUID":                   {pvesim.QEMU, op.GuestDestroy, map[string]string{"vmgenid": "", "net0": ""}, false},
+		"a generation id":          {pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": secret, "net0": ""}, false},
+		"a MAC address":            {pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": secret, "vmgenid": ""}, false},
+		"nothing is signed for it": {pvesim.QEMU, op.GuestStart, map[string]string{"smbios1": "", "vmgenid": "", "net0": ""}, false},
+		"a container":              {pvesim.LXC, op.GuestDestroy, map[string]string{"net0": ""}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, false)
-			r.Guest(tt.kind, func(g *pvesim.Guest) {
-				if tt.kind == pvesim.QEMU {
-					g.Config = map[string]string{"smbios1": tt.smbios1}
-				}
-			})
+			r.Guest(tt.kind)
+			r.Sim.EditGuest(107, tt.config)
 			p, err := r.Host.Plan(t.Context(), proxmoxtest.GuestIntent(tt.class, tt.kind))
 			if err != nil {
 				t.Fatal(err)
 			}
-			told := slices.IndexFunc(p.Obstacles, func(o string) bool { return strings.HasPrefix(o, "identity: ") })
-			switch {
-			case (told >= 0) != (tt.want != ""):
-				t.Errorf("got %q, want %q to be told", p.Obstacles, tt.want)
-			case told >= 0 && !strings.HasSuffix(p.Obstacles[told], ": "+tt.want):
-				t.Errorf("got %q, want it to end in %s", p.Obstacles[told], tt.want)
+			told := strings.Join(p.Obstacles, "\n")
+			if strings.Contains(told, ": qm set 107 --vmgenid 1") != tt.lacks || strings.Contains(told, "c2VjcmV0") {
+				t.Errorf("got %q, want the command: %t, and no serial number", told, tt.lacks)
 			}
 		})
 	}
 }
 
-func TestNewIdentityRunsInShell(t *testing.T) {
-	line := inventory.NewIdentity(105, "uuid=,manufacturer=it's,base64=1")
-	got, err := exec.CommandContext(t.Context(), "sh", "-c", `qm() { printf '<%s>' "$@"; }; `+line).Output()
-	want := regexp.MustCompile(`^<set><105><--smbios1><uuid=[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12},manufacturer=it's,base64=1>$`)
-	if err != nil || !want.Match(got) {
-		t.Errorf("%s: a shell runs %s, %v, want %s", line, got, err, want)
+func TestErrorsQuoteNoConfiguration(t *testing.T) {
+	for name, f := range map[string]fault.Fault{
+		"a malformed UUID":     {Status: 200, Body: `{"data":{"digest":"` + strings.Repeat("0a", 20) + `","smbios1":"uuid=hunter2"}}`},
+		"a malformed meta":     {Status: 200, Body: `{"data":{"digest":"` + strings.Repeat("0a", 20) + `","meta":"ctime=hunter2"}}`},
+		"an answer is cut off": {Status: 200, Body: `{"data":{"description":"hunter2","dig`},
+		"a line is damaged":    {Status: 500, Reason: "vm 107 - unable to parse config: password hunter2"},
+		"a command line":       {Status: 500, Reason: "start failed: command '/usr/bin/kvm -id 107 -smbios 'type=1,serial=hunter2'' failed: got timeout"},
+		"one option":           {Status: 500, Reason: "kvm: -smbios type=1,serial=hunter2,x: Invalid parameter"},
+		"a cut command line":   {Status: 500, Reason: "start failed: command '/usr/bin/taskset --cpu-list 1 /usr/bin/kvm -fw_cfg string=hunter2 -m"},
+	} {
+		r := proxmoxtest.NewRig(t)
+		r.Guest(pvesim.QEMU)
+		f.Kind, f.Path, f.Times = fault.Answer, proxmoxtest.GuestPath+"/config", -1
+		r.Fault(f)
+		if _, _, err := r.Host.ReadGuestConfig(t.Context(), proxmoxtest.Target(op.QEMU, 107)); err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v, want an error without the secret", name, err)
+		}
 	}
 }

@@ -281,7 +281,7 @@ func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 	describeTerm(w, "Only tags", strings.Join(s.Only.Tags, ", "))
 	describeTerm(w, "Only nodes", strings.Join(s.Only.Nodes, ", "))
 	for _, g := range s.Guests {
-		identity := strings.TrimSpace(g.SMBIOSUUID + g.Name + " " + strings.Join(g.MACs, " "))
+		identity := strings.TrimSpace(g.SMBIOSUUID + g.VMGenID + g.Name + " " + strings.Join(g.MACs, " "))
 		describeTerm(w, "Also its own", fmt.Sprintf("%s %d (%s)", g.Type, g.VMID, identity))
 	}
 	describeOrigin(w, s.Reason, s.RequestedBy, s.Role+", whose rules bound it, too", s.Audience)

@@ -46,6 +46,7 @@ type standingGuest struct {
 	Type       op.GuestType `yaml:"type"`
 	VMID       int          `yaml:"vmid"`
 	SMBIOSUUID string       `yaml:"smbios_uuid,omitempty"`
+	VMGenID    string       `yaml:"vmgenid,omitempty"`
 	Name       string       `yaml:"name,omitempty"`
 	MACs       []string     `yaml:"macs,omitempty"`
 }
@@ -133,7 +134,7 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 		s.Limits = append(s.Limits, signedop.Limit{Ops: l.Ops, Per: inOneUnit(l.Per)})
 	}
 	for _, g := range t.Guests {
-		id := signedop.GuestIdentity{Type: g.Type, VMID: g.VMID, SMBIOSUUID: g.SMBIOSUUID, Name: g.Name, MACs: g.MACs}
+		id := signedop.GuestIdentity{Type: g.Type, VMID: g.VMID, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, Name: g.Name, MACs: g.MACs}
 		if f.host.Given() {
 			var err error
 			if id, err = a.identityOnHost(ctx, f.host, op.Guest{Type: g.Type, VMID: g.VMID}); err != nil {

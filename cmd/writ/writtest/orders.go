@@ -98,5 +98,8 @@ func Orders() []signedop.Document {
 		}
 	}
 	all = append(all, vm(op.GuestStop, op.Params{OverruleShutdown: &yes}), vm(op.GuestShutdown, op.Params{ForceStop: &yes, Timeout: &limit}))
-	return all
+	byGeneration, byConfig := vm(op.GuestDestroy, op.Params{Purge: &yes}), vm(op.GuestStop, op.Params{})
+	byGeneration.Expect.SMBIOSUUID = ""
+	byConfig.Expect = ct(op.GuestStop, op.Params{}).Expect
+	return append(all, byGeneration, byConfig)
 }

@@ -106,7 +106,7 @@ func Obstacles(in op.Intent, seen op.Observed) []string {
 
 // asSeen expects what was observed, and that the subject of the class exists.
 func asSeen(in op.Intent, seen op.Observed) signedop.Expect {
-	x := signedop.Expect{VMGenID: seen.VMGenID, Volumes: seen.Volumes}
+	x := signedop.Expect{SMBIOSUUID: seen.SMBIOSUUID, VMGenID: seen.VMGenID, Volumes: seen.Volumes}
 	switch in.About().Expects {
 	case class.SnapshotThere:
 		x.Snapshot = &signedop.SnapshotExpect{}
@@ -170,9 +170,9 @@ func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) []strin
 		}
 	}
 	given("name", x.Name, seen.Name)
-	given("smbios_uuid", x.SMBIOSUUID, seen.SMBIOSUUID)
 	if g.Type == op.QEMU {
-		// Always compared: a guest that has gained or lost its generation id is another one.
+		// Always compared: a guest that has gained or lost its UUID or its generation id is another one.
+		differs("smbios_uuid", x.SMBIOSUUID, seen.SMBIOSUUID)
 		differs("vmgenid", x.VMGenID, seen.VMGenID)
 	}
 	given("digest", x.Digest, seen.Digest)

@@ -79,7 +79,6 @@ func unmetGuest(x signedop.Expect, g op.Guest, seen op.Observed) []Difference {
 	}
 	for _, f := range []struct{ field, expected, found string }{
 		{"name", x.Name, seen.Name},
-		{"smbios_uuid", x.SMBIOSUUID, seen.SMBIOSUUID},
 		{"digest", x.Digest, seen.Digest},
 		{"writ_id", x.WritID, seen.WritID},
 		{"status", x.Status, seen.Status},
@@ -89,7 +88,8 @@ func unmetGuest(x signedop.Expect, g op.Guest, seen op.Observed) []Difference {
 		}
 	}
 	if g.Type == op.QEMU {
-		same("vmgenid", x.VMGenID, seen.VMGenID) // one that was gained or lost counts too
+		same("smbios_uuid", x.SMBIOSUUID, seen.SMBIOSUUID) // one that was gained or lost counts too
+		same("vmgenid", x.VMGenID, seen.VMGenID)
 	}
 	if x.CTime != nil && *x.CTime != seen.CTime {
 		add("ctime", strconv.FormatInt(*x.CTime, 10), strconv.FormatInt(seen.CTime, 10))

@@ -27,17 +27,18 @@ export function checkExpectations(order) {
   if (expect.run && !classOf(order).run) throw new Malformed('expect.run', `${order.class} is not about one run of a guest`);
   checkSubject(order);
   if (classOf(order).benign || !target.guest) return;
-  for (const name of identity(expect, target.guest.type, order.set_aside !== undefined)) {
+  for (const name of identity(order)) {
     if (!Object.hasOwn(expect, name)) throw new Malformed(`expect.${name}`, 'missing: it tells the guest from the next one under its number');
   }
 }
 
-// identity names what an order must expect of a guest. The marks of the recycle bin change a container's digest, and its notes may
-// have no room for a writ_id.
-function identity(expect, type, inBin) {
-  if (type === 'qemu') return ['volumes', 'smbios_uuid'];
-  if (inBin) return ['volumes', 'name', 'macs'];
-  return ['volumes', 'name', 'macs', Object.hasOwn(expect, 'writ_id') ? 'writ_id' : 'digest'];
+// identity names what an order must expect of a guest.
+function identity({ expect, target, set_aside }) {
+  const has = name => Object.hasOwn(expect, name);
+  const config = has('writ_id') || set_aside ? [] : ['digest']; // the marks of the recycle bin change the digest
+  if (target.guest.type !== 'qemu') return ['volumes', 'name', 'macs', ...config];
+  if (has('smbios_uuid') || has('vmgenid')) return ['volumes'];
+  return ['volumes', ...expect.macs?.length ? config : ['smbios_uuid']];
 }
 
 function checkForms(expect) {
