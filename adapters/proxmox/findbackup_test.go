@@ -8,6 +8,8 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/task"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -117,6 +119,11 @@ func TestFindBackup(t *testing.T) {
 			r.save("pbs")
 			r.Sim.EditGuest(107, map[string]string{"scsi1": "local-lvm:vm-107-disk-1,size=2G"})
 		}, lacks: "lacks scsi1"},
+		"not finished": {play: func(r *recycledRig) {
+			r.Shift.Add(int64(time.Minute))
+			r.Fault(fault.Fault{Kind: fault.TaskHold, TaskType: "vzdump", Stage: task.StageStore})
+			r.AsRoot("POST", "/nodes/pve1/vzdump?vmid=107&storage=pbs")
+		}, lacks: "none was made since"},
 		"not verified":                      {verified: true, play: func(r *recycledRig) { r.save("pbs") }, lacks: "is not verified yet"},
 		"in a file, which nothing verifies": {verified: true, play: func(r *recycledRig) { r.save("local") }, lacks: "is not verified yet"},
 		"damaged": {play: func(r *recycledRig) {

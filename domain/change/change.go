@@ -75,17 +75,17 @@ type Param struct {
 
 // A Result is the host's answer.
 type Result struct {
-	Status int    `json:"status"`         // 0: there was no answer
+	Status int    `json:"status"`         // 0: there was no answer, or an error although the settings changed
 	Task   string `json:"task,omitempty"` // the host's task that carries out the change
 }
 
-// NoAnswer is the host's status for a call that may have been carried out.
+// NoAnswer and the statuses above it are the host's for a call that may have been carried out.
 const NoAnswer = 596
 
 // Outcome returns what is known after the answer. A task can still fail later.
 func (r Result) Outcome() Outcome {
 	switch {
-	case r.Status == 0 || r.Status == NoAnswer:
+	case r.Status == 0 || r.Status >= NoAnswer || r.Status == 502 || r.Status == 504: // the last two are from proxies
 		return Unknown
 	case r.Status >= 400:
 		return Failed

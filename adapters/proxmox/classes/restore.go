@@ -69,6 +69,9 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 	if seen.Archive != nil && seen.Archive.Content != "backup" {
 		return op.Observed{}, fmt.Errorf("read the archive: %s holds %s, not a backup", seen.Archive.ID, api.Clip(seen.Archive.Content))
 	}
+	if seen.Archive != nil && inventory.Unfinished(seen.Archive.ID, seen.Archive.Size) {
+		return op.Observed{}, fmt.Errorf("read the archive: %s is not finished: wait for the end of its backup, or choose another one", seen.Archive.ID)
+	}
 	return seen, nil
 }
 

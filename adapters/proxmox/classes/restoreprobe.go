@@ -12,8 +12,9 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// restoreTaskTexts come before a task touches the guest. The host locks the guest (create) before the task starts, and the task
-// removes that lock when it ends (qemu-server API2/Qemu.pm#create_vm, pve-container API2/LXC.pm#create_vm).
+// restoreTaskTexts come before a task touches the guest, except for lateRestoreTexts. The host locks the guest (create) before
+// the task starts, and the task removes
+// that lock when it ends (qemu-server API2/Qemu.pm#create_vm, pve-container API2/LXC.pm#create_vm).
 var restoreTaskTexts = api.WholeTexts(
 	`unable to restore VM [0-9]+ - - protection mode enabled`,
 	`unable to restore VM [0-9]+ - vm is running`,
@@ -26,6 +27,14 @@ var restoreTaskTexts = api.WholeTexts(
 	`can't lock file '/run/lock/lxc/pve-config-[0-9]+\.lock' - got timeout`,
 )
 
+// lateRestoreTexts can also come after the old guest is gone. The host activates volumes again later, and checks the rights
+// for a machine's networks and devices once more at the very end (qemu-server QemuServer.pm#restore_vma_archive).
+var lateRestoreTexts = api.WholeTexts(
+	`(?:unable to restore CT [0-9]+ - )?volume '[^'\n]+' does not exist`,
+	`unable to restore CT [0-9]+ - ERROR: archive contains no configuration file`,
+	`Permission check failed [^\n]*`,
+)
+
 // probeRestore finds out what a restore did. The host first locks the guest (create). For a machine, it then replaces the
 // configuration by a stub and removes the disks one by one. For a container, it creates the new volumes before it removes the
 // old ones. If the restore fails after that, the container is gone. In the end, the configuration is that of the backup, with
@@ -36,9 +45,13 @@ func probeRestore(ctx context.Context, p *probe.Probe) (host.Finding, error) {
 		return host.Finding{}, err
 	}
 	s, err := p.LookAtGuest(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return host.Finding{}, err
+	}
+	if api.MatchAny(lateRestoreTexts, p.ExitStatus) && (s.Gone != "" || !sameDisks(p.Before, s.Now)) {
+		decided = decided && f.Evidence.Effect != op.EffectNone
+	}
+	switch {
 	case decided && s.Gone == "" && s.Now.Lock == "create":
 		return probe.Finding(op.EffectPartial, nil, append(f.Evidence.Reasons, lockedWhole(p, s.Now))...), nil
 	case decided:
@@ -131,6 +144,11 @@ func goneInRestore(ctx context.Context, s *probe.GuestResult) (host.Finding, err
 	}
 	residue, reasons := remainingVolumes(ctx, p, p.Before.Node, nil, true)
 	return partlyRestored(s, residue, append([]string{s.Gone, s.Said, lost(p)}, reasons...)...), nil
+}
+
+// sameDisks reports whether a guest still has its volumes and, if it is a machine, its generation id.
+func sameDisks(before, now op.Observed) bool {
+	return !emptied(before, now) && before.VMGenID == now.VMGenID && slices.Equal(before.Volumes, now.Volumes)
 }
 
 // emptied reports whether the configuration has lost the guest's identity and disks. A restore replaces it by such a stub.

@@ -59,13 +59,12 @@ var (
 		`Configuration file 'nodes/[A-Za-z0-9-]+/(?:qemu-server|lxc)/[0-9]+\.conf' does not exist`,
 		`(?:VM|CT) is locked \([a-z-]+\)`,
 	}
+	// Not "can't rollback, …": the host checks each volume again right before its turn, when others are already rolled back
+	// (pve-storage Storage.pm#volume_snapshot_rollback).
 	rollbackTexts = api.WholeTexts(append([]string{
 		`snapshot '[^'\n]+' does not exist`,
 		`you can't rollback if vm is a template`,
 		`unable to rollback to incomplete snapshot \(snapstate = [a-z]+\)`,
-		`can't rollback, '[^'\n]+' is not most recent snapshot on '[^'\n]+'`,
-		`can't rollback, snapshot '[^'\n]+' does not exist on '[^'\n]+'`,
-		`can't rollback, more recent snapshots exist[^\n]*`,
 		`can't lock file '/var/lock/pve-manager/pve-migrate-[0-9]+' - got timeout`,
 	}, anySnapshotTexts...)...)
 	snapshotDeleteTexts = api.WholeTexts(append([]string{

@@ -91,6 +91,11 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 	if v.VMID == 0 {
 		return seen, nil
 	}
+	if len(v.Users) == 0 {
+		if v.Users, err = h.Restores(ctx, v.VMID); err != nil {
+			return op.Observed{}, fmt.Errorf("look for a restore of guest %d: %w", v.VMID, err)
+		}
+	}
 	// No configuration on the target node names replicas.
 	jobs, err := h.ReplicationJobs(ctx, v.VMID)
 	if err != nil {

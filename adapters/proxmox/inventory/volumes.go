@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -70,9 +71,16 @@ func (h *Cluster) VolumesOf(ctx context.Context, node, storage string, vmid int)
 	return h.listVolumes(ctx, node, storage, "?vmid="+api.FormatVMID(vmid))
 }
 
-// Backups lists the backups of all guests.
+// Unfinished reports whether a backup on a backup server is still being written, or was left incomplete. Only its size shows
+// that (pve-storage PBSPlugin.pm#list_volumes).
+func Unfinished(volid string, size int64) bool {
+	return size == 1 && (strings.Contains(volid, ":backup/vm/") || strings.Contains(volid, ":backup/ct/"))
+}
+
+// Backups lists the finished backups of all guests.
 func (h *Cluster) Backups(ctx context.Context, node, storage string) ([]Volume, error) {
-	return h.listVolumes(ctx, node, storage, "?content=backup")
+	rows, err := h.listVolumes(ctx, node, storage, "?content=backup")
+	return slices.DeleteFunc(rows, func(v Volume) bool { return v.Size != nil && Unfinished(v.VolID, int64(*v.Size)) }), err
 }
 
 // VolumesLike lists a volume, if it exists, among as few others as possible.

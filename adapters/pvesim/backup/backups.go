@@ -271,6 +271,9 @@ func (s *Backups) AddBackup(vmid int, store string) (storage.VolumeInfo, error) 
 			d.size += v.Size
 		}
 	}
+	if st.Type == "pbs" {
+		d.size = max(d.size, 2) // 1 would mean unfinished
+	}
 	out := storage.VolumeInfo{
 		VolID: d.volid(st), Node: g.Node.Name, VMID: vmid, Size: max(d.size, 1), Content: "backup", Format: d.format(st),
 		CTime: d.begun.Unix(), Archive: &d.archive,

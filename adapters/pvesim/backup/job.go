@@ -87,6 +87,8 @@ type dump struct {
 	size    int64
 	v       *storage.Volume
 	failed  string // why the remaining stages are skipped
+
+	unfinished *storage.Volume // on a backup server
 }
 
 // stages returns the stages of one guest. After a failure only the last one, the cleanup, still runs.
@@ -230,12 +232,17 @@ func (d *dump) stop(t *task.Task) string {
 	return ""
 }
 
-// writeArchive writes the data to a temporary file, which no list shows.
+// writeArchive writes the data to a temporary file, which no list shows. A backup server lists its unfinished snapshot
+// with size 1 (pve-storage: PVE::Storage::PBSPlugin#list_volumes).
 func (d *dump) writeArchive(t *task.Task) string {
 	st := d.b.s.storages.Stores[d.b.store]
 	volid := d.volid(st)
 	if st.Type == "pbs" {
 		t.Print("INFO: creating Proxmox Backup Server archive '" + strings.TrimPrefix(volid, st.ID+":backup/") + "'")
+		d.b.s.storages.PutVolume(st, t.Node, storage.VolumeInfo{
+			VolID: volid, VMID: d.vmid, Size: 1, Content: "backup", Format: d.format(st), CTime: d.begun.Unix(), Archive: &d.archive,
+		})
+		_, d.unfinished = d.b.s.storages.Volume(t.Node, volid)
 		return ""
 	}
 	t.Print("INFO: creating vzdump archive '" + st.FilePath(volid) + "'")
@@ -255,12 +262,13 @@ func (d *dump) storeArchive(t *task.Task) string {
 		t.Print(fmt.Sprintf("INFO: archive file size: %dMB", d.size>>20))
 	}
 	v := storage.VolumeInfo{
-		VolID: volid, VMID: d.vmid, Size: max(d.size, 1), Content: "backup", Format: d.format(st), CTime: d.begun.Unix(), Archive: &d.archive,
+		VolID: volid, VMID: d.vmid, Size: max(d.size, 2), Content: "backup", Format: d.format(st), CTime: d.begun.Unix(), Archive: &d.archive,
 		Notes: d.notes(t), Protected: d.b.params["protected"] == "1",
 	}
 	if v.Protected {
 		t.Print("INFO: marking backup as protected")
 	}
+	d.unfinished = nil
 	s.storages.PutVolume(st, t.Node, v)
 	_, d.v = s.storages.Volume(t.Node, volid)
 	s.tasks.Record(t, effect.Effect{Kind: effect.BackupCreated, VMID: d.vmid, Instance: d.g.Instance, Name: d.g.Title(), UUID: d.g.UUID(), Volume: volid})
@@ -327,6 +335,9 @@ func (d *dump) prune(t *task.Task) string {
 // end removes the lock and restarts a guest that was stopped, also after a failure.
 func (d *dump) end(t *task.Task) {
 	s := d.b.s
+	if d.unfinished != nil {
+		d.unfinished.Drop()
+	}
 	there := d.g != nil && s.guests.Guests[d.vmid] == d.g
 	if d.locked && there && d.g.Conf.Values["lock"] == "backup" && t.Node.Quorate {
 		delete(d.g.Conf.Values, "lock")

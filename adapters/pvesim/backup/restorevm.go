@@ -167,12 +167,12 @@ func (r *restore) stubVM(t *task.Task, locked bool) string {
 	}
 	if r.overwrites {
 		r.overwritten(t, g)
-		g.Conf = guestcfg.Config{Values: map[string]string{"memory": "128"}}
-		if locked {
-			g.Conf.Values["lock"] = "create"
-		}
-		r.s.guests.NoteStatus(g)
 	}
+	g.Conf = guestcfg.Config{Values: map[string]string{"memory": "128"}} // a new guest loses its lock, too
+	if locked {
+		g.Conf.Values["lock"] = "create"
+	}
+	r.s.guests.NoteStatus(g)
 	var plan []task.Stage
 	for i, volid := range doomed {
 		plan = append(plan, task.Instant(task.StageFree+strconv.Itoa(i), r.s.cluster.Pace.Volume, func(t *task.Task) string {

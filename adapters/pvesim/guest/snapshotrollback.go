@@ -98,6 +98,9 @@ func (j *snapshotJob) rollBackVolume(t *task.Task, d guestcfg.Drive) string {
 	if v == nil || !slices.Contains(v.Snapshots, j.name) {
 		return st.NoSnapshotToApply(t, d.VolID, j.name)
 	}
+	if text := st.RollbackBlocked(v, d.VolID, j.name); text != "" { // again, as Storage.pm#volume_snapshot_rollback does
+		return text
+	}
 	j.effect(t, effect.VolumeRolledBack, g, d.VolID)
 	return ""
 }

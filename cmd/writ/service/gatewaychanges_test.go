@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/changefiles"
+	"github.com/writ-pve/writ/adapters/pvesim/fault"
 	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/cmd/writ/writtest"
 	"github.com/writ-pve/writ/domain/change"
@@ -202,5 +203,25 @@ func (w *gatewayWorld) wantEveryChange() {
 	defer w.calls.mu.Unlock()
 	if !slices.Equal(got, w.calls.changes) || len(got) == 0 {
 		w.t.Errorf("recorded\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(w.calls.changes, "\n"))
+	}
+}
+
+func TestChangeWithErrorIsNotRecordedAsFailedIfItHappened(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	const at = "/nodes/pve1/qemu/911/config"
+	for i, c := range []struct {
+		status  int
+		written bool
+		want    change.Outcome
+	}{
+		{400, true, change.Unknown}, {500, true, change.Unknown}, {597, false, change.Unknown}, {400, false, change.Failed}, {500, false, change.Failed},
+	} {
+		w.fault(fault.Fault{Kind: fault.Answer, Method: "PUT", Path: at, Status: c.status, After: c.written})
+		w.call(w.gateway, "PUT", at, fmt.Sprint("cores=", i+2))
+		page, err := w.service.changes.List(t.Context(), change.Query{Limit: 1})
+		if err != nil || len(page.Changes) != 1 || page.Changes[0].Outcome != c.want {
+			t.Errorf("%+v: got %+v, %v", c, page.Changes, err)
+		}
 	}
 }
