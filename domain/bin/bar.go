@@ -54,6 +54,13 @@ func (k Keep) Refusal(doc signedop.Document) string {
 	return kept + ", and this was ordered before that: if you still want it, order it again"
 }
 
+// KeptOnHost reports whether people have kept a guest on the host, which its stream doesn't say yet: they have removed its
+// protection, or a task has started it. The desk can take a day to notice that, and no order may use the gap.
+func (g Guest) KeptOnHost(seen op.Observed, started string) bool {
+	marked := !g.MarkedAt.IsZero() || g.hasLine(seen)
+	return g.State.Active() && g.State != StateLeaving && !g.isGone(seen) && (marked && !seen.Protection || started != "")
+}
+
 // CanBeBarred reports whether a keep can bar an order.
 func CanBeBarred(doc signedop.Document) bool {
 	in := doc.Intent()

@@ -40,6 +40,8 @@ type Engine struct {
 	closed bool
 	// keeping counts the keeps that are being recorded, by VMID.
 	keeping map[int]int
+	// owners has the VMIDs of volumes whose names don't show them, as ops have found them on the host.
+	owners map[string]int
 }
 
 // New starts an engine. Stop must be called.
@@ -50,7 +52,8 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Engine{targets: targetlock.New(cfg.Parallel), suspension: suspension.New(cfg.Log), live: make(map[op.Nonce]*liveJob), keeping: make(map[int]int)}
+	e := &Engine{targets: targetlock.New(cfg.Parallel), suspension: suspension.New(cfg.Log), live: make(map[op.Nonce]*liveJob)}
+	e.keeping, e.owners = make(map[int]int), make(map[string]int)
 	e.running, e.kill = context.WithCancel(context.WithoutCancel(ctx))
 	e.stopping, e.stop = context.WithCancel(e.running)
 	e.detector = rollback.New(e.running, rollback.Config{

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/op"
@@ -16,7 +18,7 @@ import (
 // readStay reads what the ledger says about an op's guest.
 func (e *Engine) readStay(ctx context.Context, c job.ReadStay) (r job.StayRead) {
 	doc := c.Document
-	g, err := e.loadGuest(ctx, c.Owner)
+	g, err := e.loadGuest(ctx, c.Owner, doc.Target)
 	if err != nil || c.Marking {
 		return job.StayRead{Wait: &g, Err: err}
 	}
@@ -25,6 +27,12 @@ func (e *Engine) readStay(ctx context.Context, c job.ReadStay) (r job.StayRead) 
 	}
 	if r.Keeps, err = g.KeepsAfter(ctx, e.cfg.Store, doc); err != nil {
 		return failed(err)
+	}
+	if g.State.Active() && g.Request != doc.Nonce && bin.CanBeBarred(doc) && g.NeedsCare(e.cfg.Clock.Now()) {
+		r.Other = new(g)
+		if r.Started, err = e.startedSinceCheck(ctx, g); err != nil {
+			return failed(err)
+		}
 	}
 	if doc.Target.Guest == nil {
 		if g, err = bin.Load(ctx, e.cfg.Store, bin.StreamOf(doc.Target)); err != nil {
@@ -47,7 +55,7 @@ func (e *Engine) readStay(ctx context.Context, c job.ReadStay) (r job.StayRead) 
 		// The ledger decides this, not the caller: people can also submit the document of a request as a writ.
 		return failed(err)
 	}
-	if doc.Target.Guest == nil && (waits || len(r.Keeps) > 0) {
+	if doc.Target.Guest == nil && (waits || len(r.Keeps) > 0 || r.Other != nil) {
 		if r.Owner, err = e.cfg.ReadOwner(ctx, c.Owner); err != nil {
 			return failed(err)
 		}
@@ -61,14 +69,29 @@ func (e *Engine) readStay(ctx context.Context, c job.ReadStay) (r job.StayRead) 
 }
 
 // loadGuest reads a guest's stream, unless a keep is about to be recorded there.
-func (e *Engine) loadGuest(ctx context.Context, vmid int) (bin.Guest, error) {
+func (e *Engine) loadGuest(ctx context.Context, vmid int, t op.Target) (bin.Guest, error) {
 	e.mu.Lock()
+	if t.Owner() != vmid {
+		e.owners[t.Volume] = vmid
+	}
 	keeping := e.keeping[vmid] > 0
 	e.mu.Unlock()
 	if keeping {
 		return bin.Guest{}, errors.New("it is being kept")
 	}
 	return bin.Load(ctx, e.cfg.Store, bin.GuestStream(vmid))
+}
+
+// startedSinceCheck returns a task that has started a guest that waits; empty if the host shows none.
+func (e *Engine) startedSinceCheck(ctx context.Context, g bin.Guest) (string, error) {
+	if g.Check.OffAt.IsZero() || g.State == bin.StateLeaving || e.cfg.Started == nil {
+		return "", nil
+	}
+	task, err := e.cfg.Started(ctx, op.Target{Node: g.Check.Node, Guest: g.Order.Target.Guest}, g.Check.OffAt)
+	if errors.Is(err, host.ErrTasksMissing) {
+		return "", nil // that strands the guest, and doesn't keep it
+	}
+	return task, err
 }
 
 // checkReleased returns why an op that has waited must not run now.
@@ -108,7 +131,7 @@ func (e *Engine) WhileKeeping(ctx context.Context, t op.Target, do func()) (busy
 		e.countKeeping(t.Guest.VMID, 1)
 		defer e.countKeeping(t.Guest.VMID, -1)
 		for _, key := range e.targets.Busy() {
-			if volume, ok := strings.CutPrefix(key, op.VolumeKey); ok && (op.Target{Volume: volume}).Owner() == t.Guest.VMID {
+			if volume, ok := strings.CutPrefix(key, op.VolumeKey); ok && e.ownerOf(volume) == t.Guest.VMID {
 				busy = fmt.Errorf("an op is at work on its volume %s", volume)
 				return
 			}
@@ -116,6 +139,12 @@ func (e *Engine) WhileKeeping(ctx context.Context, t op.Target, do func()) (busy
 		do()
 	})
 	return errors.Join(err, busy)
+}
+
+func (e *Engine) ownerOf(volume string) int {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return cmp.Or(e.owners[volume], op.Target{Volume: volume}.Owner())
 }
 
 func (e *Engine) countKeeping(vmid, n int) {

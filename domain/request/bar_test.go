@@ -220,21 +220,23 @@ func TestBarSurvivesLaterWaitsButSparesOtherGuests(t *testing.T) {
 }
 
 func TestKeepFailsWhileAVolumeOfTheGuestIsDeleted(t *testing.T) {
-	inBinWorld(t, func(t *testing.T, w *world) {
-		w.allowAtOnce()
-		r := w.ask()
-		w.host.Hold = make(chan struct{})
-		a := w.engine.RunSignedJob(t.Context(), w.signFile(deleteVolume(spareDisk).Intent, 0))
-		synctest.Wait()
-		_, err := w.desk.Keep(t.Context(), desk, guest105, "we need it")
-		if no, ok := errors.AsType[*request.UnavailableError](err); !ok || !strings.Contains(no.Why, spareDisk) {
-			t.Errorf("got %v, want an error that names the volume", err)
-		}
-		close(w.host.Hold)
-		w.engine.Wait(t.Context(), a.Nonce)
-		w.calm()
-		w.wantKept(r.Nonce, "we need it")
-	})
+	for _, volume := range []string{spareDisk, "local-lvm:pm-3fa9c2"} {
+		inBinWorld(t, func(t *testing.T, w *world) {
+			w.allowAtOnce()
+			r := w.ask()
+			w.host.Hold = make(chan struct{})
+			a := w.engine.RunSignedJob(t.Context(), w.signFile(deleteVolume(volume).Intent, 0))
+			synctest.Wait()
+			_, err := w.desk.Keep(t.Context(), desk, guest105, "we need it")
+			if no, ok := errors.AsType[*request.UnavailableError](err); !ok || !strings.Contains(no.Why, volume) {
+				t.Errorf("got %v, want an error that names %s", err, volume)
+			}
+			close(w.host.Hold)
+			w.engine.Wait(t.Context(), a.Nonce)
+			w.calm()
+			w.wantKept(r.Nonce, "we need it")
+		})
+	}
 }
 
 // The request to destroy the guest is lost, and people try to keep the guest before writ knows that.
@@ -349,6 +351,40 @@ func TestVolumeThatWaitsStaysIfItsOwnerIsUsed(t *testing.T) {
 				got, err := w.desk.Get(t.Context(), desk, r.Nonce)
 				if deleted := w.op(r.Nonce).State == op.StateSucceeded; err != nil || deleted != (c.why == "") || !strings.Contains(got.Why, c.why) {
 					t.Errorf("got %s (%s), deleted: %t, %v", got.State, got.Why, deleted, err)
+				}
+			})
+		})
+	}
+}
+
+// The desk only notices these at its next look.
+func TestKeepOnTheHostBarsOrdersBeforeItIsOnRecord(t *testing.T) {
+	unprotect := func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Protection = false }) }
+	for name, c := range map[string]struct {
+		undo  string
+		keep  func(*world)
+		order op.Intent
+	}{
+		"unprotected":               {"2d", unprotect, destroy(105).Intent},
+		"unprotected, and its disk": {"2d", unprotect, deleteVolume(spareDisk).Intent},
+		"started outside the bin":   {"", (*world).use, destroy(105).Intent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.undo(c.undo)
+				w.allowAtOnce()
+				file, asked := w.signFile(c.order, 0), destroy(105)
+				asked.In = aDay
+				w.make(agent, asked)
+				time.Sleep(time.Hour)
+				c.keep(w)
+				if got := w.run(file); !strings.Contains(got.Detail, "run writ keep --qemu 105") {
+					t.Errorf("got %s: %s", got.Outcome, got.Detail)
+				}
+				w.keepGuest()
+				time.Sleep(time.Minute)
+				if got := w.run(w.signFile(c.order, 0)); got.Outcome != job.Succeeded {
+					t.Errorf("ordered again: got %s: %s", got.Outcome, got.Detail)
 				}
 			})
 		})

@@ -66,7 +66,7 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, a Asked, in op.Intent, 
 	if since, ok := g.Continues(seen); ok && w.marked {
 		now := d.cfg.Clock.Now()
 		undo = bin.DayInBin(since, undo, now).Sub(now)
-	} else if !w.marked && (by.Agent || by.Tool && bin.Covering(g.Keeps, bin.IdentityOf(seen)) != nil) {
+	} else if !w.marked && (by.Agent || by.Tool && (a.Kept || bin.Covering(g.Keeps, bin.IdentityOf(seen)) != nil)) {
 		undo += firstApproval // so that its document doesn't expire too early
 	}
 	if w.wait = max(a.In, undo); w.setAside == "" {

@@ -67,12 +67,20 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 	switch _, final := errors.AsType[*RefusedError](err); {
 	case err == nil && a.Outcome != job.Voided:
 		return d.cfg.Engine.Void(ctx, n, by, reason) // its attempt has ended without effect
-	case err == nil || g.Request == n: // the leader finds the void of a guest's order, and keeps the guest
+	case err == nil || a.Outcome != job.Voided:
+		return a
+	case g.Request == n && !final && d.voidKeeps(ctx, n): // the leader finds the void of a guest's order
 		return a
 	case final:
-		return job.Answer{Outcome: job.Conflict, Nonce: n, State: a.State, Detail: "a newer request has replaced it: " + err.Error()}
+		return job.Answer{Outcome: job.Conflict, Nonce: n, State: a.State, Detail: "it can't run, but its guest isn't kept: " + err.Error()}
 	}
-	return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: "it can't run, but its guest may have a newer order, and isn't kept yet: " + err.Error()}
+	return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: "it can't run, but its guest isn't kept yet: " + err.Error()}
+}
+
+// voidKeeps reports whether a nonce was voided under a name that keeps its guest.
+func (d *Desk) voidKeeps(ctx context.Context, n op.Nonce) bool {
+	o, err := d.loadOp(ctx, n)
+	return err == nil && bin.Keeps(&o)
 }
 
 // reloadKept returns a request whose withdrawal has kept a guest, with the guest's wait even if it had another order.

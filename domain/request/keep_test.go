@@ -162,3 +162,24 @@ func TestRepeatedKeepNeedsTheHost(t *testing.T) {
 		}
 	})
 }
+
+// A standby can void, but only the leader keeps. It takes a person's void for a keep, and not the gate's.
+func TestVoidOnAStandby(t *testing.T) {
+	for before, want := range map[string]job.Outcome{"": job.Voided, "(gate)": job.Unavailable} {
+		inBinWorld(t, func(t *testing.T, w *world) {
+			w.stop()
+			w.service = w.start("node-b", time.Hour)
+			<-w.engine.Ready()
+			r := w.ask()
+			if before != "" {
+				w.engine.Void(t.Context(), r.Nonce, before, "it is refused")
+			}
+			if got := w.start("node-c", time.Hour).desk.Void(t.Context(), r.Nonce, "desk", "we need it"); got.Outcome != want {
+				t.Errorf("voided by %q before: got %s (%s), want %s", before, got.Outcome, got.Detail, want)
+			}
+			if w.calm(); (w.guest().State == bin.StateKept) != (want == job.Voided) {
+				t.Errorf("voided by %q before: the guest is %s", before, w.guest().State)
+			}
+		})
+	}
+}

@@ -133,10 +133,12 @@ func (d *Desk) make(ctx context.Context, epoch uint64, n op.Nonce, by Caller, a 
 	if by.HostUser != "" {
 		by.Owner = ownerOf(by.HostUser, p.Document().People)
 	}
-	if in := a.Intent; in.Class == op.GuestDestroy || a.In > 0 {
-		// The new order depends on whether the guest has changed. If that can't be found out now, it is before its wait begins.
-		if g, err := d.loadGuest(ctx, bin.StreamOf(in.Target)); err == nil && g.State.Active() {
-			_, _ = d.advance(ctx, epoch, g.Stream, refresh)
+	if t := a.Intent.Target; a.Intent.About().Takes != class.TakesNothing && t.Owner() != 0 {
+		// The new order depends on whether the guest has changed, and must not be older than a keep that isn't on record yet.
+		for _, stream := range slices.Compact([]string{bin.GuestStream(t.Owner()), bin.StreamOf(t)}) {
+			if g, err := d.loadGuest(ctx, stream); err == nil && g.State.Active() {
+				_, _ = d.advance(ctx, epoch, stream, refresh) // the engine checks all that again
+			}
 		}
 	}
 	doc, plan, err := d.draft(ctx, p, n, by, a)
@@ -263,7 +265,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	}
 	valid := maxValid
 	if w.order != nil {
-		d.remember(n, func(p *place) { p.order = w.order })
+		d.remember(n, func(p *place) { p.order, p.kept = w.order, a.Kept })
 		if !w.marked {
 			d.outwaitStarts(fresh, in.Target)
 		}

@@ -117,8 +117,9 @@ func mayBeMarked(g bin.Guest) bool {
 // needsApproval reports whether a request must not mark its guest before people have approved it. Agents can be misled, and a
 // tool that removes a kept guest repeats the mistake for which it was kept.
 func (d *Desk) needsApproval(h History, g bin.Guest) bool {
-	asked := d.remembered(h.Made.Nonce).order // nil after a crash, and then it may have been a tool
-	kept := bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil
+	known := d.remembered(h.Made.Nonce)
+	asked := known.order // nil after a crash, and then it may have been a tool
+	kept := known.kept || bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil
 	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || kept && (asked == nil || asked.ByTool))
 }
 

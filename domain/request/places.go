@@ -29,6 +29,7 @@ type place struct {
 	hasWait   bool       // see [History.hasWait]
 	owner     int        // the VMID of its target's guest; 0 if there is none
 	order     *bin.Order // see draftWait
+	kept      bool       // see Asked
 	makers    int        // calls that are making the request, or may have made it
 	entered   bool       // it is the order of a guest in the recycle bin
 	ended     bool

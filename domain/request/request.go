@@ -83,6 +83,9 @@ type Asked struct {
 	ShutDown bool          // request the guest's shutdown, too, and wait for it
 	Strict   bool          // the guest's configuration must not change either
 
+	// Kept: the caller knows that people have kept the guest, even if it has another identity by now.
+	Kept bool
+
 	// after is the nonce of the guest's shutdown.
 	after op.Nonce
 

@@ -126,3 +126,33 @@ func TestRetryDoesNotUseApprovalFromBeforeKeep(t *testing.T) {
 		t.Errorf("got %q, want a new task that ends well after a new approval", got)
 	}
 }
+
+func TestToolDoesNotEndTheBarByGivingItsGuestAnotherIdentity(t *testing.T) {
+	t.Parallel()
+	w := newRecyclingWorld(t)
+	w.addPastTask()
+	w.allowAll()
+	w.finished(w.gateway, w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "vmgenid=0").text())
+	w.keptByPeople(300)
+	w.call(w.gateway, "PUT", "/nodes/pve1/qemu/300/config", "smbios1=uuid%3D0b7d5c1e-9a41-4f0e-8c55-2d6f3a9e1b70")
+	if !strings.Contains(w.value(300, "smbios1"), "0b7d5c1e") {
+		t.Fatal("the UUID is as it was")
+	}
+	w.wantAsked(w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/300"))
+}
+
+// The daily look at the guest hasn't noticed that yet.
+func TestStandingOrderSparesGuestThatPeopleHaveUnprotected(t *testing.T) {
+	t.Parallel()
+	w := newRecyclingWorld(t)
+	w.allowAll()
+	w.call(w.gateway, "GET", "/nodes/pve1/qemu/105/config")
+	if _, err := w.service.desk.Make(t.Context(), request.Caller{Name: "alice"}, destroy105()); err != nil {
+		t.Fatal(err)
+	}
+	w.sim.EditGuest(105, map[string]string{"protection": ""})
+	a := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105")
+	if _, there := w.sim.Guest(105); !there || a.text() == "" || !strings.Contains(w.log(a.text()), "waiting for approval") {
+		t.Errorf("got %+v, and the guest exists: %t; want people to be asked", a, there)
+	}
+}

@@ -18,7 +18,7 @@ func (d *Desk) askPeople(ctx context.Context, w wish, o *client.Order, m client.
 	by := request.Caller{Name: w.by.Client, HostUser: w.by.user(), Tool: !w.by.Page}
 	cant := ""
 	_, err := d.cfg.Requests.Make(ctx, by, request.Asked{
-		Intent: o.Intent, Nonce: o.Nonce, Reason: reason(w, m, why),
+		Intent: o.Intent, Nonce: o.Nonce, Kept: w.kept != nil, Reason: reason(w, m, why),
 		Means: func(seen op.Observed) string {
 			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != client.Same && seen.Digest != w.seen.Digest {
 				cant = fmt.Sprintf("guest %d has changed while it was looked at: try again", seen.VMID)

@@ -18,6 +18,9 @@ func (d *Desk) Kept(ctx context.Context, seen op.Observed) (string, error) {
 		return "", nil
 	}
 	g, err := d.guest(ctx, seen.VMID)
+	if err == nil {
+		g, err = d.withKeepOnHost(ctx, g, seen)
+	}
 	return whyKept(bin.Covering(g.Keeps, bin.IdentityOf(seen))), err
 }
 
@@ -39,7 +42,7 @@ func (d *Desk) keepOf(ctx context.Context, w wish) (*bin.Keep, error) {
 		return nil, unavailable("the volume's record can't be read: %v; nothing was done", err)
 	}
 	k := bin.Covering(volume.Keeps, bin.Identity{})
-	if len(g.Keeps) == 0 {
+	if len(g.Keeps) == 0 && !g.InBin() {
 		return k, nil
 	}
 	var owner op.Observed
@@ -60,6 +63,10 @@ func (d *Desk) keepOf(ctx context.Context, w wish) (*bin.Keep, error) {
 // keepCovering returns the newest keep of a guest. A client can give its own guest another identity, but its record shows that it
 // has had the guest since before the keep.
 func (d *Desk) keepCovering(ctx context.Context, name string, g bin.Guest, seen op.Observed) (*bin.Keep, error) {
+	g, err := d.withKeepOnHost(ctx, g, seen)
+	if err != nil {
+		return nil, err
+	}
 	k := bin.Covering(g.Keeps, bin.IdentityOf(seen))
 	if k != nil || len(g.Keeps) == 0 || !seen.Found {
 		return k, nil
@@ -73,6 +80,19 @@ func (d *Desk) keepCovering(ctx context.Context, name string, g bin.Guest, seen 
 		return nil, unavailable("%v; nothing was done", err)
 	}
 	return k, nil
+}
+
+// withKeepOnHost has it recorded if people have removed the protection of a guest in the recycle bin, which keeps the guest.
+func (d *Desk) withKeepOnHost(ctx context.Context, g bin.Guest, seen op.Observed) (bin.Guest, error) {
+	if !g.KeptOnHost(seen, "") || g.State == bin.StateDestroying { // then writ has removed it
+		return g, nil
+	}
+	failed := d.cfg.Requests.Refresh(ctx, seen.VMID)
+	g, err := d.guest(ctx, seen.VMID)
+	if err == nil && g.KeptOnHost(seen, "") {
+		err = unavailable("people have kept guest %d, and that isn't on record yet (%v); nothing was done", seen.VMID, failed)
+	}
+	return g, err
 }
 
 // whyKept tells people why they are asked; "" without a keep.

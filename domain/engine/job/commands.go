@@ -167,8 +167,11 @@ type (
 		Record *op.SetAside // that the document names, if there is one
 		Wait   *bin.Guest   // nil unless the op has waited, or marks or unmarks a guest
 		Keeps  []bin.Keep   // that bar the op if they are about its guest
-		Owner  op.Observed  // of a volume; only read if there is a wait or a keep
-		Err    error
+		// Other is the guest if it waits for another order, and Started a task that has started it since its last check.
+		Other   *bin.Guest
+		Started string
+		Owner   op.Observed // of a volume; only read if there is a wait or a keep
+		Err     error
 	}
 	// FactsRead has Err set if the host could not be asked.
 	FactsRead struct {

@@ -57,6 +57,11 @@ func (j *Job) unmet(seen op.Observed) []string {
 	if k := bin.Covering(j.stay.Keeps, bin.IdentityOf(guest)); k != nil {
 		return append([]string{op.Obstacle("kept", "%s", k.Refusal(j.document()))}, why...)
 	}
+	if g := j.stay.Other; g != nil && g.KeptOnHost(guest, j.stay.Started) {
+		kept := g.Order.Target.Guest
+		why = append(why, op.Obstacle("kept", "the guest was unprotected or started while it waited, which keeps it. If you still want this, run writ keep --%s %d, and order it again",
+			kept.Type, kept.VMID))
+	}
 	if g := j.stay.Wait; g != nil {
 		if change := g.Changed(guest); change != "" {
 			why = append(why, op.Obstacle("changed", "the guest is not as it was when its wait began: %s", change))
