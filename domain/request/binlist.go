@@ -96,7 +96,7 @@ func (d *Desk) UsesBin(ctx context.Context) bool {
 // InBin returns the guests in the recycle bin that the caller may see, the next to be destroyed first.
 func (d *Desk) InBin(ctx context.Context, by Caller) ([]Recycled, error) {
 	if epoch, err := d.leads(); err == nil {
-		d.knowSoon(ctx, epoch) // after an upgrade, the streams lack the guests
+		_ = d.knowSoon(ctx, epoch) // after an upgrade, the streams lack the guests
 	}
 	streams, err := d.cfg.Guests(ctx)
 	if err != nil {

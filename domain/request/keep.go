@@ -22,8 +22,10 @@ func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	}
 	g, err := d.loadGuest(ctx, bin.GuestStream(guest.VMID))
 	if err == nil && !g.State.Active() {
-		d.knowSoon(ctx, epoch) // after an upgrade, the stream may lack the guest's request
-		g, err = d.loadGuest(ctx, g.Stream)
+		unknown := d.knowSoon(ctx, epoch) // after an upgrade, the stream may lack the guest's request
+		if g, err = d.loadGuest(ctx, g.Stream); err == nil && g.State == bin.StateNone {
+			err = unknown
+		}
 	}
 	switch {
 	case err != nil:
@@ -132,7 +134,7 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 		return refused(reasonNotThere, "", "%s can't be kept: it was destroyed outside writ", g.Name())
 	}
 	// This only tidies up. The bar holds without it.
-	d.knowSoon(ctx, epoch)
+	_ = d.knowSoon(ctx, epoch)
 	for _, n := range append(d.openWith(func(p *place) bool { return p.owner == g.Order.Target.Owner() }), g.Request) {
 		if _, _, err := d.close(ctx, epoch, n); err != nil {
 			d.doubt(n)

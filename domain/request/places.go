@@ -83,10 +83,10 @@ func (d *Desk) know(ctx context.Context, epoch uint64) error {
 }
 
 // knowSoon is know for callers that must also work while the list of requests is being rebuilt.
-func (d *Desk) knowSoon(ctx context.Context, epoch uint64) {
+func (d *Desk) knowSoon(ctx context.Context, epoch uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, countTime)
 	defer cancel()
-	_ = d.know(ctx, epoch)
+	return d.know(ctx, epoch)
 }
 
 func (d *Desk) readOpen(ctx context.Context, epoch uint64) error {

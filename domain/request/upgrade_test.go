@@ -1,6 +1,7 @@
 package request_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -76,5 +77,22 @@ func TestGuestOfAnUnapprovedAgentIsListedAfterAnUpgrade(t *testing.T) {
 		w.wantState(bin.StateWaiting, "")
 		w.keepGuest()
 		w.wantKept(second.Nonce, "we need it")
+	})
+}
+
+func TestGuestInAnOldLedgerCanBeKeptAtOnce(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.recycle()
+		w.upgrade("")
+		by := request.Caller{Name: "carol", ReadsAll: true, Voids: true}
+		// Until the open requests are listed, the desk can't know that the guest waits.
+		w.building = true
+		if _, err := w.desk.Keep(t.Context(), by, guest105, ""); !errors.As(err, new(*request.UnavailableError)) {
+			t.Errorf("while the list is being rebuilt: got %v, want to be told to try again", err)
+		}
+		w.building = false
+		if r, err := w.desk.Keep(t.Context(), by, guest105, ""); err != nil || r.Wait.State != bin.StateKept || w.host.See(105).Protection {
+			t.Errorf("got %+v, %v; want it kept, without protection", r.Wait, err)
+		}
 	})
 }
