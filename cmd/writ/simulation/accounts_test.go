@@ -190,7 +190,7 @@ func (w *world) look() {
 		w.note(e)
 	}
 	if w.sim.requests != nil && (w.written || len(fresh) > 0) {
-		w.written = false
+		w.written = len(w.pve.Running()) > 0 // tasks write later
 		w.sim.requests.look()
 	}
 }

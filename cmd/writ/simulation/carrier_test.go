@@ -84,6 +84,9 @@ func (t post) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := req.Context().Err(); err != nil && r.Method == http.MethodGet {
+		return nil, err // a select with an ended context picks at random whether it gets this far
+	}
 	c := &call{by: t.by, ctx: req.Context(), kind: asks}
 	path := strings.TrimPrefix(r.Path, "/api2/json")
 	what, _ := c.ctx.Value(purposeKey{}).(string)

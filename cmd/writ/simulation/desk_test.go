@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/standing"
 )
 
 // serveRequests opens the request desk of a process.
@@ -19,10 +20,20 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 		Identity: cfg.Identity, Store: cfg.Store, Policies: p.book, Engine: p.engine, Host: h, Bin: true, Requests: openRequests{p},
 		Guests: p.guestsInCare, AliveAt: p.of.aliveAt, NoteAlive: func(now time.Time) { p.of.aliveAt = now },
 		Witness: func(ctx context.Context, stream string, revision uint64) error {
-			return rollback.Witness(asking(ctx, "witness", stream), cfg.Store, h.Entries(), s.accepted, stream, revision)
+			if s.requests.old {
+				return nil
+			}
+			err := rollback.Witness(asking(ctx, "witness", stream), cfg.Store, h.Entries(), s.accepted, stream, revision)
+			if err == nil && s.requests.losesKeep {
+				s.after(time.Second, func() { s.requests.loseKeep(stream, revision) })
+			}
+			return err
 		},
 		OnGuest: p.opsOnGuest, Clock: p, Draw: p.draw, Room: func() error { return nil },
 		Frozen: func(context.Context) error { return s.requests.frozen },
+	}))
+	p.standing = must(standing.NewDesk(standing.Config{
+		Identity: cfg.Identity, Store: cfg.Store, Book: p.standingOrders, Policies: p.book, Engine: p.engine, Host: h, Clock: p, Room: func() error { return nil },
 	}))
 	ctx = context.WithValue(ctx, callerKey{}, " to tend requests")
 	s.calls.Go(func() {

@@ -11,8 +11,9 @@
 //   - Carried histories (carried_test.go) have ops of every class. The real adapter sends its HTTP requests
 //     to a cluster that is simulated by its API (carrier_test.go, world_test.go, adapters/pvesim).
 //   - Requested histories (requested_test.go) are like these, but people request the destruction of guests, which
-//     wait for days, mostly in the recycle bin. Days pass quickly while nothing happens (desk_test.go). In some,
-//     people restore a backup of the ledger meanwhile (restored_test.go).
+//     wait for days, mostly in the recycle bin. Days pass quickly while nothing happens (desk_test.go). A tool with
+//     a standing order removes guests, too, and people sign files (tools_test.go). In some histories, the ledger is
+//     replaced by a backup, or by one of an older version (restored_test.go).
 //
 // # Reproducible histories
 //
@@ -43,13 +44,17 @@
 // of an op that stops or removes something is also true if other people were faster. A snapshot that the host
 // has rolled back, and a backup that others have deleted since, count as no effect.
 //
-// In requested histories (requestjudge_test.go):
+// In requested histories (requestjudge_test.go, keepjudge_test.go):
 //
-//   - No guest is destroyed before its day. No waiting guest is destroyed after it was kept, started,
-//     renamed, rolled back or given another disk. The host lists every task in these histories.
+//   - After a keep, no older request or file, and no standing order, takes data from the guest. A tool's request
+//     doesn't mark it before people have approved.
+//   - Unless people empty the recycle bin, no guest is destroyed before its day, or sooner than its approver was told.
+//     No waiting guest is destroyed after it was started or changed. The host lists every task in these histories.
+//   - Each call shows a state that the guest's stream had meanwhile. A keep that succeeds is on record, and a guest
+//     leaves the recycle bin with its old configuration.
 //   - Only documents that people have approved are claimed, and not after an old copy of the ledger was accepted.
 //   - In the end, the recycle bin lists exactly the guests that are there, nothing is in flight, and every guest
-//     that was due and untouched is gone.
+//     that was due and untouched is gone. People can keep the others.
 //
 // In some histories, everything is repaired at some time. Then an instance leads, each op ends or is left to
 // people, none is left to them if its only task succeeded, people can settle the rest, and each target can be
@@ -69,6 +74,7 @@
 //     only lift protection when no accepted request is delayed.
 //   - If a request is delivered twice, the first one may fail early and end the attempt, and the second one
 //     may still act. Such cases are counted. A restore that is delivered twice restores twice.
+//   - A keep can only bar a file by the clock. A file that was signed within clockError before it may still run.
 //   - Two goroutines that the same event woke can make equal calls in either order. A seed whose two
 //     histories differ is therefore played again. With the race detector, histories aren't compared.
 package simulation

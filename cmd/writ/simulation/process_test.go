@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/viewtest"
@@ -44,10 +45,14 @@ type process struct {
 	name   string
 	copy   *copyOf
 	engine *engine.Engine
-	desk   *request.Desk // nil unless people request ops
 	book   *engine.PolicyBook
 	clock  func() time.Time // its own, so that the count of reads follows from the seed
 	skew   time.Duration
+
+	// These are nil unless people request ops.
+	desk           *request.Desk
+	standing       *standing.Desk
+	standingOrders *standing.Book
 
 	dead                           bool // written under the scheduler's lock
 	pausedUntil, storeCut, hostCut time.Time
@@ -142,6 +147,8 @@ func (s *sim) rise(i *instance) {
 	}
 	if s.requests != nil {
 		cfg.Waits, cfg.ReadOwner, cfg.Started = request.WaitsIn(st), request.OwnerOn(carried), carried.Started
+		p.standingOrders = standing.NewBook(st, p)
+		cfg.StandingOrders = p.standingOrders
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p.endViews = cancel

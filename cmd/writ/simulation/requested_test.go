@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 	"time"
 
@@ -18,18 +19,40 @@ import (
 
 // requests are the requests of a history, with what its checks know about them.
 type requests struct {
-	sim    *sim
-	undo   time.Duration
-	all    []*opRequest            // in the order in which they were recorded
-	guests map[string]*guestRecord // by identity
-	frozen error                   // why nothing is destroyed unattended
+	sim       *sim
+	undo      time.Duration
+	all       []*opRequest            // in the order in which they were recorded
+	files     []*opRequest            // signed files
+	direct    map[op.Nonce]*opRequest // the files, and the ops under standing orders
+	guests    map[int]*guestRecord    // by instance
+	states    map[int][]recordedState // by VMID, in the newest ledger
+	undos     []undoSince             // of the policies on record
+	strays    map[int]bool            // VMIDs that have had a volume which no configuration names
+	old       bool                    // the ledger is yet to become one of an older version, so only what that knows is used
+	losesKeep bool                    // the ledger is yet to be restored from before a keep
+	copying   bool                    // events are being copied into another ledger
+	listedAt  int                     // the step at which the recycle bin was last listed
+	frozen    error                   // why nothing is destroyed unattended
 
 	calls int       // of people, that haven't ended; guarded by the scheduler's lock
 	awake time.Time // until then, processes don't doze
 }
 
-// minUndo is the shortest time in the recycle bin that a policy demands.
+// minUndo is the shortest time in the recycle bin with which a history begins.
 const minUndo = 5 * time.Hour
+
+// situations are what requested histories must reach, each within so many of them.
+var situations = map[string]int{
+	"GuestKept person": 20, "GuestKept started": 20, "OrderReplaced": 20, "DayMoved outage": 20, "DayMoved late-approval": 20,
+	"launched from the recycle bin": 20, "old configurations compared": 20, "tried after a keep: an older file": 20,
+	"tried after a keep: a tool's request": 20,
+
+	"tried after a keep: an op under a standing order": 200, "launched under a standing order": 200, "launched from a file": 200,
+	"launched after a keep": 200, "launched to empty the recycle bin": 200, "launched from an old ledger": 200,
+	"guests waiting in an old ledger": 200, "kept from an old ledger": 200,
+	"replaced requests withdrawn": 200, "rollbacks accepted": 200, "DayMoved longer-undo": 200,
+	"keeps lost with the ledger": 200, "Stranded changed": 200, "Stranded expired": 200, "GuestKept unprotected": 200, "GuestKept never-approved": 200,
+}
 
 // boss may see and withdraw all requests.
 var boss = request.Caller{Name: "boss", Owner: "bob", ReadsAll: true, Voids: true}
@@ -39,14 +62,20 @@ func ask(seed uint64, verbose io.Writer, into []byte) *sim {
 	s := newCarried(seed, verbose, into, 200)
 	undo := minUndo * time.Duration(1+s.rng.upTo(2)*6)
 	s.requests = newRequests(s, undo)
-	s.policies = []gate.PolicyDocument{undoPolicy(undo, "alice", "bob"), undoPolicy(2*undo, "bob"), undoPolicy(undo, "alice")}
+	s.policies = []gate.PolicyDocument{undoPolicy(undo, "alice", "bob"), undoPolicy(2*undo, "bob"), undoPolicy(undo, "alice"), undoPolicy(undo/2, "alice", "bob")}
 	s.lease = undo / 5 // days pass quickly while the leader may be silent
 	newWorld(s, false)
 	defer s.world.pve.Close()
 	s.populate()
 	s.after(time.Minute, s.requests.live)
-	if d := diceFor(seed, "backup", 0); d.per1000(400) {
+	switch d := diceFor(seed, "backup", 0); d.upTo(6) {
+	case 0:
 		s.after(d.within(undo*5/4), s.requests.restore)
+	case 1:
+		s.requests.losesKeep = true
+	case 2, 3:
+		s.requests.old = true
+		s.after(d.between(undo/3, undo), s.requests.upgrade)
 	}
 	s.run(s.start.Add(undo*3/2), nil)
 	if !s.safety {
@@ -58,19 +87,28 @@ func ask(seed uint64, verbose io.Writer, into []byte) *sim {
 }
 
 func newRequests(s *sim, undo time.Duration) *requests {
-	return &requests{sim: s, undo: undo, guests: make(map[string]*guestRecord)}
+	return &requests{
+		sim: s, undo: undo, direct: make(map[op.Nonce]*opRequest), guests: make(map[int]*guestRecord),
+		states: make(map[int][]recordedState), strays: make(map[int]bool), undos: []undoSince{{undo: undo}},
+	}
 }
 
-// undoPolicy returns a policy that puts guests 100 and 101 into the recycle bin.
+// undoPolicy returns a policy that puts guests 100 to 102 into the recycle bin. The role urgent destroys at once.
 func undoPolicy(undo time.Duration, holders ...string) gate.PolicyDocument {
 	d := policy(holders...)
 	role := d.Roles["operator"]
 	ends := []op.Class{op.GuestDestroy, op.GuestShutdown}
 	role.Allow = []gate.Rule{
-		{Classes: ends, On: gate.On{VMIDs: []string{"100-101"}}, Undo: undo.String()},
-		{Classes: ends, On: gate.On{VMIDs: []string{"102-199"}}},
+		{Classes: ends, On: gate.On{VMIDs: []string{"100-102"}}, Undo: undo.String()},
+		{Classes: ends, On: gate.On{VMIDs: []string{"103-199"}}},
 	}
+	role.MaxLifetime = "168h"
 	d.Roles["operator"] = role
+	role.Allow = []gate.Rule{
+		{Classes: []op.Class{op.GuestDestroy, op.SnapshotDelete}, On: gate.On{VMIDs: []string{"100-199"}}, Standing: true},
+		{Classes: []op.Class{op.VolumeDelete}, On: gate.On{Storages: []string{disks}}},
+	}
+	d.Roles["urgent"] = role
 	return d
 }
 
@@ -82,6 +120,30 @@ func (r *requests) live() {
 	}
 	s.after(s.rng.between(r.undo/20, r.undo/5), r.live)
 	r.schedule(r.act)
+	if s.rng.per1000(60) {
+		s.after(time.Minute, r.outage)
+	}
+}
+
+// outage stops all instances for hours.
+func (r *requests) outage() {
+	s := r.sim
+	if s.calm {
+		return
+	}
+	r.reached("outages")
+	lasts := s.rng.between(r.undo/20, r.undo/3)
+	for _, i := range s.instances {
+		if i.up != nil {
+			s.fall(i)
+		}
+		i.coming = false
+		s.after(lasts, func() {
+			if r.stir(); i.up == nil && !i.coming {
+				s.riseLater(i)
+			}
+		})
+	}
 }
 
 // schedule spreads some acts and faults over half a minute.
@@ -114,12 +176,20 @@ func (r *requests) act() {
 	switch n := s.rng.upTo(100); {
 	case n >= 88 || i.up == nil:
 		s.world.meddle(vmid)
-	case n < 30:
+	case n < 22:
 		r.ask(i.up)
-	case n < 70:
+	case n < 28:
+		r.remove(i.up, vmid)
+	case n < 33:
+		r.empty(i.up)
+	case n < 65:
 		r.approve(i.up)
+	case n < 71:
+		r.withdraw(i.up)
 	case n < 76:
-		r.keep(i.up)
+		r.keep(i.up, vmid)
+	case n < 78:
+		r.deliverFiles(i, vmid)
 	case n < 81:
 		r.submit(i.up)
 	case n < 83:
@@ -130,6 +200,29 @@ func (r *requests) act() {
 		if left := i.copy.inFlight(); len(left) > 0 {
 			s.settle(i, left[s.rng.upTo(len(left))])
 		}
+	}
+}
+
+// interfere lets something happen just after a guest has changed its state.
+func (r *requests) interfere(vmid int) {
+	s := r.sim
+	lead := s.leader()
+	if s.calm || lead == nil {
+		return
+	}
+	r.stir()
+	switch s.rng.upTo(8) {
+	case 0, 1, 2:
+		r.keep(lead.up, vmid)
+	case 3:
+		r.deliverFiles(lead, vmid)
+		r.remove(lead.up, vmid)
+	case 4:
+		r.ask(lead.up)
+	case 5:
+		s.world.meddle(vmid)
+	default:
+		s.disturb()
 	}
 }
 
@@ -147,6 +240,16 @@ func (r *requests) call(f func(context.Context)) {
 	})
 }
 
+// await makes a call, and waits for its end.
+func (r *requests) await(f func(context.Context)) {
+	done := false
+	r.call(func(ctx context.Context) {
+		f(ctx)
+		done = true
+	})
+	r.sim.run(r.sim.now().Add(5*time.Minute), func() bool { return done })
+}
+
 // ask requests the destruction of some guests, one after another.
 func (r *requests) ask(p *process) {
 	s, d := r.sim, &r.sim.rng
@@ -159,14 +262,17 @@ func (r *requests) ask(p *process) {
 		if !ok {
 			g = s.world.create(vmid)
 		}
-		if g.Protection && d.per1000(900) {
+		if g.Protection && d.per1000(600) {
 			continue // most people don't request it again
 		}
-		a := request.Asked{
-			Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.GuestType(g.Kind), VMID: vmid}}},
-			Reason: "it is time", ValidFor: r.undo / 4, ShutDown: g.Running && d.per1000(800), Nonce: op.NonceOf(p.draw()),
+		if !g.Protection && d.per1000(500) {
+			r.signFile(vmid)
 		}
-		if d.per1000(400) || vmid > 101 && d.per1000(500) {
+		a := request.Asked{Intent: destroyOf(g), Reason: "it is time", ValidFor: 4 * r.undo, ShutDown: g.Running && d.per1000(800), Nonce: op.NonceOf(p.draw())}
+		if a.Intent.Target.Node = ""; d.per1000(150) {
+			a.ValidFor = r.undo / 4
+		}
+		if d.per1000(400) || vmid > 102 && d.per1000(500) {
 			a.In = d.within(r.undo).Truncate(time.Second)
 		}
 		s.tell("guest", g.Name, "is to be destroyed after", a.In.String())
@@ -174,12 +280,44 @@ func (r *requests) ask(p *process) {
 	}
 	r.call(func(ctx context.Context) {
 		for _, a := range all {
-			if _, err := p.desk.Make(ctx, boss, a); err != nil {
-				_, err = p.desk.Make(ctx, boss, a) // the same call again
-				r.answered("asked", err)
-			}
+			r.make(ctx, p, boss, a)
 		}
 	})
+}
+
+// make makes a request, and repeats the call once if that fails.
+func (r *requests) make(ctx context.Context, p *process, by request.Caller, a request.Asked) {
+	began := r.sim.step
+	got, err := p.desk.Make(ctx, by, a)
+	if err != nil {
+		got, err = p.desk.Make(ctx, by, a)
+	}
+	if r.answered("asked", err); err != nil {
+		r.sim.tell("no request:", err.Error())
+		return
+	}
+	if r.shown(p, got, began); r.of(got.Nonce) == nil {
+		r.sim.wrong("request %s was made, and is not on record", got.Nonce.Short())
+	}
+}
+
+// empty requests that a guest in the recycle bin be destroyed at once.
+func (r *requests) empty(p *process) {
+	all := slices.DeleteFunc(r.sim.world.pve.Guests(), func(g pvesim.Guest) bool { return !hasLine(g) })
+	if len(all) == 0 || r.old {
+		return
+	}
+	g := all[r.sim.rng.upTo(len(all))]
+	r.sim.tell("guest", g.Name, "is to be destroyed at once")
+	a := request.Asked{Intent: destroyOf(g), Reason: "the storage is full", AtOnce: true, Nonce: op.NonceOf(p.draw())}
+	r.call(func(ctx context.Context) { r.make(ctx, p, boss, a) })
+}
+
+// reached counts a situation.
+func (r *requests) reached(what string) {
+	r.sim.mu.Lock()
+	defer r.sim.mu.Unlock()
+	r.sim.figures.Events[what]++
 }
 
 // answered counts an answer.
@@ -235,34 +373,65 @@ func (r *requests) approve(p *process) {
 	}
 	r.call(func(ctx context.Context) {
 		for _, o := range signed {
-			_, err := p.desk.Approve(ctx, boss, o.nonce, given)
-			r.answered("approved", err)
+			began := s.step
+			read, _ := p.desk.Get(ctx, boss, o.nonce)
+			got, err := p.desk.Approve(ctx, boss, o.nonce, given)
+			if r.answered("approved", err); err == nil {
+				r.shown(p, got, began)
+				r.approvedAfter(p, o, read)
+			}
 		}
 	})
 }
 
-// keep withdraws a request.
-func (r *requests) keep(p *process) {
+// withdraw withdraws a request. If that has made a guest wait, the guest is kept, even if it has another order by now.
+func (r *requests) withdraw(p *process) {
 	s := r.sim
-	open := r.open()
-	if len(open) == 0 {
+	all := slices.DeleteFunc(slices.Clone(r.all), func(o *opRequest) bool {
+		return o.lost || o.kept > 0 || o.ended && !r.waitsBecauseOf(o)
+	})
+	if len(all) == 0 {
 		return
 	}
-	one := open[s.rng.upTo(len(open))]
-	s.tell("a person withdraws", one.label())
-	// This keeps a guest in the recycle bin, even if there are other requests to destroy it.
-	all := slices.DeleteFunc(open, func(o *opRequest) bool {
-		return o != one && (one.doc.SetAside == "" || o.doc.SetAside == "" || o.guest != one.guest)
-	})
-	for _, o := range all {
-		o.withdrawn = true
+	o := all[s.rng.upTo(len(all))]
+	s.tell("a person withdraws", o.label(), o.nonce.Short())
+	began, keeps := s.step, r.waitsBecauseOf(o)
+	if o.withdrawn = true; o.guest != nil {
+		o.guest.wanted = began
+	}
+	if keeps && r.stateOf(o.vmid).request != o.nonce {
+		r.reached("replaced requests withdrawn")
 	}
 	r.call(func(ctx context.Context) {
-		_, err := p.desk.Withdraw(ctx, boss, one.nonce, "it is needed")
-		if r.answered("withdrawn", err); err == nil {
-			for _, o := range all {
-				o.kept = s.step
+		got, err := p.desk.Withdraw(ctx, boss, o.nonce, "it is needed")
+		if r.answered("withdrawn", err); err != nil {
+			return
+		}
+		o.kept = s.step
+		if r.answeredKeep(p, got, began); keeps && r.waitsBecauseOf(o) && p.copy == s.newest() {
+			s.wrong("%s still waits, although its request was withdrawn", o.label())
+		}
+	})
+}
+
+// keep keeps a guest by its number.
+func (r *requests) keep(p *process, vmid int) {
+	s := r.sim
+	g, ok := s.world.pve.Guest(vmid)
+	if !ok || r.stateOf(vmid).state == "" && !hasLine(g) {
+		return
+	}
+	s.tell("a person keeps", g.Name)
+	began := s.step
+	r.recordOf(g).wanted = began
+	r.call(func(ctx context.Context) {
+		got, err := p.desk.Keep(ctx, boss, *destroyOf(g).Target.Guest, "it is needed")
+		if r.answered("kept", err); err == nil {
+			r.answeredKeep(p, got, began)
+			if o := r.of(got.Nonce); o.guest != nil && o.guest.keep.step < began {
+				s.wrong("%s was reported as kept, and that bars nothing", o.label())
 			}
+			r.of(got.Nonce).kept = s.step
 		}
 	})
 }
@@ -289,8 +458,8 @@ func (r *requests) change(g pvesim.Guest) (what string) {
 	if g.Kind == pvesim.LXC {
 		name, disk = "hostname", "mp"
 	}
-	known := r.guests[identity(g.UUID, g.MACs)]
-	switch n := d.upTo(14); n {
+	known := r.recordOf(g)
+	switch n := d.upTo(19); n {
 	case 0, 1, 2:
 		what, known.tried = "is started", s.step
 		w.byRoot(g.Node, "POST", path+"status/start", "")
@@ -335,8 +504,20 @@ func (r *requests) change(g pvesim.Guest) (what string) {
 		}
 	case 13:
 		what = "is not protected any more"
-		r.guests[identity(g.UUID, g.MACs)].unprotected = s.step
+		known.unprotected = s.step
 		w.byRoot(g.Node, "PUT", path+"config", "delete=protection")
+	case 14, 15:
+		what, disk = "has a disk resized", "scsi0"
+		if g.Kind == pvesim.LXC {
+			disk = "rootfs"
+		}
+		w.byRoot(g.Node, "PUT", path+"resize", "disk="+disk+"&size=%2B1G")
+	case 16:
+		what = "gets another tag"
+		w.byRoot(g.Node, "PUT", path+"config", fmt.Sprintf("tags=t%d", s.step))
+	case 17, 18:
+		what = "gets a note"
+		w.byRoot(g.Node, "PUT", path+"config", "description="+url.QueryEscape(fmt.Sprintf("note %d\n%s", s.step, g.Description)))
 	}
 	return what
 }

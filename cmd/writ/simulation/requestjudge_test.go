@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -14,11 +17,13 @@ import (
 	pveeffect "github.com/writ-pve/writ/adapters/pvesim/effect"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// An opRequest is a request on record, and what people did about it.
+// An opRequest is a request on record, a signed file or an op under a standing order, and what people did about it.
 type opRequest struct {
 	*order
 
@@ -32,6 +37,13 @@ type opRequest struct {
 	kept      int          // the step at which people learned that it is withdrawn
 	ended     bool         // on record
 	lost      bool         // people have restored an older ledger, which doesn't have it
+	byTool    bool
+	began     int       // the step at which its guest's wait began on record
+	told      time.Time // the day that its approver has read
+	old       bool      // its guest was waiting in a ledger of an older version
+
+	signedAt time.Time // of a file
+	standing bool
 }
 
 // A guestRecord is what has happened to a guest, by the host's account.
@@ -39,7 +51,14 @@ type guestRecord struct {
 	now      pvesim.Guest
 	recycled time.Time // when it was put into the recycle bin; zero: it isn't there
 	// The steps at which these things happened last.
-	started, stopped, renamed, newDisks, rolledBack, unprotected int
+	started, stopped, renamed, newDisks, rolledBack, unprotected, marked int
+	// edited is when its configuration last changed, apart from the marks, and wanted when people last tried to keep it.
+	edited, wanted int
+
+	before    map[string]string // its configuration before it was marked
+	watched   bool              // its wait has begun
+	changedAt time.Time         // when it was last edited since then
+	keep      keepRecord        // the newest
 	// tried is when people last tried to start it or roll it back. That keeps it, even if the task fails.
 	tried int
 
@@ -49,19 +68,42 @@ type guestRecord struct {
 // clockError is how far a process's clock can be off while it still launches.
 const clockError = 90 * time.Second
 
-// identity returns what never changes about a guest.
-func identity(uuid string, macs []string) string { return fmt.Sprint(uuid, macs) }
+// An undoSince is the time in the recycle bin that a policy demands, and since when that is on record.
+type undoSince struct {
+	undo time.Duration
+	at   time.Time
+}
+
+// undoInForce returns the shortest undo that an op which is launched now can have read.
+func (r *requests) undoInForce() time.Duration {
+	undo := r.undos[len(r.undos)-1].undo
+	for i := len(r.undos) - 1; i > 0 && r.sim.now().Sub(r.undos[i].at) < 5*time.Minute; i-- {
+		undo = min(undo, r.undos[i-1].undo)
+	}
+	return undo
+}
+
+// recordOf returns what has happened to a guest.
+func (r *requests) recordOf(g pvesim.Guest) *guestRecord {
+	if r.guests[g.Instance] == nil {
+		r.guests[g.Instance] = &guestRecord{now: g}
+	}
+	return r.guests[g.Instance]
+}
+
+// withoutMarks returns a guest's configuration without what the recycle bin changes.
+func withoutMarks(g pvesim.Guest) map[string]string {
+	c := configOf(g)
+	notes := slices.DeleteFunc(strings.Split(g.Description, "\n"), func(line string) bool { return line == "" || strings.Contains(line, binLine) })
+	c["description"], c["protection"], c["onboot"] = strings.Join(notes, "\n"), "", ""
+	return c
+}
 
 // look notes what has changed about each guest.
 func (r *requests) look() {
 	s := r.sim
 	for _, g := range s.world.pve.Guests() {
-		id := identity(g.UUID, g.MACs)
-		known := r.guests[id]
-		if known == nil {
-			known = &guestRecord{now: g}
-			r.guests[id] = known
-		}
+		known := r.recordOf(g)
 		if g.Digest == known.now.Digest {
 			continue
 		}
@@ -70,6 +112,17 @@ func (r *requests) look() {
 		}
 		if !slices.Equal(g.Disks, known.now.Disks) {
 			known.newDisks = s.step
+		}
+		if !maps.Equal(withoutMarks(g), withoutMarks(known.now)) {
+			if known.edited = s.step; known.watched {
+				known.changedAt = s.now()
+			}
+		}
+		switch {
+		case hasLine(g) && !hasLine(known.now):
+			known.marked, known.before = s.step, configOf(known.now)
+		case !hasLine(g) && hasLine(known.now):
+			r.unmarked(known, g)
 		}
 		known.restored = g.Protection && (known.restored || !known.now.Protection && known.rolledBack == s.step)
 		if g.Protection && known.recycled.IsZero() {
@@ -99,12 +152,31 @@ func (r *requests) happened(e pveeffect.Effect) {
 	}
 }
 
+// appended is called for each event in the newest ledger.
+func (r *requests) appended(stream string, e eventstore.Proposed) {
+	if n, ok := request.NonceOfStream(stream); ok {
+		r.recorded(n, e.Type, e.Data)
+	}
+	if bin.IsStream(stream) {
+		r.guestEvent(e.Type, e.Data)
+	}
+	if stream == gate.PolicyStream {
+		undo := regexp.MustCompile(`"undo":"(\w+)"`).FindSubmatch(e.Data)[1]
+		r.undos = append(r.undos, undoSince{must(time.ParseDuration(string(undo))), r.sim.now()})
+	}
+	n, isOp := op.NonceOfStream(stream)
+	if o := r.of(n); isOp && o != nil && o.guest != nil && e.Type == op.TypeStarted && !r.copying && r.bar(o) != "" {
+		r.reached("tried after a keep: " + r.bar(o))
+	}
+}
+
 // recorded is called for each event of a request.
 func (r *requests) recorded(n op.Nonce, typ string, data []byte) {
 	s := r.sim
 	var made struct {
 		Document []byte    `json:"document"`
 		Person   string    `json:"person"`
+		AskedBy  string    `json:"asked_by"`
 		At       time.Time `json:"at"`
 	}
 	err := json.Unmarshal(data, &made)
@@ -117,7 +189,7 @@ func (r *requests) recorded(n op.Nonce, typ string, data []byte) {
 		known.binding = known.binding || made.Person == "bob"
 		return
 	}
-	o := &opRequest{order: &order{nonce: n, audience: s.audience}, document: made.Document, step: s.step}
+	o := &opRequest{order: &order{nonce: n, audience: s.audience}, document: made.Document, step: s.step, byTool: made.AskedBy == tool.Name}
 	if err := errors.Join(err, json.Unmarshal(made.Document, &o.doc)); err != nil {
 		s.wrong("request %s can't be read: %v", n.Short(), err)
 		return
@@ -131,6 +203,17 @@ func (r *requests) recorded(n op.Nonce, typ string, data []byte) {
 	r.all = append(r.all, o)
 	s.orders[n] = o.order
 	s.figures.Events["requests"]++
+	if o.byTool && o.guest != nil && o.guest.keep.step > 0 {
+		r.reached("tried after a keep: a tool's request")
+	}
+	if s.rng.per1000(600) {
+		s.after(s.rng.between(15*time.Second, time.Minute), func() {
+			if lead := s.leader(); lead != nil && !s.calm {
+				r.stir()
+				r.approve(lead.up)
+			}
+		})
+	}
 	s.after(o.doc.NotBefore.Sub(s.now())-15*time.Second, func() {
 		if s.rng.per1000(300) {
 			r.schedule(func() { s.world.meddle(o.vmid) })
@@ -138,12 +221,32 @@ func (r *requests) recorded(n op.Nonce, typ string, data []byte) {
 	})
 }
 
-// of returns the request with a nonce, or nil.
+// of returns the request or other order with a nonce, or nil.
 func (r *requests) of(n op.Nonce) *opRequest {
 	if i := slices.IndexFunc(r.all, func(o *opRequest) bool { return o.nonce == n }); i >= 0 {
 		return r.all[i]
 	}
-	return nil
+	return r.direct[n]
+}
+
+// waitsBecauseOf reports whether a request is, or was, an order in its guest's present wait.
+func (r *requests) waitsBecauseOf(o *opRequest) bool {
+	for _, had := range slices.Backward(r.states[o.vmid]) {
+		if had.state == "leaving" || had.state == "kept" || had.state == "gone" {
+			break
+		}
+		if had.request == o.nonce {
+			return true
+		}
+	}
+	return false
+}
+
+// approvedAfter notes the day that the first approver has read.
+func (r *requests) approvedAfter(p *process, o *opRequest, read request.Request) {
+	if read.State == request.StateOpen && len(read.Approvals) == 0 && read.RunsAt.After(o.told) && p.copy == r.sim.newest() {
+		o.told = read.RunsAt
+	}
 }
 
 // claimed checks that people have approved exactly this document.
@@ -152,7 +255,7 @@ func (r *requests) claimed(n op.Nonce, envelope []byte) {
 		Payload []byte `json:"payload"`
 	}
 	o := r.of(n)
-	if err := json.Unmarshal(envelope, &e); err != nil || o == nil || !o.approved || !bytes.Equal(e.Payload, o.document) {
+	if err := json.Unmarshal(envelope, &e); err != nil || o == nil || !o.approved || !o.standing && !bytes.Equal(e.Payload, o.document) {
 		r.sim.wrong("op %s was claimed, but its document is not approved (%v)", n.Short(), err)
 	}
 }
@@ -160,15 +263,21 @@ func (r *requests) claimed(n op.Nonce, envelope []byte) {
 // launched checks that a guest may be destroyed. writ last looked at it at step looked.
 func (r *requests) launched(n op.Nonce, looked int) {
 	o := r.of(n)
-	if o == nil || o.doc.Class != op.GuestDestroy {
+	if marks := r.sim.orders[n]; marks != nil && marks.doc.Class == op.GuestSetAside {
+		r.marking(op.Nonce(marks.doc.Params.SetAside))
+	}
+	if o == nil || o.doc.Class == op.GuestShutdown {
 		return
 	}
 	s, g := r.sim, o.guest
 	wrong := func(format string, args ...any) {
-		s.wrong("%s is destroyed by op %s, %s", o.label(), n.Short(), fmt.Sprintf(format, args...))
+		s.wrong("%s is launched as op %s, %s", o.label(), n.Short(), fmt.Sprintf(format, args...))
 	}
 	if early := o.doc.NotBefore.Sub(s.now()); early > clockError {
 		wrong("%s before its day", early)
+	}
+	if early := o.told.Sub(s.now()); early > clockError {
+		wrong("%s sooner than its approver was told", early)
 	}
 	if o.kept > 0 {
 		wrong("although people kept it at step %d", o.kept)
@@ -180,8 +289,30 @@ func (r *requests) launched(n op.Nonce, looked int) {
 		wrong("which was not there when it was requested")
 		return
 	}
-	if o.doc.SetAside == "" && !o.waits {
-		return
+	if kind := r.bar(o); kind != "" {
+		wrong("which is %s, although the guest was kept at step %d", kind, g.keep.step)
+	}
+	if o.doc.Class == op.GuestDestroy && o.doc.SetAside == "" && hasLine(g.now) && g.now.Protection && g.marked < looked {
+		wrong("although the guest is in the recycle bin")
+	}
+	for what, is := range map[string]bool{
+		"from the recycle bin": o.doc.SetAside != "" && !o.doc.AtOnce, "to empty the recycle bin": o.doc.AtOnce, "from an old ledger": o.old,
+		"under a standing order": o.standing, "from a file": o.envelope != nil, "after a keep": g.keep.step > 0,
+	} {
+		if is {
+			r.reached("launched " + what)
+		}
+	}
+	if o.doc.SetAside != "" || o.waits {
+		r.waited(o, looked, wrong)
+	}
+}
+
+// waited checks that a guest has stayed unchanged for long enough.
+func (r *requests) waited(o *opRequest, looked int, wrong func(string, ...any)) {
+	s, g := r.sim, o.guest
+	if o.began > 0 && g.edited > o.began && g.edited < looked {
+		wrong("although its configuration was changed at step %d", g.edited)
 	}
 	since := o.step
 	if o.doc.After != "" {
@@ -202,25 +333,31 @@ func (r *requests) launched(n op.Nonce, looked int) {
 	if o.doc.SetAside == "" {
 		return
 	}
-	if g.recycled.IsZero() {
+	switch days, undo := s.now().Sub(g.recycled), r.undoInForce()-clockError; {
+	case g.recycled.IsZero():
 		wrong("and was never in the recycle bin")
-	} else if days := s.now().Sub(g.recycled); days < r.undo-clockError {
+	case o.doc.AtOnce:
+	case days < undo:
 		wrong("after only %s in the recycle bin", days)
+	case g.edited < looked && s.now().Sub(g.changedAt) < undo:
+		wrong("only %s after it was changed in the recycle bin", s.now().Sub(g.changedAt))
 	}
 }
 
-// rest waits until the last request is due, and checks what has become of every guest.
+// rest waits until the last request is due, checks what has become of every guest, and keeps those that are left.
 func (r *requests) rest() {
 	s := r.sim
 	r.frozen = nil
 	began := s.now()
-	last := began
+	last := began.Add(2 * r.undo) // which is the longest
 	for _, o := range r.all {
 		if o.doc.NotBefore.After(last) {
 			last = o.doc.NotBefore
 		}
 	}
-	s.run(last.Add(27*time.Hour), nil) // each guest is looked at once a day
+	due := r.due(last.Add(4*time.Hour + 3*s.longestDoze()))
+	s.run(last.Add(4*time.Hour+3*s.longestDoze()), nil)
+	s.run(began.Add(27*time.Hour), nil) // each guest is looked at once a day
 	lead := s.leader()
 	if lead == nil {
 		s.wrong("no instance leads any more: %v", s.halted())
@@ -228,16 +365,23 @@ func (r *requests) rest() {
 	}
 	var listed []request.Recycled
 	var err error
-	r.call(func(ctx context.Context) { listed, err = lead.up.desk.InBin(ctx, boss) })
+	r.stir()
 	s.run(s.now().Add(time.Minute), nil)
-	if err != nil {
+	r.listedAt = s.step
+	if r.await(func(ctx context.Context) { listed, err = lead.up.desk.InBin(ctx, boss) }); err != nil {
 		s.wrong("the recycle bin can't be listed: %v", err)
 	}
 	if left := lead.copy.inFlight(); len(left) > 0 {
 		s.wrong("%d ops are in flight while guests wait", len(left))
 	}
-	r.due(began)
+	for _, o := range due {
+		if now, there := s.world.pve.Guest(o.vmid); there && now.Instance == o.guest.now.Instance && now.Lock == "" && o.guest.wanted < o.step && r.newest(o) {
+			s.wrong("guest %s was to be destroyed on %s, and is %s", now.Name, o.doc.NotBefore, r.stateOf(o.vmid).state)
+		}
+	}
 	r.compare(listed)
+	r.compareStates(lead.up, listed)
+	r.keepAll(lead, listed)
 }
 
 // compare checks that the list of the recycle bin has exactly the guests that are there.
@@ -247,9 +391,9 @@ func (r *requests) compare(listed []request.Recycled) {
 		g, there := s.world.pve.Guest(vmid)
 		i := slices.IndexFunc(listed, func(l request.Recycled) bool { return l.Guest.VMID == vmid })
 		protected := there && g.Protection
-		record := r.guests[identity(g.UUID, g.MACs)]
+		record := r.guests[g.Instance]
 		switch {
-		case i < 0 && protected && !record.restored && !r.forgotten(record) && (g.Description != "" || !s.leftProtected(vmid)):
+		case i < 0 && protected && !record.restored && !r.forgotten(record) && (hasLine(g) || !s.leftProtected(vmid)):
 			s.wrong("guest %s is in the recycle bin, and not listed: %q", g.Name, g.Description)
 		case i >= 0 && !there:
 			s.wrong("guest %d is listed in the recycle bin, and is gone", vmid)
@@ -274,41 +418,26 @@ func (s *sim) leftProtected(vmid int) bool {
 	})
 }
 
-// due checks that guests were destroyed if their day came after the last fault, and people hadn't changed them.
-func (r *requests) due(lastFault time.Time) {
-	newest := make(map[*guestRecord]*opRequest)
-	for _, o := range r.all {
-		if o.doc.Class == op.GuestDestroy && o.guest != nil {
-			newest[o.guest] = o
-		}
-	}
-	for _, o := range r.all {
-		g := o.guest
-		// Documents without set_aside also sign what would be lost, which changes with each snapshot.
-		if newest[g] != o || !o.binding || o.withdrawn || o.doc.After != "" || o.doc.SetAside == "" || o.doc.NotBefore.Before(lastFault) || o.audience != r.sim.audience {
-			continue
-		}
-		if r.waitsSince(o, lastFault).Add(r.undo + r.sim.longestDoze()).After(o.doc.ExpiresAt) {
-			continue // it was put into the recycle bin so late that the document can expire before writ looks again
-		}
-		now, there := r.sim.world.pve.Guest(o.vmid)
-		if !there || now.Instance != g.now.Instance || now.Name != o.doc.Expect.Name || now.Kind == pvesim.QEMU && now.GenID != o.doc.Expect.VMGenID {
-			continue
-		}
-		if max(g.tried, g.started, g.renamed, g.newDisks, g.rolledBack, g.unprotected) < o.step && !now.Running {
-			r.sim.wrong("guest %s was to be destroyed on %s, and is still there", now.Name, o.doc.NotBefore)
-		}
-	}
+// newest reports whether no other request has replaced one.
+func (r *requests) newest(o *opRequest) bool {
+	return !slices.ContainsFunc(r.all, func(later *opRequest) bool {
+		return later.guest == o.guest && later.doc.Class == op.GuestDestroy && later.step > o.step
+	})
 }
 
-// waitsSince returns when a guest's days in the recycle bin began. They count from the record, which a fault can delay until
-// the next leader finds the guest marked.
-func (r *requests) waitsSince(o *opRequest, lastFault time.Time) time.Time {
-	for _, c := range r.sim.copies {
-		stay := must(bin.LoadStay(context.Background(), c.memory, o.doc.SetAside))
-		if stay.SetAside != nil && stay.SetAside.At.After(o.guest.recycled) && stay.SetAside.At.Before(lastFault) {
-			return stay.SetAside.At
+// due returns the requests whose guests must be gone by some time, if nothing goes wrong any more: they are approved, no attempt has
+// failed, and people haven't touched their guests.
+func (r *requests) due(by time.Time) []*opRequest {
+	s := r.sim
+	return slices.DeleteFunc(slices.Clone(r.all), func(o *opRequest) bool {
+		g := o.guest
+		// Documents without set_aside also sign what would be lost, which changes with each snapshot.
+		if g == nil || !o.binding || o.withdrawn || o.doc.After != "" || o.doc.SetAside == "" || o.audience != s.audience || o.doc.ExpiresAt.Before(by) {
+			return true
 		}
-	}
-	return o.guest.recycled
+		// What people did after the first request of a stay can keep the guest.
+		first := r.all[slices.IndexFunc(r.all, func(first *opRequest) bool { return first.doc.SetAside == o.doc.SetAside })]
+		return s.newest().last[o.nonce] != "" && s.newest().last[o.nonce] != op.TypeVoided || r.strays[o.vmid] || g.now.Running ||
+			max(g.tried, g.started, g.edited, g.rolledBack, g.unprotected, g.wanted) >= first.step
+	})
 }

@@ -38,9 +38,23 @@ func TestChecksOfRequestsFindBrokenPromises(t *testing.T) {
 			r.look()
 			edit("name", o.doc.Expect.Name)(r, o)
 		}, minUndo, ""},
-		"given another disk":           {protect, edit("scsi5", "local-lvm:vm-100-disk-7,size=1G"), minUndo, "given other disks"},
-		"started, and stopped again":   {protect, hasEffect(pveeffect.GuestStarted), minUndo, "started"},
-		"rolled back":                  {protect, hasEffect(pveeffect.GuestRolledBack), minUndo, "rolled back"},
+		"given another disk":         {protect, edit("scsi5", "local-lvm:vm-100-disk-7,size=1G"), minUndo, "given other disks"},
+		"started, and stopped again": {protect, hasEffect(pveeffect.GuestStarted), minUndo, "started"},
+		"rolled back":                {protect, hasEffect(pveeffect.GuestRolledBack), minUndo, "rolled back"},
+		"kept on record":             {protect, keptOnRecord, minUndo, "an older request"},
+		"told a later day":           {protect, func(r *requests, o *opRequest) { o.told = r.sim.now().Add(minUndo) }, minUndo, "sooner than its approver was told"},
+		"tagged": {protect, func(r *requests, o *opRequest) {
+			o.began = r.sim.step - 1
+			edit("tags", "needed")(r, o)
+		}, minUndo, "configuration was changed"},
+		"tagged, and requested again": {protect, func(r *requests, o *opRequest) {
+			o.guest.watched = true
+			edit("tags", "needed")(r, o)
+		}, minUndo, "after it was changed"},
+		"a longer undo": {protect, func(r *requests, _ *opRequest) { r.undos = append(r.undos, undoSince{2 * minUndo, r.sim.now()}) }, minUndo, "after only"},
+		"kept, and still protected": {func(r *requests, o *opRequest) { edit("description", o.guest.now.Description+"\n"+binLine)(r, o) }, func(r *requests, o *opRequest) {
+			r.sim.world.pve.EditGuest(100, map[string]string{"description": o.guest.before["description"], "protection": "1"})
+		}, minUndo, "another configuration"},
 		"not approved":                 {protect, func(_ *requests, o *opRequest) { o.approved = false }, minUndo, "is not approved"},
 		"an older ledger is accepted":  {protect, func(r *requests, _ *opRequest) { r.sim.audience = "0123456789abcdef" }, minUndo, "an older ledger"},
 		"another document is approved": {protect, func(_ *requests, o *opRequest) { o.document = []byte("{}") }, minUndo, "is not approved"},
@@ -79,6 +93,10 @@ func TestChecksOfRequestsFindBrokenPromises(t *testing.T) {
 			})
 		})
 	}
+}
+
+func keptOnRecord(r *requests, o *opRequest) {
+	r.guestEvent("GuestKept", must(json.Marshal(map[string]any{"request": o.nonce})))
 }
 
 func hasEffect(kind pveeffect.Kind) func(*requests, *opRequest) {

@@ -14,7 +14,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/request"
 )
 
 // A copyOf is one copy of the ledger.
@@ -47,24 +46,32 @@ func (s *sim) newest() *copyOf { return s.copies[len(s.copies)-1] }
 
 // branch returns a copy with the first events of this one.
 func (c *copyOf) branch(number, records int) *copyOf {
+	return c.copy(number, func(o *copyOf, _ eventstore.Recorded) bool { return o.records < records })
+}
+
+// without returns a copy that lacks some streams.
+func (c *copyOf) without(number int, lacks func(stream string) bool) *copyOf {
+	return c.copy(number, func(_ *copyOf, r eventstore.Recorded) bool { return !lacks(string(r.Stream)) })
+}
+
+func (c *copyOf) copy(number int, has func(*copyOf, eventstore.Recorded) bool) *copyOf {
 	o := newCopy(c.sim, number)
-	ctx := context.Background()
-	for r, err := range c.memory.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
-		if err != nil {
-			panic(err)
-		}
-		if o.records == records {
-			break
+	whole := true
+	for r, err := range c.memory.ReadAll(context.Background(), eventstore.Cursor{}, eventstore.Filter{}) {
+		noError(err)
+		if !has(o, r) {
+			whole = false
+			continue
 		}
 		expected := eventstore.NoStream()
 		if r.Revision > 0 {
 			expected = eventstore.At(r.Revision - 1)
 		}
 		done, err := o.append(r.Stream, expected, eventstore.Proposed{ID: r.ID, Type: r.Type, Data: r.Data, Metadata: r.Metadata})
-		if err != nil || done.Position != r.Position {
+		if err != nil || whole && done.Position != r.Position {
 			panic(fmt.Sprint("the copy differs from its original: ", err))
 		}
-		o.steps[r.Position] = c.steps[r.Position]
+		o.steps[done.Position] = c.steps[r.Position]
 	}
 	for name, w := range c.marks {
 		o.marks[name] = &witness{sim: c.sim, mark: w.mark, kept: w.kept}
@@ -88,8 +95,8 @@ func (c *copyOf) append(stream eventstore.StreamID, expected eventstore.Expected
 	if bin.IsStream(string(stream)) && !slices.Contains(c.guests, string(stream)) {
 		c.guests = append(c.guests, string(stream))
 	}
-	if n, ok := request.NonceOfStream(string(stream)); ok && c.number >= c.sim.newest().number {
-		c.sim.requests.recorded(n, events[len(events)-1].Type, events[len(events)-1].Data)
+	if c.sim.requests != nil && c.number >= c.sim.newest().number {
+		c.sim.requests.appended(string(stream), events[len(events)-1])
 	}
 	if n, ok := op.NonceOfStream(string(stream)); ok {
 		if _, known := c.last[n]; !known {

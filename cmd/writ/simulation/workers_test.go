@@ -75,6 +75,11 @@ func share(t *testing.T) {
 	}
 	workers.Wait()
 	t.Logf("%s", sum.text())
+	for situation, within := range situations {
+		if *requested >= within && sum.Events[situation] == 0 {
+			t.Errorf("%d requested histories never reach this: %s", *requested, situation)
+		}
+	}
 }
 
 func chunksOf(all histories) []histories {

@@ -176,6 +176,10 @@ func (w *world) create(vmid int) pvesim.Guest {
 		Kind: kindOf(vmid), VMID: vmid, Node: w.names[r.upTo(3)], Name: fmt.Sprintf("web-%d", w.made), MACs: []string{""},
 		Disks: []string{disks + ":1", disks + ":1"}[:1+w.made%2], Running: r.per1000(500),
 	}
+	if w.sim.requests != nil {
+		g.Running = g.Running && r.per1000(500)
+		g.Description, g.Config = []string{"", `{"owner": "ci"}`}[r.upTo(2)], map[string]string{"onboot": []string{"", "1"}[r.upTo(2)]}
+	}
 	got := must(w.pve.AddGuest(g))
 	w.written = true
 	w.sim.tell("guest", got.Name, "is made")

@@ -1,0 +1,241 @@
+package simulation_test
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// This file checks keeps, and the states of guests. It reads their streams without the code that wrote them.
+
+// stateAfter is a guest's state after each event. StayedUnchanged leaves it as it is, and so does a repeated keep.
+var stateAfter = map[string]string{
+	"WaitOrdered": "entering", "OrderReplaced": "entering", "WaitBegan": "waiting", "DayMoved": "waiting", "DayCame": "due",
+	"AttemptInterrupted": "due", "Released": "destroying", "Stranded": "stranded", "DestroyFailed": "stranded", "GuestKept": "leaving",
+	"MarksRemoved": "kept", "Destroyed": "gone", "Vanished": "gone",
+}
+
+// A recordedState is a guest's state from some step on.
+type recordedState struct {
+	state   string
+	request op.Nonce
+	step    int
+}
+
+// A keepRecord is a keep that became durable.
+type keepRecord struct {
+	step     int
+	at       time.Time
+	audience string
+}
+
+// guestEvent is called for each event in the stream of a guest.
+func (r *requests) guestEvent(typ string, data []byte) {
+	s := r.sim
+	var e struct {
+		Request op.Nonce `json:"request"`
+		Cause   string   `json:"cause"`
+	}
+	noError(json.Unmarshal(data, &e))
+	o, state := r.of(e.Request), stateAfter[typ]
+	if state == "" {
+		return
+	}
+	if typ == "GuestKept" && r.stateOf(o.vmid).state == "kept" {
+		state = "kept"
+	}
+	r.states[o.vmid] = append(r.states[o.vmid], recordedState{state, e.Request, s.step})
+	if r.copying || o.guest == nil {
+		return
+	}
+	s.tell(o.label(), "is", state, "after", typ, "of", e.Request.Short(), e.Cause)
+	r.reached(strings.TrimSpace(typ + " " + e.Cause))
+	if typ == "Released" && s.rng.per1000(400) || s.rng.per1000(120) {
+		s.after(s.rng.within(2*time.Second), func() { r.interfere(o.vmid) })
+	}
+	switch g := o.guest; typ {
+	case "WaitBegan":
+		o.began, g.watched = s.step, true
+	case "GuestKept":
+		g.keep, g.watched = keepRecord{s.step, s.now(), s.audience}, false
+		if o.old {
+			r.reached("kept from an old ledger")
+		}
+		if !s.calm {
+			s.after(s.rng.between(2*clockError, r.undo/5), func() { r.retry(o.vmid) })
+		}
+	}
+}
+
+// stateOf returns the recorded state of the guests with a VMID.
+func (r *requests) stateOf(vmid int) recordedState {
+	if all := r.states[vmid]; len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return recordedState{}
+}
+
+// bar returns the kind of an order that a keep bars; empty if none does.
+func (r *requests) bar(o *opRequest) string {
+	g := o.guest
+	if now, there := r.sim.world.pve.Guest(g.now.VMID); !there || now.Instance != g.now.Instance || g.keep.step == 0 || g.keep.audience != o.audience {
+		return ""
+	}
+	switch {
+	case o.standing:
+		return "an op under a standing order"
+	case o.signedAt.IsZero() && o.step < g.keep.step:
+		return "an older request"
+	case !o.signedAt.IsZero() && o.signedAt.Before(g.keep.at.Add(-clockError)): // a file has nothing but its time
+		return "an older file"
+	}
+	return ""
+}
+
+// marking checks that a guest may be put into the recycle bin.
+func (r *requests) marking(setAside op.Nonce) {
+	var why string
+	for _, o := range r.all {
+		switch {
+		case o.doc.SetAside != setAside || o.guest == nil:
+		case r.bar(o) != "":
+			why = o.label() + " is put into the recycle bin by a request from before it was kept"
+		case o.byTool && !o.approved && o.guest.keep.step > 0 && o.guest.keep.audience == o.audience:
+			why = o.label() + " was kept, and the tool puts it into the recycle bin without an approval"
+		default:
+			return
+		}
+	}
+	if why != "" {
+		r.sim.wrong("%s", why)
+	}
+}
+
+// binLine begins writ's line in the notes of a guest.
+const binLine = "In writ's recycle bin"
+
+func hasLine(g pvesim.Guest) bool { return strings.Contains(g.Description, binLine) }
+
+// configOf returns a guest's configuration without what backups and snapshots change.
+func configOf(g pvesim.Guest) map[string]string {
+	c := maps.Clone(g.Config)
+	delete(c, "lock")
+	delete(c, "parent")
+	return c
+}
+
+// unmarked checks that a guest has the configuration that it had before it was marked, unless people have changed that.
+func (r *requests) unmarked(known *guestRecord, now pvesim.Guest) {
+	if now.Lock == "destroyed" || max(known.edited, known.renamed, known.newDisks, known.tried, known.rolledBack, known.unprotected) >= known.marked {
+		return
+	}
+	r.reached("old configurations compared")
+	if got := configOf(now); !maps.Equal(got, known.before) {
+		r.sim.wrong("guest %s has left the recycle bin with another configuration: %v, before %v", now.Name, got, known.before)
+	}
+}
+
+// shown checks that a call has returned a state that was on record while it ran.
+func (r *requests) shown(p *process, got request.Request, began int) {
+	o := r.of(got.Nonce)
+	if got.Wait == nil || o == nil || p.copy != r.sim.newest() {
+		return
+	}
+	for _, had := range slices.Backward(r.states[o.vmid]) {
+		if had.state == string(got.Wait.State) {
+			return
+		}
+		if had.step < began {
+			break
+		}
+	}
+	r.sim.wrong("%s is shown as %s, and is %s on record", o.label(), got.Wait.State, r.stateOf(o.vmid).state)
+}
+
+// answeredKeep checks a call that was to keep a guest, and has succeeded.
+func (r *requests) answeredKeep(p *process, got request.Request, began int) {
+	s, o := r.sim, r.of(got.Nonce)
+	if r.shown(p, got, began); o == nil || o.guest == nil || p.copy != s.newest() {
+		return
+	}
+	g := o.guest
+	now, there := s.world.pve.Guest(o.vmid)
+	switch {
+	case g.keep.step < o.step && g.keep.step < began && got.Wait != nil && (got.Wait.State == "leaving" || got.Wait.State == "kept"):
+		s.wrong("%s was reported as kept, and no keep is on record", o.label())
+	case got.Wait == nil || got.Wait.State != "kept" || !there || now.Instance != g.now.Instance:
+	case hasLine(now) && g.marked < g.keep.step: // a late copy of the write can mark it again
+		s.wrong("%s was reported as kept, and still has the marks of the recycle bin", o.label())
+	}
+}
+
+// compareStates checks that exactly one request shows each guest that waits, with its recorded state, and that none is stuck.
+func (r *requests) compareStates(p *process, listed []request.Recycled) {
+	s := r.sim
+	shown := make(map[int][]request.Request)
+	r.await(func(ctx context.Context) {
+		for _, o := range r.all {
+			if got, err := p.desk.Get(ctx, boss, o.nonce); err == nil && got.Wait != nil {
+				shown[o.vmid] = append(shown[o.vmid], got)
+			}
+		}
+	})
+	for _, vmid := range s.vmids {
+		want, got := r.stateOf(vmid), shown[vmid]
+		if want.state == "" && len(got) == 0 {
+			continue
+		}
+		if len(got) != 1 || got[0].Nonce != want.request {
+			s.wrong("guest %d is %s on record, and %d requests show a state", vmid, want.state, len(got))
+			continue
+		}
+		r.shown(p, got[0], r.listedAt)
+		i := slices.IndexFunc(listed, func(l request.Recycled) bool { return l.Guest.VMID == vmid })
+		if i >= 0 {
+			r.shown(p, listed[i].Request, r.listedAt)
+		}
+		g, _ := s.world.pve.Guest(vmid)
+		switch waits := want.state != "kept" && want.state != "gone"; {
+		case want.step >= r.listedAt:
+		case (i >= 0) != (waits && got[0].SetAside != ""):
+			s.wrong("guest %d is %s on record, and listed in the recycle bin: %t", vmid, want.state, i >= 0)
+		case want.state == "destroying", want.state == "leaving" && g.Lock == "":
+			s.wrong("guest %d is still %s: %s", vmid, want.state, got[0].Why)
+		}
+	}
+}
+
+// keepAll keeps every guest that is left in the recycle bin. Nothing goes wrong any more, so that must work.
+func (r *requests) keepAll(lead *instance, listed []request.Recycled) {
+	s, p := r.sim, lead.up
+	for _, l := range listed {
+		var got request.Request
+		var err error
+		began := s.step
+		r.await(func(ctx context.Context) {
+			if got, err = p.desk.Keep(ctx, boss, l.Guest, ""); err == nil {
+				r.answeredKeep(p, got, began)
+			}
+		})
+		switch g, there := s.world.pve.Guest(l.Guest.VMID); {
+		case !there || g.Lock != "":
+		case err != nil:
+			s.wrong("guest %s can't be kept: %v", g.Name, err)
+		case hasLine(g) || g.Protection && !strings.Contains(got.Wait.Why, "protected"):
+			s.wrong("guest %s was kept, and still has the marks of the recycle bin: %s", g.Name, got.Wait.Why)
+		default:
+			r.stir()
+			r.deliverFiles(lead, g.VMID)
+			r.remove(p, g.VMID)
+		}
+	}
+	s.run(s.now().Add(30*time.Second), nil)
+}
