@@ -26,8 +26,9 @@ func (s *Service) rollbackDetection() rollback.Detection {
 	c := s.opts.Config
 	return rollback.Detection{
 		HighWater: highwater.At(c.Store.HighWater), Foreign: s.foreignAttempts, HostTime: s.host.Time,
-		Register: s.host.Register(), Announced: s.announcedAt, HostFull: s.checkUserConfig,
-		Shared: s.opts.Config.Store.Remote(), Room: s.checkDiskSpace, Skew: time.Duration(c.Limits.ClockSkew),
+		Register: s.host.Register(), Announced: s.announcedAt,
+		HostFull: func(ctx context.Context) error { return s.watchUserConfig(ctx, s.attemptsView.Lag().Applied) },
+		Shared:   s.opts.Config.Store.Remote(), Room: s.checkDiskSpace, Skew: time.Duration(c.Limits.ClockSkew),
 	}
 }
 

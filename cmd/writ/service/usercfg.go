@@ -10,16 +10,37 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/tokens"
 	"github.com/writ-pve/writ/cmd/writ/clock"
 	"github.com/writ-pve/writ/cmd/writ/pvehost"
+	"github.com/writ-pve/writ/domain/eventstore"
 )
 
 // userConfigWarned is the interval between warnings about the size of user.cfg.
 const userConfigWarned = time.Hour
+
+// userConfigRests is how long an idle service relies on a size that is far from the limit. Finding it takes ten requests.
+const userConfigRests = 15 * time.Minute
 
 // A userConfigState is the last known size of the host's user.cfg.
 type userConfigState struct {
 	mu     sync.Mutex
 	last   access.UserConfig // guarded by mu; zero if unknown
 	warned time.Time         // guarded by mu
+	readAt time.Time         // guarded by mu
+	ops    eventstore.Cursor // guarded by mu; how far the ops had got at the last check
+}
+
+// watchUserConfig is checkUserConfig for regular checks. Only ops add tokens, so it asks the host less often without them.
+func (s *Service) watchUserConfig(ctx context.Context, ops eventstore.Cursor) error {
+	r := &s.userConfig
+	r.mu.Lock()
+	if r.ops != ops {
+		r.ops, r.readAt = ops, time.Time{}
+	}
+	rests := r.last.Bytes < tokens.UserConfigWarn && clock.System{}.Now().Sub(r.readAt).Abs() < userConfigRests
+	r.mu.Unlock()
+	if rests {
+		return nil
+	}
+	return s.checkUserConfig(ctx)
 }
 
 // checkUserConfig returns an error if user.cfg is too full for more tokens. If the host doesn't
@@ -38,6 +59,8 @@ func (s *Service) checkUserConfig(ctx context.Context) error {
 			s.opts.Log.Warn("can't determine the size of the host's user.cfg, retrying", "err", err)
 		}
 		u = r.last
+	} else {
+		r.readAt = now
 	}
 	r.last = u
 	switch {

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 )
 
@@ -72,6 +73,37 @@ func TestFullUserConfigStopsLaunching(t *testing.T) {
 		}
 		if err := s.checkUserConfig(t.Context()); err == nil || !strings.Contains(err.Error(), "go by themselves") || !strings.Contains(err.Error(), "3800 tokens of attempts") {
 			t.Errorf("full of tokens: got %v, want writ's own tokens named", err)
+		}
+	})
+}
+
+func TestIdleServiceChecksUserConfigLessOften(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := &faultWorld{t: t}
+		w.startCluster(pvesim.QEMU)
+		host, err := proxmox.New(w.conf, nil)
+		w.must(err)
+		defer host.Close()
+		s := &Service{host: host, opts: Options{Log: slog.New(slog.DiscardHandler)}}
+		const room, full = 1_000_000, 200_000
+		for i, step := range []struct {
+			free  int
+			pause time.Duration
+			ops   eventstore.Position
+			stops bool
+		}{
+			{room, 0, 1, false},
+			{full, time.Minute, 1, false}, // it doesn't look
+			{full, time.Minute, 2, true},  // after an op
+			{room, time.Minute, 2, false}, // while it is stopped
+			{full, userConfigRests, 2, true},
+		} {
+			w.sim.FillUserConfig(step.free)
+			sleep(step.pause)
+			if err := s.watchUserConfig(t.Context(), eventstore.After(step.ops)); (err != nil) != step.stops {
+				t.Errorf("step %d: got %v, want an error: %t", i, err, step.stops)
+			}
 		}
 	})
 }
