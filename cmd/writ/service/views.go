@@ -36,6 +36,11 @@ func (s *Service) startViews(ctx context.Context) error {
 		return err
 	}
 	s.closers = append(s.closers, store.Close)
+	return s.startViewsIn(ctx, func(name string) (projections.ViewStore, error) { return readmodels.Open(ctx, store, name) })
+}
+
+// startViewsIn starts each view in the store that open returns for it.
+func (s *Service) startViewsIn(ctx context.Context, open func(name string) (projections.ViewStore, error)) error {
 	for _, v := range []struct {
 		as **projections.Runner
 		of projections.Projection
@@ -48,7 +53,7 @@ func (s *Service) startViews(ctx context.Context) error {
 		{&s.requestsView, requests.View{}, nil},
 		{&s.guestsView, guests.View{}, nil},
 	} {
-		data, err := readmodels.Open(ctx, store, v.of.Name())
+		data, err := open(v.of.Name())
 		if err != nil {
 			return err
 		}
