@@ -352,6 +352,8 @@ func TestEventsOfAllKindsAreShownAsRecorded(t *testing.T) {
 		op.TypeVolumesSeen:      op.VolumesSeen{Node: "pve1"},
 		op.TypeSetAside:         op.SetAside{Name: "old-shop"},
 		bin.TypeStayedOff:       bin.StayedOff{At: since},
+		bin.TypeOrdered:         bin.Ordered{},
+		bin.TypeKept:            bin.Kept{By: "alice"},
 		outside.TypeDestroyed:   outside.Destroyed{User: "root@pam"},
 		outside.TypeTasksRead:   outside.TasksRead{},
 		op.TypeTookOver:         op.TookOver{Agent: "lab", Instance: "i-1", Epoch: 1, At: since},

@@ -134,6 +134,12 @@ func TestVerifyReportsOrdersThatAKeepHadBarred(t *testing.T) {
 	}{
 		"signed before": {func(w waiting) { s := w.record.story("file", 105); w.keep(); s.done() }, barred},
 		"signed after":  {func(w waiting) { w.keep(); w.record.story("file", 105).done() }, nil},
+		"signed between two keeps": {func(w waiting) {
+			w.keep()
+			s := w.record.story("file", 105)
+			w.log(&bin.Kept{By: "bob"})
+			s.done()
+		}, barred},
 		"signed before, for later": {func(w waiting) {
 			s := w.record.story("file", 105)
 			s.doc.SignedAt, s.doc.NotBefore = w.now, w.now.Add(time.Minute)

@@ -4,9 +4,11 @@ package eventtext
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
@@ -139,6 +141,59 @@ func OfRequest(e request.Event) string {
 	return ""
 }
 
+// OfGuest describes an event of a guest or volume that waits.
+func OfGuest(e bin.Event) string {
+	switch e := e.(type) {
+	case *bin.Ordered:
+		return "waits for " + orderText(e.Request, e.Order)
+	case *bin.Replaced:
+		return "now waits for " + orderText(e.Request, e.Order)
+	case *bin.Began:
+		return "its wait has begun; its day is " + e.Day.UTC().Format(time.RFC3339)
+	case *bin.Unchanged:
+		return "it is unchanged, and was not started"
+	case *bin.DayCame:
+		return "it is approved, and its day has come"
+	case *bin.DayMoved:
+		return e.Reason
+	case *bin.Stranded:
+		return "its order can't run, so it stays until people decide: " + e.Reason
+	case *bin.Released:
+		return fmt.Sprintf("it is unchanged, so attempt %d of request %s may run", e.Attempt, e.Request.Short())
+	case *bin.Interrupted:
+		return e.Reason
+	case *bin.Failed:
+		return "it stays until people decide: " + e.Reason
+	case *bin.Destroyed:
+		return "its order was carried out: op " + e.OpID
+	case *bin.Kept:
+		return fmt.Sprintf("kept by %s, which bars every earlier order: %s", e.By, e.Reason)
+	case *bin.MarksRemoved:
+		text := "its wait has ended"
+		if e.Protected {
+			text += "; it stays protected"
+		}
+		if len(e.Missing) > 0 {
+			text += "; missing: " + strings.Join(e.Missing, ", ")
+		}
+		return text
+	case *bin.Vanished:
+		return "it no longer exists, although its order was not released"
+	}
+	return ""
+}
+
+func orderText(n op.Nonce, o bin.Order) string {
+	text := fmt.Sprintf("request %s by %s: %s of %s", n.Short(), o.AskedBy, o.Class, o.Target)
+	switch {
+	case o.AtOnce:
+		return text + ", at once"
+	case o.SetAside != "":
+		return text + ", in the recycle bin"
+	}
+	return text
+}
+
 // OfStanding describes an event of a standing order or of their register.
 func OfStanding(e standing.Event) string {
 	switch e := e.(type) {
@@ -187,6 +242,9 @@ func Line(e record.LedgerEvent) string {
 	if n, ok := settlement.NonceOf(stream); ok {
 		stream = settlement.StreamPrefix + n.Short()
 	}
+	if n, ok := strings.CutPrefix(stream, op.BinPrefix); ok {
+		stream = op.BinPrefix + op.Nonce(n).Short()
+	}
 	if signin.IsStream(stream) {
 		stream = stream[:len(signin.StreamPrefix)+8] + "…"
 	}
@@ -201,6 +259,7 @@ func ledgerText(e record.LedgerEvent) string {
 	var counted op.RefusalsCounted
 	var contested op.Contested
 	var volumes op.VolumesSeen
+	var setAside op.SetAside
 	var policy gate.Loaded
 	var used feature.Used
 	var settled settlement.Signed
@@ -221,6 +280,10 @@ func ledgerText(e record.LedgerEvent) string {
 		return fmt.Sprintf("ALARM: the host started %s for an op that is %s", contested.UPID, contested.State)
 	case e.Type == op.TypeVolumesSeen && op.Unmarshal(e.Data, &volumes) == nil:
 		return fmt.Sprintf("node %s lists %d of the volumes, and %d are missing", volumes.Node, len(volumes.Volumes), len(volumes.Missing))
+	case e.Type == op.TypeSetAside && op.Unmarshal(e.Data, &setAside) == nil:
+		return fmt.Sprintf("%s %d (%s) is in the recycle bin: op %s", setAside.Guest.Type, setAside.Guest.VMID, setAside.Name, setAside.OpID)
+	case e.Type == bin.TypeStayedOff:
+		return "the guest was not started"
 	case e.Type == gate.TypeLoaded && op.Unmarshal(e.Data, &policy) == nil:
 		return fmt.Sprintf("policy %d in force", policy.Serial)
 	case e.Type == settlement.TypeSigned && op.Unmarshal(e.Data, &settled) == nil:
@@ -241,6 +304,9 @@ func ledgerText(e record.LedgerEvent) string {
 	}
 	if e, err := request.Decode(e.Type, e.Data); err == nil {
 		return OfRequest(e)
+	}
+	if e, err := bin.Decode(e.Type, e.Data); err == nil {
+		return OfGuest(e)
 	}
 	if e, err := standing.Decode(e.Type, e.Data); err == nil {
 		return OfStanding(e)

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/clock"
 	"github.com/writ-pve/writ/cmd/writ/eventtext"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
@@ -46,7 +47,7 @@ func (s *Service) feed(ctx context.Context, c notice.Collector, leads bool, obse
 // forCollectors returns what happened after a position in the ledger.
 func (s *Service) forCollectors(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
 	streams := eventstore.Filter{StreamPrefixes: append([]string{
-		op.StreamPrefix, request.StreamPrefix, settlement.StreamPrefix, standing.Register, op.GateStream(""), notice.AlarmStream, outside.Stream,
+		op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, settlement.StreamPrefix, standing.Register, op.GateStream(""), notice.AlarmStream, outside.Stream,
 	}, announcedStreams...)}
 	return func(yield func(notice.Happened, error) bool) {
 		for n, err := range s.Store.Subscribe(ctx, after, streams) {
@@ -80,6 +81,9 @@ func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*noti
 		e.Nonce, known = nonce.Short(), ofOp(e, rec)
 	case isRequest:
 		e.Nonce, known = asked.Short(), ofRequest(e, rec)
+	case bin.IsStream(stream):
+		asked, known = ofGuest(e, rec)
+		e.Nonce, isRequest = asked.Short(), true
 	case isSettlement:
 		var signed settlement.Signed
 		known = op.Unmarshal(rec.Data, &signed) == nil
@@ -187,6 +191,27 @@ func ofRequest(e *notice.Event, rec eventstore.Recorded) bool {
 		e.Op = event.OpID
 	}
 	return true
+}
+
+// ofGuest describes an event of a guest that waits, and returns the guest's order. It leaves out the daily checks.
+func ofGuest(e *notice.Event, rec eventstore.Recorded) (op.Nonce, bool) {
+	event, err := bin.Decode(rec.Type, rec.Data)
+	if err != nil || rec.Type == bin.TypeUnchanged {
+		return "", false
+	}
+	h := event.Head()
+	e.Kind, e.Time, e.Instance, e.Message = notice.Operation, h.At, h.Instance, eventtext.OfGuest(event)
+	switch event := event.(type) {
+	case *bin.Ordered:
+		e.User = event.AskedBy
+	case *bin.Replaced:
+		e.User = event.AskedBy
+	case *bin.Kept:
+		e.User, e.Reason = event.By, event.Reason
+	case *bin.Destroyed:
+		e.Op = event.OpID
+	}
+	return h.Request, true
 }
 
 // ofOutside describes what was destroyed without an operation.

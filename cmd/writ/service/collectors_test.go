@@ -24,6 +24,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/clock"
 	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/notice"
@@ -202,6 +203,21 @@ func TestCollectorsGetAgentsAndTargetsOfVoids(t *testing.T) {
 	}
 	if e := first(r.Nonce.Stream()); e.Type != op.TypeVoided || e.Target != "qemu 105 (node pve1)" || e.Class != "guest-destroy" || e.Reason != "wrong guest" {
 		t.Errorf("its void: got %+v", e)
+	}
+	guest := func(event bin.Event) *notice.Event {
+		event.Head().Request = r.Nonce
+		data, err := op.Marshal(event)
+		e, failed := s.collected(t.Context(), eventstore.Recorded{Stream: "guest-105", Type: event.Type(), Data: data})
+		if err != nil || failed != nil {
+			t.Fatal(err, failed)
+		}
+		return e
+	}
+	if e := guest(&bin.Kept{By: "bob", Reason: "in use"}); e == nil || e.User != "bob" || e.Reason != "in use" || e.Target != "qemu 105 (node pve1)" || e.Nonce != string(r.Nonce[:8]) {
+		t.Errorf("a keep: got %+v", e)
+	}
+	if e := guest(&bin.Unchanged{}); e != nil {
+		t.Errorf("a daily check: got %+v, want nothing", e)
 	}
 	if e := first(unseen.Stream()); e.Type != op.TypeVoided || e.Target != "" {
 		t.Errorf("the void of an unknown writ: got %+v", e)
