@@ -6,6 +6,8 @@
 // the cluster die. The operations cover every class and kind of target. At the end the test
 // compares the cluster's own account with the record and with the answers that callers got.
 //
+// TestKillsWhileRequestsWait and TestKillsWhileGuestsAreKept do the same to guests that wait for their day.
+//
 // TestLedgerKilled kills the ledger instead: writ eventstore, which the service uses over
 // EventStoreDB's protocol.
 //

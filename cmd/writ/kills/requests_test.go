@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/effect"
+	waits "github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -92,6 +93,31 @@ func (r *retirement) wrong(all []effect.Effect, bin requests.RecycledList) (wron
 		wrong = fmt.Sprintf("guest %d: %v; its day was %s, it was kept: %t, and its request is %s (%s)", r.guest.VMID, at, r.asked.NotBefore, r.kept, r.asked.State, r.asked.Why)
 	}
 	return wrong, len(gone) > 0
+}
+
+// misstated returns how the guest's recorded state differs from the list of the recycle bin, or from what the host did.
+func (r *retirement) misstated(g waits.Guest, all []effect.Effect, bin requests.RecycledList) string {
+	var listed, want []string
+	for _, in := range bin.Guests {
+		if in.Target.Guest.VMID == r.guest.VMID {
+			listed = append(listed, in.Wait.State)
+		}
+	}
+	if g.InBin() {
+		want = []string{string(g.State)}
+	}
+	gone := slices.IndexFunc(all, func(e effect.Effect) bool { return e.VMID == r.guest.VMID && e.Kind == effect.GuestDestroyed })
+	switch {
+	case !slices.Equal(listed, want):
+		return fmt.Sprintf("the recycle bin lists it as %q", listed)
+	case g.State == waits.StateNone || gone >= 0 != (g.State == waits.StateGone):
+		return fmt.Sprintf("it was destroyed: %t", gone >= 0)
+	case gone >= 0 && all[gone].At.Before(g.Day):
+		return fmt.Sprintf("it was destroyed at %s, and its day had moved to %s", all[gone].At, g.Day)
+	case r.kept && g.State != waits.StateKept && g.State != waits.StateLeaving:
+		return "people have kept it"
+	}
+	return ""
 }
 
 // post sends a request, and reports whether the service accepted it.
@@ -174,7 +200,8 @@ func (s *site) approveTogether(ctx context.Context, base string, open []requests
 
 // The service is killed while requests are made, approved together and withdrawn, and while they wait for their day. No
 // guest is destroyed before its day, before its shutdown, twice, or after it was kept, started, renamed or given another disk, even
-// while the service was down. In the end, the recycle bin lists exactly the guests that are still there, and nothing is in flight.
+// while the service was down. In the end, the recycle bin lists exactly the guests that are still there, in their
+// recorded states, and nothing is in flight.
 func TestKillsWhileRequestsWait(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, build(t))
@@ -242,6 +269,10 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 			bin = requests.RecycledList{}
 			waiting := ok && len(open) == len(waiters) && s.tryGet(base+"/v1/bin", &bin) &&
 				!slices.ContainsFunc(waiters, func(w *retirement) bool { return !w.in(bin) })
+			// A guest's state follows its op after a moment.
+			waiting = waiting && !slices.ContainsFunc(all, func(w *retirement) bool {
+				return w.asked.Wait != nil && w.asked.Wait.State == string(waits.StateDestroying)
+			})
 			if waiting && len(r.Ops) == 0 && r.Surveyed && r.CaughtUp {
 				return
 			} else if time.Now().After(enough) {
@@ -273,5 +304,11 @@ func TestKillsWhileRequestsWait(t *testing.T) {
 		t.Errorf("destroyed %v, in and outside the recycle bin: the test shows too little", destroyed)
 	}
 	s.stop()
+	recorded := s.recordedGuests(all)
+	for _, w := range all {
+		if g := recorded[w.guest.VMID]; w.misstated(g, s.cluster.effects(), bin) != "" {
+			t.Errorf("guest %d has the state %s, but %s", w.guest.VMID, g.State, w.misstated(g, s.cluster.effects(), bin))
+		}
+	}
 	s.verifyAudit(map[string]bool{}, "--store", s.events)
 }
