@@ -89,6 +89,7 @@ func TestNewMembersHaveFeatures(t *testing.T) {
 		"document.expect.run.started":                "as above",
 		"document.expect.run.pid":                    "as above",
 		"document.set_aside":                         "found in OpStarted.envelope",
+		"document.at_once":                           "found in OpStarted.envelope",
 		"document.signed_at":                         "found in OpStarted.envelope",
 		"document.standing_order":                    "comes with OpStarted.standing",
 		"document.after":                             "found in OpStarted.envelope",
@@ -184,10 +185,56 @@ func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 	}
 }
 
+// The third release reads all streams strictly, except those of guests that wait. testdata/released/3/members.txt has what it
+// added to the lists before.
+func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
+	t.Parallel()
+	var third []string
+	for _, release := range []string{"1", "2", "3"} {
+		third = append(third, strings.Fields(read(t, filepath.Join("testdata", "released", release, "members.txt")))...)
+	}
+	events := map[string]any{
+		op.TypeSetAside: op.SetAside{}, bin.TypeStayedOff: bin.StayedOff{}, op.TypeVolumesSeen: op.VolumesSeen{}, settlement.TypeSigned: settlement.Signed{},
+		notice.TypeAlarm: notice.RaisedAlarm{}, outside.TypeDestroyed: outside.Destroyed{}, outside.TypeTasksRead: outside.TasksRead{},
+	}
+	maps.Copy(events, firstEvents())
+	maps.Copy(events, laterEvents(t))
+	now := make(map[string]bool)
+	for typ, event := range events {
+		members(now, typ, reflect.TypeOf(event), nil)
+	}
+	for _, member := range third {
+		if !now[member] {
+			t.Errorf("%s: the third release wrote it, and it can't be read any more", member)
+		}
+		delete(now, member)
+	}
+	apart := []string{
+		"document.at_once", "document.signed_at", // found in OpStarted.envelope
+		"document.params.autostart", "ClientOrdered.intent.params.autostart", "ClientRefused.intent.params.autostart", // only the desk orders that class
+	}
+	for _, member := range slices.Sorted(maps.Keys(now)) {
+		typ, path, _ := strings.Cut(member, ".")
+		isNewer := func(f *feature.Feature) bool { return f.Since == feature.AfterThirdRelease }
+		if !slices.Contains(apart, member) && !slices.ContainsFunc(feature.Of(typ, withMember(path)), isNewer) {
+			t.Errorf("%s: the third release can't read it, and no feature says so", member)
+		}
+	}
+}
+
+// withMember returns an event that has only one member.
+func withMember(path string) []byte {
+	data := "1"
+	for _, name := range slices.Backward(strings.Split(path, ".")) {
+		data = fmt.Sprintf("{%q:%s}", name, data)
+	}
+	return []byte(data)
+}
+
 // The first release only ignores unknown streams.
 func TestNewEventTypesHaveFeatures(t *testing.T) {
 	t.Parallel()
-	ownStreams := slices.Concat(request.EventTypes(), standing.EventTypes(), client.EventTypes(), signin.EventTypes(), bin.EventTypes(), outside.EventTypes(), notice.Types(), []string{feature.TypeUsed, op.TypeVolumesSeen, settlement.TypeSigned, seal.TypeSealed, notice.TypeAlarm})
+	ownStreams := slices.Concat(request.EventTypes(), standing.EventTypes(), client.EventTypes(), signin.EventTypes(), bin.EventTypes(), bin.WaitEventTypes(), outside.EventTypes(), notice.Types(), []string{feature.TypeUsed, op.TypeVolumesSeen, settlement.TypeSigned, seal.TypeSealed, notice.TypeAlarm})
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "upgrade.md"))
 	must(t, err)
 	for _, f := range feature.All() {

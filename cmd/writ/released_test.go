@@ -194,7 +194,7 @@ func (r *released) settled(a answer) map[string]any {
 		}
 	}
 	if r.open[a.Path[strings.LastIndex(a.Path, "/")+1:]] {
-		for _, name := range []string{"state", "since", "effect", "spent", "applied"} {
+		for _, name := range []string{"state", "outcome", "since", "effect", "spent", "applied"} {
 			delete(is, name)
 		}
 	}
@@ -337,33 +337,32 @@ func unpack(archive, dir string) error {
 	}
 }
 
-// firstRelease is the commit of the first release. The next one also has requests.
+// firstRelease is the commit of the first release. The next one also has requests, and the third the recycle bin.
 const (
 	firstRelease = "4a22cd2"
 	nextRelease  = "b937523"
+	thirdRelease = "7bebeb9"
 )
 
 // TestUpgrade runs testdata/upgrade/*.txtar: what docs/upgrade.md promises, with the program of
 // the first release as writ-released. The scripts in its folder each also run with the next one.
-// There are the commands of TestServiceScript, and order of TestClassScript.
+// Those in the folder third run with the third. There are the commands of TestServiceScript, and order of TestClassScript.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(config.CIVariable) == "" {
 		t.Skip("builds other versions of the program: set WRIT_CI=1")
 	}
-	for _, release := range []string{firstRelease, nextRelease} {
+	for release, patterns := range map[string][]string{
+		firstRelease: {"each/*", "*"}, nextRelease: {"each/*"}, thirdRelease: {"each/postdated", "third/*"},
+	} {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			released := buildRelease(t, release)
 			var scripts []string
-			folders := []string{"each"}
-			if release == firstRelease {
-				folders = append(folders, ".")
-			}
-			for _, folder := range folders {
-				found, err := filepath.Glob(filepath.Join("testdata", "upgrade", folder, "*.txtar"))
+			for _, pattern := range patterns {
+				found, err := filepath.Glob(filepath.Join("testdata", "upgrade", filepath.FromSlash(pattern)+".txtar"))
 				if err != nil || len(found) == 0 {
-					t.Fatalf("no scripts in %s: %v", folder, err)
+					t.Fatalf("no scripts match %s: %v", pattern, err)
 				}
 				scripts = append(scripts, found...)
 			}

@@ -2,6 +2,7 @@ package feature
 
 import (
 	"bytes"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/gate"
@@ -26,6 +28,9 @@ type Feature struct {
 	What  string // for people: what the ledger holds if it is used
 	marks []mark
 }
+
+// AfterThirdRelease is the Since of the features that commit 7bebeb9 lacks, although it calls itself 0.1.0.
+const AfterThirdRelease = "0.1.0, after commit 7bebeb9"
 
 // A mark shows that an event has a feature.
 type mark struct {
@@ -83,6 +88,29 @@ func inRequest(is func(request.Made, signedop.Document) bool) mark {
 		u, err := signedop.Parse(raw)
 		return err == nil && is(made, u.UnverifiedDocument())
 	}}
+}
+
+// inDocument returns the marks of a document, in a request or in a writ.
+func inDocument(is func(signedop.Document) bool) []mark {
+	return []mark{
+		inRequest(func(_ request.Made, d signedop.Document) bool { return is(d) }),
+		inEnvelope(func(u *signedop.Unverified) bool { return is(u.UnverifiedDocument()) }),
+	}
+}
+
+// isUnmarkedContainer reports whether a document names a container without digest and writ_id. Only those in the recycle bin may.
+func isUnmarkedContainer(d signedop.Document) bool {
+	return d.Target.Guest != nil && d.Target.Guest.Type == op.LXC && d.SetAside != "" && d.Expect.Digest == "" && d.Expect.WritID == ""
+}
+
+// lacksFormerOption reports whether an OpLaunching of the recycle bin omits an option that version 7bebeb9 always wrote.
+func lacksFormerOption(v jsontext.Value) bool {
+	var e op.Launching
+	if json.Unmarshal(v, &e) != nil {
+		return false
+	}
+	query, _ := url.ParseQuery(e.Request.Query) // what can't be parsed is missing
+	return e.Class == op.GuestSetAside && !(query.Has("onboot") && query.Has("description")) || e.Class == op.GuestKeep && !query.Has("description")
 }
 
 func endsOneRun(u *signedop.Unverified) bool { return u.UnverifiedDocument().Expect.Run != nil }
@@ -143,7 +171,7 @@ var features = append([]Feature{
 	{"waiting-request", "0.1.0", "a request that waits for its day", []mark{
 		inRequest(func(made request.Made, d signedop.Document) bool { return d.NotBefore.After(made.At) }),
 	}},
-	{"post-dated", "0.1.0", "a writ that was signed before it became valid", []mark{
+	{"post-dated", AfterThirdRelease, "a writ that was signed before it became valid", []mark{
 		inEnvelope(func(u *signedop.Unverified) bool { return !u.UnverifiedDocument().SignedAt.IsZero() }),
 	}},
 	{"batch", "0.1.0", "a signature that approves several ops", []mark{inEnvelope(signedTogether), member(request.TypeApproved, "batch")}},
@@ -156,13 +184,13 @@ var features = append([]Feature{
 		member(request.TypeMade, "by_agent"), member(request.TypeMade, "call_sha256"),
 	}},
 	{"recycle-bin", "0.1.0", "a policy with undo, or an op on a guest in the recycle bin", slices.Concat(
-		parameter("set_aside"), parameter("digest"), parameter("day"), parameter("leave_protected"), parameter("autostart"), []mark{
+		parameter("set_aside"), parameter("digest"), parameter("day"), parameter("leave_protected"), []mark{
 			member(gate.TypeLoaded, "policy.roles.*.allow.*.undo"), member(gate.TypeLoaded, "policy.roles.*.allow.*.backup"),
 			member(op.TypeStarted, "facts.backup"), member(op.TypeLaunching, "facts.backup"),
 			inEnvelope(func(u *signedop.Unverified) bool { return u.UnverifiedDocument().SetAside != "" }),
 		},
 	)},
-	{"no-uuid", "0.1.0", "an order for a virtual machine without an SMBIOS UUID, or such a machine of a program", []mark{
+	{"no-uuid", AfterThirdRelease, "an order for a virtual machine without an SMBIOS UUID, or such a machine of a program", []mark{
 		inEnvelope(func(u *signedop.Unverified) bool { return lacksUUID(u.UnverifiedDocument()) }),
 		inRequest(func(_ request.Made, d signedop.Document) bool { return lacksUUID(d) }),
 		member(client.TypeMadeGuest, "guest.vmgenid"), member(client.TypeSawGuests, "guests.*.vmgenid"),
@@ -170,6 +198,14 @@ var features = append([]Feature{
 		member(standing.TypeUsed, "own.guest.vmgenid"),
 		{standing.TypeMade, []string{"envelope"}, []byte(`"envelope":`), listsGeneration},
 	}},
+	{"guest-state", AfterThirdRelease, "the state of a guest that waits, such as a keep that bars earlier orders", []mark{{typ: bin.TypeOrdered}}},
+	{"bin-marks", AfterThirdRelease, "an op that marks or unmarks a guest in the recycle bin, and writes only the options that change", append(
+		parameter("autostart"),
+		mark{op.TypeLaunching, []string{}, []byte(strconv.Quote(string(op.GuestSetAside))), lacksFormerOption},
+		mark{op.TypeLaunching, []string{}, []byte(strconv.Quote(string(op.GuestKeep))), lacksFormerOption},
+	)},
+	{"empty-bin", AfterThirdRelease, "a request to destroy a guest in the recycle bin at once", inDocument(func(d signedop.Document) bool { return d.AtOnce })},
+	{"unmarked-container", AfterThirdRelease, "a request for a container whose notes have no room for the recycle bin's line", inDocument(isUnmarkedContainer)},
 	{"missing-disks", "0.1.0", "an op on a guest with disks that no node has", []mark{member(op.TypeLaunching, "observed.disks")}},
 	{"passkeys", "0.1.0", "a policy with passkeys or off_web", []mark{
 		value(gate.TypeLoaded, "policy.people.*.keys.*.format", "webauthn"),

@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -23,6 +24,11 @@ func TestFeaturesOfEvents(t *testing.T) {
 		"an event of another type":  {op.TypeFailed, `{"observed":{"pid":7}}`, ""},
 		"a member":                  {op.TypeLaunching, `{"observed":{"pid":7}}`, "just-started"},
 		"a type":                    {op.TypeFenced, `{}`, "fence"},
+		"a guest's stream":          {bin.TypeOrdered, `{}`, "guest-state"},
+		"marks as before":           {op.TypeLaunching, `{"class":"guest-set-aside","request":{"query":"description=x&onboot=0&protection=1"}}`, ""},
+		"marks without autostart":   {op.TypeLaunching, `{"class":"guest-set-aside","request":{"query":"description=x&protection=1"}}`, "bin-marks"},
+		"a keep as before":          {op.TypeLaunching, `{"class":"guest-keep","request":{"query":"delete=protection&description=x"}}`, ""},
+		"a keep without a line":     {op.TypeLaunching, `{"class":"guest-keep","request":{"query":"delete=protection"}}`, "bin-marks"},
 		"no JSON":                   {op.TypeLaunching, `{"observed":{"pid":`, ""},
 	} {
 		got := feature.Of(tt.typ, []byte(tt.data))
@@ -97,6 +103,35 @@ func TestFeatureOfAWaitingRequest(t *testing.T) {
 		}
 		if got := feature.Of(request.TypeMade, data); len(got) > 0 != want {
 			t.Errorf("in %s: got features %v", wait, got)
+		}
+	}
+}
+
+func TestFeaturesOfRequestsInTheRecycleBin(t *testing.T) {
+	const stay = "1f2e3d4c5b6a79880716253443526170"
+	for want, change := range map[string]func(*signedop.Document){
+		"":                   func(*signedop.Document) {},
+		"empty-bin":          func(d *signedop.Document) { d.AtOnce = true },
+		"unmarked-container": func(d *signedop.Document) { d.Expect.WritID = "" },
+	} {
+		now := time.Unix(1793498400, 0).UTC()
+		doc := signedop.Document{
+			Version: 1, Nonce: "6f1c9a0e5d7b4c2f8a3e1d0c9b8a7f6e", Audience: "lab/3f9c2ab41d6e4a70", Class: op.GuestDestroy, SetAside: stay,
+			Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 105}},
+			Expect: signedop.Expect{Name: "cache", MACs: []string{}, Volumes: []string{}, WritID: stay},
+			Role:   "operator", RequestedBy: "alice", NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "retired",
+		}
+		change(&doc)
+		payload, err := doc.Encode()
+		if err != nil {
+			t.Fatal(err)
+		}
+		data, err := op.Marshal(request.Made{Header: request.Header{At: now}, Document: payload})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := feature.Of(request.TypeMade, data); want == "" && len(got) > 0 || want != "" && (len(got) != 1 || got[0].Name != want) {
+			t.Errorf("got %v, want %q", got, want)
 		}
 	}
 }
