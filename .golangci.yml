@@ -384,7 +384,7 @@ linters:
         adapter-pebblestore:
           list-mode: lax
           files: ["**/adapters/pebblestore/**"]
-          allow: [github.com/writ-pve/writ/adapters/pebblestore, github.com/writ-pve/writ/domain/eventstore, github.com/writ-pve/writ/internal/golden$]
+          allow: [github.com/writ-pve/writ/adapters/pebblestore, github.com/writ-pve/writ/domain/eventstore, github.com/writ-pve/writ/domain/clocktest$, github.com/writ-pve/writ/internal/golden$]
           deny: &alone
             - {pkg: github.com/writ-pve/writ, desc: an adapter knows the port it serves and no other adapter; they meet in cmd/writ}
         adapter-pebbleviews:
@@ -422,7 +422,7 @@ linters:
         adapter-pvesim:
           list-mode: lax
           files: ["**/adapters/pvesim/**"]
-          allow: [github.com/writ-pve/writ/adapters/pvesim, github.com/writ-pve/writ/internal/golden$]
+          allow: [github.com/writ-pve/writ/adapters/pvesim, github.com/writ-pve/writ/domain/clocktest$, github.com/writ-pve/writ/internal/golden$]
           deny:
             - {pkg: github.com/writ-pve/writ, desc: "the simulator shares nothing with what it tests, or both would agree on the same mistake"}
         adapter-highwater:

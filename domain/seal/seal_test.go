@@ -118,7 +118,10 @@ func TestSealerSealsSoonAndDaily(t *testing.T) {
 				return nil
 			},
 			Current: func(ctx context.Context) (s seal.State, _ error) {
-				for e := range store.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
+				for e, err := range store.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
+					if err != nil {
+						return s, err
+					}
 					s.Apply(&e)
 				}
 				return s, nil
