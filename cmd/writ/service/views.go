@@ -64,7 +64,7 @@ func (s *Service) startViewsIn(ctx context.Context, open func(name string) (proj
 			v.to(data)
 		}
 	}
-	data, err := readmodels.Open(ctx, store, seal.View{}.Name())
+	data, err := open(seal.View{}.Name())
 	if err == nil {
 		s.startSealView(ctx, data)
 	}
