@@ -56,7 +56,7 @@ func (d *Desk) advance(ctx context.Context, epoch uint64, stream string, u urgen
 	}
 	a := &advance{Desk: d, epoch: epoch, urgency: u, guest: bin.New(stream)}
 	if err = a.run(ctx); err != nil {
-		d.backOff(stream, err.Error(), time.Time{})
+		a.backOff(err.Error(), time.Time{})
 	}
 	a.witness(ctx)
 	return a.guest, err
@@ -77,14 +77,14 @@ func (a *advance) run(ctx context.Context) error {
 		case a.postponed(step):
 			return nil
 		case step.Do == bin.Hold:
-			a.backOff(stream, step.Why, step.At)
+			a.backOff(step.Why, step.At)
 			return nil
 		}
 		if err := a.carryOut(ctx, step); err != nil && !errors.Is(err, bin.ErrOutdated) {
 			return err
 		}
 		if _, ok := step.Event.(*bin.Interrupted); ok {
-			a.backOff(stream, "", time.Time{})
+			a.backOff("", time.Time{})
 			return nil
 		}
 	}

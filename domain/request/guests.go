@@ -90,13 +90,20 @@ func (d *Desk) Refresh(ctx context.Context, vmid int) error {
 const (
 	firstPause = 5 * time.Second
 	lastPause  = 3 * time.Hour
+	// What only a survey finds seldom passes soon. Those pauses begin at 20 minutes, grow twice as fast, and end at a day.
+	surveyPauses    = 8
+	lastSurveyPause = 24 * time.Hour
 )
 
 // backOff pauses a guest that can't move on, but not beyond a time, if that is still ahead.
-func (d *Desk) backOff(stream, why string, by time.Time) {
-	now := d.cfg.Clock.Now()
-	d.follow(stream, func(f *follower) {
-		if f.retryAt = now.Add(min(lastPause, firstPause<<min(f.failures, 16))); by.After(now) && by.Before(f.retryAt) {
+func (a *advance) backOff(why string, by time.Time) {
+	now := a.cfg.Clock.Now()
+	a.follow(a.guest.Stream, func(f *follower) {
+		longest := lastPause
+		if a.look.Survey != nil && len(a.look.Survey.Obstacles) > 0 {
+			longest, f.failures = lastSurveyPause, max(f.failures+1, surveyPauses)
+		}
+		if f.retryAt = now.Add(min(longest, firstPause<<min(f.failures, 16))); by.After(now) && by.Before(f.retryAt) {
 			f.retryAt = by
 		}
 		f.failures, f.next, f.why = f.failures+1, f.retryAt, why

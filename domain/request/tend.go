@@ -53,8 +53,9 @@ func (d *Desk) tendRequests(ctx context.Context, epoch, policy uint64) error {
 // An op can be voided, or run with signatures that were collected elsewhere, without the desk. So each open request is
 // checked regularly, at most maxAgain at a time.
 const (
-	lookAgain = 10 * time.Second
-	maxAgain  = 100
+	lookAgain        = 10 * time.Second
+	lookAgainWaiting = 40 * time.Second // at the order of a guest that waits
+	maxAgain         = 100
 )
 
 // due returns the requests to check: those that have expired, those whose op may be on record, those whose signatures
@@ -72,7 +73,7 @@ func (d *Desk) due(serial uint64) []op.Nonce {
 		case !p.ended && (p.doubtful || !p.inBin && !now.Before(p.expiresAt) || now.Before(p.expiresAt) && p.signed && !p.hasWait && !now.Before(p.next) && (p.judged == 0 || p.judged != serial)):
 			p.looked = now
 			due = append(due, n)
-		case !p.ended && p.events > 0 && again < maxAgain && now.Sub(p.looked) >= lookAgain:
+		case !p.ended && p.events > 0 && again < maxAgain && now.Sub(p.looked) >= lookAgain && (!p.entered || now.Sub(p.looked) >= lookAgainWaiting):
 			again++ // maps have a random order, so each request gets its turn
 			p.looked = now
 			due = append(due, n)

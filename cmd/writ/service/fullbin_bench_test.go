@@ -53,7 +53,7 @@ func BenchmarkRecycleBin(b *testing.B) {
 			b.ReportMetric(float64(slices.Min(with).Microseconds()), "fastest-full-µs")
 		})
 	}
-	// This shows the first minutes. TestWithFullRecycleBinServiceStaysIdle has the average of days.
+	// This shows the first minutes. TestServiceWithFullRecycleBinStaysIdle has the average of days.
 	b.Run("idle", func(b *testing.B) {
 		const span = 2 * time.Minute
 		empty.takeRequests(span)

@@ -236,9 +236,9 @@ func idleRequests(t *testing.T, full bool, days int) (rates []float64) {
 }
 
 // The first day has most tries for the overdue guests. The daily checks begin on the second.
-func TestWithFullRecycleBinServiceStaysIdle(t *testing.T) {
-	if os.Getenv("WRIT_CI") == "" {
-		t.Skip("simulates days: set WRIT_CI=1")
+func TestServiceWithFullRecycleBinStaysIdle(t *testing.T) {
+	if os.Getenv("WRIT_TEST_LONG") == "" {
+		t.Skip("simulates days: set WRIT_TEST_LONG=1")
 	}
 	t.Parallel()
 	if full, empty := idleRequests(t, true, 2), idleRequests(t, false, 1); slices.Max(full) > maxIdle {
