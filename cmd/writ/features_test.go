@@ -222,15 +222,6 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	}
 }
 
-// withMember returns an event that has only one member.
-func withMember(path string) []byte {
-	data := "1"
-	for _, name := range slices.Backward(strings.Split(path, ".")) {
-		data = fmt.Sprintf("{%q:%s}", name, data)
-	}
-	return []byte(data)
-}
-
 // The first release only ignores unknown streams.
 func TestNewEventTypesHaveFeatures(t *testing.T) {
 	t.Parallel()
