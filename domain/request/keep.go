@@ -227,7 +227,9 @@ func (d *Desk) keptByWithdrawing(ctx context.Context, epoch uint64, h History) (
 func (d *Desk) guestOf(ctx context.Context, h History) (bin.Guest, error) {
 	g, err := d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
 	if epoch, standby := d.leads(); err == nil && g.State == bin.StateNone && standby == nil {
-		d.knowSoon(ctx, epoch)
+		if err := d.knowSoon(ctx, epoch); err != nil {
+			return g, err
+		}
 		return d.loadGuest(ctx, g.Stream)
 	}
 	return g, err

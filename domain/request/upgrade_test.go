@@ -66,6 +66,20 @@ func TestRequestThatWasReplacedBeforeAnUpgradeKeepsTheGuest(t *testing.T) {
 	}
 }
 
+func TestWithdrawingAfterAnUpgradeFailsUntilTheGuestIsKnown(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		first := w.recycle()
+		time.Sleep(time.Minute)
+		w.recycle()
+		w.upgrade("")
+		w.building = true
+		_, err := w.desk.Withdraw(t.Context(), request.Caller{Name: "carol", Voids: true}, first.Nonce, "")
+		if !errors.As(err, new(*request.UnavailableError)) {
+			t.Errorf("got %v, want to be told to try again: the guest still waits", err)
+		}
+	})
+}
+
 // That version let an agent's request replace another one without an approval.
 func TestGuestOfAnUnapprovedAgentIsListedAfterAnUpgrade(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
