@@ -359,6 +359,18 @@ func TestReportSaysHowFarSealsCoverThePeriod(t *testing.T) {
 	}
 }
 
+// An administrator can delete the ledger. The new one then sends matching seals to the same mailbox.
+func TestReportOfAReplacedLedgerDoesNotClaimThePeriod(t *testing.T) {
+	r := newRecord(t)
+	lastQuarter := period.Scope{Until: r.now.Add(-24 * time.Hour)}
+	r.policy("100-199")
+	h := handIn(t, r.memory, lastQuarter, seal.Seal{Ledger: "0000000000000000", Events: 18234}, r.seal())
+	if h.Sealed() || strings.Contains(h.text, "covers the whole period") {
+		t.Errorf("got %q, want no claim about the period", h.Coverage())
+	}
+	h.says(t, "1 seal of other ledgers, such as 0000000000000000", "may have replaced")
+}
+
 func TestStandingOrdersAreSummedUp(t *testing.T) {
 	for seed := range uint64(20) {
 		var w *standingtest.World

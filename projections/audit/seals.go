@@ -21,6 +21,8 @@ type Seals struct {
 	// Explained counts the failed seals that can be from events which an accepted rollback has lost.
 	Explained    int `json:"explained"`
 	OtherLedgers int `json:"other_ledgers"`
+	// OtherLedger is the ledger that one of those seals names.
+	OtherLedger string `json:"other_ledger,omitempty"`
 	// Events is how many events the newest matching seal covers, and Until the time of the last one.
 	Events uint64    `json:"events"`
 	Until  time.Time `json:"until,omitzero"`
@@ -37,7 +39,6 @@ type sealing struct {
 	// The auditor's seals.
 	result  *Seals      // nil without any
 	waiting []seal.Seal // for later events, in order
-	other   string      // a ledger of the others
 	failed  []failedSeal
 
 	// The seals on record.
@@ -71,17 +72,16 @@ func newSealing(ledger string, given []seal.Seal) *sealing {
 		s.result = new(Seals)
 	}
 	for _, g := range given {
-		if _, repeated := s.recorded[g]; repeated {
+		if _, repeated := s.recorded[g]; repeated || g.Events == 0 { // a seal of no events says nothing
 			continue
 		}
 		s.recorded[g] = false
-		switch {
-		case g.Ledger != ledger:
-			s.result.OtherLedgers++
-			s.other = g.Ledger
-		case g.Events > 0: // a seal of no events says nothing
+		if g.Ledger == ledger {
 			s.waiting = append(s.waiting, g)
+			continue
 		}
+		s.result.OtherLedgers++
+		s.result.OtherLedger = g.Ledger
 	}
 	slices.SortStableFunc(s.waiting, func(x, y seal.Seal) int { return cmp.Compare(x.Events, y.Events) })
 	return s
@@ -172,9 +172,9 @@ func (a *auditor) checkSeals() *Seals {
 			fail(SealBeyondEnd, end, given, "only "+plural(s.now.Events, "event", "events"))
 		}
 	}
-	if s.other != "" && s.result.OtherLedgers == len(s.recorded) {
+	if s.result.OtherLedgers > 0 && s.result.OtherLedgers == len(s.recorded) {
 		s.result.Failed++
-		a.main.find(SealDiffers, end, "", "ledger "+s.other+", which the seals name", "ledger "+a.ledger)
+		a.main.find(SealDiffers, end, "", "ledger "+s.result.OtherLedger+", which the seals name", "ledger "+a.ledger)
 	}
 	s.result.Unsealed = s.now.Events - s.result.Events
 	return s.result
@@ -191,7 +191,7 @@ func (a *auditor) explains(given seal.Seal) *Rollback {
 	return nil
 }
 
-// Completeness says in a sentence or two whether events can be missing.
+// Completeness says whether events can be missing.
 func (r *Report) Completeness() string {
 	s := r.Seals
 	switch {
@@ -209,6 +209,11 @@ func (r *Report) Completeness() string {
 	text := fmt.Sprintf("Complete up to %s, according to %s.", s.Until.Format(time.RFC3339), plural(uint64(s.Matched), "seal", "seals"))
 	if s.Unsealed > 0 {
 		text += fmt.Sprintf(" No seal covers the last %s.", plural(s.Unsealed, "event", "events"))
+	}
+	// Two ledgers can share a mailbox. But a ledger that replaces a deleted one looks the same, and its own seals match.
+	if s.OtherLedgers > 0 {
+		text += fmt.Sprintf(" Not compared: %s of other ledgers, such as %s. This record may have replaced them: ask for theirs.",
+			plural(uint64(s.OtherLedgers), "seal", "seals"), s.OtherLedger)
 	}
 	return text
 }

@@ -61,6 +61,8 @@ func TestSealsRevealAShortenedOrRewrittenExport(t *testing.T) {
 		"rewritten, with new chains":       {rewritten, kept[1:2], found{audit.SealDiffers: 1}, "shortened or rewritten"},
 		"replaced with another ledger":     {whole, []seal.Seal{{Ledger: "0000000000000000", Events: 3}}, found{audit.SealDiffers: 1}, "shortened or rewritten"},
 		"a mailbox that two ledgers share": {whole, append(kept[:1:1], seal.Seal{Ledger: "0000000000000000", Events: 3}), nil, "according to 1 seal."},
+		"replaced, and sealed again":       {whole, append(kept[:1:1], seal.Seal{Ledger: "0000000000000000", Events: 3}), nil, "Not compared: 1 seal of other ledgers, such as 0000000000000000."},
+		"replaced, with an empty seal":     {whole, []seal.Seal{{Ledger: "0000000000000000", Events: 3}, {Ledger: ledger}}, found{audit.SealDiffers: 1}, "shortened or rewritten"},
 	} {
 		src, err := source.OpenExport(bytes.NewReader(export(t, tt.events)), 0) // with a new manifest
 		if err != nil {

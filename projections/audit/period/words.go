@@ -69,10 +69,10 @@ func (s Scope) Period() string {
 	return from + " to " + until
 }
 
-// Sealed reports whether the auditor's seals match, and cover the whole period.
+// Sealed reports whether all of the auditor's seals match, and cover the whole period.
 func (r *Report) Sealed() bool {
 	s := r.Audit.Seals
-	return s != nil && s.Failed == 0 && s.Matched > 0 && r.unsealed() == 0 && (r.Until.IsZero() && s.Unsealed == 0 || !r.before(s.Until))
+	return s != nil && s.Failed == 0 && s.OtherLedgers == 0 && s.Matched > 0 && r.unsealed() == 0 && (r.Until.IsZero() && s.Unsealed == 0 || !r.before(s.Until))
 }
 
 func (r *Report) unsealed() (n int) {
@@ -87,7 +87,7 @@ func (r *Report) unsealed() (n int) {
 // Coverage says how far the auditor's seals cover the period.
 func (r *Report) Coverage() string {
 	s := r.Audit.Seals
-	if s == nil || s.Failed > 0 || s.Matched == 0 {
+	if s == nil || s.Failed > 0 || s.OtherLedgers > 0 || s.Matched == 0 {
 		return r.Audit.Completeness()
 	}
 	text := fmt.Sprintf("The record is complete up to %s, according to %s.", when(s.Until), count(s.Matched, "seal"))
