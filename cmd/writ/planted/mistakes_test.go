@@ -201,8 +201,52 @@ var mistakes = []mistake{
 	{
 		is:   "withdrawing a request does not keep its guest",
 		cost: "the command reports success, and a newer request destroys the guest",
-		in:   "request.keptByWithdrawing", change: alwaysTrue("Active"),
+		in:   "request.keptByWithdrawing", change: alwaysTrue("madeWait"),
 		test: "TestWithdrawingAnyRequestOfAWaitKeepsTheGuest",
+	},
+
+	// Kept means kept.
+	{
+		is:   "keep does not bar older orders",
+		cost: "a file that was signed before people kept the guest destroys it",
+		in:   "job.unmet", change: alwaysFalse("k"),
+		test: "TestKeepBarsEarlierFiles",
+	},
+	{
+		is:   "changed configuration does not strand a guest",
+		cost: "a guest that people have begun to use again is destroyed",
+		in:   "bin.Changed", change: alwaysFalse("Config"),
+		test: "TestChangesInTheRecycleBin",
+	},
+	{
+		is:   "late approval does not move the day",
+		cost: "the guest is destroyed sooner than its approver was told",
+		in:   "bin.laterDay", change: alwaysFalse("approvedLate"),
+		test: "TestNoDestroyComesAsASurprise",
+	},
+	{
+		is:   "request does not show the recorded state",
+		cost: "people believe that a stranded guest will be destroyed, or miss that its day has moved",
+		in:   "request.showWith", change: alwaysTrue("Request", "Nonce"),
+		test: "TestDayThatMovesPastTheExpiryStrandsTheGuest",
+	},
+	{
+		is:   "marked guest is reported as kept",
+		cost: "the command succeeds, but the guest stays protected, and doesn't start with its node",
+		in:   "bin.leave", change: alwaysFalse("marked"),
+		test: "TestKeptGuestHasItsOldConfiguration",
+	},
+	{
+		is:   "keep ignores requests of an older version",
+		cost: "after an upgrade, people are told that their guest isn't in the recycle bin",
+		in:   "request.Keep", change: alwaysFalse("Active"),
+		test: "TestGuestInAnOldLedgerCanBeKeptAtOnce",
+	},
+	{
+		is:   "stranded guests are polled",
+		cost: "an idle service floods the host with requests",
+		in:   "bin.lookDaily", change: alwaysTrue("Before", "next"),
+		test: "TestGuestsThatCannotGoAreNotPolled",
 	},
 
 	// The record, and who reads it.

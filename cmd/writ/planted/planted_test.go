@@ -1,5 +1,5 @@
-// Package planted checks whether the tests would catch dangerous mistakes. It has some thirty of them, each
-// of which would destroy data or falsify the record.
+// Package planted checks whether the tests would catch dangerous mistakes. It has some forty of them. Each
+// would destroy data, falsify the record, or break a promise of the recycle bin.
 //
 //	go test ./cmd/writ/planted                         checks that each mistake can still be made
 //	go test ./cmd/writ/planted -plant -timeout 30m     makes each one, and checks that its test fails
