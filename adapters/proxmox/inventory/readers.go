@@ -99,7 +99,9 @@ func (r reader) sight(ctx context.Context) (sight, error) {
 // Therefore only the choice of the service user is remembered, and for good. A remembered token could have lost its rights
 // since, and its empty list would then be judged by the user's rights.
 func (h *Cluster) lister(ctx context.Context) (reader, error) {
-	switch {
+	switch chosen, ok := ctx.Value(listerKey{}).(choice); {
+	case ok:
+		return chosen.reader, chosen.err
 	case h.UserReader == nil:
 		return h.token(), nil
 	case h.userLists.Load():
@@ -119,6 +121,19 @@ func (h *Cluster) lister(ctx context.Context) (reader, error) {
 	}
 	h.userLists.Store(true)
 	return h.serviceUser(), nil
+}
+
+type listerKey struct{}
+
+type choice struct {
+	reader reader
+	err    error
+}
+
+// ChooseLister returns a context for several reads of storages at once. Otherwise each would ask for the token's rights.
+func (h *Cluster) ChooseLister(ctx context.Context) context.Context {
+	r, err := h.lister(ctx)
+	return context.WithValue(ctx, listerKey{}, choice{r, err})
 }
 
 // readStorage decodes a path about what is on a node's storage.

@@ -101,6 +101,9 @@ func (x *planner) backupInQuestion() *backup {
 
 // readArchives reads the configurations in backups.
 func (x *planner) readArchives(ctx context.Context, all []*backup) {
+	if len(all) > 1 {
+		ctx = x.host.ChooseLister(ctx)
+	}
 	places := make(chan struct{}, archivesAtOnce)
 	var wg sync.WaitGroup
 	for _, b := range all {

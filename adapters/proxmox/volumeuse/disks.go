@@ -126,6 +126,9 @@ func (l *diskLook) ask(ctx context.Context, volids []string, here bool) error {
 
 // readLists reads the lists in parallel, except for those that are nil.
 func readLists(ctx context.Context, h *inventory.Cluster, lists map[diskPlace]*listing) {
+	if len(lists) > 1 {
+		ctx = h.ChooseLister(ctx)
+	}
 	slots := make(chan struct{}, listsAtOnce)
 	var readers sync.WaitGroup
 	for p, list := range lists {
