@@ -54,11 +54,12 @@ func (k Keep) Refusal(doc signedop.Document) string {
 	return kept + ", and this was ordered before that: if you still want it, order it again"
 }
 
-// KeptOnHost reports whether people have kept a guest on the host, which its stream doesn't say yet: they have removed its
-// protection, or a task has started it. The desk can take a day to notice that, and no order may use the gap.
-func (g Guest) KeptOnHost(seen op.Observed, started string) bool {
+// KeepPending reports whether people have kept a guest, which its stream doesn't say yet. The desk can take a day to notice that
+// they have removed its protection, and no order may use the gap. Wanted says that there is another sign: the guest was started,
+// or its order voided. For a volume, seen is its owner.
+func (g Guest) KeepPending(seen op.Observed, wanted bool) bool {
 	marked := !g.MarkedAt.IsZero() || g.hasLine(seen)
-	return g.State.Active() && g.State != StateLeaving && !g.isGone(seen) && (marked && !seen.Protection || started != "")
+	return g.State.Active() && g.State != StateLeaving && !g.isGone(seen) && (wanted || marked && !seen.Protection)
 }
 
 // CanBeBarred reports whether a keep can bar an order.

@@ -52,7 +52,7 @@ func (g Guest) laterDay(l Look, policy Terms, now time.Time) *DayMoved {
 	g.Terms = g.Terms.tightened(policy)
 	e := &DayMoved{Terms: g.Terms, Day: wholeSecond(now.Add(g.notice()))}
 	switch full := g.Began.Since.Add(g.Terms.Undo()); {
-	case full.After(g.Day):
+	case g.Terms.Undo() > 0 && full.After(g.Day):
 		e.Day, e.Cause, e.Reason = wholeSecond(full), MovedByUndo, "the policy now demands "+timespan.Format(g.Terms.Undo())+" in the recycle bin"
 	case l.Approved() && g.approvedLate(l.ApprovedAt):
 		e.Cause, e.Reason = MovedByApproval, "it was approved late"

@@ -16,56 +16,58 @@ import (
 )
 
 // readStay reads what the ledger says about an op's guest.
-func (e *Engine) readStay(ctx context.Context, c job.ReadStay) (r job.StayRead) {
-	doc := c.Document
-	g, err := e.loadGuest(ctx, c.Owner, doc.Target)
+func (e *Engine) readStay(ctx context.Context, c job.ReadStay) job.StayRead {
+	g, err := e.loadGuest(ctx, c.Owner, c.Document.Target)
 	if err != nil || c.Marking {
 		return job.StayRead{Wait: &g, Err: err}
 	}
-	failed := func(err error) job.StayRead {
-		return job.StayRead{Record: r.Record, Err: errors.New(ledger.Redacted(doc.Nonce, err))}
+	var r job.StayRead
+	if err := e.readStreams(ctx, c, g, &r); err != nil {
+		return job.StayRead{Record: r.Record, Err: errors.New(ledger.Redacted(c.Document.Nonce, err))}
 	}
-	if r.Keeps, err = g.KeepsAfter(ctx, e.cfg.Store, doc); err != nil {
-		return failed(err)
-	}
-	if g.State.Active() && g.Request != doc.Nonce && bin.CanBeBarred(doc) && g.NeedsCare(e.cfg.Clock.Now()) {
-		r.Other = new(g)
-		if r.Started, err = e.startedSinceCheck(ctx, g); err != nil {
-			return failed(err)
-		}
-	}
-	if doc.Target.Guest == nil {
-		if g, err = bin.Load(ctx, e.cfg.Store, bin.StreamOf(doc.Target)); err != nil {
-			return failed(err)
-		}
-		own, err := g.KeepsAfter(ctx, e.cfg.Store, doc)
-		if err != nil {
-			return failed(err)
-		}
-		r.Keeps = append(own[:len(own):len(own)], r.Keeps...)
-	}
+	return r
+}
+
+// readStreams fills in what follows from the stream of an op's guest and, for a volume, from its own.
+func (e *Engine) readStreams(ctx context.Context, c job.ReadStay, owner bin.Guest, r *job.StayRead) (err error) {
+	doc, own, streams := c.Document, owner, []bin.Guest{owner}
 	waits := doc.SetAside != ""
 	if waits {
 		stay, err := bin.LoadStay(ctx, e.cfg.Store, doc.SetAside)
-		if err != nil || stay.SetAside == nil {
-			return job.StayRead{Err: err} // the gate refuses a guest that was never put into the recycle bin
+		if r.Record = stay.SetAside; err != nil || r.Record == nil {
+			return err // the gate refuses a guest that was never put into the recycle bin
 		}
-		r.Record = stay.SetAside
 	} else if waits, err = e.cfg.Waits(ctx, doc.Nonce); err != nil {
 		// The ledger decides this, not the caller: people can also submit the document of a request as a writ.
-		return failed(err)
+		return err
 	}
-	if doc.Target.Guest == nil && (waits || len(r.Keeps) > 0 || r.Other != nil) {
-		if r.Owner, err = e.cfg.ReadOwner(ctx, c.Owner); err != nil {
-			return failed(err)
+	if doc.Target.Guest == nil {
+		if own, err = bin.Load(ctx, e.cfg.Store, bin.StreamOf(doc.Target)); err != nil {
+			return err
+		}
+		if streams = append(streams, own); waits || owner.State != bin.StateNone || own.State != bin.StateNone {
+			if r.Owner, err = e.cfg.ReadOwner(ctx, c.Owner); err != nil {
+				return err
+			}
 		}
 	}
-	if waits {
-		if r.Wait, r.Err = &g, e.checkReleased(ctx, g, doc.Nonce, r.Owner); r.Err != nil {
-			return failed(r.Err)
+	for _, g := range streams {
+		keeps, err := g.KeepsAfter(ctx, e.cfg.Store, doc)
+		if r.Keeps = append(r.Keeps, keeps...); err != nil {
+			return err
+		}
+		if g.State.Active() && g.State != bin.StateLeaving && g.Request != doc.Nonce && bin.CanBeBarred(doc) {
+			wanted, err := e.isWanted(ctx, g, r.Owner)
+			if r.Others = append(r.Others, job.OtherWait{Guest: g, Wanted: wanted}); err != nil {
+				return err
+			}
 		}
 	}
-	return r
+	if !waits {
+		return nil
+	}
+	r.Wait = &own
+	return e.checkReleased(ctx, own, doc.Nonce, r.Owner)
 }
 
 // loadGuest reads a guest's stream, unless a keep is about to be recorded there.
@@ -82,37 +84,47 @@ func (e *Engine) loadGuest(ctx context.Context, vmid int, t op.Target) (bin.Gues
 	return bin.Load(ctx, e.cfg.Store, bin.GuestStream(vmid))
 }
 
-// startedSinceCheck returns a task that has started a guest that waits; empty if the host shows none.
-func (e *Engine) startedSinceCheck(ctx context.Context, g bin.Guest) (string, error) {
-	if g.Check.OffAt.IsZero() || g.State == bin.StateLeaving || e.cfg.Started == nil {
-		return "", nil
+// isWanted reports whether people have voided the order of a guest that waits, or have started the guest.
+func (e *Engine) isWanted(ctx context.Context, g bin.Guest, owner op.Observed) (bool, error) {
+	o, err := ledger.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), g.Request)
+	switch {
+	case err != nil:
+		return false, errors.New(ledger.Redacted(g.Request, err))
+	case bin.Keeps(&o) || !g.NeedsCare(e.cfg.Clock.Now()): // then its request has ended long ago
+		return bin.Keeps(&o), nil
 	}
-	task, err := e.cfg.Started(ctx, op.Target{Node: g.Check.Node, Guest: g.Order.Target.Guest}, g.Check.OffAt)
+	task, err := e.started(ctx, g, owner)
 	if errors.Is(err, host.ErrTasksMissing) {
-		return "", nil // that strands the guest, and doesn't keep it
+		return false, nil // that strands the guest, and doesn't keep it
 	}
-	return task, err
+	return task != "", err
+}
+
+// started returns a task that has started a guest that waits, or the owner of a volume, since its last check.
+func (e *Engine) started(ctx context.Context, g bin.Guest, owner op.Observed) (string, error) {
+	at := op.Target{Node: cmp.Or(g.Check.Node, owner.Node, g.Order.Target.Node), Guest: g.Order.Target.Guest}
+	if at.Guest == nil && owner.Found {
+		at.Guest = &op.Guest{Type: owner.Type, VMID: owner.VMID}
+	}
+	switch {
+	case at.Guest == nil:
+		return "", nil
+	case e.cfg.Started == nil:
+		return "", errors.New("this service has no recycle bin")
+	}
+	return e.cfg.Started(ctx, at, cmp.Or(g.Check.OffAt, g.Order.MadeAt))
 }
 
 // checkReleased returns why an op that has waited must not run now.
 func (e *Engine) checkReleased(ctx context.Context, g bin.Guest, n op.Nonce, owner op.Observed) error {
-	switch {
-	case !g.HasReleased(n, e.cfg.Clock.Now()):
+	if !g.HasReleased(n, e.cfg.Clock.Now()) {
 		return fmt.Errorf("the guest was not checked and released for this order (its state is %s): approve its request, which runs the op on its day", g.State)
-	case e.cfg.Started == nil:
-		return errors.New("this service has no recycle bin")
 	}
-	at := op.Target{Node: g.Check.Node, Guest: g.Order.Target.Guest}
-	if owner.Found {
-		at.Guest = &op.Guest{Type: owner.Type, VMID: owner.VMID}
-	}
-	if at.Guest != nil && at.Node != "" {
-		switch task, err := e.cfg.Started(ctx, at, g.Check.OffAt); {
-		case err != nil:
-			return err
-		case task != "":
-			return fmt.Errorf("the guest was started or replaced since %s (%s)", g.Check.OffAt.UTC().Format(time.RFC3339), task)
-		}
+	switch task, err := e.started(ctx, g, owner); {
+	case err != nil:
+		return err
+	case task != "":
+		return fmt.Errorf("the guest was started or replaced since %s (%s)", g.Check.OffAt.UTC().Format(time.RFC3339), task)
 	}
 	// A clock that was set forward would bring the guest's day forward. This stops all launches if it disagrees with the host's.
 	return e.detector.CheckClock(ctx)

@@ -277,7 +277,9 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 		g, err = a.recordKeep(ctx, a.epoch, g, e)
 		a.look = bin.Look{} // a guest-set-aside may have ended meanwhile
 	case *bin.MarksRemoved:
-		e.Missing = a.missingFiles(ctx)
+		if e.Missing = a.missingFiles(ctx); g.Order.SetAside == "" && g.Order.Target.Guest != nil {
+			e.Identity = a.presentIdentity(ctx)
+		}
 		g, err = write()
 	case *bin.Interrupted, *bin.Failed:
 		// The engine reads this stream under the same lock. So an attempt whose claim was still on its way has either changed

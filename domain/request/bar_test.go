@@ -390,3 +390,28 @@ func TestKeepOnTheHostBarsOrdersBeforeItIsOnRecord(t *testing.T) {
 		})
 	}
 }
+
+func TestStartBarsOrdersOnVolumesAndOnGuestsThatStillRun(t *testing.T) {
+	for name, asked := range map[string]request.Asked{"a volume": deleteVolume(spareDisk), "a running guest": destroy(105)} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.undo("")
+				w.allowAtOnce()
+				file := w.signFile(asked.Intent, 0)
+				w.host.Change(105, func(g *op.Observed) { g.Status = "running" })
+				w.host.plan.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
+				asked.In = 5 * aDay
+				r := w.make(agent, asked)
+				w.hours(30)
+				w.use()
+				w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })
+				if got := w.run(file); !strings.Contains(got.Detail, "which keeps it") {
+					t.Errorf("got %s: %s", got.Outcome, got.Detail)
+				}
+				w.calm()
+				w.calm()
+				w.wantKept(r.Nonce, "was started")
+			})
+		})
+	}
+}

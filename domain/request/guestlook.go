@@ -223,3 +223,12 @@ func (a *advance) missingFiles(ctx context.Context) []string {
 	missing, _ := a.cfg.Host.MissingFiles(ctx, targetOf(a.look.Guest.Observed)) // the guest is kept all the same
 	return ledger.Lines(missing)
 }
+
+// presentIdentity returns the identity of the guest that has the VMID of a kept one; an empty one if that isn't known. A guest
+// outside the recycle bin is also kept while the host is away.
+func (a *advance) presentIdentity(ctx context.Context) bin.Identity {
+	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+	defer cancel()
+	seen, _ := OwnerOn(a.cfg.Host)(ctx, a.guest.Order.Target.Owner())
+	return bin.IdentityOf(seen)
+}

@@ -43,14 +43,20 @@ type follower struct {
 
 // rest notes a step that waits.
 func (f *follower) rest(g bin.Guest, s bin.Step) {
-	if f.next, f.why, f.vmid = s.At, s.Why, 0; g.State.Active() && !s.At.IsZero() {
-		f.vmid, f.volume = g.Order.Target.Owner(), g.Order.Target.Guest == nil
-	}
+	f.next, f.why = s.At, s.Why
+	f.watch(g)
 	if g.State != bin.StateDue && g.State != bin.StateDestroying {
 		f.failures, f.retryAt = 0, time.Time{}
 	}
 	if !g.State.Active() || g.State == bin.StateEntering {
 		f.backup = nil
+	}
+}
+
+// watch notes whether the host's lists matter for a guest.
+func (f *follower) watch(g bin.Guest) {
+	if f.vmid = 0; g.State.Active() && !f.next.IsZero() {
+		f.vmid, f.volume = g.Order.Target.Owner(), g.Order.Target.Guest == nil
 	}
 }
 
@@ -107,6 +113,7 @@ func (a *advance) backOff(why string, by time.Time) {
 			f.retryAt = by
 		}
 		f.failures, f.next, f.why = f.failures+1, f.retryAt, why
+		f.watch(a.guest)
 	})
 }
 

@@ -71,18 +71,10 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 		return d.cfg.Engine.Void(ctx, n, by, reason) // its attempt has ended without effect
 	case err == nil || a.Outcome != job.Voided:
 		return a
-	case g.Request == n && !final && d.voidKeeps(ctx, n): // the leader finds the void of a guest's order
-		return a
 	case final:
 		return job.Answer{Outcome: job.Conflict, Nonce: n, State: a.State, Detail: "it can't run, but its guest isn't kept: " + err.Error()}
 	}
 	return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: "it can't run, but its guest isn't kept yet: " + err.Error()}
-}
-
-// voidKeeps reports whether a nonce was voided under a name that keeps its guest.
-func (d *Desk) voidKeeps(ctx context.Context, n op.Nonce) bool {
-	o, err := d.loadOp(ctx, n)
-	return err == nil && bin.Keeps(&o)
 }
 
 // reloadKept returns a request whose withdrawal has kept a guest, with the guest's wait even if it had another order.
@@ -102,14 +94,14 @@ func (d *Desk) reloadKept(ctx context.Context, n op.Nonce, stream string) (Reque
 func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Caller, reason string) error {
 	for {
 		e := &bin.Kept{By: by.Name, Cause: bin.KeptByPerson, Reason: reason}
-		switch g.State { //nolint:exhaustive // the others are kept as they are
-		case bin.StateGone:
+		switch {
+		case g.State == bin.StateGone:
 			return tooLate(g)
-		case bin.StateKept: // perhaps long ago, and people mean the guest that has the VMID now
+		case g.State == bin.StateKept || !g.NeedsCare(d.cfg.Clock.Now()): // writ no longer watches it, and people mean the guest that has the VMID now
 			brief, cancel := context.WithTimeout(ctx, lookNowTime)
 			seen, err := OwnerOn(d.cfg.Host)(brief, g.Order.Target.Owner())
 			if cancel(); err != nil {
-				return unavailable("%s was kept before, but writ can't check whether it still has its VMID: %v; try again", g.Name(), err)
+				return unavailable("%s no longer waits, and writ can't check whether it still has its VMID: %v; try again", g.Name(), err)
 			}
 			e.Identity = bin.IdentityOf(seen)
 		}

@@ -163,23 +163,44 @@ func TestRepeatedKeepNeedsTheHost(t *testing.T) {
 	})
 }
 
-// A standby can void, but only the leader keeps. It takes a person's void for a keep, and not the gate's.
-func TestVoidOnAStandby(t *testing.T) {
-	for before, want := range map[string]job.Outcome{"": job.Voided, "(gate)": job.Unavailable} {
-		inBinWorld(t, func(t *testing.T, w *world) {
-			w.stop()
-			w.service = w.start("node-b", time.Hour)
-			<-w.engine.Ready()
-			r := w.ask()
-			if before != "" {
-				w.engine.Void(t.Context(), r.Nonce, before, "it is refused")
-			}
-			if got := w.start("node-c", time.Hour).desk.Void(t.Context(), r.Nonce, "desk", "we need it"); got.Outcome != want {
-				t.Errorf("voided by %q before: got %s (%s), want %s", before, got.Outcome, got.Detail, want)
-			}
-			if w.calm(); (w.guest().State == bin.StateKept) != (want == job.Voided) {
-				t.Errorf("voided by %q before: the guest is %s", before, w.guest().State)
-			}
+// A standby can void, but only the leader keeps.
+func TestVoidOnAStandbyBarsOrdersAndSaysThatTheKeepIsMissing(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.stop()
+		w.undo("")
+		w.service = w.start("node-b", time.Hour)
+		<-w.engine.Ready()
+		w.allowAtOnce()
+		file := w.signFile(destroy(105).Intent, 0)
+		r := w.askIn(aDay)
+		if got := w.start("node-c", time.Hour).desk.Void(t.Context(), r.Nonce, "desk", "we need it"); got.Outcome != job.Unavailable {
+			t.Errorf("got %s: %s", got.Outcome, got.Detail)
+		}
+		if got := w.run(file); !strings.Contains(got.Detail, "which keeps it") {
+			t.Errorf("the earlier file: got %s: %s", got.Outcome, got.Detail)
+		}
+		w.calm()
+		w.wantState(bin.StateKept, "we need it")
+	})
+}
+
+func TestKeepCoversTheGuestThatHasTheNumberNow(t *testing.T) {
+	for name, hours := range map[string]int{"while the first one waits": 0, "long after its request has expired": 78} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.undo("")
+				w.allowAtOnce()
+				asked := destroy(105)
+				asked.In = aDay
+				w.approveAs("alice", w.make(agent, asked))
+				w.hours(hours)
+				w.host.Make(105)
+				file := w.signFile(destroy(105).Intent, 0)
+				w.keepGuest()
+				if got := w.run(file); !strings.Contains(got.Detail, "ordered before that") {
+					t.Errorf("got %s: %s", got.Outcome, got.Detail)
+				}
+			})
 		})
 	}
 }

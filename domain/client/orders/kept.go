@@ -84,12 +84,12 @@ func (d *Desk) keepCovering(ctx context.Context, name string, g bin.Guest, seen 
 
 // withKeepOnHost has it recorded if people have removed the protection of a guest in the recycle bin, which keeps the guest.
 func (d *Desk) withKeepOnHost(ctx context.Context, g bin.Guest, seen op.Observed) (bin.Guest, error) {
-	if !g.KeptOnHost(seen, "") || g.State == bin.StateDestroying { // then writ has removed it
+	if !g.KeepPending(seen, false) || g.State == bin.StateDestroying { // then writ has removed it
 		return g, nil
 	}
 	failed := d.cfg.Requests.Refresh(ctx, seen.VMID)
 	g, err := d.guest(ctx, seen.VMID)
-	if err == nil && g.KeptOnHost(seen, "") {
+	if err == nil && g.KeepPending(seen, false) {
 		err = unavailable("people have kept guest %d, and that isn't on record yet (%v); nothing was done", seen.VMID, failed)
 	}
 	return g, err

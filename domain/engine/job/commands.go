@@ -167,11 +167,9 @@ type (
 		Record *op.SetAside // that the document names, if there is one
 		Wait   *bin.Guest   // nil unless the op has waited, or marks or unmarks a guest
 		Keeps  []bin.Keep   // that bar the op if they are about its guest
-		// Other is the guest if it waits for another order, and Started a task that has started it since its last check.
-		Other   *bin.Guest
-		Started string
-		Owner   op.Observed // of a volume; only read if there is a wait or a keep
-		Err     error
+		Others []OtherWait
+		Owner  op.Observed // of a volume; only read if there is a wait or a keep
+		Err    error
 	}
 	// FactsRead has Err set if the host could not be asked.
 	FactsRead struct {
@@ -278,3 +276,10 @@ func (TaskTaken) result()       {}
 func (Fenced) result()          {}
 func (FenceLifted) result()     {}
 func (Paused) result()          {}
+
+// An OtherWait is the wait of an op's guest or volume for another order.
+type OtherWait struct {
+	bin.Guest
+
+	Wanted bool // see bin.Guest.KeepPending
+}

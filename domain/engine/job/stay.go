@@ -2,6 +2,7 @@ package job
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -57,10 +58,14 @@ func (j *Job) unmet(seen op.Observed) []string {
 	if k := bin.Covering(j.stay.Keeps, bin.IdentityOf(guest)); k != nil {
 		return append([]string{op.Obstacle("kept", "%s", k.Refusal(j.document()))}, why...)
 	}
-	if g := j.stay.Other; g != nil && g.KeptOnHost(guest, j.stay.Started) {
-		kept := g.Order.Target.Guest
-		why = append(why, op.Obstacle("kept", "the guest was unprotected or started while it waited, which keeps it. If you still want this, run writ keep --%s %d, and order it again",
-			kept.Type, kept.VMID))
+	for _, other := range j.stay.Others {
+		if other.KeepPending(guest, other.Wanted) {
+			keep := "withdraw request " + other.Request.Short()
+			if g := other.Order.Target.Guest; g != nil {
+				keep = fmt.Sprintf("run writ keep --%s %d", g.Type, g.VMID)
+			}
+			why = append(why, op.Obstacle("kept", "it was unprotected, started or withdrawn while it waited, which keeps it. If you still want this, %s, and order it again", keep))
+		}
 	}
 	if g := j.stay.Wait; g != nil {
 		if change := g.Changed(guest); change != "" {
