@@ -44,7 +44,7 @@ export function backupOf({ remains, unknown }) {
   return backups.find(b => !/can't tell whose|not checked whose/.test(b.note)) ?? (backups.length > 0 || unknown.some(isAboutBackups) ? 'unknown' : 'none');
 }
 
-const isAboutBackups = gap => gap.what.startsWith('backups');
+export const isAboutBackups = gap => gap.what.startsWith('backups');
 
 const whyBackupUnknown = ({ unknown }) => unknown.some(isAboutBackups) ? 'writ can’t see every storage' : 'writ can’t tell whether the backups are of this guest';
 

@@ -125,11 +125,13 @@ func (w *four) severalAtOnce(t *testing.T) {
 				if (path !== '/v1/requests/` + string(asked[2]) + `' || !answer.ok) return answer
 				const request = await answer.json()
 				request.plan.unknown.push({what: 'backups of guest 152', why: 'the storage is disabled'})
+				request.plan.unknown.push({what: 'whether its disks are used by lxc/471', why: 'the host refuses to show the configuration'})
 				return new Response(JSON.stringify(request))`)
 		}
 		p.clicks("Destroy 3 guests")
 		if i == 1 {
 			p.sees("Of ci-runner-0 and ci-runner-1.", "There may be no backup", "Of ci-runner-2.")
+			p.sees("Not seen: whether its disks are used by lxc/471")
 		}
 		p.sees("Approve three requests together?", "ci-runner-0", "ci-runner-1", "ci-runner-2", "Show the whole order", "Their branches are merged", "There is no backup")
 		if i == 0 {

@@ -2,7 +2,7 @@
 // and signs the list of exactly these hashes.
 
 import { element, icon, renew } from '../element.js';
-import { backupWarning } from '../facts.js';
+import { backupWarning, isAboutBackups } from '../facts.js';
 import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
 import { orderFrame, withoutBin } from '../order/frame.js';
@@ -73,6 +73,7 @@ export async function show(place, [list], context) {
     return order.signed && element('section', { key: request.nonce }, orderFrame(order, { folded }),
       Date.parse(request.runs_at) > Date.now() && element('p', { key: 'runs' }, 'It runs ', time(request.runs_at, 'on'), ' at the earliest.'),
       folded && withoutBin(order.signed) && element('p', { key: 'no bin' }, withoutBin(order.signed)),
+      request.plan.unknown.filter(gap => !isAboutBackups(gap)).map(({ what, why }, i) => element('p', { key: `gap ${i}` }, `Not seen: ${what}: ${fullStop(why)}`)),
       [...(request.obstacles ?? []).map(o => obstacleOf(o, request)), ...earlierDecisions(request)].map(({ title, more }) => element('p', { key: title }, named(`${title}. ${more ?? ''}`, request))));
   }
 
