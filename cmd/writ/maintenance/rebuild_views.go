@@ -37,7 +37,8 @@ Until a view is rebuilt, lists made from it are incomplete and say so. The comma
 the running service, which takes the scope backup. While the service is stopped, use
 --config: the next start rebuilds the views, and launches nothing until
 ` + strings.Join(readmodels.StartNeeds, " and ") + ` are complete. Without a VIEW all are rebuilt:
-` + strings.Join(readmodels.Names, ", ") + `. The last one is behind writ ops ls.`,
+` + strings.Join(readmodels.Names, ", ") + `.
+The last one is behind writ ops ls.`,
 		ValidArgs: readmodels.Names,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, name := range args {
