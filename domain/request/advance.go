@@ -278,7 +278,11 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 		a.look = bin.Look{} // a guest-set-aside may have ended meanwhile
 	case *bin.MarksRemoved:
 		if e.Missing = a.missingFiles(ctx); g.Order.SetAside == "" && g.Order.Target.Guest != nil {
-			e.Identity = a.presentIdentity(ctx)
+			// Such a guest is also kept while the host is away, so Next doesn't depend on this look.
+			seen, err := a.readBriefly(ctx, g.Order.Target)
+			if e.Identity = bin.IdentityOf(seen); err == nil && !seen.Found {
+				return a.record(ctx, &bin.Vanished{})
+			}
 		}
 		g, err = write()
 	case *bin.Interrupted, *bin.Failed:

@@ -224,11 +224,9 @@ func (a *advance) missingFiles(ctx context.Context) []string {
 	return ledger.Lines(missing)
 }
 
-// presentIdentity returns the identity of the guest that has the VMID of a kept one; an empty one if that isn't known. A guest
-// outside the recycle bin is also kept while the host is away.
-func (a *advance) presentIdentity(ctx context.Context) bin.Identity {
+// readBriefly reads the guest that has the VMID of a target now, for a person who is waiting.
+func (d *Desk) readBriefly(ctx context.Context, t op.Target) (op.Observed, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
 	defer cancel()
-	seen, _ := OwnerOn(a.cfg.Host)(ctx, a.guest.Order.Target.Owner())
-	return bin.IdentityOf(seen)
+	return d.cfg.Host.ReadGuest(ctx, t)
 }

@@ -97,11 +97,14 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 		switch {
 		case g.State == bin.StateGone:
 			return tooLate(g)
-		case g.State == bin.StateKept || !g.NeedsCare(d.cfg.Clock.Now()): // writ no longer watches it, and people mean the guest that has the VMID now
-			brief, cancel := context.WithTimeout(ctx, lookNowTime)
-			seen, err := OwnerOn(d.cfg.Host)(brief, g.Order.Target.Owner())
-			if cancel(); err != nil {
+		case g.Order.Target.Guest != nil && (g.State == bin.StateKept || !g.NeedsCare(d.cfg.Clock.Now())):
+			// writ no longer watches it, and people mean the guest that has the VMID now.
+			seen, err := d.readBriefly(ctx, g.Order.Target)
+			if err != nil {
 				return unavailable("%s no longer waits, and writ can't check whether it still has its VMID: %v; try again", g.Name(), err)
+			}
+			if !seen.Found {
+				return isGone(g)
 			}
 			e.Identity = bin.IdentityOf(seen)
 		}
@@ -123,7 +126,7 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 	// The keep is on record. If a step fails from here on, the request shows why, and Tend tries again.
 	d.follow(g.Stream, func(f *follower) { f.wanted = true })
 	if now, _ := d.advance(ctx, epoch, g.Stream, atOnce); now.State == bin.StateGone {
-		return refused(reasonNotThere, "", "%s can't be kept: it was destroyed outside writ", g.Name())
+		return isGone(g)
 	}
 	// This only tidies up. The bar holds without it.
 	_ = d.knowSoon(ctx, epoch)
@@ -133,6 +136,10 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 		}
 	}
 	return nil
+}
+
+func isGone(g bin.Guest) error {
+	return refused(reasonNotThere, "", "%s can't be kept: it was destroyed outside writ, or by another order", g.Name())
 }
 
 func tooLate(g bin.Guest) error {

@@ -204,3 +204,34 @@ func TestKeepCoversTheGuestThatHasTheNumberNow(t *testing.T) {
 		})
 	}
 }
+
+func TestKeepOfAGuestThatAnotherOrderHasDestroyedFails(t *testing.T) {
+	for name, destroyed := range map[string]func(*world, job.Submission){
+		"a moment ago": func(w *world, file job.Submission) { w.run(file) },
+		"right now": func(w *world, file job.Submission) {
+			w.host.Hold = make(chan struct{})
+			w.engine.RunSignedJob(w.t.Context(), file)
+			time.Sleep(time.Second)
+			time.AfterFunc(time.Second, func() { close(w.host.Hold) })
+		},
+		"after a keep": func(w *world, _ job.Submission) {
+			w.keepGuest()
+			time.Sleep(time.Minute)
+			w.run(w.signFile(destroy(105).Intent, 0))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.undo("")
+				w.allowAtOnce()
+				file := w.signFile(destroy(105).Intent, 0)
+				w.askIn(5 * aDay)
+				destroyed(w, file)
+				_, err := w.desk.Keep(t.Context(), desk, guest105, "we need it")
+				if _, refused := errors.AsType[*request.RefusedError](err); !refused || w.host.See(105).Found {
+					t.Errorf("got %v, and the guest exists: %t", err, w.host.See(105).Found)
+				}
+			})
+		})
+	}
+}
