@@ -84,7 +84,7 @@ func (p *person) reachesAll(name string) {
 		document.activeElement.blur()
 		return toReach.length
 	})()`)
-	for range want + 5 {
+	for range 4*want + 5 { // a date has four stops
 		p.do("press Tab", chromedp.KeyEvent(kb.Tab))
 		if get[bool](p, `(() => {
 			const e = document.activeElement, r = e.getBoundingClientRect(), top = document.elementFromPoint(r.x + r.width / 2, r.y + Math.min(r.height / 2, 20))
