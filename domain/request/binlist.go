@@ -96,7 +96,9 @@ func (d *Desk) UsesBin(ctx context.Context) bool {
 // InBin returns the guests in the recycle bin that the caller may see, the next to be destroyed first.
 func (d *Desk) InBin(ctx context.Context, by Caller) ([]Recycled, error) {
 	if epoch, err := d.leads(); err == nil {
-		_ = d.knowSoon(ctx, epoch) // after an upgrade, the streams lack the guests
+		if err := d.knowSoon(ctx, epoch); err != nil { // after an upgrade, the streams lack the guests
+			return nil, err
+		}
 	}
 	streams, err := d.cfg.Guests(ctx)
 	if err != nil {
@@ -106,6 +108,9 @@ func (d *Desk) InBin(ctx context.Context, by Caller) ([]Recycled, error) {
 	for _, stream := range streams {
 		var h History
 		g, err := bin.Load(ctx, d.cfg.Store, stream)
+		if err == nil && g.State == bin.StateDestroying {
+			g = d.recordSuccess(ctx, g)
+		}
 		if err == nil && g.InBin() {
 			h, err = Load(ctx, d.cfg.Store, g.Request)
 		}
@@ -141,4 +146,16 @@ func KeepFirst(obstacles []string, t op.Target) []string {
 	obstacles = slices.Clone(obstacles)
 	obstacles[i] = op.Obstacle("set_aside", "the guest is in the recycle bin: keep it first (writ keep --%s %d)", t.Guest.Type, t.Guest.VMID)
 	return obstacles
+}
+
+// recordSuccess moves a guest on whose op has just succeeded. Callers that have seen that success expect the guest to be gone.
+func (d *Desk) recordSuccess(ctx context.Context, g bin.Guest) bin.Guest {
+	epoch, standby := d.leads()
+	if o, err := d.loadOp(ctx, g.Request); standby != nil || err != nil || o.State != op.StateSucceeded {
+		return g
+	}
+	if now, err := d.advance(ctx, epoch, g.Stream, atOnce); err == nil {
+		return now
+	}
+	return g
 }

@@ -32,6 +32,10 @@ func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 		return Request{}, err
 	case g.State == bin.StateNone || *g.Order.Target.Guest != guest:
 		return Request{}, ErrNotFound
+	case g.State == bin.StateGone:
+		if seen, _ := d.readBriefly(ctx, g.Order.Target); seen.Found {
+			return Request{}, ErrNotFound // the guest that has the VMID now doesn't wait
+		}
 	}
 	h, err := d.load(ctx, g.Request)
 	if err == nil {
@@ -60,10 +64,14 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 	if err == nil {
 		g, err = d.guestOf(ctx, h)
 	}
+	keeps := false
 	if err == nil {
-		if !d.madeWait(h, g) || !g.State.Active() && (g.Request == n || g.State != bin.StateGone) {
-			return a
-		}
+		keeps, err = d.endsWait(h, g)
+	}
+	if err == nil && !keeps {
+		return a
+	}
+	if err == nil {
 		_, err = d.Withdraw(ctx, Caller{Name: by, Voids: true}, n, reason)
 	}
 	switch _, final := errors.AsType[*RefusedError](err); {
@@ -212,13 +220,27 @@ func (d *Desk) keptByWithdrawing(ctx context.Context, epoch uint64, h History) (
 	} else {
 		g, err = d.guestOf(ctx, h)
 	}
-	if err != nil || !d.madeWait(h, g) {
-		return g, false, err
+	if err == nil {
+		keeps, err = d.endsWait(h, g)
 	}
-	if g.State == bin.StateGone && g.Request != h.Made.Nonce && !h.Made.At.After(g.Order.MadeAt) {
-		return g, false, tooLate(g)
+	return g, keeps, err
+}
+
+// endsWait reports whether taking a request back keeps its guest. It returns an error if people would expect that, and it doesn't.
+func (d *Desk) endsWait(h History, g bin.Guest) (bool, error) {
+	switch older := !h.Made.At.After(g.Order.MadeAt); {
+	case d.madeWait(h, g) && g.State == bin.StateGone:
+		if older && g.Request != h.Made.Nonce {
+			return false, tooLate(g)
+		}
+	case d.madeWait(h, g):
+		return g.State.Active() || older, nil // a keep can be repeated
+	case h.Made.At.Before(g.OrderedAt) && g.State.Active() && g.State != bin.StateLeaving && !g.Order.Identity.Other(bin.IdentityIn(h.Order)):
+		// This may be a late repetition, which must not end the newer wait.
+		return false, refused(reasonNotOpen, "", "this request has ended, but %s waits again, for request %s: to keep it, withdraw that one, or run writ keep",
+			g.Name(), g.Request.Short())
 	}
-	return g, g.State.Active(), nil
+	return false, nil
 }
 
 // guestOf reads the stream of a request's guest. After an upgrade, that lacks the guest's order until the leader has read the open

@@ -235,3 +235,45 @@ func TestKeepOfAGuestThatAnotherOrderHasDestroyedFails(t *testing.T) {
 		})
 	}
 }
+
+// writ has kept the guest by itself, because it was started.
+func TestWithdrawalAfterTheWaitHasEnded(t *testing.T) {
+	for name, withdraw := range map[string]func(*world, op.Nonce) bool{
+		"withdrawn": func(w *world, n op.Nonce) bool {
+			_, err := w.desk.Withdraw(w.t.Context(), agent, n, "we need it")
+			return err == nil
+		},
+		"voided": func(w *world, n op.Nonce) bool {
+			return w.desk.Void(w.t.Context(), n, "desk", "we need it").Outcome == job.Voided
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.allowAtOnce()
+				r := w.ask()
+				w.use()
+				w.hours(3)
+				file := w.signFile(destroy(105).Intent, 0)
+				if !withdraw(w, r.Nonce) || !strings.Contains(w.run(file).Detail, "ordered before that") {
+					t.Fatal("it doesn't bar the file that was signed since")
+				}
+				w.recycle()
+				if withdraw(w, r.Nonce) {
+					t.Error("it succeeds although the guest waits again")
+				}
+				w.wantState(bin.StateWaiting, "")
+			})
+		})
+	}
+}
+
+func TestKeepDoesNotCallTheNextGuestDestroyed(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.recycle()
+		w.hours(51)
+		w.host.Make(105)
+		if _, err := w.desk.Keep(t.Context(), desk, guest105, ""); !errors.Is(err, request.ErrNotFound) {
+			t.Errorf("got %v, want it not found", err)
+		}
+	})
+}
