@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -411,6 +412,75 @@ func TestStartBarsOrdersOnVolumesAndOnGuestsThatStillRun(t *testing.T) {
 				w.calm()
 				w.calm()
 				w.wantKept(r.Nonce, "was started")
+			})
+		})
+	}
+}
+
+func TestWithdrawingARequestOfAnEarlierWaitBarsFiles(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.allowAtOnce()
+		first := w.ask()
+		w.use()
+		w.hours(3)
+		w.ask()
+		time.Sleep(time.Minute)
+		w.use()
+		w.hours(3)
+		w.wantState(bin.StateKept, "")
+		file := w.signFile(destroy(105).Intent, 0)
+		time.Sleep(time.Minute)
+		if _, err := w.desk.Withdraw(t.Context(), agent, first.Nonce, "we need it"); err != nil {
+			t.Fatal(err)
+		}
+		if got := w.run(file); !strings.Contains(got.Detail, "it was kept at") || !w.host.See(105).Found {
+			t.Errorf("got %s: %s", got.Outcome, got.Detail)
+		}
+	})
+}
+
+func TestAVoidKeepsAGuestWhoseStreamLacksTheRequest(t *testing.T) {
+	for name, prepare := range map[string]func(*world) request.Asked{
+		"a delay": func(w *world) request.Asked {
+			w.undo("")
+			w.allowAtOnce()
+			asked := destroy(105)
+			asked.In = aDay
+			return asked
+		},
+		"the recycle bin, after a keep": func(w *world) request.Asked {
+			w.allowAtOnce()
+			w.keep(w.ask().Nonce)
+			w.hours(3)
+			return destroy(105)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				asked := prepare(w)
+				file := w.signFile(destroy(105).Intent, 0)
+				time.Sleep(time.Minute)
+				appends := 0
+				w.store.Change(func(f *storetest.Faulty) {
+					f.OnAppend = func(storetest.AppendCall) (none storetest.Fault) {
+						if appends++; appends > 1 {
+							return storetest.Lost
+						}
+						return none
+					}
+				})
+				r := w.make(agent, asked)
+				w.store.Change(func(f *storetest.Faulty) { f.OnAppend = nil })
+				if w.guest().Request == r.Nonce {
+					t.Fatal("the guest's stream already has the request")
+				}
+				if got := w.desk.Void(t.Context(), r.Nonce, "desk", "we need it"); got.Outcome != job.Voided {
+					t.Fatalf("the void's outcome is %s: %s", got.Outcome, got.Detail)
+				}
+				w.hours(3)
+				if got := w.run(file); !strings.Contains(got.Detail, "it was kept at") || !w.host.See(105).Found {
+					t.Errorf("got %s: %s", got.Outcome, got.Detail)
+				}
 			})
 		})
 	}

@@ -68,7 +68,8 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 	if err == nil {
 		keeps, err = d.endsWait(h, g)
 	}
-	if err == nil && !keeps {
+	// The guest's stream may still lack an open request. Withdraw adds it.
+	if err == nil && !keeps && (h.State != StateOpen || h.Order.AtOnce || d.needsApproval(h, g)) {
 		return a
 	}
 	if err == nil {
@@ -235,7 +236,10 @@ func (d *Desk) endsWait(h History, g bin.Guest) (bool, error) {
 		}
 	case d.madeWait(h, g):
 		return g.State.Active() || older, nil // a keep can be repeated
-	case h.Made.At.Before(g.OrderedAt) && g.State.Active() && g.State != bin.StateLeaving && !g.Order.Identity.Other(bin.IdentityIn(h.Order)):
+	case !h.Made.At.Before(g.OrderedAt) || g.Order.Identity.Other(bin.IdentityIn(h.Order)):
+	case g.State == bin.StateKept || g.State == bin.StateLeaving:
+		return true, nil // it is from an earlier wait, and no newer one can be harmed
+	case g.State.Active():
 		// This may be a late repetition, which must not end the newer wait.
 		return false, refused(reasonNotOpen, "", "this request has ended, but %s waits again, for request %s: to keep it, withdraw that one, or run writ keep",
 			g.Name(), g.Request.Short())

@@ -187,8 +187,11 @@ func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, erro
 	case o.State == op.StateSucceeded:
 		return false, nil
 	case !h.Order.AtOnce:
+		if o.State != op.StateVoided || bin.IsCaller(o.Voided.VoidedBy) {
+			return true, nil // a caller's void is a keep, which only the guest's stream records
+		}
 		// A void request of an older version may have left marks, which only its guest's stream removes.
-		return o.State != op.StateVoided || h.inBin() && (g.State == bin.StateNone || g.Order.SetAside == h.Order.SetAside), nil
+		return h.inBin() && (g.State == bin.StateNone || g.Order.SetAside == h.Order.SetAside), nil
 	case o.State != op.Absent:
 		return false, nil
 	}
