@@ -5,7 +5,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"github.com/writ-pve/writ/domain/engine/host"
@@ -43,8 +45,8 @@ func Witness(ctx context.Context, store eventstore.Reader, register host.Entries
 	}
 	// A ledger that has the newest entry's event has all earlier ones. An entry is only removed after a later one was seen on
 	// the host, so the newest always stays. Entries that this ledger doesn't know stay too: they reveal another copy.
-	for credential, at := range known {
-		if at < *newest {
+	for _, credential := range slices.Sorted(maps.Keys(known)) {
+		if known[credential] < *newest {
 			err = errors.Join(err, register.Forget(ctx, credential))
 		}
 	}
