@@ -455,7 +455,8 @@ func TestAVoidKeepsAGuestWhoseStreamLacksTheRequest(t *testing.T) {
 			return destroy(105)
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
+		play := func(t *testing.T, void func(*world, request.Request) job.Answer) {
+			t.Helper()
 			inBinWorld(t, func(t *testing.T, w *world) {
 				asked := prepare(w)
 				file := w.signFile(destroy(105).Intent, 0)
@@ -474,13 +475,25 @@ func TestAVoidKeepsAGuestWhoseStreamLacksTheRequest(t *testing.T) {
 				if w.guest().Request == r.Nonce {
 					t.Fatal("the guest's stream already has the request")
 				}
-				if got := w.desk.Void(t.Context(), r.Nonce, "desk", "we need it"); got.Outcome != job.Voided {
+				if got := void(w, r); got.Outcome != job.Voided {
 					t.Fatalf("the void's outcome is %s: %s", got.Outcome, got.Detail)
 				}
 				w.hours(3)
 				if got := w.run(file); !strings.Contains(got.Detail, "it was kept at") || !w.host.See(105).Found {
 					t.Errorf("got %s: %s", got.Outcome, got.Detail)
 				}
+			})
+		}
+		t.Run(name, func(t *testing.T) {
+			play(t, func(w *world, r request.Request) job.Answer {
+				return w.desk.Void(w.t.Context(), r.Nonce, "desk", "we need it")
+			})
+		})
+		t.Run(name+", and an approval ends the request first", func(t *testing.T) {
+			play(t, func(w *world, r request.Request) job.Answer {
+				a := w.engine.Void(w.t.Context(), r.Nonce, "desk", "we need it")
+				_, _ = w.desk.Approve(w.t.Context(), desk, r.Nonce, sign(w.t, r, signer("alice"))) // it comes too late
+				return a
 			})
 		})
 	}

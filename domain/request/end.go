@@ -106,10 +106,10 @@ func (d *Desk) close(ctx context.Context, epoch uint64, n op.Nonce) (History, *o
 		if _, ok := end.(*Submitted); ok && mayBeInterrupted(&o) {
 			return nil, nil
 		}
-		if end != nil && h.inBin() {
-			// An older version's request may have left marks, so it enters the stream before it can end.
+		if end != nil && (h.inBin() || h.hasWait() && bin.Keeps(&o)) {
+			// It enters the stream before it can end: an older version's request may have left marks, and a void may be a keep.
 			g, err := d.enter(ctx, epoch, h)
-			if listed = g.Request == n && g.State.Active(); listed || err != nil {
+			if listed = h.inBin() && g.Request == n && g.State.Active(); listed || err != nil {
 				return nil, err
 			}
 		}
