@@ -132,7 +132,7 @@ type (
 		Header
 		Order
 	}
-	// Replaced gives a guest that waits another order. The one before can't run any more.
+	// Replaced records a new order for a waiting guest. The previous one can't run any more.
 	Replaced struct {
 		Header
 		Order

@@ -10,7 +10,7 @@ import (
 // the guest has its old digest again.
 const lateMarks = 15 * time.Minute
 
-// leave gives a kept guest its old configuration.
+// leave restores the old configuration of a kept guest.
 func (g Guest) leave(l Look, now time.Time) Step {
 	switch {
 	case g.Order.SetAside == "":

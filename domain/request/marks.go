@@ -36,7 +36,7 @@ func (a *advance) mark(ctx context.Context) error {
 	return nil
 }
 
-// unmark gives a kept guest its old configuration.
+// unmark restores the old configuration of a kept guest.
 func (a *advance) unmark(ctx context.Context, p op.Params) {
 	keeps := a.guest.Keeps
 	_, a.look.Unmarked = a.changeMarks(ctx, op.GuestKeep, p, keeps[len(keeps)-1].By)

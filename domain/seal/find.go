@@ -32,7 +32,7 @@ func Find(text io.Reader) (seals []Seal, damaged int, err error) {
 		line, err = lines.ReadSlice('\n')
 		line = bytes.ReplaceAll(line, []byte{0}, nil) // a seal is ASCII, so this is all that UTF-16 adds
 		bare := bytes.TrimRight(line, "\r\n")
-		// Each line of a mail in base64 decodes by itself. Other lines that happen to decode hold no seal.
+		// Each line of a mail in base64 can be decoded alone. Other lines that happen to decode hold no seal.
 		if decoded, err := base64.StdEncoding.AppendDecode(nil, bare); err == nil {
 			encoded.add(decoded)
 		}

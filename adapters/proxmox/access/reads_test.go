@@ -20,7 +20,7 @@ var (
 	withEnv  = map[string]string{"env": "PASSWORD=hunter2"}
 )
 
-// releasedRights gives the token and the service user what earlier versions granted for destroys.
+// releasedRights grants the token and the service user the rights that earlier versions set up for destroys.
 func releasedRights(r *proxmoxtest.ClassRig) {
 	r.T.Helper()
 	r.SetUp(destroys)
