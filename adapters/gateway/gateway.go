@@ -1,7 +1,8 @@
 // Package gateway serves the API of Proxmox VE to programs that don't know writ.
 //
 // Reads and harmless writes are forwarded to the host. Destructive calls become ops like any other:
-// the gateway sends no destructive request itself. It refuses calls that it can't parse or doesn't know.
+// the gateway sends no destructive request itself, except for stops that the policy lets pass. It refuses calls
+// that it can't parse or doesn't know.
 package gateway
 
 import (
@@ -166,6 +167,9 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	}
 	if guest := v.Intent.Target.Guest; guest != nil {
 		g.awaitMaking(r.Context(), guest.VMID)
+	}
+	if g.passPower(w, r, c, who, v.Intent) {
+		return
 	}
 	// Some tools have a timeout of 5 s, and reading a guest may take longer. So the order is prepared even if the
 	// client disconnects, and its next try finds it.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/adapters/gateway/caller"
 	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
@@ -27,7 +28,7 @@ const sharedType = "stopall"
 // guestsAtOnce is how many guests of one call are read in parallel.
 const guestsAtOnce = 8
 
-// orderMany makes the same order for each guest of a call.
+// orderMany makes the same order for each guest of a call. The host gets the call for the guests that need no approval.
 func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict) {
 	who, ok := g.identify(w, r, c)
 	if !ok {
@@ -40,22 +41,38 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
 	upids, reasons := make([]string, len(v.Many)), make([]string, len(v.Many))
+	passing := make([]int, len(v.Many))
 	places := make(chan struct{}, guestsAtOnce)
 	var all sync.WaitGroup
 	for i, vmid := range v.Many {
 		all.Go(func() {
 			places <- struct{}{}
 			defer func() { <-places }()
-			var err error
-			if upids[i], err = g.orderOne(ctx, r, by, v, vmid); err != nil {
+			switch upid, err := g.orderOne(ctx, r, who, by, v, vmid); {
+			case err != nil:
 				reasons[i] = fmt.Sprintf("guest %d: %v", vmid, err)
+			case upid == "":
+				passing[i] = vmid
+			default:
+				upids[i] = upid
 			}
 		})
 	}
 	all.Wait()
 	none := func(s string) bool { return s == "" }
 	upids, reasons = slices.DeleteFunc(upids, none), slices.DeleteFunc(reasons, none)
-	if len(upids) == 0 {
+	switch passing = slices.DeleteFunc(passing, func(vmid int) bool { return vmid == 0 }); {
+	case len(passing) > 0 && len(upids) == 0:
+		g.passSome(w, r, c, passing)
+		return
+	case len(passing) > 0:
+		// The client follows the task that waits for approval. The host's own task is in the list next to it.
+		if a := g.passSome(&discardedResponse{header: make(http.Header)}, r, c, passing); taskOf(a) == "" {
+			why := fmt.Sprintf("Proxmox VE returned no task for the guests %v, which need no approval: check whether they are running. The other guests wait for approval", passing)
+			reply.Refuse(w, c.Format, http.StatusBadRequest, why, map[string]string{"vms": why})
+			return
+		}
+	case len(upids) == 0:
 		why := strings.Join(reasons, "; ")
 		reply.Refuse(w, c.Format, http.StatusBadRequest, why, map[string]string{"vms": why})
 		return
@@ -72,8 +89,8 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	reply.Data(w, c.Format, upid)
 }
 
-// orderOne makes the order for one guest.
-func (g *Gateway) orderOne(ctx context.Context, r *http.Request, by orders.Caller, v call.Verdict, vmid int) (upid string, _ error) {
+// orderOne makes the order for one guest. It returns no task if the guest needs no approval.
+func (g *Gateway) orderOne(ctx context.Context, r *http.Request, who caller.Caller, by orders.Caller, v call.Verdict, vmid int) (upid string, _ error) {
 	at, found, err := g.cfg.FindGuest(ctx, vmid)
 	switch {
 	case err != nil:
@@ -85,6 +102,9 @@ func (g *Gateway) orderOne(ctx context.Context, r *http.Request, by orders.Calle
 	in.Target = at
 	one := call.Call{Method: http.MethodPost, Path: fmt.Sprintf("/nodes/%s/%s/%d/status/shutdown", at.Node, at.Guest.Type, vmid)}
 	if err := g.cfg.Callers.May(ctx, r, one, in); err != nil {
+		return "", err
+	}
+	if passes, err := g.needsNoApproval(ctx, r, who, in); passes || err != nil {
 		return "", err
 	}
 	t, err := g.cfg.Orders.Order(ctx, by, in)

@@ -3,9 +3,7 @@ package gateway
 import (
 	"bytes"
 	"encoding/json"
-	"io"
 	"net/http"
-	"net/url"
 	"regexp"
 	"strings"
 
@@ -63,8 +61,5 @@ func saveOwnNotes(r *http.Request, c call.Call) {
 		return
 	}
 	c.Params["description"] = []string{own}
-	form := url.Values(c.Params).Encode() // of query and body
-	r.URL.RawQuery = ""
-	r.Body, r.ContentLength = io.NopCloser(strings.NewReader(form)), int64(len(form))
-	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	setForm(r, c)
 }

@@ -279,6 +279,7 @@ func TestPolicyDocIsComplete(t *testing.T) {
 	tables := map[reflect.Type]string{
 		reflect.TypeFor[gate.PolicyDocument](): "", reflect.TypeFor[gate.Key](): "people.NAME.keys[]", reflect.TypeFor[gate.Role](): "roles.NAME",
 		reflect.TypeFor[gate.Rule](): "roles.NAME.allow[]", reflect.TypeFor[gate.BenignRule](): "benign[]",
+		reflect.TypeFor[gate.PowerRule](): "without_approval[]",
 	}
 	found := make(map[string]string)
 	for _, at := range membersHead.FindAllStringSubmatchIndex(page, -1) {
@@ -306,7 +307,7 @@ func TestPolicyDocIsComplete(t *testing.T) {
 		}
 		for _, m := range members {
 			parent, _, _ := strings.Cut(m, ".")
-			if !slices.Contains(got, m) && (name != "benign[]" || !slices.Contains(got, parent)) {
+			if !slices.Contains(got, m) && (name == "roles.NAME.allow[]" || !slices.Contains(got, parent)) {
 				t.Errorf("docs/policy.md has no row for %s in %q: add one", m, name)
 			}
 		}

@@ -206,6 +206,7 @@ var features = append([]Feature{
 	)},
 	{"empty-bin", AfterThirdRelease, "a request to destroy a guest in the recycle bin at once", inDocument(func(d signedop.Document) bool { return d.AtOnce })},
 	{"unmarked-container", AfterThirdRelease, "a request for a container whose notes have no room for the recycle bin's line", inDocument(isUnmarkedContainer)},
+	{"without-approval", AfterThirdRelease, "a policy with without_approval", []mark{member(gate.TypeLoaded, "policy.without_approval")}},
 	{"missing-disks", "0.1.0", "an op on a guest with disks that no node has", []mark{member(op.TypeLaunching, "observed.disks")}},
 	{"passkeys", "0.1.0", "a policy with passkeys or off_web", []mark{
 		value(gate.TypeLoaded, "policy.people.*.keys.*.format", "webauthn"),

@@ -41,6 +41,7 @@ type Policy struct {
 	keys     map[string]enrolled
 	roles    map[string]*role
 	benign   []benignRule
+	power    []scope // of without_approval
 	warnings []string
 }
 
@@ -156,6 +157,7 @@ func Compile(doc PolicyDocument, serial uint64) (*Policy, error) {
 	for i, rule := range doc.Benign {
 		c.policy.benign = append(c.policy.benign, c.benignRule(fmt.Sprintf("benign[%d]", i), rule))
 	}
+	c.powerRules(doc.WithoutApproval)
 	if len(c.problems) > 0 {
 		return nil, &PolicyError{Problems: c.problems}
 	}

@@ -205,6 +205,9 @@ func (d PolicyDocument) Unsigned() []string {
 	for _, rule := range d.Benign {
 		all = append(all, scopeText(rule.Classes, rule.On, rule.Only)+", by "+strings.Join(rule.Callers, ", "))
 	}
+	for _, rule := range d.WithoutApproval {
+		all = append(all, scopeText(rule.Classes, rule.On, rule.Only)+", through the gateway")
+	}
 	return all
 }
 

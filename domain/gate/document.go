@@ -59,6 +59,8 @@ type PolicyDocument struct {
 	// Benign are the rules that allow benign classes without a signature. Without
 	// rules none is allowed.
 	Benign []BenignRule `json:"benign,omitempty" yaml:"benign,omitempty"`
+	// WithoutApproval are the rules that let calls to stop or restart guests pass the gateway. Without rules, people are asked.
+	WithoutApproval []PowerRule `json:"without_approval,omitempty" yaml:"without_approval,omitempty"`
 }
 
 // A Person is someone who signs.

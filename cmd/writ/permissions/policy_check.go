@@ -28,6 +28,8 @@ type policySummary struct {
 	Roles    []roleSummary   `json:"roles"`
 	// Benign are the rules for operations without a signature.
 	Benign []gate.BenignRule `json:"benign"`
+	// WithoutApproval are the rules for calls that pass the gateway.
+	WithoutApproval []gate.PowerRule `json:"without_approval,omitempty"`
 	// AtOnce is what still takes data at once, if the policy has undo.
 	AtOnce []gate.UndoGap `json:"at_once,omitempty"`
 	// Features are the parts that older versions can't read.
@@ -139,6 +141,7 @@ func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
 		})
 	}
 	s.Benign = append(s.Benign, doc.Benign...)
+	s.WithoutApproval = doc.WithoutApproval
 	for _, f := range feature.OfPolicy(doc) {
 		s.Features = append(s.Features, policyFeature{f.Name, f.Since, f.What})
 	}
@@ -208,6 +211,12 @@ func (s policySummary) text(w io.Writer, err error) {
 			fmt.Fprint(w, "\nWITHOUT A SIGNATURE\n")
 		}
 		fmt.Fprintf(w, "  - %s: %s\n", strings.Join(b.Callers, ", "), ruleWords(gate.Rule{Classes: b.Classes, On: b.On, Only: b.Only}))
+	}
+	for i, r := range s.WithoutApproval {
+		if i == 0 {
+			fmt.Fprint(w, "\nWITHOUT APPROVAL, THROUGH THE GATEWAY (never writ's own guests)\n")
+		}
+		fmt.Fprintf(w, "  - %s\n", ruleWords(gate.Rule{Classes: r.Classes, On: r.On, Only: r.Only}))
 	}
 	s.atOnceText(w)
 	for _, warning := range s.Warnings {

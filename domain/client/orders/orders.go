@@ -71,7 +71,7 @@ type Requests interface {
 	Refresh(ctx context.Context, vmid int) error
 }
 
-// Config is what a desk needs. All of it is required but Standing.
+// Config is what a desk needs. All of it is required but Standing and WithoutApproval.
 type Config struct {
 	Book     *client.Book
 	Store    eventstore.Store
@@ -80,6 +80,8 @@ type Config struct {
 	Requests Requests
 	Standing standing.Orderer // nil: people are asked for everything
 	Clock    timing.Clock
+	// WithoutApproval reports whether the policy lets a call pass the gateway; nil: none passes.
+	WithoutApproval func(ctx context.Context, in op.Intent) (bool, error)
 	// Draw returns 128 unpredictable bits for a nonce.
 	Draw func() op.Claim
 	// UPID names a task as the host would, so that nothing else has that name.

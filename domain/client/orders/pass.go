@@ -1,0 +1,64 @@
+package orders
+
+import (
+	"context"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Passes reports whether a call that stops, shuts down, reboots or resets a guest may go to the host without approval. If not,
+// [Desk.Order] asks people, or says why it can't. The error is an *UnavailableError.
+//
+// The host can't make such a call conditional, so a guest could be replaced between this check and the call. Forward it at once.
+func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error) {
+	if d.cfg.WithoutApproval == nil {
+		return false, nil
+	}
+	switch allowed, err := d.cfg.WithoutApproval(ctx, in); {
+	case err != nil:
+		return false, unavailable("the guest can't be looked at: %v; nothing was done", err)
+	case !allowed:
+		return false, nil
+	case by.Page && !strings.Contains(by.AuthID, "!"):
+		return true, nil // people see which guest they click on, but a token is always a tool's
+	}
+	by.Page = false
+	seen, err := d.cfg.Host.ReadGuest(ctx, in.Target)
+	if err != nil {
+		return false, unavailable("the guest can't be looked at: %v; nothing was done", err)
+	}
+	if !seen.Found || seen.Node != in.Target.Node {
+		return false, nil
+	}
+	w := wish{by: by, in: in, seen: seen, guest: new(client.GuestOf(seen))}
+	if k, err := d.keepOf(ctx, w); k != nil || err != nil {
+		return false, err
+	}
+	return d.surelyMeans(ctx, w)
+}
+
+// surelyMeans reports whether a tool means the guest that has the number now, and its call can't be a late one for another guest.
+func (d *Desk) surelyMeans(ctx context.Context, w wish) (bool, error) {
+	var m client.Meaning
+	now := d.cfg.Clock.Now()
+	if err := d.cfg.Book.Read(ctx, w.by.Client, func(h *client.History) { m = h.Judge(*w.guest, now) }); err != nil {
+		return false, unavailable("%v; nothing was done", err)
+	}
+	switch {
+	case m.Unseen: // a script that only knows the number means the guest that has it, unless that guest is new
+		made, err := d.cfg.Book.LastBegun(ctx, w.guest.VMID)
+		if err != nil {
+			return false, unavailable("%v; nothing was done", err)
+		}
+		if now.Sub(made) < gate.NumberRests {
+			return false, nil
+		}
+	case m.Verdict != client.Means:
+		return false, nil
+	}
+	other, err := d.otherUse(ctx, w, "", *w.guest, m)
+	return err == nil && (other == nil || !other.meant), err
+}
