@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -48,4 +49,19 @@ func (a *API) Serve(srv *http.Server, l net.Listener) error {
 		return nil
 	}
 	return fmt.Errorf("serve http: %w", err)
+}
+
+// SocketServer returns a server for a Unix socket that only administrators can open. Its clients need no token.
+func (a *API) SocketServer() *http.Server {
+	srv := a.Server(nil)
+	srv.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { return callers.OnSocket(ctx) }
+	return srv
+}
+
+// ServeSocket is Serve for a SocketServer.
+func (a *API) ServeSocket(srv *http.Server, l net.Listener) error {
+	if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serve the socket: %w", err)
+	}
+	return nil
 }

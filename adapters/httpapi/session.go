@@ -19,7 +19,7 @@ type Session struct {
 	Name       string          `json:"name" doc:"The caller, as the record names them."`
 	Person     string          `json:"person,omitempty" doc:"The person for whom they act, by the name in the policy. Left out if the service knows of none."`
 	Scopes     []callers.Scope `json:"scopes" nullable:"false" doc:"What they may do: submit, read, resolve, void, request, agent, backup."`
-	By         string          `json:"by" enum:"sign-in,token,certificate,local" doc:"How the service knows them. local: it does not, and everybody on its machine may do everything."`
+	By         string          `json:"by" enum:"sign-in,token,certificate,socket,local" doc:"How the service knows them. socket: they are an administrator of its machine. local: it does not, and everybody on its machine may do everything."`
 	Until      time.Time       `json:"until,omitzero" doc:"When that ends. Left out if no end is set."`
 	Audience   string          `json:"audience,omitempty" doc:"What op documents for this service must name."`
 	Ledger     string          `json:"ledger" doc:"The ledger's name. It stays when the audience changes, after people have accepted a restored copy."`

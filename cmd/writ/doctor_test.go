@@ -409,6 +409,10 @@ func TestDoctorWithRunningService(t *testing.T) {
 	if f := find(w.examine(console.ExitOK, "--url", s.URL)); f.State != doctor.OK || !strings.Contains(f.Found, "held by the service at "+s.URL) {
 		t.Errorf("while it runs: got %+v, want the service's word", f)
 	}
+	if f := find(w.examine(console.ExitOK)); f.State != doctor.OK {
+		t.Errorf("through the socket: got %+v, want the service's word", f)
+	}
+	w.must(os.Remove(c.SocketPath()))
 	if f := find(w.examine(console.ExitFailed)); f.State != doctor.Fail || !strings.Contains(f.Remedy, "--url") {
 		t.Errorf("without a known address: got %+v, want to be told of --url", f)
 	}

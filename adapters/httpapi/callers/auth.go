@@ -41,6 +41,9 @@ type Config struct {
 	// only works at a loopback address.
 	URL string
 
+	// People returns the names of the policy's people, sorted. A service with a socket needs it.
+	People func(ctx context.Context) ([]string, error)
+
 	// RequestsPerSecond bounds how often each named caller may ask; 0: as often
 	// as they like. For a moment it may be twice as often.
 	RequestsPerSecond float64
@@ -71,6 +74,8 @@ type Caller struct {
 	By     string    // how it was authenticated, such as ByToken
 	Until  time.Time // when the session or token expires; zero if unknown
 	Link   op.Digest // of a browser's session
+
+	nameless *problem.Problem // see CheckRequester
 }
 
 // How callers are known.
@@ -78,6 +83,7 @@ const (
 	ByToken       = "token"
 	ByCertificate = "certificate"
 	BySignIn      = "sign-in" // by a browser's cookie
+	BySocket      = "socket"  // by the permissions of the socket's file
 	ByNothing     = "local"
 )
 
@@ -107,6 +113,9 @@ func (a *Authenticator) Identified() bool {
 // Authorize returns the caller of a request if they hold one of the scopes. It may be called again while a
 // response is still being sent.
 func (a *Authenticator) Authorize(r *http.Request, scopes ...Scope) (Caller, *problem.Problem) {
+	if isOnSocket(r.Context()) && len(r.Header.Values("Authorization")) == 0 {
+		return a.socketCaller(r)
+	}
 	// Browsers send everything but a token by themselves, whichever page triggers the request.
 	if !a.Identified() || len(r.Header.Values("Authorization")) == 0 {
 		if p := a.CheckPage(r); p != nil {

@@ -51,6 +51,23 @@ type NewPasskey struct {
 	ExpiresAt time.Time `json:"expires_at" doc:"When the number is forgotten."`
 }
 
+// A WaitingPasskey is a NewPasskey without what it takes to confirm it.
+type WaitingPasskey struct {
+	Origin    string    `json:"origin" example:"https://writ.example.org" doc:"The page on which it signs."`
+	ExpiresAt time.Time `json:"expires_at" doc:"When its number is forgotten."`
+}
+
+// A WaitingPasskeyList has one person's new passkeys, oldest first.
+type WaitingPasskeyList struct {
+	Passkeys []WaitingPasskey `json:"passkeys" nullable:"false"`
+}
+
+type personInput struct {
+	Person string `path:"person" maxLength:"64"`
+}
+
+type listOutput struct{ Body WaitingPasskeyList }
+
 type newInput struct {
 	Body struct {
 		Person     string `json:"person,omitempty" maxLength:"64" doc:"Only where the service doesn't tell callers apart: who made it."`
@@ -96,6 +113,10 @@ func Register(routes *route.Routes, cfg Config) {
 		422: "OpenSSH would reject its signatures, and the detail says why; or the request is out of form.",
 		429: "Too many requests by this caller, or too many new passkeys of this person are waiting.",
 	}, callers.Submit), a.add)
+	huma.Register(a.API, a.Get(huma.Operation{
+		OperationID: "list-passkeys", Path: "/v1/passkeys/{person}", Summary: "List a person's new passkeys",
+		Description: "It leaves out their numbers, which only the person may tell.",
+	}, WaitingPasskeyList{}, "The passkeys that wait to be confirmed.", nil, callers.Submit), a.list)
 	get := a.Get(huma.Operation{
 		OperationID: "get-passkey", Path: "/v1/passkeys/{person}/{number}", Summary: "Show a new passkey by its number",
 		Description: "For the people who add it to the policy. On the service's machine they need no token.",
@@ -235,6 +256,18 @@ func (a *api) find(person, number string) (NewPasskey, error) {
 	}
 	return NewPasskey{}, problem.New(http.StatusNotFound, problem.NotFound,
 		fmt.Sprintf("%s has no new passkey with this number. Numbers last a day, and no restart of the service: open your own page again for another one", problem.Clip(person)))
+}
+
+func (a *api) list(_ context.Context, in *personInput) (*listOutput, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	out := &listOutput{Body: WaitingPasskeyList{Passkeys: []WaitingPasskey{}}}
+	for _, k := range a.kept {
+		if k.Person == in.Person && a.Now().Before(k.ExpiresAt) {
+			out.Body.Passkeys = append(out.Body.Passkeys, WaitingPasskey{Origin: k.Origin, ExpiresAt: k.ExpiresAt})
+		}
+	}
+	return out, nil
 }
 
 func (a *api) get(_ context.Context, in *numberInput) (*output, error) {

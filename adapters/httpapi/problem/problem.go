@@ -25,6 +25,7 @@ const (
 	BadRequest     = "bad-request"      // the request is out of form
 	Unauthorized   = "unauthorized"     // no token, or an unknown one
 	ScopeMissing   = "scope-missing"    // the token may not do this
+	UnknownPerson  = "unknown-person"   // the caller of the socket is no person of the policy
 	NotFound       = "not-found"        // no such op, or no such path
 	WrongMethod    = "wrong-method"     // the path knows other methods
 	WrongMediaType = "wrong-media-type" // the body is not application/json

@@ -167,6 +167,9 @@ func requester(ctx context.Context) request.Caller {
 }
 
 func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, error) {
+	if p := callers.From(ctx).CheckRequester(); p != nil {
+		return nil, p
+	}
 	asked := request.Asked{
 		Intent: ops.IntentBody{Class: in.Body.Intent.Class, Target: ops.TargetBody(in.Body.Intent.Target), Params: in.Body.Intent.Params}.Op(),
 		Reason: in.Body.Reason, Role: in.Body.Role, Strict: in.Body.Strict, ShutDown: in.Body.ShutDown, AtOnce: in.Body.AtOnce,

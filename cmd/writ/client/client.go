@@ -37,8 +37,10 @@ const MaxReplyBytes = 16 << 20
 type Flags struct {
 	URL, tokenFile, caFile string // an empty URL means the service of the configuration
 	certFile, keyFile      string
+	person                 string // --as
 
 	urlFlag *pflag.Flag
+	local   *config.Config // nil means the default configuration, if there is one
 }
 
 // Register adds the flags to a command.
@@ -47,6 +49,7 @@ func (f *Flags) Register(cmd *cobra.Command) {
 	fl.StringVar(&f.URL, "url", "", "the service; $"+config.URLVariable+" names a default (otherwise that of the configuration, or http://"+config.DefaultListen+")")
 	f.urlFlag = fl.Lookup("url")
 	fl.StringVar(&f.tokenFile, "token-file", os.Getenv(config.TokenFileVariable), "file with the bearer token; $"+config.TokenFileVariable+" names a default")
+	fl.StringVar(&f.person, "as", "", "with sudo on the service's machine: your name in the policy (default: $SUDO_USER)")
 	fl.StringVar(&f.caFile, "service-ca-file", "", "certificate authority of the service, in place of the system's")
 	fl.StringVar(&f.certFile, "client-cert-file", "", "certificate to show the service, in place of a token")
 	fl.StringVar(&f.keyFile, "client-key-file", "", "its private key")
@@ -58,30 +61,39 @@ func (f Flags) WithoutToken() Flags {
 	return f
 }
 
-// defaultURL returns the address that the environment names, or else the configuration.
-func defaultURL() string {
-	if address := os.Getenv(config.URLVariable); address != "" {
-		return address
+// locate decides which service is meant, and reports whether that is the one of f.local.
+func (f *Flags) locate() (local bool) {
+	if f.URL != "" || f.urlFlag != nil && f.urlFlag.Changed {
+		return false
 	}
-	c, err := config.Load(config.DefaultPath(), os.Environ())
-	if err != nil || strings.HasSuffix(c.Listen, ":0") {
-		return "http://" + cmp.Or(os.Getenv(config.ListenVariable), config.DefaultListen)
+	if f.local == nil {
+		if f.URL = os.Getenv(config.URLVariable); f.URL != "" {
+			return false
+		}
+		f.local, _ = config.Load(config.DefaultPath(), os.Environ()) // most clients have none
 	}
-	return ListensAt(c)
+	if f.local == nil {
+		f.URL = "http://" + cmp.Or(os.Getenv(config.ListenVariable), config.DefaultListen)
+	} else {
+		f.URL = ListensAt(f.local)
+	}
+	return f.local != nil
 }
 
 // A Client calls a service. It sends each request once: only the caller knows whether retrying is
 // safe.
 type Client struct {
-	Base  string
-	token []byte
-	HTTP  *http.Client
+	Base   string
+	token  []byte
+	HTTP   *http.Client
+	socket *socket // tried first, unless it is nil
 }
 
 // Open returns a client of the service. It doesn't connect yet.
 func (f Flags) Open() (*Client, error) {
-	if f.URL == "" && (f.urlFlag == nil || !f.urlFlag.Changed) {
-		f.URL = defaultURL()
+	local := f.locate()
+	if f.person != "" && (!local || f.tokenFile != "" || f.certFile != "") {
+		return nil, console.Usagef("--as only works on the service's machine, with its configuration, and without a URL, token or certificate")
 	}
 	u, err := url.Parse(f.URL)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
@@ -112,12 +124,16 @@ func (f Flags) Open() (*Client, error) {
 		}
 		conf.Certificates = []tls.Certificate{cert}
 	}
-	// net/http may resend requests on a stale connection, so each request gets a new one.
-	c.HTTP = &http.Client{
-		Transport:     &http.Transport{TLSClientConfig: conf, DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	c.HTTP = newHTTP(&http.Transport{TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment})
+	if local && f.usesSocket() {
+		c.viaSocket(f.local.SocketPath(), f.person)
 	}
 	return c, nil
+}
+
+func newHTTP(t *http.Transport) *http.Client {
+	t.DisableKeepAlives = true // net/http may resend requests on a stale connection
+	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
 // A Reply is a service's answer: a problem or a body.
@@ -168,11 +184,28 @@ func (c *Client) send(ctx context.Context, method, path string, header http.Head
 	if c.token != nil {
 		req.Header.Set("Authorization", "Bearer "+string(c.token))
 	}
-	resp, err := c.HTTP.Do(req)
+	resp, err := c.roundTrip(req)
 	if err != nil {
 		return nil, fmt.Errorf("ask %s: %w", c.Base, explainAddress(causeWithoutURL(ctx, err)))
 	}
 	return resp, nil
+}
+
+// roundTrip uses the network only if the socket can't be opened, so the request is sent at most once. Other users than
+// root need the network, and so do services of older versions.
+func (c *Client) roundTrip(req *http.Request) (*http.Response, error) {
+	if c.socket == nil {
+		return c.HTTP.Do(req)
+	}
+	resp, err := c.socket.send(req.Clone(req.Context()))
+	closed, unsent := errors.AsType[*closedSocketError](err)
+	switch {
+	case !unsent:
+		return resp, err
+	case c.socket.person != "":
+		return nil, &AddressError{closed, "--as needs that socket"}
+	}
+	return c.HTTP.Do(req)
 }
 
 func (c *Client) readReply(resp *http.Response, data []byte) (Reply, error) {
@@ -195,7 +228,7 @@ func (c *Client) readReply(resp *http.Response, data []byte) (Reply, error) {
 		}
 		switch {
 		case resp.StatusCode == http.StatusUnauthorized && c.token == nil:
-			r.Problem.Detail = "sign-in required: name the file that holds your token with --token-file or $" + config.TokenFileVariable +
+			r.Problem.Detail = "sign-in required: on the service's machine use sudo, elsewhere name the file that holds your token with --token-file or $" + config.TokenFileVariable +
 				". The service's administrator creates one: writ token create"
 		case r.Problem.Reason == "scope-missing":
 			r.Problem.Detail += ". The service's administrator creates a token that has it: writ token create NAME --scope"
@@ -262,20 +295,6 @@ func (c *Client) Get(ctx context.Context, path string, out any) error {
 	return nil
 }
 
-// Of returns the flags for the service of a configuration. $WRIT_URL has priority, because the
-// certificate may be valid for another address than the service listens at.
-func Of(c *config.Config) Flags {
-	return Flags{URL: cmp.Or(os.Getenv(config.URLVariable), ListensAt(c)), tokenFile: os.Getenv(config.TokenFileVariable)}
-}
-
-// ListensAt returns the address at which a configuration's service listens.
-func ListensAt(c *config.Config) string {
-	if c.TLS.CertFile != "" {
-		return "https://" + c.Listen
-	}
-	return "http://" + c.Listen
-}
-
 // Policy returns the people, keys and roles in force.
 func (c *Client) Policy(ctx context.Context) (httpapi.PolicySummary, error) {
 	var p httpapi.PolicySummary
@@ -288,4 +307,19 @@ func (c *Client) Session(ctx context.Context) (httpapi.Session, error) {
 	var s httpapi.Session
 	err := c.Get(ctx, "/v1/session", &s)
 	return s, err
+}
+
+// Readiness returns whether the service can act on the host, and why not.
+func (c *Client) Readiness(ctx context.Context) (httpapi.Readiness, error) {
+	var ready httpapi.Readiness
+	resp, err := c.send(ctx, http.MethodGet, "/readyz", http.Header{}, nil)
+	if err != nil {
+		return ready, err
+	}
+	defer resp.Body.Close()
+	// The status is 503 if the service isn't ready.
+	if err := json.NewDecoder(io.LimitReader(resp.Body, MaxReplyBytes)).Decode(&ready); err != nil || len(ready.Checks) == 0 {
+		return ready, fmt.Errorf("ask %s: the answer is not one of writ's (%s)", c.Base, resp.Status)
+	}
+	return ready, nil
 }

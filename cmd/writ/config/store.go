@@ -1,6 +1,9 @@
 package config
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // A Store configures where the ledger is, and the files next to it.
 type Store struct {
@@ -26,6 +29,12 @@ type Embedded struct {
 
 // DefaultHighWater returns the default of store.high_water.
 func DefaultHighWater(ledger string) string { return ledger + "-highwater" }
+
+// SocketPath returns where the service listens for commands on its machine. That is beside the high-water mark,
+// because each instance has its own, in a folder that it may write.
+func (c *Config) SocketPath() string {
+	return strings.TrimSuffix(c.Store.HighWater, "-highwater") + ".sock"
+}
 
 // An EventStoreDB is a ledger in a database.
 type EventStoreDB struct {

@@ -33,7 +33,6 @@ import (
 type Options struct {
 	Config string
 	Client client.Flags
-	AskURL bool // --url was given
 }
 
 // A State is the result of a check.
@@ -181,7 +180,6 @@ func NewCommand(c *console.Console) *cobra.Command {
 		Example: "  writ doctor --config writ.yaml\n  writ doctor --config writ.yaml --bypass",
 		Args:    console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			f.AskURL = len(console.Given(cmd, "url")) > 0
 			if bypass {
 				return ListBypass(cmd.Context(), c, f)
 			}

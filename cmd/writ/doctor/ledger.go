@@ -2,12 +2,10 @@ package doctor
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -76,7 +74,7 @@ func (dr *doctor) askService(ctx context.Context, cause error) {
 
 // askPolicyInForce compares the policy file with the policy that the service uses.
 func (dr *doctor) askPolicyInForce(ctx context.Context) {
-	c, err := dr.service().Open()
+	c, err := dr.service()
 	if err != nil {
 		return
 	}
@@ -110,43 +108,18 @@ const (
 // askReady asks the service for its readiness, and returns its address, too.
 func (dr *doctor) askReady(ctx context.Context) (string, httpapi.Readiness, error) {
 	dr.progress("ask the service")
-	f := dr.service()
-	ready, err := readiness(ctx, f)
-	return f.URL, ready, err
-}
-
-// service returns how to call the service: at --url, or where the configuration lets it listen.
-func (dr *doctor) service() client.Flags {
-	f := dr.options.Client
-	if !dr.options.AskURL {
-		f.URL = client.ListensAt(dr.conf)
+	c, err := dr.service()
+	if err != nil {
+		return client.ListensAt(dr.conf), httpapi.Readiness{}, err
 	}
-	return f
-}
-
-// readiness returns a service's readiness. The status is 503 if the service isn't ready.
-func readiness(ctx context.Context, f client.Flags) (httpapi.Readiness, error) {
 	ctx, cancel := context.WithTimeout(ctx, readyTime)
 	defer cancel()
-	var ready httpapi.Readiness
-	c, err := f.Open()
-	if err != nil {
-		return ready, err
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Base+"/readyz", nil)
-	if err != nil {
-		return ready, err
-	}
-	resp, err := c.HTTP.Do(req)
-	if err != nil {
-		return ready, err
-	}
-	defer resp.Body.Close()
-	if err := json.NewDecoder(http.MaxBytesReader(nil, resp.Body, client.MaxReplyBytes)).Decode(&ready); err != nil || len(ready.Checks) == 0 {
-		return ready, fmt.Errorf("ask %s: the answer is not one of writ's (%s)", c.Base, resp.Status)
-	}
-	return ready, nil
+	ready, err := c.Readiness(ctx)
+	return c.Base, ready, err
 }
+
+// service returns a client of the service at --url, or else of the configuration's.
+func (dr *doctor) service() (*client.Client, error) { return dr.options.Client.At(dr.conf).Open() }
 
 func (dr *doctor) checkStore(ctx context.Context, store *ledger.Ledger) {
 	if err := store.Health(ctx); err != nil {

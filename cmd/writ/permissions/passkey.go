@@ -2,23 +2,15 @@ package permissions
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"os"
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/adapters/httpapi/passkeys"
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/policyfile"
-	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/signedop"
 )
 
 func newPasskeyCmd(a *app) *cobra.Command {
@@ -60,34 +52,16 @@ func (a *app) confirmPasskey(ctx context.Context, path, person, number string) e
 	if err != nil {
 		return err
 	}
-	at := "/v1/passkeys/" + url.PathEscape(person) + "/" + url.PathEscape(number)
-	var made passkeys.NewPasskey
-	if err := service.Get(ctx, at, &made); err != nil {
-		return err
-	}
-	// The service checked this, too. But the policy decides who may destroy what.
-	key, err := signedop.ParseKey(made.Key, signedop.WebAuthn)
-	if err == nil {
-		key, err = key.WithOrigins([]string{made.Origin})
-	}
-	if err == nil {
-		err = signedop.CheckNewPasskey(key, made.Signature)
-	}
-	if err != nil {
-		return fmt.Errorf("the service returned a passkey that can't be used: %w", err)
-	}
-	file, err := policyfile.AddKey(c.Policy.Path, person, gate.Key{Key: made.Key, Format: signedop.WebAuthn.String(), Origins: []string{made.Origin}})
+	made, err := service.ConfirmPasskey(ctx, c.Policy.Path, person, number)
 	if err != nil {
 		return err
 	}
-	reply, err := service.Do(ctx, http.MethodPost, at+"/confirm", map[string]op.Digest{"policy_sha256": file})
-	if err == nil && reply.Problem != nil {
-		err = reply.Problem
-	}
-	if err != nil {
-		return fmt.Errorf("%s has the passkey now, but is not in force: %w. Correct that, then reload the service: systemctl reload writ", c.Policy.Path, err)
-	}
-	return a.Show(json.RawMessage(reply.Body), func(w io.Writer) {
-		fmt.Fprintf(w, "%s can now sign on %s with the passkey %s. It is in %s.\n", person, made.Origin, key.Fingerprint, c.Policy.Path)
+	return a.Show(made, func(w io.Writer) {
+		if made.Roleless {
+			fmt.Fprintf(w, "The passkey %s of %s is in %s.\n", made.Fingerprint, person, c.Policy.Path)
+			fmt.Fprintf(w, "%s holds no role, and can't approve yet. Add them to the holders of one, then: systemctl reload writ\n", person)
+			return
+		}
+		fmt.Fprintf(w, "%s can now sign on %s with the passkey %s. It is in %s.\n", person, made.Origin, made.Fingerprint, c.Policy.Path)
 	})
 }

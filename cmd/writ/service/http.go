@@ -78,6 +78,7 @@ func (s *Service) startHTTP(ctx context.Context) error {
 	if tlsConf == nil && callers.CheckListen(listener.Addr().String(), false) != nil {
 		s.opts.Log.Warn("tokens and writs are sent unencrypted: set tls.cert_file and tls.key_file, or use a TLS proxy", "listen", listener.Addr().String())
 	}
+	s.startSocket(ctx) // nothing can fail any more, so Stop will close it
 	s.server = s.api.Server(tlsConf)
 	s.URL = scheme + "://" + listener.Addr().String()
 	if c.TokensFile != "" {
@@ -104,7 +105,7 @@ func (s *Service) apiConfig(tokens []callers.Token) httpapi.Config {
 		Engine: keepingEngine{s.engine, s.desk}, Ledger: s.Store.Store, StoreName: s.Store.StoreName, Queue: s.opsInFlight, QueueLag: s.inFlightView.Lag,
 		Callers: callers.Config{
 			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),
-			URL: c.Serve.URL, RequestsPerSecond: float64(c.Limits.RequestsPerSecond),
+			People: s.people, URL: c.Serve.URL, RequestsPerSecond: float64(c.Limits.RequestsPerSecond),
 		},
 		Ops: ops.Config{Status: status.New(s.statuses), Changes: changes, RecordsChanges: s.changes != nil, Applied: appliedkeys.New(s.appliedKeys), Plan: s.host.Plan, Guests: s.guests, DescribeGuest: s.describeGuest, ReadTaskLog: s.host.TaskLog, Doubts: s.requesterWarnings},
 		Record: record.Config{

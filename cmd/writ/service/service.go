@@ -63,7 +63,8 @@ type Service struct {
 	engine       *engine.Engine
 	api          *httpapi.API
 	server       *http.Server
-	gateway      *gateway // nil if there is none
+	socket       *http.Server // nil if there is none
+	gateway      *gateway     // nil if there is none
 	changes      *changefiles.Recorder
 	appliedKeys  *projections.Runner
 	inFlightView *projections.Runner // ops in flight
@@ -156,11 +157,18 @@ func (s *Service) Stop(ctx context.Context) error {
 	stopped, gatewayStopped := make(chan error, 1), make(chan error, 1)
 	go func() { stopped <- s.engine.Stop(ctx) }()
 	go func() { gatewayStopped <- s.gateway.stop(ctx) }()
-	err := s.server.Shutdown(ctx)
-	if err != nil {
-		err = errors.Join(fmt.Errorf("end requests: %w", err), s.server.Close())
+	return errors.Join(shutDown(ctx, s.server), shutDown(ctx, s.socket), <-stopped, <-gatewayStopped, s.close())
+}
+
+// shutDown lets a server's requests finish until ctx ends. The server may be nil.
+func shutDown(ctx context.Context, server *http.Server) error {
+	if server == nil {
+		return nil
 	}
-	return errors.Join(err, <-stopped, <-gatewayStopped, s.close())
+	if err := server.Shutdown(ctx); err != nil {
+		return errors.Join(fmt.Errorf("end requests: %w", err), server.Close())
+	}
+	return nil
 }
 
 // close releases everything, in reverse order.

@@ -1,0 +1,77 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// startSocket serves the HTTP interface on the socket, too. The service also runs without it.
+func (s *Service) startSocket(ctx context.Context) {
+	path := s.opts.Config.SocketPath()
+	listener, err := listenPrivately(ctx, path)
+	if err != nil {
+		s.opts.Log.Warn("the socket can't be created, so commands on this machine need the service's URL and a token", "file", path, "err", err)
+		return
+	}
+	s.socket = s.api.SocketServer()
+	s.closers = append(s.closers, func() error {
+		_ = os.Remove(path) // the next start replaces it
+		return nil
+	})
+	s.running.Go(func() {
+		if err := s.api.ServeSocket(s.socket, listener); err != nil {
+			s.reportFailure(err)
+		}
+	})
+}
+
+// listenPrivately creates a socket that only root and this process's user can open. It replaces that of a crashed
+// service.
+func listenPrivately(ctx context.Context, path string) (net.Listener, error) {
+	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
+		return nil, errors.New("another file has its name")
+	}
+	if conn, err := new(net.Dialer).DialContext(ctx, "unix", path); err == nil {
+		return nil, errors.Join(errors.New("another service listens there"), conn.Close())
+	}
+	// A new socket has the mode that the umask leaves. In a private folder, no client can connect before it has its own.
+	private, err := os.MkdirTemp(filepath.Dir(path), ".")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(private) //nolint:errcheck // an empty folder does no harm
+	made := filepath.Join(private, "s")
+	if longest := max(len(made), len(path)); longest > maxSocketPath {
+		return nil, fmt.Errorf("its path needs %d bytes, and sockets may have %d: move store.high_water to a shorter one", longest, maxSocketPath)
+	}
+	listener, err := new(net.ListenConfig).Listen(ctx, "unix", made)
+	if err != nil {
+		return nil, err
+	}
+	if err = os.Chmod(made, 0o600); err == nil {
+		err = os.Rename(made, path)
+	}
+	if err != nil {
+		return nil, errors.Join(err, listener.Close())
+	}
+	return listener, nil
+}
+
+// maxSocketPath is the limit of macOS. Linux allows four bytes more.
+const maxSocketPath = 103
+
+// people returns the names of the policy's people.
+func (s *Service) people(ctx context.Context) ([]string, error) {
+	p, err := s.policies.Current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(p.Document().People)), nil
+}
