@@ -62,6 +62,11 @@ func inDays(v jsontext.Value) bool {
 	return err != nil
 }
 
+func isRSAKey(v jsontext.Value) bool {
+	var line string
+	return json.Unmarshal(v, &line) == nil && strings.HasPrefix(strings.TrimSpace(line), "ssh-rsa")
+}
+
 // inEnvelope is the mark of a writ in an OpStarted.
 func inEnvelope(is func(*signedop.Unverified) bool) mark {
 	return mark{op.TypeStarted, []string{"envelope"}, []byte(`"envelope":`), func(v jsontext.Value) bool {
@@ -211,6 +216,9 @@ var features = append([]Feature{
 	{"passkeys", "0.1.0", "a policy with passkeys or off_web", []mark{
 		value(gate.TypeLoaded, "policy.people.*.keys.*.format", "webauthn"),
 		member(gate.TypeLoaded, "policy.people.*.keys.*.origins"), member(gate.TypeLoaded, "policy.roles.*.off_web"),
+	}},
+	{"rsa-keys", AfterThirdRelease, "a policy with an RSA key", []mark{
+		{gate.TypeLoaded, []string{"policy", "people", "*", "keys", "*", "key"}, []byte("ssh-rsa"), isRSAKey},
 	}},
 	{"lifetime-in-days", "0.1.0", "a policy with max_lifetime in days or weeks", []mark{
 		{gate.TypeLoaded, []string{"policy", "roles", "*", "max_lifetime"}, []byte(`"max_lifetime":`), inDays},

@@ -52,7 +52,7 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		if in.Class == op.GuestDestroy {
 			least, _ := r.undo(in.Class, in.Target, facts, !atOnce)
 			if atOnce && least > 0 {
-				missed = append(missed, fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)", r.name, timespan.Format(least)))
+				missed = append(missed, fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)", r.name, timespan.Words(least)))
 				continue
 			}
 			undo[r] = least

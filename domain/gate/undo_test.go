@@ -92,7 +92,7 @@ func TestRoleForPrefersTheRecycleBin(t *testing.T) {
 		if got.Role != c.want || got.Undo != c.undo || d.Reason != c.refused {
 			t.Errorf("%s: got %q with undo %s (%s: %s), want %q with %s", c.name, got.Role, got.Undo, d.Reason, d.Detail, c.want, c.undo)
 		}
-		if c.refused != "" && !strings.Contains(d.Detail, "only after 14d in the recycle bin") {
+		if c.refused != "" && !strings.Contains(d.Detail, "only after 14 days in the recycle bin") {
 			t.Errorf("%s: refused with %q, want the days", c.name, d.Detail)
 		}
 	}

@@ -18,7 +18,7 @@ func (d *Desk) howToDestroyAtOnce(p *gate.Policy, in op.Intent, facts op.Facts, 
 	if !a.AtOnce || waits.Undo == 0 {
 		return ""
 	}
-	why := fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)", waits.Role, timespan.Format(waits.Undo))
+	why := fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)", waits.Role, timespan.Words(waits.Undo))
 	if other, _ := gate.RoleFor(p, d.cfg.Identity.Site, in, facts, "", by.Requester(), true); other.Role != "" {
 		return fmt.Sprintf("%s: name the role %s, or none", why, other.Role)
 	}

@@ -82,7 +82,7 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 			w.policy.Roles["operator"] = role
 			w.enforce(w.service)
 		}, 24, "it was approved late"},
-		"a longer undo":  {func(w *world, r request.Request) { w.approveBoth(r); w.undo("3d"); w.enforce(w.service) }, 72, "the policy now demands 3d"},
+		"a longer undo":  {func(w *world, r request.Request) { w.approveBoth(r); w.undo("3d"); w.enforce(w.service) }, 72, "the policy now demands 3 days"},
 		"a shorter undo": {func(w *world, r request.Request) { w.approveBoth(r); w.undo("1h"); w.enforce(w.service) }, 48, ""},
 		"a longer undo, taken back": {func(w *world, r request.Request) {
 			w.approveBoth(r)
@@ -91,7 +91,7 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 				w.enforce(w.service)
 				w.tend(w.t)
 			}
-		}, 72, "the policy now demands 3d"},
+		}, 72, "the policy now demands 3 days"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWeekWorld(t, func(t *testing.T, w *world) {

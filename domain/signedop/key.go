@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/rsa"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -63,8 +64,8 @@ type Key struct {
 // ParseKey parses a line of a .pub file: type, base64, and a comment, which it ignores. It rejects the options of
 // authorized_keys, because they would have no effect.
 //
-// The supported types are ssh-ed25519, sk-ssh-ed25519@openssh.com and sk-ecdsa-sha2-nistp256@openssh.com. Format Raw
-// requires the first one, and WebAuthn the last one.
+// The supported types are ssh-ed25519, ssh-rsa with at least 2,048 bits, sk-ssh-ed25519@openssh.com and
+// sk-ecdsa-sha2-nistp256@openssh.com. Format Raw requires the first one, and WebAuthn the last one.
 func ParseKey(line string, format Format) (Key, error) {
 	pub, _, options, rest, err := ssh.ParseAuthorizedKey([]byte(line))
 	switch {
@@ -96,18 +97,20 @@ func newKey(public ssh.PublicKey, format Format) (Key, error) {
 	return k, nil
 }
 
+const minRSABits = 2048
+
 // check rejects keys that must not be trusted.
 func (k Key) check() error {
 	if k.Public == nil || k.Fingerprint != ssh.FingerprintSHA256(k.Public) {
 		return errors.New("the fingerprint is not that of the public key")
 	}
-	types := []string{ssh.KeyAlgoED25519, ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256}
+	types := []string{ssh.KeyAlgoED25519, ssh.KeyAlgoRSA, ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256}
 	switch k.Format {
 	case Raw:
 		types = types[:1]
 	case SSH:
 	case WebAuthn:
-		types = types[2:]
+		types = types[len(types)-1:]
 	default:
 		return errors.New("no format: raw, ssh or webauthn is required")
 	}
@@ -127,6 +130,10 @@ func (k Key) check() error {
 		if len(pub) != ed25519.PublicKeySize || lowOrder(pub) {
 			return errors.New("an Ed25519 point of low order: anyone can sign for it")
 		}
+	case *rsa.PublicKey:
+		if bits := pub.N.BitLen(); bits < minRSABits || pub.N.Sign() < 0 {
+			return fmt.Errorf("an RSA key of %d bits is too weak, %d or more are required: make another key with ssh-keygen -t ed25519", bits, minRSABits)
+		}
 	case *ecdsa.PublicKey:
 	default:
 		return errors.New("a public key that can't verify")
@@ -143,6 +150,8 @@ func (k Key) Material() string {
 	switch pub := k.cryptoKey().(type) {
 	case ed25519.PublicKey:
 		return string(pub)
+	case *rsa.PublicKey:
+		return string(pub.N.Bytes()) // the holder of one private exponent can compute all others
 	case *ecdsa.PublicKey:
 		if b, err := pub.Bytes(); err == nil {
 			return string(b)

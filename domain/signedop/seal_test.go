@@ -161,18 +161,18 @@ func TestSignersRejectUnsupportedKeys(t *testing.T) {
 		t.Errorf("key of low order: got %v, want an error", s)
 	}
 	if s, err := signedop.NewSSHSigner(rsaSigner{}); err == nil || !strings.Contains(err.Error(), "ssh signer") {
-		t.Errorf("RSA key: got %v, %v, want an error", s, err)
+		t.Errorf("short RSA key: got %v, %v, want an error", s, err)
 	}
 }
 
-// An rsaSigner has a key of an unsupported type.
+// An rsaSigner has a key of 2,047 bits.
 type rsaSigner struct{}
 
 func (rsaSigner) Sign(io.Reader, []byte) (*ssh.Signature, error) { return nil, errors.New("not asked") }
 
 func (rsaSigner) PublicKey() ssh.PublicKey {
-	modulus := make([]byte, 257)
-	modulus[1], modulus[256] = 0x80, 1
+	modulus := make([]byte, 256)
+	modulus[0], modulus[255] = 0x40, 1
 	pub, err := ssh.ParsePublicKey(ssh.Marshal(struct {
 		Type string
 		E    []byte

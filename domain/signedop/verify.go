@@ -3,6 +3,7 @@ package signedop
 import (
 	"bytes"
 	"crypto/ed25519"
+	"crypto/rsa"
 	"errors"
 	"fmt"
 	"math/big"
@@ -210,7 +211,7 @@ func (k Key) verifySSH(namespace string, message, blob []byte) (flags, error) {
 	if k.Format == WebAuthn {
 		return k.verifyWebAuthn(sshsigData(namespace, message), inner)
 	}
-	fl, err := checkInner(k.Public.Type(), inner)
+	fl, err := k.checkInner(inner)
 	if err != nil {
 		return flags{}, err
 	}
@@ -223,7 +224,11 @@ func (k Key) verifySSH(namespace string, message, blob []byte) (flags, error) {
 
 // checkInner rejects signatures whose type doesn't match the key, and non-canonical encodings. It returns a FIDO signature's
 // flags, which must not be used before the signature is verified.
-func checkInner(keyType string, sig *ssh.Signature) (flags, error) {
+func (k Key) checkInner(sig *ssh.Signature) (flags, error) {
+	if pub, ok := k.cryptoKey().(*rsa.PublicKey); ok {
+		return flags{}, checkRSA(pub, sig)
+	}
+	keyType := k.Public.Type()
 	if sig.Format != keyType {
 		return flags{}, fmt.Errorf("signature of type %s by a key of type %s", quote(sig.Format), keyType)
 	}
@@ -249,4 +254,18 @@ func checkInner(keyType string, sig *ssh.Signature) (flags, error) {
 		return flags{}, errors.New("the FIDO signature does not end with flags and counter")
 	}
 	return flags{touched: fido.Flags&flagUserPresent != 0, pinVerified: fido.Flags&flagUserVerified != 0}, nil
+}
+
+// checkRSA allows one algorithm and one encoding. The library also accepts weaker hashes, and signatures without their
+// leading zeros.
+func checkRSA(pub *rsa.PublicKey, sig *ssh.Signature) error {
+	switch {
+	case sig.Format != ssh.KeyAlgoRSASHA512:
+		return fmt.Errorf("RSA signature of type %s, %s is required", quote(sig.Format), ssh.KeyAlgoRSASHA512)
+	case len(sig.Blob) != pub.Size():
+		return fmt.Errorf("%d bytes where a signature of this RSA key has %d", len(sig.Blob), pub.Size())
+	case len(sig.Rest) > 0:
+		return fmt.Errorf("%d more bytes after the signature", len(sig.Rest))
+	}
+	return nil
 }

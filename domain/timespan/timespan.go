@@ -58,3 +58,25 @@ func Format(d time.Duration) string {
 	}
 	return s
 }
+
+// Words returns a duration in whole seconds for a sentence, such as "1 minute" or "1 day 12 hours". It leaves no doubt
+// whether 1m is a month.
+func Words(d time.Duration) string {
+	var parts []string
+	for _, unit := range []struct {
+		length time.Duration
+		name   string
+	}{{24 * time.Hour, "day"}, {time.Hour, "hour"}, {time.Minute, "minute"}, {time.Second, "second"}} {
+		switch n := d / unit.length; {
+		case n == 1:
+			parts = append(parts, "1 "+unit.name)
+		case n > 1:
+			parts = append(parts, fmt.Sprintf("%d %ss", int64(n), unit.name))
+		}
+		d %= unit.length
+	}
+	if len(parts) == 0 {
+		return "0 seconds"
+	}
+	return strings.Join(parts, " ")
+}

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -107,14 +108,19 @@ func FromFile(ctx context.Context, c *console.Console, path, passphraseFile stri
 	if err != nil {
 		return nil, fmt.Errorf("key file %s: %s", path, notPrivate(data, err))
 	}
-	private, ok := key.(*ed25519.PrivateKey)
-	if !ok {
-		return nil, fmt.Errorf("key file %s: a key of type %s, an Ed25519 private key is required (ssh-keygen -t ed25519, or writ keygen)", path, keyType(key))
+	switch private := key.(type) {
+	case *ed25519.PrivateKey:
+		if format == signedop.Raw {
+			return signedop.NewRawSigner(*private)
+		}
+	case *rsa.PrivateKey:
+		if format == signedop.Raw {
+			return nil, fmt.Errorf("key file %s: an RSA key only signs in format ssh: leave --format out", path)
+		}
+	default:
+		return nil, fmt.Errorf("key file %s: a key of type %s, an Ed25519 or RSA private key is required (ssh-keygen -t ed25519, or writ keygen)", path, keyType(key))
 	}
-	if format == signedop.Raw {
-		return signedop.NewRawSigner(*private)
-	}
-	s, err := ssh.NewSignerFromKey(private)
+	s, err := ssh.NewSignerFromKey(key)
 	if err != nil {
 		return nil, fmt.Errorf("key file %s: %w", path, err)
 	}

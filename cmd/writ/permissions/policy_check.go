@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/strictyaml"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/timespan"
 )
 
 // A policySummary is the output of policy check.
@@ -186,7 +187,7 @@ func (s policySummary) text(w io.Writer, err error) {
 	}
 	for _, r := range s.Roles {
 		fmt.Fprintf(w, "\nROLE %s: %d of %d people (%s)%s, %s of at most %s\n", r.Name, r.Quorum, len(r.Holders),
-			strings.Join(r.Holders, ", "), r.demands(), r.signs(), r.MaxLifetime)
+			strings.Join(r.Holders, ", "), r.demands(), r.signs(), inWords(r.MaxLifetime))
 		if r.Resolve {
 			fmt.Fprint(w, "  - settles ops that the evidence does not decide, on every target\n")
 		}
@@ -196,10 +197,10 @@ func (s policySummary) text(w io.Writer, err error) {
 		for _, rule := range r.Allow {
 			fmt.Fprintf(w, "  - %s\n", ruleWords(rule))
 			if rule.Standing {
-				fmt.Fprintf(w, "    and programs by themselves, under standing orders of at most %s\n", r.MaxStandingLifetime)
+				fmt.Fprintf(w, "    and programs by themselves, under standing orders of at most %s\n", inWords(r.MaxStandingLifetime))
 			}
 			if rule.Undo != "" {
-				fmt.Fprintf(w, "    guests spend %s in the recycle bin before they are destroyed\n", rule.Undo)
+				fmt.Fprintf(w, "    guests spend %s in the recycle bin before they are destroyed\n", inWords(rule.Undo))
 			}
 			if rule.Backup != gate.BackupNone {
 				fmt.Fprintf(w, "    and wait there for a backup (%s)\n", rule.Backup)
@@ -229,6 +230,12 @@ func (s policySummary) text(w io.Writer, err error) {
 		fmt.Fprintf(w, "  - %s\n", f.What)
 	}
 	fmt.Fprintf(w, "\n%s: no errors.\n", s.File)
+}
+
+// inWords spells out a duration of a valid policy.
+func inWords(duration string) string {
+	d, _ := timespan.Parse(duration)
+	return timespan.Words(d)
 }
 
 func (s policySummary) atOnceText(w io.Writer) {

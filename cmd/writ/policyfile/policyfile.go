@@ -27,6 +27,7 @@ func Read(path string) (*File, error) {
 		return nil, err
 	}
 	p.yaml, p.Source = y, y.Source
+	normalizeTimes(&p.Document)
 	return p, nil
 }
 
@@ -35,6 +36,7 @@ func Parse(path string, text []byte) (*File, error) {
 	p := &File{Path: path}
 	var err error
 	p.yaml, err = strictyaml.Parse(path, text, &p.Document)
+	normalizeTimes(&p.Document)
 	return p, err
 }
 
