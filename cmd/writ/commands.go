@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/agents"
 	"github.com/writ-pve/writ/cmd/writ/approvals"
 	"github.com/writ-pve/writ/cmd/writ/auditing"
+	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/cmd/writ/demo"
 	"github.com/writ-pve/writ/cmd/writ/doctor"
@@ -27,7 +28,7 @@ var groups = []struct {
 	commands []string
 }{
 	{"Everyday:", []string{"approve", "bin", "changes", "keep", "ops", "plan", "request", "requests"}},
-	{"Set-up:", []string{"demo", "doctor", "gateway", "init", "keygen", "mcp", "notify", "passkey", "policy", "pvesim", "serve", "setup", "token"}},
+	{"Set-up:", []string{"demo", "doctor", "gateway", "init", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "serve", "setup", "token"}},
 	{"Operations:", []string{"applied", "cosign", "freeze", "recovery", "sign", "standing", "store", "submit", "void"}},
 	{"Auditors:", []string{"audit", "events", "inspect"}},
 }
@@ -38,13 +39,15 @@ func newRootCmd(c *console.Console) *cobra.Command {
 		Short:         "Signed one-shot orders for destructive operations on Proxmox VE, each at most once",
 		SilenceErrors: true,
 		SilenceUsage:  true,
+
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return client.UseLoginKey(cmd) },
 	}
 	root.Version = readVersion().String()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "print JSON, one object a line, for programs")
 	root.AddCommand(newDemoCmd(c), newServeCmd(c), newHealthcheckCmd(c), newVersionCmd(c), newManualCmd(), doctor.NewCommand(c), simcluster.NewCommand(c))
 	root.AddCommand(slices.Concat(
-		agents.Commands(c, readVersion().Version), approvals.Commands(c), signing.Commands(c), operations.Commands(c), setup.Commands(c), auditing.Commands(c), permissions.Commands(c), maintenance.Commands(c),
+		client.Commands(c), agents.Commands(c, readVersion().Version), approvals.Commands(c), signing.Commands(c), operations.Commands(c), setup.Commands(c), auditing.Commands(c), permissions.Commands(c), maintenance.Commands(c),
 	)...)
 	if runtime.GOOS == "windows" {
 		refuseServices(root)

@@ -53,6 +53,10 @@ func (t tests) Run() int {
 	if err := os.Setenv("GOGC", "400"); err != nil {
 		panic(err)
 	}
+	// A developer's writ login must not lead tests to a real service.
+	if err := os.Setenv("XDG_CONFIG_HOME", filepath.Join(os.TempDir(), "writ-tests-have-no-login")); err != nil {
+		panic(err)
+	}
 	return t.M.Run()
 }
 

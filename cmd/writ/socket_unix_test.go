@@ -83,6 +83,14 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 		t.Errorf("passkey confirm: exit code %d: %s", code, &out)
 	}
 
+	out.Reset()
+	run(t.Context(), []string{"doctor"}, nil, &out, &out)
+	for _, want := range []string{"it says that it is healthy", cert + ": valid until"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("doctor doesn't say %q:\n%s", want, &out)
+		}
+	}
+
 	// The headers of the socket don't authenticate anywhere else.
 	remote := &client.Client{Base: s.URL, HTTP: trusting(t, cert)}
 	reply, err = remote.DoWith(t.Context(), http.Header{callers.PersonHeader: {"ben"}, callers.UserHeader: {"ben"}}, http.MethodGet, "/v1/session", nil)

@@ -38,6 +38,7 @@ type Flags struct {
 	URL, tokenFile, caFile string // an empty URL means the service of the configuration
 	certFile, keyFile      string
 	person                 string // --as
+	token                  string // of writ login
 
 	urlFlag *pflag.Flag
 	local   *config.Config // nil means the default configuration, if there is one
@@ -46,10 +47,15 @@ type Flags struct {
 // Register adds the flags to a command.
 func (f *Flags) Register(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	fl.StringVar(&f.URL, "url", "", "the service; $"+config.URLVariable+" names a default (otherwise that of the configuration, or http://"+config.DefaultListen+")")
+	fl.StringVar(&f.URL, "url", "", "the service (default: $"+config.URLVariable+", this machine's service, or that of writ login)")
 	f.urlFlag = fl.Lookup("url")
-	fl.StringVar(&f.tokenFile, "token-file", os.Getenv(config.TokenFileVariable), "file with the bearer token; $"+config.TokenFileVariable+" names a default")
 	fl.StringVar(&f.person, "as", "", "with sudo on the service's machine: your name in the policy (default: $SUDO_USER)")
+	f.registerCredentials(cmd)
+}
+
+func (f *Flags) registerCredentials(cmd *cobra.Command) {
+	fl := cmd.Flags()
+	fl.StringVar(&f.tokenFile, "token-file", os.Getenv(config.TokenFileVariable), "file with the bearer token; $"+config.TokenFileVariable+" names a default")
 	fl.StringVar(&f.caFile, "service-ca-file", "", "certificate authority of the service, in place of the system's")
 	fl.StringVar(&f.certFile, "client-cert-file", "", "certificate to show the service, in place of a token")
 	fl.StringVar(&f.keyFile, "client-key-file", "", "its private key")
@@ -62,22 +68,46 @@ func (f Flags) WithoutToken() Flags {
 }
 
 // locate decides which service is meant, and reports whether that is the one of f.local.
-func (f *Flags) locate() (local bool) {
-	if f.URL != "" || f.urlFlag != nil && f.urlFlag.Changed {
-		return false
+func (f *Flags) locate() (local bool, err error) {
+	named := f.URL != "" || f.urlFlag != nil && f.urlFlag.Changed
+	if !named && f.local == nil {
+		f.URL = os.Getenv(config.URLVariable)
+		named = f.URL != ""
+	}
+	if named {
+		l, _ := readLogin() // a damaged login doesn't matter to other services
+		f.useLogin(l)
+		return false, nil
 	}
 	if f.local == nil {
-		if f.URL = os.Getenv(config.URLVariable); f.URL != "" {
-			return false
+		path := config.DefaultPath()
+		f.local, _ = config.Load(path, os.Environ()) // most clients have none
+		if !prefersConfig(path, f.local != nil) {
+			l, err := readLogin()
+			if l != nil {
+				f.URL = l.URL
+				f.useLogin(l)
+			}
+			if l != nil || err != nil {
+				return false, err
+			}
 		}
-		f.local, _ = config.Load(config.DefaultPath(), os.Environ()) // most clients have none
 	}
 	if f.local == nil {
 		f.URL = "http://" + cmp.Or(os.Getenv(config.ListenVariable), config.DefaultListen)
 	} else {
 		f.URL = ListensAt(f.local)
 	}
-	return f.local != nil
+	return f.local != nil, nil
+}
+
+// prefersConfig reports whether a configuration has priority over a login. Commands that are meant for a trial must
+// never reach the real service, even if the trial's configuration is broken. That of a package is only root's.
+func prefersConfig(path string, valid bool) bool {
+	if path == config.PackagedPath {
+		return valid && os.Geteuid() == 0
+	}
+	return os.Getenv(config.PathVariable) != "" || files.Stat(path) != nil
 }
 
 // A Client calls a service. It sends each request once: only the caller knows whether retrying is
@@ -91,16 +121,30 @@ type Client struct {
 
 // Open returns a client of the service. It doesn't connect yet.
 func (f Flags) Open() (*Client, error) {
-	local := f.locate()
+	local, err := f.locate()
+	if err != nil {
+		return nil, err
+	}
 	if f.person != "" && (!local || f.tokenFile != "" || f.certFile != "") {
 		return nil, console.Usagef("--as only works on the service's machine, with its configuration, and without a URL, token or certificate")
 	}
+	c, err := f.connect()
+	if err == nil && local && f.usesSocket() {
+		c.viaSocket(f.local.SocketPath(), f.person)
+	}
+	return c, err
+}
+
+// connect returns a client for f.URL.
+func (f Flags) connect() (*Client, error) {
 	u, err := url.Parse(f.URL)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
 		return nil, console.Usagef("--url: %q is not the URL of a service, such as http://%s", f.URL, config.DefaultListen)
 	}
 	c := &Client{Base: u.Scheme + "://" + u.Host}
-	if f.tokenFile != "" {
+	if f.token != "" {
+		c.token = []byte(f.token)
+	} else if f.tokenFile != "" {
 		if c.token, err = files.ReadToken(f.tokenFile); err != nil {
 			return nil, err
 		}
@@ -125,9 +169,6 @@ func (f Flags) Open() (*Client, error) {
 		conf.Certificates = []tls.Certificate{cert}
 	}
 	c.HTTP = newHTTP(&http.Transport{TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment})
-	if local && f.usesSocket() {
-		c.viaSocket(f.local.SocketPath(), f.person)
-	}
 	return c, nil
 }
 
@@ -228,7 +269,7 @@ func (c *Client) readReply(resp *http.Response, data []byte) (Reply, error) {
 		}
 		switch {
 		case resp.StatusCode == http.StatusUnauthorized && c.token == nil:
-			r.Problem.Detail = "sign-in required: on the service's machine use sudo, elsewhere name the file that holds your token with --token-file or $" + config.TokenFileVariable +
+			r.Problem.Detail = "sign-in required: on the service's machine use sudo, elsewhere run writ login URL, or name the file that holds your token with --token-file or $" + config.TokenFileVariable +
 				". The service's administrator creates one: writ token create"
 		case r.Problem.Reason == "scope-missing":
 			r.Problem.Detail += ". The service's administrator creates a token that has it: writ token create NAME --scope"
@@ -261,7 +302,7 @@ func explainAddress(err error) error {
 	remedy := ""
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%w; does writ serve run there? --url names another place", err)
+		return fmt.Errorf("%w; does writ serve run there? --url names another place, and writ login URL stores one", err)
 	case errors.Is(err, io.EOF):
 		return fmt.Errorf("the connection ended before an answer came (%w)", err)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -185,6 +186,17 @@ func (c *Config) paths() []*string {
 	for i := range c.Notify {
 		n := &c.Notify[i]
 		all = append(all, &n.URLFile, &n.SecretFile, &n.CAFile, &n.CertFile, &n.KeyFile)
+	}
+	return all
+}
+
+// Files returns the files that the service opens itself, and that exist. It leaves out those that systemd opens for it.
+func (c *Config) Files() []string {
+	var all []string
+	for _, p := range c.paths() {
+		if info := files.Stat(*p); info != nil && info.Mode().IsRegular() && filepath.Base(filepath.Dir(*p)) != "credentials" && !slices.Contains(all, *p) {
+			all = append(all, *p)
+		}
 	}
 	return all
 }

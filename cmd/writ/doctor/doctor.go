@@ -5,6 +5,7 @@ package doctor
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -87,6 +88,8 @@ type doctor struct {
 
 	tokenRefused bool // the host rejects the API token
 
+	certificates []*x509.Certificate // the service's own, as far as they are checked
+
 	missingFiles []*pvehost.FileError // missing or unreadable files with secrets
 }
 
@@ -135,6 +138,9 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 	dr.checkUserConfig(ctx)
 	dr.diagnosis.Checks = append(dr.diagnosis.Checks, policy...)
 	dr.checkListening()
+	dr.checkReadable(ctx)
+	dr.checkOwnCertificates()
+	dr.checkPage(ctx)
 	dr.checkChanges(ctx)
 	dr.checkTraces(ctx)
 	dr.checkLedger(ctx)
@@ -155,16 +161,16 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 const doctorLong = `Checks everything that a service needs, changes nothing, and reports each finding with what to
 do: the host's API, version and certificates; quorum, clocks and task history of the nodes; the
 service user with its roles and tokens; missing and unnecessary privileges; whether guests, disks
-and backups can really be read; the policy and keys that expire soon; the ledger and its disk. At
-the end it prints the pveum commands that grant exactly the privileges that the policy needs.
+and backups can really be read; the policy and keys that expire soon; files that the service can't
+read; its certificates, and whether serve.url leads to it; the ledger and its disk. At the
+end it prints the pveum commands that grant exactly the privileges that the policy needs.
 
 With --bypass it lists who can destroy guests without a writ: every user, group member and API
 token of the cluster, with path, role and the commands that remove the right. Disabled and
 expired users are marked. The token needs Sys.Audit on /access and Pool.Audit on /pool; the list
 says what it can't read.
 
-If the service is running, doctor asks it at the configured address or at --url instead of
-opening the ledger.
+If the service is running, doctor asks it instead of opening the ledger.
 
 Exit code 0: nothing fails (there may be warnings), or with --bypass the list is complete.
 Exit code 1: something fails, or the list is incomplete.`

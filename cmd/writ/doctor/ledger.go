@@ -54,7 +54,7 @@ func (dr *doctor) checkLedger(ctx context.Context) {
 func (dr *doctor) askService(ctx context.Context, cause error) {
 	url, ready, err := dr.askReady(ctx)
 	if err != nil {
-		dr.diagnosis.add(Fail, "ledger", "if a service runs, name it by --url", "%v; and no service answers for it: %v", cause, err)
+		dr.diagnosis.add(Fail, "ledger", "if a service runs, use sudo, or name it by --url", "%v; and no service answers for it: %v", cause, err)
 		return
 	}
 	dr.diagnosis.ok("ledger", "held by the service at %s", url)

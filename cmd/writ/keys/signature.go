@@ -49,7 +49,7 @@ func (f *SignatureFlags) Check(cmd *cobra.Command) error {
 	case f.origin != "" && f.attach == "":
 		return console.Usagef("--origin needs --attach: it says where a passkey signed")
 	case !f.Given() && f.attach == "" && f.PAE == "":
-		return console.Usagef("with which key? Give --key FILE, or --agent-key FINGERPRINT, or --pae FILE to sign elsewhere")
+		return console.Usagef("with which key? Give --key FILE, or --agent-key FINGERPRINT, or --pae FILE to sign elsewhere. writ login stores a key")
 	}
 	return nil
 }
@@ -68,7 +68,12 @@ func (f *SignatureFlags) Fingerprint() string {
 		}
 		return ssh.FingerprintSHA256(public)
 	}
-	data, _ := files.ReadText(f.file, MaxFileBytes)
+	return FingerprintOf(f.file)
+}
+
+// FingerprintOf returns that of a private key file, without asking for a passphrase, or "" if it can't be read.
+func FingerprintOf(path string) string {
+	data, _ := files.ReadText(path, MaxFileBytes)
 	signer, err := ssh.ParsePrivateKey(textfile.PEM(data))
 	locked, _ := errors.AsType[*ssh.PassphraseMissingError](err)
 	switch {

@@ -1,0 +1,7 @@
+//go:build !unix
+
+package doctor
+
+import "context"
+
+func (*doctor) checkReadable(context.Context) {}
