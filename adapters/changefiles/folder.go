@@ -110,7 +110,7 @@ func (l rawLine) parse() Line {
 	if json.Unmarshal(l.text, &e) != nil {
 		e = change.Entry{}
 	}
-	return Line{Entry: e, Next: l.next()}
+	return Line{Entry: e.Loaded(), Next: l.next()}
 }
 
 // forwards returns the lines from a position on, oldest first.

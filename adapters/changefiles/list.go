@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -42,6 +43,7 @@ func (f Folder) list(ctx context.Context, q change.Query, running func(id string
 	defer stop()
 	results := results{found: make(map[string]rawLine), next: next}
 	work, part := 0, partOf(q)
+	onlyRefused := slices.Equal(q.Outcomes, []change.Outcome{change.Refused})
 	has := func(line []byte) bool {
 		if q.Search != "" {
 			line = bytes.ToLower(line)
@@ -64,6 +66,10 @@ func (f Folder) list(ctx context.Context, q change.Query, running func(id string
 		if results.add(raw) {
 			continue
 		}
+		if onlyRefused && bytes.HasPrefix(raw.text, callPrefix) {
+			delete(results.found, idIn(raw.text))
+			continue
+		}
 		if part != nil && bytes.HasPrefix(raw.text, callPrefix) && !has(raw.text) {
 			// A search also looks at the task in the result.
 			id := idIn(raw.text)
@@ -78,6 +84,10 @@ func (f Folder) list(ctx context.Context, q change.Query, running func(id string
 		switch {
 		case l.Gap != nil:
 			c.Gap = l.Gap
+		case l.Kind == change.MoreDenied:
+			c.Outcome, c.Count, c.Reason = change.Refused, l.Counted(), change.MoreText(l.Counted())
+		case l.Kind == change.Denied && l.Call != nil && l.Result != nil:
+			c.Call, c.Result, c.Outcome, c.Reason = *l.Call, *l.Result, change.Refused, l.Text
 		case l.Call != nil:
 			c.Call, c.Outcome = *l.Call, change.Unknown
 			if running(l.ID) {

@@ -44,6 +44,7 @@ type Recorder struct {
 	waiting []waiting
 	running map[string]bool // calls whose result isn't on record yet; false after the host's answer
 	gap     change.Gap      // not written yet
+	minute  minute
 	failing bool
 	closing bool
 	end     change.Position // of what is durable
@@ -83,9 +84,7 @@ func Open(dir string, o Options) *Recorder {
 //
 // An error means that the call must be refused.
 func (r *Recorder) Begin(ctx context.Context, c change.Call) (ended func(change.Result), err error) {
-	random := make([]byte, 8)
-	_, _ = rand.Read(random) // never fails
-	id := hex.EncodeToString(random)
+	id := newID()
 	written := make(chan error, 1)
 	r.add(waiting{change.Entry{Kind: change.Called, ID: id, Call: &c}, written})
 	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), patience, errors.New("the disk doesn't respond"))
@@ -103,6 +102,12 @@ func (r *Recorder) Begin(ctx context.Context, c change.Call) (ended func(change.
 		return nil, err
 	}
 	return func(result change.Result) { r.ended(id, result) }, nil
+}
+
+func newID() string {
+	random := make([]byte, 8)
+	_, _ = rand.Read(random) // never fails
+	return hex.EncodeToString(random)
 }
 
 // ended records the result of a call, unless the call isn't on record.
@@ -131,7 +136,7 @@ func (r *Recorder) add(w waiting) {
 		}
 		return
 	}
-	if w.Call != nil {
+	if w.Kind == change.Called {
 		r.running[w.ID] = true
 	}
 	r.waiting = append(r.waiting, w)
@@ -149,7 +154,10 @@ func (r *Recorder) signal() {
 func (r *Recorder) miss(lost []waiting) {
 	now, missed := r.opts.Now().UTC(), make(map[string]bool)
 	for _, w := range lost {
-		if w.Call == nil {
+		if w.Kind == change.Denied { // it wasn't passed, so it is no gap
+			r.minute.more++
+		}
+		if w.Kind != change.Called {
 			continue
 		}
 		missed[w.ID] = true
@@ -198,6 +206,7 @@ func (r *Recorder) run() {
 		case <-r.wake:
 		case <-retry.C:
 		}
+		r.endMinute(false)
 		r.mu.Lock()
 		batch, gap, closing := r.waiting, r.gap, r.closing
 		r.waiting = nil
@@ -260,6 +269,7 @@ func (r *Recorder) wrote(batch []waiting, gap change.Gap, end change.Position, n
 
 // Close records what is waiting, and ends.
 func (r *Recorder) Close() error {
+	r.endMinute(true)
 	r.mu.Lock()
 	r.closing = true
 	r.signal()

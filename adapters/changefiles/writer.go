@@ -46,7 +46,11 @@ func (w *writer) write(entries []change.Entry) error {
 	}
 	var text []byte
 	prev := w.prev
+	var stored []change.Entry
 	for _, e := range entries {
+		stored = append(stored, e.Stored()...)
+	}
+	for _, e := range stored {
 		if e.At.IsZero() {
 			e.At = now
 		}

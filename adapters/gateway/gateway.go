@@ -13,6 +13,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
@@ -49,7 +50,11 @@ type Config struct {
 	Recycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	// HadOp reports whether an op on record had a guest with this VMID as its target.
 	HadOp func(ctx context.Context, vmid int) (bool, error)
-	// Record keeps the writes that pass.
+	// Users lists the host's users, for the record of failed sign-ins.
+	Users func(ctx context.Context) ([]string, error)
+	// Proxies are trusted to name the client's address, like those on this machine.
+	Proxies []netip.Prefix
+	// Record keeps the writes that pass, and those that are refused.
 	Record Record
 	Log    *slog.Logger
 	Now    func() time.Time
@@ -59,6 +64,7 @@ type Config struct {
 type Gateway struct {
 	cfg   Config
 	given numbers
+	users userList
 }
 
 // New returns a gateway.
@@ -69,6 +75,7 @@ const maxBody = 512 << 10
 
 // ServeHTTP implements http.Handler.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	r = withForwarded(r, g.cfg.Proxies)
 	var body []byte
 	if call.NeedsBody(r) {
 		var err error
@@ -78,6 +85,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	c, err := call.Read(r, body)
+	w = g.recordingRefusals(w, r, c)
 	if err != nil {
 		reply.Refuse(w, c.Format, http.StatusBadRequest, err.Error(), nil)
 		return
@@ -195,7 +203,7 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 }
 
 func orderer(r *http.Request, who caller.Caller) orders.Caller {
-	return orders.Caller{Client: who.Client, AuthID: who.AuthID, Address: addressOf(r), Page: fromPage(r)}
+	return orders.Caller{Client: who.Client, AuthID: who.AuthID, Address: originOf(r), Page: fromPage(r)}
 }
 
 // may checks that the host would allow the call that an order replaces. It adds a missing guest type to the intent.

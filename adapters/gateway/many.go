@@ -77,6 +77,9 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 		reply.Refuse(w, c.Format, http.StatusBadRequest, why, map[string]string{"vms": why})
 		return
 	}
+	if len(reasons) > 0 {
+		reply.NoteRefusal(w, http.StatusBadRequest, strings.Join(reasons, "; "))
+	}
 	upid := upids[0]     // an earlier order's, if all guests are already waiting for approval
 	var newest time.Time // an earlier call's task doesn't cover the other guests
 	for _, one := range upids {

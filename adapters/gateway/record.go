@@ -22,16 +22,18 @@ type Record interface {
 	// Begin records a call before it is passed on. Pass its result to ended; only the first one counts. After an error, the
 	// call must be refused.
 	Begin(ctx context.Context, c change.Call) (ended func(change.Result), err error)
+	// Refuse records an attempt that was refused.
+	Refuse(change.Refusal)
 }
 
 // pass records a write, forwards it, and records the result. then is called with the host's answer, if there is one; it may
 // be nil.
 func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then func(relay.Answer)) {
 	if !c.Changes() {
-		g.cfg.Relay.Pass(w, r, then)
+		g.signIn(w, r, c, then)
 		return
 	}
-	// The host refuses unauthenticated callers anyway, and they must not fill the record.
+	// The host refuses unauthenticated callers anyway. Only a few of them are recorded, as refusals.
 	who, err := g.cfg.Callers.Recognize(r.Context(), r)
 	var no *caller.Refusal
 	if errors.As(err, &no) {
@@ -69,7 +71,7 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 
 func recorded(r *http.Request, c call.Call, who caller.Caller, old map[string]string) change.Call {
 	user, token, _ := strings.Cut(who.AuthID, "!")
-	of := change.Call{User: user, Token: token, Address: addressOf(r), Method: c.Method, Path: c.Path, Params: c.Recorded(old)}
+	of := change.Call{User: user, Token: token, Address: addressOf(r), ForwardedFor: forwardedFor(r), Method: c.Method, Path: c.Path, Params: c.Recorded(old)}
 	if strings.HasSuffix(c.Path, "/config") {
 		of.Name = cmp.Or(old["name"], old["hostname"])
 	}

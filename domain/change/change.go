@@ -22,6 +22,9 @@ const (
 	Missed   Kind = "gap"    // calls passed without being recorded
 	Began    Kind = "start"  // a service begins to record: earlier calls without a result never get one
 	Torn     Kind = "torn"   // a crash cut this line off; its call wasn't passed
+
+	Denied     Kind = "refused"      // an attempt that was refused, with the answer's status; Text is the reason
+	MoreDenied Kind = "more-refused" // attempts that were refused and only counted; Text is their number
 )
 
 // An Entry is one line of the record.
@@ -35,7 +38,7 @@ type Entry struct {
 	Result   *Result `json:",embed"`
 	Gap      *Gap    `json:",embed"`
 	Instance string  `json:"instance,omitempty"` // the one that begins to record
-	Text     string  `json:"text,omitempty"`     // the part of the line that is left
+	Text     string  `json:"text,omitempty"`     // of a torn line, the part that is left
 }
 
 // A ChainedEntry is an entry as it is stored, in one line.
@@ -57,8 +60,10 @@ type Call struct {
 	Token   string `json:"token,omitempty"`  // the name of the user's API token
 	Client  string `json:"client,omitempty"` // its name at the gateway
 	Address string `json:"address"`          // the client's
-	Method  string `json:"method"`
-	Path    string `json:"path"` // without /api2/json
+	// ForwardedFor is the client's address according to a trusted proxy. Address is then the proxy's.
+	ForwardedFor string `json:"-"`
+	Method       string `json:"method"`
+	Path         string `json:"path"` // without /api2/json
 	// Name is the guest's name before the call, if known. VMIDs are reused.
 	Name string `json:"name,omitempty"`
 	// Params are all parameters, by name.
@@ -109,9 +114,10 @@ const (
 	Done    Outcome = "done"    // the host accepted the call
 	Failed  Outcome = "failed"  // the host answered with an error
 	Unknown Outcome = "unknown" // the host may have carried out the call
+	Refused Outcome = "refused" // the gateway didn't pass the call on, or a sign-in failed
 )
 
-// A Change is a call with its result, or a gap.
+// A Change is a call with its result, a refusal, a number of refusals, or a gap.
 type Change struct {
 	ID string
 	At time.Time // when it was recorded, before the host received it
@@ -121,6 +127,8 @@ type Change struct {
 	Ended   time.Time // zero without a result
 	Outcome Outcome   // empty for a gap
 	Gap     *Gap      // if set, all other fields but At and Cursor are empty
+	Reason  string    // of a refusal
+	Count   int       // of refusals that were only counted; if set, there is no call
 	// Cursor begins a page with this change.
 	Cursor Position
 }

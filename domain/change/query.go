@@ -7,7 +7,7 @@ import (
 )
 
 // A Query selects changes. A change must match every field that is set. Gaps only have a time, so they match the rest
-// unless outcomes are given.
+// unless outcomes are given. Counted refusals match no guest, node or person.
 type Query struct {
 	Outcomes []Outcome // any of these
 	VMID     int
@@ -60,7 +60,7 @@ func (c *Call) people() []string {
 }
 
 func (c *Change) contains(lower string) bool {
-	texts := append(c.people(), c.ID, c.Address, c.Method+" "+c.Path, c.Name, c.Task)
+	texts := append(c.people(), c.ID, c.Address, c.ForwardedFor, c.Reason, c.Method+" "+c.Path, c.Name, c.Task)
 	for _, p := range c.Params {
 		texts = append(texts, p.Name)
 		for _, value := range []*string{p.Value, p.Old} {

@@ -17,3 +17,11 @@ func (c *Call) String() string {
 	}
 	return text.String()
 }
+
+// Origin describes where a call came from, such as "192.0.2.7 via 127.0.0.1" behind a proxy.
+func Origin(address, forwardedFor string) string {
+	if forwardedFor == "" {
+		return address
+	}
+	return forwardedFor + " via " + address
+}

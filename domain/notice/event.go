@@ -32,12 +32,17 @@ type Event struct {
 	Nonce string `json:"nonce,omitempty"`
 
 	// Change is the id of a change that passed the gateway. The host's answer to it has the same.
-	Change  string   `json:"change,omitempty"`
-	Client  string   `json:"client,omitempty"`  // the gateway's name for the user or token
-	Address string   `json:"address,omitempty"` // from which it came
-	Method  string   `json:"method,omitempty"`
-	Path    string   `json:"path,omitempty"`
-	Params  []string `json:"params,omitempty"` // names
+	Change  string `json:"change,omitempty"`
+	Client  string `json:"client,omitempty"`  // the gateway's name for the user or token
+	Address string `json:"address,omitempty"` // from which it came
+	// ForwardedFor is the client's address according to a trusted proxy. Address is then the proxy's.
+	ForwardedFor string   `json:"forwarded_for,omitempty"`
+	Method       string   `json:"method,omitempty"`
+	Path         string   `json:"path,omitempty"`
+	Params       []string `json:"params,omitempty"` // names
+	// Refusal says why an attempt was refused. Count is the number of refusals that have no events of their own.
+	Refusal string `json:"refusal,omitempty"`
+	Count   int    `json:"count,omitzero"`
 }
 
 // An EventKind says what an event is about.
@@ -47,7 +52,7 @@ type EventKind string
 const (
 	Operation   EventKind = "operation"
 	Approval    EventKind = "approval"
-	ChangeEvent EventKind = "change" // passed the gateway
+	ChangeEvent EventKind = "change" // passed the gateway, or was refused there
 	AlarmEvent  EventKind = "alarm"
 	PolicyEvent EventKind = "policy"
 	SealEvent   EventKind = "seal"

@@ -17,8 +17,9 @@ import (
 // Changes counts the changes that passed the gateway. They are recorded apart from the ledger.
 type Changes struct {
 	Passed     uint64    `json:"passed"`
-	Unanswered uint64    `json:"unanswered"` // the host may have made them
-	Missed     uint64    `json:"missed"`     // passed without being recorded
+	Unanswered uint64    `json:"unanswered"`       // the host may have made them
+	Missed     uint64    `json:"missed"`           // passed without being recorded
+	Refused    uint64    `json:"refused,omitzero"` // attempts, including failed sign-ins
 	From       time.Time `json:"from,omitzero"`
 	Until      time.Time `json:"until,omitzero"`
 }
@@ -59,6 +60,10 @@ func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.
 		}
 		c.Until = e.At
 		switch {
+		case e.Kind == change.Denied:
+			c.Refused++
+		case e.Kind == change.MoreDenied:
+			c.Refused += uint64(e.Counted())
 		case e.Gap != nil:
 			c.Missed += uint64(e.Gap.Missed)
 		case e.Result != nil:
@@ -114,9 +119,13 @@ func (r *Report) ChangeRows() []Row {
 	if c == nil {
 		return nil
 	}
-	return []Row{
+	rows := []Row{
 		{"recorded", fmt.Sprintf("%d, from %s to %s", c.Passed, c.From.UTC().Format(time.RFC3339), c.Until.UTC().Format(time.RFC3339))},
 		{"without the host's answer, which may have made them", fmt.Sprint(c.Unanswered)},
 		{"passed without being recorded", fmt.Sprint(c.Missed)},
 	}
+	if c.Refused > 0 {
+		rows = append(rows, Row{"attempts that were refused", fmt.Sprint(c.Refused)})
+	}
+	return rows
 }

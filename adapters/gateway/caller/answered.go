@@ -1,6 +1,9 @@
 package caller
 
-import "net/http"
+import (
+	"net/http"
+	"strings"
+)
 
 // Answered returns the sender of a read that the host has answered, and thus authenticated. It sends nothing.
 func (c *Callers) Answered(r *http.Request) (Caller, error) {
@@ -14,3 +17,10 @@ func (c *Callers) Answered(r *http.Request) (Caller, error) {
 
 // NameOf returns the name of the client that uses a credential, or authID if the credential has no name.
 func (c *Callers) NameOf(authID string) string { return c.clients().nameOf(authID) }
+
+// ClaimedUser returns the user that a request's credential names, without checking it; "" if it names none.
+func ClaimedUser(r *http.Request) string {
+	who, _ := read(r.Header) // empty after an error
+	user, _, _ := strings.Cut(who.AuthID, "!")
+	return user
+}

@@ -45,6 +45,7 @@ func Bare(w http.ResponseWriter, status int, reason string) {
 // errors describes single parameters, if any. On /api2/extjs the HTTP status is 200, and the real one is in
 // the body; a 401 is Bare there too.
 func Refuse(w http.ResponseWriter, f call.Format, status int, text string, errors map[string]string) {
+	NoteRefusal(w, status, text)
 	if status == http.StatusUnauthorized {
 		Bare(w, status, text)
 		return

@@ -44,7 +44,7 @@ type Activity struct {
 // An ActivityItem has one member.
 type ActivityItem struct {
 	Op     *OpItem     `json:"op,omitempty" doc:"A destructive operation, which has a record of its own."`
-	Change *ChangeItem `json:"change,omitempty" doc:"A change that passed the gateway."`
+	Change *ChangeItem `json:"change,omitempty" doc:"A change that passed the gateway, or an attempt that was refused there."`
 	Gap    *ChangeGap  `json:"gap,omitempty" doc:"Changes that passed the gateway without being recorded."`
 	// Outside needs no gateway.
 	Outside *Destroyed `json:"destroyed_outside,omitempty" doc:"Something that was destroyed without an order."`
@@ -52,20 +52,23 @@ type ActivityItem struct {
 
 // A ChangeItem is a change in a list.
 type ChangeItem struct {
-	ID      string        `json:"id"`
-	At      time.Time     `json:"at" doc:"When it was recorded, right before the host received it."`
-	User    string        `json:"user" doc:"The user on the host."`
-	Token   string        `json:"token,omitempty" doc:"The name of the user's API token."`
-	Client  string        `json:"client,omitempty" doc:"The name of the credential at the gateway."`
-	Address string        `json:"address" doc:"The client's address."`
-	Method  string        `json:"method"`
-	Path    string        `json:"path" doc:"In the API of Proxmox VE." example:"/nodes/pve1/qemu/105/config"`
-	Name    string        `json:"name,omitempty" doc:"The guest's name before the change, if known."`
-	Params  []ChangeParam `json:"params" nullable:"false" doc:"All parameters, by name."`
-	Outcome string        `json:"outcome" enum:"running,done,failed,unknown" doc:"done: the host accepted the call; its task can still have failed. unknown: there was no answer."`
-	Status  int           `json:"status,omitzero" doc:"The status of the host's answer."`
-	Task    string        `json:"task,omitempty" doc:"The host's task."`
-	Ended   time.Time     `json:"ended,omitzero" doc:"When the host answered."`
+	ID           string        `json:"id"`
+	At           time.Time     `json:"at" doc:"When it was recorded, right before the host received it."`
+	User         string        `json:"user" doc:"The user on the host. Of a failed sign-in: empty unless that user exists."`
+	Token        string        `json:"token,omitempty" doc:"The name of the user's API token."`
+	Client       string        `json:"client,omitempty" doc:"The name of the credential at the gateway."`
+	Address      string        `json:"address" doc:"The client's address."`
+	ForwardedFor string        `json:"forwarded_for,omitempty" doc:"The client's address according to a trusted proxy. address is then the proxy's."`
+	Method       string        `json:"method"`
+	Path         string        `json:"path" doc:"In the API of Proxmox VE." example:"/nodes/pve1/qemu/105/config"`
+	Name         string        `json:"name,omitempty" doc:"The guest's name before the change, if known."`
+	Params       []ChangeParam `json:"params" nullable:"false" doc:"All parameters, by name."`
+	Outcome      string        `json:"outcome" enum:"running,done,failed,unknown,refused" doc:"done: the host accepted the call; its task can still have failed. unknown: there was no answer. refused: nothing was done."`
+	Reason       string        `json:"reason,omitempty" doc:"Why the attempt was refused."`
+	Count        int           `json:"count,omitzero" doc:"If set, the item stands for this many refusals that were only counted, and has no caller or call."`
+	Status       int           `json:"status,omitzero" doc:"The status of the answer."`
+	Task         string        `json:"task,omitempty" doc:"The host's task."`
+	Ended        time.Time     `json:"ended,omitzero" doc:"When the host answered."`
 }
 
 // A ChangeParam is a parameter of a change.
@@ -90,7 +93,7 @@ func (a *api) registerActivity() {
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-activity", Path: "/v1/activity", Summary: "List operations and other changes, newest first",
-		Description: "Besides operations, the list has the changes that passed the gateway for Proxmox VE, and what was destroyed without an order. Items must match all filters. " +
+		Description: "Besides operations, the list has the changes that passed the gateway for Proxmox VE, the attempts that it refused, and what was destroyed without an order. Items must match all filters. " +
 			"Changes have no state, class, identity, signer or attempt, so these filters leave them out.",
 	}, Activity{}, "A page of operations and changes.", map[int]string{
 		412: "The cursor is of another ledger or store, or of another format of the view.",
@@ -267,6 +270,6 @@ func itemOfChange(c *change.Change) ActivityItem {
 	}
 	return ActivityItem{Change: &ChangeItem{
 		ID: c.ID, At: c.At, User: c.User, Token: c.Token, Client: c.Client, Address: c.Address, Method: c.Method, Path: c.Path, Name: c.Name, Params: params,
-		Outcome: string(c.Outcome), Status: c.Status, Task: c.Task, Ended: c.Ended,
+		Outcome: string(c.Outcome), Status: c.Status, Task: c.Task, Ended: c.Ended, ForwardedFor: c.ForwardedFor, Reason: c.Reason, Count: c.Count,
 	}}
 }

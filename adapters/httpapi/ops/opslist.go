@@ -46,7 +46,7 @@ type Filter struct {
 	route.Query
 
 	State    []string `query:"state" nullable:"false" maxItems:"16" enum:"in-flight,started,launching,task-running,succeeded,failed,failed-clean,voided,corrupt" doc:"Only ops in one of these states, separated by commas. in-flight: begun and not ended. failed: with an effect or without. failed-clean: without an effect, so the same writ may run again. corrupt: the stream can't be what writ wrote."`
-	Outcome  []string `query:"outcome" nullable:"false" maxItems:"6" enum:"running,done,blocked,failed,unknown,withdrawn" doc:"Only ops with one of these outcomes, separated by commas."`
+	Outcome  []string `query:"outcome" nullable:"false" maxItems:"7" enum:"running,done,blocked,failed,unknown,withdrawn,refused" doc:"Only ops with one of these outcomes, separated by commas. refused is only for attempts at the gateway."`
 	Class    string   `query:"class" maxLength:"64" doc:"Only ops of this class." example:"guest-destroy"`
 	VMID     int      `query:"vmid" minimum:"1" maximum:"999999999" doc:"Only ops on the guest of this number, whatever guest that was at the time."`
 	Identity string   `query:"identity" maxLength:"64" doc:"Only ops on the guest with this identity, as GET /v1/guests/{vmid} and the list return it. Ops on guests without one are left out."`

@@ -1,6 +1,6 @@
-// Changes that passed the gateway, in plain words.
+// Changes that passed the gateway, and attempts that it refused, in plain words.
 
-import { kindText } from './words.js';
+import { capital, kindText } from './words.js';
 
 // What calls do to a guest, by the end of their path. The first match counts.
 const toGuests = [
@@ -11,15 +11,17 @@ const toGuests = [
 
 // changeText returns what a call did: 'web-1 was changed'. Calls without words of their own show their path.
 export function changeText(c) {
+  if (c.count) return capital(c.reason);
+  if (c.outcome === 'refused' && c.status === 401) return 'A sign-in failed';
   const { what, how } = meaningOf(c);
-  return { done: `${what} was ${how}`, failed: `${what} could not be ${how}`, running: `${what} is being ${how}` }[c.outcome] ?? `${what} may have been ${how}`;
+  return { refused: `${what} was not ${how}`, done: `${what} was ${how}`, failed: `${what} could not be ${how}`, running: `${what} is being ${how}` }[c.outcome] ?? `${what} may have been ${how}`;
 }
 
 function meaningOf({ method, path, params, name }) {
-  const [, type, vmid, part] = /^\/nodes\/[^/]+\/(qemu|lxc)(?:\/(\d+)\/(.+))?$/.exec(path) ?? [];
+  const [, type, vmid, part] = /^\/nodes\/[^/]+\/(qemu|lxc)(?:\/(\d+)(?:\/(.+))?)?$/.exec(path) ?? [];
   const valueOf = of => params.find(p => p.name === of)?.value;
   if (vmid) {
-    const how = toGuests.find(([is]) => is.test(part))?.[1];
+    const how = part ? toGuests.find(([is]) => is.test(part))?.[1] : method === 'DELETE' && 'destroyed';
     if (how) return { what: name || `${type === 'lxc' ? 'Container' : 'Virtual machine'} ${vmid}`, how };
   } else if (type && method === 'POST') {
     return { what: valueOf('name') ?? valueOf('hostname') ?? `A ${kindText({ type })}`, how: `created${valueOf('vmid') ? ` as ${valueOf('vmid')}` : ''}` };
@@ -45,6 +47,7 @@ export const callText = ({ method, path, params }) => [`${method} ${path}`, ...p
 
 // answerText returns how Proxmox VE answered.
 export function answerText({ outcome, status, task }) {
+  if (outcome === 'refused') return 'Nothing was done.';
   if (outcome === 'failed') return `Proxmox VE answered with error ${status}.${status >= 500 ? ' A part may be in effect.' : ''}`;
   if (outcome === 'done') return task ? 'Proxmox VE accepted it. Its task can have failed later.' : 'Proxmox VE accepted it.';
   return outcome === 'running' ? 'Proxmox VE hasn’t answered yet.' : 'No answer of Proxmox VE is on record.';
@@ -52,8 +55,12 @@ export function answerText({ outcome, status, task }) {
 
 // outcomeOfChange returns the word, the sign and the colour of a change’s outcome.
 export const outcomeOfChange = ({ outcome }) => ({
+  refused: { word: 'Refused', sign: 'shield', colour: 'safe' },
   done: { word: 'Accepted', sign: 'tool', colour: 'quiet' }, failed: { word: 'Failed', sign: 'failed', colour: 'harm' }, running: { word: 'Running', sign: 'running', colour: 'quiet' },
 })[outcome] ?? { word: 'Unknown', sign: 'unknown', colour: 'look' };
 
 // callerText names who made a change.
 export const callerText = ({ client, user, token }) => client || `${user}${token ? `!${token}` : ''}`;
+
+// originText says where a call came from. Behind a proxy, that is two addresses.
+export const originText = ({ address, forwarded_for: client }) => client ? `from ${client} via ${address}` : `from ${address}`;

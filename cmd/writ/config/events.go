@@ -40,6 +40,8 @@ type Serve struct {
 	ProxmoxChangesKeep Duration `yaml:"proxmox_changes_keep"`
 	// ProxmoxChangesRequired refuses changes that can't be recorded.
 	ProxmoxChangesRequired bool `yaml:"proxmox_changes_required"`
+	// ProxmoxProxies are the addresses or networks of reverse proxies that may name a client's address.
+	ProxmoxProxies []string `yaml:"proxmox_proxies"`
 }
 
 // EventsAccess returns the settings of the events server.

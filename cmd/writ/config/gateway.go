@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"time"
@@ -27,6 +28,11 @@ func (c *Config) checkGateway() *keyError {
 	if (s.ProxmoxTLS.CertFile == "") != (s.ProxmoxTLS.KeyFile == "") {
 		return &keyError{"serve.proxmox_tls", "cert_file and key_file go together", "give both, or neither"}
 	}
+	for _, proxy := range s.ProxmoxProxies {
+		if _, err := parseNetwork(proxy); err != nil {
+			return &keyError{"serve.proxmox_proxies", fmt.Sprintf("%q is neither an IP address nor a network", proxy), "such as 192.0.2.10 or 192.0.2.0/24"}
+		}
+	}
 	if s.ProxmoxListen == "" {
 		if s.ProxmoxTLS != (TLS{}) {
 			return &keyError{"serve.proxmox_listen", "missing, and proxmox_tls does nothing without it", "such as 127.0.0.1:8006"}
@@ -46,6 +52,24 @@ func (c *Config) checkGateway() *keyError {
 		return &keyError{"serve.proxmox_listen", s.ProxmoxListen + " is not a loopback address, and without a certificate the credentials of all clients could be overheard", "give serve.proxmox_tls or tls, or listen on 127.0.0.1"}
 	}
 	return nil
+}
+
+// TrustedProxies returns the networks of serve.proxmox_proxies.
+func (c *Config) TrustedProxies() (all []netip.Prefix) {
+	for _, proxy := range c.Serve.ProxmoxProxies {
+		if network, err := parseNetwork(proxy); err == nil { // checkGateway reports the others
+			all = append(all, network)
+		}
+	}
+	return all
+}
+
+// parseNetwork parses a network or a single address.
+func parseNetwork(text string) (netip.Prefix, error) {
+	if a, err := netip.ParseAddr(text); err == nil {
+		return a.Unmap().Prefix(a.Unmap().BitLen())
+	}
+	return netip.ParsePrefix(text)
 }
 
 func (c *Config) gatewayTLS() TLS { return cmp.Or(c.Serve.ProxmoxTLS, c.TLS) }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/effect"
 	"github.com/writ-pve/writ/cmd/writ/order"
@@ -23,6 +24,7 @@ func sceneReused() scene {
 	const vmid = 107
 	var atHost, atGateway incident
 	var standing op.Nonce
+	var refused []*ops.ChangeItem
 	var late signedop.Document
 	return scene{
 		title: "The incident: another machine has the number now",
@@ -55,6 +57,14 @@ func sceneReused() scene {
 			}
 			w.show.say("at the gateway: %d deletes, %d accepted, %d refused", atGateway.deletes(), atGateway.accepted, atGateway.refused)
 			w.show.answer("the last of them", atGateway.last)
+			if refused, err = w.refusedAttempts(ctx, vmid); err != nil {
+				return err
+			}
+			if len(refused) > 0 {
+				c := refused[0]
+				w.show.say("writ changes ls --outcome refused lists %d rows like this one:", len(refused))
+				w.show.say("%s!%s from %s, %s: %s %s", c.User, c.Token, c.Address, c.Outcome, c.Method, c.Path)
+			}
 			w.row(fmt.Sprintf("at the gateway: the same %d deletes", atGateway.deletes()),
 				fmt.Sprintf("%d accepted, %d refused", atGateway.accepted, atGateway.refused), w.effectsText())
 
@@ -96,11 +106,24 @@ func sceneReused() scene {
 				claimEqual("at the gateway the controller's own machine was destroyed, once", w.destroyed(atGateway.own), 1),
 				w.claimAlive("THE NEXT MACHINE LIVES, and nothing ever touched it", atGateway.next),
 				claimEqual("the host was asked to destroy VM 107 once", w.deleteRequests(vmid), 1),
+				claimEqual("the 11 refused deletes are on record, with user, address and reason", len(refused), lateDeletes),
 				claimEqual("the ledger holds one op under the standing order", fmt.Sprint(ordered), fmt.Sprint([]string{op.StateSucceeded.String()})),
 				claimEqual("the late writ: stopped right before launch, nothing sent", ended, "precondition, effect none, sent: false"),
 			}, nil
 		},
 	}
+}
+
+// refusedAttempts returns the recorded refusals for a guest that name user, address and reason.
+func (w *world) refusedAttempts(ctx context.Context, vmid int) (all []*ops.ChangeItem, _ error) {
+	var page ops.Activity
+	_, err := w.call(ctx, http.MethodGet, fmt.Sprintf("/v1/activity?outcome=refused&vmid=%d", vmid), w.token, nil, &page)
+	for _, item := range page.Items {
+		if c := item.Change; c != nil && c.User != "" && c.Address != "" && c.Reason != "" {
+			all = append(all, c)
+		}
+	}
+	return all, err
 }
 
 // An incident is what happened to a controller's machine, and to later ones with its VMID.

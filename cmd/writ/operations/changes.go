@@ -30,12 +30,14 @@ func newChangesLsCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ls",
 		Short: "List operations and other changes",
-		Long: `Lists operations, all other changes that passed the gateway for Proxmox VE, and what was destroyed
-without an order, the newest first. Filters are combined with "and".
+		Long: `Lists operations, all other changes that passed the gateway for
+Proxmox VE, the attempts that it refused, and what was destroyed without an
+order, the newest first. Filters are combined with "and".
 
 Other changes that were made at the host's own address aren't recorded.`,
 		Example: `  writ changes ls
   writ changes ls --vmid 105 --from 7d
+  writ changes ls --outcome refused
   writ changes ls --person terraform --json`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -95,7 +97,7 @@ Other changes that were made at the host's own address aren't recorded.`,
 	return cmd
 }
 
-var outcomes = []string{"running", "done", "failed", "unknown", "blocked", "withdrawn"}
+var outcomes = []string{"running", "done", "failed", "unknown", "blocked", "withdrawn", "refused"}
 
 // activity returns the next page that isn't empty, or the last one.
 func activity(ctx context.Context, c *client.Client, query url.Values) (list ops.Activity, err error) {
@@ -151,6 +153,9 @@ func activityRow(item ops.ActivityItem) string {
 		return row(o.Began, cmp.Or(o.EndedBy, o.RequestedBy), o.Outcome, what)
 	}
 	c := item.Change
+	if c.Count > 0 {
+		return row(c.At, "", c.Outcome, c.Reason)
+	}
 	who := c.User
 	if c.Token != "" {
 		who += "!" + c.Token
@@ -163,5 +168,9 @@ func activityRow(item ops.ActivityItem) string {
 	for _, p := range c.Params {
 		call.Params = append(call.Params, change.Param(p))
 	}
-	return row(c.At, cmp.Or(c.Client, who)+" from "+c.Address, outcome, call.String())
+	what := call.String()
+	if c.Reason != "" {
+		what += ": " + c.Reason
+	}
+	return row(c.At, cmp.Or(c.Client, who, "unknown user")+" from "+change.Origin(c.Address, c.ForwardedFor), outcome, what)
 }

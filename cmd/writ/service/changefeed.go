@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"iter"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -110,6 +111,14 @@ func (s *Service) changed(l changefiles.Line) *notice.Event {
 	case l.Gap != nil:
 		e.Type, e.Outcome = "ChangesMissed", notice.Failure
 		e.Message = fmt.Sprintf("%d changes passed without being recorded, from %s to %s", l.Gap.Missed, l.Gap.From.Format(time.RFC3339), l.Gap.Until.Format(time.RFC3339))
+	case l.Kind == change.MoreDenied:
+		e.Type, e.Outcome, e.Count, e.Message = "ChangesRefused", notice.Failure, l.Counted(), change.MoreText(l.Counted())
+	case l.Kind == change.Denied && l.Call != nil && l.Result != nil:
+		describeCall(e, l.Call)
+		e.Type, e.Outcome, e.Refusal, e.Message = "ChangeRefused", notice.Failure, l.Text, shorten.Text(l.Call.String()+": "+l.Text, maxMessage)
+		if l.Result.Status == http.StatusUnauthorized {
+			e.Type = "SignInFailed"
+		}
 	case l.Result != nil:
 		e.Type, e.Message = "ChangeAnswered", "the host didn't answer, and may have done it"
 		switch l.Result.Outcome() {
@@ -123,21 +132,26 @@ func (s *Service) changed(l changefiles.Line) *notice.Event {
 		case change.Unknown, change.Running:
 		}
 	case l.Call != nil:
-		e.Type, e.User, e.Client, e.Address, e.Method, e.Path = "ChangeCalled", l.Call.User, l.Call.Client, l.Call.Address, l.Call.Method, l.Call.Path
-		if l.Call.Token != "" {
-			e.User += "!" + l.Call.Token
-		}
-		if part := strings.Split(l.Call.Path, "/"); len(part) > 2 && part[1] == "nodes" {
-			e.Node = part[2]
-		}
-		for _, p := range l.Call.Params[:min(len(l.Call.Params), maxParams)] {
-			if len(p.Name) <= maxParamName {
-				e.Params = append(e.Params, p.Name)
-			}
-		}
-		e.Message = shorten.Text(l.Call.String(), maxMessage)
+		describeCall(e, l.Call)
+		e.Type, e.Message = "ChangeCalled", shorten.Text(l.Call.String(), maxMessage)
 	default:
 		return nil
 	}
 	return e
+}
+
+// describeCall adds the caller and the call to an event.
+func describeCall(e *notice.Event, c *change.Call) {
+	e.User, e.Client, e.Address, e.ForwardedFor, e.Method, e.Path = c.User, c.Client, c.Address, c.ForwardedFor, c.Method, c.Path
+	if c.Token != "" {
+		e.User += "!" + c.Token
+	}
+	if part := strings.Split(c.Path, "/"); len(part) > 2 && part[1] == "nodes" {
+		e.Node = part[2]
+	}
+	for _, p := range c.Params[:min(len(c.Params), maxParams)] {
+		if len(p.Name) <= maxParamName {
+			e.Params = append(e.Params, p.Name)
+		}
+	}
 }

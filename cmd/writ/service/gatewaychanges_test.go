@@ -21,10 +21,13 @@ import (
 
 var anyVirtIO = regexp.MustCompile(`virtio=[^,]*`)
 
-// changes returns what is recorded, oldest first, as "user!token client: METHOD path name=new (was old) ...: status".
+// passed are the outcomes of calls that the host got.
+var passed = []change.Outcome{change.Running, change.Done, change.Failed, change.Unknown}
+
+// changes returns the calls that passed, oldest first, as "user!token client: METHOD path name=new (was old) ...: status".
 func (w *gatewayWorld) changes() (all []string) {
 	w.t.Helper()
-	page, err := w.service.changes.List(w.t.Context(), change.Query{Limit: 1000})
+	page, err := w.service.changes.List(w.t.Context(), change.Query{Outcomes: passed, Limit: 1000})
 	if err != nil || page.Next != 0 {
 		w.t.Fatal(err)
 	}
@@ -191,7 +194,7 @@ var (
 // wantEveryChange compares the record with what the host got from terraform.
 func (w *gatewayWorld) wantEveryChange() {
 	w.t.Helper()
-	page, err := w.service.changes.List(w.t.Context(), change.Query{Person: "terraform", Limit: 1000})
+	page, err := w.service.changes.List(w.t.Context(), change.Query{Person: "terraform", Outcomes: passed, Limit: 1000})
 	if err != nil {
 		w.t.Fatal(err)
 	}

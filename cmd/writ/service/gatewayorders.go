@@ -41,6 +41,8 @@ func (s *Service) answering(ctx context.Context, g *gateway) *front.Gateway {
 	return front.New(front.Config{
 		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, Makings: makings, Harmless: &harmless.Judge{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects},
 		Engine: s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: recycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
+
+		Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 	})
 }
 

@@ -1,11 +1,11 @@
 // Everything that ran, was blocked or withdrawn, with search, filters and a chart of the last 30 days, and the changes
 // that passed the gateway. The address holds the filters: #/ops/SEARCH/OUTCOME/PERSON/TIME/KIND.
 
-import { answerText, callText, callerText, changeText, outcomeOfChange, settingsText } from '../changes.js';
+import { answerText, callText, callerText, changeText, originText, outcomeOfChange, settingsText } from '../changes.js';
 import { element, icon, renew } from '../element.js';
 import { moreButton, outsideText } from '../rows.js';
 import { byDay, dayText, time } from '../time.js';
-import { capital, countText, listText, named, newsText, outcomeOf, targetText, whyText } from '../words.js';
+import { capital, countText, fullStop, listText, named, newsText, outcomeOf, targetText, whyText } from '../words.js';
 
 const day = 86_400_000;
 const spans = { week: 'This week', month: 'This month', year: 'This year', all: 'Any time' };
@@ -15,10 +15,10 @@ const daysOf = { week: 7, month: 30, year: 365 };
 const recycled = 'guest-set-aside';
 
 // What the page calls the outcomes of the service.
-const outcomes = { running: 'Running', unknown: 'Unknown', blocked: 'Blocked', failed: 'Failed', done: 'Done', withdrawn: 'Withdrawn', [recycled]: 'Recycle bin' };
+const outcomes = { running: 'Running', unknown: 'Unknown', blocked: 'Blocked', refused: 'Refused', failed: 'Failed', done: 'Done', withdrawn: 'Withdrawn', [recycled]: 'Recycle bin' };
 
 // Changes have these outcomes, too. Only operations are counted.
-const shared = ['', 'running', 'unknown', 'failed', 'done'];
+const shared = ['', 'running', 'unknown', 'refused', 'failed', 'done'];
 
 const kinds = { '': 'Everything', operation: 'Operations', change: 'Other changes' };
 
@@ -69,7 +69,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const found = more ? Math.max(items.length, sum(counts.groups, has(outcome))) : items.length;
     const headline = wanted ? `${atLeast(counts.complete && counted(outcome) || !more, found, 'match', 'matches')} for “${wanted}”`
       : `${atLeast(chartOf.complete, sum(week), 'operation', 'operations')} this week${blocked > 0 ? `, ${countText(blocked, '', '').trim().toLowerCase()} blocked` : ''}`;
-    const present = Object.keys(outcomes).filter(name => kind !== 'change' || shared.includes(name)).filter(name => name === outcome || !counted(name) || !counts.complete && name !== recycled || counts.groups.some(has(name)));
+    const present = Object.keys(outcomes).filter(name => kind !== 'change' || shared.includes(name)).filter(name => name === outcome || !counted(name) || !counts.complete && name !== recycled && name !== 'refused' || counts.groups.some(has(name)));
     const people = [...new Set([...counts.people, ...items.map(i => i.change ? callerText(i.change) : i.destroyed_outside?.user), person])].filter(Boolean).sort();
     context.title('Activity');
     renew(place,
@@ -125,8 +125,8 @@ const opRow = o => ({
 });
 
 const changeRow = c => ({
-  key: `change ${c.id}`, at: c.at, is: outcomeOfChange(c), who: [callerText(c), element('small', {}, `from ${c.address}`)],
-  what: element('details', {}, element('summary', {}, element('span', { class: 'what' }, named(changeText(c), c)), element('small', {}, settingsText(c))),
+  key: `change ${c.id}`, at: c.at, is: outcomeOfChange(c), who: !c.count && [callerText(c) || 'Unknown user', element('small', {}, originText(c))],
+  what: c.count ? element('b', { class: 'what' }, changeText(c)) : element('details', {}, element('summary', {}, element('span', { class: 'what' }, named(changeText(c), c)), element('small', {}, c.reason ? fullStop(c.reason) : settingsText(c))),
     element('code', { class: 'command' }, callText(c)), element('small', {}, answerText(c), c.task && ` ${c.task}`)),
 });
 

@@ -1,0 +1,138 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/adapters/gateway/caller"
+	"github.com/writ-pve/writ/adapters/gateway/relay"
+	"github.com/writ-pve/writ/adapters/gateway/reply"
+	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/shorten"
+)
+
+// Limits of a recorded refusal. With the limit per minute, they bound what a flood can write.
+const (
+	maxRefusedText   = 200 // bytes of a path or value
+	maxRefusedParams = 20
+	maxRefusedReason = 1000
+)
+
+// unparsed replaces the parser's error on record, which can quote a secret.
+const unparsed = "writ can't parse the request"
+
+// nonces match the numbers of requests in links. Collectors and logs only get their beginning.
+var nonces = regexp.MustCompile(`([0-9a-f]{8})[0-9a-f]{24,}`)
+
+// recordingRefusals returns a writer that records each refusal of a write. Errors from 500 on are faults, not refusals.
+func (g *Gateway) recordingRefusals(w http.ResponseWriter, r *http.Request, c call.Call) http.ResponseWriter {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions {
+		return w
+	}
+	return reply.OnRefusal(w, func(status int, why string) {
+		if status < http.StatusInternalServerError {
+			g.recordRefusal(r, c, status, why)
+		}
+	})
+}
+
+func (g *Gateway) recordRefusal(r *http.Request, c call.Call, status int, why string) {
+	if c.Path == "" {
+		c.Method, c.Path, why = shorten.Text(r.Method, maxRefusedText), strings.TrimPrefix(r.URL.Path, "/api2/json"), unparsed
+	}
+	if status == http.StatusUnauthorized {
+		g.recordSignIn(r, c, caller.ClaimedUser(r), why)
+		return
+	}
+	who, err := g.cfg.Callers.Recognize(r.Context(), r)
+	if err != nil {
+		if no, ok := errors.AsType[*caller.Refusal](err); ok {
+			why = no.Text
+		}
+		g.recordSignIn(r, c, caller.ClaimedUser(r), why)
+		return
+	}
+	of := recorded(r, c, who, nil)
+	of.Path, of.Params = shorten.Text(of.Path, maxRefusedText), of.Params[:min(len(of.Params), maxRefusedParams)]
+	for _, p := range of.Params {
+		if p.Value != nil {
+			*p.Value = shorten.Text(*p.Value, maxRefusedText)
+		}
+	}
+	g.cfg.Record.Refuse(change.Refusal{Call: of, Status: status, Reason: shorten.Text(nonces.ReplaceAllString(why, "$1…"), maxRefusedReason)})
+}
+
+// signIn forwards a call that needs no credential, and records it if it is a sign-in that fails.
+func (g *Gateway) signIn(w http.ResponseWriter, r *http.Request, c call.Call, then func(relay.Answer)) {
+	if c.Path != "/access/ticket" && c.Path != "/access/openid/login" {
+		g.cfg.Relay.Pass(w, r, then)
+		return
+	}
+	g.cfg.Relay.Pass(w, r, func(a relay.Answer) { //nolint:contextcheck // it is in the request
+		if resultOf(a).Status == http.StatusUnauthorized {
+			user := c.Params.Get("username")
+			if realm := c.Params.Get("realm"); realm != "" && !strings.HasSuffix(user, "@"+realm) {
+				user += "@" + realm
+			}
+			g.recordSignIn(r, c, user, "authentication failure") // the host's text can hold the name
+		}
+		if then != nil {
+			then(a)
+		}
+	})
+}
+
+// recordSignIn records an attempt without a valid credential. It only names a user that exists, because people type their
+// password into the field for the name.
+func (g *Gateway) recordSignIn(r *http.Request, c call.Call, claimed, why string) {
+	g.cfg.Record.Refuse(change.Refusal{
+		Call: change.Call{
+			User: g.existingUser(r.Context(), claimed), Address: addressOf(r), ForwardedFor: forwardedFor(r), Method: c.Method, Path: shorten.Text(c.Path, maxRefusedText),
+		},
+		Status: http.StatusUnauthorized, Reason: "sign-in failed: " + shorten.Text(why, maxRefusedText),
+	})
+}
+
+// userList caches the host's users, so that strangers can't make writ ask the host more than once a minute.
+type userList struct {
+	mu    sync.Mutex // guards what follows
+	names []string
+	read  time.Time
+}
+
+// existingUser returns the host's name of a user, or "" if the host isn't known to have that user.
+func (g *Gateway) existingUser(ctx context.Context, claimed string) string {
+	if claimed == "" {
+		return ""
+	}
+	u := &g.users
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if now := g.cfg.Now(); now.Sub(u.read).Abs() >= time.Minute {
+		u.read = now
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTime)
+		defer cancel()
+		if names, err := g.cfg.Users(ctx); err != nil {
+			g.cfg.Log.Warn("can't read the host's users, so failed sign-ins may lack their names", "err", err)
+		} else {
+			u.names = names
+		}
+	}
+	similar := "" // some realms ignore case
+	for _, name := range u.names {
+		if name == claimed {
+			return name
+		}
+		if strings.EqualFold(name, claimed) {
+			similar = cmp.Or(similar, name)
+		}
+	}
+	return similar
+}
