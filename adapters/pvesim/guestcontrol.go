@@ -71,6 +71,18 @@ func (s *Sim) EditGuest(vmid int, values map[string]string) (found bool) {
 	return true
 }
 
+// InterruptWrite leaves a machine's config as a write does that fails between its two steps: the host first stores each
+// change as pending, and then applies it. It reports whether there is such a guest.
+func (s *Sim) InterruptWrite(vmid int, key, value string) (found bool) {
+	s.clock.Lock()
+	defer s.clock.Unlock()
+	g := s.guests.Guests[vmid]
+	if g != nil {
+		g.Conf.Defer(key, guestcfg.Change{Value: value})
+	}
+	return g != nil
+}
+
 // PowerGuest starts or stops a guest and reports whether there is one.
 func (s *Sim) PowerGuest(vmid int, running bool) (found bool) {
 	s.clock.Lock()

@@ -35,8 +35,7 @@ func (f *fencing) protect(ctx context.Context) bool {
 		}
 		if now.Protection {
 			// That write took the same lock, so every earlier destroy has ended or will fail, see fencing.
-			f.isProtected(&config)
-			return true
+			return f.isProtected(ctx, &config)
 		}
 		if f.lifted && (!planned || f.recorded.Before != now.Digest) {
 			f.protection = planFor(&config)
@@ -53,8 +52,7 @@ func (f *fencing) protect(ctx context.Context) bool {
 		}
 		// The write may have taken effect despite the error, so read again.
 		if again, ok := f.identify(ctx); ok && again.Seen.Protection {
-			f.isProtected(&again)
-			return true
+			return f.isProtected(ctx, &again)
 		}
 		if e := api.AsStatus(err); e != nil && e.Status == http.StatusForbidden {
 			f.say("the guest could not be protected: %v: give VM.Config.Options on /vms/%d", err, f.attempt.Guest.VMID)
@@ -67,15 +65,37 @@ func (f *fencing) protect(ctx context.Context) bool {
 	return false
 }
 
-// isProtected records a protection, and whether it is the recorded write's: nothing else in the configuration has
-// changed since that was planned. A protection that a person set instead looks the same, so it counts as the person's
-// unless the write may have been sent.
-func (f *fencing) isProtected(config *inventory.GuestConfig) {
+// isProtected reports whether the protection in a configuration is in force. It records that, and whether it is the
+// recorded write's: nothing else in the configuration has changed since that was planned. A protection that a person set
+// instead looks the same, so it counts as the person's unless the write may have been sent.
+func (f *fencing) isProtected(ctx context.Context, config *inventory.GuestConfig) bool {
+	if !f.inForce(ctx, config.Seen.Node) {
+		return false
+	}
 	f.digest = config.Seen.Digest
 	f.say("the guest is protected (protection=1); the fence stands while it stays so")
 	if rest, planned := f.recorded.Planned(); planned && f.written && rest == restOf(config) {
 		f.protection = &op.Protection{Before: f.recorded.Before, After: f.digest, Line: f.recorded.Line}
 	}
+	return true
+}
+
+// inForce rules out that a machine's protection is only pending. The host stores each change as pending before it applies
+// it, so a write can fail in between (qemu-server API2/Qemu.pm#update_vm_api). An ordinary read then shows the protection,
+// but a destroy ignores it.
+func (f *fencing) inForce(ctx context.Context, node string) bool {
+	g := f.attempt.Guest
+	if g.Type != op.QEMU {
+		return true
+	}
+	current, err := f.host.ReadConfigOf(ctx, node, g, "?current=1", f.host.ListOnce())
+	switch {
+	case err != nil:
+		f.say("the guest's protection could not be checked: %v", err)
+	case !current.Seen.Protection:
+		f.say("the guest's protection is only pending, so it doesn't stop a destroy. To apply it: qm set %d --protection 1 (on node %s)", g.VMID, node)
+	}
+	return err == nil && current.Seen.Protection
 }
 
 // onlyProtected reports whether a configuration differs from the announced one only by the fence's protection. A
