@@ -138,7 +138,7 @@ func (h *Host) destroyedBy(ctx context.Context, row inventory.TaskRow) (t outsid
 		return guest(typ)
 	}
 	d, known := destroyers()[u.Type]
-	if !known || t.Failed != "" && changedNothing(d.class, row.Status) {
+	if !known || t.Failed != "" && d.changedNothing(row.Status) {
 		return t, false, nil
 	}
 	t.Restores = d.class == op.RestoreOverwrite
@@ -158,15 +158,22 @@ func (h *Host) destroyedBy(ctx context.Context, row inventory.TaskRow) (t outsid
 	return t, true, nil
 }
 
-// restoreTexts come before a restore changes the guest (qemu-server API2/Qemu.pm#create_vm).
+// restoreTexts come before a restore changes the guest (qemu-server API2/Qemu.pm#create_vm). A storage's lock can time out
+// when the old disks are already gone.
 var restoreTexts = api.WholeTexts(
 	`unable to restore (?:VM|CT) [0-9]+ - (?:- )?(?:protection mode enabled|vm is running)`,
-	`can't lock file '[^'\n]+' - got timeout`,
+	`can't lock file '(?:/var/lock/qemu-server/lock-[0-9]+\.conf|/run/lock/lxc/pve-config-[0-9]+\.lock)' - got timeout`,
 )
 
 // changedNothing reports whether a task's error proves that it has destroyed nothing.
-func changedNothing(c op.Class, status string) bool {
-	return api.MatchAny(restoreTexts, status) || slices.ContainsFunc(classes.All(), func(d *classes.Driver) bool {
-		return d.Class == c && api.MatchAny(d.NoEffect, status)
-	})
+func (d destroyer) changedNothing(status string) bool {
+	if d.class == op.RestoreOverwrite {
+		return api.MatchAny(restoreTexts, status)
+	}
+	var t op.Target
+	if kind := op.PoolKindOf(d.kind); kind != "" {
+		t.Pool = &op.Pool{Kind: kind}
+	}
+	driver := classes.Of(d.class)
+	return driver != nil && api.MatchAny(driver.On(t).NoEffect, status)
 }

@@ -85,8 +85,12 @@ func beforeDestroyFork(a attempt.Attempt) []api.Pattern {
 	return api.WholeTexts(texts...)
 }
 
-// destroyTaskTexts are the errors of tasks that failed before any change. The error for a container's volume with linked
-// clones isn't among them: it differs from a machine's in one letter, and comes after other volumes are gone.
+// destroyTaskTexts are the errors of tasks that failed before any change (the same methods, and qemu-server
+// QemuServer.pm#destroy_vm). The task locks the configuration once, and stops a container only after these checks. At most it
+// has removed fleecing images that a crashed backup left behind, which hold nothing that can be restored.
+//
+// The error for a container's volume with linked clones isn't among them: it differs from a machine's in one letter, and comes
+// after other volumes are gone.
 var destroyTaskTexts = api.WholeTexts(
 	`Configuration file 'nodes/[A-Za-z0-9-]+/(?:qemu-server|lxc)/[0-9]+\.conf' does not exist`,
 	`can't remove (?:VM|CT) [0-9]+ - protection mode enabled`,

@@ -32,7 +32,7 @@ func diskDriver() *Driver {
 			return op.Request{Method: http.MethodPut, Path: wipePath(seen.Node), Query: url.Values{"disk": {in.Target.Disk}}.Encode()}
 		},
 		Refusals: func(attempt.Attempt) []api.Pattern { return beforeWipeFork },
-		NoEffect: api.WholeTexts(`Couldn't get the size of the device [^\n]*`),
+		NoEffect: api.WholeTexts(`Couldn't get the size of the device [^\n]*`), // pve-storage Diskmanage.pm#wipe_blockdev
 		Recheck:  sameDisk,
 		Probe:    probeDisk,
 	}

@@ -21,8 +21,9 @@ import (
 type Driver struct {
 	Class op.Class
 
-	forDisk *Driver // for targets that are whole disks; nil if the class has none
-	ByRoot  bool    // only root@pam may send the request, with a ticket instead of an attempt's token
+	forDisk  *Driver // for targets that are whole disks; nil if the class has none
+	forGroup *Driver // for targets that are volume groups; nil if the class has none
+	ByRoot   bool    // only root@pam may send the request, with a ticket instead of an attempt's token
 
 	// Observe surveys the target and everything else that the intent is about.
 	Observe func(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error)
@@ -47,8 +48,13 @@ type Driver struct {
 	// NothingToDo is the host's answer if there is nothing to do; empty if it always starts a task.
 	NothingToDo string
 
-	// NoEffect match the errors of tasks that failed before any change.
+	// NoEffect match the errors of tasks that failed before any change. A text that a later stage can raise too doesn't
+	// belong here, however unlikely that is: Probe decides then.
 	NoEffect []api.Pattern
+
+	// SideEffects match the lines of a task's log that report a change which comes before the task's checks, and which
+	// the target's state doesn't show.
+	SideEffects []api.Pattern
 
 	// Recheck reads the target itself once more, and returns an error if it has changed.
 	Recheck func(ctx context.Context, h *inventory.Cluster, t attempt.Attempt) error
@@ -136,6 +142,9 @@ func (c *Driver) lookAtTarget(ctx context.Context, h *inventory.Cluster, in op.I
 func (c *Driver) On(t op.Target) *Driver {
 	if t.Disk != "" && c.forDisk != nil {
 		return c.forDisk
+	}
+	if t.Pool != nil && t.Pool.Kind == op.LVM && c.forGroup != nil {
+		return c.forGroup
 	}
 	return c
 }

@@ -19,7 +19,7 @@ import (
 
 // wipeDriver destroys a pool with everything on it.
 func wipeDriver() *Driver {
-	return &Driver{
+	d := &Driver{
 		Class:   op.StorageWipe,
 		forDisk: diskDriver(),
 		Observe: observePool,
@@ -32,14 +32,20 @@ func wipeDriver() *Driver {
 			setBool(query, "cleanup-disks", in.Params.CleanupDisks)
 			return op.Request{Method: http.MethodDelete, Path: poolPath(seen.Node, *in.Target.Pool), Query: query.Encode()}
 		},
+		// pve-storage API2/Disks/LVMThin.pm#delete, Diskmanage.pm#locked_disk_action
 		NoEffect: api.WholeTexts(
-			`no such volume group '[^'\n]+'`,
 			`no such thin pool [^\n]+`,
 			`can't lock file '/run/lock/pve-diskmanage\.lck' - got timeout`,
 		),
 		Recheck: samePool,
 		Probe:   probeWipe,
 	}
+	// Only the removal of a volume group begins with this check (pve-storage API2/Disks/LVM.pm#delete). That of a thin pool
+	// raises the same text when the pool is already gone.
+	group := *d
+	group.NoEffect = slices.Concat(d.NoEffect, api.WholeTexts(`no such volume group '[^'\n]+'`))
+	d.forGroup = &group
+	return d
 }
 
 // poolPath returns the path of a pool below the API's root. The names must be checked.

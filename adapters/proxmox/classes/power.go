@@ -19,8 +19,12 @@ import (
 
 // powerDrivers stop and start guests. A guest's uptime shows whether it was restarted since.
 func powerDrivers() []*Driver {
+	stop := powerDriver(op.GuestStop, "stop", probeStop)
+	// The task aborts shutdowns before it takes the lock (qemu-server API2/Qemu.pm#vm_stop, pve-container
+	// API2/LXC/Status.pm#vm_stop).
+	stop.SideEffects = api.WholeTexts(`overruled (?:qm|vz)shutdown tasks: [^\n]+`)
 	return []*Driver{
-		powerDriver(op.GuestStop, "stop", probeStop),
+		stop,
 		powerDriver(op.GuestShutdown, "shutdown", probeStop),
 		powerDriver(op.GuestReboot, "reboot", probeReboot),
 		powerDriver(op.GuestReset, "reset", probeReset),
@@ -83,10 +87,9 @@ func notRunningTexts(t attempt.Attempt) []string {
 }
 
 // powerTaskTexts come before a task touches the guest (qemu-server QemuServer.pm#vm_stop, #vm_start, pve-container
-// LXC.pm).
+// API2/LXC/Status.pm). A missing configuration isn't among them: the task looks for it again while it waits for a machine to
+// stop, and between the halves of a container's reboot.
 var powerTaskTexts = api.WholeTexts(
-	`unable to find configuration file for (?:VM|CT) [0-9]+ on node '[A-Za-z0-9-]+'`,
-	`Configuration file 'nodes/[A-Za-z0-9-]+/(?:qemu-server|lxc)/[0-9]+\.conf' does not exist`,
 	`(?:VM|CT) is locked \([a-z-]+\)`,
 	`(?:VM|CT) [0-9]+ already running`,
 	`you can't start a (?:vm|CT) if it's a template`,

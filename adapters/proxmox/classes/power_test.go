@@ -53,7 +53,6 @@ func TestPowerRefusals(t *testing.T) {
 		{"container stopped by another hand", pvesim.LXC, op.GuestStop, power(false), sync, "CT 107 not running"},
 		{"container stopped by another hand", pvesim.LXC, op.GuestShutdown, power(false), sync, "CT 107 not running"},
 		{"container stopped by another hand", pvesim.LXC, op.GuestReboot, power(false), sync, "VM 107 not running"},
-		{"machine migrated", pvesim.QEMU, op.GuestStop, moved, task, "unable to find configuration file for VM 107 on node 'pve1'"},
 		{"machine migrated", pvesim.QEMU, op.GuestReboot, moved, sync, "unable to find configuration file for VM 107 on node 'pve1'"},
 		{"machine migrated", pvesim.QEMU, op.GuestStart, moved, task, "Configuration file 'nodes/pve1/qemu-server/107.conf' does not exist"},
 		{"container migrated", pvesim.LXC, op.GuestStop, moved, sync, "CT 107 not running"},

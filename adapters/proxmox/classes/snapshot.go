@@ -23,6 +23,7 @@ func snapshotDrivers() []*Driver {
 	return []*Driver{
 		{
 			Class: op.SnapshotRollback, Observe: observeInSnapshot, NoEffect: rollbackTexts, Recheck: sameConfig, Probe: probeRollback,
+			SideEffects: replicationLines,
 			Compose: func(in op.Intent, seen op.Observed) op.Request {
 				return op.Request{Method: http.MethodPost, Path: snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot) + "/rollback"}
 			},
@@ -39,6 +40,7 @@ func snapshotDrivers() []*Driver {
 				query := url.Values{"snapname": {in.Params.Snapshot}}
 				return op.Request{Method: http.MethodPost, Path: api.GuestPath(seen.Node, *in.Target.Guest) + "/snapshot", Query: query.Encode()}
 			},
+			// qemu-server API2/Qemu.pm#snapshot, pve-container API2/LXC/Snapshot.pm#snapshot
 			Refusals: func(t attempt.Attempt) []api.Pattern {
 				return api.WholeTexts(regexp.QuoteMeta(inventory.NoConfigText(t.Node, t.Guest)), `unable to use snapshot name '[^'\n]+' \(reserved name\)`)
 			},
@@ -52,32 +54,34 @@ func snapshotPath(node string, g op.Guest, name string) string {
 }
 
 // Errors of tasks before any change (pve-guest-common AbstractConfig.pm#snapshot_rollback, #snapshot_delete,
-// #snapshot_create). Two errors are left out on purpose. The configuration's lock file can also time out when all volumes
-// are done. And a template's snapshots turn out to be undeletable only after the guest is locked.
+// #snapshot_create). These tasks lock and read the configuration several times, and a rollback repeats most of its checks
+// when all volumes are done. So a timeout of that lock proves nothing, nor does a missing configuration, a missing or
+// incomplete snapshot, or a template in a rollback or deletion.
 var (
-	anySnapshotTexts = []string{
-		`Configuration file 'nodes/[A-Za-z0-9-]+/(?:qemu-server|lxc)/[0-9]+\.conf' does not exist`,
-		`(?:VM|CT) is locked \([a-z-]+\)`,
-	}
 	// Not "can't rollback, …": the host checks each volume again right before its turn, when others are already rolled back
 	// (pve-storage Storage.pm#volume_snapshot_rollback).
-	rollbackTexts = api.WholeTexts(append([]string{
-		`snapshot '[^'\n]+' does not exist`,
-		`you can't rollback if vm is a template`,
-		`unable to rollback to incomplete snapshot \(snapstate = [a-z]+\)`,
+	rollbackTexts = api.WholeTexts(
+		lockedText,
 		`can't lock file '/var/lock/pve-manager/pve-migrate-[0-9]+' - got timeout`,
-	}, anySnapshotTexts...)...)
-	snapshotDeleteTexts = api.WholeTexts(append([]string{
-		`snapshot '[^'\n]+' does not exist`,
+	)
+	snapshotDeleteTexts = api.WholeTexts(
+		lockedText,
 		`Failed to obtain guest migration lock - replication running\?`,
 		`snapshot '[^'\n]+' needed by replication job '[^'\n]+' - run replication first`,
-	}, anySnapshotTexts...)...)
-	snapshotCreateTexts = api.WholeTexts(append([]string{
+	)
+	snapshotCreateTexts = api.WholeTexts(
+		lockedText,
 		`snapshot name '[^'\n]+' already used`,
 		`snapshot feature is not available`,
 		`you can't take a snapshot if it's a template`,
-	}, anySnapshotTexts...)...)
+	)
 )
+
+const lockedText = `(?:VM|CT) is locked \([a-z-]+\)`
+
+// replicationLines report that a rollback has removed snapshots of replication, which it does before most of its checks
+// (pve-guest-common AbstractConfig.pm#snapshot_rollback, Replication.pm#prepare).
+var replicationLines = api.WholeTexts(`WARN: removing replication snapshot '[^\n]+`, `delete stale replication snapshot '[^\n]+`)
 
 // observeSnapshot reads the guest and the snapshot that the intent names.
 func observeSnapshot(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
@@ -206,6 +210,8 @@ func notRolledBack(s *probe.GuestResult, restarted, stayed bool) host.Finding {
 	switch {
 	case before.Status == "running" && now.Status == "stopped" && s.Began():
 		return s.Unclear(op.EffectPartial, "the guest was running and is stopped, as a rollback does first", s.Said+"; start it, or sign another rollback")
+	case stayed && s.Began() && !s.Killed && now.Digest != before.Digest:
+		return s.Unchanged("others have changed the guest, but it has kept running, and a rollback stops it first; " + s.Said)
 	case now.Digest != before.Digest || now.Lock != "" || before.Status != now.Status:
 		return s.Unclear(op.EffectUnknown, fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q; %s, it was %s",
 			now.Digest, before.Digest, api.Clip(now.Lock), now.Status, before.Status))
@@ -245,6 +251,9 @@ func probeSnapshotDelete(ctx context.Context, p *probe.Probe) (host.Finding, err
 	case is && snap.State != "" || s.Now.Lock == "snapshot-delete":
 		return s.Unclear(op.EffectUnknown, fmt.Sprintf("a snapshot of the guest is being deleted, or was and the deletion has not ended (lock %q, snapshot %s), and it can't be told by whom",
 			api.Clip(s.Now.Lock), name)), nil
+	case !is && p.ExitStatus == fmt.Sprintf("snapshot '%s' does not exist", name):
+		// In a later stage, this error leaves the guest locked.
+		return s.Unchanged(gone + ", and the task didn't find it: " + s.Said), nil
 	case !is && s.Began():
 		return s.Reached(ctx, gone, nil)
 	case !is:

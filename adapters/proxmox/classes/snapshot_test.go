@@ -42,7 +42,6 @@ func TestSnapshotRefusals(t *testing.T) {
 		{"with a snapshot of the name by now", op.SnapshotCreate, func(r *proxmoxtest.ClassRig) { r.Sim.AddSnapshot(107, proxmoxtest.Next, "") }, "none", "snapshot name 'next' already used"},
 		{"a template by now", op.SnapshotRollback, edit("template", "1"), "none", "you can't rollback if vm is a template"},
 		{"a template by now", op.SnapshotCreate, edit("template", "1"), "none", "you can't take a snapshot if it's a template"},
-		{"migrated", op.SnapshotRollback, moved, "none", "does not exist"},
 		{"migrated", op.SnapshotDelete, moved, "none", "does not exist"},
 		{"being replicated", op.SnapshotDelete, replicated, "none", "Failed to obtain guest migration lock - replication running?"},
 	}

@@ -30,6 +30,7 @@ func volumeDriver(class op.Class) *Driver {
 		Compose: func(in op.Intent, seen op.Observed) op.Request {
 			return op.Request{Method: http.MethodDelete, Path: inventory.VolumePath(seen.Node, in.Target.Volume)}
 		},
+		// pve-storage API2/Storage/Content.pm#delete. It only answers with a task's error if the request has a delay.
 		Refusals: func(t attempt.Attempt) []api.Pattern {
 			return api.WholeTexts(
 				`unable to parse volume ID '[^'\n]*'`,
@@ -43,7 +44,8 @@ func volumeDriver(class op.Class) *Driver {
 	}
 }
 
-// volumeTaskTexts come before a task removes anything (pve-storage Storage.pm#vdisk_free, LVMPlugin.pm#free_image).
+// volumeTaskTexts come before a task removes anything (pve-storage Storage.pm#vdisk_free, LVMPlugin.pm#free_image). LVM
+// removes the snapshots of a qcow2 image after the image, so a missing volume whose name begins with snap_ proves nothing.
 var volumeTaskTexts = api.WholeTexts(
 	`cannot remove protected volume '[^'\n]+' on '[^'\n]+'`,
 	`base volume '[^'\n]+' is still in use by linked clones?d?`,
@@ -52,7 +54,7 @@ var volumeTaskTexts = api.WholeTexts(
 	`storage '[^'\n]+' is not available on node '[^'\n]+'`,
 	`can't lock file '/var/lock/pve-manager/pve-storage-[^'\n]+' - got timeout`,
 	`cfs-lock 'storage-[^'\n]+' error: (?:got lock request timeout|no quorum!)`,
-	`lvremove '[^'\n]+' error:\s+Failed to find logical volume "[^"\n]+"`,
+	`lvremove '[^'/\n]+/(?:vm|base)-[^'\n]+' error:\s+Failed to find logical volume "[^"\n]+"`,
 )
 
 // observeVolume reads a volume and its users.

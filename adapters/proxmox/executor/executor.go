@@ -371,9 +371,9 @@ func readUPID(body []byte, idle string, a attempt.Attempt) (string, error) {
 }
 
 // PrecedesEffect implements host.Executor. With attempts' own tokens this is left to the probe, which also knows of
-// other tasks of the attempt.
+// other tasks of the attempt. So are classes whose task's log may report side effects.
 func (x *executor) PrecedesEffect(exitStatus string) bool {
-	return x.host.Service == nil && api.MatchAny(x.driver.NoEffect, exitStatus)
+	return x.host.Service == nil && len(x.driver.SideEffects) == 0 && api.MatchAny(x.driver.NoEffect, exitStatus)
 }
 
 // Probe implements host.Executor.
@@ -397,6 +397,12 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 	f, err := decide(ctx)
 	if err != nil {
 		return host.Finding{}, fmt.Errorf("probe %s: %w", announced.Target, err)
+	}
+	for _, line := range p.Log {
+		if f.Evidence.Effect == op.EffectNone && api.MatchAny(d.SideEffects, line) {
+			return probe.Finding(op.EffectPartial, nil, fmt.Sprintf("the task ended with %q before it changed the guest", api.Clip(p.ExitStatus)),
+				"but its log reports an earlier change: "+api.ClipTo(line, api.MaxReason)), nil
+		}
 	}
 	return f, nil
 }

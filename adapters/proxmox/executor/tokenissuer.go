@@ -188,7 +188,8 @@ func (p *tokenIssuer) settleRefused(ctx context.Context, refusal error) error {
 	return host.Definite(fmt.Errorf("the host could not make the attempt's token: %w", refusal))
 }
 
-// notMade reports whether an error proves that no token was made.
+// notMade reports whether an error proves that no token was made. Every error after the host has begun to write has status
+// 500 (pve-access-control API2/User.pm#generate_token).
 func notMade(err error) bool {
 	if re, ok := errors.AsType[*api.RequestError](err); ok {
 		return !re.Written

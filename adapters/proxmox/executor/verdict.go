@@ -89,6 +89,9 @@ func verdict(d *classes.Driver, a attempt.Attempt, err error) (source string, ma
 
 // beforeFork returns the errors with status 500 from before a task's fork or from the fork itself. The child begins
 // only when the parent lets it, after all of these.
+//
+// The texts are from pve-common RESTEnvironment.pm#fork_worker and Network.pm#get_ip_from_hostname, pve-http-server
+// AnyEvent.pm#handle_api2_request, and pve-access-control RPCEnvironment.pm#init_request.
 func beforeFork() []api.Pattern { return anyForkTexts }
 
 var anyForkTexts = api.WholeTexts(

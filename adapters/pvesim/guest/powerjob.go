@@ -212,7 +212,11 @@ func (p *powerJob) processEnded(t *task.Task, g *Guest) {
 
 // startAgain is the second half of a container's reboot.
 func (p *powerJob) startAgain(t *task.Task) string {
-	if g := p.s.GuestOn(t.Node, guestcfg.LXC, p.vmid); g != nil && !g.Running {
+	g := p.s.GuestOn(t.Node, guestcfg.LXC, p.vmid)
+	if g == nil {
+		return p.missing(t.Node)
+	}
+	if !g.Running {
 		p.s.StartGuest(t, g)
 	}
 	return ""

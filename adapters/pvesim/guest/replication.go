@@ -91,6 +91,9 @@ func (s *Guests) AddReplication(vmid int, target string) (id string) {
 	return id
 }
 
+// replicationSnapshot begins the name of the snapshot from which a job's next run continues.
+const replicationSnapshot = "__replicate_"
+
 // RunReplication runs a guest's jobs at once.
 func (s *Guests) RunReplication(vmid int) (found bool) {
 	g := s.Guests[vmid]
@@ -102,6 +105,9 @@ func (s *Guests) RunReplication(vmid int) (found bool) {
 		target := s.cluster.Nodes[r.target]
 		for _, v := range s.replicable(g, guestcfg.Drives(g.Conf.Values)) {
 			st := s.storages.Stores[storage.StorageOf(v.VolID)]
+			prefix := replicationSnapshot + r.id + "_"
+			v.Snapshots = slices.DeleteFunc(v.Snapshots, func(name string) bool { return strings.HasPrefix(name, prefix) })
+			v.Snapshots = append(v.Snapshots, prefix+strconv.FormatInt(g.Node.Now().Unix(), 10)+"__")
 			s.storages.PutVolume(st, target, v.VolumeInfo)
 			_, replica := s.storages.Volume(target, v.VolID)
 			replica.Snapshots = slices.Clone(v.Snapshots)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/writ-pve/writ/adapters/pvesim/effect"
 	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
@@ -41,6 +42,7 @@ func (j *snapshotJob) checkRollback(t *task.Task) string {
 			return text
 		}
 	}
+	j.dropReplicationSnapshots(t, g, sn)
 	for _, d := range guestcfg.Drives(sn.Values) {
 		st, v := j.s.storages.Volume(t.Node, d.VolID)
 		if text := st.RollbackBlocked(v, d.VolID, j.name); text != "" {
@@ -51,6 +53,28 @@ func (j *snapshotJob) checkRollback(t *task.Task) string {
 		return "unable to rollback to incomplete snapshot (snapstate = " + sn.State + ")"
 	}
 	return g.Locked()
+}
+
+// dropReplicationSnapshots removes the snapshots of replication that are in the way of a rollback. It comes before the
+// check of the guest's lock.
+func (j *snapshotJob) dropReplicationSnapshots(t *task.Task, g *Guest, sn *guestcfg.Snapshot) {
+	if j.s.replicated(j.vmid) == "" {
+		return
+	}
+	volumes := j.s.replicable(g, guestcfg.Drives(sn.Values))
+	newer := func(v *storage.Volume) []string { return v.Snapshots[slices.Index(v.Snapshots, j.name)+1:] }
+	for _, v := range volumes {
+		if slices.ContainsFunc(newer(v), func(name string) bool { return !strings.HasPrefix(name, replicationSnapshot) }) {
+			return
+		}
+	}
+	for _, v := range volumes {
+		for _, name := range slices.Clone(newer(v)) {
+			t.Print("WARN: removing replication snapshot '" + v.VolID + "@" + name + "'")
+			v.DropSnapshot(name)
+			j.s.RecordSnapshotEffect(t, effect.VolumeSnapshotDeleted, g, v.VolID, name)
+		}
+	}
 }
 
 // stopForRollback kills a running guest. If the worker dies here, the guest is down, nothing is rolled back and the
