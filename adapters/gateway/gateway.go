@@ -102,6 +102,10 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	saveOwnNotes(r, c)
+	saveOwnTags(r, c)
+	if g.keep(w, r, c) {
+		return
+	}
 	switch v := call.Judge(c); {
 	case len(v.PassesIf) > 0:
 		g.passIf(w, r, c, v)

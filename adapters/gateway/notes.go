@@ -11,8 +11,9 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway/reply"
 )
 
-// Guests' notes can show which operations wait for approval. That isn't written to the host: the gateway adds the text to
-// the configuration that the host's page reads, and removes it from notes that the page saves.
+// Guests' notes can show which operations wait for approval, and how to keep a guest in the recycle bin. That isn't written to
+// the host: the gateway adds the text to the configuration that the host's page reads, and removes it from notes that the page
+// saves.
 
 const (
 	hintBegin = "*"
@@ -20,17 +21,23 @@ const (
 )
 
 // hintForm also matches the line ends that browsers send.
-var hintForm = regexp.MustCompile(`(?m)^\*waiting for approval: [^\r\n]* \(added by writ, not saved\)\*(?:\r?\n){0,2}`)
+var hintForm = regexp.MustCompile(`(?m)^\*(?:waiting for approval|in the recycle bin): [^\r\n]* \(added by writ, not saved\)\*(?:\r?\n){0,2}`)
 
 // hints returns the texts for the notes in an answer to the host's page, if any.
 func (g *Gateway) hints(r *http.Request, c call.Call) []string {
 	at, _ := changedBy(c)
-	if g.cfg.Waiting == nil || at.Guest == nil || !fromPage(r) || c.Params.Has("snapshot") {
+	if at.Guest == nil || !fromPage(r) || c.Params.Has("snapshot") {
 		return nil
 	}
-	texts, err := g.cfg.Waiting(r.Context(), at.Guest.VMID)
-	if err != nil {
-		g.cfg.Log.Warn("a guest's notes can't say what waits for approval", "vmid", at.Guest.VMID, "err", err)
+	var texts []string
+	if g.cfg.Waiting != nil {
+		var err error
+		if texts, err = g.cfg.Waiting(r.Context(), at.Guest.VMID); err != nil {
+			g.cfg.Log.Warn("a guest's notes can't say what waits for approval", "vmid", at.Guest.VMID, "err", err)
+		}
+	}
+	if hint := binHint(g.recycled(r.Context())[at.Guest.VMID]); hint != "" {
+		texts = append(texts, hint)
 	}
 	return texts
 }

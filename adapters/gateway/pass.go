@@ -46,6 +46,9 @@ func (g *Gateway) read(w http.ResponseWriter, r *http.Request, c call.Call) {
 		})
 		return
 	}
+	if g.showTags(w, r, c) {
+		return
+	}
 	if texts := g.hints(r, c); len(texts) > 0 {
 		g.showNotes(w, r, c, texts)
 		return

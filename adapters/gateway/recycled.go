@@ -161,7 +161,6 @@ func (g *Gateway) listWithout(w http.ResponseWriter, r *http.Request, c call.Cal
 	var answer struct {
 		Data []jsontext.Value `json:"data"`
 	}
-	lenient := json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	if failed(a) || json.Unmarshal(a.Body, &answer, lenient) != nil {
 		g.passRefusal(w, r, a)
 		return

@@ -141,6 +141,9 @@ func (g *Gateway) stopTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 		return
 	}
 	err := g.withdraw(r.Context(), who.Client, asked.upid)
+	if errors.Is(err, orders.ErrNoTask) && asked.upid.AuthID != who.AuthID {
+		err = &orders.RefusedError{Why: "only " + asked.upid.AuthID + " can stop this task here: withdraw its request in writ, with the link in the task's log"}
+	}
 	var no *orders.RefusedError
 	switch {
 	case errors.As(err, &no), errors.Is(err, orders.ErrNoTask):
@@ -220,7 +223,7 @@ func (g *Gateway) listTasks(w http.ResponseWriter, r *http.Request, c call.Call)
 	reply.List(w, c.Format, all, theirs.Total)
 }
 
-// ownRows returns the caller's writ tasks for a list; none if the list has filters other than the guest and whether
+// ownRows returns the writ tasks that the caller sees in a list; none if it has filters other than the guest and whether
 // tasks are running. It fails if the host can't identify the caller at the moment.
 func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 	for name := range c.Params {
@@ -252,9 +255,9 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 		}
 	}
 	var rows []taskRow
-	for _, t := range tasks {
+	for _, t := range append(tasks, g.colleaguesTasks(r, c, who, node, tasks)...) {
 		u, err := reply.ParseUPID(t.Order.UPID)
-		if err == nil && u.Shared() {
+		if err == nil && u.Shared() && t.Order.Client == who.Client { // colleagues may not see all of its guests
 			s, err := g.sharing(r.Context(), who.Client, u)
 			if err != nil || slices.ContainsFunc(rows, func(row taskRow) bool { return row.UPID == s.upid() }) {
 				continue

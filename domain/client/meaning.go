@@ -127,6 +127,9 @@ func (h *History) Refuses(in op.Intent, found *Guest, now time.Time) bool {
 	})
 }
 
+// Order returns the order with a nonce, or nil.
+func (h *History) Order(n op.Nonce) *Order { return h.orders[n] }
+
 // OrderOf returns the order that a client follows by a task, or nil.
 func (h *History) OrderOf(upid string) *Order { return h.byUPID[upid] }
 

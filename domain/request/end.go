@@ -316,7 +316,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	}
 	wasOpen := h.State == StateOpen
 	if reason == "" {
-		reason = "the request was withdrawn"
+		reason = NoReason
 	}
 	g, keeps, err := d.keptByWithdrawing(ctx, epoch, h)
 	if err == nil && keeps {

@@ -42,7 +42,7 @@ func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 		err = by.checkWithdraw(h)
 	}
 	if err == nil {
-		err = d.keepGuest(ctx, epoch, g, by, cmp.Or(reason, "it is needed"))
+		err = d.keepGuest(ctx, epoch, g, by, cmp.Or(reason, NoReason))
 	}
 	if err != nil {
 		return Request{}, err

@@ -27,6 +27,9 @@ const (
 // States returns every state.
 func States() []State { return []State{StateOpen, StateSubmitted, StateWithdrawn, StateExpired} }
 
+// NoReason is recorded if people keep a guest, or withdraw a request, without saying why.
+const NoReason = "no reason given"
+
 // A Caller is a client of the service.
 type Caller struct {
 	Name string // of the token or certificate

@@ -20,6 +20,11 @@ type Call struct {
 // Reads reports whether the call changes nothing.
 func (c Call) Reads() bool { return c.Method == "GET" }
 
+// Unprotects reports whether a change of a guest's configuration removes its protection.
+func (c Call) Unprotects() bool {
+	return c.lists("delete", "protection") || c.Params.Has("protection") && c.Params.Get("protection") != "1"
+}
+
 // Params are parameters as the host parses them: repeated ones are lists.
 type Params map[string][]string
 

@@ -195,7 +195,7 @@ func changesGuest(m matched) Verdict {
 			all = append(all, harmless.Condition{Fact: harmless.NeverStarted, Disk: name, Why: destroysDisk(m, name)})
 		}
 	}
-	if m.lists("delete", "protection") || m.Params.Has("protection") && m.Params.Get("protection") != "1" {
+	if m.Unprotects() {
 		all = append(all, harmless.Condition{Fact: harmless.MayUnprotect, Why: "protection: others may have protected the guest: if it should lose that, remove the protection in Proxmox VE itself"})
 	}
 	return m.passesIf(all...)

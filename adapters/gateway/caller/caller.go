@@ -41,8 +41,9 @@ type Callers struct {
 	accept    func(ctx context.Context)
 	now       func() time.Time
 
-	mu      sync.Mutex // guards the field below
+	mu      sync.Mutex // guards the fields below
 	readers map[[sha256.Size]byte]time.Time
+	audits  map[audit]auditAnswer
 }
 
 // New returns Callers for a host.

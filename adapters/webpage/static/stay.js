@@ -39,7 +39,7 @@ export function keeper({ post, session, signal }, draw, look) {
     keeping.add(g.nonce);
     draw();
     try {
-      const reason = 'it is needed', { type, vmid } = g.target.guest;
+      const reason = 'no reason given', { type, vmid } = g.target.guest;
       said = keptText(g, (await post(`/v1/bin/${type}/${vmid}/keep`, { reason })).wait, reason);
     } catch (problem) {
       if (signal.aborted) return;

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 func newKeepCmd(a *app) *cobra.Command {
@@ -51,7 +52,7 @@ Exit codes:
 	}
 	f.Register(cmd)
 	guest.register(cmd)
-	cmd.Flags().StringVar(&reason, "reason", "it is needed", "why, in one line, for the record")
+	cmd.Flags().StringVar(&reason, "reason", request.NoReason, "why, in one line, for the record")
 	return cmd
 }
 

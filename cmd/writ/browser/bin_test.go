@@ -89,7 +89,7 @@ func TestTheRecycleBin(t *testing.T) {
 
 	alice.goes("#/guest/106")
 	s.keeps(alice, 106, "cache-2")
-	alice.sees("cache-2 was kept: “it is needed”")
+	alice.sees("cache-2 was kept: “no reason given”")
 	alice.goes("#/ops/cache-2///month")
 	alice.sees("for “cache-2”", "cache-2 was kept")
 	alice.goes("#/ops")

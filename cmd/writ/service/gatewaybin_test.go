@@ -155,7 +155,7 @@ func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
 	if got := w.task(upid); got != "OK" {
 		t.Errorf("after the guest was kept, the task is %s", got)
 	}
-	if got := sees(w.gateway); slices.Contains(slices.Collect(maps.Values(got)), false) || !strings.Contains(w.log(upid), "is kept (it is needed)") {
+	if got := sees(w.gateway); slices.Contains(slices.Collect(maps.Values(got)), false) || !strings.Contains(w.log(upid), "was kept by bob: it is needed") {
 		t.Errorf("after the guest was kept, the tool sees %v, and the log %s", got, w.log(upid))
 	}
 	if again := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105"); !strings.Contains(again.Status, "refused by bob: it is needed") {

@@ -27,7 +27,7 @@ func (s *Service) answering(ctx context.Context, g *gateway) *front.Gateway {
 	s.closers = append(s.closers, func() error { makings.Stop(); return nil })
 	desk := orders.NewDesk(ctx, orders.Config{
 		Book: book, Store: store, Engine: s.engine, Host: s.host, Requests: s.desk, Standing: s.standingDesk, Clock: clock.System{}, Draw: newClaim,
-		UPID: taskOf, Link: s.whereToApprove, WithoutApproval: s.withoutApproval, Log: s.opts.Log,
+		UPID: taskOf, Link: s.whereToApprove, WithoutApproval: s.withoutApproval, Nonces: s.desk.Nonces, Log: s.opts.Log,
 	})
 	s.closers = append(s.closers, func() error { desk.Stop(); return nil })
 	var waiting func(ctx context.Context, vmid int) ([]string, error)

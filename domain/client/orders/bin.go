@@ -1,12 +1,14 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -78,25 +80,47 @@ func (d *Desk) recycledAt(ctx context.Context, t Task) (time.Time, error) {
 	return at, nil
 }
 
-// recycledLog is the log of a task that has put its guest into the recycle bin. It shows the guest's present state.
-func (d *Desk) recycledLog(ctx context.Context, r request.Request) ([]string, error) {
-	g, err := d.guest(ctx, r.Plan.Target.Owner())
-	if err == nil && g.Order.SetAside == r.SetAside && g.Request != r.Nonce {
-		r, err = d.cfg.Requests.Get(ctx, request.Caller{Name: r.AskedBy, ReadsAll: true}, g.Request)
+// inBin returns a refusal that says where a guest is, if it is in the recycle bin.
+func (d *Desk) inBin(ctx context.Context, w wish) error {
+	g, err := d.guest(ctx, w.seen.VMID)
+	if err != nil || !g.Removed() || !isStill(g, w.seen) {
+		return err
 	}
-	if err != nil {
-		return nil, err
+	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: w.by.Client, ReadsAll: true}, g.Request)
+	if err != nil || r.Wait == nil {
+		return unavailable("%s is in the recycle bin, and its state can't be read at the moment; nothing was done", g.Name())
 	}
-	var line string
-	switch w, link := r.Wait, d.cfg.Link(r.Nonce); {
-	case w == nil:
-		line = "the guest went into the recycle bin, and has left it since"
-	case w.State == bin.StateWaiting && r.Missing != "":
-		line = fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. Approve that, or keep the guest: %s", date(r.RunsAt), link)
-	default:
-		line = "the guest went into the recycle bin, and is " + stateOf(r)
+	return refused("%s is in the recycle bin, since %s removed it on %s. It is %s. See %s; %s",
+		g.Name(), personOf(g.RemovedBy), date(g.MarkedAt), stateOf(r), d.cfg.Link(r.Nonce), HowToKeep)
+}
+
+// Keep keeps a guest in the recycle bin for a person who did something in the host's page, such as "clicked Start". If the guest is
+// still protected after that, it returns why. The error is a *RefusedError or an *UnavailableError.
+func (d *Desk) Keep(ctx context.Context, name string, guest op.Guest, did string) (protected string, _ error) {
+	reason := personOf(name) + " " + did + " in Proxmox VE"
+	r, err := d.cfg.Requests.Keep(ctx, request.Caller{Name: name, Voids: true}, guest, reason)
+	if errors.Is(err, request.ErrNotFound) {
+		return "", refused("guest %d has just left the recycle bin: try again", guest.VMID)
+	} else if err != nil {
+		return "", asRequested(err)
 	}
-	return []string{line, LastLine(OK)}, nil
+	g, err := d.guest(ctx, guest.VMID)
+	if err != nil || r.Wait == nil || g.State == bin.StateKept && !g.Left.Protected {
+		return "", nil //nolint:nilerr // it is kept, and the page shows whether it is protected
+	}
+	_, why, _ := strings.Cut(r.Wait.Why, "; ")
+	return cmp.Or(why, "writ is removing the protection"), nil
+}
+
+// shown returns an order's task as its client sees it. It needs no read if the order has put its guest into the recycle bin.
+func (d *Desk) shown(ctx context.Context, o *client.Order) Task {
+	d.mu.Lock()
+	recycled := !d.recycled[o.Nonce].IsZero()
+	d.mu.Unlock()
+	if recycled {
+		return d.asShown(ctx, Task{Order: o})
+	}
+	return d.asShown(ctx, d.task(ctx, o))
 }
 
 // stateOf describes the recorded state of a request's guest.

@@ -107,5 +107,5 @@ func whyKept(k *bin.Keep) string {
 	if bin.IsCaller(k.By) {
 		by = " by " + personOf(k.By)
 	}
-	return fmt.Sprintf("CAREFUL: %s was kept%s on %s, so no standing order covers this (%s)", name, by, date(k.At), k.Reason)
+	return withReason(fmt.Sprintf("CAREFUL: no standing order covers this, because %s was kept%s on %s", name, by, date(k.At)), k.Reason)
 }

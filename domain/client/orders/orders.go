@@ -68,10 +68,11 @@ type Requests interface {
 	Get(ctx context.Context, by request.Caller, n op.Nonce) (request.Request, error)
 	Again(ctx context.Context, by request.Caller, n op.Nonce) error
 	Withdraw(ctx context.Context, by request.Caller, n op.Nonce, reason string) (request.Request, error)
+	Keep(ctx context.Context, by request.Caller, guest op.Guest, reason string) (request.Request, error)
 	Refresh(ctx context.Context, vmid int) error
 }
 
-// Config is what a desk needs. All of it is required but Standing and WithoutApproval.
+// Config is what a desk needs. All of it is required but Standing, WithoutApproval and Nonces.
 type Config struct {
 	Book     *client.Book
 	Store    eventstore.Store
@@ -82,6 +83,8 @@ type Config struct {
 	Clock    timing.Clock
 	// WithoutApproval reports whether the policy lets a call pass the gateway; nil: none passes.
 	WithoutApproval func(ctx context.Context, in op.Intent) (bool, error)
+	// Nonces lists the requests of all callers; nil: clients only see their own tasks.
+	Nonces func(ctx context.Context, q request.Query) (page []op.Nonce, next string, err error)
 	// Draw returns 128 unpredictable bits for a nonce.
 	Draw func() op.Claim
 	// UPID names a task as the host would, so that nothing else has that name.
@@ -103,11 +106,13 @@ type Desk struct {
 	done map[op.Nonce]Task          // tasks that have done what was ordered, which stays so
 	// recycled says when orders have put their guests into the recycle bin; zero: never.
 	recycled map[op.Nonce]time.Time
+	origins  map[op.Nonce]origin
 }
 
 // NewDesk returns a desk that prepares orders until Stop is called.
 func NewDesk(ctx context.Context, cfg Config) *Desk {
 	d := &Desk{cfg: cfg, busy: make(map[op.Nonce]chan struct{}), done: make(map[op.Nonce]Task), recycled: make(map[op.Nonce]time.Time)}
+	d.origins = make(map[op.Nonce]origin)
 	d.life, d.end = context.WithCancel(context.WithoutCancel(ctx))
 	return d
 }
@@ -188,7 +193,9 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		return Task{}, err
 	}
 	if t.Phase == Waiting {
-		if t := d.asShown(ctx, t); t.recycled {
+		if t := d.asShown(ctx, t); t.recycled && by.Page && w.cant != nil {
+			return Task{}, w.cant // the page shows nothing for a task that it already lists
+		} else if t.recycled {
 			return t, nil
 		}
 	}
@@ -302,7 +309,7 @@ func (d *Desk) intend(ctx context.Context, w *wish) (t Task, m client.Meaning, e
 				break // approvals from before the keep don't count, so people are asked again
 			}
 			if before.Phase == Waiting || now.Before(before.Until) {
-				w.refusal = cmp.Or(w.refusal, before.Exit)
+				w.refusal = cmp.Or(w.refusal, before.refusal())
 				if !before.untried {
 					w.asked = o.At
 				}

@@ -192,6 +192,9 @@ func (d *Desk) stops(ctx context.Context, w wish) (stops bool) {
 func (d *Desk) atAGlance(ctx context.Context, w wish) error {
 	obstacles := precondition.AtAGlance(w.in, w.seen)
 	if len(obstacles) > 0 && op.ObstacleOn(op.FieldProtection)(obstacles[0]) {
+		if err := d.inBin(ctx, w); err != nil {
+			return err
+		}
 		if why := d.cfg.Engine.Protects(w.in.Target); why != "" {
 			return unavailable("%s", why)
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -56,6 +55,14 @@ type Task struct {
 // refusedByState reports whether the op ended before it changed anything, because of the guest's
 // state or the policy.
 func (t Task) refusedByState() bool { return t.Phase == Ended && t.untouched }
+
+// refusal returns the answer to a client that repeats an order which has ended; "" if it hasn't.
+func (t Task) refusal() string {
+	if t.untried || t.Until.IsZero() {
+		return t.Exit
+	}
+	return t.Exit + ". It can be requested again after " + minute(t.Until)
+}
 
 // maxRest bounds the time between two attempts.
 const maxRest = 10 * time.Minute
@@ -199,7 +206,7 @@ func (d *Desk) asked(ctx context.Context, t Task) Task {
 	case r.EndedBy == t.Order.Client: // the client may order again
 		t.end(personOf(r.EndedBy)+" withdrew the request", r.EndedAt)
 	default:
-		t.end(fmt.Sprintf("refused by %s: %s", cmp.Or(r.EndedBy, "writ"), r.Why), r.EndedAt)
+		t.end(withReason("refused by "+cmp.Or(r.EndedBy, "writ"), r.Why), r.EndedAt)
 		t.Until = r.EndedAt.Add(rememberRefusal)
 	}
 	return t

@@ -1,0 +1,94 @@
+package gateway
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/adapters/gateway/reply"
+	"github.com/writ-pve/writ/domain/bin"
+)
+
+// Browsers see a tag on the guests in the recycle bin. The host never gets it: a cluster can restrict tags, rules of the policy
+// depend on them, and any change of its configuration would strand the guest.
+
+const binTag = "recycle-bin"
+
+// lenient reads all JSON that the host writes.
+var lenient = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+
+// tagged reports whether browsers see the tag on a guest.
+func tagged(x *bin.Guest) bool { return x != nil && x.Removed() }
+
+// showTags answers the reads from which the host's page takes tags. It reports whether it has answered.
+func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) bool {
+	at, one := guestIn(c)
+	if one = one && strings.HasSuffix(c.Path, "/status/current"); !one && c.Path != "/cluster/resources" && !listsGuests(c) ||
+		!fromBrowser(r) || c.Format == call.Foreign {
+		return false
+	}
+	all := g.recycled(r.Context())
+	if len(all) == 0 || one && !tagged(all[at.Guest.VMID]) {
+		return false
+	}
+	a := g.ask(r.Clone(r.Context()))
+	var answer struct {
+		Data jsontext.Value `json:"data"`
+	}
+	var list []jsontext.Value
+	if failed(a) || json.Unmarshal(a.Body, &answer, lenient) != nil || !one && json.Unmarshal(answer.Data, &list, lenient) != nil {
+		g.passRefusal(w, r, a)
+		return true
+	}
+	g.noteShown(r, shownBy(c), a)
+	if one {
+		reply.Data(w, c.Format, withTag(answer.Data))
+		return true
+	}
+	for i, text := range list {
+		var guest row
+		_ = json.Unmarshal(text, &guest, lenient) // other rows have no VMID
+		if tagged(all[int(guest.VMID)]) {
+			list[i] = withTag(text)
+		}
+	}
+	reply.Data(w, c.Format, list)
+	return true
+}
+
+// withTag adds the tag to a guest's JSON.
+func withTag(guest jsontext.Value) jsontext.Value {
+	var members map[string]jsontext.Value
+	if json.Unmarshal(guest, &members, lenient) != nil || members == nil {
+		return guest
+	}
+	var tags string
+	_ = json.Unmarshal(members["tags"], &tags, lenient) // it may have none
+	others, _ := withoutTag(tags)
+	members["tags"], _ = json.Marshal(strings.Join(append(others, binTag), ";"), lenient) // a string
+	text, err := json.Marshal(members, lenient)
+	if err != nil {
+		return guest
+	}
+	return text
+}
+
+// withoutTag returns the other tags in a list, and whether it had the tag. The host ignores the case of tags by default.
+func withoutTag(list string) (others []string, had bool) {
+	all := strings.FieldsFunc(list, func(r rune) bool { return r <= ' ' || r == ',' || r == ';' })
+	others = slices.DeleteFunc(all, func(tag string) bool { return strings.EqualFold(tag, binTag) })
+	return others, len(others) < len(all)
+}
+
+// saveOwnTags removes the tag from the tags that a call gives a guest. A page that is out of date also sends it for a kept guest.
+func saveOwnTags(r *http.Request, c call.Call) {
+	others, had := withoutTag(c.Params.Get("tags"))
+	if _, one := guestIn(c); had && (one || listsGuests(c)) {
+		c.Params["tags"] = []string{strings.Join(others, ";")}
+		setForm(r, c)
+	}
+}

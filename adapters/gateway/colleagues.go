@@ -1,0 +1,36 @@
+package gateway
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/adapters/gateway/caller"
+	"github.com/writ-pve/writ/adapters/gateway/reply"
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/client/orders"
+)
+
+// colleaguesTasks returns the tasks that a person sees in addition to those listed: the ones that wait for approval, or have put a
+// guest into the recycle bin, whoever ordered them. The person must be allowed to audit the target.
+func (g *Gateway) colleaguesTasks(r *http.Request, c call.Call, who caller.Caller, node string, listed []orders.Task) []orders.Task {
+	if !fromBrowser(r) {
+		return nil
+	}
+	tasks, err := g.cfg.Orders.Noteworthy(r.Context(), func(o *client.Order) bool {
+		u, err := reply.ParseUPID(o.UPID)
+		return err == nil && (node == "" || u.Node == node) && (!c.Params.Has("vmid") || u.ID == c.Params.Get("vmid")) &&
+			!slices.ContainsFunc(listed, func(t orders.Task) bool { return t.Order.UPID == o.UPID })
+	})
+	tasks = slices.DeleteFunc(tasks, func(t orders.Task) bool {
+		audits := false
+		if err == nil { // after one error, the host would probably keep the list waiting for each of the others
+			audits, err = g.cfg.Callers.Audits(r.Context(), r, t.Order.Intent.Target)
+		}
+		return !audits
+	})
+	if err != nil {
+		g.cfg.Log.Warn("the tasks of a client's colleagues can't be listed", "client", who.Client, "err", err)
+	}
+	return tasks
+}

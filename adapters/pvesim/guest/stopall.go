@@ -1,0 +1,48 @@
+package guest
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim/api"
+	"github.com/writ-pve/writ/adapters/pvesim/notation"
+	"github.com/writ-pve/writ/adapters/pvesim/schema"
+	"github.com/writ-pve/writ/adapters/pvesim/task"
+)
+
+// stopAllMethod returns the shutdown of a node's guests.
+func (s *Guests) stopAllMethod() api.Method {
+	return api.Post("/nodes/{node}/stopall", api.Method{Protected: true, Handle: s.with(stopAll), Params: map[string]schema.Param{
+		"vms": schema.StringList, "force-stop": schema.Boolean, "timeout": schema.Natural, "max-workers": schema.Positive,
+	}})
+}
+
+// stopAll starts a shutdown for each running guest of a node, or those that are listed. Unlike the host's, its task doesn't wait
+// for them. (pve-manager: PVE::API2::Nodes#stopall)
+func stopAll(c *call) {
+	s, listed := c.s, notation.List(c.Params["vms"])
+	refusal := c.Rights().All("/", "VM.PowerMgmt")
+	if refusal != "" {
+		for _, vmid := range listed {
+			if refusal = c.Rights().All("/vms/"+vmid, "VM.PowerMgmt"); refusal != "" {
+				break
+			}
+		}
+	}
+	if refusal != "" {
+		c.Forbid(refusal)
+		return
+	}
+	force, patience := !c.Has("force-stop") || c.On("force-stop"), time.Duration(c.Int("timeout", 180))*time.Second
+	s.tasks.Fork(c.Call, "stopall", "", s.tasks.StartStage(), task.Instant(task.StageAct, 0, func(t *task.Task) string {
+		for _, vmid := range slices.Sorted(maps.Keys(s.Guests)) {
+			if g, id := s.Guests[vmid], strconv.Itoa(vmid); g.Node == t.Node && g.Running && (len(listed) == 0 || slices.Contains(listed, id)) {
+				p := &powerJob{s: s, kind: g.Kind, vmid: vmid, what: "shutdown", force: force, patience: &patience}
+				s.tasks.Spawn(g.Node, g.Kind.Prefix()+"shutdown", id, t.User, p.stages()...)
+			}
+		}
+		return ""
+	}))
+}

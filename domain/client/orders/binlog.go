@@ -1,0 +1,143 @@
+package orders
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// HowToKeep tells users of the host's page how to take a guest out of the recycle bin.
+const HowToKeep = "to keep the guest, click Start, or untick Protection under Options"
+
+// A logLine is something that has happened to a guest in the recycle bin.
+type logLine struct {
+	at   time.Time
+	text string
+}
+
+// recycledLog is the log of a task that has put its guest into the recycle bin. Although the task has ended, its log goes on until
+// the guest is kept or destroyed.
+func (d *Desk) recycledLog(ctx context.Context, r request.Request) ([]string, error) {
+	events, err := d.eventsOfStay(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	day, began := r.NotBefore, false
+	lines := approvalLines(r)
+	for _, e := range events {
+		head := e.Head()
+		switch e := e.(type) {
+		case *bin.Began:
+			if !began {
+				day, began = e.Day, true
+				continue
+			}
+		case *bin.Replaced:
+			if head.Request == r.Nonce {
+				continue
+			}
+			newer, err := d.cfg.Requests.Get(ctx, request.Caller{Name: r.AskedBy, ReadsAll: true}, head.Request)
+			if err != nil {
+				return nil, err
+			}
+			lines = append(lines, approvalLines(newer)...)
+		}
+		if text := d.describe(e); text != "" {
+			lines = append(lines, logLine{head.At, text})
+		}
+	}
+	slices.SortStableFunc(lines, func(a, b logLine) int { return a.at.Compare(b.at) })
+	// Some tools show no line but the first.
+	log := []string{
+		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. Approve that, or keep the guest: %s", date(day), d.cfg.Link(r.Nonce)),
+		"nothing is destroyed without approval; " + HowToKeep,
+	}
+	for _, line := range lines {
+		log = append(log, minute(line.at)+": "+line.text)
+	}
+	if len(events) == 0 && r.State != request.StateOpen { // an older version has ended its stay
+		log = append(log, "the guest has left the recycle bin since")
+	}
+	return append(log, LastLine(OK)), nil
+}
+
+func approvalLines(r request.Request) (lines []logLine) {
+	for _, a := range r.Approvals {
+		lines = append(lines, logLine{a.At, "approved by " + a.Person})
+	}
+	return lines
+}
+
+// eventsOfStay returns the events of a request's stay in the recycle bin.
+func (d *Desk) eventsOfStay(ctx context.Context, r request.Request) (events []bin.Event, _ error) {
+	within := false
+	for rec, err := range ledger.Records(d.cfg.Store.ReadStream(ctx, eventstore.StreamID(bin.StreamOf(r.Plan.Target)), 0)) {
+		if errors.Is(err, eventstore.ErrStreamNotFound) {
+			break
+		}
+		var e bin.Event
+		if err == nil {
+			e, err = bin.Decode(rec.Type, rec.Data)
+		}
+		if err != nil {
+			return nil, err
+		}
+		switch e := e.(type) {
+		case *bin.Ordered:
+			within = e.SetAside == r.SetAside
+		case *bin.Replaced:
+			within = e.SetAside == r.SetAside
+		}
+		if within {
+			events = append(events, e)
+		}
+	}
+	return events, nil
+}
+
+// describe returns an event's line in a task's log; "" if people needn't read it.
+func (d *Desk) describe(e bin.Event) string {
+	switch e := e.(type) {
+	case *bin.Replaced:
+		return "a newer request replaces this one: " + d.cfg.Link(e.Request)
+	case *bin.Began:
+		return "the guest now waits until " + date(e.Day)
+	case *bin.DayMoved:
+		return withReason("the guest now waits until "+date(e.Day), e.Reason)
+	case *bin.Stranded:
+		return withReason("the guest won't be destroyed unless that is requested again", e.Reason)
+	case *bin.Failed:
+		return withReason("destroying the guest has failed", e.Reason)
+	case *bin.Destroyed:
+		return "the guest was destroyed"
+	case *bin.Vanished:
+		return "the guest is gone, but this request didn't destroy it"
+	case *bin.Kept:
+		if bin.IsCaller(e.By) {
+			return withReason("the guest was kept by "+personOf(e.By), e.Reason)
+		}
+		return withReason("the guest was kept", e.Reason)
+	}
+	return ""
+}
+
+// withReason adds a recorded reason to a text, unless people gave none.
+func withReason(text, reason string) string {
+	if rest, none := strings.CutPrefix(reason, request.NoReason); none && (rest == "" || rest[0] == ';') {
+		return text + rest
+	}
+	if reason == "" {
+		return text
+	}
+	return text + ": " + reason
+}
+
+func minute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

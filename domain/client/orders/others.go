@@ -1,0 +1,101 @@
+package orders
+
+import (
+	"context"
+	"errors"
+
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// How many orders Noteworthy looks at. The host's page asks every few seconds.
+const (
+	mostOpen  = 50
+	mostEnded = 10 // of each kind of end
+)
+
+// Noteworthy returns the newest tasks of all clients that wait for approval, or have put a guest into the recycle bin. It only
+// counts orders that match. The error is an *UnavailableError.
+func (d *Desk) Noteworthy(ctx context.Context, match func(*client.Order) bool) ([]Task, error) {
+	if d.cfg.Nonces == nil {
+		return nil, nil
+	}
+	var tasks []Task
+	for _, state := range []request.State{request.StateOpen, request.StateWithdrawn, request.StateSubmitted, request.StateExpired} {
+		all, err := d.requested(ctx, state, match)
+		if err != nil {
+			return nil, unavailable("%v", err)
+		}
+		for _, o := range all {
+			if t := d.shown(ctx, o); t.recycled || t.Phase == Waiting {
+				tasks = append(tasks, t)
+			}
+		}
+	}
+	return tasks, nil
+}
+
+// requested returns the newest matching orders whose requests are in a state. It searches all open requests, but only the newest
+// page of the others, for orders that involve the recycle bin.
+func (d *Desk) requested(ctx context.Context, state request.State, match func(*client.Order) bool) (all []*client.Order, _ error) {
+	open, most := state == request.StateOpen, mostEnded
+	if open {
+		most = mostOpen
+	}
+	for q := (request.Query{State: state, Limit: request.MaxPage}); ; {
+		page, next, err := d.cfg.Nonces(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		for _, n := range page {
+			o, err := d.originOf(ctx, n)
+			if err != nil {
+				return nil, err
+			}
+			if o.order == nil || !open && !o.bin || !match(o.order) {
+				continue
+			}
+			if all = append(all, o.order); len(all) == most {
+				return all, nil
+			}
+		}
+		if q.After = next; next == "" || !open {
+			return all, nil
+		}
+	}
+}
+
+// An origin is the order for which a request was made.
+type origin struct {
+	order *client.Order // nil if the request wasn't made through the gateway
+	bin   bool          // the request is for the recycle bin
+}
+
+// originOf returns a request's origin. That never changes, because an order is recorded before its request.
+func (d *Desk) originOf(ctx context.Context, n op.Nonce) (origin, error) {
+	d.mu.Lock()
+	o, known := d.origins[n]
+	d.mu.Unlock()
+	if known {
+		return o, nil
+	}
+	r, err := request.Load(ctx, d.cfg.Store, n)
+	if _, corrupt := errors.AsType[*op.CorruptStreamError](err); corrupt || err == nil && r.State == "" {
+		return o, nil
+	}
+	if err == nil {
+		o.bin = r.Order.SetAside != "" && !r.Order.AtOnce
+		err = d.cfg.Book.Read(ctx, r.Made.AskedBy, func(h *client.History) { o.order = h.Order(n) })
+	}
+	if err != nil {
+		return o, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.origins) >= maxDone {
+		clear(d.origins)
+	}
+	d.origins[n] = o
+	return o, nil
+}
