@@ -647,3 +647,7 @@ func TestPeopleMeanTheGuestTheyClickOn(t *testing.T) {
 		})
 	}
 }
+
+func (*world) Keep(context.Context, request.Caller, op.Guest, string) (request.Request, error) {
+	return request.Request{}, request.ErrNotFound
+}
