@@ -39,7 +39,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	var later *orders.UnavailableError
 	switch {
 	case err == nil && why == "":
-	case v.Kind == call.Orders:
+	case v.Kind == call.Orders && (err == nil || v.Intent.Class != op.HostCall):
 		g.order(w, r, c, v)
 		return
 	case errors.Is(err, orders.ErrNoGuest):

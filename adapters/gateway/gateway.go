@@ -111,6 +111,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		g.passIf(w, r, c, v)
 	case v.Kind == call.Passes:
 		g.write(w, r, c, v, nil)
+	case v.Prunes:
+		g.prune(w, r, c, v)
 	case len(v.Many) > 0:
 		g.orderMany(w, r, c, v)
 	case v.Kind == call.Orders:
@@ -179,6 +181,10 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	}
 	if guest := v.Intent.Target.Guest; guest != nil {
 		g.awaitMaking(r.Context(), guest.VMID)
+	}
+	if v.Intent.Class == op.HostCall {
+		g.hostCall(w, r, c, who, v.Intent)
+		return
 	}
 	if g.passPower(w, r, c, who, v.Intent) {
 		return

@@ -22,8 +22,14 @@ import (
 // A call for many guests becomes one order per guest, because people approve each of them. The client follows them as one
 // task. The ids of the orders' own tasks show that they belong together, so nothing else is recorded.
 
-// sharedType is the type of such a task, which the host's page shows as a bulk shutdown.
-const sharedType = "stopall"
+// The types of such tasks, which the host's page shows as a bulk shutdown and as pruning.
+const (
+	sharedType = "stopall"
+	pruneType  = "prunebackups"
+)
+
+// coversMany reports whether a task is the shared one, and not that of one of its orders.
+func coversMany(u reply.UPID) bool { return u.Type == sharedType || u.Type == pruneType }
 
 // guestsAtOnce is how many guests of one call are read in parallel.
 const guestsAtOnce = 8
@@ -34,10 +40,7 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	if !ok {
 		return
 	}
-	var id [4]byte
-	_, _ = rand.Read(id[:]) // it never fails
-	by := orderer(r, who)
-	by.Shared = &orders.SharedTask{ID: binary.BigEndian.Uint32(id[:]), At: g.cfg.Now()}
+	by := g.sharedBy(r, who)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
 	upids, reasons := make([]string, len(v.Many)), make([]string, len(v.Many))
@@ -80,16 +83,30 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	if len(reasons) > 0 {
 		reply.NoteRefusal(w, http.StatusBadRequest, strings.Join(reasons, "; "))
 	}
+	reply.Data(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
+}
+
+// sharedBy returns the caller of orders that share a new task.
+func (g *Gateway) sharedBy(r *http.Request, who caller.Caller) orders.Caller {
+	var id [4]byte
+	_, _ = rand.Read(id[:]) // it never fails
+	by := orderer(r, who)
+	by.Shared = &orders.SharedTask{ID: binary.BigEndian.Uint32(id[:]), At: g.cfg.Now()}
+	return by
+}
+
+// sharedUPID returns the task by which a client follows the tasks of its orders.
+func (g *Gateway) sharedUPID(ctx context.Context, name string, upids []string) string {
 	upid := upids[0]     // an earlier order's, if all guests are already waiting for approval
 	var newest time.Time // an earlier call's task doesn't cover the other guests
 	for _, one := range upids {
 		if u, err := reply.ParseUPID(one); err == nil && u.Shared() && !u.Start.Before(newest) {
-			if s, err := g.sharing(ctx, who.Client, u); err == nil {
+			if s, err := g.sharing(ctx, name, u); err == nil {
 				upid, newest = s.upid(), u.Start
 			}
 		}
 	}
-	reply.Data(w, c.Format, upid)
+	return upid
 }
 
 // orderOne makes the order for one guest. It returns no task if the guest needs no approval.
@@ -139,6 +156,9 @@ func (s sharing) upid() string {
 		return s[0].Order.UPID
 	}
 	u.Type, u.ID, u.PStart = sharedType, "", 0
+	if t := s[0].Order.Intent.Target; t.Volume != "" {
+		u.Type, u.ID = pruneType, t.Storage()
+	}
 	return u.String()
 }
 
@@ -167,6 +187,9 @@ func (s sharing) task() orders.Task {
 	}
 	if t.Phase == orders.Ended && failed > 0 {
 		t.Exit = fmt.Sprintf("%d of %d guests were not shut down", failed, len(s))
+		if s[0].Order.Intent.Target.Volume != "" {
+			t.Exit = fmt.Sprintf("%d of %d backups were not deleted", failed, len(s))
+		}
 	}
 	return t
 }
@@ -174,6 +197,9 @@ func (s sharing) task() orders.Task {
 // log returns the log of the shared task. It only grows, like that of a single order.
 func (s sharing) log(waitsFor func(t orders.Task) string) (log []string) {
 	guest := func(t orders.Task, text string) string {
+		if backup := t.Order.Intent.Target.Volume; backup != "" {
+			return fmt.Sprintf("backup %s: %s", backup, text)
+		}
 		return fmt.Sprintf("guest %d: %s", t.Order.Intent.Target.Guest.VMID, text)
 	}
 	for _, t := range s {

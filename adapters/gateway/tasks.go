@@ -102,7 +102,7 @@ func number(c call.Call, name string, otherwise int) int {
 }
 
 func (g *Gateway) logOf(r *http.Request, who caller.Caller, u reply.UPID, t orders.Task) ([]string, error) {
-	if u.Type != sharedType {
+	if !coversMany(u) {
 		return g.cfg.Orders.Log(r.Context(), t)
 	}
 	s, err := g.sharing(r.Context(), who.Client, u)
@@ -114,7 +114,7 @@ func (g *Gateway) logOf(r *http.Request, who caller.Caller, u reply.UPID, t orde
 
 // findTask looks for a task among the caller's own, then among those of the user in the task's id.
 func (g *Gateway) findTask(r *http.Request, who caller.Caller, u reply.UPID) (orders.Task, error) {
-	if u.Type == sharedType {
+	if coversMany(u) {
 		s, err := g.sharing(r.Context(), who.Client, u)
 		if err != nil {
 			return orders.Task{}, err
@@ -156,7 +156,7 @@ func (g *Gateway) stopTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 }
 
 func (g *Gateway) withdraw(ctx context.Context, name string, u reply.UPID) error {
-	if u.Type != sharedType {
+	if !coversMany(u) {
 		return g.cfg.Orders.Withdraw(ctx, name, u.String())
 	}
 	s, err := g.sharing(ctx, name, u)

@@ -112,6 +112,10 @@ func (h *Host) notGuestFacts(ctx context.Context, t op.Target) (op.Facts, error)
 		}
 	case t.Disk != "":
 		f.Storages = []string{t.Disk[strings.LastIndexByte(t.Disk, '/')+1:]}
+	default:
+		if f.Guests, err = h.guestsOn(ctx, t.Node); err != nil {
+			return op.Facts{}, err
+		}
 	}
 	return f, nil
 }

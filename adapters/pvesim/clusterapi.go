@@ -223,6 +223,9 @@ func (s *Sim) methods() []api.Method {
 		api.Get("/nodes", api.Method{Handle: s.with(listNodes)}),
 		api.Get("/nodes/{node}/time", api.Method{Perm: api.OnNode("Sys.Audit"), Handle: s.with(nodeTime)}),
 		api.Get("/nodes/{node}/status", api.Method{Perm: api.OnNode("Sys.Audit"), Handle: s.with(nodeStatus)}),
+		api.Post("/nodes/{node}/status", api.Method{Protected: true, Perm: api.OnNode("Sys.PowerMgmt"), Handle: s.with(commandNode), Params: map[string]schema.Param{
+			"command": schema.Required(schema.Enum("reboot", "shutdown")),
+		}}),
 		api.Get("/cluster/status", api.Method{Protected: true, Perm: api.OnRoot("Sys.Audit"), Handle: s.with(clusterStatus)}),
 		api.Get("/cluster/resources", api.Method{Params: map[string]schema.Param{"type": schema.Enum("vm", "storage", "node", "sdn")}, Handle: s.with(clusterResources)}),
 		api.Get("/cluster/nextid", api.Method{Params: map[string]schema.Param{"vmid": optVMID}, Handle: s.with(nextID)}),

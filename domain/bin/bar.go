@@ -65,7 +65,7 @@ func (g Guest) KeepPending(seen op.Observed, wanted bool) bool {
 // CanBeBarred reports whether a keep can bar an order.
 func CanBeBarred(doc signedop.Document) bool {
 	in := doc.Intent()
-	return (in.Target.Guest != nil || in.Target.Volume != "") && (doc.StandingOrder != "" || in.About().Takes != class.TakesNothing)
+	return (in.Target.Guest != nil || in.Target.Volume != "") && (doc.StandingOrder != "" || in.Class == op.HostCall || in.About().Takes != class.TakesNothing)
 }
 
 // KeepsAfter returns the keeps that bar an order if they are about its guest.

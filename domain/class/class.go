@@ -8,7 +8,7 @@ package class
 import "slices"
 
 // descriptions are in the order of docs/classes.md.
-var descriptions = slices.Concat([]*Description{&guestDestroy, &restoreOverwrite}, snapshotClasses, storageClasses, powerClasses, creatingClasses, binClasses)
+var descriptions = slices.Concat([]*Description{&guestDestroy, &restoreOverwrite}, snapshotClasses, storageClasses, powerClasses, creatingClasses, []*Description{&hostCall}, binClasses)
 
 // A Description describes a class for some kinds of targets. A class that works differently on other kinds,
 // such as storage-wipe, has another description with the same name. Descriptions are read-only.
@@ -19,8 +19,8 @@ type Description struct {
 	Since string
 	// Benign ops destroy nothing. They may run without a signature if a policy rule allows it.
 	Benign bool
-	// OrderedBy is the command that leads to such an op. Callers can't submit it: only the request desk does. Empty for all
-	// other classes.
+	// OrderedBy is what leads to such an op, such as a command. Callers can't submit it: only the request desk does. Empty
+	// for all other classes.
 	OrderedBy string
 
 	// Requests has the only request that an op sends, for each kind of target that the class acts on.
@@ -84,6 +84,9 @@ func Names() []string {
 // Find returns the description of a class for a kind of target. For a kind that the class doesn't act on, it
 // returns the class's first description, and for an unknown class an empty one, which acts on nothing.
 func Find(name string, on Kind) *Description {
+	if name == hostCall.Name && on == Volume {
+		return &hostCallOnBackup
+	}
 	var first *Description
 	for _, d := range descriptions {
 		if d.Name != name {

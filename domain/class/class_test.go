@@ -24,6 +24,9 @@ func TestEveryClassIsDescribed(t *testing.T) {
 	}
 	braces := regexp.MustCompile(`(?:^|[^{])\{(\w+)\}`)
 	for _, d := range class.All() {
+		if d.Name == string(op.HostCall) {
+			continue // see TestEveryCallIsDescribed
+		}
 		t.Run(d.Name+" of "+kindsOf(d), func(t *testing.T) {
 			wrong := func(broken bool, what string) {
 				t.Helper()
@@ -61,6 +64,22 @@ func TestEveryClassIsDescribed(t *testing.T) {
 			wrong(d.Headline == "" || len(d.Losses) == 0, "Headline, Losses: people read them before they sign")
 			wrong(!onGuest && d.Expects == class.NoSubject, "Expects: nothing would tell its target from the next one of its name")
 		})
+	}
+}
+
+func TestEveryCallIsDescribed(t *testing.T) {
+	page, err := os.ReadFile("../../docs/classes.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range class.Calls() {
+		if !slices.Contains(class.Topics(), c.Topic) || c.Title == "" || c.Headline == "" || len(c.Losses) == 0 {
+			t.Errorf("%s %s: a call has a topic, a title, a headline and losses", c.Method, c.Path)
+		}
+		path := strings.NewReplacer("/qemu/{vmid}/config", "/{type}/{vmid}/config", "/lxc/{vmid}/config", "/{type}/{vmid}/config").Replace(c.Path)
+		if !regexp.MustCompile("(?m)^\\| `" + string(c.Topic) + "` .*" + c.Method + ".*" + regexp.QuoteMeta(path) + "`").Match(page) {
+			t.Errorf("docs/classes.md: the row of topic %s lacks %s %s", c.Topic, c.Method, path)
+		}
 	}
 }
 
@@ -133,6 +152,9 @@ func classTable() string {
 	var order []string
 	for _, d := range class.All() {
 		rights := cmp.Or(rightsOf(d), "`root@pam` only (a single disk)")
+		if d.Name == string(op.HostCall) {
+			rights = "none: it uses those of its caller"
+		}
 		if classes[rights] == nil {
 			order = append(order, rights)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/precondition"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/op/optest"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -82,7 +83,7 @@ func (u undertaking) run(t *testing.T) (job.Answer, *stillHost) {
 	t.Helper()
 	h := &stillHost{fakeHost: newFakeHost(), seen: u.seen}
 	executors := make(map[op.Class]host.Executor)
-	for _, c := range op.Classes() {
+	for _, c := range optest.Classes() {
 		executors[c] = h
 	}
 	w := newWorld(t, func(c *engine.Config) { c.Host, c.Executors = h, executors })
@@ -110,7 +111,7 @@ func (u undertaking) run(t *testing.T) (job.Answer, *stillHost) {
 }
 
 func TestEveryClassRuns(t *testing.T) {
-	for _, c := range op.Classes() {
+	for _, c := range optest.Classes() {
 		t.Run(string(c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				got, h := undertakingOf(c).run(t)
@@ -334,7 +335,7 @@ var (
 )
 
 func TestOpWithMatchingPlanRuns(t *testing.T) {
-	for _, c := range op.Classes() {
+	for _, c := range optest.Classes() {
 		if c.Benign() {
 			continue
 		}
@@ -356,7 +357,7 @@ func TestOpWithMatchingPlanRuns(t *testing.T) {
 
 func TestOpWithOtherPlanIsNotLaunched(t *testing.T) {
 	for name, seen := range map[string]string{"another plan": planOther, "no plan": ""} {
-		for _, c := range op.Classes() {
+		for _, c := range optest.Classes() {
 			if c.Benign() {
 				continue
 			}
@@ -391,7 +392,7 @@ func TestPlanIsOnlyReadIfExpected(t *testing.T) {
 }
 
 func TestObstaclesEqualUnmetPreconditions(t *testing.T) {
-	for _, c := range op.Classes() {
+	for _, c := range optest.Classes() {
 		t.Run(string(c), func(t *testing.T) {
 			u := undertakingOf(c)
 			in := u.doc.Intent()

@@ -212,6 +212,13 @@ var features = append([]Feature{
 	{"empty-bin", AfterThirdRelease, "a request to destroy a guest in the recycle bin at once", inDocument(func(d signedop.Document) bool { return d.AtOnce })},
 	{"unmarked-container", AfterThirdRelease, "a request for a container whose notes have no room for the recycle bin's line", inDocument(isUnmarkedContainer)},
 	{"without-approval", AfterThirdRelease, "a policy with without_approval", []mark{member(gate.TypeLoaded, "policy.without_approval")}},
+	{"host-call", AfterThirdRelease, "a policy with the class host-call, or such a call, whose effect writ doesn't verify", slices.Concat(
+		parameter("call"), parameter("form"), parameter("old"), parameter("caller"), []mark{
+			value(gate.TypeLoaded, "policy.roles.*.allow.*.classes.*", string(op.HostCall)), member(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics"),
+			member(client.TypeOrdered, "intent.params.call"), member(client.TypeRefused, "intent.params.call"), member(op.TypeLaunching, "observed.old"),
+			member(op.TypeStarted, "facts.guests"), member(op.TypeLaunching, "facts.guests"),
+		},
+	)},
 	{"missing-disks", "0.1.0", "an op on a guest with disks that no node has", []mark{member(op.TypeLaunching, "observed.disks")}},
 	{"passkeys", "0.1.0", "a policy with passkeys or off_web", []mark{
 		value(gate.TypeLoaded, "policy.people.*.keys.*.format", "webauthn"),

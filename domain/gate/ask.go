@@ -45,7 +45,7 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		if named != "" && named != name || !r.allows(in.Class) {
 			continue
 		}
-		if granted, why := r.grants(in.Class, in.Target, facts, signedByPeople); granted == "" {
+		if granted, why := r.grantsSigned(in, facts); granted == "" {
 			missed = append(missed, why)
 			continue
 		}
@@ -68,7 +68,7 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 	default:
 		return RoleTerms{}, p.refuse(RoleNotPermitted, fmt.Sprintf("role: no role of the policy allows %s", in.Class))
 	}
-	if why := site.touchesSelf(in.Class, in.Target, facts); why != "" {
+	if why := site.signedTouchesSelf(in, facts); why != "" {
 		return RoleTerms{}, p.refuse(Self, why)
 	}
 	canBeMet := func(r *role) int {

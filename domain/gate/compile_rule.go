@@ -15,8 +15,8 @@ import (
 // rule checks one rule of a role.
 func (c *compiler) rule(path string, said Rule) scope {
 	s := c.scope(path, said, func(class op.Class) string {
-		if by := class.OrderedBy(); by != "" {
-			return "needs no rule: it belongs to a rule with undo (" + by + ")"
+		if class.Recycles() {
+			return "needs no rule: it belongs to a rule with undo (" + class.OrderedBy() + ")"
 		}
 		if class.Benign() {
 			return "is benign and needs no signed writ: allow it under benign"
@@ -42,8 +42,8 @@ func (c *compiler) benignRule(path string, said BenignRule) benignRule {
 		r.callers = c.labels(path+".callers", said.Callers, checkCaller)
 	}
 	r.scope = c.scope(path, Rule{Classes: said.Classes, On: said.On, Only: said.Only}, func(class op.Class) string {
-		if by := class.OrderedBy(); by != "" {
-			return "can't be submitted: use " + by
+		if class.Recycles() {
+			return "can't be submitted: use " + class.OrderedBy()
 		}
 		if !class.Benign() {
 			return "needs a signed writ: allow it in a role"
@@ -58,9 +58,10 @@ func (c *compiler) benignRule(path string, said BenignRule) benignRule {
 // readers could take "none" for "any".
 func (c *compiler) scope(path string, said Rule, misplaced func(op.Class) string) scope {
 	s := scope{classes: c.classes(path+".classes", said.Classes, misplaced)}
-	if on := said.On; on.VMIDs == nil && on.Pools == nil && on.Storages == nil {
+	if on := said.On; on.VMIDs == nil && on.Pools == nil && on.Storages == nil && on.Topics == nil {
 		c.problem(path+".on", "empty: grant targets by vmids, pools or storages")
 	}
+	s.topics = c.topics(path, said)
 	s.vmids = c.vmids(path+".on.vmids", said.On.VMIDs)
 	s.pools = c.labels(path+".on.pools", said.On.Pools, checkPool)
 	s.stores = c.labels(path+".on.storages", said.On.Storages, checkLabel)
@@ -101,7 +102,7 @@ func (c *compiler) classes(path string, classes []op.Class, misplaced func(op.Cl
 // storages.
 func (c *compiler) needsStorages(path string, s scope) {
 	for i, class := range s.classes {
-		if class.Known() && !class.ActsOnGuest() {
+		if class.Known() && !class.ActsOnGuest() && class != op.HostCall {
 			c.problem(fmt.Sprintf("%s.classes[%d]", path, i), "%s can only be granted by storages, and on has none", class)
 		}
 	}

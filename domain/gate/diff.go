@@ -224,6 +224,11 @@ func scopeText(classes []op.Class, on On, only Only) string {
 	add(&grants, "guests ", on.VMIDs, ", ")
 	add(&grants, "pools ", on.Pools, ", ")
 	add(&grants, "storages ", on.Storages, ", ")
+	var topics []string
+	for _, t := range on.Topics {
+		topics = append(topics, string(t))
+	}
+	add(&grants, "topics ", topics, ", ")
 	add(&limits, ", only if named ", only.Names, " or ")
 	add(&limits, ", only if tagged ", only.Tags, " and ")
 	add(&limits, ", only on node ", only.Nodes, " or ")

@@ -3,6 +3,7 @@ package gate
 import (
 	"time"
 
+	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -179,6 +180,8 @@ type On struct {
 	// are listed: an op on a guest can affect all its disks. If a storage has several
 	// names, all of them must be listed.
 	Storages []string `json:"storages,omitempty" yaml:"storages,omitempty"`
+	// Topics grant the calls of host-call, and are the only member of its rule.
+	Topics []class.Topic `json:"topics,omitempty" yaml:"topics,omitempty"`
 }
 
 // Only restricts what On grants. A target must meet every member that is given, and so

@@ -83,7 +83,7 @@ type Submission struct {
 	// parsed from other bytes.
 	Parsed *signedop.Unverified
 	// Caller is the verified name of the submission's API token. It matters only for
-	// benign classes.
+	// benign classes. For a host-call, it is the user or token of the host that repeats the call.
 	Caller string
 	// Standing is the record of the standing order that the writ names; nil if it names none.
 	Standing *StandingRecord
@@ -128,6 +128,9 @@ func Authenticate(now time.Time, p *Policy, site Site, s Submission) (*Authentic
 	if len(s.Envelope) == 0 {
 		return nil, p.refuse(Unsigned, fmt.Sprintf("envelope: missing, %s runs only with a signed writ", s.Intent.Class))
 	}
+	if s.Intent.Class == op.HostCall && s.Caller != s.Intent.Params.Caller {
+		return nil, p.refuse(NotPermitted, fmt.Sprintf("params.caller: only %s can run this %s, by repeating the call at the gateway", quote(s.Intent.Params.Caller), op.HostCall))
+	}
 	u := s.Parsed
 	if u == nil || !u.IsOf(s.Envelope) {
 		var err error
@@ -169,11 +172,11 @@ func Permit(now time.Time, p *Policy, site Site, a *Authenticated, facts op.Fact
 	if d.Reason != Signed {
 		return d
 	}
-	granted, why := p.roles[doc.Role].grants(doc.Class, doc.Target, facts, signedByPeople)
+	granted, why := p.roles[doc.Role].grantsSigned(doc.Intent(), facts)
 	if granted == "" {
 		return p.refuse(OutOfScope, why)
 	}
-	if why := site.touchesSelf(doc.Class, doc.Target, facts); why != "" {
+	if why := site.signedTouchesSelf(doc.Intent(), facts); why != "" {
 		return p.refuse(Self, why)
 	}
 	if r, why := p.roles[doc.Role].checkUndo(now, doc, facts, a.setAside); r != "" {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -18,6 +19,7 @@ type scope struct {
 	vmids    []vmidRange
 	pools    []string
 	stores   []string
+	topics   []class.Topic
 	names    []namePattern
 	tags     []string
 	nodes    []string

@@ -283,7 +283,7 @@ func (p *Policy) permitStanding(now time.Time, site Site, a *Authenticated, fact
 // scopeOf compiles the targets of a standing order like a rule of a policy.
 func scopeOf(order signedop.StandingOrder) (scope, error) {
 	rule := Rule{
-		Classes: order.Classes, On: On(order.On),
+		Classes: order.Classes, On: On{VMIDs: order.On.VMIDs, Pools: order.On.Pools, Storages: order.On.Storages},
 		Only: Only{Names: order.Only.Names, Tags: order.Only.Tags, Nodes: order.Only.Nodes},
 	}
 	if rule.On.VMIDs == nil && rule.On.Pools == nil && rule.On.Storages == nil {

@@ -27,6 +27,7 @@ const (
 	SnapshotCreate   Class = "snapshot-create"
 	BackupCreate     Class = "backup-create"
 	BackupOffline    Class = "backup-offline"
+	HostCall         Class = "host-call"
 	GuestSetAside    Class = "guest-set-aside"
 	GuestKeep        Class = "guest-keep"
 )
@@ -55,6 +56,9 @@ func (c Class) Benign() bool { return c.On(Target{}).Benign }
 
 // OrderedBy returns the command that leads to such an operation, if callers can't submit it themselves.
 func (c Class) OrderedBy() string { return c.On(Target{}).OrderedBy }
+
+// Recycles reports whether the request desk orders such operations by itself, for a guest in the recycle bin.
+func (c Class) Recycles() bool { return c.OrderedBy() != "" && c.Benign() }
 
 // ActsOnGuest reports whether the class acts on a guest. The targets of other classes name no guest, because a
 // VMID would not identify what they destroy.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/op/optest"
 )
 
 func TestIntentCheck(t *testing.T) {
@@ -57,11 +58,11 @@ func TestUnknownClassIsNotBenign(t *testing.T) {
 // Every class either requires a guest or rejects one.
 func TestActsOnGuest(t *testing.T) {
 	storage := map[op.Class]bool{op.VolumeDelete: true, op.BackupDelete: true, op.StorageWipe: true}
-	for _, c := range op.Classes() {
+	for _, c := range optest.Classes() {
 		if got, want := c.ActsOnGuest(), !storage[c]; got != want {
 			t.Errorf("%s: got acts on a guest %v, want %v", c, got, want)
 		}
-		for _, of := range op.Classes() {
+		for _, of := range optest.Classes() {
 			target := targetOf(of)
 			err := op.Intent{Class: c, Target: target, Params: paramsOf(c)}.Check()
 			fits := c.ActsOnGuest() && target.Guest != nil || c == op.StorageWipe && target.Pool != nil ||

@@ -69,6 +69,9 @@ type Evidence struct {
 	Reasons []string `json:"reasons"`
 }
 
+// NotVerified is in the record of every host-call that the host has answered, in place of evidence from the host's state.
+const NotVerified = "writ did not verify the effect"
+
 // ExitResolved is the exit status of an OpSucceeded that people settled.
 const ExitResolved = "resolved"
 

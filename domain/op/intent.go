@@ -1,6 +1,7 @@
 package op
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/writ-pve/writ/domain/class"
@@ -34,6 +35,9 @@ func (i Intent) Check() error {
 	}
 	if err := i.Target.check(); err != nil {
 		return err
+	}
+	if i.Class == HostCall {
+		return cmp.Or(i.Params.check(i.Class, i.Target), i.checkCall())
 	}
 	if err := i.checkTarget(); err != nil {
 		return err

@@ -130,7 +130,7 @@ func TestDiffersComparesEveryParameter(t *testing.T) {
 
 // Strings become part of a request, so all of them must be validated.
 func TestEveryStringParameterIsValidated(t *testing.T) {
-	for _, c := range op.Classes() {
+	for _, c := range optest.Classes() {
 		for _, f := range new(op.Params).Fields() {
 			in := op.Intent{Class: c, Target: targetOf(c), Params: paramsOf(c)}
 			if _, taken := in.About().Param(f.Name, in.Target.Kind()); !taken {

@@ -58,6 +58,9 @@ type Observed struct {
 	Pool     *PoolSeen     `json:"pool,omitempty"`
 	Disk     *DiskSeen     `json:"disk,omitempty"`
 
+	// Old are the present values of what a host-call replaces, encoded like Params.Old.
+	Old string `json:"old,omitempty"`
+
 	// Config is what decides whether a guest can wait, and whether it has changed since. Never recorded.
 	Config ConfigSeen `json:"-"`
 
@@ -160,6 +163,8 @@ type Facts struct {
 	// StoragesUnclear is the reason why Storages may be incomplete, such as a missing privilege. Rules then
 	// can't grant the target by its storages. Never recorded: see ForRecord.
 	StoragesUnclear string `json:"storages_unclear,omitempty"`
+	// Guests are the VMIDs on a node that is itself the target.
+	Guests []int `json:"guests,omitempty"`
 	// Backup is only read if a rule demands one before the guest is destroyed; nil if there is none.
 	Backup *BackupSeen `json:"backup,omitzero"`
 }

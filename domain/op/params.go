@@ -32,6 +32,12 @@ type Params struct {
 	CleanupDisks  *bool `json:"cleanup_disks,omitempty" doc:"storage-wipe of a pool: also wipe its disks."`
 	CleanupConfig *bool `json:"cleanup_config,omitempty" doc:"storage-wipe of a pool: also remove the storages defined on it."`
 
+	// Of host-call, which only the gateway orders. See ParseCall.
+	Call   string `json:"call,omitempty" maxLength:"512" doc:"host-call: the method and path of the call."`
+	Form   string `json:"form,omitempty" maxLength:"8192" doc:"host-call: the call's parameters, URL-encoded and sorted by name."`
+	Old    string `json:"old,omitempty" maxLength:"8192" doc:"host-call: the values that the host must still have, encoded like form."`
+	Caller string `json:"caller,omitempty" maxLength:"260" doc:"host-call: the user or token of the host that sends the call."`
+
 	// Of classes that only the request desk orders.
 	SetAside       string `json:"set_aside,omitempty" maxLength:"32" doc:"guest-set-aside, guest-keep: the guest's stay in the recycle bin."`
 	Digest         string `json:"digest,omitempty" maxLength:"64" doc:"guest-set-aside, guest-keep: the digest of the configuration to change."`
@@ -45,6 +51,11 @@ var paramForms = map[string]func(string) error{
 	"snapshot": CheckSnapshotName,
 	"archive":  CheckVolumeID,
 	"storage":  CheckStorageName,
+
+	"call":   checkedByCall,
+	"form":   checkedByCall,
+	"old":    checkedByCall,
+	"caller": checkCaller,
 
 	"set_aside": checkSetAside,
 	"digest":    checkDigest,

@@ -181,7 +181,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	if err != nil {
 		return h, err
 	}
-	if !count.Enough {
+	if !count.Enough || h.Order.Class == op.HostCall { // which only RunCall submits
 		d.tooFew(h, p.Serial())
 		return h, nil
 	}

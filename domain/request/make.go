@@ -191,6 +191,8 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		return none(refused(string(gate.UnknownClass), "class", "%.64q is none of %v", string(in.Class), op.Classes()))
 	case in.Class.Benign():
 		return none(refused(string(gate.NotPermitted), "class", "%s is benign and takes no signatures: submit it as it is", in.Class))
+	case in.Class == op.HostCall && !a.AtGateway:
+		return none(refused(string(gate.NotPermitted), "class", "%s can't be requested like this: send the call to the gateway", in.Class))
 	case a.Reason == "":
 		return none(refused(reasonMalformed, "reason", "missing: people will read it before they sign"))
 	case a.ValidFor < 0 || a.ValidFor%time.Second != 0:

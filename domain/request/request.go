@@ -89,6 +89,9 @@ type Asked struct {
 	// Kept: the caller knows that people have kept the guest, even if it has another identity by now.
 	Kept bool
 
+	// AtGateway: a client has sent the call to the gateway. Only that can lead to a host-call.
+	AtGateway bool
+
 	// after is the nonce of the guest's shutdown.
 	after op.Nonce
 

@@ -214,6 +214,9 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 		if count.Enough && why == "" && at.Before(r.NotBefore) {
 			r.Why = runsOnItsDay
 		}
+		if count.Enough && h.Order.Class == op.HostCall {
+			r.Why = awaitsCall(h)
+		}
 	case *Submitted:
 		r.Why = "enough people have signed: its op is on record"
 	case *Withdrawn:

@@ -61,7 +61,7 @@ func (r *recycled) guest(setAside op.Nonce) *recycledGuest {
 
 // opInBin notes which ops have put guests into the recycle bin, and kept them.
 func (w *opsAuditor) opInBin(ev *eventstore.Recorded, s *opState) {
-	if ev.Type != op.TypeSucceeded || s.op.Started.Class.OrderedBy() == "" || s.op.Started.Target.Guest == nil {
+	if ev.Type != op.TypeSucceeded || !s.op.Started.Class.Recycles() || s.op.Started.Target.Guest == nil {
 		return
 	}
 	started := s.op.Started

@@ -176,7 +176,7 @@ func deeds() []deed {
 // own rules.
 func plainDeeds(told []deed) []deed {
 	var all []deed
-	for _, c := range op.Classes() {
+	for _, c := range optest.Classes() {
 		if !c.ActsOnGuest() || slices.ContainsFunc(told, func(d deed) bool { return d.in.Class == c }) {
 			continue
 		}
@@ -337,7 +337,7 @@ func TestEveryClassHasADeed(t *testing.T) {
 			told[d.in.Class][string(g.Type)] = true
 		}
 	}
-	for _, c := range op.Classes() {
+	for _, c := range optest.Classes() {
 		types := 0
 		for on := range c.On(op.Target{}).Requests {
 			if on.IsGuest() {

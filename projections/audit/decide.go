@@ -41,7 +41,7 @@ func (w *opsAuditor) checkClaim(ev *eventstore.Recorded, s *opState) {
 		s.writ, _ = signedop.Parse(e.Envelope)
 	}
 	sub := gate.Submission{Intent: e.Intent, Envelope: e.Envelope, Parsed: s.writ, Caller: e.SubmittedBy, SetAside: w.setAside(s.writ)}
-	if e.Class.OrderedBy() != "" {
+	if e.Class.Recycles() {
 		if sub.Recycling = w.recycling(e); sub.Recycling == nil && w.part {
 			w.notRerun[notRerunRecycling]++
 			return

@@ -170,7 +170,11 @@ func (w *opsAuditor) checkTask(ev *eventstore.Recorded, s *opState) {
 	if s.op.Running.Adopted {
 		w.counts.Adoptions++
 	}
-	if l := s.op.Launching; !launch.StartedBy(l, s.op.Running) {
+	if in := started.Intent; in.Class == op.HostCall {
+		if !launch.StartedByCaller(in, s.op.Running) {
+			w.find(TaskDiffers, ev, s.op.OpID, "a task of "+in.Params.Caller+", who sent the call", upid)
+		}
+	} else if l := s.op.Launching; !launch.StartedBy(l, s.op.Running) {
 		typ, id := launch.TaskOf(l)
 		w.find(TaskDiffers, ev, s.op.OpID, fmt.Sprintf("task %s of %s on node %s, sent as %s", typ, id, l.Node, l.Credential), upid)
 	}

@@ -206,7 +206,7 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 	if err != nil {
 		return text, append(details, fmt.Sprintf("decided by policy %d, which is damaged on record", e.PolicySerial))
 	}
-	if e.Standing != nil || e.Class.OrderedBy() != "" { // that also depended on other records
+	if e.Standing != nil || e.Class.Recycles() { // that also depended on other records
 		return text, append(details, fmt.Sprintf("decided by policy %d, in force since %s", e.PolicySerial, stamp(l.At)))
 	}
 	site := gate.Site{Agent: e.Agent, Ledger: t.audience(at)}

@@ -196,9 +196,9 @@ func changesGuest(m matched) Verdict {
 		}
 	}
 	if m.Unprotects() {
-		all = append(all, harmless.Condition{Fact: harmless.MayUnprotect, Why: "protection: others may have protected the guest: if it should lose that, remove the protection in Proxmox VE itself"})
+		all = append(all, harmless.Condition{Fact: harmless.MayUnprotect, Why: "protection: others may have protected the guest: remove the protection in a call that changes nothing else, which people can approve"})
 	}
-	return m.passesIf(all...)
+	return m.orApproved(m.passesIf(all...))
 }
 
 // passesIf refuses a call about a guest unless all conditions are met.
@@ -247,8 +247,8 @@ var detached = regexp.MustCompile(`(?i)^unused`)
 
 // movesDisk copies a disk before it deletes the old one.
 func movesDisk(m matched) Verdict {
-	if why := givesDiskAway(m); why != "" {
-		return refuse("%s", why)
+	if m.Params.Has("target-vmid") { // the disk would be destroyed with its new guest
+		return m.hostCall()
 	}
 	why := deletesSource(m)
 	if why == "" {
@@ -264,14 +264,6 @@ func movesDisk(m matched) Verdict {
 func deletesSource(m matched) string {
 	if m.on("delete") {
 		return "delete: leave it out. The source then stays as a detached disk or a stopped guest, until you have checked the copy"
-	}
-	return ""
-}
-
-// givesDiskAway refuses to reassign a disk, because it would be destroyed with its new guest.
-func givesDiskAway(m matched) string {
-	if m.Params.Has("target-vmid") {
-		return "target-vmid: the disk would be destroyed with its new guest: reassign it in Proxmox VE itself"
 	}
 	return ""
 }

@@ -37,7 +37,7 @@ var nodeRows = map[string]rule{
 	"POST /nodes/{node}/services/{service}/stop":         refused("guests may depend on the service: stop it on the node"),
 	"POST /nodes/{node}/spiceshell":                      refused(noShells),
 	"POST /nodes/{node}/startall":                        passes,
-	"POST /nodes/{node}/status":                          refused("all guests of the node would be stopped: do it on the node"),
+	"POST /nodes/{node}/status":                          rebootsNode,
 	"POST /nodes/{node}/stopall":                         shutsDownMany,
 	"DELETE /nodes/{node}/subscription":                  passes,
 	"POST /nodes/{node}/subscription":                    passes,

@@ -57,15 +57,15 @@ var storageRows = map[string]rule{
 	"POST /nodes/{node}/storage/{storage}/content":            passes,
 	"DELETE /nodes/{node}/storage/{storage}/content/{volume}": deletesVolume,
 	"POST /nodes/{node}/storage/{storage}/content/{volume}":   refused("the copy could overwrite another volume: copy it on the node"),
-	"PUT /nodes/{node}/storage/{storage}/content/{volume}":    passesUnless(unprotectsBackup),
+	"PUT /nodes/{node}/storage/{storage}/content/{volume}":    editsVolume,
 	"POST /nodes/{node}/storage/{storage}/download-url":       passes,
 	"POST /nodes/{node}/storage/{storage}/oci-registry-pull":  passes,
-	"DELETE /nodes/{node}/storage/{storage}/prunebackups":     refused("several backups can't be deleted at once: delete them one by one"),
+	"DELETE /nodes/{node}/storage/{storage}/prunebackups":     prunesNow,
 	// It replaces a file of the same name. That name is in the body, which isn't read.
 	"POST /nodes/{node}/storage/{storage}/upload": passes,
 	"POST /nodes/{node}/vzdump":                   backsUp,
 	"POST /storage":                               passesUnless(formatsBase, prunes),
-	"DELETE /storage/{storage}":                   refused("guests may have disks there, and the key to encrypted backups would be lost: remove it in Proxmox VE itself"),
+	"DELETE /storage/{storage}":                   needsPeople,
 	"PUT /storage/{storage}":                      passesUnless(losesKey, prunes),
 }
 
@@ -100,14 +100,6 @@ var cloudInitFile = regexp.MustCompile(`^(?:snippets/[^/]+|iso/tf-ci-[^/]+\.iso)
 // cloudInitImage matches the image that go-proxmox, and so Cluster API, makes for each machine. It
 // deletes the image before the machine, while the image is still in the drive.
 var cloudInitImage = regexp.MustCompile(`^iso/user-data-([0-9]+)\.iso$`)
-
-// unprotectsBackup refuses to remove a backup's protection, because the host could then delete it after the next backup.
-func unprotectsBackup(m matched) string {
-	if m.Params.Has("protected") && m.Params.Get("protected") != "1" {
-		return "protected: without it, the host may delete this backup after the next one: remove the protection in Proxmox VE itself"
-	}
-	return ""
-}
 
 // formatsBase refuses base, because the host overwrites the first sector of that volume (pve-storage
 // LVMPlugin.pm#lvm_create_volume_group).

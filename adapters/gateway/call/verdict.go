@@ -17,6 +17,8 @@ type Verdict struct {
 	// Many are the guests of a call that gives the same order for each. The intent then names no guest, but can name the
 	// node on which they must be.
 	Many []int
+	// Prunes: the call gives that order for each backup that the host would prune. The intent then names only the node.
+	Prunes bool
 	// PassesIf are conditions under which the call passes after all. Checking them takes the host and the client's record.
 	// Without any, Kind is final.
 	PassesIf []harmless.Condition

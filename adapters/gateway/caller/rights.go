@@ -48,6 +48,9 @@ func on(object string, privileges ...string) need {
 // needsOf returns the rights that the host requires for a call. The op that replaces the call may require
 // others, but runs with the service's rights. Unknown calls are refused.
 func needsOf(c call.Call, in op.Intent) ([]need, error) {
+	if in.Class == op.HostCall {
+		return callNeeds(in)
+	}
 	part := strings.Split(strings.TrimPrefix(c.Path, "/"), "/")
 	if len(part) < 3 || part[0] != "nodes" {
 		return nil, errUnknownNeeds

@@ -11,13 +11,14 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/op/optest"
 	"github.com/writ-pve/writ/internal/golden"
 )
 
 // allClasses is a policy that allows everything.
 func allClasses() map[op.Class]access.Reach {
 	all := make(map[op.Class]access.Reach)
-	for _, c := range op.Classes() {
+	for _, c := range optest.Classes() {
 		all[c] = access.Reach{Guests: true}
 	}
 	return all
@@ -25,7 +26,7 @@ func allClasses() map[op.Class]access.Reach {
 
 // The rights from doctor's commands for a class are enough for an op of that class.
 func TestSetupIsEnoughForEachClass(t *testing.T) {
-	for _, class := range op.Classes() {
+	for _, class := range optest.Classes() {
 		t.Run(string(class), func(t *testing.T) {
 			proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 				r.T = t
@@ -38,7 +39,7 @@ func TestSetupIsEnoughForEachClass(t *testing.T) {
 
 // A policy by pools and storages needs rights only on these.
 func TestSetupForPoolsAndStorages(t *testing.T) {
-	for _, class := range op.Classes() {
+	for _, class := range optest.Classes() {
 		if class == op.StorageWipe {
 			continue // it takes rights on everything anyway
 		}

@@ -409,7 +409,7 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 
 // Executors returns an executor for each class.
 func (h *Launcher) Executors() map[op.Class]host.Executor {
-	all := make(map[op.Class]host.Executor)
+	all := map[op.Class]host.Executor{op.HostCall: callExecutor{h}}
 	for _, c := range classes.All() {
 		all[c.Class] = &executor{host: h, driver: c}
 	}

@@ -76,9 +76,13 @@ func (x Planner) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	if half {
 		l.unsettled = unsettled.Err
 	}
-	l.losses(ctx)
-	l.stops()
-	l.remains(ctx)
+	if in.Class == op.HostCall {
+		l.hostCall(ctx)
+	} else {
+		l.losses(ctx)
+		l.stops()
+		l.remains(ctx)
+	}
 	if in.About().Expects == class.SnapshotThere && seen.Snapshot == nil {
 		p.Unknown = append(p.Unknown, nothingThere)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/op/optest"
 	"github.com/writ-pve/writ/internal/golden"
 )
 
@@ -33,7 +34,7 @@ func TestPlanOfEveryClass(t *testing.T) {
 	var b strings.Builder
 	yes := true
 	for _, kind := range proxmoxtest.Kinds {
-		for _, class := range op.Classes() {
+		for _, class := range optest.Classes() {
 			if class == op.StorageWipe || !class.ActsOnGuest() && kind == pvesim.LXC || class.ActsOnGuest() && !proxmoxtest.ActsOn(class, kind) {
 				continue
 			}

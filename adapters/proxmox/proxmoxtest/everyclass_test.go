@@ -12,12 +12,13 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/effect"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/op/optest"
 )
 
 // TestEveryClassHasADriver names what a new class lacks here. Other tests play its ops,
 // and fail for the same reasons in many ways.
 func TestEveryClassHasADriver(t *testing.T) {
-	for _, c := range op.Classes() {
+	for _, c := range optest.Classes() {
 		if classes.Of(c) == nil {
 			t.Errorf("%s has no driver: write one in adapters/proxmox/classes, and list it in All (driver.go)", c)
 		}

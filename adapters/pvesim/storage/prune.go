@@ -13,8 +13,16 @@ import (
 
 // PruneBackups removes all but the newest backups of a guest, or of each guest if vmid is 0, and returns their ids.
 func (s *Storages) PruneBackups(t *task.Task, store, keep string, vmid int) (removed []string) {
+	return s.pruneOfType(t, store, keep, vmid, "")
+}
+
+// pruneOfType is PruneBackups for one type of guests, or for both if the type is empty.
+func (s *Storages) pruneOfType(t *task.Task, store, keep string, vmid int, guests string) (removed []string) {
 	st := s.Stores[store]
 	for _, v := range outdated(st.VolumesOn(t.Node, vmid), keep) {
+		if guests != "" && guests != subtype(v.VolID) {
+			continue
+		}
 		v.Drop()
 		removed = append(removed, st.VolID(v))
 		s.tasks.Record(t, effect.Effect{Kind: effect.BackupDeleted, VMID: v.VMID, Volume: st.VolID(v)})
@@ -100,7 +108,7 @@ func pruneBackups(c *call) {
 		if text := c.s.Usable(store, t.Node); text != "" {
 			return text
 		}
-		for _, volid := range c.s.PruneBackups(t, store, c.Params["prune-backups"], vmid) {
+		for _, volid := range c.s.pruneOfType(t, store, c.Params["prune-backups"], vmid, c.Params["type"]) {
 			t.Print("removing backup '" + volid + "'")
 		}
 		return ""

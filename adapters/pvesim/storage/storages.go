@@ -58,6 +58,7 @@ func (s *Storages) storageMethods() []api.Method {
 	return []api.Method{
 		api.Get("/storage", api.Method{Params: map[string]schema.Param{"type": schema.String}, Handle: s.with(listStorages)}),
 		api.Get("/storage/{storage}", api.Method{Perm: audit, Handle: s.with(readStorage)}),
+		api.Del("/storage/{storage}", api.Method{Protected: true, Perm: func(g *api.Grant) string { return g.All("/storage", "Datastore.Allocate") }, Handle: s.with(removeStorage)}),
 		api.Get("/nodes/{node}/storage", api.Method{Protected: true, Handle: s.with(nodeStorages), Params: map[string]schema.Param{
 			"content": schema.StringList, "enabled": schema.Boolean, "format": schema.Boolean, "storage": schema.String, "target": schema.String,
 		}}),
@@ -76,7 +77,9 @@ func (s *Storages) storageMethods() []api.Method {
 		api.Get(one+"/prunebackups", api.Method{Protected: true, Perm: seen, Handle: s.with(previewPruning), Params: map[string]schema.Param{
 			"prune-backups": schema.String, "vmid": vmid, "type": schema.Enum("qemu", "lxc"),
 		}}),
-		api.Del(one+"/prunebackups", api.Method{Protected: true, Params: map[string]schema.Param{"prune-backups": schema.String, "vmid": vmid}, Handle: s.with(pruneBackups)}),
+		api.Del(one+"/prunebackups", api.Method{Protected: true, Handle: s.with(pruneBackups), Params: map[string]schema.Param{
+			"prune-backups": schema.String, "vmid": vmid, "type": schema.Enum("qemu", "lxc"),
+		}}),
 	}
 }
 

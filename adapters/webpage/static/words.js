@@ -1,6 +1,7 @@
 // Operations in plain words, for headlines and lists. People who sign read the order itself (order/).
 
 import { element } from './element.js';
+import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
 
 const about = op => classes.find(({ name }) => name === op.class);
@@ -14,6 +15,7 @@ export function targetText({ class: cls, target, name }) {
   if (volume) return `${cls === 'backup-delete' ? 'backup' : 'volume'} ${volume}`;
   if (pool) return `${pools[pool.kind] ?? 'pool'} ${pool.name} on ${node}`;
   if (disk) return `disk ${disk} on ${node}`;
+  if (cls === 'host-call') return 'the cluster';
   return '';
 }
 
@@ -26,6 +28,7 @@ export const askerText = r => !r.by_agent ? r.requested_by : `AI agent ${r.asked
 function objectText(op) {
   const part = about(op)?.part, { snapshot } = op.params ?? {};
   const target = targetText(op);
+  if (op.class === 'host-call') return callTitle(op.params) ? `“${callTitle(op.params)}”` : `a change of ${target}`;
   if (op.class === 'snapshot-delete') return snapshot ? `snapshot “${snapshot}” of ${target}` : `a snapshot of ${target}`;
   return part ? `a ${part} of ${target}` : target;
 }
@@ -37,7 +40,7 @@ function means(op) {
 }
 
 // orderText returns what an operation is meant to do: 'Destroy web-3'.
-export const orderText = op => `${about(op)?.order ?? op.class} ${objectText(op)}${means(op)}`;
+export const orderText = op => op.class === 'host-call' && callTitle(op.params) || `${about(op)?.order ?? op.class} ${objectText(op)}${means(op)}`;
 
 // The recycle bin has its own words and signs, because nothing is lost or changed there.
 const recycling = {
@@ -119,6 +122,7 @@ export function obstacleOf(text, op) {
 
 // interruptionOf warns if an operation also stops the running guest. Orders to stop it say so themselves.
 export function interruptionOf({ class: name, plan: { stops } }) {
+  if (name === 'host-call' && stops.length > 0) return { title: `${countText(stops.length, 'guest is', 'guests are')} running there`, more: `${listText(stops.map(s => s.name))} will be shut down.` };
   if (stops.length === 0 || /^guest-(stop|shutdown|reboot|reset)$/.test(name)) return undefined;
   return { title: 'It is running, and will be interrupted', more: fullStop(`it ${stops[0].note.replace(/^as /, 'is stopped as ')}`) };
 }
@@ -152,7 +156,7 @@ export const capital = text => text.slice(0, 1).toUpperCase() + text.slice(1);
 export const fullStop = text => text && `${capital(text)}${/[.!?”]$/.test(text) ? '' : '.'}`;
 
 // sentence begins with a capital letter, unless it begins with a guest's name.
-const sentence = text => /^(a|snapshot|virtual machine|container|volume|backup|disk|thin pool|directory) /.test(text) ? capital(text) : text;
+const sentence = text => /^(a|the|snapshot|virtual machine|container|volume|backup|disk|thin pool|directory) /.test(text) ? capital(text) : text;
 
 const numbers = ['No', 'One', 'Two', 'Three', 'Four', 'Five', 'Six', 'Seven', 'Eight', 'Nine', 'Ten', 'Eleven', 'Twelve'];
 

@@ -41,7 +41,8 @@ func (p *person) readings(kind string, payloads [][]byte) []reading {
 		const list = items => items.map(i => '    - ' + i + '\n').join('')
 		const orderText = o => {
 			const w = words.orderWords(o)
-			return '  ' + w.headline + '\n\n  Lost for good:\n' + list(w.losses) + (w.instead.length ? '\n  In its place:\n' + list(w.instead) : '') +
+			return '  ' + w.headline + (w.changes ? '\n\n  Could be lost:\n' : '\n\n  Lost for good:\n') + list(w.losses) +
+				(w.changes ? '\n  The call, which ' + o.params.caller + ' sends once it is approved:\n    ' + o.params.call + '\n' + list(w.changes) : '') + (w.instead.length ? '\n  In its place:\n' + list(w.instead) : '') +
 				'\n  Only if the host still shows exactly this, else nothing is done:\n' +
 				words.expectationWords(o).map(([name, value]) => '    ' + name.padEnd(15) + ' ' + value + '\n').join('') + '\n'
 		}

@@ -19,14 +19,20 @@ import (
 func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	headline, losses := inWords(d)
 	fmt.Fprintf(w, "  %s\n", headline)
-	fmt.Fprint(w, "\n  Lost for good:\n")
+	if d.Class == op.HostCall {
+		fmt.Fprint(w, "\n  Could be lost:\n")
+	} else {
+		fmt.Fprint(w, "\n  Lost for good:\n")
+	}
 	for _, loss := range losses {
 		fmt.Fprintf(w, "    - %s\n", loss)
 	}
 	if d.Intent().About().Takes == class.TakesGuestsStead {
 		describeRestored(w, d.Params)
 	}
+	describeCall(w, d.Params)
 	describeExpectations(w, d.Expect)
+	describeOldValues(w, d.Params)
 	fmt.Fprintln(w)
 	describeOrigin(w, d.Reason, d.RequestedBy, d.Role, d.Audience)
 	if d.After != "" {

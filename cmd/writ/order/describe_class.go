@@ -12,6 +12,13 @@ import (
 
 // inWords returns the writ in one line, and its irreversible losses.
 func inWords(d signedop.Document) (headline string, losses []string) {
+	if c, err := d.Params.ParseCall(); err == nil {
+		target := guestWords(d.Target, d.Expect.Name)
+		for _, loss := range c.Losses {
+			losses = append(losses, c.Say(loss, target))
+		}
+		return c.Say(c.Headline, target), losses
+	}
 	about, says := d.Intent().About(), words(d)
 	headline = says.Replace(about.Headline)
 	if headline == "" {
@@ -85,5 +92,26 @@ func describeRestored(w io.Writer, p op.Params) {
 	fmt.Fprintf(w, "\n  In its place:\n    - the guest that is in %s, %s\n", p.Archive, volumes)
 	if isTrue(p.Unique) {
 		fmt.Fprint(w, "    - with an identity and MAC addresses of its own (unique)\n")
+	}
+}
+
+// describeCall describes the call of a host-call. It prints nothing for other classes.
+func describeCall(w io.Writer, p op.Params) {
+	c, err := p.ParseCall()
+	if err != nil {
+		return
+	}
+	fmt.Fprintf(w, "\n  The call, which %s sends once it is approved:\n    %s\n", p.Caller, p.Call)
+	for _, change := range c.Changes() {
+		fmt.Fprintf(w, "    - %s\n", change)
+	}
+}
+
+// describeOldValues continues the expectations with those of a host-call.
+func describeOldValues(w io.Writer, p op.Params) {
+	if c, err := p.ParseCall(); err == nil {
+		for _, old := range c.OldValues() {
+			fmt.Fprintf(w, "    %-15s %s\n", old[0], old[1])
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -25,18 +26,19 @@ func (s *Service) answering(ctx context.Context, g *gateway) *front.Gateway {
 	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.engine.Leadership().Epoch })
 	makings := client.NewMakings(ctx, book, s.host, clock.System{}, s.opts.Log)
 	s.closers = append(s.closers, func() error { makings.Stop(); return nil })
+	var recycled func(ctx context.Context) (map[int]*bin.Guest, error)
+	if s.opts.Config.Host.Proxmox.User != "" {
+		recycled = guests.NewBin(s.guestsView, store, clock.System{}.Now).Guests
+	}
 	desk := orders.NewDesk(ctx, orders.Config{
 		Book: book, Store: store, Engine: s.engine, Host: s.host, Requests: s.desk, Standing: s.standingDesk, Clock: clock.System{}, Draw: newClaim,
+		Calls: s.host, Recycled: recycled,
 		UPID: taskOf, Link: s.whereToApprove, WithoutApproval: s.withoutApproval, Nonces: s.desk.Nonces, Log: s.opts.Log,
 	})
 	s.closers = append(s.closers, func() error { desk.Stop(); return nil })
 	var waiting func(ctx context.Context, vmid int) ([]string, error)
 	if s.opts.Config.Serve.ProxmoxNotes {
 		waiting = func(ctx context.Context, vmid int) ([]string, error) { return s.waitingOn(ctx, desk, vmid) }
-	}
-	var recycled func(ctx context.Context) (map[int]*bin.Guest, error)
-	if s.opts.Config.Host.Proxmox.User != "" {
-		recycled = guests.NewBin(s.guestsView, store, clock.System{}.Now).Guests
 	}
 	return front.New(front.Config{
 		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, Makings: makings, Harmless: &harmless.Judge{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects},
@@ -52,7 +54,7 @@ func taskOf(by orders.Caller, in op.Intent, at time.Time, unique [8]byte) string
 	if g := in.Target.Guest; g != nil {
 		id = strconv.Itoa(g.VMID)
 	}
-	task := in.About().Requests[in.Target.Kind()].Task
+	task := cmp.Or(in.About().Requests[in.Target.Kind()].Task, string(in.Class)) // the task of a host-call isn't known in advance
 	if s := by.Shared; s != nil {
 		return reply.NewSharedUPID(in.Target.Node, task, id, by.AuthID, s.ID, s.At, unique)
 	}

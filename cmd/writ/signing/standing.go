@@ -23,10 +23,16 @@ import (
 type standingTerms struct {
 	Client  string          `yaml:"client"`
 	Classes []op.Class      `yaml:"classes"`
-	On      gate.On         `yaml:"on,omitempty"`
+	On      standingOn      `yaml:"on,omitempty"`
 	Only    standingOnly    `yaml:"only,omitempty"`
 	Guests  []standingGuest `yaml:"guests,omitempty"`
 	Limits  []standingLimit `yaml:"limits"`
+}
+
+type standingOn struct {
+	VMIDs    []string `yaml:"vmids,omitempty"`
+	Pools    []string `yaml:"pools,omitempty"`
+	Storages []string `yaml:"storages,omitempty"`
 }
 
 type standingOnly struct {

@@ -101,5 +101,19 @@ func Orders() []signedop.Document {
 	byGeneration, byConfig := vm(op.GuestDestroy, op.Params{Purge: &yes}), vm(op.GuestStop, op.Params{})
 	byGeneration.Expect.SMBIOSUUID = ""
 	byConfig.Expect = ct(op.GuestStop, op.Params{}).Expect
-	return append(all, byGeneration, byConfig)
+	call := func(d signedop.Document, call, form, old string) signedop.Document {
+		d.Params = op.Params{Call: call, Form: form, Old: old, Caller: "alice@pve"}
+		return d
+	}
+	node := on(op.HostCall, op.Target{Node: "pve1"}, signedop.Expect{})
+	return append(all, byGeneration, byConfig,
+		call(node, "PUT /cluster/backup/nightly",
+			"comment=t%C3%A4glich&delete=node&delete=zstd&mode=snapshot&notes-template=a%0A%E2%80%AEb%FF&prune-backups=keep-last%3D1", "mode=snapshot&node=pve1&prune-backups=keep-last%3D7"),
+		call(node, "DELETE /storage/old", "", "path=%2Fmnt%2Fold&type=dir"), call(node, "POST /nodes/pve1/status", "command=reboot", ""),
+		call(node, "POST /nodes/pve1/migrateall", "target=pve2", "running-containers=106%2C107"),
+		call(ct(op.HostCall, op.Params{}), "PUT /nodes/pve1/lxc/106/config", "delete=protection", "protection=1"),
+		call(vm(op.HostCall, op.Params{}), "POST /nodes/pve1/qemu/105/move_disk", "disk=scsi0&target-disk=scsi1&target-vmid=107", "scsi0=local-lvm%3Avm-105-disk-0&target-name=db"),
+		call(on(op.HostCall, op.Target{Node: "pve1", Volume: backup}, signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1000}}),
+			"PUT /nodes/pve1/storage/backups/content/"+backup, "protected=0", "protected=1"),
+	)
 }

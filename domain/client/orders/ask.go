@@ -18,7 +18,7 @@ func (d *Desk) askPeople(ctx context.Context, w wish, o *client.Order, m client.
 	by := request.Caller{Name: w.by.Client, HostUser: w.by.user(), Tool: !w.by.Page}
 	cant := ""
 	_, err := d.cfg.Requests.Make(ctx, by, request.Asked{
-		Intent: o.Intent, Nonce: o.Nonce, Kept: w.kept != nil, Reason: reason(w, m, why),
+		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: w.kept != nil, Reason: reason(w, m, why),
 		Means: func(seen op.Observed) string {
 			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != client.Same && seen.Digest != w.seen.Digest {
 				cant = fmt.Sprintf("guest %d has changed while it was looked at: try again", seen.VMID)
@@ -58,7 +58,11 @@ func reason(w wish, m client.Meaning, why string) string {
 		from = ", from " + w.by.Address
 	}
 	if w.by.Page {
-		said = append(said, fmt.Sprintf("%s clicked %s in Proxmox VE", personOf(w.by.Client), button(w.in.Class))+from)
+		did := "clicked " + button(w.in.Class)
+		if w.in.Class == op.HostCall {
+			did = "asked for this"
+		}
+		said = append(said, fmt.Sprintf("%s %s in Proxmox VE", personOf(w.by.Client), did)+from)
 		if m.Verdict != client.Means && !m.Unseen {
 			said = append(said, m.Why)
 		}

@@ -27,7 +27,7 @@ func (d *Desk) Log(ctx context.Context, t Task) (log []string, err error) {
 		return d.recycledLog(ctx, r)
 	default:
 		// Some tools show no line but the first.
-		log = append(log, d.WaitsFor(o.Nonce), "it runs as soon as it is approved, whether or not you wait for it; the request expires at "+r.ExpiresAt.UTC().Format(time.RFC3339))
+		log = append(log, d.WaitsFor(o.Nonce), whenItRuns(o.Intent)+"; the request expires at "+r.ExpiresAt.UTC().Format(time.RFC3339))
 		for _, a := range r.Approvals {
 			log = append(log, fmt.Sprintf("approved by %s at %s", a.Person, a.At.UTC().Format(time.RFC3339)))
 		}
@@ -53,6 +53,9 @@ func (d *Desk) Log(ctx context.Context, t Task) (log []string, err error) {
 		case *op.Launching:
 			disk = e.Observed.Volume
 		case *op.TaskRunning:
+			if e.UPID == "" {
+				continue // the host has answered at once
+			}
 			log = append(log, "Proxmox VE's own task is "+e.UPID)
 			lines, err := d.cfg.Host.TaskLog(ctx, e.UPID)
 			if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -66,6 +67,7 @@ type Host interface {
 type Requests interface {
 	Make(ctx context.Context, by request.Caller, a request.Asked) (request.Request, error)
 	Get(ctx context.Context, by request.Caller, n op.Nonce) (request.Request, error)
+	RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Caller) error
 	Again(ctx context.Context, by request.Caller, n op.Nonce) error
 	Withdraw(ctx context.Context, by request.Caller, n op.Nonce, reason string) (request.Request, error)
 	Keep(ctx context.Context, by request.Caller, guest op.Guest, reason string) (request.Request, error)
@@ -85,6 +87,9 @@ type Config struct {
 	WithoutApproval func(ctx context.Context, in op.Intent) (bool, error)
 	// Nonces lists the requests of all callers; nil: clients only see their own tasks.
 	Nonces func(ctx context.Context, q request.Query) (page []op.Nonce, next string, err error)
+	// Calls is only required for host-calls. So is Recycled, which returns the guests in the recycle bin, if there is one.
+	Calls    Calls
+	Recycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	// Draw returns 128 unpredictable bits for a nonce.
 	Draw func() op.Claim
 	// UPID names a task as the host would, so that nothing else has that name.
@@ -274,6 +279,9 @@ type wish struct {
 func (w wish) same(o *client.Order) bool {
 	a, b := w.in, o.Intent
 	if a.Class != b.Class || a.Target.Key() != b.Target.Key() || a.Params.Snapshot != b.Params.Snapshot || a.Params.Archive != b.Params.Archive {
+		return false
+	}
+	if a.Class == op.HostCall && !a.Params.Equal(b.Params) { // people approve one exact call
 		return false
 	}
 	return w.guest == nil && o.Guest == nil && a.Target.Equal(b.Target) ||

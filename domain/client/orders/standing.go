@@ -14,7 +14,7 @@ import (
 // orderStanding lets the op run by itself if a standing order covers it, or says why none does.
 func (d *Desk) orderStanding(ctx context.Context, w wish, o *client.Order, m client.Meaning) (why string, covered bool, _ error) {
 	// The engine would refuse the op, but only after it has used up the order's nonce and a part of the limit.
-	if k, err := d.keepOf(ctx, w); k != nil || err != nil {
+	if k, err := d.keepOf(ctx, w); k != nil || err != nil || w.in.Class == op.HostCall {
 		return whyKept(k), false, err
 	}
 	var before *time.Time

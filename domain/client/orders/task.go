@@ -46,6 +46,8 @@ type Task struct {
 	untouched bool
 	approved  time.Time
 	attempts  int
+	// awaitsCall: people have approved a host-call, which its client must repeat.
+	awaitsCall bool
 	// recycled: it has ended with its guest in the recycle bin.
 	recycled bool
 	// untried: neither people nor a standing order have had to do with it.
@@ -169,7 +171,7 @@ func (d *Desk) lookUp(ctx context.Context, o *client.Order) Task {
 			}
 		}
 		t.end(a.Detail, a.Since)
-		if t.untouched = a.Failure.Effect == op.EffectNone; t.untouched {
+		if t.untouched = a.Failure.Effect == op.EffectNone; t.untouched && o.Intent.Class != op.HostCall { // which needs a new approval
 			t.attempts = a.Attempt
 			r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: o.Client, ReadsAll: true}, o.Nonce)
 			if err == nil && r.State == request.StateSubmitted { // or else a standing order had let it run
@@ -200,7 +202,7 @@ func (d *Desk) asked(ctx context.Context, t Task) Task {
 		t.Phase = Preparing
 	case err != nil, r.State == request.StateSubmitted:
 	case r.State == request.StateOpen:
-		t.Phase, t.Waits = Waiting, d.WaitsFor(r.Nonce)
+		d.waitsAs(&t, r)
 	case r.State == request.StateExpired:
 		t.end("it was not approved in time", r.EndedAt)
 	case r.EndedBy == t.Order.Client: // the client may order again

@@ -30,7 +30,7 @@ func Classes() []Class {
 		op.GuestKeep:        {Guarded: true, ByState: true, marks: true, meets: refusesDone, look: lookAtNotes},
 	}
 	classes := make([]Class, 0, len(all))
-	for _, name := range op.Classes() {
+	for _, name := range optest.Classes() {
 		c, known := all[name]
 		if !known {
 			panic("add class " + string(name) + " to the map in domain/engine/enginetest/classes.go")

@@ -25,6 +25,8 @@ type Attempt struct {
 	// Survey is what was observed of the target and everything around it. With a survey, Observe only takes a
 	// last look at the target itself.
 	Survey *op.Observed
+	// Caller sends a host-call. Without it, Observe doesn't read the old values.
+	Caller Caller
 }
 
 // A TaskSearch is the result of Executor.FindTasks.

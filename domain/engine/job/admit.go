@@ -132,6 +132,9 @@ func (j *Job) onStay(now time.Time, in StayRead) Command {
 
 // authenticate is the gate's first step. An op under a standing order comes with that order's record.
 func (j *Job) authenticate(now time.Time, standing *gate.StandingRecord) Command {
+	if j.isHostCall() && j.sub.Caller == nil {
+		return j.refuse(now, gate.Refuse(gate.NotPermitted, "intent.class: host-call can't be submitted: its caller must repeat the call at the gateway"))
+	}
 	auth, d := gate.Authenticate(now, j.policy, j.who.Site, gate.Submission{
 		Intent: j.sub.Intent, Envelope: j.sub.Envelope, Parsed: j.unverified, Caller: j.sub.SubmittedBy, Standing: standing, SetAside: j.setAside, Recycling: j.sub.Recycling,
 	})

@@ -96,6 +96,9 @@ func (j *Job) probe() Command {
 // onProbe ends the op by what the host's state proves. The task's exit status alone proves neither success
 // nor failure.
 func (j *Job) onProbe(now time.Time, in Probed) Command {
+	if j.isHostCall() {
+		return j.endCall(now)
+	}
 	if in.Err != nil {
 		return j.askAgain(j.taskSaid()+", and the target could not be read", in.Err,
 			ProbeHost{Announced: j.op.Launching, ExitStatus: j.exitStatus, Log: j.log})

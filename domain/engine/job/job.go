@@ -255,6 +255,9 @@ func (j *Job) again() string {
 	if j.op.Started != nil && (j.op.Started.Keyless || j.op.Started.Standing != nil) {
 		return "Order it again if you still want it"
 	}
+	if j.isHostCall() {
+		return "Repeat the call"
+	}
 	return "Deliver the writ again"
 }
 

@@ -210,6 +210,8 @@ func (j *Job) onLaunch(now time.Time, in LaunchDone) Command {
 		return j.interrupted(now, "the host could not be reached: "+in.Err.Error())
 	case host.IsDefinite(in.Err):
 		return j.fail(now, op.KindRejected, op.EffectNone, "the host refused and started nothing: "+in.Err.Error(), nil)
+	case j.isHostCall() && host.IsAnswered(in.Err):
+		return j.fail(now, op.KindTaskFailed, op.EffectUnknown, "the host answered with an error: "+in.Err.Error()+"; "+op.NotVerified, nil)
 	default:
 		// Nothing is proven, so nothing is recorded. The op stays launching until recovery finds out.
 		return j.indeterminate("the request was sent and its outcome is unknown: " + in.Err.Error())
@@ -249,7 +251,7 @@ func (j *Job) attempt() host.Attempt {
 	}
 	return host.Attempt{
 		Nonce: j.op.Nonce, Number: j.op.Attempt, Intent: j.sub.Intent, Earlier: earlier, ExpiresAt: doc.ExpiresAt,
-		Planned: doc.Expect.Plan != "", OffSince: j.offSince,
+		Planned: doc.Expect.Plan != "", OffSince: j.offSince, Caller: j.sub.Caller,
 	}
 }
 

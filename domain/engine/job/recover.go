@@ -60,6 +60,8 @@ func (j *Job) onReadAfterLock(in OpRead) Command {
 // what became of it.
 func (j *Job) find() Command {
 	switch {
+	case j.isHostCall():
+		return j.indeterminate(lostCall)
 	case !j.atOnce():
 		return j.to(phaseFind, FindTasks{Announced: j.op.Launching})
 	case j.unfenced != "":

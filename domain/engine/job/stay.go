@@ -48,7 +48,7 @@ func (j *Job) onLookStay(now time.Time, in StayRead) Command {
 
 // unmet returns why the op must not be launched on the target as it was observed.
 func (j *Job) unmet(seen op.Observed) []string {
-	why := precondition.Unmet(j.sub.Intent, j.document(), seen)
+	why := append(precondition.Unmet(j.sub.Intent, j.document(), seen), j.unmetByCall(seen)...)
 	guest := seen
 	if j.sub.Intent.Target.Guest == nil {
 		guest = j.stay.Owner

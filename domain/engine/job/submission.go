@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -22,6 +23,8 @@ type Submission struct {
 	Standing bool
 	// Recycling is the requested destroy for which the request desk puts a guest into the recycle bin, or keeps it.
 	Recycling *signedop.Document
+	// Caller is the client that repeats a host-call at the gateway.
+	Caller host.Caller
 }
 
 func (s Submission) clone() Submission {
@@ -35,6 +38,9 @@ func (s Submission) clone() Submission {
 func (s Submission) WhatNext() string {
 	if s.Standing {
 		return "order it again"
+	}
+	if s.Caller != nil {
+		return "repeat the call"
 	}
 	if s.Envelope == nil {
 		return "see whether the op is among those on record before you order it again"
@@ -126,6 +132,8 @@ func AnswerFor(o *op.Op) Answer {
 		switch {
 		case o.Succeeded.Resolution != nil:
 			a.Detail = "it took effect, on the word of the people who settled it"
+		case o.Started.Class == op.HostCall:
+			a.Detail = "the host has reported success; " + op.NotVerified
 		case len(a.LeftBehind) > 0:
 			a.Detail = "it took effect"
 		}

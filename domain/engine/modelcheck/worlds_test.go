@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/op/optest"
 )
 
 var whole = flag.Bool("whole", false, "play the large worlds, too, and two faults for each class")
@@ -32,7 +33,7 @@ func check(t *testing.T, m *memo, b bounds) {
 }
 
 func TestAnyFaultForEveryClass(t *testing.T) {
-	for _, c := range op.Classes() {
+	for _, c := range optest.Classes() {
 		t.Run(string(c), func(t *testing.T) {
 			own, shared := faults{anyFault: 1}, faults{anyFault: 1}
 			switch {
@@ -113,7 +114,7 @@ var largeWorlds = map[op.Class][]bounds{
 }
 
 func TestTwoSubmissionsOfOneWrit(t *testing.T) {
-	for _, class := range op.Classes() {
+	for _, class := range optest.Classes() {
 		worlds := smallWorlds[class]
 		if *whole || os.Getenv("WRIT_CI") != "" {
 			worlds = append(worlds, mediumWorlds[class]...)

@@ -134,11 +134,11 @@ func absent(in op.Intent, seen op.Observed) string {
 		there = there && seen.Pool != nil && seen.Pool.Pool == *t.Pool
 	case t.Disk != "":
 		there = there && seen.Disk != nil && seen.Disk.Path == t.Disk
-	case t.Guest == nil:
+	case t.Guest == nil && in.Class != op.HostCall:
 		there = false
 	}
 	switch {
-	case there && t.Guest == nil && seen.Node != t.Node:
+	case there && (t.Guest == nil || in.Class == op.HostCall) && seen.Node != t.Node: // a call's path names the node
 		return op.Obstacle("target", "signed for node %s, it was seen on %s", t.Node, seen.Node)
 	case there:
 		return ""

@@ -4,6 +4,7 @@ package optest
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -13,6 +14,11 @@ var usual = map[string]string{"set_aside": "1f2e3d4c5b6a79880716253443526170", "
 
 // Digest is that of a configuration.
 const Digest = "0a0b0c0d0e0f0a0b0c0d0e0f0a0b0c0d0e0f0a0b"
+
+// Classes returns the classes that have a request of their own, which is all but host-call.
+func Classes() []op.Class {
+	return slices.DeleteFunc(op.Classes(), func(c op.Class) bool { return c == op.HostCall })
+}
 
 // Params returns the required parameters of a class for a target, with values by name.
 func Params(c op.Class, on op.Target, values map[string]string) op.Params {

@@ -76,12 +76,15 @@ func TakesGuest(in op.Intent) bool {
 
 // TakesData reports whether an op removes or overwrites data of a guest or a volume.
 func TakesData(in op.Intent) bool {
-	return in.Target.Pool == nil && ruleOf(in.Class, in.Target).ends || in.Class == op.SnapshotRollback || in.Class == op.SnapshotDelete
+	return in.Target.Pool == nil && ruleOf(in.Class, in.Target).ends || in.Class == op.SnapshotRollback || in.Class == op.SnapshotDelete ||
+		in.Class == op.HostCall && in.Target.Owner() != 0
 }
 
 // ruleOf returns the rule of an op. It has no request if the class doesn't act on such a target.
 func ruleOf(c op.Class, t op.Target) rule {
 	switch {
+	case c == op.HostCall:
+		return rule{needs: []need{oldValuesHold}}
 	case t.Guest != nil:
 		return onGuests[c]
 	case t.Volume != "" && (c == op.VolumeDelete || c == op.BackupDelete):

@@ -136,6 +136,9 @@ func RequestMismatch(s *op.Started, l *op.Launching) string {
 	if (s.Intent.Target.Disk != "") != (l.Credential == rootUser) {
 		return fmt.Sprintf("a request sent as %s", l.Credential)
 	}
+	if s.Intent.Class == op.HostCall {
+		return callMismatch(s.Intent, l)
+	}
 	want := requestOf(s.Intent, l.Node)
 	if l.Request.Method == want.Method && l.Request.Path == want.Path && sameForm(withoutOptional(l.Request.Query, s.Intent, l.Node), want.Query) {
 		return ""

@@ -223,6 +223,8 @@ func (p *replay) begin(stream string, in op.Intent, at time.Time) *Operation {
 		Action: foreign.Line(cmp.Or(about.Order, string(in.Class), "Unknown operation")), Result: about.Outcome, Target: foreign.Line(in.Target.String()), VMID: vmid,
 	}
 	switch {
+	case in.Class == op.HostCall:
+		row.Action, row.Target = foreign.Line(cmp.Or(in.Params.CallTitle(), row.Action)), ""
 	case in.Class == op.SnapshotDelete:
 		row.Action = "Delete snapshot " + foreign.Line(in.Params.Snapshot) + " of"
 	case in.Params.Snapshot != "":

@@ -19,8 +19,28 @@ export const classes = [
   {"name":"snapshot-create","benign":true,"on":["qemu","lxc"],"params":[{"name":"snapshot","required":true}],"order":"Make","outcome":"made","part":"snapshot","headline":"","losses":[]},
   {"name":"backup-create","benign":true,"on":["qemu","lxc"],"params":[{"name":"storage","required":true}],"order":"Make","outcome":"made","part":"backup","headline":"","losses":[]},
   {"name":"backup-offline","on":["qemu","lxc"],"params":[{"name":"storage","required":true}],"run":true,"order":"Shut down and back up","outcome":"backed up","headline":"SHUT DOWN FOR A BACKUP {target}","losses":["whatever it is doing; it is started again"]},
+  {"name":"host-call","on":[],"params":[{"name":"call","required":true},{"name":"caller","required":true},{"name":"form"},{"name":"old"}],"order":"Carry out","outcome":"carried out","headline":"","losses":[]},
   {"name":"guest-set-aside","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"day","required":true}],"order":"Into the recycle bin","outcome":"into the recycle bin","headline":"","losses":[]},
   {"name":"guest-keep","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"leave_protected"},{"name":"autostart"}],"order":"Keep","outcome":"kept","headline":"","losses":[]},
+];
+
+// The calls that people can approve as a host-call.
+export const calls = [
+  {"headline":"ADD A BACKUP JOB that deletes backups","losses":["older backups of its guests: each run deletes those that the job's retention, or else its storage's, doesn't keep"],"may":null,"method":"POST","must":null,"open":true,"path":"/cluster/backup","title":"Add a backup job"},
+  {"headline":"CHANGE BACKUP JOB {id}","losses":["older backups of its guests: each run deletes those that the job's retention, or else its storage's, doesn't keep"],"may":null,"method":"PUT","must":null,"open":true,"path":"/cluster/backup/{id}","title":"Change backup job {id}"},
+  {"headline":"ADD STORAGE {storage} with a retention","losses":["older backups on it: after each backup, the host deletes those of that guest that the retention doesn't keep"],"may":null,"method":"POST","must":null,"open":true,"path":"/storage","title":"Add storage {storage}"},
+  {"headline":"CHANGE THE RETENTION of storage {storage}","losses":["older backups on it: after each backup, the host deletes those of that guest that the retention doesn't keep"],"may":null,"method":"PUT","must":null,"open":true,"path":"/storage/{storage}","title":"Change the retention of storage {storage}"},
+  {"headline":"REMOVE STORAGE {storage} from the cluster","losses":["access to all disks and backups on it: the data stays, but guests with disks there no longer start","its password, permissions and encryption key: encrypted backups can't be read without a copy of that key"],"may":null,"method":"DELETE","must":null,"open":false,"path":"/storage/{storage}","title":"Remove storage {storage}"},
+  {"headline":"REMOVE THE PROTECTION of {target}","losses":["the guest and its disks: the host no longer refuses to destroy them"],"may":{"background_delay":"","delete":"protection","protection":"0"},"method":"PUT","must":null,"open":false,"path":"/nodes/{node}/qemu/{vmid}/config","title":"Remove the protection of guest {vmid}"},
+  {"headline":"REMOVE THE PROTECTION of {target}","losses":["the guest and its disks: the host no longer refuses to destroy them"],"may":{"background_delay":"","delete":"protection","protection":"0"},"method":"POST","must":null,"open":false,"path":"/nodes/{node}/qemu/{vmid}/config","title":"Remove the protection of guest {vmid}"},
+  {"headline":"REMOVE THE PROTECTION of {target}","losses":["the guest and its disks: the host no longer refuses to destroy them"],"may":{"background_delay":"","delete":"protection","protection":"0"},"method":"PUT","must":null,"open":false,"path":"/nodes/{node}/lxc/{vmid}/config","title":"Remove the protection of guest {vmid}"},
+  {"headline":"REMOVE THE PROTECTION of backup {volume} (node {node})","losses":["this backup: the host may prune it after the next one, without asking"],"may":null,"method":"PUT","must":{"protected":"0"},"open":false,"path":"/nodes/{node}/storage/{storage}/content/{volume}","title":"Remove the protection of backup {volume}"},
+  {"headline":"REASSIGN DISK {disk} of {target} to guest {target-vmid}","losses":["the disk: its present guest loses it, and it is destroyed when guest {target-vmid} is"],"may":{"target-digest":"","target-disk":""},"method":"POST","must":{"disk":"","target-vmid":""},"open":false,"path":"/nodes/{node}/qemu/{vmid}/move_disk","title":"Reassign disk {disk} of guest {vmid} to guest {target-vmid}"},
+  {"headline":"REASSIGN DISK {volume} of {target} to guest {target-vmid}","losses":["the disk: its present guest loses it, and it is destroyed when guest {target-vmid} is"],"may":{"target-digest":"","target-volume":""},"method":"POST","must":{"target-vmid":"","volume":""},"open":false,"path":"/nodes/{node}/lxc/{vmid}/move_volume","title":"Reassign disk {volume} of guest {vmid} to guest {target-vmid}"},
+  {"headline":"REBOOT NODE {node}","losses":["whatever its guests are doing: they are shut down, and only those that start at boot come back"],"may":null,"method":"POST","must":{"command":"reboot"},"open":false,"path":"/nodes/{node}/status","title":"Reboot node {node}"},
+  {"headline":"RESTART {target} to migrate it","losses":["whatever it is doing: it is shut down, and started on the other node"],"may":null,"method":"POST","must":null,"open":true,"path":"/nodes/{node}/lxc/{vmid}/migrate","title":"Migrate container {vmid} with a restart"},
+  {"headline":"RESTART CONTAINERS to migrate the guests of node {node}","losses":["whatever the running containers are doing: each is shut down, and started on the other node"],"may":null,"method":"POST","must":null,"open":true,"path":"/nodes/{node}/migrateall","title":"Migrate the guests of node {node}"},
+  {"headline":"RESTART CONTAINERS to migrate several guests","losses":["whatever the running containers are doing: each is shut down, and started on the other node"],"may":null,"method":"POST","must":null,"open":true,"path":"/cluster/bulk-action/guest/migrate","title":"Migrate several guests"},
 ];
 
 // What each parameter is, and what the command line says of it.
@@ -37,6 +57,10 @@ export const parameters = {
   timeout: { is: "whole", doc: "guest-shutdown, guest-reboot: seconds that the guest has to shut down." },
   cleanup_disks: { is: "truth", doc: "storage-wipe of a pool: also wipe its disks." },
   cleanup_config: { is: "truth", doc: "storage-wipe of a pool: also remove the storages defined on it." },
+  call: { is: "text", doc: "host-call: the method and path of the call." },
+  form: { is: "text", doc: "host-call: the call's parameters, URL-encoded and sorted by name." },
+  old: { is: "text", doc: "host-call: the values that the host must still have, encoded like form." },
+  caller: { is: "text", doc: "host-call: the user or token of the host that sends the call." },
   set_aside: { is: "text", doc: "guest-set-aside, guest-keep: the guest's stay in the recycle bin." },
   digest: { is: "text", doc: "guest-set-aside, guest-keep: the digest of the configuration to change." },
   day: { is: "text", doc: "guest-set-aside: the day on which the guest may be destroyed." },

@@ -15,7 +15,7 @@ function orderTitle({ target: { node }, expect: { name } }, { headline, act }) {
 // Once people have signed, `folded` shows the details on request only.
 export function orderFrame({ signed, lost = [], sha256 }, { label = 'What you sign', seals, folded = false }) {
   const words = orderWords(signed);
-  const details = [losses(signed, words, lost), expectations(signed, lost), document(signed, sha256)];
+  const details = [losses(signed, words, lost), words.changes && theCall(signed.params, words.changes), expectations(signed, lost), document(signed, sha256)];
   return element('article', { class: 'order', key: 'order' },
     element('header', {}, element('small', {}, label), named(orderTitle(signed, words), signed.expect)),
     folded ? [seals, element('details', { key: 'all' }, element('summary', {}, 'Show the whole order'), details)] : [details, seals]);
@@ -40,7 +40,7 @@ function losses(signed, words, lost) {
   const rest = words.losses.filter(l => !disks.some(d => l === `volume ${d.name}`))
     .flatMap(l => l === 'its configuration and snapshots' && !inBin ? [snapshots > 0 && count(snapshots, 'snapshot'), 'its configuration'] : l).filter(Boolean);
   return element('div', { key: 'lost' },
-    element('h3', { class: words.takes && 'lost' }, words.takes ? ['Lost for good', later && [' ', time(signed.not_before, 'on'), ' at the earliest']] : 'What this costs'),
+    element('h3', { class: words.takes && 'lost' }, words.takes ? ['Lost for good', later && [' ', time(signed.not_before, 'on'), ' at the earliest']] : words.changes ? 'Could be lost' : 'What this costs'),
     element('ul', { class: 'things' },
       disks.length > 0 && element('li', {}, `${count(disks.length, 'disk')}${bytes > 0 ? ` with ${sized(bytes)}` : ''}`),
       rest.map(l => element('li', {}, capital(l)))),
@@ -48,6 +48,12 @@ function losses(signed, words, lost) {
     withoutBin(signed) && element('p', {}, withoutBin(signed)),
     words.instead.length > 0 && [element('h3', {}, 'In its place'), element('ul', { class: 'things' }, words.instead.map(i => element('li', {}, capital(i))))]);
 }
+
+// theCall shows the exact call of a host-call.
+const theCall = ({ call, caller }, changes) => element('div', { key: 'call' },
+  element('h3', {}, 'What it changes'),
+  element('ul', { class: 'things' }, changes.map(change => element('li', {}, element('code', {}, change)))),
+  element('p', {}, `Once it is approved, ${caller} repeats this call, and writ sends it once: `, element('code', {}, call)));
 
 const count = (n, one) => `${n}\u00a0${one}${n === 1 ? '' : 's'}`;
 

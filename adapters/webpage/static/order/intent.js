@@ -1,5 +1,6 @@
 // What an order is to do, and to what.
 
+import { checkCall } from './call.js';
 import { classes, parameters } from './classes.js';
 import { Malformed, text, truth, whole } from './strict.js';
 import { isDisk, isNode, isSnapshot, isStorage, isVolume } from './text.js';
@@ -23,6 +24,7 @@ const kindOf = ({ guest, volume, disk, pool }) => guest?.type ?? (volume && 'vol
 // classOf returns the definition of an order's class for its kind of target.
 export function classOf(order) {
   const named = classes.filter(c => c.name === order.class);
+  if (order.class === 'host-call' && order.target.volume) return { ...named[0], expects: 'volume' };
   return named.find(c => c.on.includes(kindOf(order.target))) ?? named[0];
 }
 
@@ -33,6 +35,11 @@ export function checkIntent(order) {
   const about = classOf(order);
   if (!about) throw new Malformed('class', `this page does not know what ${order.class} is`);
   checkTarget(order.target);
+  if (order.class === 'host-call') {
+    checkParams(order);
+    checkCall(order);
+    return;
+  }
   for (const [member, kinds] of Object.entries(kindsOf)) {
     const acts = about.on.some(kind => kinds.includes(kind));
     if (acts !== Object.hasOwn(order.target, member)) throw new Malformed(`target.${member}`, acts ? `missing: ${order.class} acts on one` : `${order.class} does not act on one`);

@@ -1,12 +1,14 @@
 // An order in plain words, made from what is signed and from nothing else. They are those that
 // the terminal shows (writ cosign).
 
+import { changes, oldValues, parseCall, say as sayOfCall } from './call.js';
 import { parameters } from './classes.js';
 import { classOf, paramOf } from './intent.js';
 
 // orderWords describes an order in one line, with what is lost for good and what replaces it. `act`
 // is the beginning of the line. `takes` is whether anything is lost for good.
 export function orderWords(order) {
+  if (order.class === 'host-call') return callWords(order);
   const about = classOf(order), say = text => text.replace(/\{(\w+)\}/g, (all, name) => named(order, name) ?? all);
   const headline = say(about.headline) || `${order.class}: ${targetWords(order)}`;
   const losses = about.losses.flatMap(loss => loss === '{volumes}' ? lostVolumes(order.expect.volumes ?? []) : say(loss));
@@ -15,10 +17,18 @@ export function orderWords(order) {
     if (order.params[name] === true && loss) losses.push(loss);
   }
   return {
-    headline, act: /^[A-Z]+(?: [A-Z]+)*(?![a-z])/.exec(about.headline)?.[0] ?? '',
+    headline, act: actOf(about.headline),
     losses: losses.length > 0 ? losses : ['nothing'],
     instead: about.restores ? restored(order.params) : [], takes: about.takes === true,
   };
+}
+
+const actOf = headline => /^[A-Z]+(?: [A-Z]+)*(?![a-z])/.exec(headline)?.[0] ?? '';
+
+// callWords is orderWords for a host-call. Its losses could follow later, and `changes` lists what the call sets.
+function callWords(order) {
+  const call = parseCall(order.params), say = text => sayOfCall(call, text, targetWords(order));
+  return { headline: say(call.headline), act: actOf(call.headline), losses: call.losses.map(say), instead: [], takes: false, changes: changes(call) };
 }
 
 function named(order, name) {
@@ -44,7 +54,7 @@ const restored = ({ archive, storage, unique }) => [
 ];
 
 // expectationWords lists what binds the order to what the signers saw, as names and values.
-export function expectationWords({ expect: x }) {
+export function expectationWords({ expect: x, params }) {
   const subject = (name, v) => v && [[`${name} size`, sizeWords(v.size)], [`${name} time`, v.ctime && momentWords(v.ctime)]];
   return [
     ['name', x.name], ['SMBIOS UUID', x.smbios_uuid], ['generation id', x.vmgenid], ['writ id', x.writ_id], ['config digest', x.digest], ['status', x.status], ['running since', x.run && runWords(x.run)],
@@ -52,7 +62,7 @@ export function expectationWords({ expect: x }) {
     ['snapshot of', x.snapshot && momentWords(x.snapshot.time)], ...subject('archive', x.archive) ?? [], ...subject('volume', x.volume) ?? [],
     ...x.pool ? [['pool size', sizeWords(x.pool.size)], ['pool on', listWords(x.pool.members)]] : [],
     ...x.disk ? [['disk serial', x.disk.serial], ['disk WWN', x.disk.wwn], ['disk model', x.disk.model], ['disk size', sizeWords(x.disk.size)]] : [],
-    ['plan', x.plan],
+    ['plan', x.plan], ...params?.call ? oldValues(parseCall(params)) : [],
   ].filter(([, value]) => value !== undefined);
 }
 

@@ -1,0 +1,102 @@
+package call
+
+import (
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// hostCall is for calls that people can approve as they are. Restarted are the running containers of a bulk migration. The
+// gateway adds the caller, the other old values, and a node if the path has none.
+func (m matched) hostCall(restarted ...int) Verdict {
+	form := url.Values{}
+	for _, name := range slices.Sorted(maps.Keys(m.Params)) {
+		_, inPath := m.named[name]
+		switch {
+		case inPath, name == "skiplock": // Judge has checked them
+		case name == "digest": // the op adds the one that is current when it runs
+		case name == "id" && pageJobID.MatchString(m.Params.Get(name)): // the host chooses one instead
+		case !MayBeSigned(name) && (name != "command" || m.Params.Get(name) != "reboot"):
+			return refuse("%s: this call needs approval, and its value may be secret, so people can't be shown it: set it in a call of its own", clip(name))
+		default:
+			form[name] = m.Params[name]
+		}
+	}
+	path := m.Path
+	if volume, named := m.named["volume"]; named {
+		path = strings.TrimSuffix(path, volume) + volumeID(m.named["storage"], volume)
+	}
+	in := op.Intent{Class: op.HostCall, Params: op.Params{Call: m.Method + " " + path, Form: form.Encode()}}
+	if len(restarted) > 0 {
+		var vmids []string
+		for _, vmid := range slices.Sorted(slices.Values(restarted)) {
+			vmids = append(vmids, strconv.Itoa(vmid))
+		}
+		in.Params.Old = url.Values{op.OldContainers: {strings.Join(vmids, ",")}}.Encode()
+	}
+	c, err := in.Params.ParseCall()
+	if err != nil {
+		_, why, _ := strings.Cut(err.Error(), ": ")
+		return refuse("%s", why)
+	}
+	in.Target = c.Target()
+	return Verdict{Kind: Orders, Intent: in}
+}
+
+// needsPeople is the rule for calls that always need approval.
+func needsPeople(m matched) Verdict { return m.hostCall() }
+
+// pageJobID matches the random id that the host's page gives a new backup job. The repeated call would have another one.
+var pageJobID = regexp.MustCompile(`^backup-[0-9a-f]{8}-[0-9a-f]{4}$`)
+
+// MayBeSigned reports whether the value of a parameter may be in a host-call, which people read and the ledger keeps.
+func MayBeSigned(name string) bool {
+	return hasValueOnRecord(name) || slices.Contains(plainSettings, name)
+}
+
+// plainSettings are left out of the record of changes, because some call has a secret or free text of that name. The host's
+// dialogs for jobs and storages always send them, and show them to everyone who may audit those.
+var plainSettings = []string{
+	"comment", "content", "content-dirs", "domain", "exclude-path", "fingerprint", "fs-name", "mailnotification", "mailto", "monhost", "notes-template",
+	"notification-policy", "notification-target", "pbs-change-detection-mode", "server", "smbversion", "subdir", "target-digest", "username",
+}
+
+// rebootsNode needs approval. A node that is shut down may need a person to switch it on again.
+func rebootsNode(m matched) Verdict {
+	if m.Params.Get("command") != "reboot" {
+		return refuse("command: people can only approve a reboot: shut the node down on the node itself")
+	}
+	return m.hostCall()
+}
+
+// editsVolume needs approval to remove a backup's protection, because the host could then prune the backup.
+func editsVolume(m matched) Verdict {
+	if m.Params.Has("protected") && m.Params.Get("protected") != "1" {
+		return m.hostCall()
+	}
+	return Verdict{Kind: Passes}
+}
+
+// orApproved lets people approve a call whose conditions aren't met, if a host-call can carry it.
+func (m matched) orApproved(v Verdict) Verdict {
+	if len(v.PassesIf) == 0 {
+		return v
+	}
+	if asked := m.hostCall(); asked.Kind == Orders {
+		v.Kind, v.Intent, v.Why = Orders, asked.Intent, ""
+	}
+	return v
+}
+
+// prunesNow orders the deletion of the backups that the host would prune. Only the host knows which those are.
+func prunesNow(m matched) Verdict {
+	if !m.Params.Has("prune-backups") {
+		return refuse("prune-backups: missing: say which backups to keep, such as keep-last=3")
+	}
+	return Verdict{Kind: Orders, Intent: op.Intent{Class: op.BackupDelete, Target: op.Target{Node: m.named["node"]}}, Prunes: true}
+}

@@ -1,0 +1,157 @@
+package gateway
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/adapters/gateway/caller"
+	"github.com/writ-pve/writ/adapters/gateway/relay"
+	"github.com/writ-pve/writ/adapters/gateway/reply"
+	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// callTime is how long a client lends its credential to a host-call. The host's page gives up after 30 s.
+const callTime = 25 * time.Second
+
+// hostCall asks people to approve a call. Once they have, the same call runs its op, and gets the host's answer.
+func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, who caller.Caller, in op.Intent) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), callTime) // as for an order
+	defer cancel()
+	session, err := g.cfg.Callers.SessionOf(r)
+	if err != nil {
+		refuseCaller(w, c, err)
+		return
+	}
+	lent := &lentCredential{session: session, params: in.Params, started: cancel}
+	defer lent.end()
+	old, digest, err := lent.Look(ctx)
+	switch {
+	case err != nil:
+		refuseCaller(w, c, err)
+		return
+	case c.Params.Has("digest") && digest != "" && c.Params.Get("digest") != digest:
+		reply.Refuse(w, c.Format, http.StatusInternalServerError, "checksum mismatch (file change by other user?)", nil)
+		return
+	case in.Target.Volume != "" && old == unprotected:
+		// There is nothing to change. Forwarded, the call could remove a protection that is being set right now.
+		reply.Data(w, c.Format, nil)
+		return
+	}
+	in.Params.Old, in.Params.Caller = old, who.AuthID
+	n, err := g.cfg.Orders.SubmitCall(ctx, orderer(r, who), in, lent)
+	if err == nil {
+		err = g.cfg.Orders.AwaitCall(ctx, n)
+	}
+	a := lent.end()
+	_, waits := errors.AsType[*orders.WaitsError](err)
+	_, no := errors.AsType[*orders.RefusedError](err)
+	switch {
+	case a.FromAPI && a.Status == http.StatusOK:
+		reply.Data(w, c.Format, a.Data)
+	case a.FromAPI && a.Status <= http.StatusNotImplemented, a.Status == http.StatusUnauthorized:
+		reply.Refuse(w, c.Format, a.Status, a.Text(), a.Errors)
+	case err == nil:
+		reply.Data(w, c.Format, nil) // a concurrent repetition has run it
+	case waits:
+		reply.Refuse(reply.Unobserved(w), c.Format, http.StatusBadRequest, err.Error(), nil)
+	case errors.Is(err, orders.ErrNoGuest):
+		g.sayGone(w, r, c, in.Target)
+	case no:
+		g.refuse(w, r, c, call.Verdict{Why: err.Error()})
+	default:
+		reply.Refuse(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
+	}
+}
+
+// A lentCredential is the host.Caller of one repeated call.
+type lentCredential struct {
+	params  op.Params // as the verdict has them
+	started func()    // is called once the host has answered with a task
+
+	mu      sync.Mutex // is held during each request, so none is under way after end
+	session caller.Session
+	ended   bool
+	answer  caller.Response // to the call; zero if there is none
+}
+
+var errCallerLeft = errors.New("its caller isn't waiting any more")
+
+// end takes the credential back, and returns the host's answer to the call.
+func (l *lentCredential) end() caller.Response {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.session, l.ended = caller.Session{}, true
+	return l.answer
+}
+
+// Look implements host.Caller.
+func (l *lentCredential) Look(ctx context.Context) (old, digest string, _ error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ended {
+		return "", "", errCallerLeft
+	}
+	c, err := l.params.ParseCall()
+	if err != nil {
+		return "", "", err
+	}
+	digest, err = readOld(ctx, l.session, c)
+	return c.Old.Encode(), digest, err
+}
+
+// Send implements host.Caller.
+func (l *lentCredential) Send(ctx context.Context, r op.Request) (upid string, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ended {
+		return "", host.Unreached(errCallerLeft)
+	}
+	if l.answer, err = l.session.Do(ctx, r); errors.Is(err, caller.ErrNotSent) {
+		return "", host.Unreached(err)
+	} else if err != nil {
+		return "", err
+	}
+	if err := errorIn(r, l.answer); err != nil {
+		return "", err
+	}
+	if json.Unmarshal(l.answer.Data, &upid) != nil || !strings.HasPrefix(upid, "UPID:") {
+		return "", nil //nolint:nilerr // other data means that the call has no task
+	}
+	l.started()
+	return upid, nil
+}
+
+// errorIn returns what an answer to a host-call proves, or nil for a success.
+//
+// The host checks rights and parameters before it changes anything, except that it can reject a guest's options after it has
+// written others. An answer that isn't the API's may be a proxy's, while the host goes on.
+func errorIn(r op.Request, a caller.Response) error {
+	text := fmt.Sprintf("%d %s", a.Status, a.Text())
+	for _, name := range slices.Sorted(maps.Keys(a.Errors)) {
+		text += fmt.Sprintf("; %s: %s", name, strings.TrimSpace(a.Errors[name]))
+	}
+	err := errors.New(text)
+	switch {
+	case a.Status == relay.Unreachable:
+		return host.Unreached(err)
+	case a.Status == http.StatusUnauthorized, a.FromAPI && a.Status == http.StatusForbidden,
+		a.FromAPI && a.Status == http.StatusBadRequest && len(a.Errors) > 0 && !strings.HasSuffix(r.Path, "/config"):
+		return host.Definite(err)
+	case !a.FromAPI || a.Status > http.StatusNotImplemented:
+		return err
+	case a.Status != http.StatusOK:
+		return &host.AnsweredError{Err: err}
+	}
+	return nil
+}

@@ -1,0 +1,101 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/adapters/gateway/caller"
+	"github.com/writ-pve/writ/adapters/gateway/reply"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// prune orders a backup-delete for each backup that the host would prune now. People approve these backups, not a rule that
+// would select others by the time it runs.
+func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict) {
+	who, ok := g.identify(w, r, c)
+	if !ok {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
+	defer cancel()
+	all, err := g.pruned(ctx, r, c, v.Intent.Target.Node)
+	switch {
+	case err != nil:
+		refuseCaller(w, c, err)
+		return
+	case len(all) > signedop.MaxBatch:
+		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf(
+			"prune-backups: it would delete %d backups, and people can approve %d at once: prune one guest (vmid), or keep more at first", len(all), signedop.MaxBatch)})
+		return
+	case len(all) == 0:
+		// The client expects a task. This one deletes nothing, even if a backup was made since the preview.
+		c.Params["prune-backups"] = []string{"keep-all=1"}
+		r.URL.RawQuery = url.Values(c.Params).Encode()
+		g.pass(w, r, c, nil)
+		return
+	}
+	by := g.sharedBy(r, who)
+	upids, reasons := make([]string, len(all)), make([]string, len(all))
+	places := make(chan struct{}, guestsAtOnce)
+	var orders sync.WaitGroup
+	for i, in := range all {
+		orders.Go(func() {
+			places <- struct{}{}
+			defer func() { <-places }()
+			if t, err := g.cfg.Orders.Order(ctx, by, in); err != nil {
+				reasons[i] = fmt.Sprintf("backup %s: %v", in.Target.Volume, err)
+			} else {
+				upids[i] = t.Order.UPID
+			}
+		})
+	}
+	orders.Wait()
+	if reasons = slices.DeleteFunc(reasons, func(s string) bool { return s == "" }); len(reasons) > 0 {
+		// A task for the others would end with OK, although these backups stay.
+		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf("%d of %d backups can't be deleted; any others were requested. %s", len(reasons), len(all), reasons[0])})
+		return
+	}
+	reply.Data(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
+}
+
+// pruned returns an intent for each backup that the host's preview marks for removal, if the caller may delete them all.
+func (g *Gateway) pruned(ctx context.Context, r *http.Request, c call.Call, node string) ([]op.Intent, error) {
+	session, err := g.cfg.Callers.SessionOf(r)
+	if err != nil {
+		return nil, err
+	}
+	var preview []struct {
+		VolID string `json:"volid"`
+		Mark  string `json:"mark"`
+	}
+	if err := session.Read(ctx, c.Path, url.Values(c.Params).Encode(), &preview); err != nil {
+		return nil, err
+	}
+	var all []op.Intent
+	allowed := make(map[int]bool) // by owner
+	for _, backup := range preview {
+		if backup.Mark != "remove" {
+			continue
+		}
+		in := op.Intent{Class: op.BackupDelete, Target: op.Target{Node: node, Volume: backup.VolID}}
+		if err := in.Check(); err != nil {
+			return nil, &caller.Refusal{Status: http.StatusBadRequest, Text: err.Error()}
+		}
+		if owner := in.Target.Owner(); !allowed[owner] {
+			one := call.Call{Method: http.MethodDelete, Path: strings.TrimSuffix(c.Path, "prunebackups") + "content/" + backup.VolID}
+			if err := g.cfg.Callers.May(ctx, r, one, in); err != nil {
+				return nil, err
+			}
+			allowed[owner] = true
+		}
+		all = append(all, in)
+	}
+	return all, nil
+}

@@ -1,0 +1,61 @@
+package proxmox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// FrontNode returns the node that answers calls about the whole cluster.
+func (h *Host) FrontNode(ctx context.Context) (string, error) {
+	state, err := h.State(ctx, h.Front)
+	if err == nil && state.Local == "" {
+		err = errors.New("the host doesn't say which node answers")
+	}
+	return state.Local, err
+}
+
+// guestsOn returns the VMIDs on a node, sorted.
+func (h *Host) guestsOn(ctx context.Context, node string) (vmids []int, _ error) {
+	all, err := h.AllGuests(ctx)
+	for _, g := range all {
+		if g.Node == node {
+			vmids = append(vmids, g.Guest.VMID)
+		}
+	}
+	slices.Sort(vmids)
+	return vmids, err
+}
+
+// HeldOn returns a guest's disks and backups on a storage. The host lists nothing on a storage that is disabled, so only the
+// disks in the guest's configuration count there.
+func (h *Host) HeldOn(ctx context.Context, guest op.Target, storage string) ([]op.VolumeSeen, error) {
+	seen, err := h.ReadGuest(ctx, guest)
+	if err != nil || !seen.Found {
+		return nil, err
+	}
+	var held []op.VolumeSeen
+	for _, id := range seen.Volumes {
+		if strings.HasPrefix(id, storage+":") {
+			held = append(held, op.VolumeSeen{ID: id})
+		}
+	}
+	all, err := h.Storages(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all = slices.DeleteFunc(all, func(s inventory.Storage) bool { return s.Name != storage || bool(s.Disabled) })
+	backups, unseen, err := h.BackupsOf(ctx, seen.Node, seen.VMID, all)
+	if err == nil && len(unseen) > 0 {
+		err = fmt.Errorf("the backups %s can't be listed: %s", unseen[0].Where, unseen[0].Why)
+	}
+	for _, b := range backups {
+		held = append(held, op.VolumeSeen{ID: b.VolID, Content: b.Content, Protected: bool(b.Protected)})
+	}
+	return held, err
+}

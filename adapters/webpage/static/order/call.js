@@ -1,0 +1,101 @@
+// A host-call: one call of Proxmox VE's API that people approve exactly as it is. The rules and words are those of
+// domain/op/call.go and callwords.go.
+
+import { calls } from './classes.js';
+import { Malformed } from './strict.js';
+import { isNode, isStorage, isVolume } from './text.js';
+
+const isVMID = text => /^[1-9]\d{2,8}$/.test(text);
+
+const inPath = {
+  node: text => isNode(text) && text !== 'localhost', vmid: isVMID, storage: isStorage,
+  volume: (text, { storage }) => isVolume(text) && text.startsWith(`${storage}:`), id: text => /^[A-Za-z0-9][A-Za-z0-9_:.-]{0,127}$/.test(text),
+};
+
+// fitPath returns the values in a path, or undefined if it is another path.
+function fitPath(template, path) {
+  const names = template.split('/'), all = path.split('/'), named = {};
+  const parts = [...all.slice(0, names.length - 1), all.slice(names.length - 1).join('/')];
+  const fits = all.length >= names.length && names.every((name, i) => {
+    if (!name.startsWith('{')) return name === parts[i];
+    named[name.slice(1, -1)] = parts[i];
+    return inPath[name.slice(1, -1)](parts[i], named);
+  });
+  return fits ? named : undefined;
+}
+
+// Values stay encoded, because they may not be valid UTF-8. isEncoded accepts only the encoding that the service writes.
+const isEncoded = text => /^([A-Za-z0-9_.~+-]|%[0-9A-F]{2})*$/.test(text) &&
+  (text.match(/%../g) ?? []).every(escape => !/[A-Za-z0-9_.~ -]/.test(String.fromCharCode(parseInt(escape.slice(1), 16))));
+
+// parseForm returns a map from each name to its encoded values.
+function parseForm(field, text = '') {
+  const form = new Map();
+  let last = '';
+  for (const pair of text === '' ? [] : text.split('&')) {
+    const [, name, value] = /^([a-z][a-z0-9_-]{0,63})=([^]*)$/.exec(pair) ?? [];
+    if (name === undefined || name < last || !isEncoded(value) || text.length > 8192) throw new Malformed(field, 'not URL-encoded and sorted by name');
+    form.set(last = name, [...form.get(name) ?? [], value]);
+  }
+  return form;
+}
+
+// parseCall returns the listed call of a host-call's parameters, with its values.
+export function parseCall(params) {
+  const [, method, path] = /^(\S+) ([^]*)$/.exec(params.call ?? '') ?? [];
+  const listed = calls.find(c => c.method === method && fitPath(c.path, path));
+  if (!listed) throw new Malformed('params.call', 'not a call that people can approve');
+  const call = { ...listed, at: path, named: fitPath(listed.path, path), form: parseForm('params.form', params.form), old: parseForm('params.old', params.old) };
+  const only = new Map(Object.entries({ ...call.must, ...call.may }));
+  const allowed = ([name, values]) => !Object.hasOwn(call.named, name) && name !== 'digest' && name !== 'skiplock' &&
+    (call.open || only.has(name) && values.length === 1) && (!only.get(name) || values[0] === only.get(name)) && (name !== 'target-vmid' || isVMID(values[0]));
+  if (!Object.keys(call.must ?? {}).every(name => call.form.has(name)) || ![...call.form].every(allowed)) throw new Malformed('params.form', 'not the parameters of this call');
+  return call;
+}
+
+// checkCall validates a host-call, whose target must be the one that its call names.
+export function checkCall({ params, target: { node, guest, volume, pool, disk } }) {
+  const { named, at } = parseCall(params);
+  if (!/^[!-~]{1,128}@[A-Za-z][A-Za-z0-9._-]{1,63}(![A-Za-z][A-Za-z0-9._-]{1,63})?$/.test(params.caller ?? '')) throw new Malformed('params.caller', 'not a user or token of the host');
+  const sameGuest = named.vmid ? guest?.vmid === Number(named.vmid) && guest.type === at.split('/')[3] : !guest;
+  if (!sameGuest || node !== (named.node ?? node) || volume !== named.volume || pool || disk) throw new Malformed('target', 'not what the call is about');
+}
+
+// say fills in the placeholders of one of a call's texts. `target` describes the target.
+export const say = (call, text, target) => text.replace(/\{([a-z-]+)\}/g, (_, name) => name === 'target' ? target : call.named[name] ?? call.form.get(name)?.[0] ?? '');
+
+const joined = values => (values ?? []).join('%2C');
+
+// shown quotes a value. It stays encoded unless it only has Latin characters, none of which can deceive a signer.
+function shown(encoded) {
+  try {
+    const text = decodeURIComponent(encoded.replaceAll('+', ' '));
+    return /^[ -~\u00c0-\u024f]*$/.test(text) ? JSON.stringify(text) : encoded;
+  } catch {
+    return encoded; // not UTF-8
+  }
+}
+
+// changes describes each setting that a call changes, with its old value.
+export function changes({ form, old }) {
+  const deleted = joined(form.get('delete')).replace(/%../g, ' ').match(/[A-Za-z0-9_-]+/g) ?? [];
+  return [...new Set([...deleted, ...form.keys()])].sort().flatMap(name => {
+    const now = joined(form.get(name)), before = joined(old.get(name));
+    if (name === 'delete' || now === before) return [];
+    if (!form.has(name)) return `${name}: ${shown(before)} is removed`;
+    return old.has(name) ? `${name}: ${shown(before)} becomes ${shown(now)}` : `${name}: ${shown(now)}`;
+  });
+}
+
+// oldValues lists what the host must still have, as names and values.
+export const oldValues = ({ old }) => [...old].map(([name, values]) => [name, shown(joined(values))]);
+
+// callTitle describes a host-call in lists, such as 'Reboot node pve1'. It is undefined if the parameters aren't known.
+export function callTitle(params = {}) {
+  try {
+    const call = parseCall(params);
+    return say(call, call.title, '');
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,138 @@
+package class
+
+import "slices"
+
+// hostCall sends one call of [Calls] exactly as people have signed it, with the credential of the caller who repeats it at the
+// gateway. It has no request of its own, so it needs no rights, and writ can neither fence it nor verify its effect.
+var hostCall = Description{
+	Name:      "host-call",
+	Since:     "0.1.0",
+	OrderedBy: "the gateway",
+	Params:    []Param{{Name: "call", Required: true}, {Name: "caller", Required: true}, {Name: "form"}, {Name: "old"}},
+	// It may remove a protection on which a fence relies.
+	ChangesConfig: true,
+	Order:         "Carry out", Outcome: "carried out",
+}
+
+// hostCallOnBackup also binds the call to one backup, because names are reused.
+var hostCallOnBackup = func() Description {
+	d := hostCall
+	d.Expects = VolumeThere
+	return d
+}()
+
+// A Topic is a group of calls that a policy grants together.
+type Topic string
+
+// The topics.
+const (
+	Retention      Topic = "retention"
+	StorageRemoval Topic = "storage-removal"
+	Unprotection   Topic = "protection"
+	DiskReassign   Topic = "disk-reassign"
+	NodeReboot     Topic = "node-reboot"
+	Restart        Topic = "restart"
+)
+
+// Topics returns all topics, in the order of the documentation.
+func Topics() []Topic {
+	return []Topic{Retention, StorageRemoval, Unprotection, DiskReassign, NodeReboot, Restart}
+}
+
+// A Call is a call of the host's API that people can approve as a host-call. Calls are read-only.
+type Call struct {
+	Topic Topic
+	// Method and Path are as in Proxmox VE's schema. {volume} matches the rest of a path.
+	Method, Path string
+	// Must are the required parameters, and May the optional ones, each with its only value or "" for any. Others are only
+	// allowed if the call is Open.
+	Must, May map[string]string
+	Open      bool
+	// Digest: the host accepts the digest of the configuration that the call changes.
+	Digest bool
+
+	// Title describes the call in lists. Headline and Losses are what signers read. Placeholders are {target}, and the names
+	// in the path and of parameters.
+	Title, Headline string
+	Losses          []string
+}
+
+// Calls returns all calls that people can approve.
+func Calls() []Call { return slices.Clone(calls) }
+
+var calls = []Call{
+	{
+		Topic: Retention, Method: "POST", Path: "/cluster/backup", Open: true,
+		Title: "Add a backup job", Headline: "ADD A BACKUP JOB that deletes backups", Losses: jobLosses,
+	},
+	{
+		Topic: Retention, Method: "PUT", Path: "/cluster/backup/{id}", Open: true,
+		Title: "Change backup job {id}", Headline: "CHANGE BACKUP JOB {id}", Losses: jobLosses,
+	},
+	{
+		Topic: Retention, Method: "POST", Path: "/storage", Open: true,
+		Title: "Add storage {storage}", Headline: "ADD STORAGE {storage} with a retention", Losses: retentionLosses,
+	},
+	{
+		Topic: Retention, Method: "PUT", Path: "/storage/{storage}", Open: true, Digest: true,
+		Title: "Change the retention of storage {storage}", Headline: "CHANGE THE RETENTION of storage {storage}", Losses: retentionLosses,
+	},
+	{
+		Topic: StorageRemoval, Method: "DELETE", Path: "/storage/{storage}",
+		Title: "Remove storage {storage}", Headline: "REMOVE STORAGE {storage} from the cluster",
+		Losses: []string{
+			"access to all disks and backups on it: the data stays, but guests with disks there no longer start",
+			"its password, permissions and encryption key: encrypted backups can't be read without a copy of that key",
+		},
+	},
+	unprotects("PUT", "qemu"), unprotects("POST", "qemu"), unprotects("PUT", "lxc"),
+	{
+		Topic: Unprotection, Method: "PUT", Path: "/nodes/{node}/storage/{storage}/content/{volume}", Must: map[string]string{"protected": "0"},
+		Title: "Remove the protection of backup {volume}", Headline: "REMOVE THE PROTECTION of backup {volume} (node {node})",
+		Losses: []string{"this backup: the host may prune it after the next one, without asking"},
+	},
+	reassigns("qemu", "move_disk", "disk"), reassigns("lxc", "move_volume", "volume"),
+	{
+		Topic: NodeReboot, Method: "POST", Path: "/nodes/{node}/status", Must: map[string]string{"command": "reboot"},
+		Title: "Reboot node {node}", Headline: "REBOOT NODE {node}",
+		Losses: []string{"whatever its guests are doing: they are shut down, and only those that start at boot come back"},
+	},
+	{
+		Topic: Restart, Method: "POST", Path: "/nodes/{node}/lxc/{vmid}/migrate", Open: true,
+		Title: "Migrate container {vmid} with a restart", Headline: "RESTART {target} to migrate it",
+		Losses: []string{"whatever it is doing: it is shut down, and started on the other node"},
+	},
+	{
+		Topic: Restart, Method: "POST", Path: "/nodes/{node}/migrateall", Open: true,
+		Title: "Migrate the guests of node {node}", Headline: "RESTART CONTAINERS to migrate the guests of node {node}", Losses: restartLosses,
+	},
+	{
+		Topic: Restart, Method: "POST", Path: "/cluster/bulk-action/guest/migrate", Open: true,
+		Title: "Migrate several guests", Headline: "RESTART CONTAINERS to migrate several guests", Losses: restartLosses,
+	},
+}
+
+var (
+	jobLosses       = []string{"older backups of its guests: each run deletes those that the job's retention, or else its storage's, doesn't keep"}
+	retentionLosses = []string{"older backups on it: after each backup, the host deletes those of that guest that the retention doesn't keep"}
+	restartLosses   = []string{"whatever the running containers are doing: each is shut down, and started on the other node"}
+)
+
+func unprotects(method, guests string) Call {
+	return Call{
+		Topic: Unprotection, Method: method, Path: "/nodes/{node}/" + guests + "/{vmid}/config", Digest: true,
+		May:   map[string]string{"delete": "protection", "protection": "0", "background_delay": ""},
+		Title: "Remove the protection of guest {vmid}", Headline: "REMOVE THE PROTECTION of {target}",
+		Losses: []string{"the guest and its disks: the host no longer refuses to destroy them"},
+	}
+}
+
+func reassigns(guests, call, disk string) Call {
+	return Call{
+		Topic: DiskReassign, Method: "POST", Path: "/nodes/{node}/" + guests + "/{vmid}/" + call, Digest: true,
+		Must: map[string]string{disk: "", "target-vmid": ""}, May: map[string]string{"target-" + disk: "", "target-digest": ""},
+		Title:    "Reassign disk {" + disk + "} of guest {vmid} to guest {target-vmid}",
+		Headline: "REASSIGN DISK {" + disk + "} of {target} to guest {target-vmid}",
+		Losses:   []string{"the disk: its present guest loses it, and it is destroyed when guest {target-vmid} is"},
+	}
+}

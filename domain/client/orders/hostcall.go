@@ -1,0 +1,151 @@
+package orders
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// A host-call is an order like any other until people have approved it. Then its client repeats the call, which runs the op.
+
+// Calls is what a desk needs for host-calls.
+type Calls interface {
+	// FrontNode returns the node that answers calls about the whole cluster.
+	FrontNode(ctx context.Context) (string, error)
+	// HeldOn returns a guest's disks and backups on a storage.
+	HeldOn(ctx context.Context, guest op.Target, storage string) ([]op.VolumeSeen, error)
+}
+
+// A WaitsError says that people haven't approved a host-call yet, and where they can.
+type WaitsError struct{ Link string }
+
+func (e *WaitsError) Error() string {
+	return "waits for approval: " + e.Link + " . Nothing was changed yet: once it is approved, do exactly the same again"
+}
+
+// SubmitCall asks people to approve a host-call, or submits its op if they have. It returns the op's nonce for [Desk.AwaitCall].
+// The error is a *WaitsError, or as that of Order.
+func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.Caller) (op.Nonce, error) {
+	if in.Target.Node == "" {
+		var err error
+		if in.Target.Node, err = d.cfg.Calls.FrontNode(ctx); err != nil {
+			return "", unavailable("%v; nothing was done", err)
+		}
+	}
+	if err := in.Check(); err != nil {
+		return "", refused("%v", err)
+	}
+	if err := d.sparesBin(ctx, in); err != nil {
+		return "", err
+	}
+	t, err := d.Order(ctx, by, in)
+	if err == nil {
+		err = d.awaitPrepared(ctx, t.Order.Nonce)
+	}
+	if err == nil {
+		t, err = d.Task(ctx, by.Client, t.Order.UPID)
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case t.Phase == Preparing:
+		return "", unavailable("people can't be asked at the moment: nothing was done, try again")
+	case t.Phase == Ended && !host.Succeeded(t.Exit):
+		return "", refused("%s", t.Exit)
+	case t.Phase != Waiting:
+		return t.Order.Nonce, nil // an earlier repetition has submitted it
+	case !t.awaitsCall:
+		return "", &WaitsError{Link: d.cfg.Link(t.Order.Nonce)}
+	}
+	return t.Order.Nonce, asRequested(d.cfg.Requests.RunCall(ctx, t.Order.Nonce, in, as))
+}
+
+// AwaitCall waits until the op of a host-call has ended, or ctx has. It returns nil if the op has succeeded.
+func (d *Desk) AwaitCall(ctx context.Context, n op.Nonce) error {
+	switch a := d.cfg.Engine.Wait(ctx, n); a.Outcome { //nolint:exhaustive // the others haven't ended
+	case job.Succeeded, job.AlreadyApplied:
+		return nil
+	case job.Failed, job.Voided:
+		return refused("%s", a.Detail)
+	case job.Indeterminate:
+		return refused("the outcome of this call is unknown, and writ doesn't send it again: people must settle it (writ recovery show %s)", n.Short())
+	}
+	return unavailable("the approved call hasn't ended yet: see writ ops show %s before you repeat it", n.Short())
+}
+
+// sparesBin refuses a call that would change a guest in the recycle bin, take its disks or backups, or lift a fence. It runs for
+// the first call and again for the approved one. The engine checks the target once more under its lock.
+func (d *Desk) sparesBin(ctx context.Context, in op.Intent) error {
+	c, _ := in.Params.ParseCall() // the intent is valid
+	for _, vmid := range append(c.OtherGuests(), in.Target.Owner()) {
+		if vmid == 0 {
+			continue
+		}
+		switch g, err := d.guest(ctx, vmid); {
+		case err != nil:
+			return err
+		case g.InBin():
+			return refused("%s is in the recycle bin: keep it first (writ keep --%s %d)", g.Name(), g.Order.Target.Guest.Type, vmid)
+		}
+	}
+	if why := d.cfg.Engine.Protects(in.Target); why != "" && c.Topic == class.Unprotection && in.Target.Guest != nil {
+		return unavailable("%s", why)
+	}
+	if c.Storage() == "" || d.cfg.Recycled == nil {
+		return nil
+	}
+	recycled, err := d.cfg.Recycled(ctx)
+	if err != nil || recycled == nil {
+		return unavailable("the recycle bin can't be read at the moment: nothing was done, try again")
+	}
+	for _, vmid := range slices.Sorted(maps.Keys(recycled)) {
+		if c.IsJob() && !c.MayCover(vmid) {
+			continue
+		}
+		g := recycled[vmid]
+		held, err := d.cfg.Calls.HeldOn(ctx, g.Order.Target, c.Storage())
+		if err != nil {
+			return unavailable("%s is in the recycle bin, and may have backups there: %v. If the storage is gone for good, disable it first", g.Name(), err)
+		}
+		for _, v := range held {
+			if why := takenBy(c, v); why != "" {
+				return refused("%s is in the recycle bin, and %s", g.Name(), why)
+			}
+		}
+	}
+	return nil
+}
+
+// takenBy returns how a call takes a volume on its storage from its guest, and what to do; empty if it doesn't.
+func takenBy(c op.Call, v op.VolumeSeen) string {
+	switch {
+	case c.Topic == class.StorageRemoval:
+		return fmt.Sprintf("would lose %s: keep the guest, or wait until it is destroyed", v.ID)
+	case v.Content == "backup" && !v.Protected:
+		return fmt.Sprintf("the host could prune its backup %s: protect its backups there, or keep the guest, first", v.ID)
+	}
+	return ""
+}
+
+// waitsAs describes a task whose request is open.
+func (d *Desk) waitsAs(t *Task, r request.Request) {
+	t.Phase, t.Waits = Waiting, d.WaitsFor(r.Nonce)
+	if t.awaitsCall = t.Order.Intent.Class == op.HostCall && r.Missing == ""; t.awaitsCall {
+		t.Waits = "approved: do the same again to carry it out"
+	}
+}
+
+// whenItRuns is for the log of a task that waits for approval.
+func whenItRuns(in op.Intent) string {
+	if in.Class == op.HostCall {
+		return in.Params.CallTitle() + ": once it is approved, do the same again to carry it out"
+	}
+	return "it runs as soon as it is approved, whether or not you wait for it"
+}

@@ -1,0 +1,76 @@
+package op
+
+import (
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// The web page has its own code for these words (adapters/webpage/static/order/call.js). Tests compare both.
+
+var callPlaceholder = regexp.MustCompile(`\{[a-z-]+\}`)
+
+// Say fills in the placeholders of one of the call's texts. Target describes the target.
+func (c Call) Say(text, target string) string {
+	return callPlaceholder.ReplaceAllStringFunc(text, func(name string) string {
+		name = strings.Trim(name, "{}")
+		if name == "target" {
+			return target
+		}
+		if value, inPath := c.Named[name]; inPath {
+			return value
+		}
+		return url.QueryEscape(c.Form.Get(name))
+	})
+}
+
+// Changes describes each setting that the call changes, with its old value.
+func (c Call) Changes() []string {
+	var all []string
+	deleted := c.Deleted()
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(deleted, maps.Keys(c.Form))))) {
+		now, old := strings.Join(c.Form[name], ","), strings.Join(c.Old[name], ",")
+		switch {
+		case name == "delete" || now == old:
+		case !c.Form.Has(name):
+			all = append(all, name+": "+shownValue(old)+" is removed")
+		case c.Old.Has(name):
+			all = append(all, name+": "+shownValue(old)+" becomes "+shownValue(now))
+		default:
+			all = append(all, name+": "+shownValue(now))
+		}
+	}
+	return all
+}
+
+// OldValues returns the names of the old values, sorted, each with its text for people.
+func (c Call) OldValues() (all [][2]string) {
+	for _, name := range slices.Sorted(maps.Keys(c.Old)) {
+		all = append(all, [2]string{name, shownValue(strings.Join(c.Old[name], ","))})
+	}
+	return all
+}
+
+// shownValue quotes a value. It stays URL-encoded unless it only has Latin characters, none of which can deceive a signer.
+func shownValue(s string) string {
+	if !utf8.ValidString(s) || strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' && r < 0xc0 || r > 0x24f }) {
+		return url.QueryEscape(s)
+	}
+	return strconv.Quote(s)
+}
+
+// CallTitle describes a host-call in lists and notices, such as "Reboot node pve1". It is empty for other classes.
+func (p Params) CallTitle() string {
+	if p.Call == "" {
+		return ""
+	}
+	c, err := p.ParseCall()
+	if err != nil {
+		return ""
+	}
+	return c.Say(c.Title, "")
+}

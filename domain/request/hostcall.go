@@ -1,0 +1,54 @@
+package request
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// The desk has no credential for a host-call, so the last approval doesn't submit it. The request stays open until its caller
+// repeats the call.
+
+// awaitsCall is the Why of such a request.
+func awaitsCall(h History) string {
+	return fmt.Sprintf("enough people have signed. It runs when %s repeats the call in Proxmox VE", h.Order.Params.Caller)
+}
+
+// RunCall submits an approved host-call with the credential of its repeated call. The gate compares the intent of that call with
+// what people have signed, and the nonce prevents a second run.
+func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Caller) error {
+	epoch, err := d.takes()
+	if err != nil {
+		return err
+	}
+	h, _, err := d.close(ctx, epoch, n)
+	switch {
+	case err != nil:
+		return err
+	case h.State == StateSubmitted:
+		return nil // another repetition was faster
+	case h.State != StateOpen:
+		return h.notOpen()
+	}
+	raw, err := h.Envelope()
+	if err != nil {
+		return err
+	}
+	a := d.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: in, Envelope: raw, SubmittedBy: in.Params.Caller, Caller: as})
+	switch a.Outcome { //nolint:exhaustive // the others are in the op's record
+	case job.QueueFull, job.Unavailable, job.Corrupt:
+		return unavailable("%s", a.Detail)
+	case job.RefusedByGate:
+		if !passes(a.Reason) {
+			if err := d.void(ctx, n, byGate, fmt.Sprintf("enough people had signed, but the gate refuses it (%s): %s", a.Reason, a.Detail)); err != nil {
+				return err
+			}
+		}
+		return refused(string(a.Reason), "", "%s", a.Detail)
+	}
+	d.doubt(n) // Tend records its end
+	return nil
+}
