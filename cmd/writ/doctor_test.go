@@ -453,7 +453,13 @@ func TestDoctorBypass(t *testing.T) {
 	w.sim.Grant("/vms/100", "bob@pve", "NoAccess", false)
 	_, err := w.sim.AddToken("alice@pam!ci", pvesim.Token{Expire: time.Date(2099, 1, 2, 3, 4, 5, 0, time.UTC).Unix()})
 	w.must(err)
-	got := w.run(console.ExitOK, "doctor", "--bypass", "--config", w.file(config.FileName))
+	// The rules of a node come before the cluster's.
+	w.sim.AddUser("net@pve", "")
+	w.sim.AddRole("Network", "Sys.Modify")
+	w.sim.Grant("/nodes/pve1", "net@pve", "Network", true)
+	_, err = w.sim.AddToken("net@pve!powerless", pvesim.Token{Privsep: true})
+	w.must(err)
+	got := w.run(console.ExitOK, "doctor", "--bypass", "--emergency", "192.0.2.10", "--config", w.file(config.FileName))
 	golden.Compare(t, "testdata/doctor-bypass.txt", got)
 
 	// A token of which writ alone has the secret is no way around it, unless its holder can

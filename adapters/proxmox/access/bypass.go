@@ -25,6 +25,8 @@ type Bypass struct {
 	// Attempts are the valid tokens of attempts. Spent counts the others.
 	Attempts []Holder `json:"attempts"`
 	Spent    int      `json:"spent_attempts"`
+	// FirewallEditors are the users and tokens that can change the nodes' firewall.
+	FirewallEditors []string `json:"firewall_editors"`
 }
 
 // Holder is a user or token that can destroy something.
@@ -35,7 +37,8 @@ type Holder struct {
 	// As is the user whose rights a token has completely, as it isn't separated. By is empty then.
 	As string          `json:"as,omitempty"`
 	By []GrantedPowers `json:"by"`
-	// Close are the commands for root on any node that remove these rights. Only Holders have them, except root@pam.
+	// Close are the commands for root on any node that remove these rights, at the gateway too. Only Holders have them,
+	// except root@pam.
 	Close []string `json:"close,omitempty"`
 	// Gateway is the gateway's client that uses this token, whose secret only writ has.
 	Gateway string `json:"gateway,omitempty"`
@@ -75,7 +78,7 @@ const (
 
 // Bypass finds who can destroy something without writ. own are the service's users.
 func (a *Access) Bypass(own []string, now time.Time) Bypass {
-	b := Bypass{Complete: true, Unread: []string{}, Holders: []Holder{}, Own: []Holder{}, Attempts: []Holder{}}
+	b := Bypass{Complete: true, Unread: []string{}, Holders: []Holder{}, Own: []Holder{}, Attempts: []Holder{}, FirewallEditors: a.FirewallEditors(own, now)}
 	for _, user := range slices.SortedFunc(maps.Keys(a.Users), rootFirst) {
 		mine := slices.Contains(own, user)
 		u := a.Users[user]

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -14,8 +15,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/pvehost"
 )
 
-// ListBypass lists who can destroy guests without a writ.
-func ListBypass(ctx context.Context, c *console.Console, o Options) error {
+// ListBypass lists who can destroy guests without a writ, and prints firewall rules against that. emergency may be zero.
+func ListBypass(ctx context.Context, c *console.Console, o Options, emergency netip.Addr) error {
 	dr, done, err := open(c, o)
 	if err != nil {
 		return err
@@ -31,14 +32,21 @@ func ListBypass(ctx context.Context, c *console.Console, o Options) error {
 		now = dr.now()
 	}
 	b, err := dr.host.Access.Bypass(ctx, now, dr.progress)
-	done()
 	if err != nil {
+		done()
 		return err
 	}
+	f := dr.proposeFirewall(ctx, emergency)
+	done()
 	if err := markHidden(dr.conf, b.Holders); err != nil {
 		return err
 	}
-	if err := c.Show(b, func(w io.Writer) { bypassText(console.SafeWriter{W: w}, palette(console.IsColoured(c.Out)), b) }); err != nil {
+	shown := struct {
+		access.Bypass
+
+		Firewall firewall `json:"firewall"`
+	}{b, f}
+	if err := c.Show(shown, func(w io.Writer) { bypassText(console.SafeWriter{W: w}, palette(console.IsColoured(c.Out)), b, f) }); err != nil {
 		return err
 	}
 	if !b.Complete {
@@ -70,19 +78,11 @@ func markHidden(c *config.Config, holders []access.Holder) error {
 // makesCredentials reports whether a token or user can create another credential through the
 // gateway.
 func makesCredentials(h access.Holder, all []access.Holder) bool {
-	for _, g := range h.By {
-		for _, p := range g.Lets {
-			switch p.Name {
-			case "everything", "rights", "roles", "users", "realms", "console":
-				return true
-			}
-		}
-	}
-	return h.As != "" && slices.ContainsFunc(all, func(user access.Holder) bool { return user.Who == h.As && makesCredentials(user, all) })
+	return access.GainsRights(h.By) || h.As != "" && slices.ContainsFunc(all, func(user access.Holder) bool { return user.Who == h.As && makesCredentials(user, all) })
 }
 
 // bypassText prints who can do what, and the responsible entries of the host's access control.
-func bypassText(w console.SafeWriter, p palette, b access.Bypass) {
+func bypassText(w console.SafeWriter, p palette, b access.Bypass, f firewall) {
 	fmt.Fprint(w, "Who can destroy something without a writ:\n\n")
 	active := 0
 	for _, h := range b.Holders {
@@ -91,8 +91,7 @@ func bypassText(w console.SafeWriter, p palette, b access.Bypass) {
 			active++
 		}
 	}
-	fmt.Fprint(w, "Each command removes a whole role, or separates a token from its user: check first what else needs it.\n"+
-		"Tools can use the gateway instead, if writ keeps the secret of their token (writ gateway client add --help).\n\n")
+	fmt.Fprint(w, "A tool can't bypass the gateway if only writ has the secret of its token (writ gateway client add --help).\n\n")
 	fmt.Fprint(w, "writ itself:\n\n")
 	for _, h := range b.Own {
 		holderText(w, p, h)
@@ -111,6 +110,8 @@ func bypassText(w console.SafeWriter, p palette, b access.Bypass) {
 	}
 	fmt.Fprintf(w, "%s besides writ and its attempts, %d of them valid; %s of attempts that have expired.\n",
 		console.Count(len(b.Holders), "user or token", "users and tokens"), active, console.Count(b.Spent, "token", "tokens"))
+	fmt.Fprint(w, "\n")
+	f.text(w, b.FirewallEditors)
 	for _, u := range b.Unread {
 		fmt.Fprint(w.W, p.paint(Fail.colour(), "not complete"))
 		fmt.Fprintf(w, ": %s\n", u)
@@ -155,8 +156,10 @@ func holderText(w console.SafeWriter, p palette, h access.Holder) {
 			fmt.Fprintf(w, "      %s%s%s\n", l.What, objectsText(l), name)
 		}
 	}
-	for _, command := range h.Close {
-		fmt.Fprintf(w, "    close it: %s\n", command)
+	if strings.Contains(h.Who, "!") { // people need their rights at the gateway
+		for _, command := range h.Close {
+			fmt.Fprintf(w, "    if its tool doesn't need this, not even at the gateway: %s\n", command)
+		}
 	}
 	fmt.Fprint(w, "\n")
 }

@@ -166,9 +166,10 @@ read; its certificates, and whether serve.url leads to it; the ledger and its di
 end it prints the pveum commands that grant exactly the privileges that the policy needs.
 
 With --bypass it lists who can destroy guests without a writ: every user, group member and API
-token of the cluster, with path, role and the commands that remove the right. Disabled and
-expired users are marked. The token needs Sys.Audit on /access and Pool.Audit on /pool; the list
-says what it can't read.
+token of the cluster, with path and role. Disabled and expired users are marked. The token needs
+Sys.Audit on /access and Pool.Audit on /pool; the list says what it can't read. It then prints
+firewall rules that close the host's own address to everyone but writ, the nodes and the address
+in --emergency, and says who could undo them. It applies nothing.
 
 If the service is running, doctor asks it instead of opening the ledger.
 
@@ -179,22 +180,29 @@ Exit code 1: something fails, or the list is incomplete.`
 func NewCommand(c *console.Console) *cobra.Command {
 	var f Options
 	var bypass bool
+	var emergency string
 	cmd := &cobra.Command{
 		Use:     "doctor",
 		Short:   "Check host, rights, policy and ledger, and say what to do",
 		Long:    doctorLong,
-		Example: "  writ doctor --config writ.yaml\n  writ doctor --config writ.yaml --bypass",
+		Example: "  writ doctor --config writ.yaml\n  writ doctor --config writ.yaml --bypass --emergency 192.0.2.10",
 		Args:    console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if bypass {
-				return ListBypass(cmd.Context(), c, f)
+			switch address, err := parseEmergency(emergency); {
+			case err != nil:
+				return console.Usagef("%v", err)
+			case bypass:
+				return ListBypass(cmd.Context(), c, f, address)
+			case address.IsValid():
+				return console.Usagef("--emergency needs --bypass")
 			}
 			return Run(cmd.Context(), c, f)
 		},
 	}
 	fl := cmd.Flags()
 	config.RegisterFlag(fl, &f.Config)
-	fl.BoolVar(&bypass, "bypass", false, "list who can destroy guests without a writ")
+	fl.BoolVar(&bypass, "bypass", false, "list who can destroy guests without a writ, and print firewall rules against that")
+	fl.StringVar(&emergency, "emergency", "", "with --bypass: the IP `address` of one machine that may still reach the host itself")
 	f.Client.Register(cmd)
 	return cmd
 }

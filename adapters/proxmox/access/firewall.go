@@ -1,0 +1,60 @@
+package access
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// FirewallEditors returns the valid users and tokens that can change the firewall of a node, or get the right to. That takes
+// Sys.Modify on / for the cluster's rules, or on a node for its own, which come first (pve-firewall
+// Firewall.pm#rules_modify_permissions). own are the service's users, which are left out.
+func (a *Access) FirewallEditors(own []string, now time.Time) []string {
+	edits := func(who string) bool {
+		return who == superuser || len(a.reach(who, "Sys.Modify", theRoot))+len(a.reach(who, "Sys.Modify", theNodes)) > 0 || GainsRights(a.powersOf(who))
+	}
+	all := []string{}
+	for _, user := range slices.SortedFunc(maps.Keys(a.Users), rootFirst) {
+		u := a.Users[user]
+		if state, _ := u.state(now); state != HolderActive || slices.Contains(own, user) || !edits(user) {
+			continue // a token has at most the rights of its user
+		}
+		all = append(all, user)
+		for _, name := range slices.Sorted(maps.Keys(u.Tokens)) {
+			if h, _ := a.tokenHolder(user, name, nil, now); h.State == HolderActive && (h.As != "" || edits(h.Who)) {
+				all = append(all, h.Who)
+			}
+		}
+	}
+	return all
+}
+
+// GainsRights reports whether powers let their holder get more rights, or another credential.
+func GainsRights(by []GrantedPowers) bool {
+	return slices.ContainsFunc(by, func(g GrantedPowers) bool {
+		return slices.ContainsFunc(g.Lets, func(p Power) bool {
+			return slices.Contains([]string{"everything", "rights", "roles", "users", "realms", "console"}, p.Name)
+		})
+	})
+}
+
+// NodeAddresses returns the address at which the other nodes reach each node. It is zero if the host doesn't know it.
+func (h *Reader) NodeAddresses(ctx context.Context) (map[string]netip.Addr, error) {
+	var rows []struct {
+		Type string `json:"type"`
+		Name string `json:"name"`
+		IP   string `json:"ip"`
+	}
+	if err := h.Read(ctx, h.Front, "/cluster/status", &rows); err != nil {
+		return nil, err
+	}
+	all := make(map[string]netip.Addr)
+	for _, row := range rows {
+		if row.Type == "node" {
+			all[row.Name], _ = netip.ParseAddr(row.IP)
+		}
+	}
+	return all, nil
+}
