@@ -56,7 +56,7 @@ func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) 
 			list[i] = withTag(text)
 		}
 	}
-	reply.Data(w, c.Format, list)
+	reply.Data(reply.Compressed(w, r), c.Format, list) // browsers read it every few seconds
 	return true
 }
 

@@ -31,6 +31,8 @@ func fullPolicy() gate.PolicyDocument {
 			Allow: []gate.Rule{{Classes: []op.Class{op.GuestDestroy}, On: on(), Only: only(), Undo: "14d", Backup: gate.BackupExists}},
 		}},
 		Benign: []gate.BenignRule{{Callers: []string{"ci"}, Classes: []op.Class{op.GuestStart}, On: on(), Only: only()}},
+
+		WithoutApproval: []gate.PowerRule{{Classes: []op.Class{op.GuestStop}, On: on(), Only: only()}},
 	}
 }
 

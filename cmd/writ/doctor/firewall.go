@@ -90,8 +90,8 @@ func newFirewall(nodes map[string]netip.Addr, own []netip.Addr, emergency netip.
 	for _, a := range own {
 		allow(a, "writ")
 	}
-	if len(own) == 0 {
-		f.Missing = append(f.Missing, "add the address from which writ reaches the nodes")
+	if !slices.ContainsFunc(own, func(a netip.Addr) bool { return !a.IsLoopback() }) {
+		f.Missing = append(f.Missing, "add the address from which writ reaches the nodes, unless it runs on one of them")
 	}
 	if emergency.IsValid() {
 		allow(emergency, "emergency")
@@ -123,7 +123,7 @@ func (f firewall) text(w io.Writer, editors []string) {
 	for _, a := range f.Allowed {
 		addresses = append(addresses, a.Address.String())
 	}
-	fmt.Fprintf(w, `  - check writ's address, which is this machine's. Behind NAT or a proxy, or in a container, the nodes see another one
+	fmt.Fprintf(w, `  - check that the nodes see writ at its listed address: behind NAT or a proxy, or in a container, they see another one
   - add writ's other instances, and move other programs that use port %[1]s to the gateway
   - keep an SSH session to a node open: pve-firewall stop lifts the rules there
 
@@ -141,7 +141,8 @@ and restart pveproxy. SPICE consoles obey it, too:
   POLICY="deny"
 
 Afterwards, check from another machine that port %[1]s of each node doesn't answer.
-Who could undo the firewall's rules, also through the gateway: %[3]s. So could anyone with root's shell on a node.
+Who could undo the firewall's rules, also through the gateway: %[3]s.
+So could anyone with root's shell on a node.
 `, apiPort, strings.Join(addresses, ","), cmp.Or(strings.Join(editors, ", "), "root@pam"))
 }
 
