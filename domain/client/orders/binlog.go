@@ -120,6 +120,10 @@ func (d *Desk) describe(e bin.Event) string {
 		return "the guest was destroyed"
 	case *bin.Vanished:
 		return "the guest is gone, but this request didn't destroy it"
+	case *bin.MarksRemoved:
+		if len(e.Missing) > 0 {
+			return "its storages have lost " + strings.Join(e.Missing, ", ")
+		}
 	case *bin.Kept:
 		if bin.IsCaller(e.By) {
 			return withReason("the guest was kept by "+personOf(e.By), e.Reason)

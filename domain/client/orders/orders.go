@@ -317,7 +317,7 @@ func (d *Desk) intend(ctx context.Context, w *wish) (t Task, m client.Meaning, e
 				break // approvals from before the keep don't count, so people are asked again
 			}
 			if before.Phase == Waiting || now.Before(before.Until) {
-				w.refusal = cmp.Or(w.refusal, before.refusal())
+				w.refusal = cmp.Or(w.refusal, before.refusal(w.by))
 				if !before.untried {
 					w.asked = o.At
 				}

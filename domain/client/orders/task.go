@@ -58,12 +58,13 @@ type Task struct {
 // state or the policy.
 func (t Task) refusedByState() bool { return t.Phase == Ended && t.untouched }
 
-// refusal returns the answer to a client that repeats an order which has ended; "" if it hasn't.
-func (t Task) refusal() string {
-	if t.untried || t.Until.IsZero() {
+// refusal returns the answer to a client that repeats an order which has ended; "" if it hasn't. People also read when to
+// try again.
+func (t Task) refusal(to Caller) string {
+	if !to.Page || t.untried || t.Until.IsZero() {
 		return t.Exit
 	}
-	return t.Exit + ". It can be requested again after " + minute(t.Until)
+	return t.Exit + ". It can be requested again after " + minute(t.Until.Add(time.Minute-1))
 }
 
 // maxRest bounds the time between two attempts.
