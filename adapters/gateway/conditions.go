@@ -60,7 +60,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		g.refuse(w, r, c, v)
 		return
 	}
-	g.cfg.Log.Info("a call passes because it affects only the client's own guest", "client", who.Client, "method", c.Method, "path", c.Path)
+	g.cfg.Log.Info("a call passes because its conditions are met", "client", who.Client, "method", c.Method, "path", c.Path)
 	// The host refuses the call if the configuration has changed since it was read: people may have protected the guest,
 	// or attached the disk.
 	if l.Seen.Found && !addDigest(r, c, l.Seen.Digest) {
@@ -121,12 +121,12 @@ func (g *Gateway) remove(w http.ResponseWriter, r *http.Request, c call.Call, v 
 func (g *Gateway) noteProtection(ctx context.Context, l harmless.Look) {
 	ctx, cancel := context.WithTimeout(ctx, recordTime)
 	defer cancel()
-	if err := g.cfg.Harmless.Protect(ctx, l, true); err != nil {
+	if err := g.cfg.Harmless.Protected(ctx, l); err != nil {
 		g.cfg.Log.Warn("a client can't take off its protection of a guest later: it isn't on record", "client", l.Client, "vmid", l.Seen.VMID, "err", err)
 	}
 }
 
-// protecting returns a function that records that the client has protected its own guest, unless the guest already was,
+// protecting returns a function that records that the client has protected a guest, if it may undo that,
 // and then calls then.
 func (g *Gateway) protecting(r *http.Request, c call.Call, at op.Target, then func(relay.Answer)) func(relay.Answer) {
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
@@ -134,7 +134,7 @@ func (g *Gateway) protecting(r *http.Request, c call.Call, at op.Target, then fu
 		return then // the host will refuse the call
 	}
 	g.awaitMaking(r.Context(), at.Guest.VMID)
-	l := g.cfg.Harmless.Unprotected(r.Context(), who.Client, at)
+	l := g.cfg.Harmless.Unprotected(r.Context(), who.Client, !strings.Contains(who.AuthID, "!"), at)
 	if l == nil || !addDigest(r, c, l.Seen.Digest) {
 		return then
 	}
@@ -172,4 +172,18 @@ func addQuery(r *http.Request, more string) {
 		more = r.URL.RawQuery + "&" + more
 	}
 	r.URL.RawQuery = more
+}
+
+// setParam sets one parameter of a call, given as NAME=VALUE. The query overrides the body, but the host would make a list of two
+// values in the query.
+func setParam(r *http.Request, c call.Call, param string) {
+	name, value, _ := strings.Cut(param, "=")
+	c.Params[name] = []string{value} // for the record
+	pairs := strings.FieldsFunc(r.URL.RawQuery, func(r rune) bool { return r == '&' || r == ';' })
+	r.URL.RawQuery = strings.Join(slices.DeleteFunc(pairs, func(pair string) bool {
+		key, _, _ := strings.Cut(pair, "=")
+		key, _ = url.QueryUnescape(key)
+		return key == name
+	}), "&")
+	addQuery(r, name+"="+url.QueryEscape(value))
 }

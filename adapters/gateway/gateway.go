@@ -41,6 +41,8 @@ type Config struct {
 	Engine   Engine
 	// FindGuest returns a guest's type and node, or false if there is no such guest.
 	FindGuest func(ctx context.Context, vmid int) (op.Target, bool, error)
+	// RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count.
+	RunningContainers func(ctx context.Context, node string, vmids []int) ([]op.Target, error)
 	// ArchiveStorages lists the storages to which a backup's disks are restored by default, and those that the node
 	// lacks.
 	ArchiveStorages func(ctx context.Context, node, archive string) (all, lacking []string, err error)
@@ -106,7 +108,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if g.keep(w, r, c) {
 		return
 	}
-	switch v := call.Judge(c); {
+	switch v, judged := g.judge(w, r, c); {
+	case !judged:
 	case len(v.PassesIf) > 0:
 		g.passIf(w, r, c, v)
 	case v.Kind == call.Passes:

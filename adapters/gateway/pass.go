@@ -78,14 +78,11 @@ func (g *Gateway) noteShown(r *http.Request, shown func(body []byte) []client.Gu
 // write forwards a harmless write. It records guests that the write creates, protects, or gives another identity.
 // then is called with the host's answer, if there is one.
 func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict, then func(relay.Answer)) {
-	if call.Uploads(r) {
-		// It may take hours, and only the connections of known callers are safe from eviction.
-		if _, ok := g.identify(w, r, c); !ok {
-			return
-		}
+	if call.Uploads(r) && !g.admitUpload(w, r, c) {
+		return
 	}
 	if v.Adds != "" {
-		addQuery(r, v.Adds)
+		setParam(r, c, v.Adds)
 	}
 	at, changes := changedBy(c)
 	if at.Guest != nil && c.Params.Get("protection") == "1" {
@@ -93,6 +90,9 @@ func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	}
 	if storages := newDisksOn(c); at.Guest != nil && len(storages) > 0 {
 		then = g.adding(r, at, storages, then)
+	}
+	if guest, one := guestIn(c); one && c.MovesDisk() {
+		then = g.moving(r, guest, c.Params.Get("storage"), then)
 	}
 	if v.Makes == nil && !changes {
 		g.pass(w, r, c, then)
@@ -181,6 +181,25 @@ func (g *Gateway) adding(r *http.Request, at op.Target, storages []string, then 
 			ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 			defer cancel()
 			added(ctx, taskOf(a))
+		}
+		if then != nil {
+			then(a)
+		}
+	}
+}
+
+// moving returns a function that records a move of a disk once it has succeeded, and calls then.
+func (g *Gateway) moving(r *http.Request, at op.Target, storage string, then func(relay.Answer)) func(relay.Answer) {
+	who, err := g.cfg.Callers.Identify(r.Context(), r)
+	if err != nil {
+		return then // the host will refuse the call
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), recordTime)
+	defer cancel()
+	begun := g.cfg.Makings.Moves(ctx, who.Client, at, storage)
+	return func(a relay.Answer) {
+		if upid := taskOf(a); begun != nil && upid != "" {
+			begun(upid)
 		}
 		if then != nil {
 			then(a)

@@ -108,16 +108,29 @@ func resultOf(a relay.Answer) change.Result {
 func (g *Gateway) settings(r *http.Request, c call.Call) map[string]string {
 	ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 	defer cancel()
-	read := r.Clone(ctx)
+	old, _ := g.readSettings(r.WithContext(ctx), c.Path) // the record does without them
+	return old
+}
+
+// readSettings returns what a GET of a path shows the sender of a request. The path may have a query. If the host refuses, the
+// error is a *caller.Refusal.
+func (g *Gateway) readSettings(r *http.Request, path string) (map[string]string, error) {
+	read := r.Clone(r.Context())
 	read.Method, read.Body, read.ContentLength = http.MethodGet, http.NoBody, 0
 	read.Header.Del("Content-Type")
-	read.URL.Path, read.URL.RawPath, read.URL.RawQuery = "/api2/json"+c.Path, "", ""
+	read.URL.RawPath = ""
+	read.URL.Path, read.URL.RawQuery, _ = strings.Cut("/api2/json"+path, "?")
 	var answer struct {
 		Data map[string]any `json:"data"`
 	}
 	a := g.ask(read)
-	if failed(a) || json.Unmarshal(a.Body, &answer) != nil || answer.Data == nil {
-		return nil
+	switch {
+	case a.Status >= relay.Unreachable:
+		return nil, errors.New(a.Reason)
+	case a.Status != http.StatusOK:
+		return nil, &caller.Refusal{Status: a.Status, Text: a.Reason}
+	case json.Unmarshal(a.Body, &answer) != nil || answer.Data == nil:
+		return nil, errors.New("the host's answer has no settings")
 	}
 	old := make(map[string]string, len(answer.Data))
 	for name, value := range answer.Data {
@@ -130,5 +143,5 @@ func (g *Gateway) settings(r *http.Request, c call.Call) map[string]string {
 			}
 		}
 	}
-	return old
+	return old, nil
 }

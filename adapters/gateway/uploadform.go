@@ -12,6 +12,20 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway/call"
 )
 
+// admitUpload reports whether an upload may pass, and otherwise answers it.
+func (g *Gateway) admitUpload(w http.ResponseWriter, r *http.Request, c call.Call) bool {
+	// An upload may take hours, and only the connections of known callers are safe from eviction.
+	if _, ok := g.identify(w, r, c); !ok {
+		return false
+	}
+	// Uploads need no CSRF token, so another site could make a signed-in browser replace an ISO image.
+	if new(http.CrossOriginProtection).Check(r) != nil {
+		g.refuse(w, r, c, call.Verdict{Why: "Origin: another site has sent this upload: use the page at the gateway's address"})
+		return false
+	}
+	return true
+}
+
 // formStart is how much of an upload is read for its parameters. The host's page and the known tools send the file last.
 const formStart = 8 << 10
 

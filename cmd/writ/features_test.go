@@ -95,6 +95,7 @@ func TestNewMembersHaveFeatures(t *testing.T) {
 		"document.after":                             "found in OpStarted.envelope",
 		"document.params.destroy_unreferenced_disks": "comes with OpStarted.intent.params",
 		"document.params.force_stop":                 "comes with OpStarted.intent.params",
+		"document.params.start":                      "comes with OpStarted.intent.params",
 		"document.params.overrule_shutdown":          "comes with OpStarted.intent.params",
 		"document.params.set_aside":                  "no document has it",
 		"document.params.digest":                     "as above",
@@ -161,7 +162,7 @@ func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 	must(t, err)
 	second := strings.Fields(string(list))
 	// New types whose streams are new as well: the second release leaves them alone.
-	apart := map[string]string{client.TypeOwns: client.OwnsPrefix}
+	apart := map[string]string{client.TypeOwns: client.OwnsPrefix, client.TypeProtected: client.ProtectedPrefix, client.TypeMoved: client.MovedPrefix}
 	now := make(map[string]bool)
 	for typ, event := range laterEvents(t) {
 		if apart[typ] == "" {
@@ -199,6 +200,8 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	}
 	maps.Copy(events, firstEvents())
 	maps.Copy(events, laterEvents(t))
+	delete(events, client.TypeProtected) // these two have streams that it ignores
+	delete(events, client.TypeMoved)
 	now := make(map[string]bool)
 	for typ, event := range events {
 		members(now, typ, reflect.TypeOf(event), nil)
@@ -211,6 +214,7 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	}
 	apart := []string{
 		"document.at_once", "document.signed_at", // found in OpStarted.envelope
+		"document.params.start",                                                                                       // comes with OpStarted.intent.params
 		"document.params.autostart", "ClientOrdered.intent.params.autostart", "ClientRefused.intent.params.autostart", // only the desk orders that class
 	}
 	for _, member := range slices.Sorted(maps.Keys(now)) {

@@ -174,6 +174,7 @@ func rightsOf(d *class.Description) string {
 	when := map[class.Case]string{
 		class.OwnedBackup: "for a backup with a known owner", class.StrayBackup: "for a backup without one", class.OthersArchive: "for another guest's archive",
 		class.StrayArchive: "for an archive without a known owner", class.InArchive: "if the archive uses them", class.RemovingStorages: "with `cleanup_config`",
+		class.Starting: "with `start`",
 	}
 	var all []string
 	for _, r := range d.Rights {

@@ -10,7 +10,7 @@ var restoreOverwrite = Description{
 		VM: {
 			Method: "POST", Path: "/nodes/{node}/qemu",
 			Must: map[string]string{"vmid": "{vmid}", "force": "1", "archive": "{archive}"},
-			May:  map[string]string{"storage": "{storage}", "unique": "{unique}"},
+			May:  map[string]string{"storage": "{storage}", "unique": "{unique}", "start": "{start}"},
 			Task: "qmrestore", Protection: Respected,
 		},
 		// The protection is only checked before the worker waits for the lock and reads storages
@@ -18,7 +18,7 @@ var restoreOverwrite = Description{
 		Container: {
 			Method: "POST", Path: "/nodes/{node}/lxc",
 			Must: map[string]string{"vmid": "{vmid}", "force": "1", "storage": "{storage}", "ostemplate": "{archive}", "restore": "1"},
-			May:  map[string]string{"unique": "{unique}"},
+			May:  map[string]string{"unique": "{unique}", "start": "{start}"},
 			Task: "vzrestore", Protection: ReadEarly,
 		},
 	},
@@ -29,6 +29,7 @@ var restoreOverwrite = Description{
 		{Name: "storage", On: []Kind{VM}},
 		{Name: "storage", On: []Kind{Container}, Required: true},
 		{Name: "unique"},
+		{Name: "start"},
 	},
 	Expects:       ArchiveThere,
 	Needs:         []Condition{Unprotected, Unlocked, Stopped, OutsideHA, NoClones, DisksNotShared, DisksRemovable, DisksInPlace},
@@ -45,6 +46,7 @@ var restoreOverwrite = Description{
 		{Privilege: "Datastore.Allocate", On: OnArchiveStorage, When: StrayArchive},
 		{Privilege: "SDN.Use", On: OnBridges, When: InArchive, Why: "restore guests with network interfaces"},
 		{Privilege: "Mapping.Use", On: OnMappings, When: InArchive, Why: "restore guests with mapped devices"},
+		startAfterwards,
 	},
 	Looks: []Look{
 		seeDisks,

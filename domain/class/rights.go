@@ -53,6 +53,7 @@ const (
 	StrayArchive          // the archive's name doesn't contain a VMID
 	InArchive             // the configuration in the archive has such devices
 	RemovingStorages      // the op removes the storages on a pool (cleanup_config)
+	Starting              // the op starts the guest afterwards (start)
 )
 
 // A Look is a privilege without which the host hides something that the service reads.
@@ -70,3 +71,5 @@ type Look struct {
 const seeBackups = "see backups"
 
 var seeDisks = Look{Object: "/vms", Privilege: "VM.Config.Disk", Must: true, Why: "see whether the disks of a guest are there"}
+
+var startAfterwards = Right{Privilege: "VM.PowerMgmt", On: OnGuest, When: Starting, Why: "start a guest after a restore or rollback"}

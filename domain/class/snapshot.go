@@ -5,17 +5,17 @@ var snapshotClasses = []*Description{&snapshotRollback, &snapshotDelete}
 var snapshotRollback = Description{
 	Name: "snapshot-rollback",
 	Requests: map[Kind]Request{
-		VM:        {Method: "POST", Path: "/nodes/{node}/qemu/{vmid}/snapshot/{snapshot}/rollback", Task: "qmrollback"},
-		Container: {Method: "POST", Path: "/nodes/{node}/lxc/{vmid}/snapshot/{snapshot}/rollback", Task: "vzrollback"},
+		VM:        {Method: "POST", Path: "/nodes/{node}/qemu/{vmid}/snapshot/{snapshot}/rollback", May: map[string]string{"start": "{start}"}, Task: "qmrollback"},
+		Container: {Method: "POST", Path: "/nodes/{node}/lxc/{vmid}/snapshot/{snapshot}/rollback", May: map[string]string{"start": "{start}"}, Task: "vzrollback"},
 	},
-	Params:  []Param{{Name: "snapshot", Required: true}},
+	Params:  []Param{{Name: "snapshot", Required: true}, {Name: "start"}},
 	Expects: SnapshotThere,
 	// It stops a running guest, which HA would start again in the middle.
 	Needs:         []Condition{Unlocked, NoTemplateToChange, OutsideHA, DisksInPlace, DisksComplete},
 	Takes:         TakesSince,
 	Stops:         "as by pulling the plug; it is not started again",
 	ChangesConfig: true,
-	Rights:        []Right{{Privilege: "VM.Snapshot.Rollback", On: OnGuest}},
+	Rights:        []Right{{Privilege: "VM.Snapshot.Rollback", On: OnGuest}, startAfterwards},
 	Looks:         []Look{seeDisks},
 	Order:         "Roll back", Outcome: "rolled back",
 	Headline: "ROLL BACK to snapshot {snapshot}: {target}",

@@ -142,3 +142,21 @@ func TestInstancesShareTheRecord(t *testing.T) {
 		}
 	})
 }
+
+func TestProtectionCanOnlyBeUndoneForAWhile(t *testing.T) {
+	book, _ := newShelf(t).book("i-1")
+	seen := op.Observed{VMID: 911, Digest: "abc"}
+	if err := book.Protected(t.Context(), "alice@pve", seen); err != nil {
+		t.Fatal(err)
+	}
+	until, err := book.JustProtected(t.Context(), "alice@pve", seen)
+	if left := until.Sub(clocktest.Clock{}.Now()); err != nil || left > time.Hour || left < 59*time.Minute {
+		t.Fatalf("got %v, %v; want an hour", left, err)
+	}
+	if err := book.MayUnprotectUntil(t.Context(), "alice@pve", seen, until.Add(-time.Hour)); err != nil {
+		t.Fatal(err)
+	}
+	if until, err := book.JustProtected(t.Context(), "alice@pve", seen); err != nil || !until.IsZero() {
+		t.Errorf("after the hour: got %v, %v", until, err)
+	}
+}

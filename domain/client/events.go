@@ -21,7 +21,7 @@ const (
 
 // EventTypes returns all of them.
 func EventTypes() []string {
-	return []string{TypeMadeGuest, TypeSawGuests, TypeFoundTaken, TypeDisguised, TypeOwns, TypeOrdered, TypeRefused}
+	return []string{TypeMadeGuest, TypeSawGuests, TypeFoundTaken, TypeDisguised, TypeOwns, TypeProtected, TypeMoved, TypeOrdered, TypeRefused}
 }
 
 // Stream returns the name of a client's stream.
@@ -123,5 +123,5 @@ func (*Refused) Type() string { return TypeRefused }
 
 // Decode parses an event strictly.
 func Decode(typ string, data []byte) (Event, error) {
-	return op.DecodeAs[Event](typ, data, new(MadeGuest), new(SawGuests), new(FoundTaken), new(Disguised), new(Owns), new(Ordered), new(Refused))
+	return op.DecodeAs[Event](typ, data, new(MadeGuest), new(SawGuests), new(FoundTaken), new(Disguised), new(Owns), new(Protected), new(Moved), new(Ordered), new(Refused))
 }

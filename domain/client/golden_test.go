@@ -23,6 +23,8 @@ func TestEventsAsStored(t *testing.T) {
 		&client.FoundTaken{Header: h, VMID: 911},
 		&client.Disguised{Header: h, VMID: 911},
 		&client.Owns{Header: h, VMID: 911, UPID: "UPID:pve1:0000A1B2:00C3D4E5:6743F2A0:qmclone:100:root@pam!terraform:", Protection: true, Disks: []string{"tank:vm-911-disk-0"}},
+		&client.Protected{Header: h, VMID: 911, Digest: "5e7302453c12fa48d9201488843c5eff92f862dc", Until: start.Add(time.Hour)},
+		&client.Moved{Header: h, VMID: 911, Node: "pve1", UPID: "UPID:pve1:0000A1B2:00C3D4E5:6743F2A0:qmmove:911:root@pam!terraform:", From: "local dir /var/lib/vz", To: "second dir /mnt/second"},
 		&client.Ordered{Header: h, Nonce: nonce, UPID: "UPID:pve1:5000A1B2:00C3D4E5:6743F2A0:qmdestroy:911:root@pam!terraform:", Intent: destroy, Guest: &web},
 		&client.Refused{Header: h, Nonce: nonce, Intent: destroy, Guest: &web, Why: "another one is meant", Until: start.Add(time.Hour)},
 	} {

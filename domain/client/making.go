@@ -18,6 +18,8 @@ type MakingHost interface {
 	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
 	// DisksOf lists the disks with a guest's number on one storage.
 	DisksOf(ctx context.Context, node, storage string, vmid int) ([]string, error)
+	// Locations returns the location of each storage, by name.
+	Locations(ctx context.Context) (map[string]string, error)
 }
 
 // Makings follow the guests that clients are making until these are recorded. Its methods may be called concurrently.

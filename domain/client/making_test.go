@@ -52,6 +52,8 @@ func (n *node) ReadGuest(context.Context, op.Target) (op.Observed, error) {
 	return n.guest, nil
 }
 
+func (*node) Locations(context.Context) (map[string]string, error) { return map[string]string{}, nil }
+
 func (*node) DisksOf(context.Context, string, string, int) ([]string, error) { return nil, nil }
 
 func TestMadeGuestIsRecordedOnlyIfReadInTime(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/journal"
@@ -34,10 +35,20 @@ func (*Owns) Type() string { return TypeOwns }
 
 // StreamOf returns the stream that an event belongs to.
 func StreamOf(e Event) string {
-	if o, ok := e.(*Owns); ok {
-		return fmt.Sprint(OwnsPrefix, o.VMID)
+	switch e := e.(type) {
+	case *Owns:
+		return fmt.Sprint(OwnsPrefix, e.VMID)
+	case *Protected:
+		return fmt.Sprint(ProtectedPrefix, e.VMID)
+	case *Moved:
+		return fmt.Sprint(MovedPrefix, e.VMID)
 	}
 	return Stream(e.header().Client)
+}
+
+// IsStream reports whether a stream holds events of this package.
+func IsStream(name string) bool {
+	return slices.ContainsFunc([]string{StreamPrefix, OwnsPrefix, ProtectedPrefix, MovedPrefix}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // Own returns where it is on record that a client made this very guest, or nil.

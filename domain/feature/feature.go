@@ -219,6 +219,10 @@ var features = append([]Feature{
 			member(op.TypeStarted, "facts.guests"), member(op.TypeLaunching, "facts.guests"),
 		},
 	)},
+	{"start-afterwards", AfterThirdRelease, "a restore or rollback with the parameter start", append(
+		parameter("start"), member(client.TypeOrdered, "intent.params.start"), member(client.TypeRefused, "intent.params.start"),
+		inRequest(func(_ request.Made, d signedop.Document) bool { return d.Params.Start != nil }),
+	)},
 	{"missing-disks", "0.1.0", "an op on a guest with disks that no node has", []mark{member(op.TypeLaunching, "observed.disks")}},
 	{"passkeys", "0.1.0", "a policy with passkeys or off_web", []mark{
 		value(gate.TypeLoaded, "policy.people.*.keys.*.format", "webauthn"),

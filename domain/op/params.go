@@ -27,6 +27,7 @@ type Params struct {
 	Archive  string `json:"archive,omitempty" maxLength:"255" doc:"restore-overwrite: the volume id of the backup."`
 	Storage  string `json:"storage,omitempty" maxLength:"100" doc:"restore-overwrite: the storage for the volumes (default for a virtual machine: where each one was); backup-create, backup-offline: the storage for the backup."`
 	Unique   *bool  `json:"unique,omitempty" doc:"restore-overwrite: give the guest a new identity and new MAC addresses."`
+	Start    *bool  `json:"start,omitempty" doc:"restore-overwrite, snapshot-rollback: start the guest afterwards."`
 	Timeout  *int   `json:"timeout,omitempty" minimum:"1" maximum:"86400" doc:"guest-shutdown, guest-reboot: seconds that the guest has to shut down."`
 
 	CleanupDisks  *bool `json:"cleanup_disks,omitempty" doc:"storage-wipe of a pool: also wipe its disks."`

@@ -160,7 +160,7 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		w.signInEvent(e)
 	case strings.HasPrefix(stream, settlement.StreamPrefix):
 		w.settlementEvent(e)
-	case strings.HasPrefix(stream, client.StreamPrefix), strings.HasPrefix(stream, client.OwnsPrefix):
+	case client.IsStream(stream):
 		w.clientEvent(e)
 	case stream == notice.AlarmStream:
 		w.alarmEvent(e)

@@ -55,6 +55,7 @@ func intentWords(in op.Intent) string {
 		{"purge", p.Purge},
 		{"force", p.Force},
 		{"unique", p.Unique},
+		{"start", p.Start},
 		{"cleanup_disks", p.CleanupDisks},
 		{"cleanup_config", p.CleanupConfig},
 		{"destroy_unreferenced_disks", p.DestroyUnreferencedDisks},

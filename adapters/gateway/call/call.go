@@ -40,8 +40,10 @@ func (p Params) Has(name string) bool {
 
 // list returns the names in a list parameter. The host splits lists at commas, semicolons, white
 // space and zero bytes, none of which can be in a name.
-func (c Call) list(param string) []string {
-	return strings.FieldsFunc(c.Params.Get(param), func(r rune) bool {
+func (c Call) list(param string) []string { return splitList(c.Params.Get(param)) }
+
+func splitList(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool {
 		return r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r)
 	})
 }

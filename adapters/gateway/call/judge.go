@@ -11,9 +11,7 @@ func Judge(c Call) Verdict {
 	if !known {
 		return Verdict{Kind: Refused, Why: "the gateway doesn't know this call: send it to the host itself"}
 	}
-	v := m.judge(judge)
-	v.Row = m.row
-	return v
+	return m.checked(m.judge(judge))
 }
 
 func (m matched) judge(judge rule) Verdict {
@@ -25,10 +23,15 @@ func (m matched) judge(judge rule) Verdict {
 	if m.on("skiplock") {
 		return refuse("skiplock: a locked guest is busy: wait until its task ends")
 	}
-	v := judge(m)
+	return judge(m)
+}
+
+// checked returns a rule's verdict with its row. It refuses an order in a format that the gateway can't answer in.
+func (m matched) checked(v Verdict) Verdict {
 	if v.Kind == Orders && m.Format == Foreign {
-		return refuse("use /api2/json for this call")
+		v = refuse("use /api2/json for this call")
 	}
+	v.Row = m.row
 	return v
 }
 

@@ -44,6 +44,7 @@ func TestJudgeRequests(t *testing.T) {
 		{"a start of many", "POST", web + "/nodes/pve1/startall", "force=1&vms=911,912", "passes"},
 		{"a start", "POST", tools + guest + "/status/start", "timeout=1800", "passes"},
 		{"a rollback", "POST", tools + guest + "/snapshot/before/rollback", "", "orders snapshot-rollback of qemu 911 (node pve1) snapshot=before"},
+		{"a rollback and a start", "POST", tools + guest + "/snapshot/before/rollback", "start=1", "orders snapshot-rollback of qemu 911 (node pve1) snapshot=before start=true"},
 		{"a snapshot goes", "DELETE", tools + guest + "/snapshot/before?force=0", "", "orders snapshot-delete of qemu 911 (node pve1) snapshot=before"},
 
 		{"a disk is detached", "PUT", tools + guest + "/config", "delete=scsi1&name=app-1", "passes"},
@@ -62,8 +63,8 @@ func TestJudgeRequests(t *testing.T) {
 		{"protection is deleted", "PUT", tools + guest + "/config", "delete=protection", "passes if qemu 911 is not protected, or only by the client itself; else refused: protection"},
 		{"protection comes", "PUT", tools + guest + "/config", "protection=1", "passes"},
 		{"a disk moves", "POST", tools + guest + "/move_disk", "disk=scsi0&storage=local", "passes"},
-		{"and the old one goes", "POST", tools + guest + "/move_disk", "delete=1&disk=scsi0&storage=local", "passes if qemu 911 is the client's own and the only user of the disk; else refused: delete"},
-		{"a container's", "POST", tools + "/nodes/pve1/lxc/911/move_volume", "delete=1&volume=rootfs&storage=local", "passes if lxc 911 is the client's own and the only user"},
+		{"and the old one goes", "POST", tools + guest + "/move_disk", "delete=1&disk=scsi0&storage=local", "passes if qemu 911 is the only user of the disk; else refused: delete"},
+		{"a container's", "POST", tools + "/nodes/pve1/lxc/911/move_volume", "delete=1&volume=rootfs&storage=local", "passes if lxc 911 is the only user"},
 		{"and it goes to another guest", "POST", tools + guest + "/move_disk", "delete=1&disk=scsi0&target-vmid=912", "refused: target-vmid"},
 
 		{"a guest is made", "POST", tools + "/nodes/pve1/qemu", "vmid=912&name=app-1", "passes, makes qemu 912 on pve1"},
@@ -92,7 +93,7 @@ func TestJudgeRequests(t *testing.T) {
 		{"a backup that replaces none", "POST", tools + "/nodes/pve1/vzdump", "vmid=911&remove=0&mode=snapshot", "passes"},
 		{"that does not say", "POST", tools + "/nodes/pve1/vzdump", "vmid=911", "passes with remove=0"},
 		{"that replaces others", "POST", tools + "/nodes/pve1/vzdump", "vmid=911&remove=1", "refused: remove: use remove=0"},
-		{"by how many are kept", "POST", tools + "/nodes/pve1/vzdump", "vmid=911&prune-backups=keep-last%3D1", "refused: remove: use remove=0"},
+		{"by how many are kept", "POST", tools + "/nodes/pve1/vzdump", "vmid=911&prune-backups=keep-last%3D1", "passes with prune-backups=keep-all=1"},
 		{"that keeps all", "POST", tools + "/nodes/pve1/vzdump", "vmid=911&prune-backups=keep-all%3D1", "passes"},
 
 		{"in stop mode", "POST", web + "/nodes/pve1/vzdump", "vmid=911&mode=stop&remove=0&storage=local&compress=zstd&notes-template=%7B%7Bguestname%7D%7D&notification-mode=auto", "passes if guest 911 is stopped; else orders backup-offline"},

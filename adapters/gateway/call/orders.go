@@ -21,7 +21,7 @@ func orders(c op.Class) rule {
 }
 
 // offByDefault are parameters that ops don't have. 0 is their default.
-var offByDefault = map[string]bool{"skiplock": true, "force": true, "keepActive": true, "start": true}
+var offByDefault = map[string]bool{"skiplock": true, "force": true, "keepActive": true}
 
 func (m matched) intent(c op.Class) (op.Intent, error) {
 	on, r, values := m.template(c)
@@ -41,6 +41,7 @@ func (m matched) intent(c op.Class) (op.Intent, error) {
 		case len(m.Params[name]) != 1:
 			return op.Intent{}, fmt.Errorf("%s: give it once", clip(name))
 		case !known && offByDefault[name] && value == "0":
+		case name == "start" && value == "0": // older versions can read the op without it
 		case !known:
 			return op.Intent{}, fmt.Errorf("%s: nothing can be ordered with this parameter: leave it out", clip(name))
 		case isField:

@@ -83,8 +83,8 @@ func (c Call) Changes() bool {
 	return !c.Reads() && c.Path != "/access/ticket" && c.Path != "/access/vncticket" && !strings.HasPrefix(c.Path, "/access/openid/")
 }
 
-// settings are the calls whose GET returns the values that the write replaces, under the same names.
-var settings = []string{
+// settingsRows are the calls whose GET returns the values that the write replaces, under the same names.
+var settingsRows = []string{
 	"/nodes/{node}/qemu/{vmid}/config", "/nodes/{node}/lxc/{vmid}/config", "/nodes/{node}/config",
 	"/nodes/{node}/qemu/{vmid}/firewall/options", "/nodes/{node}/lxc/{vmid}/firewall/options", "/nodes/{node}/firewall/options", "/cluster/firewall/options",
 	"/nodes/{node}/qemu/{vmid}/firewall/rules/{pos}", "/nodes/{node}/lxc/{vmid}/firewall/rules/{pos}", "/nodes/{node}/firewall/rules/{pos}", "/cluster/firewall/rules/{pos}",
@@ -95,5 +95,5 @@ var settings = []string{
 // ChangesSettings reports whether a GET of the same path returns what a write replaces.
 func (c Call) ChangesSettings() bool {
 	_, m, known := table().find(c)
-	return known && c.Method != "DELETE" && slices.Contains(settings, m.row.Path)
+	return known && c.Method != "DELETE" && slices.Contains(settingsRows, m.row.Path)
 }

@@ -16,7 +16,7 @@ var clusterRows = map[string]rule{
 	"POST /cluster/acme/plugins":                                          passes,
 	"DELETE /cluster/acme/plugins/{id}":                                   passes,
 	"PUT /cluster/acme/plugins/{id}":                                      passes,
-	"POST /cluster/bulk-action/guest/migrate":                             refused(oneByOne),
+	"POST /cluster/bulk-action/guest/migrate":                             migratesMany,
 	"POST /cluster/bulk-action/guest/shutdown":                            shutsDownMany,
 	"POST /cluster/bulk-action/guest/start":                               passes,
 	"POST /cluster/bulk-action/guest/suspend":                             refused(oneByOne),

@@ -29,7 +29,7 @@ var guestRows = map[string]rule{
 	"POST /nodes/{node}/lxc/{vmid}/firewall/rules":                  passes,
 	"DELETE /nodes/{node}/lxc/{vmid}/firewall/rules/{pos}":          passes,
 	"PUT /nodes/{node}/lxc/{vmid}/firewall/rules/{pos}":             passes,
-	"POST /nodes/{node}/lxc/{vmid}/migrate":                         passesUnless(restarts),
+	"POST /nodes/{node}/lxc/{vmid}/migrate":                         migratesContainer,
 	"POST /nodes/{node}/lxc/{vmid}/move_volume":                     movesDisk,
 	"POST /nodes/{node}/lxc/{vmid}/mtunnel":                         refused(noTunnels),
 	"POST /nodes/{node}/lxc/{vmid}/remote_migrate":                  passesUnless(deletesSource, restarts),
@@ -250,20 +250,24 @@ func movesDisk(m matched) Verdict {
 	if m.Params.Has("target-vmid") { // the disk would be destroyed with its new guest
 		return m.hostCall()
 	}
-	why := deletesSource(m)
-	if why == "" {
+	if !m.on("delete") {
 		return Verdict{Kind: Passes}
 	}
 	disk := m.Params.Get("disk")
 	if disk == "" {
 		disk = m.Params.Get("volume") // a container's
 	}
-	return m.passesIf(harmless.Condition{Fact: harmless.SoleUser, Disk: disk, Why: why})
+	return m.passesIf(harmless.Condition{Fact: harmless.SoleUser, Disk: disk, Why: "delete: the disk is missing, or has another guest's number: leave it out, and the source stays"})
+}
+
+// MovesDisk reports whether a call moves a guest's disk to another storage.
+func (c Call) MovesDisk() bool {
+	return (strings.HasSuffix(c.Path, "/move_disk") || strings.HasSuffix(c.Path, "/move_volume")) && c.Params.Has("storage") && !c.Params.Has("target-vmid")
 }
 
 func deletesSource(m matched) string {
 	if m.on("delete") {
-		return "delete: leave it out. The source then stays as a detached disk or a stopped guest, until you have checked the copy"
+		return "delete: leave it out. The source then stays as a stopped guest, until you have checked the copy"
 	}
 	return ""
 }

@@ -25,7 +25,7 @@ var nodeRows = map[string]rule{
 	"DELETE /nodes/{node}/firewall/rules/{pos}":          passes,
 	"PUT /nodes/{node}/firewall/rules/{pos}":             passes,
 	"POST /nodes/{node}/hosts":                           passes,
-	"POST /nodes/{node}/migrateall":                      refused(oneByOne),
+	"POST /nodes/{node}/migrateall":                      migratesMany,
 	"DELETE /nodes/{node}/network":                       passes,
 	"POST /nodes/{node}/network":                         passes,
 	"PUT /nodes/{node}/network":                          passes,

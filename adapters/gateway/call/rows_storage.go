@@ -13,9 +13,9 @@ import (
 
 // storageRows are about storages, what is on them, the disks below them, and copies.
 var storageRows = map[string]rule{
-	"POST /cluster/backup":                                    passesUnless(stopsForBackup, prunes),
+	"POST /cluster/backup":                                    changesJob,
 	"DELETE /cluster/backup/{id}":                             passes,
-	"PUT /cluster/backup/{id}":                                passesUnless(stopsForBackup, prunes),
+	"PUT /cluster/backup/{id}":                                changesJob,
 	"PUT /cluster/ceph/flags":                                 passes,
 	"PUT /cluster/ceph/flags/{flag}":                          passes,
 	"POST /cluster/ceph/restart-bulk":                         passes, // only stops daemons that Ceph can spare
@@ -64,9 +64,9 @@ var storageRows = map[string]rule{
 	// It replaces a file of the same name. That name is in the body, which isn't read.
 	"POST /nodes/{node}/storage/{storage}/upload": passes,
 	"POST /nodes/{node}/vzdump":                   backsUp,
-	"POST /storage":                               passesUnless(formatsBase, prunes),
+	"POST /storage":                               addsStorage,
 	"DELETE /storage/{storage}":                   needsPeople,
-	"PUT /storage/{storage}":                      passesUnless(losesKey, prunes),
+	"PUT /storage/{storage}":                      changesStorage,
 }
 
 const (
@@ -118,20 +118,27 @@ func losesKey(m matched) string {
 	return ""
 }
 
-// prunes refuses to change the retention of backups: the host deletes the others after the next backup.
-func prunes(m matched) string {
-	if m.Params.Has("maxfiles") || m.lists("delete", "maxfiles", "prune-backups") ||
-		m.Params.Has("prune-backups") && m.Params.Get("prune-backups") != "keep-all=1" {
-		return "prune-backups: it lets the host delete backups: use keep-all=1, or change it in Proxmox VE itself"
-	}
-	return ""
-}
-
 // backsUp keeps older backups. By default, the host deletes them after a new one, so a program could soon replace all good
 // backups.
 func backsUp(m matched) Verdict {
 	v := m.keepsBackups()
-	why := stopsForBackup(m)
+	if storage := m.Params.Get("storage"); v.Adds == "remove=0" && m.Params.Has("all") && storage != "" {
+		// "Run now" of a job that prunes by its storage's retention. Reading a storage takes the same right as prune-backups.
+		return m.depends(func(h Host) (Verdict, error) {
+			if s, err := h.Settings("/storage/" + storage); err == nil && s["prune-backups"] != "" {
+				v.Adds = keepAll
+			}
+			return m.inItsMode(v), nil
+		})
+	}
+	return m.inItsMode(v)
+}
+
+const keepAll = "prune-backups=keep-all=1"
+
+// inItsMode returns the verdict on a backup that keeps older ones. In stop mode, a running guest needs an order.
+func (m matched) inItsMode(v Verdict) Verdict {
+	why := m.after(nil).stopsGuests()
 	if why == "" || v.Kind == Refused {
 		return v
 	}
@@ -152,9 +159,9 @@ func backsUp(m matched) Verdict {
 // unlikeOffline returns why a backup in stop mode can't be ordered while its guest is running, or "". An order has the
 // choices that the host's page proposes.
 func (m matched) unlikeOffline() string {
-	usual := map[string]string{"mode": "stop", "remove": "0", "prune-backups": "keep-all=1", "compress": "zstd", "notes-template": "{{guestname}}"}
+	usual := map[string]string{"mode": "stop", "remove": "0", "all": "0", "fleecing": "enabled=0", "compress": "zstd", "notes-template": "{{guestname}}"}
 	for _, name := range slices.Sorted(maps.Keys(m.Params)) {
-		if !slices.Contains([]string{"node", "vmid", "storage", "notification-mode"}, name) && (usual[name] == "" || m.Params.Get(name) != usual[name]) {
+		if !slices.Contains([]string{"node", "vmid", "storage", "notification-mode", "prune-backups"}, name) && (usual[name] == "" || m.Params.Get(name) != usual[name]) {
 			return clip(name) + ": a backup in stop mode of a running guest can only have the default options: leave this one as it was, or shut the guest down first"
 		}
 	}
@@ -168,20 +175,13 @@ func (m matched) keepsBackups() Verdict {
 	switch p := m.Params; {
 	case p.Get("remove") == "0", p.Get("prune-backups") == "keep-all=1" && !p.Has("maxfiles"):
 		return Verdict{Kind: Passes}
-	case p.Has("remove"), p.Has("prune-backups"), p.Has("maxfiles"):
+	case p.Has("prune-backups") && !p.Has("maxfiles"):
+		// "Run now" sends the job's retention. With remove=0 instead, the host would refuse to make more backups than that keeps.
+		return Verdict{Kind: Passes, Adds: keepAll}
+	case p.Has("remove"), p.Has("maxfiles"):
 		return refuse("remove: use remove=0, or the host deletes older backups after this one")
 	}
 	return Verdict{Kind: Passes, Adds: "remove=0"}
-}
-
-func stopsForBackup(m matched) string {
-	switch mode := m.Params.Get("mode"); {
-	case m.on("stop"):
-		return "stop: it cancels running backups: leave it out"
-	case mode != "" && mode != "snapshot" && mode != "suspend":
-		return "mode=" + clip(mode) + " stops the guest: use mode=snapshot"
-	}
-	return ""
 }
 
 // deletesCopies requires keep or force. Without them, the host deletes the replicated disks.

@@ -124,6 +124,9 @@ func TestVerdicts(t *testing.T) {
 }
 
 func told(v call.Verdict) string {
+	if v.Depends != nil {
+		return "depends on what it changes"
+	}
 	if len(v.PassesIf) > 0 {
 		first := v.PassesIf[0]
 		v.PassesIf = v.PassesIf[1:]

@@ -22,7 +22,9 @@ type Verdict struct {
 	// PassesIf are conditions under which the call passes after all. Checking them takes the host and the client's record.
 	// Without any, Kind is final.
 	PassesIf []harmless.Condition
-	// Adds are parameters to add to a passing call, such as "remove=0".
+	// Depends returns the final verdict, if that depends on what the call changes. Kind is then Refused.
+	Depends func(Host) (Verdict, error)
+	// Adds is a parameter to set in a passing call, such as "remove=0".
 	Adds string
 	// Makes is the guest that a passing call creates; nil if there is none.
 	Makes *Making

@@ -67,7 +67,8 @@ const mostReaders = 4096
 // Identify authenticates the sender of a request. The error is a *Refusal if the host rejects the credential.
 // Any other error means that the host couldn't be asked.
 func (c *Callers) Identify(ctx context.Context, r *http.Request) (Caller, error) {
-	return c.identify(ctx, r, r.Method != http.MethodGet)
+	// The host asks for no CSRF token with an upload, and its page sends none (pve-manager HTTPServer.pm#auth_handler).
+	return c.identify(ctx, r, r.Method != http.MethodGet && !call.Uploads(r))
 }
 
 // Recognize is Identify for a write that the host is about to check itself. It asks the host less often.

@@ -57,7 +57,11 @@ func needsOf(c call.Call, in op.Intent) ([]need, error) {
 	}
 	switch kind := part[2]; {
 	case kind == "qemu" || kind == "lxc":
-		return guestNeeds(c.Method, part[3:], in)
+		needs, err := guestNeeds(c.Method, part[3:], in)
+		if err == nil && in.Params.Start != nil && *in.Params.Start {
+			needs = append(needs, on("/vms/"+strconv.Itoa(in.Target.Guest.VMID), "VM.PowerMgmt"))
+		}
+		return needs, err
 	case kind == "vzdump" && in.Target.Guest != nil:
 		return []need{on("/vms/"+strconv.Itoa(in.Target.Guest.VMID), "VM.Backup"), on("/storage/"+in.Params.Storage, "Datastore.AllocateSpace")}, nil
 	case kind == "storage" && len(part) > 5 && part[4] == "content" && c.Method == "DELETE":

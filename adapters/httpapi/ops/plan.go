@@ -49,6 +49,7 @@ type planInput struct {
 	Archive                  string `query:"archive" maxLength:"255" doc:"Like the operation's parameter."`
 	Storage                  string `query:"storage" maxLength:"100" doc:"Like the operation's parameter."`
 	Unique                   string `query:"unique" enum:"true,false" doc:"Like the operation's parameter."`
+	Start                    string `query:"start" enum:"true,false" doc:"Like the operation's parameter."`
 	Timeout                  int    `query:"timeout" minimum:"1" maximum:"86400" doc:"Like the operation's parameter."`
 	CleanupDisks             string `query:"cleanup_disks" enum:"true,false" doc:"Like the operation's parameter."`
 	CleanupConfig            string `query:"cleanup_config" enum:"true,false" doc:"Like the operation's parameter."`
@@ -60,7 +61,7 @@ func (in *planInput) intent() (op.Intent, *problem.Problem) {
 		Class:  op.Class(in.Class),
 		Target: op.Target{Node: in.Node, Volume: in.Volume, Disk: in.Disk},
 		Params: op.Params{
-			Purge: boolOf(in.Purge), Force: boolOf(in.Force), Unique: boolOf(in.Unique),
+			Purge: boolOf(in.Purge), Force: boolOf(in.Force), Unique: boolOf(in.Unique), Start: boolOf(in.Start),
 			CleanupDisks: boolOf(in.CleanupDisks), CleanupConfig: boolOf(in.CleanupConfig),
 			DestroyUnreferencedDisks: boolOf(in.DestroyUnreferencedDisks), ForceStop: boolOf(in.ForceStop), OverruleShutdown: boolOf(in.OverruleShutdown),
 			Snapshot: in.Snapshot, Archive: in.Archive, Storage: in.Storage,

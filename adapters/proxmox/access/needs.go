@@ -160,7 +160,13 @@ func (n *needs) act(d *class.Description, reach Reach) {
 func (n *needs) right(c op.Class, r class.Right, reach Reach) {
 	switch r.On {
 	case class.OnGuest:
-		n.onGuests(c, reach, r.Privilege)
+		if r.Why == "" {
+			n.onGuests(c, reach, r.Privilege)
+			return
+		}
+		for object, passedOn := range reach.guestObjects() {
+			n.may(asked(object, r.Privilege, passedOn, r.Why), c)
+		}
 	case class.OnBackedUp:
 		if r.Why == "" {
 			n.onGuests(c, Reach{Guests: true}, r.Privilege)

@@ -39,6 +39,8 @@ func (t Attempt) takes(c class.Case) bool {
 		return archive != nil && archive.VMID == 0
 	case class.RemovingStorages:
 		return t.Query().Get("cleanup-config") == "1"
+	case class.Starting:
+		return t.Query().Get("start") == "1"
 	case class.InArchive:
 	}
 	return false

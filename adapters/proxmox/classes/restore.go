@@ -32,6 +32,7 @@ func restoreDriver() *Driver {
 				query.Set("archive", in.Params.Archive)
 			}
 			setBool(query, "unique", in.Params.Unique)
+			setBool(query, "start", in.Params.Start)
 			return op.Request{Method: http.MethodPost, Path: guestsPath(seen.Node, g.Type), Query: query.Encode()}
 		},
 		ExtraRights: archivedRights,

@@ -25,7 +25,9 @@ func snapshotDrivers() []*Driver {
 			Class: op.SnapshotRollback, Observe: observeInSnapshot, NoEffect: rollbackTexts, Recheck: sameConfig, Probe: probeRollback,
 			SideEffects: replicationLines,
 			Compose: func(in op.Intent, seen op.Observed) op.Request {
-				return op.Request{Method: http.MethodPost, Path: snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot) + "/rollback"}
+				query := url.Values{}
+				setBool(query, "start", in.Params.Start)
+				return op.Request{Method: http.MethodPost, Path: snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot) + "/rollback", Query: query.Encode()}
 			},
 		},
 		{

@@ -25,6 +25,9 @@ type Cluster struct {
 	UserReader api.UserReader
 	// Signer is nil for a service.
 	Signer *Signer
+	// MovedBetween reports whether a recorded move proves that two storages, given by their locations, hold different files for a
+	// guest. An empty node stands for any. It is nil without a ledger.
+	MovedBetween func(ctx context.Context, vmid int, node, a, b string) (bool, error)
 
 	userLists atomic.Bool // see lister
 	configs   configReads

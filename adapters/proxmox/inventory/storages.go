@@ -43,6 +43,23 @@ func (s Storage) On(node string) bool {
 	return s.Nodes == "" || slices.Contains(strings.Split(s.Nodes, ","), node)
 }
 
+// Location returns the storage's name, type and what its definition says about where its volumes are.
+func (s Storage) Location() string {
+	return strings.Join(slices.DeleteFunc([]string{
+		s.Name, s.Type, s.Server, s.Monitors, s.Export, s.Share, s.Volume, s.FSName, s.Folder, s.Path, s.Target, s.Pool, s.Namespace, s.VGName, s.ThinPool,
+	}, func(part string) bool { return part == "" }), " ")
+}
+
+// Locations returns the location of each storage, by name.
+func (h *Cluster) Locations(ctx context.Context) (map[string]string, error) {
+	all, err := h.Storages(ctx)
+	locations := make(map[string]string, len(all))
+	for _, s := range all {
+		locations[s.Name] = s.Location()
+	}
+	return locations, err
+}
+
 // A PrivilegeError names the privilege that the token lacks to see something.
 type PrivilegeError struct{ text string }
 

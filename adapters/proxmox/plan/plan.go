@@ -175,7 +175,11 @@ func (x *planner) stops() {
 	if x.seen.Status != "running" || about.Stops == "" || about.Requires(class.Stopped) && !isSet(x.in.Params.Force) {
 		return
 	}
-	x.plan.Stops = append(x.plan.Stops, op.PlanItem{Kind: op.PlanGuest, Name: x.guestName(), Note: about.Stops})
+	note := about.Stops
+	if isSet(x.in.Params.Start) {
+		note = "as by pulling the plug; it is started again afterwards"
+	}
+	x.plan.Stops = append(x.plan.Stops, op.PlanItem{Kind: op.PlanGuest, Name: x.guestName(), Note: note})
 }
 
 // remains reads what the op leaves, which the digest doesn't cover.

@@ -202,9 +202,26 @@ func (g *Storages) isSame(ctx context.Context, at nodeStorage, name string, othe
 		return false, nil
 	case mine.CTime != nil && theirs.CTime != nil:
 		apart := time.Duration(max(*mine.CTime, *theirs.CTime)-min(*mine.CTime, *theirs.CTime)) * time.Second
-		return apart == 0 || apart <= copyAge && !inventory.Ownerless.MatchString(name), nil
+		if apart > copyAge || apart > 0 && inventory.Ownerless.MatchString(name) {
+			return false, nil
+		}
 	}
-	return true, nil
+	moved, err := g.movedBetween(ctx, at, other, inventory.VolumeOwner(name))
+	return !moved && err == nil, err
+}
+
+// movedBetween reports whether a recorded move proves that two storages hold different files for a guest.
+func (g *Storages) movedBetween(ctx context.Context, a, b nodeStorage, vmid int) (bool, error) {
+	node := a.node
+	switch {
+	case g.host.MovedBetween == nil, vmid == 0:
+		return false, nil
+	case g.Everywhere(a.storage) && g.Everywhere(b.storage):
+		node = ""
+	case a.node != b.node:
+		return false, nil
+	}
+	return g.host.MovedBetween(ctx, vmid, node, g.byName(a.storage).Location(), g.byName(b.storage).Location())
 }
 
 // row returns a volume as its storage lists it; nil if there is none.

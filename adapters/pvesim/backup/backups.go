@@ -70,10 +70,10 @@ func checkVMIDs(text string) string {
 
 // Methods returns the API methods of this package.
 func (s *Backups) Methods() []api.Method {
-	return []api.Method{
+	return append(s.guests.BackupJobMethods(backupParams),
 		api.Post("/nodes/{node}/vzdump", api.Method{Protected: true, Params: backupParams, Handle: s.with(startBackup)}),
 		api.Get("/nodes/{node}/vzdump/extractconfig", api.Method{Protected: true, Params: map[string]schema.Param{"volume": schema.Required(schema.String)}, Handle: s.with(extractConfig)}),
-	}
+	)
 }
 
 // restore is POST of a guest from a backup.

@@ -1,6 +1,7 @@
 package guest
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -153,7 +154,7 @@ func resized(text string, now int64) int64 {
 }
 
 // moveDiskMethod copies a disk to another storage. The old disk is deleted on request and otherwise stays as unused.
-// Moving a disk to another guest is not supported.
+// With target-vmid, another guest gets the disk instead.
 // (qemu-server: PVE::API2::Qemu#move_vm_disk, pve-container: PVE::API2::LXC#move_volume)
 func (s *Guests) moveDiskMethod(kind guestcfg.Kind) api.Method {
 	path, disk, taskType := "/move_disk", "disk", "qmmove"
@@ -163,6 +164,7 @@ func (s *Guests) moveDiskMethod(kind guestcfg.Kind) api.Method {
 	params := map[string]schema.Param{
 		disk: schema.Required(schema.String), "storage": schema.String, "delete": schema.Boolean,
 		"digest": {Kind: "string", MaxLen: 40}, "bwlimit": schema.Natural,
+		"target-vmid": schema.InPath["vmid"], "target-" + disk: schema.String, "target-digest": {Kind: "string", MaxLen: 40},
 	}
 	if kind == guestcfg.QEMU {
 		params["format"] = schema.Enum("raw", "qcow2", "vmdk")
@@ -180,7 +182,10 @@ func (s *Guests) moveDiskMethod(kind guestcfg.Kind) api.Method {
 			case c.Params["digest"] != "" && c.Params["digest"] != g.Conf.Digest():
 				c.Fail("detected modified configuration - file changed by other user? Try again.")
 				return
-			case target == "":
+			case c.Has("target-vmid") && v != nil:
+				c.reassignDisk(g, taskType, key, cmp.Or(c.Params["target-"+disk], key))
+				return
+			case target == "" && !c.Has("target-vmid"):
 				c.FailParam("storage", "must be specified unless a target VM is given")
 				return
 			case v == nil:
@@ -230,4 +235,35 @@ func (c *call) moveDisk(t *task.Task, kind guestcfg.Kind, key, target string) st
 	}
 	s.NoteStatus(g)
 	return ""
+}
+
+// reassignDisk gives a disk to another guest of the node, under a name with that guest's number.
+func (c *call) reassignDisk(from *Guest, taskType, key, targetKey string) {
+	s, id := c.s, c.Params["target-vmid"]
+	to := s.GuestOn(c.Node, from.Kind, c.Int("target-vmid", 0))
+	volid, options, _ := strings.Cut(from.Conf.Values[key], ",")
+	switch text := c.Rights().All("/vms/"+id, "VM.Config.Disk"); {
+	case text != "":
+		c.Forbid(text)
+	case to == nil:
+		c.Fail("could not find VM " + id)
+	case to == from:
+		c.FailParam("target-vmid", "must be different than source VMID to reassign disk")
+	case to.Conf.Values[targetKey] != "":
+		c.Fail("Target disk key '" + targetKey + "' is already in use for VM '" + id + "'")
+	default:
+		name := strconv.Itoa(from.VMID) + "-" + key + ">" + id + "-" + targetKey
+		s.tasks.Fork(c.Call, taskType, name, s.tasks.StartStage(), LockStage(from.Kind, from.VMID), task.Instant(task.StageAct, s.cluster.Pace.Volume, func(t *task.Task) string {
+			st, v := s.storages.Volume(t.Node, volid)
+			if v == nil {
+				return s.storages.MissingVolume(t.Node, volid)
+			}
+			to.Conf.Values[targetKey] = strings.TrimSuffix(s.storages.Allocate(st, t.Node, to.Kind, to.VMID, v.Format, v.Size)+","+options, ",")
+			v.Drop()
+			delete(from.Conf.Values, key)
+			s.NoteStatus(from)
+			s.NoteStatus(to)
+			return ""
+		}))
+	}
 }

@@ -32,7 +32,7 @@ type Guests struct {
 	HA           map[int]string            // VMID -> requested state
 	haOptions    map[int]map[string]string // other options of the resource
 	jobs         []*replicationJob
-	backupJobs   []*backupJob
+	backupJobs   []backupJob
 	stats        map[int]*statusRecord
 }
 

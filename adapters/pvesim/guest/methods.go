@@ -11,7 +11,7 @@ import (
 
 // Methods returns the API methods of this package.
 func (s *Guests) Methods() []api.Method {
-	return slices.Concat(s.haMethods(), s.migrationMethods(), s.guestMethods(guestcfg.QEMU), s.guestMethods(guestcfg.LXC), s.jobMethods())
+	return slices.Concat(s.haMethods(), s.migrationMethods(), s.restartMigrationMethods(), s.guestMethods(guestcfg.QEMU), s.guestMethods(guestcfg.LXC), s.jobMethods())
 }
 
 func (s *Guests) guestMethods(kind guestcfg.Kind) []api.Method {

@@ -1,7 +1,6 @@
 package guest
 
 import (
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -116,73 +115,10 @@ func (s *Guests) RunReplication(vmid int) (found bool) {
 	return found
 }
 
-// jobMethods returns the methods that show backup and replication jobs.
+// jobMethods returns the methods that show replication jobs.
 func (s *Guests) jobMethods() []api.Method {
 	return []api.Method{
 		api.Get("/cluster/replication", api.Method{Handle: s.with(listReplication)}),
 		api.Get("/nodes/{node}/replication", api.Method{Params: map[string]schema.Param{"guest": schema.InPath["vmid"]}, Handle: s.with(listReplication)}),
-		api.Get("/cluster/backup-info/not-backed-up", api.Method{Protected: true, Perm: api.OnRoot("Sys.Audit"), Handle: s.with(listNotBackedUp)}),
-		api.Get("/cluster/backup", api.Method{Perm: api.OnRoot("Sys.Audit"), Handle: s.with(listBackupJobs)}),
 	}
-}
-
-// backupJob names guests to back up. Its time never comes.
-type backupJob struct {
-	id    string
-	vmids []int
-}
-
-// dropFromBackupJobs removes a guest from all jobs, and jobs without guests. (pve-manager:
-// PVE::VZDump::Plugin#remove_vmid_from_backup_jobs)
-func (s *Guests) dropFromBackupJobs(vmid int) {
-	s.backupJobs = slices.DeleteFunc(s.backupJobs, func(j *backupJob) bool {
-		i := slices.Index(j.vmids, vmid)
-		if i < 0 {
-			return false
-		}
-		j.vmids = slices.Delete(j.vmids, i, i+1)
-		return len(j.vmids) == 0
-	})
-}
-
-// listBackupJobs is GET /cluster/backup. (pve-manager: PVE::API2::Backup#index)
-func listBackupJobs(c *call) {
-	out := []map[string]any{}
-	for _, j := range c.s.backupJobs {
-		text := ""
-		for i, vmid := range j.vmids {
-			if i > 0 {
-				text += ","
-			}
-			text += strconv.Itoa(vmid)
-		}
-		out = append(out, map[string]any{
-			"id": j.id, "type": "vzdump", "enabled": 1, "schedule": "21:00", "storage": "local", "mode": "snapshot", "vmid": text,
-		})
-	}
-	c.OK(out)
-}
-
-// listNotBackedUp lists the guests without a backup job.
-func listNotBackedUp(c *call) {
-	out := []map[string]any{}
-	for _, vmid := range slices.Sorted(maps.Keys(c.s.Guests)) {
-		if slices.ContainsFunc(c.s.backupJobs, func(j *backupJob) bool { return slices.Contains(j.vmids, vmid) }) {
-			continue
-		}
-		g := c.s.Guests[vmid]
-		row := map[string]any{"vmid": vmid, "type": g.Kind}
-		if name := g.Conf.Values["name"] + g.Conf.Values["hostname"]; name != "" {
-			row["name"] = name
-		}
-		out = append(out, row)
-	}
-	c.OK(out)
-}
-
-// AddBackupJob makes a job for these guests.
-func (s *Guests) AddBackupJob(vmids ...int) (id string) {
-	id = "backup-" + strconv.Itoa(len(s.backupJobs)+1)
-	s.backupJobs = append(s.backupJobs, &backupJob{id: id, vmids: slices.Clone(vmids)})
-	return id
 }

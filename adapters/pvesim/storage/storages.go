@@ -42,7 +42,7 @@ func (s *Storages) with(f func(*call)) func(*api.Call) {
 
 // Methods returns the API methods of this package.
 func (s *Storages) Methods() []api.Method {
-	return slices.Concat(s.storageMethods(), s.diskMethods())
+	return slices.Concat(s.storageMethods(), s.editMethods(), s.diskMethods())
 }
 
 func (s *Storages) storageMethods() []api.Method {

@@ -24,6 +24,9 @@ func inWords(d signedop.Document) (headline string, losses []string) {
 	if headline == "" {
 		headline = string(d.Class) + ": " + guestWords(d.Target, d.Expect.Name)
 	}
+	if isTrue(d.Params.Start) {
+		headline += ", and start it afterwards"
+	}
 	for _, loss := range about.Losses {
 		if loss == "{volumes}" {
 			losses = append(losses, lostVolumes(d.Expect.Volumes)...)

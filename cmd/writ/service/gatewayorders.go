@@ -40,12 +40,24 @@ func (s *Service) answering(ctx context.Context, g *gateway) *front.Gateway {
 	if s.opts.Config.Serve.ProxmoxNotes {
 		waiting = func(ctx context.Context, vmid int) ([]string, error) { return s.waitingOn(ctx, desk, vmid) }
 	}
+	inBin := func(ctx context.Context, vmid int) bool {
+		if recycled == nil {
+			return false
+		}
+		all, err := recycled(ctx)
+		return err != nil || all[vmid] != nil
+	}
 	return front.New(front.Config{
-		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, Makings: makings, Harmless: &harmless.Judge{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects},
-		Engine: s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: recycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
+		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, Makings: makings, Harmless: &harmless.Judge{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects, InBin: inBin},
+		Engine: s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, RunningContainers: s.host.RunningContainers, HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: recycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
 
 		Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 	})
+}
+
+// movedBetween reports whether a move through the gateway proves that two storages hold different files.
+func (s *Service) movedBetween(ctx context.Context, vmid int, node, a, b string) (bool, error) {
+	return client.MovedBetween(ctx, s.Store, clock.System{}, vmid, node, a, b)
 }
 
 // taskOf names an operation's task as the host would.

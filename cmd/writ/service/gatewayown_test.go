@@ -171,9 +171,13 @@ func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
 		want   string // status, or asked
 	}{
 		{"moved disk", []func(){cloned}, move, deleted},
-		{"moved disk that another guest uses", []func(){cloned, func() { w.sim.EditGuest(911, map[string]string{"scsi1": w.value(vmid, "scsi0")}) }}, move, "400 delete: leave it out"},
-		{"moved disk with a snapshot", []func(){cloned, func() { w.sim.AddSnapshot(vmid, "before", "") }}, move, "400 delete: leave it out"},
-		{"moved disk of a guest of others", []func(){func() { w.addGuest(vmid, "web") }}, move, "400 delete: leave it out"},
+		{"moved disk that another guest uses", []func(){cloned, func() { w.sim.EditGuest(911, map[string]string{"scsi1": w.value(vmid, "scsi0")}) }}, move, "400 delete: the same disk is in use as qemu/"},
+		{"moved disk with a snapshot", []func(){cloned, func() { w.sim.AddSnapshot(vmid, "before", "") }}, move, "400 delete: the same disk is in use as qemu/"},
+		{"moved disk of a guest of others", []func(){func() { w.addGuest(vmid, "web") }}, move, deleted},
+		{"moved disk with another guest's number", []func(){func() {
+			w.addGuest(vmid, "web")
+			w.sim.EditGuest(vmid, map[string]string{"scsi0": fmt.Sprintf("tank:vm-%d-disk-9", vmid-1)})
+		}}, move, "400 delete: the disk is missing, or has another guest's number"},
 		{"unused disk", []func(){cloned, detach}, drop, deleted},
 		{"disk of a new guest, on a storage without creation times", []func(){func() { create("scsi0=tank:1,discard%3Don") }, detach}, drop, deleted},
 		{"added disk", []func(){cloned, config("scsi1=tank:1"), config("delete=scsi1")}, drop, deleted},

@@ -137,6 +137,7 @@ func (s *Service) openStore(ctx context.Context) error {
 		return err
 	}
 	s.closers = append(s.closers, s.Store.Close)
+	s.host.MovedBetween = s.movedBetween
 	s.provenance, err = rollback.ReadProvenance(ctx, s.Store)
 	return err
 }

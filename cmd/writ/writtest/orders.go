@@ -68,7 +68,7 @@ func Orders() []signedop.Document {
 		vm(op.GuestDestroy, op.Params{Purge: &yes}), ct(op.GuestDestroy, op.Params{Purge: &no, Force: &yes, DestroyUnreferencedDisks: &yes}),
 		restore(vm(op.RestoreOverwrite, op.Params{Unique: &yes}), backup), ownStorages(restore(vm(op.RestoreOverwrite, op.Params{}), backup)),
 		restore(ct(op.RestoreOverwrite, op.Params{}), "backups:backup/vzdump-lxc-106-2026_11_01-02_00_00.tar.zst"),
-		snapshot(vm(op.SnapshotRollback, op.Params{})), snapshot(ct(op.SnapshotRollback, op.Params{})),
+		snapshot(vm(op.SnapshotRollback, op.Params{})), snapshot(ct(op.SnapshotRollback, op.Params{Start: &yes})),
 		snapshot(vm(op.SnapshotDelete, op.Params{})), snapshot(ct(op.SnapshotDelete, op.Params{})),
 		on(op.VolumeDelete, op.Target{Node: "pve1", Volume: "local-lvm:vm-300-disk-0"}, signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1 << 30, CTime: &at}}),
 		on(op.BackupDelete, op.Target{Node: "pve1", Volume: backup}, signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1000}}),

@@ -1,4 +1,4 @@
-// Package harmless decides which calls need no op, because they can only affect a guest that their client made.
+// Package harmless decides which calls need no op, because they lose no data, or only what their client made.
 package harmless
 
 import (
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
@@ -29,16 +30,16 @@ type Fact uint8
 // The facts. "Own" guests are those that the client made.
 const (
 	Stopped      Fact = iota + 1 // the guest isn't running
-	MayUnprotect                 // it has no protection, or is an own guest that only the client protected
-	SoleUser                     // it is an own guest, and nothing else uses the disk
-	NeverStarted                 // the same, and the guest has never run, so that its disks hold nothing new
+	MayUnprotect                 // it has no protection, or only the client protected it: an own guest, or a person just now
+	SoleUser                     // nothing else uses the disk
+	NeverStarted                 // the same, and it is an own guest that has never run, so that its disks hold nothing new
 	OwnImage                     // the disk is a cloud-init image made for an own guest, and nothing else uses it
 	RemovedSeed                  // the disk is a cloud-init file, and only guests that the client has removed use it
 )
 
 func (f Fact) String() string {
 	return map[Fact]string{
-		Stopped: "is stopped", MayUnprotect: "is not protected, or only by the client itself", SoleUser: "is the client's own and the only user of the disk",
+		Stopped: "is stopped", MayUnprotect: "is not protected, or only by the client itself", SoleUser: "is the only user of the disk",
 		NeverStarted: "is the client's own, the only user of the disk, and was never started", OwnImage: "is the client's own and the only user of the image",
 		RemovedSeed: "was removed by the client, and only such guests use the file",
 	}[f]
@@ -60,6 +61,8 @@ type Judge struct {
 	Orders *orders.Desk
 	// Protects returns why writ itself may be protecting a guest, and when to try again, or an empty string.
 	Protects func(t op.Target) string
+	// InBin reports whether a guest is in the recycle bin, or may be.
+	InBin func(ctx context.Context, vmid int) bool
 }
 
 // A Look is what a call was judged by.
@@ -71,6 +74,9 @@ type Look struct {
 	Unprotects bool
 	// Deletes are the disks that the call deletes and that were made for the guest.
 	Deletes []string
+
+	// undoUntil is set if the call undoes a protection that a person has just set.
+	undoUntil time.Time
 }
 
 // Removes reports whether the call removes something that the client owns.
@@ -88,14 +94,16 @@ func (j *Judge) Judge(ctx context.Context, name string, conditions []Condition) 
 	return l, why, err
 }
 
-// Unprotected returns a look at a client's own guest that isn't protected; nil if it is, or if that isn't known.
-func (j *Judge) Unprotected(ctx context.Context, name string, at op.Target) *Look {
+// Unprotected returns a look at an unprotected guest whose protection the client could later remove: its own guest, or any guest
+// for a person. Otherwise, or if that isn't known, it returns nil.
+func (j *Judge) Unprotected(ctx context.Context, name string, person bool, at op.Target) *Look {
 	seen, err := j.Host.ReadGuest(ctx, at)
 	if err != nil || !seen.Found || seen.Protection {
 		return nil
 	}
 	own, err := j.Book.Own(ctx, name, seen)
-	if err != nil || own == nil {
+	// While an op has the guest, its fence may come to rely on this protection.
+	if err != nil || own == nil && (!person || j.Protects(at) != "") {
 		return nil
 	}
 	return &Look{Client: name, Seen: seen, Own: own}
@@ -103,18 +111,37 @@ func (j *Judge) Unprotected(ctx context.Context, name string, at op.Target) *Loo
 
 // Unchanged reports whether the guest's configuration is still the one that was looked at.
 func (j *Judge) Unchanged(ctx context.Context, l Look) bool {
-	seen, err := j.Host.ReadGuest(ctx, op.Target{Node: l.Seen.Node, Guest: &op.Guest{Type: l.Seen.Type, VMID: l.Seen.VMID}})
+	seen, err := j.again(ctx, l)
 	return err == nil && seen.Found && seen.Digest == l.Seen.Digest
 }
 
-// Protect records that the guest's protection is the client's, or isn't any more.
-func (j *Judge) Protect(ctx context.Context, l Look, on bool) error {
+func (j *Judge) again(ctx context.Context, l Look) (op.Observed, error) {
+	return j.Host.ReadGuest(ctx, op.Target{Node: l.Seen.Node, Guest: &op.Guest{Type: l.Seen.Type, VMID: l.Seen.VMID}})
+}
+
+// Protected records that the client has protected a guest that Unprotected returned.
+func (j *Judge) Protected(ctx context.Context, l Look) error {
+	if l.Own != nil {
+		return j.protect(ctx, l, true)
+	}
+	seen, err := j.again(ctx, l)
+	if err != nil || !seen.Protection {
+		return err
+	}
+	return j.Book.Protected(ctx, l.Client, seen)
+}
+
+// protect records that the protection of an own guest is the client's, or isn't any more.
+func (j *Judge) protect(ctx context.Context, l Look, on bool) error {
 	return j.Book.ChangeOwns(ctx, l.Client, l.Seen.VMID, l.Own.Task(), func(o *client.Owns) { o.Protection = on })
 }
 
 // GiveUp records that what the call removes isn't the client's any more. People may protect the guest next, or make
 // another disk of that name.
 func (j *Judge) GiveUp(ctx context.Context, l Look) error {
+	if l.Own == nil {
+		return j.Book.MayUnprotectUntil(ctx, l.Client, l.Seen, time.Time{})
+	}
 	return j.Book.ChangeOwns(ctx, l.Client, l.Seen.VMID, l.Own.Task(), func(o *client.Owns) {
 		o.Protection = o.Protection && !l.Unprotects
 		o.Disks = slices.DeleteFunc(o.Disks, func(id string) bool { return slices.Contains(l.Deletes, id) })
@@ -123,6 +150,9 @@ func (j *Judge) GiveUp(ctx context.Context, l Look) error {
 
 // TakeBack undoes GiveUp, if the host has removed nothing.
 func (j *Judge) TakeBack(ctx context.Context, l Look) error {
+	if l.Own == nil {
+		return j.Book.MayUnprotectUntil(ctx, l.Client, l.Seen, l.undoUntil)
+	}
 	return j.Book.ChangeOwns(ctx, l.Client, l.Seen.VMID, l.Own.Task(), func(o *client.Owns) {
 		o.Protection = o.Protection || l.Unprotects
 		o.Disks = append(o.Disks, l.Deletes...)
@@ -180,7 +210,7 @@ func (j *Judge) foreignProtection(ctx context.Context, l *Look, cond Condition, 
 	}
 	switch {
 	case !l.Seen.Protection && protects:
-		return "", j.Protect(ctx, *l, false) // others have taken it off
+		return "", j.protect(ctx, *l, false) // others have taken it off
 	case !l.Seen.Protection:
 		return "", nil
 	case protects:
@@ -192,7 +222,15 @@ func (j *Judge) foreignProtection(ctx context.Context, l *Look, cond Condition, 
 	if why := j.Protects(op.Target{Node: cond.Node, Guest: &cond.Guest}); why != "" {
 		return "", &orders.UnavailableError{Why: why}
 	}
-	return cond.Why, nil
+	// The recycle bin can protect a guest without changing anything else, so the digest alone doesn't rule it out.
+	if l.Own != nil || j.InBin(ctx, l.Seen.VMID) {
+		return cond.Why, nil
+	}
+	if l.undoUntil, err = j.Book.JustProtected(ctx, l.Client, l.Seen); err != nil || l.undoUntil.IsZero() {
+		return cond.Why, err
+	}
+	l.Unprotects = true
+	return "", nil
 }
 
 // unsafeToDelete returns why a client may not delete a disk of a guest, with the disk's own name in the
@@ -207,7 +245,9 @@ func (j *Judge) unsafeToDelete(ctx context.Context, l *Look, cond Condition) (st
 	case len(disk.Users) > 0 && cond.Fact == NeverStarted:
 		return fmt.Sprintf("%s: the same disk is in use as %s: leave it", cond.Disk, strings.Join(disk.Users, ", ")), nil
 	case len(disk.Users) > 0:
-		return cond.Why, nil
+		return fmt.Sprintf("delete: the same disk is in use as %s: leave it out, and the source stays", strings.Join(disk.Users, ", ")), nil
+	case cond.Fact == SoleUser && (disk.VMID == 0 || disk.VMID == l.Seen.VMID && l.Own == nil):
+		return "", nil // the host deletes it only after it has made the copy
 	}
 	if l.Own != nil && disk.VMID == l.Seen.VMID {
 		owns, err := j.Book.Owns(ctx, l.Client, l.Seen.VMID, l.Own.Task())

@@ -10,7 +10,7 @@ import { classOf, paramOf } from './intent.js';
 export function orderWords(order) {
   if (order.class === 'host-call') return callWords(order);
   const about = classOf(order), say = text => text.replace(/\{(\w+)\}/g, (all, name) => named(order, name) ?? all);
-  const headline = say(about.headline) || `${order.class}: ${targetWords(order)}`;
+  const headline = (say(about.headline) || `${order.class}: ${targetWords(order)}`) + (order.params.start ? ', and start it afterwards' : '');
   const losses = about.losses.flatMap(loss => loss === '{volumes}' ? lostVolumes(order.expect.volumes ?? []) : say(loss));
   for (const name of Object.keys(parameters)) {
     const { loss } = paramOf(order, name) ?? {};

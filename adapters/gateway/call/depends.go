@@ -1,0 +1,25 @@
+package call
+
+import "github.com/writ-pve/writ/domain/op"
+
+// The host's page sends every field of a dialog, so some calls can only be judged by what they change.
+
+// A Host shows what a call would change.
+type Host interface {
+	// Settings returns what a GET of an API path shows the caller, by name. Values that aren't strings are in JSON.
+	Settings(path string) (map[string]string, error)
+	// RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count.
+	RunningContainers(node string, vmids []int) ([]op.Target, error)
+	// MayReboot reports whether the caller may reboot a guest without approval.
+	MayReboot(guest op.Target) (bool, error)
+}
+
+// depends returns a verdict that needs a look at the host. It is a refusal until Depends has replaced it.
+func (m matched) depends(judge func(Host) (Verdict, error)) Verdict {
+	v := refuse("it depends on what the call changes")
+	v.Depends = func(h Host) (Verdict, error) {
+		final, err := judge(h)
+		return m.checked(final), err
+	}
+	return v
+}

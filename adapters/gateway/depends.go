@@ -1,0 +1,54 @@
+package gateway
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/adapters/gateway/caller"
+	"github.com/writ-pve/writ/adapters/gateway/reply"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// judge returns the final verdict on a write. It returns false if it has answered, because the host couldn't be read.
+func (g *Gateway) judge(w http.ResponseWriter, r *http.Request, c call.Call) (call.Verdict, bool) {
+	v := call.Judge(c)
+	if v.Depends == nil {
+		return v, true
+	}
+	who, ok := g.identify(w, r, c)
+	if !ok {
+		return v, false
+	}
+	v, err := v.Depends(hostView{g, r, who})
+	var no *caller.Refusal
+	switch {
+	case errors.As(err, &no):
+		reply.Refuse(w, c.Format, no.Status, no.Text, nil)
+	case err != nil:
+		reply.Refuse(w, c.Format, http.StatusInternalServerError, "writ can't see what this call changes: "+err.Error()+"; nothing was done, try again", nil)
+	}
+	return v, err == nil
+}
+
+// A hostView reads the host for the verdict on one request.
+type hostView struct {
+	g   *Gateway
+	r   *http.Request
+	who caller.Caller
+}
+
+// Settings implements call.Host.
+func (h hostView) Settings(path string) (map[string]string, error) {
+	return h.g.readSettings(h.r, path)
+}
+
+// RunningContainers implements call.Host. It reads as the service, because callers can migrate guests that they can't see.
+func (h hostView) RunningContainers(node string, vmids []int) ([]op.Target, error) {
+	return h.g.cfg.RunningContainers(h.r.Context(), node, vmids)
+}
+
+// MayReboot implements call.Host.
+func (h hostView) MayReboot(guest op.Target) (bool, error) {
+	return h.g.needsNoApproval(h.r.Context(), h.r, h.who, op.Intent{Class: op.GuestReboot, Target: guest})
+}

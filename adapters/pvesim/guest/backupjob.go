@@ -1,0 +1,165 @@
+package guest
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/pvesim/api"
+	"github.com/writ-pve/writ/adapters/pvesim/notation"
+	"github.com/writ-pve/writ/adapters/pvesim/schema"
+)
+
+// A backupJob is a section of jobs.cfg. Its time never comes.
+type backupJob map[string]string
+
+// BackupJobMethods returns the methods for backup jobs. options are the parameters of a backup.
+// (pve-manager: PVE::API2::Backup)
+func (s *Guests) BackupJobMethods(options map[string]schema.Param) []api.Method {
+	create := maps.Clone(options)
+	delete(create, "stdout")
+	maps.Copy(create, map[string]schema.Param{"schedule": schema.String, "enabled": schema.Boolean, "repeat-missed": schema.Boolean, "comment": schema.String})
+	update := maps.Clone(create)
+	create["id"], update["delete"] = schema.String, schema.StringList
+	const all, one = "/cluster/backup", "/cluster/backup/{id}"
+	audit, modify := api.OnRoot("Sys.Audit"), api.OnRoot("Sys.Modify")
+	return []api.Method{
+		api.Get("/cluster/backup-info/not-backed-up", api.Method{Protected: true, Perm: audit, Handle: s.with(listNotBackedUp)}),
+		api.Get(all, api.Method{Perm: audit, Handle: s.with(listBackupJobs)}),
+		api.Post(all, api.Method{Protected: true, Perm: modify, Params: create, Handle: s.with(createBackupJob)}),
+		api.Get(one, api.Method{Perm: audit, Handle: s.with(readBackupJob)}),
+		api.Put(one, api.Method{Protected: true, Perm: modify, Params: update, Handle: s.with(updateBackupJob)}),
+	}
+}
+
+func (s *Guests) backupJob(id string) backupJob {
+	if i := slices.IndexFunc(s.backupJobs, func(j backupJob) bool { return j["id"] == id }); i >= 0 {
+		return s.backupJobs[i]
+	}
+	return nil
+}
+
+// show returns a job as the API shows it, with numbers for switches and objects for options that have parts.
+func (j backupJob) show() map[string]any {
+	out := map[string]any{"type": "vzdump"}
+	for name, value := range j {
+		switch name {
+		case "enabled", "all", "remove", "stop", "repeat-missed":
+			out[name] = notation.Flag(value == "1")
+		case "prune-backups", "fleecing", "performance":
+			parts := map[string]string{}
+			for part := range strings.SplitSeq(value, ",") {
+				key, text, _ := strings.Cut(part, "=")
+				parts[key] = text
+			}
+			out[name] = parts
+		default:
+			out[name] = value
+		}
+	}
+	return out
+}
+
+func listBackupJobs(c *call) {
+	out := []map[string]any{}
+	for _, j := range c.s.backupJobs {
+		out = append(out, j.show())
+	}
+	c.OK(out)
+}
+
+func readBackupJob(c *call) {
+	if j := c.s.backupJob(c.Params["id"]); j != nil {
+		c.OK(j.show())
+		return
+	}
+	c.FailParam("id", "No such job '"+c.Params["id"]+"'")
+}
+
+func createBackupJob(c *call) {
+	j := backupJob{"id": c.s.cluster.Random.UUID(), "enabled": "1"}
+	maps.Copy(j, c.Params)
+	switch {
+	case c.s.backupJob(j["id"]) != nil:
+		c.Fail("Job '" + j["id"] + "' already exists")
+	case j["schedule"] == "":
+		c.FailParam("schedule", "neither 'starttime' nor 'schedule' were set")
+	case j["vmid"]+j["pool"]+j["exclude"] == "" && j["all"] != "1":
+		c.FailParam("vmid", "property is missing")
+	default:
+		c.s.backupJobs = append(c.s.backupJobs, j)
+		c.OK(nil)
+	}
+}
+
+func updateBackupJob(c *call) {
+	j := c.s.backupJob(c.Params["id"])
+	if j == nil {
+		c.Fail("no such vzdump job")
+		return
+	}
+	drop := func(names ...string) {
+		maps.DeleteFunc(j, func(name, _ string) bool { return slices.Contains(names, name) })
+	}
+	drop(notation.List(c.Params["delete"])...)
+	maps.Copy(j, c.Params)
+	drop("delete")
+	if _, excludes := j["exclude"]; excludes && j["pool"] == "" {
+		j["all"] = "1"
+	}
+	switch {
+	case c.Has("vmid"):
+		drop("all", "exclude", "pool")
+	case c.On("all"):
+		drop("vmid", "pool")
+	case j["pool"] != "":
+		drop("vmid", "all", "exclude")
+	}
+	c.OK(nil)
+}
+
+// dropFromBackupJobs removes a guest from all jobs, and jobs without guests. (pve-manager:
+// PVE::VZDump::Plugin#remove_vmid_from_backup_jobs)
+func (s *Guests) dropFromBackupJobs(vmid int) {
+	s.backupJobs = slices.DeleteFunc(s.backupJobs, func(j backupJob) bool {
+		vmids := notation.List(j["vmid"])
+		i := slices.Index(vmids, strconv.Itoa(vmid))
+		if i < 0 {
+			return false
+		}
+		j["vmid"] = strings.Join(slices.Delete(vmids, i, i+1), ",")
+		return j["vmid"] == ""
+	})
+}
+
+// listNotBackedUp lists the guests without a backup job.
+func listNotBackedUp(c *call) {
+	out := []map[string]any{}
+	for _, vmid := range slices.Sorted(maps.Keys(c.s.Guests)) {
+		if slices.ContainsFunc(c.s.backupJobs, func(j backupJob) bool {
+			in := func(list string) bool { return slices.Contains(notation.List(j[list]), strconv.Itoa(vmid)) }
+			return in("vmid") || j["all"] == "1" && !in("exclude") || j["pool"] != "" && j["pool"] == c.Node.Users().PoolOf[vmid]
+		}) {
+			continue
+		}
+		g := c.s.Guests[vmid]
+		row := map[string]any{"vmid": vmid, "type": g.Kind}
+		if name := g.Conf.Values["name"] + g.Conf.Values["hostname"]; name != "" {
+			row["name"] = name
+		}
+		out = append(out, row)
+	}
+	c.OK(out)
+}
+
+// AddBackupJob makes a job for these guests.
+func (s *Guests) AddBackupJob(vmids ...int) (id string) {
+	var list []string
+	for _, vmid := range vmids {
+		list = append(list, strconv.Itoa(vmid))
+	}
+	id = "backup-" + strconv.Itoa(len(s.backupJobs)+1)
+	s.backupJobs = append(s.backupJobs, backupJob{"id": id, "enabled": "1", "schedule": "21:00", "storage": "local", "mode": "snapshot", "vmid": strings.Join(list, ",")})
+	return id
+}

@@ -1,0 +1,68 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// TypeProtected is the type of Protected.
+const TypeProtected = "ClientProtectedGuest"
+
+// ProtectedPrefix and a VMID make the name of a stream of Protected events.
+const ProtectedPrefix = "protected-"
+
+// undoTime is how long a person may remove a protection that they have set.
+const undoTime = time.Hour
+
+// Protected says that a person protected a guest that had no protection, and so may undo that. The newest event counts.
+type Protected struct {
+	Header
+
+	VMID int `json:"vmid"`
+	// Digest is that of the configuration with the protection.
+	Digest string `json:"digest"`
+	// Until is when the person can no longer undo it. Zero: they are about to.
+	Until time.Time `json:"until,omitzero"`
+}
+
+// Type implements Event.
+func (*Protected) Type() string { return TypeProtected }
+
+// Protected records that a person has just protected a guest. seen is the guest with the protection.
+func (b *Book) Protected(ctx context.Context, client string, seen op.Observed) error {
+	return b.MayUnprotectUntil(ctx, client, seen, b.clock.Now().Add(undoTime))
+}
+
+// MayUnprotectUntil records until when a person may remove a guest's protection. Zero ends that.
+func (b *Book) MayUnprotectUntil(ctx context.Context, client string, seen op.Observed, until time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, seeTime)
+	defer cancel()
+	_, err := b.protected(client, seen.VMID).Update(ctx, func(Protected) (journal.Event, error) {
+		return &Protected{Header: b.header(client, b.clock.Now()), VMID: seen.VMID, Digest: seen.Digest, Until: until.UTC()}, nil
+	})
+	return err
+}
+
+// JustProtected returns until when a person may remove a guest's protection. It is zero unless they have just set it, and the
+// guest is unchanged since.
+func (b *Book) JustProtected(ctx context.Context, client string, seen op.Observed) (until time.Time, _ error) {
+	p, err := b.protected(client, seen.VMID).Read(ctx)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("read who protected guest %d: %w", seen.VMID, err)
+	}
+	if p.Client != client || p.Digest != seen.Digest || !b.clock.Now().Before(p.Until) {
+		return time.Time{}, nil
+	}
+	return p.Until, nil
+}
+
+func (b *Book) protected(client string, vmid int) *journal.Journal[Protected] {
+	return journal.New(b.store, b.clock, journal.Stream[Protected]{
+		Name: StreamOf(&Protected{VMID: vmid}), Correlation: client, Newest: 1,
+		Fold: func(_ Protected, rec op.Record) (p Protected, err error) { return p, op.Unmarshal(rec.Data, &p) },
+	})
+}
