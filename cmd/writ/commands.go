@@ -27,7 +27,7 @@ var groups = []struct {
 	title    string
 	commands []string
 }{
-	{"Everyday:", []string{"approve", "bin", "changes", "keep", "ops", "plan", "request", "requests"}},
+	{"Everyday:", []string{"approve", "bin", "changes", "decline", "keep", "ops", "plan", "request", "requests"}},
 	{"Set-up:", []string{"demo", "doctor", "gateway", "init", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "serve", "setup", "token"}},
 	{"Operations:", []string{"applied", "cosign", "freeze", "recovery", "sign", "standing", "store", "submit", "void"}},
 	{"Auditors:", []string{"audit", "events", "inspect"}},

@@ -24,7 +24,7 @@ type waiter struct {
 }
 
 func (w waiter) notice(what string, at time.Time, title, text string) Notice {
-	view, keep := "request/"+string(w.Nonce), "writ requests withdraw "+w.Nonce.Short()
+	view, keep := "request/"+string(w.Nonce), "writ decline "+digits(w.Nonce)
 	if w.SetAside != "" {
 		view = "bin"
 	}
@@ -50,9 +50,9 @@ func (w waiter) setback(now time.Time) *Notice {
 		if w.SetAside != "" && !w.Since.IsZero() {
 			title = w.name + " can't be destroyed and stays in the recycle bin"
 		}
-		return new(w.notice(string(wait.Cause)+"-stays", wait.At, title, wait.Why))
+		return new(w.notice(string(wait.Cause)+"-stays", wait.At, title, Plain(wait.Why)))
 	case wait.State == bin.StateWaiting && wait.Cause != "":
-		return new(w.notice(fmt.Sprint("moved-", wait.Day.Unix()), now, fmt.Sprintf("The day of %s has moved to %s", w.name, clockTime(wait.Day)), wait.Why))
+		return new(w.notice(fmt.Sprint("moved-", wait.Day.Unix()), now, fmt.Sprintf("The day of %s has moved to %s", w.name, clockTime(wait.Day)), Plain(wait.Why)))
 	}
 	return nil
 }
@@ -63,16 +63,19 @@ func OfWait(r request.Request, d signedop.Document, now time.Time) *Notice {
 	if r.Wait == nil || r.SetAside != "" {
 		return nil
 	}
-	return waiter{r, d.Target, cmp.Or(d.Expect.Name, d.Target.String())}.setback(now)
+	return waiter{r, d.Target, nameOf(d)}.setback(now)
 }
 
 // OfRecycled returns the notices about a guest in the recycle bin, by its recorded state: when it is put there, when its day
 // moves, a day before it is destroyed, and if it can't be.
 func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
-	w := waiter{r.Request, op.Target{Node: r.Node, Guest: &r.Guest}, cmp.Or(r.Name, fmt.Sprintf("%s %d", r.Guest.Type, r.Guest.VMID))}
+	w := waiter{r.Request, op.Target{Node: r.Node, Guest: &r.Guest}, cmp.Or(r.Name, fmt.Sprint("Guest ", r.Guest.VMID))}
 	day, waits := r.Wait.Day, r.Wait.State == bin.StateWaiting || r.Wait.State == bin.StateDue
 	if waits && !r.AtOnce {
-		all = append(all, w.notice("in", r.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(day)), fmt.Sprintf("%s says: “%s”", asker(r.Request), r.Cause)))
+		why := whoAsked(r.Request, r.Cause)
+		n := w.notice("in", r.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(day)), why)
+		n.member = member{batch: "recycled", title: "# guests are in the recycle bin", why: why, view: "bin"}
+		all = append(all, n)
 	}
 	if n := w.setback(now); n != nil {
 		all = append(all, *n)
@@ -87,7 +90,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 		if r.Missing != "" && r.NoBackup {
 			why += "\n" + r.Why
 		}
-		all = append(all, w.notice("stays", now, w.name+" can't be destroyed and stays in the recycle bin", why))
+		all = append(all, w.notice("stays", now, w.name+" can't be destroyed and stays in the recycle bin", Plain(why)))
 	case !justMoved && r.Since.Before(dayBefore) && !now.Before(dayBefore) && now.Before(day):
 		text := "It is approved."
 		if r.Missing != "" {
@@ -96,7 +99,9 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 		if r.NoBackup {
 			text += "\n" + r.Why
 		}
-		all = append(all, w.notice(fmt.Sprint("tomorrow-", day.Unix()), dayBefore, fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(day)), text))
+		n := w.notice(fmt.Sprint("tomorrow-", day.Unix()), dayBefore, fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(day)), text)
+		n.member = member{batch: "tomorrow " + text, title: "# guests are destroyed within a day", why: text, view: "bin"}
+		all = append(all, n)
 	}
 	return all
 }

@@ -1,6 +1,7 @@
 package notice
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -13,49 +14,45 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// asker names the author of a request's reason, which may be an AI agent.
-func asker(r request.Request) string {
-	switch {
-	case !r.ByAgent:
-		return r.RequestedBy
-	case r.AskedBy == r.RequestedBy:
-		return "AI agent " + r.AskedBy
-	}
-	return fmt.Sprintf("AI agent %s, for %s,", r.AskedBy, r.RequestedBy)
-}
-
-// OfRequest returns the notice that a request waits for signatures; nil if no one can sign it
-// any more.
+// OfRequest returns the notice that a request waits for approval; nil if no one can approve it any more.
 func OfRequest(r request.Request, d signedop.Document) *Notice {
 	if r.State != request.StateOpen || len(r.MaySign) == 0 {
 		return nil
 	}
-	warning := ""
+	m := member{
+		batch: fmt.Sprint("requests of ", asker(r), r.MaySign), title: d.Intent().About().Order + " # " + plural(d) + "?",
+		warning: backupWarning(d.Class, r.Plan), why: whoAsked(r, d.Reason), request: r.Nonce,
+	}
+	lines := []string{m.why}
 	if len(r.Plan.Obstacles) > 0 {
-		warning = "It can't run yet: " + strings.Join(r.Plan.Obstacles, "; ") + "\n"
+		lines = append(lines, "It can't run yet: "+Plain(strings.Join(r.Plan.Obstacles, "; ")))
 	}
 	if r.AtOnce {
-		warning += "It destroys a guest in the recycle bin as soon as it is approved.\n"
+		lines = append(lines, "It destroys a guest in the recycle bin as soon as it is approved.")
 	}
+	if missing := r.Needed - len(r.Approvals); missing > 1 {
+		lines = append(lines, fmt.Sprintf("It needs %d approvals.", missing))
+	}
+	lines = append(lines, fmt.Sprintf("Approve or decline it by %s: writ approve %s", clockTime(r.ExpiresAt), digits(r.Nonce)))
 	return &Notice{
 		// Among 100,000 requests, two probably share the beginning of their nonce, and receivers drop an id that they know.
 		ID: fmt.Sprintf("request-%s-%d-waiting", r.Nonce.Short(), r.MadeAt.Unix()), Kind: RequestWaiting, At: r.MadeAt,
-		Title: fmt.Sprintf("%s asks for %s on %s", asker(r), d.Class, d.Target),
-		Text:  warning + fmt.Sprintf("%s says: “%s”\n%s\nLook at it and sign until %s: writ approve %s", asker(r), d.Reason, r.Missing, clockTime(r.ExpiresAt), r.Nonce.Short()),
+		Title: strings.TrimSpace(orderOf(d) + "? " + m.warning), Text: strings.Join(lines, "\n"),
 		Details: map[string]string{
 			"request": r.Nonce.Short(), "class": string(d.Class), "target": d.Target.String(), "requested_by": r.RequestedBy,
 			"asked_by": r.AskedBy, "by_agent": strconv.FormatBool(r.ByAgent),
 		},
-		view: "request/" + string(r.Nonce), people: append([]string{}, r.MaySign...),
+		view: "request/" + string(r.Nonce), people: append([]string{}, r.MaySign...), member: m,
 	}
 }
 
-// OfOp returns the notice that a signed op has ended; nil for any other event.
-func OfOp(e op.Event) *Notice {
+// OfOp returns the notice that a signed op has ended; nil for any other event. d is the op's document, if it can be read.
+func OfOp(e op.Event, d signedop.Document) *Notice {
 	h := op.HeaderOf(e)
 	if h.Class.Benign() {
 		return nil
 	}
+	d.Class, d.Target = h.Class, h.Target
 	n := &Notice{
 		ID: "op-" + h.OpID + "-ended", At: h.At,
 		Details: map[string]string{"op": h.OpID, "class": string(h.Class), "target": h.Target.String()},
@@ -63,12 +60,15 @@ func OfOp(e op.Event) *Notice {
 	}
 	switch e := e.(type) {
 	case *op.Succeeded:
-		n.Kind, n.Title = OpSucceeded, fmt.Sprintf("%s on %s has run", h.Class, h.Target)
+		n.Kind, n.Title = OpSucceeded, newsOf(d, "was")
 		if len(e.Residue) > 0 {
-			n.Text = "The host left behind: " + strings.Join(e.Residue, ", ")
+			n.Text = "Proxmox VE left behind: " + strings.Join(e.Residue, ", ")
+			break
 		}
+		n.member = member{batch: "done " + string(h.Class), title: "# " + plural(d) + " were " + d.Intent().About().Outcome, view: "ops"}
 	case *op.Failed:
-		n.Kind, n.Title, n.Text = OpFailed, fmt.Sprintf("%s on %s has failed", h.Class, h.Target), e.Message
+		verb := map[op.Effect]string{op.EffectNone: "was not", op.EffectPartial: "was only partly"}[e.Effect]
+		n.Kind, n.Title, n.Text = OpFailed, newsOf(d, cmp.Or(verb, "may have been")), Plain(e.Message)
 		n.Details["effect"] = string(e.Effect)
 	default:
 		return nil
@@ -99,12 +99,16 @@ func OfOutside(id op.ID, e journal.Event) *Notice {
 	return n
 }
 
-// OfUnresolved returns the notice that people have to settle an op.
-func OfUnresolved(opID string, n op.Nonce, detail string, since time.Time, resolvers []string) Notice {
+// OfUnresolved returns the notice that people have to settle an op. d is its document, if that can be read.
+func OfUnresolved(opID string, n op.Nonce, d signedop.Document, detail string, since time.Time, resolvers []string) Notice {
+	title := "The outcome of an operation is unknown"
+	if d.Class != "" {
+		title = newsOf(d, "may have been")
+	}
 	return Notice{
 		ID: "op-" + opID + "-unresolved", Kind: OpUnresolved, At: since,
-		Title:   "It is not known what became of op " + opID,
-		Text:    detail + "\nLook at it, and settle it if the host can't tell any more: writ recovery show " + n.Short(),
+		Title:   title,
+		Text:    capital(Plain(detail)) + "\nCheck it in Proxmox VE, and then settle it: writ recovery show " + digits(n),
 		Details: map[string]string{"op": opID}, view: "op/" + string(n), people: append([]string{}, resolvers...),
 	}
 }
@@ -114,7 +118,7 @@ func OfUnresolved(opID string, n op.Nonce, detail string, since time.Time, resol
 func OfSuspension(why error, now time.Time) Notice {
 	return Notice{
 		ID: "alarm-" + op.DigestOf([]byte(why.Error())).String()[:16] + now.UTC().Format("-20060102"), Kind: Alarm, At: now,
-		Title: "writ launches nothing any more", Text: why.Error(),
+		Title: "writ has stopped running operations", Text: Plain(why.Error()),
 	}
 }
 

@@ -30,7 +30,7 @@ func TestNoticesNameAgents(t *testing.T) {
 	n := notice.OfRequest(r, signedop.Document{Class: op.GuestDestroy, Reason: "unused"})
 	r.Since, r.Wait = time.Now(), &request.Wait{State: bin.StateWaiting}
 	recycled := notice.OfRecycled(request.Recycled{Request: r, Cause: "unused"}, time.Now())
-	for _, text := range []string{n.Title, n.Text, recycled[0].Text} {
+	for _, text := range []string{n.Text, recycled[0].Text} {
 		if !strings.HasPrefix(text, "AI agent claude, for alice, ") {
 			t.Errorf("got %q, want it to name the agent", text)
 		}
@@ -41,7 +41,7 @@ func TestNoticesNameAgents(t *testing.T) {
 func TestNoticesOfFailuresSayWhy(t *testing.T) {
 	const why = "payments-db was protected. The order was for worker-1, which had this number before"
 	h := op.Header{Nonce: "00112233445566778899aabbccddeeff", OpID: "0a1b", Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 107}}}
-	n := notice.OfOp(&op.Failed{Header: h, Kind: op.KindPrecondition, Effect: op.EffectNone, Message: why})
+	n := notice.OfOp(&op.Failed{Header: h, Kind: op.KindPrecondition, Effect: op.EffectNone, Message: why}, signedop.Document{})
 	if n == nil || n.Kind != notice.OpFailed || n.Text != why {
 		t.Errorf("got %+v, want the text %q", n, why)
 	}
@@ -101,7 +101,7 @@ func TestEachSetbackOfAWaitHasItsOwnNotice(t *testing.T) {
 		{State: bin.StateStranded, Day: day.Add(time.Hour), Cause: bin.StrandedExpired, Why: "its order has expired"},
 	} {
 		n := notice.OfWait(request.Request{Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b", Wait: &wait}, doc, day)
-		if n == nil || ids[n.ID] || !strings.HasPrefix(n.Text, wait.Why+"\nTo keep it: writ requests withdraw 7865daa7") {
+		if n == nil || ids[n.ID] || !strings.HasPrefix(n.Text, wait.Why+"\nTo keep it: writ decline 7865daa7") {
 			t.Fatalf("%+v: got %+v after %v", wait, n, ids)
 		}
 		ids[n.ID] = true

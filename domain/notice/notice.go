@@ -1,7 +1,7 @@
 // Package notice notifies people and programs of requests to sign, finished ops and problems.
 //
-// Each recipient gets its notices at least once, in the order of the ledger. A stream per
-// recipient records its progress, so that the next leader continues there. An unreachable
+// Each recipient gets its notices at least once, in the order of the ledger, except that a batch waits a few seconds for
+// its other members. A stream per recipient records its progress, so that the next leader continues there. An unreachable
 // recipient delays neither the others nor any op.
 package notice
 
@@ -47,6 +47,7 @@ type Notice struct {
 
 	view   string   // the web page's view to link to; empty: the first one
 	people []string // who can act on it; nil: it concerns everybody
+	member member
 }
 
 // Urgent reports whether a person has to act.
@@ -86,6 +87,8 @@ type Recipient struct {
 	// People are its readers; empty: everybody. It gets a notice that asks people to act only
 	// if one of its readers can.
 	People []string
+	// Program: it gets each notice of a batch, at once.
+	Program bool
 }
 
 func (r Recipient) wants(n Notice) bool {

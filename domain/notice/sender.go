@@ -92,9 +92,11 @@ type delivery struct {
 	cfg     Config
 	to      Recipient
 	journal *journal.Journal[progress]
-	after   eventstore.Cursor // all notices up to here were sent or given up
-	done    map[string]bool   // see progress
-	unsaved int               // events read since the progress was last recorded
+	after   eventstore.Cursor  // all notices up to here were sent or given up
+	done    map[string]bool    // see progress
+	unsaved int                // events read since the progress was last recorded
+	reading *eventstore.Cursor // behind the event that is being handled; nil if there is none
+	held    held
 }
 
 func newDelivery(cfg Config, to Recipient) *delivery {
@@ -124,6 +126,10 @@ func (d *delivery) run(ctx context.Context) error {
 		select {
 		case i := <-items:
 			if err := d.handle(ctx, i); err != nil {
+				return err
+			}
+		case <-d.held.quiet:
+			if err := d.release(ctx); err != nil {
 				return err
 			}
 		case err := <-ended:
@@ -190,44 +196,45 @@ func (d *delivery) look(ctx context.Context, items chan<- item) {
 
 func (d *delivery) handle(ctx context.Context, i item) error {
 	for _, n := range i.now {
-		if err := d.send(ctx, func(context.Context) (*Notice, error) { return &n, nil }); err != nil {
+		if err := d.offer(ctx, func(context.Context) (*Notice, error) { return &n, nil }); err != nil {
 			return err
 		}
 	}
 	if i.now != nil {
 		return nil
 	}
-	// The next record covers this event, whether or not it has a notice.
-	before := d.after
-	d.after = i.at
-	if i.event == nil {
+	d.reading = &i.at
+	defer func() { d.reading = nil }()
+	if i.event != nil {
+		if err := d.offer(ctx, func(ctx context.Context) (*Notice, error) { return d.cfg.Make(ctx, *i.event) }); err != nil {
+			return err
+		}
+		d.unsaved++
+	}
+	if d.held.ids != nil {
+		d.held.upTo = &i.at
 		return nil
 	}
-	err := d.send(ctx, func(ctx context.Context) (*Notice, error) { return d.cfg.Make(ctx, *i.event) })
-	if err != nil {
-		d.after = before
-		return err
-	}
-	if d.unsaved++; d.unsaved >= readEvery {
+	if d.after = i.at; d.unsaved >= readEvery {
 		return d.save(ctx, Handled{})
 	}
 	return nil
 }
 
-// send tries to send a notice until the recipient accepts or refuses it, or it is a day old. It
-// rebuilds the notice for each try, as it may no longer matter.
-func (d *delivery) send(ctx context.Context, make func(context.Context) (*Notice, error)) error {
+// send tries to send notices as one until the recipient accepts or refuses it, or it is a day old. It
+// rebuilds them for each try, as they may no longer matter.
+func (d *delivery) send(ctx context.Context, makers ...maker) error {
 	began := d.cfg.Clock.Now()
 	defer d.cfg.Observer.NoticeWaits(d.to.Name, time.Time{})
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		wait := pause
-		n, err := make(ctx)
-		if err == nil && (n == nil || d.done[plainID(n.ID)] || !d.to.wants(*n)) {
+		all, err := d.build(ctx, makers)
+		if err == nil && len(all) == 0 {
 			return nil
 		}
 		if err == nil {
-			err = d.to.Send(ctx, *n, d.cfg.Page)
-			id := plainID(n.ID)
+			n := merge(all)
+			err = d.to.Send(ctx, n, d.cfg.Page)
 			var refused *RefusedError
 			var later *LaterError
 			now := d.cfg.Clock.Now()
@@ -240,13 +247,13 @@ func (d *delivery) send(ctx context.Context, make func(context.Context) (*Notice
 			case err == nil:
 				d.cfg.Observer.NoticeSent(d.to.Name)
 				// If the process ends before this, the notice is sent again.
-				return d.save(ctx, Handled{ID: id, Kind: n.Kind})
+				return d.handled(ctx, all, "")
 			case ctx.Err() != nil:
 				return ctx.Err()
 			case errors.As(err, &refused) || old:
-				d.cfg.Log.Error("gave up a notice", "recipient", d.to.Name, "notice", id, "err", err)
+				d.cfg.Log.Error("gave up a notice", "recipient", d.to.Name, "notice", plainID(n.ID), "err", err)
 				d.cfg.Observer.NoticeGivenUp(d.to.Name)
-				return d.save(ctx, Handled{ID: id, Kind: n.Kind, Why: shorten.Text(err.Error(), 300)})
+				return d.handled(ctx, all, shorten.Text(err.Error(), 300))
 			}
 		}
 		d.cfg.Observer.NoticeWaits(d.to.Name, began)
@@ -255,6 +262,19 @@ func (d *delivery) send(ctx context.Context, make func(context.Context) (*Notice
 			return err
 		}
 	}
+}
+
+// handled records that notices were sent, or why they were given up.
+func (d *delivery) handled(ctx context.Context, all []Notice, why string) error {
+	if d.reading != nil && d.held.ids == nil {
+		d.after = *d.reading // the record covers the notice's own event
+	}
+	for _, n := range all {
+		if err := d.save(ctx, Handled{ID: plainID(n.ID), Kind: n.Kind, Why: why}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // save records the recipient's progress.

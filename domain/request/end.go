@@ -3,6 +3,7 @@ package request
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -300,6 +301,16 @@ func (d *Desk) void(ctx context.Context, n op.Nonce, by, reason string) error {
 	}
 }
 
+// mayDecline reports whether a caller's person holds the role that approves a request. After the request's end, the caller can
+// only repeat its own decline.
+func (d *Desk) mayDecline(ctx context.Context, by Caller, h History) bool {
+	if e, ended := h.End.(*Withdrawn); !by.Approves || by.Agent || h.State != StateOpen && (!ended || e.By != by.Name) {
+		return false
+	}
+	p, err := d.policy(ctx)
+	return err == nil && slices.Contains(p.Document().Roles[h.Order.Role].Holders, by.Requester())
+}
+
 // Withdraw ends a request. It voids the nonce first, so no signature can run the op any more. If the op is on record
 // by then, Withdraw returns an error. If the request has made a guest wait, the guest is kept: see [Desk.Keep].
 func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
@@ -311,7 +322,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	if err != nil {
 		return Request{}, err
 	}
-	if err := by.checkWithdraw(h); err != nil {
+	if err := by.checkWithdraw(h); err != nil && !d.mayDecline(ctx, by, h) {
 		return Request{}, err
 	}
 	wasOpen := h.State == StateOpen

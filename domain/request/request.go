@@ -41,6 +41,8 @@ type Caller struct {
 	ReadsAll bool
 	// Voids: the caller may withdraw all requests.
 	Voids bool
+	// Approves: the caller may submit approvals. It may then decline the open requests of its person's roles.
+	Approves bool
 	// Agent: the caller is an AI agent. It only sees requests that it has made itself, and may have at most
 	// [MaxOpenOfAgent] open ones.
 	Agent bool

@@ -119,13 +119,13 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 		409: "The request takes no more signatures, or this person has signed already.",
 	}, callers.Submit), a.signRequest)
 	huma.Register(a.API, a.changes(huma.Operation{
-		OperationID: "withdraw-request", Path: "/v1/requests/{nonce}/withdraw", Summary: "Withdraw a request",
-		Description: "Its operation can then never run. If it has made a guest wait, the guest is kept. Others than the requester need the scope void. Repeating this is safe.",
+		OperationID: "withdraw-request", Path: "/v1/requests/{nonce}/withdraw", Summary: "Withdraw or decline a request",
+		Description: "Its operation can then never run. If it has made a guest wait, the guest is kept. Holders of its role need the scope submit, and others than the requester the scope void. Repeating this is safe.",
 	}, map[int]string{200: "The request, withdrawn."}, map[int]string{
-		403: "The caller isn't the requester and lacks the scope void.",
+		403: "The caller is neither the requester nor a holder of the role, and lacks the scope void.",
 		404: "There is no such request, or the caller may not see it.",
 		409: "Too late: its op is on record, or the request has expired.",
-	}, callers.Request, callers.Agent, callers.Void), a.withdrawRequest)
+	}, callers.Request, callers.Agent, callers.Void, callers.Submit), a.withdrawRequest)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-requests", Path: "/v1/requests", Summary: "List requests, open ones first",
 		Description: "With only the scope request, callers see their own requests and those made for them. With agent, they see their own.",
@@ -163,7 +163,7 @@ func (a *api) changes(o huma.Operation, ok, errors map[int]string, scopes ...cal
 // requester is the caller as the desk knows them.
 func requester(ctx context.Context) request.Caller {
 	c := callers.From(ctx)
-	return request.Caller{Name: c.Name, Owner: c.Owner, ReadsAll: c.May(callers.Read), Voids: c.May(callers.Void), Agent: c.IsAgent()}
+	return request.Caller{Name: c.Name, Owner: c.Owner, ReadsAll: c.May(callers.Read), Voids: c.May(callers.Void), Approves: c.May(callers.Submit), Agent: c.IsAgent()}
 }
 
 func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, error) {

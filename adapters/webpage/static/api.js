@@ -1,5 +1,7 @@
 // The service's API. All that the page knows and does goes through here.
 
+import { plain } from './words.js';
+
 // A Problem is an answer that is no success, in the service's own words (RFC 9457), or that
 // there was no answer: then status is 0.
 export class Problem extends Error {
@@ -65,6 +67,6 @@ function json(text) {
 // out of form. What is wrong with an intent says so itself.
 export function textOf(problem) {
   const fields = (problem.errors ?? []).map(({ location, message }) => [location.replace(/^body\.(intent\..*)?/, ''), message].filter(Boolean).join(': '));
-  const text = fields.length > 0 ? fields.join('; ') : problem.message;
+  const text = fields.length > 0 ? fields.join('; ') : plain(problem.message);
   return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}${/[.!?]$/.test(text) ? '' : '.'}`;
 }

@@ -3,7 +3,7 @@
 import { textOf } from './api.js';
 import { element, icon } from './element.js';
 import { time } from './time.js';
-import { askerText, capital, fullStop, listText, named, newsText, orderText, outcomeOf, questionText, targetText, whyText } from './words.js';
+import { askerText, capital, fullStop, listText, named, newsText, orderText, outcomeOf, plain, questionText, targetText, whyText } from './words.js';
 
 // section shows a titled list, and nothing if the list is empty.
 export const section = (title, rows, more) => rows.length > 0 && element('section', { key: title },
@@ -19,12 +19,12 @@ function requestRow(r, me) {
   const yours = r.may_sign.includes(me), signed = r.approvals.some(a => a.person === me);
   return row({
     key: r.nonce, href: `#/request/${r.nonce}`, colour: yours ? 'yours' : 'quiet', sign: 'sign', title: named(orderText(r), r),
-    about: [askedText(r), !yours && r.may_sign.length > 0 && `. ${signed ? 'You signed it. ' : ''}It needs ${listText(r.may_sign, 'or')}.`],
+    about: [askedText(r), !yours && r.may_sign.length > 0 && `. ${signed ? 'You approved it. ' : ''}It needs ${listText(r.may_sign, 'or')}.`],
     state: signedText(r), small: r.wait?.state === 'stranded' ? 'Stranded' : r.missing ? ['Expires ', time(r.expires_at)] : ['Runs ', time(r.runs_at)],
   });
 }
 
-const signedText = r => `${r.approvals.length} of ${r.needed} signed`;
+const signedText = r => `${r.approvals.length} of ${r.needed} approved`;
 
 const askedText = r => [`${askerText(r).replace(/,$/, '')}, `, time(r.made_at), `: “${r.reason}”`];
 
@@ -52,7 +52,7 @@ function groupRow(alike, me) {
     href: first.may_sign.includes(me) ? `#/together/${group.slice(0, mostTogether).map(r => r.nonce).join()}` : `#/request/${first.nonce}`,
     inside: element('details', {}, element('summary', {}, `Show all ${group.length}`),
       element('ul', { class: 'members' }, group.map(r => element('li', { key: r.nonce }, element('a', { href: `#/request/${r.nonce}` }, targetText(r)))))),
-    state: Math.min(...counts) === Math.max(...counts) ? signedText(first) : `${Math.min(...counts)} to ${Math.max(...counts)} of ${first.needed} signed`,
+    state: Math.min(...counts) === Math.max(...counts) ? signedText(first) : `${Math.min(...counts)} to ${Math.max(...counts)} of ${first.needed} approved`,
     small: ['Expires ', time(group.map(r => r.expires_at).sort()[0])],
   });
 }
@@ -69,7 +69,7 @@ export const stuckText = o => o.state === 'launching' ? 'Proxmox VE never answer
 
 // runningRow shows an operation that is under way.
 export const runningRow = o => row({
-  key: o.op_id ?? o.nonce, href: `#/op/${o.nonce}`, colour: 'quiet', sign: 'running', title: named(newsText(o), o), about: `Waiting for ${o.waits_for}.`,
+  key: o.op_id ?? o.nonce, href: `#/op/${o.nonce}`, colour: 'quiet', sign: 'running', title: named(newsText(o), o), about: `Waiting for ${plain(o.waits_for)}.`,
   small: ['Since ', time(o.since, 'clock')],
 });
 
@@ -89,7 +89,7 @@ export function endedRow(o) {
   const { word, sign, colour } = outcomeOf(o);
   return row({
     key: o.nonce, href: `#/op/${o.nonce}`, colour, sign, title: named(newsText(o), o),
-    about: named(whyText(o), { name: o.before }) || (o.signers?.length > 0 && `Signed by ${listText(o.signers)}.`), state: word, small: time(o.since ?? o.began, 'clock'),
+    about: named(whyText(o), { name: o.before }) || (o.signers?.length > 0 && `Approved by ${listText(o.signers)}.`), state: word, small: time(o.since ?? o.began, 'clock'),
   });
 }
 

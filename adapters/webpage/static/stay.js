@@ -3,7 +3,7 @@
 import { textOf } from './api.js';
 import { element, icon } from './element.js';
 import { time, utcText } from './time.js';
-import { fullStop, targetText } from './words.js';
+import { fullStop, noReason, targetText } from './words.js';
 
 // missingText counts the approvals without which the guest isn't destroyed on its day.
 export function missingText({ missing, signed, needed }) {
@@ -39,7 +39,7 @@ export function keeper({ post, session, signal }, draw, look) {
     keeping.add(g.nonce);
     draw();
     try {
-      const reason = 'no reason given', { type, vmid } = g.target.guest;
+      const reason = noReason, { type, vmid } = g.target.guest;
       said = keptText(g, (await post(`/v1/bin/${type}/${vmid}/keep`, { reason })).wait, reason);
     } catch (problem) {
       if (signal.aborted) return;
@@ -62,7 +62,7 @@ export function stayNote(g, keep) {
   const { state } = g.wait;
   const title = {
     entering: 'It is on its way into the recycle bin', waiting: ['In the recycle bin until ', time(g.destroyed_at, 'within')], due: 'Its day has come',
-    destroying: 'Its time in the recycle bin is over', leaving: 'It was kept, and is being taken out of the recycle bin',
+    destroying: 'Its time in the recycle bin is over', leaving: 'It was kept, and is leaving the recycle bin',
     stranded: g.since ? 'It is stranded in the recycle bin' : 'It could not be put into the recycle bin',
   }[state];
   const more = [missingText(g) && ['entering', 'waiting'].includes(state) ? `${missingText(g)}.` : '', fullStop(g.why ?? '')].filter(Boolean).join(' ');

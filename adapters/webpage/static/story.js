@@ -2,7 +2,7 @@
 
 import { byDay, time } from './time.js';
 import { element } from './element.js';
-import { capital, fullStop, listText } from './words.js';
+import { capital, fullStop, listText, quotedReason } from './words.js';
 
 const people = signers => listText([...new Set((signers ?? []).map(s => s.person))]);
 
@@ -30,7 +30,8 @@ const tellers = {
       text: `${{ none: 'It failed, and nothing was changed', partial: 'It failed half-way', unknown: 'It ended, but its effect is unknown', done: 'It failed, but took effect' }[e.effect] ?? 'It failed'}: ${fullStop(e.message)}${settledBy(e.resolution)}`,
       exact: e.log_tail?.join('\n'), colour: e.effect === 'unknown' ? 'look' : 'harm',
     }],
-  OpVoided: e => [{ text: `${e.voided_by} withdrew it: “${e.reason}”. It can never run.` }],
+  // The service's own names are in parentheses.
+  OpVoided: (e, kept) => [{ text: !e.voided_by.startsWith('(') ? `${e.voided_by} ${kept ? 'kept the guest' : 'declined it'}${quotedReason(e.reason, ': ')}. It can never run.` : `${fullStop(e.reason)} It can never run.` }],
   OpFenced: e => [{
     text: !e.protection ? 'writ holds a late request back.' : e.protection.after.startsWith('planned:') ? 'writ is about to protect the guest against a late request.'
       : 'writ protected the guest, so that a late request does nothing.',
@@ -38,16 +39,16 @@ const tellers = {
   OpFenceReleased: e => [{ text: `${e.lifted ? 'writ removed the protection' : 'The protection is left to people'}: ${fullStop(e.reason)}` }],
 };
 
-// storyOf returns what happened in an operation, in order.
-export const storyOf = events => events.flatMap(({ at, type, data, revision }) => {
-  const lines = data && tellers[type]?.(data) || [{ text: `${type}, which this page can’t read.` }];
+// storyOf returns what happened in an operation, in order. `kept` says that its end has kept a guest.
+export const storyOf = (events, kept) => events.flatMap(({ at, type, data, revision }) => {
+  const lines = data && tellers[type]?.(data, kept) || [{ text: `${type}, which this page can’t read.` }];
   return lines.map((line, i) => ({ at, key: `${revision}.${i}`, ...line }));
 });
 
 // storyOfRequest returns what happened before that, if there was a request. With `reason`, it says why it was requested.
 export const storyOfRequest = (request, reason) => [
   { at: request.made_at, key: 'asked', text: `${request.requested_by} requested it${request.asked_by === request.requested_by ? '' : `, through ${request.asked_by}`}${reason ? `: “${request.reason}”` : ''}.` },
-  ...request.approvals.map(a => ({ at: a.at, key: `signed ${a.person}`, colour: 'yours', text: `${a.person} signed ${a.off_web ? 'in a terminal' : 'with a passkey'}.` })),
+  ...request.approvals.map(a => ({ at: a.at, key: `signed ${a.person}`, colour: 'yours', text: `${a.person} approved it ${a.off_web ? 'in a terminal' : 'with a passkey'}.` })),
   ...request.set_aside_at ? [{ at: request.set_aside_at, key: 'set aside', text: 'It was put into the recycle bin.' }] : [],
 ].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
 

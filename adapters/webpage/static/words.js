@@ -3,6 +3,7 @@
 import { element } from './element.js';
 import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
+import { rewordings } from './rewordings.js';
 
 const about = op => classes.find(({ name }) => name === op.class);
 
@@ -45,7 +46,7 @@ export const orderText = op => op.class === 'host-call' && callTitle(op.params) 
 // The recycle bin has its own words and signs, because nothing is lost or changed there.
 const recycling = {
   'guest-set-aside': { how: 'put into the recycle bin', is: { word: 'Recycle bin', sign: 'bin', colour: 'quiet' } },
-  'guest-keep': { how: 'taken out of the recycle bin', is: { word: 'Taken out', sign: 'bin', colour: 'quiet' } },
+  'guest-keep': { how: 'kept', is: { word: 'Kept', sign: 'kept', colour: 'safe' } },
 };
 
 const done = op => `${recycling[op.class]?.how ?? about(op)?.outcome ?? `changed (${op.class})`}${means(op)}`;
@@ -56,7 +57,7 @@ export const questionText = op => `Was ${objectText(op)} ${done(op)}?`;
 // newsText returns what became of an operation: 'web-3 was destroyed'. `unknown` says that people
 // have to settle it. The state 'approved' is of a request that waits for its day.
 export function newsText(op, unknown = false) {
-  if (!op.class) return 'A request was withdrawn';
+  if (!op.class) return 'A request was declined';
   const what = sentence(objectText(op)), how = done(op);
   if (unknown || isUnknown(op)) return `${what} may have been ${how}`;
   if (isBlocked(op)) return `${sentence(targetText(op))} was protected`;
@@ -84,7 +85,7 @@ export function outcomeOf(op, unknown = false) {
   return {
     succeeded: recycling[op.class]?.is ?? { word: capital(about(op)?.outcome ?? 'done'), sign: 'done', colour: about(op)?.takes ? 'final' : 'quiet' },
     failed: { word: 'Failed', sign: 'failed', colour: 'harm' },
-    voided: { word: 'Withdrawn', sign: 'withdrawn', colour: 'quiet' },
+    voided: { word: op.ended_by ? 'Declined' : 'Ended', sign: 'withdrawn', colour: 'quiet' },
   }[op.outcome === 'withdrawn' ? 'voided' : op.state] ?? { word: 'Running', sign: 'running', colour: 'quiet' };
 }
 
@@ -130,7 +131,8 @@ export function interruptionOf({ class: name, plan: { stops } }) {
 // whyText returns in a sentence or two why an operation was blocked or has failed. `before` is the
 // name that the guest had when people signed.
 export function whyText(op, before) {
-  if (op.state === 'voided') return op.detail ? `“${op.detail}”` : '';
+  if (op.state === 'voided') return op.ended_by ? quotedReason(op.detail) : fullStop(op.detail ?? '');
+  if (op.class === 'guest-keep' && op.state === 'succeeded') return 'It has left the recycle bin.';
   if (isBlocked(op)) {
     if (reasonsOf(op).some(r => identity.test(r))) {
       const old = before ?? /expect\.name: signed for "([^"]*)"/.exec(op.detail)?.[1];
@@ -144,6 +146,12 @@ export function whyText(op, before) {
   return op.effect === 'none' ? `${why} Nothing was changed.` : why;
 }
 
+// noReason is on record if people decline or keep without a reason.
+export const noReason = 'no reason given';
+
+// quotedReason quotes why a person said no, after a prefix. It is empty for the reasons that writ fills in.
+export const quotedReason = (reason, prefix = '') => !reason || [noReason, 'it is needed', 'the request was withdrawn'].includes(reason) ? '' : `${prefix}“${reason}”`;
+
 // named keeps a guest's name in a text on one line. Longer names may break.
 export function named(text, { name } = {}) {
   if (!name || name.length > 24 || !text.includes(name)) return text;
@@ -153,7 +161,13 @@ export function named(text, { name } = {}) {
 
 export const capital = text => text.slice(0, 1).toUpperCase() + text.slice(1);
 
-export const fullStop = text => text && `${capital(text)}${/[.!?”]$/.test(text) ? '' : '.'}`;
+const recordedPhrases = new RegExp([...rewordings.keys()].map(phrase => phrase.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')).join('|'), 'g');
+
+// plain puts a text of the service into everyday words.
+export const plain = text => text.replace(recordedPhrases, phrase => rewordings.get(phrase));
+
+// fullStop makes a sentence of a text of the service.
+export const fullStop = text => text && `${capital(plain(text))}${/[.!?”]$/.test(text) ? '' : '.'}`;
 
 // sentence begins with a capital letter, unless it begins with a guest's name.
 const sentence = text => /^(a|the|snapshot|virtual machine|container|volume|backup|disk|thin pool|directory) /.test(text) ? capital(text) : text;

@@ -33,6 +33,7 @@ func (p *person) looks(name string) {
 			p.t.Errorf("%s, %s: too little contrast: %s", name, theme, text)
 		}
 	}
+	p.usesEverydayWords(name)
 	p.pictures(name)
 	p.reachesAll(name)
 }

@@ -76,7 +76,7 @@ func TestThePageChangesByItself(t *testing.T) {
 	get[bool](dave, `(window.loadedOnce = true)`)
 
 	first := alice.asksWhy(105, `OPS-123: <script>alert(1)</script><img src=x onerror="alert(2)">`)
-	dave.sees("One thing needs you", "Destroy web-3", "0 of 1 signed", `<script>alert(1)</script><img src=x onerror="alert(2)">`)
+	dave.sees("One thing needs you", "Destroy web-3", "0 of 1 approved", `<script>alert(1)</script><img src=x onerror="alert(2)">`)
 	if n := get[int](dave, `document.querySelectorAll('main script, main img').length`); n != 0 {
 		t.Errorf("text from a person became %d elements", n)
 	}
@@ -94,7 +94,7 @@ func TestThePageChangesByItself(t *testing.T) {
 	}
 
 	s.signs(first, alice)
-	dave.sees("One thing needs you", "Earlier today", "web-3 was destroyed", "Signed by dave")
+	dave.sees("One thing needs you", "Earlier today", "web-3 was destroyed", "Approved by dave")
 	if !get[bool](dave, `window.loadedOnce === true`) {
 		t.Error("the page was reloaded")
 	}

@@ -20,7 +20,7 @@ func TestAnOpTellsItsStory(t *testing.T) {
 	alice.looks("runs")
 	held.Release()
 	alice.sees(
-		"web-3 was destroyed", "alice asked for it: OPS-123: <i>retire</i> web-3", "dave signed", "Enough people had signed: dave, as operator",
+		"web-3 was destroyed", "alice requested it: OPS-123: <i>retire</i> web-3", "dave approved it", "Enough people had signed: dave, as operator",
 		"DELETE /nodes/pve1/qemu/105", "UPID:pve1:", nonce, "writ audit why "+nonce[:8],
 	)
 	alice.clicks("Task log")
@@ -87,7 +87,7 @@ func TestAnOpThatNeedsAPerson(t *testing.T) {
 	alice.clicks("web-3 may have been destroyed")
 	alice.sees("The outcome is unknown")
 	alice.clicks("Look, and settle it")
-	alice.sees("Was web-3 destroyed?", "Look for yourself first", "Is the guest still there?", "Did Proxmox VE start a task?")
+	alice.sees("Was web-3 destroyed?", "What writ knows", "It sent the request to pve1", "Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
 	alice.looks("unknown")
 }
 

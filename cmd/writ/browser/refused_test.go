@@ -39,7 +39,7 @@ func (w *four) noneIsOffered(t *testing.T) {
 	address := alice.asks("guest-destroy", 109, time.Hour)
 
 	alice.open("/" + address)
-	alice.sees("You asked for this, so others must sign")
+	alice.sees("You requested this, so others must approve it")
 	if got := alice.forces(address); got != "self-approval" {
 		t.Errorf("who asked signs: got %q", got)
 	}

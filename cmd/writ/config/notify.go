@@ -142,7 +142,7 @@ func (c *Config) Recipients(now func() time.Time) ([]notice.Recipient, error) {
 			return nil, fmt.Errorf("notify: %s: %w", n.Name, err)
 		}
 		for i, t := range targets {
-			r := notice.Recipient{Name: n.Name, Target: t, Kinds: n.Of, People: n.People}
+			r := notice.Recipient{Name: n.Name, Target: t, Kinds: n.Of, People: n.People, Program: n.Type == "webhook"}
 			if i > 0 { // a mailbox that is full delays no other
 				r.Name, r.Follows = n.Name+"/"+n.Mail.To[i], n.Name
 			}

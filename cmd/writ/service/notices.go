@@ -93,7 +93,7 @@ func (s *Service) noticeOf(ctx context.Context, e eventstore.Recorded) (*notice.
 		if err != nil {
 			return nil, nil //nolint:nilerr,nilnil // audits report unreadable events
 		}
-		return notice.OfOp(event), nil
+		return notice.OfOp(event, s.documentOf(ctx, op.HeaderOf(event).Nonce)), nil
 	}
 	if string(e.Stream) == outside.Stream {
 		event, err := outside.Decode(e.Type, e.Data)
@@ -116,6 +116,21 @@ func (s *Service) noticeOf(ctx context.Context, e eventstore.Recorded) (*notice.
 		return nil, nil //nolint:nilnil // no notification
 	}
 	return s.noticeOfRequest(ctx, n, notice.OfRequest)
+}
+
+// documentOf returns an op's signed document, for the names in it. It is empty if it can't be read: the notice matters more.
+func (s *Service) documentOf(ctx context.Context, n op.Nonce) (d signedop.Document) {
+	for rec, err := range s.Store.ReadStream(ctx, eventstore.StreamID(op.StreamPrefix+string(n)), 0) {
+		var started op.Started
+		if err == nil && rec.Type == op.TypeStarted && op.Unmarshal(rec.Data, &started) == nil {
+			d.Class, d.Target, d.Params = started.Class, started.Target, started.Intent.Params
+			if u, err := signedop.Parse(started.Envelope); err == nil {
+				d = u.UnverifiedDocument()
+			}
+		}
+		break
+	}
+	return d
 }
 
 // noticeOfRequest returns a notification about a request as it is now, or nil.
@@ -151,7 +166,7 @@ func (s *Service) noticesNow(ctx context.Context) []notice.Notice {
 	for _, a := range s.engine.Unresolved() {
 		// Recovery settles most of them within minutes.
 		if a.Outcome == job.Indeterminate && now.Sub(a.Since) > unresolvedFor {
-			all = append(all, notice.OfUnresolved(a.OpID, a.Nonce, a.Detail, a.Since, s.resolvers(ctx)))
+			all = append(all, notice.OfUnresolved(a.OpID, a.Nonce, s.documentOf(ctx, a.Nonce), a.Detail, a.Since, s.resolvers(ctx)))
 		}
 	}
 	return all

@@ -97,7 +97,7 @@ func TestServiceSendsNotices(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := next()
-	if m.to != "bob" || m.kind != "request.waiting" || !strings.Contains(m.text, "agent asks for guest-destroy on qemu 105") || !strings.Contains(m.text, "writ approve "+r.Nonce.Short()) {
+	if m.to != "bob" || m.kind != "request.waiting" || !strings.Contains(m.text, "Destroy web-3? No backup.") || !strings.Contains(m.text, "writ approve "+string(r.Nonce[:8])) {
 		t.Errorf("got %+v, want bob notified, with the command to approve", m)
 	}
 	if strings.Contains(m.text, string(r.Nonce)) {

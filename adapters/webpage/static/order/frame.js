@@ -12,17 +12,17 @@ function orderTitle({ target: { node }, expect: { name } }, { headline, act }) {
 }
 
 // orderFrame shows an order that was read from the signed bytes, with the list whose digest it holds.
-// Once people have signed, `folded` shows the details on request only.
-export function orderFrame({ signed, lost = [], sha256 }, { label = 'What you sign', seals, folded = false }) {
+// Once people have signed, `folded` shows the details on request only. `showLosses` keeps the losses outside that fold.
+export function orderFrame({ signed, lost = [], sha256 }, { label = 'What you sign', seals, folded = false, showLosses = false }) {
   const words = orderWords(signed);
   const details = [losses(signed, words, lost), words.changes && theCall(signed.params, words.changes), expectations(signed, lost), document(signed, sha256)];
   return element('article', { class: 'order', key: 'order' },
     element('header', {}, element('small', {}, label), named(orderTitle(signed, words), signed.expect)),
-    folded ? [seals, element('details', { key: 'all' }, element('summary', {}, 'Show the whole order'), details)] : [details, seals]);
+    folded ? [showLosses && details[0], seals, element('details', { key: 'all' }, element('summary', {}, 'Show the whole order'), details.slice(showLosses ? 1 : 0))] : [details, seals]);
 }
 
 // withoutBin says when an order takes data that no keep brings back, and returns '' for other orders.
-export function withoutBin(signed) {
+function withoutBin(signed) {
   if (signed.at_once) return 'At once, no recycle bin: it doesn’t wait for its day there.';
   if (signed.set_aside !== undefined || !orderWords(signed).takes) return '';
   return Date.parse(signed.not_before) - Date.now() > maxSkew ? 'On its day, no recycle bin.' : 'At once, no recycle bin.';
@@ -34,8 +34,7 @@ const maxSkew = 5 * 60_000; // ms by which an order may run before its time
 // sizes nor snapshots: `lost` is empty then.
 function losses(signed, words, lost) {
   const inBin = signed.set_aside !== undefined, waits = inBin && !signed.at_once, later = waits || Date.parse(signed.not_before) > Date.now();
-  // A shutdown also names the guest's disks, and takes none away.
-  const disks = disksOf(signed, lost).filter(d => lost.includes(d) || words.losses.includes(`volume ${d.name}`)), bytes = disks.reduce((n, { size = 0 }) => n + size, 0);
+  const disks = lostDisks(signed, words, lost), bytes = disks.reduce((n, { size = 0 }) => n + size, 0);
   const snapshots = lost.filter(i => i.kind === 'snapshot').length;
   const rest = words.losses.filter(l => !disks.some(d => l === `volume ${d.name}`))
     .flatMap(l => l === 'its configuration and snapshots' && !inBin ? [snapshots > 0 && count(snapshots, 'snapshot'), 'its configuration'] : l).filter(Boolean);
@@ -54,6 +53,22 @@ const theCall = ({ call, caller }, changes) => element('div', { key: 'call' },
   element('h3', {}, 'What it changes'),
   element('ul', { class: 'things' }, changes.map(change => element('li', {}, element('code', {}, change)))),
   element('p', {}, `Once it is approved, ${caller} repeats this call, and writ sends it once: `, element('code', {}, call)));
+
+// lossOfAll adds up what several orders take away: 'Lost for good: 3 guests, 4 disks with 96 GiB'. It is empty if they take nothing.
+export function lossOfAll(orders) {
+  const taking = orders.filter(({ signed }) => orderWords(signed).takes), all = taking.flatMap(({ lost = [] }) => lost);
+  const disks = taking.flatMap(({ signed, lost = [] }) => lostDisks(signed, orderWords(signed), lost));
+  const bytes = disks.every(d => d.size !== undefined) ? disks.reduce((n, d) => n + d.size, 0) : 0;
+  const counts = [
+    [taking.filter(({ signed }) => signed.class === 'guest-destroy').length, 'guest'], [disks.length, 'disk', bytes > 0 && ` with ${sized(bytes)}`],
+    ...['snapshot', 'backup'].map(kind => [all.filter(i => i.kind === kind).length, kind]),
+  ].filter(([n]) => n > 0).map(([n, one, more]) => count(n, one) + (more || ''));
+  const waits = taking.every(({ signed }) => signed.set_aside !== undefined && !signed.at_once);
+  return counts.length > 0 ? `Lost for good${waits ? ' after the recycle bin' : ''}: ${counts.join(', ')}` : '';
+}
+
+// A shutdown also names the guest's disks, and takes none away.
+const lostDisks = (signed, words, lost) => disksOf(signed, lost).filter(d => lost.includes(d) || words.losses.includes(`volume ${d.name}`));
 
 const count = (n, one) => `${n}\u00a0${one}${n === 1 ? '' : 's'}`;
 

@@ -15,7 +15,7 @@ const daysOf = { week: 7, month: 30, year: 365 };
 const recycled = 'guest-set-aside';
 
 // What the page calls the outcomes of the service.
-const outcomes = { running: 'Running', unknown: 'Unknown', blocked: 'Blocked', refused: 'Refused', failed: 'Failed', done: 'Done', withdrawn: 'Withdrawn', [recycled]: 'Recycle bin' };
+const outcomes = { running: 'Running', unknown: 'Unknown', blocked: 'Blocked', refused: 'Refused', failed: 'Failed', done: 'Done', withdrawn: 'Declined or kept', [recycled]: 'Recycle bin' };
 
 // Changes have these outcomes, too. Only operations are counted.
 const shared = ['', 'running', 'unknown', 'refused', 'failed', 'done'];
@@ -73,8 +73,8 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const people = [...new Set([...counts.people, ...items.map(i => i.change ? callerText(i.change) : i.destroyed_outside?.user), person])].filter(Boolean).sort();
     context.title('Activity');
     renew(place,
-      element('header', { class: 'head wide' }, element('h1', {}, headline), element('p', { class: 'lead' }, recorded ? 'Everything that writ did, and what other tools changed.' : 'Everything that writ did, and what it refused to do.')),
-      element('div', { class: 'column wide' },
+      element('header', { class: 'head wide brief' }, element('h1', {}, headline), element('p', { class: 'lead' }, recorded ? 'Everything that writ did, and what other tools changed.' : 'Everything that writ did, and what it refused to do.')),
+      element('div', { class: 'column wide activity' },
         chartOf.groups.length > 0 && chart(chartOf, Date.parse(midnight(30))),
         element('section', { 'aria-label': 'Find' },
           element('form', { class: 'find', role: 'search', onsubmit: event => { event.preventDefault(); find(event.target.elements.wanted.value.trim()); } },

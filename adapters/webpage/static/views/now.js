@@ -132,7 +132,7 @@ const alarms = ({ halted, halted_remedy: remedy }, trouble, headline) => element
 // steps explains a request to people who have never seen one.
 const steps = ({ recycle_bin: waits }) => element('section', { key: 'steps' }, element('h2', {}, 'What happens to a request'), element('ol', { class: 'list checks' }, [
   ['Somebody requests an operation', 'They say which guest, and why. Nothing happens yet.'],
-  ['Others approve it', 'They read what would be lost, and sign with a passkey.'],
+  ['Others approve or decline it', 'They read what would be lost, and approve with a passkey.'],
   ['writ carries it out once', 'It checks first that it is still the same guest.'],
   ...waits ? [['A destroyed guest can still be kept', 'It waits in the recycle bin, and one click brings it back.']] : [],
 ].map(([title, text], i) => element('li', { class: 'quiet' }, element('span', { class: 'mark' }, i + 1),

@@ -6,7 +6,7 @@ import { backupFact, backupOf, factList, openInHost } from '../facts.js';
 import { stuckText } from '../rows.js';
 import { utcText } from '../time.js';
 import { story, storyOf, storyOfRequest } from '../story.js';
-import { capital, fullStop, isBlocked, named, newsText, targetText, whyText } from '../words.js';
+import { capital, fullStop, isBlocked, isKept, named, newsText, plain, targetText, whyText } from '../words.js';
 
 const over = ['succeeded', 'failed', 'voided'];
 
@@ -42,7 +42,7 @@ export async function show(place, [nonce], context) {
 
   function draw(answer, waiting) {
     const events = answer.events, started = events.find(e => e.type === 'OpStarted')?.data, failed = events.findLast(e => e.type === 'OpFailed')?.data;
-    const op = { class: request?.class, target: request?.target, name: request?.name, set_aside: request?.set_aside, ended_by: request?.ended_by, wait: request?.wait, at_once: request?.at_once, ...answer, params: started?.intent?.params, kind: failed?.kind };
+    const op = { class: request?.class, target: request?.target, name: request?.name, set_aside: request?.set_aside, ended_by: request ? request.ended_by : events.find(e => e.type === 'OpVoided')?.data?.voided_by, wait: request?.wait, at_once: request?.at_once, ...answer, params: started?.intent?.params, kind: failed?.kind };
     const headline = newsText(op, waiting?.indeterminate), blocked = isBlocked(op);
     if (before !== undefined && before !== headline) context.say(headline);
     before = headline;
@@ -62,7 +62,7 @@ export async function show(place, [nonce], context) {
         blocked && versus(op, request, failed.evidence?.reasons ?? []),
         element('section', { key: 'story' }, element('h2', {}, 'What happened'),
           answer.events_omitted > 0 && element('p', { class: 'under' }, `${answer.events_omitted} older events are left out.`),
-          story([...request ? storyOfRequest(request, Boolean(whyText(op))) : [], ...storyOf(events)]))),
+          story([...request ? storyOfRequest(request, Boolean(whyText(op))) : [], ...storyOf(events, isKept(op))]))),
       element('aside', {},
         (op.target?.guest || op.upid) && element('section', { key: 'left' },
           request && op.target?.guest && op.state === 'succeeded' && [element('h2', {}, 'What is left'), factList([['Backup', backupFact(request.plan)], ['Where', left.name && element('code', {}, left.name)]])],
@@ -79,9 +79,9 @@ export async function show(place, [nonce], context) {
 const isGone = op => op.class === 'guest-destroy' && op.state === 'succeeded';
 
 function leadOf(op, waiting, request) {
-  const asked = op.reason && [`${op.requested_by} asked for it: `, element('q', {}, op.reason)];
+  const asked = op.reason && [`${op.requested_by} requested it: `, element('q', {}, op.reason)];
   if (waiting?.indeterminate) return stuckText(waiting);
-  return named(whyText(op, request?.name), request) || asked || capital(op.detail ?? '');
+  return named(whyText(op, request?.name), request) || asked || capital(plain(op.detail ?? ''));
 }
 
 const unknown = (item, nonce) => element('section', { class: 'note look', key: 'unknown' }, icon('unknown'),

@@ -1,6 +1,7 @@
 // A request: the decision first, then the whole order, read from the bytes that are signed. After the
 // last signature the page follows the operation.
 
+import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
 import { backupFact, backupWarning, describe, factList, guestFacts, openInHost, upText } from '../facts.js';
 import { fromBase64, hex, same, sha256 } from '../order/bytes.js';
@@ -10,7 +11,7 @@ import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { earlierDecisions, keeper, mayWithdraw, stayNote } from '../stay.js';
 import { relativeText, time } from '../time.js';
-import { askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, targetText, whyText } from '../words.js';
+import { askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, quotedReason, targetText, whyText } from '../words.js';
 
 export async function show(place, [nonce], context) {
   const { get, post, session } = context;
@@ -19,9 +20,10 @@ export async function show(place, [nonce], context) {
   const order = await readRequest(nonce, await get(path));
   const shutdown = order.signed?.after && await readShutdown(order.signed.after).catch(lacksShutdown(order));
   if (shutdown?.order.refused) order.refused ||= shutdown.order.refused;
-  const state = { busy: '', said: '', signature: undefined, withdrawing: false };
+  const state = { busy: '', said: '', signature: undefined };
   const me = session.person ?? session.name;
   const keep = keeper(context, draw, look);
+  const answers = decliner(draw, decline);
   let request, policy, next = [], before, guest, plan, stay;
 
   await context.follow(look);
@@ -75,7 +77,7 @@ export async function show(place, [nonce], context) {
         request.state === 'open' && keep.said(),
         frame, shutdown?.order.signed && element('section', { key: 'shutdown' }, orderFrame(shutdown.order, { label: 'This comes first', folded: request.state !== 'open' }))),
       element('aside', { class: request.state === 'open' && 'beside', key: 'aside' },
-        request.state === 'open' ? [besides(request, guest, plan, session), !approved() && !stranded() && decide(), !stay && mayWithdraw(request, session) && withdrawal()] : nextForYou(next)));
+        request.state === 'open' ? [besides(request, guest, plan, session), decide()] : nextForYou(next)));
   }
 
   // approved reports whether enough people have signed, and the operation waits for its day.
@@ -98,9 +100,10 @@ export async function show(place, [nonce], context) {
     return {
       headline: approved() ? stay ? `${targetText(request)} is in the recycle bin` : newsText({ ...request, state: 'approved' }) : { withdrawn: newsText({ ...request, state: 'voided' }), expired: `${orderText(request)}: the request expired` }[request.state] ?? `${orderText(request)}?`,
       lead: [
-        request.state === 'withdrawn' && [request.ended_by ? `${request.ended_by} ${isKept(request) ? 'kept' : 'withdrew'} it ` : 'It ended ', time(request.ended_at), `: ${fullStop(`“${request.why}”`)} `],
+        request.state === 'withdrawn' && [request.ended_by ? `${request.ended_by} ${isKept(request) ? 'kept' : 'declined'} it ` : 'It ended ', time(request.ended_at),
+          request.ended_by ? `${quotedReason(request.why, ': ') || '.'} ` : `: ${fullStop(request.why)} `],
         approved() && [`${haveSigned()} `, stay ? !stranded() && 'On its day it is destroyed for good, unless it is kept. ' : waitsFor(request)],
-        `${askerText(request)} asked `, time(request.made_at), ': ', element('q', {}, request.reason),
+        `${askerText(request)} requested it `, time(request.made_at), ': ', element('q', {}, request.reason),
         request.by_agent && request.set_aside && request.approvals.length === 0 && request.state === 'open' && ` ${fullStop(request.why)}`,
       ],
       body: request.state === 'open' && warnings(request, guest, plan, approved()),
@@ -118,25 +121,25 @@ export async function show(place, [nonce], context) {
     };
   }
 
-  // decide offers the signature, or says why the reader can't sign here.
-  function decide() {
-    const { passkeys, why, command, make } = standing(request, order, policy, session);
-    const missing = request.needed - request.approvals.length;
-    return element('section', { class: 'act decide', key: 'decide' },
-      element('div', {}, element('h2', {}, why ? 'Approval' : missing === 1 ? 'The last signature is yours' : 'It needs your signature'), element('p', {}, 'Expires ', time(request.expires_at))),
-      why ? element('p', { key: 'why' }, why, command && [' In a terminal: ', element('code', {}, command)], make && [' ', element('a', { href: '#/you' }, 'Make a passkey')])
-        : request.after ? element('a', { class: 'button first', key: 'both', href: `#/together/${nonce}` }, 'Sign it with the shutdown')
-        : element('button', { class: 'first', type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(passkeys) },
-          state.busy || (state.signature ? 'Send the signature again' : `Sign to ${lower(orderText(request))}`)),
-      element('small', { role: 'status', key: 'said' }, state.said || !why && 'Read the frame: your device won’t repeat it.'));
+  // declines reports whether the page offers Decline. A guest in the recycle bin has Keep once nothing is left to approve.
+  function declines() {
+    return mayDecline(request, policy?.roles.find(r => r.name === order.signed?.role), session) && !(stay && mayWithdraw(request, session) && (approved() || stranded()));
   }
 
-  function withdrawal() {
-    return element('section', { class: 'act', key: 'withdraw' }, state.withdrawing
-      ? element('form', { key: 'reason', onsubmit: event => { event.preventDefault(); withdraw(new FormData(event.target).get('reason').trim()); } },
-        element('label', {}, 'Why do you withdraw it?', element('input', { name: 'reason', required: true, maxlength: 1024, autocomplete: 'off' }), element('span', { class: 'hint' }, 'One line, for the record')),
-        element('button', { disabled: Boolean(state.busy) }, 'Withdraw for good'))
-      : element('button', { key: 'ask', type: 'button', disabled: Boolean(state.busy), onclick: () => { state.withdrawing = true; draw(); } }, 'Withdraw the request'));
+  // decide offers yes and no, or says why the reader can't approve here.
+  function decide() {
+    const said = text => element('small', { role: 'status', key: 'said' }, state.said || text);
+    if (approved() || stranded()) return declines() && element('section', { class: 'act decide', key: 'decide' }, answers(undefined, state), said(''));
+    const { passkeys, why, command, make } = standing(request, order, policy, session);
+    const missing = request.needed - request.approvals.length;
+    const yes = !why && (request.after ? element('a', { class: 'button first', key: 'both', href: `#/together/${nonce}` }, 'Sign it with the shutdown')
+      : element('button', { class: 'first', type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(passkeys) },
+        state.busy || (state.signature ? 'Send the signature again' : `Sign to ${lower(orderText(request))}`)));
+    return element('section', { class: 'act decide', key: 'decide' },
+      element('header', {}, element('h2', {}, why ? 'Approval' : missing === 1 ? 'The last approval is yours' : 'It needs your approval'), element('p', {}, 'Expires ', time(request.expires_at))),
+      why && element('p', { key: 'why' }, why, command && [' In a terminal: ', element('code', {}, command)], make && [' ', element('a', { href: '#/you' }, 'Make a passkey')]),
+      declines() ? answers(yes, state) : yes,
+      said(!why && 'Read the frame: your device won’t repeat it.'));
   }
 
   async function approve(passkeys) {
@@ -149,8 +152,8 @@ export async function show(place, [nonce], context) {
     }, () => request.approvals.some(a => a.key === state.signature?.key) ? 'Your signature is on record.' : '');
   }
 
-  async function withdraw(reason) {
-    await act('Withdrawing…', async () => { request = await post(`${path}/withdraw`, { reason }); }, () => request.state === 'withdrawn' ? 'It is withdrawn.' : '');
+  async function decline(reason) {
+    await act('Declining…', async () => { request = await post(`${path}/withdraw`, { reason }); }, () => request.state === 'withdrawn' ? 'It is declined.' : '');
   }
 
   // act does one thing at a time. If the answer was lost, it looks how the request stands; `done`
@@ -203,7 +206,7 @@ export const lacksShutdown = order => problem => {
 };
 
 // waitsFor says why an approved operation doesn't run yet.
-const waitsFor = ({ runs_at: day, wait, why }) => wait?.state !== 'stranded' && Date.parse(day) > Date.now() ? ['It runs ', time(day, 'on'), ', unless it is withdrawn. ']
+const waitsFor = ({ runs_at: day, wait, why }) => wait?.state !== 'stranded' && Date.parse(day) > Date.now() ? ['It runs ', time(day, 'on'), ', unless it is declined. ']
   : `${fullStop((why ?? '').replace(/^enough people have signed\. /, ''))} `;
 
 // warnings lists the reasons not to sign now, or why a signed operation may not run.
@@ -242,7 +245,7 @@ function besides(request, guest, fresh, session) {
       ['Stays', listText(remains)],
       ['Not seen', plan.unknown.map(g => element('p', {}, `${capital(g.what)}: ${g.why}`))],
       ['Also lost', notes.map(n => element('p', {}, n))],
-      ['Asked through', request.asked_by !== request.requested_by && request.asked_by],
+      ['Requested through', request.asked_by !== request.requested_by && request.asked_by],
     ]),
     request.target.guest && element('p', { class: 'links' }, element('a', { href: `#/guest/${request.target.guest.vmid}` }, `History of ${targetText(request)}`), openInHost(session, request.target.guest)));
 }
@@ -252,7 +255,7 @@ function seals(request, me) {
   return (approvals.length > 0 || state === 'open') && element('ul', { class: 'seals', 'aria-label': 'Signatures', key: 'seals' },
     approvals.map(a => element('li', { key: a.key }, element('b', {}, a.person), element('small', {}, time(a.at, 'moment'), a.off_web ? ', in a terminal' : ', with a passkey'))),
     state === 'open' && missing > 0 && element('li', { key: 'open', class: 'open' }, element('b', {}, yours ? 'You' : listText(may, 'or') || 'No one'),
-      element('small', {}, may.length === 0 ? request.why || request.missing : missing === 1 ? 'The last signature it needs' : fullStop(request.missing))));
+      element('small', {}, may.length === 0 ? request.why || request.missing : missing === 1 ? 'The last approval it needs' : fullStop(request.missing))));
 }
 
 const nextForYou = next => next.length > 0 && element('section', { key: 'next' }, element('h2', {}, 'Next for you'),
@@ -293,7 +296,7 @@ export function standing(request, order, policy, session) {
   const role = policy.roles.find(r => r.name === order.signed.role);
   if (!local && !request.may_sign.includes(me)) {
     if (signed.has(me)) return { why: `You have signed.${request.may_sign.length > 0 ? ` It needs ${listText(request.may_sign, 'or')}.` : ''}` };
-    if (alike(order.signed.requested_by, me) && !role?.requester_counts) return { why: 'You asked for this, so others must sign.' };
+    if (alike(order.signed.requested_by, me) && !role?.requester_counts) return { why: 'You requested this, so others must approve it.' };
     if (!role?.holders.includes(me)) return { why: `People sign this as ${order.signed.role}, and you don’t hold that role.` };
     const none = !policy.keys.some(k => k.person === me && k.counts);
     return { why: none ? 'You have no key yet.' : 'None of your keys counts for this role.', make: none };

@@ -3,7 +3,7 @@
 
 import { textOf } from '../api.js';
 import { element, icon, renew } from '../element.js';
-import { inHost } from '../facts.js';
+import { describe, inHost } from '../facts.js';
 import { base64, bytesOf, fromBase64, hex, sha256 } from '../order/bytes.js';
 import { payloadOf, readResolution, resolutions } from '../order/document.js';
 import { passkeysOf, sign } from '../order/signing.js';
@@ -12,7 +12,7 @@ import { claimWords } from '../order/words.js';
 import { pause } from '../live.js';
 import { stuckText } from '../rows.js';
 import { time, utcText } from '../time.js';
-import { capital, fullStop, listText, named, questionText, targetText } from '../words.js';
+import { capital, fullStop, listText, named, plain, questionText, targetText } from '../words.js';
 
 // What people can say, with the short form for the button.
 const claims = {
@@ -30,7 +30,7 @@ export async function show(place, [nonce, handedOn], context) {
   const local = session.by === 'local'; // callers aren't told apart; the key shows who has signed
   const state = { busy: '', said: '', draft: undefined, settled: undefined, own: false, gone: false };
   if (handedOn) state.draft = await draftOf(envelopeOf(handedOn), nonce);
-  let item, policy, roles, sent;
+  let item, policy, roles, sent, guest;
 
   await context.follow(async () => {
     const [recovery, rules] = await Promise.all([get('/v1/recovery'), get('/v1/policy')]);
@@ -46,8 +46,26 @@ export async function show(place, [nonce, handedOn], context) {
       if (signed) state.draft = await draftOf(signed, nonce);
     }
     draw();
+    askHost();
     return item !== undefined; // recovery keeps looking
   });
+
+  // askHost adds what Proxmox VE shows now. The page doesn't wait for it.
+  async function askHost() {
+    if (!item?.target?.guest) return;
+    guest = await describe(get, item.target.guest.vmid);
+    if (!context.signal.aborted) draw();
+  }
+
+  // known lists what writ has found out.
+  function known() {
+    const lines = [
+      sent && ['It sent the request to ', sent.node, ' ', time(sent.at, 'within'), ', once.'],
+      guest && `Number ${item.target.guest.vmid} is in use now${guest.name ? `, by a guest named ${guest.name}` : ''}.`,
+      ...new Set(item.detail?.split('; ').map(fullStop)),
+    ].filter(Boolean);
+    return lines.length > 0 && element('section', { key: 'known' }, element('h2', {}, 'What writ knows'), element('ul', { class: 'plain' }, lines.map(l => element('li', {}, l))));
+  }
 
   function draw() {
     if (state.settled || !item) {
@@ -63,12 +81,13 @@ export async function show(place, [nonce, handedOn], context) {
     renew(place,
       element('div', { class: 'column', key: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(title, item)), element('p', { class: 'lead' }, item.corrupt ? 'Its record is damaged.' : stuckText(item))),
-        sent && element('section', { key: 'look' }, element('h2', {}, 'Look for yourself first'),
+        known(),
+        sent && element('section', { key: 'look' }, element('h2', {}, 'Look for yourself'),
           element('ol', { class: 'list checks' }, checksOf(item, sent).map(([title, about, page], i) => element('li', { class: 'quiet', key: title }, element('span', { class: 'mark' }, i + 1),
             element('div', {}, inHost(session, page, { class: 'what' }, title) || element('b', { class: 'what' }, title), element('p', {}, about)), session.proxmox_url && element('div', { class: 'end' }, icon('out')))))),
         state.draft ? [frame(state.draft), element('p', { key: 'other' }, element('button', { type: 'button', onclick: startOver }, isStale(state.draft) ? 'Look again' : 'I saw something else'))] : choices(),
-        element('details', { key: 'known', open: !sent }, element('summary', {}, 'More to check, and what writ found out'),
-          element('ul', { class: 'plain' }, [...item.look, ...item.detail?.split('; ') ?? []].map(l => element('li', {}, fullStop(l)))))),
+        element('details', { key: 'more', open: !sent }, element('summary', {}, 'More to check'),
+          element('ul', { class: 'plain' }, item.look.map(l => element('li', {}, fullStop(l)))))),
       element('aside', { class: state.draft && 'beside', key: 'aside' },
         element('section', {}, element('h2', {}, 'Waiting for this'), element('p', {}, `writ holds back every other order for ${targetText(item)} until this is settled.`)),
         state.draft && decide(state.draft)));
@@ -127,7 +146,7 @@ export async function show(place, [nonce, handedOn], context) {
       element('header', {}, element('small', {}, 'What you sign'), claims[said.effect][1]),
       element('div', {}, element('h3', {}, signers.length > 0 ? `What ${signers[0]} saw` : 'What you saw'), element('blockquote', {}, `“${said.reason}”`)),
       element('div', {}, element('h3', { class: said.effect === 'none' && 'lost' }, said.effect === 'none' ? 'If this is wrong, it could be done twice' : 'The order can’t run again'),
-        element('p', { class: 'ink' }, claimWords(said).follows),
+        element('p', { class: 'ink' }, plain(claimWords(said).follows)),
         said.effect !== 'none' && element('p', {}, 'writ then stops holding back other orders for this target. A late request of this job could still act on whatever has the target’s number by then.')),
       element('div', {}, element('dl', { class: 'fields' },
         field('Order', [element('code', {}, said.nonce)], true), field('Attempt', said.attempt), field('After event', said.revision), field('Signed as', said.role), field('Requested by', said.requested_by),
@@ -150,7 +169,7 @@ export async function show(place, [nonce, handedOn], context) {
       : able.length === 0 ? '' : !local && !role?.holders.includes(me) ? `You don’t hold the role ${said.role}.` : lacks;
     const button = (text, onclick, first) => element('button', { key: text, class: first && 'first', type: 'button', disabled: Boolean(state.busy), onclick }, text);
     return element('section', { class: 'act decide', key: 'decide' },
-      element('div', {}, element('h2', {}, missing === 0 ? 'Enough people have signed' : signers.includes(me) ? 'You have signed' : missing === 1 && signers.length > 0 ? 'The last signature is yours' : 'It needs your signature'), element('p', {}, 'Expires ', time(said.expires_at))),
+      element('header', {}, element('h2', {}, missing === 0 ? 'Enough people have signed' : signers.includes(me) ? 'You have signed' : missing === 1 && signers.length > 0 ? 'The last signature is yours' : 'It needs your signature'), element('p', {}, 'Expires ', time(said.expires_at))),
       why && element('p', { key: 'why' }, why),
       !stale && missing === 0 && button('Settle it now', handIn, true),
       !why && missing > 0 && able.length > 0 && button(`Sign: ${claims[said.effect][2]}`, () => vouch(keys), true),

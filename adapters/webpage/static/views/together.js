@@ -1,15 +1,17 @@
 // Several requests that one signature approves. The page reads each order from the bytes that it hashes,
 // and signs the list of exactly these hashes.
 
+import { textOf } from '../api.js';
+import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
 import { backupWarning, isAboutBackups } from '../facts.js';
 import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
-import { orderFrame, withoutBin } from '../order/frame.js';
+import { lossOfAll, orderFrame } from '../order/frame.js';
 import { sign } from '../order/signing.js';
 import { earlierDecisions } from '../stay.js';
 import { time } from '../time.js';
-import { countText, fullStop, listText, named, obstacleOf, targetText } from '../words.js';
+import { askerText, countText, fullStop, listText, named, obstacleOf, targetText } from '../words.js';
 import { lacksShutdown, readRequest, standing } from './request.js';
 
 export async function show(place, [list], context) {
@@ -21,6 +23,7 @@ export async function show(place, [list], context) {
   for (const nonce of new Set(list.split(','))) await add(nonce);
   const policy = await get('/v1/policy').catch(() => undefined);
   const state = { busy: '', said: '', signature: undefined };
+  const answers = decliner(draw, declineAll);
   await context.follow(look);
 
   // look reads the state of the requests again, but not their orders.
@@ -47,17 +50,35 @@ export async function show(place, [list], context) {
     if (order.signed?.after) await add(order.signed.after).catch(lacksShutdown(order));
   }
 
+  function undecided() {
+    return all.filter(({ request }) => request.state === 'open' && !request.approvals.some(a => a.person === me));
+  }
+
+  // declineAll goes on after a failure: a request that has begun to run must not keep the others open.
+  async function declineAll(reason) {
+    const open = undecided(), failed = [];
+    for (const [i, entry] of open.entries()) {
+      Object.assign(state, { busy: `Declining: ${i + 1} of ${open.length}…`, said: '', signature: undefined });
+      if (!context.signal.aborted) draw();
+      await post(`${pathOf(entry.request.nonce)}/withdraw`, { reason }).then(now => { entry.request = now; }, problem => failed.push(`${targetText(entry.request)}: ${textOf(problem)}`));
+    }
+    if (context.signal.aborted) return;
+    Object.assign(state, { busy: '', said: failed.length > 0 ? `Not declined: ${failed.join(' ')}` : `You declined ${countText(open.length, 'request', 'requests').toLowerCase()}.` });
+    draw();
+  }
+
   function draw() {
-    const open = all.filter(({ request }) => request.state === 'open' && !request.approvals.some(a => a.person === me));
+    const open = undecided();
     const title = open.length === 0 ? 'Nothing is left to sign here' : `Approve ${countText(open.length, 'request', 'requests').toLowerCase()} together?`;
     const warned = open.map(({ request }) => ({ request, warning: backupWarning(request.plan) })).filter(w => w.warning);
     const refused = all.find(({ order }) => order.refused);
+    const lost = lossOfAll(open.map(({ order }) => order).filter(order => order.signed));
     context.title(title);
     renew(place,
       element('div', { class: 'column', key: 'column' },
         element('header', { class: 'head' }, element('h1', {}, title),
           element('p', { class: 'lead' }, open.length > 0 ? `One signature approves exactly these, and nothing else. ${open.length > 2 ? 'Open each to read its whole order.' : ''}` : [state.said && `${state.said} `, element('a', { href: '#/' }, 'Back to the start')]),
-          [...new Set(open.map(({ request: r }) => `${r.requested_by} asked: “${r.reason}”`))].map(asked => element('p', { key: asked }, asked))),
+          [...new Set(open.map(({ request: r }) => `${askerText(r)} requested them: “${r.reason}”`))].map(asked => element('p', { key: asked }, asked))),
         refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Don’t sign this'), element('p', {}, `${targetText(refused.request)}: ${refused.order.refused} Tell the people who run the service.`))),
         warned.length > 0 && element('section', { class: 'note look', key: 'warned' }, icon('alert'),
@@ -65,14 +86,14 @@ export async function show(place, [list], context) {
             element('h2', { key: title }, title),
             element('p', { key: `${title} more` }, `Of ${listText(warned.filter(w => w.warning.title === title).map(({ request, warning: { lacks } }) => targetText(request) + (lacks ? ` (without ${lacks})` : '')))}.`),
           ]))),
+        lost && element('section', { class: 'note harm', key: 'lost' }, icon('bin'), element('div', {}, element('h2', {}, lost))),
         open.map(o => frameOf(o, open.length > 2))),
       element('aside', { class: open.length > 0 && 'beside', key: 'aside' }, open.length > 0 && decide(open, refused)));
   }
 
   function frameOf({ request, order }, folded) {
-    return order.signed && element('section', { key: request.nonce }, orderFrame(order, { folded }),
+    return order.signed && element('section', { key: request.nonce }, orderFrame(order, { folded, showLosses: true }),
       Date.parse(request.runs_at) > Date.now() && element('p', { key: 'runs' }, 'It runs ', time(request.runs_at, 'on'), ' at the earliest.'),
-      folded && withoutBin(order.signed) && element('p', { key: 'no bin' }, withoutBin(order.signed)),
       request.plan.unknown.filter(gap => !isAboutBackups(gap)).map(({ what, why }, i) => element('p', { key: `gap ${i}` }, `Not seen: ${what}: ${fullStop(why)}`)),
       [...(request.obstacles ?? []).map(o => obstacleOf(o, request)), ...earlierDecisions(request)].map(({ title, more }) => element('p', { key: title }, named(`${title}. ${more ?? ''}`, request))));
   }
@@ -82,11 +103,13 @@ export async function show(place, [list], context) {
     const stops = refused ? { why: 'These can’t be signed.' } : each.find(s => s.why);
     // A passkey must count for all of them.
     const passkeys = stops ? [] : each[0].passkeys.filter(k => each.every(s => s.passkeys.some(other => other.fingerprint === k.fingerprint)));
+    const yes = !stops && element('button', { class: 'first', type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(open, passkeys) },
+      state.busy || (state.signature ? 'Send the signature again' : `Sign all ${open.length}`));
+    const declines = open.every(({ request, order }) => mayDecline(request, policy?.roles.find(r => r.name === order.signed?.role), session));
     return element('section', { class: 'act decide', key: 'decide' },
-      element('div', {}, element('h2', {}, stops ? 'Approval' : 'They need your signature'), element('p', {}, 'Expires ', time(open.map(o => o.request.expires_at).sort()[0]))),
-      stops ? element('p', { key: 'why' }, stops.why)
-        : element('button', { class: 'first', type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(open, passkeys) },
-          state.busy || (state.signature ? 'Send the signature again' : `Sign all ${open.length}`)),
+      element('header', {}, element('h2', {}, stops ? 'Approval' : 'They need your approval'), element('p', {}, 'Expires ', time(open.map(o => o.request.expires_at).sort()[0]))),
+      stops && element('p', { key: 'why' }, stops.why),
+      declines ? answers(yes, { label: `Decline all ${open.length}`, busy: state.busy }) : yes,
       element('small', { role: 'status', key: 'said' }, state.said || !stops && 'Read the frames: your device won’t repeat them.'));
   }
 

@@ -14,7 +14,7 @@ const can = {
   request: 'Request operations',
   submit: 'Approve them, if others asked',
   resolve: 'Settle unknown outcomes',
-  void: 'Withdraw requests',
+  void: 'Decline requests, and keep guests',
   backup: 'Copy the record',
 };
 

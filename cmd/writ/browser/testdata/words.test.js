@@ -40,27 +40,29 @@ test('what becomes of an operation', () => {
     [locked, 'Roll back web-3 to “before”', 'web-3 was not rolled back to “before”', 'Failed', 'It was locked. Nothing was changed.'],
     [{ ...back, state: 'succeeded' }, 'Roll back web-3 to “before”', 'web-3 was rolled back to “before”', 'Rolled back', ''],
     [{ ...cut, state: 'succeeded' }, 'Delete snapshot “old” of container 200', 'Snapshot “old” of container 200 was deleted', 'Deleted', ''],
-    [{ ...destroy, state: 'voided', detail: 'Wrong machine.' }, 'Destroy web-3', 'web-3 will not be destroyed', 'Withdrawn', '“Wrong machine.”'],
+    [{ ...destroy, state: 'voided', ended_by: 'bob', detail: 'Wrong machine.' }, 'Destroy web-3', 'web-3 will not be destroyed', 'Declined', '“Wrong machine.”'],
+    [{ ...destroy, state: 'voided', ended_by: 'bob', detail: 'no reason given' }, 'Destroy web-3', 'web-3 will not be destroyed', 'Declined', ''],
+    [{ ...destroy, state: 'failed', effect: 'partial', detail: 'the cluster is not quorate' }, 'Destroy web-3', 'web-3 was only partly destroyed', 'Failed', 'The cluster has no quorum.'],
   ]) {
     assert.equal(orderText(op), order);
     assert.equal(newsText(op), news);
     assert.equal(outcomeOf(op).word, word);
     if (why !== undefined) assert.equal(whyText(op), why);
   }
-  for (const [name, news, word] of [['guest-set-aside', 'web-3 was put into the recycle bin', 'Recycle bin'], ['guest-keep', 'web-3 was taken out of the recycle bin', 'Taken out']]) {
+  for (const [name, news, word] of [['guest-set-aside', 'web-3 was put into the recycle bin', 'Recycle bin'], ['guest-keep', 'web-3 was kept', 'Kept']]) {
     const op = { ...vm, class: name, state: 'succeeded' };
     assert.equal(newsText(op), news);
     assert.equal(outcomeOf(op).word, word);
   }
-  assert.equal(outcomeOf({ ...vm, class: 'guest-set-aside', state: 'failed', effect: 'none', outcome: 'withdrawn' }).word, 'Withdrawn');
+  assert.equal(outcomeOf({ ...vm, class: 'guest-set-aside', state: 'failed', effect: 'none', outcome: 'withdrawn' }).word, 'Ended');
   // A withdrawn request keeps a guest that was in the recycle bin, unless that was gone.
   const stay = { ...destroy, state: 'voided', set_aside: '1f2e3d4c5b6a79880716253443526170' };
   for (const [how, news, word] of [
     [{ ended_by: 'alice', detail: 'it is needed' }, 'web-3 was kept', 'Kept'],
     [{ detail: 'web-3 is in use again, so it was kept' }, 'web-3 was kept', 'Kept'],
-    [{ ended_by: 'alice', at_once: true }, 'web-3 will not be destroyed', 'Withdrawn'],
-    [{ ended_by: 'alice', wait: { state: 'gone' } }, 'web-3 will not be destroyed', 'Withdrawn'],
-    [{ detail: 'web-3 was destroyed outside writ' }, 'web-3 will not be destroyed', 'Withdrawn'],
+    [{ ended_by: 'alice', at_once: true }, 'web-3 will not be destroyed', 'Declined'],
+    [{ ended_by: 'alice', wait: { state: 'gone' } }, 'web-3 will not be destroyed', 'Declined'],
+    [{ detail: 'web-3 was destroyed outside writ' }, 'web-3 will not be destroyed', 'Ended'],
   ]) {
     assert.equal(newsText({ ...stay, ...how }), news);
     assert.equal(outcomeOf({ ...stay, ...how }).word, word);
@@ -126,7 +128,7 @@ test('what keeps an operation from running', () => {
     ['status: the guest is running; stop it first', 'web-3 is still running', 'Stop it first.'],
     ['protection: the guest is protected; remove the protection first; if writ set it, writ removes it', 'web-3 is protected in Proxmox VE', 'Remove the protection first; if writ set it, writ removes it.'],
     ['expect.smbios_uuid: signed for "a", the host has "b"', 'web-3 is another machine'],
-    ['quorum: the cluster is not quorate; nothing is launched until it is', 'This can’t run now', 'The cluster is not quorate; nothing is launched until it is.'],
+    ['quorum: the cluster is not quorate; nothing is launched until it is', 'This can’t run now', 'The cluster has no quorum; nothing runs until it has one.'],
     ['no route to host', 'This can’t run now', 'No route to host.'],
   ]) {
     const got = obstacleOf(text, op);

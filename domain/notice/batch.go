@@ -1,0 +1,168 @@
+package notice
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// People get one notice for things that are alike and happen together. Programs get each notice.
+const (
+	// batchPause is the time without a new member after which a batch is sent, and batchWait the longest that it waits.
+	batchPause = 3 * time.Second
+	batchWait  = time.Minute
+	maxBatch   = 500
+	// A notice names maxListed members. Its link and command only cover that many, so that chats don't cut them.
+	maxListed = 10
+)
+
+// A member describes a notice as a part of a batch.
+type member struct {
+	batch   string // equal for all notices that belong together; empty: the notice stands alone
+	title   string // of the batch, with # for its size
+	warning string
+	why     string
+	request op.Nonce // to approve
+	view    string   // that shows the batch
+}
+
+// merge returns one notice for the members of a batch.
+func merge(all []Notice) Notice {
+	n := all[0]
+	if len(all) == 1 {
+		return n
+	}
+	title, warned := n.member.title, make(map[string]int)
+	var warnings, whys, lines, nonces, short []string
+	for i, one := range all {
+		m := one.member
+		if m.title != title {
+			title = "Approve # requests?" // only those differ
+		}
+		if warned[m.warning]++; m.warning != "" && warned[m.warning] == 1 {
+			warnings = append(warnings, m.warning)
+		}
+		if m.why != "" && len(whys) < 3 && !slices.Contains(whys, m.why) {
+			whys = append(whys, m.why)
+		}
+		if i < maxListed {
+			lines, nonces, short = append(lines, one.Title), append(nonces, string(m.request)), append(short, digits(m.request))
+		}
+	}
+	n.ID, n.Title, n.view = fmt.Sprint(n.ID, "-and-", len(all)-1), strings.Replace(title, "#", fmt.Sprint(len(all)), 1), n.member.view
+	for _, w := range warnings {
+		if warned[w] < len(all) {
+			w = fmt.Sprintf("%s (%d of them).", strings.TrimSuffix(w, "."), warned[w])
+		}
+		n.Title += " " + w
+	}
+	if len(all) > maxListed {
+		lines = append(lines, fmt.Sprintf("… and %d more", len(all)-maxListed))
+	}
+	switch {
+	case n.Kind == GuestRecycled:
+		lines = append(lines, "To keep one, find it with: writ bin ls")
+	case n.Kind != RequestWaiting:
+	case len(all) > maxListed:
+		lines = append(lines, "To approve or decline them, find them with: writ requests ls")
+	default:
+		lines, n.view = append(lines, "Approve or decline them: writ approve "+strings.Join(short, " ")), "together/"+strings.Join(nonces, ",")
+	}
+	n.Text = strings.Join(append(whys, lines...), "\n")
+	return n
+}
+
+// digits returns the beginning of a nonce, as people type it.
+func digits(n op.Nonce) string { return strings.TrimSuffix(n.Short(), ellipsis) }
+
+// A maker returns a notice as it is now, or nil if it no longer matters.
+type maker func(context.Context) (*Notice, error)
+
+// held are the notices that wait for more of their batches. The recorded position stays before them, so that the next leader
+// sends them if this one stops.
+type held struct {
+	order   []string
+	batches map[string][]maker
+	ids     map[string]bool
+	since   time.Time
+	upTo    *eventstore.Cursor // read meanwhile
+	quiet   chan struct{}      // closed after batchPause
+	stop    context.CancelFunc // ends that wait
+}
+
+// offer sends a notice, or holds it if more of its batch may follow.
+func (d *delivery) offer(ctx context.Context, build maker) error {
+	if d.to.Program {
+		return d.send(ctx, build)
+	}
+	n, err := build(ctx)
+	switch {
+	case err == nil && (!d.needs(n) || d.held.ids[n.ID]):
+		return nil
+	case err != nil || n.member.batch == "":
+		if err := d.release(ctx); err != nil { // they came first
+			return err
+		}
+		return d.send(ctx, build)
+	}
+	h := &d.held
+	if h.ids == nil {
+		h.ids, h.batches, h.since = make(map[string]bool), make(map[string][]maker), d.cfg.Clock.Now()
+	} else {
+		h.stop()
+	}
+	if h.batches[n.member.batch] == nil {
+		h.order = append(h.order, n.member.batch)
+	}
+	h.ids[n.ID], h.batches[n.member.batch] = true, append(h.batches[n.member.batch], build)
+	waiting, stop := context.WithCancel(ctx)
+	quiet := make(chan struct{})
+	h.quiet, h.stop = quiet, stop
+	go func() {
+		if d.cfg.Clock.Wait(waiting, batchPause) == nil {
+			close(quiet)
+		}
+	}()
+	if len(h.ids) >= maxBatch || d.cfg.Clock.Now().Sub(h.since).Abs() >= batchWait {
+		return d.release(ctx)
+	}
+	return nil
+}
+
+// release sends the held batches.
+func (d *delivery) release(ctx context.Context) error {
+	h := d.held
+	if h.ids == nil {
+		return nil
+	}
+	h.stop()
+	for _, batch := range h.order {
+		if err := d.send(ctx, h.batches[batch]...); err != nil {
+			return err
+		}
+	}
+	d.held, d.after = held{}, *cmp.Or(h.upTo, &d.after)
+	return d.save(ctx, Handled{})
+}
+
+// build returns those of some notices that the recipient still needs.
+func (d *delivery) build(ctx context.Context, makers []maker) (all []Notice, _ error) {
+	for _, build := range makers {
+		n, err := build(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if d.needs(n) {
+			all = append(all, *n)
+		}
+	}
+	return all, nil
+}
+
+func (d *delivery) needs(n *Notice) bool { return n != nil && !d.done[plainID(n.ID)] && d.to.wants(*n) }

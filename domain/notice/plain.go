@@ -1,0 +1,57 @@
+package notice
+
+import "strings"
+
+// Rewordings returns pairs of a phrase in the record and its everyday wording. Where several match, the first counts.
+//
+// The record keeps its exact terms, and old records can't change. So notices and the web page reword them on display. Only
+// whole phrases are replaced, because a guest can be named fence.
+func Rewordings() []string {
+	return []string{
+		"no node of the quorate cluster", "no node of the cluster",
+		"no node of a quorate cluster", "no node that has a quorum",
+		"is not part of a quorate cluster", "has no quorum",
+		"is not quorate; nothing is launched until it is", "has no quorum; nothing runs until it has one",
+		"is not quorate", "has no quorum",
+		"or not quorate", "or has no quorum",
+
+		"the fence could not be raised", "a late request could not be blocked",
+		"the fence against a late request is raised", "a late request is being blocked",
+		"fenced, but the host's", "a late request is blocked, but the host's",
+		"fenced and no task found", "a late request is blocked, no task was found",
+		"fenced, no task, target untouched", "it is blocked, no task ran, and the target is untouched",
+		"it was fenced", "a late request was blocked",
+		"its fence stands", "a late request is still blocked",
+		"the fence stands while it stays so", "that blocks a late request",
+		"the fence of another op", "the protection by another op",
+		"the fence was lifted", "writ removed its protection",
+		"as it was before the fence", "as it was before",
+		"this fence has protected", "writ has protected",
+		"no fence has protected", "writ has not protected",
+		"that the fence had left", "that writ had left",
+		"lift the fence", "remove the protection",
+		"lift fence", "remove the protection",
+
+		"The nonce is spent: this writ", "This writ",
+		"the nonce stays spent", "this writ never runs again",
+		"submitted with its nonce", "submitted with its number",
+		"nonce: another document was already submitted under it; every writ needs a nonce of its own", "another document was already submitted with its number",
+		"no op with this nonce is on record", "no such operation is on record",
+		"for this nonce here", "for this number here",
+		"its nonce can never", "it can never",
+		"nonce: the ", "the ",
+		"nonce: attempt", "attempt",
+		"unless it is withdrawn", "unless it is declined",
+		"the request was withdrawn", "the request was declined",
+		"shutdown was withdrawn", "shutdown was declined",
+		"withdraw that one", "decline that one",
+		"withdrawing it takes", "declining it takes",
+		"has taken over with epoch", "has taken over as leader number",
+		"this one held epoch", "this one was number",
+	}
+}
+
+var everyday = strings.NewReplacer(Rewordings()...)
+
+// Plain returns a recorded text in everyday words.
+func Plain(text string) string { return everyday.Replace(text) }

@@ -1,0 +1,141 @@
+package notice
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// nameOf returns what people call a target: "web-1", or "virtual machine 105" if it has no name.
+func nameOf(d signedop.Document) string {
+	switch t := d.Target; {
+	case t.Guest != nil && t.Guest.Type == op.LXC:
+		return cmp.Or(d.Expect.Name, fmt.Sprint("container ", t.Guest.VMID))
+	case t.Guest != nil:
+		return cmp.Or(d.Expect.Name, fmt.Sprint("virtual machine ", t.Guest.VMID))
+	case d.Class == op.BackupDelete:
+		return "backup " + t.Volume
+	case t.Volume != "":
+		return "volume " + t.Volume
+	}
+	return d.Target.String()
+}
+
+// objectOf returns what an op acts on, and how, such as "web-1" and " to “before”".
+func objectOf(d signedop.Document) (object, means string) {
+	switch {
+	case d.Class == op.HostCall:
+		return "“" + orderOf(d) + "”", ""
+	case d.Class == op.SnapshotDelete && d.Params.Snapshot != "":
+		return fmt.Sprintf("snapshot “%s” of %s", d.Params.Snapshot, nameOf(d)), ""
+	case d.Class == op.SnapshotDelete:
+		return "a snapshot of " + nameOf(d), ""
+	case d.Class == op.SnapshotRollback && d.Params.Snapshot != "":
+		means = " to “" + d.Params.Snapshot + "”"
+	case d.Class == op.RestoreOverwrite:
+		means = " with a backup"
+	}
+	return nameOf(d), means
+}
+
+// orderOf returns what an op is meant to do: "Destroy web-1".
+func orderOf(d signedop.Document) string {
+	if d.Class == op.HostCall {
+		return cmp.Or(d.Params.CallTitle(), "Change Proxmox VE")
+	}
+	object, means := objectOf(d)
+	return cmp.Or(d.Intent().About().Order, string(d.Class)) + " " + object + means
+}
+
+// newsOf returns what became of an op: "web-1 was destroyed" with the verb "was".
+func newsOf(d signedop.Document, verb string) string {
+	object, means := objectOf(d)
+	if object != d.Expect.Name {
+		object = capital(object)
+	}
+	return fmt.Sprintf("%s %s %s%s", object, verb, cmp.Or(d.Intent().About().Outcome, "changed"), means)
+}
+
+func capital(s string) string {
+	if s == "" || s[0] < 'a' || s[0] > 'z' {
+		return s
+	}
+	return strings.ToUpper(s[:1]) + s[1:]
+}
+
+// backupWarning warns if a guest would be lost without a good backup.
+func backupWarning(c op.Class, p op.Plan) string {
+	if c != op.GuestDestroy && c != op.RestoreOverwrite {
+		return ""
+	}
+	var newest *op.PlanItem
+	unsure := slices.ContainsFunc(p.Unknown, func(g op.PlanGap) bool { return strings.HasPrefix(g.What, "backups") })
+	for _, item := range p.Remains {
+		switch {
+		case item.Kind != op.PlanBackup:
+		case strings.Contains(item.Note, "whose it is"): // it may be of an earlier guest with the number
+			unsure = true
+		case newest == nil || item.Time > newest.Time:
+			newest = &item
+		}
+	}
+	switch {
+	case newest == nil && unsure:
+		return "There may be no backup."
+	case newest == nil:
+		return "No backup."
+	case strings.Contains(newest.Note, "WITHOUT "):
+		return "The backup is incomplete."
+	}
+	return ""
+}
+
+// asker names the author of a request's reason, which may be an AI agent.
+func asker(r request.Request) string {
+	switch {
+	case !r.ByAgent:
+		return r.RequestedBy
+	case r.AskedBy == r.RequestedBy:
+		return "AI agent " + r.AskedBy
+	}
+	return fmt.Sprintf("AI agent %s, for %s,", r.AskedBy, r.RequestedBy)
+}
+
+// clicked matches the reason that the gateway writes for a click: person, click, and what else it knows.
+var clicked = regexp.MustCompile(`^(\S+)( clicked [A-Za-z ]{1,24} in Proxmox VE)(?:, from [0-9a-f.:]+(?: via [0-9a-f.:]+)?)?(?:\. (.+))?$`)
+
+// whoAsked says who wants an op, and why. A requester's own words are quoted, so that they can't pass for writ's.
+func whoAsked(r request.Request, reason string) string {
+	user, _, _ := strings.Cut(r.AskedBy, "@")
+	m := clicked.FindStringSubmatch(reason)
+	switch {
+	case m == nil || r.ByAgent || m[1] != r.RequestedBy && m[1] != user:
+		return fmt.Sprintf("%s says: “%s”", asker(r), reason)
+	case m[3] != "":
+		return fmt.Sprintf("%s%s: “%s”", m[1], m[2], m[3])
+	}
+	return m[1] + m[2] + "."
+}
+
+// plural returns what several such ops act on.
+func plural(d signedop.Document) string {
+	switch {
+	case d.Class == op.HostCall:
+		return "changes"
+	case d.Class == op.SnapshotDelete:
+		return "snapshots"
+	case d.Class == op.BackupDelete:
+		return "backups"
+	case d.Target.Guest != nil:
+		return "guests"
+	case d.Target.Volume != "":
+		return "volumes"
+	}
+	return "targets"
+}
