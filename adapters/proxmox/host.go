@@ -26,6 +26,7 @@ type Host struct {
 
 	service  *tokens.ServiceUser // nil if there is none
 	launcher *executor.Launcher
+	zfs      zfsLists
 }
 
 // New makes a Host and checks its configuration. It sends nothing. A nil logger discards.

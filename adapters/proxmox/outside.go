@@ -49,6 +49,7 @@ func (h *Host) Taken(ctx context.Context, vmid int) (bool, error) {
 
 // TasksAfter implements outside.Host.
 func (h *Host) TasksAfter(ctx context.Context, node string, after *outside.Mark) (outside.Tasks, error) {
+	defer h.listZFS(ctx, node)
 	if after == nil {
 		rows, err := h.ListTasks(ctx, node, map[string][]string{"limit": {"1"}})
 		if err != nil || len(rows) == 0 {

@@ -166,6 +166,42 @@ func TestDeletingAMissingVolumeLosesNothing(t *testing.T) {
 	}
 }
 
+// The logs on ZFS are all the same.
+func TestDeletingAMissingDatasetLosesNothing(t *testing.T) {
+	const volid = "st:vm-107-disk-7"
+	create := func(r *proxmoxtest.ClassRig) { r.Volume(pvesim.Volume{VolID: volid, VMID: 107}) }
+	nothing := func(*proxmoxtest.ClassRig) {}
+	for name, c := range map[string]struct {
+		before, since func(*proxmoxtest.ClassRig) // the list
+		age           time.Duration
+		lost          bool
+	}{
+		"it never existed":              {nothing, nothing, 5 * time.Minute, false},
+		"its guest has other disks":     {func(r *proxmoxtest.ClassRig) { r.Guest(pvesim.QEMU) }, nothing, 5 * time.Minute, false},
+		"it was listed":                 {create, nothing, 5 * time.Minute, true},
+		"the list may be from after it": {nothing, create, time.Second, true},
+		"the list is old":               {nothing, create, time.Hour, true},
+		"its guest has got it since then": {nothing, func(r *proxmoxtest.ClassRig) {
+			r.Guest(pvesim.QEMU)
+			create(r)
+			r.Sim.EditGuest(107, map[string]string{"unused0": volid})
+		}, 5 * time.Minute, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := proxmoxtest.NewClassRig(t, true)
+			r.Sim.AddStorage(pvesim.Storage{ID: "st", Type: "zfspool", Content: []string{"images"}})
+			c.before(r)
+			after(t, r.Rig, nil)
+			c.since(r)
+			r.Shift.Store(int64(c.age))
+			r.AsRoot("DELETE", "/nodes/pve1/storage/st/content/"+volid)
+			if lost := lostVolumes(t, r.Rig, "pve1"); (lost != nil) != c.lost {
+				t.Errorf("got %q, want a loss: %t", lost, c.lost)
+			}
+		})
+	}
+}
+
 func TestAbortedMigrationLosesNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		running bool

@@ -42,7 +42,7 @@ func (h *Host) deletedVolume(ctx context.Context, u api.UPID, status string) (st
 		_, name, _ := strings.Cut(m[1], ":")
 		kind, _, _ := strings.Cut(name, "/")
 		if slices.Contains([]string{"iso", "vztmpl", "snippets", "import"}, kind) || h.foundNothing(ctx, storage, lines) ||
-			owned && h.abortedCopy(ctx, u, owner, m[1]) {
+			owned && (h.wasNoDataset(ctx, u, m[1]) || h.abortedCopy(ctx, u, owner, m[1])) {
 			return "", nil
 		}
 		return m[1], ctx.Err()
