@@ -114,7 +114,7 @@ func TestCheck(t *testing.T) {
 		{"unknown volumes", qemu(func(d *signedop.Document) { d.Expect.Volumes = nil }), "expect.volumes", "must expect its volumes"},
 		{"only a generation id", qemu(func(d *signedop.Document) { d.Expect.SMBIOSUUID = "" }), "", ""},
 		{"no SMBIOS UUID", qemu(anonymous), "expect.smbios_uuid", "must expect"},
-		{"no MAC address either", qemu(anonymous, func(d *signedop.Document) { d.Expect.MACs = []string{} }), "expect.smbios_uuid", "MAC addresses"},
+		{"no MAC address either", qemu(anonymous, func(d *signedop.Document) { d.Expect.MACs, d.Expect.CTime = []string{}, nil }), "expect.smbios_uuid", "MAC addresses"},
 		{"only MAC addresses", qemu(anonymous, func(d *signedop.Document) { d.Expect.MACs = []string{"BC:24:11:00:00:06"} }), "expect.digest", "writ_id"},
 		{"MAC addresses and a digest", qemu(anonymous, func(d *signedop.Document) {
 			d.Expect.MACs, d.Expect.Digest = []string{"BC:24:11:00:00:06"}, strings.Repeat("0a", 20)

@@ -129,8 +129,8 @@ func (e Expect) checkIdentifies(class op.Class, kind op.GuestType, inBin bool) e
 	}
 	switch {
 	case kind == op.QEMU && (e.SMBIOSUUID != "" || e.VMGenID != ""):
-	case kind == op.QEMU && len(e.MACs) == 0:
-		return missing("expect.smbios_uuid", "its SMBIOS UUID, or if it has none, its generation id or else its MAC addresses")
+	case kind == op.QEMU && len(e.MACs) == 0 && e.CTime == nil:
+		return missing("expect.smbios_uuid", "its SMBIOS UUID, or if it has none, its generation id, its MAC addresses or its ctime")
 	case kind != op.QEMU && e.Name == "":
 		return missing("expect.name", "its hostname")
 	case e.MACs == nil:

@@ -15,9 +15,9 @@ func NewIdentity(vmid int) string { return fmt.Sprintf("qm set %d --vmgenid 1", 
 // A machine that is being restored has no lock and no identity, and an order for it would hit the restored one.
 func (*Cluster) LacksIdentity(_ context.Context, in op.Intent, seen op.Observed) string {
 	if !seen.Found || in.Class.Benign() || in.Target.Guest == nil || seen.Type != op.QEMU ||
-		seen.SMBIOSUUID != "" || seen.VMGenID != "" || len(seen.MACs) > 0 {
+		seen.SMBIOSUUID != "" || seen.VMGenID != "" || len(seen.MACs) > 0 || seen.CTime != 0 {
 		return ""
 	}
-	return fmt.Sprintf("qemu %d has no UUID, generation id or MAC address that an order can be bound to. "+
+	return fmt.Sprintf("qemu %d has no UUID, generation id, MAC address or creation time that an order can be bound to. "+
 		"If it is being restored, wait for that to end. Otherwise run as root on node %s: %s", seen.VMID, seen.Node, NewIdentity(seen.VMID))
 }

@@ -18,8 +18,9 @@ func TestPlanTellsHowToAddIdentity(t *testing.T) {
 		config map[string]string
 		lacks  bool
 	}{
-		"nothing at all":           {pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": "", "vmgenid": "", "net0": ""}, true},
-		"only a serial number":     {pvesim.QEMU, op.GuestStop, map[string]string{"smbios1": secret, "vmgenid": "0", "net0": ""}, true},
+		"nothing at all":           {pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": "", "vmgenid": "", "net0": "", "meta": ""}, true},
+		"only a serial number":     {pvesim.QEMU, op.GuestStop, map[string]string{"smbios1": secret, "vmgenid": "0", "net0": "", "meta": ""}, true},
+		"a creation time":          {pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": secret, "vmgenid": "0", "net0": ""}, false},
 		"a UUID":                   {pvesim.QEMU, op.GuestDestroy, map[string]string{"vmgenid": "", "net0": ""}, false},
 		"a generation id":          {pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": secret, "net0": ""}, false},
 		"a MAC address":            {pvesim.QEMU, op.GuestDestroy, map[string]string{"smbios1": secret, "vmgenid": ""}, false},

@@ -24,6 +24,8 @@ func TestMachineWithoutUUIDIsDestroyed(t *testing.T) {
 	}{
 		"by its generation id":  {},
 		"by its MAC address":    {before: map[string]string{"vmgenid": ""}},
+		"by its creation time":  {before: map[string]string{"vmgenid": "", "net0": ""}},
+		"another creation time": {before: map[string]string{"vmgenid": "", "net0": ""}, meanwhile: map[string]string{"meta": "ctime=1700000000"}},
 		"another generation id": {meanwhile: map[string]string{"vmgenid": other}},
 		"another MAC address":   {before: map[string]string{"vmgenid": ""}, meanwhile: map[string]string{"net0": "virtio=BC:24:11:00:00:99"}},
 		"a UUID by now":         {meanwhile: map[string]string{"smbios1": "uuid=" + other}},
@@ -107,7 +109,7 @@ func TestConfigurationReachesNeitherLogNorLedger(t *testing.T) {
 			"smbios1": "serial=hunter2", "description": "hunter2", "args": "-fw_cfg string=hunter2", "ciuser": "hunter2", "sshkeys": "hunter2",
 		})
 	}
-	w.sim.EditGuest(100, map[string]string{"vmgenid": "", "net0": ""})
+	w.sim.EditGuest(100, map[string]string{"vmgenid": "", "net0": "", "meta": ""})
 	if a := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/100"); len(w.requests()) > 0 {
 		t.Errorf("a machine without any identity: got %+v, want a refusal", a)
 	}

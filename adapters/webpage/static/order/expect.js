@@ -38,7 +38,7 @@ function identity({ expect, target, set_aside }) {
   const config = has('writ_id') || set_aside ? [] : ['digest']; // the marks of the recycle bin change the digest
   if (target.guest.type !== 'qemu') return ['volumes', 'name', 'macs', ...config];
   if (has('smbios_uuid') || has('vmgenid')) return ['volumes'];
-  return ['volumes', ...expect.macs?.length ? config : ['smbios_uuid']];
+  return ['volumes', ...expect.macs?.length || has('ctime') ? ['macs', ...config] : ['smbios_uuid']];
 }
 
 function checkForms(expect) {
