@@ -239,6 +239,8 @@ func (d *Desk) endsWait(h History, g bin.Guest) (bool, error) {
 	case !h.Made.At.Before(g.OrderedAt) || g.Order.Identity.Other(bin.IdentityIn(h.Order)):
 	case g.State == bin.StateKept || g.State == bin.StateLeaving:
 		return true, nil // it is from an earlier wait, and no newer one can be harmed
+	case g.State == bin.StateGone:
+		return false, tooLate(g)
 	case g.State.Active():
 		// This may be a late repetition, which must not end the newer wait.
 		return false, refused(reasonNotOpen, "", "this request has ended, but %s waits again, for request %s: to keep it, withdraw that one, or run writ keep",
