@@ -17,35 +17,29 @@ import (
 
 // FindBackup implements [host.FindBackup]. It reads the guest in each backup, the newest first, until one fits: clusters
 // that share a datastore have backups of different guests under one VMID.
-func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (*op.BackupSeen, string, error) {
+func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup, error) {
 	seen, config, err := h.ReadGuestConfig(ctx, q.Target)
 	if err != nil {
-		return nil, "", err
+		return host.Backup{}, err
 	}
 	if !seen.Found {
-		return nil, "", errors.New("there is no such guest any more")
+		return host.Backup{}, errors.New("there is no such guest any more")
 	}
 	storages, err := h.Storages(ctx)
 	if err != nil {
-		return nil, "", err
+		return host.Backup{}, err
 	}
 	// People have disabled the others on purpose, so those don't count as unreadable.
 	storages = slices.DeleteFunc(storages, func(s inventory.Storage) bool { return bool(s.Disabled) })
 	all, unseen, err := h.BackupsOf(ctx, seen.Node, seen.VMID, storages)
 	if err != nil {
-		return nil, "", err
+		return host.Backup{}, err
 	}
-	slices.SortFunc(all, func(a, b inventory.ListedBackup) int {
-		return cmp.Or(cmp.Compare(began(b), began(a)), strings.Compare(a.VolID, b.VolID))
-	})
 	lacks, doubts := "", []string(nil)
 	for _, u := range unseen {
 		doubts = append(doubts, "the backups "+u.Where+" can't be listed: "+u.Why)
 	}
-	for _, b := range all {
-		if !time.Unix(began(b), 0).After(q.Since) {
-			break
-		}
+	for _, b := range candidates(all, q) {
 		if b.NameOnly != "" {
 			doubts = append(doubts, api.Clip(b.VolID)+" can't be read: "+b.NameOnly)
 			continue
@@ -58,7 +52,10 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (*op.BackupSe
 		if !isOf(seen, archive) {
 			continue
 		}
-		found := &op.BackupSeen{ID: b.VolID, Began: began(b), Verified: b.Verification.State == "ok", Volumes: restorable(config, archive)}
+		found := &op.BackupSeen{
+			ID: b.VolID, Began: began(b), Verified: b.Verification.State == "ok", Protected: q.Protect && bool(b.Protected),
+			Volumes: restorable(config, archive),
+		}
 		var fault string
 		switch missing := missingIn(found, q.Volumes, config); {
 		case b.Verification.State != "" && !found.Verified:
@@ -67,15 +64,62 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (*op.BackupSe
 			fault = "lacks " + missing
 		case q.Verified && !found.Verified:
 			fault = "is not verified yet: only a Proxmox Backup Server does that, for example in a verify job"
-		default:
-			return found, "", nil
+		case q.Protect && !found.Protected:
+			fault = noRoomToProtect(b, all, storages)
+		}
+		if fault == "" {
+			return host.Backup{Seen: found, Node: b.Node}, nil
 		}
 		lacks = cmp.Or(lacks, api.Clip(b.VolID)+" "+fault)
 	}
 	if len(doubts) > 0 {
-		return nil, "", errors.New(strings.Join(doubts, "; "))
+		return host.Backup{}, errors.New(strings.Join(doubts, "; "))
 	}
-	return nil, cmp.Or(lacks, fmt.Sprintf("none was made since %s. Make one in Proxmox VE, or wait for its backup job", q.Since.UTC().Format(time.RFC3339))), nil
+	none := fmt.Sprintf("none was made since %s. Make one in Proxmox VE, or wait for its backup job", q.Since.UTC().Format(time.RFC3339))
+	return host.Backup{Lacks: cmp.Or(lacks, none)}, nil
+}
+
+// candidates returns the backups that are new enough, the newest first. If one is to be protected, those that are come first.
+func candidates(all []inventory.ListedBackup, q host.BackupQuery) []inventory.ListedBackup {
+	var first, rest []inventory.ListedBackup
+	for _, b := range slices.SortedFunc(slices.Values(all), func(a, b inventory.ListedBackup) int {
+		return cmp.Or(cmp.Compare(began(b), began(a)), strings.Compare(a.VolID, b.VolID))
+	}) {
+		switch {
+		case !time.Unix(began(b), 0).After(q.Since):
+		case q.Protect && bool(b.Protected):
+			first = append(first, b)
+		default:
+			rest = append(rest, b)
+		}
+	}
+	return append(first, rest...)
+}
+
+// defaultMaxProtected is how many backups of a VMID the host protects on a storage, for callers without Datastore.Allocate
+// (pve-storage Storage.pm#get_max_protected_backups). An attempt's token never has that.
+const defaultMaxProtected = 5
+
+// noRoomToProtect returns why the host would refuse to protect one of a VMID's backups; empty if it wouldn't. The host writes
+// a backup's notes before it counts, so it is better not asked.
+func noRoomToProtect(b inventory.ListedBackup, all []inventory.ListedBackup, storages []inventory.Storage) string {
+	name, _, _ := strings.Cut(b.VolID, ":")
+	limit, protected := defaultMaxProtected, 0
+	for _, s := range storages {
+		if s.Name == name && s.MaxProtected != nil {
+			limit = int(*s.MaxProtected)
+		}
+	}
+	for _, other := range all {
+		if bool(other.Protected) && other.Node == b.Node && other.Subtype == b.Subtype && strings.HasPrefix(other.VolID, name+":") {
+			protected++
+		}
+	}
+	if limit < 0 || protected < limit {
+		return ""
+	}
+	return fmt.Sprintf("can't be protected: storage %s allows %d protected backups for each VMID, and this one has %d. "+
+		"Remove the protection of one, or raise the storage's max-protected-backups", name, limit, protected)
 }
 
 func began(b inventory.ListedBackup) int64 {

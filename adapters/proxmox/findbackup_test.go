@@ -59,8 +59,8 @@ func TestFindBackupWithTheRightsThatDoctorGrants(t *testing.T) {
 	r := newRecycledRig(t, pvesim.QEMU, nil)
 	r.save("pbs")
 	r.SetUp(map[op.Class]access.Reach{op.GuestDestroy: {Pools: []string{"team"}}})
-	if got, lacks, err := r.Host.FindBackup(t.Context(), r.query); got == nil || err != nil {
-		t.Errorf("got %v, %q, %v; want the backup", got, lacks, err)
+	if got, err := r.Host.FindBackup(t.Context(), r.query); got.Seen == nil || err != nil {
+		t.Errorf("got %+v, %v; want the backup", got, err)
 	}
 }
 
@@ -158,7 +158,8 @@ func TestFindBackup(t *testing.T) {
 			r := newRecycledRig(t, c.kind, c.options)
 			c.play(r)
 			r.query.Verified = c.verified
-			got, lacks, err := r.Host.FindBackup(t.Context(), r.query)
+			found, err := r.Host.FindBackup(t.Context(), r.query)
+			got, lacks := found.Seen, found.Lacks
 			switch {
 			case c.unknown != "":
 				if got != nil || err == nil || !strings.Contains(err.Error(), c.unknown) {

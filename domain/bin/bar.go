@@ -121,13 +121,16 @@ func (g Guest) HasReleased(n op.Nonce, now time.Time) bool {
 	return g.State == StateDestroying && g.Request == n && now.Sub(g.Check.OffAt) <= releasedFor
 }
 
-// Wants reports whether the guest's state calls for an op that marks it, or removes its marks.
+// Wants reports whether the guest's state calls for an op that marks it, removes its marks, or protects its backup.
 func (g Guest) Wants(in op.Intent) bool {
 	if string(g.Order.SetAside) != in.Params.SetAside {
 		return false
 	}
 	if in.Class == op.GuestKeep {
 		return g.State == StateLeaving || g.State == StateKept
+	}
+	if in.Class == op.BackupProtect {
+		return g.State == StateDue
 	}
 	return g.State == StateEntering || g.State == StateDestroying
 }

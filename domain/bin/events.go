@@ -90,8 +90,9 @@ type Order struct {
 
 // Terms are what the policy demands before a guest in the recycle bin is destroyed.
 type Terms struct {
-	UndoSeconds int64       `json:"undo_seconds,omitzero"`
-	Backup      gate.Backup `json:"backup,omitzero"`
+	UndoSeconds int64 `json:"undo_seconds,omitzero"`
+
+	gate.BackupDemand
 }
 
 // Undo returns how long the guest must wait.
@@ -99,7 +100,7 @@ func (t Terms) Undo() time.Duration { return time.Duration(t.UndoSeconds) * time
 
 // tightened returns the stricter of two terms, member by member.
 func (t Terms) tightened(by Terms) Terms {
-	return Terms{max(t.UndoSeconds, by.UndoSeconds), t.Backup.AtLeast(by.Backup)}
+	return Terms{max(t.UndoSeconds, by.UndoSeconds), t.AtLeast(by.BackupDemand)}
 }
 
 // A Cause says in one word why a guest was kept, was stranded, or got a later day.

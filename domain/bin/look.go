@@ -32,7 +32,7 @@ type Look struct {
 	Guest  *Seen     // nil unless it was just read
 	Survey *Seen     // nil unless the op's target was just surveyed
 	Backup *Backup   // the last search; nil if there was none
-	// Failure is why the op that marks or unmarks the guest has just failed.
+	// Failure is why the op that marks or unmarks the guest, or protects its backup, has just failed.
 	Failure string
 }
 
@@ -59,6 +59,9 @@ type Backup struct {
 	At    time.Time
 	Lacks string // why the guest must not be destroyed; empty if it has one
 	None  bool   // there is no such backup; false if the search failed
+
+	Target    op.Target // the backup that was found
+	Protected bool
 }
 
 // An Action is something that the desk does.
@@ -77,6 +80,7 @@ const (
 	FindBackup // fills Look.Backup
 	Mark       // runs a guest-set-aside
 	Unmark     // runs a guest-keep with Step.Params
+	Protect    // runs a backup-protect on Look.Backup
 )
 
 // A Step is what to do next about a guest.

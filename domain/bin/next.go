@@ -46,10 +46,10 @@ func Next(g Guest, l Look, policy Terms, now time.Time) Step {
 	if moved := g.laterDay(l, policy, now); moved != nil {
 		return record(moved)
 	}
-	demand := g.Terms.tightened(policy).Backup
+	demand := g.Terms.tightened(policy).BackupDemand
 	switch {
 	case now.Before(g.Day) || !l.Approved():
-		return g.wait(l, demand, now)
+		return g.wait(l, demand.Backup, now)
 	case g.State == StateWaiting:
 		return record(&DayCame{})
 	}
@@ -267,13 +267,13 @@ func (g Guest) lookDaily(l Look, now time.Time) Step {
 
 // release lets the order of a due guest run. The people who approved it aren't watching any more. So the guest is held until
 // the op can succeed, instead of letting it fail. The cheap checks come first.
-func (g Guest) release(l Look, demand gate.Backup, now time.Time) Step {
+func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 	held := func(obstacles []string) Step {
 		return Step{Do: Hold, Why: "its day has come, but it can't run: " + strings.Join(obstacles, "; ")}
 	}
 	switch seen := l.Guest; {
 	case l.Frozen != "" && g.InBin() && !g.Order.AtOnce:
-		s := g.wait(l, demand, now)
+		s := g.wait(l, demand.Backup, now)
 		s.Why, s.At = "its day has come, but nothing is destroyed unattended: "+l.Frozen, now.Add(soon)
 		return s
 	case l.Op.FenceStands() || now.Before(l.FencedUntil):
@@ -284,9 +284,9 @@ func (g Guest) release(l Look, demand gate.Backup, now time.Time) Step {
 		return record(&Unchanged{Check: Check{seen.At, seen.Node}})
 	case len(seen.Obstacles) > 0:
 		return held(seen.Obstacles)
-	case demand != gate.BackupNone && (l.Backup == nil || l.Backup.At.Before(seen.At)):
+	case demand.Backup != gate.BackupNone && (l.Backup == nil || l.Backup.At.Before(seen.At)):
 		return Step{Do: FindBackup}
-	case demand != gate.BackupNone && l.Backup.Lacks != "":
+	case demand.Backup != gate.BackupNone && l.Backup.Lacks != "":
 		return Step{Do: Hold, Why: l.Backup.Lacks}
 	case l.Survey == nil:
 		return Step{Do: Survey}
@@ -302,6 +302,12 @@ func (g Guest) release(l Look, demand gate.Backup, now time.Time) Step {
 		return record(g.strand(l, StrandedChanged, "%s is not as it was: %s", g.Name(), strings.Join(obstacles, "; ")))
 	case len(obstacles) > 0:
 		return held(obstacles)
+	case !demand.ProtectBackup || l.Backup.Protected:
+	case l.Failure != "":
+		return held([]string{"its backup can't be protected: " + l.Failure})
+	default:
+		// This comes last. A guest that is held for days gets a new backup every night, and only a few can be protected.
+		return Step{Do: Protect}
 	}
 	return record(&Released{Check: Check{l.Guest.At, l.Guest.Node}, Attempt: l.Op.Attempt + 1})
 }

@@ -1,6 +1,6 @@
 package class
 
-var binClasses = []*Description{&guestSetAside, &guestKeep}
+var binClasses = []*Description{&guestSetAside, &guestKeep, &backupProtect}
 
 // guestSetAside puts a stopped guest into the recycle bin: it is protected, doesn't start with its node, and a line in its
 // notes says why, if they have room. The digest binds the write to the present configuration.
@@ -35,6 +35,26 @@ var guestKeep = Description{
 	ChangesConfig: true,
 	Rights:        []Right{{Privilege: "VM.Config.Options", On: OnGuest}},
 	Order:         "Keep", Outcome: "kept",
+}
+
+// backupProtect protects the backup without which a guest in the recycle bin may not be destroyed, and says so in its notes.
+// Retention groups backups by VMID, so those of the VMID's next guest would push it out.
+var backupProtect = Description{
+	Name:      "backup-protect",
+	Since:     "0.1.0",
+	Benign:    true,
+	OrderedBy: "protect_backup in the policy",
+	Requests: map[Kind]Request{Volume: {
+		Method: "PUT", Path: contentDelete.Path, Must: map[string]string{"protected": "1", "notes": "{set_aside}"},
+	}},
+	Params: []Param{{Name: "set_aside", Required: true}},
+	Needs:  []Condition{HoldsBackup},
+	Rights: []Right{
+		{Privilege: "Datastore.AllocateSpace", On: OnStorage},
+		{Privilege: "VM.Backup", On: OnBackedUp},
+	},
+	Looks: backupDelete.Looks,
+	Order: "Protect", Outcome: "protected",
 }
 
 // configure returns the requests of a call that changes a guest's configuration. The host answers once that is done, without

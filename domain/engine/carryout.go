@@ -45,8 +45,8 @@ func (e *Engine) work(ctx context.Context, l *liveJob, cmd job.Command) job.Resu
 		if e.cfg.FindBackup == nil {
 			return job.BackupFound{Err: errors.New("this service has no recycle bin")}
 		}
-		found, _, err := e.cfg.FindBackup(ctx, c.Query)
-		return job.BackupFound{Backup: found, Err: err}
+		found, err := e.cfg.FindBackup(ctx, c.Query)
+		return job.BackupFound{Backup: found.Seen, Err: err}
 	case job.RecordRefusal:
 		return job.RefusalRecorded{Err: e.recordRefusal(c.Refused)}
 	case job.Reserve:

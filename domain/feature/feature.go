@@ -209,6 +209,10 @@ var features = append([]Feature{
 		mark{op.TypeLaunching, []string{}, []byte(strconv.Quote(string(op.GuestSetAside))), lacksFormerOption},
 		mark{op.TypeLaunching, []string{}, []byte(strconv.Quote(string(op.GuestKeep))), lacksFormerOption},
 	)},
+	{"protect-backup", AfterThirdRelease, "a policy with protect_backup, or an op that protects a backup", []mark{
+		member(gate.TypeLoaded, "policy.roles.*.allow.*.protect_backup"), value(op.TypeStarted, "class", string(op.BackupProtect)),
+		member(op.TypeStarted, "facts.backup.protected"), member(op.TypeLaunching, "facts.backup.protected"),
+	}},
 	{"empty-bin", AfterThirdRelease, "a request to destroy a guest in the recycle bin at once", inDocument(func(d signedop.Document) bool { return d.AtOnce })},
 	{"unmarked-container", AfterThirdRelease, "a request for a container whose notes have no room for the recycle bin's line", inDocument(isUnmarkedContainer)},
 	{"without-approval", AfterThirdRelease, "a policy with without_approval", []mark{member(gate.TypeLoaded, "policy.without_approval")}},

@@ -22,26 +22,42 @@ const (
 
 var backups = []Backup{BackupNone, BackupExists, BackupVerified}
 
-// AtLeast returns the greater of two demands.
-func (b Backup) AtLeast(o Backup) Backup {
-	return backups[max(0, slices.Index(backups, b), slices.Index(backups, o))]
+// A BackupDemand is all that a rule demands of the backup.
+type BackupDemand struct {
+	Backup        Backup `json:"backup,omitzero"`
+	ProtectBackup bool   `json:"protect_backup,omitzero"`
+}
+
+// AtLeast returns the stricter of two demands, member by member.
+func (d BackupDemand) AtLeast(o BackupDemand) BackupDemand {
+	return BackupDemand{backups[max(0, slices.Index(backups, d.Backup), slices.Index(backups, o.Backup))], d.ProtectBackup || o.ProtectBackup}
+}
+
+// easier reports whether a demand is easier to meet than another. Verification counts for more, as writ can't do it itself.
+func (d BackupDemand) easier(o BackupDemand) bool {
+	if d.Backup == o.Backup {
+		return !d.ProtectBackup && o.ProtectBackup
+	}
+	return slices.Index(backups, d.Backup) < slices.Index(backups, o.Backup)
 }
 
 // backup checks what a rule says about backups.
-func (c *compiler) backup(path string, said Rule) Backup {
+func (c *compiler) backup(path string, said Rule) BackupDemand {
 	switch {
+	case said.Backup == BackupNone && said.ProtectBackup:
+		c.problem(path+".protect_backup", "the rule demands no backup: add backup: %s, or leave this out", BackupExists)
 	case said.Backup == BackupNone:
 	case !slices.Contains(backups, said.Backup):
-		c.problem(path, "%s is neither %s nor %s", quote(string(said.Backup)), BackupExists, BackupVerified)
+		c.problem(path+".backup", "%s is neither %s nor %s", quote(string(said.Backup)), BackupExists, BackupVerified)
 	case said.Undo == "":
-		c.problem(path, "only guests in the recycle bin wait for a backup: add undo to this rule, such as undo: 14d")
+		c.problem(path+".backup", "only guests in the recycle bin wait for a backup: add undo to this rule, such as undo: 14d")
 	}
-	return said.Backup
+	return BackupDemand{said.Backup, said.ProtectBackup}
 }
 
 // lacksBackup returns the backup that a guest in the recycle bin still needs, and why. One rule must allow the destroy: its
 // days have passed, and its backup exists. So the least demand counts, as with undo.
-func (r *role) lacksBackup(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) (least Backup, why string) {
+func (r *role) lacksBackup(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) (least BackupDemand, why string) {
 	for i, s := range r.rules {
 		if !slices.Contains(s.classes, doc.Class) || s.undo == 0 || now.Before(record.At.Add(s.undo)) {
 			continue
@@ -51,27 +67,29 @@ func (r *role) lacksBackup(now time.Time, doc signedop.Document, facts op.Facts,
 		}
 		fault := backupFault(s.backup, doc, facts.Backup, record)
 		if fault == "" {
-			return BackupNone, ""
+			return BackupDemand{}, ""
 		}
-		if why == "" || slices.Index(backups, s.backup) < slices.Index(backups, least) {
+		if why == "" || s.backup.easier(least) {
 			least, why = s.backup, fmt.Sprintf("roles.%s.allow[%d] demands a backup (%s) that began after %s, when the guest was put into the recycle bin: %s",
-				r.name, i, s.backup, stamp(record.At), fault)
+				r.name, i, s.backup.Backup, stamp(record.At), fault)
 		}
 	}
 	return least, why
 }
 
 // backupFault returns why a backup doesn't meet a demand; empty if it does.
-func backupFault(demand Backup, doc signedop.Document, b *op.BackupSeen, record *op.SetAside) string {
+func backupFault(demand BackupDemand, doc signedop.Document, b *op.BackupSeen, record *op.SetAside) string {
 	switch {
-	case demand == BackupNone:
+	case demand.Backup == BackupNone:
 		return ""
 	case b == nil:
 		return "there is none since then"
 	case !time.Unix(b.Began, 0).After(record.At):
 		return b.ID + " began earlier"
-	case demand == BackupVerified && !b.Verified:
+	case demand.Backup == BackupVerified && !b.Verified:
 		return b.ID + " is not verified"
+	case demand.ProtectBackup && !b.Protected:
+		return b.ID + " is not protected (protect_backup)"
 	}
 	var lacks []string
 	for _, volid := range doc.Expect.Volumes {
@@ -86,9 +104,9 @@ func backupFault(demand Backup, doc signedop.Document, b *op.BackupSeen, record 
 }
 
 // LacksBackup returns the backup that a guest in the recycle bin still needs before it may be destroyed, by the facts.
-func (p *Policy) LacksBackup(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) Backup {
+func (p *Policy) LacksBackup(now time.Time, doc signedop.Document, facts op.Facts, record *op.SetAside) BackupDemand {
 	if p == nil || p.roles[doc.Role] == nil || doc.Class != op.GuestDestroy || doc.AtOnce || record == nil {
-		return BackupNone
+		return BackupDemand{}
 	}
 	lacks, _ := p.roles[doc.Role].lacksBackup(now, doc, facts, record)
 	return lacks

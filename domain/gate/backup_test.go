@@ -1,6 +1,7 @@
 package gate_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -26,6 +27,10 @@ func TestDestroyNeedsABackup(t *testing.T) {
 			r.facts.Backup.Verified, r.policy.Roles["operator"].Allow[0].Backup = false, gate.BackupExists
 		}},
 		{"begun before the guest was put into the bin", gate.NotYetValid, func(r *request) { r.facts.Backup.Began = r.record.At.Unix() }},
+		{"not protected", gate.NotYetValid, func(r *request) { r.policy.Roles["operator"].Allow[0].ProtectBackup = true }},
+		{"protected", gate.Signed, func(r *request) {
+			r.facts.Backup.Protected, r.policy.Roles["operator"].Allow[0].ProtectBackup = true, true
+		}},
 		{"without a disk", gate.NotYetValid, func(r *request) { r.facts.Backup.Volumes = nil }},
 		{"none, and another rule wants none", gate.Signed, func(r *request) {
 			r.facts.Backup = nil
@@ -58,11 +63,11 @@ func TestLacksBackup(t *testing.T) {
 	for demand, want := range map[gate.Backup]gate.Backup{"": "", gate.BackupExists: gate.BackupExists, gate.BackupVerified: gate.BackupVerified} {
 		r.policy.Roles["operator"].Allow[0].Backup = demand
 		p := must(gate.Compile(r.policy, serial))
-		if got := p.LacksBackup(r.now, r.order, r.facts, r.record); got != want {
-			t.Errorf("backup: %s: got %q", demand, got)
+		if got := p.LacksBackup(r.now, r.order, r.facts, r.record); got.Backup != want {
+			t.Errorf("backup: %s: got %v", demand, got)
 		}
-		if got := p.LacksBackup(r.record.At.Add(time.Hour), r.order, r.facts, r.record); got != "" {
-			t.Errorf("backup: %s, before its day: got %q", demand, got)
+		if got := p.LacksBackup(r.record.At.Add(time.Hour), r.order, r.facts, r.record); got.Backup != "" {
+			t.Errorf("backup: %s, before its day: got %v", demand, got)
 		}
 	}
 }
@@ -80,5 +85,13 @@ func TestBackupRequiresUndo(t *testing.T) {
 		p := document()
 		p.Roles["operator"].Allow[0].Undo, p.Roles["operator"].Allow[0].Backup = c.undo, c.backup
 		wantProblem(t, p, c.problem)
+	}
+}
+
+func TestProtectBackupRequiresBackup(t *testing.T) {
+	r := withUndo()
+	r.policy.Roles["operator"].Allow[0].ProtectBackup = true
+	if _, err := gate.Compile(r.policy, serial); err == nil || !strings.Contains(err.Error(), "allow[0].protect_backup: the rule demands no backup") {
+		t.Errorf("got %v, want it to name protect_backup", err)
 	}
 }

@@ -23,7 +23,7 @@ func (c *compiler) rule(path string, said Rule) scope {
 		}
 		return ""
 	})
-	s.standing, s.backup = said.Standing, c.backup(path+".backup", said)
+	s.standing, s.backup = said.Standing, c.backup(path, said)
 	if said.Undo != "" {
 		s.undo = c.duration(path+".undo", said.Undo, time.Second, MaxUndo)
 		if !slices.Contains(said.Classes, op.GuestDestroy) {

@@ -185,6 +185,9 @@ func (r Role) Powers() []string {
 		if rule.Backup != BackupNone {
 			text += ", with a backup (" + string(rule.Backup) + ")"
 		}
+		if rule.ProtectBackup {
+			text += " that is protected first"
+		}
 		if rule.Standing {
 			text += ", also as a standing order"
 		}

@@ -165,6 +165,8 @@ type Rule struct {
 	Undo string `json:"undo,omitzero" yaml:"undo,omitempty"`
 	// Backup is the backup without which guest-destroy doesn't destroy a guest in the recycle bin. It requires Undo.
 	Backup Backup `json:"backup,omitzero" yaml:"backup,omitempty"`
+	// ProtectBackup makes writ protect that backup first, so that retention doesn't remove it. It requires Backup.
+	ProtectBackup bool `json:"protect_backup,omitzero" yaml:"protect_backup,omitempty"`
 }
 
 // On grants the targets that at least one of its members grants. It needs at least one

@@ -7,8 +7,8 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// mayRecycle returns why an op must not put a guest into the recycle bin, or keep it; empty if it may. Only the request desk
-// can order that: a guest without a request would be listed nowhere.
+// mayRecycle returns why an op must not put a guest into the recycle bin, keep it, or protect its backup; empty if it may.
+// Only the request desk can order that: a guest without a request would be listed nowhere.
 func mayRecycle(in op.Intent, doc *signedop.Document) (Reason, string) {
 	if doc == nil {
 		return NotPermitted, fmt.Sprintf("intent.class: %s can't be submitted: use %s", in.Class, in.Class.OrderedBy())
@@ -16,7 +16,7 @@ func mayRecycle(in op.Intent, doc *signedop.Document) (Reason, string) {
 	if err := in.Check(); err != nil {
 		return Malformed, "intent." + err.Error()
 	}
-	if doc.Class != op.GuestDestroy || string(doc.SetAside) != in.Params.SetAside || *doc.Target.Guest != *in.Target.Guest {
+	if doc.Class != op.GuestDestroy || string(doc.SetAside) != in.Params.SetAside || in.Target.Guest != nil && *doc.Target.Guest != *in.Target.Guest {
 		return NotPermitted, "set_aside: the request is for another guest, or for another stay in the recycle bin"
 	}
 	return "", ""
@@ -26,6 +26,9 @@ func mayRecycle(in op.Intent, doc *signedop.Document) (Reason, string) {
 func (p *Policy) permitRecycling(site Site, a *Authenticated, facts op.Facts) Decision {
 	in, role := a.intent, a.recycling.Role
 	detail := "its request was withdrawn by " + quote(a.caller)
+	if in.Class == op.BackupProtect { // a guest keeps the terms of its entry, even if the policy has dropped them since
+		detail = "its guest is about to be destroyed; requested by " + quote(a.caller)
+	}
 	if in.Class == op.GuestSetAside {
 		if p == nil || p.roles[role] == nil {
 			return p.refuse(RoleNotPermitted, fmt.Sprintf("role: the policy has no role %s", quote(role)))

@@ -14,7 +14,7 @@ import (
 type scope struct {
 	standing bool          // it also grants ops under standing orders
 	undo     time.Duration // how long a guest is in the recycle bin before it is destroyed; 0: not at all
-	backup   Backup        // without which it isn't destroyed then
+	backup   BackupDemand  // without which it isn't destroyed then
 	classes  []op.Class
 	vmids    []vmidRange
 	pools    []string

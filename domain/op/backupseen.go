@@ -6,6 +6,8 @@ type BackupSeen struct {
 	Began int64  `json:"began"` // UNIX seconds, by the host's clock
 	// Verified reports whether a Proxmox Backup Server has verified it.
 	Verified bool `json:"verified,omitzero"`
+	// Protected is only recorded if the policy demands it.
+	Protected bool `json:"protected,omitzero"`
 	// Volumes are the guest's volumes that it can restore, sorted.
 	Volumes []string `json:"volumes"`
 }

@@ -30,6 +30,7 @@ const (
 	HostCall         Class = "host-call"
 	GuestSetAside    Class = "guest-set-aside"
 	GuestKeep        Class = "guest-keep"
+	BackupProtect    Class = "backup-protect"
 )
 
 // Classes returns all classes, in the order of the documentation.

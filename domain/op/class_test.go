@@ -57,7 +57,7 @@ func TestUnknownClassIsNotBenign(t *testing.T) {
 
 // Every class either requires a guest or rejects one.
 func TestActsOnGuest(t *testing.T) {
-	storage := map[op.Class]bool{op.VolumeDelete: true, op.BackupDelete: true, op.StorageWipe: true}
+	storage := map[op.Class]bool{op.VolumeDelete: true, op.BackupDelete: true, op.BackupProtect: true, op.StorageWipe: true}
 	for _, c := range optest.Classes() {
 		if got, want := c.ActsOnGuest(), !storage[c]; got != want {
 			t.Errorf("%s: got acts on a guest %v, want %v", c, got, want)
@@ -66,7 +66,7 @@ func TestActsOnGuest(t *testing.T) {
 			target := targetOf(of)
 			err := op.Intent{Class: c, Target: target, Params: paramsOf(c)}.Check()
 			fits := c.ActsOnGuest() && target.Guest != nil || c == op.StorageWipe && target.Pool != nil ||
-				(c == op.VolumeDelete || c == op.BackupDelete) && target.Volume != ""
+				(c == op.VolumeDelete || c == op.BackupDelete || c == op.BackupProtect) && target.Volume != ""
 			if fits != (err == nil) {
 				t.Errorf("%s on %s: got error %v, want one: %v", c, target, err, !fits)
 			}

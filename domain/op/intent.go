@@ -31,7 +31,7 @@ func (i Intent) NeedsStoppedGuest() bool {
 // Check validates an intent. Its errors name the field.
 func (i Intent) Check() error {
 	if !i.Class.Known() {
-		return fmt.Errorf("class: %q is none of %v", clip(string(i.Class)), Classes())
+		return fmt.Errorf("class: %q is none of %v", clip(string(i.Class)), Orderable())
 	}
 	if err := i.Target.check(); err != nil {
 		return err

@@ -40,7 +40,7 @@ type Params struct {
 	Caller string `json:"caller,omitempty" maxLength:"260" doc:"host-call: the user or token of the host that sends the call."`
 
 	// Of classes that only the request desk orders.
-	SetAside       string `json:"set_aside,omitempty" maxLength:"32" doc:"guest-set-aside, guest-keep: the guest's stay in the recycle bin."`
+	SetAside       string `json:"set_aside,omitempty" maxLength:"32" doc:"guest-set-aside, guest-keep, backup-protect: the guest's stay in the recycle bin."`
 	Digest         string `json:"digest,omitempty" maxLength:"64" doc:"guest-set-aside, guest-keep: the digest of the configuration to change."`
 	Day            string `json:"day,omitempty" maxLength:"10" doc:"guest-set-aside: the day on which the guest may be destroyed."`
 	LeaveProtected *bool  `json:"leave_protected,omitempty" doc:"guest-keep: leave the guest's protection as it is, because people have changed it."`

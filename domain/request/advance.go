@@ -97,7 +97,7 @@ func (a *advance) postponed(step bin.Step) bool {
 	_, releases := step.Event.(*bin.Released)
 	var until time.Time
 	switch f := a.following(stream); {
-	case a.urgency == refresh && (releases || step.Do == bin.Survey || step.Do == bin.FindBackup):
+	case a.urgency == refresh && (releases || step.Do == bin.Survey || step.Do == bin.FindBackup || step.Do == bin.Protect):
 		until = now.Add(lookTime) // the new order replaces this one by then
 	case a.urgency != onTime || step.Do == bin.Record && !needsClock(step.Event):
 		return false
@@ -233,6 +233,9 @@ func (a *advance) carryOut(ctx context.Context, step bin.Step) error {
 	case bin.FindBackup:
 		a.findBackup(ctx)
 		return nil
+	case bin.Protect:
+		a.protectBackup(ctx)
+		return nil
 	case bin.Mark:
 		return a.mark(ctx)
 	case bin.Unmark:
@@ -277,12 +280,8 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 		g, err = a.recordKeep(ctx, a.epoch, g, e)
 		a.look = bin.Look{} // a guest-set-aside may have ended meanwhile
 	case *bin.MarksRemoved:
-		if e.Missing = a.missingFiles(ctx); g.Order.SetAside == "" && g.Order.Target.Guest != nil {
-			// Such a guest is also kept while the host is away, so Next doesn't depend on this look.
-			seen, err := a.readBriefly(ctx, g.Order.Target)
-			if e.Identity = bin.IdentityOf(seen); err == nil && !seen.Found {
-				return a.record(ctx, &bin.Vanished{})
-			}
+		if e.Missing = a.missingFiles(ctx); g.Order.SetAside == "" && a.isGoneAtKeep(ctx, e) {
+			return a.record(ctx, &bin.Vanished{})
 		}
 		g, err = write()
 	case *bin.Interrupted, *bin.Failed:

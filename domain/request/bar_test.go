@@ -34,7 +34,7 @@ func (v fakeVolumes) Observe(ctx context.Context, a host.Attempt) (op.Observed, 
 	p, err := v.planOf(ctx, a.Intent)
 	digest, _ := p.Digest()
 	return op.Observed{
-		Found: true, Node: t.Node, Volume: &op.VolumeSeen{ID: t.Volume, Size: 1 << 30, Content: "images", VMID: 105}, Plan: digest.String(), NodeOnline: true, Quorate: true,
+		Found: !v.noVolumes.Load(), Node: t.Node, Volume: &op.VolumeSeen{ID: t.Volume, Size: 1 << 30, Content: "images", VMID: 105}, Plan: digest.String(), NodeOnline: true, Quorate: true,
 	}, err
 }
 

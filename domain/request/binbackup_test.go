@@ -22,6 +22,9 @@ type backups struct {
 	away  error // why they can't be listed
 	looks int
 	gone  int // the look from which on the backup is deleted; 0: none
+
+	protects int   // requests to protect it
+	answer   error // to them, without an effect
 }
 
 func (b *backups) change(f func(*backups)) {
@@ -30,7 +33,7 @@ func (b *backups) change(f func(*backups)) {
 	f(b)
 }
 
-func (h *fakeHost) FindBackup(_ context.Context, q host.BackupQuery) (*op.BackupSeen, string, error) {
+func (h *fakeHost) FindBackup(_ context.Context, q host.BackupQuery) (host.Backup, error) {
 	b := &h.backups
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -40,13 +43,13 @@ func (h *fakeHost) FindBackup(_ context.Context, q host.BackupQuery) (*op.Backup
 	}
 	switch {
 	case b.away != nil:
-		return nil, "", b.away
+		return host.Backup{}, b.away
 	case b.seen == nil || !time.Unix(b.seen.Began, 0).After(q.Since):
-		return nil, "none was made since", nil
+		return host.Backup{Lacks: "none was made since"}, nil
 	case q.Verified && !b.seen.Verified:
-		return nil, "it is not verified yet", nil
+		return host.Backup{Lacks: "it is not verified yet"}, nil
 	}
-	return b.seen, "", nil
+	return host.Backup{Seen: op.CloneOf(b.seen), Node: "pve1"}, nil
 }
 
 // backUp backs up guest 105.
@@ -180,4 +183,79 @@ func TestGuestWithoutBackupStaysInTheRecycleBin(t *testing.T) {
 			t.Errorf("requested again: got %+v, want it destroyed", w.inBin())
 		}
 	})
+}
+
+// A fakeProtector protects the backup of a fake host.
+type fakeProtector struct {
+	host.Executor
+
+	backups *backups
+}
+
+func (fakeProtector) Observe(_ context.Context, a host.Attempt) (op.Observed, error) {
+	v := &op.VolumeSeen{ID: a.Intent.Target.Volume, Size: 9, Content: "backup", VMID: 105}
+	return op.Observed{Found: true, Node: "pve1", NodeOnline: true, Quorate: true, Volume: v}, nil
+}
+
+func (fakeProtector) Request(host.Attempt, op.Observed) (op.Request, string, error) {
+	return op.Request{Method: "PUT", Path: "/content"}, "writ@pve!launch", nil
+}
+
+func (p fakeProtector) Launch(context.Context, host.Attempt, *op.Launching) (_ string, err error) {
+	p.backups.change(func(b *backups) { b.protects, b.seen.Protected, err = b.protects+1, b.answer == nil, b.answer })
+	return "", err
+}
+
+func (p fakeProtector) Probe(context.Context, *op.Launching, string, []string) (f host.Finding, _ error) {
+	p.backups.change(func(b *backups) {
+		if f.Evidence = (op.Evidence{Effect: op.EffectNone, Reasons: []string{"listed"}}); b.seen.Protected {
+			f.Evidence.Effect = op.EffectDone
+		}
+	})
+	return f, nil
+}
+
+func (fakeProtector) Fence(context.Context, *op.Launching, *op.Fenced) (host.Fence, error) {
+	return host.Fence{Reasons: []string{"nothing holds it back"}}, nil
+}
+
+func TestGuestStaysUntilItsBackupIsProtected(t *testing.T) {
+	for name, c := range map[string]struct {
+		answer error
+		why    string
+		once   bool
+		then   func(*backups)
+	}{
+		"refused": {host.Definite(errors.New("limited to 5")), "limited to 5", false, func(b *backups) { b.answer = nil }},
+		"lost":    {errors.New("the connection broke"), "is unknown: protect the backup", true, func(b *backups) { b.seen.Protected = true }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newBinWorld(t)
+				w.policy.Roles["operator"].Allow[0].Backup, w.policy.Roles["operator"].Allow[0].ProtectBackup = gate.BackupExists, true
+				w.dies()
+				r := w.recycle()
+				time.Sleep(time.Minute)
+				w.backUp(false)
+				w.host.backups.change(func(b *backups) { b.answer = c.answer })
+				w.hours(27)
+				if n := w.host.backups.protects; n != 0 {
+					t.Fatalf("before its day: got %d requests to protect the backup", n)
+				}
+				w.hours(27)
+				got := w.inBin()
+				if got == nil || !strings.Contains(got.Why, "its backup can't be protected") || !strings.Contains(got.Why, c.why) || w.host.Launched(r.Nonce) != 0 {
+					t.Fatalf("got %+v, destroyed %d times; want it to stay: %s", got, w.host.Launched(r.Nonce), c.why)
+				}
+				if n := w.host.backups.protects; c.once != (n == 1) {
+					t.Errorf("got %d requests to protect the backup", n)
+				}
+				w.host.backups.change(c.then)
+				w.hours(4)
+				if w.host.Launched(r.Nonce) != 1 || !w.host.backups.seen.Protected {
+					t.Errorf("destroyed %d times, with backup %+v; want once, and protected", w.host.Launched(r.Nonce), w.host.backups.seen)
+				}
+			})
+		})
+	}
 }

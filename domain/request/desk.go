@@ -51,7 +51,7 @@ type Host interface {
 	// names the node where the guest was then. It returns an error if it can't find out, such as host.ErrTasksMissing.
 	Started(ctx context.Context, target op.Target, since time.Time) (string, error)
 	// FindBackup is a [host.FindBackup].
-	FindBackup(ctx context.Context, q host.BackupQuery) (*op.BackupSeen, string, error)
+	FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup, error)
 	// ReadOnce returns a context under which the host is asked each question once.
 	ReadOnce(ctx context.Context) context.Context
 }

@@ -45,7 +45,7 @@ func termsOf(p *gate.Policy, doc signedop.Document, facts op.Facts, left time.Du
 	undo := p.Undo(doc, facts)
 	// Only the rules count whose days have passed by then.
 	stay, day := &op.SetAside{}, time.Time{}.Add(max(undo, left))
-	return bin.Terms{UndoSeconds: int64((undo + time.Second - 1) / time.Second), Backup: p.LacksBackup(day, doc, facts, stay)}
+	return bin.Terms{UndoSeconds: int64((undo + time.Second - 1) / time.Second), BackupDemand: p.LacksBackup(day, doc, facts, stay)}
 }
 
 // read looks at the guest. That takes a few requests, however large the cluster is.
@@ -189,29 +189,6 @@ func (a *advance) survey(ctx context.Context) error {
 	return nil
 }
 
-// findBackup looks for the backup that the guest needs.
-//
-// writ doesn't make a missing backup itself. Backup jobs include guests in the recycle bin, so most have one by their day.
-// Those without one are often left out on purpose, or their backups fail. A backup by writ could fill the storage, and
-// prune older backups that people need. A guest that stays in the recycle bin loses nothing.
-func (a *advance) findBackup(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
-	defer cancel()
-	g, doc := a.guest, a.request.Order
-	demand := g.Terms.Backup.AtLeast(a.terms.Backup)
-	b := &bin.Backup{At: a.cfg.Clock.Now()}
-	found, lacks, err := a.cfg.Host.FindBackup(ctx, host.BackupQuery{
-		Target: doc.Target, Since: g.Began.Since, Volumes: doc.Expect.Volumes, Verified: demand == gate.BackupVerified,
-	})
-	switch needs := fmt.Sprintf("%s is only destroyed once it is backed up (backup: %s)", g.Name(), demand); {
-	case err != nil:
-		b.Lacks = fmt.Sprintf("%s, and its backups can't be checked: %v", needs, err)
-	case found == nil:
-		b.Lacks, b.None = needs+": "+lacks, true
-	}
-	a.follow(g.Stream, func(f *follower) { f.backup = b })
-}
-
 // missingFiles returns what a kept guest has lost in the recycle bin. Protection doesn't stop deletions on its storages, and the
 // tool that removed it deletes its cloud-init files.
 func (a *advance) missingFiles(ctx context.Context) []string {
@@ -229,4 +206,16 @@ func (d *Desk) readBriefly(ctx context.Context, t op.Target) (op.Observed, error
 	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
 	defer cancel()
 	return d.cfg.Host.ReadGuest(ctx, t)
+}
+
+// isGoneAtKeep looks at a kept guest or volume that has no marks, and notes a guest's identity. It is also kept while the host is
+// away, so [bin.Next] doesn't depend on this look.
+func (a *advance) isGoneAtKeep(ctx context.Context, e *bin.MarksRemoved) bool {
+	if a.guest.Order.Target.Guest == nil {
+		seen, _, err := a.observeFor(ctx, a.request.Order, lookNowTime)
+		return err == nil && !seen.Found && seen.NodeOnline
+	}
+	seen, err := a.readBriefly(ctx, a.guest.Order.Target)
+	e.Identity = bin.IdentityOf(seen)
+	return err == nil && !seen.Found
 }

@@ -31,6 +31,8 @@ type follower struct {
 	failures int
 	retryAt  time.Time // the host isn't asked earlier
 
+	protecting op.Nonce // the last op that was to protect its backup
+
 	keep   *bin.Kept // that may not be on record
 	keepOf op.Nonce  // the order that it ends
 

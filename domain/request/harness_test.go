@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -337,8 +338,9 @@ type fakeHost struct {
 	fences         bool     // fences are on record
 	tasks          tasks
 	backups        backups
-	mu             sync.Mutex // guards what follows
-	pool           string     // of all guests
+	noVolumes      atomic.Bool // they were deleted outside writ
+	mu             sync.Mutex  // guards what follows
+	pool           string      // of all guests
 	plan           op.Plan
 	away           error         // of every call
 	failedWith     op.Effect     // of a destroy; empty if it succeeds
@@ -422,6 +424,7 @@ func (h *fakeHost) Executors() map[op.Class]host.Executor {
 	all := map[op.Class]host.Executor{op.GuestDestroy: h, op.GuestStop: h, op.GuestShutdown: h, op.GuestReset: h, op.SnapshotDelete: h, op.VolumeDelete: fakeVolumes{h}}
 	if h.bin != nil {
 		all[op.GuestSetAside], all[op.GuestKeep] = h.bin, h.bin
+		all[op.BackupProtect] = fakeProtector{h, &h.backups}
 	}
 	return all
 }

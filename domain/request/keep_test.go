@@ -262,9 +262,27 @@ func TestWithdrawalAfterTheWaitHasEnded(t *testing.T) {
 					t.Error("it succeeds although the guest waits again")
 				}
 				w.wantState(bin.StateWaiting, "")
+				w.hours(51)
+				if w.wantState(bin.StateGone, ""); withdraw(w, r.Nonce) {
+					t.Error("it succeeds although the later wait has destroyed the guest")
+				}
 			})
 		})
 	}
+}
+
+func TestWithdrawalDoesNotCallADeletedVolumeKept(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.allowAtOnce()
+		asked := deleteVolume(spareDisk)
+		asked.In = aDay
+		r := w.approveBoth(w.make(agent, asked))
+		w.hours(3)
+		w.host.noVolumes.Store(true)
+		if _, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it"); err == nil || !strings.Contains(err.Error(), "can't be kept") {
+			t.Errorf("got %v, want to hear that it is gone", err)
+		}
+	})
 }
 
 func TestKeepDoesNotCallTheNextGuestDestroyed(t *testing.T) {

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"slices"
@@ -44,22 +45,29 @@ func (a *advance) unmark(ctx context.Context, p op.Params) {
 
 // changeMarks runs an op on the guest's marks, and waits for its end. After a success, the guest has to be read again.
 func (a *advance) changeMarks(ctx context.Context, class op.Class, p op.Params, by string) (opID string, ok bool) {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
-	defer cancel()
 	seen := a.look.Guest
-	p.SetAside, p.Digest = string(a.guest.Order.SetAside), seen.Digest
-	answer := a.cfg.Engine.RunSignedJob(ctx, job.Submission{
-		Intent: op.Intent{Class: class, Target: targetOf(seen.Observed), Params: p}, SubmittedBy: by, Recycling: &a.request.Order,
-	})
-	if answer.Outcome == job.InFlight {
-		answer = a.cfg.Engine.Wait(ctx, answer.Nonce)
-	}
+	p.Digest = seen.Digest
+	answer := a.runForGuest(ctx, op.Intent{Class: class, Target: targetOf(seen.Observed), Params: p}, by)
 	if answer.Outcome != job.Succeeded {
-		a.look.Failure = answer.Detail
 		return "", false
 	}
 	a.look.Guest = nil
 	return answer.OpID, true
+}
+
+// runForGuest runs an op that only the desk can order, waits for its end, and adds a failure to the look.
+func (a *advance) runForGuest(ctx context.Context, in op.Intent, by string) job.Answer {
+	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	defer cancel()
+	in.Params.SetAside = string(a.guest.Order.SetAside)
+	answer := a.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: in, SubmittedBy: by, Recycling: &a.request.Order})
+	if answer.Outcome == job.InFlight {
+		answer = a.cfg.Engine.Wait(ctx, answer.Nonce)
+	}
+	if answer.Outcome != job.Succeeded {
+		a.look.Failure = cmp.Or(answer.Detail, "its operation has not ended yet")
+	}
+	return answer
 }
 
 // recordMarks records that an op has put the guest into the recycle bin. The gate counts the guest's days from the first such

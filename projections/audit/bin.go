@@ -119,14 +119,14 @@ func (a *auditor) setAside(u *signedop.Unverified) *op.SetAside {
 	return nil
 }
 
-// recycling returns the requested destroy that justifies an op which puts a guest into the recycle bin, or keeps it; nil if
-// there is none on record. The caller must have made the request, or kept the guest.
+// recycling returns the requested destroy that justifies an op which puts a guest into the recycle bin, keeps it, or protects its
+// backup; nil if there is none on record. The caller must have made the request, or kept the guest.
 func (a *auditor) recycling(e *op.Started) *signedop.Document {
 	// The guest's state can change between the decision and the claim, so the whole stay counts. See opOnGuest for the launch.
 	stay := op.Nonce(e.Intent.Params.SetAside)
 	if g := a.bin.guests[stay]; g != nil {
 		for _, o := range slices.Backward(g.orders) {
-			if e.Class == op.GuestSetAside && o.askedBy == e.SubmittedBy || e.Class == op.GuestKeep && slices.Contains(g.keptBy, e.SubmittedBy) {
+			if e.Class != op.GuestKeep && o.askedBy == e.SubmittedBy || e.Class == op.GuestKeep && slices.Contains(g.keptBy, e.SubmittedBy) {
 				return &signedop.Document{Class: o.class, Target: op.Target{Guest: &o.guest}, Role: o.role, SetAside: stay, AtOnce: o.atOnce}
 			}
 		}
@@ -134,11 +134,11 @@ func (a *auditor) recycling(e *op.Started) *signedop.Document {
 	// Older versions have no such stream.
 	for _, n := range a.bin.asked[e.Intent.Params.SetAside] {
 		r := a.asked[n]
-		if r.damaged || r.end.Type != "" || e.Target.Guest == nil || *r.history.Order.Target.Guest != *e.Target.Guest {
+		if r.damaged || r.end.Type != "" || e.Target.Guest != nil && *r.history.Order.Target.Guest != *e.Target.Guest {
 			continue
 		}
 		own := r.history.Made.AskedBy == e.SubmittedBy // people may withdraw it right after the decision
-		if e.Class == op.GuestSetAside && own || e.Class == op.GuestKeep && (r.voidedBy == e.SubmittedBy || r.failed) {
+		if e.Class != op.GuestKeep && own || e.Class == op.GuestKeep && (r.voidedBy == e.SubmittedBy || r.failed) {
 			return &r.history.Order
 		}
 	}

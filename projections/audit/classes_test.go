@@ -129,6 +129,9 @@ func deeds() []deed {
 	d.expect.Volume = &signedop.VolumeExpect{Size: 1 << 30, CTime: secondsOf(madeAt)}
 	d.observed.Volume = &op.VolumeSeen{ID: archive105, Size: 1 << 30, CTime: madeAt, Content: "backup", VMID: 105}
 	add("backup-delete", d, "DELETE", "/nodes/pve1/storage/backups/content/"+archive105, "", "imgdel:105@backups", "the storage does not list it any more")
+	d.in.Class, d.in.Params.SetAside, d.expect = op.BackupProtect, string(setAside), signedop.Expect{}
+	line := url.QueryEscape("Protected by writ (1f2e3d4c): the policy only lets its guest be destroyed with this backup.")
+	add("backup-protect", d, "PUT", "/nodes/pve1/storage/backups/content/"+archive105, "notes="+line+"&protected=1", "", "the storage lists the backup as protected")
 
 	for _, p := range []op.Pool{{Kind: op.ZFS, Name: "tank"}, {Kind: op.LVM, Name: "tank"}, {Kind: op.Directory, Name: "tank"}} {
 		d = ofPool(p, "")
@@ -253,6 +256,10 @@ func (r *record) asksToDestroy(d deed) {
 	r.t.Helper()
 	if r.epoch == 0 {
 		r.takeOver("node-a")
+	}
+	if d.in.Target.Guest == nil {
+		guest := machine(op.GuestDestroy, op.Params{})
+		d.in.Target, d.expect = guest.in.Target, guest.expect
 	}
 	f := &filed{story: r.story("request for "+d.name, d.in.Target.Guest.VMID)}
 	f.doc.Target, f.doc.Expect, f.doc.SetAside, f.doc.Role = d.in.Target, d.expect, setAside, "recycler"
@@ -399,6 +406,7 @@ func TestForgedEventsOfEveryClass(t *testing.T) {
 	runs := is(op.GuestStop, op.GuestShutdown, op.GuestReboot)
 	pool := func(d deed) bool { return d.in.Target.Pool != nil }
 	disk := func(d deed) bool { return d.in.Target.Disk != "" }
+	scoped := func(d deed) bool { return !guest(d) && !benign(d) } // by its storage
 	all := func(deed) bool { return true }
 	observed := func(change func(*op.Observed)) func(*op.Launching) {
 		return func(l *op.Launching) { change(&l.Observed) }
@@ -410,7 +418,7 @@ func TestForgedEventsOfEveryClass(t *testing.T) {
 		"a caller that no rule names":                  {benign, func(e *op.Started) { e.SubmittedBy = "ci" }, nil, audit.DecisionDiffers, "not-permitted"},
 		"a caller without a token":                     {benign, func(e *op.Started) { e.SubmittedBy = gate.Tokenless }, nil, audit.DecisionDiffers, "not-permitted"},
 		"no caller":                                    {benign, func(e *op.Started) { e.SubmittedBy = "" }, nil, audit.DecisionDiffers, "not-permitted"},
-		"a guest that no rule grants":                  {benign, outOfScope, nil, audit.DecisionDiffers, "not-permitted"},
+		"a guest that no rule grants":                  {func(d deed) bool { return benign(d) && guest(d) }, outOfScope, nil, audit.DecisionDiffers, "not-permitted"},
 		"a keyless op that says it was signed":         {benign, func(e *op.Started) { e.Keyless = false }, nil, audit.DecisionDiffers, "signed under policy 1"},
 		"a keyless op with signers":                    {benign, func(e *op.Started) { e.Signers = []op.Signer{{Person: "alice", Key: "SHA256:x"}} }, nil, audit.DecisionDiffers, "benign"},
 		"a signed op that claims to need no signature": {func(d deed) bool { return !benign(d) }, func(e *op.Started) { e.Keyless = true }, nil, audit.DecisionDiffers, "benign under policy 1"},
@@ -474,8 +482,8 @@ func TestForgedEventsOfEveryClass(t *testing.T) {
 			l.Node, l.Observed.Node = "pve2", "pve2"
 			l.Request.Path = strings.Replace(l.Request.Path, "pve1", "pve2", 1)
 		}, audit.ExpectationUnmet, "node pve2"},
-		"a launch by facts out of scope": {func(d deed) bool { return !guest(d) }, nil, func(l *op.Launching) { l.Facts.Storages = []string{"rpool"} }, audit.LaunchNotAllowed, "out-of-scope"},
-		"a launch without facts":         {func(d deed) bool { return !guest(d) }, nil, func(l *op.Launching) { l.Facts = op.Facts{} }, audit.LaunchNotAllowed, "no such target"},
+		"a launch by facts out of scope": {scoped, nil, func(l *op.Launching) { l.Facts.Storages = []string{"rpool"} }, audit.LaunchNotAllowed, "out-of-scope"},
+		"a launch without facts":         {scoped, nil, func(l *op.Launching) { l.Facts = op.Facts{} }, audit.LaunchNotAllowed, "no such target"},
 	}
 	for name, f := range tests {
 		t.Run(name, func(t *testing.T) {

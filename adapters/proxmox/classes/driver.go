@@ -66,7 +66,7 @@ type Driver struct {
 // All returns the drivers of all classes. Callers must not change them.
 var All = sync.OnceValue(func() []*Driver {
 	return slices.Concat(
-		[]*Driver{destroyDriver(), restoreDriver(), backupDriver(), offlineDriver(), wipeDriver()},
+		[]*Driver{destroyDriver(), restoreDriver(), backupDriver(), offlineDriver(), protectDriver(), wipeDriver()},
 		powerDrivers(),
 		pauseDrivers(),
 		binDrivers(),

@@ -73,7 +73,7 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 		return seen, nil
 	}
 	seen.Found, seen.Volume = true, v
-	if a.Intent.Class == op.BackupDelete {
+	if a.Intent.Class != op.VolumeDelete {
 		return seen, nil // guests refer to no backup
 	}
 	m, err := volumeuse.ReadStorages(ctx, h)

@@ -425,7 +425,7 @@ func (x *executor) Fence(ctx context.Context, announced *op.Launching, recorded 
 	if t.Token, err = x.host.TokenOf(announced); err != nil {
 		return host.Fence{}, fmt.Errorf("fence: %w", err)
 	}
-	if t.TaskType == "" {
+	if t.Described().Must["digest"] != "" {
 		return fence.Outdate(ctx, x.host.TaskFinder, t)
 	}
 	return fence.Raise(ctx, x.host.TaskFinder, t, recorded)

@@ -122,3 +122,17 @@ func (s Storage) nodesToAsk(preferred string, state State) []string {
 	i := slices.IndexFunc(nodes, func(node string) bool { return state.Online[node] })
 	return nodes[max(0, i):][:1]
 }
+
+// BackupNotes reads all notes of a backup. A backup server lists only their first line.
+func (h *Cluster) BackupNotes(ctx context.Context, node, volid string) (string, error) {
+	var backup struct {
+		Notes *string `json:"notes"`
+	}
+	if err := h.readStorage(ctx, node, VolumePath(node, volid), &backup); err != nil {
+		return "", err
+	}
+	if backup.Notes == nil { // the host leaves out what it can't read (pve-storage API2/Storage/Content.pm#info)
+		return "", fmt.Errorf("the host can't read the notes of %s", volid)
+	}
+	return *backup.Notes, nil
+}

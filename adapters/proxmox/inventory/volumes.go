@@ -18,6 +18,7 @@ import (
 type Volume struct {
 	VolID   string      `json:"volid"`
 	Content string      `json:"content"`
+	Subtype string      `json:"subtype"` // of a backup: qemu or lxc
 	Size    *api.Number `json:"size"`
 	// ApproximateSize is listed instead of Size for an inactive qcow2 image in a logical volume: the size of the
 	// logical volume (pve-storage LVMPlugin.pm#list_images).

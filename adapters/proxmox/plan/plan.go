@@ -201,6 +201,9 @@ func (x *planner) remains(ctx context.Context) {
 	case class.TakesPool, class.TakesContent:
 		return
 	case class.TakesSince, class.TakesSnapshot, class.TakesNothing:
+		if x.in.Target.Guest == nil {
+			return
+		}
 		x.otherSnapshots(ctx)
 	}
 	for volid, where := range x.others {

@@ -52,9 +52,9 @@ func (r *ClassRig) OneOf(class op.Class) op.Intent {
 		return op.Intent{
 			Class: class, Target: op.Target{Node: "pve1", Pool: &op.Pool{Kind: op.ZFS, Name: "tank"}}, Params: op.Params{CleanupConfig: &yes},
 		}
-	case op.BackupDelete:
+	case op.BackupDelete, op.BackupProtect:
 		r.Guest(pvesim.QEMU)
-		return op.Intent{Class: class, Target: op.Target{Node: "pve1", Volume: r.Backup(107)}}
+		in.Target = op.Target{Node: "pve1", Volume: r.Backup(107)}
 	case op.RestoreOverwrite:
 		r.Guest(pvesim.QEMU)
 		in.Params = op.Params{Archive: r.Backup(107), Storage: "local-lvm"}

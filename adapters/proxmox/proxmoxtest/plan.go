@@ -51,7 +51,7 @@ func (r *ClassRig) Rich(c op.Class, kind pvesim.Kind) op.Intent {
 		in.Params.Archive, in.Params.Storage = own, "local-lvm"
 	case op.VolumeDelete:
 		in.Target = op.Target{Node: "pve1", Volume: shared107}
-	case op.BackupDelete:
+	case op.BackupDelete, op.BackupProtect:
 		in.Target = op.Target{Node: "pve1", Volume: own}
 	}
 	return in

@@ -134,12 +134,36 @@ func editVolume(c *call) {
 		case attr == "notes":
 			c.ReportAdmission()
 			v.Notes = c.Params[attr]
+		case c.On(attr) && !v.Protected && c.tooManyProtected(st, v) != "":
+			c.Fail(c.tooManyProtected(st, v))
+			return
 		default:
 			c.ReportAdmission()
 			v.Protected = c.On(attr)
 		}
 	}
 	c.OK(nil)
+}
+
+// tooManyProtected returns the host's error if a guest can't have another protected backup; empty if it can.
+// (pve-storage: PVE::Storage, update_volume_attribute)
+func (c *call) tooManyProtected(st *Storage, v *Volume) string {
+	limit, err := strconv.Atoi(st.Options["max-protected-backups"])
+	if err != nil {
+		if limit = 5; c.Rights().All("/storage/"+st.ID, "Datastore.Allocate") == "" {
+			limit = -1
+		}
+	}
+	protected := 0
+	for _, other := range st.VolumesOn(c.Node, v.VMID) {
+		if other.Protected && subtype(other.VolID) == subtype(v.VolID) {
+			protected++
+		}
+	}
+	if v.VMID == 0 || limit < 0 || protected < limit {
+		return ""
+	}
+	return "The number of protected backups per guest is limited to " + strconv.Itoa(limit) + " on storage '" + st.ID + "'"
 }
 
 // deleteVolume is DELETE of one volume. Neither the call nor its task checks whether a guest uses it.

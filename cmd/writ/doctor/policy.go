@@ -82,6 +82,9 @@ func ReachOf(doc gate.PolicyDocument) map[op.Class]access.Reach {
 			if rule.Undo != "" {
 				add([]op.Class{op.GuestSetAside, op.GuestKeep}, rule.On)
 			}
+			if rule.ProtectBackup { // on any storage
+				add([]op.Class{op.BackupProtect}, gate.On{})
+			}
 		}
 	}
 	for _, rule := range doc.Benign {

@@ -205,6 +205,9 @@ func (s policySummary) text(w io.Writer, err error) {
 			if rule.Backup != gate.BackupNone {
 				fmt.Fprintf(w, "    and wait there for a backup (%s)\n", rule.Backup)
 			}
+			if rule.ProtectBackup {
+				fmt.Fprintln(w, "    which is protected before the destroy")
+			}
 		}
 	}
 	for i, b := range s.Benign {

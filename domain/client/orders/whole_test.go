@@ -103,8 +103,8 @@ func (h host) Running(context.Context) (map[int]bool, error) {
 }
 
 // FindBackup finds none, as no policy here demands one.
-func (host) FindBackup(context.Context, enginehost.BackupQuery) (*op.BackupSeen, string, error) {
-	return nil, "none was made", nil
+func (host) FindBackup(context.Context, enginehost.BackupQuery) (enginehost.Backup, error) {
+	return enginehost.Backup{Lacks: "none was made"}, nil
 }
 
 // Started finds no task, as no test starts a guest.

@@ -75,9 +75,11 @@ func (c Class) Shows(s State) bool {
 	return c.marks && s != Untouched && (c.Class != op.GuestDestroy || s == Done)
 }
 
-// AtOnce reports whether the host carries out the request before it answers. The request names the guest's digest, so it fails
-// once the configuration has changed.
-func (c Class) AtOnce() bool { return c.On(op.Target{}).AtOnce(class.VM) }
+// AtOnce reports whether the host carries out the request before it answers. If the class is guarded, the request names the
+// guest's digest, so it fails once the configuration has changed.
+func (c Class) AtOnce() bool {
+	return c.On(op.Target{}).AtOnce(class.VM) || c.On(op.Target{}).AtOnce(class.Volume)
+}
 
 // Over reports whether no request can ever act on the target again.
 func (c Class) Over(s State) bool { return c.Class == op.GuestDestroy && s == Done }

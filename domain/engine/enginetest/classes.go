@@ -27,6 +27,7 @@ func Classes() []Class {
 		op.BackupCreate:     {look: lookAtBackup},
 		op.BackupOffline:    {look: lookAtBackup},
 		op.GuestSetAside:    {Guarded: true, ByState: true, marks: true, meets: refusesDone, look: lookAtNotes},
+		op.BackupProtect:    {ByState: true, meets: map[State]Meeting{Done: Idles}, look: lookAtNotes},
 		op.GuestKeep:        {Guarded: true, ByState: true, marks: true, meets: refusesDone, look: lookAtNotes},
 	}
 	classes := make([]Class, 0, len(all))

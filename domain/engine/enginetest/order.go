@@ -128,8 +128,11 @@ func Aim(c op.Class, doc *signedop.Document, seen *op.Observed) {
 	case op.SnapshotRollback, op.SnapshotDelete:
 		doc.Expect.Snapshot = &signedop.SnapshotExpect{Time: at}
 		seen.Snapshot = &op.SnapshotSeen{Name: "before", Time: at}
-	case op.VolumeDelete, op.BackupDelete:
-		content := map[op.Class]string{op.VolumeDelete: "images", op.BackupDelete: "backup"}[c]
+	case op.VolumeDelete, op.BackupDelete, op.BackupProtect:
+		content := "backup"
+		if c == op.VolumeDelete {
+			content = "images"
+		}
 		doc.Target = op.Target{Node: "pve1", Volume: volume}
 		doc.Expect = signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1 << 30, CTime: &at}}
 		*seen = op.Observed{
@@ -159,6 +162,9 @@ func Aim(c op.Class, doc *signedop.Document, seen *op.Observed) {
 func RecyclingFor(in op.Intent) *signedop.Document {
 	if in.Class.OrderedBy() == "" {
 		return nil
+	}
+	if in.Target.Guest == nil {
+		in.Target = op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}
 	}
 	return &signedop.Document{
 		Class: op.GuestDestroy, Target: in.Target, SetAside: op.Nonce(in.Params.SetAside), Role: "operator", Nonce: "7865daa7f1c94e0ab2d35c6e8f901a2b",

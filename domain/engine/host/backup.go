@@ -13,8 +13,15 @@ type BackupQuery struct {
 	Since    time.Time // it began after that
 	Volumes  []string  // that it holds
 	Verified bool      // by a Proxmox Backup Server
+	Protect  bool      // it is protected or, if there is no such backup, its storage would protect it
 }
 
-// FindBackup returns such a backup, or nil and a reason for people. It returns an error if it finds none, but couldn't read
-// everything that may hold one.
-type FindBackup func(ctx context.Context, q BackupQuery) (found *op.BackupSeen, lacks string, err error)
+// A Backup is the result of a [FindBackup].
+type Backup struct {
+	Seen  *op.BackupSeen // nil if there is none
+	Node  string         // can read it
+	Lacks string         // why there is none, for people
+}
+
+// FindBackup looks for such a backup. It returns an error if it finds none, but couldn't read everything that may hold one.
+type FindBackup func(ctx context.Context, q BackupQuery) (Backup, error)

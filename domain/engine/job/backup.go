@@ -20,12 +20,13 @@ func (j *Job) findBackup(now time.Time, facts *op.Facts) Command {
 		since = g.Began.Since // it was changed in the recycle bin
 	}
 	switch {
-	case demand == gate.BackupNone:
+	case demand.Backup == gate.BackupNone:
 		return nil
 	case j.backup == nil || j.backup.demand != demand:
 		j.backup = &backupFound{demand: demand}
 		return FindBackup{Query: host.BackupQuery{
-			Target: j.sub.Intent.Target, Since: since, Volumes: doc.Expect.Volumes, Verified: demand == gate.BackupVerified,
+			Target: j.sub.Intent.Target, Since: since, Volumes: doc.Expect.Volumes,
+			Verified: demand.Backup == gate.BackupVerified, Protect: demand.ProtectBackup,
 		}}
 	}
 	facts.Backup = j.backup.found
@@ -34,7 +35,7 @@ func (j *Job) findBackup(now time.Time, facts *op.Facts) Command {
 
 // A backupFound is the answer to a FindBackup.
 type backupFound struct {
-	demand gate.Backup
+	demand gate.BackupDemand
 	found  *op.BackupSeen
 }
 

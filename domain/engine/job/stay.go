@@ -20,7 +20,7 @@ func (j *Job) readStay(now time.Time) Command {
 	j.stay, j.offSince = StayRead{}, time.Time{}
 	switch doc, owner := j.document(), j.ownerOfTarget(); {
 	case j.MayWait && j.sub.Recycling != nil:
-		return j.to(phaseLookStay, ReadStay{Document: *j.sub.Recycling, Owner: owner, Marking: true})
+		return j.to(phaseLookStay, ReadStay{Document: *j.sub.Recycling, Owner: j.sub.Recycling.Target.Owner(), Marking: true})
 	case doc.SetAside != "", j.MayWait && owner != 0 && (bin.CanBeBarred(doc) || doc.Intent().NeedsStoppedGuest()):
 		// The guest may have been used, and switched off again, while the op waited for it.
 		j.offSince = now

@@ -366,7 +366,7 @@ func (t turn) takeTask(c job.TakeTask) {
 
 // raiseFence voids the token, and then protects the guest.
 func (t turn) raiseFence(c job.RaiseFence) {
-	if t.active().stage == 0 && t.s.host.class.AtOnce() {
+	if t.active().stage == 0 && t.s.host.class.AtOnce() && t.s.host.class.Guarded {
 		t.stage("needs no void token", 1)
 		return
 	}

@@ -128,7 +128,7 @@ func (h *fakeHost) change(r *request, to enginetest.State) {
 // mayAct reports whether a request of an attempt can still change the target, whatever the host and
 // people do next.
 func (h *fakeHost) mayAct(attempt uint8) bool {
-	if h.class.AtOnce() && (h.protected || h.target != enginetest.Untouched) {
+	if h.class.AtOnce() && h.class.Guarded && (h.protected || h.target != enginetest.Untouched) {
 		return false // the digest has changed
 	}
 	return !h.class.Over(h.target) && slices.ContainsFunc(h.requests, func(r request) bool {

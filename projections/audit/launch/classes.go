@@ -89,6 +89,10 @@ func ruleOf(c op.Class, t op.Target) rule {
 		return onGuests[c]
 	case t.Volume != "" && (c == op.VolumeDelete || c == op.BackupDelete):
 		return rule{call: "DELETE {node}/storage/{storage}/content/{volume}", task: "imgdel", ends: true, needs: []need{volumeNotNeeded}}
+	case t.Volume != "" && c == op.BackupProtect:
+		return rule{call: "PUT {node}/storage/{storage}/content/{volume}", benign: true, form: map[string]string{
+			"protected": "1", "notes": "Protected by writ ({stay}): the policy only lets its guest be destroyed with this backup.",
+		}}
 	case t.Disk != "" && c == op.StorageWipe:
 		return rule{call: "PUT {node}/disks/wipedisk", task: "wipedisk", form: map[string]string{"disk": "{disk}"}, needs: []need{diskNotUsed}}
 	case t.Pool != nil && c == op.StorageWipe:
@@ -106,14 +110,14 @@ func ruleOf(c op.Class, t op.Target) rule {
 func names(in op.Intent, node string) *strings.Replacer {
 	t, p := in.Target, in.Params
 	at := "/nodes/" + node
-	all := []string{"{node}", at, "{snapshot}", p.Snapshot}
+	all := []string{"{node}", at, "{snapshot}", p.Snapshot, "{stay}", p.SetAside[:min(8, len(p.SetAside))]}
 	switch {
 	case t.Guest != nil:
 		vmid, qm, mark := strconv.Itoa(t.Guest.VMID), "qm", ""
 		if t.Guest.Type == op.LXC {
 			qm, mark = "vz", " writ-id:"+p.SetAside
 		}
-		all = append(all, "{digest}", p.Digest, "{stay}", p.SetAside[:min(8, len(p.SetAside))], "{day}", p.Day, "{mark}", mark)
+		all = append(all, "{digest}", p.Digest, "{day}", p.Day, "{mark}", mark)
 		all = append(all, "{guest}", fmt.Sprintf("%s/%s/%s", at, t.Guest.Type, vmid), "{type}", string(t.Guest.Type), "{vmid}", vmid, "{qm}", qm, "{storage}", p.Storage)
 	case t.Volume != "":
 		all = append(all, "{storage}", t.Storage(), "{volume}", t.Volume)

@@ -19,7 +19,7 @@ type Difference struct{ Expected, Found string }
 func Unmet(x signedop.Expect, in op.Intent, seen op.Observed) []Difference {
 	all, t := append(unmetState(seen), unmetNeeds(in, seen)...), in.Target
 	switch {
-	case Benign(in):
+	case Benign(in) && t.Volume == "":
 		// There are no signers, and no expectations.
 		if t.Guest == nil || seen.Type != t.Guest.Type || seen.VMID != t.Guest.VMID {
 			all = append(all, Difference{t.String(), fmt.Sprintf("%s %d", seen.Type, seen.VMID)})
