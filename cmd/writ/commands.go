@@ -27,7 +27,7 @@ var groups = []struct {
 	title    string
 	commands []string
 }{
-	{"Everyday:", []string{"approve", "bin", "changes", "decline", "keep", "ops", "plan", "request", "requests"}},
+	{"Everyday:", []string{"approve", "bin", "changes", "decline", "keep", "ops", "plan", "request", "requests", "status"}},
 	{"Set-up:", []string{"demo", "doctor", "gateway", "init", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "serve", "setup", "token"}},
 	{"Operations:", []string{"applied", "cosign", "freeze", "recovery", "sign", "standing", "store", "submit", "void"}},
 	{"Auditors:", []string{"audit", "events", "inspect"}},
@@ -36,7 +36,7 @@ var groups = []struct {
 func newRootCmd(c *console.Console) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "writ",
-		Short:         "Signed one-shot orders for destructive operations on Proxmox VE, each at most once",
+		Short:         "Approve what gets destroyed on Proxmox VE, undo it, and prove what happened",
 		SilenceErrors: true,
 		SilenceUsage:  true,
 

@@ -76,13 +76,13 @@ func TestCommandsFindConfiguration(t *testing.T) {
 	}
 }
 
-func TestHelpFits100Columns(t *testing.T) {
+func TestHelpFits80Columns(t *testing.T) {
 	t.Parallel()
 	var check func(*cobra.Command)
 	check = func(c *cobra.Command) {
 		help := mustRun(t, append(strings.Fields(c.CommandPath())[1:], "--help")...)
 		for line := range strings.Lines(help) {
-			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > 100 {
+			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > 80 {
 				t.Errorf("%s --help has a line of %d columns: %s", c.CommandPath(), n, line)
 			}
 		}
@@ -97,7 +97,7 @@ func TestWrongCommandLines(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"ops ls --vmid abc":                    `--vmid "abc" is not a whole number`,
-		"plan --qemu web-2":                    `--qemu "web-2" is not a whole number: give the guest's number (VMID), such as 105, not its name`,
+		"plan --qemu web-2":                    `--qemu "web-2" is not a whole number: give the guest's number (VMID), such as 105, or its name without a flag`,
 		"sign --qemu 0200":                     `--qemu "0200": numbers are decimal: write 200`,
 		"enrol --lxc 0o200":                    `--lxc "0o200" is not a whole number`,
 		"ops ls --vmid 0x80":                   `--vmid "0x80" is not a whole number`,
@@ -115,7 +115,10 @@ func TestWrongCommandLines(t *testing.T) {
 		"request --in 2weeks":                   `--in "2weeks" is not a duration such as 5m, 12h, 14d or 2w`,
 		"request --qemu 110-105":                "a range begins with the lower VMID: write 105-110",
 		"changes ls --from 24.12.2026":          `--from "24.12.2026": not a time such as 2026-11-23 or`,
-		"keep 101":                              "writ keep takes the guest's number as --qemu 101, or --lxc 101 for a container",
+		"enrol 101":                             "writ enrol takes the guest's number as --qemu 101, or --lxc 101 for a container",
+		"keep web-1 --qemu 101":                 `writ keep takes either a guest, such as "web-1", or --qemu`,
+		"plan web-1 web-2":                      "writ plan takes at most 1 guest, got 2",
+		"bin web-1":                             `writ bin has no command "web-1"`,
 		"changes ls --outcome finished":         `--outcome "finished" is none of running, done,`,
 		"changes ls --state failed,done":        `--state "done" is none of in-flight, started,`,
 		"ops ls --url http://127.0.0.1:1":       "does writ serve run there? --url names another place",

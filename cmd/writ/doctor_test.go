@@ -276,7 +276,7 @@ func TestDoctorFindings(t *testing.T) {
 				w.must(w.sim.Node("pve1", pvesim.NodeControl{Quorate: &no}))
 			},
 			console.ExitFailed, "quorum fail",
-			[]string{"node pve1 is not part of a quorate cluster"},
+			[]string{"node pve1 has no quorum"},
 		},
 		"a key that ends soon": {
 			func(w *doctorWorld) {
@@ -341,7 +341,7 @@ func TestDoctorFindings(t *testing.T) {
 		"a node without a URL": {
 			func(w *doctorWorld) { w.t.Setenv("WRIT_HOST_PROXMOX_NODES", "{}") },
 			console.ExitOK, "node pve2 warn",
-			[]string{"no fence can be confirmed"},
+			[]string{"a lost request there is harmless"},
 		},
 	}
 	for name, c := range cases {

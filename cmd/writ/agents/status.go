@@ -64,7 +64,7 @@ func guestText(r requests.OpRequest) string {
 	case s == bin.StateKept:
 		return "The guest was kept. "
 	case s == bin.StateLeaving:
-		return "The guest was kept, and is being taken out of the recycle bin. "
+		return "The guest was kept, and still has the marks of the recycle bin. "
 	case s.Active() && !r.SetAsideAt.IsZero(), r.GuestInBin:
 		return "The guest is in the recycle bin, switched off and protected. "
 	case s == bin.StateEntering && r.SetAside != "":

@@ -31,13 +31,14 @@ type approveFlags struct {
 func newApproveCmd(a *app) *cobra.Command {
 	var f approveFlags
 	cmd := &cobra.Command{
-		Use:   "approve NONCE... --key FILE|--agent-key FINGERPRINT",
+		Use:   "approve ID|GUEST... [--key FILE|--agent-key FINGERPRINT]",
 		Short: "Approve requests, after reading what they do",
 		Long: `Shows what a request orders and what would be lost, read from the bytes that you sign. Other
 statements of the service are shown separately. If you agree, it submits your signature. Once
 enough people have approved, the operation runs.
 
-Several requests get one signature, which approves exactly these. If a guest must be shut down
+Name a request by the id that writ requests shows, or by its guest. Without a key, it signs with that of
+writ login. Several requests get one signature, which approves exactly these. If a guest must be shut down
 first, approving its request includes the shutdown.
 
 With --config, or --host-url and a token, it also reads the host directly, and signs nothing if
@@ -55,10 +56,11 @@ Exit codes:
   2  the command line is wrong
   5  refused: the signature doesn't count, or the request accepts none; the reason is shown
   8  undecided: approve it again, which is safe`,
-		Example: `  writ approve 6f1c9a0e --key ~/.ssh/writ_bob
+		Example: `  writ approve web-3
+  writ approve 6f1c9a0e --key ~/.ssh/writ_bob
   writ approve 6f1c9a0e --agent-key SHA256:... --config writ.yaml
   writ approve 6f1c9a0e 9b2f4c1d 0e7a53cc --key ~/.ssh/writ_bob`,
-		Args: console.SomeArgs("the nonce of each request, or its first digits"),
+		Args: console.SomeArgs("the id of each request, or its guest"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmp.Or(f.sign.Check(cmd), f.host.Check(cmd)); err != nil {
 				return err
@@ -99,7 +101,7 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		return a.showRequest(requestOutcome{Request: &r}, approvedText)
 	case r.State != "open":
 		fmt.Fprintln(a.Err)
-		return a.showRequest(requestOutcome{Request: &r, Failure: client.Failure{Code: console.ExitRefused}}, endedText)
+		return a.showRequest(requestOutcome{Request: &r, Failure: client.Failure{Code: console.ExitRefused}}, recordedEndText)
 	}
 	if f.host.Given() {
 		if err := a.compareWithHost(ctx, f.host, v); err != nil {

@@ -2,6 +2,7 @@ package approvals
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -18,7 +20,7 @@ func newBinCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "bin", Short: "List the guests in the recycle bin, or destroy one now",
 		Long: `If a rule of the policy says undo: 14d, guests that people want destroyed first spend 14 days in
-the recycle bin, switched off and protected. Until their day, writ keep takes them out.`,
+the recycle bin, switched off and protected. Until its day, you can keep a guest: writ keep`,
 	}
 	var f client.Flags
 	ls := &cobra.Command{
@@ -37,7 +39,7 @@ the recycle bin, switched off and protected. Until their day, writ keep takes th
 	}
 	f.Register(ls)
 	cmd.AddCommand(ls, newBinDestroyCmd(a))
-	return cmd
+	return console.ListByDefault(cmd)
 }
 
 func binText(w io.Writer, list requests.RecycledList) {
@@ -58,7 +60,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 	_ = t.Flush()
 	for i := range list.Guests {
 		if g := &list.Guests[i]; g.Why != "" {
-			fmt.Fprintf(w, "%s: %s\n", client.TargetText(g.Target, g.Name), g.Why)
+			console.Paragraph(w, client.TargetText(g.Target, g.Name)+": "+g.Why)
 		}
 	}
 	if len(list.Storages) == 0 {
@@ -71,7 +73,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 		fmt.Fprintf(t, "%s\t%s\n", s.Storage, console.HumanBytes(s.Size))
 	}
 	_ = t.Flush()
-	fmt.Fprintln(w, "To free space now: writ bin destroy --qemu VMID")
+	fmt.Fprintln(w, "To free space now: writ bin destroy GUEST")
 }
 
 // destroyed says when a guest is destroyed, and what is missing for that.
@@ -102,18 +104,48 @@ func destroyed(g *requests.RecycledGuest) string {
 type guestFlags struct{ qemu, lxc int }
 
 func (f *guestFlags) register(cmd *cobra.Command) {
-	cmd.Flags().IntVar(&f.qemu, "qemu", 0, "the virtual machine")
-	cmd.Flags().IntVar(&f.lxc, "lxc", 0, "the container")
+	cmd.Flags().IntVar(&f.qemu, "qemu", 0, "in place of GUEST: the VMID of a virtual machine")
+	cmd.Flags().IntVar(&f.lxc, "lxc", 0, "in place of GUEST: the VMID of a container")
 }
 
-func (f *guestFlags) guest() (op.Guest, error) {
-	switch {
-	case (f.qemu == 0) == (f.lxc == 0):
-		return op.Guest{}, console.Usagef("name exactly one guest, with either --qemu VMID or --lxc VMID")
-	case f.lxc != 0:
-		return op.Guest{Type: op.LXC, VMID: f.lxc}, nil
+// open returns a client, and the guest that the flags or the argument name.
+func (f *guestFlags) open(ctx context.Context, service client.Flags, args []string) (*client.Client, op.Guest, error) {
+	if len(args) == 0 && (f.qemu == 0) == (f.lxc == 0) {
+		return nil, op.Guest{}, console.Usagef("name exactly one guest: by its name or number, or with either --qemu VMID or --lxc VMID")
 	}
-	return op.Guest{Type: op.QEMU, VMID: f.qemu}, nil
+	c, err := service.Open()
+	switch {
+	case err != nil:
+		return nil, op.Guest{}, err
+	case f.lxc != 0:
+		return c, op.Guest{Type: op.LXC, VMID: f.lxc}, nil
+	case f.qemu != 0:
+		return c, op.Guest{Type: op.QEMU, VMID: f.qemu}, nil
+	}
+	g, err := findWaiting(ctx, c, args[0])
+	return c, g, err
+}
+
+// findWaiting prefers the guests in the recycle bin: a guest's successor often has its name, and the host may be down.
+func findWaiting(ctx context.Context, c *client.Client, name string) (op.Guest, error) {
+	list, err := c.Bin(ctx)
+	if err != nil {
+		return op.Guest{}, err
+	}
+	var all []order.NamedGuest
+	for i := range list.Guests {
+		if g := list.Guests[i].Target.Guest; g != nil {
+			all = append(all, order.NewNamedGuest(g.Type, g.VMID, list.Guests[i].Name))
+		}
+	}
+	if g, err := order.FindGuest(all, name); !errors.Is(err, order.ErrNoSuchGuest) {
+		return g, err
+	}
+	found, err := c.FindGuests(ctx, name)
+	if err != nil {
+		return op.Guest{}, fmt.Errorf("%q isn't in the recycle bin, and %w", name, err)
+	}
+	return found[0], nil
 }
 
 // findInBin returns a guest's entry in the recycle bin, or an error if it has none.
@@ -136,21 +168,21 @@ func newBinDestroyCmd(a *app) *cobra.Command {
 	var f requestFlags
 	var guest guestFlags
 	cmd := &cobra.Command{
-		Use:   "destroy --qemu VMID|--lxc VMID",
+		Use:   "destroy GUEST",
 		Short: "Request that a guest in the recycle bin is destroyed now",
 		Long: `Requests that a guest in the recycle bin is destroyed before its day. That happens as soon as a role
 without undo has approved it. Until then, and if people decline it, the guest waits as before.
 If the policy has no such role, the refusal shows the lines to add.
 
 The exit codes are those of writ request. It is 1 if the guest isn't in the recycle bin.`,
-		Example: "  writ bin destroy --qemu 110 --reason 'OPS-131: local-lvm is full'",
-		Args:    console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			g, err := guest.guest()
+		Example: "  writ bin destroy web-3 --reason 'OPS-131: local-lvm is full'",
+		Args:    order.GuestArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, g, err := guest.open(cmd.Context(), f.client, args)
 			if err != nil {
 				return err
 			}
-			return a.destroyNow(cmd.Context(), f, g)
+			return a.destroyNow(cmd.Context(), c, f, g)
 		},
 	}
 	f.client.Register(cmd)
@@ -163,11 +195,7 @@ The exit codes are those of writ request. It is 1 if the guest isn't in the recy
 }
 
 // destroyNow requests the op that a guest in the recycle bin waits for, without the wait.
-func (a *app) destroyNow(ctx context.Context, f requestFlags, g op.Guest) error {
-	c, err := f.client.Open()
-	if err != nil {
-		return err
-	}
+func (a *app) destroyNow(ctx context.Context, c *client.Client, f requestFlags, g op.Guest) error {
 	there, err := findInBin(ctx, c, g)
 	if err != nil {
 		return err

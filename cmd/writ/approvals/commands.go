@@ -12,5 +12,5 @@ type app struct{ *console.Console }
 // Commands returns the commands.
 func Commands(c *console.Console) []*cobra.Command {
 	a := &app{c}
-	return []*cobra.Command{newRequestCmd(a), newRequestsCmd(a), newApproveCmd(a), newDeclineCmd(a), newBinCmd(a), newKeepCmd(a)}
+	return []*cobra.Command{newRequestCmd(a), newRequestsCmd(a), newApproveCmd(a), newDeclineCmd(a), newBinCmd(a), newKeepCmd(a), newStatusCmd(a)}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -22,8 +23,8 @@ func newKeepCmd(a *app) *cobra.Command {
 	var guest guestFlags
 	var reason string
 	cmd := &cobra.Command{
-		Use:   "keep --qemu VMID|--lxc VMID",
-		Short: "Take a guest out of the recycle bin",
+		Use:   "keep GUEST",
+		Short: "Keep a guest that is in the recycle bin",
 		Long: `Keeps a guest that was to be destroyed. It gets its notes and autostart back, loses its protection,
 and stays switched off. No earlier order can take data from it any more, and no standing order
 covers it. The requester may keep it; others need a token with the scope void. Repeating it is safe.
@@ -36,14 +37,10 @@ Exit codes:
   5  refused, with the reason
   6  it was destroyed outside writ
   8  undecided, or it can't be destroyed any more but still has its marks: keep it again`,
-		Example: "  writ keep --qemu 110",
-		Args:    console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			g, err := guest.guest()
-			if err != nil {
-				return err
-			}
-			c, err := f.Open()
+		Example: "  writ keep web-3\n  writ keep 110",
+		Args:    order.GuestArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, g, err := guest.open(cmd.Context(), f, args)
 			if err != nil {
 				return err
 			}

@@ -67,7 +67,7 @@ func (a *app) showOutcomes(all outcomes) error {
 // signersText lists who has approved a request, and who still can.
 func signersText(w io.Writer, r *requests.OpRequest) {
 	for _, s := range r.Approvals {
-		fmt.Fprintf(w, "  signed by %s (%s) at %s\n", s.Person, s.Key, s.At.Format(time.RFC3339))
+		fmt.Fprintf(w, "  approved by %s (%s) at %s\n", s.Person, s.Key, s.At.Format(time.RFC3339))
 	}
 	if r.State != "open" {
 		return

@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 type requestFlags struct {
@@ -43,7 +44,7 @@ type asking struct {
 func newRequestCmd(a *app) *cobra.Command {
 	var f requestFlags
 	cmd := &cobra.Command{
-		Use:   "request [--class CLASS] --qemu VMID|--lxc VMID|--volume ID|--pool KIND/NAME|--disk DEVICE --reason TEXT",
+		Use:   "request [--class CLASS] GUEST...|--volume ID|--pool KIND/NAME|--disk DEVICE --reason TEXT",
 		Short: "Request a destructive operation, which other people approve",
 		Long: `Asks for an operation. The service reads the target and what would be lost, and keeps the request
 until enough people have approved it (writ approve). Then it runs once. Asking needs no key, only
@@ -51,10 +52,11 @@ a token with the scope request.
 
 If the policy says undo, a guest to destroy waits in the recycle bin first (writ bin, writ keep).
 
-For several guests, list their numbers: --qemu 105,107,110-115. Each gets a request of its own, and
-people can approve them with one signature.
+Name guests by their names or numbers, or with --qemu 105,107,110-115 or --lxc. Each gets a request of
+its own, and people can approve them together.
 
-The requester is the token's owner (writ token create --owner), or its name.
+The requester is the token's owner (writ token create --owner), or its name. With sudo on the
+service's machine it is $SUDO_USER, or --as.
 
 Exit codes:
   0  the request exists; with --wait: the operation has taken effect
@@ -68,13 +70,16 @@ With --wait also:
   4  indeterminate: it may have taken effect; people must check (writ recovery ls)
   7  the host refused, or its task failed; the effect is shown
   9  it has taken effect, but left volumes behind, which are shown`,
-		Example: `  writ request --qemu 105 --reason 'OPS-123: retire web-3'
+		Example: `  writ request web-3 --reason 'OPS-123: retire web-3'
   writ request --class snapshot-rollback --qemu 105 --snapshot before-upgrade \
       --reason 'OPS-124: undo' --wait
   writ request --qemu 201-235 --shut-down --reason 'OPS-126: retire the old runners'
   writ request --in 14d --qemu 106 --reason 'OPS-125: the new shop is live'`,
-		Args: console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Args: order.GuestArgs(signedop.MaxBatch),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.findGuests(cmd.Context(), args); err != nil {
+				return err
+			}
 			bodies, err := f.asking()
 			switch {
 			case err != nil:
@@ -101,6 +106,22 @@ With --wait also:
 	fl.BoolVar(&f.shutDown, "shut-down", false, "shut down the guest first, if it is running (with --timeout and --force-stop)")
 	fl.BoolVar(&f.wait, "wait", false, "wait until it is approved and has run")
 	return cmd
+}
+
+// findGuests makes the guests with these names or numbers the targets. If one is unclear, nothing is requested.
+func (f *requestFlags) findGuests(ctx context.Context, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	c, err := f.client.Open()
+	if err != nil {
+		return err
+	}
+	guests, err := c.FindGuests(ctx, names...)
+	if err == nil {
+		f.what.SetGuests(guests...)
+	}
+	return err
 }
 
 // asking returns the body of each request.
@@ -161,7 +182,7 @@ func (a *app) request(ctx context.Context, f requestFlags, body asking) error {
 		return fmt.Errorf("can't wait for the request, which stays open: %w", err)
 	}
 	end := requestOutcome{Request: r, Failure: client.Failure{Code: opOf(r).Code}}
-	return a.showRequest(end, endedText)
+	return a.showRequest(end, recordedEndText)
 }
 
 // requestSeveral makes a request for each guest.
@@ -214,6 +235,7 @@ func requestedText(w io.Writer, r *requests.OpRequest) {
 // requestedOpText prints the outcome of a request's operation.
 func requestedOpText(w io.Writer, r *requests.OpRequest) {
 	o := opOf(r)
+	o.OfRequest = true
 	o.Text(w)
 	if o.Problem != nil && o.Problem.Effect == string(op.EffectNone) {
 		fmt.Fprintln(w, "Nothing was done, and this request has ended. If the operation is still wanted, request it again.")
@@ -224,7 +246,12 @@ func requestedOpText(w io.Writer, r *requests.OpRequest) {
 }
 
 // endedText prints how a request and its operation have ended.
-func endedText(w io.Writer, r *requests.OpRequest) {
+func endedText(w io.Writer, r *requests.OpRequest) { endText(w, r, stateWord(r)) }
+
+// recordedEndText is endedText for commands whose first word scripts read: it is the state on record.
+func recordedEndText(w io.Writer, r *requests.OpRequest) { endText(w, r, r.State) }
+
+func endText(w io.Writer, r *requests.OpRequest, state string) {
 	if r.Op != nil {
 		requestedOpText(w, r)
 		return
@@ -233,6 +260,6 @@ func endedText(w io.Writer, r *requests.OpRequest) {
 	if r.EndedBy != "" {
 		by = " by " + r.EndedBy
 	}
-	fmt.Fprintf(w, "%s%s: %s\n", r.State, by, r.Why)
+	fmt.Fprintf(w, "%s%s: %s\n", state, by, r.Why)
 	guestText(w, r)
 }

@@ -24,7 +24,7 @@ func newRequestsCmd(a *app) *cobra.Command {
 one with read sees all.`,
 	}
 	cmd.AddCommand(newRequestsLsCmd(a), newRequestsShowCmd(a), newRequestsWithdrawCmd(a))
-	return cmd
+	return console.ListByDefault(cmd)
 }
 
 func newRequestsLsCmd(a *app) *cobra.Command {
@@ -33,7 +33,7 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 	var all bool
 	var limit int
 	cmd := &cobra.Command{
-		Use: "ls", Short: "List the requests that wait for signatures", Args: console.NoArgs,
+		Use: "ls", Short: "List the requests that wait for approval", Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := console.OneOf(cmd, "all", "state"); err != nil {
 				return err
@@ -78,10 +78,10 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 		fmt.Fprintln(w, "No matching request.")
 	} else {
 		t := console.NewTable(w)
-		fmt.Fprintln(t, "NONCE\tCLASS\tTARGET\tSTATE\tSIGNED\tFOR\tREASON")
+		fmt.Fprintln(t, "ID\tCLASS\tTARGET\tSTATE\tAPPROVED\tFOR\tREASON")
 		for _, r := range list.Requests {
-			state := r.State
-			if r.Wait != nil && bin.State(r.Wait.State) != bin.StateWaiting {
+			state := stateWord(&r)
+			if r.Wait != nil && bin.State(r.Wait.State) != bin.StateWaiting && state != kept {
 				state += ", " + r.Wait.State
 			} else if day := dayOf(&r); state == string(request.StateOpen) && day.After(now) {
 				state += ", runs from " + day.UTC().Format("2006-01-02 15:04")
@@ -97,18 +97,16 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 		}
 		_ = t.Flush()
 	}
-	if list.Next != "" {
-		fmt.Fprintf(w, "There is more: the same with --cursor %s\n", list.Next)
-	}
+	console.PrintMore(w, list.Next)
 }
 
 func newRequestsWithdrawCmd(a *app) *cobra.Command {
 	var f client.Flags
 	var reason string
 	cmd := &cobra.Command{
-		Use:   "withdraw NONCE --reason TEXT",
+		Use:   "withdraw ID --reason TEXT",
 		Short: "Withdraw a request, so that it can never run",
-		Long: `Withdraws a request: its nonce is void from then on, including signatures that it already has.
+		Long: `Withdraws a request: it can never run from then on, whatever approvals it already has.
 If it has made a guest wait, the guest is kept, as with writ keep.
 The requester may withdraw it; others need a token with the scope void. Withdrawing again is safe.
 
@@ -119,7 +117,7 @@ Exit codes:
   3  too late: enough people have approved, and the operation has started
   5  it has already ended
   8  undecided: withdraw it again`,
-		Args: console.OneArg("the request's nonce, or its first digits"),
+		Args: console.OneArg("the request's id, or its guest"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reason == "" {
 				return console.Usagef("--reason is required: why you withdraw it; people and auditors will read it")
@@ -143,7 +141,7 @@ Exit codes:
 					return console.ExitWith(o.Code)
 				}
 			}
-			return a.showRequest(o, endedText)
+			return a.showRequest(o, recordedEndText)
 		},
 	}
 	f.Register(cmd)

@@ -78,7 +78,7 @@ func (v *review) print(w io.Writer, now time.Time) {
 	if v.said.ByAgent {
 		by += ", an AI agent, which wrote the reason,"
 	}
-	fmt.Fprintf(w, "  asked for by %s at %s, and %s now\n", by, v.said.MadeAt.Format(time.RFC3339), v.said.State)
+	fmt.Fprintf(w, "  asked for by %s at %s, and %s now\n", by, v.said.MadeAt.Format(time.RFC3339), stateWord(&v.said))
 	signersText(w, &v.said)
 	if v.said.Plan == nil {
 		return

@@ -13,8 +13,8 @@ import (
 func newRequestsShowCmd(a *app) *cobra.Command {
 	var f client.Flags
 	cmd := &cobra.Command{
-		Use: "show NONCE", Short: "Show what a request orders, who has signed, and what became of it",
-		Args: console.OneArg("the request's nonce, or its first digits"),
+		Use: "show ID", Short: "Show what a request orders, who has approved, and what became of it",
+		Args: console.OneArg("the request's id, or its guest"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := f.Open()
 			if err != nil {

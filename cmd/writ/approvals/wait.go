@@ -25,9 +25,9 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 	case r.AtOnce:
 		fmt.Fprintln(w, "  runs      as soon as it is approved, without waiting for the guest's day")
 	case day.After(r.MadeAt):
-		keep := "to keep the target, withdraw the request"
+		keep := "to keep the target, decline the request"
 		if r.SetAside != "" && r.Target.Guest != nil {
-			keep = fmt.Sprintf("it waits in the recycle bin until then, and writ keep --%s %d takes it out", r.Target.Guest.Type, r.Target.Guest.VMID)
+			keep = fmt.Sprintf("it waits in the recycle bin until then, and writ keep --%s %d keeps it", r.Target.Guest.Type, r.Target.Guest.VMID)
 		}
 		fmt.Fprintf(w, "  runs      on %s at the earliest; %s\n", day.Format(time.RFC3339), keep)
 	}
@@ -35,6 +35,22 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 
 // dayOf returns when a request's operation runs at the earliest. Older services only report not_before.
 func dayOf(r *requests.OpRequest) time.Time { return cmp.Or(r.RunsAt, r.NotBefore) }
+
+const kept = "kept"
+
+// stateWord returns a request's state as the page and notices call it. On record, a keep and a decline are both withdrawals.
+func stateWord(r *requests.OpRequest) string {
+	switch {
+	case r.State != "withdrawn":
+		return r.State
+	case r.Wait != nil && (bin.State(r.Wait.State) == bin.StateKept || bin.State(r.Wait.State) == bin.StateLeaving),
+		r.Wait == nil && r.EndedBy != "" && !r.SetAsideAt.IsZero() && !r.AtOnce && !r.GuestInBin: // its guest has had a newer request since
+		return kept
+	case r.EndedBy == "":
+		return "ended" // by the service
+	}
+	return "declined"
+}
 
 // stateText names the recorded state of a request's wait, and explains it.
 func stateText(r *requests.OpRequest) string {

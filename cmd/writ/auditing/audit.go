@@ -29,7 +29,7 @@ jq and sha256sum.
   writ audit report --out FOLDER      write the report for a period or a guest
   writ audit seal                     print the line that reveals later changes of the ledger
   writ audit export --out FILE        export the service's ledger, or with --store a folder
-  writ audit why NONCE --export FILE  explain one operation
+  writ audit why ID --export FILE     explain one operation
 
 Only one program can open a folder: while the service runs, use an export or a backup. Opening a
 folder may change files in it, so use a copy if every byte matters.`

@@ -14,7 +14,7 @@ import (
 func newAuditWhyCmd(a *app) *cobra.Command {
 	var f auditFlags
 	cmd := &cobra.Command{
-		Use:   "why NONCE|OP",
+		Use:   "why ID",
 		Short: "Explain one operation",
 		Long: `Explains one operation from its record: who signed it and when, what the gate knew and which policy
 it applied, what was sent to the host, how the host answered, how it ended and with which
@@ -22,7 +22,7 @@ evidence; and whether all of this still holds. It also explains refusals of writ
 
 Give the first eight digits of the nonce or more, or the op that writ submit shows. The exit code
 is 10 if something is wrong.`,
-		Args: console.OneArg("a nonce, or the op that writ submit has shown"),
+		Args: console.OneArg("the id that lists show"),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.auditWhy(cmd, &f, args[0]) },
 	}
 	f.register(cmd)

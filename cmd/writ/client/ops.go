@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -40,44 +41,51 @@ func (c *Client) NonceOfAttempt(ctx context.Context, opID string) (op.Nonce, err
 // minPrefix is how many digits of a nonce are required. Lists show as many.
 const minPrefix = 8
 
-// newestOps is how many operations FindNonce searches besides those in flight.
-const newestOps = 500
+// pageOfOps is the longest page of the list of operations.
+const pageOfOps = 500
 
-// FindNonce completes the nonce of an operation that is in flight or among the newest. It also
-// accepts the id of an attempt.
+// FindNonce completes the nonce of an operation. It also accepts the id of an attempt.
 func (c *Client) FindNonce(ctx context.Context, given string) (op.Nonce, error) {
 	if IsOpID(given) {
 		if n, err := c.NonceOfAttempt(ctx, given); n != "" || err != nil {
 			return n, err
 		}
 	}
-	return completeNonce(given, fmt.Sprintf("in flight or among the newest %d", newestOps), func() ([]string, error) {
-		list, err := c.OpsInFlight(ctx)
-		if err != nil {
-			return nil, err
-		}
-		newest, err := c.Ops(ctx, url.Values{"limit": {strconv.Itoa(newestOps)}})
-		if err != nil {
-			return nil, err
-		}
+	return completeNonce(given, "op", func(prefix string) ([]string, error) {
 		var nonces []string
-		for _, o := range append(list.Ops, newest.Ops...) {
-			nonces = append(nonces, o.Nonce)
+		for query := (url.Values{"search": {prefix}, "limit": {strconv.Itoa(pageOfOps)}}); ; {
+			list, err := c.Ops(ctx, query)
+			for _, o := range list.Ops {
+				nonces = append(nonces, o.Nonce)
+			}
+			if err != nil || list.Next == "" {
+				return nonces, err
+			}
+			query.Set("cursor", list.Next)
 		}
-		return nonces, nil
 	})
 }
 
-// completeNonce accepts a complete nonce, or the beginning of one that list returns. among
-// describes these in errors.
-func completeNonce(given, among string, list func() ([]string, error)) (op.Nonce, error) {
-	given = strings.TrimSuffix(given, "…")
+// IsID reports whether a word is a nonce or enough of its beginning, as lists show it.
+func IsID(given string) bool {
+	given = strings.TrimRight(given, "….")
+	return len(given) >= minPrefix && strings.Trim(given, "0123456789abcdef") == ""
+}
+
+// ErrUnknownID means that nothing has an id which begins with the given digits.
+var ErrUnknownID = errors.New("there is no")
+
+// completeNonce accepts a complete nonce, or the beginning of one that list returns. what names
+// their kind in errors.
+func completeNonce(given, what string, list func(prefix string) ([]string, error)) (op.Nonce, error) {
+	if !IsID(given) {
+		return "", console.Usagef("%q is no id: give the %d digits that lists show, or more", given, minPrefix)
+	}
+	given = strings.TrimRight(given, "….")
 	if n, err := op.ParseNonce(given); err == nil {
 		return n, nil
-	} else if len(given) < minPrefix || len(given) >= op.MinNonceDigits || strings.Trim(given, "0123456789abcdef") != "" {
-		return "", console.Usagef("%w; of an op %s, the first %d digits or more are enough", err, among, minPrefix)
 	}
-	nonces, err := list()
+	nonces, err := list(given)
 	if err != nil {
 		return "", err
 	}
@@ -91,10 +99,9 @@ func completeNonce(given, among string, list func() ([]string, error)) (op.Nonce
 	case 1:
 		return found[0], nil
 	case 0:
-		return "", fmt.Errorf("no op %s has a nonce that begins with %s; give the complete nonce (writ inspect shows it, writ --json ops ls lists it)", among, given)
-	default:
-		return "", fmt.Errorf("%d ops %s have a nonce that begins with %s; give more of it", len(found), among, given)
+		return "", fmt.Errorf("%w %s with an id that begins with %s", ErrUnknownID, what, given)
 	}
+	return "", fmt.Errorf("more than one %s has an id that begins with %s: give more digits, which lists have with --json", what, given)
 }
 
 // UnendedStates are the states of operations that are in flight or need attention.
@@ -116,7 +123,7 @@ func (c *Client) Applied(ctx context.Context, query url.Values) (ops.AppliedList
 
 // OpsInFlight returns all operations that are in flight or corrupt.
 func (c *Client) OpsInFlight(ctx context.Context) (ops.OpList, error) {
-	query := url.Values{"state": {UnendedStates}, "limit": {strconv.Itoa(newestOps)}}
+	query := url.Values{"state": {UnendedStates}, "limit": {strconv.Itoa(pageOfOps)}}
 	all, err := c.Ops(ctx, query)
 	for next := all.Next; err == nil && next != ""; {
 		query.Set("cursor", next)
@@ -151,7 +158,7 @@ func (c *Client) FindInFlight(ctx context.Context, given string) (recovery.Recov
 			given = string(n)
 		}
 	}
-	n, err := completeNonce(given, "in flight", func() ([]string, error) {
+	n, err := completeNonce(given, "op in flight", func(string) ([]string, error) {
 		nonces := make([]string, len(r.Ops))
 		for i, it := range r.Ops {
 			nonces[i] = it.Nonce

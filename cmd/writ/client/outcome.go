@@ -107,6 +107,8 @@ type OpOutcome struct {
 	Code   int           `json:"-"` // the command's exit code
 	Again  time.Duration `json:"-"` // how long the service asks to wait
 	Benign bool          `json:"-"` // submitting it twice does it twice
+
+	OfRequest bool `json:"-"` // the reader knows it by the request's id, so the text leaves the nonce out
 }
 
 // Text prints the outcome for people.
@@ -114,9 +116,17 @@ func (o OpOutcome) Text(w io.Writer) {
 	w = console.SafeWriter{W: w}
 	switch {
 	case o.Answer != nil:
-		answerText(w, o.Answer)
+		answer := *o.Answer
+		if o.OfRequest {
+			answer.Nonce, answer.NonceShort = "", ""
+		}
+		answerText(w, &answer)
 	case o.Problem != nil:
-		problemText(w, o.Problem)
+		refusal := *o.Problem
+		if o.OfRequest {
+			refusal.Nonce = ""
+		}
+		problemText(w, &refusal)
 	case o.Code == console.ExitFailed:
 		fmt.Fprintf(w, "not delivered: %s\n", o.Error)
 	case o.Benign:

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
@@ -50,39 +51,61 @@ func (c *Client) RequestLink(ctx context.Context, n op.Nonce) string {
 	return page + "/#/request/" + string(n)
 }
 
-// FindRequest completes the nonce of an open or recently ended request.
+// FindRequest returns the nonce of a request, given its first digits. An open request is also found by its guest's name or
+// VMID.
 func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error) {
-	given = strings.TrimSuffix(given, "…")
-	if n, err := op.ParseNonce(given); err == nil {
-		return n, nil
-	} else if len(given) < minPrefix || len(given) >= op.MinNonceDigits || strings.Trim(given, "0123456789abcdef") != "" {
-		return "", console.Usagef("%w; of a request the first %d digits or more are enough, as writ requests ls shows them", err, minPrefix)
+	if !IsID(given) {
+		return c.findRequestOfGuest(ctx, given)
 	}
-	var found []string
-	for query := (url.Values{"limit": {"200"}}); ; {
+	return completeNonce(given, "request that you may see", func(prefix string) ([]string, error) {
+		var nonces []string
+		for query := (url.Values{"limit": {"200"}}); ; {
+			list, err := c.Requests(ctx, query)
+			for _, r := range list.Requests {
+				if strings.HasPrefix(r.Nonce, prefix) {
+					nonces = append(nonces, r.Nonce)
+				}
+			}
+			// The open ones come first. All of them are read, so that it is never unclear which one gets approved.
+			pastOpen := slices.ContainsFunc(list.Requests, func(r requests.OpRequest) bool { return r.State != "open" })
+			if err != nil || list.Next == "" || pastOpen && len(nonces) > 0 {
+				return nonces, err
+			}
+			query.Set("cursor", list.Next)
+		}
+	})
+}
+
+// OpenRequests returns all open requests that the caller may see, the newest first.
+func (c *Client) OpenRequests(ctx context.Context) ([]requests.OpRequest, error) {
+	var all []requests.OpRequest
+	for query := (url.Values{"state": {"open"}, "limit": {"200"}}); ; {
 		list, err := c.Requests(ctx, query)
-		if err != nil {
-			return "", err
-		}
-		ended := 0
-		for _, r := range list.Requests {
-			if strings.HasPrefix(r.Nonce, given) && !slices.Contains(found, r.Nonce) {
-				found = append(found, r.Nonce)
-			}
-			if r.State != "open" {
-				ended++
-			}
-		}
-		if list.Next == "" || ended > 0 { // the open ones come first
-			break
+		if all = append(all, list.Requests...); err != nil || list.Next == "" {
+			return all, err
 		}
 		query.Set("cursor", list.Next)
 	}
-	switch len(found) {
-	case 1:
-		return op.Nonce(found[0]), nil
-	case 0:
-		return "", fmt.Errorf("no open request that you may see has a nonce that begins with %s; writ requests ls lists them, for an ended one give the complete nonce (writ --json requests ls --all)", given)
+}
+
+func (c *Client) findRequestOfGuest(ctx context.Context, guest string) (op.Nonce, error) {
+	open, err := c.OpenRequests(ctx)
+	if err != nil {
+		return "", err
 	}
-	return "", fmt.Errorf("%d requests have a nonce that begins with %s; give more of it (writ --json requests ls lists them)", len(found), given)
+	var found op.Nonce
+	var choices []string
+	for _, r := range open {
+		if g := r.Target.Guest; g != nil && (guest != "" && strings.EqualFold(r.Name, guest) || strconv.Itoa(g.VMID) == guest) {
+			found = op.Nonce(r.Nonce)
+			choices = append(choices, fmt.Sprintf("%.8s (%s of %s)", r.Nonce, r.Class, TargetText(r.Target, r.Name)))
+		}
+	}
+	switch len(choices) {
+	case 1:
+		return found, nil
+	case 0:
+		return "", console.Usagef("%q is neither an id of %d digits or more, nor a guest with an open request: see writ requests", guest, minPrefix)
+	}
+	return "", console.Usagef("%s has %d open requests, so name one by its id: %s", guest, len(choices), strings.Join(choices, ", "))
 }

@@ -35,14 +35,27 @@ func refuseUnknownCommands(cmd *cobra.Command) {
 	if !cmd.HasSubCommands() {
 		return
 	}
-	cmd.DisableFlagsInUseLine = true
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	if cmd.RunE == nil {
+		cmd.DisableFlagsInUseLine = true
+		cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return nil
 		}
 		return unknownCommand(cmd, args[0])
 	}
+}
+
+// ListByDefault makes a group of commands run its command ls, with that one's flags, when it is given none.
+func ListByDefault(group *cobra.Command) *cobra.Command {
+	ls, _, err := group.Find([]string{"ls"})
+	if err != nil || ls == group {
+		panic("writ: internal error: " + group.Name() + " has no command ls")
+	}
+	group.Flags().AddFlagSet(ls.Flags())
+	group.RunE = ls.RunE
+	return group
 }
 
 // unknownCommand returns an error with the names that may be meant.
@@ -59,12 +72,12 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 // command.
 func strictHelp(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
-	help, _, err := root.Find([]string{"help"})
+	helpCmd, _, err := root.Find([]string{"help"})
 	if err != nil {
 		panic("writ: internal error: " + err.Error())
 	}
-	help.Run = nil
-	help.RunE = func(_ *cobra.Command, args []string) error {
+	helpCmd.Run = nil
+	helpCmd.RunE = func(_ *cobra.Command, args []string) error {
 		cmd, rest, err := root.Find(args)
 		switch {
 		case err != nil:
@@ -166,7 +179,12 @@ func flagError(cmd *cobra.Command, err error) error {
 	}
 	switch wrong.GetFlag().Name {
 	case "qemu", "lxc", "vmid":
-		takes += ": give the guest's number (VMID), such as 105, not its name"
+		takes += ": give the guest's number (VMID), such as 105"
+		if strings.Contains(cmd.Use, "GUEST") {
+			takes += ", or its name without a flag"
+		} else if cmd.Flag("guest") != nil {
+			takes += ", or its name with --guest"
+		}
 	}
 	return fmt.Errorf("--%s %q is not %s", wrong.GetFlag().Name, wrong.GetValue(), takes)
 }
@@ -189,6 +207,7 @@ func unknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error {
 func Strict(root *cobra.Command) {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return &UsageError{flagError(cmd, err)} })
 	root.SetUsageFunc(usage)
+	root.SetHelpFunc(help)
 	refuseUnknownCommands(root)
 	strictHelp(root)
 	decimalNumbersAndDays(root)
@@ -198,6 +217,10 @@ func Strict(root *cobra.Command) {
 // durations. pflag parses 0200 as octal: an operation would act on guest 128.
 func decimalNumbersAndDays(cmd *cobra.Command) {
 	wrap := func(f *pflag.Flag) {
+		switch f.Value.(type) {
+		case decimalFlag, daysFlag: // two commands share it
+			return
+		}
 		switch f.Value.Type() {
 		case "int", "int64", "uint64":
 			f.Value = decimalFlag{f.Value}

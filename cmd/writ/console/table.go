@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -13,7 +12,8 @@ import (
 )
 
 // A Table lays out text in columns. Write cells with a tab between them and a line end after each row,
-// then call Flush. On a terminal, long cells are wrapped so that each line fits.
+// then call Flush. On a terminal, each line fits: long cells are wrapped, and a last column without room goes
+// below its row. Elsewhere each row is one line, for grep.
 type Table struct {
 	w     io.Writer
 	width int // of the terminal; 0 if there is none
@@ -23,10 +23,13 @@ type Table struct {
 // NewTable returns a table that is printed to w.
 func NewTable(w io.Writer) *Table { return &Table{w: w, width: terminalWidth(w)} }
 
-// terminalWidth returns 0 if w is no terminal.
+// terminalWidth returns 0 if w is no terminal. A writer with the method Columns stands for one.
 func terminalWidth(w io.Writer) int {
 	if safe, ok := w.(SafeWriter); ok {
 		w = safe.W
+	}
+	if screen, ok := w.(interface{ Columns() int }); ok {
+		return screen.Columns()
 	}
 	f, ok := w.(*os.File)
 	if !ok {
@@ -43,42 +46,91 @@ func terminalWidth(w io.Writer) int {
 func (t *Table) Write(text []byte) (int, error) { return t.text.Write(text) }
 
 const (
-	columnGap = 2
-	minColumn = 10 // narrower columns aren't wrapped
+	columnGap   = 2
+	minColumn   = 10 // narrower columns aren't wrapped
+	minLast     = 24 // with less room, a long last column goes below its row
+	belowIndent = "    "
 )
 
 // Flush prints the table.
 func (t *Table) Flush() error {
 	var rows [][]string
-	var widths []int
+	var widths, words []int // of each column: its widest cell, and its longest word
 	for line := range strings.Lines(t.text.String()) {
 		row := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		for i, cell := range row {
 			if i == len(widths) {
-				widths = append(widths, 0)
+				widths, words = append(widths, 0), append(words, 0)
 			}
 			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
+			for word := range strings.FieldsSeq(cell) {
+				words[i] = max(words[i], utf8.RuneCountInString(word))
+			}
 		}
 		rows = append(rows, row)
 	}
 	t.text.Reset()
-	for total := t.width; total > 0; {
-		used := columnGap * (len(widths) - 1)
-		for _, width := range widths {
-			used += width
+	if t.width > 0 && len(widths) > 0 {
+		if last := len(widths) - 1; last > 1 && widths[last] > minColumn && lineWidth(widths[:last])+columnGap+min(widths[last], minLast) > t.width {
+			widths = widths[:last]
 		}
-		widest := slices.Max(append(widths, 0))
-		if used <= total || widest <= minColumn {
-			break
-		}
-		widths[slices.Index(widths, widest)]--
+		t.narrow(widths, func(i int) int { return max(minColumn, min(words[i], minLast)) })
+		t.narrow(widths, func(int) int { return minColumn / 2 }) // this breaks words
 	}
 	for _, row := range rows {
-		if err := t.print(row, widths); err != nil {
+		beside := min(len(row), len(widths))
+		if err := t.print(row[:beside], widths); err != nil {
 			return err
+		}
+		if below := strings.Join(row[beside:], " "); below != "" {
+			Paragraph(t.w, belowIndent+below)
 		}
 	}
 	return nil
+}
+
+func lineWidth(widths []int) int {
+	total := columnGap * (len(widths) - 1)
+	for _, width := range widths {
+		total += width
+	}
+	return total
+}
+
+// narrow takes room from the widest columns until a line fits, but leaves each its least.
+func (t *Table) narrow(widths []int, least func(column int) int) {
+	for lineWidth(widths) > t.width {
+		widest := -1
+		for i, width := range widths {
+			if width > least(i) && (widest < 0 || width > widths[widest]) {
+				widest = i
+			}
+		}
+		if widest < 0 {
+			return
+		}
+		widths[widest]--
+	}
+}
+
+// Paragraph prints a text and a line end. On a terminal it wraps the text at spaces.
+func Paragraph(w io.Writer, text string) {
+	for _, line := range wrap(text, terminalWidth(w)) {
+		fmt.Fprintln(w, line)
+	}
+}
+
+// PrintMore says how to get the next page of a list, if there is one. On a terminal the cursor gets its own line, unwrapped,
+// so that it can be copied.
+func PrintMore(w io.Writer, cursor string) {
+	const more = "There is more: the same with"
+	switch flag, width := "--cursor "+cursor, terminalWidth(w); {
+	case cursor == "":
+	case width > 0 && len(more)+1+len(flag) > width:
+		fmt.Fprintf(w, "%s\n%s\n", more, flag)
+	default:
+		fmt.Fprintln(w, more, flag)
+	}
 }
 
 func (t *Table) print(row []string, widths []int) error {

@@ -5,24 +5,40 @@ import (
 	"testing"
 )
 
+type screen struct {
+	strings.Builder
+
+	columns int
+}
+
+func (s *screen) Columns() int { return s.columns }
+
 func TestTableFitsTheTerminal(t *testing.T) {
-	const text = "NONCE\tTARGET\tREASON\n6f1c9a0e…\tqemu 105 (web-3)\tretire it, as the new shop has been live for a month\n" +
+	const text = "ID\tTARGET\tREASON\n6f1c9a0e…\tqemu 105 (web-3)\tretire it, as the new shop has been live for a month\n" +
 		"7a2b0c1d…\tlxc 106\tSHA256:rYc8Cz1TZ4wMZnMZLT0mWjUq2t3w5u0pDd9yTg1O1jA\n"
 	for width, want := range map[int]string{
-		0: `NONCE      TARGET            REASON
+		0: `ID         TARGET            REASON
 6f1c9a0e…  qemu 105 (web-3)  retire it, as the new shop has been live for a month
 7a2b0c1d…  lxc 106           SHA256:rYc8Cz1TZ4wMZnMZLT0mWjUq2t3w5u0pDd9yTg1O1jA
 `,
-		60: `NONCE      TARGET            REASON
+		60: `ID         TARGET            REASON
 6f1c9a0e…  qemu 105 (web-3)  retire it, as the new shop has
                              been live for a month
 7a2b0c1d…  lxc 106           SHA256:rYc8Cz1TZ4wMZnMZLT0mWjUq
                              2t3w5u0pDd9yTg1O1jA
 `,
+		40: `ID         TARGET
+    REASON
+6f1c9a0e…  qemu 105 (web-3)
+    retire it, as the new shop has been
+    live for a month
+7a2b0c1d…  lxc 106
+    SHA256:rYc8Cz1TZ4wMZnMZLT0mWjUq2t3w5
+    u0pDd9yTg1O1jA
+`,
 	} {
-		var out strings.Builder
+		out := screen{columns: width}
 		table := NewTable(&out)
-		table.width = width
 		if _, err := table.Write([]byte(text)); err != nil {
 			t.Fatal(err)
 		}

@@ -57,9 +57,9 @@ func (dr *doctor) checkHost(ctx context.Context) {
 	dr.checkVersion(ctx)
 	dr.checkCertificates(endpoints)
 	if first.Quorate {
-		dr.diagnosis.ok("quorum", "the cluster is quorate, by node %s", console.OrDash(first.Node))
+		dr.diagnosis.ok("quorum", "the cluster has quorum, by node %s", console.OrDash(first.Node))
 	} else {
-		dr.diagnosis.add(Fail, "quorum", "bring the other nodes back; nothing is launched before", "node %s is not part of a quorate cluster", console.OrDash(first.Node))
+		dr.diagnosis.add(Fail, "quorum", "bring the other nodes back; nothing is launched before", "node %s has no quorum", console.OrDash(first.Node))
 	}
 	dr.checkNodes(ctx, endpoints)
 }
@@ -148,13 +148,13 @@ func (dr *doctor) checkNodes(ctx context.Context, endpoints []inventory.Endpoint
 		case !listed && (dr.host.Mode() != tokens.ModeAttempt || endpoints[0].Node == node):
 			dr.diagnosis.ok("node "+node, "online")
 		case !listed:
-			dr.diagnosis.add(Warn, "node "+node, "run writ setup again, or name its URL in host.proxmox.nodes", "online, and its URL is not known: no fence can be confirmed for what runs there")
+			dr.diagnosis.add(Warn, "node "+node, "run writ setup again, or name its URL in host.proxmox.nodes", "online, and its URL is not known: writ can't make sure that a lost request there is harmless")
 		case s.Err != nil:
 			dr.diagnosis.add(Fail, "node "+node, "correct host.proxmox.nodes, or its certificate", "%s: %v", s.URL, s.Err)
 		case s.Node != node:
 			dr.diagnosis.add(Fail, "node "+node, "correct host.proxmox.nodes", "at %s it is node %s that answers", s.URL, console.OrDash(s.Node))
 		case !s.Quorate:
-			dr.diagnosis.add(Fail, "node "+node, "bring it back into the cluster", "at %s it answers, and it is not part of a quorate cluster", s.URL)
+			dr.diagnosis.add(Fail, "node "+node, "bring it back into the cluster", "at %s it answers, but has no quorum", s.URL)
 		default:
 			dr.diagnosis.ok("node "+node, "online, answers at %s", s.URL)
 		}

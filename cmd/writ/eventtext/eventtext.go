@@ -60,18 +60,18 @@ func Of(e ops.Event) string {
 		return Fenced(ev)
 	case *op.FenceReleased:
 		if ev.Lifted {
-			return "the fence is over: " + ev.Reason
+			return "the guard against a late request is over: " + ev.Reason
 		}
-		return "the fence is over, its protection is left to people: " + ev.Reason
+		return "the guard against a late request is over, the protection is left to people: " + ev.Reason
 	}
 	return ""
 }
 
 // Fenced describes how well a late request is blocked.
 func Fenced(e *op.Fenced) string {
-	text := "a late request is fenced off"
+	text := "a late request is blocked"
 	if e.VoidAt.IsZero() {
-		text = "a late request is fenced off in part"
+		text = "a late request is blocked in part"
 	}
 	_, planned := e.Protection.Planned()
 	switch {
@@ -80,7 +80,7 @@ func Fenced(e *op.Fenced) string {
 	case e.Protection != nil:
 		return text + "; writ has protected the guest"
 	case e.RestsOn != "":
-		return text + "; the guest was protected by the fence of op " + e.RestsOn
+		return text + "; the guest was protected already, for op " + e.RestsOn
 	}
 	return text
 }

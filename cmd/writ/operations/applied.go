@@ -24,7 +24,7 @@ func newAppliedCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "applied",
 		Short: "List writs that have run or can't run any more",
-		Long: `Lists the nonces of writs that have run, have failed with an effect, or were voided,
+		Long: `Lists the writs that have run, have failed with an effect, or were voided,
 the newest first. None of them can run again.`,
 		Example: `  writ applied
   writ --json applied --limit 500`,
@@ -67,7 +67,7 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		return
 	}
 	t := console.NewTable(w)
-	fmt.Fprintln(t, "NONCE\tSTATE\tSINCE\tATTEMPTS")
+	fmt.Fprintln(t, "ID\tSTATE\tSINCE\tATTEMPTS")
 	for _, n := range list.Nonces {
 		state := n.State
 		if n.Corrupt != "" {
@@ -76,7 +76,5 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%d\n", op.Nonce(n.Nonce).Short(), state, n.Since.Format(time.RFC3339), n.Attempt)
 	}
 	_ = t.Flush()
-	if list.Next != "" {
-		fmt.Fprintf(w, "There is more: the same with --cursor %s\n", list.Next)
-	}
+	console.PrintMore(w, list.Next)
 }

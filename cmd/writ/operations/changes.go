@@ -20,12 +20,12 @@ import (
 func newChangesCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{Use: "changes", Short: "See who changed what"}
 	cmd.AddCommand(newChangesLsCmd(a))
-	return cmd
+	return console.ListByDefault(cmd)
 }
 
 func newChangesLsCmd(a *app) *cobra.Command {
 	var f client.Flags
-	var cursor string
+	var cursor, guest string
 	filters := []string{"state", "class", "signer", "vmid", "node", "person", "search", "outcome", "from", "until", "limit"} // as the service calls them
 	cmd := &cobra.Command{
 		Use:   "ls",
@@ -68,7 +68,13 @@ Other changes that were made at the host's own address aren't recorded.`,
 				}
 				query.Set(name, value)
 			}
+			if err := cmp.Or(console.NotEmpty(cmd, "guest"), console.OneOf(cmd, "guest", "vmid")); err != nil {
+				return err
+			}
 			c, err := f.Open()
+			if err == nil {
+				err = c.FilterByGuest(cmd.Context(), query, guest)
+			}
 			if err != nil {
 				return err
 			}
@@ -84,6 +90,7 @@ Other changes that were made at the host's own address aren't recorded.`,
 	fl.String("state", "", "only operations, in one of these states: "+strings.Join(listStates, ", "))
 	fl.String("class", "", "only operations of this class, such as guest-destroy")
 	fl.String("signer", "", "only operations that this person signed")
+	fl.StringVar(&guest, "guest", "", "changes of the guest with this name or VMID")
 	fl.Int("vmid", 0, "changes of the guest with this VMID")
 	fl.String("node", "", "changes on this node")
 	fl.String("person", "", "changes by this user or program, and operations that they requested, signed or withdrew")
@@ -112,7 +119,7 @@ func activity(ctx context.Context, c *client.Client, query url.Values) (list ops
 
 func activityText(w io.Writer, list ops.Activity) {
 	if !list.RecordsChanges {
-		fmt.Fprintln(w, "The gateway is off, so most changes by others aren't recorded. To record all, set serve.proxmox_listen, and have clients use that address.")
+		console.Paragraph(w, "The gateway is off, so most changes by others aren't recorded. To record all, set serve.proxmox_listen, and have clients use that address.")
 	}
 	if !list.CaughtUp {
 		fmt.Fprintln(w, "The list lags behind the ledger: operations may be missing.")
@@ -127,9 +134,7 @@ func activityText(w io.Writer, list ops.Activity) {
 		}
 		_ = t.Flush()
 	}
-	if list.Next != "" {
-		fmt.Fprintf(w, "There is more: the same with --cursor %s\n", list.Next)
-	}
+	console.PrintMore(w, list.Next)
 }
 
 func activityRow(item ops.ActivityItem) string {
@@ -150,7 +155,11 @@ func activityRow(item ops.ActivityItem) string {
 		if o.Outcome == "withdrawn" && o.Detail != "" {
 			what += ": " + o.Detail
 		}
-		return row(o.Began, cmp.Or(o.EndedBy, o.RequestedBy), o.Outcome, what)
+		outcome := o.Outcome
+		if outcome == "withdrawn" {
+			outcome = voidedWord(o)
+		}
+		return row(o.Began, cmp.Or(o.EndedBy, o.RequestedBy), outcome, what)
 	}
 	c := item.Change
 	if c.Count > 0 {

@@ -17,7 +17,7 @@ func Commands(c *console.Console) []*cobra.Command {
 }
 
 func newOpsCmd(a *app) *cobra.Command {
-	cmd := &cobra.Command{Use: "ops", Short: "See the ops of a service"}
+	cmd := &cobra.Command{Use: "ops", Short: "List and show operations"}
 	cmd.AddCommand(newOpsLsCmd(a), newOpsShowCmd(a))
-	return cmd
+	return console.ListByDefault(cmd)
 }

@@ -25,6 +25,7 @@ type listFlags struct {
 	states                                 []string
 	class, node, signer, opID, from, until string
 	vmid, limit                            int
+	guest                                  string
 	cursor, atLeast                        string
 }
 
@@ -42,15 +43,18 @@ corrupt stream, which need attention. Filters are combined with "and". --all lis
 A page that isn't the last one ends with the command for the next. Operations never change their
 place in the list.
 
-If a writ was voided before it was submitted, only its nonce is known. So --state voided finds
+If a writ was voided before it was submitted, only its id is known. So --state voided finds
 it, but not filters by class, guest, node or signer.`,
 		Example: `  writ ops ls
   writ ops ls --all --limit 20
   writ ops ls --state failed,corrupt --from 2026-11-01T00:00:00Z
-  writ ops ls --vmid 105`,
+  writ ops ls --guest web-3`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := console.NotEmpty(cmd, "state", "class", "vmid", "node", "signer", "op-id", "from", "until"); err != nil {
+			if err := console.NotEmpty(cmd, "state", "class", "guest", "vmid", "node", "signer", "op-id", "from", "until"); err != nil {
+				return err
+			}
+			if err := console.OneOf(cmd, "guest", "vmid"); err != nil {
 				return err
 			}
 			query, err := l.query(a.Now())
@@ -58,6 +62,9 @@ it, but not filters by class, guest, node or signer.`,
 				return err
 			}
 			c, err := f.Open()
+			if err == nil {
+				err = c.FilterByGuest(cmd.Context(), query, l.guest)
+			}
 			if err != nil {
 				return err
 			}
@@ -77,6 +84,7 @@ it, but not filters by class, guest, node or signer.`,
 	fl.BoolVar(&l.all, "all", false, "all ops, not just those in flight")
 	fl.StringSliceVar(&l.states, "state", nil, "ops in one of these states: "+strings.Join(listStates, ", "))
 	fl.StringVar(&l.class, "class", "", "ops of this class, such as guest-destroy")
+	fl.StringVar(&l.guest, "guest", "", "ops on the guest with this name or VMID")
 	fl.IntVar(&l.vmid, "vmid", 0, "ops on the guest with this VMID")
 	fl.StringVar(&l.node, "node", "", "ops that name this node, or were sent to it")
 	fl.StringVar(&l.signer, "signer", "", "ops that this person signed")
@@ -122,7 +130,7 @@ func (l *listFlags) query(now time.Time) (url.Values, error) {
 	if len(l.states) > 0 && l.all {
 		return nil, console.Usagef("--all and --state can't be given together")
 	}
-	if len(q) == 0 && !l.all {
+	if len(q) == 0 && !l.all && l.guest == "" {
 		q.Set("state", client.UnendedStates)
 	}
 	if l.limit != 0 {
@@ -167,22 +175,20 @@ func listText(w io.Writer, list ops.OpList, inFlight bool, now time.Time) {
 	}
 	switch {
 	case len(list.Ops) == 0 && inFlight:
-		fmt.Fprintln(w, "No op is in flight.")
+		fmt.Fprintln(w, "No op is in flight.\nwrit ops --all lists those that have ended.")
 	case len(list.Ops) == 0:
 		fmt.Fprintln(w, "No matching op.")
 	default:
 		listTable(w, list.Ops, inFlight, now)
 	}
-	if list.Next != "" {
-		fmt.Fprintf(w, "There is more: the same with --cursor %s\n", list.Next)
-	}
+	console.PrintMore(w, list.Next)
 }
 
 func listTable(w io.Writer, ops []ops.OpItem, inFlight bool, now time.Time) {
 	t := console.NewTable(w)
-	head := "NONCE\tCLASS\tTARGET\tSTATE\tBEGAN\tDETAIL"
+	head := "ID\tCLASS\tTARGET\tSTATE\tBEGAN\tDETAIL"
 	if inFlight {
-		head = "NONCE\tCLASS\tTARGET\tSTATE\tFOR\tWHY"
+		head = "ID\tCLASS\tTARGET\tSTATE\tFOR\tWHY"
 	}
 	fmt.Fprintln(t, head)
 	for _, o := range ops {
@@ -190,6 +196,8 @@ func listTable(w io.Writer, ops []ops.OpItem, inFlight bool, now time.Time) {
 		switch {
 		case o.Corrupt != "":
 			state = "corrupt"
+		case o.State == "voided":
+			state = voidedWord(&o)
 		case o.State == "failed":
 			state += ", effect " + o.Effect
 		}
@@ -200,4 +208,15 @@ func listTable(w io.Writer, ops []ops.OpItem, inFlight bool, now time.Time) {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(o.Nonce).Short(), o.Class, client.TargetText(o.Target, o.Name), state, when, console.OneLine(o.Detail))
 	}
 	_ = t.Flush()
+}
+
+// voidedWord returns what people did to an op that can't run any more, as the page and notices call it.
+func voidedWord(o *ops.OpItem) string {
+	switch {
+	case o.SetAside != "" && (o.EndedBy != "" || strings.Contains(o.Detail, "so it was kept")): // only the wording depends on it
+		return "kept"
+	case o.EndedBy == "":
+		return "ended" // by the service
+	}
+	return "declined"
 }

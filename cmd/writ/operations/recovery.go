@@ -22,8 +22,8 @@ blocks other operations on the same target, and leaves the operation here until 
 evidence or people decide:
 
   writ recovery ls
-  writ recovery show NONCE            what is known, and what to check
-  writ recovery sign NONCE ...        sign what happened
+  writ recovery show ID               what is known, and what to check
+  writ recovery sign ID ...           sign what happened
   writ cosign FILE ...                if the role needs more people
   writ recovery resolve FILE          submit it`
 
@@ -89,7 +89,7 @@ func recoveryText(w io.Writer, r recovery.Recovery, now time.Time) {
 		return
 	}
 	t := console.NewTable(w)
-	fmt.Fprintln(t, "NONCE\tCLASS\tTARGET\tATTEMPT\tSTATE\tFOR\tWAITS FOR")
+	fmt.Fprintln(t, "ID\tCLASS\tTARGET\tATTEMPT\tSTATE\tFOR\tWAITS FOR")
 	stuck := 0
 	for _, it := range r.Ops {
 		if it.Indeterminate {
@@ -100,7 +100,8 @@ func recoveryText(w io.Writer, r recovery.Recovery, now time.Time) {
 	}
 	_ = t.Flush()
 	if stuck > 0 {
-		fmt.Fprintf(w, "\n%s indeterminate: writ recovery show NONCE says what is known and what to look at.\n", console.Count(stuck, "op is", "ops are"))
+		fmt.Fprintln(w)
+		console.Paragraph(w, console.Count(stuck, "op is", "ops are")+" indeterminate: writ recovery show ID says what is known and what to look at.")
 	}
 }
 
@@ -122,11 +123,11 @@ func protectedGuestsText(w io.Writer, guests []recovery.FencedGuest) {
 func newRecoveryShowCmd(a *app) *cobra.Command {
 	var f client.Flags
 	cmd := &cobra.Command{
-		Use:   "show NONCE|OP",
+		Use:   "show ID",
 		Short: "Show what is known of an op in flight, and what to check",
 		Long: `Shows the state of an operation in flight, what is known and missing, and what to check before
-settling it. Give the first eight digits of the nonce or more, or the op that writ submit shows.`,
-		Args: console.OneArg("a nonce, or the op that writ submit has shown"),
+settling it. Give the eight digits that lists show, or the op that writ submit shows.`,
+		Args: console.OneArg("the id that lists show"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := f.Open()
 			if err != nil {
@@ -151,7 +152,7 @@ func recoveryItemText(w io.Writer, it recovery.RecoveryItem, now time.Time) {
 			fmt.Fprintf(t, "%s\t%s\n", name, console.OneLine(value))
 		}
 	}
-	row("nonce", op.Nonce(it.Nonce).Short())
+	row("id", op.Nonce(it.Nonce).Short())
 	row("what", it.Class)
 	row("target", client.TargetText(it.Target, it.Name))
 	row("op", fmt.Sprintf("%s, attempt %d", it.OpID, it.Attempt))

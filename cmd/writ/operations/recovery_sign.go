@@ -59,12 +59,12 @@ prints them, and the complete nonce.`
 func newRecoverySignCmd(a *app) *cobra.Command {
 	var f recoverySignFlags
 	cmd := &cobra.Command{
-		Use:   "sign NONCE|OP --verdict succeeded|failed --effect EFFECT --reason TEXT --key FILE",
+		Use:   "sign ID --verdict succeeded|failed --effect EFFECT --reason TEXT --key FILE",
 		Short: "Sign what happened to an op, if the evidence doesn't decide it",
 		Long:  recoverySignLong,
 		Example: `  writ recovery sign 6f1c9a0e --verdict failed --effect unknown \
       --requested-by alice --reason "INC-7: node pve1 burned down" --key ~/.ssh/writ_bob`,
-		Args: console.OneArg("a nonce, or the op that writ submit has shown"),
+		Args: console.OneArg("the id that lists show"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.check(cmd); err != nil {
 				return err

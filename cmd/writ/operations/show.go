@@ -17,12 +17,11 @@ import (
 func newOpsShowCmd(a *app) *cobra.Command {
 	var f client.Flags
 	cmd := &cobra.Command{
-		Use:   "show NONCE|OP",
+		Use:   "show ID",
 		Short: "Show an op with its events",
-		Long: `Shows the state of an operation and its events. The nonce is that of the writ (writ inspect shows
-it); for a benign operation writ submit prints it. For an operation in flight or among the newest
-500, the first eight digits are enough. The op that writ submit shows works, too.`,
-		Args: console.OneArg("a nonce, or the op that writ submit has shown"),
+		Long: `Shows the state of an operation and its events. Give the eight digits that lists show, or what
+writ submit or writ inspect has printed.`,
+		Args: console.OneArg("the id that lists show"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := f.Open()
 			if err != nil {
@@ -51,7 +50,7 @@ func opText(w io.Writer, o ops.Op) {
 			fmt.Fprintf(t, "%s\t%s\n", name, console.OneLine(value))
 		}
 	}
-	row("nonce", o.NonceShort)
+	row("id", o.NonceShort)
 	row("state", fmt.Sprintf("%s since %s", o.State, o.Since.Format(time.RFC3339)))
 	row("what", o.Class)
 	if o.Target != nil {

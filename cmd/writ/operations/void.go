@@ -2,12 +2,14 @@ package operations
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/cmd/writ/files"
 	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -16,10 +18,10 @@ func newVoidCmd(a *app) *cobra.Command {
 	var f client.Flags
 	var reason string
 	cmd := &cobra.Command{
-		Use:   "void NONCE|OP|FILE.writ --reason TEXT",
+		Use:   "void ID|FILE.writ --reason TEXT",
 		Short: "Void a writ before it runs",
-		Long: `Voids a writ: its nonce can never run from then on, whether or not it was submitted. Give the
-writ's file, its complete nonce (writ inspect shows it), or the op that writ submit shows.
+		Long: `Voids a writ: it can never run from then on, whether or not it was submitted. Give the
+writ's file or its id. If the service has seen it, the eight digits that lists show are enough.
 Voiding again is safe.
 
 Exit codes:
@@ -27,9 +29,9 @@ Exit codes:
   1  the service could not be asked, or failed
   2  the command line is wrong
   3  too late: it is running and may take effect
-  5  its nonce is already spent: it has run, or it failed with an effect
+  5  it is already spent: it has run, or it failed with an effect
   8  undecided: the service can't be reached; void it again`,
-		Args: console.OneArg("the writ's nonce or file"),
+		Args: console.OneArg("the writ's id or file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reason == "" {
 				return console.Usagef("--reason is required: why you void it; people and auditors will read it")
@@ -54,20 +56,23 @@ Exit codes:
 	return cmd
 }
 
-// nonceOrWrit accepts a complete nonce, the id of an attempt, or a writ file. The beginning of a
-// nonce isn't enough, because the service doesn't know writs that were never submitted.
+// nonceOrWrit accepts the id of an op, an attempt or a request, or a writ file.
 func nonceOrWrit(ctx context.Context, c *client.Client, arg string) (op.Nonce, error) {
-	if n, err := op.ParseNonce(arg); err == nil {
-		return n, nil
-	}
-	if client.IsOpID(arg) {
-		if n, err := c.NonceOfAttempt(ctx, arg); n != "" || err != nil {
+	if client.IsID(arg) {
+		n, err := c.FindNonce(ctx, arg)
+		if errors.Is(err, client.ErrUnknownID) {
+			n, err = c.FindRequest(ctx, arg)
+		}
+		if !errors.Is(err, client.ErrUnknownID) {
 			return n, err
+		}
+		if files.Stat(arg) == nil {
+			return "", fmt.Errorf("no op or request has an id that begins with %s. If the writ was never submitted, give its file or its complete id (writ inspect)", arg)
 		}
 	}
 	_, u, err := order.ReadWrit(arg)
 	if err != nil {
-		return "", fmt.Errorf("%q is not a complete nonce, and not a readable file: %w", arg, err)
+		return "", fmt.Errorf("%q is neither an id nor a readable file: %w", arg, err)
 	}
 	return u.Nonce(), nil
 }

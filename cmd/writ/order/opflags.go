@@ -16,7 +16,8 @@ import (
 type Flags struct {
 	class, Node  string
 	QEMU, LXC    int
-	vmids        []int // see AllowSeveral
+	vmids        []int      // see AllowSeveral
+	named        []op.Guest // see SetGuests
 	volume, disk string
 	pool         string
 

@@ -34,6 +34,11 @@ func (f *Flags) Intents() ([]op.Intent, error) {
 		next.Target.Guest.VMID = f.vmids[i]
 		all = append(all, next)
 	}
+	for i := 1; i < len(f.named); i++ {
+		next := in.Clone()
+		*next.Target.Guest = f.named[i]
+		all = append(all, next)
+	}
 	return all, nil
 }
 

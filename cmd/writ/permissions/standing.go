@@ -77,8 +77,8 @@ func newStandingLsCmd(a *app) *cobra.Command {
 func newStandingShowCmd(a *app) *cobra.Command {
 	var f client.Flags
 	cmd := &cobra.Command{
-		Use: "show NONCE", Short: "Show a standing order and its use",
-		Args: console.OneArg("the standing order's nonce, its first digits, or its file"),
+		Use: "show ID", Short: "Show a standing order and its use",
+		Args: console.OneArg("the standing order's id, or its file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := f.Open()
 			if err != nil {
@@ -109,9 +109,9 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 	var f client.Flags
 	var reason string
 	cmd := &cobra.Command{
-		Use: "void NONCE|FILE --reason TEXT", Short: "Void a standing order",
+		Use: "void ID|FILE --reason TEXT", Short: "Void a standing order",
 		Long: "No operation starts under it any more; running ones continue. A standing order that isn't in force\nyet can be voided with its file or complete nonce. The token needs the scope void." + standingExitCodes,
-		Args: console.OneArg("the standing order's nonce, its first digits, or its file"),
+		Args: console.OneArg("the standing order's id, or its file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reason == "" {
 				return console.Usagef("--reason is required: why you void it; people and auditors will read it")
@@ -151,11 +151,11 @@ func findStanding(ctx context.Context, c *client.Client, given string) (op.Nonce
 		}
 		switch len(found) {
 		case 0:
-			return "", fmt.Errorf("no standing order on record has a nonce that begins with %s; writ standing ls lists them", short)
+			return "", fmt.Errorf("no standing order on record has an id that begins with %s; writ standing ls lists them", short)
 		case 1:
 			return found[0], nil
 		}
-		return "", fmt.Errorf("%d standing orders on record have a nonce that begins with %s; writ --json standing ls shows them completely", len(found), short)
+		return "", fmt.Errorf("%d standing orders on record have an id that begins with %s; writ --json standing ls shows them completely", len(found), short)
 	}
 	file, err := order.ReadFile(given)
 	if err != nil {
@@ -231,7 +231,7 @@ func standingListText(w io.Writer, list standingorders.StandingList) {
 		return
 	}
 	t := console.NewTable(w)
-	fmt.Fprintln(t, "NONCE\tFOR\tCLASSES\tSTATE\tLEFT\tUNTIL\tREASON")
+	fmt.Fprintln(t, "ID\tFOR\tCLASSES\tSTATE\tLEFT\tUNTIL\tREASON")
 	for _, s := range list.StandingOrders {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(s.Nonce).Short(), s.Client, strings.Join(s.Classes, ","), s.State, leftText(s.Limits),
 			s.ExpiresAt.Format("2006-01-02 15:04Z"), console.OneLine(s.Reason))

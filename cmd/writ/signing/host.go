@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/plan"
@@ -16,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/precondition"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -74,5 +76,51 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 		a.showBackups(ctx, pve, d.Intent())
 		order.PlanGaps(console.SafeWriter{W: a.Err}, append(pve.Signer.Hidden(), plan.NotSeen(pve.Cluster, seen.NotSeen, seen.Unread)...))
 	}
-	return precondition.Unmet(d.Intent(), *d, seen), err
+	return withBinAdvice(precondition.Unmet(d.Intent(), *d, seen), d.Intent(), seen), err
+}
+
+// withBinAdvice replaces the advice to remove a protection that belongs to the recycle bin.
+func withBinAdvice(obstacles []string, in op.Intent, seen op.Observed) []string {
+	i := slices.IndexFunc(obstacles, op.ObstacleOn(op.FieldProtection))
+	if i < 0 || seen.InBin == "" || in.Target.Guest == nil {
+		return obstacles
+	}
+	guest := fmt.Sprintf("--%s %d", seen.Type, seen.VMID)
+	advice := "keep it first (writ keep " + guest + ")"
+	if in.Class == op.GuestDestroy {
+		advice = "keep it (writ keep " + guest + "), or have it destroyed now (writ bin destroy " + guest + ")"
+	}
+	obstacles[i] = op.Obstacle(op.FieldProtection, "the guest is in the recycle bin: %s", advice)
+	return obstacles
+}
+
+// findGuest makes the guest that the argument names the target, if there is an argument.
+func findGuest(ctx context.Context, from pvehost.Flags, what *order.Flags, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	if !from.Given() {
+		return console.Usagef("%q can't be looked up without the host: name the guest with --qemu VMID or --lxc VMID", args[0])
+	}
+	pve, err := from.Open()
+	if err != nil {
+		return err
+	}
+	defer pve.Close()
+	listed, err := pve.NamedGuests(ctx)
+	if err != nil {
+		return from.Explain(err)
+	}
+	all := make([]order.NamedGuest, len(listed))
+	for i, g := range listed {
+		all[i] = order.NamedGuest{Guest: g.Guest, Name: g.Name}
+	}
+	g, err := order.FindGuestOnHost(all, args[0], func(vmid int) (string, error) {
+		now, _, err := pve.DescribeGuest(ctx, vmid)
+		return now.Seen.Name, err
+	})
+	if err == nil {
+		what.SetGuests(g)
+	}
+	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/cmd/writ/pvehost"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -33,21 +34,24 @@ func newPlanCmd(a *app) *cobra.Command {
 	var what order.Flags
 	var from pvehost.Flags
 	cmd := &cobra.Command{
-		Use:   "plan [--class CLASS] --qemu VMID|--lxc VMID|--volume ID|--pool KIND/NAME|--disk DEVICE",
+		Use:   "plan [--class CLASS] GUEST|--volume ID|--pool KIND/NAME|--disk DEVICE",
 		Short: "Show what an operation would destroy",
 		Long:  planLong,
-		Example: `  writ plan --config writ.yaml --qemu 105
+		Example: `  writ plan web-3
   writ plan --config writ.yaml --class snapshot-rollback --qemu 105 --snapshot before-upgrade
   writ plan --url https://pve1.example:8006 --token-id alice@pve!look \
       --token-secret-file look.secret \
       --class storage-wipe --pool zfs/tank --node pve1 --cleanup-disks`,
-		Args: console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Args: order.GuestArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
 			from.TakeDefault()
 			if !from.Given() {
 				return console.Usagef("no host is named: give --config, or --url with --token-id and --token-secret-file")
 			}
 			if err := from.Check(cmd); err != nil {
+				return err
+			}
+			if err := findGuest(cmd.Context(), from, &what, args); err != nil {
 				return err
 			}
 			in, err := what.Intent()
@@ -80,6 +84,13 @@ func (a *app) plan(ctx context.Context, from pvehost.Flags, in op.Intent) error 
 	p, err := host.Plan(ctx, in)
 	if err != nil {
 		return err
+	}
+	if slices.ContainsFunc(p.Obstacles, op.ObstacleOn(op.FieldProtection)) {
+		seen, err := request.Look(ctx, host, in)
+		if err != nil {
+			return err
+		}
+		p.Obstacles = withBinAdvice(p.Obstacles, in, seen)
 	}
 	return a.Show(ops.PlanOf(p), func(w io.Writer) { order.ShowPlan(console.SafeWriter{W: w}, p) })
 }

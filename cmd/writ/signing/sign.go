@@ -72,7 +72,7 @@ writ standing add puts it in force.`
 func newSignCmd(a *app) *cobra.Command {
 	var f signFlags
 	cmd := &cobra.Command{
-		Use:   "sign [--class CLASS] --qemu VMID|--lxc VMID|--volume ID|--pool KIND/NAME|--disk DEVICE --reason TEXT --key FILE",
+		Use:   "sign [--class CLASS] GUEST|--volume ID|--pool KIND/NAME|--disk DEVICE --reason TEXT --key FILE",
 		Short: "Sign a writ for one destructive operation",
 		Long:  signLong,
 		Example: `  writ sign --config writ.yaml --qemu 105 --requested-by alice \
@@ -84,9 +84,12 @@ func newSignCmd(a *app) *cobra.Command {
   writ sign --audience lab/3f9c2ab41d6e4a70 --node pve1 --qemu 105 --requested-by alice \
       --expect-name web-3 --expect-smbios-uuid 5c6f2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42 \
       --expect-volume local-lvm:vm-105-disk-0 --reason "OPS-123" --agent-key SHA256:...`,
-		Args: console.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Args: order.GuestArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
 			f.takeDefault(cmd)
+			if err := findGuest(cmd.Context(), f.host, &f.what, args); err != nil {
+				return err
+			}
 			check, sign := f.check, a.sign
 			if f.isOther() {
 				check, sign = f.checkOther, a.signOther

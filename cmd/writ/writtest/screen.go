@@ -1,0 +1,23 @@
+package writtest
+
+import (
+	"strings"
+	"testing"
+	"unicode/utf8"
+)
+
+// A Screen collects output as a terminal of 80 columns.
+type Screen struct{ strings.Builder }
+
+// Columns tells tables how wide they may be.
+func (*Screen) Columns() int { return 80 }
+
+// CheckWidth fails the test for each line that doesn't fit.
+func (s *Screen) CheckWidth(t testing.TB, what string) {
+	t.Helper()
+	for line := range strings.Lines(s.String()) {
+		if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > s.Columns() {
+			t.Errorf("%s has a line of %d columns: %s", what, n, line)
+		}
+	}
+}
