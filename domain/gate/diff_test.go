@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -18,7 +19,7 @@ const (
 // fullPolicy sets every member.
 func fullPolicy() gate.PolicyDocument {
 	on := func() gate.On {
-		return gate.On{VMIDs: []string{"100-199"}, Pools: []string{"test"}, Storages: []string{"tank"}}
+		return gate.On{VMIDs: []string{"100-199"}, Pools: []string{"test"}, Storages: []string{"tank"}, Topics: []class.Topic{class.Retention}}
 	}
 	only := func() gate.Only {
 		return gate.Only{Names: []string{"web-*"}, Tags: []string{"old"}, Nodes: []string{"pve1"}}

@@ -157,7 +157,7 @@ func (a *advance) gather(ctx context.Context) error {
 		}
 	}
 	if g.InBin() && (g.State == bin.StateLeaving || g.State == bin.StateDue && g.Order.AtOnce) {
-		if l.FencedUntil, err = a.fencedUntil(ctx, g, &l.Op); err != nil {
+		if l.FencedUntil, err = a.fencedUntil(ctx, g.Order.Target.Owner(), &l.Op); err != nil {
 			return err
 		}
 	}

@@ -3,7 +3,9 @@ package request
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
@@ -33,6 +35,9 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 	case h.State != StateOpen:
 		return h.notOpen()
 	}
+	if err := d.sparesFence(ctx, in); err != nil {
+		return err
+	}
 	raw, err := h.Envelope()
 	if err != nil {
 		return err
@@ -51,4 +56,17 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 	}
 	d.doubt(n) // Tend records its end
 	return nil
+}
+
+// sparesFence refuses to remove a protection that may still stop a lost request. The engine only knows the fences of ops that
+// people haven't settled or voided.
+func (d *Desk) sparesFence(ctx context.Context, in op.Intent) error {
+	if c, _ := in.Params.ParseCall(); c.Topic != class.Unprotection || in.Target.Guest == nil {
+		return nil
+	}
+	until, err := d.fencedUntil(ctx, in.Target.Guest.VMID, &op.Op{})
+	if err == nil && d.cfg.Clock.Now().Before(until) {
+		return unavailable("the guest stays protected until %s, as a lost request may still arrive: try again after that", until.UTC().Format(time.RFC3339))
+	}
+	return err
 }

@@ -116,8 +116,8 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 }
 
 // fencedUntil returns until when a lost request to destroy a guest may still arrive, even one that people have voided since.
-func (d *Desk) fencedUntil(ctx context.Context, g bin.Guest, own *op.Op) (time.Time, error) {
-	nonces, err := d.cfg.OnGuest(ctx, g.Order.Target.Owner(), d.cfg.Clock.Now().Add(-fenceRests))
+func (d *Desk) fencedUntil(ctx context.Context, vmid int, own *op.Op) (time.Time, error) {
+	nonces, err := d.cfg.OnGuest(ctx, vmid, d.cfg.Clock.Now().Add(-fenceRests))
 	if err != nil {
 		return time.Time{}, unavailable("can't check for lost requests: %v", err)
 	}

@@ -17,6 +17,7 @@ const (
 	notedVoid       = "writs taken back at an instance that did not lead"
 	notedMissing    = "volumes that were missing before their op began, which no signed plan shows"
 	notedClosed     = "the ledger has moved to another store, which has what came after"
+	notedCall       = "announced host-calls: writ does not verify their effect"
 )
 
 // checkEpoch checks that the writer of an event was the leader, if the ledger has take-overs.

@@ -126,6 +126,9 @@ func (w *opsAuditor) happened(ev *eventstore.Recorded, s *opState) {
 	case op.TypeLaunching:
 		h = s.op.Launching.Header
 		w.counts.Launches++
+		if h.Class == op.HostCall {
+			w.notes[notedCall]++
+		}
 		w.checkLaunch(ev, s)
 	case op.TypeTaskRunning:
 		h = s.op.Running.Header

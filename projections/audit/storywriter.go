@@ -138,6 +138,10 @@ func (t *storyWriter) words(ev op.Event, at eventstore.Position) (text string, d
 		return t.started(e, at)
 	case *op.Launching:
 		text = fmt.Sprintf("The request was announced: %s %s to node %s, as %s.", e.Request.Method, e.Request.URI(), e.Node, e.Credential)
+		if e.Class == op.HostCall {
+			text = fmt.Sprintf("The call was announced: %s %s, with the credential of its caller.", e.Request.Method, e.Request.URI())
+			details = append(details, "the token "+e.Credential+" has no rights, and marks the attempt on the host")
+		}
 		details = append(details, "right before, the host showed "+observedWords(e.Observed))
 		if about := subjectWords(e.Observed); about != "" {
 			details = append(details, "and "+about)

@@ -125,6 +125,7 @@ func observedWords(s op.Observed) string {
 	w.add("volumes used by", strings.Join(s.Users, ", "))
 	w.add("not seen whether used by", strings.Join(s.NotSeen, "; "))
 	w.add("staying behind", strings.Join(s.Stays, "; "))
+	w.add("old values", s.Old)
 	return w.String()
 }
 

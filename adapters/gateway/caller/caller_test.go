@@ -252,7 +252,14 @@ func orderCalls() []orderCall {
 		{"PUT", "/nodes/pve1/disks/wipedisk", "disk=/dev/sdx", op.Intent{}},
 		{"POST", "/nodes/pve1/qemu", "vmid=911&force=1&storage=local-lvm&archive=" + restore.Archive, op.Intent{Target: vm, Params: restore}},
 		{"POST", "/nodes/pve1/lxc", "vmid=912&force=1&restore=1&storage=local-lvm&ostemplate=" + ctBackup, op.Intent{Target: ct, Params: op.Params{Archive: ctBackup, Storage: "local-lvm"}}},
+		hostCall("DELETE", "/storage/local", "", op.Target{}),
+		hostCall("PUT", "/nodes/pve1/qemu/911/config", "protection=0", vm),
+		hostCall("POST", "/nodes/pve1/status", "command=reboot", op.Target{Node: "pve1"}),
 	}...)
+}
+
+func hostCall(method, path, form string, t op.Target) orderCall {
+	return orderCall{method, path, form, op.Intent{Class: op.HostCall, Target: t, Params: op.Params{Call: method + " " + path, Form: form}}}
 }
 
 // The gateway requires exactly the privileges that the host requires.
@@ -266,7 +273,7 @@ func TestMayRequiresHostsPrivileges(t *testing.T) {
 		for _, granted := range []string{
 			"", "VM.Allocate", "VM.PowerMgmt", "VM.Snapshot", "VM.Snapshot.Rollback", "VM.Backup", "VM.Audit", "Datastore.Allocate", "Datastore.AllocateSpace", "Sys.Modify",
 			"Datastore.AllocateSpace VM.Backup", "Sys.Modify Datastore.Allocate", "Datastore.AllocateSpace VM.Allocate", "VM.Allocate Datastore.AllocateSpace Datastore.Allocate",
-			"VM.Allocate VM.Backup Datastore.AllocateSpace",
+			"VM.Allocate VM.Backup Datastore.AllocateSpace", "VM.Config.Options", "Sys.PowerMgmt",
 		} {
 			l := newLab(t)
 			for _, vmid := range []int{911, 912} {

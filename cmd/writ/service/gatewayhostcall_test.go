@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bytes"
 	"net/http"
 	"os"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/writtest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -342,4 +344,38 @@ func TestPruningBecomesBackupDeletes(t *testing.T) {
 		t.Errorf("got %s", a.body)
 	}
 	w.wantSound()
+}
+
+func TestNoCallLiftsAFence(t *testing.T) {
+	t.Parallel()
+	w := newCallSite(t)
+	policy, err := os.ReadFile(w.conf.Policy.Path)
+	if err == nil {
+		err = os.WriteFile(w.conf.Policy.Path, bytes.ReplaceAll(policy, []byte(", undo: 14d"), nil), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.addPastTask()
+	w.pace = timing.Default()
+	w.pace.HostRetry, w.pace.HostRetryMax, w.pace.Poll, w.pace.PollMax = time.Millisecond, 10*time.Millisecond, time.Millisecond, 10*time.Millisecond
+	w.start()
+	w.allowOwn(5, op.GuestDestroy)
+	w.clone(300)
+	const guest = "/nodes/pve1/qemu/300"
+	alice := w.page("alice")
+	w.sim.EditGuest(300, map[string]string{"protection": "1"})
+	w.sign(alice.asks("PUT", guest+"/config", "delete=protection"))
+	w.call(w.host, "PUT", guest+"/config", "delete=protection")
+
+	w.fault(fault.Fault{Kind: fault.Cut, Method: "DELETE", Path: guest})
+	w.call(w.gateway, "DELETE", guest)
+	w.until("the lost request", func() bool { return w.sent("DELETE", guest) > 0 })
+	w.restart() // recovers the op at once
+	w.until("the fence", func() bool { return w.value(300, "protection") == "1" })
+	alice.at = w.gateway
+	alice.wantRefused("PUT", guest+"/config", "delete=protection", "try again")
+	if w.value(300, "protection") != "1" {
+		t.Error("the fence is gone")
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
+	enginehost "github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -157,6 +158,8 @@ func (w *world) Withdraw(_ context.Context, _ request.Caller, n op.Nonce, _ stri
 func (*world) Refresh(context.Context, int) error { return nil }
 
 func (w *world) Again(context.Context, request.Caller, op.Nonce) error { return nil }
+
+func (*world) RunCall(context.Context, op.Nonce, op.Intent, enginehost.Caller) error { return nil }
 
 func (w *world) destroy() (orders.Task, error) {
 	return w.order(op.GuestDestroy, op.Target{Node: "pve1", Guest: &op.Guest{Type: w.guest.Type, VMID: 911}})

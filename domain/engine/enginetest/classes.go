@@ -1,6 +1,9 @@
 package enginetest
 
-import "github.com/writ-pve/writ/domain/op"
+import (
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/op/optest"
+)
 
 // Classes returns all classes in the order of the documentation.
 func Classes() []Class {
