@@ -82,14 +82,15 @@ func TestTheRecycleBin(t *testing.T) {
 		t.Error("another guest was destroyed")
 	}
 	bob.clicks("Everything that happened")
-	bob.sees("It was put into the recycle bin", "bob signed")
+	bob.sees("It was put into the recycle bin", "bob approved it")
 	bob.clicks("History of build-7")
 	bob.sees("Destroyed today", "after it had been in the recycle bin since today at", "bob approved it")
 	bob.looks("gone")
 
 	alice.goes("#/guest/106")
 	s.keeps(alice, 106, "cache-2")
-	alice.sees("cache-2 was kept: “no reason given”")
+	alice.sees("cache-2 was kept")
+	alice.seesNo("no reason given")
 	alice.goes("#/ops/cache-2///month")
 	alice.sees("for “cache-2”", "cache-2 was kept")
 	alice.goes("#/ops")

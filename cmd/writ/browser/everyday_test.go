@@ -132,6 +132,7 @@ func (s *site) activityShowsRefusedAttempts(bob *person) {
 	if bottom, screen := get[float64](bob, `document.querySelectorAll('td .what')[1].getBoundingClientRect().bottom`), get[float64](bob, `innerHeight`); bottom > screen {
 		t.Errorf("the second row's title ends at %v px, and the screen at %v px", bottom, screen)
 	}
+	bob.seesNo("They are old") // it would pass for the reason of the person who declined
 	bob.looks("activity")
 	bob.open("/#/ops//refused")
 	bob.sees("A sign-in failed")

@@ -87,7 +87,7 @@ func TestAnOpThatNeedsAPerson(t *testing.T) {
 	alice.clicks("web-3 may have been destroyed")
 	alice.sees("The outcome is unknown")
 	alice.clicks("Look, and settle it")
-	alice.sees("Was web-3 destroyed?", "What writ knows", "It sent the request to pve1", "Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
+	alice.sees("Was web-3 destroyed?", "What writ knows", "web-3 is still there, and is the same guest", "Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
 	alice.looks("unknown")
 }
 

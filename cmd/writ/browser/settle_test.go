@@ -33,7 +33,7 @@ func (w *four) twoSettle(address string) {
 		t.Errorf("the most urgent does not come first, or the least urgent last: %q", titles)
 	}
 	bob.open("/" + strings.Replace(address, "request", "settle", 1))
-	bob.sees("destroyed?", "What writ knows", "It sent the request to pve1", "Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
+	bob.sees("destroyed?", "What writ knows", "It began to send the request to pve1", "Look for yourself", "Is the guest still there?", "Did Proxmox VE start a task?")
 	if first := get[string](bob, `document.querySelector('main section h2').innerText`); first != "What writ knows" {
 		t.Errorf("the page leads with %q", first)
 	}

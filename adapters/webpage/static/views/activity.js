@@ -121,12 +121,12 @@ const rowOf = ({ op, change, gap, destroyed_outside: outside }) => op ? opRow(op
 const opRow = o => ({
   key: o.nonce ?? o.op_id, at: o.began, is: outcomeOf(o), who: o.ended_by ?? listText(o.signers ?? [o.requested_by].filter(Boolean)),
   what: [element(o.nonce ? 'a' : 'b', { class: 'what', href: o.nonce && `#/op/${o.nonce}` }, named(newsText(o), o)),
-    element('small', {}, whyText(o) || o.reason && `“${o.reason}”`)],
+    element('small', {}, whyText(o) || !o.ended_by && o.reason && `“${o.reason}”`)],
 });
 
 const changeRow = c => ({
   key: `change ${c.id}`, at: c.at, is: outcomeOfChange(c), who: !c.count && [callerText(c) || 'Unknown user', element('small', {}, originText(c))],
-  what: c.count ? element('b', { class: 'what' }, changeText(c)) : element('details', {}, element('summary', {}, element('span', { class: 'what' }, named(changeText(c), c)), element('small', {}, c.reason ? fullStop(c.reason) : settingsText(c))),
+  what: c.count ? element('b', { class: 'what' }, changeText(c)) : element('details', {}, element('summary', {}, element('span', { class: 'what' }, named(changeText(c), c)), element('small', {}, c.reason ? fullStop(c.reason.replace(/^sign-in failed: /, '')) : settingsText(c))),
     element('code', { class: 'command' }, callText(c)), element('small', {}, answerText(c), c.task && ` ${c.task}`)),
 });
 

@@ -60,8 +60,8 @@ export async function show(place, [nonce, handedOn], context) {
   // known lists what writ has found out.
   function known() {
     const lines = [
-      sent && ['It sent the request to ', sent.node, ' ', time(sent.at, 'within'), ', once.'],
-      guest && `Number ${item.target.guest.vmid} is in use now${guest.name ? `, by a guest named ${guest.name}` : ''}.`,
+      guest && sent && element('b', {}, named(presenceText(guest, sent.observed), guest)),
+      sent && ['It began to send the request to ', sent.node, ' ', time(sent.at, 'within'), ', and won’t repeat it.'],
       ...new Set(item.detail?.split('; ').map(fullStop)),
     ].filter(Boolean);
     return lines.length > 0 && element('section', { key: 'known' }, element('h2', {}, 'What writ knows'), element('ul', { class: 'plain' }, lines.map(l => element('li', {}, l))));
@@ -219,6 +219,13 @@ export async function show(place, [nonce, handedOn], context) {
     state.busy = '';
     draw();
   }
+}
+
+// presenceText says whether the guest that has the number now is the one that writ saw before the request.
+function presenceText({ vmid, name, identity }, before) {
+  const was = before.smbios_uuid || before.writ_id, now = name || 'A guest';
+  if (!identity || !was) return `${now} has the number ${vmid} now.`;
+  return identity.toLowerCase() === was.toLowerCase() ? `${now} is still there, and is the same guest.` : `${now} has the number ${vmid} now, with another identity.`;
 }
 
 // checksOf lists what people look at in Proxmox VE: a question, what it is about, and the page that answers it.
