@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/simcluster"
 	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // upload sends an ISO image as the page does, without a CSRF token. header has pairs of names and values.
@@ -126,11 +127,27 @@ func TestPersonUndoesOwnProtection(t *testing.T) {
 	}
 	protect, undo := set(alice, "protection=1"), set(alice, "delete=protection")
 	onHost := func() { w.sim.EditGuest(vmid, map[string]string{"protection": "1"}) }
+	// A fence relies on the protection that it finds.
+	duringOp := func(do func()) func() {
+		return func() {
+			guest := op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}
+			if err := w.service.engine.WhileIdle(t.Context(), op.Intent{Class: op.GuestDestroy, Target: guest}, do); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	stays := func() {
+		if undo(); w.value(vmid, "protection") != "1" {
+			t.Error("the protection was removed during an op")
+		}
+	}
 	for _, c := range []struct {
 		name    string
 		before  []func()
 		removed bool
 	}{
+		{"set before an op, which has ended", []func(){protect, duringOp(stays)}, true},
+		{"set during an op", []func(){duringOp(protect)}, false},
 		{"just set", []func(){protect}, true},
 		{"set a second time", []func(){protect, undo, protect}, true},
 		{"protected before", []func(){onHost, protect}, false},
@@ -226,4 +243,38 @@ func TestStartAfterwardsIsOneRequest(t *testing.T) {
 		w.until("the start", func() bool { return w.running(vmid) })
 	}
 	w.wantSound()
+}
+
+func TestNodeIsEmptiedWithOneClick(t *testing.T) {
+	t.Parallel()
+	w := newCallSite(t, "pve1", "pve2")
+	w.editPolicy(func(text string) string {
+		return text + "\nwithout_approval: [{classes: [guest-reboot], on: {vmids: [300]}}]\n"
+	})
+	for vmid := 300; vmid <= 302; vmid++ {
+		w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: vmid, Name: "ct", Disks: []string{"local-lvm:1"}})
+		w.sim.PowerGuest(vmid, vmid != 302)
+	}
+	w.start()
+	alice := w.page("ui-alice")
+	w.remove(911)
+	arrived := func(vmids ...int) {
+		w.until("the migrations", func() bool {
+			return !slices.ContainsFunc(vmids, func(vmid int) bool { g, _ := w.sim.Guest(vmid); return g.Node != "pve2" })
+		})
+	}
+	const path, all = "/nodes/pve1/migrateall", "target=pve2&maxworkers=1"
+	if a := alice.call("POST", path, all+"&vms=105,300,302"); a.Success != 1 {
+		t.Fatalf("with a container whose reboots pass, and a stopped one: got %s", a.Message)
+	}
+	arrived(105, 300, 302)
+	r := alice.asks("POST", path, all)
+	if !strings.Contains(string(r.Document), "=301") {
+		t.Errorf("the request doesn't name the container that restarts: %s", r.Document)
+	}
+	w.sign(r)
+	if a := alice.call("POST", path, all); a.Success != 1 {
+		t.Fatalf("after the approval: got %s", a.Message)
+	}
+	arrived(100, 301, 911)
 }
