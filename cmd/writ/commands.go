@@ -28,7 +28,7 @@ var groups = []struct {
 	commands []string
 }{
 	{"Everyday:", []string{"approve", "bin", "changes", "decline", "keep", "ops", "plan", "request", "requests", "status"}},
-	{"Set-up:", []string{"demo", "doctor", "gateway", "init", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "serve", "setup", "token"}},
+	{"Set-up:", []string{"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "serve", "setup", "token"}},
 	{"Operations:", []string{"applied", "cosign", "freeze", "recovery", "sign", "standing", "store", "submit", "void"}},
 	{"Auditors:", []string{"audit", "events", "inspect"}},
 }

@@ -40,3 +40,8 @@ func ownerOf(hostUser string, people map[string]gate.Person) string {
 
 // isHostUser reports whether a caller's name is that of a user or token of the host, user@realm.
 func isHostUser(caller string) bool { return strings.Contains(caller, "@") }
+
+// IsHostUserOf reports whether the clicks of a user of the host, user@realm, count as a person's own.
+func IsHostUserOf(hostUser, person string) bool {
+	return strings.EqualFold(ownerOf(hostUser, map[string]gate.Person{person: {}}), person)
+}

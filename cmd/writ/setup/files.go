@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
@@ -42,8 +43,8 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags) error {
 	if err != nil {
 		return err
 	}
-	if f.within != "" || a.CanAsk() {
-		f.within, err = a.answer(ctx, "within", f.within, "Guest of that cluster in which writ runs, such as qemu/100", "none", func(typed string) (string, error) {
+	if f.within != "" || a.CanAsk() && !isThisNode(shown) {
+		f.within, err = a.answer(ctx, "within", f.within, "If writ runs in a guest of that cluster, which one, such as qemu/100", "none", func(typed string) (string, error) {
 			if typed == "none" {
 				return "", nil
 			}
@@ -73,12 +74,18 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags, text string) error {
 		return console.Usagef("--url: %s is there and names %s: change host.proxmox.url there, or leave --url out", f.config, p.URL)
 	}
 	a.say("The configuration %s is there. Its host is %s.", f.config, p.URL)
-	if p.CAFile != "" || len(p.Fingerprints) > 0 {
+	if p.CAFile != "" {
 		return nil
 	}
 	shown, err := api.ShownCertificate(ctx, p.URL)
-	if err != nil || shown == nil || shown.Trusted {
+	if err != nil || shown == nil || slices.ContainsFunc(p.Fingerprints, func(pin string) bool { return strings.EqualFold(pin, shown.Fingerprint) }) {
 		return err
+	}
+	if len(p.Fingerprints) > 0 {
+		return a.followCertificate(ctx, f, p, shown)
+	}
+	if shown.Trusted {
+		return nil
 	}
 	fingerprint, err := a.confirmHost(ctx, p.URL, f.fingerprint, shown)
 	if err != nil {
@@ -95,8 +102,39 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags, text string) error {
 	return nil
 }
 
+// followCertificate accepts a host's new certificate, such as the one that people have just ordered for their phones.
+func (a *app) followCertificate(ctx context.Context, f setupFlags, p config.Proxmox, shown *api.Certificate) error {
+	a.say("The host has another certificate than the configuration names.")
+	shown.Trusted = false // the configuration trusts no authority
+	fingerprint, err := a.confirmHost(ctx, p.URL, f.fingerprint, shown)
+	if err != nil {
+		return err
+	}
+	d, err := readDraft(f.config)
+	if err != nil {
+		return err
+	}
+	pins := []string{fingerprint}
+	if len(p.Nodes) > 0 { // the others are those of other nodes
+		pins = append(p.Fingerprints, fingerprint)
+	}
+	d.set(yamlList(pins), "host", "proxmox", "fingerprints")
+	if url, own := findThisNode(ctx); url != "" && own.Trusted && own.Fingerprint == fingerprint && len(p.Nodes) == 0 {
+		d.set(yamlWord(url), "host", "proxmox", "url")
+		d.set("", "host", "proxmox", "fingerprints")
+	}
+	a.say("Changing %s:\n%s\n", f.config, d.difference())
+	return d.write()
+}
+
 // chooseHost returns the URL of a node's API, and the certificate at that address.
 func (a *app) chooseHost(ctx context.Context, f setupFlags) (url string, shown *api.Certificate, err error) {
+	if f.url == "" {
+		if url, shown = findThisNode(ctx); url != "" {
+			a.say("This machine is a node of Proxmox VE, at %s.", url)
+			return url, shown, nil
+		}
+	}
 	url, err = a.answer(ctx, "url", f.url, "Address of one node, such as pve1.example", "https://127.0.0.1:8006", func(typed string) (string, error) {
 		url, err := nodeURL(typed)
 		if err == nil {
@@ -138,6 +176,9 @@ func (a *app) confirmHost(ctx context.Context, url, expected string, shown *api.
 	if shown.Trusted {
 		a.say("The host at %s shows a certificate that this machine trusts.", url)
 		return "", nil
+	}
+	if isThisNode(shown) {
+		return shown.Fingerprint, nil
 	}
 	a.say("The host at %s shows this certificate:\n\n  %s\n  SHA-256\n  %s\n\nCompare it on the node itself:\n\n"+
 		"  openssl x509 -noout -fingerprint -sha256 -in /etc/pve/local/pve-ssl.pem\n  (or pveproxy-ssl.pem, if that file is there)\n", url, shown.Subject, shown.Fingerprint)

@@ -25,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/files"
 	"github.com/writ-pve/writ/cmd/writ/policyfile"
 	"github.com/writ-pve/writ/cmd/writ/pvehost"
+	"github.com/writ-pve/writ/domain/gate"
 )
 
 // A setupSession is an administrator's session at the host.
@@ -34,8 +35,9 @@ type setupSession struct {
 	conf   proxmox.Config
 }
 
-// tokenLife limits the lifetime of setup's own token, in case setup is killed before removing it.
-const tokenLife = 15 * time.Minute
+// tokenLife limits the lifetime of setup's own token, in case setup is killed before removing it. People may
+// leave a question open for a while, to get a certificate.
+const tokenLife = time.Hour
 
 // signIn starts a session. leave ends it and removes its token.
 func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *setupSession, leave func(), err error) {
@@ -150,26 +152,34 @@ func (a *app) setupHost(ctx context.Context, c *config.Config, host *setupSessio
 	if err != nil {
 		return err
 	}
-	conf, _ := pvehost.Settings(c) // secrets that are missing are made below
-	service, err := proxmox.New(conf, nil)
+	steps, err := hostSteps(ctx, c, host, policy.Document)
 	if err != nil {
 		return err
 	}
-	defer service.Close()
-	have, err := host.access(ctx)
-	if err != nil {
-		return err
-	}
-	steps, err := lostToken(c.Host.Proxmox, have)
-	if err != nil {
-		return err
-	}
-	steps = append(steps, service.Access.Setup(doctor.ReachOf(policy.Document)).Steps(have)...)
 	if len(steps) == 0 {
 		a.say("The host has all users, roles and rights that the service needs.")
 		return nil
 	}
 	return a.changeHost(ctx, c.Host.Proxmox, host, steps, f.yes)
+}
+
+// hostSteps returns the changes that give the service exactly the rights that a policy needs.
+func hostSteps(ctx context.Context, c *config.Config, host *setupSession, policy gate.PolicyDocument) ([]access.Step, error) {
+	conf, _ := pvehost.Settings(c) // the steps create missing secrets
+	service, err := proxmox.New(conf, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer service.Close()
+	have, err := host.access(ctx)
+	if err != nil {
+		return nil, err
+	}
+	steps, err := lostToken(c.Host.Proxmox, have)
+	if err != nil {
+		return nil, err
+	}
+	return append(steps, service.Access.Setup(doctor.ReachOf(policy)).Steps(have)...), nil
 }
 
 // access reads the host's users, tokens and roles.
@@ -197,15 +207,22 @@ func (a *app) changeHost(ctx context.Context, p config.Proxmox, host *setupSessi
 			return console.ExitWith(console.ExitFailed)
 		}
 	}
-	for i, s := range steps {
+	if err := host.takeAll(ctx, p, steps); err != nil {
+		return err
+	}
+	a.say("Changed.")
+	return nil
+}
+
+func (s *setupSession) takeAll(ctx context.Context, p config.Proxmox, steps []access.Step) error {
+	for i, step := range steps {
 		if i+1 < len(steps) && steps[i+1].Password != "" {
 			continue // it creates the user with the password
 		}
-		if err := host.take(ctx, p, s); err != nil {
-			return fmt.Errorf("%s: %w\nWhat was changed before that is in order: run writ setup again once this is mended", s.Command, err)
+		if err := s.take(ctx, p, step); err != nil {
+			return fmt.Errorf("%s: %w\nThe earlier changes stay: correct this, and run writ setup again", step.Command, err)
 		}
 	}
-	a.say("Changed.")
 	return nil
 }
 

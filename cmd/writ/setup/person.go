@@ -31,8 +31,8 @@ func readFirstPerson(name, key, vmids string) (p firstPerson, err error) {
 	if err := signedop.CheckName(p.name); err != nil {
 		return p, console.Usagef("--person: %w", err)
 	}
-	if !vmidsForm.MatchString(vmids) {
-		return p, console.Usagef("--vmids: %q is neither a number nor a range, such as 100-199", vmids)
+	if err := checkVMIDs(vmids); err != nil {
+		return p, err
 	}
 	if p.line, p.key, err = readPublicKey(key); err != nil {
 		return p, console.Usagef("--key: %w", err)
@@ -41,6 +41,14 @@ func readFirstPerson(name, key, vmids string) (p firstPerson, err error) {
 }
 
 var vmidsForm = regexp.MustCompile(`^[1-9][0-9]{2,8}(-[1-9][0-9]{2,8})?$`)
+
+func checkVMIDs(vmids string) error {
+	first, last, isRange := strings.Cut(vmids, "-")
+	if !vmidsForm.MatchString(vmids) || isRange && cmp.Or(cmp.Compare(len(first), len(last)), strings.Compare(first, last)) >= 0 {
+		return console.Usagef("--vmids: %q is neither a number nor a range, such as 100-199", vmids)
+	}
+	return nil
+}
 
 func whoSitsThere() string {
 	return cmp.Or(os.Getenv("SUDO_USER"), console.LoginName())

@@ -31,7 +31,6 @@ func newAlice(t *testing.T) firstPerson {
 	return alice
 }
 
-// The README says so.
 func TestRemovingOneCharacterTurnsRecycleBinOn(t *testing.T) {
 	path := writtest.File(t, "policy.yaml", shippedPolicy)
 	if err := newAlice(t).enrol(path); err != nil {
@@ -71,7 +70,7 @@ func TestEnrolAcceptsCommonEncodings(t *testing.T) {
 }
 
 func TestSetupRestartsPackagedService(t *testing.T) {
-	next := nextCommands(setupFlags{config: config.PackagedPath}, 0, "")
+	next := startCommands(setupFlags{config: config.PackagedPath})
 	if !slices.Contains(next, "sudo systemctl restart writ") {
 		t.Errorf("got %q, want a running service to read the changes", next)
 	}

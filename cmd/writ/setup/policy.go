@@ -25,7 +25,7 @@ func (a *app) setupPolicy(ctx context.Context, path string, f setupFlags) (priva
 		a.say("The policy %s names people or roles already and stays as it is.", path)
 		return privateKey(f.key), nil
 	}
-	key, err := a.publicKey(ctx, f.key)
+	key, err := a.publicKey(ctx, f.key, false)
 	if err != nil {
 		return "", err
 	}
@@ -61,17 +61,32 @@ func privateKey(public string) string {
 	return files.ShellQuote(strings.TrimSuffix(public, ".pub"))
 }
 
-// publicKey asks for the user's public key.
-func (a *app) publicKey(ctx context.Context, given string) (string, error) {
-	home := personalFolder()
-	usual := filepath.Join(home, ".ssh", "id_ed25519.pub")
-	if home == "" || files.Stat(usual) == nil {
-		usual = ""
+// passkeyInstead is the answer of a user who wants no SSH key.
+const passkeyInstead = "passkey"
+
+// usualKey returns the file of the user's public key, or "".
+func usualKey() string {
+	for _, name := range []string{"id_ed25519.pub", "id_ed25519_sk.pub", "id_rsa.pub"} {
+		if home := personalFolder(); home != "" && files.Stat(filepath.Join(home, ".ssh", name)) != nil {
+			return filepath.Join(home, ".ssh", name)
+		}
 	}
+	return ""
+}
+
+// publicKey asks for the user's public key.
+func (a *app) publicKey(ctx context.Context, given string, orPasskey bool) (string, error) {
+	home, usual, question := personalFolder(), usualKey(), "Your public SSH key: its file, or the line itself"
 	if given == "" && !a.CanAsk() {
 		given = usual
 	}
-	return a.answer(ctx, "key", given, "Your public SSH key: its file, or the line itself", usual, func(typed string) (string, error) {
+	if orPasskey {
+		usual, question = cmp.Or(usual, passkeyInstead), "Your public SSH key, or passkey to make one in a browser on this machine"
+	}
+	return a.answer(ctx, "key", given, question, usual, func(typed string) (string, error) {
+		if orPasskey && typed == passkeyInstead {
+			return typed, nil
+		}
 		if typed == "" {
 			return "", errors.New("a key is needed to sign with; make one with writ keygen, best on another machine than the service's")
 		}
@@ -99,7 +114,7 @@ func nameInKey(key string) string {
 
 // typedPath resolves quotes and ~ in a typed or pasted path.
 func typedPath(typed, home string) string {
-	if quote := typed[:1]; len(typed) > 1 && strings.ContainsAny(quote, `'"`) && strings.HasSuffix(typed, quote) {
+	if quote := typed[:min(1, len(typed))]; len(typed) > 1 && strings.ContainsAny(quote, `'"`) && strings.HasSuffix(typed, quote) {
 		typed = typed[1 : len(typed)-1]
 	}
 	if rest, ok := strings.CutPrefix(typed, "~/"); ok && home != "" {

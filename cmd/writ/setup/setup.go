@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/cmd/writ/console"
@@ -18,21 +19,22 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/pvehost"
 )
 
-const setupLong = `Sets writ up for a Proxmox VE host, from nothing to a first order:
+const setupLong = `Sets writ up for a Proxmox VE host, from nothing to an approval on your phone. It asks
 
-  1. It shows the host's certificate. Nothing is sent before you have confirmed it.
-  2. It creates the configuration and the ledger, unless they exist.
-  3. It adds your key to the policy, with the right to order alone. Change that before others
-     rely on it: see the comments in the policy.
-  4. It asks for an administrator's password or API token, shows the changes on the host, and
-     creates the users, roles and token that the service needs. The administrator's credential
-     is not stored. For a cluster it adds the addresses of all nodes to the configuration.
-  5. It creates a small virtual machine without a disk for the first order.
-  6. It runs writ doctor, and prints the commands for the first order.
+  1. for the host, unless this machine is a node, and for an administrator's password, which is
+     not stored. Nothing is sent before you have confirmed the host's certificate
+  2. for your name, the recycle bin, and whether stopping a guest needs approval
+  3. for a certificate that phones trust, and where notices go
 
-Every answer can be given with a flag. You can interrupt it and run it again: it keeps what
-exists. To do the same by hand, use writ init, edit the policy, and run the commands that writ
-doctor prints.
+Then it shows what it will change in its files and on the host. Once you agree, it creates users,
+rights and a test guest, starts the service with page and gateway, and shows a QR code with which
+you make your passkey.
+
+Run it again to change an answer. The defaults are then what you have, and change nothing.
+
+Every question has a flag. With --yes or without a terminal, it asks nothing more, and opens no
+port without --certificate or --gateway-port. If you also leave out the flags for recycle bin,
+stopping and notices, a new policy has no recycle bin, and you start the service yourself.
 
 With --undo it removes what it created on the host, unless an operation or a fence still needs it:
 users, tokens, roles, and the virtual machine for the first order if it is unchanged. Stop the
@@ -47,6 +49,61 @@ type setupFlags struct {
 	adminToken, adminSecret string
 	yes, noGuest, undo      bool
 	start                   string
+
+	recycleBin, approveStop, completePolicy string
+	certificate, certificateKey, name       string
+	gatewayURL                              string
+	pagePort, gatewayPort                   int
+	changeName, renew                       bool
+	notices, noticesSecret                  string
+	mailServer, mailUser, mailFrom          string
+}
+
+// asks reports whether setup asks questions that scripts of earlier versions don't expect.
+func (f setupFlags) asks(c *console.Console) bool { return c.CanAsk() && !f.yes }
+
+// guided reports whether setup goes beyond the host's rights and a first key.
+func (f setupFlags) guided(c *console.Console) bool {
+	return f.asks(c) || f.recycleBin+f.approveStop+f.completePolicy+f.certificate+f.notices != "" || f.pagePort != 0 || f.gatewayPort != 0
+}
+
+func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
+	fl.StringVar(&f.recycleBin, "recycle-bin", "", "how long removed guests can be kept, such as 14d, or none")
+	fl.StringVar(&f.approveStop, "approve-stop", "", "whether stopping or rebooting a guest needs approval: yes or no")
+	fl.StringVar(&f.completePolicy, "complete-policy", "", "whether to add the classes and storages that the policy lacks: yes or no")
+	fl.StringVar(&f.certificate, "certificate", "", "turn on page and gateway, with a certificate from: tailscale, node, a file, a proxy's https:// address, or none")
+	fl.StringVar(&f.certificateKey, "certificate-key", "", "file with the certificate's private key (default: found beside it)")
+	fl.StringVar(&f.name, "name", "", "this machine's name in the certificate, if that has several or a wildcard")
+	fl.BoolVar(&f.changeName, "change-name", false, "move the page to another address, although people's passkeys stop working")
+	fl.StringVar(&f.gatewayURL, "gateway-url", "", "the proxy's address for the gateway (default: its name, with port 8443)")
+	fl.IntVar(&f.pagePort, "page-port", 0, "port of the page (default: the first free one from 7420)")
+	fl.IntVar(&f.gatewayPort, "gateway-port", 0, "port of the gateway (default: the first free one from 8006)")
+	fl.BoolVar(&f.renew, "renew-certificate", false, "only renew the service's copy of the certificate, as a package's timer does daily")
+	fl.StringVar(&f.notices, "notices", "", "where notices go: ntfy, the address of an ntfy topic, a mail address, or none")
+	fl.StringVar(&f.noticesSecret, "notices-secret-file", "", "file with the token of ntfy, or the password of --mail-user")
+	fl.StringVar(&f.mailServer, "mail-server", "", "host and port of the mail server (default: localhost:25)")
+	fl.StringVar(&f.mailUser, "mail-user", "", "user name at the mail server")
+	fl.StringVar(&f.mailFrom, "mail-from", "", "sender of the mail (default: --mail-user if that is an address, or else the recipient)")
+}
+
+// checkAnswerFlags rejects flags that would be ignored.
+func checkAnswerFlags(cmd *cobra.Command) error {
+	for main, others := range map[string][]string{
+		"certificate": {"certificate-key", "name", "change-name", "gateway-url"}, "notices": {"notices-secret-file", "mail-server", "mail-user", "mail-from"},
+	} {
+		if given := console.Given(cmd, others...); len(given) > 0 && !cmd.Flags().Changed(main) {
+			return console.Usagef("%s goes with --%s", given[0], main)
+		}
+	}
+	for _, flag := range []string{"certificate", "notices", "page-port", "gateway-port"} {
+		if err := console.OneOf(cmd, "start", flag); err != nil {
+			return err
+		}
+	}
+	if err := console.OneOf(cmd, "undo", "renew-certificate"); err != nil {
+		return err
+	}
+	return console.NotEmpty(cmd, "recycle-bin", "approve-stop", "complete-policy", "certificate", "notices")
 }
 
 // A setupResult is the output of setup.
@@ -55,6 +112,10 @@ type setupResult struct {
 	Policy string   `json:"policy"`
 	Guest  int      `json:"guest,omitempty"` // for the first order
 	Next   []string `json:"next"`            // commands
+
+	Page     string   `json:"page,omitempty"`
+	Gateway  string   `json:"gateway,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func newSetupCmd(a *app) *cobra.Command {
@@ -62,6 +123,7 @@ func newSetupCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "setup", Short: "Set writ up for a Proxmox VE host, step by step", Long: setupLong,
 		Example: `  sudo writ setup
+  sudo writ setup --recycle-bin 30d
   writ setup --config writ.yaml --url https://pve1.example:8006 \
       --admin-token root@pam!setup --admin-token-secret-file secret`,
 		Args: console.NoArgs,
@@ -77,6 +139,12 @@ func newSetupCmd(a *app) *cobra.Command {
 			}
 			if owner, name, _ := strings.Cut(f.adminToken, "!"); f.adminToken != "" && (!strings.Contains(owner, "@") || name == "") {
 				return console.Usagef("--admin-token: %q is not user@realm!name, such as root@pam!setup", f.adminToken)
+			}
+			if err := checkAnswerFlags(cmd); err != nil {
+				return err
+			}
+			if f.renew {
+				return a.renewCertificate(cmd.Context(), f.config)
 			}
 			if f.undo {
 				return a.undo(cmd.Context(), f)
@@ -96,10 +164,11 @@ func newSetupCmd(a *app) *cobra.Command {
 	fl.StringVar(&f.adminPassword, "admin-password-file", "", "file with their password alone")
 	fl.StringVar(&f.adminToken, "admin-token", "", "API token of an administrator, in place of a password: user@realm!name, without privilege separation")
 	fl.StringVar(&f.adminSecret, "admin-token-secret-file", "", "file with its secret alone")
-	fl.BoolVar(&f.yes, "yes", false, "change the host without asking")
+	fl.BoolVar(&f.yes, "yes", false, "make the changes without asking")
 	fl.BoolVar(&f.undo, "undo", false, "remove what setup made on the host")
 	fl.BoolVar(&f.noGuest, "no-guest", false, "make no virtual machine to try the first order on")
 	fl.StringVar(&f.start, "start", "", "commands that start the service, one a line, where they are others than usual; they are shown at the end")
+	f.registerAnswers(fl)
 	return cmd
 }
 
@@ -131,6 +200,9 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 			return e
 		}
 	}
+	if f.guided(a.Console) {
+		return a.guideThrough(ctx, c, f)
+	}
 	key, err := a.setupPolicy(ctx, c.Policy.Path, f)
 	if err != nil {
 		return err
@@ -156,7 +228,7 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 	if err := doctor.Run(ctx, a.Console, doctor.Options{Config: f.config}); err != nil {
 		return err
 	}
-	r.Next = nextCommands(f, r.Guest, key)
+	r.Next = append(startCommands(f), firstRequest(r.Guest, key)...)
 	return a.Show(r, r.text)
 }
 
@@ -192,20 +264,15 @@ func (a *app) say(format string, args ...any) {
 	fmt.Fprintf(console.SafeWriter{W: a.Err}, format+"\n", args...)
 }
 
-func nextCommands(f setupFlags, guest int, key string) []string {
-	next := []string{"writ serve --config " + files.ShellQuote(f.config)}
-	switch {
-	case f.start != "":
-		next = strings.Split(f.start, "\n")
-	case f.config == config.PackagedPath:
-		// enable --now wouldn't make a running service read what has changed.
-		next = []string{"sudo systemctl enable writ", "sudo systemctl restart writ"}
+// firstRequest returns the commands that destroy the test guest.
+func firstRequest(guest int, key string) []string {
+	if guest == 0 {
+		return nil
 	}
-	if guest != 0 {
-		next = append(next, fmt.Sprintf("writ request --qemu %d --reason 'my first order'", guest), "writ approve NONCE --key "+key)
-	}
-	return next
+	return []string{fmt.Sprintf("writ request --qemu %d --reason 'my first order'", guest), "writ approve ID --key " + key}
 }
+
+const firstGuestText = "\nThe guest %d was made for this. writ request prints the ID.\n"
 
 func (r setupResult) text(w io.Writer) {
 	fmt.Fprintf(w, "\nAll is set up. Next:\n\n")
@@ -213,6 +280,6 @@ func (r setupResult) text(w io.Writer) {
 		fmt.Fprintf(w, "  %s\n", command)
 	}
 	if r.Guest != 0 {
-		fmt.Fprintf(w, "\nThe guest %d was made for this. writ request prints the nonce.\n", r.Guest)
+		fmt.Fprintf(w, firstGuestText, r.Guest)
 	}
 }

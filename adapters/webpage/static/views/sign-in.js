@@ -4,7 +4,7 @@
 import { element, icon, renew } from '../element.js';
 import { textOf } from '../api.js';
 
-export async function show(place, [secret], context) {
+export async function show(place, [secret, next], context) {
   // The secret stays neither in the address nor in the history.
   history.replaceState(history.state, '', '#/');
   context.title('Sign in');
@@ -28,7 +28,7 @@ export async function show(place, [secret], context) {
         return;
       }
     }
-    context.restart(wanted.take());
+    context.restart(next === 'you' ? '#/you' : wanted.take()); // an invitation leads to the passkeys
   }
 }
 
