@@ -35,6 +35,11 @@ type ConfirmedPasskey struct {
 // ConfirmPasskey adds the passkey with a number to the policy file, and puts that in force. A wrong number
 // changes nothing, and returns a *problem.Problem with the status 404.
 func (c *Client) ConfirmPasskey(ctx context.Context, policyPath, person, number string) (ConfirmedPasskey, error) {
+	return c.ConfirmPasskeyBy(ctx, policyPath, person, number, func(key gate.Key) (op.Digest, error) { return policyfile.AddKey(policyPath, person, key) })
+}
+
+// ConfirmPasskeyBy is ConfirmPasskey for a caller that writes the policy itself. write returns the new file's digest.
+func (c *Client) ConfirmPasskeyBy(ctx context.Context, policyPath, person, number string, write func(gate.Key) (op.Digest, error)) (ConfirmedPasskey, error) {
 	at := "/v1/passkeys/" + url.PathEscape(person) + "/" + url.PathEscape(number)
 	var made passkeys.NewPasskey
 	if err := c.Get(ctx, at, &made); err != nil {
@@ -51,7 +56,7 @@ func (c *Client) ConfirmPasskey(ctx context.Context, policyPath, person, number 
 	if err != nil {
 		return ConfirmedPasskey{}, fmt.Errorf("the service returned a passkey that can't be used: %w", err)
 	}
-	file, err := policyfile.AddKey(policyPath, person, gate.Key{Key: made.Key, Format: signedop.WebAuthn.String(), Origins: []string{made.Origin}})
+	file, err := write(gate.Key{Key: made.Key, Format: signedop.WebAuthn.String(), Origins: []string{made.Origin}})
 	if err != nil {
 		return ConfirmedPasskey{}, err
 	}

@@ -278,7 +278,7 @@ func insertEntry(lines []string, to *yaml.Node, top bool, entry string) []string
 	if top {
 		// In place of a commented example of the key. People who later uncomment that would define the key twice.
 		key, _, _ := strings.Cut(entry, ":")
-		if i := slices.IndexFunc(lines, func(l string) bool { return strings.HasPrefix(l, "# "+key+":") }); i >= 0 {
+		if i := slices.IndexFunc(lines, func(l string) bool { return strings.HasPrefix(l, "# "+key+":") || l == "#"+key+":" }); i >= 0 {
 			return slices.Replace(lines, i, i+1, entry)
 		}
 		return append(lines, entry, "")

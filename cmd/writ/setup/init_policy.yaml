@@ -50,6 +50,11 @@ roles: {} # remove {} when you add roles
 #    max_lifetime: 1h
 #    resolve: true
 
+# What passes the gateway without approval. Without this section, every stop needs one.
+#without_approval:
+#  - classes: [guest-stop, guest-shutdown, guest-reboot, guest-reset]
+#    on: {vmids: [100-199]}
+
 # Tokens (writ token) whose callers may run harmless operations without a signature: the benign
 # classes in docs/classes.md.
 #benign:

@@ -81,11 +81,13 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	r := inviteResult{Person: e.person, Roles: rolesOf(doc, e.person), Warnings: e.hostWarnings(ctx, doc.Roles[role], second)}
 	console.PrintWarnings(console.SafeWriter{W: a.Err}, r.Warnings)
 	if e.policy.changed() {
-		a.say("With the passkey, this will be changed in %s:\n%s", e.policy.path, e.policy.difference())
+		a.say("This will be changed in %s:\n%s", e.policy.path, e.policy.difference())
 	}
 	switch {
 	case f.number != "":
 		err = e.confirm(ctx, f.number)
+	case e.onlyLacksRole(role):
+		err = e.writeRole(ctx, f.config)
 	case a.CanAsk():
 		err = e.await(ctx)
 	default:
@@ -123,6 +125,23 @@ func (a *app) openEnrolment(ctx context.Context, configPath, person string) (e e
 		_, err = e.service.Policy(ctx)
 	}
 	return e, err
+}
+
+// onlyLacksRole reports whether the person has just joined a role, and already has a passkey, as after writ passkey confirm.
+func (e enrolment) onlyLacksRole(joined string) bool {
+	page, _ := e.conf.PageURL()
+	return joined != "" && hasPasskey(e.policy.document().People[e.person], page)
+}
+
+func (e enrolment) writeRole(ctx context.Context, configPath string) error {
+	if err := e.policy.write(); err != nil {
+		return err
+	}
+	if runsInSystemd(ctx, configPath) {
+		return systemctl(ctx, "reload", serviceUnit)
+	}
+	e.say("To put that in force, send the service SIGHUP.")
+	return nil
 }
 
 func rolesOf(doc gate.PolicyDocument, person string) []string {

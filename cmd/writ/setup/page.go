@@ -325,7 +325,7 @@ func (g *guide) checkNewAddress(ctx context.Context, page string) error {
 func hasPasskey(p gate.Person, page string) bool {
 	return slices.ContainsFunc(p.Keys, func(k gate.Key) bool {
 		key, valid := policyfile.ParseKey(k)
-		return valid && k.RevokedAt == "" && slices.Contains(key.Origins(), page)
+		return valid && k.RevokedAt == "" && slices.Contains(key.Origins, page)
 	})
 }
 

@@ -49,9 +49,6 @@ resolver:
   max_lifetime: 1h
   resolve: true`
 
-// powerClasses interrupt a guest, and take no data.
-var powerClasses = []op.Class{op.GuestStop, op.GuestShutdown, op.GuestReboot, op.GuestReset}
-
 // A policyDraft is a policy file with changes that aren't written yet.
 type policyDraft struct{ *draft }
 
@@ -173,7 +170,7 @@ func (p policyDraft) setStopNeedsApproval(needs bool) {
 	case needs:
 		p.set("", "without_approval")
 	case p.stopNeedsApproval():
-		p.add(ruleText(powerClasses, rule), "without_approval")
+		p.add(ruleText(gate.PowerClasses(), rule), "without_approval")
 	}
 }
 

@@ -1,0 +1,417 @@
+package browser
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/security"
+	"github.com/chromedp/chromedp"
+	"github.com/skip2/go-qrcode"
+	"golang.org/x/sys/unix"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+)
+
+const (
+	nodeName     = "pve1.writ.test"
+	nodePassword = "correct horse"
+	mostAnswers  = 10
+)
+
+// The README's path, on a machine that plays a node with a trusted certificate. People only type answers: the test edits
+// no file of writ. It installs the package, so .ci/try-package runs it.
+func TestFromPackageToPhone(t *testing.T) {
+	m := newMachine(t)
+	m.run("dpkg", "-i", m.deb)
+
+	setup := m.atTerminal("writ", "setup")
+	setup.answers("Password of root@pam", nodePassword)
+	setup.answers("Your name, best as in Proxmox VE [alice]", "")
+	setup.answers("recycle bin [14 days]", "")
+	setup.answers("need approval [no]", "")
+	setup.answers("Certificate [node]", "")
+	setup.answers("Notices [none]", "")
+	setup.answers("Change it?", "y")
+	alice := setup.enrols()
+	last := regexp.MustCompile(`\nOpen (https://` + nodeName + `:8007) and click Remove on the test guest, (\d+) .*\n$`).FindStringSubmatch(setup.ends())
+	if last == nil || !strings.Contains(setup.screen, "The page answers at "+alice.site) {
+		t.Fatalf("setup didn't check the page, or doesn't end with one thing to do:\n%s", setup.screen)
+	}
+	gateway, guest := last[1], last[2]
+	vmid, _ := strconv.Atoi(guest)
+
+	m.clicksRemove(gateway, "alice", guest)
+	alice.goes("#/")
+	alice.clicks("Destroy writ-first-order")
+	alice.clicks("to destroy writ-first-order")
+	alice.sees("writ-first-order is in the recycle bin")
+	alice.goes("#/bin")
+	alice.clicks("Keep it")
+	alice.sees("writ-first-order was kept")
+	if g, there := m.sim.Guest(vmid); !there || g.Protection {
+		t.Fatalf("after the keep, the host has %+v", g)
+	}
+
+	invite := m.atTerminal("writ", "invite", "ben")
+	invite.answers("second person", "yes")
+	ben := invite.enrols()
+	if screen := invite.ends(); !strings.Contains(screen, "ben can now approve as operator.") || !strings.Contains(screen, "no user named ben") || strings.Contains(screen, "no user named alice") {
+		t.Errorf("got\n%s", screen)
+	}
+	m.clicksRemove(gateway, "alice", "100")
+	alice.goes("#/")
+	alice.clicks("Destroy web-1")
+	alice.sees("1 approval missing")
+	alice.seesNo("to destroy web-1")
+	ben.goes("#/")
+	ben.clicks("Destroy web-1")
+	ben.clicks("to destroy web-1")
+	ben.sees("web-1 is in the recycle bin")
+	if m.answers > mostAnswers {
+		t.Errorf("the path took %d answers, want at most %d", m.answers, mostAnswers)
+	}
+	t.Logf("%d answers\n%s\n%s", m.answers, setup.screen, invite.screen)
+
+	m.staysAsItIs()
+	m.renewsCertificate()
+}
+
+// staysAsItIs runs setup again, with every default.
+func (m *machine) staysAsItIs() {
+	files := func() string {
+		return m.run("cat", "/etc/writ/writ.yaml", "/etc/writ/policy.yaml", filepath.Join(m.dir, "calls"))
+	}
+	before := files()
+	again := m.atTerminal("writ", "setup")
+	again.answers("Password of root@pam", nodePassword)
+	for _, question := range []string{"recycle bin [14 days]", "need approval [no]", "Certificate [unchanged]", "Notices [none]"} {
+		again.answers(question, "")
+	}
+	if screen := again.ends(); files() != before {
+		m.t.Errorf("a second run has changed files, or the service:\n%s", screen)
+	}
+}
+
+// renewsCertificate runs the timer's command after ACME has renewed the node's certificate.
+func (m *machine) renewsCertificate() {
+	if calls := m.run("cat", filepath.Join(m.dir, "calls")); !strings.Contains(calls, "enable --now writ-certificate.timer") || !strings.Contains(calls, "enable writ.service") {
+		m.t.Errorf("calls of systemctl:\n%s", calls)
+	}
+	m.certifyNode()
+	m.run("systemd-analyze", "verify", "--man=no", "/lib/systemd/system/writ-certificate.timer")
+	m.run("sh", "-c", `exec $(sed -n 's/^ExecStart=//p' /lib/systemd/system/writ-certificate.service)`)
+	if copied := m.run("setpriv", "--reuid", "writ", "cat", "/etc/writ/certificate.pem"); !strings.HasPrefix(copied, m.run("cat", "/etc/pve/local/pveproxy-ssl.pem")) {
+		m.t.Error("the service doesn't have the new certificate")
+	}
+	m.run("writ", "doctor") // the service still trusts the node
+}
+
+// A machine is this one, dressed as a node of Proxmox VE.
+type machine struct {
+	t        *testing.T
+	deb, dir string
+	sim      *pvesim.Sim
+	answers  int
+
+	authority    *x509.Certificate
+	authorityKey *ecdsa.PrivateKey
+}
+
+// systemctl runs the installed unit's command as the unit's user, with copies of the credentials.
+const systemctl = `#!/bin/sh
+set -e
+here=$(dirname "$0")
+[ "$1" != is-system-running ] || exec echo running
+echo "$*" >>"$here/calls"
+for unit; do :; done
+[ -f "/lib/systemd/system/$unit" ]
+[ "$1" = restart ] || exit 0
+[ ! -e "$here/pid" ] # the test only expects one start
+install -d -o writ -m 0500 "$here/credentials"
+for secret in /etc/writ/credentials/*; do install -o writ -m 0400 "$secret" "$here/credentials/credentials_${secret##*/}"; done
+cd /var/lib/writ
+env -i CREDENTIALS_DIRECTORY="$here/credentials" SSL_CERT_FILE="$SSL_CERT_FILE" setsid setpriv --reuid writ --regid writ --clear-groups --no-new-privs \
+  $(sed -n 's/^ExecStart=//p' "/lib/systemd/system/$unit") >"$here/log" 2>&1 </dev/null &
+echo $! >"$here/pid"
+`
+
+func newMachine(t *testing.T) *machine {
+	t.Helper()
+	debs, _ := filepath.Glob(filepath.Join(os.Getenv("WRIT_TEST_PACKAGES"), "writ_*_amd64.deb"))
+	if len(debs) != 1 {
+		t.Skip("installs the package on this machine: see .ci/try-package")
+	}
+	chromium(t)
+	m := &machine{t: t, deb: debs[0]}
+	made := []string{"/etc/writ", "/var/lib/writ", "/etc/pve"}
+	for _, path := range append(made, "/usr/bin/writ") {
+		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+			t.Fatalf("%s is there already: this test is for a machine without writ and Proxmox VE", path)
+		}
+	}
+	hosts, err := os.ReadFile("/etc/hosts")
+	m.must(err)
+	m.dir, err = os.MkdirTemp("", "writ-machine") //nolint:usetesting // the service's user can't get into a test's own folder
+	m.must(err)
+	t.Cleanup(func() {
+		if pid, err := os.ReadFile(filepath.Join(m.dir, "pid")); err == nil {
+			_ = exec.Command("sh", "-c", "kill -KILL "+string(pid)).Run()
+		}
+		if log, _ := os.ReadFile(filepath.Join(m.dir, "log")); t.Failed() {
+			t.Logf("the service's log:\n%s", log)
+		}
+		err := errors.Join(exec.Command("dpkg", "--purge", "writ").Run(), os.WriteFile("/etc/hosts", hosts, 0o644))
+		for _, path := range append(made, m.dir) {
+			err = errors.Join(err, os.RemoveAll(path))
+		}
+		m.must(err)
+	})
+	m.must(os.Chmod(m.dir, 0o755))
+	m.must(os.WriteFile("/etc/hosts", []byte(string(hosts)+"\n127.0.0.1 "+nodeName+"\n"), 0o644))
+	m.must(os.WriteFile(filepath.Join(m.dir, "systemctl"), []byte(systemctl), 0o755))
+	m.must(os.MkdirAll("/etc/pve/local", 0o700))
+	m.authority, m.authorityKey = m.certify(&x509.Certificate{Subject: pkix.Name{CommonName: "test authority"}, IsCA: true, BasicConstraintsValid: true}, filepath.Join(m.dir, "authority"))
+	m.certifyNode()
+	m.startHost()
+	return m
+}
+
+func (m *machine) certifyNode() {
+	m.certify(&x509.Certificate{DNSNames: []string{nodeName}}, "/etc/pve/local/pveproxy-ssl")
+}
+
+// certify writes STEM.pem and STEM.key. The first certificate is the authority.
+func (m *machine) certify(template *x509.Certificate, stem string) (*x509.Certificate, *ecdsa.PrivateKey) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	m.must(err)
+	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(90*24*time.Hour)
+	issuer, issuerKey := m.authority, m.authorityKey
+	if issuer == nil {
+		issuer, issuerKey = template, key
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, issuer, key.Public(), issuerKey)
+	m.must(err)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	m.must(err)
+	m.must(os.WriteFile(stem+".pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o644))
+	m.must(os.WriteFile(stem+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
+	cert, err := x509.ParseCertificate(der)
+	m.must(err)
+	return cert, key
+}
+
+// startHost serves the simulated API on a node's port, with the node's certificate.
+func (m *machine) startHost() {
+	var err error
+	m.sim, err = pvesim.New(pvesim.Options{AuthDelay: -1})
+	m.must(err)
+	m.t.Cleanup(m.sim.Close)
+	m.sim.SetPassword("root@pam", nodePassword)
+	m.sim.AddUser("alice@pve", nodePassword)
+	m.sim.Grant("/", "alice@pve", "Administrator", true)
+	_, err = m.sim.AddGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 100, Name: "web-1", Disks: []string{"local-lvm:4"}, MACs: []string{""}})
+	m.must(err)
+	api, err := m.sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
+	m.must(err)
+	m.t.Cleanup(func() { _ = api.Close() })
+	front, err := tls.Listen("tcp", "127.0.0.1:8006", &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		pair, err := tls.LoadX509KeyPair("/etc/pve/local/pveproxy-ssl.pem", "/etc/pve/local/pveproxy-ssl.key")
+		return &pair, err
+	}})
+	m.must(err)
+	m.t.Cleanup(func() { _ = front.Close() })
+	go func() {
+		for {
+			outer, err := front.Accept()
+			if err != nil {
+				return
+			}
+			if inner, err := net.Dial("tcp", strings.TrimPrefix(api.URL, "http://")); err == nil {
+				go func() { _, _ = io.Copy(inner, outer); _ = inner.Close() }()
+				go func() { _, _ = io.Copy(outer, inner); _ = outer.Close() }()
+			}
+		}
+	}()
+}
+
+// command returns a command as alice runs it with sudo.
+func (m *machine) command(args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(m.t.Context(), args[0], args[1:]...)
+	cmd.Dir = "/"
+	cmd.Env = []string{"PATH=" + m.dir + ":/usr/sbin:/usr/bin:/sbin:/bin", "SUDO_USER=alice", "HOME=" + m.dir, "NO_COLOR=1", "SSL_CERT_FILE=" + filepath.Join(m.dir, "authority.pem")}
+	return cmd
+}
+
+func (m *machine) run(args ...string) string {
+	m.t.Helper()
+	out, err := m.command(args...).CombinedOutput()
+	if err != nil {
+		m.t.Fatalf("%v: %v\n%s", args, err, out)
+	}
+	return string(out)
+}
+
+// clicksRemove sends what Proxmox VE's page sends when a user signs in and removes a virtual machine.
+func (m *machine) clicksRemove(gateway, user, vmid string) {
+	m.t.Helper()
+	trusted := x509.NewCertPool()
+	trusted.AddCert(m.authority)
+	browser := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted}, DisableKeepAlives: true}}
+	var session struct{ Ticket, CSRFPreventionToken string }
+	call := func(method, path string, form url.Values, data any) {
+		m.t.Helper()
+		req, err := http.NewRequestWithContext(m.t.Context(), method, gateway+"/api2/extjs"+path, strings.NewReader(form.Encode()))
+		m.must(err)
+		req.Header.Set("X-Requested-With", "XMLHttpRequest")
+		if session.Ticket == "" {
+			req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		} else {
+			req.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(session.Ticket))
+			req.Header.Set("CSRFPreventionToken", session.CSRFPreventionToken)
+		}
+		resp, err := browser.Do(req)
+		m.must(err)
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		answer := struct{ Success, Data any }{Data: data}
+		if err != nil || json.Unmarshal(body, &answer) != nil || answer.Success != 1.0 {
+			m.t.Fatalf("%s %s: %s, %v: %s", method, path, resp.Status, err, body)
+		}
+	}
+	call(http.MethodPost, "/access/ticket", url.Values{"username": {user}, "realm": {"pve"}, "password": {nodePassword}, "new-format": {"1"}}, &session)
+	call(http.MethodDelete, "/nodes/pve1/qemu/"+vmid+"?purge=0&destroy-unreferenced-disks=0", nil, new(string))
+}
+
+func (m *machine) must(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// A terminal runs a command that asks questions.
+type terminal struct {
+	*machine
+
+	cmd      *exec.Cmd
+	keyboard *os.File
+	output   chan string // closed when the command has ended
+	screen   string
+	answered int // how much of the screen
+}
+
+func (m *machine) atTerminal(args ...string) *terminal {
+	m.t.Helper()
+	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	m.must(err)
+	number, err := unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN)
+	m.must(errors.Join(err, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0)))
+	device, err := os.OpenFile("/dev/pts/"+strconv.Itoa(number), os.O_RDWR|unix.O_NOCTTY, 0)
+	m.must(err)
+	defer device.Close()
+	at := &terminal{machine: m, cmd: m.command(args...), keyboard: keyboard, output: make(chan string, 1<<16)}
+	at.cmd.Stdin, at.cmd.Stdout, at.cmd.Stderr = device, device, device
+	at.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	m.must(at.cmd.Start())
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		defer close(at.output)
+		for buf := make([]byte, 4096); ; {
+			n, err := keyboard.Read(buf)
+			if err != nil {
+				return
+			}
+			at.output <- strings.ReplaceAll(string(buf[:n]), "\r", "")
+		}
+	})
+	m.t.Cleanup(func() { _ = at.cmd.Process.Kill(); reading.Wait(); _ = keyboard.Close() })
+	return at
+}
+
+// readUntil reads until a question is open, or with "" until the command has ended.
+func (at *terminal) readUntil(question string) {
+	at.t.Helper()
+	for {
+		line := at.screen[max(at.answered, strings.LastIndexByte(at.screen, '\n')+1):]
+		if question != "" && strings.Contains(line, question) && strings.HasSuffix(line, " ") {
+			return
+		}
+		select {
+		case text, open := <-at.output:
+			if at.screen += text; open {
+				continue
+			}
+			if question == "" {
+				return
+			}
+		case <-time.After(2 * patience):
+		}
+		at.t.Fatalf("waiting for %q:\n%s", question, at.screen)
+	}
+}
+
+func (at *terminal) answers(question, answer string) {
+	at.t.Helper()
+	at.readUntil(question)
+	at.answered = len(at.screen)
+	at.machine.answers++
+	_, err := at.keyboard.WriteString(answer + "\n")
+	at.must(err)
+}
+
+// enrols follows the QR code on a phone, makes a passkey, and types its number.
+func (at *terminal) enrols() *person {
+	at.t.Helper()
+	at.readUntil("Number on the page")
+	link := regexp.MustCompile(`(https://` + nodeName + `:\d+)(/#/sign-in/\S+)`).FindStringSubmatch(at.screen)
+	if link == nil {
+		at.t.Fatalf("no link:\n%s", at.screen)
+	}
+	code, err := qrcode.New(link[0], qrcode.Low)
+	if at.must(err); !strings.Contains(at.screen, code.ToSmallString(false)) {
+		at.t.Errorf("no QR code of the link:\n%s", at.screen)
+	}
+	p := newPerson(at.t, link[1])
+	// Chromium has its own list of authorities. clicksRemove and setup verify the certificate.
+	_, err = chromedp.Call(p.ctx, security.SetIgnoreCertificateErrors, security.SetIgnoreCertificateErrorsParams{Ignore: true})
+	p.must(err)
+	p.isOnAPhone()
+	p.open(link[2])
+	p.clicks("Sign in")
+	p.clicks("Make a passkey")
+	p.sees("Read this number")
+	at.answers("Number on the page", get[string](p, `document.querySelector('.number').innerText`))
+	p.sees("Your new passkey is confirmed")
+	return p
+}
+
+func (at *terminal) ends() string {
+	at.t.Helper()
+	at.readUntil("")
+	if err := at.cmd.Wait(); err != nil {
+		at.t.Fatalf("%v\n%s", err, at.screen)
+	}
+	return at.screen
+}
