@@ -71,7 +71,7 @@ func TestPushedTagPublishesPackages(t *testing.T) {
 }
 
 // The pages name the files of the current version, as nfpm and .ci/package name them.
-func TestDownloadsHaveCurrentVersion(t *testing.T) {
+func TestPagesNameCurrentVersionAndNoDownload(t *testing.T) {
 	number, err := os.ReadFile("../cmd/writ/VERSION")
 	if err != nil {
 		t.Fatal(err)
@@ -88,8 +88,8 @@ func TestDownloadsHaveCurrentVersion(t *testing.T) {
 				t.Errorf("%s: %s is not of version %s", page, m[0], version)
 			}
 		}
-		if len(found) == 0 {
-			t.Errorf("%s names no download", page)
+		if strings.Contains(string(text), "/releases") { // remove this check with the first release
+			t.Errorf("%s links to a release, and none is published", page)
 		}
 	}
 }

@@ -112,8 +112,7 @@ func newTerminal(t *testing.T) (person, program *os.File) {
 	return person, program
 }
 
-// Every question first gets an invalid answer, then Ctrl-C, and the right answer when setup runs
-// again.
+// Questions first get an invalid answer, then Ctrl-C, and the right answer when setup runs again.
 func TestSetupInteractive(t *testing.T) {
 	t.Parallel()
 	host, end := startPvesim(t, "--guests", "1")
@@ -130,10 +129,14 @@ func TestSetupInteractive(t *testing.T) {
 	questions := []question{
 		{"Address of one node", []string{"my server", "ftp://" + address, interrupt, " " + address + "/ ", host.URL, host.URL}},
 		{"Is it the same?", []string{interrupt, "y", "y"}},
-		{"Guest of that cluster", []string{"my VM", interrupt, "qemu/100"}},
-		{"Your public SSH key", []string{"", "~/nowhere.pub", interrupt, "'my key'", "~/my key.pub", string(bytes.TrimSpace(public))}},
-		{"Your name", []string{"Alice Smith", interrupt, "alice"}},
-		{"Password of root@pam", []string{"wrong", interrupt, "", password, password}},
+		{"If writ runs in a guest", []string{"my VM", interrupt, "qemu/100"}},
+		{"Password of root@pam", []string{"wrong", interrupt, "", password, password, password, password, password, password}},
+		{"Your name", []string{"Alice Smith", interrupt, "alice", "alice", "alice", "alice", "alice"}},
+		{"How long do removed guests", []string{"a while", interrupt, "", "", "", "1 week"}},
+		{"Does stopping", []string{"perhaps", "", "", "", "yes"}},
+		{"Certificate", []string{"http://writ.example.org", "~/nowhere.pem", interrupt, "none", "none", "none"}},
+		{"Notices", []string{"pigeon", "", "", ""}},
+		{"Your public SSH key", []string{"~/nowhere.pub", "'my key'", interrupt, "~/my key.pub", string(bytes.TrimSpace(public))}},
 		{"Change it?", []string{interrupt, "yes"}},
 	}
 
@@ -147,7 +150,7 @@ func TestSetupInteractive(t *testing.T) {
 		if code == 0 {
 			break
 		}
-		if !strings.Contains(screen, "Interrupted. ") || runs == 8 || t.Failed() {
+		if !strings.Contains(screen, "Interrupted. ") || runs == 12 || t.Failed() {
 			t.Fatalf("run %d: exit code %d\n%s", runs, code, screens)
 		}
 	}
@@ -159,7 +162,7 @@ func TestSetupInteractive(t *testing.T) {
 	if c, err := config.Load(filepath.Join(dir, "site/writ.yaml"), nil); err != nil || len(c.Self.Guests) != 1 {
 		t.Errorf("the configuration does not name the guest that writ runs in: %v", err)
 	}
-	if !strings.Contains(screens, "Enrolled alice") || !strings.Contains(screens, "All is set up.") {
+	if !strings.Contains(read(t, filepath.Join(dir, "site/policy.yaml")), "undo: 7d") || !strings.Contains(screens, "All is set up.") {
 		t.Error(screens)
 	}
 }

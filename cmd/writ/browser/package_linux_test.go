@@ -145,19 +145,28 @@ set -e
 here=$(dirname "$0")
 [ "$1" != is-system-running ] || exec echo running
 echo "$*" >>"$here/calls"
+[ "$1" != daemon-reload ] || exit 0
 for unit; do :; done
+[ "$unit" != writ ] || unit=writ.service
 [ -f "/lib/systemd/system/$unit" ]
-[ "$1" = restart ] || exit 0
-[ ! -e "$here/pid" ] # the test only expects one start
+case $1 in start | stop | restart) ;; *) exit 0 ;; esac
+if [ -e "$here/pid" ]; then
+  pid=$(cat "$here/pid") && rm "$here/pid" && kill "$pid"
+  while [ -e "/proc/$pid/cwd" ]; do sleep 0.1; done
+fi
+[ "$1" != stop ] || exit 0
 install -d -o writ -m 0500 "$here/credentials"
 for secret in /etc/writ/credentials/*; do install -o writ -m 0400 "$secret" "$here/credentials/credentials_${secret##*/}"; done
 cd /var/lib/writ
+: >"$here/out"
 env -i CREDENTIALS_DIRECTORY="$here/credentials" SSL_CERT_FILE="$SSL_CERT_FILE" setsid setpriv --reuid writ --regid writ --clear-groups --no-new-privs \
-  $(sed -n 's/^ExecStart=//p' "/lib/systemd/system/$unit") >"$here/log" 2>&1 </dev/null &
+  $(sed -n 's/^ExecStart=//p' "/lib/systemd/system/$unit") >"$here/out" 2>>"$here/log" </dev/null &
 echo $! >"$here/pid"
+until [ -s "$here/out" ]; do kill -0 $! && sleep 0.1 || exit 1; done
 `
 
-func newMachine(t *testing.T) *machine {
+// newMachine also removes some more paths in the end.
+func newMachine(t *testing.T, more ...string) *machine {
 	t.Helper()
 	debs, _ := filepath.Glob(filepath.Join(os.Getenv("WRIT_TEST_PACKAGES"), "writ_*_amd64.deb"))
 	if len(debs) != 1 {
@@ -165,7 +174,7 @@ func newMachine(t *testing.T) *machine {
 	}
 	chromium(t)
 	m := &machine{t: t, deb: debs[0]}
-	made := []string{"/etc/writ", "/var/lib/writ", "/etc/pve"}
+	made := append(more, "/etc/writ", "/var/lib/writ", "/etc/pve")
 	for _, path := range append(made, "/usr/bin/writ") {
 		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("%s is there already: this test is for a machine without writ and Proxmox VE", path)
@@ -350,24 +359,31 @@ func (m *machine) atTerminal(args ...string) *terminal {
 	return at
 }
 
-// readUntil reads until a question is open, or with "" until the command has ended.
-func (at *terminal) readUntil(question string) {
+var questionForm = regexp.MustCompile(`(: |\[y/N\] )$`)
+
+// nextQuestion reads until a question is open. It returns "" once the command has ended.
+func (at *terminal) nextQuestion() string {
 	at.t.Helper()
 	for {
-		line := at.screen[max(at.answered, strings.LastIndexByte(at.screen, '\n')+1):]
-		if question != "" && strings.Contains(line, question) && strings.HasSuffix(line, " ") {
-			return
+		if line := at.screen[max(at.answered, strings.LastIndexByte(at.screen, '\n')+1):]; questionForm.MatchString(line) {
+			return line
 		}
 		select {
 		case text, open := <-at.output:
-			if at.screen += text; open {
-				continue
+			if !open {
+				return ""
 			}
-			if question == "" {
-				return
-			}
+			at.screen += text
 		case <-time.After(2 * patience):
+			at.t.Fatalf("the command hangs:\n%s", at.screen)
 		}
+	}
+}
+
+// readUntil reads until a question is open, or with "" until the command has ended.
+func (at *terminal) readUntil(question string) {
+	at.t.Helper()
+	if got := at.nextQuestion(); !strings.Contains(got, question) || question == "" && got != "" {
 		at.t.Fatalf("waiting for %q:\n%s", question, at.screen)
 	}
 }
@@ -385,7 +401,7 @@ func (at *terminal) answers(question, answer string) {
 func (at *terminal) enrols() *person {
 	at.t.Helper()
 	at.readUntil("Number on the page")
-	link := regexp.MustCompile(`(https://` + nodeName + `:\d+)(/#/sign-in/\S+)`).FindStringSubmatch(at.screen)
+	link := regexp.MustCompile(`(https://` + nodeName + `:\d+)(/#/sign-in/\S+)`).FindStringSubmatch(at.screen[at.answered:])
 	if link == nil {
 		at.t.Fatalf("no link:\n%s", at.screen)
 	}

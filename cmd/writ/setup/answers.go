@@ -71,7 +71,7 @@ func (g *guide) askRecycleBin(ctx context.Context) error {
 	}
 	usual := none
 	if stay > 0 {
-		usual = timespan.Format(stay)
+		usual = timespan.Words(stay)
 	}
 	_, err := g.answerOr(ctx, "recycle-bin", g.f.recycleBin, "How long do removed guests stay in the recycle bin", usual, func(typed string) (_ string, err error) {
 		if typed == usual {
@@ -90,7 +90,7 @@ func (g *guide) askRecycleBin(ctx context.Context) error {
 		return err
 	}
 	if g.policy.setRecycleBin(stay); stay > 0 {
-		g.say("Removed guests can be kept for %s.", timespan.Format(stay))
+		g.say("Removed guests can be kept for %s.", timespan.Words(stay))
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func parseStay(typed string) (time.Duration, error) {
 	}
 	stay, err := timespan.Parse(text)
 	if err != nil || stay != 0 && stay < time.Second || stay > gate.MaxUndo {
-		return 0, fmt.Errorf("%q is not a time of up to %s, such as 14 days or 12h, or none", typed, timespan.Format(gate.MaxUndo))
+		return 0, fmt.Errorf("%q is not a time of up to %s, such as 14 days or 12h, or none", typed, timespan.Words(gate.MaxUndo))
 	}
 	return stay, nil
 }
