@@ -127,9 +127,8 @@ func TestSetupInteractive(t *testing.T) {
 	must(t, err)
 	password, address := string(bytes.TrimSpace(root)), strings.TrimPrefix(host.URL, "https://")
 	questions := []question{
-		{"Address of one node", []string{"my server", "ftp://" + address, interrupt, " " + address + "/ ", host.URL, host.URL}},
-		{"Is it the same?", []string{interrupt, "y", "y"}},
-		{"If writ runs in a guest", []string{"my VM", interrupt, "qemu/100"}},
+		{"Address of one node", []string{"my server", "ftp://" + address, interrupt, " " + address + "/ ", host.URL}},
+		{"Is it the same?", []string{interrupt, "y"}},
 		{"Password of root@pam", []string{"wrong", interrupt, "", password, password, password, password, password, password}},
 		{"Your name", []string{"Alice Smith", interrupt, "alice", "alice", "alice", "alice", "alice"}},
 		{"How long do removed guests", []string{"a while", interrupt, "", "", "", "1 week"}},
@@ -158,9 +157,6 @@ func TestSetupInteractive(t *testing.T) {
 		if len(q.answers) > 0 {
 			t.Errorf("%s: not asked for %q\n%s", q.begins, q.answers, screens)
 		}
-	}
-	if c, err := config.Load(filepath.Join(dir, "site/writ.yaml"), nil); err != nil || len(c.Self.Guests) != 1 {
-		t.Errorf("the configuration does not name the guest that writ runs in: %v", err)
 	}
 	if !strings.Contains(read(t, filepath.Join(dir, "site/policy.yaml")), "undo: 7d") || !strings.Contains(screens, "All is set up.") {
 		t.Error(screens)

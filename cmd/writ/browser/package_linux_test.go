@@ -55,7 +55,7 @@ func TestFromPackageToPhone(t *testing.T) {
 	setup.answers("Notices [none]", "")
 	setup.answers("Change it?", "y")
 	alice := setup.enrols()
-	last := regexp.MustCompile(`\nOpen (https://` + nodeName + `:8007) and click Remove on the test guest, (\d+) .*\n$`).FindStringSubmatch(setup.ends())
+	last := regexp.MustCompile(`\nOpen (https://` + nodeName + `:8007) and click Remove on the test guest, (\d+)\.\n$`).FindStringSubmatch(setup.ends())
 	if last == nil || !strings.Contains(setup.screen, "The page answers at "+alice.site) {
 		t.Fatalf("setup didn't check the page, or doesn't end with one thing to do:\n%s", setup.screen)
 	}
@@ -63,11 +63,12 @@ func TestFromPackageToPhone(t *testing.T) {
 	vmid, _ := strconv.Atoi(guest)
 
 	m.clicksRemove(gateway, "alice", guest)
-	alice.goes("#/")
+	alice.open("/")
 	alice.clicks("Destroy writ-first-order")
 	alice.clicks("to destroy writ-first-order")
 	alice.sees("writ-first-order is in the recycle bin")
-	alice.goes("#/bin")
+	alice.open("/#/bin")
+	alice.sees("One guest can still be kept")
 	alice.clicks("Keep it")
 	alice.sees("writ-first-order was kept")
 	if g, there := m.sim.Guest(vmid); !there || g.Protection {
@@ -81,11 +82,11 @@ func TestFromPackageToPhone(t *testing.T) {
 		t.Errorf("got\n%s", screen)
 	}
 	m.clicksRemove(gateway, "alice", "100")
-	alice.goes("#/")
+	alice.open("/")
 	alice.clicks("Destroy web-1")
 	alice.sees("1 approval missing")
 	alice.seesNo("to destroy web-1")
-	ben.goes("#/")
+	ben.open("/")
 	ben.clicks("Destroy web-1")
 	ben.clicks("to destroy web-1")
 	ben.sees("web-1 is in the recycle bin")
@@ -189,7 +190,7 @@ func newMachine(t *testing.T, more ...string) *machine {
 			_ = exec.Command("sh", "-c", "kill -KILL "+string(pid)).Run()
 		}
 		if log, _ := os.ReadFile(filepath.Join(m.dir, "log")); t.Failed() {
-			t.Logf("the service's log:\n%s", log)
+			t.Logf("the end of the service's log:\n%s", log[max(0, len(log)-2000):])
 		}
 		err := errors.Join(exec.Command("dpkg", "--purge", "writ").Run(), os.WriteFile("/etc/hosts", hosts, 0o644))
 		for _, path := range append(made, m.dir) {
@@ -416,7 +417,8 @@ func (at *terminal) enrols() *person {
 	p.isOnAPhone()
 	p.open(link[2])
 	p.clicks("Sign in")
-	p.clicks("Make a passkey")
+	p.sees("Your keys")
+	p.clicks(get[string](p, `document.querySelector('form button').innerText`)) // a passkey, or another one
 	p.sees("Read this number")
 	at.answers("Number on the page", get[string](p, `document.querySelector('.number').innerText`))
 	p.sees("Your new passkey is confirmed")

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/writ-pve/writ/adapters/pvesim"
 )
 
@@ -85,7 +87,7 @@ func (m *machine) pastesCommands(commands string) {
 			}
 			return
 		case strings.HasPrefix(question, "Number on the page"):
-			at.enrols()
+			at.enrols().do("put the phone away", chromedp.Navigate("about:blank")) // the service will be restarted
 		case strings.HasPrefix(question, "Password"):
 			at.answers(question, nodePassword)
 		case strings.HasPrefix(question, "Change it?"):

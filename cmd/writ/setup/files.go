@@ -43,14 +43,8 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags) error {
 	if err != nil {
 		return err
 	}
-	if f.within != "" || a.CanAsk() && !isThisNode(shown) {
-		f.within, err = a.answer(ctx, "within", f.within, "If writ runs in a guest of that cluster, which one, such as qemu/100", "none", func(typed string) (string, error) {
-			if typed == "none" {
-				return "", nil
-			}
-			return typed, new(config.GuestRef).UnmarshalText([]byte(typed))
-		})
-		if err != nil {
+	if f.within != "" || a.CanAsk() && !f.findsSelf(a.Console) && !isThisNode(shown) {
+		if f.within, err = a.askWithin(ctx, f.within); err != nil {
 			return err
 		}
 	}

@@ -89,7 +89,7 @@ func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err 
 	if g.conf.Serve.ProxmoxListen != "" {
 		r.Gateway = g.conf.Host.Proxmox.WebURL
 	}
-	if changed && !g.systemd {
+	if changed && !g.systemd || !changed && !g.isRunning(ctx) {
 		r.Next = startCommands(g.f)
 	}
 	if r.Gateway == "" && r.Guest != 0 {
@@ -106,6 +106,9 @@ func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err 
 func (g *guide) ask(ctx context.Context, host *setupSession) error {
 	storages, err := host.storages(ctx)
 	if err != nil {
+		return err
+	}
+	if err := g.findSelf(ctx, host); err != nil {
 		return err
 	}
 	questions := []func(context.Context) error{g.askPerson, g.askRecycleBin, g.askStop, func(ctx context.Context) error { return g.askGaps(ctx, storages) }}
@@ -178,7 +181,7 @@ func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) 
 		}
 	}
 	if allows(g.policy.text, op.StorageWipe) && !allows(g.policy.before, op.StorageWipe) {
-		g.say("\nFor %s, writ's user gets nearly an administrator's rights. If you never\nwipe storages, remove that rule later, and run writ setup again.", op.StorageWipe)
+		g.say("\nFor %s, writ's user gets nearly an administrator's rights. If you\nnever wipe storages, remove that rule later, and run writ setup again.", op.StorageWipe)
 	}
 	if !g.f.yes {
 		if ok, err := g.Confirm(ctx, "\nChange it?"); err != nil {
@@ -321,7 +324,7 @@ func (g *guide) lastWords(w io.Writer, r setupResult, changed bool) {
 	}
 	switch {
 	case r.Gateway != "" && r.Guest != 0:
-		fmt.Fprintf(w, "\nOpen %s and click Remove on the test guest, %d (%s).\n", r.Gateway, r.Guest, firstGuest)
+		fmt.Fprintf(w, "\nOpen %s and click Remove on the test guest, %d.\n", r.Gateway, r.Guest)
 	case r.Gateway != "" && changed:
 		fmt.Fprintf(w, "\nUse Proxmox VE at %s.\n", r.Gateway)
 	case r.Guest != 0:

@@ -21,6 +21,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/writ-pve/writ/adapters/proxmox/administrator"
+	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/cmd/writ/files"
 	"github.com/writ-pve/writ/cmd/writ/policyfile"
@@ -256,5 +258,42 @@ func TestChoosePortSkipsUsedOnes(t *testing.T) {
 	}
 	if got, err := choosePort("page-port", 0, loopback, ":"+strconv.Itoa(used), pagePort, 0); err != nil || got != used {
 		t.Errorf("got %d, %v, want the service's own port", got, err)
+	}
+}
+
+func TestSetupFindsGuestByMACAddress(t *testing.T) {
+	t.Parallel()
+	sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})
+	must(t, err)
+	defer sim.Close()
+	sim.SetPassword("root@pam", "secret")
+	for i, kind := range []pvesim.Guest{{Kind: pvesim.QEMU}, {Kind: pvesim.LXC}} {
+		kind.VMID, kind.Name, kind.Disks, kind.MACs = 100+i, "web", []string{"local-lvm:1"}, []string{"BC:24:11:00:0A:0" + strconv.Itoa(i)}
+		_, err := sim.AddGuest(kind)
+		must(t, err)
+	}
+	server, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
+	must(t, err)
+	defer server.Close()
+	root, err := administrator.WithPassword(t.Context(), server.URL, nil, "root@pam", "secret")
+	must(t, err)
+	for last, want := range []string{"qemu/100", "lxc/101", ""} {
+		got, err := (&setupSession{Administrator: root}).guestsWith(t.Context(), []net.Interface{{}, {HardwareAddr: net.HardwareAddr{0xbc, 0x24, 0x11, 0, 10, byte(last)}}})
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("got %q, %v, want %q", got, err, want)
+		}
+	}
+}
+
+// People add the phone later by ordering a certificate on the node, which replaces the pinned one.
+func TestSetupFollowsNewCertificateOfHost(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.setup(0, "", "--yes")
+	pin := s.config().Host.Proxmox.Fingerprints[0]
+	must(t, os.WriteFile(s.path("writ.yaml"), []byte(strings.Replace(read(t, s.path("writ.yaml")), pin, strings.Repeat("AA:", 31)+"AA", 1)), 0o600))
+	s.setup(0, "another certificate", "--yes")
+	if got := s.config().Host.Proxmox.Fingerprints; len(got) != 1 || got[0] != pin {
+		t.Errorf("got %v, want %s", got, pin)
 	}
 }

@@ -189,7 +189,7 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	// Otherwise its holders could still destroy every guest alone.
 	if owner, there := doc.Roles[ownerRole]; there && owner.RequesterCounts && second {
 		e.policy.set("false", "roles", ownerRole, "requester_counts")
-		e.say("That also applies to emptying the recycle bin: one person requests it, and\nanother one of %s approves.", yamlList(owner.Holders))
+		e.say("That also applies to emptying the recycle bin: one person requests it, and\nanother one approves, who must be %s.", strings.Join(owner.Holders, " or "))
 	}
 	return second, nil
 }

@@ -39,7 +39,7 @@ const loopback = "127.0.0.1"
 const pagePort, gatewayPort = 7420, 8006
 
 const routesText = `
-To approve on a phone, the page needs a name and a certificate that phones trust:
+To approve on a phone, the page needs a certificate that phones trust:
 
   tailscale      from Tailscale, if it runs on this machine and on the phone
   node           the trusted certificate of this node of Proxmox VE

@@ -60,7 +60,7 @@ func (e enrolment) showLink() error {
 		}
 		fmt.Fprint(e.Err, "\n", code)
 	}
-	e.say("\n%s It works once, for ten minutes:\n\n%s\n\nChoose Sign in, then Make a passkey. The page then shows a number.", how, link)
+	e.say("\n%s\nIt works once, for ten minutes:\n\n%s\n\nSign in there, and make a passkey. The page then shows a number.", how, link)
 	return nil
 }
 
@@ -83,7 +83,7 @@ func (e enrolment) await(ctx context.Context) error {
 		return err
 	}
 	for range 10 {
-		typed, err := e.Ask(ctx, "Number on the page, or link for a new link, or later", "")
+		typed, err := e.Ask(ctx, `Number on the page ("link" for a new link, "later" to stop)`, "")
 		switch word := strings.ToLower(typed); {
 		case err != nil:
 			return err

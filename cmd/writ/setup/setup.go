@@ -62,6 +62,12 @@ type setupFlags struct {
 // asks reports whether setup asks questions that scripts of earlier versions don't expect.
 func (f setupFlags) asks(c *console.Console) bool { return c.CanAsk() && !f.yes }
 
+// findsSelf reports whether setup looks for the guest that it runs in. With --start it runs in a container, whose network
+// devices aren't the guest's.
+func (f setupFlags) findsSelf(c *console.Console) bool {
+	return f.asks(c) && f.within == "" && f.start == ""
+}
+
 // guided reports whether setup goes beyond the host's rights and a first key.
 func (f setupFlags) guided(c *console.Console) bool {
 	return f.asks(c) || f.recycleBin+f.approveStop+f.completePolicy+f.certificate+f.notices != "" || f.pagePort != 0 || f.gatewayPort != 0

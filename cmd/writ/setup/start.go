@@ -91,6 +91,16 @@ func (g *guide) start(ctx context.Context) (stop func(), err error) {
 	return stop, err
 }
 
+func (g *guide) isRunning(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	c, err := client.Local(g.conf)
+	if err == nil {
+		_, err = c.Readiness(ctx)
+	}
+	return err == nil
+}
+
 // awaitReady waits until the service leads: only then does it put policies in force.
 func awaitReady(ctx context.Context, c *client.Client) error {
 	late := time.After(time.Minute)
