@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/policyfile"
+	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/timespan"
@@ -202,6 +203,11 @@ func (p policyDraft) gaps(storages []string) []gap {
 		_, allowed := covered[c]
 		g := gap{everydayRole, gate.Rule{On: like.On, Only: like.Only}}
 		switch {
+		case c == op.HostCall:
+			if allowed || !everywhere {
+				continue
+			}
+			g.rule = gate.Rule{On: gate.On{Topics: class.Topics()}}
 		case c.Benign() || c.OrderedBy() != "":
 			continue
 		case c.ActsOnGuest():
@@ -242,6 +248,9 @@ func ruleText(classes []op.Class, like gate.Rule) string {
 }
 
 func onText(on gate.On) string {
+	if len(on.Topics) > 0 {
+		return "{topics: " + yamlList(on.Topics) + "}"
+	}
 	return listsText([]string{"vmids", "pools", "storages"}, on.VMIDs, on.Pools, on.Storages)
 }
 

@@ -45,7 +45,7 @@ func gatewayClasses(t *testing.T) (classes []op.Class) {
 			classes = append(classes, c)
 		}
 	}
-	if len(classes) < 12 {
+	if len(classes) < 13 {
 		t.Fatalf("got the classes %v, want all of the gateway's", classes)
 	}
 	return classes
