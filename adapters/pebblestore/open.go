@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -45,9 +46,10 @@ type Store struct {
 	life   sync.RWMutex
 	closed bool // guarded by life
 
-	mu      sync.Mutex          // guards the two below
+	mu      sync.Mutex          // guards the three below
 	end     eventstore.Position // events up to here are durable, and later ones hidden
 	changed chan struct{}       // closed when end moves
+	heads   map[eventstore.StreamID]*atomic.Pointer[eventstore.Recorded]
 
 	backups sync.Mutex // held during a backup
 }
@@ -136,6 +138,7 @@ func hold(ctx context.Context, dir string, m marker, o Options) (*Store, error) 
 		stopped:  make(chan struct{}),
 		scrubbed: make(chan struct{}),
 		changed:  make(chan struct{}),
+		heads:    make(map[eventstore.StreamID]*atomic.Pointer[eventstore.Recorded]),
 	}
 	unread, err := s.start(ctx, o)
 	if err != nil {

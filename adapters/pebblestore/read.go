@@ -1,11 +1,13 @@
 package pebblestore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -99,11 +101,34 @@ func (s *Store) Head(ctx context.Context, stream eventstore.StreamID) (eventstor
 		return eventstore.Recorded{}, fmt.Errorf("read the head of %s: %w", stream, err)
 	}
 	defer done()
-	e, err := s.head(stream, s.shown().end)
-	if err != nil {
-		return eventstore.Recorded{}, fmt.Errorf("read the head of %s: %w", stream, err)
+	known, end := s.knownHead(stream)
+	if known.Load() == nil {
+		e, err := s.head(stream, end)
+		if err != nil {
+			return eventstore.Recorded{}, fmt.Errorf("read the head of %s: %w", stream, err)
+		}
+		known.Store(&e)
 	}
+	e := *known.Load()
+	e.Data, e.Metadata = bytes.Clone(e.Data), bytes.Clone(e.Metadata)
 	return e, nil
+}
+
+// maxHeads limits the remembered heads. Each op asks for those of the policies and the leaders.
+const maxHeads = 32
+
+// knownHead returns the place for a stream's head as of the returned end. An append to the stream removes the
+// place from the store before its caller is answered. So later readers never get a head that was stored too late.
+func (s *Store) knownHead(stream eventstore.StreamID) (*atomic.Pointer[eventstore.Recorded], eventstore.Position) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.heads[stream] == nil {
+		if len(s.heads) == maxHeads {
+			clear(s.heads)
+		}
+		s.heads[stream] = new(atomic.Pointer[eventstore.Recorded])
+	}
+	return s.heads[stream], s.end
 }
 
 // head returns the newest event of a stream up to end.
