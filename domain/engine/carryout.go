@@ -158,7 +158,7 @@ func (e *Engine) observe(ctx context.Context, c job.Observe) job.HostObserved {
 		e.cfg.Log.Warn("no executor for the class of an op that was claimed", "class", string(c.Attempt.Intent.Class))
 		return job.HostObserved{NoExecutor: true}
 	}
-	seen, err := x.Observe(ctx, c.Attempt)
+	seen, err := x.Observe(host.ShareSurveys(ctx, c.Since), c.Attempt)
 	var req op.Request
 	var credential string
 	if err == nil && seen.Found {

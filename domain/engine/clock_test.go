@@ -3,6 +3,7 @@ package engine_test
 import (
 	"bytes"
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"unsafe"
 
 	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
@@ -182,6 +184,39 @@ func TestSlowLooks(t *testing.T) {
 					if got.Failure.Kind != op.KindInterrupted || !strings.Contains(got.Detail, "the host is slow or busy") {
 						t.Errorf("got %s: %s", got.Failure.Kind, got.Detail)
 					}
+				}
+			})
+		})
+	}
+}
+
+func TestSharedReadsCountTowardsSurveyAge(t *testing.T) {
+	const s = time.Second
+	for _, c := range []struct {
+		name         string
+		batch, takes time.Duration   // how long ago the batch began, and how long a survey takes
+		shared       []time.Duration // how old the reads may be that each survey shares
+	}{
+		{"no batch", 0, 29 * s, []time.Duration{0}},
+		{"within the limit", 10 * s, 19 * s, []time.Duration{10 * s}},
+		{"beyond the limit", 10 * s, 21 * s, []time.Duration{10 * s, 0}},
+		{"an old batch", time.Hour, s, []time.Duration{15 * s}},
+		{"the clock was set back", -time.Hour, s, []time.Duration{0}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				var shared []time.Duration
+				w.host.onSurvey = func(ctx context.Context) {
+					shared = append(shared, time.Since(host.SharedSince(ctx, time.Now())).Round(s))
+					pass(c.takes)
+				}
+				sub := signed(t, order(web3()))
+				if c.batch != 0 {
+					sub.BatchBegan = time.Now().Add(-c.batch)
+				}
+				if got := w.runToEnd(sub); got.Outcome != job.Succeeded || !slices.Equal(shared, c.shared) {
+					t.Errorf("got %s (%s) after surveys that shared %v, want %v", got.Outcome, got.Detail, shared, c.shared)
 				}
 			})
 		})

@@ -27,8 +27,9 @@ type fakeHost struct {
 
 	// onLaunch replaces a launch that succeeds.
 	onLaunch           func(h *fakeHost, l *op.Launching) (string, error)
-	failures           map[string]int // how often each method still fails
-	onFacts, onObserve func()         // run before the answer
+	failures           map[string]int        // how often each method still fails
+	onFacts, onObserve func()                // run before the answer
+	onSurvey           func(context.Context) // the same, but not for last looks
 	finding            *host.Finding
 	onProbe            func(exit string) // runs before the answer
 	forgets            bool              // each task after the first question
@@ -80,8 +81,11 @@ func (h *fakeHost) Facts(_ context.Context, t op.Target) (op.Facts, error) {
 	return op.Facts{Found: ok, Node: g.Node, Name: g.Name, Storages: []string{"local-lvm"}}, h.fails("Facts")
 }
 
-func (h *fakeHost) Observe(_ context.Context, a host.Attempt) (op.Observed, error) {
+func (h *fakeHost) Observe(ctx context.Context, a host.Attempt) (op.Observed, error) {
 	t := a.Intent.Target
+	if h.onSurvey != nil && a.Survey == nil {
+		h.onSurvey(ctx)
+	}
 	if h.onObserve != nil {
 		h.onObserve()
 	}

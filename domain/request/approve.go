@@ -51,10 +51,10 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 	switch {
 	case err != nil:
 	case h.hasWait():
-		d.advanceFor(ctx, epoch, h)
+		d.advanceFor(d.signedBatch(ctx, s), epoch, h)
 		return d.reload(ctx, n)
 	default:
-		h, err = d.submit(ctx, epoch, h)
+		h, err = d.submit(d.signedBatch(ctx, s), epoch, h)
 	}
 	if err != nil {
 		return Request{}, err

@@ -123,6 +123,7 @@ type Desk struct {
 	watch     watch
 	// lookedNow remembers the obstacles that were found for readers.
 	lookedNow map[op.Nonce]lookNow
+	batches   map[op.Digest]time.Time // when each signature of a batch first arrived
 }
 
 // How many requests are made at a time, and how long the host may take.
@@ -153,6 +154,7 @@ func NewDesk(cfg Config) (*Desk, error) {
 	return &Desk{
 		cfg: cfg, looks: make(chan struct{}, maxLooks), counting: make(chan struct{}, 1), queues: make(map[string]chan struct{}),
 		followers: make(map[string]*follower), watch: watch{aliveAt: cfg.AliveAt}, lookedNow: make(map[op.Nonce]lookNow),
+		batches: make(map[op.Digest]time.Time),
 	}, nil
 }
 

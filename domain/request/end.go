@@ -232,7 +232,9 @@ func (d *Desk) runOp(ctx context.Context, h History) (job.Answer, error) {
 	if err != nil {
 		return job.Answer{}, err
 	}
-	a := d.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: h.Approvals[len(h.Approvals)-1].HandedInBy})
+	a := d.cfg.Engine.RunSignedJob(ctx, job.Submission{
+		Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: h.Approvals[len(h.Approvals)-1].HandedInBy, BatchBegan: batchBegan(ctx, h),
+	})
 	if a.Outcome == job.RefusedByGate && !passes(a.Reason) {
 		err = d.void(ctx, h.Made.Nonce, byGate, fmt.Sprintf("enough people had signed, but the gate refuses it (%s): %s", a.Reason, a.Detail))
 	}

@@ -181,6 +181,7 @@ func (d *Desk) loadStay(ctx context.Context, h History) (bin.Stay, error) {
 
 // survey looks at the order's target as the engine will.
 func (a *advance) survey(ctx context.Context) error {
+	ctx = host.ShareSurveys(ctx, batchBegan(ctx, a.request))
 	seen, obstacles, err := a.observeFor(ctx, a.request.Order, lookTime)
 	if err != nil {
 		return unavailable("its day has come, but %s can't be looked at: %v", a.guest.Name(), err)

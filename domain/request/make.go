@@ -211,7 +211,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 			return none(unavailable("too many requests are being made; nothing was asked for"))
 		}
 	}
-	fresh, ctx := ctx, d.cfg.Host.ReadOnce(ctx)
+	fresh, ctx := ctx, d.advisory(ctx)
 	if g := in.Target.Guest; g != nil {
 		var err error
 		if in.Target.Node, err = findNode(ctx, d.cfg.Host, *g, in.Target.Node); err != nil {

@@ -38,7 +38,7 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) []string {
 	if known && began.Before(last.until) {
 		return last.found
 	}
-	found := d.lookNow(ctx, r.Document)
+	found := d.lookNow(d.advisory(ctx), r.Document)
 	if r.After != "" {
 		found = without(found, op.FieldStatus)
 	}

@@ -22,6 +22,7 @@ func (d *Desk) Tend(ctx context.Context) error {
 	if err != nil {
 		return nil //nolint:nilerr // another instance does it
 	}
+	ctx = d.tendedBatch(ctx)
 	p, unread := d.policy(ctx) // which reads the ledger
 	if unread != nil {
 		d.noteDown()

@@ -16,9 +16,12 @@ type answers struct {
 
 type answersKey struct{}
 
-// ReadOnce returns a context under which each path is read once. It is for preparing a request, which looks at a target
-// for several purposes. An op must not use it: right before the launch, it needs the target as it is.
+// ReadOnce returns a context under which each path is read once. It is for requests and surveys, which look at a target for
+// several purposes. An op's last look must not use it: right before the launch, it needs the target as it is.
 func (c *Client) ReadOnce(ctx context.Context) context.Context {
+	if answersOf(ctx) != nil {
+		return ctx
+	}
 	return context.WithValue(ctx, answersKey{}, &answers{since: time.Now(), byID: make(map[string]Reply)})
 }
 

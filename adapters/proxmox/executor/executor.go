@@ -58,6 +58,11 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	if a.Survey != nil {
 		return d.LastLook(ctx, x.host.Cluster, a.Intent, *a.Survey)
 	}
+	if a.Intent.About().Takes == class.TakesGuest {
+		// This survey and its plan ask for several things more than once. Every answer is newer than the survey's start, from which
+		// the engine counts its age. The last look, above, shares none of them.
+		ctx = x.host.ReadOnce(ctx)
+	}
 	began := time.Now()
 	seen, err := d.Observe(ctx, x.host.Cluster, a)
 	// Only these need the time of the observation.

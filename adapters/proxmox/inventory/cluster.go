@@ -175,6 +175,7 @@ func (h *Cluster) VMIDStatus(ctx context.Context, vmid int) (VMIDStatus, error) 
 
 // vacancyAt gets all answers from one node, and so from one copy of the cluster's state.
 func (h *Cluster) vacancyAt(ctx context.Context, at api.Endpoint, vmid int) (VMIDStatus, error) {
+	ctx = api.ReadAgain(ctx) // the order of the answers is the proof
 	before, err := h.State(ctx, at)
 	if err != nil {
 		return VMIDStatus{}, err

@@ -17,7 +17,7 @@ import (
 )
 
 // Before a volume is removed, the configurations of all guests are read, because any of them
-// may refer to it. In a large cluster that takes seconds, so concurrent searches share the
+// may refer to it. In a large cluster that takes seconds, so searches share the
 // reads. A search says how old a read may be, and never gets one that failed.
 
 // A Mention is something that a guest's configuration refers to: a volume, a device or a folder.
@@ -28,7 +28,7 @@ type Mention struct{ Key, Value string }
 const readsAtOnce = 8
 
 // keepReads is how long reads are kept. No search accepts one that old.
-const keepReads = time.Minute
+const keepReads = 2 * time.Minute
 
 // configReads are the reads of guests' configurations, by their paths.
 type configReads struct {

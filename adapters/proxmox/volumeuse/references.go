@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -104,6 +105,7 @@ func Find(ctx context.Context, h *inventory.Cluster, s Search) (found []Referenc
 		return nil, Skipped{}, err
 	}
 	l := &runningSearch{Search: s, host: h, began: api.ReadSince(ctx), off: make(map[string]bool)}
+	l.shared = host.SharedSince(ctx, l.began)
 	if err := l.ownersListed(ctx, guests, s.owners); err != nil {
 		return nil, Skipped{}, err
 	}
@@ -157,8 +159,9 @@ func Find(ctx context.Context, h *inventory.Cluster, s Search) (found []Referenc
 type runningSearch struct {
 	Search
 
-	host  *inventory.Cluster
-	began time.Time // reads of other searches since then count
+	host   *inventory.Cluster
+	began  time.Time // reads of other searches since then count
+	shared time.Time // and since then, if they show that a guest refers to nothing that is searched for
 
 	mu      sync.Mutex
 	found   []Reference           // guarded by mu
@@ -178,7 +181,14 @@ func (l *runningSearch) read(ctx context.Context, g inventory.Placement) {
 	if skip {
 		return
 	}
-	named, err := l.namedBy(ctx, g)
+	since := l.shared
+	if slices.Contains(l.owners, g.Guest.VMID) {
+		since = l.began // the likeliest user
+	}
+	named, err := l.namedBy(ctx, g, since)
+	if slices.ContainsFunc(named, l.Refers) && since.Before(l.began) {
+		named, err = l.namedBy(ctx, g, l.began) // people may have just detached the disk, as they were told to
+	}
 	if inventory.IsNoGuest(err, g.Node, g.Guest) {
 		named, err = l.follow(ctx, g.Guest.VMID)
 	}
@@ -213,7 +223,7 @@ func (l *runningSearch) follow(ctx context.Context, vmid int) ([]Reference, erro
 	if l.isBusyOwner(now) {
 		return nil, fmt.Errorf("it was moved or replaced, and is locked (%s): ask again", api.Clip(now.Lock))
 	}
-	named, err := l.namedBy(ctx, now)
+	named, err := l.namedBy(ctx, now, l.began)
 	if inventory.IsNoGuest(err, now.Node, now.Guest) {
 		return nil, fmt.Errorf("it is moving or being removed, ask again: %w", err)
 	}
@@ -271,14 +281,14 @@ func (l *runningSearch) ownersListed(ctx context.Context, guests []inventory.Pla
 }
 
 // namedBy returns everything that a guest refers to, including pending changes and, for owners, snapshots.
-func (l *runningSearch) namedBy(ctx context.Context, g inventory.Placement) ([]Reference, error) {
-	named, err := l.host.Mentions(ctx, g, l.began)
+func (l *runningSearch) namedBy(ctx context.Context, g inventory.Placement, since time.Time) ([]Reference, error) {
+	named, err := l.host.Mentions(ctx, g, since)
 	if err != nil {
 		return nil, err
 	}
 	found := references(g, "", named)
 	if l.raw && g.Guest.Type == op.LXC {
-		more, err := l.host.ConfigMentions(ctx, g, "", l.began)
+		more, err := l.host.ConfigMentions(ctx, g, "", since)
 		if err != nil {
 			return nil, err
 		}
@@ -292,7 +302,7 @@ func (l *runningSearch) namedBy(ctx context.Context, g inventory.Placement) ([]R
 		return nil, err
 	}
 	for _, row := range rows {
-		more, err := l.host.ConfigMentions(ctx, g, "?snapshot="+url.QueryEscape(row.Name), l.began)
+		more, err := l.host.ConfigMentions(ctx, g, "?snapshot="+url.QueryEscape(row.Name), since)
 		if err != nil {
 			return nil, err
 		}

@@ -53,6 +53,8 @@ type binSite struct {
 	sim     *pvesim.Sim
 	server  *pvesim.Server
 	service *Service
+	nodes   []string
+	guests  int
 
 	mu       sync.Mutex
 	requests map[string]int // by path, without numbers
@@ -60,7 +62,7 @@ type binSite struct {
 
 func newBinSite(tb testing.TB) *binSite {
 	tb.Helper()
-	s := &binSite{tb: tb, requests: make(map[string]int)}
+	s := &binSite{tb: tb, nodes: []string{"pve1", "pve2"}, guests: allGuests, requests: make(map[string]int)}
 	var err error
 	s.conf, err = config.Load(sitetest.New(tb, filepath.Join(tb.TempDir(), "w")), []string{
 		"WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + writtest.File(tb, "secret", benchSecret), "WRIT_LISTEN=127.0.0.1:0", "WRIT_INSTANCE=test",
@@ -94,7 +96,7 @@ var numberInPath = regexp.MustCompile(`/\d+`)
 // startCluster makes the nodes, the guests for the recycle bin, and guest 100, which stays.
 func (s *binSite) startCluster(l pvesim.Listen) {
 	var err error
-	s.sim, err = pvesim.New(pvesim.Options{Nodes: []string{"pve1", "pve2"}, AuthDelay: -1, OnRequest: func(r pvesim.Request) {
+	s.sim, err = pvesim.New(pvesim.Options{Nodes: s.nodes, AuthDelay: -1, OnRequest: func(r pvesim.Request) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.requests[numberInPath.ReplaceAllString(strings.TrimPrefix(r.Path, "/api2/json"), "/N")]++
@@ -105,10 +107,10 @@ func (s *binSite) startCluster(l pvesim.Listen) {
 	s.sim.Grant("/", "writ@pve", "Administrator", true)
 	_, err = s.sim.AddToken("writ@pve!writ", pvesim.Token{Secret: benchSecret})
 	s.must(err)
-	for i := -1; i < allGuests; i++ {
-		g := pvesim.Guest{Kind: pvesim.QEMU, VMID: firstInBin + i, Node: fmt.Sprint("pve", 1+i%2), Name: fmt.Sprint("web", i), Disks: []string{"local-lvm:1"}}
+	for i := -1; i < s.guests; i++ {
+		g := pvesim.Guest{Kind: pvesim.QEMU, VMID: firstInBin + i, Node: s.nodes[max(i, 0)%len(s.nodes)], Name: fmt.Sprint("web", i), Disks: []string{"local-lvm:1"}}
 		if i < 0 {
-			g.VMID, g.Node = 100, "pve1"
+			g.VMID = 100
 		}
 		_, err = s.sim.AddGuest(g)
 		s.must(err)

@@ -63,7 +63,10 @@ type (
 	}
 
 	// Observe reads the target and composes the request for it. Answer: HostObserved.
-	Observe struct{ Attempt host.Attempt }
+	Observe struct {
+		Attempt host.Attempt
+		Since   time.Time // see host.ShareSurveys; zero for the last look
+	}
 
 	// Launch sends the announced request, once. Answer: LaunchDone.
 	Launch struct {

@@ -83,6 +83,7 @@ type Job struct {
 	permitted  time.Time // when the gate last permitted the op
 	survey     *op.Observed
 	surveyed   time.Time // when the survey began
+	oldestRead time.Time // no read in the survey began earlier
 	offSince   time.Time // the guest must not have been started since; zero: that doesn't matter
 	lookFrom   time.Time // when the last look at the target began
 	nodeTime   int64     // the same by the node's clock, in UNIX seconds; 0 if unknown

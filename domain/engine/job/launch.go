@@ -72,20 +72,30 @@ func (j *Job) onLookFacts(now time.Time, in FactsRead) Command {
 func (j *Job) look(now time.Time) Command {
 	a := j.attempt()
 	if j.survey == nil {
-		j.surveyed = now
-		return j.to(phaseLookTarget, Observe{Attempt: a})
+		j.surveyed, j.oldestRead = now, now.Add(-j.sharedFor(now))
+		return j.to(phaseLookTarget, Observe{Attempt: a, Since: j.oldestRead})
 	}
-	age := timing.Age(now, j.surveyed)
-	if age > j.timing.StaleSurvey || age < 0 {
+	// The age counts from the oldest read that the survey may have shared. So sharing doesn't extend the limit.
+	if age := timing.Age(now, j.oldestRead); age > j.timing.StaleSurvey || timing.Age(now, j.surveyed) < 0 {
 		j.survey = nil
 		return j.tooSlow(now, "finding out who else uses the target's disks", age, j.timing.StaleSurvey)
 	}
 	known := *j.survey
 	if known.NodeTime != 0 {
-		known.NodeTime += int64(age.Round(time.Second) / time.Second)
+		known.NodeTime += int64(timing.Age(now, j.surveyed).Round(time.Second) / time.Second)
 	}
 	a.Survey, j.lookFrom = &known, now
 	return j.to(phaseLookTarget, Observe{Attempt: a})
+}
+
+// sharedFor returns how old the reads may be that a new survey takes from others. They must have begun after the op's batch, and
+// so after its approvals, and leave half of StaleSurvey for the survey itself. A second try shares no old reads, so that a slow
+// cluster gets all of that time.
+func (j *Job) sharedFor(now time.Time) time.Duration {
+	if j.sub.BatchBegan.IsZero() || j.lookTries > 0 {
+		return 0
+	}
+	return max(0, min(timing.Age(now, j.sub.BatchBegan), j.timing.StaleSurvey/2))
 }
 
 // refuseLate ends an attempt that the gate no longer allows.

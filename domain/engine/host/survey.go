@@ -1,0 +1,22 @@
+package host
+
+import (
+	"context"
+	"time"
+)
+
+type sharedSinceKey struct{}
+
+// ShareSurveys returns a context under which a survey may reuse what other surveys have read about other guests since a time.
+// That only applies to guests that didn't use the target's disks then. All others are read again, and so is the target.
+func ShareSurveys(ctx context.Context, since time.Time) context.Context {
+	return context.WithValue(ctx, sharedSinceKey{}, since)
+}
+
+// SharedSince returns the time from which a survey may reuse the reads of others. It is no later than the survey's start.
+func SharedSince(ctx context.Context, start time.Time) time.Time {
+	if since, ok := ctx.Value(sharedSinceKey{}).(time.Time); ok && !since.IsZero() && since.Before(start) {
+		return since
+	}
+	return start
+}

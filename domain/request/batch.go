@@ -1,0 +1,68 @@
+package request
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"time"
+
+	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A survey reads every guest that may use a target's disks. Without sharing, the host's load would grow with targets times guests.
+
+// adviceAge is how old the reads of other guests may be in what people are shown when they request or approve. No launch rests
+// on those: the engine surveys again after the approval.
+const adviceAge = time.Minute
+
+// advisory returns a context for a look whose result is only shown to people.
+func (d *Desk) advisory(ctx context.Context) context.Context {
+	return host.ShareSurveys(d.cfg.Host.ReadOnce(ctx), d.cfg.Clock.Now().Add(-adviceAge))
+}
+
+// A batch is a set of ops that are submitted together, and share a survey: those that one signature approves, or those that one
+// call of Tend finds ready.
+type batch struct {
+	began     time.Time
+	signature []byte // nil for Tend
+}
+
+type batchKey struct{}
+
+// batchMemory is how long a signature's first arrival is remembered.
+const batchMemory = 10 * time.Minute
+
+// signedBatch returns a context for submitting the op that a valid signature has approved. Clients send a batch's signature once
+// for each request, so the batch began when the signature first arrived.
+func (d *Desk) signedBatch(ctx context.Context, s Signature) context.Context {
+	if s.Batch == nil {
+		return ctx
+	}
+	now, id := d.cfg.Clock.Now(), op.DigestOf(s.Signature)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, known := d.batches[id]; !known {
+		maps.DeleteFunc(d.batches, func(_ op.Digest, began time.Time) bool { return now.Sub(began).Abs() > batchMemory })
+		d.batches[id] = now
+	}
+	return context.WithValue(ctx, batchKey{}, batch{d.batches[id], s.Signature})
+}
+
+// tendedBatch returns a context for one call of Tend.
+func (d *Desk) tendedBatch(ctx context.Context) context.Context {
+	return context.WithValue(ctx, batchKey{}, batch{began: d.cfg.Clock.Now()})
+}
+
+// batchBegan returns when the batch of a request's op began; zero if the op isn't part of one.
+//
+// An op must see every disk that was attached before its last approval arrived. So it is no part of a batch that began earlier.
+func batchBegan(ctx context.Context, h History) time.Time {
+	b, _ := ctx.Value(batchKey{}).(batch)
+	for _, a := range h.Approvals {
+		if a.At.After(b.began) && !bytes.Equal(a.Signature, b.signature) {
+			return time.Time{}
+		}
+	}
+	return b.began
+}

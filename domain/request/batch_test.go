@@ -1,0 +1,30 @@
+package request
+
+import (
+	"context"
+	"testing"
+	"time"
+)
+
+func TestOpApprovedAfterBatchBeganSharesNoEarlierReads(t *testing.T) {
+	began := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	approval := func(signature string, after time.Duration) *Approved {
+		return &Approved{Header: Header{At: began.Add(after)}, Signature: []byte(signature)}
+	}
+	for _, c := range []struct {
+		name      string
+		signature []byte
+		approvals []*Approved
+		shares    bool
+	}{
+		{"approved by the batch", []byte("bob"), []*Approved{approval("alice", -time.Hour), approval("bob", time.Second)}, true},
+		{"approved by another person since", []byte("bob"), []*Approved{approval("alice", time.Second), approval("bob", 2*time.Second)}, false},
+		{"approved before Tend began", nil, []*Approved{approval("alice", -time.Second)}, true},
+		{"approved during Tend", nil, []*Approved{approval("alice", time.Second)}, false},
+	} {
+		ctx := context.WithValue(t.Context(), batchKey{}, batch{began, c.signature})
+		if got := batchBegan(ctx, History{Approvals: c.approvals}); got.IsZero() == c.shares {
+			t.Errorf("%s: got %s, want sharing %t", c.name, got, c.shares)
+		}
+	}
+}
