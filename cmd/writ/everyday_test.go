@@ -137,13 +137,20 @@ roles:
 		}
 	}
 
+	// Declining this leaves the guest in the recycle bin, so no list may call it kept.
+	declined := e.request("bin destroy cache-3")
+	e.await("requests", declined)
+	e.do("decline "+declined, 0)
+	e.await("requests --all", "^"+declined+".* declined ")
+	e.await("ops --guest cache-3", "^"+declined+".* declined ")
+
 	now := e.request("bin destroy cache-3")
 	e.await("requests", now)
 	e.do("approve cache-3 --yes --key "+key, 2, "cache-3 has 2 open requests")
 	e.do("approve "+now+" --yes --key "+key, 0)
 	e.await("requests show "+now, "^succeeded")
 	e.await("ops --guest cache-3", "^"+now+".* succeeded")
-	mustRun(t, "ops", "show", now+"…")
+	e.do("ops show "+now+"…", 0, "OpSucceeded")
 	if said, code := runs(t, "void", now, "--reason", "x"); code != console.ExitRefused {
 		t.Errorf("writ void %s: exit code %d, want to hear that it has run: %s", now, code, said)
 	}

@@ -131,7 +131,10 @@ func (r *row) readRequest(document []byte) {
 		return
 	}
 	d := u.UnverifiedDocument() // the service has written it
-	r.Class, r.Target, r.Name, r.SetAside = d.Class, d.Target, d.Expect.Name, d.SetAside
+	r.Class, r.Target, r.Name = d.Class, d.Target, d.Expect.Name
+	if !d.AtOnce { // the guest stays in the recycle bin when people decline to destroy it early
+		r.SetAside = d.SetAside
+	}
 	r.readDocument(envelope)
 }
 

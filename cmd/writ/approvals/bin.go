@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -60,7 +61,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 	_ = t.Flush()
 	for i := range list.Guests {
 		if g := &list.Guests[i]; g.Why != "" {
-			console.Paragraph(w, client.TargetText(g.Target, g.Name)+": "+g.Why)
+			console.Paragraph(w, client.TargetText(g.Target, g.Name)+": "+notice.Plain(g.Why))
 		}
 	}
 	if len(list.Storages) == 0 {

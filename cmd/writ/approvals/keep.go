@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -88,7 +89,7 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	case wait == nil || bin.State(wait.State) == bin.StateKept:
 		fmt.Fprintf(w, "kept: %s\n", name)
 		if wait != nil && wait.Why != reason {
-			fmt.Fprintln(w, wait.Why) // also lists what is missing
+			fmt.Fprintln(w, notice.Plain(wait.Why)) // also lists what is missing
 		} else if wait == nil && r.Why != reason {
 			fmt.Fprintln(w, r.Why)
 		}
@@ -99,6 +100,6 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 			name, wait.ProtectedUntil.Format(time.RFC3339))
 	default:
 		fmt.Fprintf(w, "leaving: %s can't be destroyed any more, but it still has the marks of the recycle bin.\n%s\n"+
-			"writ goes on trying to remove them. Keep it again to try now.\n", name, wait.Why)
+			"writ goes on trying to remove them. Keep it again to try now.\n", name, notice.Plain(wait.Why))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -83,7 +84,7 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 		fmt.Fprintf(w, "  may sign  %s, until %s\n", strings.Join(r.MaySign, ", "), r.ExpiresAt.Format(time.RFC3339))
 	}
 	if r.Why != "" {
-		fmt.Fprintf(w, "  waits     %s\n", r.Why)
+		fmt.Fprintf(w, "  waits     %s\n", notice.Plain(r.Why))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -260,6 +261,6 @@ func endText(w io.Writer, r *requests.OpRequest, state string) {
 	if r.EndedBy != "" {
 		by = " by " + r.EndedBy
 	}
-	fmt.Fprintf(w, "%s%s: %s\n", state, by, r.Why)
+	fmt.Fprintf(w, "%s%s: %s\n", state, by, notice.Plain(r.Why))
 	guestText(w, r)
 }

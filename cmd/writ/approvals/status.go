@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/notice"
 )
 
 // A status is the output of writ status.
@@ -94,7 +95,7 @@ func readStatus(ctx context.Context, c *client.Client) (*status, error) {
 }
 
 func (s *status) problem(format string, args ...any) {
-	s.Problems = append(s.Problems, console.OneLine(fmt.Sprintf(format, args...)))
+	s.Problems = append(s.Problems, console.OneLine(notice.Plain(fmt.Sprintf(format, args...))))
 }
 
 func (s *status) unread(what string, err error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/order"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -73,7 +74,7 @@ func guestText(w io.Writer, r *requests.OpRequest) {
 	case r.Wait != nil:
 		fmt.Fprintf(w, "  state     %s\n", stateText(r))
 		if r.Wait.Why != "" && r.Wait.Why != r.Why {
-			fmt.Fprintf(w, "            %s\n", r.Wait.Why)
+			fmt.Fprintf(w, "            %s\n", notice.Plain(r.Wait.Why))
 		}
 	case r.GuestInBin:
 		fmt.Fprintln(w, "  state     the guest is still in the recycle bin, under another request: see writ bin ls")

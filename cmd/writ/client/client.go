@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
@@ -246,7 +247,10 @@ func (c *Client) roundTrip(req *http.Request) (*http.Response, error) {
 	case c.socket.person != "":
 		return nil, &AddressError{closed, "--as needs that socket"}
 	}
-	return c.HTTP.Do(req)
+	if resp, err = c.HTTP.Do(req); err != nil && errors.Is(closed.err, fs.ErrPermission) {
+		err = fmt.Errorf("%v, or use writ login URL. Over the network: %w", closed, causeWithoutURL(req.Context(), err))
+	}
+	return resp, err
 }
 
 func (c *Client) readReply(resp *http.Response, data []byte) (Reply, error) {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"github.com/writ-pve/writ/domain/notice"
 )
 
 // A Console has what every command needs: streams, clock and output format.
@@ -65,7 +67,7 @@ func (c *Console) PrintError(err error) {
 		_ = json.NewEncoder(c.Err).Encode(map[string]string{"error": err.Error()})
 		return
 	}
-	fmt.Fprintf(SafeWriter{W: c.Err}, "writ: %v\n", err) // it may quote the service or the host
+	fmt.Fprintf(SafeWriter{W: c.Err}, "writ: %s\n", notice.Plain(err.Error())) // it may quote the service or the host
 }
 
 // permissionAdvice returns what to do about files of another user, such as a packaged service.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/domain/notice"
 )
 
 // A waitLine shows on a terminal what doctor is waiting for, and disappears.
@@ -65,7 +66,7 @@ func (d Diagnosis) text(w console.SafeWriter, p palette) {
 	for _, f := range d.Checks {
 		tally[f.State]++
 		fmt.Fprint(w.W, p.paint(f.State.colour(), fmt.Sprintf("%-4s", f.State)))
-		fmt.Fprintf(w, "  %-*s  %s\n", wide, f.Check, indented(f.Found, wide+8))
+		fmt.Fprintf(w, "  %-*s  %s\n", wide, f.Check, indented(notice.Plain(f.Found), wide+8))
 		if f.Remedy != "" {
 			fmt.Fprintf(w, "%*s-> %s\n", wide+8, "", indented(f.Remedy, wide+11))
 		}

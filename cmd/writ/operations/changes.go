@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/notice"
 )
 
 func newChangesCmd(a *app) *cobra.Command {
@@ -153,7 +154,7 @@ func activityRow(item ops.ActivityItem) string {
 			what += ", approved by " + strings.Join(o.Signers, ", ")
 		}
 		if o.Outcome == "withdrawn" && o.Detail != "" {
-			what += ": " + o.Detail
+			what += ": " + notice.Plain(o.Detail)
 		}
 		outcome := o.Outcome
 		if outcome == "withdrawn" {

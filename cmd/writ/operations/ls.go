@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/timespan"
 )
@@ -205,7 +206,7 @@ func listTable(w io.Writer, ops []ops.OpItem, inFlight bool, now time.Time) {
 		if inFlight {
 			when = now.Sub(o.Since).Round(time.Second).String()
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(o.Nonce).Short(), o.Class, client.TargetText(o.Target, o.Name), state, when, console.OneLine(o.Detail))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(o.Nonce).Short(), o.Class, client.TargetText(o.Target, o.Name), state, when, console.OneLine(notice.Plain(o.Detail)))
 	}
 	_ = t.Flush()
 }

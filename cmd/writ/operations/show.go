@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/cmd/writ/eventtext"
+	"github.com/writ-pve/writ/domain/notice"
 )
 
 func newOpsShowCmd(a *app) *cobra.Command {
@@ -62,7 +63,7 @@ func opText(w io.Writer, o ops.Op) {
 	row("upid", o.UPID)
 	row("effect", o.Effect)
 	row("left behind", strings.Join(o.LeftBehind, ", "))
-	row("detail", o.Detail)
+	row("detail", notice.Plain(o.Detail))
 	row("CORRUPT", o.Corrupt)
 	_ = t.Flush()
 	fmt.Fprintln(w)
@@ -72,7 +73,7 @@ func opText(w io.Writer, o ops.Op) {
 		fmt.Fprintf(t, "\t\t(%d older)\t\n", o.Omitted)
 	}
 	for _, e := range o.Events {
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", e.Revision, e.At.Format("2006-01-02T15:04:05.000Z07:00"), console.OneLine(e.Type), console.OneLine(eventtext.Of(e)))
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", e.Revision, e.At.Format("2006-01-02T15:04:05.000Z07:00"), console.OneLine(e.Type), console.OneLine(notice.Plain(eventtext.Of(e))))
 	}
 	_ = t.Flush()
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -70,7 +71,7 @@ func PlanTexts(w io.Writer, title string, texts []string) {
 	}
 	fmt.Fprintf(w, "\n  %s\n", title)
 	for _, text := range texts {
-		fmt.Fprintf(w, "    - %s\n", text)
+		fmt.Fprintf(w, "    - %s\n", notice.Plain(text))
 	}
 }
 
