@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
@@ -62,6 +63,9 @@ Exit codes:
 				o := postRequest(cmd.Context(), c, "/v1/requests/"+string(n)+"/withdraw", map[string]string{"reason": cmp.Or(reason, request.NoReason)}, "Decline it again to be certain.")
 				if o.Problem != nil {
 					o.Code = client.ExitCodeOfVoid(o.Problem)
+					if o.Problem.Reason == problem.ScopeMissing {
+						o.Code = console.ExitRefused
+					}
 				}
 				if err := a.addOutcome(&all, o, declinedText); err != nil {
 					return err
