@@ -7,14 +7,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"io"
 	"io/fs"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,9 +33,8 @@ import (
 )
 
 const (
-	nodeName     = "pve1.writ.test"
-	nodePassword = "correct horse"
-	mostAnswers  = 10
+	nodeName    = "pve1.writ.test"
+	mostAnswers = 10
 )
 
 // The README's path, on a machine that plays a node with a trusted certificate. People only type answers: the test edits
@@ -66,7 +63,7 @@ func TestFromPackageToPhone(t *testing.T) {
 	alice.open("/")
 	alice.clicks("Destroy writ-first-order")
 	alice.clicks("to destroy writ-first-order")
-	alice.sees("writ-first-order is in the recycle bin")
+	alice.sees("writ-first-order is in the recycle bin", "You have signed")
 	alice.open("/#/bin")
 	alice.sees("One guest can still be kept")
 	alice.clicks("Keep it")
@@ -89,7 +86,7 @@ func TestFromPackageToPhone(t *testing.T) {
 	ben.open("/")
 	ben.clicks("Destroy web-1")
 	ben.clicks("to destroy web-1")
-	ben.sees("web-1 is in the recycle bin")
+	ben.sees("web-1 is in the recycle bin", "You have signed")
 	if m.answers > mostAnswers {
 		t.Errorf("the path took %d answers, want at most %d", m.answers, mostAnswers)
 	}
@@ -97,6 +94,28 @@ func TestFromPackageToPhone(t *testing.T) {
 
 	m.staysAsItIs()
 	m.renewsCertificate()
+}
+
+// With a configuration of its own, the service isn't systemd's. Setup runs it until the passkey is confirmed.
+func TestSetupWithoutSystemd(t *testing.T) {
+	m := newMachine(t)
+	m.run("dpkg", "-i", m.deb)
+	config := filepath.Join(m.dir, "site", "writ.yaml")
+	setup := m.atTerminal("writ", "setup", "--config", config, "--yes", "--certificate", "/etc/pve/local/pveproxy-ssl.pem")
+	setup.answers("Password of root@pam", nodePassword)
+	setup.answers("Number on the page", "0000 0000")
+	setup.answers("Number on the page", "link")
+	setup.makesPasskey().do("put the phone away", chromedp.Navigate("about:blank"))
+	setup.answers("Number on the page", setup.number)
+	screen := setup.ends()
+	for _, want := range []string{"no new passkey with the number 0000 0000", "--renew-certificate", "writ serve --config " + config, "click Remove"} {
+		if !strings.Contains(screen, want) {
+			t.Errorf("want %q in\n%s", want, screen)
+		}
+	}
+	if said := m.run("writ", "policy", "check", filepath.Join(m.dir, "site", "policy.yaml")); !strings.Contains(said, "alice") {
+		t.Errorf("the policy lacks alice:\n%s", said)
+	}
 }
 
 // staysAsItIs runs setup again, with every default.
@@ -283,35 +302,12 @@ func (m *machine) run(args ...string) string {
 	return string(out)
 }
 
-// clicksRemove sends what Proxmox VE's page sends when a user signs in and removes a virtual machine.
 func (m *machine) clicksRemove(gateway, user, vmid string) {
 	m.t.Helper()
 	trusted := x509.NewCertPool()
 	trusted.AddCert(m.authority)
 	browser := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted}, DisableKeepAlives: true}}
-	var session struct{ Ticket, CSRFPreventionToken string }
-	call := func(method, path string, form url.Values, data any) {
-		m.t.Helper()
-		req, err := http.NewRequestWithContext(m.t.Context(), method, gateway+"/api2/extjs"+path, strings.NewReader(form.Encode()))
-		m.must(err)
-		req.Header.Set("X-Requested-With", "XMLHttpRequest")
-		if session.Ticket == "" {
-			req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		} else {
-			req.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(session.Ticket))
-			req.Header.Set("CSRFPreventionToken", session.CSRFPreventionToken)
-		}
-		resp, err := browser.Do(req)
-		m.must(err)
-		defer resp.Body.Close()
-		body, err := io.ReadAll(resp.Body)
-		answer := struct{ Success, Data any }{Data: data}
-		if err != nil || json.Unmarshal(body, &answer) != nil || answer.Success != 1.0 {
-			m.t.Fatalf("%s %s: %s, %v: %s", method, path, resp.Status, err, body)
-		}
-	}
-	call(http.MethodPost, "/access/ticket", url.Values{"username": {user}, "realm": {"pve"}, "password": {nodePassword}, "new-format": {"1"}}, &session)
-	call(http.MethodDelete, "/nodes/pve1/qemu/"+vmid+"?purge=0&destroy-unreferenced-disks=0", nil, new(string))
+	clickRemove(m.t, browser, gateway, user, vmid)
 }
 
 func (m *machine) must(err error) {
@@ -329,7 +325,8 @@ type terminal struct {
 	keyboard *os.File
 	output   chan string // closed when the command has ended
 	screen   string
-	answered int // how much of the screen
+	answered int    // how much of the screen
+	number   string // of the newest passkey
 }
 
 func (m *machine) atTerminal(args ...string) *terminal {
@@ -398,8 +395,17 @@ func (at *terminal) answers(question, answer string) {
 	at.must(err)
 }
 
-// enrols follows the QR code on a phone, makes a passkey, and types its number.
+// enrols makes a passkey, and types its number.
 func (at *terminal) enrols() *person {
+	at.t.Helper()
+	p := at.makesPasskey()
+	at.answers("Number on the page", at.number)
+	p.sees("Your new passkey is confirmed")
+	return p
+}
+
+// makesPasskey follows the QR code on a phone.
+func (at *terminal) makesPasskey() *person {
 	at.t.Helper()
 	at.readUntil("Number on the page")
 	link := regexp.MustCompile(`(https://` + nodeName + `:\d+)(/#/sign-in/\S+)`).FindStringSubmatch(at.screen[at.answered:])
@@ -420,8 +426,7 @@ func (at *terminal) enrols() *person {
 	p.sees("Your keys")
 	p.clicks(get[string](p, `document.querySelector('form button').innerText`)) // a passkey, or another one
 	p.sees("Read this number")
-	at.answers("Number on the page", get[string](p, `document.querySelector('.number').innerText`))
-	p.sees("Your new passkey is confirmed")
+	at.number = get[string](p, `document.querySelector('.number').innerText`)
 	return p
 }
 

@@ -8,6 +8,7 @@ import (
 	"image/color"
 	"image/png"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/simcluster"
+	"github.com/writ-pve/writ/cmd/writ/writtest"
 )
 
 var picturesDir = flag.String("pictures", "", "make the pictures of the README again, in this folder")
@@ -26,51 +29,35 @@ func TestReadmePictures(t *testing.T) {
 	if *picturesDir == "" {
 		t.Skip("pictures: -pictures DIR")
 	}
-	s := startSite(t, emptyPolicy, "alice", "bob", "carol")
-	for _, g := range []pvesim.Guest{
-		{Kind: pvesim.QEMU, VMID: 105, Name: "old-shop", Disks: []string{"local-lvm:32", "local-lvm:200"}, MACs: []string{""}, Running: true},
-		{Kind: pvesim.QEMU, VMID: 108, Name: "worker-1", Disks: []string{"local-lvm:20"}, MACs: []string{""}},
-		{Kind: pvesim.QEMU, VMID: 106, Name: "cache-2", Disks: []string{"local-lvm:16"}, MACs: []string{""}},
-		{Kind: pvesim.QEMU, VMID: 107, Name: "db-2", Disks: []string{"local-lvm:80"}, MACs: []string{""}},
-		{Kind: pvesim.QEMU, VMID: 141, Name: "ci-runner-41", Disks: []string{"local-lvm:8"}, MACs: []string{""}},
-	} {
-		s.addGuest(g)
-	}
-	_, err := s.sim.AddBackup(105, "local")
-	s.must(err)
-	alice, bob, carol := s.signsIn("alice"), s.signsIn("bob"), s.signsIn("carol")
-	s.enforce(people(alice.enrols(), bob.enrols(), carol.enrols()) + `roles:
+	s := startSiteWith(t, func(s *site) []string {
+		password := writtest.File(t, "password", simcluster.AddServiceUser(s.sim)+"\n")
+		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + password, "WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0"}
+	}, emptyPolicy, "alice")
+	s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: 105, Name: "web-1", Disks: []string{"local-lvm:32", "local-lvm:200"}, MACs: []string{""}})
+	s.sim.AddUser("ben@pve", nodePassword)
+	s.sim.Grant("/", "ben@pve", "Administrator", true)
+	alice := s.signsIn("alice")
+	s.enforce(people(alice.enrols()) + `roles:
   operator:
-    holders: [alice, bob, carol]
-    quorum: 2
-    max_lifetime: 1h
-    allow: [{classes: [guest-destroy], on: {vmids: [100-199]}}]
+    holders: [alice]
+    quorum: 1
+    max_lifetime: 7d
+    allow: [{classes: [guest-destroy], on: {vmids: [100-199]}, undo: 14d}]
 `)
-	approve := func(address string, by ...*person) {
-		for _, p := range by {
-			p.approves(address)
-		}
-	}
-	approve(alice.asksWhy(106, "OPS-118: replaced by cache-3"), bob, carol)
-	carol.sees("cache-2 was destroyed")
-	reused := alice.asksWhy(108, "OPS-126: scale down the workers")
-	s.reuses(108, "payments-db")
-	approve(reused, bob, carol)
-	carol.sees("payments-db was protected")
-	// The request for db-2 gets lost on its way.
-	s.losesRequests("*")
-	approve(carol.asksWhy(107, "OPS-121: moved to the other site"), alice, bob)
-	carol.asksWhy(141, "The branch is merged")
-	shop := alice.asksWhy(105, "OPS-130: the new shop has been live for a month")
-	approve(shop, carol)
+	clickRemove(t, http.DefaultClient, s.service.GatewayURL, "ben", "105")
 
-	bob.isOnAPhone()
-	bob.open("/#/")
-	bob.sees("Three things need you", "Was db-2 destroyed?", "payments-db was protected")
-	bob.isPictured("now")
-	bob.goes(shop)
-	bob.sees("old-shop is still running", "Lost for good", "Sign to destroy old-shop", "Open in Proxmox VE")
-	bob.isPictured("request")
+	alice.isOnAPhone()
+	alice.open("/#/")
+	alice.sees("Destroy web-1", "ben clicked Remove in Proxmox VE")
+	alice.isPictured("now")
+	alice.clicks("Destroy web-1")
+	alice.sees("Lost for good", "Sign to destroy web-1", "Decline", "Open in Proxmox VE")
+	alice.isPictured("request")
+	alice.clicks("Sign to destroy web-1")
+	alice.sees("web-1 is in the recycle bin")
+	alice.open("/#/bin")
+	alice.sees("One guest can still be kept", "232 GiB", "Keep it")
+	alice.isPictured("bin")
 }
 
 // isOnAPhone emulates a phone's screen.
