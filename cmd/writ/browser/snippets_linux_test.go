@@ -73,7 +73,7 @@ func (m *machine) pastesKeys(keys string) {
 	m.must(os.WriteFile(path, []byte(text), 0o644))
 }
 
-// pastesCommands runs commands as an interactive shell does, and accepts every default.
+// pastesCommands runs commands as an interactive shell does, accepts every default, and confirms.
 func (m *machine) pastesCommands(commands string) {
 	m.t.Helper()
 	script := filepath.Join(m.dir, "pasted")
@@ -90,7 +90,7 @@ func (m *machine) pastesCommands(commands string) {
 			at.enrols().do("put the phone away", chromedp.Navigate("about:blank")) // the service will be restarted
 		case strings.HasPrefix(question, "Password"):
 			at.answers(question, nodePassword)
-		case strings.HasPrefix(question, "Change it?"):
+		case strings.HasSuffix(question, "[y/N] "):
 			at.answers(question, "y")
 		default:
 			at.answers(question, "")

@@ -1,4 +1,4 @@
-// Package setup has the commands that prepare a ledger, its configuration and its host.
+// Package setup has the commands that prepare a ledger, its configuration and its host, and that invite people.
 package setup
 
 import (
