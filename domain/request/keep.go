@@ -229,18 +229,18 @@ func (d *Desk) keptByWithdrawing(ctx context.Context, epoch uint64, h History) (
 
 // endsWait reports whether taking a request back keeps its guest. It returns an error if people would expect that, and it doesn't.
 func (d *Desk) endsWait(h History, g bin.Guest) (bool, error) {
-	switch older := !h.Made.At.After(g.Order.MadeAt); {
-	case d.madeWait(h, g) && g.State == bin.StateGone:
-		if older && g.Request != h.Made.Nonce {
+	other := g.Order.Identity.Other(bin.IdentityIn(h.Order))
+	switch {
+	case g.State == bin.StateGone:
+		// A request that can still run must be voided all the same.
+		if !other && !h.Made.At.After(g.At) && (h.State != StateOpen || h.replacedIn(g) != nil) {
 			return false, tooLate(g)
 		}
 	case d.madeWait(h, g):
-		return g.State.Active() || older, nil // a keep can be repeated
-	case !h.Made.At.Before(g.OrderedAt) || g.Order.Identity.Other(bin.IdentityIn(h.Order)):
+		return g.State.Active() || !h.Made.At.After(g.Order.MadeAt), nil // a keep can be repeated
+	case !h.Made.At.Before(g.OrderedAt) || other:
 	case g.State == bin.StateKept || g.State == bin.StateLeaving:
 		return true, nil // it is from an earlier wait, and no newer one can be harmed
-	case g.State == bin.StateGone:
-		return false, tooLate(g)
 	case g.State.Active():
 		// This may be a late repetition, which must not end the newer wait.
 		return false, refused(reasonNotOpen, "", "this request has ended, but %s waits again, for request %s: to keep it, withdraw that one, or run writ keep",

@@ -271,6 +271,21 @@ func TestWithdrawalAfterTheWaitHasEnded(t *testing.T) {
 	}
 }
 
+func TestDecliningToEmptyTheBinFailsOnceTheGuestIsGone(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.allowAtOnce()
+		w.recycle()
+		w.hours(40)
+		asked := destroy(105)
+		asked.AtOnce, asked.ValidFor = true, aDay
+		now := w.make(agent, asked)
+		w.hours(12)
+		if _, err := w.desk.Withdraw(t.Context(), agent, now.Nonce, "we need it"); w.host.See(105).Found || err == nil {
+			t.Errorf("got %v, want the guest gone, and an error", err)
+		}
+	})
+}
+
 func TestWithdrawalDoesNotCallADeletedVolumeKept(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.allowAtOnce()
