@@ -103,6 +103,34 @@ func (g Guest) KeepsAfter(ctx context.Context, from journal.Ledger, doc signedop
 	return after, nil
 }
 
+// KeptSince returns the guests that were kept after a request was made.
+func KeptSince(ctx context.Context, from journal.Ledger, request op.Nonce) ([]Guest, error) {
+	requested, found, err := positionOf(ctx, from, op.RequestPrefix+string(request), 0)
+	if err != nil || !found {
+		return nil, err
+	}
+	var streams []string
+	for e, err := range from.ReadAll(ctx, eventstore.After(requested), eventstore.Filter{StreamPrefixes: []string{StreamPrefix}}) {
+		if err != nil {
+			return nil, err
+		}
+		if stream := string(e.Stream); e.Type == TypeKept && !slices.Contains(streams, stream) {
+			streams = append(streams, stream)
+		}
+	}
+	var kept []Guest
+	for _, stream := range streams {
+		g, err := Load(ctx, from, stream)
+		if err != nil {
+			return nil, err
+		}
+		if g.Order.Target.Guest != nil {
+			kept = append(kept, g)
+		}
+	}
+	return kept, nil
+}
+
 func positionOf(ctx context.Context, from journal.Ledger, stream string, revision uint64) (eventstore.Position, bool, error) {
 	for e, err := range from.ReadStream(ctx, eventstore.StreamID(stream), eventstore.Revision(revision)) {
 		if errors.Is(err, eventstore.ErrStreamNotFound) {

@@ -35,8 +35,10 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 	case h.State != StateOpen:
 		return h.notOpen()
 	}
-	if err := d.sparesFence(ctx, in); err != nil {
-		return err
+	if c, _ := in.Params.ParseCall(); c.Topic == class.Unprotection && in.Target.Guest != nil {
+		if err := d.CheckFences(ctx, in.Target.Guest.VMID); err != nil {
+			return err
+		}
 	}
 	raw, err := h.Envelope()
 	if err != nil {
@@ -58,13 +60,10 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 	return nil
 }
 
-// sparesFence refuses to remove a protection that may still stop a lost request. The engine only knows the fences of ops that
-// people haven't settled or voided.
-func (d *Desk) sparesFence(ctx context.Context, in op.Intent) error {
-	if c, _ := in.Params.ParseCall(); c.Topic != class.Unprotection || in.Target.Guest == nil {
-		return nil
-	}
-	until, err := d.fencedUntil(ctx, in.Target.Guest.VMID, &op.Op{})
+// CheckFences returns an error while a guest's protection may still stop a lost request. The engine only knows the fences of ops
+// that people haven't settled or voided.
+func (d *Desk) CheckFences(ctx context.Context, vmid int) error {
+	until, err := d.fencedUntil(ctx, vmid, &op.Op{})
 	if err == nil && d.cfg.Clock.Now().Before(until) {
 		return unavailable("the guest stays protected until %s, as a lost request may still arrive: try again after that", until.UTC().Format(time.RFC3339))
 	}

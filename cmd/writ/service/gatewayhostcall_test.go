@@ -306,12 +306,18 @@ func TestCallsSpareTheRecycleBinAndWritItself(t *testing.T) {
 	alice.wantRefused("PUT", "/nodes/pve1/qemu/105/config", "delete=protection", "writ itself runs in")
 	alice.wantRefused("POST", "/nodes/pve1/qemu/100/move_disk", reassign+"105", "writ itself runs in")
 	alice.wantRefused("POST", "/nodes/pve1/status", "command=reboot", "writ itself runs in")
+	// People have attached its disk to another guest, to rescue files.
+	disk, _, _ := strings.Cut(w.value(911, "scsi0"), ",")
+	w.sim.EditGuest(100, map[string]string{"scsi3": disk})
+	alice.wantRefused("POST", "/nodes/pve1/qemu/100/move_disk", "disk=scsi3&target-disk=scsi5&target-vmid=105", "belongs to guest 911")
 	// A keep bars the approvals from before it.
 	w.keep(911)
 	w.until("the keep", func() bool { return w.value(911, "protection") == "" })
 	if a := alice.call("PUT", backup, "protected=0"); a.Success != 0 {
 		t.Errorf("after the keep: got %s", a.body)
 	}
+	alice.wantRefused("DELETE", "/storage/local-lvm", "", "target was kept after this was requested")
+	alice.asks("DELETE", "/storage/local-lvm", "")
 	w.wantSound()
 }
 
@@ -364,8 +370,9 @@ func TestNoCallLiftsAFence(t *testing.T) {
 	w.clone(300)
 	const guest = "/nodes/pve1/qemu/300"
 	alice := w.page("alice")
-	w.sim.EditGuest(300, map[string]string{"protection": "1"})
-	w.sign(alice.asks("PUT", guest+"/config", "delete=protection"))
+	alice.call("PUT", guest+"/config", "protection=1") // which she may undo, and the fence restores
+	carl := w.page("carl")
+	w.sign(carl.asks("PUT", guest+"/config", "delete=protection"))
 	w.call(w.host, "PUT", guest+"/config", "delete=protection")
 
 	w.fault(fault.Fault{Kind: fault.Cut, Method: "DELETE", Path: guest})
@@ -373,8 +380,15 @@ func TestNoCallLiftsAFence(t *testing.T) {
 	w.until("the lost request", func() bool { return w.sent("DELETE", guest) > 0 })
 	w.restart() // recovers the op at once
 	w.until("the fence", func() bool { return w.value(300, "protection") == "1" })
-	alice.at = w.gateway
-	alice.wantRefused("PUT", guest+"/config", "delete=protection", "try again")
+	alice.at, carl.at = w.gateway, w.gateway
+	carl.wantRefused("PUT", guest+"/config", "delete=protection", "try again")
+	w.until("the void of its op", func() bool {
+		nonces, _ := w.service.opsOnGuest(t.Context(), 300, time.Time{})
+		return len(nonces) > 0 && w.service.desk.Void(t.Context(), nonces[0], "alice", "needed").Outcome == job.Voided
+	})
+	for _, person := range []page{alice, carl} {
+		person.wantRefused("PUT", guest+"/config", "delete=protection", "try again")
+	}
 	if w.value(300, "protection") != "1" {
 		t.Error("the fence is gone")
 	}

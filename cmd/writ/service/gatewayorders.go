@@ -48,8 +48,9 @@ func (s *Service) answering(ctx context.Context, g *gateway) *front.Gateway {
 		return err != nil || all[vmid] != nil
 	}
 	return front.New(front.Config{
-		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, Makings: makings, Harmless: &harmless.Judge{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects, InBin: inBin},
-		Engine: s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, RunningContainers: s.host.RunningContainers, HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: recycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
+		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, Makings: makings,
+		Harmless: &harmless.Judge{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects, CheckFences: s.desk.CheckFences, InBin: inBin},
+		Engine:   s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, RunningContainers: s.host.RunningContainers, HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: recycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
 
 		Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 	})

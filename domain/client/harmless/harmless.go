@@ -61,6 +61,8 @@ type Judge struct {
 	Orders *orders.Desk
 	// Protects returns why writ itself may be protecting a guest, and when to try again, or an empty string.
 	Protects func(t op.Target) string
+	// CheckFences returns an error while a lost request for a guest may still arrive, even if people have voided its op.
+	CheckFences func(ctx context.Context, vmid int) error
 	// InBin reports whether a guest is in the recycle bin, or may be.
 	InBin func(ctx context.Context, vmid int) bool
 }
@@ -213,11 +215,16 @@ func (j *Judge) foreignProtection(ctx context.Context, l *Look, cond Condition, 
 		return "", j.protect(ctx, *l, false) // others have taken it off
 	case !l.Seen.Protection:
 		return "", nil
-	case protects:
-		l.Unprotects = true
-		return "", nil
 	case err != nil:
 		return "", err
+	}
+	// Others may have removed the client's protection, and a fence may have put the same one back.
+	if err := j.CheckFences(ctx, l.Seen.VMID); err != nil {
+		return "", &orders.UnavailableError{Why: err.Error()}
+	}
+	if protects {
+		l.Unprotects = true
+		return "", nil
 	}
 	if why := j.Protects(op.Target{Node: cond.Node, Guest: &cond.Guest}); why != "" {
 		return "", &orders.UnavailableError{Why: why}

@@ -1,11 +1,14 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -21,6 +24,8 @@ type Calls interface {
 	FrontNode(ctx context.Context) (string, error)
 	// HeldOn returns a guest's disks and backups on a storage.
 	HeldOn(ctx context.Context, guest op.Target, storage string) ([]op.VolumeSeen, error)
+	// ReadDisk reads a guest, with the volume under a key of its configuration and that volume's other users.
+	ReadDisk(ctx context.Context, guest op.Target, key string) (op.Observed, error)
 }
 
 // A WaitsError says that people haven't approved a host-call yet, and where they can.
@@ -64,6 +69,9 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 	case !t.awaitsCall:
 		return "", &WaitsError{Link: d.cfg.Link(t.Order.Nonce)}
 	}
+	if err := d.sparesKept(ctx, by, in, t.Order.Nonce); err != nil {
+		return "", err
+	}
 	return t.Order.Nonce, asRequested(d.cfg.Requests.RunCall(ctx, t.Order.Nonce, in, as))
 }
 
@@ -98,6 +106,9 @@ func (d *Desk) sparesBin(ctx context.Context, in op.Intent) error {
 	if why := d.cfg.Engine.Protects(in.Target); why != "" && c.Topic == class.Unprotection && in.Target.Guest != nil {
 		return unavailable("%s", why)
 	}
+	if c.Topic == class.DiskReassign {
+		return d.ownsDisk(ctx, in.Target, cmp.Or(c.Form.Get("disk"), c.Form.Get("volume")))
+	}
 	if c.Storage() == "" || d.cfg.Recycled == nil {
 		return nil
 	}
@@ -106,21 +117,77 @@ func (d *Desk) sparesBin(ctx context.Context, in op.Intent) error {
 		return unavailable("the recycle bin can't be read at the moment: nothing was done, try again")
 	}
 	for _, vmid := range slices.Sorted(maps.Keys(recycled)) {
-		if c.IsJob() && !c.MayCover(vmid) {
-			continue
-		}
-		g := recycled[vmid]
-		held, err := d.cfg.Calls.HeldOn(ctx, g.Order.Target, c.Storage())
-		if err != nil {
-			return unavailable("%s is in the recycle bin, and may have backups there: %v. If the storage is gone for good, disable it first", g.Name(), err)
-		}
-		for _, v := range held {
-			if why := takenBy(c, v); why != "" {
-				return refused("%s is in the recycle bin, and %s", g.Name(), why)
-			}
+		switch why, err := d.takesFrom(ctx, c, *recycled[vmid]); {
+		case err != nil:
+			return err
+		case why != "":
+			return refused("%s is in the recycle bin, and %s", recycled[vmid].Name(), why)
 		}
 	}
 	return nil
+}
+
+// ownsDisk refuses to reassign a disk that another guest has, too. The host would rename it, and that guest may be in the recycle
+// bin, or kept. People only read about the two guests in the call.
+func (d *Desk) ownsDisk(ctx context.Context, guest op.Target, key string) error {
+	seen, err := d.cfg.Calls.ReadDisk(ctx, guest, key)
+	disk, othersNumber := seen.Volume, false
+	if err == nil && disk != nil && disk.VMID != 0 && disk.VMID != seen.VMID {
+		_, othersNumber, err = d.cfg.Host.FindGuest(ctx, disk.VMID)
+	}
+	switch {
+	case err != nil:
+		return unavailable("can't check whether other guests use %s: %v; nothing was done", key, err)
+	case othersNumber:
+		return refused("%s: %s belongs to guest %d: detach it here, and reassign it there", key, disk.ID, disk.VMID)
+	case disk != nil && len(disk.Users) > 0:
+		return refused("%s: the same disk is in use as %s: detach it there first", key, strings.Join(disk.Users, ", "))
+	}
+	return nil
+}
+
+// sparesKept withdraws an approved call on a storage if it takes data from a guest that people have kept since its request. The
+// engine only bars orders that name the guest or one of its volumes.
+func (d *Desk) sparesKept(ctx context.Context, by Caller, in op.Intent, n op.Nonce) error {
+	c, _ := in.Params.ParseCall()
+	if c.Storage() == "" {
+		return nil
+	}
+	kept, err := bin.KeptSince(ctx, d.cfg.Store, n)
+	if err != nil {
+		return unavailable("can't check for kept guests: %v; nothing was done", err)
+	}
+	for _, g := range kept {
+		switch why, err := d.takesFrom(ctx, c, g); {
+		case err != nil:
+			return err
+		case why == "":
+			continue
+		}
+		reason := fmt.Sprintf("%s was kept after this was requested, and has disks or backups on storage %s", g.Name(), c.Storage())
+		if _, err := d.cfg.Requests.Withdraw(ctx, request.Caller{Name: by.Client}, n, reason); err != nil {
+			return asRequested(err)
+		}
+		return refused("%s: if you still want this, do the same again, and people are asked again", reason)
+	}
+	return nil
+}
+
+// takesFrom returns how a call on a storage takes a disk or backup from a guest, and what to do; empty if it doesn't.
+func (d *Desk) takesFrom(ctx context.Context, c op.Call, g bin.Guest) (string, error) {
+	if c.IsJob() && !c.MayCover(g.Order.Target.Owner()) {
+		return "", nil
+	}
+	held, err := d.cfg.Calls.HeldOn(ctx, g.Order.Target, c.Storage())
+	if err != nil {
+		return "", unavailable("%s is or was in the recycle bin, and may have backups there: %v. If the storage is gone for good, disable it first", g.Name(), err)
+	}
+	for _, v := range held {
+		if why := takenBy(c, v); why != "" {
+			return why, nil
+		}
+	}
+	return "", nil
 }
 
 // takenBy returns how a call takes a volume on its storage from its guest, and what to do; empty if it doesn't.
