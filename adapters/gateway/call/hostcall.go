@@ -23,6 +23,8 @@ func (m matched) hostCall(restarted ...int) Verdict {
 		case name == "id" && pageJobID.MatchString(m.Params.Get(name)): // the host chooses one instead
 		case !MayBeSigned(name) && (name != "command" || m.Params.Get(name) != "reboot"):
 			return refuse("%s: this call needs approval, and its value may be secret, so people can't be shown it: set it in a call of its own", clip(name))
+		case (name == "content" || name == "nodes") && len(m.Params[name]) == 1: // the page repeats the host's random order
+			form.Set(name, strings.Join(slices.Sorted(strings.SplitSeq(m.Params.Get(name), ",")), ","))
 		default:
 			form[name] = m.Params[name]
 		}

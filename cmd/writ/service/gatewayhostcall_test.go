@@ -393,3 +393,64 @@ func TestNoCallLiftsAFence(t *testing.T) {
 		t.Error("the fence is gone")
 	}
 }
+
+func TestTighterRetentionWaitsForApproval(t *testing.T) {
+	t.Parallel()
+	w := newCallSite(t)
+	w.sim.AddStorage(pvesim.Storage{ID: "nas", Type: "dir", Path: "/mnt/nas", Content: []string{"backup", "iso"}, PruneBackups: "keep-last=9"})
+	w.backUp(911)
+	w.behind.Store(0)
+	const nightly = "/cluster/backup/nightly"
+	w.call(w.host, "POST", "/cluster/backup", "id=nightly&storage=local&schedule=21:00&vmid=911&prune-backups=keep-last%3D7")
+	w.start()
+	alice := w.page("alice")
+	wantDone := func(path, form, shown string) {
+		t.Helper()
+		if a := alice.call("PUT", path, form); a.Success != 1 || !strings.Contains(alice.call("GET", path, "").body, shown) {
+			t.Errorf("PUT %s %s: got %s, want %s afterwards", path, form, a.body, shown)
+		}
+	}
+
+	// The dialog is opened again, and has the host's list in another order.
+	w.sign(alice.asks("PUT", "/storage/nas", "content=iso,backup&prune-backups=keep-last%3D2"))
+	alice.wantRefused("PUT", "/storage/nas", "content=iso,backup&prune-backups=keep-last%3D2&digest=00", "checksum mismatch")
+	wantDone("/storage/nas", "content=backup,iso&prune-backups=keep-last%3D2", "keep-last=2")
+	alice.wantRefused("PUT", "/storage/nas", "password=hunter2&prune-backups=keep-last%3D1", "may be secret")
+
+	const tighter = "prune-backups=keep-last%3D3"
+	first := alice.asks("PUT", nightly, tighter)
+	w.sign(first)
+	w.call(w.host, "PUT", nightly, "vmid=911,100")
+	second := alice.asks("PUT", nightly, tighter)
+	if second.Nonce == first.Nonce {
+		t.Fatal("the approval covers a job with more guests")
+	}
+	w.sign(second)
+	w.remove(911)
+	alice.wantRefused("PUT", nightly, tighter, "the host could prune its backup")
+	w.keep(911)
+	w.until("the keep", func() bool { return w.value(911, "protection") == "" })
+	wantDone(nightly, tighter, `"keep-last":"3"`)
+	w.wantSound()
+}
+
+func TestApprovedMigrationRestartsOnlyTheSignedContainers(t *testing.T) {
+	t.Parallel()
+	w := newCallSite(t, "pve1", "pve2")
+	w.aMinuteAgo(func() {
+		w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 301, Name: "cache", Disks: []string{"local-lvm:1"}, Running: true})
+		w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 302, Name: "db", Disks: []string{"local-lvm:1"}})
+	})
+	w.start()
+	alice := w.page("alice")
+	const all, form = "/nodes/pve1/migrateall", "maxworkers=1&target=pve2&vms=301,302"
+	w.sign(alice.asks("POST", all, form))
+	w.sim.PowerGuest(302, true)
+	both := alice.asks("POST", all, form)
+	w.sign(both)
+	upid := alice.call("POST", all, form).text()
+	if o := w.endedOp(both.Nonce); o.Succeeded == nil || o.Running.UPID != upid {
+		t.Errorf("got task %q, and the op is %s: %+v", upid, o.State, o.Failed)
+	}
+	w.wantSound()
+}
