@@ -49,9 +49,10 @@ type OpRequest struct {
 	GuestInBin bool       `json:"guest_in_bin,omitzero" doc:"The target is a guest that another request has put into the recycle bin, or belongs to one."`
 	KeptAt     time.Time  `json:"kept_at,omitzero" doc:"When the target's guest was last kept, before this was requested."`
 
-	Class  string     `json:"class" doc:"This and the next four members are for lists. Before signing, read them in the document."`
+	Class  string     `json:"class" doc:"This and the next five members are for lists. Before signing, read them in the document."`
 	Target ops.Target `json:"target"`
 	Name   string     `json:"name,omitempty" doc:"What the guest must be called for the op to run."`
+	Title  string     `json:"title,omitempty" doc:"What a host-call does, in a few words."`
 	Reason string     `json:"reason"`
 	Role   string     `json:"role" doc:"The role in which people sign."`
 
@@ -119,6 +120,7 @@ func requestItem(r *request.Request) OpRequest {
 		if u, err := signedop.Parse(raw); err == nil {
 			d := u.UnverifiedDocument()
 			v.Class, v.Target, v.Name, v.Reason, v.Role = string(d.Class), ops.TargetOf(d.Target), d.Expect.Name, d.Reason, d.Role
+			v.Title = d.Params.CallTitle()
 		}
 	}
 	return v

@@ -20,7 +20,7 @@ function requestRow(r, me) {
   return row({
     key: r.nonce, href: `#/request/${r.nonce}`, colour: yours ? 'yours' : 'quiet', sign: 'sign', title: named(orderText(r), r),
     about: [askedText(r), !yours && r.may_sign.length > 0 && `. ${signed ? 'You approved it. ' : ''}It needs ${listText(r.may_sign, 'or')}.`],
-    state: signedText(r), small: r.wait?.state === 'stranded' ? 'Stranded' : r.missing ? ['Expires ', time(r.expires_at)] : ['Runs ', time(r.runs_at)],
+    state: signedText(r), small: r.wait?.state === 'stranded' ? 'Stranded' : r.missing ? ['Expires ', time(r.expires_at)] : r.class === 'host-call' ? 'Runs when it is repeated' : ['Runs ', time(r.runs_at)],
   });
 }
 
@@ -29,11 +29,11 @@ const signedText = r => `${r.approvals.length} of ${r.needed} approved`;
 const askedText = r => [`${askerText(r).replace(/,$/, '')}, `, time(r.made_at), `: “${r.reason}”`];
 
 // requestRows puts three or more requests with the same operation, person and reason into one row
-// that opens. People can sign them together.
+// that opens. People can sign them together, except host-calls, each of which does something else.
 export function requestRows(requests, me) {
   const alike = new Map();
   for (const r of requests) {
-    const kind = JSON.stringify([r.class, askerText(r), r.reason, r.target.guest?.type, r.may_sign.includes(me)]);
+    const kind = JSON.stringify([r.class, r.class === 'host-call' && r.nonce, askerText(r), r.reason, r.target.guest?.type, r.may_sign.includes(me)]);
     alike.set(kind, [...alike.get(kind) ?? [], r]);
   }
   return [...alike.values()].flatMap(group => group.length < 3 ? group.map(r => requestRow(r, me)) : [groupRow(group, me)]);

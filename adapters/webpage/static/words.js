@@ -25,11 +25,14 @@ export const kindText = ({ type }) => type === 'lxc' ? 'container' : 'virtual ma
 // askerText names the author of a request's reason, which may be an AI agent.
 export const askerText = r => !r.by_agent ? r.requested_by : `AI agent ${r.asked_by}${r.asked_by === r.requested_by ? '' : `, for ${r.requested_by},`}`;
 
+// titleOf describes a host-call. Lists of requests have no parameters, and use the service's words.
+const titleOf = op => op.params ? callTitle(op.params) : op.title;
+
 // objectText names what happens to something: 'web-3', 'snapshot “before” of web-3'.
 function objectText(op) {
   const part = about(op)?.part, { snapshot } = op.params ?? {};
   const target = targetText(op);
-  if (op.class === 'host-call') return callTitle(op.params) ? `“${callTitle(op.params)}”` : `a change of ${target}`;
+  if (op.class === 'host-call') return titleOf(op) ? `“${titleOf(op)}”` : `a change of ${target}`;
   if (op.class === 'snapshot-delete') return snapshot ? `snapshot “${snapshot}” of ${target}` : `a snapshot of ${target}`;
   return part ? `a ${part} of ${target}` : target;
 }
@@ -41,7 +44,7 @@ function means(op) {
 }
 
 // orderText returns what an operation is meant to do: 'Destroy web-3'.
-export const orderText = op => op.class === 'host-call' && callTitle(op.params) || `${about(op)?.order ?? op.class} ${objectText(op)}${means(op)}`;
+export const orderText = op => op.class === 'host-call' && titleOf(op) || `${about(op)?.order ?? op.class} ${objectText(op)}${means(op)}`;
 
 // The recycle bin has its own words and signs, because nothing is lost or changed there.
 const recycling = {

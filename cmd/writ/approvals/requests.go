@@ -1,6 +1,7 @@
 package approvals
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/url"
@@ -92,7 +93,7 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 			if r.ByAgent {
 				asker += " (AI agent)"
 			}
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d of %d\t%s\t%s\n", op.Nonce(r.Nonce).Short(), r.Class, client.TargetText(r.Target, r.Name), state,
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d of %d\t%s\t%s\n", op.Nonce(r.Nonce).Short(), r.Class, cmp.Or(console.OneLine(r.Title), client.TargetText(r.Target, r.Name)), state,
 				len(r.Approvals), r.Needed, asker, console.OneLine(r.Reason))
 		}
 		_ = t.Flush()

@@ -1,6 +1,7 @@
 package approvals
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -199,7 +200,8 @@ func (s *status) requestsText(w io.Writer) {
 		fmt.Fprintf(w, "\n%s for %s (writ approve ID):\n", console.Count(len(s.ToApprove), "request waits", "requests wait"), whose)
 	}
 	for _, r := range s.ToApprove[:min(len(s.ToApprove), statusRows)] {
-		printRow(w, fmt.Sprintf("%.8s  %s of %s, by %s", r.Nonce, r.Class, shortTarget(r.Target, r.Name), r.RequestedBy))
+		what := cmp.Or(console.OneLine(r.Title), r.Class+" of "+shortTarget(r.Target, r.Name))
+		printRow(w, fmt.Sprintf("%.8s  %s, by %s", r.Nonce, what, r.RequestedBy))
 	}
 	printRest(w, len(s.ToApprove)-statusRows, "writ requests")
 	if s.ForOthers > 0 {
