@@ -97,6 +97,11 @@ func TestNewMembersHaveFeatures(t *testing.T) {
 		"document.params.force_stop":                 "comes with OpStarted.intent.params",
 		"document.params.start":                      "comes with OpStarted.intent.params",
 		"document.params.overrule_shutdown":          "comes with OpStarted.intent.params",
+		"document.params.call":                       "as above",
+		"document.params.caller":                     "as above",
+		"document.params.form":                       "as above",
+		"document.params.old":                        "as above",
+		"PolicyLoaded.policy.benign.*.on.topics":     "no valid policy has it",
 		"document.params.set_aside":                  "no document has it",
 		"document.params.digest":                     "as above",
 		"document.params.day":                        "as above",
@@ -214,7 +219,9 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	}
 	apart := []string{
 		"document.at_once", "document.signed_at", // found in OpStarted.envelope
-		"document.params.start",                                                                                       // comes with OpStarted.intent.params
+		"document.params.start",                                                                         // comes with OpStarted.intent.params
+		"document.params.call", "document.params.caller", "document.params.form", "document.params.old", // as above
+		"PolicyLoaded.policy.benign.*.on.topics",                                                                      // no valid policy has it
 		"document.params.autostart", "ClientOrdered.intent.params.autostart", "ClientRefused.intent.params.autostart", // only the desk orders that class
 	}
 	for _, member := range slices.Sorted(maps.Keys(now)) {

@@ -217,14 +217,13 @@ var features = append([]Feature{
 	{"unmarked-container", AfterThirdRelease, "a request for a container whose notes have no room for the recycle bin's line", inDocument(isUnmarkedContainer)},
 	{"without-approval", AfterThirdRelease, "a policy with without_approval", []mark{member(gate.TypeLoaded, "policy.without_approval")}},
 	{"host-call", AfterThirdRelease, "a policy with the class host-call, or such a call, whose effect writ doesn't verify", slices.Concat(
-		parameter("call"), parameter("form"), parameter("old"), parameter("caller"), []mark{
+		ordered("call"), ordered("form"), ordered("old"), ordered("caller"), []mark{
 			value(gate.TypeLoaded, "policy.roles.*.allow.*.classes.*", string(op.HostCall)), member(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics"),
-			member(client.TypeOrdered, "intent.params.call"), member(client.TypeRefused, "intent.params.call"), member(op.TypeLaunching, "observed.old"),
-			member(op.TypeStarted, "facts.guests"), member(op.TypeLaunching, "facts.guests"),
+			member(op.TypeLaunching, "observed.old"), member(op.TypeStarted, "facts.guests"), member(op.TypeLaunching, "facts.guests"),
 		},
 	)},
 	{"start-afterwards", AfterThirdRelease, "a restore or rollback with the parameter start", append(
-		parameter("start"), member(client.TypeOrdered, "intent.params.start"), member(client.TypeRefused, "intent.params.start"),
+		ordered("start"),
 		inRequest(func(_ request.Made, d signedop.Document) bool { return d.Params.Start != nil }),
 	)},
 	{"missing-disks", "0.1.0", "an op on a guest with disks that no node has", []mark{member(op.TypeLaunching, "observed.disks")}},
@@ -314,4 +313,9 @@ func has(data jsontext.Value, path []string, is func(jsontext.Value) bool) bool 
 		}
 	}
 	return path[0] == "*" && slices.ContainsFunc(elements, func(v jsontext.Value) bool { return has(v, path[1:], is) })
+}
+
+// ordered is parameter for one that clients of the gateway can order.
+func ordered(name string) []mark {
+	return append(parameter(name), member(client.TypeOrdered, "intent.params."+name), member(client.TypeRefused, "intent.params."+name))
 }

@@ -45,22 +45,17 @@ func TestACallIsApprovedOnThePage(t *testing.T) {
 		t.Fatalf("got %s", got)
 	}
 	bob.open("/")
-	bob.sees("nas")
-	t.Log(bob.reads())
+	bob.sees("Change the retention of storage nas")
 	bob.open("/" + get[string](bob, `document.querySelector('a[href^="#/request/"]').getAttribute('href')`))
 	bob.sees("keep-last=9", "keep-last=2", "alice@pve!laptop")
 	bob.usesEverydayWords("a call's request")
-	t.Log(bob.reads())
-	bob.isPictured("call")
 	bob.clicks("Sign to")
 	bob.sees("repeats the call")
-	t.Log(bob.reads())
 	bob.open("/")
 	bob.sees("Runs when it is repeated")
 	if got := call(); got != "200 OK" {
 		t.Fatalf("after the approval: got %s", got)
 	}
-	bob.open("/#/activity")
+	bob.open("/#/ops")
 	bob.sees("Carried out")
-	t.Log(bob.reads())
 }

@@ -31,7 +31,9 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 		describeRestored(w, d.Params)
 	}
 	describeCall(w, d.Params)
-	describeExpectations(w, d.Expect)
+	if d.Class != op.HostCall || d.Params.Old != "" || d.Target.Guest != nil || d.Target.Volume != "" {
+		describeExpectations(w, d.Expect)
+	}
 	describeOldValues(w, d.Params)
 	fmt.Fprintln(w)
 	describeOrigin(w, d.Reason, d.RequestedBy, d.Role, d.Audience)
