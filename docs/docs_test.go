@@ -122,7 +122,7 @@ func TestPeopleFindProxmoxPage(t *testing.T) {
 // Without these statements, people would miss undo, or rely on more than writ does.
 func TestDocsStateWhatPeopleMustKnow(t *testing.T) {
 	for page, patterns := range map[string][]string{
-		"../README.md":  {`\A# writ\n\n(?:.+\n)*.*undo`}, // in the first paragraph
+		"../README.md":  {`\A# writ\n\n(?:.+\n)*.*undo`, `\A[^\x60]*(\x60\w+\x60[^\x60]*)*\x60{3}\nCGO_ENABLED=0 `}, // in the first paragraph, and the first command
 		"security.md":   {`deleted through a guest's configuration leaves no task`},
 		"agents.md":     {`claude mcp add`, `codex mcp add`, `writ doctor --bypass`},
 		"collectors.md": {`\n## rsyslog\n`, `\n## Fluent Bit\n`},
