@@ -137,7 +137,7 @@ func requestCalls() map[string]call {
 
 func TestWhatEachScopeMayDoWithRequests(t *testing.T) {
 	all := map[callers.Scope][]string{
-		callers.Request: {"bin", "get", "keep", "list", "make", "withdraw"}, callers.Read: {"bin", "get", "list"}, callers.Submit: {"approve"}, callers.Void: {"keep", "withdraw"},
+		callers.Request: {"bin", "get", "keep", "list", "make", "withdraw"}, callers.Read: {"bin", "get", "list"}, callers.Submit: {"approve", "withdraw"}, callers.Void: {"keep", "withdraw"},
 		callers.Agent: {"get", "list", "make", "withdraw"},
 	}
 	for _, has := range callers.Scopes() {
@@ -151,7 +151,7 @@ func TestWhatEachScopeMayDoWithRequests(t *testing.T) {
 			if (w.Code < 300) != allowed || (len(s.desk.calls) == 1) != allowed || !allowed && problemOf(t, w).Reason != "scope-missing" {
 				t.Errorf("%s with scope %s: got %d %s and the desk was asked for %q, want it let in: %t", name, has, w.Code, w.Body, s.desk.calls, allowed)
 			}
-			if want := (request.Caller{Name: "controller", Owner: "alice", ReadsAll: has == callers.Read, Voids: has == callers.Void, Agent: has == callers.Agent}); allowed && s.desk.by != want {
+			if want := (request.Caller{Name: "controller", Owner: "alice", ReadsAll: has == callers.Read, Voids: has == callers.Void, Approves: has == callers.Submit, Agent: has == callers.Agent}); allowed && s.desk.by != want {
 				t.Errorf("%s with scope %s: the desk knows %+v, want %+v", name, has, s.desk.by, want)
 			}
 		}

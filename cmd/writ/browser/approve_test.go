@@ -329,7 +329,7 @@ func (w *four) anAgentAsks(t *testing.T) {
 	w.dave.open("/")
 	w.dave.sees("AI agent claude, for alice", "it is unused")
 	w.dave.open("/#/request/" + nonce)
-	w.dave.sees("AI agent claude, for alice, asked", "it is unused")
+	w.dave.sees("AI agent claude, for alice, requested it", "it is unused")
 	w.agentSends("/v1/requests/"+nonce+"/withdraw", `{"reason":"it is still in use"}`)
 }
 

@@ -81,11 +81,12 @@ export async function show(place, [nonce, handedOn], context) {
     renew(place,
       element('div', { class: 'column', key: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(title, item)), element('p', { class: 'lead' }, item.corrupt ? 'Its record is damaged.' : stuckText(item))),
-        known(),
+        !state.draft && known(),
         sent && element('section', { key: 'look' }, element('h2', {}, 'Look for yourself'),
           element('ol', { class: 'list checks' }, checksOf(item, sent).map(([title, about, page], i) => element('li', { class: 'quiet', key: title }, element('span', { class: 'mark' }, i + 1),
             element('div', {}, inHost(session, page, { class: 'what' }, title) || element('b', { class: 'what' }, title), element('p', {}, about)), session.proxmox_url && element('div', { class: 'end' }, icon('out')))))),
         state.draft ? [frame(state.draft), element('p', { key: 'other' }, element('button', { type: 'button', onclick: startOver }, isStale(state.draft) ? 'Look again' : 'I saw something else'))] : choices(),
+        state.draft && known(), // what people are about to sign comes first
         element('details', { key: 'more', open: !sent }, element('summary', {}, 'More to check'),
           element('ul', { class: 'plain' }, item.look.map(l => element('li', {}, fullStop(l)))))),
       element('aside', { class: state.draft && 'beside', key: 'aside' },
