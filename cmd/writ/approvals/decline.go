@@ -33,10 +33,10 @@ Who may decline:
 
 Exit codes:
   0  all are declined
-  1  you may not decline a request, or the service doesn't know it, or failed
+  1  the service can't be reached, doesn't know a request, or failed
   2  the command line is wrong
   3  too late: the operation has started
-  5  a request has already ended
+  5  a request has already ended, or you may not decline it
   8  undecided: decline it again`,
 		Example: `  writ decline 6f1c9a0e
   writ decline 6f1c9a0e 9b2f4c1d --reason 'still needed'`,
