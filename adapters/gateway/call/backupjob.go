@@ -2,6 +2,7 @@ package call
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"net/http"
 	"net/url"
@@ -48,16 +49,16 @@ func (m matched) judgeJob(h Host, old settings) (Verdict, error) {
 	if !more && maps.Equal(own, had) && (own == nil) == (had == nil) && old["remove"] == now["remove"] {
 		return Verdict{Kind: Passes}, nil
 	}
-	if own, err = now.inEffect(h, own); err != nil {
-		return Verdict{}, err
-	}
-	if more || len(own) == 0 {
+	if own, err = now.inEffect(h, own); err != nil || more || len(own) == 0 {
 		had = nil
-	} else if had, err = old.inEffect(h, had); err != nil {
-		return Verdict{}, err
+	} else {
+		had, err = old.inEffect(h, had)
 	}
-	if own.tighter(had) {
+	switch {
+	case errors.Is(err, errUnknownDefault), err == nil && own.tighter(had):
 		return m.hostCall(), nil
+	case err != nil:
+		return Verdict{}, err
 	}
 	return Verdict{Kind: Passes}, nil
 }
@@ -65,14 +66,19 @@ func (m matched) judgeJob(h Host, old settings) (Verdict, error) {
 // jobAfter returns a job after a call. One way to select guests replaces the others (pve-manager API2/Backup.pm#update_job).
 func (m matched) jobAfter(old settings) settings {
 	job := m.after(old)
-	if _, excludes := job["exclude"]; excludes && job["pool"] == "" {
+	if m.Params.Has("maxfiles") && !m.Params.Has("prune-backups") {
+		delete(job, "prune-backups") // Proxmox VE 8 turns the call's maxfiles into it
+	}
+	// The host reads exclude without pool as all=1, even if the job has a pool (VZDump.pm#verify_vzdump_parameters).
+	all := m.on("all") || m.Params.Has("exclude") && !m.after(nil).on("pool")
+	if _, excludes := job["exclude"]; all || excludes && job["pool"] == "" {
 		job["all"] = "1"
 	}
 	switch {
 	case m.Method == http.MethodPost:
 	case m.Params.Has("vmid"):
 		job["all"], job["exclude"], job["pool"] = "", "", ""
-	case m.on("all"):
+	case all:
 		job["vmid"], job["pool"] = "", ""
 	case job["pool"] != "":
 		job["vmid"], job["all"], job["exclude"] = "", "", ""
@@ -85,15 +91,15 @@ func addsGuests(old, now settings) bool {
 	if old["node"] != "" && now["node"] != old["node"] {
 		return true
 	}
-	excluded := splitList(old["exclude"])
-	if now.on("all") && (!old.on("all") || !containsAll(splitList(now["exclude"]), excluded)) {
+	excluded, hadAll := splitList(old["exclude"]), old.on("all") && old["pool"] == "" // the host prefers the pool
+	if now.on("all") && (!hadAll || !containsAll(splitList(now["exclude"]), excluded)) {
 		return true
 	}
-	if now["pool"] != "" && now["pool"] != old["pool"] && (!old.on("all") || len(excluded) > 0) {
+	if now["pool"] != "" && now["pool"] != old["pool"] && (!hadAll || len(excluded) > 0) {
 		return true
 	}
 	listed := splitList(now["vmid"])
-	if old.on("all") {
+	if hadAll {
 		return slices.ContainsFunc(listed, func(id string) bool { return slices.Contains(excluded, id) })
 	}
 	return !containsAll(splitList(old["vmid"]), listed)
@@ -102,6 +108,8 @@ func addsGuests(old, now settings) bool {
 func containsAll(list, some []string) bool {
 	return !slices.ContainsFunc(some, func(id string) bool { return !slices.Contains(list, id) })
 }
+
+var errUnknownDefault = errors.New("the node's default retention can't be read")
 
 // inEffect returns the retention by which a job prunes: its own, or else that of its storage or node (pve-manager VZDump.pm#new).
 func (s settings) inEffect(h Host, own retention) (retention, error) {
@@ -117,7 +125,9 @@ func (s settings) inEffect(h Host, own retention) (retention, error) {
 	}
 	defaults, err := h.Settings(path)
 	if err != nil && storage != "" { // the storage is off, or that node doesn't have it
-		defaults, err = h.Settings("/storage/" + storage)
+		if defaults, err = h.Settings("/storage/" + storage); err == nil && defaults["prune-backups"] == "" && defaults["maxfiles"] == "" {
+			err = errUnknownDefault
+		}
 	}
 	if err != nil {
 		return nil, err

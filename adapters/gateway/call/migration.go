@@ -1,10 +1,12 @@
 package call
 
+import "strings"
+
 // A running container can only migrate by a restart. That passes where the policy lets reboots pass, and otherwise needs
 // approval. The host can't make the call conditional, so it also restarts a container that starts after the look.
 
 func migratesContainer(m matched) Verdict {
-	if !m.on("restart") {
+	if !m.on("restart") && !m.on("online") { // under HA, online restarts it, too (pve-container API2/LXC.pm#migrate_vm)
 		return Verdict{Kind: Passes}
 	}
 	id, err := vmid(m.named["vmid"])
@@ -12,6 +14,28 @@ func migratesContainer(m matched) Verdict {
 		return refuse("%s", err)
 	}
 	return m.restartsContainers("", []int{id})
+}
+
+// migratesByHA refuses a restart that needs approval: no host-call carries it, and the container's own call does the same.
+func migratesByHA(m matched) Verdict {
+	if strings.HasPrefix(m.named["sid"], "vm:") {
+		return Verdict{Kind: Passes}
+	}
+	id, err := vmid(strings.TrimPrefix(m.named["sid"], "ct:"))
+	if err != nil {
+		return refuse("%s", err)
+	}
+	return m.depends(func(h Host) (Verdict, error) {
+		running, err := h.RunningContainers("", []int{id})
+		passes := len(running) == 0
+		if err == nil && !passes {
+			passes, err = h.MayReboot(running[0])
+		}
+		if err != nil || !passes {
+			return refuse("it restarts container %d: use the container's Migrate button or its own call, which people can approve", id), err
+		}
+		return Verdict{Kind: Passes}, nil
+	})
 }
 
 // migratesMany judges a bulk migration. That of a node always restarts containers, and that of the cluster only with online

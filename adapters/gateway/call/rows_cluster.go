@@ -47,7 +47,7 @@ var clusterRows = map[string]rule{
 	"POST /cluster/ha/resources":                                          stopsByHA,
 	"DELETE /cluster/ha/resources/{sid}":                                  passes,
 	"PUT /cluster/ha/resources/{sid}":                                     stopsByHA,
-	"POST /cluster/ha/resources/{sid}/migrate":                            passes,
+	"POST /cluster/ha/resources/{sid}/migrate":                            migratesByHA,
 	"POST /cluster/ha/resources/{sid}/relocate":                           refused("it stops the guest: migrate it instead"),
 	"POST /cluster/ha/rules":                                              passes,
 	"DELETE /cluster/ha/rules/{rule}":                                     passes,
