@@ -3,12 +3,14 @@ package gateway
 import (
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/adapters/gateway/caller"
 	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // colleaguesTasks returns the tasks that a person sees in addition to those listed: the ones that wait for approval, or have put a
@@ -33,4 +35,19 @@ func (g *Gateway) colleaguesTasks(r *http.Request, c call.Call, who caller.Calle
 		g.cfg.Log.Warn("the tasks of a client's colleagues can't be listed", "client", who.Client, "err", err)
 	}
 	return tasks
+}
+
+// maySee checks that a caller may read another client's task. Like the host, it allows the same user and the node's auditors.
+// It also allows the target's auditors, who see the row.
+func (g *Gateway) maySee(r *http.Request, who caller.Caller, u reply.UPID, target op.Target) error {
+	user, _, _ := strings.Cut(who.AuthID, "!")
+	if owner, _, _ := strings.Cut(u.AuthID, "!"); owner == user {
+		return nil
+	}
+	for _, t := range []op.Target{target, {Node: u.Node}} {
+		if audits, err := g.cfg.Callers.Audits(r.Context(), r, t); audits || err != nil {
+			return err
+		}
+	}
+	return &caller.Refusal{Status: http.StatusForbidden, Text: "Permission check failed (/nodes/" + u.Node + ", Sys.Audit)"}
 }

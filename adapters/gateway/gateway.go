@@ -16,6 +16,7 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
@@ -196,7 +197,16 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	// client disconnects, and its next try finds it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
-	t, err := g.cfg.Orders.Order(ctx, orderer(r, who), v.Intent)
+	var onRecord atomic.Bool
+	by, record := orderer(r, who), g.refusalRecorder(r, c, who, http.StatusBadRequest)
+	by.OnRefusal = func(why string) {
+		onRecord.Store(true)
+		record(why)
+	}
+	t, err := g.cfg.Orders.Order(ctx, by, v.Intent)
+	if onRecord.Load() {
+		w = reply.Unobserved(w)
+	}
 	var no *orders.RefusedError
 	switch {
 	case errors.Is(err, orders.ErrNoGuest) && v.Intent.Class == op.RestoreOverwrite:

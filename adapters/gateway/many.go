@@ -40,7 +40,7 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	if !ok {
 		return
 	}
-	by := g.sharedBy(r, who)
+	by := g.sharedBy(r, c, who)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
 	upids, reasons := make([]string, len(v.Many)), make([]string, len(v.Many))
@@ -64,7 +64,11 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	all.Wait()
 	none := func(s string) bool { return s == "" }
 	upids, reasons = slices.DeleteFunc(upids, none), slices.DeleteFunc(reasons, none)
-	switch passing = slices.DeleteFunc(passing, func(vmid int) bool { return vmid == 0 }); {
+	passing = slices.DeleteFunc(passing, func(vmid int) bool { return vmid == 0 })
+	if len(reasons) > 0 && len(passing)+len(upids) > 0 {
+		reply.NoteRefusal(w, http.StatusBadRequest, strings.Join(reasons, "; "))
+	}
+	switch {
 	case len(passing) > 0 && len(upids) == 0:
 		g.passSome(w, r, c, passing)
 		return
@@ -80,18 +84,16 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 		reply.Refuse(w, c.Format, http.StatusBadRequest, why, map[string]string{"vms": why})
 		return
 	}
-	if len(reasons) > 0 {
-		reply.NoteRefusal(w, http.StatusBadRequest, strings.Join(reasons, "; "))
-	}
 	reply.Data(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
 }
 
 // sharedBy returns the caller of orders that share a new task.
-func (g *Gateway) sharedBy(r *http.Request, who caller.Caller) orders.Caller {
+func (g *Gateway) sharedBy(r *http.Request, c call.Call, who caller.Caller) orders.Caller {
 	var id [4]byte
 	_, _ = rand.Read(id[:]) // it never fails
 	by := orderer(r, who)
 	by.Shared = &orders.SharedTask{ID: binary.BigEndian.Uint32(id[:]), At: g.cfg.Now()}
+	by.OnRefusal = g.refusalRecorder(r, c, who, http.StatusBadRequest)
 	return by
 }
 

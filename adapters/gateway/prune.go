@@ -41,7 +41,7 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		g.pass(w, r, c, nil)
 		return
 	}
-	by := g.sharedBy(r, who)
+	by := g.sharedBy(r, c, who)
 	upids, reasons := make([]string, len(all)), make([]string, len(all))
 	places := make(chan struct{}, guestsAtOnce)
 	var orders sync.WaitGroup

@@ -59,6 +59,11 @@ func (g *Gateway) recordRefusal(r *http.Request, c call.Call, status int, why st
 		g.recordSignIn(r, c, caller.ClaimedUser(r), why)
 		return
 	}
+	g.refusalRecorder(r, c, who, status)(why)
+}
+
+// refusalRecorder returns a function that records a refusal of a known caller. It may be called after the request has ended.
+func (g *Gateway) refusalRecorder(r *http.Request, c call.Call, who caller.Caller, status int) func(why string) {
 	of := recorded(r, c, who, nil)
 	of.Path, of.Params = shorten.Text(of.Path, maxRefusedText), of.Params[:min(len(of.Params), maxRefusedParams)]
 	for _, p := range of.Params {
@@ -66,7 +71,9 @@ func (g *Gateway) recordRefusal(r *http.Request, c call.Call, status int, why st
 			*p.Value = shorten.Text(*p.Value, maxRefusedText)
 		}
 	}
-	g.cfg.Record.Refuse(change.Refusal{Call: of, Status: status, Reason: shorten.Text(nonces.ReplaceAllString(why, "$1…"), maxRefusedReason)})
+	return func(why string) {
+		g.cfg.Record.Refuse(change.Refusal{Call: of, Status: status, Reason: shorten.Text(nonces.ReplaceAllString(why, "$1…"), maxRefusedReason)})
+	}
 }
 
 // signIn forwards a call that needs no credential, and records it if it is a sign-in that fails.
@@ -92,9 +99,13 @@ func (g *Gateway) signIn(w http.ResponseWriter, r *http.Request, c call.Call, th
 // recordSignIn records an attempt without a valid credential. It only names a user that exists, because people type their
 // password into the field for the name.
 func (g *Gateway) recordSignIn(r *http.Request, c call.Call, claimed, why string) {
+	user := g.existingUser(r.Context(), claimed)
+	if user == "" && strings.Contains(claimed, "@") {
+		why = strings.ReplaceAll(why, claimed, "…") // Proxmox VE 8 quotes it
+	}
 	g.cfg.Record.Refuse(change.Refusal{
 		Call: change.Call{
-			User: g.existingUser(r.Context(), claimed), Address: addressOf(r), ForwardedFor: forwardedFor(r), Method: c.Method, Path: shorten.Text(c.Path, maxRefusedText),
+			User: user, Address: addressOf(r), ForwardedFor: forwardedFor(r), Method: c.Method, Path: shorten.Text(c.Path, maxRefusedText),
 		},
 		Status: http.StatusUnauthorized, Reason: "sign-in failed: " + shorten.Text(why, maxRefusedText),
 	})

@@ -61,6 +61,10 @@ func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 			reply.Refuse(w, c.Format, http.StatusBadRequest, "Parameter verification failed.", map[string]string{"upid": "writ has no such task"})
 			return
 		}
+		if errors.As(err, &no) {
+			refuseCaller(w, c, err)
+			return
+		}
 		if err == nil {
 			t = known
 		}
@@ -112,7 +116,8 @@ func (g *Gateway) logOf(r *http.Request, who caller.Caller, u reply.UPID, t orde
 	return s.log(func(t orders.Task) string { return g.cfg.Orders.WaitsFor(t.Order.Nonce) }), nil
 }
 
-// findTask looks for a task among the caller's own, then among those of the user in the task's id.
+// findTask looks for a task among the caller's own, then among those of the user in the task's id. The error is a
+// *caller.Refusal if the caller may not see the task.
 func (g *Gateway) findTask(r *http.Request, who caller.Caller, u reply.UPID) (orders.Task, error) {
 	if coversMany(u) {
 		s, err := g.sharing(r.Context(), who.Client, u)
@@ -125,7 +130,9 @@ func (g *Gateway) findTask(r *http.Request, who caller.Caller, u reply.UPID) (or
 	t, err := g.cfg.Orders.Follow(r.Context(), by, u.String())
 	if other := g.cfg.Callers.NameOf(u.AuthID); errors.Is(err, orders.ErrNoTask) && other != who.Client {
 		by.Client = other
-		return g.cfg.Orders.Follow(r.Context(), by, u.String())
+		if t, err = g.cfg.Orders.Follow(r.Context(), by, u.String()); err == nil {
+			err = g.maySee(r, who, u, t.Order.Intent.Target)
+		}
 	}
 	return t, err
 }

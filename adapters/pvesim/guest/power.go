@@ -120,7 +120,7 @@ func (s *Guests) powerMethods(kind guestcfg.Kind) []api.Method {
 		}))
 	}
 	if kind == guestcfg.QEMU {
-		out = append(append(out, s.machineMethods()...), s.stopAllMethod())
+		out = append(append(out, s.machineMethods()...), s.stopAllMethods()...)
 	}
 	return out
 }

@@ -4,11 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -128,19 +130,48 @@ func TestClicksKeepGuestInRecycleBin(t *testing.T) {
 	w.wantSound()
 }
 
+// shortenUndo lets guests leave the recycle bin after a second.
+func (w *gatewayWorld) shortenUndo() {
+	w.t.Helper()
+	w.editPolicy(func(text string) string { return strings.Replace(text, "undo: 14d", "undo: 1s", 1) })
+	if _, err := w.service.ReloadPolicy(w.t.Context()); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func TestUntickingProtectionLeavesFence(t *testing.T) {
+	t.Parallel()
+	const guest = "/nodes/pve1/qemu/105"
+	w := newRecyclingWorld(t)
+	w.addPastTask()
+	w.shortenUndo()
+	alice := w.page("ui-alice")
+	alice.remove(105)
+	w.fault(fault.Fault{Kind: fault.Cut, Method: "DELETE", Path: guest})
+	w.pace = timing.Default() // its fences stand for minutes
+	w.pace.HostRetry, w.pace.HostRetryMax, w.pace.Poll, w.pace.PollMax = time.Millisecond, 10*time.Millisecond, time.Millisecond, 10*time.Millisecond
+	w.restart()
+	w.sign(w.requests()[0])
+	w.until("the lost request", func() bool { return w.sent("DELETE", guest) > 0 })
+	w.restart() // recovers the op at once
+	w.until("the fence", func() bool { return w.value(105, "protection") == "1" })
+	alice.at = w.gateway
+	var a pageAnswer
+	w.until("the keep", func() bool { // the guest can't be kept while the op is being recovered
+		if a = alice.call("PUT", guest+"/config", "delete=protection"); a.Success != 0 || w.value(105, "protection") != "1" {
+			t.Fatalf("got %s, and the protection is %q", a.body, w.value(105, "protection"))
+		}
+		return strings.Contains(a.Message, "was kept")
+	})
+	if !strings.Contains(a.Message, "it is still protected: it stays protected until") {
+		t.Errorf("got %q, want to learn when the fence ends", a.Message)
+	}
+}
+
 func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
 	t.Parallel()
 	w := newRecyclingWorld(t)
-	policy, err := os.ReadFile(w.conf.Policy.Path)
-	if err == nil {
-		err = os.WriteFile(w.conf.Policy.Path, []byte(strings.Replace(string(policy), "undo: 14d", "undo: 1s", 1)), 0o600)
-	}
-	if err == nil {
-		_, err = w.service.ReloadPolicy(t.Context())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	w.shortenUndo()
 	alice := w.page("ui-alice")
 	upid := alice.remove(105)
 	first, r := alice.log(upid), w.requests()[0]
@@ -182,6 +213,7 @@ func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
 		return ids
 	}
 	carol, dave := w.pageWith("ui-carol", "PVEAuditor", "/vms"), w.pageWith("ui-dave", "PVEVMUser", "/vms/105")
+	erin, ofNodes := w.pageWith("ui-erin", "PVEVMUser", "/vms/100"), w.pageWith("ui-nodes", "PVEAuditor", "/nodes")
 	alice.at = w.gateway
 	const waits = "WARNINGS: waiting for approval"
 	for _, c := range []struct {
@@ -193,7 +225,7 @@ func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
 		{"an auditor", "/cluster/tasks", carol, []string{"105 OK", "911 " + waits}},
 		{"a guest's history", "/nodes/pve1/tasks?vmid=105&start=0&limit=500", carol, []string{"105 OK"}},
 		{"a user of one guest", "/cluster/tasks", dave, []string{"105 OK"}},
-		{"a user of another guest", "/cluster/tasks", w.pageWith("ui-erin", "PVEVMUser", "/vms/100"), nil},
+		{"a user of another guest", "/cluster/tasks", erin, nil},
 	} {
 		if got := sees(c.by, c.path); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got the rows %q, want %q", c.name, got, c.want)
@@ -201,6 +233,15 @@ func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
 	}
 	if got := string(w.call(w.gateway, "GET", "/cluster/tasks").Data); strings.Contains(got, "ui-alice") {
 		t.Errorf("a tool gets %s", got)
+	}
+	for _, part := range []string{"/log", "/status"} {
+		path := "/nodes/pve1/tasks/" + url.PathEscape(removed) + part
+		if a := erin.call("GET", path, ""); !strings.HasPrefix(a.Message, "Permission check failed (/nodes/pve1, Sys.Audit)") {
+			t.Errorf("a user of another guest reads %s", a.body)
+		}
+		if a := ofNodes.call("GET", path, ""); a.Success != 1 {
+			t.Errorf("an auditor of the node gets %s", a.body)
+		}
 	}
 	if a := carol.call("DELETE", "/nodes/pve1/tasks/"+url.PathEscape(stopping), ""); !strings.HasPrefix(a.Message, "only ui-alice@pve can stop this task") || len(w.requests()) != 2 {
 		t.Errorf("a colleague stops the task: got %+v", a)

@@ -87,6 +87,29 @@ func TestBulkShutdownAsksOnlyAboutGuestsThatNeedApproval(t *testing.T) {
 	}
 }
 
+func TestClusterWideShutdownSparesGuestsThatNeedApproval(t *testing.T) {
+	t.Parallel()
+	w := newGatewaySite(t, "pve1", "pve2")
+	w.conf.Self.Guests = []config.GuestRef{{Type: op.QEMU, VMID: 100}}
+	w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 106, Node: "pve2", Name: "web", Disks: []string{"local-lvm:1"}})
+	w.start()
+	w.letStopsPass("100-199")
+	alice := w.page("ui-alice")
+	for _, vmid := range []int{100, 105, 106, 911} {
+		w.sim.PowerGuest(vmid, true)
+	}
+	const path = "/cluster/bulk-action/guest/shutdown"
+	alice.call("POST", path, "vms=100&vms=106&vms=911")
+	w.until("the shutdown of 106, and a request", func() bool { return !w.isRunning(106) && len(w.requests()) > 0 })
+	w.wantRefusal("ui-alice@pve", "writ itself runs in")
+	if open := w.requests(); len(open) != 1 || open[0].Plan.Target.Guest.VMID != 911 || !w.isRunning(100) || !w.isRunning(105) || !w.isRunning(911) {
+		t.Errorf("got %d requests and the changes %q, want only 106 shut down", len(open), w.changes())
+	}
+	w.pageWith("ui-dave", "PVEVMUser", "/vms/105").call("POST", path, "vms=105&vms=911")
+	w.until("the shutdown of 105", func() bool { return !w.isRunning(105) })
+	w.wantRefusal("ui-dave@pve", "guest 911: 403 Permission check failed")
+}
+
 func TestToolsStopPassesOnlyForTheGuestThatItMeans(t *testing.T) {
 	t.Parallel()
 	w := newRecyclingWorld(t)

@@ -8,7 +8,9 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 func TestRefusedAttemptsAreOnRecord(t *testing.T) {
@@ -78,4 +80,36 @@ func TestRefusedAttemptsAreOnRecord(t *testing.T) {
 	if err := w.service.changes.Copy(t.Context(), &text); err != nil || strings.Contains(text.String(), "hunter2") {
 		t.Errorf("the record holds a secret, or can't be read: %v\n%s", err, &text)
 	}
+}
+
+// wantRefusal waits until a user's refusal is on record with its address, and fails the test if it is there twice.
+func (w *gatewayWorld) wantRefusal(user, reason string) {
+	w.t.Helper()
+	var found []change.Change
+	w.until("the record of the refusal "+reason, func() bool {
+		page, err := w.service.changes.List(w.t.Context(), change.Query{Outcomes: []change.Outcome{change.Refused}, Search: reason, Limit: 100})
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		found = slices.DeleteFunc(page.Changes, func(c change.Change) bool { return c.User != user })
+		return len(found) > 0
+	})
+	if len(found) != 1 || found[0].Address != "127.0.0.1" {
+		w.t.Errorf("%s: got %+v, want one refusal with an address", user, found)
+	}
+}
+
+// The page gets its task before the policy is checked.
+func TestRefusalThatEndsATaskIsOnRecord(t *testing.T) {
+	t.Parallel()
+	w := newGatewaySite(t)
+	w.conf.Self.Guests = []config.GuestRef{{Type: op.QEMU, VMID: 105}}
+	w.start()
+	const guest, why = "/nodes/pve1/qemu/105", "writ itself runs in"
+	w.call(w.gateway, "DELETE", guest)
+	if got := w.ended(w.page("ui-alice").call("DELETE", guest, "").text()); !strings.Contains(got, why) {
+		t.Fatalf("the task ended with %q", got)
+	}
+	w.wantRefusal("ui-alice@pve", why)
+	w.wantRefusal("terraform@pve", why)
 }

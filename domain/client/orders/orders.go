@@ -38,6 +38,8 @@ type Caller struct {
 	Page bool
 	// Shared is the task that the orders of one call share; nil if the order has its own.
 	Shared *SharedTask
+	// OnRefusal is called if an order is refused while it is being prepared, which can be after the call has its answer. Optional.
+	OnRefusal func(why string)
 }
 
 // A SharedTask is one by which a client follows several orders. Their own tasks get its random ID and time.

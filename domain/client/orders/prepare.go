@@ -87,6 +87,9 @@ func (d *Desk) prepare(o *client.Order, wished func(ctx context.Context) (wish, 
 		}
 		var no *RefusedError
 		if errors.As(err, &no) {
+			if w.by.OnRefusal != nil {
+				w.by.OnRefusal(no.Why)
+			}
 			err = d.recordRefusal(ctx, o, no)
 		}
 		if err != nil {
