@@ -56,6 +56,9 @@ func (r *role) grantsSigned(in op.Intent, facts op.Facts) (granted, why string) 
 			continue
 		}
 		not := s.except(facts)
+		if len(s.nodes) > 0 && call.Named["node"] == "" { // its target is just the node that answers
+			not = "only.nodes: the call is about the whole cluster"
+		}
 		if not == "" {
 			return fmt.Sprintf("allow[%d] grants it by topic %s", i, call.Topic), ""
 		}

@@ -38,6 +38,11 @@ func signedCall(call, form, old string) *request {
 func TestGateDecidesHostCalls(t *testing.T) {
 	t.Parallel()
 	const reboot, disk = "POST /nodes/pve1/status", "POST /nodes/pve1/qemu/105/move_disk"
+	onOneNode := func(r *request) {
+		rule := callRule(class.Topics()...)
+		rule.Only = gate.Only{Nodes: []string{"pve1"}}
+		r.policy = documentWith(rule)
+	}
 	for name, c := range map[string]struct {
 		call, form, old string
 		spoil           func(*request)
@@ -46,6 +51,8 @@ func TestGateDecidesHostCalls(t *testing.T) {
 		"granted":              {reboot, "command=reboot", "", nil, gate.Signed},
 		"granted, on a guest":  {disk, "disk=scsi0&target-vmid=106", "", nil, gate.Signed},
 		"another topic":        {reboot, "command=reboot", "", func(r *request) { r.policy = documentWith(callRule(class.Retention)) }, gate.OutOfScope},
+		"the rule's node":      {reboot, "command=reboot", "", onOneNode, gate.Signed},
+		"beyond that node":     {"DELETE /storage/nfs", "", "", onOneNode, gate.OutOfScope},
 		"another caller":       {reboot, "command=reboot", "", func(r *request) { r.caller = "carol@pve" }, gate.NotPermitted},
 		"other old values":     {"DELETE /storage/nfs", "", "type=nfs", func(r *request) { r.intent.Params.Old = "type=dir" }, gate.IntentMismatch},
 		"other parameters":     {disk, "disk=scsi0&target-vmid=106", "", func(r *request) { r.intent.Params.Form = "disk=scsi1&target-vmid=106" }, gate.IntentMismatch},
