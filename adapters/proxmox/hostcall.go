@@ -32,8 +32,8 @@ func (h *Host) guestsOn(ctx context.Context, node string) (vmids []int, _ error)
 	return vmids, err
 }
 
-// HeldOn returns a guest's disks and backups on a storage. The host lists nothing on a storage that is disabled, so only the
-// disks in the guest's configuration count there.
+// HeldOn returns a guest's disks and backups on a storage. It fails if the backups can't be listed, even if the storage is just
+// disabled: disabling needs no approval, so it must not hide them.
 func (h *Host) HeldOn(ctx context.Context, guest op.Target, storage string) ([]op.VolumeSeen, error) {
 	seen, err := h.ReadGuest(ctx, guest)
 	if err != nil || !seen.Found {
@@ -49,7 +49,7 @@ func (h *Host) HeldOn(ctx context.Context, guest op.Target, storage string) ([]o
 	if err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(s inventory.Storage) bool { return s.Name != storage || bool(s.Disabled) })
+	all = slices.DeleteFunc(all, func(s inventory.Storage) bool { return s.Name != storage })
 	backups, unseen, err := h.BackupsOf(ctx, seen.Node, seen.VMID, all)
 	if err == nil && len(unseen) > 0 {
 		err = fmt.Errorf("the backups %s can't be listed: %s", unseen[0].Where, unseen[0].Why)
