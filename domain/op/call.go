@@ -202,13 +202,14 @@ func (c Call) Setting(name string) string {
 
 // MayCover reports whether a backup job may include a guest after the call. The members of pools aren't known here.
 func (c Call) MayCover(vmid int) bool {
-	// The host drops the other ways to select guests if a call names one.
+	// The host drops the other ways to select guests if a call names one. Even an empty exclude selects all other guests.
+	excludes := c.Form.Has("exclude") || c.Old.Has("exclude") && !slices.Contains(c.Deleted(), "exclude")
 	switch all := c.Setting("all"); {
-	case c.Form.Has("vmid") && c.Form.Get("pool") == "" && cmp.Or(c.Form.Get("all"), "0") == "0":
+	case c.Form.Has("vmid") && !c.Form.Has("exclude") && c.Form.Get("pool") == "" && cmp.Or(c.Form.Get("all"), "0") == "0":
 		return slices.Contains(vmidsIn(c.Form["vmid"]), vmid)
 	case c.Setting("pool") != "" || c.Form.Has("vmid"):
 		return true
-	case all != "" && all != "0" || c.Setting("exclude") != "":
+	case all != "" && all != "0" || excludes:
 		return !slices.Contains(vmidsIn([]string{c.Setting("exclude")}), vmid)
 	}
 	return slices.Contains(vmidsIn([]string{c.Setting("vmid")}), vmid)

@@ -59,6 +59,9 @@ func TestJobMayCoverGuest(t *testing.T) {
 		{"all=1&exclude=105", "delete=exclude", true},
 		{"vmid=106", "all=1", true},
 		{"vmid=106", "pool=test", true},
+		{"vmid=106", "delete=vmid&exclude=", true},
+		{"", "exclude=&vmid=106", true},
+		{"exclude=", "", true},
 	} {
 		c, err := op.Params{Call: "PUT /cluster/backup/nightly", Form: tt.form, Old: tt.old}.ParseCall()
 		if err != nil || c.MayCover(105) != tt.want {
@@ -70,9 +73,12 @@ func TestJobMayCoverGuest(t *testing.T) {
 func TestCallChangesCannotDeceive(t *testing.T) {
 	c, err := op.Params{
 		Call: "PUT /cluster/backup/nightly", Old: "mode=snapshot&node=pve1&prune-backups=keep-last%3D7",
-		Form: "comment=t%C3%A4glich&delete=node%2Czstd&mode=snapshot&notes-template=a%0A%E2%80%AEb&prune-backups=keep-last%3D1",
+		Form: "comment=t%C3%A4glich&delete=node%2Czstd%2Cscript&mailto=&mode=snapshot&notes-template=a%0A%E2%80%AEb&prune-backups=keep-last%3D1",
 	}.ParseCall()
-	want := []string{`comment: "täglich"`, `node: "pve1" is removed`, "notes-template: a%0A%E2%80%AEb", `prune-backups: "keep-last=7" becomes "keep-last=1"`}
+	want := []string{
+		`comment: "täglich"`, `mailto: ""`, `node: "pve1" is removed`, "notes-template: a%0A%E2%80%AEb", `prune-backups: "keep-last=7" becomes "keep-last=1"`,
+		"removed, if set: script, zstd",
+	}
 	if got := c.Changes(); err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v, want %q", got, err, want)
 	}

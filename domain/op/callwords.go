@@ -28,14 +28,17 @@ func (c Call) Say(text, target string) string {
 	})
 }
 
-// Changes describes each setting that the call changes, with its old value.
+// Changes describes each setting that the call changes, with its old value. The old values leave out settings that may be
+// secret, so removing one that isn't among them may be a change, too.
 func (c Call) Changes() []string {
-	var all []string
+	var all, unknown []string
 	deleted := c.Deleted()
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(deleted, maps.Keys(c.Form))))) {
 		now, old := strings.Join(c.Form[name], ","), strings.Join(c.Old[name], ",")
 		switch {
-		case name == "delete" || now == old:
+		case name == "delete" || c.Form.Has(name) && c.Old.Has(name) && now == old:
+		case !c.Form.Has(name) && !c.Old.Has(name):
+			unknown = append(unknown, name)
 		case !c.Form.Has(name):
 			all = append(all, name+": "+shownValue(old)+" is removed")
 		case c.Old.Has(name):
@@ -43,6 +46,9 @@ func (c Call) Changes() []string {
 		default:
 			all = append(all, name+": "+shownValue(now))
 		}
+	}
+	if len(unknown) > 0 {
+		all = append(all, "removed, if set: "+strings.Join(unknown, ", "))
 	}
 	return all
 }

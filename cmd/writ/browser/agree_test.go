@@ -43,7 +43,7 @@ func (p *person) readings(kind string, payloads [][]byte) []reading {
 			const w = words.orderWords(o)
 			return '  ' + w.headline + (w.changes ? '\n\n  Could be lost:\n' : '\n\n  Lost for good:\n') + list(w.losses) +
 				(w.changes ? '\n  The call, which ' + o.params.caller + ' sends once it is approved:\n    ' + o.params.call + '\n' + list(w.changes) : '') + (w.instead.length ? '\n  In its place:\n' + list(w.instead) : '') +
-				'\n  Only if the host still shows exactly this, else nothing is done:\n' +
+				(w.changes && !words.expectationWords(o).length ? '' : '\n  Only if the host still shows exactly this, else nothing is done:\n') +
 				words.expectationWords(o).map(([name, value]) => '    ' + name.padEnd(15) + ' ' + value + '\n').join('') + '\n'
 		}
 		const claimText = r => { const w = words.claimWords(r); return '  The claim:    ' + w.says + '\n  What follows: ' + w.follows + '\n' }
@@ -69,7 +69,7 @@ func TestThePageReadsAsTheProgramDoes(t *testing.T) {
 	defer func() { p.t = t }()
 	for name, agree := range map[string]func(*person){
 		"orders": tellTheSameOrder, "resolutions": tellTheSameClaim, "what is taken": takeTheSameDocuments, "digests": makeTheSameDigest,
-		"characters": refuseTheSameCharacters, "batches": signTheSameList,
+		"characters": refuseTheSameCharacters, "batches": signTheSameList, "folded calls": showTheCallInABatch,
 	} {
 		t.Run(name, func(t *testing.T) {
 			p.t = t
@@ -136,6 +136,23 @@ func tellTheSameOrder(p *person) {
 		if want := paeSum(t, envelope); got.PAE != want {
 			t.Errorf("%s: the page would sign %s, the terminal %s", name, got.PAE, want)
 		}
+	}
+}
+
+// The headline and losses of a host-call don't say what it sets, so a batch must not fold that away.
+func showTheCallInABatch(p *person) {
+	orders := readable()
+	payload, err := orders[slices.IndexFunc(orders, func(d signedop.Document) bool { return d.Params.Call == "PUT /cluster/backup/nightly" })].Encode()
+	p.must(err)
+	shown := get[string](p, `await (async () => {
+		const [documents, frame, bytes] = await Promise.all(['document', 'frame', 'bytes'].map(m => import('/assets/order/' + m + '.js')))
+		const signed = documents.readOrder(bytes.fromBase64('`+base64.StdEncoding.EncodeToString(payload)+`'))
+		const order = frame.orderFrame({ signed, sha256: '0'.repeat(64) }, { folded: true, showLosses: true })
+		order.querySelector(':scope > details').remove()
+		return order.textContent
+	})()`)
+	if want := `"keep-last=7" becomes "keep-last=1"`; !strings.Contains(shown, want) {
+		p.t.Errorf("got %q outside the fold, want %s", shown, want)
 	}
 }
 

@@ -108,7 +108,7 @@ func Orders() []signedop.Document {
 	node := on(op.HostCall, op.Target{Node: "pve1"}, signedop.Expect{})
 	return append(all, byGeneration, byConfig,
 		call(node, "PUT /cluster/backup/nightly",
-			"comment=t%C3%A4glich&delete=node&delete=zstd&mode=snapshot&notes-template=a%0A%E2%80%AEb%FF&prune-backups=keep-last%3D1", "mode=snapshot&node=pve1&prune-backups=keep-last%3D7"),
+			"comment=t%C3%A4glich&delete=node&delete=zstd&delete=script&mailto=&mode=snapshot&notes-template=a%0A%E2%80%AEb%FF&prune-backups=keep-last%3D1", "mode=snapshot&node=pve1&prune-backups=keep-last%3D7"),
 		call(node, "DELETE /storage/old", "", "path=%2Fmnt%2Fold&type=dir"), call(node, "POST /nodes/pve1/status", "command=reboot", ""),
 		call(node, "POST /nodes/pve1/migrateall", "target=pve2", "running-containers=106%2C107"),
 		call(ct(op.HostCall, op.Params{}), "PUT /nodes/pve1/lxc/106/config", "delete=protection", "protection=1"),

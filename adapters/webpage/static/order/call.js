@@ -76,15 +76,19 @@ function shown(encoded) {
   }
 }
 
-// changes describes each setting that a call changes, with its old value.
+// changes describes each setting that a call changes, with its old value. The old values leave out settings that may be
+// secret, so removing one that isn't among them may be a change, too.
 export function changes({ form, old }) {
   const deleted = joined(form.get('delete')).replace(/%../g, ' ').match(/[A-Za-z0-9_-]+/g) ?? [];
-  return [...new Set([...deleted, ...form.keys()])].sort().flatMap(name => {
+  const names = [...new Set([...deleted, ...form.keys()])].sort().filter(name => name !== 'delete');
+  const unknown = names.filter(name => !form.has(name) && !old.has(name));
+  const all = names.flatMap(name => {
     const now = joined(form.get(name)), before = joined(old.get(name));
-    if (name === 'delete' || now === before) return [];
+    if (unknown.includes(name) || form.has(name) && old.has(name) && now === before) return [];
     if (!form.has(name)) return `${name}: ${shown(before)} is removed`;
     return old.has(name) ? `${name}: ${shown(before)} becomes ${shown(now)}` : `${name}: ${shown(now)}`;
   });
+  return unknown.length > 0 ? [...all, `removed, if set: ${unknown.join(', ')}`] : all;
 }
 
 // oldValues lists what the host must still have, as names and values.

@@ -12,13 +12,14 @@ function orderTitle({ target: { node }, expect: { name } }, { headline, act }) {
 }
 
 // orderFrame shows an order that was read from the signed bytes, with the list whose digest it holds.
-// Once people have signed, `folded` shows the details on request only. `showLosses` keeps the losses outside that fold.
+// Once people have signed, `folded` shows the details on request only. `showLosses` keeps the losses, and what a
+// host-call changes, outside that fold.
 export function orderFrame({ signed, lost = [], sha256 }, { label = 'What you sign', seals, folded = false, showLosses = false }) {
   const words = orderWords(signed);
   const details = [losses(signed, words, lost), words.changes && theCall(signed.params, words.changes), expectations(signed, lost), document(signed, sha256)];
   return element('article', { class: 'order', key: 'order' },
     element('header', {}, element('small', {}, label), named(orderTitle(signed, words), signed.expect)),
-    folded ? [showLosses && details[0], seals, element('details', { key: 'all' }, element('summary', {}, 'Show the whole order'), details.slice(showLosses ? 1 : 0))] : [details, seals]);
+    folded ? [showLosses && details.slice(0, 2), seals, element('details', { key: 'all' }, element('summary', {}, 'Show the whole order'), details.slice(showLosses ? 2 : 0))] : [details, seals]);
 }
 
 // withoutBin says when an order takes data that no keep brings back, and returns '' for other orders.
