@@ -21,6 +21,32 @@ func (d *Desk) advisory(ctx context.Context) context.Context {
 	return host.ShareSurveys(d.cfg.Host.ReadOnce(ctx), d.cfg.Clock.Now().Add(-adviceAge))
 }
 
+// A review is a series of looks at the requests for different targets, as when a person approves several. It asks each question
+// about the cluster once.
+type review struct {
+	answers context.Context //nolint:containedctx // it only holds the host's answers
+	began   time.Time
+	targets map[string]bool
+}
+
+// reviewTime is how long a review lasts.
+const reviewTime = 5 * time.Second
+
+// reviewing returns an advisory context for the look at a request. The answers are newer than the request, and a second look at
+// a target gets new ones.
+func (d *Desk) reviewing(ctx context.Context, r Request) (_ context.Context, done func()) {
+	now, target := d.cfg.Clock.Now(), r.Plan.Target.Key()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if v := d.review; now.Sub(v.began).Abs() > reviewTime || v.targets[target] || !r.MadeAt.Before(v.began) {
+		d.review = review{d.advisory(context.WithoutCancel(ctx)), now, make(map[string]bool)}
+	}
+	d.review.targets[target] = true
+	look, cancel := context.WithCancel(d.review.answers)
+	stop := context.AfterFunc(ctx, cancel)
+	return look, func() { stop(); cancel() }
+}
+
 // A batch is a set of ops that are submitted together, and share a survey: those that one signature approves, or those that one
 // call of Tend finds ready.
 type batch struct {

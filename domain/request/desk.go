@@ -123,6 +123,7 @@ type Desk struct {
 	watch     watch
 	// lookedNow remembers the obstacles that were found for readers.
 	lookedNow map[op.Nonce]lookNow
+	review    review
 	batches   map[op.Digest]time.Time // when each signature of a batch first arrived
 }
 

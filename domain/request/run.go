@@ -38,7 +38,9 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) []string {
 	if known && began.Before(last.until) {
 		return last.found
 	}
-	found := d.lookNow(d.advisory(ctx), r.Document)
+	look, done := d.reviewing(ctx, r)
+	defer done()
+	found := d.lookNow(look, r.Document) //nolint:contextcheck // it ends with ctx
 	if r.After != "" {
 		found = without(found, op.FieldStatus)
 	}

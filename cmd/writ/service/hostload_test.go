@@ -193,8 +193,8 @@ func TestBatchReadsGrowWithGuestsPlusTargets(t *testing.T) {
 		long            bool
 	}{
 		{targets: 2, guests: 30, surveys: 2, most: 240},
-		{targets: 20, guests: 300, surveys: 2, most: 2400},
-		{targets: 200, guests: 3000, surveys: 8, most: 45_000, long: true}, // it takes minutes, in which reads expire
+		{targets: 20, guests: 300, surveys: 2, most: 2200},
+		{targets: 200, guests: 3000, surveys: 4, most: 29_000, long: true}, // it takes minutes, in which reads expire
 		{targets: 5, guests: 30, undo: "1m", surveys: 3, most: 1100},
 	} {
 		t.Run(fmt.Sprintf("%d of %d, undo %q", c.targets, c.guests, c.undo), func(t *testing.T) {
@@ -272,6 +272,20 @@ func TestApproversSeeDetachedDiskAtOnceAndAttachedDiskWithinAMinute(t *testing.T
 		sleep(5 * time.Second) // the desk pauses between looks
 		if found := s.service.desk.Obstacles(t.Context(), r); len(found) > 0 {
 			t.Errorf("detached: got %q", found)
+		}
+	})
+}
+
+func TestReviewShowsChangesToTarget(t *testing.T) {
+	t.Parallel()
+	s := newLoadSite(t, 4, "")
+	s.inBubble(t, func(t *testing.T) {
+		made := s.request(2)
+		s.review(made)
+		s.sim.EditGuest(firstInBin+1, map[string]string{"protection": "1"})
+		sleep(2 * time.Second) // the desk pauses between looks
+		if found := s.service.desk.Obstacles(t.Context(), made[1]); !strings.Contains(fmt.Sprint(found), "protected") {
+			t.Errorf("got %q", found)
 		}
 	})
 }
