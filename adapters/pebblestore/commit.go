@@ -67,7 +67,6 @@ func (s *Store) gather(first *request) []*request {
 // committer's look-ups see them. Readers don't, until show moves the end.
 func (s *Store) commit(requests []*request, end eventstore.Position) *group {
 	b := newGroupBuilder(s, end)
-	defer b.close()
 	g := &group{requests: requests, outcomes: make([]outcome, len(requests))}
 	for i, r := range requests {
 		g.outcomes[i].appended, g.outcomes[i].err = b.decide(r)
@@ -89,7 +88,6 @@ func (s *Store) commit(requests []*request, end eventstore.Position) *group {
 type groupBuilder struct {
 	store *Store
 	batch *pebble.Batch
-	it    *pebble.Iterator // over all earlier groups; nil until it is needed
 	now   time.Time
 	end   eventstore.Position                           // of the ledger, including events that aren't durable yet
 	added map[eventstore.StreamID][]eventstore.Recorded // by this group
@@ -126,30 +124,13 @@ func (b *groupBuilder) endsBefore(stream eventstore.StreamID, next eventstore.Re
 	if added := b.added[stream]; len(added) > 0 {
 		return added[len(added)-1].Revision+1 == next, nil
 	}
-	if taken, err := b.has(stream, next); err != nil || taken {
+	if taken, err := b.store.has(stream, next); err != nil || taken {
 		return false, err
 	}
 	if next == 0 {
 		return true, nil
 	}
-	return b.has(stream, next-1)
-}
-
-// has reports whether an earlier group has written an event. One iterator serves the whole group, because
-// nothing else writes events meanwhile.
-func (b *groupBuilder) has(stream eventstore.StreamID, r eventstore.Revision) (found bool, err error) {
-	if b.it == nil {
-		if b.it, err = b.store.lookUp(); err != nil {
-			return false, err
-		}
-	}
-	return b.it.SeekPrefixGE(eventKey(stream, r)), translate(b.it.Error(), stream)
-}
-
-func (b *groupBuilder) close() {
-	if b.it != nil {
-		b.it.Close()
-	}
+	return b.store.has(stream, next-1)
 }
 
 // repeated answers an append whose stream isn't at the expected revision. If exactly its events
