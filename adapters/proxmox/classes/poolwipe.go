@@ -112,11 +112,9 @@ func readPool(ctx context.Context, h *inventory.Cluster, t op.Target) (*op.PoolS
 	return p, nil
 }
 
-// guestsOn returns the guests that refer to anything on the storages.
+// guestsOn returns the guests that refer to anything on the storages, and those of the node with a disk on a storage that the node
+// no longer has. Removing a storage, or restricting it to other nodes, leaves its disks on the pool, where no list shows them.
 func guestsOn(ctx context.Context, h *inventory.Cluster, node string, storages []string) ([]string, error) {
-	if len(storages) == 0 {
-		return nil, nil
-	}
 	m, err := volumeuse.ReadStorages(ctx, h)
 	if err != nil {
 		return nil, err
@@ -128,7 +126,11 @@ func guestsOn(ctx context.Context, h *inventory.Cluster, node string, storages [
 	}
 	s.Refers = func(r volumeuse.Reference) bool {
 		storage, _, _ := strings.Cut(r.Value, ":")
-		return slices.Contains(storages, storage) && (r.Guest.Node == node || m.Everywhere(storage))
+		if slices.Contains(storages, storage) {
+			return r.Guest.Node == node || m.Everywhere(storage)
+		}
+		isDisk := !strings.HasPrefix(r.Value, "/") && op.Target{Volume: r.Value}.Owner() != 0
+		return isDisk && r.Guest.Node == node && !m.IsDefined(storage, node)
 	}
 	found, _, err := volumeuse.Find(ctx, h, s)
 	return volumeuse.ReferenceTexts(found), err

@@ -81,6 +81,18 @@ func TestWipeUsers(t *testing.T) {
 			t.Errorf("users without the reference: got %q, want %q", users, want)
 		}
 	})
+	t.Run("disks on storages that the node no longer has", func(t *testing.T) {
+		r := proxmoxtest.NewClassRig(t, true)
+		r.Pools()
+		r.Sim.AddStorage(proxmoxtest.StorageOn[proxmoxtest.ZFSPool])
+		r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Disks = []string{"on-tank:1"} })
+		r.Sim.EditStorage("on-tank", func(s *pvesim.Storage) { s.Nodes = []string{"pve2"} })
+		r.Sim.EditGuest(107, map[string]string{"unused0": "removed:vm-107-disk-1", "ide2": "removed:iso/a.iso,media=cdrom", "scsi3": "/mnt/107/a.raw"})
+		users := r.Order(proxmoxtest.WipeOf(proxmoxtest.ZFSPool)).L.Observed.Pool.Users
+		if want := []string{"qemu/107 scsi0", "qemu/107 unused0"}; !slices.Equal(users, want) {
+			t.Errorf("users: got %q, want %q", users, want)
+		}
+	})
 	t.Run("volumes that no storage knows", func(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
 		if err := r.Sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: storage.PoolLVM, Name: "vg1", Size: 1 << 30, Members: []string{"/dev/sda3"}, Volumes: 2}); err != nil {

@@ -55,6 +55,12 @@ func (g *Storages) byName(name string) storage {
 	return g.rows[i]
 }
 
+// IsDefined reports whether the cluster defines a storage for a node.
+func (g *Storages) IsDefined(name, node string) bool {
+	s := g.byName(name)
+	return s.Type != "" && s.On(node)
+}
+
 // Everywhere reports whether all nodes have the same volumes on a storage: because it is shared, or
 // because its folder lies inside a shared file system.
 func (g *Storages) Everywhere(name string) bool {
