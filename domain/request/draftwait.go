@@ -40,6 +40,9 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, a Asked, in op.Intent, 
 	if mayBeMarked(g) {
 		w.setAside, w.marked = g.Order.SetAside, !g.MarkedAt.IsZero()
 	}
+	if a.SetAside != "" && (a.SetAside != w.setAside || !w.marked) {
+		return w, refused(reasonNotNow, "set_aside", "%s has left the recycle bin meanwhile: see writ bin ls", in.Target)
+	}
 	if w.atOnce = !waits && w.marked; !waits && !w.atOnce {
 		return draftWait{}, nil
 	}

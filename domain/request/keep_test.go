@@ -286,6 +286,29 @@ func TestDecliningToEmptyTheBinFailsOnceTheGuestIsGone(t *testing.T) {
 	})
 }
 
+// The list of the recycle bin may be older than a keep on the host.
+func TestEmptyingTheBinRequestsNothingForAGuestThatHasLeft(t *testing.T) {
+	for name, change := range map[string]func(*world){
+		"still there": nil,
+		"unprotected": func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Protection = false }) },
+		"replaced":    func(w *world) { w.host.Make(105) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.allowAtOnce()
+				asked := destroy(105)
+				asked.AtOnce, asked.SetAside = true, w.recycle().SetAside
+				if change != nil {
+					change(w)
+				}
+				if _, err := w.desk.Make(t.Context(), agent, asked); (err != nil) != (change != nil) {
+					t.Errorf("got %v", err)
+				}
+			})
+		})
+	}
+}
+
 func TestWithdrawalDoesNotCallADeletedVolumeKept(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.allowAtOnce()

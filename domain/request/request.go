@@ -88,6 +88,9 @@ type Asked struct {
 	ShutDown bool          // request the guest's shutdown, too, and wait for it
 	Strict   bool          // the guest's configuration must not change either
 
+	// SetAside is the stay in the recycle bin that the caller means to end. Empty: the guest needn't be there.
+	SetAside op.Nonce
+
 	// Kept: the caller knows that people have kept the guest, even if it has another identity by now.
 	Kept bool
 

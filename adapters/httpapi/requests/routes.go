@@ -33,6 +33,7 @@ type askInput struct {
 		ValidFor string      `json:"valid_for,omitempty" maxLength:"16" example:"8h" doc:"How long people have to sign, and the op to begin: such as 8h or 2d. Left out: as long as the role allows, and a day at most, or a week if a guest waits."`
 		In       string      `json:"in,omitempty" maxLength:"16" example:"14d" doc:"How long the op waits before it may run, even if it is approved earlier. valid_for begins then. Withdrawing the request keeps the target."`
 		AtOnce   bool        `json:"at_once,omitempty" doc:"guest-destroy: don't put the guest into the recycle bin first; if it is there, don't wait for its day. The policy must allow that."`
+		SetAside string      `json:"set_aside,omitempty" maxLength:"32" doc:"guest-destroy: refuse the request unless the guest is still in the recycle bin, under this set_aside."`
 		ShutDown bool        `json:"shut_down,omitempty" doc:"If the guest is running, also request its shutdown, with the parameters timeout and force_stop. The op runs once that has succeeded. Both need signatures: after names the request for the shutdown."`
 		Strict   bool        `json:"strict,omitempty" doc:"Any change to the guest's configuration voids the order, too."`
 	}
@@ -173,6 +174,7 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 	asked := request.Asked{
 		Intent: ops.IntentBody{Class: in.Body.Intent.Class, Target: ops.TargetBody(in.Body.Intent.Target), Params: in.Body.Intent.Params}.Op(),
 		Reason: in.Body.Reason, Role: in.Body.Role, Strict: in.Body.Strict, ShutDown: in.Body.ShutDown, AtOnce: in.Body.AtOnce,
+		SetAside: op.Nonce(in.Body.SetAside),
 	}
 	if in.Body.ValidFor != "" {
 		var err error

@@ -213,5 +213,5 @@ func (a *app) destroyNow(ctx context.Context, c *client.Client, f requestFlags, 
 		return err
 	}
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &g}, Params: v.order.Params}
-	return a.request(ctx, f, asking{Intent: in, Reason: f.reason, Role: f.role, AtOnce: true})
+	return a.request(ctx, f, asking{Intent: in, Reason: f.reason, Role: f.role, AtOnce: true, SetAside: v.order.SetAside})
 }

@@ -39,6 +39,7 @@ type asking struct {
 	In       string    `json:"in,omitempty"`
 	Strict   bool      `json:"strict,omitempty"`
 	AtOnce   bool      `json:"at_once,omitempty"`
+	SetAside op.Nonce  `json:"set_aside,omitempty"`
 	ShutDown bool      `json:"shut_down,omitempty"`
 }
 

@@ -45,8 +45,8 @@ export async function show(place, _params, context) {
     [requesting, refusal] = [true, ''];
     draw();
     try {
-      const { class: cls, params } = readOrder(fromBase64((await get(`/v1/requests/${g.nonce}`)).document));
-      const made = await post('/v1/requests', { intent: { class: cls, target: { guest: g.target.guest }, params }, reason: 'its space is needed', at_once: true });
+      const { class: cls, params, set_aside } = readOrder(fromBase64((await get(`/v1/requests/${g.nonce}`)).document));
+      const made = await post('/v1/requests', { intent: { class: cls, target: { guest: g.target.guest }, params }, reason: 'its space is needed', at_once: true, set_aside });
       context.go(`#/request/${made.nonce}`);
       return;
     } catch (problem) {
