@@ -218,6 +218,9 @@ func (j *Judge) foreignProtection(ctx context.Context, l *Look, cond Condition, 
 	case err != nil:
 		return "", err
 	}
+	if why := j.Protects(op.Target{Node: cond.Node, Guest: &cond.Guest}); why != "" && !protects {
+		return "", &orders.UnavailableError{Why: why}
+	}
 	// Others may have removed the client's protection, and a fence may have put the same one back.
 	if err := j.CheckFences(ctx, l.Seen.VMID); err != nil {
 		return "", &orders.UnavailableError{Why: err.Error()}
@@ -225,9 +228,6 @@ func (j *Judge) foreignProtection(ctx context.Context, l *Look, cond Condition, 
 	if protects {
 		l.Unprotects = true
 		return "", nil
-	}
-	if why := j.Protects(op.Target{Node: cond.Node, Guest: &cond.Guest}); why != "" {
-		return "", &orders.UnavailableError{Why: why}
 	}
 	// The recycle bin can protect a guest without changing anything else, so the digest alone doesn't rule it out.
 	if l.Own != nil || j.InBin(ctx, l.Seen.VMID) {
