@@ -430,6 +430,8 @@ func TestTighterRetentionWaitsForApproval(t *testing.T) {
 	alice.wantRefused("PUT", nightly, tighter, "the host could prune its backup")
 	w.keep(911)
 	w.until("the keep", func() bool { return w.value(911, "protection") == "" })
+	alice.wantRefused("PUT", nightly, tighter, "was kept after this was requested")
+	w.sign(alice.asks("PUT", nightly, tighter))
 	wantDone(nightly, tighter, `"keep-last":"3"`)
 	w.wantSound()
 }
