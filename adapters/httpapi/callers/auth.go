@@ -113,7 +113,7 @@ func (a *Authenticator) Identified() bool {
 // Authorize returns the caller of a request if they hold one of the scopes. It may be called again while a
 // response is still being sent.
 func (a *Authenticator) Authorize(r *http.Request, scopes ...Scope) (Caller, *problem.Problem) {
-	if isOnSocket(r.Context()) && len(r.Header.Values("Authorization")) == 0 {
+	if isOnSocket(r.Context()) && (!a.Identified() || len(r.Header.Values("Authorization")) == 0) {
 		return a.socketCaller(r)
 	}
 	// Browsers send everything but a token by themselves, whichever page triggers the request.

@@ -14,7 +14,7 @@ import (
 const (
 	// PersonHeader names a person of the policy. Any other name is rejected.
 	PersonHeader = "Writ-Person"
-	// UserHeader is a login name. It only counts if the policy has a person of that name.
+	// UserHeader is a login name. It only counts if the policy has a person of that name, or of that name in lower case.
 	UserHeader = "Writ-User"
 )
 
@@ -42,6 +42,8 @@ func (a *Authenticator) socketCaller(r *http.Request) (Caller, *problem.Problem)
 		c.Name, c.Owner = named, named
 	case slices.Contains(people, user):
 		c.Name, c.Owner = user, user
+	case slices.Contains(people, strings.ToLower(user)):
+		c.Name, c.Owner = strings.ToLower(user), strings.ToLower(user)
 	default:
 		c.nameless = notAPerson(user, people)
 	}

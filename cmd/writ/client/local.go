@@ -90,6 +90,6 @@ func (s *socket) send(req *http.Request) (*http.Response, error) {
 	if s.person != "" {
 		req.Header.Set(callers.PersonHeader, s.person)
 	}
-	req.Header.Set(callers.UserHeader, strings.ToLower(cmp.Or(os.Getenv("SUDO_USER"), console.LoginName())))
+	req.Header.Set(callers.UserHeader, cmp.Or(os.Getenv("SUDO_USER"), console.LoginName()))
 	return s.http.Do(req)
 }

@@ -86,7 +86,7 @@ func logIn(ctx context.Context, c *console.Console, f Flags, l login) (loginResu
 	}
 	s, err := service.Session(ctx)
 	if p, ok := errors.AsType[*problem.Problem](err); ok && p.Status == http.StatusUnauthorized && service.token == nil {
-		if service.token, err = askToken(ctx, c); err == nil {
+		if service.token, err = askToken(ctx, c, service.Base); err == nil {
 			s, err = service.Session(ctx)
 		}
 	}
@@ -95,8 +95,8 @@ func logIn(ctx context.Context, c *console.Console, f Flags, l login) (loginResu
 	}
 	r := loginResult{URL: service.Base, Name: cmp.Or(s.Person, s.Name)}
 	l.URL, l.Token, l.CAFile, l.CertFile, l.KeyFile = service.Base, string(service.token), f.caFile, f.certFile, f.keyFile
-	if u, _ := url.Parse(l.URL); l.Token != "" && u.Scheme == "http" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
-		r.Warnings = append(r.Warnings, "your token is sent unencrypted: ask the service's administrator for an address with https")
+	if l.Token != "" {
+		r.Warnings = unencrypted(l.URL)
 	}
 	policy, _ := service.Policy(ctx) // a token that only requests may not read it
 	warning, err := l.chooseKey(r.Name, policy.Keys)
@@ -119,7 +119,18 @@ func logIn(ctx context.Context, c *console.Console, f Flags, l login) (loginResu
 	return r, err
 }
 
-func askToken(ctx context.Context, c *console.Console) ([]byte, error) {
+// unencrypted returns a warning if a token for an address would cross the network in plain text.
+func unencrypted(address string) []string {
+	if u, err := url.Parse(address); err != nil || u.Scheme != "http" || u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback() {
+		return nil
+	}
+	return []string{"your token is sent unencrypted: ask the service's administrator for an address with https"}
+}
+
+func askToken(ctx context.Context, c *console.Console, address string) ([]byte, error) {
+	if !c.JSON {
+		console.PrintWarnings(c.Err, unencrypted(address)) // while people can still stop
+	}
 	if !c.CanAsk() {
 		return nil, console.Usagef("the service needs a token: name its file with --token-file. The service's administrator creates one: writ token create")
 	}
