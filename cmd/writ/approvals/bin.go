@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
@@ -127,16 +129,28 @@ func (f *guestFlags) open(ctx context.Context, service client.Flags, args []stri
 	return c, g, err
 }
 
-// findWaiting prefers the guests in the recycle bin: a guest's successor often has its name, and the host may be down.
+// findWaiting prefers the guests that wait, in the recycle bin or outside: a guest's successor often has its name, and the host may be down.
 func findWaiting(ctx context.Context, c *client.Client, name string) (op.Guest, error) {
 	list, err := c.Bin(ctx)
 	if err != nil {
 		return op.Guest{}, err
 	}
+	open, err := c.OpenRequests(ctx)
+	if err != nil {
+		return op.Guest{}, err
+	}
 	var all []order.NamedGuest
+	add := func(t ops.Target, name string) {
+		if g := t.Guest; g != nil && !slices.ContainsFunc(all, func(other order.NamedGuest) bool { return other.VMID == g.VMID }) {
+			all = append(all, order.NewNamedGuest(g.Type, g.VMID, name))
+		}
+	}
 	for i := range list.Guests {
-		if g := list.Guests[i].Target.Guest; g != nil {
-			all = append(all, order.NewNamedGuest(g.Type, g.VMID, list.Guests[i].Name))
+		add(list.Guests[i].Target, list.Guests[i].Name)
+	}
+	for i := range open {
+		if open[i].Wait != nil {
+			add(open[i].Target, open[i].Name)
 		}
 	}
 	if g, err := order.FindGuest(all, name); !errors.Is(err, order.ErrNoSuchGuest) {

@@ -41,11 +41,12 @@ const kept = "kept"
 
 // stateWord returns a request's state as the page and notices call it. On record, a keep and a decline are both withdrawals.
 func stateWord(r *requests.OpRequest) string {
+	wasOrder := !r.AtOnce && (!r.ByAgent || len(r.Approvals) > 0) // these only become their guest's order with an approval
 	switch {
 	case r.State != "withdrawn":
 		return r.State
 	case r.Wait != nil && (bin.State(r.Wait.State) == bin.StateKept || bin.State(r.Wait.State) == bin.StateLeaving),
-		r.Wait == nil && r.EndedBy != "" && !r.SetAsideAt.IsZero() && !r.AtOnce && !r.GuestInBin: // its guest has had a newer request since
+		r.Wait == nil && r.EndedBy != "" && !r.SetAsideAt.IsZero() && wasOrder && !r.GuestInBin: // its guest has had a newer request since
 		return kept
 	case r.EndedBy == "":
 		return "ended" // by the service

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -57,13 +58,16 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 	if !IsID(given) {
 		return c.findRequestOfGuest(ctx, given)
 	}
-	return completeNonce(given, "request that you may see", func(prefix string) ([]string, error) {
+	var ofGuest []string // a guest's name or VMID can look like an id
+	n, err := completeNonce(given, "request that you may see", func(prefix string) ([]string, error) {
 		var nonces []string
 		for query := (url.Values{"limit": {"200"}}); ; {
 			list, err := c.Requests(ctx, query)
 			for _, r := range list.Requests {
 				if strings.HasPrefix(r.Nonce, prefix) {
 					nonces = append(nonces, r.Nonce)
+				} else if r.State == "open" && isForGuest(&r, given) {
+					ofGuest = append(ofGuest, r.Nonce)
 				}
 			}
 			// The open ones come first. All of them are read, so that it is never unclear which one gets approved.
@@ -74,6 +78,19 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 			query.Set("cursor", list.Next)
 		}
 	})
+	switch {
+	case len(ofGuest) > 0 && errors.Is(err, ErrUnknownID):
+		return c.findRequestOfGuest(ctx, given)
+	case len(ofGuest) > 0 && err == nil:
+		return "", console.Usagef("%s is both the beginning of an id and a guest, so give the whole id: %s, or for the guest %s", given, string(n), strings.Join(ofGuest, ", "))
+	}
+	return n, err
+}
+
+// isForGuest reports whether a request's target is the guest with a name or VMID.
+func isForGuest(r *requests.OpRequest, guest string) bool {
+	g := r.Target.Guest
+	return g != nil && (guest != "" && strings.EqualFold(r.Name, guest) || strconv.Itoa(g.VMID) == guest)
 }
 
 // OpenRequests returns all open requests that the caller may see, the newest first.
@@ -96,7 +113,7 @@ func (c *Client) findRequestOfGuest(ctx context.Context, guest string) (op.Nonce
 	var found op.Nonce
 	var choices []string
 	for _, r := range open {
-		if g := r.Target.Guest; g != nil && (guest != "" && strings.EqualFold(r.Name, guest) || strconv.Itoa(g.VMID) == guest) {
+		if isForGuest(&r, guest) {
 			found = op.Nonce(r.Nonce)
 			choices = append(choices, fmt.Sprintf("%.8s (%s of %s)", r.Nonce, r.Class, TargetText(r.Target, r.Name)))
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -58,21 +59,39 @@ Exit codes:
 
 // nonceOrWrit accepts the id of an op, an attempt or a request, or a writ file.
 func nonceOrWrit(ctx context.Context, c *client.Client, arg string) (op.Nonce, error) {
-	if client.IsID(arg) {
-		n, err := c.FindNonce(ctx, arg)
-		if errors.Is(err, client.ErrUnknownID) {
-			n, err = c.FindRequest(ctx, arg)
-		}
-		if !errors.Is(err, client.ErrUnknownID) {
-			return n, err
-		}
-		if files.Stat(arg) == nil {
-			return "", fmt.Errorf("no op or request has an id that begins with %s. If the writ was never submitted, give its file or its complete id (writ inspect)", arg)
-		}
+	if n, err := op.ParseNonce(arg); err == nil {
+		return n, nil
+	}
+	if client.IsID(arg) && files.Stat(arg) == nil {
+		return findOpOrRequest(ctx, c, arg)
 	}
 	_, u, err := order.ReadWrit(arg)
 	if err != nil {
 		return "", fmt.Errorf("%q is neither an id nor a readable file: %w", arg, err)
 	}
 	return u.Nonce(), nil
+}
+
+// findOpOrRequest completes an id. An open request has no op yet, so it can share its first digits with one unnoticed.
+func findOpOrRequest(ctx context.Context, c *client.Client, id string) (op.Nonce, error) {
+	n, err := c.FindNonce(ctx, id)
+	if errors.Is(err, client.ErrUnknownID) {
+		if n, err = c.FindRequest(ctx, id); errors.Is(err, client.ErrUnknownID) {
+			err = fmt.Errorf("no op or request has an id that begins with %s. If the writ was never submitted, give its file or its complete id (writ inspect)", id)
+		}
+		return n, err
+	}
+	if id = strings.TrimRight(id, "…."); err != nil || len(id) >= op.OpIDDigits {
+		return n, err
+	}
+	open, err := c.OpenRequests(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, r := range open {
+		if r.Nonce != string(n) && strings.HasPrefix(r.Nonce, id) {
+			return "", fmt.Errorf("more than one op or request has an id that begins with %s: give more digits, which lists have with --json", id)
+		}
+	}
+	return n, nil
 }

@@ -65,15 +65,17 @@ func FindGuestOnHost(all []NamedGuest, given string, nameOf func(vmid int) (stri
 			}
 		}
 	}
-	found, err := FindGuest(all, given)
-	if !errors.Is(err, ErrNoSuchGuest) {
-		return found, err
-	}
+	_, missing := FindGuest(all, given)
 	reads := 0
 	for i, g := range all {
-		if g.Name == "" && reads < maxNameless {
-			reads++
-			all[i].Name, _ = nameOf(g.VMID) // its node may be offline
+		if g.Name != "" || reads == maxNameless {
+			continue
+		}
+		reads++
+		// Even after a match, a new guest can have the name, too. But an offline node makes each read slow.
+		var err error
+		if all[i].Name, err = nameOf(g.VMID); err != nil && !errors.Is(missing, ErrNoSuchGuest) {
+			break
 		}
 	}
 	return FindGuest(all, given)

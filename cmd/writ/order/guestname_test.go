@@ -1,6 +1,7 @@
 package order
 
 import (
+	"errors"
 	"strings"
 	"testing"
 )
@@ -30,5 +31,27 @@ func TestFindGuestOnHostDistrustsTheList(t *testing.T) {
 	g, err := FindGuestOnHost(all, "web-1", func(vmid int) (string, error) { return current[vmid], nil })
 	if err != nil || g.VMID != 101 {
 		t.Errorf("got %v, %v, want the guest that has the name now", g, err)
+	}
+}
+
+func TestFindGuestOnHostNoticesANewNamesake(t *testing.T) {
+	all := []NamedGuest{NewNamedGuest("qemu", 100, "web-1"), NewNamedGuest("qemu", 101, "")}
+	g, err := FindGuestOnHost(all, "web-1", func(int) (string, error) { return "web-1", nil })
+	if err == nil || !strings.Contains(err.Error(), "--qemu 100 or --qemu 101") {
+		t.Errorf("got %v, %v, want the choice", g, err)
+	}
+}
+
+func TestFindGuestOnHostWaitsOnceForAnOfflineNode(t *testing.T) {
+	all, failed := []NamedGuest{NewNamedGuest("qemu", 100, "web-1"), NewNamedGuest("qemu", 101, ""), NewNamedGuest("qemu", 102, "")}, 0
+	g, err := FindGuestOnHost(all, "web-1", func(vmid int) (string, error) {
+		if vmid == 100 {
+			return "web-1", nil
+		}
+		failed++
+		return "", errors.New("no route to host")
+	})
+	if err != nil || g.VMID != 100 || failed > 1 {
+		t.Errorf("got %v, %v after %d failed reads, want 100 after one", g, err, failed)
 	}
 }
