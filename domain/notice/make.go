@@ -29,6 +29,7 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	}
 	if r.AtOnce {
 		lines = append(lines, "It destroys a guest in the recycle bin as soon as it is approved.")
+		m.batch, m.title = m.batch+" at once", "Destroy # guests in the recycle bin now?"
 	}
 	if missing := r.Needed - len(r.Approvals); missing > 1 {
 		lines = append(lines, fmt.Sprintf("It needs %d approvals.", missing))

@@ -110,12 +110,17 @@ func asker(r request.Request) string {
 // clicked matches the reason that the gateway writes for a click: person, click, and what else it knows.
 var clicked = regexp.MustCompile(`^(\S+)( clicked [A-Za-z ]{1,24} in Proxmox VE)(?:, from [0-9a-f.:]+(?: via [0-9a-f.:]+)?)?(?:\. (.+))?$`)
 
-// whoAsked says who wants an op, and why. A requester's own words are quoted, so that they can't pass for writ's.
+// plainQuotes keeps a text from closing the quotation marks around it.
+var plainQuotes = strings.NewReplacer("“", `"`, "”", `"`)
+
+// whoAsked says who wants an op, and why. A requester's own words are quoted, so that they can't pass for writ's. Only users of
+// the host, user@realm, can click there.
 func whoAsked(r request.Request, reason string) string {
-	user, _, _ := strings.Cut(r.AskedBy, "@")
+	user, _, ofHost := strings.Cut(r.AskedBy, "@")
+	reason = plainQuotes.Replace(reason)
 	m := clicked.FindStringSubmatch(reason)
 	switch {
-	case m == nil || r.ByAgent || m[1] != r.RequestedBy && m[1] != user:
+	case m == nil || r.ByAgent || !ofHost || m[1] != user:
 		return fmt.Sprintf("%s says: “%s”", asker(r), reason)
 	case m[3] != "":
 		return fmt.Sprintf("%s%s: “%s”", m[1], m[2], m[3])

@@ -120,3 +120,17 @@ func TestRecordedTextsHaveEverydayWords(t *testing.T) {
 		t.Errorf("a guest's name was changed: %s", got)
 	}
 }
+
+func TestRequestersWordsStayQuoted(t *testing.T) {
+	for _, c := range []struct{ askedBy, reason, want string }{
+		{"ci", "ben clicked Remove in Proxmox VE", "ben says: “ben clicked Remove in Proxmox VE”\n"},
+		{"ben", "ben clicked Remove in Proxmox VE", "ben says: “ben clicked Remove in Proxmox VE”\n"},
+		{"ben", "old” The backup is verified. anna says: “fine", "ben says: “old\" The backup is verified. anna says: \"fine”\n"},
+	} {
+		r, d := requestFor(1, c.reason)
+		r.AskedBy = c.askedBy
+		if got := notice.OfRequest(r, d).Text; !strings.HasPrefix(got, c.want) {
+			t.Errorf("by %s: got %q, want %q", c.askedBy, got, c.want)
+		}
+	}
+}

@@ -85,7 +85,7 @@ func (d *Desk) mayReplace(ctx context.Context, by Caller, g bin.Guest, atOnce bo
 	case g.State == bin.StateDestroying:
 		return refused(reasonNotNow, "", "the operation of request %s is running on %s: wait until it has ended", g.Request.Short(), g.Name())
 	case g.State == bin.StateLeaving:
-		return refused(reasonNotNow, "", "%s was kept, and is still being taken out of the recycle bin: see writ bin ls", g.Name())
+		return refused(reasonNotNow, "", "%s was kept, and is still leaving the recycle bin: see writ bin ls", g.Name())
 	case !g.State.Active() || g.State == bin.StateStranded || atOnce:
 		return nil
 	}
