@@ -260,6 +260,8 @@ const (
 	byOpID  = "i"
 	byGuest = "g"
 	asked   = "q" // with its nonce: the document of a request that hasn't ended
+
+	unapproved = "a" // with its nonce: such a request is an AI agent's, and has no approval yet
 )
 
 func opIDKey(id string) string { return byOpID + id }

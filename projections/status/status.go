@@ -117,7 +117,7 @@ type Op struct {
 // View is the projection that builds the view.
 type View struct{}
 
-const format = 10
+const format = 11
 
 // Name implements [projections.Projection].
 func (View) Name() string { return "status" }
@@ -165,6 +165,11 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e eventstore.R
 		if found {
 			r.readRequest(document)
 		}
+		if _, found, err = view.Get(ctx, unapproved+r.Nonce); err != nil {
+			return err
+		} else if found {
+			r.SetAside = "" // it never was its guest's order, so its end keeps no guest
+		}
 	}
 	if !known {
 		at = []byte(sortKeyOf(r.Began, e.Position))
@@ -197,9 +202,15 @@ func follow(view *projections.Changes, n op.Nonce, e eventstore.Recorded) {
 		if event, err := request.Decode(e.Type, e.Data); err == nil {
 			if made, ok := event.(*request.Made); ok {
 				view.Set(asked+string(n), made.Document)
+				if made.ByAgent {
+					view.Set(unapproved+string(n), []byte{1})
+				}
 			}
 		}
+	case request.TypeApproved:
+		view.Delete(unapproved + string(n))
 	case request.TypeSubmitted, request.TypeWithdrawn, request.TypeExpired:
 		view.Delete(asked + string(n))
+		view.Delete(unapproved + string(n))
 	}
 }

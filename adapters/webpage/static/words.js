@@ -74,9 +74,9 @@ export function newsText(op, unknown = false) {
 }
 
 // isKept reports whether a guest has left the recycle bin, and not because it was gone or requested again. Only
-// the newest request for a guest has its recorded state.
+// the newest request for a guest has its recorded state. An AI agent's request only makes a guest wait with an approval.
 export const isKept = op => Boolean(op.set_aside) &&
-  (op.wait ? ['leaving', 'kept'].includes(op.wait.state) : !op.at_once && (Boolean(op.ended_by) || /so it was kept/.test(op.detail ?? op.why)));
+  (op.wait ? ['leaving', 'kept'].includes(op.wait.state) : !op.at_once && !(op.by_agent && op.approvals?.length === 0) && (Boolean(op.ended_by) || /so it was kept/.test(op.detail ?? op.why)));
 
 const isUnknown = op => op.outcome === 'unknown' || Boolean(op.corrupt) || op.state === 'failed' && op.effect === 'unknown';
 

@@ -61,6 +61,7 @@ test('what becomes of an operation', () => {
     [{ ended_by: 'alice', detail: 'it is needed' }, 'web-3 was kept', 'Kept'],
     [{ detail: 'web-3 is in use again, so it was kept' }, 'web-3 was kept', 'Kept'],
     [{ ended_by: 'alice', at_once: true }, 'web-3 will not be destroyed', 'Declined'],
+    [{ ended_by: 'alice', by_agent: true, approvals: [] }, 'web-3 will not be destroyed', 'Declined'],
     [{ ended_by: 'alice', wait: { state: 'gone' } }, 'web-3 will not be destroyed', 'Declined'],
     [{ detail: 'web-3 was destroyed outside writ' }, 'web-3 will not be destroyed', 'Ended'],
   ]) {
