@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/sha512"
+	"math/big"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -61,6 +62,16 @@ func TestRSAKeysSignWithSHA512Only(t *testing.T) {
 		_, err = signedop.Attach(seal(t, order()), key, blob)
 		if c.why == "" && err != nil || c.why != "" && (err == nil || !strings.Contains(err.Error(), c.why)) {
 			t.Errorf("%s: got %v, want %q", name, err, c.why)
+		}
+	}
+}
+
+// Verifying with a huge key takes long.
+func TestRSAKeySizes(t *testing.T) {
+	for bits, want := range map[int]bool{2047: false, 2048: true, 16384: true, 16385: false} {
+		n := new(big.Int).SetBit(big.NewInt(1), bits-1, 1)
+		if _, err := signedop.ParseKey(authorizedLine(t, &rsa.PublicKey{N: n, E: 65537}), signedop.SSH); (err == nil) != want {
+			t.Errorf("%d bits: got %v", bits, err)
 		}
 	}
 }
