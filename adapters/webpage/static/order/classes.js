@@ -22,6 +22,7 @@ export const classes = [
   {"name":"host-call","on":[],"params":[{"name":"call","required":true},{"name":"caller","required":true},{"name":"form"},{"name":"old"}],"order":"Carry out","outcome":"carried out","headline":"","losses":[]},
   {"name":"guest-set-aside","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"day","required":true}],"order":"Into the recycle bin","outcome":"into the recycle bin","headline":"","losses":[]},
   {"name":"guest-keep","benign":true,"on":["qemu","lxc"],"params":[{"name":"set_aside","required":true},{"name":"digest","required":true},{"name":"leave_protected"},{"name":"autostart"}],"order":"Keep","outcome":"kept","headline":"","losses":[]},
+  {"name":"backup-protect","benign":true,"on":["volume"],"params":[{"name":"set_aside","required":true}],"order":"Protect","outcome":"protected","headline":"","losses":[]},
 ];
 
 // The calls that people can approve as a host-call.
@@ -62,7 +63,7 @@ export const parameters = {
   form: { is: "text", doc: "host-call: the call's parameters, URL-encoded and sorted by name." },
   old: { is: "text", doc: "host-call: the values that the host must still have, encoded like form." },
   caller: { is: "text", doc: "host-call: the user or token of the host that sends the call." },
-  set_aside: { is: "text", doc: "guest-set-aside, guest-keep: the guest's stay in the recycle bin." },
+  set_aside: { is: "text", doc: "guest-set-aside, guest-keep, backup-protect: the guest's stay in the recycle bin." },
   digest: { is: "text", doc: "guest-set-aside, guest-keep: the digest of the configuration to change." },
   day: { is: "text", doc: "guest-set-aside: the day on which the guest may be destroyed." },
   leave_protected: { is: "truth", doc: "guest-keep: leave the guest's protection as it is, because people have changed it." },
