@@ -98,7 +98,7 @@ func (h *Host) Mode() tokens.Mode { return h.service.Mode() }
 
 // Plan returns what an op would do at present; see plan.Planner.
 func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
-	p := plan.Planner{Cluster: h.Cluster, NoDiskWipe: h.launcher.NoDiskWipe(), Observe: func(ctx context.Context, a host.Attempt) (op.Observed, error) {
+	p := plan.Planner{Cluster: h.Cluster, Unable: h.Unable, Observe: func(ctx context.Context, a host.Attempt) (op.Observed, error) {
 		x := h.Executors()[a.Intent.Class]
 		if x == nil {
 			return op.Observed{}, fmt.Errorf("%w: class %s is not carried out here", host.ErrNoExecutor, a.Intent.Class)
@@ -106,6 +106,23 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 		return x.Observe(ctx, a)
 	}}
 	return p.Plan(ctx, in)
+}
+
+// Unable returns the obstacles that come from how this service is set up. They only inform people: the op fails without
+// an effect anyway.
+func (h *Host) Unable(ctx context.Context, in op.Intent) []string {
+	switch {
+	case in.Class != op.StorageWipe:
+	case in.Target.Disk != "":
+		if err := h.launcher.NoDiskWipe(); err != nil {
+			return []string{err.Error()}
+		}
+	case h.Signer == nil || h.service != nil: // a signer's own token says nothing about the service
+		if has, err := h.Access.HasWipeRights(ctx); err == nil && !has {
+			return []string{op.Obstacle("rights", "an administrator must first run %s, which gives writ the rights to wipe pools", access.GrantWipeCommand)}
+		}
+	}
+	return nil
 }
 
 // Executors returns an executor for each class that this Host can carry out.

@@ -236,7 +236,7 @@ func TestSetupErrorsNameFlags(t *testing.T) {
 		"config": {at("site/other.yaml")}, "url": {"", "my server", "ftp://127.0.0.1", ready.URL + "/x", "http://192.0.2.1:8006"}, "fingerprint": {"AA:BB"}, "within": {"100"},
 		"person": {"Alice Smith"}, "key": {"", at("none.pub"), at("key"), "ssh-rsa AAAA alice"}, "vmids": {"all", "1-9"},
 		"admin": {"root"}, "admin-password-file": {at("none"), at("wrong")}, "admin-token": {"root"}, "admin-token-secret-file": {at("none")},
-		"recycle-bin": {"1 month"}, "approve-stop": {"perhaps"}, "complete-policy": {"perhaps"}, "certificate": {at("none"), "http://writ.example.org"}, "notices": {"pigeon"},
+		"recycle-bin": {"1 month"}, "approve-stop": {"perhaps"}, "complete-policy": {"perhaps"}, "wipe-rights": {"perhaps"}, "certificate": {at("none"), "http://writ.example.org"}, "notices": {"pigeon"},
 	}
 	for _, alone := range []string{"certificate-key", "name", "gateway-url", "notices-secret-file", "mail-server", "mail-user", "mail-from"} {
 		wrong[alone] = []string{"x"}

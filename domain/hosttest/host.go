@@ -95,6 +95,9 @@ func (h *Host) ReadGuest(_ context.Context, t op.Target) (op.Observed, error) {
 	return h.See(t.Guest.VMID), nil
 }
 
+// Unable implements request.Host.
+func (*Host) Unable(context.Context, op.Intent) []string { return nil }
+
 // MissingFiles implements request.Host.
 func (h *Host) MissingFiles(_ context.Context, t op.Target) ([]string, error) {
 	if disks := h.See(t.Guest.VMID).Disks; disks != nil {

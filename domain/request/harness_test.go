@@ -342,6 +342,7 @@ type fakeHost struct {
 	mu             sync.Mutex  // guards what follows
 	pool           string      // of all guests
 	plan           op.Plan
+	unable         []string
 	away           error         // of every call
 	failedWith     op.Effect     // of a destroy; empty if it succeeds
 	leftProtected  bool          // by such a destroy

@@ -73,11 +73,14 @@ func (d *Desk) lookNow(ctx context.Context, document []byte) []string {
 	if err != nil {
 		return nil // as above
 	}
-	_, found, err := d.observeFor(ctx, u.UnverifiedDocument(), lookNowTime)
+	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+	defer cancel()
+	doc := u.UnverifiedDocument()
+	_, found, err := d.observeFor(ctx, doc, lookNowTime)
 	if err != nil {
 		return []string{fmt.Sprintf("unknown: the target can't be looked at: %v", err)}
 	}
-	return found
+	return append(found, d.cfg.Host.Unable(ctx, doc.Intent())...)
 }
 
 // observeFor surveys the target of a document, and returns what would prevent its op.

@@ -1,6 +1,7 @@
 package request_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -122,6 +123,26 @@ func TestShutdownOfAStoppedGuestSparesItsNextRun(t *testing.T) {
 		w.approve(r)
 		if o := w.op(r.Nonce); o.Failed == nil || o.Failed.Kind != op.KindPrecondition || w.host.Launched(r.Nonce) != 0 {
 			t.Errorf("approved all the same: got %s, %+v", o.State, o.Failed)
+		}
+	})
+}
+
+func (h *fakeHost) Unable(context.Context, op.Intent) []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.unable
+}
+
+func TestObstaclesIncludeMissingRights(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newPowerWorld(t)
+		w.runs(105, 4711)
+		r := w.askFor(op.GuestShutdown, 105)
+		w.host.mu.Lock()
+		w.host.unable = []string{"rights: grant them"}
+		w.host.mu.Unlock()
+		if got := w.desk.Obstacles(t.Context(), r); len(got) != 1 || got[0] != "rights: grant them" {
+			t.Errorf("got %q", got)
 		}
 	})
 }

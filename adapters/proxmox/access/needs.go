@@ -18,6 +18,8 @@ type Reach struct {
 	Pools  []string
 	// Storages are those where volumes may be deleted.
 	Storages []string
+	// Withheld means that the service only gets the rights to read, so people can request the class, but it can't run.
+	Withheld bool
 }
 
 // Need is a privilege that the service must have on an object.
@@ -69,7 +71,9 @@ func Needs(mode tokens.Mode, classes map[op.Class]Reach) []Need {
 		}
 		n.see(d, false)
 		n.seeContainers(d, reach)
-		n.act(d, reach)
+		if !reach.Withheld {
+			n.act(d, reach)
+		}
 		if len(reach.Pools) > 0 {
 			n.add(pools, c)
 		}

@@ -20,8 +20,9 @@ import (
 type Planner struct {
 	Cluster *inventory.Cluster
 	// Observe reads a target as the class's executor does.
-	Observe    func(ctx context.Context, a host.Attempt) (op.Observed, error)
-	NoDiskWipe error // why this service can't wipe single disks; nil if it can
+	Observe func(ctx context.Context, a host.Attempt) (op.Observed, error)
+	// Unable returns the obstacles that come from how this service is set up.
+	Unable func(ctx context.Context, in op.Intent) []string
 }
 
 // Plan finds out what an op would do now. It changes nothing. The cluster may change before the op runs: only the
@@ -61,9 +62,7 @@ func (x Planner) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	if half {
 		p.Obstacles = append(p.Obstacles, unsettled.Error())
 	}
-	if in.Target.Disk != "" && x.NoDiskWipe != nil {
-		p.Obstacles = append(p.Obstacles, x.NoDiskWipe.Error())
-	}
+	p.Obstacles = append(p.Obstacles, x.Unable(ctx, in)...)
 	if lacks := h.LacksIdentity(ctx, in, seen); lacks != "" {
 		p.Obstacles = append(p.Obstacles, op.Obstacle("identity", "%s", lacks))
 	}

@@ -64,7 +64,16 @@ func (dr *doctor) checkPolicy() []Finding {
 	return d.Checks
 }
 
-// ReachOf returns the targets that a policy allows for each class.
+// GrantWipe adds the rights to wipe pools to what ReachOf has returned. It reports whether the policy allows wiping.
+func GrantWipe(classes map[op.Class]access.Reach) bool {
+	r, allowed := classes[op.StorageWipe]
+	if r.Withheld = false; allowed {
+		classes[op.StorageWipe] = r
+	}
+	return allowed
+}
+
+// ReachOf returns the targets that a policy allows for each class. It withholds the rights to wipe pools.
 func ReachOf(doc gate.PolicyDocument) map[op.Class]access.Reach {
 	all := make(map[op.Class]access.Reach)
 	add := func(classes []op.Class, on gate.On) {
@@ -73,6 +82,7 @@ func ReachOf(doc gate.PolicyDocument) map[op.Class]access.Reach {
 			// A storage also allows the guests on it.
 			r.Guests = r.Guests || len(on.VMIDs) > 0 || len(on.Storages) > 0
 			r.Pools, r.Storages = union(r.Pools, on.Pools), union(r.Storages, on.Storages)
+			r.Withheld = c == op.StorageWipe
 			all[c] = r
 		}
 	}

@@ -42,6 +42,7 @@ func (dr *doctor) checkRights(ctx context.Context) {
 		dr.diagnosis.add(Fail, "privileges", pvehost.Remedy(err), "%v", err)
 		return
 	}
+	dr.checkWipeRights(ctx, have, login)
 	if attempt {
 		dr.checkRoles(have)
 	}
@@ -53,6 +54,22 @@ func (dr *doctor) checkRights(ctx context.Context) {
 		dr.checkReads(ctx)
 	}
 	dr.addCommands(have)
+}
+
+// checkWipeRights only expects the rights to wipe pools if an administrator has granted them.
+func (dr *doctor) checkWipeRights(ctx context.Context, have *access.Access, login bool) {
+	if !dr.classes[op.StorageWipe].Withheld {
+		return
+	}
+	granted := dr.host.Access.HasWipeRightsIn(have)
+	if !granted && login { // have may be incomplete
+		granted, _ = dr.host.Access.HasWipeRights(ctx) // checkPrivileges reports the error
+	}
+	if granted {
+		GrantWipe(dr.classes)
+		return
+	}
+	dr.diagnosis.ok("wiping pools", "off, because it takes nearly an administrator's rights. To grant them:\n%s", access.GrantWipeCommand)
 }
 
 // addCommandsUnseen adds the commands for a host that can't be read. It keeps a service user that
@@ -181,8 +198,8 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 		}
 	}
 	var fit []op.Class
-	for c := range dr.classes {
-		if !short[c] {
+	for c, reach := range dr.classes {
+		if !short[c] && !reach.Withheld {
 			fit = append(fit, c)
 		}
 	}

@@ -15,3 +15,6 @@ func giveTo(string, fs.FileInfo) error { return nil }
 
 // GiveToOwnerOf does nothing where the service doesn't run.
 func GiveToOwnerOf(string, ...string) error { return nil }
+
+// CheckOnlyRootWrites does nothing where the service doesn't run.
+func CheckOnlyRootWrites(...string) error { return nil }

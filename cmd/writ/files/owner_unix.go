@@ -3,6 +3,7 @@
 package files
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -36,6 +37,35 @@ func readableBy(reader, file fs.FileInfo) bool {
 	default:
 		return mode&0o004 != 0
 	}
+}
+
+// CheckOnlyRootWrites returns an error if root runs this program, and another user can change a file or a folder above it.
+func CheckOnlyRootWrites(paths ...string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	for _, named := range paths {
+		path, err := filepath.Abs(named)
+		if err != nil {
+			return err
+		}
+		for below := ""; path != below; below, path = path, filepath.Dir(path) {
+			info, err := os.Stat(path)
+			if err != nil {
+				return Error("look at", path, err)
+			}
+			s, ok := info.Sys().(*syscall.Stat_t)
+			if !ok {
+				continue
+			}
+			mode := info.Mode()
+			open := mode&0o002 != 0 || mode&0o020 != 0 && s.Gid != 0
+			if sticky := mode.IsDir() && mode&fs.ModeSticky != 0; s.Uid != 0 || open && !sticky {
+				return fmt.Errorf("another user than root can change %s", path)
+			}
+		}
+	}
+	return nil
 }
 
 // giveTo is belongTo for a path. It doesn't follow links, which other users of the folder could

@@ -11,7 +11,6 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/policyfile"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -186,15 +185,4 @@ func (a *app) yesOrNo(ctx context.Context, asks bool, flag, given, question stri
 		return "", fmt.Errorf("%q is neither yes nor no", typed)
 	})
 	return word == "yes", err
-}
-
-// allows reports whether a role in a policy's text has a class.
-func allows(policy string, class op.Class) bool {
-	file, _ := policyfile.Parse("", []byte(policy)) // an invalid one allows nothing
-	for _, role := range file.Document.Roles {
-		if slices.ContainsFunc(role.Allow, func(r gate.Rule) bool { return slices.Contains(r.Classes, class) }) {
-			return true
-		}
-	}
-	return false
 }

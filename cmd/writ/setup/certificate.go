@@ -102,6 +102,20 @@ func nameIn(leaf *x509.Certificate) string {
 	return first
 }
 
+// checkPlaceOfCopy protects a file of the administrator that has the copy's name. The copy would keep that file's mode, so
+// everyone might be able to read the key.
+func (s certificateSource) checkPlaceOfCopy(folder string) error {
+	path := filepath.Join(folder, copyName)
+	switch there := files.Stat(path); {
+	case there == nil:
+	case files.Missing(filepath.Join(folder, sourceName)):
+		return fmt.Errorf("setup needs %s for its copy of the certificate, and the file there is yours: give it another name", path)
+	case os.SameFile(there, files.Stat(s.CertFile)):
+		return fmt.Errorf("%s is the service's copy, which can't be renewed from itself: name the original", path)
+	}
+	return nil
+}
+
 // writeCopy gives the service a copy of a certificate, and reports whether that differs from the last one.
 func writeCopy(c *config.Config, folder string, pair tls.Certificate) (changed bool, err error) {
 	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
@@ -141,6 +155,9 @@ func (a *app) renewCertificate(ctx context.Context, configPath string) error {
 		return fmt.Errorf("%w: writ setup has copied no certificate, so there is nothing to renew", err)
 	} else if err != nil {
 		return err
+	}
+	if err := files.CheckOnlyRootWrites(configPath, filepath.Join(folder, sourceName)); err != nil {
+		return fmt.Errorf("%w: that user could have root copy any key. Let only root write there, or renew as that user", err)
 	}
 	pair, err := source.read(ctx)
 	if err == nil {

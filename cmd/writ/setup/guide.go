@@ -17,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/config"
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/cmd/writ/files"
-	"github.com/writ-pve/writ/domain/op"
 )
 
 // A guide leads from an empty policy to the phone, or changes earlier answers. It collects all changes, shows them, and only
@@ -159,7 +158,7 @@ func (g *guide) checkConfig() error {
 
 // change shows everything that would change, and changes it if the user agrees.
 func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) (changed bool, err error) {
-	steps, err := hostSteps(ctx, g.conf, host, g.policy.document())
+	steps, err := g.hostSteps(ctx, g.conf, host, g.policy.document(), g.f.wipeRights)
 	if err != nil {
 		return false, err
 	}
@@ -179,9 +178,6 @@ func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) 
 		if makesGuest {
 			g.say("  a test guest without a disk: %s", firstGuest)
 		}
-	}
-	if allows(g.policy.text, op.StorageWipe) && !allows(g.policy.before, op.StorageWipe) {
-		g.say("\nFor %s, writ's user gets nearly an administrator's rights. If you\nnever wipe storages, remove that rule later, and run writ setup again.", op.StorageWipe)
 	}
 	if !g.f.yes {
 		if ok, err := g.Confirm(ctx, "\nChange it?"); err != nil {
@@ -227,15 +223,20 @@ func (g *guide) showFiles() {
 func (g *guide) writeFiles() (err error) {
 	folder := filepath.Dir(g.f.config)
 	for path, secret := range g.secrets {
-		if err := writeSecret(path, secret); err != nil {
+		if filepath.Base(filepath.Dir(path)) == credentialsFolder { // systemd passes these on
+			err = writeSecret(path, secret)
+		} else {
+			err = files.ReplaceForOwnerOf(g.conf.Store.HighWater, path, []byte(secret+"\n"))
+		}
+		if err != nil {
 			return err
 		}
 	}
 	if r := g.route; r != nil && r.source != nil {
-		if _, err := writeCopy(g.conf, folder, r.pair); err != nil {
+		if err := r.source.write(folder); err != nil { // first, because it marks the copy as setup's
 			return err
 		}
-		if err := r.source.write(folder); err != nil {
+		if _, err := writeCopy(g.conf, folder, r.pair); err != nil {
 			return err
 		}
 	}

@@ -53,10 +53,15 @@ func newSite(t *testing.T) site {
 
 func (s site) path(name string) string { return filepath.Join(s.dir, name) }
 
+func (s site) run(flags ...string) (code int, said string) {
+	s.t.Helper()
+	return writtest.Run(s.t, Commands, append(s.flags, flags...)...)
+}
+
 // setup runs setup, and checks its exit code and output.
 func (s site) setup(wantCode int, wantText string, flags ...string) {
 	s.t.Helper()
-	if code, said := writtest.Run(s.t, Commands, append(s.flags, flags...)...); code != wantCode || !strings.Contains(said, wantText) {
+	if code, said := s.run(flags...); code != wantCode || !strings.Contains(said, wantText) {
 		s.t.Fatalf("%v: exit code %d, want %d and %q:\n%s", flags, code, wantCode, wantText, said)
 	}
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/policyfile"
 	"github.com/writ-pve/writ/cmd/writ/pvehost"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // A setupSession is an administrator's session at the host.
@@ -152,7 +153,7 @@ func (a *app) setupHost(ctx context.Context, c *config.Config, host *setupSessio
 	if err != nil {
 		return err
 	}
-	steps, err := hostSteps(ctx, c, host, policy.Document)
+	steps, err := a.hostSteps(ctx, c, host, policy.Document, f.wipeRights)
 	if err != nil {
 		return err
 	}
@@ -163,8 +164,9 @@ func (a *app) setupHost(ctx context.Context, c *config.Config, host *setupSessio
 	return a.changeHost(ctx, c.Host.Proxmox, host, steps, f.yes)
 }
 
-// hostSteps returns the changes that give the service exactly the rights that a policy needs.
-func hostSteps(ctx context.Context, c *config.Config, host *setupSession, policy gate.PolicyDocument) ([]access.Step, error) {
+// hostSteps returns the changes that give the service exactly the rights that a policy needs. Only wipeRights changes
+// whether it may wipe pools.
+func (a *app) hostSteps(ctx context.Context, c *config.Config, host *setupSession, policy gate.PolicyDocument, wipeRights string) ([]access.Step, error) {
 	conf, _ := pvehost.Settings(c) // the steps create missing secrets
 	service, err := proxmox.New(conf, nil)
 	if err != nil {
@@ -175,11 +177,22 @@ func hostSteps(ctx context.Context, c *config.Config, host *setupSession, policy
 	if err != nil {
 		return nil, err
 	}
+	classes, had := doctor.ReachOf(policy), service.Access.HasWipeRightsIn(have)
+	wipes, err := a.yesOrNo(ctx, false, "wipe-rights", wipeRights, "", had)
+	if err != nil {
+		return nil, err
+	}
+	if wipes && !doctor.GrantWipe(classes) && wipeRights != "" {
+		return nil, console.Usagef("--wipe-rights: no role in %s allows %s: add --complete-policy yes", c.Policy.Path, op.StorageWipe)
+	}
+	if wipes && !had {
+		a.say("To wipe pools, writ gets nearly an administrator's rights. Take them away\nafterwards: writ setup --wipe-rights no")
+	}
 	steps, err := lostToken(c.Host.Proxmox, have)
 	if err != nil {
 		return nil, err
 	}
-	return append(steps, service.Access.Setup(doctor.ReachOf(policy)).Steps(have)...), nil
+	return append(steps, service.Access.Setup(classes).Steps(have)...), nil
 }
 
 // access reads the host's users, tokens and roles.

@@ -121,10 +121,28 @@ func (a *app) openEnrolment(ctx context.Context, configPath, person string) (e e
 			e.person = known
 		}
 	}
+	if err := e.checkCaller(); err != nil {
+		return e, err
+	}
 	if e.service, err = client.Local(e.conf); err == nil {
 		_, err = e.service.Policy(ctx)
 	}
 	return e, err
+}
+
+// checkCaller rejects the name of another person's token. The link would sign in with that token's scopes, and requests would
+// count as its owner's.
+func (e enrolment) checkCaller() error {
+	file, err := config.ReadTokens(e.conf.TokensFile)
+	if err != nil {
+		return err
+	}
+	for _, t := range file.Tokens {
+		if t.Name == e.person && t.Owner != "" && t.Owner != e.person {
+			return console.Usagef("%[1]s is the name of a token that belongs to %[2]s: choose another name, or run writ token revoke %[1]s", t.Name, t.Owner)
+		}
+	}
+	return nil
 }
 
 // onlyLacksRole reports whether the person has just joined a role, and already has a passkey, as after writ passkey confirm.
@@ -152,6 +170,9 @@ func rolesOf(doc gate.PolicyDocument, person string) []string {
 func (e enrolment) addHolder(named string) (string, error) {
 	doc := e.policy.document()
 	held := rolesOf(doc, e.person)
+	if len(held) > 0 {
+		e.say("%s is already in the policy, so a new passkey can approve as %s.\nFor another person, choose another name.", e.person, strings.Join(held, ", "))
+	}
 	if named == "" && len(held) > 0 || slices.Contains(held, named) {
 		return "", nil
 	}

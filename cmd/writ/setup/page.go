@@ -33,6 +33,8 @@ type route struct {
 	proxy string // the page's address at a proxy on this machine
 }
 
+func (r *route) isTailscale() bool { return r != nil && r.source != nil && r.source.CertFile == "" }
+
 const loopback = "127.0.0.1"
 
 // The ports that setup tries first.
@@ -150,7 +152,8 @@ func (g *guide) tailscaleRoute(ctx context.Context) (*route, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Only the tailnet gets in. Without a network device, as in many containers, Tailscale forwards to loopback.
+	// Only the tailnet gets in. Without a network device, as in many containers, Tailscale forwards to the same port
+	// on 127.0.0.1 (its wgengine/netstack).
 	r.listen = loopback
 	if i := slices.IndexFunc(tailnet.TailscaleIPs, func(ip string) bool { return isFree(ip, 0) }); i >= 0 {
 		r.listen = tailnet.TailscaleIPs[i]
@@ -196,6 +199,9 @@ func findKey(cert string) string {
 
 // certificateRoute reads a certificate, and finds the page's name in it.
 func (g *guide) certificateRoute(ctx context.Context, source certificateSource) (*route, error) {
+	if err := source.checkPlaceOfCopy(filepath.Dir(g.f.config)); err != nil {
+		return nil, err
+	}
 	pair, err := source.read(ctx)
 	if err != nil {
 		return nil, err

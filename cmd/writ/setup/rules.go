@@ -139,8 +139,9 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 			p.set(timespan.Format(stay), "roles", everydayRole, "allow", i, "undo")
 			continue
 		}
-		p.set("", "roles", everydayRole, "allow", i, "undo")
-		p.set("", "roles", everydayRole, "allow", i, "backup") // it requires undo
+		for _, key := range []string{"undo", "backup", "protect_backup"} { // each requires the one before
+			p.set("", "roles", everydayRole, "allow", i, key)
+		}
 	}
 	roles := p.document().Roles
 	if _, taken := roles[ownerRole]; stay == 0 || taken || slices.ContainsFunc(slices.Collect(maps.Values(roles)), destroysAtOnce) {

@@ -133,3 +133,22 @@ func TestInviteNeverAddsToRoleThatEmptiesBin(t *testing.T) {
 		t.Errorf("a person can still destroy a guest alone:\n%s", e.policy.text)
 	}
 }
+
+// allows reports whether a role in a policy's text has a class.
+func allows(policy string, class op.Class) bool {
+	file, _ := policyfile.Parse("", []byte(policy)) // an invalid one allows nothing
+	for _, role := range file.Document.Roles {
+		if slices.ContainsFunc(role.Allow, func(r gate.Rule) bool { return slices.Contains(r.Classes, class) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestInviteNamesRolesOfKnownPerson(t *testing.T) {
+	var said strings.Builder
+	e := enrolment{app: &app{&console.Console{Err: &said}}, policy: defaultPolicy(t, allGuests), person: "alice"}
+	if role, err := e.addHolder(""); err != nil || role != "" || !strings.Contains(said.String(), "can approve as operator, owner, resolver") {
+		t.Errorf("got %q, %v, and the output %q", role, err, said.String())
+	}
+}

@@ -51,6 +51,7 @@ type setupFlags struct {
 	start                   string
 
 	recycleBin, approveStop, completePolicy string
+	wipeRights                              string
 	certificate, certificateKey, name       string
 	gatewayURL                              string
 	pagePort, gatewayPort                   int
@@ -77,6 +78,7 @@ func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.StringVar(&f.recycleBin, "recycle-bin", "", "how long removed guests can be kept, such as 14d, or none")
 	fl.StringVar(&f.approveStop, "approve-stop", "", "whether stopping or rebooting a guest needs approval: yes or no")
 	fl.StringVar(&f.completePolicy, "complete-policy", "", "whether to add the classes and storages that the policy lacks: yes or no")
+	fl.StringVar(&f.wipeRights, "wipe-rights", "", "whether writ gets the rights to wipe pools, which are nearly an administrator's: yes or no (default: unchanged, at first no)")
 	fl.StringVar(&f.certificate, "certificate", "", "turn on page and gateway, with a certificate from: tailscale, node, a file, a proxy's https:// address, or none")
 	fl.StringVar(&f.certificateKey, "certificate-key", "", "file with the certificate's private key (default: found beside it)")
 	fl.StringVar(&f.name, "name", "", "this machine's name in the certificate, if that has several or a wildcard")
@@ -109,7 +111,7 @@ func checkAnswerFlags(cmd *cobra.Command) error {
 	if err := console.OneOf(cmd, "undo", "renew-certificate"); err != nil {
 		return err
 	}
-	return console.NotEmpty(cmd, "recycle-bin", "approve-stop", "complete-policy", "certificate", "notices")
+	return console.NotEmpty(cmd, "recycle-bin", "approve-stop", "complete-policy", "wipe-rights", "certificate", "notices")
 }
 
 // A setupResult is the output of setup.
@@ -147,6 +149,9 @@ func newSetupCmd(a *app) *cobra.Command {
 				return console.Usagef("--admin-token: %q is not user@realm!name, such as root@pam!setup", f.adminToken)
 			}
 			if err := checkAnswerFlags(cmd); err != nil {
+				return err
+			}
+			if _, err := a.yesOrNo(cmd.Context(), false, "wipe-rights", f.wipeRights, "", false); err != nil {
 				return err
 			}
 			if f.renew {

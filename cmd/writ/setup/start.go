@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"os/exec"
 	"strings"
@@ -126,6 +127,12 @@ func (g *guide) checkPage(ctx context.Context) error {
 	transport := &http.Transport{DisableKeepAlives: true}
 	if r := g.route; r != nil && r.source != nil && !trusted(r.pair, g.Now()) { // people were warned of that already
 		transport.TLSClientConfig = &tls.Config{RootCAs: chainOf(r.pair), MinVersion: tls.VersionTLS12}
+	}
+	if g.route.isTailscale() {
+		// Only the phone needs to resolve the name. This machine can't if Tailscale has no network device, or leaves DNS alone.
+		transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, g.conf.Listen)
+		}
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, g.conf.Serve.URL+"/readyz", nil)
 	if err != nil {
