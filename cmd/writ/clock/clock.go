@@ -9,7 +9,7 @@ import (
 // System is the machine's clock. It implements engine.Clock.
 type System struct{}
 
-// Now returns the time in UTC, with a monotonic clock reading.
+// Now returns the time in UTC. The conversion drops the monotonic clock reading.
 func (System) Now() time.Time { return time.Now().UTC() }
 
 // Wait returns after d, or when ctx ends.
