@@ -80,6 +80,19 @@ func (d *Desk) tendedBatch(ctx context.Context) context.Context {
 	return context.WithValue(ctx, batchKey{}, batch{began: d.cfg.Clock.Now()})
 }
 
+// approvedBatch keeps an op in the batch of the signature that has just approved it. Tend can overtake Approve, and the op would
+// then read all guests again.
+func (d *Desk) approvedBatch(ctx context.Context, h History) context.Context {
+	if len(h.Approvals) == 0 {
+		return ctx
+	}
+	last := h.Approvals[len(h.Approvals)-1]
+	if d.cfg.Clock.Now().Sub(last.At).Abs() > TendEvery {
+		return ctx
+	}
+	return d.signedBatch(ctx, Signature{Signature: last.Signature, Batch: last.Batch})
+}
+
 // batchBegan returns when the batch of a request's op began; zero if the op isn't part of one.
 //
 // An op must see every disk that was attached before its last approval arrived. So it is no part of a batch that began earlier.

@@ -4,6 +4,9 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 func TestOpApprovedAfterBatchBeganSharesNoEarlierReads(t *testing.T) {
@@ -25,6 +28,18 @@ func TestOpApprovedAfterBatchBeganSharesNoEarlierReads(t *testing.T) {
 		ctx := context.WithValue(t.Context(), batchKey{}, batch{began, c.signature})
 		if got := batchBegan(ctx, History{Approvals: c.approvals}); got.IsZero() == c.shares {
 			t.Errorf("%s: got %s, want sharing %t", c.name, got, c.shares)
+		}
+	}
+}
+
+func TestTendKeepsJustApprovedOpInItsBatch(t *testing.T) {
+	clock, signature := clocktest.Clock{}, []byte("alice")
+	for age, stays := range map[time.Duration]bool{0: true, time.Minute: false} {
+		arrived := clock.Now().Add(-age - time.Second)
+		d := &Desk{cfg: Config{Clock: clock}, batches: map[op.Digest]time.Time{op.DigestOf(signature): arrived}}
+		h := History{Approvals: []*Approved{{Header: Header{At: clock.Now().Add(-age)}, Signature: signature, Batch: []byte("batch")}}}
+		if got := batchBegan(d.approvedBatch(d.tendedBatch(t.Context()), h), h); got.Equal(arrived) != stays {
+			t.Errorf("approved %s ago: the batch began at %s, and its signature arrived at %s", age, got, arrived)
 		}
 	}
 }

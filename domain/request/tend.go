@@ -113,7 +113,7 @@ func (d *Desk) tend(ctx context.Context, epoch uint64, n op.Nonce) error {
 	if h, _, err = d.close(ctx, epoch, n); err != nil {
 		return err
 	}
-	_, err = d.submit(ctx, epoch, h)
+	_, err = d.submit(d.approvedBatch(ctx, h), epoch, h)
 	return err
 }
 
