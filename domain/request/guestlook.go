@@ -61,6 +61,7 @@ func (a *advance) read(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	seen := &bin.Seen{At: a.cfg.Clock.Now().UTC()}
+	ctx = a.cfg.Host.ReadOnce(ctx) // after seen.At: the next check for starts begins there, so no answer may be older
 	if seen.Observed, err = a.readGuest(ctx); err != nil {
 		return err
 	}
@@ -69,7 +70,8 @@ func (a *advance) read(ctx context.Context) (err error) {
 		if err := a.checkStarts(ctx, seen); err != nil {
 			return err
 		}
-		if g.InBin() && (g.State == bin.StateEntering || g.State == bin.StateDue) {
+		// The wait of an unprotected guest doesn't begin with this look: the guest is marked and read again, or it is kept.
+		if g.InBin() && (g.State == bin.StateEntering && seen.Protection || g.State == bin.StateDue) {
 			if seen.Facts, err = a.cfg.Host.Facts(ctx, targetOf(seen.Observed)); err != nil {
 				return err
 			}

@@ -211,7 +211,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 			return none(unavailable("too many requests are being made; nothing was asked for"))
 		}
 	}
-	fresh, ctx := ctx, d.advisory(ctx)
+	ctx = d.advisory(ctx)
 	if g := in.Target.Guest; g != nil {
 		var err error
 		if in.Target.Node, err = findNode(ctx, d.cfg.Host, *g, in.Target.Node); err != nil {
@@ -269,7 +269,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	if w.order != nil {
 		d.remember(n, func(p *place) { p.order, p.kept = w.order, a.Kept })
 		if !w.marked {
-			d.outwaitStarts(fresh, in.Target)
+			d.outwaitStarts(ctx, in.Target)
 		}
 		if !w.atOnce {
 			valid = maxValidWaiting

@@ -297,7 +297,7 @@ func TestClickOnRemoveCostsFewRequests(t *testing.T) {
 	for _, c := range []struct {
 		undo        string
 		first, next int // the next click shares the survey
-	}{{"", 100, 30}, {"14d", 165, 100}} {
+	}{{"", 100, 24}, {"14d", 153, 77}} {
 		s := newLoadSite(t, clickGuests, c.undo)
 		s.inBubble(t, func(t *testing.T) {
 			gateway := s.startGateway()
