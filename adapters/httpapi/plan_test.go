@@ -51,8 +51,8 @@ func TestPlanAsksForWhatTheQuerySays(t *testing.T) {
 		"class=guest-shutdown&type=qemu&vmid=105&timeout=30&force_stop=false": {
 			Class: op.GuestShutdown, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Timeout: &limit, ForceStop: &no},
 		},
-		"class=snapshot-rollback&type=qemu&vmid=105&snapshot=before": {
-			Class: op.SnapshotRollback, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Snapshot: "before"},
+		"class=snapshot-rollback&type=qemu&vmid=105&snapshot=before&start=true": {
+			Class: op.SnapshotRollback, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Snapshot: "before", Start: &yes},
 		},
 		"class=restore-overwrite&type=qemu&vmid=105&archive=local:backup/a&storage=tank&unique=true": {
 			Class: op.RestoreOverwrite, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}},

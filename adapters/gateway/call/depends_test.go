@@ -131,7 +131,7 @@ func TestBackupJobIsJudgedByWhatChanges(t *testing.T) {
 		{"pool", "pool=test&mode=suspend", passes},
 		{"pool", "pool=production", approval},
 		{"pool", "exclude=100", approval}, // the host then backs up all other guests
-		{"pool", "all=0&exclude=", approval},
+		{"pool", "all=0&exclude=", "refused: exclude: if it is empty"},
 		{"pool", "pool=test&exclude=100", passes},
 		{"both", "all=1", approval},
 		{"both", "delete=pool", approval},

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -221,8 +222,9 @@ func TestFacts(t *testing.T) {
 
 func TestFactsOfANode(t *testing.T) {
 	r := proxmoxtest.NewRawHost(t).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate))
+	r.On(proxmoxtest.Resources, proxmoxtest.Data("["+proxmoxtest.Row("qemu", 107, "pve2")+","+proxmoxtest.Row("qemu", 108, "pve1")+"]"))
 	h := r.Host()
-	if facts, err := h.Facts(t.Context(), op.Target{Node: "pve2"}); err != nil || !facts.Found || facts.Node != "pve2" {
+	if facts, err := h.Facts(t.Context(), op.Target{Node: "pve2"}); err != nil || !facts.Found || facts.Node != "pve2" || !slices.Equal(facts.Guests, []int{107}) {
 		t.Errorf("a node of the cluster: got %+v, %v", facts, err)
 	}
 	if facts, err := h.Facts(t.Context(), op.Target{Node: "pve9"}); err != nil || facts.Found {

@@ -303,9 +303,9 @@ func TestClientLearnsWhenFenceEnds(t *testing.T) {
 	if w.value(300, "protection") != "1" {
 		t.Fatal("the guest isn't protected")
 	}
-	for until, a := range map[string]answer{
-		"500 writ protects the guest against a late request of operation ": w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/300"),
-		"500 the guest stays protected until ":                             w.call(w.gateway, "PUT", "/nodes/pve1/qemu/300/config", "protection=0"),
+	const until = "500 writ protects the guest against a late request of operation "
+	for _, a := range []answer{
+		w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/300"), w.call(w.gateway, "PUT", "/nodes/pve1/qemu/300/config", "protection=0"),
 	} {
 		if !strings.HasPrefix(a.Status, until) || !strings.HasSuffix(a.Status, ": try again after that") || w.value(300, "protection") != "1" {
 			t.Errorf("got %s", a.Status)
