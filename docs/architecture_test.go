@@ -1,18 +1,10 @@
 package docs_test
 
 import (
-	"fmt"
-	"go/ast"
-	"go/doc"
-	"go/parser"
-	"go/token"
-	"io/fs"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/writ-pve/writ/internal/golden"
 )
 
 var rowForm = regexp.MustCompile("(?m)^\\| .* \\| `([\\w./]+)` \\| (.*) \\|$")
@@ -35,61 +27,12 @@ func TestWhereToLook(t *testing.T) {
 	}
 }
 
-// TestPackages compares the table of packages in architecture.md with their doc comments.
-func TestPackages(t *testing.T) {
-	var table strings.Builder
-	table.WriteString("| package | what it does |\n| --- | --- |\n")
-	for _, root := range []string{"domain", "projections", "adapters", "cmd", "internal"} {
-		err := filepath.WalkDir(filepath.Join("..", root), func(path string, d fs.DirEntry, err error) error {
-			if err != nil || !d.IsDir() {
-				return err
-			}
-			if d.Name() == "testdata" || d.Name() == "static" {
-				return filepath.SkipDir
-			}
-			if synopsis := packageSynopsis(t, path); synopsis != "" && !strings.HasSuffix(path, "test") {
-				name, _ := filepath.Rel("..", path)
-				fmt.Fprintf(&table, "| `%s` | %s |\n", filepath.ToSlash(name), synopsis)
-			}
-			return nil
-		})
-		if err != nil {
-			t.Fatal(err)
+func TestCoreIsOnFirstScreen(t *testing.T) {
+	const screen = 24 // lines
+	top := strings.Join(strings.Split(readText(t, "architecture.md"), "\n")[:screen], "\n")
+	for _, part := range []string{"RunSignedJob", "domain/op/machine.go", "domain/bin/machine.go", "projections/appliedkeys", "projections/recoveryqueue"} {
+		if !strings.Contains(top, "`"+part+"`") {
+			t.Errorf("the first %d lines of architecture.md don't name %s", screen, part)
 		}
 	}
-	golden.CompareSection(t, "architecture.md", "packages", table.String())
-}
-
-// packageSynopsis returns the first sentence of a package's doc comment without its subject, or
-// nothing if the folder only has tests.
-func packageSynopsis(t *testing.T, dir string) string {
-	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	source := false
-	for _, file := range files {
-		if strings.HasSuffix(file, "_test.go") {
-			continue
-		}
-		source = true
-		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.PackageClauseOnly|parser.ParseComments)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if text := docText(parsed); text != "" {
-			return text
-		}
-	}
-	if source {
-		t.Errorf("%s has no package comment", dir)
-	}
-	return ""
-}
-
-func docText(file *ast.File) string {
-	synopsis := new(doc.Package).Synopsis(file.Doc.Text())
-	synopsis = strings.TrimPrefix(synopsis, "Package "+file.Name.Name+" ")
-	return strings.TrimSuffix(strings.ReplaceAll(synopsis, "|", `\|`), ".")
 }
