@@ -92,7 +92,7 @@ func TestPagesAreLinkedFromReadme(t *testing.T) {
 	}
 	for _, page := range pages {
 		if !reached[filepath.Join("docs", page)] {
-			t.Errorf("no page leads to %s: link it from the README's table, or from a page there", page)
+			t.Errorf("no page leads to %s: link it from docs/README.md", page)
 		}
 	}
 }

@@ -17,7 +17,7 @@ var setupPages = []struct{ page, from, to string }{
 	{"README.md", "## Install it", "## Walk through it"},           // TestReadmeCommands runs the walk
 	{"docs/installing.md", "# Installing", "## Several instances"}, // those need a database
 	{"docs/gateway.md", "## Set it up", "## What a tool sees"},
-	{"docs/daily-work.md", "## The web page", "### Approve"},
+	{"docs/requests.md", "## The web page", "### Approve"},
 }
 
 // elsewhere stands in for what the snippets run outside of writ and its machine.

@@ -1,0 +1,64 @@
+package docs_test
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestIndexListsEveryPageOnce(t *testing.T) {
+	index := readText(t, "README.md")
+	parts := regexp.MustCompile(`(?m)^## .*$`).FindAllString(index, -1)
+	if want := []string{"## Guides", "## Reference", "## Design"}; !slices.Equal(parts, want) {
+		t.Fatalf("the index has the parts %q, want %q", parts, want)
+	}
+	_, tables, _ := strings.Cut(index, parts[0])
+	pages, err := filepath.Glob("*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range pages {
+		if n := strings.Count(tables, "]("+page+")"); n != 1 && page != "README.md" {
+			t.Errorf("docs/README.md lists %s %d times, want once", page, n)
+		}
+	}
+}
+
+// What differs between commits belongs in upgrade.md.
+func TestChangelogHasOnlyVersions(t *testing.T) {
+	for _, heading := range regexp.MustCompile(`(?m)^## .*$`).FindAllString(readText(t, "../CHANGELOG.md"), -1) {
+		if !regexp.MustCompile(`^## \d+\.\d+\.\d+`).MatchString(heading) {
+			t.Errorf("CHANGELOG.md has the section %q, which is no version", heading)
+		}
+	}
+}
+
+// Readers compare these words of the guides with their screen.
+func TestGuidesQuoteMessages(t *testing.T) {
+	source := sourceText(t)
+	for page, messages := range map[string][]string{
+		"start.md": {"All is set up.", "and click Remove on the test guest", "read the warnings above", "All is well."},
+		"daily-work.md": {
+			"(writ approve ID):", "in the recycle bin (writ keep GUEST):", "at once, no recycle bin", "HELD BY THE BIN",
+			"To free space now: writ bin destroy GUEST", "waiting for approval", "waits for approval",
+		},
+		"terraform-and-ansible.md": {"at the gateway. It doesn't work at the host.", "nothing is destroyed without approval"},
+		"auditors.md": {
+			"Completeness was not checked", "sha256 of all lines but the last", "approved by a second person",
+			"All ids, chain hashes, transitions, signatures and decisions were checked and hold.",
+		},
+		"something-went-wrong.md": {
+			"The service can't reach Proxmox VE", "The service isn't ready", "No operation starts", "is unknown. See writ recovery show",
+			"is stuck in the recycle bin", "stays protected after a lost request", "destroyed without approval", "Look at:",
+		},
+	} {
+		text := readText(t, page)
+		for _, message := range messages {
+			if quoted, printed := strings.Contains(text, message), strings.Contains(source, message); !quoted || !printed {
+				t.Errorf("%q: quoted in %s: %t, in the source: %t; want both", message, page, quoted, printed)
+			}
+		}
+	}
+}
