@@ -166,6 +166,17 @@ func (s *Sim) AddSnapshot(vmid int, name, description string) (done bool) {
 	return true
 }
 
+// SetSnapshotMemory names the volume with a snapshot's memory, as an edit of the configuration file does. It reports
+// whether there is such a snapshot.
+func (s *Sim) SetSnapshotMemory(vmid int, name, volid string) (found bool) {
+	s.clock.Do(func() {
+		if g := s.guests.Guests[vmid]; g != nil && g.Conf.Snapshot(name) != nil {
+			g.Conf.Snapshot(name).VMState, found = volid, true
+		}
+	})
+	return found
+}
+
 // DropSnapshot deletes a snapshot and reports whether there was one.
 func (s *Sim) DropSnapshot(vmid int, name string) (found bool) {
 	s.clock.Lock()

@@ -17,7 +17,7 @@ const (
 	NoTemplateToStart   // a template can't be started
 	NoTemplateToChange  // a template's snapshots can't be changed
 	NoClones            // no linked clones of its disks
-	DisksNotShared      // no other guest uses its disks
+	DisksNotShared      // no other guest uses what the op takes from its disks
 	StrayDisksBesideOwn // disks outside its configuration are only on storages that it uses
 	DisksRemovable      // for containers: the host stops at the first disk that it can't remove
 	NotReplicated       // or the op removes its replication jobs (purge)

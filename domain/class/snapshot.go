@@ -11,7 +11,7 @@ var snapshotRollback = Description{
 	Params:  []Param{{Name: "snapshot", Required: true}, {Name: "start"}},
 	Expects: SnapshotThere,
 	// It stops a running guest, which HA would start again in the middle.
-	Needs:         []Condition{Unlocked, NoTemplateToChange, OutsideHA, DisksInPlace, DisksComplete},
+	Needs:         []Condition{Unlocked, NoTemplateToChange, OutsideHA, DisksNotShared, DisksInPlace, DisksComplete},
 	Takes:         TakesSince,
 	Stops:         "as by pulling the plug; it is not started again",
 	ChangesConfig: true,
@@ -33,7 +33,7 @@ var snapshotDelete = Description{
 	},
 	Params:        []Param{{Name: "snapshot", Required: true}},
 	Expects:       SnapshotThere,
-	Needs:         []Condition{Unlocked, NoTemplateToChange, DisksInPlace, DisksComplete},
+	Needs:         []Condition{Unlocked, NoTemplateToChange, DisksNotShared, DisksInPlace, DisksComplete},
 	Takes:         TakesSnapshot,
 	ChangesConfig: true,
 	Rights:        []Right{{Privilege: "VM.Snapshot", On: OnGuest}},

@@ -24,9 +24,17 @@ func observeEnd(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.O
 	stray := a.Intent.Params.DestroyUnreferencedDisks
 	whole, err := volumeuse.ObserveVolumes(ctx, h, *t.Guest, seen, config, stray != nil && *stray)
 	if err != nil {
-		return op.Observed{}, &volumeuse.UnsettledError{Seen: seen, Err: fmt.Errorf("read who uses the volumes of %s: %w", t, err)}
+		return settled(t, seen, err)
 	}
 	return whole, nil
+}
+
+// settled returns seen, unless the search for other users of the guest's volumes has failed.
+func settled(t op.Target, seen op.Observed, err error) (op.Observed, error) {
+	if err != nil {
+		return op.Observed{}, &volumeuse.UnsettledError{Seen: seen, Err: fmt.Errorf("read who uses the volumes of %s: %w", t, err)}
+	}
+	return seen, nil
 }
 
 // withNotSeen makes a probe name the guests that couldn't be read, which may have used a removed disk.

@@ -53,7 +53,7 @@ func poolPath(node string, p op.Pool) string {
 	return "/nodes/" + url.PathEscape(node) + "/disks/" + string(p.Kind) + "/" + url.PathEscape(p.Name)
 }
 
-// observePool reads a pool, and the guests that refer to its storages.
+// observePool reads a pool, and the guests that refer to it.
 func observePool(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
 	t := a.Intent.Target
 	state, err := h.State(ctx, h.At(t.Node))
@@ -65,7 +65,7 @@ func observePool(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.
 		return seen, err
 	}
 	seen.Found = true
-	guests, err := guestsOn(ctx, h, t.Node, seen.Pool.Storages)
+	guests, err := volumeuse.GuestsOnPool(ctx, h, t.Node, *seen.Pool)
 	if err != nil {
 		return op.Observed{}, fmt.Errorf("read who uses %s: %w", t, err)
 	}
@@ -110,30 +110,6 @@ func readPool(ctx context.Context, h *inventory.Cluster, t op.Target) (*op.PoolS
 		p.Users = append(p.Users, fmt.Sprintf("%d logical volumes of %s that are on no storage (lvs %s)", stray, t.Pool.Name, t.Pool.Name))
 	}
 	return p, nil
-}
-
-// guestsOn returns the guests that refer to anything on the storages, and those of the node with a disk on a storage that the node
-// no longer has. Removing a storage, or restricting it to other nodes, leaves its disks on the pool, where no list shows them.
-func guestsOn(ctx context.Context, h *inventory.Cluster, node string, storages []string) ([]string, error) {
-	m, err := volumeuse.ReadStorages(ctx, h)
-	if err != nil {
-		return nil, err
-	}
-	// Another node may have a pool of the same name, with its own volumes.
-	s := volumeuse.Search{Nodes: []string{node}}
-	if slices.ContainsFunc(storages, m.Everywhere) {
-		s.Nodes = nil
-	}
-	s.Refers = func(r volumeuse.Reference) bool {
-		storage, _, _ := strings.Cut(r.Value, ":")
-		if slices.Contains(storages, storage) {
-			return r.Guest.Node == node || m.Everywhere(storage)
-		}
-		isDisk := !strings.HasPrefix(r.Value, "/") && op.Target{Volume: r.Value}.Owner() != 0
-		return isDisk && r.Guest.Node == node && !m.IsDefined(storage, node)
-	}
-	found, _, err := volumeuse.Find(ctx, h, s)
-	return volumeuse.ReferenceTexts(found), err
 }
 
 // samePool reads the pool once more. Since the survey, people may have defined a storage or made a disk on it.

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/attempt"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/adapters/proxmox/volumeuse"
 	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -73,7 +74,8 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 	if seen.Archive != nil && inventory.Unfinished(seen.Archive.ID, seen.Archive.Size) {
 		return op.Observed{}, fmt.Errorf("read the archive: %s is not finished: wait for the end of its backup, or choose another one", seen.Archive.ID)
 	}
-	return seen, nil
+	err = volumeuse.ObserveForeignMemory(ctx, h, *a.Intent.Target.Guest, &seen)
+	return settled(a.Intent.Target, seen, err)
 }
 
 // beforeRestoreFork are the refusals before the guest is locked and a task starts (qemu-server API2/Qemu.pm#create_vm,

@@ -22,7 +22,7 @@ import (
 func snapshotDrivers() []*Driver {
 	return []*Driver{
 		{
-			Class: op.SnapshotRollback, Observe: observeInSnapshot, NoEffect: rollbackTexts, Recheck: sameConfig, Probe: probeRollback,
+			Class: op.SnapshotRollback, Observe: observeInSnapshot, NoEffect: rollbackTexts, Recheck: sameConfig, Probe: withNotSeen(probeRollback),
 			SideEffects: replicationLines,
 			Compose: func(in op.Intent, seen op.Observed) op.Request {
 				query := url.Values{}
@@ -31,7 +31,7 @@ func snapshotDrivers() []*Driver {
 			},
 		},
 		{
-			Class: op.SnapshotDelete, Observe: observeInSnapshot, NoEffect: snapshotDeleteTexts, Recheck: sameConfig, Probe: probeSnapshotDelete,
+			Class: op.SnapshotDelete, Observe: observeInSnapshot, NoEffect: snapshotDeleteTexts, Recheck: sameConfig, Probe: withNotSeen(probeSnapshotDelete),
 			Compose: func(in op.Intent, seen op.Observed) op.Request {
 				return op.Request{Method: http.MethodDelete, Path: snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot)}
 			},
@@ -105,9 +105,9 @@ func observeInSnapshot(ctx context.Context, h *inventory.Cluster, a host.Attempt
 		return seen, err
 	}
 	g := *a.Intent.Target.Guest
-	volids, sizes, err := volumesInSnapshot(ctx, h, seen.Node, g, seen.Snapshot.Name)
+	volids, memory, sizes, err := volumesInSnapshot(ctx, h, seen.Node, g, seen.Snapshot.Name)
+	var m *volumeuse.Storages
 	if err == nil && len(volids) > 0 {
-		var m *volumeuse.Storages
 		if m, err = volumeuse.ReadStorages(ctx, h); err == nil {
 			seen.Disks, err = m.Disks(ctx, seen.Node, g, volids, sizes)
 		}
@@ -115,27 +115,34 @@ func observeInSnapshot(ctx context.Context, h *inventory.Cluster, a host.Attempt
 	if err != nil {
 		return op.Observed{}, fmt.Errorf("look for the volumes in snapshot %s of %s: %w", seen.Snapshot.Name, a.Intent.Target, err)
 	}
-	return seen, nil
+	switch {
+	case len(volids) == 0:
+	case a.Intent.Class == op.SnapshotRollback: // it only reads the memory
+		err = m.ObserveRollback(ctx, g, &seen, slices.DeleteFunc(volids, func(volid string) bool { return volid == memory }))
+	default:
+		err = m.ObserveSnapshotDelete(ctx, g, &seen, volids, memory)
+	}
+	return settled(a.Intent.Target, seen, err)
 }
 
-// volumesInSnapshot returns the volumes in a snapshot, without those in CD drives, and the sizes that they must have now.
-func volumesInSnapshot(ctx context.Context, h *inventory.Cluster, node string, g op.Guest, name string) ([]string, map[string]int64, error) {
+// volumesInSnapshot returns the volumes in a snapshot, without those in CD drives, the one among them that holds its memory,
+// and the sizes that they must have now.
+func volumesInSnapshot(ctx context.Context, h *inventory.Cluster, node string, g op.Guest, name string) (volids []string, memory string, sizes map[string]int64, err error) {
 	then, err := h.ReadConfigOf(ctx, node, g, "?snapshot="+url.QueryEscape(name), h.ListOnce())
 	if err != nil {
-		return nil, nil, err
+		return nil, "", nil, err
 	}
 	now, err := h.ReadConfig(ctx, node, g)
 	if err != nil {
-		return nil, nil, err
+		return nil, "", nil, err
 	}
-	var volids []string
 	for key, volid := range then.Drives {
 		if then.DriveOption(key, "media") != "cdrom" && !strings.HasPrefix(volid, "/dev/") {
 			volids = append(volids, volid)
 		}
 	}
 	slices.Sort(volids)
-	return slices.Compact(volids), now.ExpectedSizes(), nil
+	return slices.Compact(volids), then.Drives["vmstate"], now.ExpectedSizes(), nil
 }
 
 // lookAtSnapshot reads the guest and one of its snapshots; nil if there is none of that name.

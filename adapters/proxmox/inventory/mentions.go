@@ -211,6 +211,9 @@ func configMentions(typ op.GuestType, r api.Reply) ([]Mention, error) {
 // deviceForm finds the devices in a value.
 var deviceForm = regexp.MustCompile(`/dev/[^\s,;="'\\]+`)
 
+// pathForm finds the absolute paths in what is passed to QEMU or LXC as it is.
+var pathForm = regexp.MustCompile(`[\s="':](/[^\s,;="'\\]+)`)
+
 // mentionsAt returns what one key of a configuration refers to.
 func mentionsAt(typ op.GuestType, key string, value jsontext.Value) []Mention {
 	if key == "description" || key == "env" {
@@ -239,6 +242,11 @@ func mentionsAt(typ op.GuestType, key string, value jsontext.Value) []Mention {
 	// passed to QEMU and LXC as it is can hold any.
 	for _, device := range deviceForm.FindAllString(string(value), -1) {
 		add(device)
+	}
+	if key == "args" || key == "lxc" {
+		for _, m := range pathForm.FindAllStringSubmatch(string(value), -1) {
+			add(m[1])
+		}
 	}
 	return found
 }

@@ -288,7 +288,6 @@ func (x *planner) snapshotItself(ctx context.Context) {
 	}
 	if then.memory != "" && slices.Contains(then.volumes, then.memory) {
 		x.takeVolumes(ctx, map[string]string{then.memory: "memory of the snapshot"}, then.sizes)
-		x.disks = nil // no other guest can refer to it
 	}
 }
 

@@ -50,6 +50,24 @@ func (x *planner) poolItself(ctx context.Context) {
 	if p.Kind == op.ZFS || p.Kind == op.Directory {
 		x.gap("what lies on "+p.Pool.String()+" and is on no storage", "the host's API does not list it: look on the node ("+lookInto(p.Pool)+")", false)
 	}
+	if p.Kind == op.ZFS || p.Kind == op.LVMThin { // a volume group with a file system is an obstacle
+		x.unplacedStorages(ctx, p)
+	}
+}
+
+// unplacedStorages names the node's directory storages that may be mounted from the pool. They aren't known to be taken
+// away, so the digest doesn't cover them.
+func (x *planner) unplacedStorages(ctx context.Context, p *op.PoolSeen) {
+	rows, err := x.storages(ctx)
+	if err != nil {
+		x.unread("the node's directory storages", err)
+		return
+	}
+	for _, s := range rows {
+		if s.Type == "dir" && s.On(x.seen.Node) && !slices.Contains(p.Storages, s.Name) {
+			x.gap("whether storage "+s.Name+" lies on "+p.Pool.String(), "the host's API doesn't show mount points: look on the node (findmnt -T "+s.Path+")", false)
+		}
+	}
 }
 
 func lookInto(p op.Pool) string {

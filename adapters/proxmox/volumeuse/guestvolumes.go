@@ -70,20 +70,7 @@ func ObserveVolumes(ctx context.Context, h *inventory.Cluster, g op.Guest, seen 
 	if err != nil {
 		return seen, err
 	}
-	for _, u := range uses {
-		if u.clone {
-			seen.Clones = append(seen.Clones, u.Value)
-			continue
-		}
-		text := u.String()
-		if u.Value == u.VolID {
-			text += " (" + u.VolID + ")"
-		}
-		seen.Users = append(seen.Users, text)
-	}
-	slices.Sort(seen.Users)
-	seen.Users = slices.Compact(seen.Users)
-	seen.NotSeen, seen.Unread = skipped.Texts()
+	addUsers(&seen, uses, skipped)
 	if seen.Disks, err = m.Disks(ctx, seen.Node, g, look, config.ExpectedSizes()); err != nil {
 		return seen, err
 	}
@@ -105,6 +92,33 @@ func ObserveVolumes(ctx context.Context, h *inventory.Cluster, g op.Guest, seen 
 	slices.Sort(seen.Clones)
 	seen.Clones = slices.Compact(seen.Clones)
 	return seen, nil
+}
+
+// addUsers adds the result of a search to seen.
+func addUsers(seen *op.Observed, uses []Use, skipped Skipped) {
+	for _, u := range uses {
+		if u.clone {
+			seen.Clones = append(seen.Clones, u.Value)
+			continue
+		}
+		text := u.String()
+		if u.Value != "" && u.Value == u.VolID {
+			text += " (" + u.VolID + ")"
+		}
+		seen.Users = append(seen.Users, text)
+	}
+	all, refused := skipped.Texts()
+	seen.Users = slices.Compact(slices.Sorted(slices.Values(seen.Users)))
+	seen.NotSeen, seen.Unread = addNew(seen.NotSeen, all), addNew(seen.Unread, refused)
+}
+
+func addNew(list, more []string) []string {
+	for _, text := range more {
+		if !slices.Contains(list, text) {
+			list = append(list, text)
+		}
+	}
+	return list
 }
 
 // mayHaveUnnamedClones reports whether only the storage's full list shows all linked clones of a volume.

@@ -87,7 +87,7 @@ func (g *Storages) Users(ctx context.Context, q Query) ([]Use, Skipped, error) {
 	// Guests can also be given a folder on a container's disk.
 	at := func(place string) string {
 		for p, volid := range paths {
-			if inventory.IsUnder(path.Clean(place), p) {
+			if inventory.IsUnder(usualPath(place), p) {
 				return volid
 			}
 		}
@@ -229,16 +229,34 @@ func (s storage) paths(name string) []string {
 			return []string{path.Join(append([]string{s.folder(), below}, parts[1:]...)...)}
 		}
 		// The name of a linked clone begins with its base.
-		return []string{path.Join(append([]string{s.folder(), "images"}, parts[max(0, len(parts)-2):]...)...)}
+		file := path.Join(append([]string{s.folder(), "images"}, parts[max(0, len(parts)-2):]...)...)
+		if s.Type == "btrfs" { // a raw image is a file in a subvolume of its own
+			return []string{file, strings.TrimSuffix(file, ".raw")}
+		}
+		return []string{file}
 	case "lvm":
 		return []string{"/dev/" + s.VGName + "/" + name, fmt.Sprintf("/dev/mapper/%s-%s", dashes(s.VGName), dashes(name))}
 	case "zfspool":
 		last := name[strings.LastIndexByte(name, '/')+1:]
 		return []string{"/dev/zvol/" + s.Pool + "/" + last, path.Join(cmp.Or(s.Mount, "/"+s.Pool), last)}
 	case "rbd":
-		return []string{"/dev/rbd/" + s.Pool + "/" + name, "/dev/rbd-pve/" + s.Pool + "/" + name}
+		return []string{path.Join("/dev/rbd", s.Pool, s.Namespace, withoutBase(name))}
 	}
 	return nil
+}
+
+var (
+	rbdLink       = regexp.MustCompile(`^/dev/rbd-pve/(?:[0-9a-f-]{36}/)?`) // with the id of the Ceph cluster
+	partitionLink = regexp.MustCompile(`^(/dev/.+)-part\d+$`)
+)
+
+// usualPath returns a path in the form that paths uses. A partition counts as its device.
+func usualPath(place string) string {
+	place = partitionLink.ReplaceAllString(path.Clean(place), "$1")
+	if name, ok := strings.CutPrefix(place, "/dev/disk/by-id/dm-name-"); ok {
+		return "/dev/mapper/" + name
+	}
+	return rbdLink.ReplaceAllString(place, "/dev/rbd/")
 }
 
 // contentFolders are the folders of a file storage for content other than disks.

@@ -69,7 +69,7 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) string {
 		// The host would destroy a container up to the volume with linked clones.
 		return textIf(len(seen.Clones) > 0, op.FieldClones, "other guests have disks that stand on its own (%s); delete those guests, or move their disks, first", list(seen.Clones))
 	case class.DisksNotShared:
-		return textIf(len(seen.Users) > 0, op.FieldUsers, "other guests use disks that are its own (%s); take them away there, or give those guests disks of their own, first", list(seen.Users))
+		return textIf(len(seen.Users) > 0, op.FieldUsers, sharedDisks(in), list(seen.Users))
 	case class.StrayDisksBesideOwn:
 		apart := slices.DeleteFunc(slices.Clone(seen.Stray), func(volid string) bool { return besideOwn(volid, seen) })
 		return textIf(len(apart) > 0, "volumes", "disks with the guest's number that its configuration does not name are on storages where it has no others (%s); "+
@@ -110,6 +110,17 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) string {
 		return textIf(seen.Disk.Used != "", "target.disk", "it is in use (%s); take that away first", seen.Disk.Used)
 	}
 	return fmt.Sprintf("condition %d of class %s is unknown: nothing is launched", c, in.Class)
+}
+
+// sharedDisks returns the format of the obstacle that names the other users of a guest's disks.
+func sharedDisks(in op.Intent) string {
+	switch in.About().Takes { //nolint:exhaustive // the others take the guest's own disks
+	case class.TakesSince:
+		return "other guests use disks that would be rolled back (%s); take them away there, or give those guests disks of their own, first"
+	case class.TakesSnapshot:
+		return "other guests use the same snapshot of a disk, or its memory (%s); they would lose it too, so delete it in Proxmox VE if none of them needs it"
+	}
+	return "other guests use disks that are its own (%s); take them away there, or give those guests disks of their own, first"
 }
 
 // besideOwn reports whether a stray disk is on a storage that the guest's configuration uses. The gate only

@@ -34,8 +34,8 @@ var onGuests = map[op.Class]rule{
 		form:  map[string]string{"vmid": "{vmid}", "force": "1", "storage": "{storage}"}, // requestOf adds the archive
 		needs: []need{unprotected, unlocked, stoppedOrForced, outsideHA, noClones, disksNotShared, disksRemovable, strayDisksBesideOwn, thatArchive},
 	},
-	op.SnapshotRollback: {call: "POST {guest}/snapshot/{snapshot}/rollback", task: "{qm}rollback", needs: []need{unlocked, noTemplate, outsideHA, wholeSnapshot}},
-	op.SnapshotDelete:   {call: "DELETE {guest}/snapshot/{snapshot}", task: "{qm}delsnapshot", needs: []need{unlocked, noTemplate, wholeSnapshot}},
+	op.SnapshotRollback: {call: "POST {guest}/snapshot/{snapshot}/rollback", task: "{qm}rollback", needs: []need{unlocked, noTemplate, outsideHA, disksNotShared, wholeSnapshot}},
+	op.SnapshotDelete:   {call: "DELETE {guest}/snapshot/{snapshot}", task: "{qm}delsnapshot", needs: []need{unlocked, noTemplate, disksNotShared, wholeSnapshot}},
 	op.SnapshotCreate: {
 		call: "POST {guest}/snapshot", task: "{qm}snapshot", form: map[string]string{"snapname": "{snapshot}"},
 		benign: true, needs: []need{unlocked, noTemplate, noSuchSnapshot},
