@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 var (
@@ -78,7 +79,7 @@ func TestKeepExitsZeroOnlyIfGuestIsKept(t *testing.T) {
 		code int
 		says string
 	}{
-		{requests.GuestWait{State: "kept", Why: "it is needed"}, 0, "^kept: qemu 100 on pve1\n$"},
+		{requests.GuestWait{State: "kept", Why: request.NoReason}, 0, "^kept: qemu 100 on pve1\n$"},
 		{requests.GuestWait{State: "kept", Why: "it is needed; its storage has lost local:snippets/a.yaml"}, 0, "^kept: .*\n.*lost local:snippets/a.yaml"},
 		{requests.GuestWait{State: "leaving", ProtectedUntil: day}, 0, "stays protected until 2027-01-06T09:00:00Z, because a lost request"},
 		{requests.GuestWait{State: "leaving", Why: "the guest is locked"}, 8, "^leaving: .* can't be destroyed any more, but it still has the marks.*\nthe guest is locked"},
@@ -94,7 +95,7 @@ func TestKeepExitsZeroOnlyIfGuestIsKept(t *testing.T) {
 func TestKeepWorksWithOlderService(t *testing.T) {
 	out, code := keepAt(t, map[string]any{
 		"GET /v1/bin": requests.RecycledList{Guests: []requests.RecycledGuest{{Nonce: nonce, Target: web1}}},
-		"POST /v1/requests/" + nonce + "/withdraw": requests.OpRequest{Target: web1, Why: "it is needed"},
+		"POST /v1/requests/" + nonce + "/withdraw": requests.OpRequest{Target: web1, Why: request.NoReason},
 	})
 	if code != 0 || out != "kept: qemu 100 on pve1\n" {
 		t.Errorf("got %d and %q", code, out)
