@@ -12,18 +12,29 @@ import (
 )
 
 // GuestsOnPool returns where guests refer to a pool of a node: by one of its storages, by a path, or by a disk on a
-// directory storage that seems to lie on it. It includes the node's guests with a disk on a storage that the node no longer
-// has. Removing a storage, or restricting it to other nodes, leaves its disks on the pool, where no list shows them.
+// directory storage that seems to lie on it. All disks on such a storage count, and so do the node's guests with a disk on a
+// storage that the node no longer has. Removing a storage, or restricting it to other nodes, leaves its disks on the pool,
+// where no list shows them.
 func GuestsOnPool(ctx context.Context, h *inventory.Cluster, node string, p op.PoolSeen) ([]string, error) {
 	m, err := ReadStorages(ctx, h)
 	if err != nil {
 		return nil, err
 	}
 	holds := func(place string) bool { return m.onPool(node, p, usualPath(place)) }
-	var likely []string
+	var likely, disks []string
 	for _, s := range m.rows {
-		if s.Type == "dir" && s.On(node) && holds(s.Path) {
-			likely = append(likely, s.Name)
+		if s.Type != "dir" || !s.On(node) || !holds(s.Path) || slices.Contains(p.Storages, s.Name) {
+			continue
+		}
+		// A snapshot's memory, or the disk of a guest that has moved, is in no configuration of this node.
+		rows, err := h.ListVolumes(ctx, node, s.Name)
+		if likely = append(likely, s.Name); err != nil {
+			return nil, err
+		}
+		for _, row := range rows {
+			if row.Content == "images" || row.Content == "rootdir" {
+				disks = append(disks, row.VolID)
+			}
 		}
 	}
 	// Another node may have a pool of the same name, with its own volumes.
@@ -44,7 +55,7 @@ func GuestsOnPool(ctx context.Context, h *inventory.Cluster, node string, p op.P
 		return isDisk && here && !m.IsDefined(storage, node)
 	}
 	found, _, err := Find(ctx, h, s)
-	return ReferenceTexts(found), err
+	return append(disks, ReferenceTexts(found)...), err
 }
 
 // These devices don't show which pool they are on, so they count for every pool of their kind.

@@ -1,6 +1,7 @@
 package volumeuse_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -146,5 +147,31 @@ func TestVolumeDeleteSeesOtherPaths(t *testing.T) {
 		r.Volume(pvesim.Volume{VolID: "disks:vm-300-disk-0", VMID: 300, Size: 1 << 30})
 		r.Neighbour(110, "pve1", pvesim.QEMU, map[string]string{"scsi5": place})
 		wantUser(t, r, proxmoxtest.DeletionOf("disks:vm-300-disk-0"), "qemu/110 scsi5")
+	}
+}
+
+func TestVolumeNamedLikeAPartitionIsFoundByItsPath(t *testing.T) {
+	const name = "vm-300-db-part1"
+	for _, device := range []string{"/dev/vg1/" + name, "/dev/vg1/" + name + "-part2"} {
+		r := proxmoxtest.NewClassRig(t, true)
+		r.Pools()
+		r.Sim.AddStorage(pvesim.Storage{ID: "disks", Type: "lvm", VG: "vg1", Content: []string{"images"}})
+		r.Volume(pvesim.Volume{VolID: "disks:" + name, VMID: 300, Size: 1 << 30})
+		r.Neighbour(110, "pve1", pvesim.QEMU, map[string]string{"scsi5": device})
+		if _, why := r.Look(proxmoxtest.DeletionOf("disks:" + name)); !strings.Contains(fmt.Sprint(why), "qemu/110 scsi5") {
+			t.Errorf("%s: got %q, want guest 110 as an obstacle", device, why)
+		}
+	}
+}
+
+func TestWipeSparesDisksThatNoGuestOfTheNodeNames(t *testing.T) {
+	const disk = "vms:110/vm-110-disk-1.raw"
+	r := proxmoxtest.NewClassRig(t, true)
+	r.Pools()
+	r.Sim.AddStorage(pvesim.Storage{ID: "vms", Type: "dir", Path: "/mnt/tank/vms", Content: []string{"images"}})
+	r.Volume(pvesim.Volume{VolID: disk, VMID: 110, Format: "raw"})
+	r.Neighbour(110, "pve2", pvesim.QEMU, map[string]string{"scsi5": disk})
+	if _, why := r.Look(proxmoxtest.WipeOf(proxmoxtest.ZFSPool)); !strings.Contains(fmt.Sprint(why), disk) {
+		t.Errorf("got %q, want the disk as an obstacle", why)
 	}
 }

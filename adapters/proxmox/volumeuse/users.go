@@ -87,7 +87,7 @@ func (g *Storages) Users(ctx context.Context, q Query) ([]Use, Skipped, error) {
 	// Guests can also be given a folder on a container's disk.
 	at := func(place string) string {
 		for p, volid := range paths {
-			if inventory.IsUnder(usualPath(place), p) {
+			if inventory.IsUnder(usualPath(place), p) || inventory.IsUnder(wholePath(place), p) {
 				return volid
 			}
 		}
@@ -250,9 +250,12 @@ var (
 	partitionLink = regexp.MustCompile(`^(/dev/.+)-part\d+$`)
 )
 
-// usualPath returns a path in the form that paths uses. A partition counts as its device.
-func usualPath(place string) string {
-	place = partitionLink.ReplaceAllString(path.Clean(place), "$1")
+// usualPath is wholePath, but a partition counts as its device. A volume's own name can also end like a partition's.
+func usualPath(place string) string { return partitionLink.ReplaceAllString(wholePath(place), "$1") }
+
+// wholePath returns a path in the form that paths uses.
+func wholePath(place string) string {
+	place = path.Clean(place)
 	if name, ok := strings.CutPrefix(place, "/dev/disk/by-id/dm-name-"); ok {
 		return "/dev/mapper/" + name
 	}
