@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/recovery"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/standingorders"
 	"github.com/writ-pve/writ/cmd/writ/client"
 	"github.com/writ-pve/writ/cmd/writ/console"
 	"github.com/writ-pve/writ/domain/bin"
@@ -91,6 +92,9 @@ func readStatus(ctx context.Context, c *client.Client) (*status, error) {
 	list, err := c.Bin(ctx)
 	s.unread("the recycle bin", err)
 	s.addBin(list.Guests)
+	var standing standingorders.StandingList
+	s.unread("standing orders", c.Get(ctx, "/v1/standing", &standing))
+	s.addFreeze(standing.Freeze)
 	s.OK = len(s.Problems) == 0
 	return s, ctx.Err()
 }
@@ -136,6 +140,12 @@ func (s *status) addOps(queue recovery.Recovery) {
 	}
 	if n := len(queue.Outside); n > 0 {
 		s.problem("%s destroyed without approval in the last week. See writ changes", console.Count(n, "thing was", "things were"))
+	}
+}
+
+func (s *status) addFreeze(f standingorders.StandingFreeze) {
+	if f.Frozen {
+		s.problem("%s has frozen standing orders and the recycle bin. See writ unfreeze --help", f.By)
 	}
 }
 

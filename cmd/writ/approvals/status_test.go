@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/recovery"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/standingorders"
 	"github.com/writ-pve/writ/cmd/writ/writtest"
 )
 
@@ -30,6 +31,7 @@ func TestStatusNamesEachProblem(t *testing.T) {
 		"web-1 (100) stays protected": func(s *status) {
 			s.addOps(recovery.Recovery{Fenced: []recovery.FencedGuest{{Target: web, Name: "web-1", LeftToPeople: true}, {}}})
 		},
+		"alice has frozen":           func(s *status) { s.addFreeze(standingorders.StandingFreeze{Frozen: true, By: "alice"}) },
 		"destroyed without approval": func(s *status) { s.addOps(recovery.Recovery{Outside: []ops.Destroyed{{}}}) },
 		"web-1 (100) is stuck": func(s *status) {
 			s.addBin([]requests.RecycledGuest{{Target: web, Name: "web-1", Wait: requests.GuestWait{State: "stranded"}}, {}})
