@@ -19,7 +19,8 @@ func (g *Gateway) colleaguesTasks(r *http.Request, c call.Call, who caller.Calle
 	if !fromBrowser(r) {
 		return nil
 	}
-	tasks, err := g.cfg.Orders.Noteworthy(r.Context(), func(o *client.Order) bool {
+	ctx := r.Context()
+	tasks, err := g.cfg.Orders.Noteworthy(ctx, func(o *client.Order) bool {
 		u, err := reply.ParseUPID(o.UPID)
 		return err == nil && (node == "" || u.Node == node) && (!c.Params.Has("vmid") || u.ID == c.Params.Get("vmid")) &&
 			!slices.ContainsFunc(listed, func(t orders.Task) bool { return t.Order.UPID == o.UPID })
@@ -27,7 +28,7 @@ func (g *Gateway) colleaguesTasks(r *http.Request, c call.Call, who caller.Calle
 	tasks = slices.DeleteFunc(tasks, func(t orders.Task) bool {
 		audits := false
 		if err == nil { // after one error, the host would probably keep the list waiting for each of the others
-			audits, err = g.cfg.Callers.Audits(r.Context(), r, t.Order.Intent.Target)
+			audits, err = g.cfg.Callers.Audits(ctx, r, t.Order.Intent.Target)
 		}
 		return !audits
 	})

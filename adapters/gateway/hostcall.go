@@ -126,7 +126,7 @@ func (l *lentCredential) Send(ctx context.Context, r op.Request) (upid string, e
 		return "", err
 	}
 	if json.Unmarshal(l.answer.Data, &upid) != nil || !strings.HasPrefix(upid, "UPID:") {
-		return "", nil //nolint:nilerr // other data means that the call has no task
+		return "", nil // other data means that the call has no task
 	}
 	l.started()
 	return upid, nil

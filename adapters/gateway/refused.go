@@ -82,7 +82,7 @@ func (g *Gateway) signIn(w http.ResponseWriter, r *http.Request, c call.Call, th
 		g.cfg.Relay.Pass(w, r, then)
 		return
 	}
-	g.cfg.Relay.Pass(w, r, func(a relay.Answer) { //nolint:contextcheck // it is in the request
+	g.cfg.Relay.Pass(w, r, func(a relay.Answer) {
 		if resultOf(a).Status == http.StatusUnauthorized {
 			user := c.Params.Get("username")
 			if realm := c.Params.Get("realm"); realm != "" && !strings.HasSuffix(user, "@"+realm) {

@@ -59,7 +59,7 @@ func (m *Makings) Moves(ctx context.Context, client string, at op.Target, to str
 			return nil
 		}
 	}
-	return func(upid string) {
+	return func(upid string) { //nolint:contextcheck // the move outlives the call
 		m.begin(&making{client: client, at: at, upid: upid, record: func(ctx context.Context, after op.Observed, err error) error {
 			if err != nil {
 				return err

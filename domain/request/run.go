@@ -40,7 +40,7 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) []string {
 	}
 	look, done := d.reviewing(ctx, r)
 	defer done()
-	found := d.lookNow(look, r.Document) //nolint:contextcheck // it ends with ctx
+	found := d.lookNow(look, r.Document)
 	if r.After != "" {
 		found = without(found, op.FieldStatus)
 	}

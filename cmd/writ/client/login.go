@@ -62,7 +62,7 @@ func (l *login) save() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text, err := json.MarshalIndent(l, "", "  ") //nolint:gosec // storing the token is the purpose
+	text, err := json.MarshalIndent(l, "", "  ")
 	if err != nil {
 		return "", err
 	}

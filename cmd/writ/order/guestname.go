@@ -44,7 +44,7 @@ func FindGuest(all []NamedGuest, given string) (op.Guest, error) {
 		return found, nil
 	case 0:
 		if near := spelling.Nearest(given, names); near != "" {
-			return op.Guest{}, fmt.Errorf("%w %q; did you mean %s?", ErrNoSuchGuest, given, near) //nolint:revive,staticcheck // it is a question
+			return op.Guest{}, fmt.Errorf("%w %q; did you mean %s?", ErrNoSuchGuest, given, near)
 		}
 		return op.Guest{}, fmt.Errorf("%w %q", ErrNoSuchGuest, given)
 	}

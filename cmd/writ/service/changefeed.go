@@ -127,7 +127,7 @@ func (s *Service) changed(l changefiles.Line) *notice.Event {
 			if l.Result.Task != "" {
 				e.Message += ", task " + l.Result.Task
 			}
-		case change.Failed:
+		case change.Failed, change.Refused:
 			e.Outcome, e.Message = notice.Failure, "refused with status "+strconv.Itoa(l.Result.Status)
 		case change.Unknown, change.Running:
 		}

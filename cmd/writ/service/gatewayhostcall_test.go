@@ -293,8 +293,11 @@ func TestCallsSpareTheRecycleBinAndWritItself(t *testing.T) {
 	alice := w.page("alice")
 	const reassign = "disk=scsi0&target-disk=scsi5&target-vmid="
 	approved := [][3]string{
-		{"PUT", backup, "protected=0"}, {"DELETE", "/storage/local", ""}, {"DELETE", "/storage/local-lvm", ""},
-		{"POST", "/nodes/pve1/qemu/911/move_disk", reassign + "100"}, {"POST", "/nodes/pve1/qemu/100/move_disk", reassign + "911"},
+		{"PUT", backup, "protected=0"},
+		{"DELETE", "/storage/local", ""},
+		{"DELETE", "/storage/local-lvm", ""},
+		{"POST", "/nodes/pve1/qemu/911/move_disk", reassign + "100"},
+		{"POST", "/nodes/pve1/qemu/100/move_disk", reassign + "911"},
 	}
 	for _, c := range approved {
 		w.sign(alice.asks(c[0], c[1], c[2]))
