@@ -103,32 +103,46 @@ func (g Guest) KeepsAfter(ctx context.Context, from journal.Ledger, doc signedop
 	return after, nil
 }
 
-// KeptSince returns the guests that were kept after a request was made.
+// KeptSince returns the guests and volumes that were kept after a request was made, or ever, if there is no such request.
 func KeptSince(ctx context.Context, from journal.Ledger, request op.Nonce) ([]Guest, error) {
-	requested, found, err := positionOf(ctx, from, op.RequestPrefix+string(request), 0)
-	if err != nil || !found {
+	var after eventstore.Cursor
+	switch requested, found, err := positionOf(ctx, from, op.RequestPrefix+string(request), 0); {
+	case err != nil:
 		return nil, err
+	case found:
+		after = eventstore.After(requested)
 	}
 	var streams []string
-	for e, err := range from.ReadAll(ctx, eventstore.After(requested), eventstore.Filter{StreamPrefixes: []string{StreamPrefix}}) {
+	for e, err := range from.ReadAll(ctx, after, eventstore.Filter{StreamPrefixes: []string{StreamPrefix}}) {
 		if err != nil {
 			return nil, err
 		}
-		if stream := string(e.Stream); e.Type == TypeKept && !slices.Contains(streams, stream) {
+		if stream := string(e.Stream); e.Type == TypeKept && IsStream(stream) {
 			streams = append(streams, stream)
 		}
 	}
 	var kept []Guest
-	for _, stream := range streams {
+	slices.Sort(streams)
+	for _, stream := range slices.Compact(streams) {
 		g, err := Load(ctx, from, stream)
 		if err != nil {
 			return nil, err
 		}
-		if g.Order.Target.Guest != nil {
-			kept = append(kept, g)
-		}
+		kept = append(kept, g)
 	}
 	return kept, nil
+}
+
+// KeptAfter returns the name of any guest or volume that was kept after an order, and still exists; empty if there is none.
+func KeptAfter(ctx context.Context, from journal.Ledger, doc signedop.Document) (string, error) {
+	kept, err := KeptSince(ctx, from, doc.Nonce)
+	for _, g := range kept {
+		keeps, err := g.KeepsAfter(ctx, from, doc)
+		if err != nil || slices.ContainsFunc(keeps, func(k Keep) bool { return !k.Gone }) {
+			return g.Name(), err
+		}
+	}
+	return "", err
 }
 
 func positionOf(ctx context.Context, from journal.Ledger, stream string, revision uint64) (eventstore.Position, bool, error) {

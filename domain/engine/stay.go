@@ -17,6 +17,13 @@ import (
 
 // readStay reads what the ledger says about an op's guest.
 func (e *Engine) readStay(ctx context.Context, c job.ReadStay) job.StayRead {
+	if c.Document.Class == op.StorageWipe {
+		name, err := bin.KeptAfter(ctx, e.cfg.Store, c.Document)
+		if err != nil {
+			return job.StayRead{Err: errors.New(ledger.Redacted(c.Document.Nonce, err))}
+		}
+		return job.StayRead{Kept: name}
+	}
 	g, err := e.loadGuest(ctx, c.Owner, c.Document.Target)
 	if err != nil || c.Marking {
 		return job.StayRead{Wait: &g, Err: err}

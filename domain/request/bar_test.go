@@ -31,6 +31,10 @@ type fakeVolumes struct{ *fakeHost }
 
 func (v fakeVolumes) Observe(ctx context.Context, a host.Attempt) (op.Observed, error) {
 	t := a.Intent.Target
+	if t.Pool != nil {
+		pool := &op.PoolSeen{Pool: *t.Pool, Size: 1 << 40, Members: []string{"/dev/sdb"}}
+		return op.Observed{Found: true, Node: t.Node, Pool: pool, NodeOnline: true, Quorate: true}, nil
+	}
 	p, err := v.planOf(ctx, a.Intent)
 	digest, _ := p.Digest()
 	return op.Observed{
@@ -58,7 +62,7 @@ func deleteVolume(id string) request.Asked {
 func (w *world) allowAtOnce() {
 	w.policy.Roles["urgent"] = gate.Role{Holders: []string{"alice", "bob"}, Quorum: 2, MaxLifetime: "30d", Allow: []gate.Rule{
 		{Classes: []op.Class{op.GuestDestroy, op.SnapshotDelete}, On: gate.On{VMIDs: []string{"100-199"}}},
-		{Classes: []op.Class{op.VolumeDelete}, On: gate.On{Storages: []string{"local-lvm"}}},
+		{Classes: []op.Class{op.VolumeDelete, op.StorageWipe}, On: gate.On{Storages: []string{"local-lvm"}}},
 	}}
 	w.enforce(w.service)
 }
@@ -162,6 +166,22 @@ func TestKeepBarsEarlierFiles(t *testing.T) {
 }
 
 // The signer's clock was ahead, or an older version has post-dated the file. But its first attempt is on record.
+func TestKeepBarsEveryEarlierWipe(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.allowAtOnce()
+		wipe := op.Intent{Class: op.StorageWipe, Target: op.Target{Pool: &op.Pool{Kind: op.ZFS, Name: "local-lvm"}}}
+		earlier := w.signFile(wipe, 0)
+		w.keep(w.ask().Nonce)
+		time.Sleep(time.Minute)
+		if got := w.run(earlier); got.Outcome != job.Failed || !strings.Contains(got.Detail, "was kept after this was ordered") {
+			t.Errorf("the earlier wipe: got %s: %s", got.Outcome, got.Detail)
+		}
+		if got := w.run(w.signFile(wipe, 0)); got.Outcome != job.Succeeded {
+			t.Errorf("a later wipe: got %s: %s", got.Outcome, got.Detail)
+		}
+	})
+}
+
 func TestKeepBarsOpThatWasSubmittedBefore(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.allowAtOnce()

@@ -423,6 +423,7 @@ func (h *fakeHost) lose(err error) {
 
 func (h *fakeHost) Executors() map[op.Class]host.Executor {
 	all := map[op.Class]host.Executor{op.GuestDestroy: h, op.GuestStop: h, op.GuestShutdown: h, op.GuestReset: h, op.SnapshotDelete: h, op.VolumeDelete: fakeVolumes{h}}
+	all[op.StorageWipe] = fakeVolumes{h}
 	if h.bin != nil {
 		all[op.GuestSetAside], all[op.GuestKeep] = h.bin, h.bin
 		all[op.BackupProtect] = fakeProtector{h, &h.backups}

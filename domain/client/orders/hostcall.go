@@ -175,7 +175,7 @@ func (d *Desk) sparesKept(ctx context.Context, by Caller, in op.Intent, n op.Non
 
 // takesFrom returns how a call on a storage takes a disk or backup from a guest, and what to do; empty if it doesn't.
 func (d *Desk) takesFrom(ctx context.Context, c op.Call, g bin.Guest) (string, error) {
-	if c.IsJob() && !c.MayCover(g.Order.Target.Owner()) {
+	if g.Order.Target.Guest == nil || c.IsJob() && !c.MayCover(g.Order.Target.Owner()) {
 		return "", nil
 	}
 	held, err := d.cfg.Calls.HeldOn(ctx, g.Order.Target, c.Storage())

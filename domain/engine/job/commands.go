@@ -29,7 +29,7 @@ type (
 	// that a guest which has waited has not run. Answer: StayRead.
 	ReadStay struct {
 		Document signedop.Document // the op's; for an op that marks or unmarks a guest, that of the destroy
-		Owner    int               // the VMID of the guest that the target is, or belongs to
+		Owner    int               // the VMID of the guest that the target is, or belongs to; 0 for a wipe
 		Marking  bool              // the op marks or unmarks the guest
 	}
 
@@ -171,6 +171,7 @@ type (
 		Wait   *bin.Guest   // nil unless the op has waited, or marks or unmarks a guest
 		Keeps  []bin.Keep   // that bar the op if they are about its guest
 		Others []OtherWait
+		Kept   string      // for a wipe: any guest that was kept after its order
 		Owner  op.Observed // of a volume; only read if there is a wait or a keep
 		Err    error
 	}
