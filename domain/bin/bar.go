@@ -103,46 +103,37 @@ func (g Guest) KeepsAfter(ctx context.Context, from journal.Ledger, doc signedop
 	return after, nil
 }
 
-// KeptSince returns the guests and volumes that were kept after a request was made, or ever, if there is no such request.
+// KeptSince returns the guests and volumes that were kept after a request was made.
 func KeptSince(ctx context.Context, from journal.Ledger, request op.Nonce) ([]Guest, error) {
-	var after eventstore.Cursor
-	switch requested, found, err := positionOf(ctx, from, op.RequestPrefix+string(request), 0); {
-	case err != nil:
+	requested, found, err := positionOf(ctx, from, op.RequestPrefix+string(request), 0)
+	if err != nil || !found {
 		return nil, err
-	case found:
-		after = eventstore.After(requested)
 	}
+	return WithEvent(ctx, from, TypeKept, eventstore.After(requested))
+}
+
+// WithEvent returns the guests and volumes whose streams have an event of a type after a cursor. It reads all events of such
+// streams since then.
+func WithEvent(ctx context.Context, from journal.Ledger, typ string, after eventstore.Cursor) ([]Guest, error) {
 	var streams []string
 	for e, err := range from.ReadAll(ctx, after, eventstore.Filter{StreamPrefixes: []string{StreamPrefix}}) {
 		if err != nil {
 			return nil, err
 		}
-		if stream := string(e.Stream); e.Type == TypeKept && IsStream(stream) {
+		if stream := string(e.Stream); e.Type == typ && IsStream(stream) {
 			streams = append(streams, stream)
 		}
 	}
-	var kept []Guest
 	slices.Sort(streams)
+	var all []Guest
 	for _, stream := range slices.Compact(streams) {
 		g, err := Load(ctx, from, stream)
 		if err != nil {
 			return nil, err
 		}
-		kept = append(kept, g)
+		all = append(all, g)
 	}
-	return kept, nil
-}
-
-// KeptAfter returns the name of any guest or volume that was kept after an order, and still exists; empty if there is none.
-func KeptAfter(ctx context.Context, from journal.Ledger, doc signedop.Document) (string, error) {
-	kept, err := KeptSince(ctx, from, doc.Nonce)
-	for _, g := range kept {
-		keeps, err := g.KeepsAfter(ctx, from, doc)
-		if err != nil || slices.ContainsFunc(keeps, func(k Keep) bool { return !k.Gone }) {
-			return g.Name(), err
-		}
-	}
-	return "", err
+	return all, nil
 }
 
 func positionOf(ctx context.Context, from journal.Ledger, stream string, revision uint64) (eventstore.Position, bool, error) {

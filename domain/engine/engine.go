@@ -40,6 +40,8 @@ type Engine struct {
 	closed bool
 	// keeping counts the keeps that are being recorded, by VMID.
 	keeping map[int]int
+	// wipes are those that have looked for keeps in this process.
+	wipes map[op.Nonce]bool
 	// owners has the VMIDs of volumes whose names don't show them, as ops have found them on the host.
 	owners map[string]int
 }
@@ -53,7 +55,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 		return nil, err
 	}
 	e := &Engine{targets: targetlock.New(cfg.Parallel), suspension: suspension.New(cfg.Log), live: make(map[op.Nonce]*liveJob)}
-	e.keeping, e.owners = make(map[int]int), make(map[string]int)
+	e.keeping, e.owners, e.wipes = make(map[int]int), make(map[string]int), make(map[op.Nonce]bool)
 	e.running, e.kill = context.WithCancel(context.WithoutCancel(ctx))
 	e.stopping, e.stop = context.WithCancel(e.running)
 	e.detector = rollback.New(e.running, rollback.Config{

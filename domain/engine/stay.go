@@ -18,7 +18,7 @@ import (
 // readStay reads what the ledger says about an op's guest.
 func (e *Engine) readStay(ctx context.Context, c job.ReadStay) job.StayRead {
 	if c.Document.Class == op.StorageWipe {
-		name, err := bin.KeptAfter(ctx, e.cfg.Store, c.Document)
+		name, err := e.keptBeforeWipe(ctx, c.Document)
 		if err != nil {
 			return job.StayRead{Err: errors.New(ledger.Redacted(c.Document.Nonce, err))}
 		}
@@ -137,20 +137,19 @@ func (e *Engine) checkReleased(ctx context.Context, g bin.Guest, n op.Nonce, own
 	return e.detector.CheckClock(ctx)
 }
 
-// WhileKeeping calls do while no op has a target, or a volume of that guest. Otherwise it returns the reason. Unlike WhileIdle,
-// it doesn't wait for fences.
+// WhileKeeping calls do while no op has a target or a volume of that guest, and no wipe is about to launch. Otherwise it returns
+// the reason. Unlike WhileIdle, it doesn't wait for fences.
 func (e *Engine) WhileKeeping(ctx context.Context, t op.Target, do func()) (busy error) {
 	err := e.WhileIdle(ctx, op.Intent{Target: t}, func() {
-		if t.Guest == nil {
-			do()
+		// Wipes and ops on volumes don't take the guest's lock. They make themselves known and then check this count, and this
+		// does the reverse. So at least one of the two sees the other.
+		e.countKeeping(t.Owner(), 1)
+		defer e.countKeeping(t.Owner(), -1)
+		if busy = e.checkWipes(ctx); busy != nil {
 			return
 		}
-		// Ops on volumes don't take the guest's lock. They lock their volume and then check this count, and this does the
-		// reverse. So at least one of the two sees the other.
-		e.countKeeping(t.Guest.VMID, 1)
-		defer e.countKeeping(t.Guest.VMID, -1)
 		for _, key := range e.targets.Busy() {
-			if volume, ok := strings.CutPrefix(key, op.VolumeKey); ok && e.ownerOf(volume) == t.Guest.VMID {
+			if volume, ok := strings.CutPrefix(key, op.VolumeKey); ok && t.Guest != nil && e.ownerOf(volume) == t.Guest.VMID {
 				busy = fmt.Errorf("an op is at work on its volume %s", volume)
 				return
 			}

@@ -32,6 +32,7 @@ type fakeVolumes struct{ *fakeHost }
 func (v fakeVolumes) Observe(ctx context.Context, a host.Attempt) (op.Observed, error) {
 	t := a.Intent.Target
 	if t.Pool != nil {
+		time.Sleep(time.Second) // its survey
 		pool := &op.PoolSeen{Pool: *t.Pool, Size: 1 << 40, Members: []string{"/dev/sdb"}}
 		return op.Observed{Found: true, Node: t.Node, Pool: pool, NodeOnline: true, Quorate: true}, nil
 	}
@@ -166,19 +167,48 @@ func TestKeepBarsEarlierFiles(t *testing.T) {
 }
 
 // The signer's clock was ahead, or an older version has post-dated the file. But its first attempt is on record.
+func wipe() op.Intent {
+	return op.Intent{Class: op.StorageWipe, Target: op.Target{Pool: &op.Pool{Kind: op.ZFS, Name: "local-lvm"}}}
+}
+
 func TestKeepBarsEveryEarlierWipe(t *testing.T) {
+	for name, keep := range map[string]func(*world){
+		"it still waits":           nil,
+		"kept":                     (*world).keepGuest,
+		"unprotected, not noticed": func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Protection = false }) },
+		"started, not noticed":     (*world).use,
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.allowAtOnce()
+				w.recycle()
+				earlier := w.signFile(wipe(), 0)
+				if keep != nil {
+					keep(w)
+				}
+				if got := w.run(earlier); (got.Outcome == job.Succeeded) != (keep == nil) || keep != nil && !strings.Contains(got.Detail, "was kept after") {
+					t.Errorf("the earlier wipe: got %s: %s", got.Outcome, got.Detail)
+				}
+				w.keepGuest()
+				if got := w.run(w.signFile(wipe(), 0)); got.Outcome != job.Succeeded {
+					t.Errorf("a later wipe: got %s: %s", got.Outcome, got.Detail)
+				}
+			})
+		})
+	}
+}
+
+func TestKeepFailsWhileAWipeIsAboutToLaunch(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.allowAtOnce()
-		wipe := op.Intent{Class: op.StorageWipe, Target: op.Target{Pool: &op.Pool{Kind: op.ZFS, Name: "local-lvm"}}}
-		earlier := w.signFile(wipe, 0)
-		w.keep(w.ask().Nonce)
-		time.Sleep(time.Minute)
-		if got := w.run(earlier); got.Outcome != job.Failed || !strings.Contains(got.Detail, "was kept after this was ordered") {
-			t.Errorf("the earlier wipe: got %s: %s", got.Outcome, got.Detail)
+		w.recycle()
+		n := w.engine.RunSignedJob(t.Context(), w.signFile(wipe(), 0)).Nonce
+		synctest.Wait()
+		if _, err := w.desk.Keep(t.Context(), desk, guest105, ""); err == nil || !strings.Contains(err.Error(), "about to wipe") {
+			t.Errorf("got %v, want the wipe as the reason", err)
 		}
-		if got := w.run(w.signFile(wipe, 0)); got.Outcome != job.Succeeded {
-			t.Errorf("a later wipe: got %s: %s", got.Outcome, got.Detail)
-		}
+		w.engine.Wait(t.Context(), n)
+		w.keepGuest()
 	})
 }
 

@@ -22,7 +22,6 @@ func (j *Job) readStay(now time.Time) Command {
 	case j.MayWait && j.sub.Recycling != nil:
 		return j.to(phaseLookStay, ReadStay{Document: *j.sub.Recycling, Owner: j.sub.Recycling.Target.Owner(), Marking: true})
 	case j.MayWait && doc.Class == op.StorageWipe:
-		// Storages can be defined so that no list shows a guest's disk on a pool. So every keep bars every earlier wipe.
 		return j.to(phaseLookStay, ReadStay{Document: doc})
 	case doc.SetAside != "", j.MayWait && owner != 0 && (bin.CanBeBarred(doc) || doc.Intent().NeedsStoppedGuest()):
 		// The guest may have been used, and switched off again, while the op waited for it.
@@ -54,7 +53,7 @@ func (j *Job) unmet(seen op.Observed) []string {
 	why := append(precondition.Unmet(j.sub.Intent, j.document(), seen), j.unmetByCall(seen)...)
 	if j.stay.Kept != "" {
 		why = append(why, op.Obstacle("kept", "%s was kept after this was ordered, and writ can't rule out that it has data there: "+
-			"if you still want this, order it again", j.stay.Kept))
+			"if you still want this, run writ keep for it, and order this again", j.stay.Kept))
 	}
 	guest := seen
 	if j.sub.Intent.Target.Guest == nil {
