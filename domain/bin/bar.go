@@ -59,7 +59,8 @@ func (k Keep) Refusal(doc signedop.Document) string {
 // or its order voided. For a volume, seen is its owner.
 func (g Guest) KeepPending(seen op.Observed, wanted bool) bool {
 	marked := !g.MarkedAt.IsZero() || g.hasLine(seen)
-	return g.State.Active() && g.State != StateLeaving && !g.isGone(seen) && (wanted || marked && !seen.Protection)
+	wasOff := marked || !g.Check.OffAt.IsZero() // the host may have forgotten the start, or its node may be off
+	return g.State.Active() && g.State != StateLeaving && !g.isGone(seen) && (wanted || marked && !seen.Protection || wasOff && g.runs(seen))
 }
 
 // CanBeBarred reports whether a keep can bar an order.

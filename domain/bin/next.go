@@ -131,8 +131,6 @@ func (g Guest) judge(l Look) Event {
 	if seen == nil {
 		return nil
 	}
-	// A stopped machine runs while it is backed up.
-	running := seen.Status != "stopped" && seen.Lock != "backup" && g.Order.Target.Guest != nil
 	neverOff := g.Order.Running && g.Check.OffAt.IsZero()
 	switch {
 	case g.isGone(seen.Observed):
@@ -141,7 +139,7 @@ func (g Guest) judge(l Look) Event {
 		return nil
 	case (!l.MarkedAt.IsZero() || g.hasLine(seen.Observed)) && !seen.Protection:
 		return &Kept{By: ByHand, Cause: KeptUnprotected, Reason: g.Name() + " is in use again, so it was kept"}
-	case running && !neverOff:
+	case g.runs(seen.Observed) && !neverOff:
 		return &Kept{By: ByBin, Cause: KeptStarted, Reason: g.Name() + " is in use again, so it was kept"}
 	case seen.Started != "":
 		return &Kept{By: ByBin, Cause: KeptStarted, Reason: fmt.Sprintf("%s was started or replaced since, so it was kept (%s)", g.subject(), seen.Started)}
@@ -162,6 +160,11 @@ func (g Guest) judge(l Look) Event {
 		return g.strand(l, StrandedChanged, "%s is not as it was: %s", g.subject(), change)
 	}
 	return nil
+}
+
+// runs reports whether a guest that waits is running. A stopped machine also runs while it is backed up.
+func (g Guest) runs(seen op.Observed) bool {
+	return seen.Status != "stopped" && seen.Lock != "backup" && g.Order.Target.Guest != nil
 }
 
 // expire returns the event for an order that can't run in time any more; nil if it can.

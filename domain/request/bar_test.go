@@ -177,6 +177,7 @@ func TestKeepBarsEveryEarlierWipe(t *testing.T) {
 		"kept":                     (*world).keepGuest,
 		"unprotected, not noticed": func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Protection = false }) },
 		"started, not noticed":     (*world).use,
+		"running, without a task":  func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Status = "running" }) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
