@@ -138,9 +138,16 @@ func (i Identity) Other(o Identity) bool {
 		return true
 	case i.Type == op.LXC:
 		return i.Name != o.Name && i.otherMACs(o)
+	case o.blank():
+		return false
 	}
 	return i.CTime != 0 && o.CTime != 0 && i.CTime != o.CTime || // clones copy it
 		i.SMBIOSUUID != o.SMBIOSUUID && (i.VMGenID != o.VMGenID || i.VMGenID == "") && !i.sharesMAC(o)
+}
+
+// blank reports whether a virtual machine has nothing to identify it, as while it is being restored.
+func (i Identity) blank() bool {
+	return i.Type == op.QEMU && i.SMBIOSUUID == "" && i.VMGenID == "" && i.CTime == 0 && len(i.MACs) == 0
 }
 
 func (i Identity) sharesMAC(o Identity) bool {

@@ -309,6 +309,30 @@ func TestEmptyingTheBinRequestsNothingForAGuestThatHasLeft(t *testing.T) {
 	}
 }
 
+// During its restore, a virtual machine has no identity and no lock.
+func TestGuestThatIsSeenDuringItsRestoreIsKept(t *testing.T) {
+	for name, first := range map[string]func(*world){"waiting": func(*world) {}, "kept already": (*world).keepGuest} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.allowAtOnce()
+				before, file := w.host.See(105), w.signFile(destroy(105).Intent, 0)
+				w.recycle()
+				first(w)
+				w.use()
+				w.host.Change(105, func(g *op.Observed) {
+					*g = op.Observed{Found: true, Node: g.Node, Type: op.QEMU, VMID: 105, Status: "stopped", Digest: strings.Repeat("9", 40), NodeOnline: true, Quorate: true}
+				})
+				w.hours(3)
+				w.host.Change(105, func(g *op.Observed) { *g = before })
+				w.hours(6)
+				if w.wantState(bin.StateKept, ""); !strings.Contains(w.run(file).Detail, "ordered before that") {
+					t.Error("the earlier file isn't barred")
+				}
+			})
+		})
+	}
+}
+
 func TestWithdrawalDoesNotCallADeletedVolumeKept(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.allowAtOnce()
