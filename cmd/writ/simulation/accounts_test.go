@@ -23,6 +23,7 @@ type accounts struct {
 	swapped map[string]int    // at which step other people last took the target of a name away
 	gone    map[string]bool   // things that are no more
 	stopped map[string]int    // at which step other people last stopped a guest
+	started map[string]int    // and last started one
 	denied  map[string]bool   // ids of ops on record as without effect
 	givenUp map[string]bool   // ids of ops on record as settled by people, and not as without effect
 	looked  map[op.Nonce]int  // at which step its target was last looked at
@@ -40,7 +41,8 @@ type deed struct {
 
 func newAccounts() accounts {
 	return accounts{
-		byOp: make(map[string]*sent), letIn: make(map[string]string), swapped: make(map[string]int), gone: make(map[string]bool), stopped: make(map[string]int),
+		byOp: make(map[string]*sent), letIn: make(map[string]string), swapped: make(map[string]int), gone: make(map[string]bool),
+		stopped: make(map[string]int), started: make(map[string]int),
 		denied: make(map[string]bool), givenUp: make(map[string]bool), looked: make(map[op.Nonce]int), twice: make(map[string]int), ran: make(map[pveeffect.Kind]int),
 	}
 }
@@ -360,9 +362,10 @@ func (w *world) done(o *order, opID string) bool {
 		one := w.byOp[opID]
 		return w.gone[o.prize] || one != nil && w.stopped[o.prize] > one.announced
 	case quicker && about.Requires(class.Asleep):
-		// Others may have stopped and started it meanwhile.
+		// Others may have stopped and started it before the task, and stopped it again before the record.
 		g, there := w.pve.Guest(vmidOf(o.doc.Intent()))
-		return there && g.Running && !g.Paused
+		one := w.byOp[opID]
+		return there && (g.Running && !g.Paused || one != nil && w.started[guestThing(g.Instance)] > one.announced)
 	}
 	return false // its own task must have done it
 }

@@ -122,6 +122,7 @@ func TestSuccessNeedsEffect(t *testing.T) {
 		"it is awake":                               {op.GuestResume, func(*world) {}, true},
 		"it is paused as before":                    {op.GuestResume, func(w *world) { w.pve.PauseGuest(100) }, false},
 		"others stop what is to be resumed":         {op.GuestResume, func(w *world) { later(w, func() { w.power(100, false) }) }, false},
+		"others restart it, and stop it later":      {op.GuestResume, func(w *world) { later(w, func() { w.power(100, false); w.power(100, true); w.power(100, false) }) }, true},
 		"others start what is to be started":        {op.GuestStart, func(w *world) { later(w, func() { w.power(100, true) }) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {

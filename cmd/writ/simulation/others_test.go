@@ -100,6 +100,8 @@ func (w *world) power(vmid int, on bool) {
 	g, ok := w.pve.Guest(vmid)
 	if ok && !on {
 		w.stopped[guestThing(g.Instance)] = w.sim.step
+	} else if ok && !g.Running {
+		w.started[guestThing(g.Instance)] = w.sim.step
 	}
 	w.pve.PowerGuest(vmid, on)
 }
