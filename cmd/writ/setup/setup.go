@@ -111,6 +111,11 @@ func checkAnswerFlags(cmd *cobra.Command) error {
 	if err := console.OneOf(cmd, "undo", "renew-certificate"); err != nil {
 		return err
 	}
+	if typed := cmd.Flag("recycle-bin").Value.String(); typed != "" && typed != unchanged {
+		if _, err := parseStay(typed); err != nil {
+			return console.Usagef("--recycle-bin: %v", err)
+		}
+	}
 	return console.NotEmpty(cmd, "recycle-bin", "approve-stop", "complete-policy", "wipe-rights", "certificate", "notices")
 }
 
