@@ -101,7 +101,7 @@ func TestBackupJobIsJudgedByWhatChanges(t *testing.T) {
 		{"pruning", "exclude=100&delete=vmid", approval},
 		{"pruning", "exclude=&delete=vmid&all=1", approval},
 		{"pruning", "exclude=&delete=vmid", "refused: exclude: if it is empty"},
-		{"pruning", "prune-backups=keep-last=1&script=/root/hook", "refused: script: this call needs approval, and its value may be secret"},
+		{"pruning", "prune-backups=keep-last=1&script=/usr/local/bin/hook", "refused: script: this call needs approval, and its value may be secret"},
 		{"pruning", "pool=test", approval},
 		{"pruning", "storage=other", approval},
 		{"pruning", "dumpdir=/mnt", "refused: dumpdir: this call needs approval"},

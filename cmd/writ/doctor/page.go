@@ -36,7 +36,7 @@ func (dr *doctor) checkOwnCertificates() {
 
 // checkExpiry reports each certificate once.
 func (dr *doctor) checkExpiry(where string, cert *x509.Certificate) {
-	const check, renew = "own certificate", "renew it, and find out why that didn't happen by itself; the service loads new files within seconds"
+	const check, renew = "own certificate", "renew it, and find out why automatic renewal failed; the service loads new files within seconds"
 	if slices.ContainsFunc(dr.certificates, cert.Equal) {
 		return
 	}

@@ -296,7 +296,7 @@ func (g *guide) enrol(ctx context.Context) error {
 	case !errors.Is(err, errLater):
 		return err
 	case g.needsPasskey:
-		return errors.New("without a passkey nobody can approve, so the policy is still empty: run writ setup again. To approve in the terminal instead, add --key FILE.pub")
+		return errors.New("without a passkey no one can approve, so the policy is still empty: run writ setup again. To approve in the terminal instead, add --key FILE.pub")
 	}
 	g.say("To make a passkey once the service is running: writ invite %s", g.person)
 	return nil

@@ -19,7 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// An enrolment gives a person a passkey, and writes the policy that waits for it.
+// An enrolment registers a person's passkey, and then writes the policy with it.
 type enrolment struct {
 	*app
 
