@@ -130,408 +130,106 @@ linters:
     # doesn't allow. In a lax list, and if both lists match, the longer entry wins.
     depguard:
       rules:
-        # --- domain: rules. No network, no disk, no adapter, no projection.
-        domain-op:
+        # The domain has the rules. It does no I/O, and knows neither projections nor adapters.
+        domain:
           list-mode: strict
-          files: ["**/domain/op/**", "!$test"]
+          files: ["**/domain/**", "!$test"]
           allow:
             - $gostd
-            - github.com/writ-pve/writ/domain/class$
-            - github.com/writ-pve/writ/domain/op$
-            - github.com/looplab/fsm$
-            - github.com/go-json-experiment/json
-          deny: &pure
-            - {pkg: net$, desc: domain does no I/O}
-            - {pkg: net/http, desc: domain does no I/O}
-            - {pkg: net/rpc, desc: domain does no I/O}
-            - {pkg: net/smtp, desc: domain does no I/O}
-            - {pkg: os, desc: domain does no I/O}
-            - {pkg: syscall, desc: domain does no I/O}
-            - {pkg: database/sql, desc: domain does no I/O}
-            - {pkg: log, desc: "domain does not log, except for engine (log/slog)"}
-            - &json {pkg: encoding/json, desc: "it takes what it does not know for nothing: use github.com/go-json-experiment/json"}
-        domain-signedop:
-          list-mode: strict
-          files: ["**/domain/signedop/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/class$
-            - github.com/writ-pve/writ/domain/op$
-            - github.com/writ-pve/writ/domain/signedop$
+            - github.com/writ-pve/writ/domain/
+            - github.com/writ-pve/writ/internal/text$
             - github.com/go-json-experiment/json
             - github.com/hiddeco/sshsig$
-            - golang.org/x/crypto/ssh$
+            - github.com/looplab/fsm$
             - github.com/secure-systems-lab/go-securesystemslib/dsse$
-          deny: *pure
-        domain-gate:
-          list-mode: strict
-          files: ["**/domain/gate/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/class$
-            - github.com/writ-pve/writ/domain/op$
-            - github.com/writ-pve/writ/domain/shorten$
-            - github.com/writ-pve/writ/domain/signedop$
-            - github.com/writ-pve/writ/domain/timespan$
-            - github.com/go-json-experiment/json
-          deny: *pure
-        domain-eventstore:
-          list-mode: strict
-          files: ["**/domain/eventstore/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/eventstore$
-          deny: *pure
-        domain-engine:
-          list-mode: strict
-          files: ["**/domain/engine/*.go", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/class$
-            - github.com/writ-pve/writ/domain/op$
-            - github.com/writ-pve/writ/domain/signedop$
-            - github.com/writ-pve/writ/domain/gate$
-            - github.com/writ-pve/writ/domain/eventstore$
-            - github.com/writ-pve/writ/domain/bin$
-            - github.com/writ-pve/writ/domain/engine/
-          deny: &engine
-            - {pkg: net$, desc: domain does no I/O}
-            - {pkg: net/http, desc: domain does no I/O}
-            - {pkg: net/rpc, desc: domain does no I/O}
-            - {pkg: net/smtp, desc: domain does no I/O}
-            - {pkg: os, desc: domain does no I/O}
-            - {pkg: syscall, desc: domain does no I/O}
-            - {pkg: database/sql, desc: domain does no I/O}
+            - golang.org/x/crypto/ssh$
+          deny: &pure
+            - {pkg: net$, desc: this layer does no I/O}
+            - {pkg: net/http, desc: this layer does no I/O}
+            - {pkg: net/rpc, desc: this layer does no I/O}
+            - {pkg: net/smtp, desc: this layer does no I/O}
+            - {pkg: os, desc: this layer does no I/O}
+            - {pkg: syscall, desc: this layer does no I/O}
+            - {pkg: database/sql, desc: this layer does no I/O}
             - {pkg: log$, desc: use log/slog}
-            - *json
-
-        # The engine's parts don't import the engine. Job and leadership are independent, and recovery
-        # uses both.
-        engine-ports:
-          list-mode: strict
-          files: ["**/domain/engine/host/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/op$
-          deny: *engine
-        engine-alone:
-          list-mode: strict
-          files: ["**/domain/engine/timing/**", "**/domain/engine/suspension/**", "**/domain/engine/targetlock/**", "!$test"]
-          allow: [$gostd]
-          deny: *engine
-        engine-ledger:
-          list-mode: strict
-          files: ["**/domain/engine/ledger/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/op$
-            - github.com/writ-pve/writ/domain/shorten$
-            - github.com/writ-pve/writ/domain/gate$
-            - github.com/writ-pve/writ/domain/eventstore$
-          deny: *engine
-        engine-precondition:
-          list-mode: strict
-          files: ["**/domain/engine/precondition/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/class$
-            - github.com/writ-pve/writ/domain/op$
-            - github.com/writ-pve/writ/domain/signedop$
-          deny: *engine
-        engine-job:
-          list-mode: strict
-          files: ["**/domain/engine/job/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/op$
-            - github.com/writ-pve/writ/domain/signedop$
-            - github.com/writ-pve/writ/domain/gate$
-            - github.com/writ-pve/writ/domain/eventstore$
-            - github.com/writ-pve/writ/domain/bin$
-            - github.com/writ-pve/writ/domain/engine/host$
-            - github.com/writ-pve/writ/domain/engine/ledger$
-            - github.com/writ-pve/writ/domain/engine/precondition$
-            - github.com/writ-pve/writ/domain/engine/timing$
-          deny: *engine
-        engine-leadership:
-          list-mode: strict
-          files: ["**/domain/engine/leadership/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/op$
-            - github.com/writ-pve/writ/domain/eventstore$
-            - github.com/writ-pve/writ/domain/engine/ledger$
-            - github.com/writ-pve/writ/domain/engine/suspension$
-            - github.com/writ-pve/writ/domain/engine/timing$
-          deny: *engine
-        engine-rollback:
-          list-mode: strict
-          files: ["**/domain/engine/rollback/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/op$
-            - github.com/writ-pve/writ/domain/gate$
-            - github.com/writ-pve/writ/domain/eventstore$
-            - github.com/writ-pve/writ/domain/engine/host$
-            - github.com/writ-pve/writ/domain/engine/leadership$
-            - github.com/writ-pve/writ/domain/engine/ledger$
-            - github.com/writ-pve/writ/domain/engine/suspension$
-            - github.com/writ-pve/writ/domain/engine/timing$
-          deny: *engine
-        engine-recovery:
-          list-mode: strict
-          files: ["**/domain/engine/recovery/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/op$
-            - github.com/writ-pve/writ/domain/signedop$
-            - github.com/writ-pve/writ/domain/eventstore$
-            - github.com/writ-pve/writ/domain/engine/host$
-            - github.com/writ-pve/writ/domain/engine/job$
-            - github.com/writ-pve/writ/domain/engine/leadership$
-            - github.com/writ-pve/writ/domain/engine/ledger$
-            - github.com/writ-pve/writ/domain/engine/rollback$
-            - github.com/writ-pve/writ/domain/engine/suspension$
-            - github.com/writ-pve/writ/domain/engine/targetlock$
-            - github.com/writ-pve/writ/domain/engine/timing$
-          deny: *engine
-        engine-tests:
-          list-mode: strict
-          files: ["**/domain/engine/enginetest/**", "**/domain/engine/modelcheck/**", "!$test"]
-          allow:
-            - $gostd
-            - github.com/writ-pve/writ/domain/class$
-            - github.com/writ-pve/writ/domain/op$
-            - github.com/writ-pve/writ/domain/op/optest$
-            - github.com/writ-pve/writ/domain/signedop$
-            - github.com/writ-pve/writ/domain/gate$
-            - github.com/writ-pve/writ/domain/engine/precondition$
-          deny: *engine
-        # Users of the engine.
-        domain-requests:
-          list-mode: strict
-          files: ["**/domain/bin/**", "**/domain/hosttest/**", "**/domain/journal/**", "**/domain/request/**", "**/domain/notice/**", "**/domain/outside/**", "**/domain/seal/**", "**/domain/settlement/**", "**/domain/signin/**", "**/domain/standing/**", "**/domain/client/**", "**/domain/feature/**", "!$test"]
-          allow: [$gostd, github.com/writ-pve/writ/domain, github.com/go-json-experiment/json, github.com/looplab/fsm$]
-          deny: *engine
-        domain-new:
-          list-mode: strict
-          files:
-            - "**/domain/**"
-            - "!$test"
-            - "!**/domain/op/**"
-            - "!**/domain/signedop/**"
-            - "!**/domain/gate/**"
-            - "!**/domain/eventstore/**"
-            - "!**/domain/engine/**"
-            - "!**/domain/bin/**"
-            - "!**/domain/hosttest/**"
-            - "!**/domain/journal/**"
-            - "!**/domain/request/**"
-            - "!**/domain/notice/**"
-            - "!**/domain/outside/**"
-            - "!**/domain/seal/**"
-            - "!**/domain/settlement/**"
-            - "!**/domain/signin/**"
-            - "!**/domain/standing/**"
-            - "!**/domain/client/**"
-            - "!**/domain/feature/**"
-          allow: [$gostd]
-          deny: *pure
-        domain-tests:
-          list-mode: lax
-          files: ["**/domain/**_test.go"]
-          deny:
-            - {pkg: github.com/writ-pve/writ/adapters, desc: domain knows no adapter}
-            - {pkg: github.com/writ-pve/writ/projections, desc: domain knows no projection}
-            - {pkg: github.com/writ-pve/writ/cmd, desc: don't import cmd}
-            - *json
-
-        # --- projections: read the ledger. They import domain, but neither adapters nor each other.
+            - {pkg: encoding/json, desc: "it ignores duplicate names and their case: use github.com/go-json-experiment/json"}
+        # Projections read the ledger. They import the domain and their runner, but not each other.
         projections:
           list-mode: strict
-          files: ["**/projections/*.go", "!$test"]
-          allow: [$gostd, github.com/writ-pve/writ/domain]
-          deny: &reader
-            - {pkg: net$, desc: a projection does no I/O of its own}
-            - {pkg: net/http, desc: a projection does no I/O of its own}
-            - {pkg: os, desc: a projection does no I/O of its own}
-            - {pkg: database/sql, desc: a projection does no I/O of its own}
-            - {pkg: log$, desc: use log/slog}
-            - {pkg: github.com/writ-pve/writ/domain/eventstore/storetest, desc: for tests only}
-            - *json
-        projections-each:
-          list-mode: strict
-          files: ["**/projections/*/**", "!**/projections/audit/**", "!$test"]
-          allow: [$gostd, github.com/writ-pve/writ/domain, github.com/writ-pve/writ/projections$]
-          deny: *reader
-        projections-audit:
+          files: ["**/projections/**", "!**/projections/audit/**", "!$test"]
+          allow: [$gostd, github.com/writ-pve/writ/domain/, github.com/writ-pve/writ/projections$]
+          deny: *pure
+        # The auditor has its own description of the classes. Otherwise it would share the service's mistakes.
+        auditor:
           list-mode: strict
           files: ["**/projections/audit/**", "!$test"]
-          allow: [$gostd, github.com/writ-pve/writ/domain, github.com/writ-pve/writ/projections$, github.com/writ-pve/writ/projections/audit]
-          deny: *reader
-        audit-alone:
-          list-mode: lax
-          files: ["**/projections/audit/**", "!$test"]
-          deny: [{pkg: github.com/writ-pve/writ/domain/class, desc: "the auditor knows the classes by itself (projections/audit/launch), or both would agree on the same mistake"}]
-        projections-tests:
-          list-mode: lax
-          files: ["**/projections/**_test.go"]
-          deny:
-            - {pkg: github.com/writ-pve/writ/adapters, desc: projections know no adapter}
-            - {pkg: github.com/writ-pve/writ/cmd, desc: don't import cmd}
-
-        # --- adapters: one technology each. They don't import each other.
-        adapter-pebblestore:
-          list-mode: lax
-          files: ["**/adapters/pebblestore/**"]
-          allow: [github.com/writ-pve/writ/adapters/pebblestore, github.com/writ-pve/writ/domain/eventstore, github.com/writ-pve/writ/domain/clocktest$, github.com/writ-pve/writ/internal/golden$]
-          deny: &alone
-            - {pkg: github.com/writ-pve/writ, desc: an adapter knows the port it serves and no other adapter; they meet in cmd/writ}
-        adapter-pebbleviews:
-          list-mode: lax
-          files: ["**/adapters/pebbleviews/**", "!$test"]
-          allow: [github.com/writ-pve/writ/adapters/pebbleviews, github.com/writ-pve/writ/adapters/pebblestore/failstop$, github.com/writ-pve/writ/projections$]
-          deny: *alone
-        adapter-pebbleviews-tests:
-          list-mode: lax
-          files: ["**/adapters/pebbleviews/*_test.go"]
-          allow: [github.com/writ-pve/writ/adapters/pebbleviews, github.com/writ-pve/writ/projections, github.com/writ-pve/writ/domain]
-          deny: *alone
-        adapter-esdb:
-          list-mode: lax
-          files: ["**/adapters/esdb/**", "!$test"]
-          allow: [github.com/writ-pve/writ/adapters/esdb/, github.com/writ-pve/writ/adapters/esdb$, github.com/writ-pve/writ/domain/eventstore]
-          deny: *alone
-        adapter-esdb-tests:
-          list-mode: lax
-          files: ["**/adapters/esdb/**_test.go"]
-          allow: [github.com/writ-pve/writ/adapters/esdb/, github.com/writ-pve/writ/adapters/esdb$, github.com/writ-pve/writ/adapters/esdbserver, github.com/writ-pve/writ/adapters/pebblestore$, github.com/writ-pve/writ/domain/eventstore]
-          deny:
-            - {pkg: github.com/writ-pve/writ, desc: "the other end of the wire may be used to test this adapter, and nothing else"}
-        adapter-proxmox:
-          list-mode: lax
-          files: ["**/adapters/proxmox/**", "!$test", "!**/proxmoxtest/**"]
-          allow: [github.com/writ-pve/writ/adapters/proxmox, github.com/writ-pve/writ/domain/class$, github.com/writ-pve/writ/domain/op$, github.com/writ-pve/writ/domain/engine/host$, github.com/writ-pve/writ/domain/engine/precondition$, github.com/writ-pve/writ/domain/outside$, github.com/writ-pve/writ/domain/shorten$]
-          deny: *alone
-        adapter-proxmox-tests:
-          list-mode: lax
-          files: ["**/adapters/proxmox/**_test.go", "**/proxmoxtest/**"]
-          allow: [github.com/writ-pve/writ/adapters/proxmox, github.com/writ-pve/writ/adapters/pvesim, github.com/writ-pve/writ/domain, github.com/writ-pve/writ/internal/golden$]
-          deny:
-            - {pkg: github.com/writ-pve/writ, desc: "of the adapters, only the simulator may be used to test this one"}
-        adapter-pvesim:
+          allow:
+            - $gostd
+            - github.com/writ-pve/writ/projections/audit
+            - github.com/writ-pve/writ/domain/bin$
+            - github.com/writ-pve/writ/domain/change$
+            - github.com/writ-pve/writ/domain/client$
+            - github.com/writ-pve/writ/domain/eventstore$
+            - github.com/writ-pve/writ/domain/feature$
+            - github.com/writ-pve/writ/domain/gate$
+            - github.com/writ-pve/writ/domain/notice$
+            - github.com/writ-pve/writ/domain/op$
+            - github.com/writ-pve/writ/domain/outside$
+            - github.com/writ-pve/writ/domain/request$
+            - github.com/writ-pve/writ/domain/seal$
+            - github.com/writ-pve/writ/domain/settlement$
+            - github.com/writ-pve/writ/domain/signedop$
+            - github.com/writ-pve/writ/domain/signin$
+            - github.com/writ-pve/writ/domain/standing$
+          deny: *pure
+        # For the same reason, the simulator shares nothing with the code that it tests.
+        simulator:
           list-mode: lax
           files: ["**/adapters/pvesim/**"]
           allow: [github.com/writ-pve/writ/adapters/pvesim, github.com/writ-pve/writ/domain/clocktest$, github.com/writ-pve/writ/internal/golden$]
-          deny:
-            - {pkg: github.com/writ-pve/writ, desc: "the simulator shares nothing with what it tests, or both would agree on the same mistake"}
-        adapter-highwater:
+          deny: [{pkg: github.com/writ-pve/writ, desc: the simulator shares nothing with the code that it tests}]
+        # Adapters don't import each other. Three of them have several packages, and need a rule each.
+        adapters:
           list-mode: lax
-          files: ["**/adapters/highwater/**"]
-          allow: [github.com/writ-pve/writ/adapters/highwater, github.com/writ-pve/writ/domain/engine/rollback$, github.com/writ-pve/writ/domain/eventstore$, github.com/writ-pve/writ/internal/golden$]
-          deny: *alone
-        adapter-changefiles:
-          list-mode: lax
-          files: ["**/adapters/changefiles/**", "!$test"]
-          allow: [github.com/writ-pve/writ/adapters/changefiles, github.com/writ-pve/writ/domain/change$]
-          deny: *alone
-        adapter-notify:
-          list-mode: lax
-          files: ["**/adapters/notify/**"]
-          allow: [github.com/writ-pve/writ/adapters/notify, github.com/writ-pve/writ/domain/notice$, github.com/writ-pve/writ/domain/shorten$]
-          deny: *alone
-        adapter-tracing:
-          list-mode: lax
-          files: ["**/adapters/tracing/**"]
-          allow: [github.com/writ-pve/writ/adapters/tracing, github.com/writ-pve/writ/domain/class$, github.com/writ-pve/writ/domain/engine$, github.com/writ-pve/writ/domain/engine/job$, github.com/writ-pve/writ/domain/eventstore$, github.com/writ-pve/writ/domain/op$]
-          deny: *alone
-        adapter-httpapi:
-          list-mode: lax
-          files: ["**/adapters/httpapi/**"]
-          allow: [github.com/writ-pve/writ/adapters/httpapi, github.com/writ-pve/writ/domain, github.com/writ-pve/writ/projections, github.com/writ-pve/writ/internal/golden$]
-          deny: *alone
-        adapter-esdbserver:
-          list-mode: lax
-          files: ["**/adapters/esdbserver/**"]
-          allow: [github.com/writ-pve/writ/adapters/esdbserver, github.com/writ-pve/writ/domain, github.com/writ-pve/writ/projections]
-          deny: *alone
-        adapter-gateway:
+          files: ["**/adapters/**", "!$test", "!**/adapters/{gateway,httpapi,proxmox,pvesim}/**", "!**/esdbservertest/**"]
+          allow: [github.com/writ-pve/writ/adapters/pebblestore/failstop$]
+          deny: &alone
+            - {pkg: github.com/writ-pve/writ/adapters, desc: adapters don't import each other; cmd/writ combines them}
+            - {pkg: github.com/writ-pve/writ/cmd, desc: adapters don't know the application}
+        gateway:
           list-mode: lax
           files: ["**/adapters/gateway/**", "!$test"]
-          allow: [github.com/writ-pve/writ/adapters/gateway, github.com/writ-pve/writ/domain]
+          allow: [github.com/writ-pve/writ/adapters/gateway]
           deny: *alone
-        adapter-gateway-tests:
+        httpapi:
           list-mode: lax
-          files: ["**/adapters/gateway/**_test.go"]
-          allow: [github.com/writ-pve/writ/adapters/gateway, github.com/writ-pve/writ/adapters/pvesim, github.com/writ-pve/writ/domain, github.com/writ-pve/writ/internal/golden$]
-          deny:
-            - {pkg: github.com/writ-pve/writ, desc: "of the adapters, only the simulator may be used to test this one"}
-        adapter-new:
-          list-mode: lax
-          files:
-            - "**/adapters/**"
-            - "!**/adapters/changefiles/**"
-            - "!**/adapters/gateway/**"
-            - "!**/adapters/highwater/**"
-            - "!**/adapters/notify/**"
-            - "!**/adapters/pebblestore/**"
-            - "!**/adapters/pebbleviews/**"
-            - "!**/adapters/esdb/**"
-            - "!**/adapters/esdbserver/**"
-            - "!**/adapters/proxmox/**"
-            - "!**/adapters/pvesim/**"
-            - "!**/adapters/httpapi/**"
-            - "!**/adapters/tracing/**"
+          files: ["**/adapters/httpapi/**", "!$test"]
+          allow: [github.com/writ-pve/writ/adapters/httpapi]
           deny: *alone
-
-        # --- only for tests.
-        golden:
-          list-mode: strict
-          files: ["**/internal/golden/**", "!$test"]
-          allow: [$gostd, github.com/rogpeppe/go-internal/diff$]
-        behind-tests:
+        proxmox:
           list-mode: lax
-          files: ["$all", "!$test"]
+          files: ["**/adapters/proxmox/**", "!$test", "!**/proxmoxtest/**"]
+          allow: [github.com/writ-pve/writ/adapters/proxmox]
+          deny: *alone
+        # Commands import the service and its parts, never the reverse.
+        service:
+          list-mode: lax
+          files: ["**/cmd/writ/internal/**", "!$test", "!**/cmd/writ/internal/{cli,demo,simcluster}/**"]
           deny:
-            - {pkg: github.com/writ-pve/writ/internal/golden, desc: "it compares what a test got, and registers a flag"}
+            - {pkg: github.com/writ-pve/writ/cmd/writ/internal/cli, desc: the service runs without the commands}
+            - {pkg: github.com/writ-pve/writ/cmd/writ/internal/apiclient, desc: the service doesn't call its own API}
+            - {pkg: github.com/writ-pve/writ/cmd/writ/internal/demo, desc: the service runs without the demo}
+            - {pkg: github.com/writ-pve/writ/adapters/pvesim, desc: the service runs without the simulator}
+        # The program holds no test support, and reaches Proxmox VE through one package, which never repeats a mutation.
+        program:
+          list-mode: lax
+          files: ["$all", "!$test", "!**/cmd/writ/e2e/**", "!**/adapters/proxmox/api/**"]
+          deny:
+            - {pkg: github.com/luthermonson/go-proxmox, desc: only adapters/proxmox/api may use it}
             - {pkg: github.com/writ-pve/writ/adapters/esdbserver/esdbservertest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/adapters/proxmox/proxmoxtest, desc: for tests only}
-
-        # --- cmd/writ: commands import the program's parts, and these import what is below.
-        cmd-tools:
-          list-mode: lax
-          files: ["**/cmd/writ/clock/**", "**/cmd/writ/console/**", "**/cmd/writ/files/**", "**/cmd/writ/keys/**", "**/cmd/writ/order/**", "**/cmd/writ/policyfile/**", "**/cmd/writ/spelling/**", "**/cmd/writ/strictyaml/**", "**/cmd/writ/textfile/**", "!$test"]
-          allow: [github.com/writ-pve/writ/cmd/writ/clock$, github.com/writ-pve/writ/cmd/writ/console$, github.com/writ-pve/writ/cmd/writ/files$, github.com/writ-pve/writ/cmd/writ/keys$, github.com/writ-pve/writ/cmd/writ/policyfile$, github.com/writ-pve/writ/cmd/writ/spelling$, github.com/writ-pve/writ/cmd/writ/strictyaml$, github.com/writ-pve/writ/cmd/writ/textfile$]
-          deny:
-            - {pkg: github.com/writ-pve/writ/cmd, desc: "it knows neither the configuration nor the service: those use it"}
-            - {pkg: github.com/writ-pve/writ/adapters, desc: it needs no adapter}
-            - {pkg: github.com/writ-pve/writ/projections, desc: it needs no projection}
-        cmd-service:
-          list-mode: lax
-          files: ["**/cmd/writ/config/**", "**/cmd/writ/eventserver/**", "**/cmd/writ/ledger/**", "**/cmd/writ/logging/**", "**/cmd/writ/pvehost/**", "**/cmd/writ/readmodels/**", "**/cmd/writ/service/**", "!$test"]
-          deny:
-            - {pkg: github.com/writ-pve/writ/cmd/writ/client, desc: "the service runs without it"}
-            - {pkg: github.com/writ-pve/writ/cmd/writ/demo, desc: "the service runs without it"}
-            - {pkg: github.com/writ-pve/writ/cmd/writ/doctor, desc: "the service runs without it"}
-            - {pkg: github.com/writ-pve/writ/cmd/writ/simcluster, desc: "the service runs without it"}
-
-        # --- libraries that only one package may import.
-        behind-op:
-          list-mode: lax
-          files: ["$all", "!**/domain/op/**", "!**/domain/bin/**"]
-          deny: [{pkg: github.com/looplab/fsm, desc: "state machines are asked through op.Transition and bin.Transition"}]
-        behind-proxmox:
-          list-mode: lax
-          files: ["$all", "!$test", "!**/adapters/proxmox/api/**"]
-          deny: [{pkg: github.com/luthermonson/go-proxmox, desc: "it is used in adapters/proxmox/api alone"}]
-        behind-pebble:
-          list-mode: lax
-          files: ["$all", "!$test", "!**/adapters/pebblestore/**", "!**/adapters/pebbleviews/**"]
-          deny: [{pkg: github.com/cockroachdb, desc: "it is used in adapters/pebblestore and adapters/pebbleviews alone"}]
-        behind-tracing:
-          list-mode: lax
-          files: ["$all", "!$test", "!**/adapters/tracing/**"]
-          deny: [{pkg: go.opentelemetry.io, desc: "it is used in adapters/tracing alone"}]
+            - {pkg: github.com/writ-pve/writ/cmd/writ/e2e, desc: for tests only}
+            - {pkg: github.com/writ-pve/writ/internal/golden, desc: for tests only}
 
   exclusions:
     generated: strict

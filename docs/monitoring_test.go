@@ -64,7 +64,7 @@ func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
 // A renamed metric would leave a panel empty and an alert silent.
 func TestAlertsAndDashboardUseExistingMetrics(t *testing.T) {
 	var there []string
-	sources, err := filepath.Glob("../adapters/httpapi/metrics/*.go")
+	sources, err := filepath.Glob("../adapters/metrics/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}

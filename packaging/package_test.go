@@ -18,8 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 )
 
 // packagesVariable names a folder with the Debian package, and with the program of the first
@@ -314,7 +313,7 @@ func repository(t *testing.T) string {
 // The unit keeps the service in a narrow space: 0 is none at all, 10 all of the machine.
 func TestTheUnitIsHardened(t *testing.T) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		if os.Getenv(config.CIVariable) != "" {
+		if os.Getenv("WRIT_CI") != "" {
 			t.Fatal(err)
 		}
 		t.Skip("systemd-analyze is not here")

@@ -8,7 +8,6 @@ import (
 	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
-	"github.com/writ-pve/writ/domain/eventstore/transfer"
 )
 
 // A ledger is copied into the database and back while connections fail.
@@ -32,14 +31,14 @@ func TestCopyLedgerThereAndBack(t *testing.T) {
 		}
 	}
 	checked := 0
-	o := transfer.Options{Chain: func(eventstore.StreamID) func(eventstore.Recorded) error {
+	o := eventstore.CopyOptions{Chain: func(eventstore.StreamID) func(eventstore.Recorded) error {
 		return func(eventstore.Recorded) error { checked++; return nil }
 	}}
-	if report, err := transfer.Copy(t.Context(), source, r, o); err != nil || report.Events != 200 || report.Foreign != 0 || checked != 200 {
+	if report, err := eventstore.Copy(t.Context(), source, r, o); err != nil || report.Events != 200 || report.Foreign != 0 || checked != 200 {
 		t.Fatalf("there: got %+v, %v, %d events checked, want 200", report, err, checked)
 	}
 	back := storetest.NewMemory(ledgerID)
-	if report, err := transfer.Copy(t.Context(), r, back, o); err != nil || report.Events != 200 {
+	if report, err := eventstore.Copy(t.Context(), r, back, o); err != nil || report.Events != 200 {
 		t.Fatalf("back: got %+v, %v, want 200 events", report, err)
 	}
 	for n := range 7 {

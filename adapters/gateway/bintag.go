@@ -9,7 +9,6 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/bin"
 )
 
@@ -46,7 +45,7 @@ func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) 
 	}
 	g.noteShown(r, shownBy(c), a)
 	if one {
-		reply.Data(w, c.Format, withTag(answer.Data))
+		ReplyData(w, c.Format, withTag(answer.Data))
 		return true
 	}
 	for i, text := range list {
@@ -56,7 +55,7 @@ func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) 
 			list[i] = withTag(text)
 		}
 	}
-	reply.Data(reply.Compressed(w, r), c.Format, list) // browsers read it every few seconds
+	ReplyData(Compressed(w, r), c.Format, list) // browsers read it every few seconds
 	return true
 }
 

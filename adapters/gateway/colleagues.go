@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
@@ -15,13 +13,13 @@ import (
 
 // colleaguesTasks returns the tasks that a person sees in addition to those listed: the ones that wait for approval, or have put a
 // guest into the recycle bin, whoever ordered them. The person must be allowed to audit the target.
-func (g *Gateway) colleaguesTasks(r *http.Request, c call.Call, who caller.Caller, node string, listed []orders.Task) []orders.Task {
+func (g *Gateway) colleaguesTasks(r *http.Request, c call.Call, who Caller, node string, listed []orders.Task) []orders.Task {
 	if !fromBrowser(r) {
 		return nil
 	}
 	ctx := r.Context()
 	tasks, err := g.cfg.Orders.Noteworthy(ctx, func(o *client.Order) bool {
-		u, err := reply.ParseUPID(o.UPID)
+		u, err := ParseUPID(o.UPID)
 		return err == nil && (node == "" || u.Node == node) && (!c.Params.Has("vmid") || u.ID == c.Params.Get("vmid")) &&
 			!slices.ContainsFunc(listed, func(t orders.Task) bool { return t.Order.UPID == o.UPID })
 	})
@@ -40,7 +38,7 @@ func (g *Gateway) colleaguesTasks(r *http.Request, c call.Call, who caller.Calle
 
 // maySee checks that a caller may read another client's task. Like the host, it allows the same user and the node's auditors.
 // It also allows the target's auditors, who see the row.
-func (g *Gateway) maySee(r *http.Request, who caller.Caller, u reply.UPID, target op.Target) error {
+func (g *Gateway) maySee(r *http.Request, who Caller, u UPID, target op.Target) error {
 	user, _, _ := strings.Cut(who.AuthID, "!")
 	if owner, _, _ := strings.Cut(u.AuthID, "!"); owner == user {
 		return nil
@@ -50,5 +48,5 @@ func (g *Gateway) maySee(r *http.Request, who caller.Caller, u reply.UPID, targe
 			return err
 		}
 	}
-	return &caller.Refusal{Status: http.StatusForbidden, Text: "Permission check failed (/nodes/" + u.Node + ", Sys.Audit)"}
+	return &Refusal{Status: http.StatusForbidden, Text: "Permission check failed (/nodes/" + u.Node + ", Sys.Audit)"}
 }

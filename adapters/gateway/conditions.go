@@ -11,9 +11,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/relay"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
-	"github.com/writ-pve/writ/domain/client/harmless"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -30,7 +27,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		return
 	}
 	about := v.PassesIf[0] // all are about the same guest
-	if about.Fact == harmless.RemovedSeed && len(removedBy(g.recycled(r.Context()), who)) == 0 {
+	if about.Fact == orders.RemovedSeed && len(removedBy(g.recycled(r.Context()), who)) == 0 {
 		g.order(w, r, c, v) // without reading every guest of the cluster first
 		return
 	}
@@ -46,10 +43,10 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		g.sayGone(w, r, c, op.Target{Node: about.Node, Guest: &about.Guest})
 		return
 	case errors.As(err, &later):
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, later.Why, nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, later.Why, nil)
 		return
 	case err != nil:
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, "the guest can't be read: "+err.Error()+"; nothing was done, try again", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, "the guest can't be read: "+err.Error()+"; nothing was done, try again", nil)
 		return
 	case removesDisk(c, l.Seen.Volume):
 		v.Intent = op.Intent{Class: op.VolumeDelete, Target: op.Target{Node: l.Seen.Node, Volume: l.Seen.Volume.ID}}
@@ -64,7 +61,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	// The host refuses the call if the configuration has changed since it was read: people may have protected the guest,
 	// or attached the disk.
 	if l.Seen.Found && !addDigest(r, c, l.Seen.Digest) {
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, "checksum mismatch (file change by other user?)", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, "checksum mismatch (file change by other user?)", nil)
 		return
 	}
 	switch {
@@ -81,7 +78,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	defer cancel()
 	err = g.cfg.Engine.WhileIdle(ctx, destroy, func() { g.remove(w, r, c, v, l) })
 	if err != nil {
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, "the protection can't be removed now: "+err.Error()+"; nothing was done, try again", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, "the protection can't be removed now: "+err.Error()+"; nothing was done, try again", nil)
 	}
 }
 
@@ -99,15 +96,15 @@ var unusedDisk = regexp.MustCompile(`^unused[0-9]+$`)
 
 // remove lets a client remove its own protection or disks. This is recorded before the request is sent. So even if the
 // answer is lost, a later protection or disk of that name doesn't count as the client's.
-func (g *Gateway) remove(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict, l harmless.Look) {
+func (g *Gateway) remove(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict, l orders.Evidence) {
 	if err := g.cfg.Harmless.GiveUp(r.Context(), l); err != nil {
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, "writ can't record what the client removes: "+err.Error()+"; nothing was done, try again", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, "writ can't record what the client removes: "+err.Error()+"; nothing was done, try again", nil)
 		return
 	}
-	g.write(w, r, c, v, func(a relay.Answer) { //nolint:contextcheck // it is in the request
+	g.write(w, r, c, v, func(a HostAnswer) { //nolint:contextcheck // it is in the request
 		// An error doesn't prove that nothing was removed: the host may have done so before it met the error, or
 		// may still do so after a 596. People may protect the guest next.
-		if !failed(a) || a.Status >= relay.Unreachable || !g.cfg.Harmless.Unchanged(r.Context(), l) {
+		if !failed(a) || a.Status >= Unreachable || !g.cfg.Harmless.Unchanged(r.Context(), l) {
 			return
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), recordTime)
@@ -118,7 +115,7 @@ func (g *Gateway) remove(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	})
 }
 
-func (g *Gateway) noteProtection(ctx context.Context, l harmless.Look) {
+func (g *Gateway) noteProtection(ctx context.Context, l orders.Evidence) {
 	ctx, cancel := context.WithTimeout(ctx, recordTime)
 	defer cancel()
 	if err := g.cfg.Harmless.Protected(ctx, l); err != nil {
@@ -128,7 +125,7 @@ func (g *Gateway) noteProtection(ctx context.Context, l harmless.Look) {
 
 // protecting returns a function that records that the client has protected a guest, if it may undo that,
 // and then calls then.
-func (g *Gateway) protecting(r *http.Request, c call.Call, at op.Target, then func(relay.Answer)) func(relay.Answer) {
+func (g *Gateway) protecting(r *http.Request, c call.Call, at op.Target, then func(HostAnswer)) func(HostAnswer) {
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
 	if err != nil {
 		return then // the host will refuse the call
@@ -138,7 +135,7 @@ func (g *Gateway) protecting(r *http.Request, c call.Call, at op.Target, then fu
 	if l == nil || !addDigest(r, c, l.Seen.Digest) {
 		return then
 	}
-	return func(a relay.Answer) { //nolint:contextcheck // as above
+	return func(a HostAnswer) { //nolint:contextcheck // as above
 		if !failed(a) && taskOf(a) == "" { // what a task will do isn't known yet
 			g.noteProtection(r.Context(), *l)
 		}
@@ -149,7 +146,7 @@ func (g *Gateway) protecting(r *http.Request, c call.Call, at op.Target, then fu
 }
 
 // failed reports whether the host refused a call. On /api2/extjs, errors have status 200.
-func failed(a relay.Answer) bool {
+func failed(a HostAnswer) bool {
 	return a.Status >= http.StatusBadRequest || bytes.Contains(a.Body, []byte(`"success":0`))
 }
 

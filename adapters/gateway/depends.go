@@ -5,8 +5,6 @@ import (
 	"net/http"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -21,12 +19,12 @@ func (g *Gateway) judge(w http.ResponseWriter, r *http.Request, c call.Call) (ca
 		return v, false
 	}
 	v, err := v.Depends(hostView{g, r, who})
-	var no *caller.Refusal
+	var no *Refusal
 	switch {
 	case errors.As(err, &no):
-		reply.Refuse(w, c.Format, no.Status, no.Text, nil)
+		ReplyError(w, c.Format, no.Status, no.Text, nil)
 	case err != nil:
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, "writ can't see what this call changes: "+err.Error()+"; nothing was done, try again", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, "writ can't see what this call changes: "+err.Error()+"; nothing was done, try again", nil)
 	}
 	return v, err == nil
 }
@@ -35,7 +33,7 @@ func (g *Gateway) judge(w http.ResponseWriter, r *http.Request, c call.Call) (ca
 type hostView struct {
 	g   *Gateway
 	r   *http.Request
-	who caller.Caller
+	who Caller
 }
 
 // Settings implements call.Host.

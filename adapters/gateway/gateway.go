@@ -1,8 +1,3 @@
-// Package gateway serves the API of Proxmox VE to programs that don't know writ.
-//
-// Reads and harmless writes are forwarded to the host. Destructive calls become ops like any other:
-// the gateway sends no destructive request itself, except for stops that the policy lets pass. It refuses calls
-// that it can't parse or doesn't know.
 package gateway
 
 import (
@@ -20,25 +15,21 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/relay"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/client/harmless"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // Config configures a Gateway.
 type Config struct {
-	Relay   *relay.Relay
-	Callers *caller.Callers
+	Relay   *Relay
+	Callers *Callers
 	Orders  *orders.Desk
 	Book    *client.Book
 	Makings *client.Makings
 	// Harmless judges calls that need no op if they only affect the client's own guest.
-	Harmless *harmless.Judge
+	Harmless *orders.ConditionChecker
 	Engine   Engine
 	// FindGuest returns a guest's type and node, or false if there is no such guest.
 	FindGuest func(ctx context.Context, vmid int) (op.Target, bool, error)
@@ -83,14 +74,14 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if call.NeedsBody(r) {
 		var err error
 		if body, err = takeBody(r); err != nil {
-			reply.Refuse(w, call.JSON, http.StatusNotImplemented, err.Error(), nil)
+			ReplyError(w, call.JSON, http.StatusNotImplemented, err.Error(), nil)
 			return
 		}
 	}
 	c, err := call.Read(r, body)
 	w = g.recordingRefusals(w, r, c)
 	if err != nil {
-		reply.Refuse(w, c.Format, http.StatusBadRequest, err.Error(), nil)
+		ReplyError(w, c.Format, http.StatusBadRequest, err.Error(), nil)
 		return
 	}
 	if g.refuseClone(w, r, c) || g.hide(w, r, c) {
@@ -148,26 +139,26 @@ func (g *Gateway) refuse(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		return
 	}
 	g.cfg.Log.Info("the gateway refused a call", "method", c.Method, "path", c.Path, "why", v.Why)
-	reply.Refuse(w, c.Format, http.StatusBadRequest, v.Why, nil)
+	ReplyError(w, c.Format, http.StatusBadRequest, v.Why, nil)
 }
 
 // identify returns the caller, or answers with the host's refusal.
-func (g *Gateway) identify(w http.ResponseWriter, r *http.Request, c call.Call) (caller.Caller, bool) {
+func (g *Gateway) identify(w http.ResponseWriter, r *http.Request, c call.Call) (Caller, bool) {
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
 	if err != nil {
 		refuseCaller(w, c, err)
-		return caller.Caller{}, false
+		return Caller{}, false
 	}
 	return who, true
 }
 
 func refuseCaller(w http.ResponseWriter, c call.Call, err error) {
-	var no *caller.Refusal
+	var no *Refusal
 	if errors.As(err, &no) {
-		reply.Refuse(w, c.Format, no.Status, no.Text, nil)
+		ReplyError(w, c.Format, no.Status, no.Text, nil)
 		return
 	}
-	reply.Refuse(w, c.Format, http.StatusInternalServerError, err.Error()+"; nothing was done", nil)
+	ReplyError(w, c.Format, http.StatusInternalServerError, err.Error()+"; nothing was done", nil)
 }
 
 // orderTime is the timeout for preparing an order.
@@ -205,27 +196,27 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	}
 	t, err := g.cfg.Orders.Order(ctx, by, v.Intent)
 	if onRecord.Load() {
-		w = reply.Unobserved(w)
+		w = unobserved(w)
 	}
 	var no *orders.RefusedError
 	switch {
 	case errors.Is(err, orders.ErrNoGuest) && v.Intent.Class == op.RestoreOverwrite:
 		const why = "no guest has this number, and one that got it meanwhile would be replaced: leave it out"
-		reply.Refuse(w, c.Format, http.StatusBadRequest, "force: "+why, map[string]string{"force": why})
+		ReplyError(w, c.Format, http.StatusBadRequest, "force: "+why, map[string]string{"force": why})
 	case errors.Is(err, orders.ErrNoGuest):
 		g.sayGone(w, r, c, v.Intent.Target)
 	case errors.As(err, &no):
 		g.cfg.Log.Info("an order was refused", "client", who.Client, "path", c.Path, "why", no.Why)
-		reply.Refuse(w, c.Format, http.StatusBadRequest, no.Why, aboutTarget(v, no.Why))
+		ReplyError(w, c.Format, http.StatusBadRequest, no.Why, aboutTarget(v, no.Why))
 	case err != nil:
 		g.cfg.Log.Warn("an order could not be taken", "client", who.Client, "path", c.Path, "err", err)
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 	default:
-		reply.Data(w, c.Format, t.Order.UPID)
+		ReplyData(w, c.Format, t.Order.UPID)
 	}
 }
 
-func orderer(r *http.Request, who caller.Caller) orders.Caller {
+func orderer(r *http.Request, who Caller) orders.Caller {
 	return orders.Caller{Client: who.Client, AuthID: who.AuthID, Address: originOf(r), Page: fromPage(r)}
 }
 
@@ -237,7 +228,7 @@ func (g *Gateway) may(r *http.Request, c call.Call, in *op.Intent) error {
 		case err != nil:
 			return err
 		case !found || at.Node != in.Target.Node:
-			return &caller.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("guest %d is not on node %s", guest.VMID, in.Target.Node)}
+			return &Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("guest %d is not on node %s", guest.VMID, in.Target.Node)}
 		}
 		in.Target = at
 	}
@@ -247,10 +238,10 @@ func (g *Gateway) may(r *http.Request, c call.Call, in *op.Intent) error {
 	storages, lacking, err := g.cfg.ArchiveStorages(r.Context(), in.Target.Node, in.Params.Archive)
 	if err != nil || len(storages) == 0 {
 		g.cfg.Log.Warn("the storages in a backup can't be read", "archive", in.Params.Archive, "err", err)
-		return &caller.Refusal{Status: http.StatusBadRequest, Text: "choose a storage for the restore: the backup doesn't say where its disks were"}
+		return &Refusal{Status: http.StatusBadRequest, Text: "choose a storage for the restore: the backup doesn't say where its disks were"}
 	}
 	if len(lacking) > 0 {
-		return &caller.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf(
+		return &Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf(
 			"choose a storage for the restore: disks in the backup were on %s, which node %s doesn't have any more", strings.Join(lacking, ", "), in.Target.Node)}
 	}
 	for _, storage := range storages {
@@ -283,21 +274,21 @@ func (g *Gateway) sayGone(w http.ResponseWriter, r *http.Request, c call.Call, a
 	read.URL.Path, read.URL.RawPath, read.URL.RawQuery = fmt.Sprintf("%s/nodes/%s/%s/%d/config", root, at.Node, at.Guest.Type, at.Guest.VMID), "", ""
 	a := g.ask(read)
 	if !failed(a) {
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, "the guest changed meanwhile: nothing was done, try again", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, "the guest changed meanwhile: nothing was done, try again", nil)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json;charset=UTF-8")
 	w.Header().Set("Content-Length", strconv.Itoa(len(a.Body)))
-	answer := reply.Begin(w, a.Status, a.Reason)
+	answer := beginResponse(w, a.Status, a.Reason)
 	_, _ = answer.Write(a.Body) // if that fails the client has gone
 	_ = answer.Close()
 }
 
 // ask sends a read to the host and returns the answer, without passing it to the client.
-func (g *Gateway) ask(read *http.Request) relay.Answer {
-	var a relay.Answer
+func (g *Gateway) ask(read *http.Request) HostAnswer {
+	var a HostAnswer
 	discarded := &discardedResponse{header: make(http.Header)}
-	g.cfg.Relay.Pass(discarded, read, func(got relay.Answer) { a = got })
+	g.cfg.Relay.Pass(discarded, read, func(got HostAnswer) { a = got })
 	if a.Status == 0 {
 		a.Status, a.Reason = discarded.status, "no answer from Proxmox VE"
 	}
@@ -306,9 +297,9 @@ func (g *Gateway) ask(read *http.Request) relay.Answer {
 
 // passRefusal repeats a failed read, so that the client gets the host's own error. If the host didn't respond, it
 // isn't asked again: the client has waited long enough.
-func (g *Gateway) passRefusal(w http.ResponseWriter, r *http.Request, a relay.Answer) {
-	if a.Status >= relay.Unreachable {
-		reply.Bare(w, a.Status, a.Reason)
+func (g *Gateway) passRefusal(w http.ResponseWriter, r *http.Request, a HostAnswer) {
+	if a.Status >= Unreachable {
+		replyBare(w, a.Status, a.Reason)
 		return
 	}
 	g.cfg.Relay.Pass(w, r, nil)

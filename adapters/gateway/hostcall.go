@@ -13,11 +13,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/relay"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/client/orders"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -25,7 +22,7 @@ import (
 const callTime = 25 * time.Second
 
 // hostCall asks people to approve a call. Once they have, the same call runs its op, and gets the host's answer.
-func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, who caller.Caller, in op.Intent) {
+func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, who Caller, in op.Intent) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), callTime) // as for an order
 	defer cancel()
 	session, err := g.cfg.Callers.SessionOf(r)
@@ -41,11 +38,11 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 		refuseCaller(w, c, err)
 		return
 	case c.Params.Has("digest") && digest != "" && c.Params.Get("digest") != digest:
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, "checksum mismatch (file change by other user?)", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, "checksum mismatch (file change by other user?)", nil)
 		return
 	case in.Target.Volume != "" && old == unprotected:
 		// There is nothing to change. Forwarded, the call could remove a protection that is being set right now.
-		reply.Data(w, c.Format, nil)
+		ReplyData(w, c.Format, nil)
 		return
 	}
 	in.Params.Old, in.Params.Caller = old, who.AuthID
@@ -58,19 +55,19 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 	_, no := errors.AsType[*orders.RefusedError](err)
 	switch {
 	case a.FromAPI && a.Status == http.StatusOK:
-		reply.Data(w, c.Format, a.Data)
+		ReplyData(w, c.Format, a.Data)
 	case a.FromAPI && a.Status <= http.StatusNotImplemented, a.Status == http.StatusUnauthorized:
-		reply.Refuse(w, c.Format, a.Status, a.Text(), a.Errors)
+		ReplyError(w, c.Format, a.Status, a.Text(), a.Errors)
 	case err == nil:
-		reply.Data(w, c.Format, nil) // a concurrent repetition has run it
+		ReplyData(w, c.Format, nil) // a concurrent repetition has run it
 	case waits:
-		reply.Refuse(reply.Unobserved(w), c.Format, http.StatusBadRequest, err.Error(), nil)
+		ReplyError(unobserved(w), c.Format, http.StatusBadRequest, err.Error(), nil)
 	case errors.Is(err, orders.ErrNoGuest):
 		g.sayGone(w, r, c, in.Target)
 	case no:
 		g.refuse(w, r, c, call.Verdict{Why: err.Error()})
 	default:
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 	}
 }
 
@@ -80,18 +77,18 @@ type lentCredential struct {
 	started func()    // is called once the host has answered with a task
 
 	mu      sync.Mutex // is held during each request, so none is under way after end
-	session caller.Session
+	session Session
 	ended   bool
-	answer  caller.Response // to the call; zero if there is none
+	answer  sessionResponse // to the call; zero if there is none
 }
 
 var errCallerLeft = errors.New("its caller isn't waiting any more")
 
 // end takes the credential back, and returns the host's answer to the call.
-func (l *lentCredential) end() caller.Response {
+func (l *lentCredential) end() sessionResponse {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.session, l.ended = caller.Session{}, true
+	l.session, l.ended = Session{}, true
 	return l.answer
 }
 
@@ -117,7 +114,7 @@ func (l *lentCredential) Send(ctx context.Context, r op.Request) (upid string, e
 	if l.ended {
 		return "", host.Unreached(errCallerLeft)
 	}
-	if l.answer, err = l.session.Do(ctx, r); errors.Is(err, caller.ErrNotSent) {
+	if l.answer, err = l.session.Do(ctx, r); errors.Is(err, errNotSent) {
 		return "", host.Unreached(err)
 	} else if err != nil {
 		return "", err
@@ -136,14 +133,14 @@ func (l *lentCredential) Send(ctx context.Context, r op.Request) (upid string, e
 //
 // The host checks rights and parameters before it changes anything, except that it can reject a guest's options after it has
 // written others. An answer that isn't the API's may be a proxy's, while the host goes on.
-func errorIn(r op.Request, a caller.Response) error {
+func errorIn(r op.Request, a sessionResponse) error {
 	text := fmt.Sprintf("%d %s", a.Status, a.Text())
 	for _, name := range slices.Sorted(maps.Keys(a.Errors)) {
 		text += fmt.Sprintf("; %s: %s", name, strings.TrimSpace(a.Errors[name]))
 	}
 	err := errors.New(text)
 	switch {
-	case a.Status == relay.Unreachable:
+	case a.Status == Unreachable:
 		return host.Unreached(err)
 	case a.Status == http.StatusUnauthorized, a.FromAPI && a.Status == http.StatusForbidden,
 		a.FromAPI && a.Status == http.StatusBadRequest && len(a.Errors) > 0 && !strings.HasSuffix(r.Path, "/config"):

@@ -9,8 +9,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
@@ -53,22 +51,22 @@ func (g *Gateway) keep(w http.ResponseWriter, r *http.Request, c call.Call) bool
 	case final:
 		g.refuse(w, r, c, call.Verdict{Why: err.Error()})
 	case err != nil:
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 	case protected != "":
-		reply.Refuse(w, c.Format, http.StatusBadRequest, x.Name()+" was kept, and won't be destroyed. But it is still protected: "+protected, nil)
+		ReplyError(w, c.Format, http.StatusBadRequest, x.Name()+" was kept, and won't be destroyed. But it is still protected: "+protected, nil)
 	default:
-		reply.Data(w, c.Format, nil)
+		ReplyData(w, c.Format, nil)
 	}
 	return true
 }
 
 // isPerson reports whether a person sent a request. A token is always a program's.
-func isPerson(r *http.Request, who caller.Caller) bool {
+func isPerson(r *http.Request, who Caller) bool {
 	return fromBrowser(r) && !strings.Contains(who.AuthID, "!")
 }
 
 // mayKeep returns the caller if it has a privilege on a guest.
-func (g *Gateway) mayKeep(r *http.Request, at op.Target, privilege string) (caller.Caller, error) {
+func (g *Gateway) mayKeep(r *http.Request, at op.Target, privilege string) (Caller, error) {
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
 	if err == nil {
 		err = g.cfg.Callers.MayOnGuest(r.Context(), r, at.Guest.VMID, privilege)
@@ -76,7 +74,7 @@ func (g *Gateway) mayKeep(r *http.Request, at op.Target, privilege string) (call
 	return who, err
 }
 
-func (g *Gateway) keepFor(ctx context.Context, who caller.Caller, at op.Target, did string) (protected string, err error) {
+func (g *Gateway) keepFor(ctx context.Context, who Caller, at op.Target, did string) (protected string, err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), orderTime) // the page may give up first
 	defer cancel()
 	if protected, err = g.cfg.Orders.Keep(ctx, who.Client, *at.Guest, did); err != nil {

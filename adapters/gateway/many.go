@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
 )
@@ -29,7 +27,7 @@ const (
 )
 
 // coversMany reports whether a task is the shared one, and not that of one of its orders.
-func coversMany(u reply.UPID) bool { return u.Type == sharedType || u.Type == pruneType }
+func coversMany(u UPID) bool { return u.Type == sharedType || u.Type == pruneType }
 
 // guestsAtOnce is how many guests of one call are read in parallel.
 const guestsAtOnce = 8
@@ -66,7 +64,7 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	upids, reasons = slices.DeleteFunc(upids, none), slices.DeleteFunc(reasons, none)
 	passing = slices.DeleteFunc(passing, func(vmid int) bool { return vmid == 0 })
 	if len(reasons) > 0 && len(passing)+len(upids) > 0 {
-		reply.NoteRefusal(w, http.StatusBadRequest, strings.Join(reasons, "; "))
+		noteRefusal(w, http.StatusBadRequest, strings.Join(reasons, "; "))
 	}
 	switch {
 	case len(passing) > 0 && len(upids) == 0:
@@ -76,19 +74,19 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 		// The client follows the task that waits for approval. The host's own task is in the list next to it.
 		if a := g.passSome(&discardedResponse{header: make(http.Header)}, r, c, passing); taskOf(a) == "" {
 			why := fmt.Sprintf("Proxmox VE returned no task for the guests %v, which need no approval: check whether they are running. The other guests wait for approval", passing)
-			reply.Refuse(w, c.Format, http.StatusBadRequest, why, map[string]string{"vms": why})
+			ReplyError(w, c.Format, http.StatusBadRequest, why, map[string]string{"vms": why})
 			return
 		}
 	case len(upids) == 0:
 		why := strings.Join(reasons, "; ")
-		reply.Refuse(w, c.Format, http.StatusBadRequest, why, map[string]string{"vms": why})
+		ReplyError(w, c.Format, http.StatusBadRequest, why, map[string]string{"vms": why})
 		return
 	}
-	reply.Data(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
+	ReplyData(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
 }
 
 // sharedBy returns the caller of orders that share a new task.
-func (g *Gateway) sharedBy(r *http.Request, c call.Call, who caller.Caller) orders.Caller {
+func (g *Gateway) sharedBy(r *http.Request, c call.Call, who Caller) orders.Caller {
 	var id [4]byte
 	_, _ = rand.Read(id[:]) // it never fails
 	by := orderer(r, who)
@@ -102,7 +100,7 @@ func (g *Gateway) sharedUPID(ctx context.Context, name string, upids []string) s
 	upid := upids[0]     // an earlier order's, if all guests are already waiting for approval
 	var newest time.Time // an earlier call's task doesn't cover the other guests
 	for _, one := range upids {
-		if u, err := reply.ParseUPID(one); err == nil && u.Shared() && !u.Start.Before(newest) {
+		if u, err := ParseUPID(one); err == nil && u.Shared() && !u.Start.Before(newest) {
 			if s, err := g.sharing(ctx, name, u); err == nil {
 				upid, newest = s.upid(), u.Start
 			}
@@ -112,7 +110,7 @@ func (g *Gateway) sharedUPID(ctx context.Context, name string, upids []string) s
 }
 
 // orderOne makes the order for one guest. It returns no task if the guest needs no approval.
-func (g *Gateway) orderOne(ctx context.Context, r *http.Request, who caller.Caller, by orders.Caller, v call.Verdict, vmid int) (upid string, _ error) {
+func (g *Gateway) orderOne(ctx context.Context, r *http.Request, who Caller, by orders.Caller, v call.Verdict, vmid int) (upid string, _ error) {
 	at, found, err := g.cfg.FindGuest(ctx, vmid)
 	switch {
 	case err != nil:
@@ -140,9 +138,9 @@ func (g *Gateway) orderOne(ctx context.Context, r *http.Request, who caller.Call
 type sharing []orders.Task
 
 // sharing returns the orders that share a task. u is the id of that task, or of one order's own.
-func (g *Gateway) sharing(ctx context.Context, name string, u reply.UPID) (sharing, error) {
+func (g *Gateway) sharing(ctx context.Context, name string, u UPID) (sharing, error) {
 	s, err := g.cfg.Orders.TasksWith(ctx, name, func(upid string) bool {
-		one, err := reply.ParseUPID(upid)
+		one, err := ParseUPID(upid)
 		return err == nil && one.PID == u.PID && one.Start.Equal(u.Start)
 	})
 	if err == nil && len(s) == 0 {
@@ -153,7 +151,7 @@ func (g *Gateway) sharing(ctx context.Context, name string, u reply.UPID) (shari
 
 // upid returns the id of the shared task.
 func (s sharing) upid() string {
-	u, err := reply.ParseUPID(s[0].Order.UPID)
+	u, err := ParseUPID(s[0].Order.UPID)
 	if err != nil {
 		return s[0].Order.UPID
 	}

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/relay"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 )
 
 // numbers reserves VMIDs for a short time, so that concurrent clients get different ones.
@@ -57,7 +55,7 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 	for asked := 0; asked < mostTried; vmid++ {
 		had, err := g.had(r.Context(), vmid)
 		if err != nil {
-			reply.Refuse(w, c.Format, http.StatusInternalServerError, "the VMIDs of earlier guests can't be read: "+err.Error(), nil)
+			ReplyError(w, c.Format, http.StatusInternalServerError, "the VMIDs of earlier guests can't be read: "+err.Error(), nil)
 			return
 		}
 		if had {
@@ -73,10 +71,10 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 		if !g.isFree(r, vmid) || !g.given.take(vmid, g.cfg.Now()) {
 			continue
 		}
-		reply.Data(w, c.Format, strconv.Itoa(vmid))
+		ReplyData(w, c.Format, strconv.Itoa(vmid))
 		return
 	}
-	reply.Refuse(w, c.Format, http.StatusBadRequest,
+	ReplyError(w, c.Format, http.StatusBadRequest,
 		"every free number has had a guest: choose one yourself, or raise the upper limit of next-id in the options of the datacenter", nil)
 }
 
@@ -97,7 +95,7 @@ func (g *Gateway) isFree(r *http.Request, vmid int) bool {
 }
 
 // numberIn parses the host's answer to a call for the next VMID.
-func numberIn(a relay.Answer) (int, bool) {
+func numberIn(a HostAnswer) (int, bool) {
 	var answer struct {
 		Data json.RawMessage `json:"data"`
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 )
 
 // Guests' notes can show which operations wait for approval, and how to keep a guest in the recycle bin. That isn't written to
@@ -57,7 +56,7 @@ func (g *Gateway) showNotes(w http.ResponseWriter, r *http.Request, c call.Call,
 	g.noteShown(r, shownBy(c), a)
 	notes, _ := answer.Data["description"].(string)
 	answer.Data["description"] = hintBegin + strings.Join(texts, hintEnd+hintBegin) + hintEnd + notes
-	reply.Data(w, c.Format, answer.Data)
+	ReplyData(w, c.Format, answer.Data)
 }
 
 // saveOwnNotes removes those texts from notes that the page saves. It doesn't change other calls.

@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -23,7 +22,7 @@ const unprotected = "protected=0"
 
 // readOld adds to c.Old what a host-call replaces or depends on, as its caller sees it. It returns the digest of the
 // configuration that the call changes, if that has one.
-func readOld(ctx context.Context, s caller.Session, c op.Call) (digest string, err error) {
+func readOld(ctx context.Context, s Session, c op.Call) (digest string, err error) {
 	var now map[string]string
 	switch t := c.Target(); {
 	case c.Topic == class.DiskReassign:
@@ -56,7 +55,7 @@ func readOld(ctx context.Context, s caller.Session, c op.Call) (digest string, e
 	}
 	// A job without its own retention uses that of its storage. Reading that takes a right which editing a job doesn't.
 	storage, err := readSettings(ctx, s, "/storage/"+c.Storage())
-	if no, ok := errors.AsType[*caller.Refusal](err); ok && no.Status == http.StatusForbidden {
+	if no, ok := errors.AsType[*Refusal](err); ok && no.Status == http.StatusForbidden {
 		return "", nil
 	}
 	if retention := storage["prune-backups"]; retention != "" {
@@ -69,7 +68,7 @@ func readOld(ctx context.Context, s caller.Session, c op.Call) (digest string, e
 var identityIn = regexp.MustCompile(`(?:^|,)(?:uuid|hwaddr)=([0-9A-Fa-f:-]+)`)
 
 // readDiskAndReceiver is readOld for a disk that is reassigned. VMIDs are reused, so it also identifies the guest that gets it.
-func readDiskAndReceiver(ctx context.Context, s caller.Session, c op.Call) (digest string, _ error) {
+func readDiskAndReceiver(ctx context.Context, s Session, c op.Call) (digest string, _ error) {
 	guest := path.Dir(c.At)
 	from, err := readSettings(ctx, s, guest+"/config")
 	if err != nil {
@@ -81,7 +80,7 @@ func readDiskAndReceiver(ctx context.Context, s caller.Session, c op.Call) (dige
 	}
 	disk := c.Form.Get("disk") + c.Form.Get("volume")
 	if !diskName.MatchString(disk) || from[disk] == "" {
-		return "", &caller.Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("the guest has no disk %.32q", disk)}
+		return "", &Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf("the guest has no disk %.32q", disk)}
 	}
 	identity := []string{to["vmgenid"]}
 	for _, name := range slices.Sorted(maps.Keys(to)) {
@@ -98,7 +97,7 @@ func readDiskAndReceiver(ctx context.Context, s caller.Session, c op.Call) (dige
 var diskName = regexp.MustCompile(`^(?:rootfs|(?:scsi|virtio|sata|ide|efidisk|tpmstate|unused|mp)[0-9]+)$`)
 
 // readSettings returns an object of the host with each value in the form of a parameter. Equal settings have equal texts.
-func readSettings(ctx context.Context, s caller.Session, at string) (map[string]string, error) {
+func readSettings(ctx context.Context, s Session, at string) (map[string]string, error) {
 	var values map[string]any
 	if err := s.Read(ctx, at, "", &values); err != nil {
 		return nil, err

@@ -8,8 +8,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"testing"
-
-	"github.com/writ-pve/writ/adapters/gateway/relay"
 )
 
 // Nothing is added to the host's own page.
@@ -24,10 +22,10 @@ func TestPageIsForwardedUnchanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	transport := relay.NewTransport(&tls.Config{}, nil)
+	transport := NewTransport(&tls.Config{}, nil)
 	defer transport.Close()
 	log := slog.New(slog.DiscardHandler)
-	g := New(Config{Relay: relay.New(relay.Config{Host: at, Transport: transport, Log: log}), Log: log})
+	g := New(Config{Relay: NewRelay(RelayConfig{Host: at, Transport: transport, Log: log}), Log: log})
 	for _, path := range []string{"/", "/pve2/js/pvemanagerlib.js"} {
 		w := httptest.NewRecorder()
 		g.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))

@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/relay"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -37,7 +35,7 @@ func (g *Gateway) read(w http.ResponseWriter, r *http.Request, c call.Call) {
 		return
 	}
 	if upid, ok := statusOf(c); ok && g.cfg.Makings.Follows(upid) {
-		g.cfg.Relay.Pass(w, r, func(a relay.Answer) {
+		g.cfg.Relay.Pass(w, r, func(a HostAnswer) {
 			if bytes.Contains(a.Body, []byte(`"stopped"`)) {
 				ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 				defer cancel()
@@ -58,11 +56,11 @@ func (g *Gateway) read(w http.ResponseWriter, r *http.Request, c call.Call) {
 		g.cfg.Relay.Pass(w, r, nil)
 		return
 	}
-	g.cfg.Relay.Pass(w, r, func(a relay.Answer) { g.noteShown(r, shown, a) })
+	g.cfg.Relay.Pass(w, r, func(a HostAnswer) { g.noteShown(r, shown, a) })
 }
 
 // noteShown records the guests in an answer that a client is about to see.
-func (g *Gateway) noteShown(r *http.Request, shown func(body []byte) []client.Guest, a relay.Answer) {
+func (g *Gateway) noteShown(r *http.Request, shown func(body []byte) []client.Guest, a HostAnswer) {
 	if a.Status != http.StatusOK || a.Body == nil {
 		return
 	}
@@ -77,7 +75,7 @@ func (g *Gateway) noteShown(r *http.Request, shown func(body []byte) []client.Gu
 
 // write forwards a harmless write. It records guests that the write creates, protects, or gives another identity.
 // then is called with the host's answer, if there is one.
-func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict, then func(relay.Answer)) {
+func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict, then func(HostAnswer)) {
 	if call.Uploads(r) && !g.admitUpload(w, r, c) {
 		return
 	}
@@ -106,7 +104,7 @@ func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		g.awaitMaking(r.Context(), at.Guest.VMID)
 		changed, err := g.cfg.Makings.Changes(r.Context(), who.Client, at)
 		if err != nil {
-			reply.Refuse(w, c.Format, http.StatusInternalServerError, "writ can't record who changes this guest's identity: "+err.Error()+"; nothing was done, try again", nil)
+			ReplyError(w, c.Format, http.StatusInternalServerError, "writ can't record who changes this guest's identity: "+err.Error()+"; nothing was done, try again", nil)
 			return
 		}
 		g.change(w, r, c, changed, then) //nolint:contextcheck // it is in the request
@@ -117,10 +115,10 @@ func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		return
 	}
 	if err := g.cfg.Orders.BeforeMaking(r.Context(), who.Client, making); err != nil {
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, "earlier orders for a guest with this number can't be withdrawn: "+err.Error()+"; nothing was done, try again", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, "earlier orders for a guest with this number can't be withdrawn: "+err.Error()+"; nothing was done, try again", nil)
 		return
 	}
-	g.pass(w, r, c, func(a relay.Answer) { //nolint:contextcheck // a guest is followed for longer than its call lasts
+	g.pass(w, r, c, func(a HostAnswer) { //nolint:contextcheck // a guest is followed for longer than its call lasts
 		switch upid := taskOf(a); {
 		case a.Status == http.StatusOK && upid != "":
 			g.cfg.Makings.Begun(who.Client, making, upid, v.Makes.NewDisks)
@@ -131,7 +129,7 @@ func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v c
 }
 
 // change forwards a change of a guest's identity, and calls changed with the resulting task.
-func (g *Gateway) change(w http.ResponseWriter, r *http.Request, c call.Call, changed func(ctx context.Context, upid string), then func(relay.Answer)) {
+func (g *Gateway) change(w http.ResponseWriter, r *http.Request, c call.Call, changed func(ctx context.Context, upid string), then func(HostAnswer)) {
 	settle := func(upid string) {
 		ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 		defer cancel()
@@ -143,7 +141,7 @@ func (g *Gateway) change(w http.ResponseWriter, r *http.Request, c call.Call, ch
 			settle("") // the host may have done it
 		}
 	}()
-	g.pass(w, r, c, func(a relay.Answer) {
+	g.pass(w, r, c, func(a HostAnswer) {
 		answered = true
 		settle(taskOf(a)) // after errors, too: the host may go on after its own timeouts
 		if then != nil {
@@ -166,7 +164,7 @@ func newDisksOn(c call.Call) (storages []string) {
 }
 
 // adding returns a function that records new disks of a client's own guest, and then calls then.
-func (g *Gateway) adding(r *http.Request, at op.Target, storages []string, then func(relay.Answer)) func(relay.Answer) {
+func (g *Gateway) adding(r *http.Request, at op.Target, storages []string, then func(HostAnswer)) func(HostAnswer) {
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
 	if err != nil {
 		return then // the host will refuse the call
@@ -176,7 +174,7 @@ func (g *Gateway) adding(r *http.Request, at op.Target, storages []string, then 
 	if added == nil {
 		return then
 	}
-	return func(a relay.Answer) { //nolint:contextcheck // it is in the request
+	return func(a HostAnswer) { //nolint:contextcheck // it is in the request
 		if !failed(a) {
 			ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 			defer cancel()
@@ -189,7 +187,7 @@ func (g *Gateway) adding(r *http.Request, at op.Target, storages []string, then 
 }
 
 // moving returns a function that records a move of a disk once it has succeeded, and calls then.
-func (g *Gateway) moving(r *http.Request, at op.Target, storage string, then func(relay.Answer)) func(relay.Answer) {
+func (g *Gateway) moving(r *http.Request, at op.Target, storage string, then func(HostAnswer)) func(HostAnswer) {
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
 	if err != nil {
 		return then // the host will refuse the call
@@ -197,7 +195,7 @@ func (g *Gateway) moving(r *http.Request, at op.Target, storage string, then fun
 	ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 	defer cancel()
 	begun := g.cfg.Makings.Moves(ctx, who.Client, at, storage)
-	return func(a relay.Answer) {
+	return func(a HostAnswer) {
 		if upid := taskOf(a); begun != nil && upid != "" {
 			begun(upid)
 		}
@@ -215,7 +213,7 @@ func (g *Gateway) awaitMaking(ctx context.Context, vmid int) {
 }
 
 // taskOf returns the id of the task in an answer, or an empty string.
-func taskOf(a relay.Answer) string {
+func taskOf(a HostAnswer) string {
 	var answer struct {
 		Data any `json:"data"`
 	}

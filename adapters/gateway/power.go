@@ -9,26 +9,23 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/relay"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // The policy can let stop, shutdown, reboot and reset pass without approval. They are then recorded like any other change.
 
 // needsNoApproval reports whether a caller may stop or restart a guest without approval.
-func (g *Gateway) needsNoApproval(ctx context.Context, r *http.Request, who caller.Caller, in op.Intent) (bool, error) {
+func (g *Gateway) needsNoApproval(ctx context.Context, r *http.Request, who Caller, in op.Intent) (bool, error) {
 	by := orderer(r, who)
 	by.Page = fromBrowser(r) // consoles have these buttons, too
 	return g.cfg.Orders.Passes(ctx, by, in)
 }
 
 // passPower forwards a call that needs no approval instead of ordering it. It reports whether it has answered.
-func (g *Gateway) passPower(w http.ResponseWriter, r *http.Request, c call.Call, who caller.Caller, in op.Intent) bool {
+func (g *Gateway) passPower(w http.ResponseWriter, r *http.Request, c call.Call, who Caller, in op.Intent) bool {
 	passes, err := g.needsNoApproval(r.Context(), r, who, in)
 	if err != nil {
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 	} else if passes {
 		g.pass(w, r, c, nil)
 	}
@@ -36,13 +33,13 @@ func (g *Gateway) passPower(w http.ResponseWriter, r *http.Request, c call.Call,
 }
 
 // passSome forwards a call for many guests with only some of them, and returns the host's answer.
-func (g *Gateway) passSome(w http.ResponseWriter, r *http.Request, c call.Call, vmids []int) (a relay.Answer) {
+func (g *Gateway) passSome(w http.ResponseWriter, r *http.Request, c call.Call, vmids []int) (a HostAnswer) {
 	c.Params["vms"] = nil
 	for _, vmid := range vmids {
 		c.Params["vms"] = append(c.Params["vms"], strconv.Itoa(vmid))
 	}
 	setForm(r, c)
-	g.pass(w, r, c, func(got relay.Answer) { a = got })
+	g.pass(w, r, c, func(got HostAnswer) { a = got })
 	return a
 }
 

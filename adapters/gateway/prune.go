@@ -10,8 +10,6 @@ import (
 	"sync"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -62,7 +60,7 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf("%d of %d backups can't be deleted; any others were requested. %s", len(reasons), len(all), reasons[0])})
 		return
 	}
-	reply.Data(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
+	ReplyData(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
 }
 
 // pruned returns an intent for each backup that the host's preview marks for removal, if the caller may delete them all.
@@ -86,7 +84,7 @@ func (g *Gateway) pruned(ctx context.Context, r *http.Request, c call.Call, node
 		}
 		in := op.Intent{Class: op.BackupDelete, Target: op.Target{Node: node, Volume: backup.VolID}}
 		if err := in.Check(); err != nil {
-			return nil, &caller.Refusal{Status: http.StatusBadRequest, Text: err.Error()}
+			return nil, &Refusal{Status: http.StatusBadRequest, Text: err.Error()}
 		}
 		if owner := in.Target.Owner(); !allowed[owner] {
 			one := call.Call{Method: http.MethodDelete, Path: strings.TrimSuffix(c.Path, "prunebackups") + "content/" + backup.VolID}

@@ -11,9 +11,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/relay"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/change"
 )
 
@@ -28,19 +25,19 @@ type Record interface {
 
 // pass records a write, forwards it, and records the result. then is called with the host's answer, if there is one; it may
 // be nil.
-func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then func(relay.Answer)) {
+func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then func(HostAnswer)) {
 	if !c.Changes() {
 		g.signIn(w, r, c, then)
 		return
 	}
 	// The host refuses unauthenticated callers anyway. Only a few of them are recorded, as refusals.
 	who, err := g.cfg.Callers.Recognize(r.Context(), r)
-	var no *caller.Refusal
+	var no *Refusal
 	if errors.As(err, &no) {
 		refuseCaller(w, c, err)
 		return
 	} else if err != nil {
-		reply.Bare(w, relay.Unreachable, err.Error())
+		replyBare(w, Unreachable, err.Error())
 		return
 	}
 	if call.Uploads(r) {
@@ -52,12 +49,12 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 	}
 	ended, err := g.cfg.Record.Begin(r.Context(), recorded(r, c, who, old))
 	if err != nil {
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, "writ can't record this change: "+err.Error()+"; nothing was done, try again", nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, "writ can't record this change: "+err.Error()+"; nothing was done, try again", nil)
 		return
 	}
 	var result change.Result // without a status: if the client disconnects, the host may still carry out the call
 	defer func() { ended(result) }()
-	result.Status = g.cfg.Relay.Pass(w, r, func(a relay.Answer) {
+	result.Status = g.cfg.Relay.Pass(w, r, func(a HostAnswer) {
 		if failed(a) && old != nil && !maps.Equal(old, g.settings(r, c)) {
 			// The host can answer 400 or 500 after it has written a configuration, so this must not be recorded as failed.
 			ended(change.Result{})
@@ -69,7 +66,7 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 	})
 }
 
-func recorded(r *http.Request, c call.Call, who caller.Caller, old map[string]string) change.Call {
+func recorded(r *http.Request, c call.Call, who Caller, old map[string]string) change.Call {
 	user, token, _ := strings.Cut(who.AuthID, "!")
 	of := change.Call{User: user, Token: token, Address: addressOf(r), ForwardedFor: forwardedFor(r), Method: c.Method, Path: c.Path, Params: c.Recorded(old)}
 	if strings.HasSuffix(c.Path, "/config") {
@@ -90,7 +87,7 @@ func addressOf(r *http.Request) string {
 }
 
 // resultOf returns what is recorded of an answer. Its text can hold secrets.
-func resultOf(a relay.Answer) change.Result {
+func resultOf(a HostAnswer) change.Result {
 	var extjs struct {
 		Success *int        `json:"success"`
 		Status  json.Number `json:"status"`
@@ -113,7 +110,7 @@ func (g *Gateway) settings(r *http.Request, c call.Call) map[string]string {
 }
 
 // readSettings returns what a GET of a path shows the sender of a request. The path may have a query. If the host refuses, the
-// error is a *caller.Refusal.
+// error is a *Refusal.
 func (g *Gateway) readSettings(r *http.Request, path string) (map[string]string, error) {
 	read := r.Clone(r.Context())
 	read.Method, read.Body, read.ContentLength = http.MethodGet, http.NoBody, 0
@@ -125,10 +122,10 @@ func (g *Gateway) readSettings(r *http.Request, path string) (map[string]string,
 	}
 	a := g.ask(read)
 	switch {
-	case a.Status >= relay.Unreachable:
+	case a.Status >= Unreachable:
 		return nil, errors.New(a.Reason)
 	case a.Status != http.StatusOK:
-		return nil, &caller.Refusal{Status: a.Status, Text: a.Reason}
+		return nil, &Refusal{Status: a.Status, Text: a.Reason}
 	case json.Unmarshal(a.Body, &answer) != nil || answer.Data == nil:
 		return nil, errors.New("the host's answer has no settings")
 	}

@@ -14,8 +14,6 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
@@ -41,7 +39,7 @@ func (g *Gateway) recycled(ctx context.Context) map[int]*bin.Guest {
 }
 
 // removedBy returns the guests that a program has removed. A token is always a program's. A password can also be a person's.
-func removedBy(all map[int]*bin.Guest, who caller.Caller) map[int]bool {
+func removedBy(all map[int]*bin.Guest, who Caller) map[int]bool {
 	removed, token := make(map[int]bool), strings.Contains(who.AuthID, "!")
 	for vmid, x := range all {
 		if x.RemovedBy == who.Client && (token || x.RemovedByTool) && x.Removed() {
@@ -83,7 +81,7 @@ func (g *Gateway) hide(w http.ResponseWriter, r *http.Request, c call.Call) bool
 	case one:
 		sayRemoved(w, c, at)
 	case g.cfg.Now().Sub(all[vmid].MarkedAt) < callsFree:
-		reply.Data(w, c.Format, strconv.Itoa(vmid))
+		ReplyData(w, c.Format, strconv.Itoa(vmid))
 	default:
 		return false
 	}
@@ -109,14 +107,14 @@ func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Cal
 }
 
 // freeNumber reports whether a client may go on to create a guest under a number. If not, it has answered.
-func (g *Gateway) freeNumber(w http.ResponseWriter, r *http.Request, c call.Call, who caller.Caller, vmid int) bool {
+func (g *Gateway) freeNumber(w http.ResponseWriter, r *http.Request, c call.Call, who Caller, vmid int) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime) // as for an order
 	defer cancel()
 	err := g.cfg.Orders.FreeNumber(ctx, orderer(r, who), vmid)
 	if no, ok := errors.AsType[*orders.RefusedError](err); ok {
-		reply.Refuse(w, c.Format, http.StatusBadRequest, no.Why, map[string]string{"vmid": no.Why})
+		ReplyError(w, c.Format, http.StatusBadRequest, no.Why, map[string]string{"vmid": no.Why})
 	} else if err != nil {
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 	}
 	return err == nil
 }
@@ -137,7 +135,7 @@ func listsGuests(c call.Call) bool {
 	return len(part) == 4 && part[1] == "nodes" && (part[3] == string(op.QEMU) || part[3] == string(op.LXC))
 }
 
-// sayRemoved answers with the host's error for a missing guest. Tools recognise its words, which reply.Refuse would change.
+// sayRemoved answers with the host's error for a missing guest. Tools recognise its words, which ReplyError would change.
 func sayRemoved(w http.ResponseWriter, c call.Call, at op.Target) {
 	folder := "lxc"
 	if at.Guest.Type == op.QEMU {
@@ -150,7 +148,7 @@ func sayRemoved(w http.ResponseWriter, c call.Call, at op.Target) {
 	}
 	w.Header().Set("Content-Type", "application/json;charset=UTF-8")
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-	answer := reply.Begin(w, status, text)
+	answer := beginResponse(w, status, text)
 	_, _ = answer.Write([]byte(body)) // if that fails the client has gone
 	_ = answer.Close()
 }
@@ -174,5 +172,5 @@ func (g *Gateway) listWithout(w http.ResponseWriter, r *http.Request, c call.Cal
 	if a.Body, err = json.Marshal(answer, lenient); err == nil {
 		g.noteShown(r, shownBy(c), a)
 	}
-	reply.Data(w, c.Format, answer.Data)
+	ReplyData(w, c.Format, answer.Data)
 }

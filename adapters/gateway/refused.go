@@ -11,11 +11,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/relay"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/change"
-	"github.com/writ-pve/writ/domain/shorten"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // Limits of a recorded refusal. With the limit per minute, they bound what a flood can write.
@@ -36,7 +33,7 @@ func (g *Gateway) recordingRefusals(w http.ResponseWriter, r *http.Request, c ca
 	if r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions {
 		return w
 	}
-	return reply.OnRefusal(w, func(status int, why string) {
+	return onRefusal(w, func(status int, why string) {
 		if status < http.StatusInternalServerError {
 			g.recordRefusal(r, c, status, why)
 		}
@@ -45,44 +42,44 @@ func (g *Gateway) recordingRefusals(w http.ResponseWriter, r *http.Request, c ca
 
 func (g *Gateway) recordRefusal(r *http.Request, c call.Call, status int, why string) {
 	if c.Path == "" {
-		c.Method, c.Path, why = shorten.Text(r.Method, maxRefusedText), strings.TrimPrefix(r.URL.Path, "/api2/json"), unparsed
+		c.Method, c.Path, why = text.Shorten(r.Method, maxRefusedText), strings.TrimPrefix(r.URL.Path, "/api2/json"), unparsed
 	}
 	if status == http.StatusUnauthorized {
-		g.recordSignIn(r, c, caller.ClaimedUser(r), why)
+		g.recordSignIn(r, c, claimedUser(r), why)
 		return
 	}
 	who, err := g.cfg.Callers.Recognize(r.Context(), r)
 	if err != nil {
-		if no, ok := errors.AsType[*caller.Refusal](err); ok {
+		if no, ok := errors.AsType[*Refusal](err); ok {
 			why = no.Text
 		}
-		g.recordSignIn(r, c, caller.ClaimedUser(r), why)
+		g.recordSignIn(r, c, claimedUser(r), why)
 		return
 	}
 	g.refusalRecorder(r, c, who, status)(why)
 }
 
 // refusalRecorder returns a function that records a refusal of a known caller. It may be called after the request has ended.
-func (g *Gateway) refusalRecorder(r *http.Request, c call.Call, who caller.Caller, status int) func(why string) {
+func (g *Gateway) refusalRecorder(r *http.Request, c call.Call, who Caller, status int) func(why string) {
 	of := recorded(r, c, who, nil)
-	of.Path, of.Params = shorten.Text(of.Path, maxRefusedText), of.Params[:min(len(of.Params), maxRefusedParams)]
+	of.Path, of.Params = text.Shorten(of.Path, maxRefusedText), of.Params[:min(len(of.Params), maxRefusedParams)]
 	for _, p := range of.Params {
 		if p.Value != nil {
-			*p.Value = shorten.Text(*p.Value, maxRefusedText)
+			*p.Value = text.Shorten(*p.Value, maxRefusedText)
 		}
 	}
 	return func(why string) {
-		g.cfg.Record.Refuse(change.Refusal{Call: of, Status: status, Reason: shorten.Text(nonces.ReplaceAllString(why, "$1…"), maxRefusedReason)})
+		g.cfg.Record.Refuse(change.Refusal{Call: of, Status: status, Reason: text.Shorten(nonces.ReplaceAllString(why, "$1…"), maxRefusedReason)})
 	}
 }
 
 // signIn forwards a call that needs no credential, and records it if it is a sign-in that fails.
-func (g *Gateway) signIn(w http.ResponseWriter, r *http.Request, c call.Call, then func(relay.Answer)) {
+func (g *Gateway) signIn(w http.ResponseWriter, r *http.Request, c call.Call, then func(HostAnswer)) {
 	if c.Path != "/access/ticket" && c.Path != "/access/openid/login" {
 		g.cfg.Relay.Pass(w, r, then)
 		return
 	}
-	g.cfg.Relay.Pass(w, r, func(a relay.Answer) {
+	g.cfg.Relay.Pass(w, r, func(a HostAnswer) {
 		if resultOf(a).Status == http.StatusUnauthorized {
 			user := c.Params.Get("username")
 			if realm := c.Params.Get("realm"); realm != "" && !strings.HasSuffix(user, "@"+realm) {
@@ -105,9 +102,9 @@ func (g *Gateway) recordSignIn(r *http.Request, c call.Call, claimed, why string
 	}
 	g.cfg.Record.Refuse(change.Refusal{
 		Call: change.Call{
-			User: user, Address: addressOf(r), ForwardedFor: forwardedFor(r), Method: c.Method, Path: shorten.Text(c.Path, maxRefusedText),
+			User: user, Address: addressOf(r), ForwardedFor: forwardedFor(r), Method: c.Method, Path: text.Shorten(c.Path, maxRefusedText),
 		},
-		Status: http.StatusUnauthorized, Reason: "sign-in failed: " + shorten.Text(why, maxRefusedText),
+		Status: http.StatusUnauthorized, Reason: "sign-in failed: " + text.Shorten(why, maxRefusedText),
 	})
 }
 

@@ -10,15 +10,12 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
-	"github.com/writ-pve/writ/adapters/gateway/caller"
-	"github.com/writ-pve/writ/adapters/gateway/relay"
-	"github.com/writ-pve/writ/adapters/gateway/reply"
 	"github.com/writ-pve/writ/domain/client/orders"
 )
 
 // A taskCall is a call about one of writ's tasks, which the host doesn't know.
 type taskCall struct {
-	upid reply.UPID
+	upid UPID
 	part string // status, log, or nothing
 }
 
@@ -28,7 +25,7 @@ func taskIn(c call.Call) (taskCall, bool) {
 	if len(part) < 4 || len(part) > 5 || part[0] != "nodes" || part[2] != "tasks" {
 		return taskCall{}, false
 	}
-	u, err := reply.ParseUPID(part[3])
+	u, err := ParseUPID(part[3])
 	if err != nil || !u.Ours() {
 		return taskCall{}, false
 	}
@@ -49,7 +46,7 @@ func statusOf(c call.Call) (upid string, ok bool) {
 func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, asked taskCall) {
 	t := orders.Task{Phase: orders.Running}
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
-	var no *caller.Refusal
+	var no *Refusal
 	if errors.As(err, &no) {
 		refuseCaller(w, c, err)
 		return
@@ -58,7 +55,7 @@ func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 		var known orders.Task
 		known, err = g.findTask(r, who, asked.upid)
 		if errors.Is(err, orders.ErrNoTask) {
-			reply.Refuse(w, c.Format, http.StatusBadRequest, "Parameter verification failed.", map[string]string{"upid": "writ has no such task"})
+			ReplyError(w, c.Format, http.StatusBadRequest, "Parameter verification failed.", map[string]string{"upid": "writ has no such task"})
 			return
 		}
 		if errors.As(err, &no) {
@@ -79,19 +76,19 @@ func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 	}
 	switch asked.part {
 	case "status":
-		s := reply.Task{UPID: asked.upid, Exit: t.Exit}
+		s := Task{UPID: asked.upid, Exit: t.Exit}
 		if fromPage(r) {
 			s.Waits = t.Waits
 		}
-		reply.TaskStatus(w, c.Format, s)
+		ReplyTaskStatus(w, c.Format, s)
 	case "log":
 		if c.Params.Get("download") == "1" {
-			reply.TaskFile(w, asked.upid, log)
+			replyTaskFile(w, asked.upid, log)
 			return
 		}
-		reply.TaskLog(w, c.Format, log, number(c, "start", 0), number(c, "limit", reply.DefaultLogLimit))
+		ReplyTaskLog(w, c.Format, log, number(c, "start", 0), number(c, "limit", defaultLogLimit))
 	default:
-		reply.Data(w, c.Format, []map[string]string{{"name": "log"}, {"name": "status"}})
+		ReplyData(w, c.Format, []map[string]string{{"name": "log"}, {"name": "status"}})
 	}
 }
 
@@ -105,7 +102,7 @@ func number(c call.Call, name string, otherwise int) int {
 	return otherwise
 }
 
-func (g *Gateway) logOf(r *http.Request, who caller.Caller, u reply.UPID, t orders.Task) ([]string, error) {
+func (g *Gateway) logOf(r *http.Request, who Caller, u UPID, t orders.Task) ([]string, error) {
 	if !coversMany(u) {
 		return g.cfg.Orders.Log(r.Context(), t)
 	}
@@ -117,8 +114,8 @@ func (g *Gateway) logOf(r *http.Request, who caller.Caller, u reply.UPID, t orde
 }
 
 // findTask looks for a task among the caller's own, then among those of the user in the task's id. The error is a
-// *caller.Refusal if the caller may not see the task.
-func (g *Gateway) findTask(r *http.Request, who caller.Caller, u reply.UPID) (orders.Task, error) {
+// *Refusal if the caller may not see the task.
+func (g *Gateway) findTask(r *http.Request, who Caller, u UPID) (orders.Task, error) {
 	if coversMany(u) {
 		s, err := g.sharing(r.Context(), who.Client, u)
 		if err != nil {
@@ -144,7 +141,7 @@ func (g *Gateway) stopTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 		return
 	}
 	if c.Method != http.MethodDelete || asked.part != "" {
-		reply.Refuse(w, c.Format, http.StatusNotImplemented, "Method '"+c.Method+" "+c.Path+"' not implemented", nil)
+		ReplyError(w, c.Format, http.StatusNotImplemented, "Method '"+c.Method+" "+c.Path+"' not implemented", nil)
 		return
 	}
 	err := g.withdraw(r.Context(), who.Client, asked.upid)
@@ -154,15 +151,15 @@ func (g *Gateway) stopTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 	var no *orders.RefusedError
 	switch {
 	case errors.As(err, &no), errors.Is(err, orders.ErrNoTask):
-		reply.Refuse(w, c.Format, http.StatusBadRequest, err.Error(), map[string]string{"upid": err.Error()})
+		ReplyError(w, c.Format, http.StatusBadRequest, err.Error(), map[string]string{"upid": err.Error()})
 	case err != nil:
-		reply.Refuse(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
+		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 	default:
-		reply.Data(w, c.Format, nil)
+		ReplyData(w, c.Format, nil)
 	}
 }
 
-func (g *Gateway) withdraw(ctx context.Context, name string, u reply.UPID) error {
+func (g *Gateway) withdraw(ctx context.Context, name string, u UPID) error {
 	if !coversMany(u) {
 		return g.cfg.Orders.Withdraw(ctx, name, u.String())
 	}
@@ -201,7 +198,7 @@ type taskRow struct {
 func (g *Gateway) listTasks(w http.ResponseWriter, r *http.Request, c call.Call) {
 	rows, err := g.ownRows(r, c)
 	if err != nil {
-		reply.Bare(w, relay.NoAnswer, err.Error())
+		replyBare(w, NoAnswer, err.Error())
 		return
 	}
 	if len(rows) == 0 {
@@ -227,7 +224,7 @@ func (g *Gateway) listTasks(w http.ResponseWriter, r *http.Request, c call.Call)
 	if theirs.Total > 0 {
 		theirs.Total += len(rows)
 	}
-	reply.List(w, c.Format, all, theirs.Total)
+	replyList(w, c.Format, all, theirs.Total)
 }
 
 // ownRows returns the writ tasks that the caller sees in a list; none if it has filters other than the guest and whether
@@ -242,7 +239,7 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 		return nil, nil
 	}
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
-	var no *caller.Refusal
+	var no *Refusal
 	switch {
 	case errors.As(err, &no):
 		return nil, nil // the host will refuse the call
@@ -263,14 +260,14 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 	}
 	var rows []taskRow
 	for _, t := range append(tasks, g.colleaguesTasks(r, c, who, node, tasks)...) {
-		u, err := reply.ParseUPID(t.Order.UPID)
+		u, err := ParseUPID(t.Order.UPID)
 		if err == nil && u.Shared() && t.Order.Client == who.Client { // colleagues may not see all of its guests
 			s, err := g.sharing(r.Context(), who.Client, u)
 			if err != nil || slices.ContainsFunc(rows, func(row taskRow) bool { return row.UPID == s.upid() }) {
 				continue
 			}
 			t = s.task()
-			u, _ = reply.ParseUPID(t.Order.UPID)
+			u, _ = ParseUPID(t.Order.UPID)
 		}
 		ended := t.Phase == orders.Ended
 		if err != nil || node != "" && u.Node != node || c.Params.Has("vmid") && u.ID != c.Params.Get("vmid") ||
@@ -288,9 +285,9 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 		}
 		switch {
 		case ended:
-			row.EndTime, row.Status = t.EndAt.Unix(), reply.Text(t.Exit)
+			row.EndTime, row.Status = t.EndAt.Unix(), safeText(t.Exit)
 		case waits:
-			row.Status = "WARNINGS: " + reply.Text(t.Waits) // the page shows any other text as an error
+			row.Status = "WARNINGS: " + safeText(t.Waits) // the page shows any other text as an error
 		case node != "":
 			row.Status = "RUNNING"
 		}

@@ -16,14 +16,14 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/writ-pve/writ/domain/engine/rollback"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
-// A File implements [rollback.MarkStore].
+// A File implements [leader.MarkStore].
 type File struct{ path string }
 
-var _ rollback.MarkStore = File{}
+var _ leader.MarkStore = File{}
 
 // At returns the mark at a path. The file may be missing, but its folder must exist.
 func At(path string) File { return File{path: path} }
@@ -40,42 +40,42 @@ type stored struct {
 	At       time.Time `json:"at"`
 }
 
-// Seen implements [rollback.MarkStore]. An unreadable or damaged file is an error, and never
+// Seen implements [leader.MarkStore]. An unreadable or damaged file is an error, and never
 // counts as a missing mark.
-func (f File) Seen(context.Context) (rollback.Mark, bool, error) {
+func (f File) Seen(context.Context) (leader.Mark, bool, error) {
 	data, err := os.ReadFile(f.path)
 	if errors.Is(err, os.ErrNotExist) {
-		return rollback.Mark{}, false, nil
+		return leader.Mark{}, false, nil
 	}
 	if err != nil {
-		return rollback.Mark{}, false, err
+		return leader.Mark{}, false, err
 	}
 	m, err := parse(data)
 	if err != nil {
-		return rollback.Mark{}, false, fmt.Errorf("%s: %w", f.path, err)
+		return leader.Mark{}, false, fmt.Errorf("%s: %w", f.path, err)
 	}
 	return m, true, nil
 }
 
-func parse(data []byte) (rollback.Mark, error) {
+func parse(data []byte) (leader.Mark, error) {
 	var s stored
 	if err := json.Unmarshal(data, &s, json.RejectUnknownMembers(true)); err != nil {
-		return rollback.Mark{}, fmt.Errorf("not a high-water mark: %w", err)
+		return leader.Mark{}, fmt.Errorf("not a high-water mark: %w", err)
 	}
 	if s.Version != 1 {
-		return rollback.Mark{}, fmt.Errorf("high-water mark of version %d, this program reads version 1", s.Version)
+		return leader.Mark{}, fmt.Errorf("high-water mark of version %d, this program reads version 1", s.Version)
 	}
-	m := rollback.Mark{Ledger: eventstore.LedgerID(s.Ledger), Position: eventstore.Position(s.Position), At: s.At}
+	m := leader.Mark{Ledger: eventstore.LedgerID(s.Ledger), Position: eventstore.Position(s.Position), At: s.At}
 	id, err := hex.DecodeString(s.Event)
 	if err != nil || len(id) != len(m.Event) || s.Event != strings.ToLower(s.Event) {
-		return rollback.Mark{}, fmt.Errorf("high-water mark: event: got %q, want %d lower-case hex digits", s.Event, 2*len(m.Event))
+		return leader.Mark{}, fmt.Errorf("high-water mark: event: got %q, want %d lower-case hex digits", s.Event, 2*len(m.Event))
 	}
 	copy(m.Event[:], id)
 	return m, nil
 }
 
-// Keep implements [rollback.MarkStore]. It replaces the file atomically.
-func (f File) Keep(_ context.Context, m rollback.Mark) error {
+// Keep implements [leader.MarkStore]. It replaces the file atomically.
+func (f File) Keep(_ context.Context, m leader.Mark) error {
 	data, err := json.Marshal(stored{
 		Version: 1, Ledger: string(m.Ledger), Position: uint64(m.Position), Event: hex.EncodeToString(m.Event[:]), At: m.At.UTC(),
 	}, jsontext.Multiline(true))

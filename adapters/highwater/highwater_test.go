@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/highwater"
-	"github.com/writ-pve/writ/domain/engine/rollback"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/internal/golden"
 )
@@ -18,7 +18,7 @@ func TestSeenReturnsKeptMark(t *testing.T) {
 	if m, ok, err := f.Seen(t.Context()); ok || err != nil {
 		t.Fatalf("before: got %+v, %t, %v; want none", m, ok, err)
 	}
-	for _, want := range []rollback.Mark{
+	for _, want := range []leader.Mark{
 		{Ledger: "3f9c2ab41d6e4a70"},
 		{Ledger: "3f9c2ab41d6e4a70", Position: 1 << 63, Event: eventstore.EventID{1, 0xab}, At: time.Date(2026, 11, 23, 9, 0, 0, 1, time.UTC)},
 	} {
@@ -36,7 +36,7 @@ func TestSeenReturnsKeptMark(t *testing.T) {
 
 func TestFileFormat(t *testing.T) {
 	f := highwater.At(filepath.Join(t.TempDir(), "mark"))
-	m := rollback.Mark{Ledger: "3f9c2ab41d6e4a70", Position: 4711, Event: eventstore.EventID{1, 2, 3}, At: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)}
+	m := leader.Mark{Ledger: "3f9c2ab41d6e4a70", Position: 4711, Event: eventstore.EventID{1, 2, 3}, At: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)}
 	if err := f.Keep(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestSeenRejectsInvalidFiles(t *testing.T) {
 
 func TestKeepFailsInMissingFolder(t *testing.T) {
 	f := highwater.At(filepath.Join(t.TempDir(), "missing", "mark"))
-	if err := f.Keep(t.Context(), rollback.Mark{Ledger: "3f9c2ab41d6e4a70"}); err == nil {
+	if err := f.Keep(t.Context(), leader.Mark{Ledger: "3f9c2ab41d6e4a70"}); err == nil {
 		t.Error("got no error")
 	}
 }
@@ -90,7 +90,7 @@ func TestKeepDoesNotReplaceDevices(t *testing.T) {
 	if _, err := os.Stat(path); err != nil {
 		t.Skip("this system has no /dev/zero")
 	}
-	if err := highwater.At(path).Keep(t.Context(), rollback.Mark{Ledger: "3f9c2ab41d6e4a70"}); err == nil {
+	if err := highwater.At(path).Keep(t.Context(), leader.Mark{Ledger: "3f9c2ab41d6e4a70"}); err == nil {
 		t.Error("the device was replaced")
 	}
 }

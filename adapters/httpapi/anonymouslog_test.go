@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/clocktest"
 )
 
@@ -15,7 +15,7 @@ import (
 func TestUnauthenticatedRequestsDontFillTheLog(t *testing.T) {
 	newSite(t) // so that only this test calls the next one
 	now := since
-	s := newSite(t, withToken(callers.Read), func(c *httpapi.Config) { c.Now = clocktest.Ticking(func() time.Time { return now }) })
+	s := newSite(t, withToken(route.ScopeRead), func(c *httpapi.Config) { c.Now = clocktest.Ticking(func() time.Time { return now }) })
 	lines := func(holding string) int {
 		n := 0
 		for line := range strings.Lines(s.log.String()) {

@@ -13,14 +13,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
@@ -56,7 +55,7 @@ func TestAuditThroughTheInterface(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	src, err := source.OpenExport(resp.Body, resp.ContentLength)
+	src, err := audit.OpenExport(resp.Body, resp.ContentLength)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +78,7 @@ func TestAuditReportIncludesChanges(t *testing.T) {
 }
 
 func TestReadScopeDoesNotAllowExport(t *testing.T) {
-	s := newSite(t, withToken(callers.Read))
+	s := newSite(t, withToken(route.ScopeRead))
 	envelope := signed(t, nonce, time.Hour)
 	claim(viewtest.NewStory(t, s.store, nonce), envelope)
 	auth := map[string]string{"Authorization": "Bearer " + token}
@@ -188,7 +187,7 @@ func TestRevokedTokenEndsExport(t *testing.T) {
 		if took := time.Since(began); took > 40*time.Second || bytes.Contains(rest, []byte(`"manifest"`)) {
 			t.Errorf("%d more bytes came within %s, want an end soon after the next heartbeat", len(rest), took)
 		}
-	}, withToken(callers.Backup))
+	}, withToken(route.ScopeBackup))
 }
 
 // A report that takes long keeps its connection alive, and is JSON all the

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -19,18 +19,18 @@ func TestTokensAndScopes(t *testing.T) {
 		c.header = map[string]string{"Authorization": authorization}
 		return c
 	}
-	both := []callers.Scope{callers.Submit, callers.Read}
+	both := []route.Scope{route.ScopeSubmit, route.ScopeRead}
 	for name, c := range map[string]struct {
-		scopes []callers.Scope
+		scopes []route.Scope
 		call   call
 		status int
 		reason string
 	}{
 		"the right token":            {both, with(submit, "Bearer "+token), 202, ""},
 		"the scheme in lower case":   {both, with(submit, "bearer "+token), 202, ""},
-		"read with read":             {[]callers.Scope{callers.Read}, with(read, "Bearer "+token), 200, ""},
-		"submit with read":           {[]callers.Scope{callers.Read}, with(submit, "Bearer "+token), 403, "scope-missing"},
-		"read with submit":           {[]callers.Scope{callers.Submit}, with(read, "Bearer "+token), 403, "scope-missing"},
+		"read with read":             {[]route.Scope{route.ScopeRead}, with(read, "Bearer "+token), 200, ""},
+		"submit with read":           {[]route.Scope{route.ScopeRead}, with(submit, "Bearer "+token), 403, "scope-missing"},
+		"read with submit":           {[]route.Scope{route.ScopeSubmit}, with(read, "Bearer "+token), 403, "scope-missing"},
 		"no token":                   {both, submit, 401, "unauthorized"},
 		"an empty token":             {both, with(submit, "Bearer "), 401, "unauthorized"},
 		"only the scheme":            {both, with(submit, "Bearer"), 401, "unauthorized"},
@@ -67,7 +67,7 @@ func TestTokensAndScopes(t *testing.T) {
 }
 
 func TestTwoAuthorizationHeadersAreNone(t *testing.T) {
-	s := newSite(t, withToken(callers.Read))
+	s := newSite(t, withToken(route.ScopeRead))
 	r := newRequest(t, "GET", "/v1/ops")
 	r.Header.Add("Authorization", "Bearer "+token)
 	r.Header.Add("Authorization", "Bearer other")
@@ -76,7 +76,7 @@ func TestTwoAuthorizationHeadersAreNone(t *testing.T) {
 
 // A caller without a right must not be able to make the service read a body.
 func TestTheBodyOfAStrangerIsNotRead(t *testing.T) {
-	s := newSite(t, withToken(callers.Submit))
+	s := newSite(t, withToken(route.ScopeSubmit))
 	r := newRequest(t, "POST", "/v1/ops")
 	body := &readCounter{}
 	r.Body, r.ContentLength = body, -1
@@ -93,20 +93,20 @@ func (c *readCounter) Read(p []byte) (int, error) { c.reads++; return len(p), ni
 func (c *readCounter) Close() error               { return nil }
 
 func TestTokensThatCantBeMeant(t *testing.T) {
-	good := callers.Token{Name: "a", SHA256: op.DigestOf([]byte("x")), Scopes: []callers.Scope{callers.Read}}
+	good := route.Token{Name: "a", SHA256: op.DigestOf([]byte("x")), Scopes: []route.Scope{route.ScopeRead}}
 	if err := good.Check(); err != nil {
 		t.Fatalf("a good token: %v", err)
 	}
 	for name, c := range map[string]struct {
-		change func(*callers.Token)
+		change func(*route.Token)
 		says   string
 	}{
-		"no name":              {func(t *callers.Token) { t.Name = "" }, "name"},
-		"a name with a space":  {func(t *callers.Token) { t.Name = "a b" }, "name"},
-		"no digest":            {func(t *callers.Token) { t.SHA256 = op.Digest{} }, "sha256"},
-		"of the empty token":   {func(t *callers.Token) { t.SHA256 = op.DigestOf(nil) }, "sha256"},
-		"no scope":             {func(t *callers.Token) { t.Scopes = nil }, "scopes"},
-		"a scope that is none": {func(t *callers.Token) { t.Scopes = []callers.Scope{"admin"} }, "scopes[0]"},
+		"no name":              {func(t *route.Token) { t.Name = "" }, "name"},
+		"a name with a space":  {func(t *route.Token) { t.Name = "a b" }, "name"},
+		"no digest":            {func(t *route.Token) { t.SHA256 = op.Digest{} }, "sha256"},
+		"of the empty token":   {func(t *route.Token) { t.SHA256 = op.DigestOf(nil) }, "sha256"},
+		"no scope":             {func(t *route.Token) { t.Scopes = nil }, "scopes"},
+		"a scope that is none": {func(t *route.Token) { t.Scopes = []route.Scope{"admin"} }, "scopes[0]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bad := good
@@ -116,7 +116,7 @@ func TestTokensThatCantBeMeant(t *testing.T) {
 				t.Errorf("error %v, want one about %s", err, c.says)
 			}
 			cfg := newSite(t).cfg
-			cfg.Callers.Tokens = []callers.Token{bad}
+			cfg.Callers.Tokens = []route.Token{bad}
 			if _, err := httpapi.New(cfg); err == nil {
 				t.Error("the API took it")
 			}
@@ -129,15 +129,15 @@ func TestWithoutTokensOnlyLoopbackIsListenedOn(t *testing.T) {
 		"127.0.0.1:0": true, "127.9.9.9:80": true, "[::1]:80": true, "localhost:80": true,
 		":80": false, "0.0.0.0:80": false, "[::]:80": false, "192.168.1.1:80": false, "pve1.example:80": false,
 	} {
-		if err := callers.CheckListen(addr, false); (err == nil) != fine {
+		if err := route.CheckListen(addr, false); (err == nil) != fine {
 			t.Errorf("%s without tokens: %v, want it accepted: %t", addr, err, fine)
 		}
-		if err := callers.CheckListen(addr, true); err != nil {
+		if err := route.CheckListen(addr, true); err != nil {
 			t.Errorf("%s with tokens: %v, want it accepted", addr, err)
 		}
 	}
 	for _, addr := range []string{"", "127.0.0.1", "127.0.0.1:http:1", "127.0.0.1:70000"} {
-		if err := callers.CheckListen(addr, true); err == nil {
+		if err := route.CheckListen(addr, true); err == nil {
 			t.Errorf("%q was accepted as an address", addr)
 		}
 	}
@@ -162,7 +162,7 @@ func TestServeLooksAtTheListenerItself(t *testing.T) {
 func TestAnInterfaceThatTellsCallersApartServesOthers(t *testing.T) {
 	for name, who := range map[string]func(*httpapi.Config){
 		"by certificates": func(c *httpapi.Config) {
-			c.Callers.Clients = []callers.Client{{Name: "controller", Subject: "CN=controller", Scopes: callers.Scopes()}}
+			c.Callers.Clients = []route.CertificateClient{{Name: "controller", Subject: "CN=controller", Scopes: route.Scopes()}}
 		},
 		"by tokens that are still to be made": func(c *httpapi.Config) { c.Callers.Identified = true },
 	} {
@@ -183,7 +183,7 @@ type open struct{ *pipes }
 func (open) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4zero, Port: 1} }
 
 func TestNothingSecretIsLogged(t *testing.T) {
-	s := newSite(t, withToken(callers.Submit, callers.Read))
+	s := newSite(t, withToken(route.ScopeSubmit, route.ScopeRead))
 	const envelope = "c2VjcmV0LWVudmVsb3Bl" // secret-envelope
 	s.engine.run = func(_ context.Context, sub job.Submission) job.Answer {
 		if string(sub.Envelope) != "secret-envelope" {

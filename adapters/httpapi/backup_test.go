@@ -7,27 +7,27 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
 func TestBackup(t *testing.T) {
 	made := record.BackupMade{Path: "/backups/b1", Ledger: string(ledgerID), Position: 17, At: time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)}
 	for name, c := range map[string]struct {
 		body   string
-		scope  callers.Scope
+		scope  route.Scope
 		err    error
 		status int
 		asked  string
 	}{
-		"named":                {`{"name":"b1"}`, callers.Backup, nil, 200, "b1"},
-		"not named":            {`{}`, callers.Backup, nil, 200, ""},
-		"by a reader":          {`{"name":"b1"}`, callers.Read, nil, 403, "-"},
-		"out of the folder":    {`{"name":"../b1"}`, callers.Backup, nil, 422, "-"},
-		"a path":               {`{"name":"/etc"}`, callers.Backup, nil, 422, "-"},
-		"that can't be made":   {`{"name":"b1"}`, callers.Backup, errors.New("no space left on device"), 503, "b1"},
-		"something it is not":  {`{"folder":"b1"}`, callers.Backup, nil, 422, "-"},
-		"a hidden folder name": {`{"name":".b1"}`, callers.Backup, nil, 422, "-"},
+		"named":                {`{"name":"b1"}`, route.ScopeBackup, nil, 200, "b1"},
+		"not named":            {`{}`, route.ScopeBackup, nil, 200, ""},
+		"by a reader":          {`{"name":"b1"}`, route.ScopeRead, nil, 403, "-"},
+		"out of the folder":    {`{"name":"../b1"}`, route.ScopeBackup, nil, 422, "-"},
+		"a path":               {`{"name":"/etc"}`, route.ScopeBackup, nil, 422, "-"},
+		"that can't be made":   {`{"name":"b1"}`, route.ScopeBackup, errors.New("no space left on device"), 503, "b1"},
+		"something it is not":  {`{"folder":"b1"}`, route.ScopeBackup, nil, 422, "-"},
+		"a hidden folder name": {`{"name":".b1"}`, route.ScopeBackup, nil, 422, "-"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			asked := "-"

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -28,14 +28,14 @@ func ask(t *testing.T, s *site, secret string) int {
 
 func TestTokensComeAndGo(t *testing.T) {
 	now := since
-	s := newSite(t, withToken(callers.Read), func(c *httpapi.Config) { c.Now = clocktest.Ticking(func() time.Time { return now }) })
-	fresh := func(name, secret string, expires time.Time) callers.Token {
-		return callers.Token{Name: name, SHA256: op.DigestOf([]byte(secret)), Scopes: []callers.Scope{callers.Read}, Expires: expires}
+	s := newSite(t, withToken(route.ScopeRead), func(c *httpapi.Config) { c.Now = clocktest.Ticking(func() time.Time { return now }) })
+	fresh := func(name, secret string, expires time.Time) route.Token {
+		return route.Token{Name: name, SHA256: op.DigestOf([]byte(secret)), Scopes: []route.Scope{route.ScopeRead}, Expires: expires}
 	}
 	if got := ask(t, s, token); got != 200 {
 		t.Fatalf("status %d, want 200", got)
 	}
-	if err := s.api.SetTokens([]callers.Token{fresh("a", "aaa", time.Time{}), fresh("b", "bbb", since.Add(time.Hour))}); err != nil {
+	if err := s.api.SetTokens([]route.Token{fresh("a", "aaa", time.Time{}), fresh("b", "bbb", since.Add(time.Hour))}); err != nil {
 		t.Fatal(err)
 	}
 	for secret, want := range map[string]int{token: 401, "aaa": 200, "bbb": 200} {
@@ -50,7 +50,7 @@ func TestTokensComeAndGo(t *testing.T) {
 		}
 	}
 	// What can't be meant changes nothing.
-	for what, bad := range map[string][]callers.Token{
+	for what, bad := range map[string][]route.Token{
 		"a name twice":  {fresh("a", "aaa", time.Time{}), fresh("a", "ccc", time.Time{})},
 		"a token twice": {fresh("a", "aaa", time.Time{}), fresh("b", "aaa", time.Time{})},
 		"no name":       {fresh("", "aaa", time.Time{})},
@@ -73,7 +73,7 @@ func TestTokensComeAndGo(t *testing.T) {
 func TestAnInterfaceThatTellsCallersApartNeedsNoneToBeClosed(t *testing.T) {
 	s := newSite(t, func(c *httpapi.Config) { c.Callers.Identified = true })
 	wantStatus(t, s.do(get("/v1/ops")), 401)
-	if err := s.api.SetTokens(tokenWith(callers.Read)); err != nil {
+	if err := s.api.SetTokens(tokenWith(route.ScopeRead)); err != nil {
 		t.Fatal(err)
 	}
 	if got := ask(t, s, token); got != 200 {
@@ -84,7 +84,7 @@ func TestAnInterfaceThatTellsCallersApartNeedsNoneToBeClosed(t *testing.T) {
 func TestACallerMayNotAskTooOften(t *testing.T) {
 	now := since
 	s := newSite(t, func(c *httpapi.Config) {
-		c.Callers.Tokens = append(tokenWith(callers.Read), callers.Token{Name: "other", SHA256: op.DigestOf([]byte("other")), Scopes: []callers.Scope{callers.Read}})
+		c.Callers.Tokens = append(tokenWith(route.ScopeRead), route.Token{Name: "other", SHA256: op.DigestOf([]byte("other")), Scopes: []route.Scope{route.ScopeRead}})
 		c.Callers.RequestsPerSecond, c.Now = 5, clocktest.Ticking(func() time.Time { return now })
 	})
 	for i := range 10 {
@@ -173,8 +173,8 @@ func TestClientCertificates(t *testing.T) {
 	name := pkix.Name{CommonName: "controller", Organization: []string{"Lab"}}
 	client := x509.ExtKeyUsageClientAuth
 	s := newSite(t, func(c *httpapi.Config) {
-		c.Callers.Clients = []callers.Client{{Name: "by-cert", Subject: "CN=controller,O=Lab", Scopes: []callers.Scope{callers.Read}}}
-		c.Callers.Tokens = []callers.Token{{Name: "by-token", SHA256: op.DigestOf([]byte(token)), Scopes: []callers.Scope{callers.Void}}}
+		c.Callers.Clients = []route.CertificateClient{{Name: "by-cert", Subject: "CN=controller,O=Lab", Scopes: []route.Scope{route.ScopeRead}}}
+		c.Callers.Tokens = []route.Token{{Name: "by-token", SHA256: op.DigestOf([]byte(token)), Scopes: []route.Scope{route.ScopeVoid}}}
 	})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -246,8 +246,8 @@ func TestClientCertificates(t *testing.T) {
 }
 
 func TestClientsThatCantBeMeant(t *testing.T) {
-	good := callers.Client{Name: "a", Subject: "CN=a", Scopes: []callers.Scope{callers.Read}}
-	for name, clients := range map[string][]callers.Client{
+	good := route.CertificateClient{Name: "a", Subject: "CN=a", Scopes: []route.Scope{route.ScopeRead}}
+	for name, clients := range map[string][]route.CertificateClient{
 		"no name":              {{Subject: "CN=a", Scopes: good.Scopes}},
 		"no subject":           {{Name: "a", Scopes: good.Scopes}},
 		"a name for a subject": {{Name: "a", Subject: "controller", Scopes: good.Scopes}},
@@ -256,11 +256,11 @@ func TestClientsThatCantBeMeant(t *testing.T) {
 		"a name twice":         {good, {Name: "a", Subject: "CN=b", Scopes: good.Scopes}},
 		"a token's name":       {{Name: "controller", Subject: "CN=a", Scopes: good.Scopes}},
 	} {
-		if err := callers.CheckCallers(tokenWith(callers.Read), clients); err == nil {
+		if err := route.CheckCallers(tokenWith(route.ScopeRead), clients); err == nil {
 			t.Errorf("%s: taken", name)
 		}
 	}
-	if err := callers.CheckCallers(tokenWith(callers.Read), []callers.Client{good}); err != nil {
+	if err := route.CheckCallers(tokenWith(route.ScopeRead), []route.CertificateClient{good}); err != nil {
 		t.Errorf("a good one: %v", err)
 	}
 }

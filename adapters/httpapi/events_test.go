@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
@@ -623,7 +622,7 @@ func TestALargeEventGetsThroughASlowLine(t *testing.T) {
 				} else if c.why != "" && (took > 30*time.Second || !strings.Contains(s.log.String(), c.why)) {
 					t.Errorf("it went on for %s, want an end soon, %s:\n%s", took, c.why, s.log)
 				}
-			}, withToken(callers.Read))
+			}, withToken(route.ScopeRead))
 		})
 	}
 }
@@ -643,7 +642,7 @@ func TestTheServiceSaysWhyItEndsAStream(t *testing.T) {
 	}{
 		"it stops":                 {func(s *site) { s.api.Drain() }, "stopping"},
 		"the token was revoked":    {func(s *site) { _ = s.api.SetTokens(nil) }, "unauthorized"},
-		"the token lost the scope": {func(s *site) { _ = s.api.SetTokens(tokenWith(callers.Submit)) }, "scope-missing"},
+		"the token lost the scope": {func(s *site) { _ = s.api.SetTokens(tokenWith(route.ScopeSubmit)) }, "scope-missing"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, s *site, l *pipes) {
@@ -659,13 +658,13 @@ func TestTheServiceSaysWhyItEndsAStream(t *testing.T) {
 				if rest, err := io.ReadAll(sub.body); err != nil || len(rest) > 0 {
 					t.Errorf("then %q, %v; want an orderly end", rest, err)
 				}
-			}, withToken(callers.Read))
+			}, withToken(route.ScopeRead))
 		})
 	}
 }
 
-func tokenWith(scopes ...callers.Scope) []callers.Token {
-	return []callers.Token{{Name: "controller", SHA256: op.DigestOf([]byte(token)), Scopes: scopes}}
+func tokenWith(scopes ...route.Scope) []route.Token {
+	return []route.Token{{Name: "controller", SHA256: op.DigestOf([]byte(token)), Scopes: scopes}}
 }
 
 func TestALedgerThatCantBeFollowedOn(t *testing.T) {
@@ -702,7 +701,7 @@ func TestSubscribersAreBounded(t *testing.T) {
 		again.caughtUp()
 		_ = again.conn.Close()
 		_ = subs[1].conn.Close()
-	}, withToken(callers.Read), func(c *httpapi.Config) { c.Record.MaxSubscribers, c.MaxConcurrent = 8, 1 })
+	}, withToken(route.ScopeRead), func(c *httpapi.Config) { c.Record.MaxSubscribers, c.MaxConcurrent = 8, 1 })
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		sub := s.listen(l, "")
 		defer sub.conn.Close()

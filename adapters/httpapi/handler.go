@@ -16,16 +16,13 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/flood"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
 // Handler returns the API as a handler. Panics become a 500, and requests beyond MaxConcurrent get a 503.
 func (a *API) Handler() http.Handler {
-	return flood.CountRequests(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return route.CountRequests(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		o := route.NewRecorder(w, r)
 		defer o.End()
 		a.handle(o, r)
@@ -45,7 +42,7 @@ func (a *API) handle(o *route.Recorder, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Security-Policy", "default-src 'none'")
 	if !a.Callers.AddressedHere(r) {
-		problem.Send(o, problem.New(http.StatusMisdirectedRequest, problem.WrongHost,
+		route.SendProblem(o, route.NewProblem(http.StatusMisdirectedRequest, route.WrongHost,
 			"without tokens, only requests addressed to localhost or a loopback address are answered"), a.Log)
 		return
 	}
@@ -55,7 +52,7 @@ func (a *API) handle(o *route.Recorder, r *http.Request) {
 			o.Release = sync.OnceFunc(func() { <-a.slots })
 			defer o.Release()
 		default:
-			problem.Send(o, problem.New(http.StatusServiceUnavailable, problem.Busy, "too many requests are under way; nothing was done, send it again later"), a.Log)
+			route.SendProblem(o, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many requests are under way; nothing was done, send it again later"), a.Log)
 			return
 		}
 	}
@@ -82,10 +79,10 @@ func (a *API) dispatch(w *route.Recorder, r *http.Request) {
 	a.mux.ServeHTTP(said, r)
 	if said.status == http.StatusMethodNotAllowed {
 		w.Header().Set("Allow", said.header.Get("Allow"))
-		problem.Send(w, problem.New(http.StatusMethodNotAllowed, problem.WrongMethod, "the path knows only "+said.header.Get("Allow")), a.Log)
+		route.SendProblem(w, route.NewProblem(http.StatusMethodNotAllowed, route.WrongMethod, "the path knows only "+said.header.Get("Allow")), a.Log)
 		return
 	}
-	problem.Send(w, problem.New(http.StatusNotFound, problem.NotFound, "no such path; see /openapi.json"), a.Log)
+	route.SendProblem(w, route.NewProblem(http.StatusNotFound, route.NotFound, "no such path; see /openapi.json"), a.Log)
 }
 
 func (a *API) recover(w *route.Recorder, r *http.Request) {
@@ -97,11 +94,11 @@ func (a *API) recover(w *route.Recorder, r *http.Request) {
 		panic(v)
 	}
 	a.Log.Error("a request made the service panic", "method", r.Method, "path", logPath(r.URL.Path),
-		"panic", problem.Clip(fmt.Sprint(v)), "stack", string(debug.Stack()))
+		"panic", route.Clip(fmt.Sprint(v)), "stack", string(debug.Stack()))
 	if w.Status != 0 {
 		panic(http.ErrAbortHandler) // part of an answer is out: cut it, so that clients notice that it is incomplete
 	}
-	problem.Send(w, problem.New(http.StatusInternalServerError, problem.Internal,
+	route.SendProblem(w, route.NewProblem(http.StatusInternalServerError, route.Internal,
 		"the service is at fault; if this was a submission, send the same writ again to learn the op's state"), a.Log)
 }
 
@@ -119,7 +116,7 @@ func (a *API) logRequest(r *http.Request, w *route.Recorder, began time.Time) {
 	if !a.Log.Enabled(r.Context(), level) || level > slog.LevelDebug && w.Caller == "" && !a.anonymousLog.Allow(r.RemoteAddr) {
 		return
 	}
-	a.Log.Log(r.Context(), level, "request", "method", problem.Clip(r.Method), "path", logPath(r.URL.Path), "status", w.Status,
+	a.Log.Log(r.Context(), level, "request", "method", route.Clip(r.Method), "path", logPath(r.URL.Path), "status", w.Status,
 		"caller", w.Caller, "from", r.RemoteAddr, "took", a.Now().Sub(began).Round(time.Microsecond))
 }
 
@@ -127,7 +124,7 @@ var longHex = regexp.MustCompile(`[0-9a-fA-F]{9,}`)
 
 // logPath removes nonces from a path.
 func logPath(p string) string {
-	return problem.Clip(longHex.ReplaceAllStringFunc(p, func(s string) string { return s[:8] + "…" }))
+	return route.Clip(longHex.ReplaceAllStringFunc(p, func(s string) string { return s[:8] + "…" }))
 }
 
 // probe reports whether programs poll a path.
@@ -192,7 +189,7 @@ func (a *API) registerMetrics() {
 	if a.cfg.Metrics == nil {
 		return
 	}
-	o := a.Get(huma.Operation{OperationID: "metrics", Path: metricsPath, Summary: "Metrics for Prometheus"}, "", "", nil, callers.Read)
+	o := a.Get(huma.Operation{OperationID: "metrics", Path: metricsPath, Summary: "Metrics for Prometheus"}, "", "", nil, route.ScopeRead)
 	text := &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString}}
 	o.Responses["200"] = &huma.Response{
 		Description: "The metrics, in the format that the Accept header requests.",

@@ -17,17 +17,16 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/passkeys"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signin"
@@ -166,11 +165,11 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 		StandingOrders: &s.standing, Requests: &s.desk, Audience: "lab/" + string(ledgerID),
 		Policy: func(context.Context) (*gate.Policy, error) { return gate.Compile(s.policy, 7) },
 		Settlements: settlement.NewBook(settlement.Config{
-			Store: s.store, Clock: clocktest.Clock{}, Identity: ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "i-1"},
+			Store: s.store, Clock: clocktest.Clock{}, Identity: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "i-1"},
 			Policy: func(context.Context) (*gate.Policy, error) { return gate.Compile(s.policy, 7) },
 		}),
-		Passkeys: passkeys.Config{Reload: func(context.Context, op.Digest) (*gate.Policy, error) { return gate.Compile(s.policy, 7) }},
-		Callers:  callers.Config{SignIns: signin.NewBook(s.store, clocktest.Clock{}, "i-1")},
+		Passkeys: requests.PasskeyConfig{Reload: func(context.Context, op.Digest) (*gate.Policy, error) { return gate.Compile(s.policy, 7) }},
+		Callers:  route.AuthConfig{SignIns: signin.NewBook(s.store, clocktest.Clock{}, "i-1")},
 		Ops: ops.Config{
 			Status: &s.status, Changes: manyChanges{}, Applied: noKeys{},
 			Guests: func(context.Context) ([]ops.Guest, error) {
@@ -216,9 +215,9 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 	return s
 }
 
-func withToken(scopes ...callers.Scope) func(*httpapi.Config) {
+func withToken(scopes ...route.Scope) func(*httpapi.Config) {
 	return func(c *httpapi.Config) {
-		c.Callers.Tokens = append(c.Callers.Tokens, callers.Token{Name: "controller", SHA256: op.DigestOf([]byte(token)), Scopes: scopes})
+		c.Callers.Tokens = append(c.Callers.Tokens, route.Token{Name: "controller", SHA256: op.DigestOf([]byte(token)), Scopes: scopes})
 	}
 }
 
@@ -287,12 +286,12 @@ func (s *site) conforms(r *http.Request, w *httptest.ResponseRecorder) {
 }
 
 // problemOf reads a problem.
-func problemOf(t *testing.T, w *httptest.ResponseRecorder) problem.Problem {
+func problemOf(t *testing.T, w *httptest.ResponseRecorder) route.Problem {
 	t.Helper()
 	if got, want := w.Header().Get("Content-Type"), "application/problem+json"; got != want {
 		t.Fatalf("content type %q, want %q; body: %s", got, want, w.Body)
 	}
-	var p problem.Problem
+	var p route.Problem
 	if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil {
 		t.Fatalf("read problem: %v\n%s", err, w.Body)
 	}

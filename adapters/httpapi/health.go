@@ -10,7 +10,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
@@ -79,7 +78,7 @@ func (a *API) ready(ctx context.Context, _ *struct{}) (*readyOutput, error) {
 	checks := a.check(ctx)
 	checks[launchingCheck] = ""
 	if err := a.cfg.Engine.Suspended(); err != nil {
-		checks[launchingCheck] = failing + ": " + problem.Clip(err.Error())
+		checks[launchingCheck] = failing + ": " + route.Clip(err.Error())
 	}
 	for name, failed := range checks {
 		out.Body.Checks[name] = cmp.Or(failed, "ok")
@@ -128,7 +127,7 @@ func (a *API) check(ctx context.Context) map[string]string {
 			case err == nil:
 				r.failed[c.Name] = ""
 			case c.Public:
-				r.failed[c.Name] = failing + ": " + problem.Clip(err.Error())
+				r.failed[c.Name] = failing + ": " + route.Clip(err.Error())
 			default:
 				r.failed[c.Name] = failing
 			}

@@ -14,15 +14,10 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"github.com/go-json-experiment/json"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/flood"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/passkeys"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
-	"github.com/writ-pve/writ/adapters/httpapi/recovery"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
-	"github.com/writ-pve/writ/adapters/httpapi/standingorders"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/projections"
 )
@@ -31,7 +26,7 @@ import (
 // *engine.Engine does.
 type Engine interface {
 	ops.Engine
-	recovery.Engine
+	ops.RecoveryEngine
 }
 
 // A Check is one thing that must hold before requests should be sent here.
@@ -56,21 +51,21 @@ type Config struct {
 	// StoreName is the store's part of a cursor: positions mean nothing in
 	// another store.
 	StoreName string
-	Queue     recovery.Queue
+	Queue     ops.RecoveryQueue
 	// QueueLag says how far the queue is; the runner that feeds it knows.
 	QueueLag func() projections.Lag
 
-	Callers callers.Config
+	Callers route.AuthConfig
 	Ops     ops.Config
 	Record  record.Config
 	// Requests are kept until enough people have signed them; nil: none are taken.
 	Requests requests.Desk
 	// StandingOrders let programs order ops by themselves; nil: there are none.
-	StandingOrders standingorders.Desk
+	StandingOrders requests.StandingDesk
 	// Settlements keep resolutions until enough people have signed them; nil: people pass them on themselves.
-	Settlements recovery.Settlements
+	Settlements ops.Settlements
 	// Passkeys are shown to the people who maintain the policy; without Reload: none are taken.
-	Passkeys passkeys.Config
+	Passkeys requests.PasskeyConfig
 
 	Ready []Check
 	// Audience is what op documents must name.
@@ -106,7 +101,7 @@ type API struct {
 
 	cfg          Config
 	mux          *http.ServeMux
-	anonymousLog flood.Log
+	anonymousLog route.LimitedLog
 	slots        chan struct{} // one for each request that may be served at a time
 	readiness    readiness
 	stop         context.CancelFunc
@@ -129,7 +124,7 @@ func New(cfg Config) (*API, error) {
 	if cfg.Observer == nil {
 		cfg.Observer = noObserver{}
 	}
-	who, err := callers.New(cfg.Callers, cfg.Ledger.LedgerID(), cfg.Log, cfg.Now)
+	who, err := route.NewAuthenticator(cfg.Callers, cfg.Ledger.LedgerID(), cfg.Log, cfg.Now)
 	if err != nil {
 		return nil, fmt.Errorf("httpapi: %w", err)
 	}
@@ -143,16 +138,16 @@ func New(cfg Config) (*API, error) {
 	}
 	a.Stopping, a.stop = context.WithCancel(context.Background())
 	ops.Register(a.Routes, cfg.Engine, cfg.Ops)
-	recovery.Register(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements)
+	ops.RegisterRecovery(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements)
 	record.Register(a.Routes, cfg.Observer, cfg.Record)
 	if cfg.Requests != nil {
 		requests.Register(a.Routes, cfg.Requests, cfg.Engine)
 	}
 	if cfg.StandingOrders != nil {
-		standingorders.Register(a.Routes, cfg.StandingOrders)
+		requests.RegisterStandingOrders(a.Routes, cfg.StandingOrders)
 	}
 	if cfg.Passkeys.Reload != nil {
-		passkeys.Register(a.Routes, cfg.Passkeys)
+		requests.RegisterPasskeys(a.Routes, cfg.Passkeys)
 	}
 	a.registerHealth()
 	a.registerMetrics()
@@ -163,8 +158,8 @@ func New(cfg Config) (*API, error) {
 	return a, nil
 }
 
-// SetTokens replaces all tokens; see [callers.Authenticator.SetTokens].
-func (a *API) SetTokens(tokens []callers.Token) error { return a.Callers.SetTokens(tokens) }
+// SetTokens replaces all tokens; see [route.Authenticator.SetTokens].
+func (a *API) SetTokens(tokens []route.Token) error { return a.Callers.SetTokens(tokens) }
 
 // Drain rejects new submissions, and ends all waiting and all streams. Other requests are still answered.
 func (a *API) Drain() { a.stop() }

@@ -10,12 +10,12 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/enginetest"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -205,12 +205,12 @@ func TestTheNonceOfAKeylessOpIsNoKey(t *testing.T) {
 		t.Fatalf("submit: %d %+v", code, a)
 	}
 	launches := len(w.host.Launches())
-	var p problem.Problem
+	var p route.Problem
 	raw := w.order(func(d *signedop.Document) { d.Nonce = op.Nonce(a.Nonce) })
 	if code := w.submit(raw, "?wait=1m", &p); code != 409 || p.Reason != "nonce-reused" {
 		t.Errorf("a writ with its nonce: %d %+v, want 409 nonce-reused", code, p)
 	}
-	p = problem.Problem{}
+	p = route.Problem{}
 	if code := w.ask("POST", "/v1/ops/"+a.Nonce+"/void", `{"reason":"x"}`, &p); code != 409 {
 		t.Errorf("taken back: %d %+v, want 409", code, p)
 	}
@@ -285,7 +285,7 @@ func TestKeylessOpsThatAreRefused(t *testing.T) {
 				change = append(change, tt.policy)
 			}
 			w := newHelpful(t, change...)
-			var p problem.Problem
+			var p route.Problem
 			code := w.ask("POST", "/v1/ops?wait=1m", tt.body, &p)
 			text := p.Detail + fmt.Sprint(p.Errors)
 			if code != tt.status || p.Reason != tt.reason || !strings.Contains(text, tt.says) || p.Nonce != "" {
@@ -336,7 +336,7 @@ func TestKeylessOpsThatFail(t *testing.T) {
 			} else {
 				w.host.Exit = "VM is locked (backup)"
 			}
-			var p problem.Problem
+			var p route.Problem
 			if code := w.ask("POST", "/v1/ops?wait=1m", asked[tt.class], &p); code != tt.status || p.Reason != tt.reason || p.Effect != tt.effect || !strings.Contains(p.Detail, tt.says) {
 				t.Fatalf("%d %+v, want %d %s, effect %s, that says %q", code, p, tt.status, tt.reason, tt.effect, tt.says)
 			}

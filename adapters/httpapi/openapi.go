@@ -9,8 +9,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
@@ -38,7 +36,7 @@ func openAPIConfig(version string) huma.Config {
 		Formats:                      map[string]huma.Format{"application/json": jsonFormat(), "json": jsonFormat()},
 		DefaultFormat:                "application/json",
 		RejectUnknownQueryParameters: true,
-		Transformers:                 []huma.Transformer{problem.FromHuma},
+		Transformers:                 []huma.Transformer{route.ProblemFromHuma},
 	}
 }
 
@@ -116,7 +114,7 @@ func sayWhoMayCall(o *huma.Operation) {
 		return
 	}
 	needs := "Needs the scope " + strings.Join(scopes, " or ") + "."
-	if len(scopes) == len(callers.Scopes()) {
+	if len(scopes) == len(route.Scopes()) {
 		needs = "Any scope will do."
 	}
 	o.Description = strings.TrimSpace(o.Description + " " + needs)

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
@@ -278,16 +278,16 @@ func TestWithoutAViewThereIsNoList(t *testing.T) {
 func TestAViewIsBuiltAgainOnRequest(t *testing.T) {
 	tests := []struct {
 		name, body string
-		scope      callers.Scope
+		scope      route.Scope
 		status     int
 		view       string // built again
 	}{
-		{"the view of all ops", `{"view":"status"}`, callers.Backup, 202, "status"},
-		{"another one", `{"view":"attempts"}`, callers.Backup, 202, "attempts"},
-		{"a view that there is not", `{"view":"everything"}`, callers.Backup, 422, ""},
-		{"no view", `{}`, callers.Backup, 422, ""},
-		{"no body", "", callers.Backup, 400, ""},
-		{"a caller who may only read", `{"view":"status"}`, callers.Read, 403, ""},
+		{"the view of all ops", `{"view":"status"}`, route.ScopeBackup, 202, "status"},
+		{"another one", `{"view":"attempts"}`, route.ScopeBackup, 202, "attempts"},
+		{"a view that there is not", `{"view":"everything"}`, route.ScopeBackup, 422, ""},
+		{"no view", `{}`, route.ScopeBackup, 422, ""},
+		{"no body", "", route.ScopeBackup, 400, ""},
+		{"a caller who may only read", `{"view":"status"}`, route.ScopeRead, 403, ""},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

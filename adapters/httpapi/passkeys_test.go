@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/passkeys"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -32,7 +32,7 @@ func TestNewPasskeysAreShownAndNeverAdded(t *testing.T) {
 		}
 	})
 	var body []byte // the last one sent
-	add := func(namespace string) (passkeys.NewPasskey, int) {
+	add := func(namespace string) (requests.NewPasskey, int) {
 		t.Helper()
 		p, err := passkeytest.New("localhost", page)
 		if err != nil {
@@ -47,7 +47,7 @@ func TestNewPasskeysAreShownAndNeverAdded(t *testing.T) {
 			t.Fatal(err)
 		}
 		w := s.do(call{method: http.MethodPost, path: "/v1/passkeys", body: string(body)})
-		var made passkeys.NewPasskey
+		var made requests.NewPasskey
 		if w.Code == http.StatusOK {
 			if err := json.Unmarshal(w.Body.Bytes(), &made); err != nil {
 				t.Fatal(err)
@@ -59,11 +59,11 @@ func TestNewPasskeysAreShownAndNeverAdded(t *testing.T) {
 		t.Errorf("signed in the namespace of orders: got %d", status)
 	}
 	first, _ := add(signedop.NewPasskeySSHNamespace)
-	if again := decode[passkeys.NewPasskey](t, s.do(call{method: http.MethodPost, path: "/v1/passkeys", body: string(body)})); again.Number != first.Number {
+	if again := decode[requests.NewPasskey](t, s.do(call{method: http.MethodPost, path: "/v1/passkeys", body: string(body)})); again.Number != first.Number {
 		t.Errorf("sent again, the passkey has the number %s, want %s", again.Number, first.Number)
 	}
 	// The number is random: another service returns a different one for the same passkey.
-	if other := decode[passkeys.NewPasskey](t, newSite(t).do(call{method: http.MethodPost, path: "/v1/passkeys", body: string(body)})); other.Number == first.Number || len(other.Number) != 9 {
+	if other := decode[requests.NewPasskey](t, newSite(t).do(call{method: http.MethodPost, path: "/v1/passkeys", body: string(body)})); other.Number == first.Number || len(other.Number) != 9 {
 		t.Errorf("two services gave the numbers %s and %s", first.Number, other.Number)
 	}
 	confirm := func(file string) int {
@@ -103,7 +103,7 @@ func TestNewPasskeysAreShownAndNeverAdded(t *testing.T) {
 }
 
 func TestNewPasskeysAreOnlyShownHereWithoutToken(t *testing.T) {
-	s := newSite(t, withToken(callers.Submit))
+	s := newSite(t, withToken(route.ScopeSubmit))
 	for _, c := range []struct {
 		from, token, proxy string
 		want               int

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/class"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -206,8 +206,8 @@ func TestPlansAreBounded(t *testing.T) {
 
 func TestPlanTakesTheScopeRead(t *testing.T) {
 	const path = "/v1/plan?class=guest-stop&type=qemu&vmid=105"
-	for scope, want := range map[callers.Scope]int{
-		callers.Submit: 403, callers.Resolve: 403, callers.Void: 403, callers.Backup: 403, callers.Read: 200,
+	for scope, want := range map[route.Scope]int{
+		route.ScopeSubmit: 403, route.ScopeResolve: 403, route.ScopeVoid: 403, route.ScopeBackup: 403, route.ScopeRead: 200,
 	} {
 		s := newSite(t, func(c *httpapi.Config) { c.Ops.Plan, c.Callers.Tokens = emptyPlan, tokenWith(scope) })
 		c := get(path)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -59,7 +59,7 @@ func (a *API) registerPolicy() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "policy", Path: "/v1/policy", Summary: "Show whose signatures count",
 		Description: "Returns the roles of the current policy, their holders and their keys.",
-	}, PolicySummary{}, "Roles and keys of the policy in force.", nil, callers.Read, callers.Submit), func(ctx context.Context, _ *struct{}) (*policyOutput, error) {
+	}, PolicySummary{}, "Roles and keys of the policy in force.", nil, route.ScopeRead, route.ScopeSubmit), func(ctx context.Context, _ *struct{}) (*policyOutput, error) {
 		p, err := a.cfg.Policy(ctx)
 		if err != nil {
 			return nil, a.Fault(ctx, "tell the policy", err)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop/passkeytest"
@@ -25,7 +25,7 @@ func TestThePolicyTellsWhoseSignaturesCount(t *testing.T) {
 	}
 	bare := func(line string) string { return strings.Join(strings.Fields(line)[:2], " ") }
 	hourAgo := time.Now().Add(-time.Hour).UTC().Truncate(time.Second).Format(time.RFC3339)
-	s := newSite(t, withToken(callers.Submit))
+	s := newSite(t, withToken(route.ScopeSubmit))
 	s.policy = gate.PolicyDocument{
 		Version: 1,
 		People: map[string]gate.Person{
@@ -59,5 +59,5 @@ func TestThePolicyTellsWhoseSignaturesCount(t *testing.T) {
 		}
 	}
 	// Who only asks for ops learns nothing of the people who decide.
-	newSite(t, withToken(callers.Request)).wantRefused(ask, 403, "scope-missing")
+	newSite(t, withToken(route.ScopeRequest)).wantRefused(ask, 403, "scope-missing")
 }

@@ -6,15 +6,14 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
-	"github.com/writ-pve/writ/adapters/httpapi/recovery"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // stuck submits a writ whose request is lost on a host that can't be fenced. It returns the op's
 // item in the recovery queue once the outcome is indeterminate.
-func (w *whole) stuck(raw []byte) recovery.RecoveryItem {
+func (w *whole) stuck(raw []byte) ops.RecoveryItem {
 	w.t.Helper()
 	w.host.Lossy.Store(true)
 	var a ops.Answer
@@ -28,9 +27,9 @@ func (w *whole) stuck(raw []byte) recovery.RecoveryItem {
 	return r.Ops[0]
 }
 
-func (w *whole) recovery() recovery.Recovery {
+func (w *whole) recovery() ops.Recovery {
 	w.t.Helper()
-	var r recovery.Recovery
+	var r ops.Recovery
 	if code := w.ask("GET", "/v1/recovery", "", &r); code != 200 {
 		w.t.Fatalf("recovery: %d %+v", code, r)
 	}
@@ -63,17 +62,17 @@ func TestAnIndeterminateOpIsSettledByASignedResolution(t *testing.T) {
 		"a writ":          {writ, 422, "malformed"},
 		"no effect, while the request may still act": {resolution(t, nonce, as(op.EffectNone)), 409, "conflict"},
 	} {
-		var p problem.Problem
+		var p route.Problem
 		if code := w.resolve(c.raw, &p); code != c.status || p.Reason != c.reason {
 			t.Errorf("%s: %d %+v, want %d %s", name, code, p, c.status, c.reason)
 		}
 	}
 	good := resolution(t, nonce, as(op.EffectUnknown))
-	var settled recovery.Settled
+	var settled ops.Settled
 	if code := w.resolve(good, &settled); code != 200 || settled.State != "failed" || settled.Effect != "unknown" || !settled.Spent {
 		t.Fatalf("resolve: %d %+v, want it failed, effect unknown, spent", code, settled)
 	}
-	var p problem.Problem
+	var p route.Problem
 	if code := w.resolve(good, &p); code != 409 || p.State != "failed" || p.Effect != "unknown" {
 		t.Errorf("the same again: %d %+v, want 409 with state and effect", code, p)
 	}
@@ -98,7 +97,7 @@ func TestEffectNoneLetsTheSameWritRunOnceMore(t *testing.T) {
 	writ := w.order()
 	it := w.stuck(writ)
 	w.host.Lossy.Store(false)
-	var settled recovery.Settled
+	var settled ops.Settled
 	raw := resolution(t, nonce, func(r *signedop.Resolution) { r.Revision, r.Effect = *it.Revision, op.EffectNone })
 	if code := w.resolve(raw, &settled); code != 200 || settled.Spent || settled.Effect != "none" {
 		t.Fatalf("resolve: %d %+v, want it failed without effect and not spent", code, settled)
@@ -116,12 +115,12 @@ func TestAVoidedWritNeverRuns(t *testing.T) {
 		return w.ask("POST", "/v1/ops/"+string(n)+"/void", `{"reason":"wrong guest"}`, out)
 	}
 	for _, time := range []string{"first", "again"} {
-		var settled recovery.Settled
+		var settled ops.Settled
 		if code := void(nonce, &settled); code != 200 || settled.State != "voided" || !settled.Spent {
 			t.Fatalf("void, %s: %d %+v, want it voided", time, code, settled)
 		}
 	}
-	var p problem.Problem
+	var p route.Problem
 	if code := w.submit(w.order(), "", &p); code != 409 || p.Reason != "nonce-spent" {
 		t.Errorf("submit: %d %+v, want 409 nonce-spent", code, p)
 	}
@@ -141,7 +140,7 @@ func TestAVoidedWritNeverRuns(t *testing.T) {
 func TestAnOpUnderWayCantBeVoided(t *testing.T) {
 	w := newWhole(t)
 	w.stuck(w.order())
-	var p problem.Problem
+	var p route.Problem
 	if code := w.ask("POST", "/v1/ops/"+string(nonce)+"/void", `{"reason":"too late"}`, &p); code != 409 || p.Reason != "in-flight" || p.State != "launching" {
 		t.Errorf("void: %d %+v, want 409 in-flight", code, p)
 	}

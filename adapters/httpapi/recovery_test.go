@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/recovery"
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/suspension"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
@@ -24,11 +24,11 @@ func queued(n op.Nonce, s op.State) recoveryqueue.Item {
 	return recoveryqueue.Item{Stream: eventstore.StreamID(n.Stream()), Nonce: n, State: s, OpID: "0a1b", Attempt: 1, Since: since}
 }
 
-func getRecovery(t *testing.T, s *site) recovery.Recovery {
+func getRecovery(t *testing.T, s *site) ops.Recovery {
 	t.Helper()
 	w := s.do(get("/v1/recovery"))
 	wantStatus(t, w, 200)
-	return decode[recovery.Recovery](t, w)
+	return decode[ops.Recovery](t, w)
 }
 
 func TestRecoveryJoinsTheRecordWithWhatTheEngineKnows(t *testing.T) {
@@ -179,8 +179,8 @@ func TestReadinessFollowsTheEngine(t *testing.T) {
 	if r := getRecovery(t, s); r.Halted != why || !strings.Contains(r.Remedy, "start the service again") {
 		t.Errorf("halted: got %q, %q, want %q and what a person has to do", r.Halted, r.Remedy, why)
 	}
-	stop := suspension.New(slog.New(slog.DiscardHandler))
-	stop.Suspend(suspension.HostNotAsked, errors.New(why))
+	stop := leader.NewSuspension(slog.New(slog.DiscardHandler))
+	stop.Suspend(leader.HostNotAsked, errors.New(why))
 	s.engine.halted = stop.Suspended()
 	if r := getRecovery(t, s); r.Halted != why || !strings.Contains(r.Remedy, "automatically") {
 		t.Errorf("halted for the moment: got %q, %q, want %q and that it goes on automatically", r.Halted, r.Remedy, why)
@@ -188,12 +188,12 @@ func TestReadinessFollowsTheEngine(t *testing.T) {
 }
 
 func TestRecoveryNeedsItsScopes(t *testing.T) {
-	all := map[callers.Scope][]call{
-		callers.Read:    {get("/v1/recovery")},
-		callers.Resolve: {{method: "POST", path: "/v1/recovery/" + string(nonce) + "/resolve", body: `{"envelope":"e30="}`}},
-		callers.Void:    {{method: "POST", path: "/v1/ops/" + string(nonce) + "/void", body: `{"reason":"r"}`}},
+	all := map[route.Scope][]call{
+		route.ScopeRead:    {get("/v1/recovery")},
+		route.ScopeResolve: {{method: "POST", path: "/v1/recovery/" + string(nonce) + "/resolve", body: `{"envelope":"e30="}`}},
+		route.ScopeVoid:    {{method: "POST", path: "/v1/ops/" + string(nonce) + "/void", body: `{"reason":"r"}`}},
 	}
-	for _, has := range callers.Scopes() {
+	for _, has := range route.Scopes() {
 		s := newSite(t, withToken(has))
 		s.engine.settle = func([]byte, string) job.Answer { return answered(job.Conflict, op.StateStarted) }
 		s.engine.void = func(op.Nonce, string, string) job.Answer { return answered(job.Voided, op.StateVoided) }

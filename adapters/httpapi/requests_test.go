@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
@@ -136,11 +136,11 @@ func requestCalls() map[string]call {
 }
 
 func TestWhatEachScopeMayDoWithRequests(t *testing.T) {
-	all := map[callers.Scope][]string{
-		callers.Request: {"bin", "get", "keep", "list", "make", "withdraw"}, callers.Read: {"bin", "get", "list"}, callers.Submit: {"approve", "withdraw"}, callers.Void: {"keep", "withdraw"},
-		callers.Agent: {"get", "list", "make", "withdraw"},
+	all := map[route.Scope][]string{
+		route.ScopeRequest: {"bin", "get", "keep", "list", "make", "withdraw"}, route.ScopeRead: {"bin", "get", "list"}, route.ScopeSubmit: {"approve", "withdraw"}, route.ScopeVoid: {"keep", "withdraw"},
+		route.ScopeAgent: {"get", "list", "make", "withdraw"},
 	}
-	for _, has := range callers.Scopes() {
+	for _, has := range route.Scopes() {
 		s := newSite(t, withToken(has), func(c *httpapi.Config) { c.Callers.Tokens[0].Owner = "alice" })
 		s.desk.answer = openRequest(t)
 		for name, c := range requestCalls() {
@@ -151,7 +151,7 @@ func TestWhatEachScopeMayDoWithRequests(t *testing.T) {
 			if (w.Code < 300) != allowed || (len(s.desk.calls) == 1) != allowed || !allowed && problemOf(t, w).Reason != "scope-missing" {
 				t.Errorf("%s with scope %s: got %d %s and the desk was asked for %q, want it let in: %t", name, has, w.Code, w.Body, s.desk.calls, allowed)
 			}
-			if want := (request.Caller{Name: "controller", Owner: "alice", ReadsAll: has == callers.Read, Voids: has == callers.Void, Approves: has == callers.Submit, Agent: has == callers.Agent}); allowed && s.desk.by != want {
+			if want := (request.Caller{Name: "controller", Owner: "alice", ReadsAll: has == route.ScopeRead, Voids: has == route.ScopeVoid, Approves: has == route.ScopeSubmit, Agent: has == route.ScopeAgent}); allowed && s.desk.by != want {
 				t.Errorf("%s with scope %s: the desk knows %+v, want %+v", name, has, s.desk.by, want)
 			}
 		}
@@ -207,8 +207,8 @@ func TestARequestOverHTTP(t *testing.T) {
 }
 
 func TestIdempotencyKey(t *testing.T) {
-	s := newSite(t, withToken(callers.Request), func(c *httpapi.Config) {
-		c.Callers.Tokens = append(c.Callers.Tokens, callers.Token{Name: "other", SHA256: op.DigestOf([]byte("other")), Scopes: []callers.Scope{callers.Request}})
+	s := newSite(t, withToken(route.ScopeRequest), func(c *httpapi.Config) {
+		c.Callers.Tokens = append(c.Callers.Tokens, route.Token{Name: "other", SHA256: op.DigestOf([]byte("other")), Scopes: []route.Scope{route.ScopeRequest}})
 	})
 	s.desk.answer = openRequest(t)
 	asked := func(secret, key, body string) request.Asked {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/recovery"
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -57,22 +57,22 @@ func TestStatusSaysWhatBecameOfAResolution(t *testing.T) {
 		answer job.Answer
 		status int
 		reason string // of a problem
-		want   recovery.Settled
+		want   ops.Settled
 	}{
-		"succeeded":    {answered(job.Succeeded, op.StateSucceeded), 200, "", recovery.Settled{State: "succeeded", Effect: "done", Spent: true}},
-		"failed":       {failedAs(op.KindResolved, op.EffectUnknown, "what happened"), 200, "", recovery.Settled{State: "failed", Effect: "unknown", Spent: true}},
-		"failed clean": {failedAs(op.KindResolved, op.EffectNone, "what happened"), 200, "", recovery.Settled{State: "failed", Effect: "none"}},
-		"conflict":     {answered(job.Conflict, op.StateLaunching), 409, "conflict", recovery.Settled{}},
-		"held":         {job.Answer{Outcome: job.Conflict, Nonce: nonce, Detail: "being worked on"}, 409, "held", recovery.Settled{}},
-		"unsigned":     {refused(gate.Unsigned), 403, "unsigned", recovery.Settled{}},
-		"role":         {refused(gate.RoleNotPermitted), 403, "role-not-permitted", recovery.Settled{}},
-		"malformed":    {refused(gate.Malformed), 422, "malformed", recovery.Settled{}},
-		"unavailable":  {job.Answer{Outcome: job.Unavailable, Nonce: nonce, Detail: "down"}, 503, "unavailable", recovery.Settled{}},
-		"corrupt":      {job.Answer{Outcome: job.Corrupt, Nonce: nonce, Detail: "broken chain"}, 500, "corrupt", recovery.Settled{}},
-		"no outcome":   {job.Answer{}, 500, "corrupt", recovery.Settled{}},
+		"succeeded":    {answered(job.Succeeded, op.StateSucceeded), 200, "", ops.Settled{State: "succeeded", Effect: "done", Spent: true}},
+		"failed":       {failedAs(op.KindResolved, op.EffectUnknown, "what happened"), 200, "", ops.Settled{State: "failed", Effect: "unknown", Spent: true}},
+		"failed clean": {failedAs(op.KindResolved, op.EffectNone, "what happened"), 200, "", ops.Settled{State: "failed", Effect: "none"}},
+		"conflict":     {answered(job.Conflict, op.StateLaunching), 409, "conflict", ops.Settled{}},
+		"held":         {job.Answer{Outcome: job.Conflict, Nonce: nonce, Detail: "being worked on"}, 409, "held", ops.Settled{}},
+		"unsigned":     {refused(gate.Unsigned), 403, "unsigned", ops.Settled{}},
+		"role":         {refused(gate.RoleNotPermitted), 403, "role-not-permitted", ops.Settled{}},
+		"malformed":    {refused(gate.Malformed), 422, "malformed", ops.Settled{}},
+		"unavailable":  {job.Answer{Outcome: job.Unavailable, Nonce: nonce, Detail: "down"}, 503, "unavailable", ops.Settled{}},
+		"corrupt":      {job.Answer{Outcome: job.Corrupt, Nonce: nonce, Detail: "broken chain"}, 500, "corrupt", ops.Settled{}},
+		"no outcome":   {job.Answer{}, 500, "corrupt", ops.Settled{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, withToken(callers.Resolve))
+			s := newSite(t, withToken(route.ScopeResolve))
 			raw := resolution(t, nonce)
 			s.engine.settle = func(got []byte, caller string) job.Answer {
 				if string(got) != string(raw) || caller != "controller" {
@@ -97,7 +97,7 @@ func TestStatusSaysWhatBecameOfAResolution(t *testing.T) {
 				return
 			}
 			c.want.NonceShort, c.want.OpID, c.want.Attempt, c.want.Detail, c.want.Since = "6f1c9a0e…", "0a1b", 2, "what happened", since
-			if got := decode[recovery.Settled](t, w); got != c.want {
+			if got := decode[ops.Settled](t, w); got != c.want {
 				t.Errorf("got %+v, want %+v", got, c.want)
 			}
 		})
@@ -140,7 +140,7 @@ func TestStatusSaysWhatBecameOfAVoid(t *testing.T) {
 				}
 				return
 			}
-			if got := decode[recovery.Settled](t, w); got.State != "voided" || !got.Spent || got.NonceShort != "6f1c9a0e…" {
+			if got := decode[ops.Settled](t, w); got.State != "voided" || !got.Spent || got.NonceShort != "6f1c9a0e…" {
 				t.Errorf("got %+v, want it voided and spent", got)
 			}
 		})

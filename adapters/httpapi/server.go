@@ -10,9 +10,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/flood"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
 // Server returns a server for the API with limits for each phase of a request. tlsConf is optional.
@@ -27,7 +26,7 @@ func (a *API) Server(tlsConf *tls.Config) *http.Server {
 		WriteTimeout:   ops.ClaimTimeout + ops.MaxWait + 30*time.Second,
 		IdleTimeout:    2 * time.Minute,
 		MaxHeaderBytes: 32 << 10,
-		ConnContext:    flood.WithConn,
+		ConnContext:    route.WithConn,
 		ErrorLog:       slog.NewLogLogger(a.Log.Handler(), slog.LevelDebug),
 	}
 }
@@ -35,10 +34,10 @@ func (a *API) Server(tlsConf *tls.Config) *http.Server {
 // Serve serves a listener until the server is shut down, and then returns nil. Without authentication it
 // rejects listeners that other machines can reach.
 func (a *API) Serve(srv *http.Server, l net.Listener) error {
-	if err := callers.CheckListen(l.Addr().String(), a.Callers.Identified()); err != nil {
+	if err := route.CheckListen(l.Addr().String(), a.Callers.Identified()); err != nil {
 		return fmt.Errorf("serve http: %w", err)
 	}
-	l = flood.Listen(l, a.cfg.MaxConnections)
+	l = route.LimitListener(l, a.cfg.MaxConnections)
 	var err error
 	if srv.TLSConfig != nil {
 		err = srv.ServeTLS(l, "", "")
@@ -54,7 +53,7 @@ func (a *API) Serve(srv *http.Server, l net.Listener) error {
 // SocketServer returns a server for a Unix socket that only administrators can open. Its clients need no token.
 func (a *API) SocketServer() *http.Server {
 	srv := a.Server(nil)
-	srv.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { return callers.OnSocket(ctx) }
+	srv.ConnContext = func(ctx context.Context, _ net.Conn) context.Context { return route.OnSocket(ctx) }
 	return srv
 }
 

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/viewtest"
@@ -276,7 +276,7 @@ func TestUnauthenticatedClientsCantHoldAllConnections(t *testing.T) {
 				if took := time.Since(began); took > 0 {
 					t.Errorf("all of that took %s, want no wait", took)
 				}
-			}, withToken(callers.Read), func(c *httpapi.Config) { c.MaxConnections, c.MaxConcurrent = most, most/2 })
+			}, withToken(route.ScopeRead), func(c *httpapi.Config) { c.MaxConnections, c.MaxConcurrent = most, most/2 })
 		})
 	}
 }
@@ -323,14 +323,14 @@ func TestConnectionsAreBounded(t *testing.T) {
 		if got := <-answered; got != 200 {
 			t.Errorf("once one has left: status %d, want 200", got)
 		}
-	}, withToken(callers.Read), func(c *httpapi.Config) { c.MaxConnections, c.Record.MaxSubscribers = most, 4*most })
+	}, withToken(route.ScopeRead), func(c *httpapi.Config) { c.MaxConnections, c.Record.MaxSubscribers = most, 4*most })
 }
 
 // Over TLS the server knows the connection by another name.
 func TestAKnownCallersConnectionIsKnownOverTLS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 8
-		s := newSite(t, withToken(callers.Read), func(c *httpapi.Config) { c.MaxConnections = most })
+		s := newSite(t, withToken(route.ScopeRead), func(c *httpapi.Config) { c.MaxConnections = most })
 		ca, l := newAuthority(t), newPipes()
 		srv := s.api.Server(&tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{
 			ca.issue(pkix.Name{CommonName: "writ"}, x509.ExtKeyUsageServerAuth, time.Now().Add(time.Hour)),
@@ -385,7 +385,7 @@ func TestUnauthenticatedRequestsAreRateLimited(t *testing.T) {
 		if took := time.Since(began); took > 0 {
 			t.Errorf("a known caller waited for %s, want not at all", took)
 		}
-	}, withToken(callers.Read))
+	}, withToken(route.ScopeRead))
 }
 
 // Over HTTP/2 a client can send 250 requests at a time on each connection, and never open its
@@ -393,7 +393,7 @@ func TestUnauthenticatedRequestsAreRateLimited(t *testing.T) {
 func TestUnreadResponsesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 8
-		s, l := newSite(t, withToken(callers.Read), func(c *httpapi.Config) { c.MaxConnections = most }), newPipes()
+		s, l := newSite(t, withToken(route.ScopeRead), func(c *httpapi.Config) { c.MaxConnections = most }), newPipes()
 		srv := s.api.Server(nil)
 		srv.Protocols = new(http.Protocols)
 		srv.Protocols.SetHTTP1(true)

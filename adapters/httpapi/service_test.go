@@ -19,18 +19,16 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -58,7 +56,7 @@ func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)
 	w.host.Hold = make(chan struct{})
 	store := storetest.NewMemory(ledgerID)
 	log := slog.New(slog.DiscardHandler)
-	who := ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "a"}
+	who := journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "a"}
 	book := engine.NewPolicyBook(store, who, clocktest.Clock{})
 	policy := gate.PolicyDocument{
 		Version: 1,
@@ -70,7 +68,7 @@ func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)
 			Holders: []string{"alice"}, Quorum: 1, MaxLifetime: "1h", RequesterCounts: true, Resolve: true,
 		}},
 	}
-	pace := timing.Default()
+	pace := journal.DefaultIntervals()
 	pace.Poll, pace.PollMax, pace.HostRetry, pace.FindTries = time.Millisecond, time.Millisecond, time.Millisecond, 1
 	queue, runner := runQueue(t, store)
 	made := engine.Config{
@@ -103,7 +101,7 @@ func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)
 		Engine: e, Ledger: store, StoreName: "memory", Queue: queue, QueueLag: runner.Lag, Log: log, Now: clocktest.Clock{}.Now, Version: "test",
 		Ops:     ops.Config{Status: runStatus(t, store)},
 		Record:  record.Config{Changes: func(context.Context, io.Writer) error { return nil }},
-		Callers: callers.Config{Tokens: []callers.Token{{Name: "controller", SHA256: op.DigestOf([]byte(token)), Scopes: callers.Scopes()}}},
+		Callers: route.AuthConfig{Tokens: []route.Token{{Name: "controller", SHA256: op.DigestOf([]byte(token)), Scopes: route.Scopes()}}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -232,7 +230,7 @@ func TestAWritDeliveredManyTimesRunsOnce(t *testing.T) {
 	if code := w.ask("GET", "/v1/applied/"+string(nonce), "", &applied); code != 200 || !applied.Applied {
 		t.Errorf("applied: %d %+v, want true", code, applied)
 	}
-	var p problem.Problem
+	var p route.Problem
 	other := w.order(func(d *signedop.Document) { d.Reason = "another document" })
 	if code := w.submit(other, "", &p); code != 409 || p.Reason != "nonce-reused" {
 		t.Errorf("another document under the nonce: %d %+v, want 409 nonce-reused", code, p)
@@ -263,7 +261,7 @@ func TestRefusalsOfTheWholeService(t *testing.T) {
 		"another machine": {fresh(func(d *signedop.Document) { d.Expect.SMBIOSUUID = "00000000-0000-4000-8000-000000000000" }), 412, "precondition"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var p problem.Problem
+			var p route.Problem
 			if code := w.submit(c.raw, "?wait=30s", &p); code != c.status || p.Reason != c.reason {
 				t.Errorf("%d %+v, want %d %s", code, p, c.status, c.reason)
 			}

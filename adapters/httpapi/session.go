@@ -8,24 +8,23 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
 const sessionPath = "/v1/session"
 
 // A Session describes the caller.
 type Session struct {
-	Name       string          `json:"name" doc:"The caller, as the record names them."`
-	Person     string          `json:"person,omitempty" doc:"The person for whom they act, by the name in the policy. Left out if the service knows of none."`
-	Scopes     []callers.Scope `json:"scopes" nullable:"false" doc:"What they may do: submit, read, resolve, void, request, agent, backup."`
-	By         string          `json:"by" enum:"sign-in,token,certificate,socket,local" doc:"How the service knows them. socket: they are an administrator of its machine. local: it does not, and everybody on its machine may do everything."`
-	Until      time.Time       `json:"until,omitzero" doc:"When that ends. Left out if no end is set."`
-	Audience   string          `json:"audience,omitempty" doc:"What op documents for this service must name."`
-	Ledger     string          `json:"ledger" doc:"The ledger's name. It stays when the audience changes, after people have accepted a restored copy."`
-	URL        string          `json:"url,omitempty" doc:"The address that people use: links and passkeys are for it."`
-	ProxmoxURL string          `json:"proxmox_url,omitempty" doc:"The address at which people open Proxmox VE."`
-	RecycleBin bool            `json:"recycle_bin,omitzero" doc:"The policy puts guests into the recycle bin (undo), or some are there."`
+	Name       string        `json:"name" doc:"The caller, as the record names them."`
+	Person     string        `json:"person,omitempty" doc:"The person for whom they act, by the name in the policy. Left out if the service knows of none."`
+	Scopes     []route.Scope `json:"scopes" nullable:"false" doc:"What they may do: submit, read, resolve, void, request, agent, backup."`
+	By         string        `json:"by" enum:"sign-in,token,certificate,socket,local" doc:"How the service knows them. socket: they are an administrator of its machine. local: it does not, and everybody on its machine may do everything."`
+	Until      time.Time     `json:"until,omitzero" doc:"When that ends. Left out if no end is set."`
+	Audience   string        `json:"audience,omitempty" doc:"What op documents for this service must name."`
+	Ledger     string        `json:"ledger" doc:"The ledger's name. It stays when the audience changes, after people have accepted a restored copy."`
+	URL        string        `json:"url,omitempty" doc:"The address that people use: links and passkeys are for it."`
+	ProxmoxURL string        `json:"proxmox_url,omitempty" doc:"The address at which people open Proxmox VE."`
+	RecycleBin bool          `json:"recycle_bin,omitzero" doc:"The policy puts guests into the recycle bin (undo), or some are there."`
 }
 
 type sessionOutput struct{ Body Session }
@@ -62,8 +61,8 @@ func (a *API) registerSession() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "session", Path: sessionPath, Summary: "Show who the caller is",
 		Description: "Also returns the audience that writs must name.",
-	}, Session{}, "What the service knows of the caller.", nil, callers.Scopes()...), func(ctx context.Context, _ *struct{}) (*sessionOutput, error) {
-		return &sessionOutput{Body: a.session(ctx, callers.From(ctx))}, nil
+	}, Session{}, "What the service knows of the caller.", nil, route.Scopes()...), func(ctx context.Context, _ *struct{}) (*sessionOutput, error) {
+		return &sessionOutput{Body: a.session(ctx, route.CallerFrom(ctx))}, nil
 	})
 	if a.cfg.Callers.SignIns == nil {
 		return
@@ -87,11 +86,11 @@ func (a *API) registerSession() {
 	signOut := a.Get(huma.Operation{
 		OperationID: "sign-out", Path: sessionPath, Summary: "Sign out", DefaultStatus: http.StatusNoContent,
 		Description: "Ends this browser's session. Tokens stay valid.",
-	}, Session{}, "", map[int]string{409: "The caller has not signed in with a link: there is nothing to end."}, callers.Scopes()...)
+	}, Session{}, "", map[int]string{409: "The caller has not signed in with a link: there is nothing to end."}, route.Scopes()...)
 	signOut.Method = http.MethodDelete
 	signOut.Responses["204"] = &huma.Response{Description: "The browser is signed out."}
 	huma.Register(a.API, signOut, func(ctx context.Context, in *signOutInput) (*signOutOutput, error) {
-		cookie, p := a.Callers.SignOut(ctx, in.r, callers.From(ctx))
+		cookie, p := a.Callers.SignOut(ctx, in.r, route.CallerFrom(ctx))
 		if p != nil {
 			return nil, p
 		}
@@ -99,7 +98,7 @@ func (a *API) registerSession() {
 	})
 }
 
-func (a *API) session(ctx context.Context, c callers.Caller) Session {
+func (a *API) session(ctx context.Context, c route.Caller) Session {
 	s := Session{
 		Name: c.Name, Person: c.Owner, Scopes: c.Scopes, By: c.By,
 		Audience: a.cfg.Audience, Ledger: string(a.cfg.Ledger.LedgerID()), URL: a.cfg.Callers.URL, ProxmoxURL: a.cfg.ProxmoxURL,
@@ -116,10 +115,10 @@ func (a *API) fromPage(ctx huma.Context, next func(huma.Context)) {
 	r, w := humago.Unwrap(ctx)
 	p := a.Callers.CheckPage(r)
 	if p == nil && r.Header.Get("Origin") == "" {
-		p = problem.New(http.StatusForbidden, problem.WrongOrigin, "only the service's own page signs people in; programs show a token")
+		p = route.NewProblem(http.StatusForbidden, route.WrongOrigin, "only the service's own page signs people in; programs show a token")
 	}
 	if p != nil {
-		problem.Send(w, p, a.Log)
+		route.SendProblem(w, p, a.Log)
 		return
 	}
 	next(ctx)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
@@ -26,11 +26,11 @@ const (
 )
 
 // withLink lets alice sign in with a link that was made a while ago.
-func withLink(age time.Duration, scopes ...callers.Scope) func(*httpapi.Config) {
+func withLink(age time.Duration, scopes ...route.Scope) func(*httpapi.Config) {
 	return func(c *httpapi.Config) {
-		c.Callers.Tokens = append(c.Callers.Tokens, callers.Token{
+		c.Callers.Tokens = append(c.Callers.Tokens, route.Token{
 			Name: "alice", Owner: "alice", Scopes: scopes,
-			Links: []callers.Link{{SHA256: op.DigestOf([]byte(linkSecret)), Made: time.Now().Add(-age)}},
+			Links: []route.Link{{SHA256: op.DigestOf([]byte(linkSecret)), Made: time.Now().Add(-age)}},
 		})
 	}
 }
@@ -64,11 +64,11 @@ func (s *site) wantRefused(c call, status int, reason string) {
 }
 
 func TestALinkSignsInOnce(t *testing.T) {
-	s := newSite(t, withLink(9*time.Minute, callers.Read, callers.Submit))
+	s := newSite(t, withLink(9*time.Minute, route.ScopeRead, route.ScopeSubmit))
 	cookie := s.signIn(ownPage)
 	s.wantRefused(signInCall(ownPage), http.StatusGone, "link-used")
 	got := decode[httpapi.Session](t, s.do(call{method: "GET", path: "/v1/session", header: map[string]string{"Cookie": cookie}}))
-	if got.Name != "alice" || got.Person != "alice" || got.By != "sign-in" || !slices.Equal(got.Scopes, []callers.Scope{callers.Read, callers.Submit}) ||
+	if got.Name != "alice" || got.Person != "alice" || got.By != "sign-in" || !slices.Equal(got.Scopes, []route.Scope{route.ScopeRead, route.ScopeSubmit}) ||
 		got.Audience != "lab/3f9c2ab41d6e4a70" || got.Ledger != "3f9c2ab41d6e4a70" || time.Until(got.Until).Round(time.Hour) != signin.Lifetime {
 		t.Errorf("got %+v", got)
 	}
@@ -89,12 +89,12 @@ func TestALinkSignsInOnce(t *testing.T) {
 // Another person may have used the link first, so the service says so even after the link's ten
 // minutes. The browser that used it stays signed in.
 func TestUsedLinkIsReported(t *testing.T) {
-	s := newSite(t, withLink(0, callers.Read))
+	s := newSite(t, withLink(0, route.ScopeRead))
 	cookie := s.signIn(ownPage)
 	again := signInCall(ownPage)
 	again.header["Cookie"] = cookie
 	for _, age := range []time.Duration{time.Minute, 11 * time.Minute, 24 * time.Hour} {
-		withLink(age, callers.Read)(&s.cfg)
+		withLink(age, route.ScopeRead)(&s.cfg)
 		if err := s.api.SetTokens(s.cfg.Callers.Tokens[len(s.cfg.Callers.Tokens)-1:]); err != nil {
 			t.Fatal(err)
 		}
@@ -112,9 +112,9 @@ func TestUsedLinkIsReported(t *testing.T) {
 // Opening a link from another person doesn't sign the reader in under another name.
 func TestLinkDoesNotReplaceSession(t *testing.T) {
 	const other = "writ_the-secret-of-mallory"
-	s := newSite(t, withLink(0, callers.Read), func(c *httpapi.Config) {
-		c.Callers.Tokens = append(c.Callers.Tokens, callers.Token{
-			Name: "mallory", Scopes: []callers.Scope{callers.Read}, Links: []callers.Link{{SHA256: op.DigestOf([]byte(other)), Made: time.Now()}},
+	s := newSite(t, withLink(0, route.ScopeRead), func(c *httpapi.Config) {
+		c.Callers.Tokens = append(c.Callers.Tokens, route.Token{
+			Name: "mallory", Scopes: []route.Scope{route.ScopeRead}, Links: []route.Link{{SHA256: op.DigestOf([]byte(other)), Made: time.Now()}},
 		})
 	})
 	cookie := s.signIn(ownPage)
@@ -126,7 +126,7 @@ func TestLinkDoesNotReplaceSession(t *testing.T) {
 }
 
 func TestSignInRejectsLinks(t *testing.T) {
-	read := callers.Read
+	read := route.ScopeRead
 	for name, c := range map[string]struct {
 		opt    func(*httpapi.Config)
 		change func(*call)
@@ -162,8 +162,8 @@ func TestSignInRejectsLinks(t *testing.T) {
 // Two instances over one ledger, and a restart of one: a link is good once all the same, and who
 // has signed in or out has done so everywhere.
 func TestSignInsHoldAtEveryInstance(t *testing.T) {
-	here := newSite(t, withLink(0, callers.Read))
-	there := newSite(t, withLink(0, callers.Read), func(c *httpapi.Config) { c.Callers.SignIns = signin.NewBook(here.store, clocktest.Clock{}, "i-2") })
+	here := newSite(t, withLink(0, route.ScopeRead))
+	there := newSite(t, withLink(0, route.ScopeRead), func(c *httpapi.Config) { c.Callers.SignIns = signin.NewBook(here.store, clocktest.Clock{}, "i-2") })
 	cookie := here.signIn(ownPage)
 	there.wantRefused(signInCall(ownPage), http.StatusGone, "link-used")
 	ask := call{method: "GET", path: "/v1/ops", header: map[string]string{"Cookie": cookie}}
@@ -181,13 +181,13 @@ func TestSignInsHoldAtEveryInstance(t *testing.T) {
 }
 
 func TestRevokedTokenEndsSession(t *testing.T) {
-	s := newSite(t, withLink(0, callers.Read))
+	s := newSite(t, withLink(0, route.ScopeRead))
 	cookie := s.signIn(ownPage)
 	ask := call{method: "GET", path: "/v1/ops", header: map[string]string{"Cookie": cookie}}
 	wantStatus(t, s.do(ask), 200)
 	narrowed := s.cfg.Callers.Tokens[0]
-	narrowed.Scopes = []callers.Scope{callers.Void}
-	if err := s.api.SetTokens([]callers.Token{narrowed}); err != nil {
+	narrowed.Scopes = []route.Scope{route.ScopeVoid}
+	if err := s.api.SetTokens([]route.Token{narrowed}); err != nil {
 		t.Fatal(err)
 	}
 	s.wantRefused(ask, 403, "scope-missing")
@@ -208,7 +208,7 @@ func TestTheCookieIsForThisHostAlone(t *testing.T) {
 		"by localhost":    {"http://localhost:7420", "http://localhost:7420", false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, withLink(0, callers.Read), func(cfg *httpapi.Config) { cfg.Callers.URL = c.url })
+			s := newSite(t, withLink(0, route.ScopeRead), func(cfg *httpapi.Config) { cfg.Callers.URL = c.url })
 			in := signInCall(c.origin)
 			r := httptest.NewRequestWithContext(t.Context(), in.method, in.path, strings.NewReader(in.body))
 			r.Host = "127.0.0.1:7420"
@@ -229,7 +229,7 @@ func TestTheCookieIsForThisHostAlone(t *testing.T) {
 }
 
 func TestTokenOverridesCookie(t *testing.T) {
-	s := newSite(t, withLink(0, callers.Read), withToken(callers.Submit))
+	s := newSite(t, withLink(0, route.ScopeRead), withToken(route.ScopeSubmit))
 	cookie := s.signIn(ownPage)
 	both := call{method: "GET", path: "/v1/session", header: map[string]string{"Cookie": cookie, "Authorization": "Bearer " + token, "Origin": "https://evil.example"}}
 	if got := decode[httpapi.Session](t, s.do(both)); got.Name != "controller" || got.By != "token" || got.Person != "" || !got.Until.IsZero() {
@@ -247,14 +247,14 @@ func asBrowser(t *testing.T) map[string]func() (*site, func(*http.Request)) {
 	t.Helper()
 	return map[string]func() (*site, func(*http.Request)){
 		"cookie": func() (*site, func(*http.Request)) {
-			s := newSite(t, withLink(0, callers.Scopes()...))
+			s := newSite(t, withLink(0, route.Scopes()...))
 			cookie := s.signIn(ownPage)
 			return s, func(r *http.Request) { r.Header.Set("Cookie", cookie) }
 		},
 		"certificate": func() (*site, func(*http.Request)) {
 			s := newSite(t, func(c *httpapi.Config) {
 				c.Callers.URL = ownPage
-				c.Callers.Clients = []callers.Client{{Name: "alice", Subject: "CN=alice", Scopes: callers.Scopes()}}
+				c.Callers.Clients = []route.CertificateClient{{Name: "alice", Subject: "CN=alice", Scopes: route.Scopes()}}
 			})
 			return s, func(r *http.Request) {
 				r.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{{Subject: pkix.Name{CommonName: "alice"}}}}}
@@ -316,7 +316,7 @@ func TestOtherOriginsCantChangeAnything(t *testing.T) {
 
 // A browser says with every change from which page it comes; what says nothing is none.
 func TestACookieWithoutAPageChangesNothing(t *testing.T) {
-	s := newSite(t, withLink(0, callers.Scopes()...))
+	s := newSite(t, withLink(0, route.Scopes()...))
 	cookie := s.signIn(ownPage)
 	s.wantRefused(call{method: "POST", path: "/v1/ops", body: submission, header: map[string]string{"Cookie": cookie}}, 403, "wrong-origin")
 	s.wantRefused(call{method: "DELETE", path: "/v1/session", header: map[string]string{"Cookie": cookie}}, 403, "wrong-origin")
@@ -358,7 +358,7 @@ func TestOtherPagesReadNothing(t *testing.T) {
 // A page served elsewhere may be allowed to call with a token, never with what the browser has.
 func TestAllowedPagesShowATokenThemselves(t *testing.T) {
 	const other = "https://ops.example.org"
-	s := newSite(t, withLink(0, callers.Read), withToken(callers.Read), func(c *httpapi.Config) { c.AllowOrigins = []string{other} })
+	s := newSite(t, withLink(0, route.ScopeRead), withToken(route.ScopeRead), func(c *httpapi.Config) { c.AllowOrigins = []string{other} })
 	cookie := s.signIn(ownPage)
 	preflight := call{method: "OPTIONS", path: "/v1/ops", header: map[string]string{"Origin": other, "Access-Control-Request-Method": "POST", "Access-Control-Request-Headers": "authorization,content-type"}}
 	w := s.do(preflight)
@@ -387,16 +387,16 @@ func TestSessionNamesCaller(t *testing.T) {
 		as(r)
 		got := decode[httpapi.Session](t, s.serve(r))
 		want := map[string]string{"cookie": "sign-in alice", "certificate": "certificate alice", "local": "local local"}[name]
-		if got.By+" "+got.Name != want || len(got.Scopes) != len(callers.Scopes()) {
+		if got.By+" "+got.Name != want || len(got.Scopes) != len(route.Scopes()) {
 			t.Errorf("%s: got %+v, want %s", name, got, want)
 		}
 	}
-	newSite(t, withToken(callers.Read)).wantRefused(call{method: "GET", path: "/v1/session"}, 401, "unauthorized")
+	newSite(t, withToken(route.ScopeRead)).wantRefused(call{method: "GET", path: "/v1/session"}, 401, "unauthorized")
 }
 
 // Sign-outs are in the ledger.
 func TestSessionNeedsLedger(t *testing.T) {
-	s := newSite(t, withLink(0, callers.Read))
+	s := newSite(t, withLink(0, route.ScopeRead))
 	cookie := s.signIn(ownPage)
 	s.store.Cut()
 	s.wantRefused(call{method: "GET", path: "/v1/session", header: map[string]string{"Cookie": cookie}}, 503, "unavailable")

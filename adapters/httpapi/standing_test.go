@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/standingorders"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -70,17 +70,17 @@ func TestStandingOrdersOverHTTP(t *testing.T) {
 	calls := map[string]struct {
 		call
 
-		scope callers.Scope
+		scope route.Scope
 		asked string
 	}{
-		"add":    {call{method: "POST", path: "/v1/standing", body: `{"envelope":"e30="}`}, callers.Submit, "add controller {}"},
-		"get":    {get(one), callers.Read, "get " + nonce.Short()},
-		"list":   {get("/v1/standing"), callers.Read, "list"},
-		"void":   {call{method: "POST", path: one + "/void", body: `{"reason":"no"}`}, callers.Void, "void controller " + nonce.Short() + " no"},
-		"freeze": {call{method: "POST", path: "/v1/freeze", body: `{"reason":"an incident"}`}, callers.Void, "freeze controller an incident"},
-		"end":    {call{method: "POST", path: "/v1/freeze/end", body: `{"envelope":"e30="}`}, callers.Submit, "end controller {}"},
+		"add":    {call{method: "POST", path: "/v1/standing", body: `{"envelope":"e30="}`}, route.ScopeSubmit, "add controller {}"},
+		"get":    {get(one), route.ScopeRead, "get " + nonce.Short()},
+		"list":   {get("/v1/standing"), route.ScopeRead, "list"},
+		"void":   {call{method: "POST", path: one + "/void", body: `{"reason":"no"}`}, route.ScopeVoid, "void controller " + nonce.Short() + " no"},
+		"freeze": {call{method: "POST", path: "/v1/freeze", body: `{"reason":"an incident"}`}, route.ScopeVoid, "freeze controller an incident"},
+		"end":    {call{method: "POST", path: "/v1/freeze/end", body: `{"envelope":"e30="}`}, route.ScopeSubmit, "end controller {}"},
 	}
-	for _, has := range callers.Scopes() {
+	for _, has := range route.Scopes() {
 		s := newSite(t, withToken(has))
 		s.standing.answer, s.standing.freeze = shownStanding(), standing.Freeze{Frozen: true, Number: 2, By: "desk", Reason: "no", At: since}
 		for name, c := range calls {
@@ -94,11 +94,11 @@ func TestStandingOrdersOverHTTP(t *testing.T) {
 	}
 	s := newSite(t)
 	s.standing.answer = shownStanding()
-	got := decode[standingorders.StandingOrder](t, s.do(get(one)))
+	got := decode[requests.StandingOrder](t, s.do(get(one)))
 	if got.Client != "terraform" || got.Limits[0].Left != 7 || got.SignedBy[0] != "alice" || string(got.Envelope) != "{}" {
 		t.Errorf("got %+v", got)
 	}
-	if list := decode[standingorders.StandingList](t, s.do(get("/v1/standing"))); list.Freeze.Frozen || len(list.StandingOrders) != 1 || list.StandingOrders[0].Envelope != nil {
+	if list := decode[requests.StandingList](t, s.do(get("/v1/standing"))); list.Freeze.Frozen || len(list.StandingOrders) != 1 || list.StandingOrders[0].Envelope != nil {
 		t.Errorf("got %+v", list)
 	}
 	for _, c := range []struct {

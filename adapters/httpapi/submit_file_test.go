@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // What is asked for is what the writ says, and the engine gets the file's bytes.
 func TestAWritIsTakenAsItLiesInItsFile(t *testing.T) {
-	s := newSite(t, withToken(callers.Submit))
+	s := newSite(t, withToken(route.ScopeSubmit))
 	from := time.Date(2026, 12, 22, 8, 0, 0, 0, time.UTC)
 	yes := true
 	doc := signedop.Document{

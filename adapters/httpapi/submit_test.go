@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -147,7 +146,7 @@ func TestEveryReasonOfTheGateHasAStatus(t *testing.T) {
 }
 
 func TestTheEngineGetsExactlyWhatWasSent(t *testing.T) {
-	s := newSite(t, withToken(callers.Submit))
+	s := newSite(t, withToken(route.ScopeSubmit))
 	raw := "{\"payload\" : \"\xc3\xa9\" }\n\x00\xff"
 	body := `{"intent":{"class":"guest-destroy","target":{"node":"pve1","guest":{"type":"lxc","vmid":999999999}},"params":{"purge":false,"force":true}},"envelope":"` +
 		base64.StdEncoding.EncodeToString([]byte(raw)) + `"}`

@@ -10,7 +10,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/writ-pve/writ/domain/notice"
-	"github.com/writ-pve/writ/domain/shorten"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 var errNoTopic = errors.New("give the address with one topic, such as https://ntfy.example.org/writ-alerts")
@@ -30,12 +30,12 @@ const (
 )
 
 // fitting returns the longest part of text that fits. It keeps both ends.
-func fitting(text string, fits func(string) bool) string {
-	for most := len(text); most > 0 && !fits(text); {
+func fitting(message string, fits func(string) bool) string {
+	for most := len(message); most > 0 && !fits(message); {
 		most = most * 9 / 10
-		text = shorten.Text(text, most)
+		message = text.Shorten(message, most)
 	}
-	return text
+	return message
 }
 
 type slack struct {
@@ -68,7 +68,7 @@ func (s *slack) plain(n notice.Notice, text string) string {
 }
 
 func (s *slack) Send(ctx context.Context, n notice.Notice) error {
-	title := "*" + s.plain(n, shorten.Text(n.Title, s.most/8)) + "*"
+	title := "*" + s.plain(n, text.Shorten(n.Title, s.most/8)) + "*"
 	link := ""
 	if n.Link != "" {
 		link = "\n<" + n.Link + ">"
@@ -121,7 +121,7 @@ func (t *ntfy) Send(ctx context.Context, n notice.Notice) error {
 		Message  string `json:"message"`
 		Priority int    `json:"priority"`
 		Click    string `json:"click,omitempty"`
-	}{Topic: t.topic, Title: shorten.Text(n.Title, ntfyTitleMost), Priority: ntfyUsual, Click: n.Link}
+	}{Topic: t.topic, Title: text.Shorten(n.Title, ntfyTitleMost), Priority: ntfyUsual, Click: n.Link}
 	if n.Urgent() {
 		message.Priority = ntfyUrgent
 	}

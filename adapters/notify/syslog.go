@@ -19,7 +19,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/writ-pve/writ/domain/notice"
-	"github.com/writ-pve/writ/domain/shorten"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 const (
@@ -146,22 +146,22 @@ func (s *syslog) hangUp() {
 }
 
 // frame appends an event to text.
-func (s *syslog) frame(text []byte, e notice.Event) ([]byte, error) {
+func (s *syslog) frame(frames []byte, e notice.Event) ([]byte, error) {
 	kind := e.Kind
 	body, err := json.Marshal(e, sameTimes)
 	for most := syslogMost / 4; err == nil && len(ascii(body)) > syslogMost && most > 0; most /= 2 {
-		e.Message, e.Reason = shorten.Text(e.Message, most), shorten.Text(e.Reason, most)
+		e.Message, e.Reason = text.Shorten(e.Message, most), text.Shorten(e.Reason, most)
 		body, err = json.Marshal(e, sameTimes)
 	}
 	if err != nil {
-		return text, err
+		return frames, err
 	}
 	message := fmt.Sprintf("<%d>1 %s %s writ - %s - %s",
 		auditFacility*8+severity(e), e.Time.UTC().Format("2006-01-02T15:04:05.000000Z"), s.hostname, kind, ascii(body))
 	if s.framing == Lines { // JSON escapes every line break
-		return append(text, message+"\n"...), nil
+		return append(frames, message+"\n"...), nil
 	}
-	return append(text, strconv.Itoa(len(message))+" "+message...), nil
+	return append(frames, strconv.Itoa(len(message))+" "+message...), nil
 }
 
 // severity returns that of RFC 5424: critical, warning or notice.

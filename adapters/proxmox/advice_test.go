@@ -44,7 +44,7 @@ var advised = regexp.MustCompile(`([A-Z][A-Za-z]+(?:\.[A-Z][A-Za-z]+)+) on ((?:/
 func TestEveryRightThatIsAdvisedIsTheLeast(t *testing.T) {
 	star := regexp.MustCompile(`%[sdq]|\d+$`)
 	found := 0
-	for _, folder := range []string{".", "*", "../../cmd/writ", "../../cmd/writ/*", "../../domain/engine", "../httpapi"} {
+	for _, folder := range []string{".", "*", "../../cmd/writ", "../../cmd/writ/internal/*", "../../cmd/writ/internal/cli/*", "../../domain/engine", "../httpapi"} {
 		files, err := filepath.Glob(filepath.Join(folder, "*.go"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%s: %d files, %v", folder, len(files), err)

@@ -14,8 +14,8 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -213,7 +213,7 @@ func lostAnswers(t *testing.T, kind pvesim.Kind, notes string) {
 					do(r, op.GuestSetAside, kind, op.Params{})
 				}
 				path := fmt.Sprintf("/nodes/pve1/%s/107/config", kind)
-				r.Fault(fault.Fault{Kind: fault.Cut, Method: "PUT", Path: path, After: after})
+				r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: "PUT", Path: path, After: after})
 				o := order(r, class, kind, op.Params{})
 				if err := o.launch(); err == nil || host.IsDefinite(err) {
 					t.Fatalf("got %v, want an unknown outcome", err)
@@ -286,13 +286,13 @@ func TestMigratedGuestIsDestroyedFromRecycleBin(t *testing.T) {
 // Whatever becomes of the destroy, the guest is protected again unless it is gone.
 func TestFailedDestroyLeavesGuestProtected(t *testing.T) {
 	for name, c := range map[string]struct {
-		fault fault.Fault
+		fault cluster.Fault
 		sent  bool
 	}{
-		"the host refuses to remove the protection": {fault.Fault{Kind: fault.Answer, Method: "PUT", Path: "/nodes/pve1/qemu/107/config", Status: 500, Reason: "no"}, false},
-		"the removal of the protection isn't heard": {fault.Fault{Kind: fault.Cut, Method: "PUT", Path: "/nodes/pve1/qemu/107/config"}, false},
-		"the answer to that is lost":                {fault.Fault{Kind: fault.Cut, Method: "PUT", Path: "/nodes/pve1/qemu/107/config", After: true}, false},
-		"the host refuses the destroy":              {fault.Fault{Kind: fault.Answer, Method: "DELETE", Path: "/nodes/pve1/qemu/107", Status: 500, Reason: "VM 107 is running - destroy failed"}, true},
+		"the host refuses to remove the protection": {cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: "/nodes/pve1/qemu/107/config", Status: 500, Reason: "no"}, false},
+		"the removal of the protection isn't heard": {cluster.Fault{Kind: cluster.FaultCut, Method: "PUT", Path: "/nodes/pve1/qemu/107/config"}, false},
+		"the answer to that is lost":                {cluster.Fault{Kind: cluster.FaultCut, Method: "PUT", Path: "/nodes/pve1/qemu/107/config", After: true}, false},
+		"the host refuses the destroy":              {cluster.Fault{Kind: cluster.FaultAnswer, Method: "DELETE", Path: "/nodes/pve1/qemu/107", Status: 500, Reason: "VM 107 is running - destroy failed"}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newBinRig(t)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
-	"github.com/writ-pve/writ/adapters/proxmox/volumeuse"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -67,7 +66,7 @@ func (h *Host) storageFacts(ctx context.Context, g op.Guest, c inventory.GuestCo
 
 // groundOf returns the volumes' storages under all their names.
 func (h *Host) groundOf(ctx context.Context, node string, volids []string) ([]string, error) {
-	m, err := volumeuse.ReadStorages(ctx, h.Cluster)
+	m, err := inventory.ReadStorages(ctx, h.Cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +95,7 @@ func (h *Host) notGuestFacts(ctx context.Context, t op.Target) (op.Facts, error)
 	f := op.Facts{Found: true, Node: t.Node}
 	switch {
 	case t.Volume != "":
-		m, err := volumeuse.ReadStorages(ctx, h.Cluster)
+		m, err := inventory.ReadStorages(ctx, h.Cluster)
 		if err != nil {
 			return op.Facts{}, err
 		}

@@ -8,9 +8,8 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -121,7 +120,7 @@ func TestFindBackup(t *testing.T) {
 		}, lacks: "lacks scsi1"},
 		"not finished": {play: func(r *recycledRig) {
 			r.Shift.Add(int64(time.Minute))
-			r.Fault(fault.Fault{Kind: fault.TaskHold, TaskType: "vzdump", Stage: task.StageStore})
+			r.Fault(cluster.Fault{Kind: cluster.TaskHold, TaskType: "vzdump", Stage: cluster.StageStore})
 			r.AsRoot("POST", "/nodes/pve1/vzdump?vmid=107&storage=pbs")
 		}, lacks: "none was made since"},
 		"not verified":                      {verified: true, play: func(r *recycledRig) { r.save("pbs") }, lacks: "is not verified yet"},

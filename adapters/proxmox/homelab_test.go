@@ -11,7 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/domain/engine/precondition"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -383,7 +383,7 @@ func TestOneNode(t *testing.T) {
 	r := proxmoxtest.NewRig(t, func(o *pvesim.Options) { o.Nodes = []string{"pve1"} })
 	r.Guest(pvesim.QEMU)
 	l := r.Announce(op.QEMU, op.Params{})
-	if why := precondition.Obstacles(op.Intent{Class: op.GuestDestroy, Target: l.Target}, l.Observed); len(why) > 0 || !l.Observed.Quorate {
+	if why := host.Obstacles(op.Intent{Class: op.GuestDestroy, Target: l.Target}, l.Observed); len(why) > 0 || !l.Observed.Quorate {
 		t.Errorf("got %+v, %q, want nothing in the way", l.Observed, why)
 	}
 	upid, err := proxmoxtest.Launch(t.Context(), r.Exec, l)

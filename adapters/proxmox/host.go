@@ -7,13 +7,10 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/adapters/proxmox/attempt"
 	"github.com/writ-pve/writ/adapters/proxmox/executor"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
-	"github.com/writ-pve/writ/adapters/proxmox/plan"
-	"github.com/writ-pve/writ/adapters/proxmox/tokens"
 	"github.com/writ-pve/writ/domain/class"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -24,7 +21,7 @@ type Host struct {
 	// Access reads who has which rights and which the service needs.
 	Access *access.Reader
 
-	service  *tokens.ServiceUser // nil if there is none
+	service  *access.ServiceUser // nil if there is none
 	launcher *executor.Launcher
 	zfs      zfsLists
 }
@@ -49,17 +46,17 @@ func New(c Config, log *slog.Logger) (*Host, error) {
 		return nil, fmt.Errorf("configure proxmox: %w", err)
 	}
 	cluster := inventory.NewCluster(client)
-	var service *tokens.ServiceUser
+	var service *access.ServiceUser
 	if c.ServiceUser != "" {
-		service = tokens.NewServiceUser(cluster, c.ServiceUser, c.ServicePassword, c.AttemptRole, c.AttemptLease)
+		service = access.NewServiceUser(cluster, c.ServiceUser, c.ServicePassword, c.AttemptRole, c.AttemptLease)
 		cluster.UserReader = service
 	}
 	if c.ForSigner {
 		cluster.Signer = new(inventory.Signer)
 	}
-	l := executor.NewLauncher(&attempt.TaskFinder{Cluster: cluster, Service: service}, c.LaunchTimeout, c.WipePassword, log)
+	l := executor.NewLauncher(&executor.TaskFinder{Cluster: cluster, Service: service}, c.LaunchTimeout, c.WipePassword, log)
 	l.Digest = func(ctx context.Context, in op.Intent, seen op.Observed) (string, error) {
-		return plan.Digest(ctx, cluster, in, seen)
+		return planDigest(ctx, cluster, in, seen)
 	}
 	return &Host{
 		Cluster: cluster, Access: &access.Reader{Cluster: cluster, Service: service, RolePrefix: c.RolePrefix}, service: service, launcher: l,
@@ -85,7 +82,7 @@ func (h *Host) Entries() host.Entries {
 	return h.service
 }
 
-// ForeignAttempts is tokens.ServiceUser.ForeignAttempts. It returns nothing with a shared token.
+// ForeignAttempts is access.ServiceUser.ForeignAttempts. It returns nothing with a shared token.
 func (h *Host) ForeignAttempts(ctx context.Context, known func(credential string) bool) ([]string, error) {
 	if h.service == nil {
 		return nil, nil
@@ -94,11 +91,11 @@ func (h *Host) ForeignAttempts(ctx context.Context, known func(credential string
 }
 
 // Mode returns which credentials destructive requests use.
-func (h *Host) Mode() tokens.Mode { return h.service.Mode() }
+func (h *Host) Mode() access.TokenMode { return h.service.Mode() }
 
-// Plan returns what an op would do at present; see plan.Planner.
+// Plan returns what an op would do at present; see Planner.
 func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
-	p := plan.Planner{Cluster: h.Cluster, Unable: h.Unable, Observe: func(ctx context.Context, a host.Attempt) (op.Observed, error) {
+	p := Planner{Cluster: h.Cluster, Unable: h.Unable, Observe: func(ctx context.Context, a host.Attempt) (op.Observed, error) {
 		x := h.Executors()[a.Intent.Class]
 		if x == nil {
 			return op.Observed{}, fmt.Errorf("%w: class %s is not carried out here", host.ErrNoExecutor, a.Intent.Class)

@@ -9,13 +9,11 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// liveClasses are the classes that keep the guest, except backups, see backup_test.go.
+// liveClasses are the classes that keep the guest, except backups, see executor/class_backup_test.go.
 var liveClasses = slices.DeleteFunc(op.Orderable(), func(c op.Class) bool {
 	return !c.ActsOnGuest() || c.On(proxmoxtest.Target(op.QEMU, 107)).Takes.Whole() || c == op.BackupCreate || c == op.BackupOffline
 })
@@ -54,18 +52,18 @@ func TestLiveDone(t *testing.T) {
 func TestLiveAmbiguousLaunches(t *testing.T) {
 	t.Parallel()
 	cases := map[string]struct {
-		fault    fault.Fault
+		fault    cluster.Fault
 		executed bool
 	}{
-		"cut before it was executed":          {fault.Fault{Kind: fault.Cut}, false},
-		"reply cut":                           {fault.Fault{Kind: fault.Cut, After: true}, true},
-		"596, not executed":                   {fault.Fault{Kind: fault.Answer, Status: 596}, false},
-		"596, executed":                       {fault.Fault{Kind: fault.Answer, Status: 596, After: true}, true},
-		"502 of a proxy, executed":            {fault.Fault{Kind: fault.Answer, Status: 502, After: true}, true},
-		"an empty 200, executed":              {fault.Fault{Kind: fault.Answer, Status: 200, After: true}, true},
-		"a UPID that is none":                 {fault.Fault{Kind: fault.BadUPID, Text: "UPID:pve1:1:2:3"}, true},
-		"500, the task can't be listed yet":   {fault.Fault{Kind: fault.ActiveLock}, true},
-		"500, the task can't be listed, ever": {fault.Fault{Kind: fault.ActiveLock, Unlisted: true}, true},
+		"cut before it was executed":          {cluster.Fault{Kind: cluster.FaultCut}, false},
+		"reply cut":                           {cluster.Fault{Kind: cluster.FaultCut, After: true}, true},
+		"596, not executed":                   {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596}, false},
+		"596, executed":                       {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, After: true}, true},
+		"502 of a proxy, executed":            {cluster.Fault{Kind: cluster.FaultAnswer, Status: 502, After: true}, true},
+		"an empty 200, executed":              {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, After: true}, true},
+		"a UPID that is none":                 {cluster.Fault{Kind: cluster.FaultBadUPID, Text: "UPID:pve1:1:2:3"}, true},
+		"500, the task can't be listed yet":   {cluster.Fault{Kind: cluster.FaultActiveLock}, true},
+		"500, the task can't be listed, ever": {cluster.Fault{Kind: cluster.FaultActiveLock, Unlisted: true}, true},
 	}
 	for i, name := range slices.Sorted(maps.Keys(cases)) {
 		c, own := cases[name], i%2 == 0
@@ -99,8 +97,8 @@ func TestLiveLateExecution(t *testing.T) {
 	t.Parallel()
 	eachLive(t, func(t *testing.T, r *proxmoxtest.ClassRig, class op.Class, kind pvesim.Kind) {
 		o := r.Order(r.Live(class, kind))
-		held := r.Fault(fault.Fault{
-			Kind: fault.Hold, Method: o.L.Request.Method, Path: o.L.Request.Path, Point: fault.PointFork, ClientGone: true,
+		held := r.Fault(cluster.Fault{
+			Kind: cluster.FaultHold, Method: o.L.Request.Method, Path: o.L.Request.Path, Point: cluster.PointFork, ClientGone: true,
 		})
 		o.Play().Want(t, "ambiguous", op.EffectUnknown)
 		held.Release()
@@ -119,26 +117,26 @@ func stagesOf(class op.Class, kind pvesim.Kind) []string {
 	switch class { //nolint:exhaustive // the others have one stage that acts
 	case op.GuestReboot:
 		if kind == pvesim.LXC {
-			return []string{task.StageStart, task.StageLock, task.StageStop, task.StageUp, task.StageEnd}
+			return []string{cluster.StageStart, cluster.StageLock, cluster.StageStop, cluster.StageUp, cluster.StageEnd}
 		}
-		return []string{task.StageStart, task.StageLock, task.StageStop, task.StageEnd}
+		return []string{cluster.StageStart, cluster.StageLock, cluster.StageStop, cluster.StageEnd}
 	case op.SnapshotRollback:
 		return []string{
-			task.StageStart, task.StageMigration, task.StageLock, task.StageCheck, task.StageStop, task.StageMark,
-			task.StageVolume + "0", task.StageVolume + "1", task.StageFinish, task.StageEnd,
+			cluster.StageStart, cluster.StageMigration, cluster.StageLock, cluster.StageCheck, cluster.StageStop, cluster.StageMark,
+			cluster.StageVolume + "0", cluster.StageVolume + "1", cluster.StageFinish, cluster.StageEnd,
 		}
 	case op.SnapshotDelete:
 		return []string{
-			task.StageStart, task.StageMigration, task.StageCheck, task.StageMark, task.StagePrepare,
-			task.StageVolume + "0", task.StageRecord + "0", task.StageVolume + "1", task.StageRecord + "1", task.StageFinish, task.StageEnd,
+			cluster.StageStart, cluster.StageMigration, cluster.StageCheck, cluster.StageMark, cluster.StagePrepare,
+			cluster.StageVolume + "0", cluster.StageRecord + "0", cluster.StageVolume + "1", cluster.StageRecord + "1", cluster.StageFinish, cluster.StageEnd,
 		}
 	case op.SnapshotCreate:
 		return []string{
-			task.StageStart, task.StageLock, task.StagePrepare, task.StageVolume + "0", task.StageVolume + "1",
-			task.StageFinish, task.StageEnd,
+			cluster.StageStart, cluster.StageLock, cluster.StagePrepare, cluster.StageVolume + "0", cluster.StageVolume + "1",
+			cluster.StageFinish, cluster.StageEnd,
 		}
 	default:
-		return []string{task.StageStart, task.StageLock, task.StageAct, task.StageEnd}
+		return []string{cluster.StageStart, cluster.StageLock, cluster.StageAct, cluster.StageEnd}
 	}
 }
 
@@ -151,19 +149,19 @@ func TestLiveKilledWorkers(t *testing.T) {
 			t.Run("before "+stage, func(t *testing.T) {
 				r := proxmoxtest.NewClassRig(t, r.Own)
 				o := r.Order(r.Live(class, kind))
-				killed := r.Fault(fault.Fault{Kind: fault.TaskKill, VMID: 107, Stage: stage})
+				killed := r.Fault(cluster.Fault{Kind: cluster.TaskKill, VMID: 107, Stage: stage})
 				e := o.Play()
 				if killed.Hits() != 1 {
 					t.Fatalf("kills: got %d, want 1", killed.Hits())
 				}
 				want := op.EffectUnknown
 				// A container's rollback may not change the configuration.
-				if stage == task.StageEnd && (class == op.SnapshotDelete || class == op.SnapshotCreate || class == op.SnapshotRollback && kind == pvesim.QEMU) {
+				if stage == cluster.StageEnd && (class == op.SnapshotDelete || class == op.SnapshotCreate || class == op.SnapshotRollback && kind == pvesim.QEMU) {
 					want = op.EffectDone
 				}
 				e.Want(t, "none", want, "unexpected status")
-				halfway := slices.Contains(o.Kinds(), effect.VolumeRolledBack) || slices.Contains(o.Kinds(), effect.VolumeSnapshotDeleted) || slices.Contains(o.Kinds(), effect.VolumeSnapshotted)
-				if halfway && stage != task.StageEnd {
+				halfway := slices.Contains(o.Kinds(), cluster.VolumeRolledBack) || slices.Contains(o.Kinds(), cluster.VolumeSnapshotDeleted) || slices.Contains(o.Kinds(), cluster.VolumeSnapshotted)
+				if halfway && stage != cluster.StageEnd {
 					if e.Finding.Evidence.Effect != op.EffectPartial || !strings.Contains(strings.ToLower(e.Reasons()), "unlock") {
 						t.Errorf("finding: got %s (%s), want partial, and how to unlock the guest", e.Finding.Evidence.Effect, e.Reasons())
 					}
@@ -187,7 +185,7 @@ func TestLiveReusedVMID(t *testing.T) {
 					in := r.Live(class, kind)
 					o := r.Order(in)
 					if !told {
-						r.Fault(fault.Fault{Kind: fault.Cut, Method: o.L.Request.Method, Path: o.L.Request.Path})
+						r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: o.L.Request.Method, Path: o.L.Request.Path})
 					}
 					upid, err := o.X.Launch(t.Context(), o.A, o.L)
 					r.Sim.DestroyGuest(107)
@@ -251,7 +249,7 @@ func TestLiveFollowsAMigratedGuest(t *testing.T) {
 func TestLiveRepeatedDelivery(t *testing.T) {
 	eachLive(t, func(t *testing.T, r *proxmoxtest.ClassRig, class op.Class, kind pvesim.Kind) {
 		o := r.Order(r.Live(class, kind))
-		r.Fault(fault.Fault{Kind: fault.Repeat, Method: o.L.Request.Method, Path: o.L.Request.Path})
+		r.Fault(cluster.Fault{Kind: cluster.FaultRepeat, Method: o.L.Request.Method, Path: o.L.Request.Path})
 		upid, err := o.X.Launch(t.Context(), o.A, o.L)
 		if err != nil {
 			t.Fatal(err)
@@ -269,7 +267,7 @@ func TestLiveRepeatedDelivery(t *testing.T) {
 func TestLiveFence(t *testing.T) {
 	eachLive(t, func(t *testing.T, r *proxmoxtest.ClassRig, class op.Class, kind pvesim.Kind) {
 		o := r.Order(r.Live(class, kind))
-		held := r.Fault(fault.Fault{Kind: fault.Hold, Method: o.L.Request.Method, Path: o.L.Request.Path, Point: fault.PointQueue, ClientGone: true})
+		held := r.Fault(cluster.Fault{Kind: cluster.FaultHold, Method: o.L.Request.Method, Path: o.L.Request.Path, Point: cluster.PointQueue, ClientGone: true})
 		_, err := o.X.Launch(t.Context(), o.A, o.L)
 		proxmoxtest.WantKind(t, err, "ambiguous")
 		f, err := proxmoxtest.RaiseFence(t.Context(), o.X, o.L)

@@ -9,9 +9,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/precondition"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -92,7 +91,7 @@ func TestPendingChangesAreAnObstacle(t *testing.T) {
 		r.Guest(pvesim.QEMU)
 		leavePending(r)
 		o := order(r, class, pvesim.QEMU, op.Params{})
-		why := precondition.AtAGlance(o.a.Intent, o.l.Observed)
+		why := host.QuickObstacles(o.a.Intent, o.l.Observed)
 		if len(why) != 1 || !strings.HasPrefix(why[0], op.FieldPending+":") {
 			t.Fatalf("%s: got %q", class, why)
 		}
@@ -158,7 +157,7 @@ func TestContainerWithUnpluggedDevice(t *testing.T) {
 				t.Errorf("fence of a lost write: got %+v, %v", f, err)
 			}
 			do(r, op.GuestSetAside, pvesim.LXC, op.Params{})
-			r.Fault(fault.Fault{Kind: fault.Answer, Method: "DELETE", Path: "/nodes/pve1/lxc/107", Status: 500, Reason: "CT is locked (backup)"})
+			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "DELETE", Path: "/nodes/pve1/lxc/107", Status: 500, Reason: "CT is locked (backup)"})
 			if _, _, err := launch(r, pvesim.LXC); !host.IsDefinite(err) || !readGuest(r, pvesim.LXC).Protection {
 				t.Errorf("refused destroy: got %v, want it protected again", err)
 			}
@@ -196,7 +195,7 @@ func TestWriteThatHostAnswersWith400(t *testing.T) {
 	r.Sim.PowerGuest(107, false)
 	o.l.Request.Query = strings.Replace(o.l.Request.Query, o.l.Observed.Digest, readGuest(r, pvesim.QEMU).Digest, 1)
 	o.l.Observed.Digest = readGuest(r, pvesim.QEMU).Digest
-	r.Fault(fault.Fault{Kind: fault.Answer, Method: "GET", Path: machinePath + "/pending", Status: 200, Body: `{"data":[]}`})
+	r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: machinePath + "/pending", Status: 200, Body: `{"data":[]}`})
 	if err := o.launch(); err != nil || o.effect() != op.EffectDone {
 		t.Errorf("got %v and %v, want it set aside", err, config(r, pvesim.QEMU))
 	}

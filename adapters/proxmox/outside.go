@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/adapters/proxmox/classes"
+	"github.com/writ-pve/writ/adapters/proxmox/executor"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/op"
@@ -175,6 +175,6 @@ func (d destroyer) changedNothing(status string) bool {
 	if kind := op.PoolKindOf(d.kind); kind != "" {
 		t.Pool = &op.Pool{Kind: kind}
 	}
-	driver := classes.Of(d.class)
+	driver := executor.DriverOf(d.class)
 	return driver != nil && api.MatchAny(driver.On(t).NoEffect, status)
 }

@@ -11,8 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/outside"
 )
 
@@ -81,7 +80,7 @@ func TestTasksAfterShowsWhatWasDestroyed(t *testing.T) {
 		t.Errorf("got %q of %d tasks, want %q of 8", got, tasks.Read, want)
 	}
 
-	r.Fault(fault.Fault{Kind: fault.TaskKill, TaskType: "qmdestroy", Stage: "free:0"})
+	r.Fault(cluster.Fault{Kind: cluster.TaskKill, TaskType: "qmdestroy", Stage: "free:0"})
 	r.AsRoot("POST", "/nodes/pve1/qemu/203/status/stop")
 	r.AsRoot("DELETE", "/nodes/pve1/qemu/203")
 	if tasks, _ = after(t, r, mark); len(tasks.List) != 1 || tasks.List[0].Failed != "unexpected status" {
@@ -205,15 +204,15 @@ func TestDeletingAMissingDatasetLosesNothing(t *testing.T) {
 func TestAbortedMigrationLosesNothing(t *testing.T) {
 	for name, c := range map[string]struct {
 		running bool
-		fault   fault.Kind
+		fault   cluster.FaultKind
 	}{
-		"cancelled": {false, fault.TaskHold}, "failed": {false, fault.TaskFail}, "cancelled while the guest runs": {true, fault.TaskHold},
+		"cancelled": {false, cluster.TaskHold}, "failed": {false, cluster.TaskFail}, "cancelled while the guest runs": {true, cluster.TaskHold},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewAttemptRig(t)
 			r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.Running, g.Disks = c.running, []string{"local:1", "local-lvm:1"} })
 			const migrate = "/nodes/pve1/qemu/107/migrate?target=pve2&online=1&with-local-disks=1"
-			r.Fault(fault.Fault{Kind: c.fault, TaskType: "qmigrate", Stage: task.StageAct, Text: "no space left"})
+			r.Fault(cluster.Fault{Kind: c.fault, TaskType: "qmigrate", Stage: cluster.StageAct, Text: "no space left"})
 			r.AsRoot("POST", migrate)
 			for _, running := range r.Sim.Running() {
 				r.AsRoot("DELETE", "/nodes/pve1/tasks/"+running.UPID)

@@ -6,8 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 func TestTasksAfterShowsTasksThatFailedLate(t *testing.T) {
@@ -21,11 +20,11 @@ func TestTasksAfterShowsTasksThatFailedLate(t *testing.T) {
 		call, stage, text string
 		want              int
 	}{
-		"destroy after the first volume": {pvesim.LXC, "DELETE /nodes/pve1/lxc/107", task.StageFree + "1", storageLock, 1},
-		"restore after the old disks":    {pvesim.QEMU, restore, task.StageAllocate + "0", storageLock, 1},
-		"restore before any change":      {pvesim.QEMU, restore, task.StageStart, guestLock, 0},
-		"thin pool after its removal":    {pvesim.QEMU, "DELETE /nodes/pve1/disks/lvmthin/data?volume-group=vg2&cleanup-disks=1", task.StageCheck, "no such volume group 'vg2'", 1},
-		"missing volume group":           {pvesim.QEMU, "DELETE /nodes/pve1/disks/lvm/vg1", task.StageDestroy, "no such volume group 'vg1'", 0},
+		"destroy after the first volume": {pvesim.LXC, "DELETE /nodes/pve1/lxc/107", cluster.StageFree + "1", storageLock, 1},
+		"restore after the old disks":    {pvesim.QEMU, restore, cluster.StageAllocate + "0", storageLock, 1},
+		"restore before any change":      {pvesim.QEMU, restore, cluster.StageStart, guestLock, 0},
+		"thin pool after its removal":    {pvesim.QEMU, "DELETE /nodes/pve1/disks/lvmthin/data?volume-group=vg2&cleanup-disks=1", cluster.StageCheck, "no such volume group 'vg2'", 1},
+		"missing volume group":           {pvesim.QEMU, "DELETE /nodes/pve1/disks/lvm/vg1", cluster.StageDestroy, "no such volume group 'vg1'", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)
@@ -36,7 +35,7 @@ func TestTasksAfterShowsTasksThatFailedLate(t *testing.T) {
 				target += r.Backup(107)
 			}
 			_, mark := after(t, r.Rig, nil)
-			failed := r.Fault(fault.Fault{Kind: fault.TaskFail, Stage: c.stage, Text: c.text})
+			failed := r.Fault(cluster.Fault{Kind: cluster.TaskFail, Stage: c.stage, Text: c.text})
 			r.AsRoot(method, target)
 			if tasks, _ := after(t, r.Rig, mark); len(tasks.List) != c.want || failed.Hits() != 1 {
 				t.Errorf("got %+v after %d failures, want %d tasks after one", tasks.List, failed.Hits(), c.want)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
@@ -166,7 +166,7 @@ func TestFenceFitsTheContract(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)
 			r.Guest(kind)
 			o := r.Order(proxmoxtest.GuestIntent(op.GuestDestroy, kind))
-			r.Fault(fault.Fault{Kind: fault.Cut, Method: o.L.Request.Method, Path: o.L.Request.Path})
+			r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: o.L.Request.Method, Path: o.L.Request.Path})
 			o.Play().Want(t, "ambiguous", op.EffectNone)
 			r.Tombstone(1, "")
 			if err := errors.Join(r.Host.Register().Retire(t.Context(), proxmoxtest.TombstoneName(1)), r.Host.Register().Forget(t.Context(), proxmoxtest.TombstoneName(1))); err != nil {

@@ -8,8 +8,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -137,18 +136,18 @@ func TestSimFollowsAMigratedGuest(t *testing.T) {
 // Without a launch's answer, the error is ambiguous, the request was sent once, and the probe is right.
 func TestSimAmbiguousLaunches(t *testing.T) {
 	cases := map[string]struct {
-		fault fault.Fault
+		fault cluster.Fault
 		done  bool
 	}{
-		"lost with all it would have done": {fault.Fault{Kind: fault.Cut}, false},
-		"reply lost":                       {fault.Fault{Kind: fault.Cut, After: true}, true},
-		"596 and not executed":             {fault.Fault{Kind: fault.Answer, Status: 596, Reason: "Connection timed out"}, false},
-		"596 and executed":                 {fault.Fault{Kind: fault.Answer, Status: 596, Reason: "Connection timed out", After: true}, true},
-		"502 and executed":                 {fault.Fault{Kind: fault.Answer, Status: 502, Reason: "Bad Gateway", Body: proxmoxtest.Page, After: true}, true},
-		"503 with data null, executed":     {fault.Fault{Kind: fault.Answer, Status: 503, Reason: "Service Unavailable", Body: `{"data":null}`, After: true}, true},
-		"empty 200, executed":              {fault.Fault{Kind: fault.Answer, Status: 200, Reason: "OK", After: true}, true},
-		"malformed UPID":                   {fault.Fault{Kind: fault.BadUPID, Text: "UPID:pve1:1:2:3"}, true},
-		"the task can't be listed":         {fault.Fault{Kind: fault.ActiveLock}, true},
+		"lost with all it would have done": {cluster.Fault{Kind: cluster.FaultCut}, false},
+		"reply lost":                       {cluster.Fault{Kind: cluster.FaultCut, After: true}, true},
+		"596 and not executed":             {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out"}, false},
+		"596 and executed":                 {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true},
+		"502 and executed":                 {cluster.Fault{Kind: cluster.FaultAnswer, Status: 502, Reason: "Bad Gateway", Body: proxmoxtest.Page, After: true}, true},
+		"503 with data null, executed":     {cluster.Fault{Kind: cluster.FaultAnswer, Status: 503, Reason: "Service Unavailable", Body: `{"data":null}`, After: true}, true},
+		"empty 200, executed":              {cluster.Fault{Kind: cluster.FaultAnswer, Status: 200, Reason: "OK", After: true}, true},
+		"malformed UPID":                   {cluster.Fault{Kind: cluster.FaultBadUPID, Text: "UPID:pve1:1:2:3"}, true},
+		"the task can't be listed":         {cluster.Fault{Kind: cluster.FaultActiveLock}, true},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -284,7 +283,7 @@ func TestSimForgottenTask(t *testing.T) {
 	r := proxmoxtest.NewRig(t)
 	r.Guest(pvesim.QEMU)
 	l := r.Announce(op.QEMU, op.Params{})
-	r.Fault(fault.Fault{Kind: fault.TaskForget, VMID: 107})
+	r.Fault(cluster.Fault{Kind: cluster.TaskForget, VMID: 107})
 	upid, err := proxmoxtest.Launch(t.Context(), r.Exec, l)
 	if err != nil {
 		t.Fatal(err)
@@ -300,7 +299,7 @@ func TestSimLateExecution(t *testing.T) {
 	r := proxmoxtest.NewRig(t)
 	r.Guest(pvesim.QEMU)
 	l := r.Announce(op.QEMU, op.Params{})
-	held := r.Fault(fault.Fault{Kind: fault.Hold, Point: fault.PointFork, Method: "DELETE", Path: proxmoxtest.GuestPath, ClientGone: true})
+	held := r.Fault(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointFork, Method: "DELETE", Path: proxmoxtest.GuestPath, ClientGone: true})
 	if _, err := proxmoxtest.Launch(t.Context(), r.Exec, l); err == nil || host.IsDefinite(err) {
 		t.Errorf("got %v, want an ambiguous error", err)
 	}

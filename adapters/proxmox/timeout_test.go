@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // serveAdmin serves the simulator's own interface below /sim/ to demos and tests in other processes. It
@@ -32,10 +32,10 @@ func (s *Sim) serveAdmin(w http.ResponseWriter, r *http.Request) {
 		"GET /sim/faults":  adminList(s.cluster.Faults.States),
 		"POST /sim/faults": adminWrite(s.adminInject),
 		"POST /sim/faults/{id}/release": adminFind(func(r *http.Request) bool {
-			return s.cluster.Faults.Change(r.PathValue("id"), (*fault.Injected).Release)
+			return s.cluster.Faults.Change(r.PathValue("id"), (*cluster.InjectedFault).Release)
 		}),
 		"DELETE /sim/faults/{id}": adminFind(func(r *http.Request) bool {
-			return s.cluster.Faults.Change(r.PathValue("id"), (*fault.Injected).Remove)
+			return s.cluster.Faults.Change(r.PathValue("id"), (*cluster.InjectedFault).Remove)
 		}),
 
 		"GET /sim/storages":         adminList(s.Storages),

@@ -8,13 +8,11 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
 )
 
 // adminFault is a fault whose delay is text such as "2s".
 type adminFault struct {
-	fault.Fault
+	cluster.Fault
 	Delay string `json:"delay"`
 }
 
@@ -179,7 +177,7 @@ type adminSnapshot struct {
 }
 
 func (s *Sim) adminAddSnapshot(r *http.Request, in adminSnapshot) error {
-	if complaint := schema.SnapshotName.Complaint(schema.Value{Text: in.Name}); complaint != "" {
+	if complaint := cluster.SnapshotName.Complaint(cluster.Value{Text: in.Name}); complaint != "" {
 		return errors.New("name: " + complaint)
 	}
 	if !s.AddSnapshot(vmidIn(r), in.Name, in.Description) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/clocktest"
 )
 
@@ -70,7 +70,7 @@ func TestOnAdmit(t *testing.T) {
 			check(t, "told", strings.Join(told, " "), "")
 
 			allow()
-			held := r.inject(fault.Fault{Kind: fault.Hold, Point: fault.PointFork, Method: tt.method, Path: "/nodes/pve1" + tt.path, Times: 1})
+			held := r.inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointFork, Method: tt.method, Path: "/nodes/pve1" + tt.path, Times: 1})
 			late := send("late")
 			before := slices.Clone(told)
 			// A guest's ACL entries are removed with it.

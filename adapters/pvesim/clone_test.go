@@ -5,8 +5,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 func TestTemplateWithLinkedClone(t *testing.T) {
@@ -76,13 +75,13 @@ func TestLinkedCloneNames(t *testing.T) {
 }
 
 func TestFailedCloneLeavesNothing(t *testing.T) {
-	for _, kind := range []fault.Kind{fault.TaskFail, fault.TaskKill} {
+	for _, kind := range []cluster.FaultKind{cluster.TaskFail, cluster.TaskKill} {
 		r := newRig(t, pvesim.Pace{})
 		r.vm(105, 2)
-		r.inject(fault.Fault{Kind: kind, TaskType: "qmclone", Stage: "volume:1", Text: "clone failed: out of space"})
+		r.inject(cluster.Fault{Kind: kind, TaskType: "qmclone", Stage: "volume:1", Text: "clone failed: out of space"})
 		got := r.run("POST", "/nodes/pve1/qemu/105/clone", "newid=106")
 		left := r.disks()
-		if kind == fault.TaskFail {
+		if kind == cluster.TaskFail {
 			check(t, "exit", got, "clone failed: out of space")
 			check(t, "volumes", left, 2)
 			continue
@@ -138,7 +137,7 @@ func TestUnlink(t *testing.T) {
 	r.sim.DropSnapshot(105, "s1")
 	check(t, "force", r.call("PUT", unlink, admin, "idlist=scsi1&force=1").Status, 200)
 	check(t, "all freed", r.disks(), 0)
-	check(t, "on record", r.count(effect.VolumeFreed), 2)
+	check(t, "on record", r.count(cluster.VolumeFreed), 2)
 }
 
 func TestResize(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 func (r *rig) resource(vmid int) map[string]any {
@@ -120,7 +120,7 @@ func TestHAManagedStop(t *testing.T) {
 	upid := r.upid("POST", del105+"/status/stop", admin)
 	check(t, "task type", upid[len(upid)-len("hastop:105:root@pam!t1:"):], "hastop:105:root@pam!t1:")
 	e := r.sim.Effects()
-	if len(e) != 1 || e[0].Kind != effect.GuestStopped || e[0].Auth != "root@pam" {
+	if len(e) != 1 || e[0].Kind != cluster.GuestStopped || e[0].Auth != "root@pam" {
 		t.Errorf("effects: got %+v, want one stop by root@pam", e)
 	}
 }

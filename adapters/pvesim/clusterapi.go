@@ -5,12 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/guest"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
-	"github.com/writ-pve/writ/adapters/pvesim/usercfg"
 )
 
 func showVersion(c *call) {
@@ -45,13 +41,13 @@ func clusterStatus(c *call) {
 	out := []map[string]any{}
 	if len(c.s.cluster.Order) > 1 {
 		out = append(out, map[string]any{
-			"type": "cluster", "id": "cluster", "name": c.s.cluster.Name, "nodes": len(c.s.cluster.Order), "quorate": notation.Flag(c.Node.Quorate), "version": len(c.s.cluster.Order),
+			"type": "cluster", "id": "cluster", "name": c.s.cluster.Name, "nodes": len(c.s.cluster.Order), "quorate": cluster.Flag(c.Node.Quorate), "version": len(c.s.cluster.Order),
 		})
 	}
 	for _, n := range c.s.cluster.Order {
 		out = append(out, map[string]any{
 			"type": "node", "id": "node/" + n.Name, "name": n.Name, "nodeid": n.ID, "level": "", "ip": n.IP,
-			"local": notation.Flag(n == c.Node), "online": notation.Flag(c.s.cluster.Reachable(c.Node, n)),
+			"local": cluster.Flag(n == c.Node), "online": cluster.Flag(c.s.cluster.Reachable(c.Node, n)),
 		})
 	}
 	c.OK(out)
@@ -68,7 +64,7 @@ func nextID(c *call) {
 	}
 	id := c.s.guests.NextID()
 	if c.Node.View != nil {
-		for id = schema.MinVMID; ; id++ {
+		for id = cluster.MinVMID; ; id++ {
 			if _, taken := c.Node.Exists(id); !taken {
 				break
 			}
@@ -147,7 +143,7 @@ func (c *call) storageResources() []map[string]any {
 			}
 			out = append(out, map[string]any{
 				"id": "storage/" + n.Name + "/" + id, "type": "storage", "storage": id, "node": n.Name, "status": status,
-				"plugintype": st.Type, "shared": notation.Flag(st.Shared), "content": st.ContentList(),
+				"plugintype": st.Type, "shared": cluster.Flag(st.Shared), "content": st.ContentList(),
 				"disk": cluster.DiskUsed, "maxdisk": st.Capacity(),
 			})
 		}
@@ -199,7 +195,7 @@ func listPools(c *call) {
 	c.OK(out)
 }
 
-func (c *call) members(p *usercfg.Pool) []map[string]any {
+func (c *call) members(p *cluster.Pool) []map[string]any {
 	out := []map[string]any{}
 	for _, vmid := range slices.Sorted(maps.Keys(p.VMs)) {
 		if g := c.s.guests.Guests[vmid]; g != nil && (c.Params["type"] == "" || c.Params["type"] == string(g.Kind)) {
@@ -216,29 +212,29 @@ func (c *call) members(p *usercfg.Pool) []map[string]any {
 	return out
 }
 
-func (s *Sim) methods() []api.Method {
-	optVMID := schema.Param{Kind: "integer", Check: schema.CheckVMID}
-	return []api.Method{
-		api.Get("/version", api.Method{Handle: s.with(showVersion)}),
-		api.Get("/nodes", api.Method{Handle: s.with(listNodes)}),
-		api.Get("/nodes/{node}/time", api.Method{Perm: api.OnNode("Sys.Audit"), Handle: s.with(nodeTime)}),
-		api.Get("/nodes/{node}/status", api.Method{Perm: api.OnNode("Sys.Audit"), Handle: s.with(nodeStatus)}),
-		api.Post("/nodes/{node}/status", api.Method{Protected: true, Perm: api.OnNode("Sys.PowerMgmt"), Handle: s.with(commandNode), Params: map[string]schema.Param{
-			"command": schema.Required(schema.Enum("reboot", "shutdown")),
+func (s *Sim) methods() []cluster.Method {
+	optVMID := cluster.Param{Kind: "integer", Check: cluster.CheckVMID}
+	return []cluster.Method{
+		cluster.Get("/version", cluster.Method{Handle: s.with(showVersion)}),
+		cluster.Get("/nodes", cluster.Method{Handle: s.with(listNodes)}),
+		cluster.Get("/nodes/{node}/time", cluster.Method{Perm: cluster.OnNode("Sys.Audit"), Handle: s.with(nodeTime)}),
+		cluster.Get("/nodes/{node}/status", cluster.Method{Perm: cluster.OnNode("Sys.Audit"), Handle: s.with(nodeStatus)}),
+		cluster.Post("/nodes/{node}/status", cluster.Method{Protected: true, Perm: cluster.OnNode("Sys.PowerMgmt"), Handle: s.with(commandNode), Params: map[string]cluster.Param{
+			"command": cluster.Required(cluster.EnumParam("reboot", "shutdown")),
 		}}),
-		api.Get("/cluster/status", api.Method{Protected: true, Perm: api.OnRoot("Sys.Audit"), Handle: s.with(clusterStatus)}),
-		api.Get("/cluster/resources", api.Method{Params: map[string]schema.Param{"type": schema.Enum("vm", "storage", "node", "sdn")}, Handle: s.with(clusterResources)}),
-		api.Get("/cluster/nextid", api.Method{Params: map[string]schema.Param{"vmid": optVMID}, Handle: s.with(nextID)}),
-		api.Get("/pools", api.Method{Params: map[string]schema.Param{"poolid": schema.String, "type": {Kind: "string", Enum: []string{"qemu", "lxc", "storage"}, Requires: "poolid"}}, Handle: s.with(listPools)}),
+		cluster.Get("/cluster/status", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(clusterStatus)}),
+		cluster.Get("/cluster/resources", cluster.Method{Params: map[string]cluster.Param{"type": cluster.EnumParam("vm", "storage", "node", "sdn")}, Handle: s.with(clusterResources)}),
+		cluster.Get("/cluster/nextid", cluster.Method{Params: map[string]cluster.Param{"vmid": optVMID}, Handle: s.with(nextID)}),
+		cluster.Get("/pools", cluster.Method{Params: map[string]cluster.Param{"poolid": cluster.StringParam, "type": {Kind: "string", Enum: []string{"qemu", "lxc", "storage"}, Requires: "poolid"}}, Handle: s.with(listPools)}),
 	}
 }
 
 type call struct {
-	*api.Call
+	*cluster.Call
 
 	s *Sim
 }
 
-func (s *Sim) with(f func(*call)) func(*api.Call) {
-	return func(c *api.Call) { f(&call{Call: c, s: s}) }
+func (s *Sim) with(f func(*call)) func(*cluster.Call) {
+	return func(c *cluster.Call) { f(&call{Call: c, s: s}) }
 }

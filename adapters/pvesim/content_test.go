@@ -6,9 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 const content = "/nodes/pve1/storage/"
@@ -39,19 +37,19 @@ func TestVolumeDeleteStageByStage(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	g := r.vm(105, 1)
 	path := content + "local-lvm/content/" + g.Disks[0]
-	var holds []*fault.Injected
+	var holds []*cluster.InjectedFault
 	stops := []struct {
 		stage string
 		disks int
 	}{{"start", 1}, {"lock", 1}, {"free:0", 1}, {"end", 0}}
 	for _, st := range stops {
-		holds = append(holds, r.inject(fault.Fault{Kind: fault.TaskHold, TaskType: "imgdel", Stage: st.stage}))
+		holds = append(holds, r.inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "imgdel", Stage: st.stage}))
 	}
 	upid := r.upid("DELETE", path, admin)
 	for i, st := range stops {
 		<-holds[i].Reached()
 		check(t, st.stage+": volumes", r.disks(), st.disks)
-		check(t, st.stage+": effects", r.count(effect.VolumeDeleted), 1-st.disks)
+		check(t, st.stage+": effects", r.count(cluster.VolumeDeleted), 1-st.disks)
 		check(t, st.stage+": task", r.exit(upid), "running")
 		holds[i].Release()
 	}
@@ -101,9 +99,9 @@ func TestSizesOfImagesInLogicalVolumes(t *testing.T) {
 func TestVolumeDeleteKilledAtItsEnd(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	g := r.vm(105, 1)
-	r.inject(fault.Fault{Kind: fault.TaskKill, TaskType: "imgdel", Stage: task.StageEnd})
+	r.inject(cluster.Fault{Kind: cluster.TaskKill, TaskType: "imgdel", Stage: cluster.StageEnd})
 	check(t, "exit", r.exit(r.upid("DELETE", content+"local-lvm/content/"+g.Disks[0], admin)), "unexpected status")
-	check(t, "effects", r.count(effect.VolumeDeleted), 1)
+	check(t, "effects", r.count(cluster.VolumeDeleted), 1)
 }
 
 func TestVolumeDeleteByKindOfStorage(t *testing.T) {
@@ -135,7 +133,7 @@ func TestVolumeDeleteByKindOfStorage(t *testing.T) {
 			check(t, "worker's id", strings.Split(upid, ":")[6], c.id)
 		})
 	}
-	check(t, "effects", r.count(effect.VolumeDeleted), 1)
+	check(t, "effects", r.count(cluster.VolumeDeleted), 1)
 	rows, _ := r.call("GET", "/nodes/pve1/tasks?typefilter=imgdel&limit=1", admin, "").Data.([]any)
 	m, _ := rows[0].(map[string]any)
 	if m["id"] != "105@safe" && m["id"] != "" {
@@ -151,7 +149,7 @@ func TestVolumeDeleteThatIsWaitedFor(t *testing.T) {
 	cases := []struct {
 		name           string
 		pace           time.Duration
-		fault          *fault.Fault
+		fault          *cluster.Fault
 		status         int
 		reason         string
 		upid           bool
@@ -162,7 +160,7 @@ func TestVolumeDeleteThatIsWaitedFor(t *testing.T) {
 		{"not done in time", 4 * time.Second, nil, 200, "OK", true, 3 * time.Second, 0},
 		{
 			"an error after the effect", time.Second,
-			&fault.Fault{Kind: fault.TaskFail, Stage: task.StageEnd, Text: "no space left on device"},
+			&cluster.Fault{Kind: cluster.TaskFail, Stage: cluster.StageEnd, Text: "no space left on device"},
 			500, "no space left on device", false, time.Second, 1,
 		},
 	}
@@ -179,9 +177,9 @@ func TestVolumeDeleteThatIsWaitedFor(t *testing.T) {
 			check(t, "reason", rep.Reason, c.reason)
 			check(t, "a UPID", rep.Data != nil, c.upid)
 			check(t, "time", r.clock.Now().Sub(begun), c.took)
-			check(t, "deleted", r.count(effect.VolumeDeleted), c.deletedInReply)
+			check(t, "deleted", r.count(cluster.VolumeDeleted), c.deletedInReply)
 			r.clock.Advance(time.Minute)
-			check(t, "deleted in the end", r.count(effect.VolumeDeleted), 1)
+			check(t, "deleted in the end", r.count(cluster.VolumeDeleted), 1)
 		})
 	}
 }
@@ -231,7 +229,7 @@ func TestVolumeRights(t *testing.T) {
 	check(t, "protection of an image", r.call("PUT", content+"local/content/iso/a.iso", admin, "protected=1").Reason, "only backups support attribute 'protected'")
 	check(t, "unprotect", r.call("PUT", path, admin, "protected=0").Status, 200)
 	check(t, "delete", r.exit(r.upid("DELETE", path, "svc@pve!t")), "OK")
-	check(t, "effects", r.count(effect.BackupDeleted), 1)
+	check(t, "effects", r.count(cluster.BackupDeleted), 1)
 }
 
 func TestContentByKindOfStorage(t *testing.T) {

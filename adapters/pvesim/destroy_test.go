@@ -6,8 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 const del105 = "/nodes/pve1/qemu/105"
@@ -31,9 +30,9 @@ func TestDestroyStageByStage(t *testing.T) {
 		{"access", 0, "destroyed", true, 0, true},
 		{"unlink", 0, "destroyed", false, 0, true},
 	}
-	var holds []*fault.Injected
+	var holds []*cluster.InjectedFault
 	for _, st := range stops {
-		holds = append(holds, r.inject(fault.Fault{Kind: fault.TaskHold, TaskType: "qmdestroy", Stage: st.stage}))
+		holds = append(holds, r.inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmdestroy", Stage: st.stage}))
 	}
 	upid = r.upid("DELETE", del105, admin)
 	for i, st := range stops {
@@ -43,7 +42,7 @@ func TestDestroyStageByStage(t *testing.T) {
 		check(t, st.stage+": lock", g.Lock, st.lock)
 		check(t, st.stage+": disks", r.disks(), st.disks)
 		check(t, st.stage+": ACL", strings.Contains(string(r.call("GET", "/access/acl", "root@pam!t1", "").Body), "svc@pve"), st.acl)
-		check(t, st.stage+": destroyed", r.count(effect.GuestDestroyed), st.destroyed)
+		check(t, st.stage+": destroyed", r.count(cluster.GuestDestroyed), st.destroyed)
 		check(t, st.stage+": task", r.exit(upid), "running")
 		holds[i].Release()
 	}
@@ -52,7 +51,7 @@ func TestDestroyStageByStage(t *testing.T) {
 		t.Error("after the task: got a guest, want none")
 	}
 	last := r.sim.Effects()[len(r.sim.Effects())-1]
-	check(t, "effect", last.Kind, effect.GuestDestroyed)
+	check(t, "effect", last.Kind, cluster.GuestDestroyed)
 	check(t, "instance", last.Instance, made.Instance)
 	check(t, "uuid", last.UUID, made.UUID)
 	check(t, "upid", last.UPID, upid)
@@ -62,7 +61,7 @@ func TestDestroyStageByStage(t *testing.T) {
 func TestDestroyThatDoesNotEndWell(t *testing.T) {
 	cases := map[string]struct {
 		kind    pvesim.Kind
-		fault   fault.Fault
+		fault   cluster.Fault
 		prepare func(*rig)
 		during  func(*rig, string)
 		exit    string
@@ -70,23 +69,23 @@ func TestDestroyThatDoesNotEndWell(t *testing.T) {
 		guest   string
 	}{
 		"killed between two volumes: config whole, one disk gone": {
-			fault: fault.Fault{Kind: fault.TaskKill, Stage: "free:1"}, exit: "unexpected status", disks: 2, guest: "there",
+			fault: cluster.Fault{Kind: cluster.TaskKill, Stage: "free:1"}, exit: "unexpected status", disks: 2, guest: "there",
 		},
 		"killed after the config was emptied: only the lock is left": {
-			fault: fault.Fault{Kind: fault.TaskKill, Stage: "access"}, exit: "unexpected status", disks: 0, guest: "destroyed",
+			fault: cluster.Fault{Kind: cluster.TaskKill, Stage: "access"}, exit: "unexpected status", disks: 0, guest: "destroyed",
 		},
 		"a failure with any text": {
-			fault: fault.Fault{Kind: fault.TaskFail, Stage: "start", Text: "no space left on device\n"}, exit: "no space left on device", disks: 3, guest: "there",
+			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "start", Text: "no space left on device\n"}, exit: "no space left on device", disks: 3, guest: "there",
 		},
 		"qemu: a volume that cannot be removed is a warning": {
-			fault: fault.Fault{Kind: fault.VolumeStuck, Volume: "*-disk-1"}, exit: "WARNINGS: 1", disks: 1, guest: "none",
+			fault: cluster.Fault{Kind: cluster.VolumeStuck, Volume: "*-disk-1"}, exit: "WARNINGS: 1", disks: 1, guest: "none",
 		},
 		"lxc: a volume that cannot be removed is the end": {
 			kind:  pvesim.LXC,
-			fault: fault.Fault{Kind: fault.VolumeStuck, Volume: "*-disk-1", Text: "unlink failed"}, exit: "unlink failed", disks: 2, guest: "there",
+			fault: cluster.Fault{Kind: cluster.VolumeStuck, Volume: "*-disk-1", Text: "unlink failed"}, exit: "unlink failed", disks: 2, guest: "there",
 		},
 		"no quorum: disks gone, config untouched": {
-			fault: fault.Fault{Kind: fault.TaskHold, Stage: "check"},
+			fault: cluster.Fault{Kind: cluster.TaskHold, Stage: "check"},
 			during: func(r *rig, _ string) {
 				r.node("pve1", pvesim.NodeControl{Quorate: new(false)})
 			},
@@ -97,28 +96,28 @@ func TestDestroyThatDoesNotEndWell(t *testing.T) {
 			exit:    "access permissions cleanup for VM 105 failed: cfs-lock 'file-user_cfg' error: got lock request timeout", disks: 0, guest: "destroyed",
 		},
 		"qemu: stopping the task is swallowed and orphans one volume": {
-			fault:  fault.Fault{Kind: fault.TaskHold, Stage: "free:1"},
+			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "free:1"},
 			during: func(r *rig, upid string) { r.call("DELETE", "/nodes/pve1/tasks/"+upid, admin, "") },
 			exit:   "WARNINGS: 1", disks: 1, guest: "none",
 		},
 		"lxc: stopping the task stops it": {
 			kind:   pvesim.LXC,
-			fault:  fault.Fault{Kind: fault.TaskHold, Stage: "free:1"},
+			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "free:1"},
 			during: func(r *rig, upid string) { r.call("DELETE", "/nodes/pve1/tasks/"+upid, admin, "") },
 			exit:   "received interrupt", disks: 2, guest: "there",
 		},
 		"protection set while it waits for the lock": {
-			fault:  fault.Fault{Kind: fault.TaskHold, Stage: "lock"},
+			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "lock"},
 			during: func(r *rig, _ string) { r.call("PUT", del105+"/config", admin, "protection=1") },
 			exit:   "can't remove VM 105 - protection mode enabled", disks: 3, guest: "there",
 		},
 		"started by another hand before the lock is had": {
-			fault:  fault.Fault{Kind: fault.TaskHold, Stage: "lock"},
+			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "lock"},
 			during: func(r *rig, _ string) { r.sim.PowerGuest(105, true) },
 			exit:   "VM 105 is running - destroy failed", disks: 3, guest: "there",
 		},
 		"the host goes down": {
-			fault:  fault.Fault{Kind: fault.TaskHold, Stage: "free:2"},
+			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "free:2"},
 			during: func(r *rig, _ string) { r.node("pve1", pvesim.NodeControl{Up: new(false)}) },
 			exit:   "unexpected status", disks: 1, guest: "there",
 		},
@@ -134,7 +133,7 @@ func TestDestroyThatDoesNotEndWell(t *testing.T) {
 			if c.prepare != nil {
 				c.prepare(r)
 			}
-			var hold *fault.Injected
+			var hold *cluster.InjectedFault
 			if c.fault.Kind != "" {
 				hold = r.inject(c.fault)
 			}
@@ -158,7 +157,7 @@ func TestDestroyThatDoesNotEndWell(t *testing.T) {
 				}
 			}
 			check(t, "guest", state, c.guest)
-			check(t, "effects on volumes", r.count(effect.VolumeFreed), 3-c.disks)
+			check(t, "effects on volumes", r.count(cluster.VolumeFreed), 3-c.disks)
 		})
 	}
 }
@@ -166,11 +165,11 @@ func TestDestroyThatDoesNotEndWell(t *testing.T) {
 func TestDestroyAgainAfterInterruption(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.vm(105, 2)
-	r.inject(fault.Fault{Kind: fault.TaskKill, Stage: "free:1"})
+	r.inject(cluster.Fault{Kind: cluster.TaskKill, Stage: "free:1"})
 	r.upid("DELETE", del105, admin)
 	check(t, "second try", r.exit(r.upid("DELETE", del105, admin)), "OK")
-	check(t, "effects", r.count(effect.VolumeFreed), 2)
-	check(t, "destroyed", r.count(effect.GuestDestroyed), 1)
+	check(t, "effects", r.count(cluster.VolumeFreed), 2)
+	check(t, "destroyed", r.count(cluster.GuestDestroyed), 1)
 }
 
 func TestDestroyTwiceAtOnce(t *testing.T) {
@@ -180,7 +179,7 @@ func TestDestroyTwiceAtOnce(t *testing.T) {
 	r.clock.Advance(time.Minute)
 	check(t, "first", r.exit(first), "OK")
 	check(t, "second", r.exit(second), "Configuration file 'nodes/pve1/qemu-server/105.conf' does not exist")
-	check(t, "destroyed", r.count(effect.GuestDestroyed), 1)
+	check(t, "destroyed", r.count(cluster.GuestDestroyed), 1)
 }
 
 // A VMID that gets another guest while the task waits: the task destroys that guest.
@@ -230,20 +229,20 @@ func TestDestroyOptions(t *testing.T) {
 	r.vm(105, 1, func(g *pvesim.Guest) { g.Kind, g.Running = pvesim.LXC, true })
 	check(t, "running container", r.call("DELETE", "/nodes/pve1/lxc/105", admin, "").Reason, "unable to destroy CT 105 - container is running")
 	check(t, "forced", r.exit(r.upid("DELETE", "/nodes/pve1/lxc/105?force=1", admin)), "OK")
-	check(t, "stopped first", r.count(effect.GuestStopped), 1)
+	check(t, "stopped first", r.count(cluster.GuestStopped), 1)
 }
 
 // The host checks the protection again under the lock, before it stops the container.
 func TestProtectionStopsADestroyUnderTheLock(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.vm(105, 1, func(g *pvesim.Guest) { g.Kind, g.Running = pvesim.LXC, true })
-	hold := r.inject(fault.Fault{Kind: fault.TaskHold, TaskType: "vzdestroy", Stage: "check"})
+	hold := r.inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "vzdestroy", Stage: "check"})
 	upid := r.upid("DELETE", "/nodes/pve1/lxc/105?force=1", admin)
 	<-hold.Reached()
 	r.sim.EditGuest(105, map[string]string{"protection": "1"})
 	hold.Release()
 	check(t, "task", r.exit(upid), "can't remove CT 105 - protection mode enabled")
-	check(t, "stopped", r.count(effect.GuestStopped), 0)
+	check(t, "stopped", r.count(cluster.GuestStopped), 0)
 }
 
 func TestMigratedGuestIsMissingOnItsOldNode(t *testing.T) {

@@ -7,10 +7,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 const disksPath = "/nodes/pve1/disks"
@@ -100,10 +98,10 @@ func TestWipeDisk(t *testing.T) {
 	r.disk("/dev/sdb", func(d *pvesim.Disk) {
 		d.Partitions = []storage.Partition{{DevPath: "/dev/sdb1", Size: 1 << 20, Used: "ext4"}}
 	})
-	hold := r.inject(fault.Fault{Kind: fault.TaskHold, TaskType: "wipedisk", Stage: task.StageWipe})
-	r.inject(fault.Fault{Kind: fault.TaskKill, TaskType: "wipedisk", Stage: task.StageZero})
+	hold := r.inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "wipedisk", Stage: cluster.StageWipe})
+	r.inject(cluster.Fault{Kind: cluster.TaskKill, TaskType: "wipedisk", Stage: cluster.StageZero})
 	upid, _ := wipe("/dev/sdb").Data.(string)
-	check(t, "before", r.count(effect.DiskWiped), 0)
+	check(t, "before", r.count(cluster.DiskWiped), 0)
 	hold.Release()
 	check(t, "exit", r.exit(upid), "unexpected status")
 	check(t, "worker's id", strings.Split(upid, ":")[6], "sdb")
@@ -115,7 +113,7 @@ func TestWipeDisk(t *testing.T) {
 	r.diskPool(pvesim.DiskPool{Kind: storage.PoolZFS, Name: "tank", Members: []string{"/dev/sdb"}})
 	upid, _ = wipe("/dev/sdb").Data.(string)
 	check(t, "member of a pool", r.exit(upid), "error wiping '/dev/sdb': wipefs: error: /dev/sdb: probing initialization failed: Device or resource busy")
-	check(t, "effects in the end", r.count(effect.DiskWiped), 1)
+	check(t, "effects in the end", r.count(cluster.DiskWiped), 1)
 }
 
 func TestPoolRemovalStageByStage(t *testing.T) {
@@ -138,24 +136,24 @@ func TestPoolRemovalStageByStage(t *testing.T) {
 		{"wipe:1", 0, 0, 1, false},
 		{"end", 0, 0, 2, false},
 	}
-	var holds []*fault.Injected
+	var holds []*cluster.InjectedFault
 	for _, st := range stops {
-		holds = append(holds, r.inject(fault.Fault{Kind: fault.TaskHold, TaskType: "zfsremove", Stage: st.stage}))
+		holds = append(holds, r.inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "zfsremove", Stage: st.stage}))
 	}
 	upid := r.upid("DELETE", disksPath+"/zfs/tank?cleanup-config=1&cleanup-disks=1", admin)
 	for i, st := range stops {
 		<-holds[i].Reached()
 		check(t, st.stage+": pools", len(r.sim.DiskPools()), st.pools)
-		check(t, st.stage+": destroyed", r.count(effect.PoolDestroyed), 1-st.pools)
+		check(t, st.stage+": destroyed", r.count(cluster.PoolDestroyed), 1-st.pools)
 		check(t, st.stage+": volumes", r.disks(), st.volumes)
-		check(t, st.stage+": wiped", r.count(effect.DiskWiped), st.wiped)
+		check(t, st.stage+": wiped", r.count(cluster.DiskWiped), st.wiped)
 		check(t, st.stage+": storage", r.call("GET", "/storage/tank", admin, "").Status == 200, st.storage)
 		holds[i].Release()
 	}
 	check(t, "exit", r.exit(upid), "OK")
 	m, _ := r.call("GET", "/storage/both", admin, "").Data.(map[string]any)
 	check(t, "a storage of other nodes too", m["nodes"], any("pve2"))
-	check(t, "removed", r.count(effect.StorageRemoved), 1)
+	check(t, "removed", r.count(cluster.StorageRemoved), 1)
 	if _, there := r.sim.Guest(105); !there {
 		t.Error("guest on the pool: got none, want its config as it was")
 	}
@@ -183,7 +181,7 @@ func TestPoolRemovalErrors(t *testing.T) {
 		{"volume group with everything", "/lvm/vg1?cleanup-disks=1", "OK", nil, 1},
 		{"directory", "/directory/d1?cleanup-disks=1&cleanup-config=1", "OK", nil, 1},
 		{"lock", "/lvm/vg1", "can't lock file '/run/lock/pve-diskmanage.lck' - got timeout", func(r *rig) {
-			r.inject(fault.Fault{Kind: fault.TaskHold, TaskType: "dirremove", Stage: task.StageDestroy})
+			r.inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "dirremove", Stage: cluster.StageDestroy})
 			r.upid("DELETE", disksPath+"/directory/d1", admin)
 		}, 0},
 	}
@@ -203,7 +201,7 @@ func TestPoolRemovalErrors(t *testing.T) {
 			upid := r.upid("DELETE", disksPath+c.path, admin)
 			r.clock.Advance(time.Minute)
 			check(t, "exit", r.exit(upid), c.exit)
-			check(t, "destroyed", r.count(effect.PoolDestroyed), c.destroyed)
+			check(t, "destroyed", r.count(cluster.PoolDestroyed), c.destroyed)
 		})
 	}
 }

@@ -6,7 +6,7 @@
 // closed after errors, and empty bodies with 401, 595 and 596.
 //
 // A Sim is deterministic. One mutex guards everything, time comes from the given clock, and random values from one seed.
-// Tasks run in named stages. A [fault.Fault] holds, delays, fails or kills a task before a stage, or holds, loses or changes a
+// Tasks run in named stages. A [cluster.Fault] holds, delays, fails or kills a task before a stage, or holds, loses or changes a
 // request.
 //
 // [Sim.Effects] lists what really happened to guests, volumes, backups, pools and disks, whatever tasks and replies say.
@@ -23,7 +23,7 @@
 //   - machines without smbios1 or vmgenid: [Guest] Config with an empty text for the key
 //   - guests of a node that is off: [NodeControl] Up
 //
-// The packages build on each other in this order: cluster, api, task, storage, guest, backup. This one joins them and adds
+// The packages build on each other in this order: cluster, storage, guest. This one joins them and adds
 // methods for tests, which act at once like another administrator, in *control.go and as HTTP below /sim/. All
 // methods may be called concurrently.
 package pvesim

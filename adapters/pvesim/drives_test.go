@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // Both notations of Terraform's provider.
@@ -52,7 +52,7 @@ func TestTemplateReplacesAVolume(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.vm(105, 1, func(g *pvesim.Guest) { g.Kind = pvesim.LXC })
 	check(t, "create", r.run("POST", "/nodes/pve1/lxc", "vmid=121&ostemplate=local:vztmpl/x.tar.gz&rootfs=local-lvm:vm-105-disk-0"), "OK")
-	if e := r.sim.Effects(); len(e) != 1 || e[0].Kind != effect.VolumeOverwritten || e[0].Volume != "local-lvm:vm-105-disk-0" {
+	if e := r.sim.Effects(); len(e) != 1 || e[0].Kind != cluster.VolumeOverwritten || e[0].Volume != "local-lvm:vm-105-disk-0" {
 		t.Errorf("effects: got %+v", e)
 	}
 }
@@ -65,7 +65,7 @@ func TestForceWithoutAnArchive(t *testing.T) {
 		r.vm(105, 1)
 		check(t, "without force", r.call("POST", "/nodes/pve1/qemu", admin, "vmid=105&"+archive).Reason, "unable to create VM 105 - VM 105 already exists on node 'pve1'")
 		check(t, "with force", r.run("POST", "/nodes/pve1/qemu", "vmid=105&force=1&"+archive), "OK")
-		if g, _ := r.sim.Guest(105); len(g.Disks) > 0 || r.sim.Effects()[0].Kind != effect.GuestOverwritten {
+		if g, _ := r.sim.Guest(105); len(g.Disks) > 0 || r.sim.Effects()[0].Kind != cluster.GuestOverwritten {
 			t.Errorf("got disks %q, effects %+v, want the guest of before lost", g.Disks, r.sim.Effects())
 		}
 	}

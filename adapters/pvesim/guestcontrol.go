@@ -6,9 +6,7 @@ import (
 	"slices"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
 	"github.com/writ-pve/writ/adapters/pvesim/guest"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
 )
 
 // Guest returns a guest.
@@ -44,14 +42,14 @@ func (s *Sim) DestroyGuest(vmid int) (found bool) {
 	for _, volid := range g.Disks() {
 		if _, v := s.storages.Volume(g.Node, volid); v != nil {
 			v.Drop()
-			s.guests.RecordEffect(nil, effect.VolumeFreed, g, volid)
+			s.guests.RecordEffect(nil, cluster.VolumeFreed, g, volid)
 		}
 	}
 	s.cluster.Users.RemoveGuest(vmid)
 	s.guests.DropHA(vmid)
 	s.guests.DropReplication(vmid)
 	s.guests.Remove(g)
-	s.guests.RecordEffect(nil, effect.GuestDestroyed, g, "")
+	s.guests.RecordEffect(nil, cluster.GuestDestroyed, g, "")
 	return true
 }
 
@@ -78,7 +76,7 @@ func (s *Sim) InterruptWrite(vmid int, key, value string) (found bool) {
 	defer s.clock.Unlock()
 	g := s.guests.Guests[vmid]
 	if g != nil {
-		g.Conf.Defer(key, guestcfg.Change{Value: value})
+		g.Conf.Defer(key, cluster.PendingChange{Value: value})
 	}
 	return g != nil
 }
@@ -162,7 +160,7 @@ func (s *Sim) AddSnapshot(vmid int, name, description string) (done bool) {
 		return false
 	}
 	s.guests.AddSnapshot(g, name, description)
-	s.guests.RecordSnapshotEffect(nil, effect.SnapshotCreated, g, "", name)
+	s.guests.RecordSnapshotEffect(nil, cluster.SnapshotCreated, g, "", name)
 	return true
 }
 
@@ -185,13 +183,13 @@ func (s *Sim) DropSnapshot(vmid int, name string) (found bool) {
 	if g == nil || g.Conf.Snapshot(name) == nil {
 		return false
 	}
-	for _, d := range guestcfg.Drives(g.Conf.Snapshot(name).Values) {
+	for _, d := range cluster.Drives(g.Conf.Snapshot(name).Values) {
 		if _, v := s.storages.Volume(g.Node, d.VolID); v != nil {
 			v.DropSnapshot(name)
 		}
 	}
 	g.Conf.DropSnapshot(name)
-	s.guests.RecordSnapshotEffect(nil, effect.SnapshotDeleted, g, "", name)
+	s.guests.RecordSnapshotEffect(nil, cluster.SnapshotDeleted, g, "", name)
 	return true
 }
 

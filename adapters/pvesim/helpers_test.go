@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/clocktest"
 )
 
@@ -127,7 +126,7 @@ func (r *rig) exit(upid string) string {
 	return s
 }
 
-func (r *rig) inject(f fault.Fault) *fault.Injected {
+func (r *rig) inject(f cluster.Fault) *cluster.InjectedFault {
 	r.t.Helper()
 	in, err := r.sim.Inject(f)
 	must(r.t, err)
@@ -140,7 +139,7 @@ func (r *rig) node(name string, ch pvesim.NodeControl) {
 }
 
 // count returns the number of effects of a kind.
-func (r *rig) count(kind effect.Kind) int {
+func (r *rig) count(kind cluster.EffectKind) int {
 	n := 0
 	for _, e := range r.sim.Effects() {
 		if e.Kind == kind {

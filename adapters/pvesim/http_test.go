@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // serve starts a cluster on real sockets, without delays.
@@ -142,7 +142,7 @@ func TestCutReplyBreaksTheConnection(t *testing.T) {
 	if _, err := sim.AddGuest(pvesim.Guest{VMID: 105}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := sim.Inject(fault.Fault{Kind: fault.Cut, After: true}); err != nil {
+	if _, err := sim.Inject(cluster.Fault{Kind: cluster.FaultCut, After: true}); err != nil {
 		t.Fatal(err)
 	}
 	req, err := http.NewRequestWithContext(t.Context(), "DELETE", sv.URL+"/api2/json"+del105, nil)
@@ -166,7 +166,7 @@ func TestServerCloseLeavesTheRequestRunning(t *testing.T) {
 	if _, err := sim.AddGuest(pvesim.Guest{VMID: 105}); err != nil {
 		t.Fatal(err)
 	}
-	hold, err := sim.Inject(fault.Fault{Kind: fault.Hold, Point: fault.PointFork})
+	hold, err := sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointFork})
 	must(t, err)
 	req, err := http.NewRequestWithContext(t.Context(), "DELETE", sv.URL+"/api2/json"+del105, nil)
 	must(t, err)

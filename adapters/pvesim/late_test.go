@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 const heldUp = 45 * time.Second
@@ -28,7 +27,7 @@ func TestLateRequestMeetsAnotherGuest(t *testing.T) {
 					if restore {
 						req = request("POST", "/nodes/pve1/"+string(kind), "svc@pve!writ", restoreBody(kind, "331", r.backup(331).VolID, ""))
 					}
-					r.inject(fault.Fault{Kind: fault.Hold, Point: fault.PointArrival, Method: req.Method, ClientGone: true, Delay: heldUp})
+					r.inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointArrival, Method: req.Method, ClientGone: true, Delay: heldUp})
 					check(t, "client", r.wait(r.send(req)).Cut, true)
 					r.sim.DestroyGuest(331)
 					second := r.vm(331, 1, func(g *pvesim.Guest) { g.Kind, g.Name = kind, "second" })
@@ -40,7 +39,7 @@ func TestLateRequestMeetsAnotherGuest(t *testing.T) {
 					arrives := r.clock.Now().Add(time.Nanosecond).Unix()
 					r.clock.Advance(time.Minute)
 
-					lost, seen := map[bool]effect.Kind{false: effect.GuestDestroyed, true: effect.GuestOverwritten}[restore], false
+					lost, seen := map[bool]cluster.EffectKind{false: cluster.GuestDestroyed, true: cluster.GuestOverwritten}[restore], false
 					for _, e := range r.sim.Effects() {
 						if e.Kind != lost || e.Instance != second.Instance {
 							continue
@@ -72,7 +71,7 @@ func TestWorkerWithoutItsGoAhead(t *testing.T) {
 					{"DELETE", path + "/751", "", "first"},
 					{"POST", path, body, "first locked create"},
 				} {
-					r.inject(fault.Fault{Kind: fault.NoWorker, NoLog: noLog})
+					r.inject(cluster.Fault{Kind: cluster.FaultNoWorker, NoLog: noLog})
 					got := r.call(req.method, req.path, admin, req.body)
 					check(t, "status", got.Status, 500)
 					check(t, "message", got.Message, "got no worker upid - start worker failed\n")

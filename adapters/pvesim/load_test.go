@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // The work per request must not grow with the number of guests. With quadratic work this test times out.
@@ -21,7 +21,7 @@ func TestTenThousandGuests(t *testing.T) {
 	for vmid := 100; vmid < 100+n; vmid++ {
 		r.upid("DELETE", fmt.Sprintf("/nodes/pve1/qemu/%d", vmid), admin)
 	}
-	check(t, "destroyed", r.count(effect.GuestDestroyed), n)
+	check(t, "destroyed", r.count(cluster.GuestDestroyed), n)
 	check(t, "volumes left", r.disks(), 0)
 	check(t, "next free VMID", r.call("GET", "/cluster/nextid", admin, "").Data, any("100"))
 }
@@ -80,7 +80,7 @@ func TestConcurrentCallers(t *testing.T) {
 	wg.Wait()
 	destroyed := map[int]int{}
 	for _, e := range sim.Effects() {
-		if e.Kind == effect.GuestDestroyed {
+		if e.Kind == cluster.GuestDestroyed {
 			destroyed[e.Instance]++
 		}
 	}

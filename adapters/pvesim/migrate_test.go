@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 func TestMigrate(t *testing.T) {
@@ -19,5 +19,5 @@ func TestMigrate(t *testing.T) {
 	check(t, "still there", r.guest(105).Node, "pve1")
 	check(t, "with local disk", r.run("POST", path, "target=pve2&online=1&with-local-disks=1"), "OK")
 	check(t, "moved", r.guest(105).Node, "pve2")
-	check(t, "running all the time", r.count(effect.GuestStopped), 0)
+	check(t, "running all the time", r.count(cluster.GuestStopped), 0)
 }

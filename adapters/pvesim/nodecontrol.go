@@ -7,7 +7,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/guest"
-	"github.com/writ-pve/writ/adapters/pvesim/server"
 )
 
 // NodeControl changes a node. Unset fields change nothing.
@@ -40,7 +39,7 @@ type NodeControl struct {
 // back, but the node is on.
 func (s *Sim) Node(name string, change NodeControl) error {
 	var power func() error
-	var servers []*server.Node
+	var servers []*nodeListener
 	var err error
 	s.clock.Do(func() {
 		n := s.cluster.Nodes[name]

@@ -5,9 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 type (
@@ -19,22 +17,22 @@ type (
 // There are fewer CPU models and flags.
 var constantReads = []struct {
 	path   string
-	perm   func(*api.Grant) string
-	params map[string]schema.Param
+	perm   func(*cluster.Grant) string
+	params map[string]cluster.Param
 	data   any
 }{
 	{path: "/access/tfa", data: rows{}},
-	{path: "/cluster/jobs/realm-sync", perm: api.OnRoot("Sys.Audit"), data: rows{}},
+	{path: "/cluster/jobs/realm-sync", perm: cluster.OnRoot("Sys.Audit"), data: rows{}},
 	{path: "/cluster/notifications/matchers", data: rows{}},
 	{path: "/cluster/notifications/targets", data: rows{}},
-	{path: "/nodes/{node}/qemu/{vmid}/firewall/rules", perm: api.OnGuest("VM.Audit"), data: rows{}},
+	{path: "/nodes/{node}/qemu/{vmid}/firewall/rules", perm: cluster.OnGuest("VM.Audit"), data: rows{}},
 	{path: "/nodes/{node}/capabilities/qemu/migration", data: row{"has-dbus-vmstate": false}},
-	{path: "/nodes/{node}/capabilities/qemu/cpu", params: map[string]schema.Param{"arch": architecture}, data: rows{
+	{path: "/nodes/{node}/capabilities/qemu/cpu", params: map[string]cluster.Param{"arch": architecture}, data: rows{
 		{"name": "qemu64", "vendor": "default", "custom": 0},
 		{"name": "Conroe", "vendor": "GenuineIntel", "custom": 0},
 		{"name": "Opteron_G3", "vendor": "AuthenticAMD", "custom": 0},
 	}},
-	{path: "/nodes/{node}/capabilities/qemu/cpu-flags", params: map[string]schema.Param{"arch": architecture, "accel": schema.Enum("kvm", "tcg")}, data: rows{
+	{path: "/nodes/{node}/capabilities/qemu/cpu-flags", params: map[string]cluster.Param{"arch": architecture, "accel": cluster.EnumParam("kvm", "tcg")}, data: rows{
 		{"name": "aes", "description": "Activate AES instruction set for HW acceleration.", "supported-on": []string{}},
 	}},
 	{path: "/nodes/{node}/subscription", data: row{
@@ -42,22 +40,22 @@ var constantReads = []struct {
 	}},
 }
 
-var architecture = schema.Enum("x86_64", "aarch64")
+var architecture = cluster.EnumParam("x86_64", "aarch64")
 
 // pageMethods returns further methods that only the web page calls.
-func (s *Sim) pageMethods() []api.Method {
-	out := []api.Method{
-		api.Get("/cluster/options", api.Method{Handle: s.with(clusterOptions)}),
-		api.Get("/cluster/config/nodes", api.Method{Perm: api.OnRoot("Sys.Audit"), Handle: s.with(func(c *call) { c.OK(c.s.corosyncNodes()) })}),
-		api.Get("/cluster/config/join", api.Method{Protected: true, Perm: api.OnRoot("Sys.Audit"), Params: map[string]schema.Param{"node": schema.InPath["node"]}, Handle: s.with(joinInformation)}),
-		api.Get("/nodes/{node}/network", api.Method{Params: map[string]schema.Param{"type": schema.String}, Handle: s.with(listNetworks)}),
-		api.Get("/nodes/{node}/vzdump/defaults", api.Method{Params: map[string]schema.Param{"storage": schema.InPath["storage"]}, Handle: s.with(backupDefaults)}),
-		api.Get("/nodes/{node}/ceph/status", api.Method{Protected: true, Perm: api.OnRoot("Sys.Audit"), Handle: func(c *api.Call) {
+func (s *Sim) pageMethods() []cluster.Method {
+	out := []cluster.Method{
+		cluster.Get("/cluster/options", cluster.Method{Handle: s.with(clusterOptions)}),
+		cluster.Get("/cluster/config/nodes", cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(func(c *call) { c.OK(c.s.corosyncNodes()) })}),
+		cluster.Get("/cluster/config/join", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Params: map[string]cluster.Param{"node": cluster.InPath["node"]}, Handle: s.with(joinInformation)}),
+		cluster.Get("/nodes/{node}/network", cluster.Method{Params: map[string]cluster.Param{"type": cluster.StringParam}, Handle: s.with(listNetworks)}),
+		cluster.Get("/nodes/{node}/vzdump/defaults", cluster.Method{Params: map[string]cluster.Param{"storage": cluster.InPath["storage"]}, Handle: s.with(backupDefaults)}),
+		cluster.Get("/nodes/{node}/ceph/status", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: func(c *cluster.Call) {
 			c.Fail("binary not installed: /usr/bin/ceph-mon")
 		}}),
 	}
 	for _, r := range constantReads {
-		out = append(out, api.Get(r.path, api.Method{Perm: r.perm, Params: r.params, Handle: func(c *api.Call) { c.OK(r.data) }}))
+		out = append(out, cluster.Get(r.path, cluster.Method{Perm: r.perm, Params: r.params, Handle: func(c *cluster.Call) { c.OK(r.data) }}))
 	}
 	return out
 }
@@ -67,7 +65,7 @@ func clusterOptions(c *call) {
 	tags := map[string]bool{}
 	for vmid, g := range c.s.guests.Guests {
 		if c.Can("/vms/"+strconv.Itoa(vmid), "VM.Audit") {
-			for _, tag := range notation.List(g.Conf.Values["tags"]) {
+			for _, tag := range cluster.SplitList(g.Conf.Values["tags"]) {
 				tags[tag] = true
 			}
 		}

@@ -6,8 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 const (
@@ -84,8 +83,8 @@ func TestPower(t *testing.T) {
 			}
 			upid, _ := rep.Data.(string)
 			check(t, "exit", r.end(upid), c.exit)
-			check(t, "started", r.count(effect.GuestStarted), c.started)
-			check(t, "stopped", r.count(effect.GuestStopped), c.stopped)
+			check(t, "started", r.count(cluster.GuestStarted), c.started)
+			check(t, "stopped", r.count(cluster.GuestStopped), c.stopped)
 		})
 	}
 }
@@ -135,7 +134,7 @@ func TestPowerStages(t *testing.T) {
 		t.Run(c.typ+" before "+c.stage, func(t *testing.T) {
 			r := newRig(t, pvesim.Pace{})
 			r.vm(105, 1, running)
-			r.inject(fault.Fault{Kind: fault.TaskKill, TaskType: c.typ, Stage: c.stage, VMID: 105})
+			r.inject(cluster.Fault{Kind: cluster.TaskKill, TaskType: c.typ, Stage: c.stage, VMID: 105})
 			check(t, "exit", r.run("POST", c.path, ""), "unexpected status")
 			check(t, "effects", len(r.sim.Effects()), 0)
 			check(t, "lock is free again", r.run("POST", vm105+"stop", ""), "OK")
@@ -154,7 +153,7 @@ func TestPowerUnderHA(t *testing.T) {
 	check(t, "requested state", m["state"], any("stopped"))
 	r.clock.Advance(10 * time.Second)
 	check(t, "stopped", r.guest(105).Running, false)
-	check(t, "stops", r.count(effect.GuestStopped), 1)
+	check(t, "stops", r.count(cluster.GuestStopped), 1)
 	check(t, "by", r.sim.Effects()[0].Auth, "root@pam")
 	tasks, _ := r.call("GET", "/nodes/pve1/tasks?vmid=105", admin, "").Data.([]any)
 	check(t, "tasks", fmt.Sprint(types(tasks)), "[qmstop hastop]")
@@ -228,5 +227,5 @@ func TestHARestarts(t *testing.T) {
 	r.sim.PowerGuest(105, false)
 	r.clock.Advance(10 * time.Second)
 	check(t, "up again after a crash", r.guest(105).Running, true)
-	check(t, "starts on record", r.count(effect.GuestStarted), 2)
+	check(t, "starts on record", r.count(cluster.GuestStarted), 2)
 }

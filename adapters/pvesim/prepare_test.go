@@ -5,7 +5,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
 )
 
 // prepare does what was done in the hosts' shells before an exchange.
@@ -57,7 +56,7 @@ var prepare = map[string]func(*lab){
 	"snapshots:snap-delete-locked": setLock(160, "backup"),
 	"snapshots:start":              setLock(160, ""),
 	"snapshots:snap-create-running": func(l *lab) {
-		l.inject(fault.Fault{Kind: fault.TaskKill, TaskType: "qmsnapshot", Stage: "volume:0"})
+		l.inject(cluster.Fault{Kind: cluster.TaskKill, TaskType: "qmsnapshot", Stage: "volume:0"})
 	},
 	"snapshots-more:cleanup-stop-160":                   setLock(160, ""),
 	"snapshots-more:rollback-snapshot-missing-in-image": dropSnapshot("lab:162/vm-162-disk-0.qcow2", "s3"),
@@ -136,7 +135,7 @@ func remoteProxy(h cluster.Health) func(*lab) {
 }
 
 func answer596(reason string) func(*lab) {
-	return func(l *lab) { l.inject(fault.Fault{Kind: fault.Answer, Status: 596, Reason: reason}) }
+	return func(l *lab) { l.inject(cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: reason}) }
 }
 
 func health(node string, set, reset pvesim.NodeControl) func(*lab) {
@@ -164,13 +163,13 @@ func (l *lab) stuck(vmid string) {
 		ext = "raw"
 	}
 	volid := "lab:" + vmid + "/vm-" + vmid + "-disk-0." + ext
-	l.inject(fault.Fault{
-		Kind: fault.VolumeStuck, Volume: volid,
+	l.inject(cluster.Fault{
+		Kind: cluster.VolumeStuck, Volume: volid,
 		Text: "unlink '/srv/store/images/" + vmid + "/vm-" + vmid + "-disk-0." + ext + "' failed - Operation not permitted",
 	})
 }
 
-func (l *lab) inject(f fault.Fault) *fault.Injected {
+func (l *lab) inject(f cluster.Fault) *cluster.InjectedFault {
 	l.t.Helper()
 	in, err := l.sim.Inject(f)
 	must(l.t, err)

@@ -6,9 +6,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // prepareStorage is prepare for storages, disks, backups and restores.
@@ -33,8 +32,8 @@ var prepareStorage = map[string]func(*lab){
 	"storage:delete-iso-delay": func(l *lab) { l.iso("test2") },
 	"storage:delete-immutable": func(l *lab) {
 		l.iso("imm")
-		l.inject(fault.Fault{
-			Kind: fault.VolumeStuck, Volume: "lab:iso/imm.iso", Times: 2,
+		l.inject(cluster.Fault{
+			Kind: cluster.VolumeStuck, Volume: "lab:iso/imm.iso", Times: 2,
 			Text: "unlink '/srv/store/template/iso/imm.iso' failed - Operation not permitted",
 		})
 	},
@@ -61,8 +60,8 @@ var prepareStorage = map[string]func(*lab){
 			VolID: "lab:backup/vzdump-qemu-150-2026_01_02-03_04_06.vma.zst", Node: "pve1", VMID: 150, Size: 1, Content: "backup",
 			Format: "vma.zst", Notes: "note", Protected: true,
 		})
-		l.inject(fault.Fault{Kind: fault.TaskDelay, TaskType: "vzdump", Stage: task.StageStop, Delay: 4 * time.Second})
-		l.inject(fault.Fault{Kind: fault.TaskDelay, TaskType: "vzdump", Stage: task.StageArchive, Delay: 4 * time.Second})
+		l.inject(cluster.Fault{Kind: cluster.TaskDelay, TaskType: "vzdump", Stage: cluster.StageStop, Delay: 4 * time.Second})
+		l.inject(cluster.Fault{Kind: cluster.TaskDelay, TaskType: "vzdump", Stage: cluster.StageArchive, Delay: 4 * time.Second})
 		l.clock.Advance(time.Unix(1795417185, 0).Sub(l.clock.Now())) // the archive is named after it
 	},
 	"backup:during-vzdump-0-current":               func(l *lab) { l.clock.Advance(time.Second) },

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 	"github.com/writ-pve/writ/internal/golden"
 )
@@ -55,14 +55,14 @@ func TestWithProxmoxer(t *testing.T) {
 // effectsOfEachClass compares the effects with the client's requests.
 func effectsOfEachClass(t *testing.T, sim *pvesim.Sim) {
 	t.Helper()
-	happened := map[effect.Kind]int{}
+	happened := map[cluster.EffectKind]int{}
 	for _, e := range sim.Effects() {
 		happened[e.Kind]++
 	}
-	for kind, want := range map[effect.Kind]int{
-		effect.GuestDestroyed: 2, effect.GuestRestored: 2, effect.GuestRolledBack: 2, effect.SnapshotCreated: 2, effect.SnapshotDeleted: 2,
-		effect.BackupCreated: 2, effect.BackupDeleted: 2, effect.PoolDestroyed: 4, effect.DiskWiped: 1,
-		effect.GuestStarted: 6, effect.GuestStopped: 6,
+	for kind, want := range map[cluster.EffectKind]int{
+		cluster.GuestDestroyed: 2, cluster.GuestRestored: 2, cluster.GuestRolledBack: 2, cluster.SnapshotCreated: 2, cluster.SnapshotDeleted: 2,
+		cluster.BackupCreated: 2, cluster.BackupDeleted: 2, cluster.PoolDestroyed: 4, cluster.DiskWiped: 1,
+		cluster.GuestStarted: 6, cluster.GuestStopped: 6,
 	} {
 		if happened[kind] != want {
 			t.Errorf("effects of kind %s: got %d, want %d", kind, happened[kind], want)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // Compares complete replies as text, as keys are sorted.
@@ -143,7 +143,7 @@ func TestShutdown(t *testing.T) {
 	forced := r.upid("POST", "/nodes/pve1/qemu/106/status/shutdown?timeout=1&forceStop=1", admin)
 	r.clock.Advance(time.Second)
 	check(t, "forced", r.exit(forced), "OK")
-	check(t, "stopped", r.count(effect.GuestStopped), 2)
+	check(t, "stopped", r.count(cluster.GuestStopped), 2)
 }
 
 // The log file is named after the UPID, and file names have a maximum length.

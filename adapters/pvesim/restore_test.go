@@ -7,8 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // backup makes a backup of a guest on local at once.
@@ -76,9 +75,9 @@ func TestRestoreVMStageByStage(t *testing.T) {
 		{"config", "stub", 2, 1},
 		{"end", "saved", 2, 1},
 	}
-	var holds []*fault.Injected
+	var holds []*cluster.InjectedFault
 	for _, st := range stops {
-		holds = append(holds, r.inject(fault.Fault{Kind: fault.TaskHold, TaskType: "qmrestore", Stage: st.stage}))
+		holds = append(holds, r.inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmrestore", Stage: st.stage}))
 	}
 	upid := r.restores(pvesim.QEMU, "105", archive.VolID, "")
 	for i, st := range stops {
@@ -86,7 +85,7 @@ func TestRestoreVMStageByStage(t *testing.T) {
 		check(t, st.stage+": state", r.state(105), st.state)
 		rows, _ := r.call("GET", content+"local-lvm/content?vmid=105", admin, "").Data.([]any)
 		check(t, st.stage+": disks", len(rows), st.disks)
-		check(t, st.stage+": overwritten", r.count(effect.GuestOverwritten), st.overwritten)
+		check(t, st.stage+": overwritten", r.count(cluster.GuestOverwritten), st.overwritten)
 		check(t, st.stage+": task", r.exit(upid), "running")
 		holds[i].Release()
 	}
@@ -103,10 +102,10 @@ func TestRestoreVMStageByStage(t *testing.T) {
 	check(t, "disk", g.Config["scsi0"], "local-lvm:vm-105-disk-0,size=1G")
 	for _, e := range r.sim.Effects() {
 		switch e.Kind { //nolint:exhaustive // those of a restore
-		case effect.GuestOverwritten, effect.VolumeFreed:
+		case cluster.GuestOverwritten, cluster.VolumeFreed:
 			check(t, string(e.Kind)+": machine", e.Instance, old.Instance)
 			check(t, string(e.Kind)+": uuid", e.UUID, old.UUID)
-		case effect.GuestRestored:
+		case cluster.GuestRestored:
 			check(t, "restored: another machine", e.Instance, g.Instance)
 		default:
 			t.Errorf("effect: got %s, want none of that kind", e.Kind)
@@ -120,39 +119,39 @@ func TestRestoreVMStageByStage(t *testing.T) {
 func TestRestoreVMThatDoesNotEndWell(t *testing.T) {
 	cases := []struct {
 		name, exit, state string
-		fault             fault.Fault
+		fault             cluster.Fault
 		prepare           func(*rig)
 		during            func(*rig, string)
 		disks, lost       int
 	}{
 		{
 			name: "an error before the point of no return", exit: "no space left on device", state: "web", disks: 2,
-			fault: fault.Fault{Kind: fault.TaskFail, Stage: "stub", Text: "no space left on device"},
+			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "stub", Text: "no space left on device"},
 		},
 		{
 			name: "killed before it", exit: "unexpected status", state: "web locked create", disks: 2,
-			fault: fault.Fault{Kind: fault.TaskKill, Stage: "stub"},
+			fault: cluster.Fault{Kind: cluster.TaskKill, Stage: "stub"},
 		},
 		{
 			name: "an error after it", exit: "write error", state: "stub", disks: 1, lost: 1,
-			fault: fault.Fault{Kind: fault.TaskFail, Stage: "extract", Text: "write error"},
+			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "extract", Text: "write error"},
 		},
 		{
 			name: "killed after it", exit: "unexpected status", state: "stub", disks: 2, lost: 1,
-			fault: fault.Fault{Kind: fault.TaskKill, Stage: "extract"},
+			fault: cluster.Fault{Kind: cluster.TaskKill, Stage: "extract"},
 		},
 		{
 			name: "told to stop after it", exit: "interrupted by signal", state: "stub", disks: 1, lost: 1,
-			fault:  fault.Fault{Kind: fault.TaskHold, Stage: "extract"},
+			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "extract"},
 			during: func(r *rig, upid string) { r.call("DELETE", "/nodes/pve1/tasks/"+upid, admin, "") },
 		},
 		{
 			name: "an old disk that cannot be freed", exit: "OK", state: "saved", disks: 3, lost: 1,
-			fault: fault.Fault{Kind: fault.VolumeStuck, Volume: "*vm-105-disk-0", Text: "busy"},
+			fault: cluster.Fault{Kind: cluster.VolumeStuck, Volume: "*vm-105-disk-0", Text: "busy"},
 		},
 		{
 			name: "a storage switched off after it", exit: "storage 'local-lvm' is disabled", state: "stub", disks: 2, lost: 1,
-			fault: fault.Fault{Kind: fault.TaskHold, Stage: "free:0"},
+			fault: cluster.Fault{Kind: cluster.TaskHold, Stage: "free:0"},
 			during: func(r *rig, _ string) {
 				r.storage(pvesim.Storage{ID: "local-lvm", Type: "lvmthin", Content: []string{"images"}, Disabled: true})
 			},
@@ -165,12 +164,12 @@ func TestRestoreVMThatDoesNotEndWell(t *testing.T) {
 		},
 		{
 			name: "quorum lost before it", exit: "unable to open file '/etc/pve/nodes/pve1/qemu-server/105.conf.tmp.", state: "web locked create", disks: 2,
-			fault:  fault.Fault{Kind: fault.TaskHold, Stage: "stub"},
+			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "stub"},
 			during: func(r *rig, _ string) { r.node("pve1", pvesim.NodeControl{Quorate: new(false)}) },
 		},
 		{
 			name: "the guest's lock is not had", exit: "can't lock file '/var/lock/qemu-server/lock-105.conf' - got timeout", state: "web", disks: 2,
-			fault: fault.Fault{Kind: fault.TaskHold, Stage: "check"},
+			fault: cluster.Fault{Kind: cluster.TaskHold, Stage: "check"},
 			during: func(r *rig, _ string) {
 				if _, ok := r.sim.HoldConfigLock("pve1", pvesim.QEMU, 105); !ok {
 					r.t.Error("lock: got it held, want it free")
@@ -184,12 +183,12 @@ func TestRestoreVMThatDoesNotEndWell(t *testing.T) {
 		},
 		{
 			name: "the archive is deleted meanwhile", exit: "volume '" + archive106 + "' does not exist", state: "web", disks: 2,
-			fault:  fault.Fault{Kind: fault.TaskHold, Stage: "header"},
+			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "header"},
 			during: func(r *rig, _ string) { r.sim.DropVolume("pve1", archive106) },
 		},
 		{
 			name: "started by another hand", exit: "unable to restore VM 105 - vm is running", state: "web", disks: 2,
-			fault:  fault.Fault{Kind: fault.TaskHold, Stage: "check"},
+			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "check"},
 			during: func(r *rig, _ string) { r.sim.PowerGuest(105, true) },
 		},
 		{
@@ -207,7 +206,7 @@ func TestRestoreVMThatDoesNotEndWell(t *testing.T) {
 			if c.prepare != nil {
 				c.prepare(r)
 			}
-			var hold *fault.Injected
+			var hold *cluster.InjectedFault
 			if c.fault.Kind != "" {
 				hold = r.inject(c.fault)
 			}
@@ -228,7 +227,7 @@ func TestRestoreVMThatDoesNotEndWell(t *testing.T) {
 				}
 			}
 			check(t, "disks", disks, c.disks)
-			check(t, "overwritten", r.count(effect.GuestOverwritten), c.lost)
+			check(t, "overwritten", r.count(cluster.GuestOverwritten), c.lost)
 		})
 	}
 }
@@ -253,9 +252,9 @@ func TestRestoreCTStageByStage(t *testing.T) {
 		{"extract", "only create", 1},
 		{"end", "saved", 1},
 	}
-	var holds []*fault.Injected
+	var holds []*cluster.InjectedFault
 	for _, st := range stops {
-		holds = append(holds, r.inject(fault.Fault{Kind: fault.TaskHold, TaskType: "vzrestore", Stage: st.stage}))
+		holds = append(holds, r.inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "vzrestore", Stage: st.stage}))
 	}
 	upid := r.restores(pvesim.LXC, "205", archive.VolID, "")
 	for i, st := range stops {
@@ -268,40 +267,40 @@ func TestRestoreCTStageByStage(t *testing.T) {
 	check(t, "exit", r.exit(upid), "OK")
 	g, _ := r.sim.Guest(205)
 	check(t, "rootfs", g.Config["rootfs"], "local-lvm:vm-205-disk-2,size=1G")
-	check(t, "overwritten", r.count(effect.GuestOverwritten), 1)
-	check(t, "restored", r.count(effect.GuestRestored), 1)
-	check(t, "freed", r.count(effect.VolumeFreed), len(old.Disks))
+	check(t, "overwritten", r.count(cluster.GuestOverwritten), 1)
+	check(t, "restored", r.count(cluster.GuestRestored), 1)
+	check(t, "freed", r.count(cluster.VolumeFreed), len(old.Disks))
 }
 
 func TestRestoreCTThatDoesNotEndWell(t *testing.T) {
 	cases := []struct {
 		name, exit, state string
-		fault             fault.Fault
+		fault             cluster.Fault
 		disks, vanished   int
 	}{
 		{
 			name: "an error before the first new disk", exit: "unable to restore CT 205 - tar: bad header", state: "web", disks: 2,
-			fault: fault.Fault{Kind: fault.TaskFail, Stage: "allocate:0", Text: "tar: bad header"},
+			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "allocate:0", Text: "tar: bad header"},
 		},
 		{
 			name: "an error after it leaves no container, and its old disks", exit: "unable to restore CT 205 - mkfs failed", state: "none", disks: 2, vanished: 1,
-			fault: fault.Fault{Kind: fault.TaskFail, Stage: "free:0", Text: "mkfs failed"},
+			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "free:0", Text: "mkfs failed"},
 		},
 		{
 			name: "an old disk that cannot be freed", exit: "unable to restore CT 205 - busy", state: "none", disks: 1, vanished: 1,
-			fault: fault.Fault{Kind: fault.VolumeStuck, Volume: "*vm-205-disk-1", Text: "busy"},
+			fault: cluster.Fault{Kind: cluster.VolumeStuck, Volume: "*vm-205-disk-1", Text: "busy"},
 		},
 		{
 			name: "an error while unpacking", exit: "unable to restore CT 205 - tar failed", state: "none", disks: 0, vanished: 1,
-			fault: fault.Fault{Kind: fault.TaskFail, Stage: "extract", Text: "tar failed"},
+			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "extract", Text: "tar failed"},
 		},
 		{
 			name: "killed while unpacking", exit: "unexpected status", state: "only create", disks: 1,
-			fault: fault.Fault{Kind: fault.TaskKill, Stage: "extract"},
+			fault: cluster.Fault{Kind: cluster.TaskKill, Stage: "extract"},
 		},
 		{
 			name: "killed at its end", exit: "unexpected status", state: "saved", disks: 1,
-			fault: fault.Fault{Kind: fault.TaskKill, Stage: "end"},
+			fault: cluster.Fault{Kind: cluster.TaskKill, Stage: "end"},
 		},
 	}
 	for _, c := range cases {
@@ -320,7 +319,7 @@ func TestRestoreCTThatDoesNotEndWell(t *testing.T) {
 				}
 			}
 			check(t, "disks", disks, c.disks)
-			check(t, "destroyed", r.count(effect.GuestDestroyed), c.vanished)
+			check(t, "destroyed", r.count(cluster.GuestDestroyed), c.vanished)
 			check(t, "VMID free", r.call("GET", "/cluster/nextid?vmid=205", admin, "").Status == 200, c.state == "none")
 		})
 	}
@@ -403,9 +402,9 @@ func TestRestoreOptions(t *testing.T) {
 	if g.UUID == source.UUID || g.MACs[0] == source.MACs[0] {
 		t.Errorf("unique: got uuid %s and MAC %s of the source, want others", g.UUID, g.MACs[0])
 	}
-	check(t, "nothing overwritten", r.count(effect.GuestOverwritten), 0)
-	check(t, "restored", r.count(effect.GuestRestored), 1)
-	check(t, "started", r.count(effect.GuestStarted), 1)
+	check(t, "nothing overwritten", r.count(cluster.GuestOverwritten), 0)
+	check(t, "restored", r.count(cluster.GuestRestored), 1)
+	check(t, "started", r.count(cluster.GuestStarted), 1)
 	check(t, "unknown pool", r.call("POST", "/nodes/pve1/qemu", admin, restoreBody(pvesim.QEMU, "108", archive, "&pool=p2")).Reason, "Permission check failed (pool 'p2' does not exist)")
 }
 
@@ -418,7 +417,7 @@ func TestRestoreTwiceAtOnce(t *testing.T) {
 	check(t, "the second", second.Reason, "unable to restore VM 105 - can't lock file '/var/lock/qemu-server/lock-105.conf' - got timeout")
 	r.clock.Advance(time.Minute)
 	check(t, "the first", r.exit(upid), "OK")
-	check(t, "overwritten", r.count(effect.GuestOverwritten), 1)
+	check(t, "overwritten", r.count(cluster.GuestOverwritten), 1)
 }
 
 // named adds guest 105, with one disk.
@@ -447,13 +446,13 @@ func TestRestoreHeldAtTheLock(t *testing.T) {
 			archive := r.backup(105).VolID
 			r.sim.DestroyGuest(105)
 			r.named(c.kind, "web")
-			hold := r.inject(fault.Fault{Kind: fault.Hold, Point: fault.PointLock, Method: "POST"})
+			hold := r.inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointLock, Method: "POST"})
 			got := r.send(request("POST", "/nodes/pve1/"+string(c.kind), admin, restoreBody(c.kind, "105", archive, "")))
 			<-hold.Reached()
 			check(t, "answered while held", *got == nil, true)
 			r.call("PUT", "/nodes/pve1/"+string(c.kind)+"/105/config", admin, "protection=1")
 			hold.Release()
-			check(t, "overwritten", r.count(effect.GuestOverwritten), c.overwritten)
+			check(t, "overwritten", r.count(cluster.GuestOverwritten), c.overwritten)
 			check(t, "left", r.state(105), c.left)
 		})
 	}
@@ -463,12 +462,12 @@ func TestRestoreHeldAtTheLockDiesWithItsNode(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.ct(105, func(g *pvesim.Guest) { g.Node = "pve2" })
 	archive := r.backup(105).VolID
-	hold := r.inject(fault.Fault{Kind: fault.Hold, Point: fault.PointLock, Method: "POST"})
+	hold := r.inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointLock, Method: "POST"})
 	got := r.send(request("POST", "/nodes/pve2/lxc", admin, restoreBody(pvesim.LXC, "105", archive, "")))
 	<-hold.Reached()
 	r.node("pve2", pvesim.NodeControl{Up: new(false)})
 	hold.Release()
 	check(t, "status", r.wait(got).Status, 596)
 	r.node("pve2", pvesim.NodeControl{Up: new(true)})
-	check(t, "overwritten", r.count(effect.GuestOverwritten), 0)
+	check(t, "overwritten", r.count(cluster.GuestOverwritten), 0)
 }

@@ -9,8 +9,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
-	"github.com/writ-pve/writ/adapters/pvesim/server"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // Handler serves the API of the first node, and the simulator's own methods below /sim/, over HTTP/1.
@@ -23,27 +22,27 @@ func (s *Sim) NodeHandler(node string) http.Handler {
 			s.serveAdmin(w, r)
 			return
 		}
-		if server.Overlong(r) {
-			server.Write(w, r, s.clock.Now(), api.Response{Cut: true})
+		if overlong(r) {
+			writeReply(w, r, s.clock.Now(), cluster.Response{Cut: true})
 			return
 		}
-		req, readErr := server.ReadRequest(node, w, r)
+		req, readErr := readRequest(node, w, r)
 		switch {
 		case errors.Is(readErr, os.ErrDeadlineExceeded):
-			server.Write(w, r, s.clock.Now(), api.Response{Cut: true})
+			writeReply(w, r, s.clock.Now(), cluster.Response{Cut: true})
 			return
 		case readErr != nil:
-			server.Write(w, r, s.clock.Now(), api.Plain(500, "error reading request"))
+			writeReply(w, r, s.clock.Now(), cluster.PlainResponse(500, "error reading request"))
 			return
 		}
-		server.Write(w, r, s.clock.Now(), s.api.Do(r.Context(), req))
+		writeReply(w, r, s.clock.Now(), s.api.Do(r.Context(), req))
 	})
 }
 
 // Types of package server.
 type (
-	Listen = server.Listen
-	Server = server.Server
+	Listen = listenConfig
+	Server = listeners
 )
 
 // Start serves the cluster on the network until [Server.Close]. With TLS it makes a certificate authority and a
@@ -53,7 +52,7 @@ func (s *Sim) Start(l Listen) (*Server, error) {
 	for i, n := range s.cluster.Order {
 		names[i] = n.Name
 	}
-	sv, err := server.Start(l, names, s.NodeHandler)
+	sv, err := startListeners(l, names, s.NodeHandler)
 	if err != nil {
 		return nil, err
 	}

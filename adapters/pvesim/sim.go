@@ -6,19 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/pvesim/access"
-	"github.com/writ-pve/writ/adapters/pvesim/api"
-	"github.com/writ-pve/writ/adapters/pvesim/backup"
-	"github.com/writ-pve/writ/adapters/pvesim/clock"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
 	"github.com/writ-pve/writ/adapters/pvesim/guest"
-	"github.com/writ-pve/writ/adapters/pvesim/lock"
-	"github.com/writ-pve/writ/adapters/pvesim/random"
-	"github.com/writ-pve/writ/adapters/pvesim/server"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // Options describe the cluster. The zero value is one node, pve1, that answers at once on the real clock.
@@ -46,14 +36,14 @@ type Options struct {
 
 // Sim is a simulated cluster. Close it with [Sim.Close].
 type Sim struct {
-	clock    *clock.Scheduler // its mutex guards everything below
+	clock    *cluster.Scheduler // its mutex guards everything below
 	cluster  *cluster.Cluster
-	api      *api.Service
-	tasks    *task.Tasks
+	api      *cluster.Service
+	tasks    *cluster.Tasks
 	storages *storage.Storages
 	guests   *guest.Guests
-	backups  *backup.Backups
-	servers  map[*cluster.Node][]*server.Node
+	backups  *guest.Backups
+	servers  map[*cluster.Node][]*nodeListener
 
 	heldLocks []func() // taken through /sim/locks, by id - 1; nil once released
 }
@@ -71,23 +61,23 @@ func New(o Options) (*Sim, error) {
 		o.Now = time.Now
 		o.AfterFunc = func(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop }
 	}
-	c := clock.New(o.Now, o.AfterFunc)
+	c := cluster.NewScheduler(o.Now, o.AfterFunc)
 	tools := cluster.Tools{
-		Clock: c, Random: random.New(o.Seed), Pace: o.Pace, Faults: fault.NewList(c), Effects: effect.NewLog(c), Locks: lock.NewFiles(c),
+		Clock: c, Random: cluster.NewRandom(o.Seed), Pace: o.Pace, Faults: cluster.NewFaults(c), Effects: cluster.NewEffectLog(c), Locks: cluster.NewLockFiles(c),
 	}
 	key := tools.Random.Key() // first, so that a seed keeps its ids
 	cl, err := cluster.New(cmp.Or(o.Cluster, "lab"), o.Nodes, tools)
 	if err != nil {
 		return nil, fmt.Errorf("simulated cluster: %w", err)
 	}
-	s := &Sim{clock: c, cluster: cl, servers: map[*cluster.Node][]*server.Node{}}
-	s.api = api.New(cl, key, o.AuthDelay, o.OnAdmit)
+	s := &Sim{clock: c, cluster: cl, servers: map[*cluster.Node][]*nodeListener{}}
+	s.api = cluster.NewService(cl, key, o.AuthDelay, o.OnAdmit)
 	s.api.OnRequest = o.OnRequest
-	s.tasks = task.New(cl)
+	s.tasks = cluster.NewTasks(cl)
 	s.storages = storage.New(cl, s.tasks)
 	s.guests = guest.New(cl, s.api, s.tasks, s.storages)
-	s.backups = backup.New(cl, s.api, s.tasks, s.storages, s.guests)
-	users := access.New(cl, s.api)
+	s.backups = guest.NewBackups(cl, s.api, s.tasks, s.storages, s.guests)
+	users := newAccessCalls(cl, s.api)
 	s.api.Add(s.methods(), s.pageMethods(), users.Methods(), s.tasks.Methods(), s.storages.Methods(), s.guests.Methods(), s.backups.Methods())
 	s.storages.AddStorage(Storage{ID: "local", Type: "dir", Path: "/var/lib/vz", Content: []string{"images", "rootdir", "iso", "vztmpl", "backup", "snippets"}, PruneBackups: "keep-all=1"})
 	s.storages.AddStorage(Storage{ID: "local-lvm", Type: "lvmthin", Content: []string{"images", "rootdir"}})
@@ -110,10 +100,10 @@ func (s *Sim) Serve(req Request, reply func(Response)) { s.api.Serve(req, reply)
 func (s *Sim) Requests() []RequestRecord { return s.api.Requests() }
 
 // Effects returns all effects so far, oldest first.
-func (s *Sim) Effects() []effect.Effect { return s.EffectsAfter(0) }
+func (s *Sim) Effects() []cluster.Effect { return s.EffectsAfter(0) }
 
 // EffectsAfter returns the effects after the one with this sequence number.
-func (s *Sim) EffectsAfter(seq int) []effect.Effect {
+func (s *Sim) EffectsAfter(seq int) []cluster.Effect {
 	s.clock.Lock()
 	defer s.clock.Unlock()
 	return s.cluster.Effects.After(seq)

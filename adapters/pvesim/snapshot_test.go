@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 const snap105 = "/nodes/pve1/qemu/105/snapshot"
@@ -65,8 +64,8 @@ func TestSnapshotCreate(t *testing.T) {
 	check(t, "parent", g.Config["parent"], "one")
 	check(t, "lock", g.Lock, "")
 	check(t, "description of the guest", g.Description, "writ-id:0123")
-	check(t, "volumes", r.count(effect.VolumeSnapshotted), 2)
-	check(t, "snapshots", r.count(effect.SnapshotCreated), 1)
+	check(t, "volumes", r.count(cluster.VolumeSnapshotted), 2)
+	check(t, "snapshots", r.count(cluster.SnapshotCreated), 1)
 	last := r.sim.Effects()[len(r.sim.Effects())-1]
 	check(t, "effect names the snapshot", last.Snapshot, "one")
 
@@ -81,7 +80,7 @@ func TestSnapshotCreate(t *testing.T) {
 	check(t, "again", r.run("POST", snap105, "snapname=one"), "snapshot name 'one' already used")
 	check(t, "reserved", r.reason("POST", snap105, "snapname=Pending"), "unable to use snapshot name 'pending' (reserved name)")
 	check(t, "too long", r.call("POST", snap105, admin, "snapname="+strings.Repeat("x", 41)).Errors["snapname"], "value may only be 40 characters long")
-	check(t, "count stays", r.count(effect.SnapshotCreated), 1)
+	check(t, "count stays", r.count(cluster.SnapshotCreated), 1)
 }
 
 func TestSnapshotWithMemory(t *testing.T) {
@@ -100,25 +99,25 @@ func TestSnapshotWithMemory(t *testing.T) {
 func TestSnapshotLeftovers(t *testing.T) {
 	cases := []struct {
 		name, method, path, body, taskType, stage string
-		kind                                      fault.Kind
+		kind                                      cluster.FaultKind
 		lock, state, exit                         string
 		snapshots                                 int
 	}{
-		{"create killed before the lock", "POST", "", "snapname=s3", "qmsnapshot", "prepare", fault.TaskKill, "", "", "unexpected status", 2},
-		{"create killed at a volume", "POST", "", "snapname=s3", "qmsnapshot", "volume:1", fault.TaskKill, "snapshot", "prepare", "unexpected status", 3},
-		{"create failing at a volume", "POST", "", "snapname=s3", "qmsnapshot", "volume:1", fault.TaskFail, "", "", "out of space", 2},
-		{"create killed before the end", "POST", "", "snapname=s3", "qmsnapshot", "finish", fault.TaskKill, "snapshot", "prepare", "unexpected status", 3},
-		{"delete killed between locks", "DELETE", "/s2", "", "qmdelsnapshot", "prepare", fault.TaskKill, "snapshot-delete", "", "unexpected status", 2},
-		{"delete failing at a volume", "DELETE", "/s2", "", "qmdelsnapshot", "volume:1", fault.TaskFail, "snapshot-delete", "delete", "out of space", 2},
-		{"delete killed before the end", "DELETE", "/s2", "", "qmdelsnapshot", "finish", fault.TaskKill, "snapshot-delete", "delete", "unexpected status", 2},
-		{"rollback killed before the lock", "POST", "/s2/rollback", "", "qmrollback", "mark", fault.TaskKill, "", "", "unexpected status", 2},
-		{"rollback killed between volumes", "POST", "/s2/rollback", "", "qmrollback", "volume:1", fault.TaskKill, "rollback", "", "unexpected status", 2},
-		{"rollback failing before the end", "POST", "/s2/rollback", "", "qmrollback", "finish", fault.TaskFail, "rollback", "", "out of space", 2},
+		{"create killed before the lock", "POST", "", "snapname=s3", "qmsnapshot", "prepare", cluster.TaskKill, "", "", "unexpected status", 2},
+		{"create killed at a volume", "POST", "", "snapname=s3", "qmsnapshot", "volume:1", cluster.TaskKill, "snapshot", "prepare", "unexpected status", 3},
+		{"create failing at a volume", "POST", "", "snapname=s3", "qmsnapshot", "volume:1", cluster.TaskFail, "", "", "out of space", 2},
+		{"create killed before the end", "POST", "", "snapname=s3", "qmsnapshot", "finish", cluster.TaskKill, "snapshot", "prepare", "unexpected status", 3},
+		{"delete killed between locks", "DELETE", "/s2", "", "qmdelsnapshot", "prepare", cluster.TaskKill, "snapshot-delete", "", "unexpected status", 2},
+		{"delete failing at a volume", "DELETE", "/s2", "", "qmdelsnapshot", "volume:1", cluster.TaskFail, "snapshot-delete", "delete", "out of space", 2},
+		{"delete killed before the end", "DELETE", "/s2", "", "qmdelsnapshot", "finish", cluster.TaskKill, "snapshot-delete", "delete", "unexpected status", 2},
+		{"rollback killed before the lock", "POST", "/s2/rollback", "", "qmrollback", "mark", cluster.TaskKill, "", "", "unexpected status", 2},
+		{"rollback killed between volumes", "POST", "/s2/rollback", "", "qmrollback", "volume:1", cluster.TaskKill, "rollback", "", "unexpected status", 2},
+		{"rollback failing before the end", "POST", "/s2/rollback", "", "qmrollback", "finish", cluster.TaskFail, "rollback", "", "out of space", 2},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			r := snapshotRig(t)
-			r.inject(fault.Fault{Kind: c.kind, TaskType: c.taskType, Stage: c.stage, Text: "out of space"})
+			r.inject(cluster.Fault{Kind: c.kind, TaskType: c.taskType, Stage: c.stage, Text: "out of space"})
 			check(t, "exit", r.run(c.method, snap105+c.path, c.body), c.exit)
 			g := r.guest(105)
 			check(t, "lock", g.Lock, c.lock)
@@ -131,7 +130,7 @@ func TestSnapshotLeftovers(t *testing.T) {
 				}
 			}
 			check(t, "snapstate", state, c.state)
-			check(t, "ends on record", r.count(effect.GuestRolledBack)+r.count(effect.SnapshotDeleted), 0)
+			check(t, "ends on record", r.count(cluster.GuestRolledBack)+r.count(cluster.SnapshotDeleted), 0)
 			if c.lock != "" {
 				check(t, "nothing gets past the lock", r.run("DELETE", snap105+"/s1?force=1", ""), "VM is locked ("+c.lock+")")
 			}
@@ -147,8 +146,8 @@ func TestSnapshotDelete(t *testing.T) {
 	check(t, "left", fmt.Sprint(g.Snapshots), "[s1 s3]")
 	m, _ := r.call("GET", snap105+"/s3/config", admin, "").Data.(map[string]any)
 	check(t, "parent handed on", m["parent"], any("s1"))
-	check(t, "volumes", r.count(effect.VolumeSnapshotDeleted), 2)
-	check(t, "on record", r.count(effect.SnapshotDeleted), 1)
+	check(t, "volumes", r.count(cluster.VolumeSnapshotDeleted), 2)
+	check(t, "on record", r.count(cluster.SnapshotDeleted), 1)
 	check(t, "again", r.run("DELETE", snap105+"/s2", ""), "snapshot 's2' does not exist")
 
 	r.sim.DropVolumeSnapshot("pve1", g.Disks[0], "s1")
@@ -165,7 +164,7 @@ func TestRollback(t *testing.T) {
 	check(t, "rollback of a protected, running guest", r.run("POST", snap105+"/s1/rollback", ""), "OK")
 	g := r.guest(105)
 	check(t, "stopped", g.Running, false)
-	check(t, "stops on record", r.count(effect.GuestStopped), 1)
+	check(t, "stops on record", r.count(cluster.GuestStopped), 1)
 	check(t, "name of that time", g.Name, "web")
 	check(t, "protection of that time", g.Protection, false)
 	check(t, "memory of that time", g.Config["memory"], "512")
@@ -175,13 +174,13 @@ func TestRollback(t *testing.T) {
 	check(t, "parent", g.Config["parent"], "s1")
 	check(t, "disk of now", g.Config["unused0"], "local-lvm:vm-105-disk-9")
 	check(t, "lock", g.Lock, "")
-	check(t, "volumes", r.count(effect.VolumeRolledBack), 2)
-	check(t, "rollbacks", r.count(effect.GuestRolledBack), 1)
+	check(t, "volumes", r.count(cluster.VolumeRolledBack), 2)
+	check(t, "rollbacks", r.count(cluster.GuestRolledBack), 1)
 	check(t, "the other snapshot stays", fmt.Sprint(g.Snapshots), "[s1 s2]")
 
 	first := g.GenID
 	check(t, "the same again", r.run("POST", snap105+"/s1/rollback", ""), "OK")
-	check(t, "is another rollback", r.count(effect.GuestRolledBack), 2)
+	check(t, "is another rollback", r.count(cluster.GuestRolledBack), 2)
 	check(t, "with another generation", r.guest(105).GenID != first, true)
 }
 
@@ -223,7 +222,7 @@ func TestRollbackWithoutQuorum(t *testing.T) {
 	check(t, "refused", strings.HasSuffix(got, "Permission denied"), true)
 	check(t, "stopped", r.guest(105).Running, false)
 	check(t, "config", r.guest(105).Digest, before)
-	check(t, "volumes", r.count(effect.VolumeRolledBack), 0)
+	check(t, "volumes", r.count(cluster.VolumeRolledBack), 0)
 }
 
 // The config of a container may be the same before and after its rollback.
@@ -238,7 +237,7 @@ func TestRollbackOfContainerLeavesNoTrace(t *testing.T) {
 	before := r.guest(201).Digest
 	check(t, "rollback", r.run("POST", ct+"/snapshot/s1/rollback", ""), "OK")
 	check(t, "digest", r.guest(201).Digest, before)
-	check(t, "and yet", r.count(effect.GuestRolledBack), 1)
+	check(t, "and yet", r.count(cluster.GuestRolledBack), 1)
 	m, _ := r.call("GET", ct+"/config", admin, "").Data.(map[string]any)
 	check(t, "description as it is read", m["description"], any("writ-id:77\n"))
 	check(t, "vmstate is for VMs", r.call("POST", ct+"/snapshot", admin, "snapname=s2&vmstate=1").Status, 400)
@@ -282,14 +281,14 @@ func TestSnapshotLocks(t *testing.T) {
 // A rollback that waits acts on the guest that has the VMID afterwards.
 func TestRollbackOfTheNextGuest(t *testing.T) {
 	r := snapshotRig(t)
-	in := r.inject(fault.Fault{Kind: fault.TaskHold, TaskType: "qmrollback", Stage: "lock"})
+	in := r.inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmrollback", Stage: "lock"})
 	upid := r.upid("POST", snap105+"/s1/rollback", admin)
 	r.sim.DestroyGuest(105)
 	next := r.vm(105, 1)
 	r.sim.AddSnapshot(105, "s1", "")
 	in.Release()
 	check(t, "exit", r.end(upid), "OK")
-	i := slices.IndexFunc(r.sim.Effects(), func(e effect.Effect) bool { return e.Kind == effect.GuestRolledBack })
+	i := slices.IndexFunc(r.sim.Effects(), func(e cluster.Effect) bool { return e.Kind == cluster.GuestRolledBack })
 	check(t, "instance", r.sim.Effects()[i].Instance, next.Instance)
 }
 
@@ -301,7 +300,7 @@ func TestStopSnapshotTask(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := snapshotRig(t)
-			r.inject(fault.Fault{Kind: fault.TaskDelay, TaskType: c.typ, Stage: "volume:1", Delay: time.Minute})
+			r.inject(cluster.Fault{Kind: cluster.TaskDelay, TaskType: c.typ, Stage: "volume:1", Delay: time.Minute})
 			upid, _ := r.call("POST", snap105+c.path, admin, c.body).Data.(string)
 			check(t, "stop", r.call("DELETE", "/nodes/pve1/tasks/"+upid, admin, "").Status, 200)
 			check(t, "exit", r.exit(upid), "received interrupt")

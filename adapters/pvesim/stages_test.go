@@ -5,9 +5,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // Kills each kind of task before each stage. Its lock files are then free, its final effect is recorded only if it
@@ -16,18 +14,18 @@ func TestKillAtEveryStage(t *testing.T) {
 	tasks := []struct {
 		method, path, body, typ string
 		stages                  []string // in order; lock more than once
-		end                     effect.Kind
+		end                     cluster.EffectKind
 		// left is the config's lock after a kill before the stage of that name
 		// and all that follow up to the next one named.
 		left map[string]string
 	}{
-		{"POST", vm105 + "stop", "", "qmstop", []string{"start", "lock", "act"}, effect.GuestStopped, nil},
-		{"POST", vm105 + "shutdown", "", "qmshutdown", []string{"start", "lock", "act"}, effect.GuestStopped, nil},
-		{"POST", vm105 + "reboot", "", "qmreboot", []string{"start", "lock", "stop"}, effect.GuestStarted, nil},
+		{"POST", vm105 + "stop", "", "qmstop", []string{"start", "lock", "act"}, cluster.GuestStopped, nil},
+		{"POST", vm105 + "shutdown", "", "qmshutdown", []string{"start", "lock", "act"}, cluster.GuestStopped, nil},
+		{"POST", vm105 + "reboot", "", "qmreboot", []string{"start", "lock", "stop"}, cluster.GuestStarted, nil},
 		{
 			"POST", snap105, "snapname=s3", "qmsnapshot",
 			[]string{"start", "lock", "prepare", "volume:0", "volume:1", "lock", "finish"},
-			effect.SnapshotCreated,
+			cluster.SnapshotCreated,
 			map[string]string{"volume:0": "snapshot"},
 		},
 		{
@@ -36,13 +34,13 @@ func TestKillAtEveryStage(t *testing.T) {
 				"start", "migration-lock", "lock", "check", "lock", "mark", "lock", "prepare",
 				"volume:0", "lock", "record:0", "volume:1", "lock", "record:1", "lock", "finish",
 			},
-			effect.SnapshotDeleted,
+			cluster.SnapshotDeleted,
 			map[string]string{"prepare": "snapshot-delete"},
 		},
 		{
 			"POST", snap105 + "/s2/rollback", "", "qmrollback",
 			[]string{"start", "migration-lock", "lock", "check", "stop", "mark", "volume:0", "volume:1", "lock", "finish"},
-			effect.GuestRolledBack,
+			cluster.GuestRolledBack,
 			map[string]string{"volume:0": "rollback"},
 		},
 	}
@@ -62,9 +60,9 @@ func TestKillAtEveryStage(t *testing.T) {
 				r := snapshotRig(t, running)
 				ended := r.count(c.end)
 				if skip > 0 {
-					r.inject(fault.Fault{Kind: fault.TaskDelay, TaskType: c.typ, Stage: stage, Times: skip})
+					r.inject(cluster.Fault{Kind: cluster.TaskDelay, TaskType: c.typ, Stage: stage, Times: skip})
 				}
-				killed := r.inject(fault.Fault{Kind: fault.TaskKill, TaskType: c.typ, Stage: stage})
+				killed := r.inject(cluster.Fault{Kind: cluster.TaskKill, TaskType: c.typ, Stage: stage})
 				check(t, "exit", r.run(c.method, c.path, c.body), "unexpected status")
 				check(t, "kills", killed.Hits(), 1)
 				check(t, "lock", r.guest(105).Lock, want)
@@ -94,17 +92,17 @@ func TestKillAtEveryStage(t *testing.T) {
 func TestKillAfterTheEffect(t *testing.T) {
 	for _, c := range []struct {
 		method, path, body string
-		end                effect.Kind
+		end                cluster.EffectKind
 	}{
-		{"POST", vm105 + "stop", "", effect.GuestStopped},
-		{"POST", snap105, "snapname=s3", effect.SnapshotCreated},
-		{"DELETE", snap105 + "/s2", "", effect.SnapshotDeleted},
-		{"POST", snap105 + "/s2/rollback", "", effect.GuestRolledBack},
+		{"POST", vm105 + "stop", "", cluster.GuestStopped},
+		{"POST", snap105, "snapname=s3", cluster.SnapshotCreated},
+		{"DELETE", snap105 + "/s2", "", cluster.SnapshotDeleted},
+		{"POST", snap105 + "/s2/rollback", "", cluster.GuestRolledBack},
 	} {
 		t.Run(string(c.end), func(t *testing.T) {
 			r := snapshotRig(t, running)
 			before := r.count(c.end)
-			r.inject(fault.Fault{Kind: fault.TaskKill, Stage: task.StageEnd})
+			r.inject(cluster.Fault{Kind: cluster.TaskKill, Stage: cluster.StageEnd})
 			check(t, "exit", r.run(c.method, c.path, c.body), "unexpected status")
 			check(t, "effects", r.count(c.end), before+1)
 			check(t, "lock", r.guest(105).Lock, "")

@@ -5,10 +5,8 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 func TestSingleVolumes(t *testing.T) {
@@ -145,13 +143,13 @@ func TestLostReplyOfARestore(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.vm(105, 1)
 	archive := r.backup(105).VolID
-	r.inject(fault.Fault{Kind: fault.ActiveLock, Method: "POST", Path: "/nodes/*/qemu"})
+	r.inject(cluster.Fault{Kind: cluster.FaultActiveLock, Method: "POST", Path: "/nodes/*/qemu"})
 	rep := r.call("POST", "/nodes/pve1/qemu", admin, restoreBody(pvesim.QEMU, "105", archive, ""))
 	check(t, "status", rep.Status, 500)
-	check(t, "overwritten all the same", r.count(effect.GuestOverwritten), 1)
-	r.inject(fault.Fault{Kind: fault.Cut, Method: "DELETE", Path: "/nodes/*/storage/**", After: true})
+	check(t, "overwritten all the same", r.count(cluster.GuestOverwritten), 1)
+	r.inject(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: "/nodes/*/storage/**", After: true})
 	check(t, "cut", r.call("DELETE", content+"local/content/"+archive, admin, "").Cut, true)
-	check(t, "deleted all the same", r.count(effect.BackupDeleted), 1)
-	r.inject(fault.Fault{Kind: fault.TaskKill, TaskType: "imgdel", VMID: 105, Stage: task.StageLock})
+	check(t, "deleted all the same", r.count(cluster.BackupDeleted), 1)
+	r.inject(cluster.Fault{Kind: cluster.TaskKill, TaskType: "imgdel", VMID: 105, Stage: cluster.StageLock})
 	check(t, "a fault by the owner in the id", r.exit(r.upid("DELETE", content+"local-lvm/content/vm-105-disk-0", admin)), "unexpected status")
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // Lists a running task, a successful one, one with a warning, a failed one and a killed one.
@@ -15,9 +15,9 @@ func TestTaskListFilters(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.sim.Grant("/vms", "svc@pve", "PVEVMAdmin", true)
 	r.token("svc@pve!t1", pvesim.Token{})
-	r.inject(fault.Fault{Kind: fault.VolumeStuck, Volume: "*vm-102-*"})
-	r.inject(fault.Fault{Kind: fault.TaskKill, VMID: 104, Stage: "start"})
-	r.inject(fault.Fault{Kind: fault.TaskHold, VMID: 105, Stage: "start"})
+	r.inject(cluster.Fault{Kind: cluster.VolumeStuck, Volume: "*vm-102-*"})
+	r.inject(cluster.Fault{Kind: cluster.TaskKill, VMID: 104, Stage: "start"})
+	r.inject(cluster.Fault{Kind: cluster.TaskHold, VMID: 105, Stage: "start"})
 	for vmid := 101; vmid <= 105; vmid++ {
 		lock := ""
 		if vmid == 103 {
@@ -67,7 +67,7 @@ func TestWhoSeesTasks(t *testing.T) {
 	r.vm(101, 1)
 	r.vm(102, 1)
 	done := r.upid("DELETE", "/nodes/pve1/qemu/101", "svc@pve!one")
-	r.inject(fault.Fault{Kind: fault.TaskHold, Stage: "start"})
+	r.inject(cluster.Fault{Kind: cluster.TaskHold, Stage: "start"})
 	running := r.upid("DELETE", "/nodes/pve1/qemu/102", "svc@pve!one")
 	list := func(got *reply) int { rows, _ := got.Data.([]any); return len(rows) }
 	path := "/nodes/pve1/tasks?source="

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 const (
@@ -123,16 +123,16 @@ func TestFenceAgainstARequestOnItsWay(t *testing.T) {
 		want  int
 		left  bool
 	}{
-		"not yet read":                  {fault.PointArrival, 401, true},
-		"waiting for pvedaemon":         {fault.PointQueue, 401, true},
-		"authenticated, not yet forked": {fault.PointFork, 200, false},
+		"not yet read":                  {cluster.PointArrival, 401, true},
+		"waiting for pvedaemon":         {cluster.PointQueue, 401, true},
+		"authenticated, not yet forked": {cluster.PointFork, 200, false},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, pvesim.Pace{})
 			r.vm(105, 1)
 			secret := r.attemptToken(0)
-			hold := r.inject(fault.Fault{Kind: fault.Hold, Method: "DELETE", Path: del105, Point: c.point})
+			hold := r.inject(cluster.Fault{Kind: cluster.FaultHold, Method: "DELETE", Path: del105, Point: c.point})
 			pending := r.send(withSecret("DELETE", del105, secret))
 			<-hold.Reached()
 			check(t, "fence", r.asService("PUT", tokenPath, "expire=1").Status, 200)
@@ -155,7 +155,7 @@ func TestNodeBehindStillAcceptsAFencedToken(t *testing.T) {
 		req.Node = "pve2"
 		return req
 	}
-	hold := r.inject(fault.Fault{Kind: fault.Hold, Method: "DELETE", Point: fault.PointQueue})
+	hold := r.inject(cluster.Fault{Kind: cluster.FaultHold, Method: "DELETE", Point: cluster.PointQueue})
 	pending := r.send(ask())
 	<-hold.Reached()
 	r.node("pve2", pvesim.NodeControl{Behind: new(false)})

@@ -3,7 +3,7 @@ package pvesim
 import (
 	"fmt"
 
-	"github.com/writ-pve/writ/adapters/pvesim/usercfg"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // AddUser adds or replaces a user such as "svc@pve". An empty password disables login. A replaced user loses its
@@ -15,7 +15,7 @@ func (s *Sim) AddUser(userid, password string, groups ...string) {
 				s.cluster.Users.RemoveToken(userid + "!" + name)
 			}
 		}
-		s.cluster.Users.Users[userid] = &usercfg.User{Password: password, Tokens: map[string]*Token{}}
+		s.cluster.Users.Users[userid] = &cluster.User{Password: password, Tokens: map[string]*Token{}}
 		s.cluster.Users.Changed()
 		for _, g := range groups {
 			if s.cluster.Users.Groups[g] == nil {
@@ -60,7 +60,7 @@ func (s *Sim) ExpireUser(userid string, expire int64) {
 // AddRole defines a role by its privileges.
 func (s *Sim) AddRole(name string, privs ...string) {
 	s.clock.Do(func() {
-		s.cluster.Users.Roles[name] = usercfg.PrivilegeSet(privs)
+		s.cluster.Users.Roles[name] = cluster.PrivilegeSet(privs)
 		s.cluster.Users.Changed()
 	})
 }
@@ -69,7 +69,7 @@ func (s *Sim) AddRole(name string, privs ...string) {
 func (s *Sim) AddToken(id string, t Token) (secret string, err error) {
 	s.clock.Lock()
 	defer s.clock.Unlock()
-	userid, name := usercfg.SplitToken(id)
+	userid, name := cluster.SplitToken(id)
 	u := s.cluster.Users.Users[userid]
 	if u == nil || name == "" {
 		return "", fmt.Errorf("add token %s: no such user", id)
@@ -103,14 +103,14 @@ func (s *Sim) Grant(path, who, role string, propagate bool) {
 // Revoke removes all roles of who on a path.
 func (s *Sim) Revoke(path, who string) {
 	s.clock.Do(func() {
-		s.cluster.Users.ChangeRoles(usercfg.NormalizePath(path), who, func(roles map[string]bool) { clear(roles) })
+		s.cluster.Users.ChangeRoles(cluster.NormalizePath(path), who, func(roles map[string]bool) { clear(roles) })
 	})
 }
 
 // AddPool adds a pool with these storages.
 func (s *Sim) AddPool(id, comment string, storages ...string) {
 	s.clock.Do(func() {
-		p := &usercfg.Pool{Comment: comment, Storages: map[string]bool{}, VMs: map[int]bool{}}
+		p := &cluster.Pool{Comment: comment, Storages: map[string]bool{}, VMs: map[int]bool{}}
 		for _, st := range storages {
 			p.Storages[st] = true
 		}

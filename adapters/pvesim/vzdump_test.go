@@ -7,9 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // dumps starts a backup and returns the task.
@@ -41,9 +39,9 @@ func TestBackupStageByStage(t *testing.T) {
 		{"unlock", "web locked backup", false, 1},
 		{"end", "web", true, 1},
 	}
-	var holds []*fault.Injected
+	var holds []*cluster.InjectedFault
 	for _, st := range stops {
-		holds = append(holds, r.inject(fault.Fault{Kind: fault.TaskHold, TaskType: "vzdump", Stage: st.stage}))
+		holds = append(holds, r.inject(cluster.Fault{Kind: cluster.TaskHold, TaskType: "vzdump", Stage: st.stage}))
 	}
 	upid := r.dumps("vmid=105&storage=local&mode=stop&compress=zstd&notes-template=%7B%7Bguestname%7D%7D")
 	for i, st := range stops {
@@ -51,7 +49,7 @@ func TestBackupStageByStage(t *testing.T) {
 		check(t, st.stage+": state", r.state(105), st.state)
 		now, _ := r.sim.Guest(105)
 		check(t, st.stage+": running", now.Running, st.running)
-		check(t, st.stage+": backups", r.count(effect.BackupCreated), st.backups)
+		check(t, st.stage+": backups", r.count(cluster.BackupCreated), st.backups)
 		holds[i].Release()
 	}
 	check(t, "exit", r.exit(upid), "OK")
@@ -67,7 +65,7 @@ func TestBackupStageByStage(t *testing.T) {
 	check(t, "notes", made.Notes, "web")
 	check(t, "size", made.Size, 2<<30)
 	for _, e := range r.sim.Effects() {
-		if e.Kind == effect.BackupCreated {
+		if e.Kind == cluster.BackupCreated {
 			check(t, "machine", e.Instance, g.Instance)
 			check(t, "effect's volume", e.Volume, made.VolID)
 		}
@@ -81,15 +79,15 @@ func TestBackupOfARunningGuestInSnapshotMode(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.vm(105, 1, func(g *pvesim.Guest) { g.Running = true })
 	check(t, "exit", r.exit(r.dumps("vmid=105&storage=local&mode=snapshot&remove=0")), "OK")
-	check(t, "stopped", r.count(effect.GuestStopped), 0)
-	check(t, "created", r.count(effect.BackupCreated), 1)
+	check(t, "stopped", r.count(cluster.GuestStopped), 0)
+	check(t, "created", r.count(cluster.BackupCreated), 1)
 	check(t, "state", r.state(105), "web")
 }
 
 func TestBackupThatDoesNotEndWell(t *testing.T) {
 	cases := []struct {
 		name, exit, state string
-		fault             fault.Fault
+		fault             cluster.Fault
 		prepare           func(*rig)
 		during            func(*rig, string)
 		running           bool
@@ -97,19 +95,19 @@ func TestBackupThatDoesNotEndWell(t *testing.T) {
 	}{
 		{
 			name: "killed: lock left, guest down", exit: "unexpected status", state: "web locked backup",
-			fault: fault.Fault{Kind: fault.TaskKill, Stage: "store"},
+			fault: cluster.Fault{Kind: cluster.TaskKill, Stage: "store"},
 		},
 		{
 			name: "an error: cleaned up", exit: "job errors", state: "web", running: true,
-			fault: fault.Fault{Kind: fault.TaskFail, Stage: "store", Text: "disk full"},
+			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "store", Text: "disk full"},
 		},
 		{
 			name: "an error after the backup was made", exit: "job errors", state: "web", running: true, created: 1,
-			fault: fault.Fault{Kind: fault.TaskFail, Stage: "prune", Text: "disk full"},
+			fault: cluster.Fault{Kind: cluster.TaskFail, Stage: "prune", Text: "disk full"},
 		},
 		{
 			name: "told to stop", exit: "interrupted by signal", state: "web", running: true,
-			fault:  fault.Fault{Kind: fault.TaskHold, Stage: "store"},
+			fault:  cluster.Fault{Kind: cluster.TaskHold, Stage: "store"},
 			during: func(r *rig, upid string) { r.call("DELETE", "/nodes/pve1/tasks/"+upid, admin, "") },
 		},
 		{
@@ -148,7 +146,7 @@ func TestBackupThatDoesNotEndWell(t *testing.T) {
 			if c.prepare != nil {
 				c.prepare(r)
 			}
-			var hold *fault.Injected
+			var hold *cluster.InjectedFault
 			if c.fault.Kind != "" {
 				hold = r.inject(c.fault)
 			}
@@ -161,7 +159,7 @@ func TestBackupThatDoesNotEndWell(t *testing.T) {
 			check(t, "state", r.state(105), c.state)
 			g, _ := r.sim.Guest(105)
 			check(t, "running", g.Running, c.running)
-			check(t, "created", r.count(effect.BackupCreated), c.created)
+			check(t, "created", r.count(cluster.BackupCreated), c.created)
 		})
 	}
 }
@@ -183,12 +181,12 @@ func TestBackupJobs(t *testing.T) {
 			t.Errorf("log: got\n%s\nwant a line %q", log, line)
 		}
 	}
-	check(t, "created", r.count(effect.BackupCreated), 1)
+	check(t, "created", r.count(cluster.BackupCreated), 1)
 	r.clock.Advance(time.Minute)
 	check(t, "by pool", r.exit(r.dumps("pool=p1&storage=local")), "OK")
 	r.clock.Advance(time.Minute)
 	check(t, "all but", r.exit(r.dumps("all=1&exclude=106&storage=local")), "OK")
-	check(t, "created in the end", r.count(effect.BackupCreated), 3)
+	check(t, "created in the end", r.count(cluster.BackupCreated), 3)
 }
 
 func TestBackupRemovesOldOnesOnlyIfRetentionSaysSo(t *testing.T) {
@@ -201,7 +199,7 @@ func TestBackupRemovesOldOnesOnlyIfRetentionSaysSo(t *testing.T) {
 	}{{"", 1, 0}, {"", 2, 0}, {"&prune-backups=keep-last%3D1&remove=0", 3, 0}, {"&prune-backups=keep-last%3D1", 1, 3}, {"&protected=1", 2, 3}} {
 		check(t, c.more+": exit", r.exit(r.dumps("vmid=105&storage=local"+c.more)), "OK")
 		check(t, c.more+": backups", r.disks()-1, c.backups)
-		check(t, c.more+": deleted", r.count(effect.BackupDeleted), c.deleted)
+		check(t, c.more+": deleted", r.count(cluster.BackupDeleted), c.deleted)
 		r.clock.Advance(time.Minute)
 	}
 	rows, _ := r.call("GET", content+"local/content?content=backup", admin, "").Data.([]any)
@@ -231,8 +229,8 @@ func TestBackupWaitsForADestroy(t *testing.T) {
 	if log := r.log(upid); !strings.Contains(log, "failed - Configuration file 'nodes/pve1/qemu-server/105.conf' does not exist") {
 		t.Errorf("log: got\n%s\nwant it to say that the config is gone", log)
 	}
-	check(t, "destroyed", r.count(effect.GuestDestroyed), 1)
-	check(t, "created", r.count(effect.BackupCreated), 0)
+	check(t, "destroyed", r.count(cluster.GuestDestroyed), 1)
+	check(t, "created", r.count(cluster.BackupCreated), 0)
 	r.vm(105, 1)
 	release, _ := r.sim.HoldConfigLock("pve1", pvesim.QEMU, 105)
 	upid = r.dumps("vmid=105&storage=local")
@@ -277,7 +275,7 @@ func TestBackupToABackupServerAndBack(t *testing.T) {
 	archive := "pbs:backup/vm/105/2026-11-23T06:40:00Z"
 	config, _ := r.call("GET", "/nodes/pve1/vzdump/extractconfig?volume="+archive, admin, "").Data.(string)
 	check(t, "its config", strings.Contains(config, "smbios1: uuid="+g.UUID), true)
-	hold := r.inject(fault.Fault{Kind: fault.TaskHold, Stage: task.StageExtract})
+	hold := r.inject(cluster.Fault{Kind: cluster.TaskHold, Stage: cluster.StageExtract})
 	upid := r.restores(pvesim.QEMU, "105", archive, "")
 	<-hold.Reached()
 	now, _ := r.sim.Guest(105)
@@ -286,7 +284,7 @@ func TestBackupToABackupServerAndBack(t *testing.T) {
 	hold.Release()
 	check(t, "restore", r.exit(upid), "OK")
 	check(t, "delete", r.exit(r.upid("DELETE", content+"pbs/content/"+archive, admin)), "OK")
-	check(t, "deleted", r.count(effect.BackupDeleted), 1)
+	check(t, "deleted", r.count(cluster.BackupDeleted), 1)
 	if _, err := r.sim.AddBackup(105, "local-lvm"); err == nil {
 		t.Error("backup on a storage for disks: got no error, want one")
 	}

@@ -13,9 +13,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // Serves the API with net/http but without a socket, in a synctest bubble.
@@ -116,7 +113,7 @@ func TestProxyEnds(t *testing.T) {
 		idle, busy := connect(), connect()
 		send(idle, "GET /api2/json/version")
 		check(t, c.name+": first request", read(idle), "HTTP/1.1 200 OK")
-		hold, err := sim.Inject(fault.Fault{Kind: fault.Hold, Method: "DELETE", Point: fault.PointQueue})
+		hold, err := sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Method: "DELETE", Point: cluster.PointQueue})
 		must(t, err)
 		send(busy, deletes)
 		<-hold.Reached()
@@ -137,7 +134,7 @@ func TestDaemonRestarts(t *testing.T) {
 	r := newRig(t, pvesim.Pace{Volume: time.Minute})
 	r.vm(105, 1)
 	r.vm(106, 1)
-	held := r.inject(fault.Fault{Kind: fault.TaskHold, VMID: 105, Stage: task.StageCheck})
+	held := r.inject(cluster.Fault{Kind: cluster.TaskHold, VMID: 105, Stage: cluster.StageCheck})
 	upid := r.upid("DELETE", del105, admin)
 	<-held.Reached()
 	r.node("pve1", pvesim.NodeControl{Daemon: cluster.Hanging})
@@ -145,7 +142,7 @@ func TestDaemonRestarts(t *testing.T) {
 	r.node("pve1", pvesim.NodeControl{RestartDaemon: true})
 	check(t, "worker", r.exit(upid), "received interrupt")
 	check(t, "waiting request", r.wait(waiting).Status, 596)
-	check(t, "destroyed", r.count(effect.GuestDestroyed), 0)
+	check(t, "destroyed", r.count(cluster.GuestDestroyed), 0)
 	check(t, "next request", r.call("DELETE", "/nodes/pve1/qemu/106", admin, "").Status, 200)
 }
 
@@ -153,12 +150,12 @@ func TestDaemonRestarts(t *testing.T) {
 func TestRepeatedRequest(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.vm(105, 1)
-	in := r.inject(fault.Fault{Kind: fault.Repeat, Method: "DELETE", Delay: time.Second, Times: -1})
+	in := r.inject(cluster.Fault{Kind: cluster.FaultRepeat, Method: "DELETE", Delay: time.Second, Times: -1})
 	check(t, "first", r.call("DELETE", del105, admin, "").Status, 200)
 	r.vm(105, 1)
-	check(t, "destroyed before the second", r.count(effect.GuestDestroyed), 1)
+	check(t, "destroyed before the second", r.count(cluster.GuestDestroyed), 1)
 	r.clock.Advance(time.Hour)
-	check(t, "destroyed after it", r.count(effect.GuestDestroyed), 2)
+	check(t, "destroyed after it", r.count(cluster.GuestDestroyed), 2)
 	check(t, "hits", in.Hits(), 1)
 	reqs := r.sim.Requests()
 	check(t, "requests", len(reqs), 2)
@@ -169,9 +166,9 @@ func TestActiveLockSaysWhy(t *testing.T) {
 	const full = "unable to open file '/var/log/pve/tasks/active.tmp.7' - No space left on device"
 	r := newRig(t, pvesim.Pace{})
 	r.vm(105, 1)
-	r.inject(fault.Fault{Kind: fault.ActiveLock, Text: full})
+	r.inject(cluster.Fault{Kind: cluster.FaultActiveLock, Text: full})
 	check(t, "message", r.call("DELETE", del105, admin, "").Message, full+"\n")
-	check(t, "destroyed", r.count(effect.GuestDestroyed), 1)
+	check(t, "destroyed", r.count(cluster.GuestDestroyed), 1)
 }
 
 // A task's process start and its node's uptime use the same clock, which restarts with the node.

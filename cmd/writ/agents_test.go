@@ -21,14 +21,14 @@ import (
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/cmd/writ/agents"
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/service"
-	"github.com/writ-pve/writ/cmd/writ/sitetest"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -85,9 +85,9 @@ func newAgentSiteWith(t *testing.T, policy string, prepare func(*pvesim.Sim) []s
 	must(err)
 	must(os.WriteFile(c.Policy.Path, []byte(policy), 0o600))
 	c.Tokens = []config.Token{
-		{Name: "claude", Owner: "alice", SHA256: op.DigestOf([]byte("of an agent")), Scopes: []callers.Scope{callers.Agent}},
-		{Name: "desk", SHA256: op.DigestOf([]byte("of an approver")), Scopes: []callers.Scope{callers.Submit, callers.Read}},
-		{Name: "script", SHA256: op.DigestOf([]byte("of a script")), Scopes: []callers.Scope{callers.Request, callers.Read}},
+		{Name: "claude", Owner: "alice", SHA256: op.DigestOf([]byte("of an agent")), Scopes: []route.Scope{route.ScopeAgent}},
+		{Name: "desk", SHA256: op.DigestOf([]byte("of an approver")), Scopes: []route.Scope{route.ScopeSubmit, route.ScopeRead}},
+		{Name: "script", SHA256: op.DigestOf([]byte("of a script")), Scopes: []route.Scope{route.ScopeRequest, route.ScopeRead}},
 	}
 	running, err := service.Start(t.Context(), service.Options{Config: c, Log: slog.New(slog.DiscardHandler), Version: "test"})
 	must(err)
@@ -136,7 +136,7 @@ func (s *agentSite) connect(token string, version string, o *mcp.ClientOptions) 
 	in, toServer := io.Pipe()
 	fromServer, out := io.Pipe()
 	c := &console.Console{In: in, Out: out, Err: io.Discard, Now: time.Now}
-	cmd := agents.Commands(c, "test")[0]
+	cmd := requests.agentCommands(c, "test")[0]
 	cmd.SetArgs([]string{"--url", s.url, "--token-file", writtest.File(s.t, "token", token+"\n")})
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.ExecuteContext(s.t.Context()) }()
@@ -229,7 +229,7 @@ func TestToolsOnlyAsk(t *testing.T) {
 	defer resp.Body.Close()
 	var doc struct {
 		Paths map[string]map[string]struct {
-			Scopes []callers.Scope `json:"x-scopes"`
+			Scopes []route.Scope `json:"x-scopes"`
 		}
 	}
 	if err := json.NewDecoder(resp.Body).Decode(&doc); err != nil {
@@ -238,7 +238,7 @@ func TestToolsOnlyAsk(t *testing.T) {
 	var allowed []string
 	for path, methods := range doc.Paths {
 		for method, o := range methods {
-			if slices.Contains(o.Scopes, callers.Agent) {
+			if slices.Contains(o.Scopes, route.ScopeAgent) {
 				allowed = append(allowed, strings.ToUpper(method)+" "+path)
 			}
 		}

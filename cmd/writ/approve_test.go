@@ -17,10 +17,10 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
-	"github.com/writ-pve/writ/cmd/writ/approvals"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -134,13 +134,13 @@ func TestApproveSubmitsShutdownLast(t *testing.T) {
 				if r.Method == http.MethodPost {
 					signed = append(signed, n)
 					if n == destroy && tt.status != http.StatusOK {
-						status, answer = tt.status, problem.New(tt.status, "self-approval", "it does not count")
+						status, answer = tt.status, route.NewProblem(tt.status, "self-approval", "it does not count")
 					}
 				}
 				say(w, status, answer)
 			}))
 			defer service.Close()
-			code, said := writtest.Run(t, approvals.Commands, "approve", string(stop), string(destroy), "--url", service.URL, "--key", key, "--yes")
+			code, said := writtest.Run(t, requests.Commands, "approve", string(stop), string(destroy), "--url", service.URL, "--key", key, "--yes")
 			if !slices.Equal(signed, tt.want) || (code == 0) != (tt.status == http.StatusOK) {
 				t.Errorf("got exit code %d and signatures on %v, want %v:\n%s", code, signed, tt.want, said)
 			}

@@ -17,14 +17,14 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/adapters/pebblestore"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/files"
-	"github.com/writ-pve/writ/cmd/writ/ledger"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/internal/golden"
-	"github.com/writ-pve/writ/projections/audit/source"
+	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
@@ -107,7 +107,7 @@ func TestAuditOfAService(t *testing.T) {
 		if r.Header.Get("Authorization") != "" {
 			t.Errorf("authorization: got %q, want none", r.Header.Get("Authorization"))
 		}
-		if _, err := source.NewExporter(w, store.LedgerID(), eventstore.Cursor{}).Export(r.Context(), store, nil); err != nil {
+		if _, err := audit.NewExporter(w, store.LedgerID(), eventstore.Cursor{}).Export(r.Context(), store, nil); err != nil {
 			t.Error(err)
 		}
 	})
@@ -199,7 +199,7 @@ func TestExportDiscardsAlteredEvents(t *testing.T) {
 		viewtest.NewStory(t, store, viewtest.Nonce(n)).Started()
 	}
 	var whole bytes.Buffer
-	if _, err := source.NewExporter(&whole, store.LedgerID(), eventstore.Cursor{}).Export(t.Context(), store, nil); err != nil {
+	if _, err := audit.NewExporter(&whole, store.LedgerID(), eventstore.Cursor{}).Export(t.Context(), store, nil); err != nil {
 		t.Fatal(err)
 	}
 	answer := bytes.Replace(whole.Bytes(), []byte(`"type":"OpStarted"`), []byte(`"type":"OpStartled"`), 1)
@@ -245,7 +245,7 @@ func TestConcurrentExportsDontShareAFile(t *testing.T) {
 func exportOf(t *testing.T, ledger eventstore.LedgerID) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	if _, err := source.NewExporter(&out, ledger, eventstore.Cursor{}).Export(t.Context(), storetest.NewMemory(ledger), nil); err != nil {
+	if _, err := audit.NewExporter(&out, ledger, eventstore.Cursor{}).Export(t.Context(), storetest.NewMemory(ledger), nil); err != nil {
 		t.Fatal(err)
 	}
 	return out.Bytes()

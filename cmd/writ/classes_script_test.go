@@ -20,7 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
 )
@@ -190,7 +190,7 @@ func scriptBackups(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: backups N")
 	}
 	got := effectsSince(ts)
-	made := slices.DeleteFunc(slices.Clone(got), func(e string) bool { return !strings.HasPrefix(e, string(effect.BackupCreated)+":") })
+	made := slices.DeleteFunc(slices.Clone(got), func(e string) bool { return !strings.HasPrefix(e, string(cluster.BackupCreated)+":") })
 	if len(made) != len(got) || strconv.Itoa(len(made)) != args[0] {
 		ts.Fatalf("effects: got\n%s\nwant %s backups made", strings.Join(got, "\n"), args[0])
 	}
@@ -198,7 +198,7 @@ func scriptBackups(ts *testscript.TestScript, neg bool, args []string) {
 
 // effectsSince are the effects since the last time that they were asked for.
 func effectsSince(ts *testscript.TestScript) []string {
-	var all []effect.Effect
+	var all []cluster.Effect
 	ts.Check(json.Unmarshal(askSim(ts, http.MethodGet, "/effects", ""), &all))
 	seen, _ := strconv.Atoi(ts.Getenv(accountSeen)) // none before the first time
 	ts.Setenv(accountSeen, strconv.Itoa(len(all)))
@@ -210,12 +210,12 @@ func effectsSince(ts *testscript.TestScript) []string {
 }
 
 // effectText is an effect as scripts name it.
-func effectText(e effect.Effect) string {
+func effectText(e cluster.Effect) string {
 	to := strconv.Itoa(e.VMID)
 	switch {
 	case e.Device != "":
 		to = e.Device
-	case e.Volume != "" && e.Kind != effect.BackupCreated: // whose name has the time
+	case e.Volume != "" && e.Kind != cluster.BackupCreated: // whose name has the time
 		to = e.Volume
 	case e.Snapshot != "":
 		to += "@" + e.Snapshot

@@ -7,19 +7,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/cmd/writ/agents"
-	"github.com/writ-pve/writ/cmd/writ/approvals"
-	"github.com/writ-pve/writ/cmd/writ/auditing"
-	"github.com/writ-pve/writ/cmd/writ/client"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/demo"
-	"github.com/writ-pve/writ/cmd/writ/doctor"
-	"github.com/writ-pve/writ/cmd/writ/maintenance"
-	"github.com/writ-pve/writ/cmd/writ/operations"
-	"github.com/writ-pve/writ/cmd/writ/permissions"
-	"github.com/writ-pve/writ/cmd/writ/setup"
-	"github.com/writ-pve/writ/cmd/writ/signing"
-	"github.com/writ-pve/writ/cmd/writ/simcluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/signing"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/demo"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 )
 
 // groups are the sections of writ --help. It hides other commands, which most people never need.
@@ -40,14 +36,14 @@ func newRootCmd(c *console.Console) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return client.UseLoginKey(cmd) },
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return apiclient.UseLoginKey(cmd) },
 	}
 	root.Version = readVersion().String()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "print JSON, one object a line, for programs")
-	root.AddCommand(newDemoCmd(c), newServeCmd(c), newHealthcheckCmd(c), newVersionCmd(c), newManualCmd(), doctor.NewCommand(c), simcluster.NewCommand(c))
+	root.AddCommand(newDemoCmd(c), newServeCmd(c), newHealthcheckCmd(c), newVersionCmd(c), newManualCmd(), setup.NewDoctorCommand(c), simcluster.NewCommand(c))
 	root.AddCommand(slices.Concat(
-		client.Commands(c), agents.Commands(c, readVersion().Version), approvals.Commands(c), signing.Commands(c), operations.Commands(c), setup.Commands(c), auditing.Commands(c), permissions.Commands(c), maintenance.Commands(c),
+		apiclient.Commands(c), requests.Commands(c, readVersion().Version), signing.Commands(c), ops.Commands(c), setup.Commands(c), admin.Commands(c),
 	)...)
 	if runtime.GOOS == "windows" {
 		refuseServices(root)

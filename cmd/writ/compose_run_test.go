@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/simcluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 )
 
 // A stage plays docker-compose.yml without containers: each service of this

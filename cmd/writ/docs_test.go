@@ -26,10 +26,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/simcluster"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/internal/golden"
 )
 
@@ -234,11 +234,11 @@ func checkDestroyedOnce(t *testing.T, dir string) {
 	resp, err := client.Get(c.Host.Proxmox.URL + "/sim/effects") //nolint:noctx // the server ends with the test
 	must(t, err)
 	defer resp.Body.Close()
-	var effects []effect.Effect
+	var effects []cluster.Effect
 	must(t, json.NewDecoder(resp.Body).Decode(&effects))
 	destroyed := 0
 	for _, e := range effects {
-		if e.Kind == effect.GuestDestroyed {
+		if e.Kind == cluster.GuestDestroyed {
 			destroyed++
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
 // A teller is a service that says one thing to each request, and hangs up.

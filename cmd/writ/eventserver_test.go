@@ -9,9 +9,9 @@ import (
 
 	"github.com/writ-pve/writ/adapters/esdbserver"
 	"github.com/writ-pve/writ/adapters/pebblestore"
-	"github.com/writ-pve/writ/cmd/writ/eventserver"
-	"github.com/writ-pve/writ/cmd/writ/sitetest"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 )
 
 func TestStartUsesRenewedCertificate(t *testing.T) {
@@ -21,12 +21,12 @@ func TestStartUsesRenewedCertificate(t *testing.T) {
 	defer store.Close()
 	renewed, err := tls.LoadX509KeyPair(writtest.Certificate(t))
 	must(t, err)
-	var access eventserver.Access
+	var access config.EventAccess
 	access.Cert, access.Key = writtest.Certificate(t)
 	conf := esdbserver.Config{Store: store, TLS: &tls.Config{
 		MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &renewed, nil },
 	}}
-	server, err := eventserver.Start("127.0.0.1:0", conf, access)
+	server, err := config.StartEventServer("127.0.0.1:0", conf, access)
 	must(t, err)
 	defer func() {
 		stop, cancel := context.WithCancel(t.Context())

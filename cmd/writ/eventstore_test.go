@@ -15,7 +15,7 @@ import (
 	"github.com/EventStore/EventStore-Client-Go/v4/esdb"
 	"github.com/google/uuid"
 
-	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
 // startEventstore runs the program's eventstore until interrupt is called, and returns what it

@@ -6,12 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/cmd/writ/client"
-	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
 func newHealthcheckCmd(c *console.Console) *cobra.Command {
-	var f client.Flags
+	var f apiclient.Flags
 	cmd := &cobra.Command{
 		Use: "healthcheck", Short: "Check whether a service answers, for containers",
 		Long: `Checks whether the service answers, without a token. The exit code is 0 if it does, and otherwise

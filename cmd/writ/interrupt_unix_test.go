@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
 // An endless reader says when it is first read.

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
 // newManualCmd returns the command that writes the packages' manual pages.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/writ-pve/writ/cmd/writ/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 )
 
 // npm lets one test install at a time: the others find what it installed.

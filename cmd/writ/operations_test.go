@@ -12,11 +12,10 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
-	"github.com/writ-pve/writ/adapters/httpapi/recovery"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/order"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -40,7 +39,7 @@ func serviceThat(t *testing.T, answer func(n int, w http.ResponseWriter, r *http
 
 func say(w http.ResponseWriter, status int, v any) {
 	kind := "application/json"
-	if _, ok := v.(*problem.Problem); ok {
+	if _, ok := v.(*route.Problem); ok {
 		kind = "application/problem+json"
 	}
 	w.Header().Set("Content-Type", kind)
@@ -48,8 +47,8 @@ func say(w http.ResponseWriter, status int, v any) {
 	_ = json.NewEncoder(w).Encode(v)
 }
 
-func problemOf(status int, reason string) *problem.Problem {
-	return &problem.Problem{Title: "t", Status: status, Reason: reason, Detail: "d"}
+func problemOf(status int, reason string) *route.Problem {
+	return &route.Problem{Title: "t", Status: status, Reason: reason, Detail: "d"}
 }
 
 func runSubmit(t *testing.T, args ...string) (code int, out, errs string) {
@@ -186,7 +185,7 @@ func TestSubmitRemovesControlCharacters(t *testing.T) {
 func TestRecoveryListsProtectedGuests(t *testing.T) {
 	t.Parallel()
 	s := serviceThat(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
-		say(w, http.StatusOK, recovery.Recovery{Surveyed: true, CaughtUp: true, Fenced: []recovery.FencedGuest{
+		say(w, http.StatusOK, ops.Recovery{Surveyed: true, CaughtUp: true, Fenced: []ops.FencedGuest{
 			{Nonce: strings.Repeat("ab", 16), Class: "guest-destroy", Target: ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 105}}, Name: "web-3", Detail: "until 03:12"},
 			{Nonce: strings.Repeat("cd", 16), Class: "guest-destroy", Detail: "qm set 105 --delete protection", LeftToPeople: true},
 		}})

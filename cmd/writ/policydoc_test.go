@@ -16,9 +16,9 @@ import (
 	"go.yaml.in/yaml/v4"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/writ-pve/writ/cmd/writ/policyfile"
-	"github.com/writ-pve/writ/cmd/writ/strictyaml"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -108,7 +108,7 @@ func TestPolicyDocExamples(t *testing.T) {
 		if said := mustRun(t, "policy", "check", path); strings.Contains(said, "Warning") {
 			t.Errorf("got %s\nwant no warning of\n%s", said, p.text)
 		}
-		file, err := policyfile.Read(path)
+		file, err := config.ReadPolicy(path)
 		must(t, err)
 		policy, err := file.Compile(1)
 		must(t, err)
@@ -246,8 +246,8 @@ func TestPolicyDocReasons(t *testing.T) {
 // membersOf lists the members of a part of the policy, those of its parts under names with dots.
 // Parts with a table of their own are left to that.
 func membersOf(t reflect.Type, before string, tables map[reflect.Type]string) (names []string) {
-	for _, f := range strictyaml.Fields(t) {
-		name, inside := strictyaml.Join(before, f.Name), f.Type
+	for _, f := range files.YAMLFields(t) {
+		name, inside := files.JoinKey(before, f.Name), f.Type
 		for inside.Kind() == reflect.Slice || inside.Kind() == reflect.Map {
 			inside = inside.Elem()
 		}
@@ -263,7 +263,7 @@ func membersOf(t reflect.Type, before string, tables map[reflect.Type]string) (n
 // memberKind is what a member holds, by its name with dots.
 func memberKind(t reflect.Type, name string) reflect.Kind {
 	first, rest, below := strings.Cut(name, ".")
-	for _, f := range strictyaml.Fields(t) {
+	for _, f := range files.YAMLFields(t) {
 		if f.Name == first && below {
 			return memberKind(f.Type, rest)
 		} else if f.Name == first {
@@ -296,7 +296,7 @@ func TestPolicyDocIsComplete(t *testing.T) {
 		for _, row := range tableRows(found[name]) {
 			for _, m := range inBackticks.FindAllStringSubmatch(row[0], -1) {
 				got = append(got, m[1])
-				path := strictyaml.Join(name, m[1])
+				path := files.JoinKey(name, m[1])
 				if want := map[reflect.Kind]string{reflect.Bool: "`false`", reflect.Int: "`0`"}[memberKind(part, m[1])]; want != "" && row[1] != want && row[1] != "required" {
 					t.Errorf("docs/policy.md has the default %q for %s, want %s", row[1], path, want)
 				}

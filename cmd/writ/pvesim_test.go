@@ -14,10 +14,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/pvehost"
-	"github.com/writ-pve/writ/cmd/writ/simcluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 )
 
 // startPvesim runs the program's pvesim until interrupt is called, and returns what it printed when

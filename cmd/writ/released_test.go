@@ -22,11 +22,11 @@ import (
 	"github.com/writ-pve/writ/adapters/highwater"
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/cmd/writ/clock"
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/service"
-	"github.com/writ-pve/writ/cmd/writ/simcluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/internal/golden"
 )
 

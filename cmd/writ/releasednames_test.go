@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/strictyaml"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
 // Scripts, configurations, dashboards and programs depend on the names of commands, flags, variables, keys of the
@@ -116,7 +116,7 @@ func apiNames(t *testing.T) (names []string) {
 // figureNames returns the figures of /metrics, and their labels.
 func figureNames(t *testing.T) (names []string) {
 	t.Helper()
-	for line := range strings.Lines(read(t, filepath.Join(repository, "adapters/httpapi/metrics/testdata/names.txt"))) {
+	for line := range strings.Lines(read(t, filepath.Join(repository, "adapters/metrics/testdata/names.txt"))) {
 		words := strings.Fields(line)
 		names = append(names, words[0])
 		for _, label := range words[1:] {
@@ -142,7 +142,7 @@ func keyNames(t reflect.Type, path string) (names []string) {
 		return keyNames(t.Elem(), path)
 	}
 	if t.Kind() == reflect.Struct {
-		for _, f := range strictyaml.Fields(t) {
+		for _, f := range files.YAMLFields(t) {
 			names = append(append(names, path+f.Name), keyNames(f.Type, path+f.Name+".")...)
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/simcluster"
-	"github.com/writ-pve/writ/cmd/writ/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 )
 
 // An upgrade changes no rights on the host. So destroys must work with exactly those that a release has granted.

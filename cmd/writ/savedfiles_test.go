@@ -10,11 +10,10 @@ import (
 	"github.com/hiddeco/sshsig"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/keys"
-	"github.com/writ-pve/writ/cmd/writ/order"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -159,7 +158,7 @@ func TestWrongFilesAreExplained(t *testing.T) {
 		"half a key":         {read(t, key)[:200], "right", "damaged or cut off: copy all of it, from -----BEGIN to -----END"},
 		"an empty secret":    {read(t, key), "\n", "empty"},
 	} {
-		_, err := keys.FromFile(t.Context(), quiet, writtest.File(t, "k", c.key), writtest.File(t, "p", c.passphrase), signedop.SSH)
+		_, err := order.OpenKey(t.Context(), quiet, writtest.File(t, "k", c.key), writtest.File(t, "p", c.passphrase), signedop.SSH)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", what, err, c.want)
 		}

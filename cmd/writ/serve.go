@@ -13,15 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/cmd/writ/clock"
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/files"
-	"github.com/writ-pve/writ/cmd/writ/logging"
-	"github.com/writ-pve/writ/cmd/writ/policyfile"
-	"github.com/writ-pve/writ/cmd/writ/service"
-	"github.com/writ-pve/writ/cmd/writ/strictyaml"
-	"github.com/writ-pve/writ/cmd/writ/systemd"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
 )
 
 type serveFlags struct {
@@ -82,7 +78,7 @@ func startService(ctx context.Context, c *console.Console, f serveFlags) (*servi
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	log := logging.New(conf.Log.Level, conf.Log.Format, c.Err)
+	log := service.NewLogger(conf.Log.Level, conf.Log.Format, c.Err)
 	s, err := service.Start(ctx, service.Options{Config: conf, Log: log, Version: readVersion().Version})
 	if console.FileForbidden(err) {
 		// Such as after root has restored a backup.
@@ -112,7 +108,7 @@ func serve(ctx context.Context, c *console.Console, f serveFlags) (err error) {
 		return err
 	}
 	defer func() {
-		systemd.Stopping(log)
+		service.ReportStopping(log)
 		log.Info("stopping", "grace", f.grace)
 		stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.grace)
 		defer cancel()
@@ -122,8 +118,8 @@ func serve(ctx context.Context, c *console.Console, f serveFlags) (err error) {
 	if err := showServing(c, s, conf, f.addressFile); err != nil {
 		return err
 	}
-	systemd.Ready(log)
-	go systemd.Watch(ctx, log, s.Answers)
+	service.ReportReady(log)
+	go service.RunWatchdog(ctx, log, s.Answers)
 	for {
 		select {
 		case <-ctx.Done():
@@ -140,8 +136,8 @@ func serve(ctx context.Context, c *console.Console, f serveFlags) (err error) {
 
 // afterFailedReload returns which policy is in force.
 func afterFailedReload(err error) string {
-	var problems *policyfile.ProblemsError
-	var line *strictyaml.Error
+	var problems *config.ProblemsError
+	var line *files.YAMLError
 	if errors.As(err, &problems) || errors.As(err, &line) {
 		return "the old one stays in force"
 	}

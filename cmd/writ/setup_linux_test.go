@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/writ-pve/writ/cmd/writ/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 )
 
 // A question at a terminal begins like this. Each time it is asked it gets the next answer.

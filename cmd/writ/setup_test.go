@@ -20,12 +20,12 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/writ-pve/writ/adapters/proxmox/administrator"
+	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/simcluster"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 )
 
 // setupFolder makes a folder with alice's key. at returns the path of a file there.
@@ -154,11 +154,11 @@ func TestSetupLeadsToFirstOrder(t *testing.T) {
 }
 
 // rootOf signs in at a simulated cluster.
-func rootOf(t *testing.T, ready simcluster.Ready) *administrator.Administrator {
+func rootOf(t *testing.T, ready simcluster.Ready) *access.Administrator {
 	t.Helper()
 	conf, err := api.TLSConfig(nil, []string{ready.Fingerprints["pve1"]})
 	must(t, err)
-	root, err := administrator.WithPassword(t.Context(), ready.URL, conf, "root@pam", api.Secret(strings.TrimSpace(read(t, ready.RootFile))))
+	root, err := access.AdministratorWithPassword(t.Context(), ready.URL, conf, "root@pam", api.Secret(strings.TrimSpace(read(t, ready.RootFile))))
 	must(t, err)
 	return root
 }

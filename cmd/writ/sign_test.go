@@ -17,11 +17,10 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/keys"
-	"github.com/writ-pve/writ/cmd/writ/order"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -286,7 +285,7 @@ func testSigner(t *testing.T, comment string) (signedop.Signer, string) {
 	if !ok {
 		t.Fatal("not an Ed25519 key")
 	}
-	line, err := keys.PublicLine(public, comment)
+	line, err := order.PublicLine(public, comment)
 	must(t, err)
 	inner, err := ssh.NewSignerFromKey(private)
 	must(t, err)

@@ -13,12 +13,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/passkeys"
-	"github.com/writ-pve/writ/cmd/writ/client"
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/sitetest"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/signedop/passkeytest"
 )
@@ -63,7 +63,7 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 		t.Fatalf("socket: got %v, %v, want the mode 0600", info, err)
 	}
 
-	local, err := client.Local(c)
+	local, err := apiclient.Local(c)
 	must(err)
 	phone, err := passkeytest.New("writ.example.org", page)
 	must(err)
@@ -71,7 +71,7 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 	must(err)
 	reply, err := local.Do(t.Context(), http.MethodPost, "/v1/passkeys", map[string]any{"key": phone.Line(), "credential": "abc", "origin": page, "signature": signature})
 	must(err)
-	var made passkeys.NewPasskey
+	var made requests.NewPasskey
 	must(json.Unmarshal(reply.Body, &made))
 	for person, want := range map[string]int{"ben": 1, "anna": 0} {
 		if waiting, err := local.WaitingPasskeys(t.Context(), person); err != nil || len(waiting) != want {
@@ -92,8 +92,8 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 	}
 
 	// The headers of the socket don't authenticate anywhere else.
-	remote := &client.Client{Base: s.URL, HTTP: trusting(t, cert)}
-	reply, err = remote.DoWith(t.Context(), http.Header{callers.PersonHeader: {"ben"}, callers.UserHeader: {"ben"}}, http.MethodGet, "/v1/session", nil)
+	remote := &apiclient.Client{Base: s.URL, HTTP: trusting(t, cert)}
+	reply, err = remote.DoWith(t.Context(), http.Header{route.PersonHeader: {"ben"}, route.UserHeader: {"ben"}}, http.MethodGet, "/v1/session", nil)
 	if err != nil || reply.Status != http.StatusUnauthorized {
 		t.Errorf("over the network: got %d, %v, want 401", reply.Status, err)
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/EventStore/EventStore-Client-Go/v4/esdb"
 	"github.com/google/uuid"
 
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 )
 
 // examples are the programs of docs/examples that follow a ledger. Each gets

@@ -22,10 +22,10 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/cmd/writ/config"
-	"github.com/writ-pve/writ/cmd/writ/console"
-	"github.com/writ-pve/writ/cmd/writ/writtest"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
 // A tokensConfig is one that has a place for tokens and nothing in it.
@@ -131,7 +131,7 @@ func TestClientCertificates(t *testing.T) {
 	c.TLS = selfSigned(t)
 	caFile, certFile, keyFile := issue(t, pkix.Name{CommonName: "prometheus", Organization: []string{"Lab"}})
 	c.Clients = config.Clients{CAFile: caFile, Certificates: []config.Client{
-		{Name: "prometheus", Subject: "CN=prometheus,O=Lab", Scopes: []callers.Scope{callers.Read}},
+		{Name: "prometheus", Subject: "CN=prometheus,O=Lab", Scopes: []route.Scope{route.ScopeRead}},
 	}}
 	s, err := start(t, c, nil)
 	must(t, err)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/cmd/writ/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
 // number is the version, from the file VERSION. In a release's tag, the commit and its time follow (.ci/release).

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/timespan"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // No destroy comes as a surprise. After a new order, a late approval or an outage, people have time to keep the guest.
@@ -53,7 +53,7 @@ func (g Guest) laterDay(l Look, policy Terms, now time.Time) *DayMoved {
 	e := &DayMoved{Terms: g.Terms, Day: wholeSecond(now.Add(g.notice()))}
 	switch full := g.Began.Since.Add(g.Terms.Undo()); {
 	case g.Terms.Undo() > 0 && full.After(g.Day):
-		e.Day, e.Cause, e.Reason = wholeSecond(full), MovedByUndo, "the policy now demands "+timespan.Words(g.Terms.Undo())+" in the recycle bin"
+		e.Day, e.Cause, e.Reason = wholeSecond(full), MovedByUndo, "the policy now demands "+text.DurationInWords(g.Terms.Undo())+" in the recycle bin"
 	case l.Approved() && g.approvedLate(l.ApprovedAt):
 		e.Cause, e.Reason = MovedByApproval, "it was approved late"
 	case g.hitBy(l.Outage):

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -241,7 +240,7 @@ func Load(ctx context.Context, from journal.Ledger, stream string) (Guest, error
 var ErrOutdated = errors.New("the guest's state has just changed")
 
 // Append appends an event directly after those of g, and returns the guest after it.
-func Append(ctx context.Context, store eventstore.Store, clock timing.Clock, g Guest, e Event) (Guest, error) {
+func Append(ctx context.Context, store eventstore.Store, clock journal.Clock, g Guest, e Event) (Guest, error) {
 	return journal.New(store, clock, guestStream(g.Stream)).Update(ctx, func(now Guest) (journal.Event, error) {
 		if now.Events != g.Events {
 			return nil, ErrOutdated

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -48,7 +47,7 @@ func LoadStay(ctx context.Context, from journal.Ledger, setAside op.Nonce) (Stay
 
 // Begin records that a guest is in the recycle bin, and returns what is then on record. The first record counts, so marking
 // the guest again doesn't prolong its wait.
-func Begin(ctx context.Context, store eventstore.Store, clock timing.Clock, e *op.SetAside) (Stay, error) {
+func Begin(ctx context.Context, store eventstore.Store, clock journal.Clock, e *op.SetAside) (Stay, error) {
 	return journal.New(store, clock, streamOf(e.SetAside)).Update(ctx, func(s Stay) (journal.Event, error) {
 		if s.SetAside != nil {
 			return nil, nil

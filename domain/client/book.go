@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -17,9 +15,9 @@ import (
 // A Book reads and records what clients have seen, made and ordered. Any instance may record what its clients saw and
 // made; only the leader records orders. Its methods may be called concurrently.
 type Book struct {
-	who   ledger.Identity
+	who   journal.Identity
 	store eventstore.Store
-	clock timing.Clock
+	clock journal.Clock
 	epoch func() uint64 // of the term in which this instance leads; 0 if it does not
 
 	mu    sync.Mutex
@@ -71,7 +69,7 @@ const (
 )
 
 // NewBook returns the book of a ledger.
-func NewBook(who ledger.Identity, store eventstore.Store, clock timing.Clock, epoch func() uint64) *Book {
+func NewBook(who journal.Identity, store eventstore.Store, clock journal.Clock, epoch func() uint64) *Book {
 	return &Book{who: who, store: store, clock: clock, epoch: epoch, pages: make(map[string]*page)}
 }
 

@@ -11,10 +11,10 @@ import (
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -31,7 +31,7 @@ func newShelf(t *testing.T) *shelf {
 
 func (s *shelf) book(instance string) (*client.Book, *storetest.Faulty) {
 	store := storetest.NewFaulty(s.memory)
-	who := ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: ledgerID}, Instance: instance}
+	who := journal.Identity{Site: gate.Site{Agent: "lab", Ledger: ledgerID}, Instance: instance}
 	return client.NewBook(who, store, clocktest.Clock{}, func() uint64 { return 0 }), store
 }
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/timing"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -26,7 +26,7 @@ type MakingHost interface {
 type Makings struct {
 	book  *Book
 	host  MakingHost
-	clock timing.Clock
+	clock journal.Clock
 	log   *slog.Logger
 
 	mu     sync.Mutex
@@ -60,7 +60,7 @@ const (
 )
 
 // NewMakings follows guests until Stop is called.
-func NewMakings(ctx context.Context, book *Book, host MakingHost, clock timing.Clock, log *slog.Logger) *Makings {
+func NewMakings(ctx context.Context, book *Book, host MakingHost, clock journal.Clock, log *slog.Logger) *Makings {
 	m := &Makings{book: book, host: host, clock: clock, log: log, open: make(map[*making]bool)}
 	m.life, m.end = context.WithCancel(context.WithoutCancel(ctx))
 	m.active.Go(func() {
@@ -229,7 +229,7 @@ var errGone = errors.New("it is gone already")
 func (m *Makings) made(ctx context.Context, at op.Target, working time.Time) (op.Observed, error) {
 	for {
 		seen, err := m.host.ReadGuest(ctx, at)
-		if age := timing.Age(m.clock.Now(), working); age < 0 || age > surelySame {
+		if age := journal.Age(m.clock.Now(), working); age < 0 || age > surelySame {
 			return op.Observed{}, errors.New("it could not be looked at in time, and may be another one by now")
 		}
 		switch {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -105,7 +104,7 @@ func (b *Book) moved(ctx context.Context, client string, e Moved) error {
 
 // MovedBetween reports whether a recorded move proves that two storages hold different files for a guest. a and b are their
 // locations. An empty node stands for any.
-func MovedBetween(ctx context.Context, store eventstore.Store, clock timing.Clock, vmid int, node, a, b string) (bool, error) {
+func MovedBetween(ctx context.Context, store eventstore.Store, clock journal.Clock, vmid int, node, a, b string) (bool, error) {
 	all, err := moves(store, clock, "", vmid).Read(ctx)
 	if err != nil {
 		return false, fmt.Errorf("read the moves of guest %d: %w", vmid, err)
@@ -115,7 +114,7 @@ func MovedBetween(ctx context.Context, store eventstore.Store, clock timing.Cloc
 	}), nil
 }
 
-func moves(store eventstore.Store, clock timing.Clock, client string, vmid int) *journal.Journal[[]Moved] {
+func moves(store eventstore.Store, clock journal.Clock, client string, vmid int) *journal.Journal[[]Moved] {
 	return journal.New(store, clock, journal.Stream[[]Moved]{
 		Name: StreamOf(&Moved{VMID: vmid}), Correlation: client, Newest: maxMoves,
 		Fold: func(all []Moved, rec op.Record) ([]Moved, error) {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Clock implements timing.Clock. It is the machine's clock, and in a synctest bubble the bubble's plus a nanosecond per read.
+// Clock implements journal.Clock. It is the machine's clock, and in a synctest bubble the bubble's plus a nanosecond per read.
 //
 // All values share one count of reads, so the parts of a test agree on the order of their reads. Other tests add to that
 // count: don't compare a result with time.Now, or for equality. Use Ticking where the exact times must be reproducible.
@@ -16,7 +16,7 @@ type Clock struct{}
 
 var bubbleClock = Ticking(time.Now)
 
-// Now implements timing.Clock.
+// Now implements journal.Clock.
 func (Clock) Now() time.Time {
 	if now := time.Now(); now != now.Round(0) { // only a time outside a bubble has a monotonic reading
 		return now
@@ -24,7 +24,7 @@ func (Clock) Now() time.Time {
 	return bubbleClock()
 }
 
-// Wait implements timing.Clock.
+// Wait implements journal.Clock.
 func (Clock) Wait(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/leadership"
-	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -68,7 +68,7 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	}
 	t := e.elector.TermOf(c.Epoch)
 	if t == nil {
-		return job.TargetLocked{NotNow: leadership.NotLeading}
+		return job.TargetLocked{NotNow: leader.NotLeading}
 	}
 	for _, begun := range []<-chan struct{}{t.Ready(), t.HostAsked()} {
 		select {
@@ -106,7 +106,7 @@ func (e *Engine) termOver() job.TargetLocked {
 	if e.stopping.Err() != nil {
 		return job.TargetLocked{Stopping: true}
 	}
-	return job.TargetLocked{NotNow: leadership.NotLeading}
+	return job.TargetLocked{NotNow: leader.NotLeading}
 }
 
 // Beyond these rates, refusals are only counted, so that callers can't fill the disk.
@@ -118,8 +118,8 @@ const (
 
 // refusals records what the gate refused, in the stream of this instance.
 type refusals struct {
-	journal *ledger.Journal
-	who     ledger.Identity
+	journal *journal.Appender
+	who     journal.Identity
 	// flushing makes a flush wait for the one before it, so that Stop leaves all counts on record.
 	flushing sync.Mutex
 	counting chan struct{} // has an element if there are counts to record
@@ -131,9 +131,9 @@ type refusals struct {
 	from   time.Time
 }
 
-func newRefusals(store eventstore.Store, who ledger.Identity) *refusals {
+func newRefusals(store eventstore.Store, who journal.Identity) *refusals {
 	return &refusals{
-		journal: ledger.NewJournal(store, op.GateStream(who.Instance)),
+		journal: journal.NewAppender(store, op.GateStream(who.Instance)),
 		who:     who, tokens: refusalBurst, counting: make(chan struct{}, 1),
 	}
 }

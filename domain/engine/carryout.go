@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -30,7 +30,7 @@ func (e *Engine) work(ctx context.Context, l *liveJob, cmd job.Command) job.Resu
 	switch c := cmd.(type) {
 	case job.ReadOp:
 		defer e.recovery.LimitRereads(l.recovery)()
-		o, err := ledger.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), c.Nonce)
+		o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), c.Nonce)
 		return job.OpRead{Op: o, Err: err}
 	case job.ReadPolicy:
 		return e.readPolicy(ctx)
@@ -131,25 +131,25 @@ func (e *Engine) append(l *liveJob, c job.Append) job.AppendDone {
 		// If the process dies after this, nothing was sent. Recovery ends the op with effect none, and the
 		// next attempt has a stream of its own. Repeating the append is safe because it has the same bytes,
 		// place and id.
-		if done := e.recordVolumes(ctx, c.Volumes); done.Outcome != ledger.AppendOK {
+		if done := e.recordVolumes(ctx, c.Volumes); done.Outcome != journal.AppendOK {
 			return job.AppendDone(done)
 		}
 	}
-	return job.AppendDone(ledger.AppendRecord(ctx, e.cfg.Store, c.Nonce.Stream(), c.Record))
+	return job.AppendDone(journal.AppendRecord(ctx, e.cfg.Store, c.Nonce.Stream(), c.Record))
 }
 
 // recordVolumes appends the only event of an attempt's stream of volumes.
-func (e *Engine) recordVolumes(ctx context.Context, seen *op.VolumesSeen) ledger.Appended {
+func (e *Engine) recordVolumes(ctx context.Context, seen *op.VolumesSeen) journal.Appended {
 	stream := op.VolumesStream(seen.OpID)
 	data, err := op.Marshal(seen)
 	if err != nil {
-		return ledger.Appended{Outcome: ledger.AppendRefused, Err: err}
+		return journal.Appended{Outcome: journal.AppendRefused, Err: err}
 	}
 	rec, _, err := op.Tail{}.Seal(string(e.cfg.Store.LedgerID()), stream, string(seen.Nonce), op.TypeVolumesSeen, data)
 	if err != nil {
-		return ledger.Appended{Outcome: ledger.AppendRefused, Err: err}
+		return journal.Appended{Outcome: journal.AppendRefused, Err: err}
 	}
-	return ledger.AppendRecord(ctx, e.cfg.Store, stream, rec)
+	return journal.AppendRecord(ctx, e.cfg.Store, stream, rec)
 }
 
 func (e *Engine) observe(ctx context.Context, c job.Observe) job.HostObserved {

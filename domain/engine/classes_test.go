@@ -11,10 +11,9 @@ import (
 
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/enginetest"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/precondition"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/op/optest"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -396,7 +395,7 @@ func TestObstaclesEqualUnmetPreconditions(t *testing.T) {
 		t.Run(string(c), func(t *testing.T) {
 			u := undertakingOf(c)
 			in := u.doc.Intent()
-			if got := precondition.Obstacles(in, u.seen); len(got) > 0 {
+			if got := host.Obstacles(in, u.seen); len(got) > 0 {
 				t.Errorf("obstacles: got %q, want none", got)
 			}
 			for name, change := range map[string]func(*op.Observed){
@@ -419,7 +418,7 @@ func TestObstaclesEqualUnmetPreconditions(t *testing.T) {
 				change(&seen)
 				x := u.doc.Expect
 				x.VMGenID, x.Name, x.Digest = seen.VMGenID, "", ""
-				if got, want := precondition.Obstacles(in, seen), precondition.Unmet(in, signedop.Document{Expect: x}, seen); !slices.Equal(got, want) {
+				if got, want := host.Obstacles(in, seen), host.Unmet(in, signedop.Document{Expect: x}, seen); !slices.Equal(got, want) {
 					t.Errorf("%s: got %q, want %q", name, got, want)
 				}
 			}

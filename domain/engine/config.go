@@ -7,12 +7,11 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/rollback"
-	"github.com/writ-pve/writ/domain/engine/timing"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -30,7 +29,7 @@ type StandingOrders interface {
 
 // Config configures an Engine. Store, Policies, Host, Clock, Draw, Log and Identity are required.
 type Config struct {
-	Identity  ledger.Identity
+	Identity  journal.Identity
 	Store     eventstore.Store
 	Policies  Policies
 	Host      host.Host
@@ -46,12 +45,12 @@ type Config struct {
 	Started func(ctx context.Context, target op.Target, since time.Time) (string, error)
 	// FindBackup is only needed if the policy demands backups of guests in the recycle bin.
 	FindBackup host.FindBackup
-	Clock      timing.Clock
+	Clock      journal.Clock
 	Draw       func() op.Claim // returns 128 unpredictable random bits
 	Log        *slog.Logger
 	Tracer     Tracer // may be nil
 
-	Timing timing.Intervals // zero: timing.Default
+	Timing journal.Intervals // zero: journal.DefaultIntervals
 	// Pending lists all ops that are in flight on record, and those that failed behind a fence that still
 	// stands. It may list more. Nil: nothing is recovered.
 	Pending func(context.Context) ([]op.Nonce, error)
@@ -66,7 +65,7 @@ type Config struct {
 	Lease time.Duration
 	// OnLead is called after each takeover until it succeeds. Nothing is recovered or launched before.
 	OnLead            func(context.Context) error
-	RollbackDetection rollback.Detection
+	RollbackDetection leader.Detection
 }
 
 // complete validates the configuration and sets defaults.
@@ -79,8 +78,8 @@ func (c Config) complete() (Config, error) {
 	case c.Identity.Site.Agent == "" || c.Identity.Instance == "" || c.Identity.Site.Ledger == "":
 		return c, errors.New("engine: agent, ledger and instance must have names")
 	}
-	if c.Timing == (timing.Intervals{}) {
-		c.Timing = timing.Default()
+	if c.Timing == (journal.Intervals{}) {
+		c.Timing = journal.DefaultIntervals()
 	}
 	if c.Queue == 0 {
 		c.Queue = 1024

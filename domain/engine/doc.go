@@ -2,21 +2,8 @@
 // target, is checked again, announced, launched once, followed and verified. Each step is on record before
 // the next one begins.
 //
-// The engine joins packages that don't know it:
-//
-//	job           decides what to do about an op: a pure step function
-//	leadership    elects the instance that claims, launches and recovers
-//	recovery      settles ops after a crash
-//	rollback      detects old copies of the ledger, and wrong clocks
-//	suspension    why launching is stopped
-//	targetlock    runs ops on one target one after another
-//	precondition  why an op can't be launched
-//	ledger        reads ops and records events
-//	host          the port to the host
-//	timing        the clock, and timeouts
-//
-// runner.go and carryout.go carry out a job's commands. Adapters only import the packages whose ports they
-// serve.
+// [Engine.RunSignedJob] is the way in. Package job decides each step, as a pure function, and runner.go and carryout.go
+// carry out its commands. Package leader decides whether this instance may act at all.
 //
 // Guarantees:
 //

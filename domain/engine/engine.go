@@ -8,23 +8,19 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/leadership"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/recovery"
-	"github.com/writ-pve/writ/domain/engine/rollback"
-	"github.com/writ-pve/writ/domain/engine/suspension"
-	"github.com/writ-pve/writ/domain/engine/targetlock"
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // An Engine runs ops until it is stopped. Its methods may be called concurrently.
 type Engine struct {
 	cfg        Config
-	targets    *targetlock.Locks
-	suspension *suspension.Switch
-	detector   *rollback.Detector
-	elector    *leadership.Elector
-	recovery   *recovery.Recovery
+	targets    *targetLocks
+	suspension *leader.Suspension
+	detector   *leader.Detector
+	elector    *leader.Elector
+	recovery   *recovery
 	refusals   *refusals
 
 	// stopping ends waiting for targets; running ends everything except a request that is being sent.
@@ -54,24 +50,24 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Engine{targets: targetlock.New(cfg.Parallel), suspension: suspension.New(cfg.Log), live: make(map[op.Nonce]*liveJob)}
+	e := &Engine{targets: newTargetLocks(cfg.Parallel), suspension: leader.NewSuspension(cfg.Log), live: make(map[op.Nonce]*liveJob)}
 	e.keeping, e.owners, e.wipes = make(map[int]int), make(map[string]int), make(map[op.Nonce]bool)
 	e.running, e.kill = context.WithCancel(context.WithoutCancel(ctx))
 	e.stopping, e.stop = context.WithCancel(e.running)
-	e.detector = rollback.New(e.running, rollback.Config{
+	e.detector = leader.NewDetector(e.running, leader.DetectorConfig{
 		Detection: cfg.RollbackDetection, Store: cfg.Store, Audience: cfg.Identity.Site.Ledger,
 		Clock: cfg.Clock, Log: cfg.Log, Suspension: e.suspension, SaveTimeout: cfg.AppendTimeout,
 	})
 	// All appends from here on advance the high-water mark.
 	cfg.Store = e.detector.Watch(cfg.Store)
 	e.cfg = cfg
-	e.elector = leadership.New(e.stopping, e.running, leadership.Config{
+	e.elector = leader.NewElector(e.stopping, e.running, leader.ElectorConfig{
 		Identity: cfg.Identity, Store: cfg.Store, Clock: cfg.Clock, Intervals: cfg.Timing, Log: cfg.Log,
 		Suspension: e.suspension, Detector: e.detector,
 		Lease: cfg.Lease, AppendTimeout: cfg.AppendTimeout, CheckEvery: cfg.RecoverEvery, CompareEvery: cfg.RollbackDetection.Every,
 		OnLead: cfg.OnLead, BeforeTerm: func() { e.recovery.RestartFenceTimes() },
 	})
-	e.recovery = recovery.New(e.stopping, recovery.Config{
+	e.recovery = newRecovery(e.stopping, recoveryConfig{
 		Identity: cfg.Identity, Store: cfg.Store, Executors: cfg.Executors, Host: cfg.Host,
 		Clock: cfg.Clock, Intervals: cfg.Timing, Log: cfg.Log, Now: e.detector.Now,
 		Suspension: e.suspension, Targets: e.targets, Leader: e.elector, Jobs: recoveries{e},
@@ -83,7 +79,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	e.jobs.Go(func() {
 		e.elector.Run(
 			e.recovery.Run,
-			func(t *leadership.Term) { e.detector.CheckHost(t.Context(), t.SetHostAsked) },
+			func(t *leader.Term) { e.detector.CheckHost(t.Context(), t.SetHostAsked) },
 			e.recovery.SweepTokens,
 		)
 	})
@@ -179,13 +175,13 @@ func (e *Engine) lastLook(ctx context.Context, n op.Nonce) job.Answer {
 
 // Status returns an op's status on record.
 func (e *Engine) Status(ctx context.Context, n op.Nonce) job.Answer {
-	o, err := ledger.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), n)
+	o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), n)
 	var corrupt *op.CorruptStreamError
 	switch {
 	case errors.As(err, &corrupt):
 		return job.Answer{Outcome: job.Corrupt, Nonce: n, Detail: err.Error()}
 	case err != nil:
-		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "the ledger could not be read: " + ledger.Redacted(n, err)}
+		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "the ledger could not be read: " + journal.Redacted(n, err)}
 	}
 	return job.AnswerFor(&o)
 }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -160,7 +160,7 @@ func appendEvent(w *world, o *op.Op, e op.Event) {
 	if err != nil {
 		w.t.Fatalf("propose: %v", err)
 	}
-	if done := ledger.AppendRecord(context.Background(), w.memory, o.Nonce.Stream(), rec); done.Outcome != ledger.AppendOK {
+	if done := journal.AppendRecord(context.Background(), w.memory, o.Nonce.Stream(), rec); done.Outcome != journal.AppendOK {
 		w.t.Fatalf("append: %v", done.Err)
 	}
 }

@@ -9,12 +9,11 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -144,7 +143,7 @@ func TestLostReplyToLiftIsCheckedLater(t *testing.T) {
 }
 
 func TestProtectionIsLeftToPeople(t *testing.T) {
-	noLift := func(c *engine.Config) { c.Timing = timing.Default(); c.Timing.LiftFence = 0 }
+	noLift := func(c *engine.Config) { c.Timing = journal.DefaultIntervals(); c.Timing.LiftFence = 0 }
 	edit := func(f func(*op.Observed)) func(*world) {
 		return func(w *world) {
 			w.host.change(func(h *fakeHost) { g := h.guests[105]; f(&g); h.guests[105] = g })
@@ -218,7 +217,7 @@ func (w *world) beside(d signedop.Document) op.Nonce {
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		if done := ledger.AppendRecord(context.Background(), w.memory, n.Stream(), rec); done.Outcome != ledger.AppendOK {
+		if done := journal.AppendRecord(context.Background(), w.memory, n.Stream(), rec); done.Outcome != journal.AppendOK {
 			w.t.Fatal(done.Err)
 		}
 		o = after
@@ -412,7 +411,7 @@ func TestFenceIsNotLiftedAfterVoid(t *testing.T) {
 		pass(20 * time.Second)
 		stood := w.op(d.Nonce)
 		w.wantOutcome(w.engine.Void(context.Background(), d.Nonce, "alice", "ticket closed"), job.Voided)
-		release := job.NewRecovery(ledger.Identity{}, timing.Intervals{}, stood)
+		release := job.NewRecovery(journal.Identity{}, journal.Intervals{}, stood)
 		release.Begin(systemClock{}.Now())
 		if c, ok := release.Step(systemClock{}.Now(), job.TargetLocked{}).(job.ReadOp); !ok {
 			t.Fatalf("got %T, want the op read again", c)

@@ -19,13 +19,12 @@ import (
 
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -45,8 +44,8 @@ type world struct {
 	engine *engine.Engine
 	log    *bytes.Buffer
 	logMu  sync.Mutex
-	who    ledger.Identity
-	pace   timing.Intervals
+	who    journal.Identity
+	pace   journal.Intervals
 	drawn  uint64
 }
 
@@ -57,7 +56,7 @@ func newWorld(t *testing.T, opts ...option) *world {
 	m := storetest.NewMemory(ledgerID)
 	w := &world{
 		t: t, memory: m, store: storetest.NewFaulty(m), host: newFakeHost(), log: new(bytes.Buffer),
-		who: ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "node-a"},
+		who: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "node-a"},
 	}
 	w.host.add(web3())
 	w.book = engine.NewPolicyBook(m, w.who, systemClock{})
@@ -148,7 +147,7 @@ func (w *world) runToEnd(sub job.Submission) job.Answer {
 
 func (w *world) op(n op.Nonce) op.Op {
 	w.t.Helper()
-	o, err := ledger.LoadOp(context.Background(), w.memory, ledgerID, n)
+	o, err := journal.LoadOp(context.Background(), w.memory, ledgerID, n)
 	if err != nil {
 		w.t.Fatalf("fold %s: %v", n.Short(), err)
 	}

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -144,7 +144,7 @@ func TestCallerMayReuseSubmissionBuffers(t *testing.T) {
 // The newest one on record is in force.
 func TestConcurrentlyEnforcedPolicies(t *testing.T) {
 	for range 300 {
-		b := engine.NewPolicyBook(storetest.NewMemory(ledgerID), ledger.Identity{Instance: "x"}, systemClock{})
+		b := engine.NewPolicyBook(storetest.NewMemory(ledgerID), journal.Identity{Instance: "x"}, systemClock{})
 		var wg sync.WaitGroup
 		for _, skew := range []string{"10s", "20s", "30s", "40s"} {
 			wg.Go(func() {

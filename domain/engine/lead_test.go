@@ -6,32 +6,32 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/writ-pve/writ/domain/engine/leadership"
-	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 func TestTakeOver(t *testing.T) {
 	ctx := context.Background()
 	m := storetest.NewMemory(ledgerID)
-	as := func(instance string) ledger.Identity {
-		return ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: instance}
+	as := func(instance string) journal.Identity {
+		return journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: instance}
 	}
-	first, err := leadership.TakeOver(ctx, m, as("a"), systemClock{})
+	first, err := leader.TakeOver(ctx, m, as("a"), systemClock{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := first.Holds(ctx); err != nil || first.Epoch() != 1 {
 		t.Fatalf("got epoch %d, %v; want 1 and held", first.Epoch(), err)
 	}
-	second, err := leadership.TakeOver(ctx, m, as("b"), systemClock{})
+	second, err := leader.TakeOver(ctx, m, as("b"), systemClock{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var superseded *leadership.SupersededError
+	var superseded *leader.SupersededError
 	if err := first.Holds(ctx); !errors.As(err, &superseded) || superseded.Instance != "b" || superseded.Epoch != 2 {
 		t.Errorf("the first: got %v, want it superseded by b with epoch 2", err)
 	}
@@ -41,7 +41,7 @@ func TestTakeOver(t *testing.T) {
 
 	t.Log("an instance that can't read the ledger doesn't lead")
 	broken := storetest.NewFaulty(m)
-	third, err := leadership.TakeOver(ctx, broken, as("c"), systemClock{})
+	third, err := leader.TakeOver(ctx, broken, as("c"), systemClock{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,23 +69,23 @@ func (s *heldUp) Head(ctx context.Context, stream eventstore.StreamID) (eventsto
 func TestLeaseStaysLostAfterLateAnswer(t *testing.T) {
 	ctx := context.Background()
 	m := storetest.NewMemory(ledgerID)
-	as := func(instance string) ledger.Identity {
-		return ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: instance}
+	as := func(instance string) journal.Identity {
+		return journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: instance}
 	}
 	slow := &heldUp{Store: m}
-	first, err := leadership.TakeOver(ctx, slow, as("a"), systemClock{})
+	first, err := leader.TakeOver(ctx, slow, as("a"), systemClock{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	slow.meanwhile = func() {
-		if _, err := leadership.TakeOver(ctx, m, as("b"), systemClock{}); err != nil {
+		if _, err := leader.TakeOver(ctx, m, as("b"), systemClock{}); err != nil {
 			t.Fatal(err)
 		}
 		if first.Holds(ctx) == nil {
 			t.Fatal("the first still leads")
 		}
 	}
-	var superseded *leadership.SupersededError
+	var superseded *leader.SupersededError
 	if err := first.Holds(ctx); !errors.As(err, &superseded) || superseded.Epoch != 2 {
 		t.Errorf("by the answer of before: got %v, want it superseded with epoch 2", err)
 	}
@@ -94,19 +94,19 @@ func TestLeaseStaysLostAfterLateAnswer(t *testing.T) {
 func TestHoldsNeedsCurrentAnswer(t *testing.T) {
 	ctx := context.Background()
 	m := storetest.NewMemory(ledgerID)
-	who := ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "a"}
+	who := journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "a"}
 	store := &struct{ eventstore.Store }{m}
-	lead, err := leadership.TakeOver(ctx, store, who, systemClock{})
+	lead, err := leader.TakeOver(ctx, store, who, systemClock{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var superseded *leadership.SupersededError
+	var superseded *leader.SupersededError
 	store.Store = storetest.NewMemory(ledgerID)
 	if err := lead.Holds(ctx); err == nil || errors.As(err, &superseded) {
 		t.Errorf("by a ledger that is behind: got %v, want that it can't be found out", err)
 	}
 	store.Store = m
-	if _, err := leadership.TakeOver(ctx, m, who, systemClock{}); err != nil {
+	if _, err := leader.TakeOver(ctx, m, who, systemClock{}); err != nil {
 		t.Fatal(err)
 	}
 	if err := lead.Holds(ctx); !errors.As(err, &superseded) {
@@ -124,11 +124,11 @@ func TestConcurrentTakeoversHaveOneLeader(t *testing.T) {
 	ctx := context.Background()
 	m := storetest.NewMemory(ledgerID)
 	var mu sync.Mutex
-	var leads []*leadership.Lead
+	var leads []*leader.Lead
 	var wg sync.WaitGroup
 	for range 20 {
 		wg.Go(func() {
-			l, err := leadership.TakeOver(ctx, m, ledger.Identity{Site: gate.Site{Agent: "lab"}, Instance: "x"}, systemClock{})
+			l, err := leader.TakeOver(ctx, m, journal.Identity{Site: gate.Site{Agent: "lab"}, Instance: "x"}, systemClock{})
 			if err != nil {
 				t.Error(err)
 				return

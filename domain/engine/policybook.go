@@ -7,19 +7,18 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // A PolicyBook holds the policy in force. A policy is recorded in the stream "policy" before it comes into
 // force. Its serial is its place there.
 type PolicyBook struct {
-	journal *ledger.Journal
-	who     ledger.Identity
-	clock   timing.Clock
+	journal *journal.Appender
+	who     journal.Identity
+	clock   journal.Clock
 
 	enforcing sync.Mutex // held by Enforce, so that the last policy on record is the last one applied
 	current   atomic.Pointer[gate.Policy]
@@ -34,8 +33,8 @@ var (
 )
 
 // NewPolicyBook returns a book without a policy.
-func NewPolicyBook(store eventstore.Store, who ledger.Identity, clock timing.Clock) *PolicyBook {
-	return &PolicyBook{journal: ledger.NewJournal(store, gate.PolicyStream), who: who, clock: clock}
+func NewPolicyBook(store eventstore.Store, who journal.Identity, clock journal.Clock) *PolicyBook {
+	return &PolicyBook{journal: journal.NewAppender(store, gate.PolicyStream), who: who, clock: clock}
 }
 
 // Enforce puts a policy in force after recording it, unless it equals the newest one on record. source is the

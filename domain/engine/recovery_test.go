@@ -14,12 +14,11 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -38,7 +37,7 @@ func inFlight(w *world) func(context.Context) ([]op.Nonce, error) {
 				continue
 			}
 			seen[n] = true
-			if o, err := ledger.LoadOp(ctx, w.memory, ledgerID, n); err == nil && (o.State.InFlight() || o.FenceStands()) {
+			if o, err := journal.LoadOp(ctx, w.memory, ledgerID, n); err == nil && (o.State.InFlight() || o.FenceStands()) {
 				nonces = append(nonces, n)
 			}
 		}
@@ -666,7 +665,7 @@ func TestRecoveryAfterAgentWasRenamed(t *testing.T) {
 				w.who.Site.Agent = "renamed"
 				w.start(recovering(w))
 				<-w.engine.Ready()
-				pass(timing.Default().HostRetry / 2)
+				pass(journal.DefaultIntervals().HostRetry / 2)
 				if w.host.raised() != 1 {
 					t.Errorf("fences before anything that takes time: got %d, want 1", w.host.raised())
 				}

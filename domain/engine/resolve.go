@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/recovery"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -55,8 +54,8 @@ func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Ans
 func (e *Engine) refuseResolution(now time.Time, d gate.ResolutionDecision, raw []byte, caller string) job.Answer {
 	r := op.Refused{
 		Agent: e.cfg.Identity.Site.Agent, Instance: e.cfg.Identity.Instance, At: now.UTC(),
-		Reason: string(d.Reason), Detail: ledger.Text("resolution: " + d.Detail), Resolution: true, EnvelopeSHA256: op.DigestOf(raw),
-		SubmittedBy: ledger.Name(caller), PolicySerial: d.PolicySerial,
+		Reason: string(d.Reason), Detail: journal.FitText("resolution: " + d.Detail), Resolution: true, EnvelopeSHA256: op.DigestOf(raw),
+		SubmittedBy: journal.FitName(caller), PolicySerial: d.PolicySerial,
 	}
 	if u, err := signedop.ParseResolution(raw); err == nil {
 		r.NonceShort = u.Nonce().Short()
@@ -86,47 +85,47 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.An
 	ctx, cancel := e.whileRunning(ctx)
 	defer cancel()
 	for {
-		o, err := ledger.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), n)
+		o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), n)
 		var corrupt *op.CorruptStreamError
 		switch {
 		case errors.As(err, &corrupt):
-			return job.Answer{Outcome: job.Corrupt, Nonce: n, Detail: ledger.Redacted(n, err)}
+			return job.Answer{Outcome: job.Corrupt, Nonce: n, Detail: journal.Redacted(n, err)}
 		case err != nil:
-			return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "the ledger could not be read: " + ledger.Redacted(n, err) + "; the writ may still run"}
+			return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "the ledger could not be read: " + journal.Redacted(n, err) + "; the writ may still run"}
 		case o.State != op.Absent && o.State != op.StateFailedClean:
 			return job.AnswerFor(&o)
 		}
 		h := e.voidHeader(o) // one time for the whole append, whose events must not go back in time
-		events := []op.Event{&op.Voided{Header: h, Reason: ledger.Text(reason), VoidedBy: ledger.Name(by)}}
+		events := []op.Event{&op.Voided{Header: h, Reason: journal.FitText(reason), VoidedBy: journal.FitName(by)}}
 		left := ""
 		if o.FenceStands() {
 			// No job will lift the protection later, as nothing follows a voided writ.
-			left = "the writ was voided while the guest was protected against a late request. Remove the protection in a few minutes: " + recovery.UnprotectCommand(o.Launching)
+			left = "the writ was voided while the guest was protected against a late request. Remove the protection in a few minutes: " + unprotectCommand(o.Launching)
 			events = []op.Event{&op.FenceReleased{Header: h, Reason: left}, events[0]}
 		}
-		recs, after, err := ledger.ProposeAll(o, events)
+		recs, after, err := journal.ProposeAll(o, events)
 		if err != nil {
-			return job.Answer{Outcome: job.Corrupt, Nonce: n, Detail: ledger.Redacted(n, err)}
+			return job.Answer{Outcome: job.Corrupt, Nonce: n, Detail: journal.Redacted(n, err)}
 		}
-		switch done := ledger.AppendRecord(ctx, e.cfg.Store, n.Stream(), recs...); done.Outcome {
-		case ledger.AppendOK:
-			e.cfg.Log.Info("writ voided", "nonce", n.Short(), "by", ledger.Name(by))
+		switch done := journal.AppendRecord(ctx, e.cfg.Store, n.Stream(), recs...); done.Outcome {
+		case journal.AppendOK:
+			e.cfg.Log.Info("writ voided", "nonce", n.Short(), "by", journal.FitName(by))
 			a := job.AnswerFor(&after)
 			e.recovery.NoteFence(&after)
 			if left != "" {
 				a.Detail += ". " + left
 			}
 			return a
-		case ledger.AppendLost:
+		case journal.AppendLost:
 			// Another writer has moved the op on, perhaps by running it.
 			if ctx.Err() == nil {
 				continue
 			}
 			fallthrough
-		case ledger.AppendRefused, ledger.AppendUnknown:
+		case journal.AppendRefused, journal.AppendUnknown:
 			return job.Answer{
 				Outcome: job.Unavailable, Nonce: n, State: o.State,
-				Detail: fmt.Sprintf("it is not certain that the writ is voided: %s; try again", ledger.Redacted(n, done.Err)),
+				Detail: fmt.Sprintf("it is not certain that the writ is voided: %s; try again", journal.Redacted(n, done.Err)),
 			}
 		}
 	}

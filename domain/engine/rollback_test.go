@@ -13,7 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/rollback"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
@@ -23,19 +23,19 @@ import (
 // A fakeWitness keeps the high-water mark in memory.
 type fakeWitness struct {
 	mu   sync.Mutex
-	mark rollback.Mark
+	mark leader.Mark
 	kept bool
 	err  error
 	full error // of Keep alone
 }
 
-func (f *fakeWitness) Seen(context.Context) (rollback.Mark, bool, error) {
+func (f *fakeWitness) Seen(context.Context) (leader.Mark, bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.mark, f.kept, f.err
 }
 
-func (f *fakeWitness) Keep(_ context.Context, m rollback.Mark) error {
+func (f *fakeWitness) Keep(_ context.Context, m leader.Mark) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := cmp.Or(f.err, f.full); err != nil {
@@ -45,7 +45,7 @@ func (f *fakeWitness) Keep(_ context.Context, m rollback.Mark) error {
 	return nil
 }
 
-func (f *fakeWitness) now() rollback.Mark {
+func (f *fakeWitness) now() leader.Mark {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.mark
@@ -61,7 +61,7 @@ func newLedger(t *testing.T) (*world, *fakeWitness) {
 	w := newWorld(t)
 	w.stop()
 	f := new(fakeWitness)
-	if err := rollback.Accept(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: string(ledgerID), By: "test"}); err != nil {
+	if err := leader.AcceptRollback(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: string(ledgerID), By: "test"}); err != nil {
 		t.Fatal(err)
 	}
 	w.start(witnessedBy(f))
@@ -138,10 +138,10 @@ func TestOldCopyOfLedgerLaunchesNothing(t *testing.T) {
 
 		t.Log("people accept it: it gets a new audience, and what was signed before is void")
 		w.stop()
-		if err := rollback.Accept(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: "00112233445566ff", By: "alice"}); err != nil {
+		if err := leader.AcceptRollback(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: "00112233445566ff", By: "alice"}); err != nil {
 			t.Fatal(err)
 		}
-		p, err := rollback.ReadProvenance(context.Background(), w.memory)
+		p, err := leader.ReadProvenance(context.Background(), w.memory)
 		if err != nil || p.Audience != "00112233445566ff" {
 			t.Fatalf("provenance: got %+v, %v", p, err)
 		}
@@ -163,7 +163,7 @@ func TestAcceptedCredentialsKeepTheirPositions(t *testing.T) {
 		w, f := newLedger(t)
 		accept := func(credentials ...string) {
 			w.stop()
-			if err := rollback.Accept(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: string(ledgerID), By: "alice", Attempts: credentials}); err != nil {
+			if err := leader.AcceptRollback(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: string(ledgerID), By: "alice", Attempts: credentials}); err != nil {
 				t.Fatal(err)
 			}
 			w.start(witnessedBy(f))
@@ -176,7 +176,7 @@ func TestAcceptedCredentialsKeepTheirPositions(t *testing.T) {
 			t.Fatal(err)
 		}
 		accept("writ@pve!w-second-1")
-		p, err := rollback.ReadProvenance(context.Background(), w.memory)
+		p, err := leader.ReadProvenance(context.Background(), w.memory)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -189,14 +189,14 @@ func TestAcceptedCredentialsKeepTheirPositions(t *testing.T) {
 
 func TestLedgerAgainstItsMark(t *testing.T) {
 	tests := map[string]struct {
-		change func(m *rollback.Mark, kept *bool)
+		change func(m *leader.Mark, kept *bool)
 		says   string // empty: it launches
 	}{
-		"as it was left":            {func(*rollback.Mark, *bool) {}, ""},
-		"no mark":                   {func(_ *rollback.Mark, kept *bool) { *kept = false }, "no high-water mark"},
-		"a mark of another ledger":  {func(m *rollback.Mark, _ *bool) { m.Ledger = "ffffffffffffffff" }, "that of ledger ffffffffffffffff"},
-		"a mark beyond the end":     {func(m *rollback.Mark, _ *bool) { m.Position += 1000 }, "does not have the event"},
-		"another event at the mark": {func(m *rollback.Mark, _ *bool) { m.Event[0] ^= 1 }, "does not have the event"},
+		"as it was left":            {func(*leader.Mark, *bool) {}, ""},
+		"no mark":                   {func(_ *leader.Mark, kept *bool) { *kept = false }, "no high-water mark"},
+		"a mark of another ledger":  {func(m *leader.Mark, _ *bool) { m.Ledger = "ffffffffffffffff" }, "that of ledger ffffffffffffffff"},
+		"a mark beyond the end":     {func(m *leader.Mark, _ *bool) { m.Position += 1000 }, "does not have the event"},
+		"another event at the mark": {func(m *leader.Mark, _ *bool) { m.Event[0] ^= 1 }, "does not have the event"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -285,13 +285,13 @@ func TestUnsavedMarkIsReported(t *testing.T) {
 func TestChecksSuspendLaunching(t *testing.T) {
 	var mu sync.Mutex
 	tests := map[string]struct {
-		guard  func(fail *error) rollback.Detection
+		guard  func(fail *error) leader.Detection
 		says   string
 		passes bool // once what it asks is right
 	}{
 		"tokens that the ledger knows nothing of": {
-			func(fail *error) rollback.Detection {
-				return rollback.Detection{Foreign: func(context.Context) ([]string, error) {
+			func(fail *error) leader.Detection {
+				return leader.Detection{Foreign: func(context.Context) ([]string, error) {
 					mu.Lock()
 					defer mu.Unlock()
 					if *fail != nil {
@@ -302,8 +302,8 @@ func TestChecksSuspendLaunching(t *testing.T) {
 			}, "writ@pve!w-1, writ@pve!w-2", false,
 		},
 		"a host that can't be asked": {
-			func(fail *error) rollback.Detection {
-				return rollback.Detection{Foreign: func(context.Context) ([]string, error) {
+			func(fail *error) leader.Detection {
+				return leader.Detection{Foreign: func(context.Context) ([]string, error) {
 					mu.Lock()
 					defer mu.Unlock()
 					return nil, *fail
@@ -311,8 +311,8 @@ func TestChecksSuspendLaunching(t *testing.T) {
 			}, "has not been asked", true,
 		},
 		"a clock ahead of the host's": {
-			func(fail *error) rollback.Detection {
-				return rollback.Detection{HostTime: func(context.Context) (time.Time, error) {
+			func(fail *error) leader.Detection {
+				return leader.Detection{HostTime: func(context.Context) (time.Time, error) {
 					mu.Lock()
 					defer mu.Unlock()
 					if *fail != nil {
@@ -323,8 +323,8 @@ func TestChecksSuspendLaunching(t *testing.T) {
 			}, "set both by the same time server", true,
 		},
 		"a clock behind the host's": {
-			func(fail *error) rollback.Detection {
-				return rollback.Detection{HostTime: func(context.Context) (time.Time, error) {
+			func(fail *error) leader.Detection {
+				return leader.Detection{HostTime: func(context.Context) (time.Time, error) {
 					mu.Lock()
 					defer mu.Unlock()
 					if *fail != nil {
@@ -335,8 +335,8 @@ func TestChecksSuspendLaunching(t *testing.T) {
 			}, "set both by the same time server", true,
 		},
 		"a disk that is full": {
-			func(fail *error) rollback.Detection {
-				return rollback.Detection{Room: func() error {
+			func(fail *error) leader.Detection {
+				return leader.Detection{Room: func() error {
 					mu.Lock()
 					defer mu.Unlock()
 					return *fail
@@ -534,7 +534,7 @@ func TestRecoveryWaitsUntilHostWasAsked(t *testing.T) {
 				return nil, errors.New("no route to host")
 			}
 		}
-		w.over(t, copyOf(t, w.memory, keep), recovering(w), func(c *engine.Config) { c.RollbackDetection = rollback.Detection{HighWater: f, Foreign: foreign} })
+		w.over(t, copyOf(t, w.memory, keep), recovering(w), func(c *engine.Config) { c.RollbackDetection = leader.Detection{HighWater: f, Foreign: foreign} })
 		pass(time.Minute)
 		if o := w.op(d.Nonce); o.State != op.StateStarted {
 			t.Errorf("the host was not asked yet: got %s, want started", o.State)

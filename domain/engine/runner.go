@@ -6,25 +6,23 @@ import (
 
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/recovery"
-	"github.com/writ-pve/writ/domain/engine/targetlock"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // A liveJob is a job that this process is running.
 type liveJob struct {
 	job      *job.Job
-	recovery *recovery.Job // nil unless the job is a recovery
+	recovery *recoveryJob // nil unless the job is a recovery
 
 	accepted   chan struct{} // closed when the claim is on record
 	acceptance job.Answer    // set before accepted is closed
 	done       chan struct{} // closed when the job is over
 	answer     job.Answer    // set before done is closed
 
-	queued     bool             // has a place in the queue of claimed ops
-	target     *targetlock.Lock // or a place in the queue for it
-	holds      op.Nonce         // see recovery.Hold
-	unanswered bool             // the host didn't answer the last question
+	queued     bool        // has a place in the queue of claimed ops
+	target     *targetLock // or a place in the queue for it
+	holds      op.Nonce    // see recovery.Hold
+	unanswered bool        // the host didn't answer the last question
 
 	trace Trace     // nil unless the job is traced
 	stage job.Stage // of the trace
@@ -168,7 +166,7 @@ func (r recoveries) Begin() bool { return r.engine.begin() }
 
 func (r recoveries) End() { r.engine.jobs.Done() }
 
-func (r recoveries) Run(j *recovery.Job) {
+func (r recoveries) Run(j *recoveryJob) {
 	l := newLiveJob(j.Job)
 	l.recovery = j
 	r.engine.run(r.engine.running, l)

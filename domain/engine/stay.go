@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -20,7 +20,7 @@ func (e *Engine) readStay(ctx context.Context, c job.ReadStay) job.StayRead {
 	if c.Document.Class == op.StorageWipe {
 		name, err := e.keptBeforeWipe(ctx, c.Document)
 		if err != nil {
-			return job.StayRead{Err: errors.New(ledger.Redacted(c.Document.Nonce, err))}
+			return job.StayRead{Err: errors.New(journal.Redacted(c.Document.Nonce, err))}
 		}
 		return job.StayRead{Kept: name}
 	}
@@ -30,7 +30,7 @@ func (e *Engine) readStay(ctx context.Context, c job.ReadStay) job.StayRead {
 	}
 	var r job.StayRead
 	if err := e.readStreams(ctx, c, g, &r); err != nil {
-		return job.StayRead{Record: r.Record, Err: errors.New(ledger.Redacted(c.Document.Nonce, err))}
+		return job.StayRead{Record: r.Record, Err: errors.New(journal.Redacted(c.Document.Nonce, err))}
 	}
 	return r
 }
@@ -93,10 +93,10 @@ func (e *Engine) loadGuest(ctx context.Context, vmid int, t op.Target) (bin.Gues
 
 // isWanted reports whether people have voided the order of a guest that waits, or have started the guest.
 func (e *Engine) isWanted(ctx context.Context, g bin.Guest, owner op.Observed) (bool, error) {
-	o, err := ledger.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), g.Request)
+	o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), g.Request)
 	switch {
 	case err != nil:
-		return false, errors.New(ledger.Redacted(g.Request, err))
+		return false, errors.New(journal.Redacted(g.Request, err))
 	case bin.Keeps(&o) || !g.NeedsCare(e.cfg.Clock.Now()): // then its request has ended long ago
 		return bin.Keeps(&o), nil
 	}

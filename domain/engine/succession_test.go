@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/rollback"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -67,12 +67,12 @@ func (s *seenFails) fail(err error) {
 	s.err = err
 }
 
-func (s *seenFails) Seen(ctx context.Context) (rollback.Mark, bool, error) {
+func (s *seenFails) Seen(ctx context.Context) (leader.Mark, bool, error) {
 	s.mu.Lock()
 	err := s.err
 	s.mu.Unlock()
 	if err != nil {
-		return rollback.Mark{}, false, err
+		return leader.Mark{}, false, err
 	}
 	return s.fakeWitness.Seen(ctx)
 }
@@ -116,7 +116,7 @@ func TestRestoredNewestCopyLaunches(t *testing.T) {
 				newest := w.memory
 
 				f.mark = m0 // ledger and mark are rolled back together
-				w.over(t, old, func(c *engine.Config) { c.RollbackDetection = rollback.Detection{HighWater: f, Foreign: guard} })
+				w.over(t, old, func(c *engine.Config) { c.RollbackDetection = leader.Detection{HighWater: f, Foreign: guard} })
 				pass(time.Minute)
 				t.Logf("old copy: %v", w.engine.Suspended())
 				w.stop()
@@ -250,7 +250,7 @@ func TestOnLeadEndsWithTerm(t *testing.T) {
 
 func TestTooShortLeaseIsRejected(t *testing.T) {
 	w := newWorld(t)
-	cfg := engine.Config{Identity: ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "x"}, Store: w.store, Policies: w.book, Host: w.host, Clock: systemClock{}, Draw: w.draw, Log: slog.New(slog.DiscardHandler), Lease: 1}
+	cfg := engine.Config{Identity: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "x"}, Store: w.store, Policies: w.book, Host: w.host, Clock: systemClock{}, Draw: w.draw, Log: slog.New(slog.DiscardHandler), Lease: 1}
 	e, err := engine.New(context.Background(), cfg)
 	if err == nil {
 		t.Error("a lease of 1 ns was taken")
@@ -366,7 +366,7 @@ func TestStopInterruptsWaitingOpWhileSuspended(t *testing.T) {
 			claiming, claimed := make(chan struct{}), make(chan struct{})
 			w.start(func(c *engine.Config) {
 				c.Clock = clock
-				c.RollbackDetection = rollback.Detection{HostTime: func(context.Context) (time.Time, error) { return time.Now(), nil }}
+				c.RollbackDetection = leader.Detection{HostTime: func(context.Context) (time.Time, error) { return time.Now(), nil }}
 				c.Store = heldClaim{c.Store, claiming, claimed}
 			})
 			pass(5 * time.Second)
@@ -412,7 +412,7 @@ func TestClockAheadAtStartCausesNoLastingHarm(t *testing.T) {
 		clock := new(roundClock)
 		guarded := func(c *engine.Config) {
 			c.Clock = clock
-			c.RollbackDetection = rollback.Detection{HighWater: f, HostTime: func(context.Context) (time.Time, error) { return time.Now(), nil }}
+			c.RollbackDetection = leader.Detection{HighWater: f, HostTime: func(context.Context) (time.Time, error) { return time.Now(), nil }}
 		}
 		clock.set(8 * time.Hour) // a hardware clock in local time
 		w.start(guarded)
@@ -524,7 +524,7 @@ func TestRunningInstanceStopsAfterAcceptedRollback(t *testing.T) {
 		w, f := newLedger(t)
 		pass(time.Minute)
 		d := order(web3())
-		if err := rollback.Accept(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: "00112233445566ff", By: "alice"}); err != nil {
+		if err := leader.AcceptRollback(context.Background(), w.memory, f, "lab", op.RollbackAccepted{Audience: "00112233445566ff", By: "alice"}); err != nil {
 			t.Fatal(err)
 		}
 		if got := w.runToEnd(signed(t, d)); got.Outcome == job.Succeeded {
@@ -537,7 +537,7 @@ func TestClosedStoreIsNotRecovered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		d := leftLaunching(w)
-		if err := rollback.CloseStore(context.Background(), w.memory, op.StoreClosed{To: "esdb", At: time.Now()}); err != nil {
+		if err := leader.CloseStore(context.Background(), w.memory, op.StoreClosed{To: "esdb", At: time.Now()}); err != nil {
 			t.Fatal(err)
 		}
 		w.start(recovering(w))

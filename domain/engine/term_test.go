@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/rollback"
-	"github.com/writ-pve/writ/domain/engine/timing"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -25,7 +25,7 @@ func sharing(w *world) option {
 	return func(c *engine.Config) {
 		c.Lease, c.Pending = lease, inFlight(w)
 		// A look must not get stale while a test changes the leader.
-		c.Timing = timing.Default()
+		c.Timing = journal.DefaultIntervals()
 		c.Timing.StaleLook, c.Timing.StaleSurvey = 24*time.Hour, 24*time.Hour
 	}
 }
@@ -100,7 +100,7 @@ func TestStandbyTakesOver(t *testing.T) {
 // The leader checks the host and the clock.
 func TestStandbyHasNoAlarms(t *testing.T) {
 	trouble := errors.New("trouble")
-	for name, guard := range map[string]rollback.Detection{
+	for name, guard := range map[string]leader.Detection{
 		"the host's file was full":       {HostFull: func(context.Context) error { return trouble }},
 		"the host could not be asked":    {Foreign: func(context.Context) ([]string, error) { return nil, trouble }},
 		"the clocks did not agree again": {HostTime: slowToDisagree()},

@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/rollback"
-	"github.com/writ-pve/writ/domain/engine/timing"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -138,19 +138,19 @@ func registered(w *world, h *tokenHost) option {
 	}
 }
 
-func announcedIn(m *storetest.Memory) func(context.Context, string) (rollback.Announcement, bool, error) {
-	return func(ctx context.Context, credential string) (rollback.Announcement, bool, error) {
+func announcedIn(m *storetest.Memory) func(context.Context, string) (leader.Announcement, bool, error) {
+	return func(ctx context.Context, credential string) (leader.Announcement, bool, error) {
 		for e, err := range m.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix}}) {
 			if err != nil {
-				return rollback.Announcement{}, false, err
+				return leader.Announcement{}, false, err
 			}
 			if ev, err := op.Decode(e.Type, e.Data); err == nil {
 				if l, ok := ev.(*op.Launching); ok && l.Credential == credential {
-					return rollback.Announcement{Nonce: l.Nonce, Position: e.Position}, true, nil
+					return leader.Announcement{Nonce: l.Nonce, Position: e.Position}, true, nil
 				}
 			}
 		}
-		return rollback.Announcement{}, false, nil
+		return leader.Announcement{}, false, nil
 	}
 }
 
@@ -269,7 +269,7 @@ func TestWhenCredentialsAreRemoved(t *testing.T) {
 
 func TestCredentialStaysWhileFenceStands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, h := registerWorld(t, func(c *engine.Config) { c.Timing = timing.Default(); c.Timing.LiftFence = 4 * time.Hour })
+		w, h := registerWorld(t, func(c *engine.Config) { c.Timing = journal.DefaultIntervals(); c.Timing.LiftFence = 4 * time.Hour })
 		h.change(func(f *fakeHost) {
 			f.search = finds(host.TaskSearch{Exact: true, Complete: true})
 			f.finding = found(op.EffectNone, "as it was")
@@ -429,9 +429,9 @@ func TestAcceptedCredentialsAreRemoved(t *testing.T) {
 		accepted := map[string]bool{"writ@pve!w-lost-1": true, "writ@pve!w-lost-2": true}
 		w, h := registerWorld(t, func(c *engine.Config) {
 			known := c.RollbackDetection.Announced
-			c.RollbackDetection.Announced = func(ctx context.Context, id string) (rollback.Announcement, bool, error) {
+			c.RollbackDetection.Announced = func(ctx context.Context, id string) (leader.Announcement, bool, error) {
 				if accepted[id] {
-					return rollback.Announcement{Position: 1}, true, nil
+					return leader.Announcement{Position: 1}, true, nil
 				}
 				return known(ctx, id)
 			}

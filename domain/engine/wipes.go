@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -56,9 +56,9 @@ func (e *Engine) checkWipes(ctx context.Context) error {
 	wipes := slices.Sorted(maps.Keys(e.wipes))
 	e.mu.Unlock()
 	for _, n := range wipes {
-		o, err := ledger.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), n)
+		o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), n)
 		if err != nil {
-			return errors.New(ledger.Redacted(n, err))
+			return errors.New(journal.Redacted(n, err))
 		}
 		if o.State == op.StateStarted {
 			return fmt.Errorf("operation %s is about to wipe a storage", n.Short())

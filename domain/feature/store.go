@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -55,10 +55,10 @@ const patience = time.Second
 type Store struct {
 	eventstore.Store
 
-	who     ledger.Identity
+	who     journal.Identity
 	now     func() time.Time
 	tell    func(*Feature)
-	journal *ledger.Journal
+	journal *journal.Appender
 	one     chan struct{} // holds one element while a feature is announced
 
 	mu    sync.Mutex
@@ -68,9 +68,9 @@ type Store struct {
 
 // NewStore returns a store that calls tell before it appends the first event with a feature. Tell may be called
 // concurrently.
-func NewStore(store eventstore.Store, who ledger.Identity, now func() time.Time, tell func(*Feature)) *Store {
+func NewStore(store eventstore.Store, who journal.Identity, now func() time.Time, tell func(*Feature)) *Store {
 	return &Store{
-		Store: store, who: who, now: now, tell: tell, journal: ledger.NewJournal(store, Stream),
+		Store: store, who: who, now: now, tell: tell, journal: journal.NewAppender(store, Stream),
 		one: make(chan struct{}, 1), known: make(map[string]bool), told: make(map[string]bool),
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -29,7 +29,7 @@ type place struct {
 func newPlace(t *testing.T, store eventstore.Store) *place {
 	t.Helper()
 	p := &place{t: t}
-	who := ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: string(store.LedgerID())}, Instance: "node-a"}
+	who := journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(store.LedgerID())}, Instance: "node-a"}
 	p.Store = feature.NewStore(store, who, clocktest.Clock{}.Now, func(f *feature.Feature) { p.told = append(p.told, f.Name) })
 	return p
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/shorten"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // An Acceptance is the gate's answer about a standing order, or about the end of a freeze. The
@@ -63,7 +63,7 @@ func (p *Policy) accept(now, valid time.Time, site Site, t terms, outcomes []sig
 		return refuseSigned(p, r, why)
 	}
 	return Acceptance{
-		Reason: Signed, Detail: shorten.Text(fmt.Sprintf("roles.%s may sign it; signed by %s", t.role, people(signers)), MaxDetailBytes),
+		Reason: Signed, Detail: text.Shorten(fmt.Sprintf("roles.%s may sign it; signed by %s", t.role, people(signers)), MaxDetailBytes),
 		Signers: signers, Role: t.role, PolicySerial: p.Serial(), accepted: true,
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/timespan"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // RoleTerms are a role's limits for op documents.
@@ -52,7 +52,7 @@ func RoleFor(p *Policy, site Site, in op.Intent, facts op.Facts, named, requeste
 		if in.Class == op.GuestDestroy {
 			least, _ := r.undo(in.Class, in.Target, facts, !atOnce)
 			if atOnce && least > 0 {
-				missed = append(missed, fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)", r.name, timespan.Words(least)))
+				missed = append(missed, fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)", r.name, text.DurationInWords(least)))
 				continue
 			}
 			undo[r] = least

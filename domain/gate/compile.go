@@ -9,7 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/domain/timespan"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // Limits of a policy.
@@ -354,14 +354,14 @@ func (c *compiler) time(path, s string) time.Time {
 }
 
 func (c *compiler) duration(path, s string, from, to time.Duration) time.Duration {
-	d, err := timespan.Parse(s)
+	d, err := text.ParseDuration(s)
 	switch {
 	case s == "":
-		c.problem(path, "missing: give a duration from %s to %s, such as 24h", timespan.Format(from), timespan.Format(to))
+		c.problem(path, "missing: give a duration from %s to %s, such as 24h", text.FormatDuration(from), text.FormatDuration(to))
 	case err != nil:
 		c.problem(path, "%s is not a duration, such as 90m, 24h or 7d", quote(s))
 	case d < from || d > to || d%time.Second != 0:
-		c.problem(path, "%s is not from %s to %s in whole seconds", quote(s), timespan.Format(from), timespan.Format(to))
+		c.problem(path, "%s is not from %s to %s in whole seconds", quote(s), text.FormatDuration(from), text.FormatDuration(to))
 	}
 	return d
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/shorten"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A Reason says why the gate decided as it did. Programs may rely on the set of
@@ -97,7 +97,7 @@ func Refuse(reason Reason, detail string) Decision {
 	if reason == Benign || reason == Signed || reason == Standing || !reason.Known() {
 		panic("gate: internal error: refusal for the reason " + string(reason))
 	}
-	return Decision{Reason: reason, Detail: shorten.Text(detail, MaxDetailBytes)}
+	return Decision{Reason: reason, Detail: text.Shorten(detail, MaxDetailBytes)}
 }
 
 func (p *Policy) refuse(reason Reason, detail string) Decision {

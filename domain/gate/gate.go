@@ -54,8 +54,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/shorten"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A Site identifies an instance and what its ops must not touch.
@@ -187,7 +187,7 @@ func Permit(now time.Time, p *Policy, site Site, a *Authenticated, facts op.Fact
 	if d.Verified, _ = a.writ.Verify(p.keysOf(d.Signers)); d.Verified == nil {
 		panic("gate: internal error: signatures that counted do not verify")
 	}
-	d.Detail = shorten.Text(fmt.Sprintf("roles.%s.%s; signed by %s", doc.Role, granted, people(d.Signers)), MaxDetailBytes)
+	d.Detail = text.Shorten(fmt.Sprintf("roles.%s.%s; signed by %s", doc.Role, granted, people(d.Signers)), MaxDetailBytes)
 	d.permitted = true
 	return d
 }
@@ -256,5 +256,5 @@ func given(p op.Params, name string) string {
 	if op.Unmarshal(data, &all) != nil || all[name] == nil {
 		return "nothing"
 	}
-	return shorten.Text(string(all[name]), 64)
+	return text.Shorten(string(all[name]), 64)
 }

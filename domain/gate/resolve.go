@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/shorten"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A ResolutionDecision is the gate's answer about a resolution. The zero value
@@ -75,7 +75,7 @@ func Resolve(now time.Time, p *Policy, site Site, raw []byte) ResolutionDecision
 	}
 	detail := fmt.Sprintf("roles.%s may resolve; signed by %s", res.Role, people(signers))
 	return ResolutionDecision{
-		Reason: Signed, Detail: shorten.Text(detail, MaxDetailBytes), Verified: verified, Signers: signers, Role: res.Role, PolicySerial: p.Serial(), permitted: true,
+		Reason: Signed, Detail: text.Shorten(detail, MaxDetailBytes), Verified: verified, Signers: signers, Role: res.Role, PolicySerial: p.Serial(), permitted: true,
 	}
 }
 

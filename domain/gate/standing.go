@@ -7,8 +7,8 @@ import (
 
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/shorten"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // An op under a standing order has no signatures of its own. The gate checks those of the order,
@@ -275,7 +275,7 @@ func (p *Policy) permitStanding(now time.Time, site Site, a *Authenticated, fact
 		return p.refuse(Self, why)
 	}
 	d.StandingOrder, d.Use = order.Nonce, 1+slices.IndexFunc(a.standing.Uses, func(u StandingUse) bool { return u.Nonce == doc.Nonce })
-	d.Detail = shorten.Text(fmt.Sprintf("roles.%s.%s, and standing order %s by %s; it was signed by %s", order.Role, granted, order.Nonce.Short(), by, people(d.Signers)), MaxDetailBytes)
+	d.Detail = text.Shorten(fmt.Sprintf("roles.%s.%s, and standing order %s by %s; it was signed by %s", order.Role, granted, order.Nonce.Short(), by, people(d.Signers)), MaxDetailBytes)
 	d.permitted = true
 	return d
 }

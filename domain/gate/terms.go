@@ -6,7 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/domain/timespan"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // terms are the common members of all signed documents: role, audience and validity.
@@ -111,7 +111,7 @@ func (p *Policy) checkTime(now time.Time, t terms) (Reason, string) {
 	}
 	if t.expiresAt.Sub(t.notBefore) > limit {
 		return LifetimeTooLong, fmt.Sprintf("expires_at: %s after not_before, role %s allows at most %s (%s): sign a shorter one",
-			timespan.Format(t.expiresAt.Sub(t.notBefore)), t.role, timespan.Format(limit), member)
+			text.FormatDuration(t.expiresAt.Sub(t.notBefore)), t.role, text.FormatDuration(limit), member)
 	}
 	return "", ""
 }

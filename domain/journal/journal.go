@@ -1,6 +1,11 @@
-// Package journal appends events that depend on what is on record. It reads a stream, folds it, has the caller
-// decide, and appends the event at exactly the revision that the caller saw. If another event got there first, the
-// caller decides again.
+// Package journal reads streams of the ledger and appends to them.
+//
+// A [Journal] appends events that depend on what is on record. It reads a stream, folds it, has the caller decide, and
+// appends the event at exactly the revision that the caller saw. If another event got there first, the caller decides
+// again.
+//
+// [LoadOp] reads an op from its stream, and [AppendRecord] returns what is certain about an append. [FitText] bounds
+// untrusted text before it is recorded. [Clock] and [Intervals] are the time and the timeouts of all writers.
 package journal
 
 import (
@@ -9,8 +14,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -22,7 +25,7 @@ type Event interface{ Type() string }
 // may be called concurrently.
 type Journal[S any] struct {
 	store  eventstore.Store
-	clock  timing.Clock
+	clock  Clock
 	stream Stream[S]
 
 	busy chan struct{} // holds one element while a method runs; unlike a mutex, a context can end the wait
@@ -30,7 +33,7 @@ type Journal[S any] struct {
 }
 
 // New returns the journal of a stream, which need not exist yet.
-func New[S any](store eventstore.Store, clock timing.Clock, s Stream[S]) *Journal[S] {
+func New[S any](store eventstore.Store, clock Clock, s Stream[S]) *Journal[S] {
 	return &Journal[S]{store: store, clock: clock, stream: s, busy: make(chan struct{}, 1), now: folded[S]{state: s.Empty}}
 }
 
@@ -105,16 +108,16 @@ func (j *Journal[S]) append(ctx context.Context, e Event) (lost bool, err error)
 	began := j.clock.Now()
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		trying, cancel := context.WithTimeout(ctx, tryTime)
-		done := ledger.AppendRecord(trying, j.store, j.stream.Name, rec)
+		done := AppendRecord(trying, j.store, j.stream.Name, rec)
 		cancel()
 		switch done.Outcome {
-		case ledger.AppendOK:
+		case AppendOK:
 			return false, j.stream.take(&j.now, rec, tail)
-		case ledger.AppendLost:
+		case AppendLost:
 			return true, nil
-		case ledger.AppendRefused:
+		case AppendRefused:
 			return false, j.stream.redact(done.Err)
-		case ledger.AppendUnknown:
+		case AppendUnknown:
 		}
 		// The event may be on record, or still on its way there. A new decision now could record it twice. So
 		// exactly the same append is repeated: the store recognizes it, and either confirms it or reports
@@ -177,7 +180,7 @@ func (s Stream[S]) follow(ctx context.Context, from Ledger, f *folded[S]) error 
 			next = uint64(head.Revision) + 1 - s.Newest
 		}
 	}
-	for rec, err := range ledger.Records(from.ReadStream(ctx, eventstore.StreamID(s.Name), eventstore.Revision(next))) {
+	for rec, err := range Records(from.ReadStream(ctx, eventstore.StreamID(s.Name), eventstore.Revision(next))) {
 		var damaged *eventstore.CorruptError
 		var tail op.Tail
 		switch {
@@ -220,8 +223,8 @@ func (s Stream[S]) redact(err error) error {
 	var corrupt *op.CorruptStreamError
 	if errors.As(err, &corrupt) {
 		return &op.CorruptStreamError{
-			Stream: ledger.Redacted(s.Nonce, errors.New(corrupt.Stream)), Revision: corrupt.Revision, Why: ledger.Redacted(s.Nonce, errors.New(corrupt.Why)),
+			Stream: Redacted(s.Nonce, errors.New(corrupt.Stream)), Revision: corrupt.Revision, Why: Redacted(s.Nonce, errors.New(corrupt.Why)),
 		}
 	}
-	return errors.New(ledger.Redacted(s.Nonce, err))
+	return errors.New(Redacted(s.Nonce, err))
 }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/timing"
+	"github.com/writ-pve/writ/domain/journal"
 )
 
 const (
@@ -43,7 +43,7 @@ type EventTarget interface {
 type Feed struct {
 	To       Collector
 	Sources  []Source
-	Clock    timing.Clock
+	Clock    journal.Clock
 	Observer Observer
 	Log      *slog.Logger
 }

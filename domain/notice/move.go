@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -14,7 +13,7 @@ import (
 // Continue lets each recipient continue in another store, where events have other positions. The
 // target has the source's events up to its closure. Continue records the target's positions in
 // the source, from where they are copied, so it can be repeated.
-func Continue(ctx context.Context, source, target eventstore.Store, clock timing.Clock) error {
+func Continue(ctx context.Context, source, target eventstore.Store, clock journal.Clock) error {
 	closed, err := source.Head(ctx, op.StoreStream)
 	if err != nil {
 		return err

@@ -9,7 +9,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
-	"github.com/writ-pve/writ/domain/eventstore/transfer"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -47,10 +46,10 @@ func TestRecipientsContinueInAnotherStore(t *testing.T) {
 				}
 				copied := func() {
 					t.Helper()
-					o := transfer.Options{Leave: leave, Chain: func(eventstore.StreamID) func(eventstore.Recorded) error {
+					o := eventstore.CopyOptions{Leave: leave, Chain: func(eventstore.StreamID) func(eventstore.Recorded) error {
 						return func(eventstore.Recorded) error { return nil }
 					}}
-					if _, err := transfer.Copy(t.Context(), w.store, other, o); err != nil {
+					if _, err := eventstore.Copy(t.Context(), w.store, other, o); err != nil {
 						t.Fatal(err)
 					}
 				}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -71,13 +70,13 @@ func progressOf(recipient string) journal.Stream[progress] {
 
 // ledgerProgress records a collector's position in the ledger.
 type ledgerProgress struct {
-	clock   timing.Clock
+	clock   journal.Clock
 	to      string
 	journal *journal.Journal[progress]
 }
 
 // InLedger records how far a collector is in the ledger whose events it gets.
-func InLedger(store eventstore.Store, clock timing.Clock, collector string) Progress {
+func InLedger(store eventstore.Store, clock journal.Clock, collector string) Progress {
 	return ledgerProgress{clock, collector, journal.New(store, clock, progressOf(collector))}
 }
 

@@ -7,10 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
-	"github.com/writ-pve/writ/domain/shorten"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // How notices are sent.
@@ -53,7 +52,7 @@ type Config struct {
 	Streams eventstore.Filter
 	// Now returns notices of the present state. Each is sent once.
 	Now      func(ctx context.Context) []Notice
-	Clock    timing.Clock
+	Clock    journal.Clock
 	Observer Observer
 	Log      *slog.Logger
 }
@@ -253,7 +252,7 @@ func (d *delivery) send(ctx context.Context, makers ...maker) error {
 			case errors.As(err, &refused) || old:
 				d.cfg.Log.Error("gave up a notice", "recipient", d.to.Name, "notice", plainID(n.ID), "err", err)
 				d.cfg.Observer.NoticeGivenUp(d.to.Name)
-				return d.handled(ctx, all, shorten.Text(err.Error(), 300))
+				return d.handled(ctx, all, text.Shorten(err.Error(), 300))
 			}
 		}
 		d.cfg.Observer.NoticeWaits(d.to.Name, began)
@@ -287,7 +286,7 @@ func (d *delivery) save(ctx context.Context, h Handled) error {
 	return err
 }
 
-func saveProgress(ctx context.Context, j *journal.Journal[progress], clock timing.Clock, after eventstore.Cursor, h Handled) error {
+func saveProgress(ctx context.Context, j *journal.Journal[progress], clock journal.Clock, after eventstore.Cursor, h Handled) error {
 	h.At = clock.Now().UTC()
 	if p, ok := after.Position(); ok {
 		at := uint64(p)

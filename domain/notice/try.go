@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/timing"
+	"github.com/writ-pve/writ/domain/journal"
 )
 
 // OfTest returns the notice that people send to test a recipient.
@@ -23,7 +23,7 @@ const (
 )
 
 // Test sends a test event. If the collector acknowledges nothing, Test then checks the connection as a feed does.
-func (c Collector) Test(ctx context.Context, clock timing.Clock, agent, instance string) error {
+func (c Collector) Test(ctx context.Context, clock journal.Clock, agent, instance string) error {
 	n := OfTest(agent, c.Name, clock.Now())
 	err := c.Target.Send(ctx, []Event{{ID: n.ID, Time: n.At, Kind: TestEvent, Type: "Test", Message: n.Text, Agent: agent, Instance: instance}})
 	for i := 0; i < testChecks && err == nil && c.Target.Unsure() > 0; i++ {

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -80,9 +78,9 @@ type Guest struct {
 
 // Config is what a Watcher needs.
 type Config struct {
-	Identity ledger.Identity // of the present term
+	Identity journal.Identity // of the present term
 	Store    eventstore.Store
-	Clock    timing.Clock
+	Clock    journal.Clock
 	Host     Host
 	// Ordered reports whether an op on record has started a task, or may have. Without a UPID, it reports whether an op
 	// may have destroyed the guest since Began.

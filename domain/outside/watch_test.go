@@ -17,7 +17,6 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/journal"
@@ -151,7 +150,7 @@ func (w *world) watches(d time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	outside.New(outside.Config{
-		Identity: ledger.Identity{Instance: "i-1"}, Store: w.store, Clock: w, Host: w, Expected: []string{"ci@pve!runner"},
+		Identity: journal.Identity{Instance: "i-1"}, Store: w.store, Clock: w, Host: w, Expected: []string{"ci@pve!runner"},
 		Ordered: func(_ context.Context, t outside.Task) (bool, error) {
 			if t.UPID != "" && t.UPID == w.fails {
 				w.fails = ""

@@ -8,8 +8,8 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -137,7 +137,7 @@ func (a *advance) gather(ctx context.Context) error {
 	}
 	h, l, now := a.request, &a.look, a.cfg.Clock.Now()
 	if l.Op, err = a.loadOp(ctx, g.Request); err != nil {
-		return unavailable("its op can't be read: %s", ledger.Redacted(g.Request, err))
+		return unavailable("its op can't be read: %s", journal.Redacted(g.Request, err))
 	}
 	if err := a.gatherApprovals(now); err != nil {
 		return err
@@ -317,7 +317,7 @@ func (a *advance) launch(ctx context.Context) error {
 	answer, err := a.runOp(ctx, a.request)
 	switch answer.Outcome { //nolint:exhaustive // the others are in the op's record
 	case job.QueueFull, job.Unavailable, job.Corrupt, job.RefusedByGate:
-		a.look.Failure = ledger.Text(fmt.Sprintf("its operation could not be submitted yet: %s", answer.Detail))
+		a.look.Failure = journal.FitText(fmt.Sprintf("its operation could not be submitted yet: %s", answer.Detail))
 	}
 	return err
 }

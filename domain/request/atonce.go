@@ -9,7 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/timespan"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // howToDestroyAtOnce explains the refusal of a request that only fails because of undo; empty for other refusals.
@@ -18,7 +18,7 @@ func (d *Desk) howToDestroyAtOnce(p *gate.Policy, in op.Intent, facts op.Facts, 
 	if !a.AtOnce || waits.Undo == 0 {
 		return ""
 	}
-	why := fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)", waits.Role, timespan.Words(waits.Undo))
+	why := fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)", waits.Role, text.DurationInWords(waits.Undo))
 	if other, _ := gate.RoleFor(p, d.cfg.Identity.Site, in, facts, "", by.Requester(), true); other.Role != "" {
 		return fmt.Sprintf("%s: name the role %s, or none", why, other.Role)
 	}

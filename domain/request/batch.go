@@ -6,7 +6,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 

@@ -9,12 +9,11 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -69,7 +68,7 @@ type Lister interface {
 
 // Config is what a desk needs. The limits are optional, and so is what says so.
 type Config struct {
-	Identity ledger.Identity
+	Identity journal.Identity
 	Store    eventstore.Store
 	Policies engine.Policies
 	Engine   Engine
@@ -91,7 +90,7 @@ type Config struct {
 	Bin bool
 	// Frozen returns why nothing may be destroyed unattended, or nil.
 	Frozen func(ctx context.Context) error
-	Clock  timing.Clock
+	Clock  journal.Clock
 	// Draw returns 128 unpredictable random bits for a nonce.
 	Draw func() op.Claim
 	// Room returns why nothing more should be recorded, or nil.
@@ -214,7 +213,7 @@ func (d *Desk) load(ctx context.Context, n op.Nonce) (History, error) {
 
 // loadOp reads an op. If there is none, it is absent, which is no error.
 func (d *Desk) loadOp(ctx context.Context, n op.Nonce) (op.Op, error) {
-	return ledger.LoadOp(ctx, d.cfg.Store, d.cfg.Store.LedgerID(), n)
+	return journal.LoadOp(ctx, d.cfg.Store, d.cfg.Store.LedgerID(), n)
 }
 
 // policy returns the policy in force.

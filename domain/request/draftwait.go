@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine/precondition"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -110,7 +110,7 @@ func (d *Desk) fitsBin(ctx context.Context, a Asked, seen op.Observed, marked bo
 		if seen.Config.Pending = fresh.Config.Pending; a.after != "" {
 			seen.Status = "stopped" // it will be, or never be put into the recycle bin
 		}
-		if why = precondition.AtAGlance(in, seen); seen.Status == "running" {
+		if why = host.QuickObstacles(in, seen); seen.Status == "running" {
 			why[len(why)-1] += ". With --shut-down, writ shuts it down first"
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -38,7 +38,7 @@ func (d *Desk) ending(h History, epoch uint64, o *op.Op) Event {
 		}
 		reason := o.Voided.Reason
 		if o.Released != nil && !o.Released.Lifted && !h.inBin() {
-			reason = ledger.Text(reason + ". " + o.Released.Reason)
+			reason = journal.FitText(reason + ". " + o.Released.Reason)
 		}
 		return &Withdrawn{Header: head, By: by, Reason: reason}
 	case o.State == op.StateVoided && o.Started == nil:
@@ -133,7 +133,7 @@ func (d *Desk) judge(ctx context.Context, epoch uint64, h History) (op.Op, Event
 	for {
 		o, err := d.loadOp(ctx, n)
 		if err != nil {
-			return o, nil, unavailable("its op can't be read: %s", ledger.Redacted(n, err))
+			return o, nil, unavailable("its op can't be read: %s", journal.Redacted(n, err))
 		}
 		if end := d.ending(h, epoch, &o); end != nil {
 			return o, end, nil

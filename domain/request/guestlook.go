@@ -9,10 +9,9 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/precondition"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -108,12 +107,12 @@ func (a *advance) obstacles(seen op.Observed) []string {
 	case g.Order.Target.Guest == nil:
 		return nil
 	case g.State == bin.StateLeaving || g.State == bin.StateKept:
-		return precondition.AtAGlance(op.Intent{Class: op.GuestKeep, Target: g.Order.Target}, seen)
+		return host.QuickObstacles(op.Intent{Class: op.GuestKeep, Target: g.Order.Target}, seen)
 	case g.InBin() && g.State != bin.StateDue:
-		return precondition.AtAGlance(markIntent(g.Order.Target), seen)
+		return host.QuickObstacles(markIntent(g.Order.Target), seen)
 	}
 	seen.Protection = seen.Protection && !g.InBin() // which writ itself lifts
-	why := precondition.AtAGlance(a.request.Order.Intent(), seen)
+	why := host.QuickObstacles(a.request.Order.Intent(), seen)
 	if !seen.Quorate || !seen.NodeOnline {
 		why = append(why, op.Obstacle("node", "%s is not online, or not quorate", seen.Node))
 	}
@@ -145,7 +144,7 @@ func (a *advance) checkStarts(ctx context.Context, seen *bin.Seen) error {
 		seen.Started, err = a.cfg.Host.Started(ctx, at, first.OffAt)
 	}
 	if errors.Is(err, host.ErrTasksMissing) {
-		seen.HistoryLost = ledger.Text(err.Error())
+		seen.HistoryLost = journal.FitText(err.Error())
 		return nil
 	}
 	return err
@@ -164,7 +163,7 @@ func (a *advance) offSince(ctx context.Context) (bin.Check, error) {
 	}
 	stop, err := a.loadOp(ctx, h.Order.After)
 	if err != nil {
-		return since, fmt.Errorf("the shutdown can't be read: %s", ledger.Redacted(h.Order.After, err))
+		return since, fmt.Errorf("the shutdown can't be read: %s", journal.Redacted(h.Order.After, err))
 	}
 	if stop.Launching != nil {
 		since = bin.Check{OffAt: stop.Launching.At, Node: stop.Launching.Node}
@@ -201,7 +200,7 @@ func (a *advance) missingFiles(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
 	defer cancel()
 	missing, _ := a.cfg.Host.MissingFiles(ctx, targetOf(a.look.Guest.Observed)) // the guest is kept all the same
-	return ledger.Lines(missing)
+	return journal.FitLines(missing)
 }
 
 // readBriefly reads the guest that has the VMID of a target now, for a person who is waiting.

@@ -21,14 +21,13 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/rollback"
-	"github.com/writ-pve/writ/domain/engine/timing"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -80,10 +79,10 @@ func newWorld(t *testing.T) *world {
 func (w *world) start(instance string, lease time.Duration) *service {
 	w.t.Helper()
 	s := &service{store: storetest.NewFaulty(w.memory)}
-	who := ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: instance}
+	who := journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: instance}
 	s.book = engine.NewPolicyBook(w.memory, who, clocktest.Clock{})
 	w.enforce(s)
-	var engineClock timing.Clock = clocktest.Clock{}
+	var engineClock journal.Clock = clocktest.Clock{}
 	if w.bin != nil {
 		engineClock = idleClock{}
 	}
@@ -92,7 +91,7 @@ func (w *world) start(instance string, lease time.Duration) *service {
 		Identity: who, Store: s.store, Policies: s.book, Host: w.host, Executors: w.host.Executors(), Clock: engineClock, Draw: w.draw,
 		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.memory) }, Lease: lease, RecoverEvery: w.recoverEvery,
 		Waits: request.WaitsIn(s.store), ReadOwner: request.OwnerOn(w.host), Started: w.host.Started, FindBackup: w.host.FindBackup,
-		RollbackDetection: rollback.Detection{HostTime: w.host.Time},
+		RollbackDetection: leader.Detection{HostTime: w.host.Time},
 	})
 	if err != nil {
 		w.t.Fatalf("start the engine: %v", err)
@@ -257,7 +256,7 @@ func (w *world) events(n op.Nonce) uint64 {
 
 func (w *world) op(n op.Nonce) op.Op {
 	w.t.Helper()
-	o, err := ledger.LoadOp(context.Background(), w.memory, ledgerID, n)
+	o, err := journal.LoadOp(context.Background(), w.memory, ledgerID, n)
 	if err != nil {
 		w.t.Fatalf("fold the op: %v", err)
 	}

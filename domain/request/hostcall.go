@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/class"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 

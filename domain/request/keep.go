@@ -9,7 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -178,7 +178,7 @@ func (d *Desk) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin
 	d.wake(g.Stream)
 	switch o, err := d.loadOp(ctx, g.Request); {
 	case err != nil:
-		return g, unavailable("its op can't be read: %s", ledger.Redacted(g.Request, err))
+		return g, unavailable("its op can't be read: %s", journal.Redacted(g.Request, err))
 	case o.State == op.StateFailedClean:
 		return g, bin.ErrOutdated // its attempt has just ended, so it isn't void yet
 	case o.State.InFlight():
@@ -193,7 +193,7 @@ func (d *Desk) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin
 	}
 	// Any other op on the guest has either ended by now, or reads this stream after the keep.
 	err = d.whileKeeping(ctx, g.Order.Target, func() (err error) {
-		e.Header, e.By, e.Reason = d.guestHeader(g.Request, epoch), ledger.Name(e.By), ledger.Text(e.Reason)
+		e.Header, e.By, e.Reason = d.guestHeader(g.Request, epoch), journal.FitName(e.By), journal.FitText(e.Reason)
 		g, err = d.appendGuest(ctx, g, e)
 		return err
 	})

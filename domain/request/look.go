@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/domain/timespan"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // Limits of a request.
@@ -230,7 +230,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		return none(refused(string(no.Reason), "", "%s", cmp.Or(d.howToDestroyAtOnce(p, in, facts, by, a), no.Detail)))
 	}
 	if a.ValidFor > terms.MaxLifetime {
-		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s", timespan.Format(a.ValidFor), terms.Role, timespan.Format(terms.MaxLifetime)))
+		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s", text.FormatDuration(a.ValidFor), terms.Role, text.FormatDuration(terms.MaxLifetime)))
 	}
 	seen, err := Look(ctx, d.cfg.Host, in)
 	if err != nil {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -41,7 +40,7 @@ func WaitsIn(from journal.Ledger) func(context.Context, op.Nonce) (bool, error) 
 	return func(ctx context.Context, n op.Nonce) (bool, error) {
 		h, err := Load(ctx, from, n)
 		if err != nil {
-			return false, fmt.Errorf("its request can't be read: %s", ledger.Redacted(n, err))
+			return false, fmt.Errorf("its request can't be read: %s", journal.Redacted(n, err))
 		}
 		return h.State != "" && h.hasWait(), nil
 	}
@@ -83,7 +82,7 @@ func (d *Desk) isObsolete(ctx context.Context, h History) (*obsolete, error) {
 		}
 		keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.Order)
 		if err != nil {
-			return nil, unavailable("the guest's record can't be read: %s", ledger.Redacted(h.Made.Nonce, err))
+			return nil, unavailable("the guest's record can't be read: %s", journal.Redacted(h.Made.Nonce, err))
 		}
 		if k := bin.Covering(keeps, bin.IdentityIn(h.Order)); k != nil {
 			return &obsolete{bin.ByBin, fmt.Sprintf("%s was kept after this was requested: %s", g.Name(), k.Reason)}, nil
@@ -169,7 +168,7 @@ func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, erro
 		// A keep begins with the void of the guest's order. Another order must not take its place before the keep is on record.
 		current, err := d.loadOp(ctx, g.Request)
 		if err != nil {
-			return false, unavailable("the op of the guest's order can't be read: %s", ledger.Redacted(g.Request, err))
+			return false, unavailable("the op of the guest's order can't be read: %s", journal.Redacted(g.Request, err))
 		}
 		if bin.Keeps(&current) || d.following(g.Stream).keepOf == g.Request {
 			d.wake(g.Stream)
@@ -183,7 +182,7 @@ func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, erro
 	o, err := d.loadOp(ctx, h.Made.Nonce)
 	switch {
 	case err != nil:
-		return false, unavailable("its op can't be read: %s", ledger.Redacted(h.Made.Nonce, err))
+		return false, unavailable("its op can't be read: %s", journal.Redacted(h.Made.Nonce, err))
 	case o.State == op.StateSucceeded:
 		return false, nil
 	case !h.Order.AtOnce:

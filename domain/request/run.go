@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/precondition"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -101,7 +100,7 @@ func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience t
 	if err != nil {
 		return seen, nil, err
 	}
-	return seen, precondition.Unmet(doc.Intent(), doc, seen), nil
+	return seen, host.Unmet(doc.Intent(), doc, seen), nil
 }
 
 // runEnded returns the op that ended the run of the guest for which a request was made; empty if there is none. It can

@@ -10,7 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -102,7 +102,7 @@ func (d *Desk) awaitsStop(ctx context.Context, h History) (bool, error) {
 	}
 	stop, err := d.loadOp(ctx, h.Order.After)
 	if err != nil {
-		return false, unavailable("the shutdown can't be read: %s", ledger.Redacted(h.Order.After, err))
+		return false, unavailable("the shutdown can't be read: %s", journal.Redacted(h.Order.After, err))
 	}
 	return !job.Stopped(&stop, h.Order.Target.Guest), nil
 }

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
@@ -47,7 +46,7 @@ type Sealer struct {
 	// contradict the newest copy for good.
 	Suspended func() error
 	Every     time.Duration
-	Clock     timing.Clock
+	Clock     journal.Clock
 	Log       *slog.Logger
 }
 

@@ -12,8 +12,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
@@ -63,9 +61,9 @@ func (e *RefusedError) Error() string { return e.Detail }
 
 // Config is what a Book needs.
 type Config struct {
-	Identity ledger.Identity
+	Identity journal.Identity
 	Store    eventstore.Store
-	Clock    timing.Clock
+	Clock    journal.Clock
 	Policy   func(context.Context) (*gate.Policy, error)
 }
 

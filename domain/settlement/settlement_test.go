@@ -13,9 +13,9 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/writ-pve/writ/domain/clocktest"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -49,7 +49,7 @@ func newWorld(t *testing.T) *world {
 	}
 	w.enforce()
 	w.book = settlement.NewBook(settlement.Config{
-		Store: w.memory, Clock: clocktest.Clock{}, Identity: ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: "3f9c2ab41d6e4a70"}, Instance: "i"},
+		Store: w.memory, Clock: clocktest.Clock{}, Identity: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: "3f9c2ab41d6e4a70"}, Instance: "i"},
 		Policy: func(context.Context) (*gate.Policy, error) { return w.policy, nil },
 	})
 	return w

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -31,12 +30,12 @@ var (
 // instances with the same ledger.
 type Book struct {
 	store    eventstore.Store
-	clock    timing.Clock
+	clock    journal.Clock
 	instance string
 }
 
 // NewBook returns the book of an instance.
-func NewBook(store eventstore.Store, clock timing.Clock, instance string) *Book {
+func NewBook(store eventstore.Store, clock journal.Clock, instance string) *Book {
 	return &Book{store: store, clock: clock, instance: instance}
 }
 

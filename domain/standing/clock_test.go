@@ -8,7 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/domain/standing/standingtest"
 )
@@ -28,7 +28,7 @@ func TestClockSetBack(t *testing.T) {
 		pass(time.Hour)
 		s.want(s.guest(105), job.Succeeded, "")
 		late, err := standing.NewDesk(standing.Config{
-			Identity: ledger.Identity{Site: standingtest.Site(), Instance: "node-a"}, Store: s.Store, Book: standing.NewBook(s.Store, lateClock{by: 30 * time.Minute}), Policies: s.Policies,
+			Identity: journal.Identity{Site: standingtest.Site(), Instance: "node-a"}, Store: s.Store, Book: standing.NewBook(s.Store, lateClock{by: 30 * time.Minute}), Policies: s.Policies,
 			Engine: s.Engine, Host: s.Host, Clock: lateClock{by: 30 * time.Minute}, Room: func() error { return nil },
 		})
 		if err != nil {

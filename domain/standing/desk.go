@@ -10,8 +10,6 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
@@ -35,13 +33,13 @@ type Host interface {
 
 // Config is what a desk needs. All of it is required.
 type Config struct {
-	Identity ledger.Identity
+	Identity journal.Identity
 	Store    eventstore.Store
 	Book     *Book // also used by the engine
 	Policies engine.Policies
 	Engine   Engine
 	Host     Host
-	Clock    timing.Clock
+	Clock    journal.Clock
 	// Room returns why nothing more should be recorded, or nil.
 	Room func() error
 }
@@ -125,7 +123,7 @@ func IdentityOf(g client.Guest) (signedop.GuestIdentity, error) {
 // A Book reads and records standing orders. Its methods may be called concurrently.
 type Book struct {
 	store    eventstore.Store
-	clock    timing.Clock
+	clock    journal.Clock
 	register *journal.Journal[Registry]
 
 	mu     sync.Mutex // guards what follows
@@ -134,7 +132,7 @@ type Book struct {
 }
 
 // NewBook returns the book of a ledger.
-func NewBook(store eventstore.Store, clock timing.Clock) *Book {
+func NewBook(store eventstore.Store, clock journal.Clock) *Book {
 	return &Book{
 		store: store, clock: clock, register: journal.New(store, clock, registerStream()),
 		orders: make(map[op.Nonce]*journal.Journal[History]), over: make(map[op.Nonce]bool),

@@ -6,9 +6,9 @@ import (
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -58,7 +58,7 @@ func TestGuestOfAnotherClientIsNotOwn(t *testing.T) {
 }
 
 func (s *site) began(n op.Nonce) bool {
-	o, err := ledger.LoadOp(context.Background(), s.Memory, s.Memory.LedgerID(), n)
+	o, err := journal.LoadOp(context.Background(), s.Memory, s.Memory.LedgerID(), n)
 	return err == nil && o.Started != nil
 }
 

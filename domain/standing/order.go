@@ -8,12 +8,10 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/precondition"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -263,7 +261,7 @@ func (d *Desk) used(w wish, doc signedop.Document, h History, r Registry) (journ
 		return nil, notCovered(no.Detail)
 	}
 	// Otherwise the op would fail, and stay counted.
-	if why := precondition.Unmet(doc.Intent(), doc, w.Seen); len(why) > 0 {
+	if why := host.Unmet(doc.Intent(), doc, w.Seen); len(why) > 0 {
 		return nil, &NotReadyError{Why: why}
 	}
 	return e, nil
@@ -287,7 +285,7 @@ func (d *Desk) submit(ctx context.Context, name string, doc signedop.Document) (
 func (d *Desk) submitCounted(ctx context.Context, name string, order op.Nonce, use int, n op.Nonce) (job.Answer, error) {
 	for e, err := range d.cfg.Store.ReadStream(ctx, eventstore.StreamID(Stream(order)), eventstore.Revision(use)) {
 		if err != nil {
-			return job.Answer{}, unavailable("the op's document can't be read: %s", ledger.Redacted(order, err))
+			return job.Answer{}, unavailable("the op's document can't be read: %s", journal.Redacted(order, err))
 		}
 		event, err := Decode(e.Type, e.Data)
 		used, ok := event.(*Used)

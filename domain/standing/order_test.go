@@ -10,10 +10,10 @@ import (
 
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -95,7 +95,7 @@ func TestClientDestroysItsOwnGuest(t *testing.T) {
 		if n, used := len(s.Host.Launches()), s.used(); n != 1 || used != 1 {
 			t.Errorf("%d requests for %d uses, want one for one", n, used)
 		}
-		o, err := ledger.LoadOp(context.Background(), s.Memory, standingtest.Ledger, a.Nonce)
+		o, err := journal.LoadOp(context.Background(), s.Memory, standingtest.Ledger, a.Nonce)
 		if err != nil || o.Started.Standing == nil || o.Started.Standing.Order != s.order.Nonce || o.Started.Standing.Use != 1 || len(o.Started.Signers) != 2 {
 			t.Errorf("the op's record says %+v, %v, want the standing order, its first use and its signers", o.Started, err)
 		}

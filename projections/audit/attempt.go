@@ -6,11 +6,10 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // NonceOfAttempt returns the nonce of the op that an attempt belongs to; empty if none has it. It reads the whole source.
-func NonceOfAttempt(ctx context.Context, src source.Reader, opID string) (op.Nonce, error) {
+func NonceOfAttempt(ctx context.Context, src Reader, opID string) (op.Nonce, error) {
 	for e, err := range src.Events(ctx, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix}}) {
 		if _, damaged := gap(err); damaged {
 			continue

@@ -1,6 +1,6 @@
 // Package audit replays a ledger and reports what in it doesn't hold, without trusting the service that wrote it.
 //
-// Verify reads every event of a store (source.OfStore) or an export (source.OpenExport), and checks:
+// Verify reads every event of a store (NewStoreReader) or an export (OpenExport), and checks:
 //
 //   - every event: readable, in order, of a known type and form, with the right id and chain hash;
 //   - every op: only legal transitions, by the service's own fold, and a request for what was signed;
@@ -16,7 +16,7 @@
 // What doesn't hold is a Finding. Decisions that can't be repeated, because only a digest is on record, are counted with
 // the reason. A ledger can hold arbitrary bytes: none of them causes a panic.
 //
-// Why tells the story of one op.
+// Why tells the story of one op, and an [Exporter] writes exports.
 //
 // Memory grows by about 20 bytes for each ended op and each task id, 200 bytes for each op that failed with effect none
 // (another attempt may follow), a few KiB for each op in flight or open request, and some hundred bytes for each
@@ -32,8 +32,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/projections/audit/foreign"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // Options of Verify. The zero value is valid.
@@ -50,7 +48,7 @@ type Options struct {
 	// Observe is called with each event after it was checked.
 	Observe func(Observed)
 	// Progress is called now and then, by one goroutine at a time.
-	Progress func(source.Progress)
+	Progress func(Progress)
 }
 
 // Observed is an event of the replay. Its pointers are only valid during the call.
@@ -75,7 +73,7 @@ func PolicyDigest(doc gate.PolicyDocument) (op.Digest, error) {
 
 // Verify reads the whole source. After an error of the source or of ctx, the report covers what was read before, and its
 // Complete is false. It is never nil.
-func Verify(ctx context.Context, src source.Reader, o Options) (*Report, error) {
+func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 	if o.Limit <= 0 {
 		o.Limit = 1000
 	}
@@ -102,7 +100,7 @@ func Verify(ctx context.Context, src source.Reader, o Options) (*Report, error) 
 	r.Complete = err == nil && !r.cut
 	if err != nil {
 		err = fmt.Errorf("read the ledger: %w", err)
-		r.Stopped = foreign.Line(foreign.HideNonces(err.Error()))
+		r.Stopped = SafeLine(HideNonces(err.Error()))
 	}
 	r.Sound = r.Complete && r.findings() == 0
 	return r, err

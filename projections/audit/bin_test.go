@@ -11,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 const setAside = op.Nonce("1f2e3d4c5b6a79880716253443526170")
@@ -200,7 +199,7 @@ func TestVerifyBackupOfRecycledGuest(t *testing.T) {
 
 func TestWhyOfARecycledGuest(t *testing.T) {
 	r := recycled(t, 14, func(*op.SetAside, *op.Observed) {})
-	for name, src := range map[string]source.Reader{"a store": source.OfStore(r.memory), "events": source.OfStore(list(r.events()))} {
+	for name, src := range map[string]audit.Reader{"a store": audit.NewStoreReader(r.memory), "events": audit.NewStoreReader(list(r.events()))} {
 		s, err := audit.Why(t.Context(), src, string(nonce("recycled")))
 		if err != nil || len(s.Findings) > 0 || !strings.Contains(strings.Join(s.Steps[0].Details, "\n"), "asked again, it says signed") {
 			t.Errorf("%s: got %+v, %v", name, s, err)

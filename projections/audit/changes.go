@@ -11,7 +11,6 @@ import (
 
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 )
 
 // Changes counts the changes that passed the gateway. They are recorded apart from the ledger.
@@ -84,7 +83,7 @@ func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.
 	}
 	if err != nil {
 		err = fmt.Errorf("read the changes that passed the gateway: %w", err)
-		r.Sound, r.Complete, r.Stopped = false, false, foreign.Line(err.Error())
+		r.Sound, r.Complete, r.Stopped = false, false, SafeLine(err.Error())
 		return err
 	}
 	// Seals also name the lines of other instances, and lines that have expired.

@@ -21,7 +21,6 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/golden"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // A deed is a sound op of some class.
@@ -373,7 +372,7 @@ func TestWhyOfEveryClass(t *testing.T) {
 			r := newRecord(t)
 			r.load(everyClass())
 			r.telling(d).done()
-			s, err := audit.Why(context.Background(), source.OfStore(r.memory), string(nonce(d.name)))
+			s, err := audit.Why(context.Background(), audit.NewStoreReader(r.memory), string(nonce(d.name)))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -710,7 +709,7 @@ func TestWhyOfUnsignedOps(t *testing.T) {
 				r := newRecord(t)
 				r.load(everyClass())
 				tt.end(r.telling(d))
-				s, err := audit.Why(context.Background(), source.OfStore(r.memory), string(nonce(d.name)))
+				s, err := audit.Why(context.Background(), audit.NewStoreReader(r.memory), string(nonce(d.name)))
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -16,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // Each change to a sound ledger is found, and nothing else.
@@ -537,7 +536,7 @@ func TestVerifyStopsAtDamageInADatabase(t *testing.T) {
 	var from []eventstore.Position
 	read := 0
 	var last error
-	for _, err := range source.OfStore(remote{unreadable{l, l[i].Position}, &from}).Events(t.Context(), eventstore.Filter{}) {
+	for _, err := range audit.NewStoreReader(remote{unreadable{l, l[i].Position}, &from}).Events(t.Context(), eventstore.Filter{}) {
 		if last = err; err == nil {
 			read++
 		}
@@ -565,7 +564,7 @@ func (b broken) ReadAll(ctx context.Context, after eventstore.Cursor, filter eve
 }
 
 func TestFailedReadIsNotSound(t *testing.T) {
-	r, err := audit.Verify(context.Background(), source.OfStore(broken{wholeEvents(t)}), audit.Options{})
+	r, err := audit.Verify(context.Background(), audit.NewStoreReader(broken{wholeEvents(t)}), audit.Options{})
 	if !errors.Is(err, errDisk) {
 		t.Errorf("error: got %v, want %v", err, errDisk)
 	}
@@ -577,7 +576,7 @@ func TestFailedReadIsNotSound(t *testing.T) {
 func TestVerifyStopsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	r, err := audit.Verify(ctx, source.OfStore(wholeRecord(t).memory), audit.Options{})
+	r, err := audit.Verify(ctx, audit.NewStoreReader(wholeRecord(t).memory), audit.Options{})
 	if !errors.Is(err, context.Canceled) || r.Sound {
 		t.Errorf("got %v, sound %t, want the context's error and not sound", err, r.Sound)
 	}
@@ -635,7 +634,7 @@ func (l canceling) ReadAll(ctx context.Context, after eventstore.Cursor, filter 
 func TestVerifyCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	r, err := audit.Verify(ctx, source.OfStore(canceling{wholeEvents(t), cancel}), audit.Options{})
+	r, err := audit.Verify(ctx, audit.NewStoreReader(canceling{wholeEvents(t), cancel}), audit.Options{})
 	if !errors.Is(err, context.Canceled) || r.Complete || r.Sound || !strings.Contains(r.Stopped, "canceled") {
 		t.Errorf("got error %v, complete %t, stopped %q, want that of the context", err, r.Complete, r.Stopped)
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 	"github.com/writ-pve/writ/projections/audit/launch"
 )
 
@@ -333,7 +332,7 @@ func (w *opsAuditor) decideToday(ev *eventstore.Recorded, e *op.Started, sub gat
 	t.reasons[string(d.Reason)]++
 	if len(t.refused) < w.limit {
 		t.refused = append(t.refused, TodayRefused{
-			OpLine: lineOf(&e.Header, ev.Position), Reason: string(d.Reason), Detail: foreign.Line(d.Detail),
+			OpLine: lineOf(&e.Header, ev.Position), Reason: string(d.Reason), Detail: SafeLine(d.Detail),
 		})
 	}
 }

@@ -21,8 +21,6 @@ import (
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signin"
 	"github.com/writ-pve/writ/domain/standing"
-	"github.com/writ-pve/writ/projections/audit/foreign"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // Prefixes of the streams that are not an op's.
@@ -73,14 +71,14 @@ type auditor struct {
 }
 
 // dispatch reads the source to its end.
-func (a *auditor) dispatch(ctx context.Context, src source.Reader, progress func(source.Progress)) error {
+func (a *auditor) dispatch(ctx context.Context, src Reader, progress func(Progress)) error {
 	if m, ok := src.(interface{ Measure() }); ok && progress != nil {
 		m.Measure()
 	}
 	tell := func() {
 		if progress != nil {
 			done, total := src.Progress()
-			progress(source.Progress{Events: a.main.counts.Events, Done: done, Total: total})
+			progress(Progress{Events: a.main.counts.Events, Done: done, Total: total})
 		}
 	}
 	defer tell()
@@ -98,7 +96,7 @@ func (a *auditor) dispatch(ctx context.Context, src source.Reader, progress func
 		if a.observe != nil {
 			a.observe(a.observed)
 		}
-		if a.main.counts.Events%source.ProgressEvery == 0 {
+		if a.main.counts.Events%ProgressEvery == 0 {
 			tell()
 		}
 	}
@@ -107,8 +105,8 @@ func (a *auditor) dispatch(ctx context.Context, src source.Reader, progress func
 
 // damaged reports an error that replaces an event. It returns false for others.
 func (a *auditor) damaged(err error) bool {
-	var unreadable *source.UnreadableError
-	var incomplete *source.IncompleteError
+	var unreadable *UnreadableError
+	var incomplete *IncompleteError
 	switch {
 	case errors.As(err, &unreadable):
 		a.main.find(Unreadable, &eventstore.Recorded{Position: unreadable.Position}, "", "an event that can be read", unreadable.Error())
@@ -137,7 +135,7 @@ func (a *auditor) arrived(e *eventstore.Recorded) {
 	}
 	name := e.Type
 	if _, known := a.types[name]; !known {
-		if name = foreign.Line(name); len(a.types) >= maxTypes && a.types[name] == 0 {
+		if name = SafeLine(name); len(a.types) >= maxTypes && a.types[name] == 0 {
 			name = others
 		}
 	}
@@ -195,7 +193,7 @@ func (a *auditor) route(e *eventstore.Recorded) {
 			a.main.find(UnknownEvent, e, "", "events of "+e.Type+" only in the streams of their kind", "one in another stream")
 		}
 		name, _, _ := strings.Cut(stream, "-")
-		if name = foreign.Line(foreign.HideNonces(name)); len(a.unknownStreams) >= maxTypes && a.unknownStreams[name] == 0 {
+		if name = SafeLine(HideNonces(name)); len(a.unknownStreams) >= maxTypes && a.unknownStreams[name] == 0 {
 			name = others
 		}
 		a.unknownStreams[name]++

@@ -11,13 +11,12 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
-func export(t testing.TB, l source.Ledger) []byte {
+func export(t testing.TB, l audit.Ledger) []byte {
 	t.Helper()
 	var out bytes.Buffer
-	if _, err := source.NewExporter(&out, ledger, eventstore.Cursor{}).Export(context.Background(), l, nil); err != nil {
+	if _, err := audit.NewExporter(&out, ledger, eventstore.Cursor{}).Export(context.Background(), l, nil); err != nil {
 		t.Fatalf("export: %v", err)
 	}
 	return out.Bytes()
@@ -25,7 +24,7 @@ func export(t testing.TB, l source.Ledger) []byte {
 
 func verifyExport(t testing.TB, data []byte) *audit.Report {
 	t.Helper()
-	src, err := source.OpenExport(bytes.NewReader(data), int64(len(data)))
+	src, err := audit.OpenExport(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
 		t.Fatalf("open: %v", err)
 	}
@@ -101,7 +100,7 @@ func fromMiddle(t *testing.T) []byte {
 	r := wholeRecord(t)
 	var out bytes.Buffer
 	after := eventstore.After(r.events()[10].Position)
-	if _, err := source.NewExporter(&out, ledger, after).Export(context.Background(), r.memory, nil); err != nil {
+	if _, err := audit.NewExporter(&out, ledger, after).Export(context.Background(), r.memory, nil); err != nil {
 		t.Fatal(err)
 	}
 	return out.Bytes()
@@ -125,7 +124,7 @@ func TestOpenExportRejectsOtherFiles(t *testing.T) {
 		"a member more":     `{"writ_export":1,"ledger":"3f9c2ab41d6e4a70","after":0,"x":1}` + "\n",
 	} {
 		t.Run(name, func(t *testing.T) {
-			if _, err := source.OpenExport(strings.NewReader(data), 0); err == nil {
+			if _, err := audit.OpenExport(strings.NewReader(data), 0); err == nil {
 				t.Error("it was taken for an export")
 			}
 		})
@@ -138,7 +137,7 @@ func TestResumeExport(t *testing.T) {
 	whole := export(t, m)
 	for cut := bytes.IndexByte(whole, '\n') + 1; cut < len(whole)-1; cut += 997 {
 		var out bytes.Buffer
-		x, good, err := source.ResumeExport(bytes.NewReader(whole[:cut]), &out)
+		x, good, err := audit.ResumeExport(bytes.NewReader(whole[:cut]), &out)
 		if err != nil {
 			t.Fatalf("cut at %d: %v", cut, err)
 		}
@@ -156,7 +155,7 @@ func TestResumeCompleteExport(t *testing.T) {
 	for _, n := range []int{20, len(l)} {
 		before := export(t, l[:n])
 		var out bytes.Buffer
-		x, good, err := source.ResumeExport(bytes.NewReader(before), &out)
+		x, good, err := audit.ResumeExport(bytes.NewReader(before), &out)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -167,7 +166,7 @@ func TestResumeCompleteExport(t *testing.T) {
 			t.Errorf("whole with %d of %d events: the export differs from one of a single run", n, len(l))
 		}
 		damaged := bytes.Replace(before, []byte(`"revision":0`), []byte(`"revision":1`), 1)
-		if _, _, err := source.ResumeExport(bytes.NewReader(damaged), &out); err == nil {
+		if _, _, err := audit.ResumeExport(bytes.NewReader(damaged), &out); err == nil {
 			t.Error("an export that its manifest does not fit was resumed")
 		}
 	}
@@ -180,8 +179,8 @@ func TestResumeExportRejectsAnotherCopy(t *testing.T) {
 	restored := wholeEvents(t)[:20]
 	went := wholeEvents(t)
 	went[29].ID[0]++
-	for name, store := range map[string]source.Ledger{"shorter": restored, "gone another way": went} {
-		x, _, err := source.ResumeExport(bytes.NewReader(bytes.Join(lines[:31], nil)), io.Discard)
+	for name, store := range map[string]audit.Ledger{"shorter": restored, "gone another way": went} {
+		x, _, err := audit.ResumeExport(bytes.NewReader(bytes.Join(lines[:31], nil)), io.Discard)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -206,7 +205,7 @@ func TestResumeExportOfDamagedStore(t *testing.T) {
 				break
 			}
 			var out bytes.Buffer
-			x, _, err := source.ResumeExport(bytes.NewReader(whole[:cut]), &out)
+			x, _, err := audit.ResumeExport(bytes.NewReader(whole[:cut]), &out)
 			if err != nil {
 				t.Fatalf("damaged at %d, cut at %d: %v", at, cut, err)
 			}
@@ -227,7 +226,7 @@ func FuzzExport(f *testing.F) {
 	f.Add(bytes.Join(lines[:3], nil))
 	f.Add([]byte(`{"writ_export":1,"ledger":"3f9c2ab41d6e4a70","after":0}` + "\n" + `{"manifest":{}}` + "\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		src, err := source.OpenExport(bytes.NewReader(data), 0)
+		src, err := audit.OpenExport(bytes.NewReader(data), 0)
 		if err != nil {
 			return
 		}
@@ -253,7 +252,7 @@ func TestOpenExportNamesChangedEncoding(t *testing.T) {
 		"by PowerShell":          {"\xff\xfe{\x00\"\x00\n\x00", "UTF-16"},
 		"by gzip":                {"\x1f\x8b\x08\x00", "unpack it first"},
 	} {
-		if _, err := source.OpenExport(strings.NewReader(c.text), 0); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := audit.OpenExport(strings.NewReader(c.text), 0); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", how, err, c.want)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 func (s *story) fenced() *op.Fenced {
@@ -36,7 +35,7 @@ func TestFences(t *testing.T) {
 	if !rep.Sound || rep.Counts.Ops != want || len(rep.InFlight) != 0 {
 		t.Errorf("got %+v, in flight %+v, findings %+v; want it sound, with %+v", rep.Counts.Ops, rep.InFlight, rep.Findings, want)
 	}
-	why, err := audit.Why(t.Context(), source.OfStore(r.memory), string(stands.doc.Nonce))
+	why, err := audit.Why(t.Context(), audit.NewStoreReader(r.memory), string(stands.doc.Nonce))
 	if err != nil || !strings.Contains(why.Headline, "once the fence against a late request is released") || len(why.Steps) != 4 {
 		t.Errorf("got %+v (error %v), want four steps and that the fence stands", why, err)
 	}

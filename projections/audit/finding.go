@@ -7,7 +7,6 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 )
 
 // A Kind is what a finding is about. The set is stable for programs.
@@ -132,12 +131,12 @@ func compareFindings(a, b Finding) int {
 // streamShown returns a stream's name for display, with a shortened nonce and without control characters.
 func streamShown(s eventstore.StreamID) string {
 	if n, ok := strings.CutPrefix(string(s), op.StreamPrefix); ok {
-		return foreign.Line(op.StreamPrefix + op.Nonce(n).Short())
+		return SafeLine(op.StreamPrefix + op.Nonce(n).Short())
 	}
 	if strings.HasPrefix(string(s), upidPrefix) {
-		return foreign.Line(string(s)) // a digest
+		return SafeLine(string(s)) // a digest
 	}
-	return foreign.Line(foreign.HideNonces(string(s)))
+	return SafeLine(HideNonces(string(s)))
 }
 
 // A tally holds what was counted and found.
@@ -167,8 +166,8 @@ func (t *tally) find(kind Kind, e *eventstore.Recorded, opID, expected, found st
 		return
 	}
 	t.findings = append(t.findings, Finding{
-		Kind: kind, Stream: streamShown(e.Stream), Revision: uint64(e.Revision), Position: uint64(e.Position), OpID: foreign.Line(opID),
-		Expected: foreign.Line(expected), Found: foreign.Line(found),
+		Kind: kind, Stream: streamShown(e.Stream), Revision: uint64(e.Revision), Position: uint64(e.Position), OpID: SafeLine(opID),
+		Expected: SafeLine(expected), Found: SafeLine(found),
 	})
 }
 

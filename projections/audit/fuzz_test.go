@@ -9,7 +9,6 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // FuzzEvent appends arbitrary events to a sound ledger, with valid and invalid ids and chain hashes.
@@ -61,7 +60,7 @@ func FuzzEvent(f *testing.F) {
 				t.Error(err)
 			}
 			if nonce != "" {
-				if s, err := audit.Why(context.Background(), source.OfStore(l), string(nonce)); err == nil {
+				if s, err := audit.Why(context.Background(), audit.NewStoreReader(l), string(nonce)); err == nil {
 					_ = s.WriteText(&text)
 				}
 			}

@@ -11,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 )
 
 // A Refusal counts how often the gate refused a writ, or a resolution of its op, for the same reason.
@@ -81,7 +80,7 @@ func (b *gateHistory) refused(r *op.Refused) {
 		b.refusals[of+" "+reason] = told
 	}
 	told.Times++
-	told.Last, told.Detail, told.SubmittedBy = r.At, foreign.Line(r.Detail), foreign.Line(r.SubmittedBy)
+	told.Last, told.Detail, told.SubmittedBy = r.At, SafeLine(r.Detail), SafeLine(r.SubmittedBy)
 }
 
 // addTo adds the history to the story of an op with these attempts. A damaged op may have more attempts, so then every event
@@ -100,7 +99,7 @@ func (b *gateHistory) addTo(s *Story, attempts map[string]bool, damaged bool) {
 			"ALARM: the host started a task for attempt %d, although the op was %s on record. Look at the host. The task: %s", c.Attempt, c.State, c.UPID)))
 		expected, found := contestedWords(&c.Contested)
 		s.Findings = append(s.Findings, Finding{
-			Kind: Contested, Stream: streamShown(c.event.Stream), Revision: uint64(c.event.Revision), Position: uint64(c.event.Position), OpID: foreign.Line(c.OpID),
+			Kind: Contested, Stream: streamShown(c.event.Stream), Revision: uint64(c.event.Revision), Position: uint64(c.event.Position), OpID: SafeLine(c.OpID),
 			Expected: expected, Found: found,
 		})
 	}
@@ -108,7 +107,7 @@ func (b *gateHistory) addTo(s *Story, attempts map[string]bool, damaged bool) {
 
 // contestedWords returns what a finding expected and found.
 func contestedWords(c *op.Contested) (expected, found string) {
-	return "no task for an op that has ended", foreign.Line(fmt.Sprintf("%s, for attempt %d of nonce %s, %s on record", c.UPID, c.Attempt, c.NonceShort, c.State))
+	return "no task for an op that has ended", SafeLine(fmt.Sprintf("%s, for attempt %d of nonce %s, %s on record", c.UPID, c.Attempt, c.NonceShort, c.State))
 }
 
 // adoptionStep describes the adoption of a task.
@@ -125,7 +124,7 @@ func adoptionStep(e *eventstore.Recorded, attempts map[string]bool) Step {
 
 func otherStreamStep(e *eventstore.Recorded, at time.Time, text string) Step {
 	return Step{
-		Revision: uint64(e.Revision), Position: uint64(e.Position), At: at, Event: foreign.Line(e.Type), Text: foreign.Line(text),
+		Revision: uint64(e.Revision), Position: uint64(e.Position), At: at, Event: SafeLine(e.Type), Text: SafeLine(text),
 		Details: []string{"in stream " + streamShown(e.Stream)},
 	}
 }

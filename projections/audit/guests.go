@@ -10,7 +10,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 	"github.com/writ-pve/writ/projections/audit/launch"
 )
 
@@ -66,7 +65,7 @@ func (a *auditor) guestEvent(e *eventstore.Recorded) {
 	}
 	bad := func(kind Kind, expected, found string) {
 		g.damaged = true
-		a.main.find(kind, e, "", expected, foreign.HideNonces(found))
+		a.main.find(kind, e, "", expected, HideNonces(found))
 	}
 	ev, err := bin.Decode(e.Type, e.Data)
 	switch {

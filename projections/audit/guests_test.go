@@ -11,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // A waiting is a guest with its request.
@@ -249,7 +248,7 @@ func TestWhyTellsTheStoryOfTheGuest(t *testing.T) {
 	w.log(&bin.Unchanged{})
 	w.keep()
 	file.done()
-	for name, src := range map[string]source.Reader{"a store": source.OfStore(w.memory), "events": source.OfStore(list(w.events()))} {
+	for name, src := range map[string]audit.Reader{"a store": audit.NewStoreReader(w.memory), "events": audit.NewStoreReader(list(w.events()))} {
 		told := func(n op.Nonce) (s *audit.Story, events string) {
 			s, err := audit.Why(t.Context(), src, string(n))
 			if err != nil {

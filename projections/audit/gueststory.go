@@ -9,7 +9,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 )
 
 // guestStreamsOf returns the streams of the guest or volume that a story's op is about.
@@ -70,9 +69,9 @@ func guestSteps(events []eventstore.Recorded, given string) (steps []Step, headl
 			case e.Type == bin.TypeUnchanged && wait[len(wait)-1].Event == e.Type:
 				wait = wait[:len(wait)-1] // one is made every day
 			}
-			wait = append(wait, otherStreamStep(e, ev.Head().At, foreign.HideNonces(guestWords(g, ev))))
+			wait = append(wait, otherStreamStep(e, ev.Head().At, HideNonces(guestWords(g, ev))))
 			if own = own || strings.HasPrefix(string(g.Request), given); own {
-				headline = foreign.Line(fmt.Sprintf("the state of %s is %s", g.Name(), g.State))
+				headline = SafeLine(fmt.Sprintf("the state of %s is %s", g.Name(), g.State))
 			}
 		}
 		flush()

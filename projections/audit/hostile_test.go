@@ -13,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // A forger builds a ledger with valid ids and chain hashes.
@@ -118,7 +117,7 @@ func TestVerifyManyAgents(t *testing.T) {
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	r, err := audit.Verify(context.Background(), source.OfStore(l), audit.Options{})
+	r, err := audit.Verify(context.Background(), audit.NewStoreReader(l), audit.Options{})
 	runtime.ReadMemStats(&after)
 	if err != nil || !r.Sound || r.Counts.TakeOvers != agents {
 		t.Fatalf("got %v, %+v, want it sound", err, r)

@@ -13,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // many is a ledger that generates its ops while they are read, so that only the audit uses memory.
@@ -76,7 +75,7 @@ func BenchmarkMemory(b *testing.B) {
 			for b.Loop() {
 				before := heap()
 				most := uint64(0)
-				_, err := audit.Verify(context.Background(), many{ops, each}, audit.Options{Limit: 1, Progress: func(p source.Progress) {
+				_, err := audit.Verify(context.Background(), many{ops, each}, audit.Options{Limit: 1, Progress: func(p audit.Progress) {
 					if p.Events > ops-8192 {
 						most = max(most, heap())
 					}

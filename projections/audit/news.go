@@ -3,8 +3,6 @@ package audit
 import (
 	"fmt"
 	"time"
-
-	"github.com/writ-pve/writ/projections/audit/foreign"
 )
 
 // News are events that hold, and that an auditor must still hear of.
@@ -24,7 +22,7 @@ const maxNews = 20
 
 func (n *News) add(at time.Time, text string) {
 	n.Count++
-	n.Newest = append(n.Newest[max(0, len(n.Newest)+1-maxNews):], Item{at.UTC(), foreign.Line(foreign.HideNonces(text))})
+	n.Newest = append(n.Newest[max(0, len(n.Newest)+1-maxNews):], Item{at.UTC(), SafeLine(HideNonces(text))})
 }
 
 // Rows lists the newest items.

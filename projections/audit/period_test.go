@@ -27,7 +27,6 @@ import (
 	"github.com/writ-pve/writ/internal/golden"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/period"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // A handedIn is a report as its readers get it.
@@ -44,9 +43,9 @@ var (
 	blocks = strings.NewReplacer("<br>", " ", "<small", " <small", "<dd", " <dd", "<td", " | <td", "<th ", " | <th ", "<th>", " | <th>", "</p><p>", "; ")
 )
 
-func handIn(t *testing.T, l source.Ledger, s period.Scope, seals ...seal.Seal) handedIn {
+func handIn(t *testing.T, l audit.Ledger, s period.Scope, seals ...seal.Seal) handedIn {
 	t.Helper()
-	r, err := period.Build(t.Context(), source.OfStore(l), func(context.Context, io.Writer) error { return nil }, s, audit.Options{Seals: seals})
+	r, err := period.Build(t.Context(), audit.NewStoreReader(l), func(context.Context, io.Writer) error { return nil }, s, audit.Options{Seals: seals})
 	if err != nil {
 		t.Fatal(err)
 	}

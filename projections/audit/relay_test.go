@@ -8,18 +8,18 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/projections/audit/source"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
 // behind returns what a service exports after a position.
-func behind(t *testing.T, l source.Ledger, p eventstore.Position) []byte {
+func behind(t *testing.T, l audit.Ledger, p eventstore.Position) []byte {
 	t.Helper()
 	after := eventstore.Cursor{}
 	if p > 0 {
 		after = eventstore.After(p)
 	}
 	var out bytes.Buffer
-	if _, err := source.NewExporter(&out, l.LedgerID(), after).Export(context.Background(), l, nil); err != nil {
+	if _, err := audit.NewExporter(&out, l.LedgerID(), after).Export(context.Background(), l, nil); err != nil {
 		t.Fatal(err)
 	}
 	return out.Bytes()
@@ -31,18 +31,18 @@ func TestRelayContinuesExport(t *testing.T) {
 	for i := range events {
 		events[i].Position = eventstore.Position(i) // the first one at 0, as in some stores
 	}
-	for name, l := range map[string]source.Ledger{
+	for name, l := range map[string]audit.Ledger{
 		"whole": events, "damaged at the beginning": unreadable{events, 1}, "damaged": unreadable{events, 9},
 	} {
 		t.Run(name, func(t *testing.T) {
 			whole := behind(t, l, 0)
 			fresh := new(bytes.Buffer)
-			if _, err := source.NewExporter(fresh, l.LedgerID(), eventstore.Cursor{}).Relay(bytes.NewReader(whole), nil); err != nil || !bytes.Equal(fresh.Bytes(), whole) {
+			if _, err := audit.NewExporter(fresh, l.LedgerID(), eventstore.Cursor{}).Relay(bytes.NewReader(whole), nil); err != nil || !bytes.Equal(fresh.Bytes(), whole) {
 				t.Fatalf("from the beginning: %v, and the export differs: %t", err, !bytes.Equal(fresh.Bytes(), whole))
 			}
 			for cut := bytes.IndexByte(whole, '\n') + 1; cut <= len(whole); cut += 1 + bytes.IndexByte(append(whole[cut:], '\n'), '\n') {
 				var out bytes.Buffer
-				x, good, err := source.ResumeExport(bytes.NewReader(whole[:cut]), &out)
+				x, good, err := audit.ResumeExport(bytes.NewReader(whole[:cut]), &out)
 				if err != nil {
 					t.Fatalf("cut at %d: %v", cut, err)
 				}
@@ -65,7 +65,7 @@ func TestRelayAfterDamageToTheLastEvent(t *testing.T) {
 	whole := export(t, events)
 	lines := bytes.SplitAfter(whole, []byte("\n"))
 	var out bytes.Buffer
-	x, good, err := source.ResumeExport(bytes.NewReader(bytes.Join(lines[:11], nil)), &out)
+	x, good, err := audit.ResumeExport(bytes.NewReader(bytes.Join(lines[:11], nil)), &out)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,8 +83,8 @@ func TestRelayRejectsOtherExports(t *testing.T) {
 	lines := bytes.SplitAfter(whole, []byte("\n"))
 	went := wholeEvents(t)
 	went[29].ID[0]++
-	resume := func() *source.Exporter {
-		x, _, err := source.ResumeExport(bytes.NewReader(bytes.Join(lines[:31], nil)), io.Discard)
+	resume := func() *audit.Exporter {
+		x, _, err := audit.ResumeExport(bytes.NewReader(bytes.Join(lines[:31], nil)), io.Discard)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 )
 
 // ReportVersion is the version of the report's JSON.
@@ -127,7 +126,7 @@ type OpLine struct {
 
 func lineOf(h *op.Header, p eventstore.Position) OpLine {
 	return OpLine{
-		NonceShort: h.Nonce.Short(), OpID: h.OpID, Attempt: h.Attempt, Class: op.Class(foreign.Line(string(h.Class))), Target: foreign.Line(h.Target.String()), At: h.At,
+		NonceShort: h.Nonce.Short(), OpID: h.OpID, Attempt: h.Attempt, Class: op.Class(SafeLine(string(h.Class))), Target: SafeLine(h.Target.String()), At: h.At,
 		Position: uint64(p),
 	}
 }
@@ -230,7 +229,7 @@ func (s *opState) line() InFlight {
 	h.At = s.op.Since
 	l := InFlight{OpLine: lineOf(&h, s.last), State: s.op.State}
 	if s.op.Running != nil {
-		l.UPID = foreign.Line(s.op.Running.UPID)
+		l.UPID = SafeLine(s.op.Running.UPID)
 	}
 	return l
 }

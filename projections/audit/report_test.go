@@ -12,7 +12,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // shown returns the three forms of a report.
@@ -97,7 +96,7 @@ func TestWhy(t *testing.T) {
 	for _, name := range []string{"done", "second attempt", "on people's word", "unclear", "in flight", "adopted", "voided", "too late", "after the rollback"} {
 		t.Run(name, func(t *testing.T) {
 			n := string(nonce(name))
-			s, err := audit.Why(context.Background(), source.OfStore(rec.memory), n)
+			s, err := audit.Why(context.Background(), audit.NewStoreReader(rec.memory), n)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -110,7 +109,7 @@ func TestWhy(t *testing.T) {
 				t.Errorf("findings %+v (want none), nonce shown whole: %t", s.Findings, strings.Contains(text.String(), n))
 			}
 			for from, given := range map[string]string{"the export": n, "the beginning of its nonce": n[:8], "a shortened nonce": n[:8] + "…"} {
-				src, err := source.OpenExport(bytes.NewReader(data), 0)
+				src, err := audit.OpenExport(bytes.NewReader(data), 0)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -134,16 +133,16 @@ func TestWhy(t *testing.T) {
 // same.
 func whyEverywhere(t *testing.T, r *record, n op.Nonce) (*audit.Story, string) {
 	t.Helper()
-	src, err := source.OpenExport(bytes.NewReader(export(t, r.memory)), 0)
+	src, err := audit.OpenExport(bytes.NewReader(export(t, r.memory)), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var first *audit.Story
 	var told string
 	for _, ask := range []struct {
-		src   source.Reader
+		src   audit.Reader
 		given op.Nonce
-	}{{source.OfStore(r.memory), n}, {source.OfStore(r.memory), n[:8]}, {src, n}} {
+	}{{audit.NewStoreReader(r.memory), n}, {audit.NewStoreReader(r.memory), n[:8]}, {src, n}} {
 		s, err := audit.Why(context.Background(), ask.src, string(ask.given))
 		if err != nil {
 			t.Fatalf("%s, from the %s: %v", ask.given, ask.src.Name(), err)
@@ -199,7 +198,7 @@ func TestWhyListsRefusals(t *testing.T) {
 	r.journal(op.GateStream("node-a"), "refusals", op.TypeRefusalsCounted, op.RefusalsCounted{
 		Agent: "lab", Instance: "node-a", From: r.now, To: r.now, ByReason: map[string]int{"expired": 7},
 	})
-	if _, err := audit.Why(context.Background(), source.OfStore(r.memory), string(nonce("unheard of"))); !errors.Is(err, audit.ErrNotOnRecord) || !strings.Contains(err.Error(), "one of 7 refusals") {
+	if _, err := audit.Why(context.Background(), audit.NewStoreReader(r.memory), string(nonce("unheard of"))); !errors.Is(err, audit.ErrNotOnRecord) || !strings.Contains(err.Error(), "one of 7 refusals") {
 		t.Errorf("one of which nothing is on record: got %v, want that it may be among those that were counted", err)
 	}
 }
@@ -266,7 +265,7 @@ func TestWhyOfDamagedOp(t *testing.T) {
 	l := wholeEvents(t)
 	i := l.find(t, nonce("done").Stream(), 1)
 	l[i].Data = bytes.Replace(l[i].Data, []byte("/qemu/105"), []byte("/qemu/106"), 1)
-	s, err := audit.Why(context.Background(), source.OfStore(l), string(nonce("done")))
+	s, err := audit.Why(context.Background(), audit.NewStoreReader(l), string(nonce("done")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -276,7 +275,7 @@ func TestWhyOfDamagedOp(t *testing.T) {
 }
 
 func TestWhyOfUnknownNonce(t *testing.T) {
-	src := source.OfStore(wholeRecord(t).memory)
+	src := audit.NewStoreReader(wholeRecord(t).memory)
 	if _, err := audit.Why(context.Background(), src, "00000000"); !errors.Is(err, audit.ErrNotOnRecord) {
 		t.Errorf("got %v, want %v", err, audit.ErrNotOnRecord)
 	}
@@ -297,7 +296,7 @@ func TestWhyOfIncompleteLedger(t *testing.T) {
 	whole := export(t, l)
 	lines := bytes.SplitAfter(whole, []byte("\n"))
 	why := func(text, name string) (*audit.Story, error) {
-		src, err := source.OpenExport(strings.NewReader(text), 0)
+		src, err := audit.OpenExport(strings.NewReader(text), 0)
 		if err != nil {
 			t.Fatal(err)
 		}

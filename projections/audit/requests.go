@@ -13,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 )
 
 // An askedOp is a request for approval. After its end, only what checkRequestEnds needs is kept.
@@ -76,7 +75,7 @@ func (a *auditor) requestEvent(e *eventstore.Recorded) {
 		bad(EventAfterEnd, "no event after the request's end", e.Type)
 		return
 	case err != nil:
-		bad(Contradiction, "an event that can follow", e.Type+": "+foreign.HideNonces(err.Error()))
+		bad(Contradiction, "an event that can follow", e.Type+": "+HideNonces(err.Error()))
 		return
 	}
 	h := request.HeaderOf(ev)

@@ -10,8 +10,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/seal"
-	"github.com/writ-pve/writ/projections/audit/foreign"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // Seals is the result of comparing the record with the auditor's seals.
@@ -219,18 +217,18 @@ func (r *Report) Completeness() string {
 }
 
 // SealOf returns the seal of all events of a source. It fails if any is missing or unreadable, and checks nothing else.
-func SealOf(ctx context.Context, src source.Reader, progress func(source.Progress)) (seal.Seal, error) {
+func SealOf(ctx context.Context, src Reader, progress func(Progress)) (seal.Seal, error) {
 	if m, ok := src.(interface{ Measure() }); ok {
 		m.Measure()
 	}
-	s := seal.Seal{Ledger: foreign.Line(string(src.LedgerID()))}
+	s := seal.Seal{Ledger: SafeLine(string(src.LedgerID()))}
 	for e, err := range src.Events(ctx, eventstore.Filter{}) {
 		if err != nil {
 			return seal.Seal{}, fmt.Errorf("read the ledger: %w", err)
 		}
-		if s.Add(&e) && s.Events%source.ProgressEvery == 0 {
+		if s.Add(&e) && s.Events%ProgressEvery == 0 {
 			done, total := src.Progress()
-			progress(source.Progress{Events: s.Events, Done: done, Total: total})
+			progress(Progress{Events: s.Events, Done: done, Total: total})
 		}
 	}
 	return s, ctx.Err()

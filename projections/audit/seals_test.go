@@ -14,13 +14,12 @@ import (
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // seal records a seal as the leader does, and returns it.
 func (r *record) seal(changes ...string) seal.Seal {
 	r.t.Helper()
-	s, err := audit.SealOf(context.Background(), source.OfStore(r.memory), nil)
+	s, err := audit.SealOf(context.Background(), audit.NewStoreReader(r.memory), nil)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -64,7 +63,7 @@ func TestSealsRevealAShortenedOrRewrittenExport(t *testing.T) {
 		"replaced, and sealed again":       {whole, append(kept[:1:1], seal.Seal{Ledger: "0000000000000000", Events: 3}), nil, "Not compared: 1 seal of other ledgers, such as 0000000000000000."},
 		"replaced, with an empty seal":     {whole, []seal.Seal{{Ledger: "0000000000000000", Events: 3}, {Ledger: ledger}}, found{audit.SealDiffers: 1}, "shortened or rewritten"},
 	} {
-		src, err := source.OpenExport(bytes.NewReader(export(t, tt.events)), 0) // with a new manifest
+		src, err := audit.OpenExport(bytes.NewReader(export(t, tt.events)), 0) // with a new manifest
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -149,7 +148,7 @@ func TestSealsRevealRemovedChanges(t *testing.T) {
 
 func TestSealOfRejectsAnIncompleteExport(t *testing.T) {
 	data := export(t, wholeEvents(t))
-	src, err := source.OpenExport(bytes.NewReader(data[:len(data)/2]), 0)
+	src, err := audit.OpenExport(bytes.NewReader(data[:len(data)/2]), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

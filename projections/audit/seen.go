@@ -1,8 +1,6 @@
 package audit
 
-import (
-	"hash/maphash"
-)
+import "hash/maphash"
 
 // seenNames holds which ops have ended or are damaged, and which tasks are on record, until the end of the audit. It
 // keeps a 64-bit hash of each name, with a random seed, so that collisions can't be prepared. With ten million names, the

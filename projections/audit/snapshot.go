@@ -11,7 +11,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 )
 
 // A snapshot is the state of the ledger at the present event.
@@ -205,7 +204,7 @@ func (a *auditor) ledgerEvent(e *eventstore.Recorded) {
 	default:
 		a.audiences[r.Audience] = true
 		a.rollbacks = append(a.rollbacks, Rollback{
-			At: r.At, By: foreign.Line(r.By), Reason: foreign.Line(r.Reason), Audience: r.Audience, Attempts: len(r.Attempts), Position: uint64(e.Position),
+			At: r.At, By: SafeLine(r.By), Reason: SafeLine(r.Reason), Audience: r.Audience, Attempts: len(r.Attempts), Position: uint64(e.Position),
 		})
 		a.seals.rollbacks = append(a.seals.rollbacks, a.seals.newest)
 		a.snapshot.audience = r.Audience

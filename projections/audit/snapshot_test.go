@@ -21,7 +21,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 const (
@@ -448,9 +447,9 @@ func (l list) reseal(t testing.TB, stream string) {
 	}
 }
 
-func verify(t testing.TB, l source.Ledger, o audit.Options) *audit.Report {
+func verify(t testing.TB, l audit.Ledger, o audit.Options) *audit.Report {
 	t.Helper()
-	r, err := audit.Verify(context.Background(), source.OfStore(l), o)
+	r, err := audit.Verify(context.Background(), audit.NewStoreReader(l), o)
 	if err != nil {
 		t.Fatalf("verify: %v", err)
 	}

@@ -10,14 +10,13 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
-	records "github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/domain/standing/standingtest"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 func TestVerifyStandingOrders(t *testing.T) {
@@ -48,7 +47,7 @@ type intruder struct {
 
 func (f *intruder) write(stream, correlation, typ string, data any) {
 	f.t.Helper()
-	_, err := records.NewJournal(f.Memory, stream).Append(context.Background(), correlation, typ, func(uint64) ([]byte, error) { return op.Marshal(data) })
+	_, err := journal.NewAppender(f.Memory, stream).Append(context.Background(), correlation, typ, func(uint64) ([]byte, error) { return op.Marshal(data) })
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -80,7 +79,7 @@ func (f *intruder) count(change func(*signedop.Document, *standing.Used)) {
 // run records another op that reached the host.
 func (f *intruder) run(change func(*signedop.Document, *op.Started)) {
 	f.t.Helper()
-	began, err := records.LoadOp(context.Background(), f.Memory, f.Memory.LedgerID(), f.used.Nonce)
+	began, err := journal.LoadOp(context.Background(), f.Memory, f.Memory.LedgerID(), f.used.Nonce)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -276,7 +275,7 @@ func TestWhyNamesTheStandingOrder(t *testing.T) {
 		s.Engine.Wait(context.Background(), n)
 	})
 	for _, given := range []string{string(n), n.Short()} { // read stream by stream, and by a filter
-		story, err := audit.Why(context.Background(), source.OfStore(w.Memory), given)
+		story, err := audit.Why(context.Background(), audit.NewStoreReader(w.Memory), given)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,8 +16,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
-	"github.com/writ-pve/writ/projections/audit/foreign"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // A Story tells what happened to an op, in plain words, with the findings of its audit. It holds no whole nonce.
@@ -60,10 +58,10 @@ const maxStoryEvents = 4096
 // Why tells the story of the op whose nonce is given, or begins as given: its request for approval, the wait of its
 // guest, its attempts and the refusals of its writ. It returns ErrNotOnRecord if there is nothing, and another error if several ops match. Damage is
 // part of the story.
-func Why(ctx context.Context, src source.Reader, given string) (*Story, error) {
+func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 	given = strings.TrimSuffix(given, "…")
 	if len(given) < MinPrefix || len(given) > op.MaxNonceDigits || strings.Trim(given, "0123456789abcdef") != "" {
-		return nil, fmt.Errorf("nonce: %q is not the beginning of one: %d lower-case hex digits or more are needed", foreign.Line(given), MinPrefix)
+		return nil, fmt.Errorf("nonce: %q is not the beginning of one: %d lower-case hex digits or more are needed", SafeLine(given), MinPrefix)
 	}
 	events, gaps, about, err := collect(ctx, src, given)
 	if err != nil {
@@ -164,16 +162,16 @@ const maxGaps = 8
 
 // gap returns a finding for an error about an unreadable part of the ledger; false for other errors.
 func gap(err error) (f Finding, ok bool) {
-	var unreadable *source.UnreadableError
-	var incomplete *source.IncompleteError
+	var unreadable *UnreadableError
+	var incomplete *IncompleteError
 	var corrupt *eventstore.CorruptError
 	switch {
 	case errors.As(err, &corrupt):
-		return Finding{Kind: Unreadable, Stream: streamShown(corrupt.Stream), Expected: "an event that can be read, as it may be of this op", Found: foreign.Line(foreign.HideNonces(corrupt.Error()))}, true
+		return Finding{Kind: Unreadable, Stream: streamShown(corrupt.Stream), Expected: "an event that can be read, as it may be of this op", Found: SafeLine(HideNonces(corrupt.Error()))}, true
 	case errors.As(err, &unreadable):
-		return Finding{Kind: Unreadable, Position: uint64(unreadable.Position), Expected: "an event that can be read, as it may be of this op", Found: foreign.Line(unreadable.Error())}, true
+		return Finding{Kind: Unreadable, Position: uint64(unreadable.Position), Expected: "an event that can be read, as it may be of this op", Found: SafeLine(unreadable.Error())}, true
 	case errors.As(err, &incomplete):
-		return Finding{Kind: Incomplete, Expected: foreign.Line(incomplete.Expected), Found: foreign.Line(incomplete.Found)}, true
+		return Finding{Kind: Incomplete, Expected: SafeLine(incomplete.Expected), Found: SafeLine(incomplete.Found)}, true
 	}
 	return f, false
 }
@@ -200,9 +198,9 @@ func (f *ledgerSubset) Events(context.Context, eventstore.Filter) iter.Seq2[even
 
 // collect returns the events of the op whose nonce begins as given, those that its decisions depend on, and every adoption
 // of a task. It also returns findings about unreadable parts, and what the gate recorded about the op.
-func collect(ctx context.Context, src source.Reader, given string) (events []eventstore.Recorded, gaps []Finding, about *gateHistory, err error) {
+func collect(ctx context.Context, src Reader, given string) (events []eventstore.Recorded, gaps []Finding, about *gateHistory, err error) {
 	about = &gateHistory{given: given}
-	if s, ok := src.(*source.Store); ok {
+	if s, ok := src.(*StoreReader); ok {
 		if streams, ok := s.Ledger().(streamReader); ok && len(given) >= op.MinNonceDigits {
 			events, gaps, err = collectStreams(ctx, streams, op.Nonce(given), about)
 			return events, gaps, about, err
@@ -247,7 +245,7 @@ var restsOn = []string{gate.PolicyStream, op.LedgerStream}
 
 // A streamReader can read a stream without reading the whole ledger.
 type streamReader interface {
-	source.Ledger
+	Ledger
 	ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error]
 }
 
@@ -261,7 +259,7 @@ func collectStreams(ctx context.Context, l streamReader, n op.Nonce, about *gate
 				return nil
 			case errors.As(err, &corrupt):
 				gaps = append(gaps, Finding{
-					Kind: Unreadable, Stream: streamShown(eventstore.StreamID(stream)), Revision: next, Expected: "an event that can be read", Found: foreign.Line(foreign.HideNonces(corrupt.Error())),
+					Kind: Unreadable, Stream: streamShown(eventstore.StreamID(stream)), Revision: next, Expected: "an event that can be read", Found: SafeLine(HideNonces(corrupt.Error())),
 				})
 				return nil
 			}

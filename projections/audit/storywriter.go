@@ -9,7 +9,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 )
 
 // A storyWriter describes the events of one op.
@@ -67,16 +66,16 @@ func (t *storyWriter) write(events []eventstore.Recorded) *Story {
 		if sound {
 			sound = o.Apply(recordOf(e)) == nil
 		}
-		step := Step{Revision: uint64(e.Revision), Position: uint64(e.Position), At: e.RecordedAt, Event: foreign.Line(e.Type)}
+		step := Step{Revision: uint64(e.Revision), Position: uint64(e.Position), At: e.RecordedAt, Event: SafeLine(e.Type)}
 		if ev, err := op.Decode(e.Type, e.Data); err == nil {
 			step.At = op.HeaderOf(ev).At
 			step.Text, step.Details = t.words(ev, e.Position)
 		} else {
 			step.Text = "it can't be read: " + err.Error()
 		}
-		step.Text = foreign.Line(step.Text)
+		step.Text = SafeLine(step.Text)
 		for i, d := range step.Details {
-			step.Details[i] = foreign.Line(d)
+			step.Details[i] = SafeLine(d)
 		}
 		if step.Details == nil {
 			step.Details = []string{}
@@ -84,7 +83,7 @@ func (t *storyWriter) write(events []eventstore.Recorded) *Story {
 		s.Steps = append(s.Steps, step)
 	}
 	s.OpID, s.State, s.Since = o.OpID, o.State, o.Since
-	s.Headline = foreign.Line(headline(&o, sound))
+	s.Headline = SafeLine(headline(&o, sound))
 	return s
 }
 
@@ -331,7 +330,7 @@ func requestSteps(events []eventstore.Recorded) (steps []Step, headline string) 
 		}
 		step := otherStreamStep(e, request.HeaderOf(ev).At, text)
 		for _, d := range details {
-			step.Details = append(step.Details, foreign.Line(d))
+			step.Details = append(step.Details, SafeLine(d))
 		}
 		steps = append(steps, step)
 	}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 )
 
 // A Row of a table for people.
@@ -153,7 +152,7 @@ func (f Finding) Where() string {
 // WriteText writes the report as plain text.
 func (r *Report) WriteText(w io.Writer) error {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "Audit of ledger %s, read from the %s\n\n%s.\n%s\n", foreign.Line(r.Ledger), r.Source, r.Verdict(), r.Completeness())
+	fmt.Fprintf(&b, "Audit of ledger %s, read from the %s\n\n%s.\n%s\n", SafeLine(r.Ledger), r.Source, r.Verdict(), r.Completeness())
 	if r.Stopped != "" {
 		fmt.Fprintf(&b, "Reading stopped: %s\n", r.Stopped)
 	}
@@ -246,7 +245,7 @@ func (r *Report) WriteHTML(w io.Writer) error {
 // WriteText writes the story as plain text.
 func (s *Story) WriteText(w io.Writer) error {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "Op %s of ledger %s\n%s.\n", s.NonceShort, foreign.Line(s.Ledger), s.Headline)
+	fmt.Fprintf(&b, "Op %s of ledger %s\n%s.\n", s.NonceShort, SafeLine(s.Ledger), s.Headline)
 	for _, step := range s.Steps {
 		fmt.Fprintf(&b, "\n%s  %s (revision %d, position %d)\n  %s\n", step.At.Format("2006-01-02T15:04:05.000Z07:00"), step.Event, step.Revision, step.Position, step.Text)
 		for _, d := range step.Details {

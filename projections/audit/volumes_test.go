@@ -6,7 +6,6 @@ import (
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 const webDisk = "local-lvm:vm-105-disk-0"
@@ -97,7 +96,7 @@ func TestAuditChecksWhoseVolumesWereDestroyed(t *testing.T) {
 			s := r.story("op", 105)
 			tt.tell(s)
 			rep := verify(t, r.memory, audit.Options{})
-			story, err := audit.Why(t.Context(), source.OfStore(r.memory), string(s.doc.Nonce))
+			story, err := audit.Why(t.Context(), audit.NewStoreReader(r.memory), string(s.doc.Nonce))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -8,8 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/api"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // tried are requests to begin with: every write with every one of its parameters, and what
@@ -49,9 +48,9 @@ func FuzzReadsAsTheSimulatorDoes(f *testing.F) {
 		if err != nil || got.Reads() {
 			return
 		}
-		path, query := api.ReadAddress(address)
-		_, rest, _ := api.SplitPath(path)
-		params, refusal, refused := api.ReadParameters(api.Request{Method: method, Query: query, Header: http.Header{"Content-Type": {contentType}}, Body: body})
+		path, query := cluster.ReadAddress(address)
+		_, rest, _ := cluster.SplitPath(path)
+		params, refusal, refused := cluster.ReadParameters(cluster.Request{Method: method, Query: query, Header: http.Header{"Content-Type": {contentType}}, Body: body})
 		if refused {
 			t.Fatalf("read as %+v, the simulator refuses it: %s", got, refusal.Reason)
 		}
@@ -68,7 +67,7 @@ func FuzzReadsAsTheSimulatorDoes(f *testing.F) {
 	})
 }
 
-func values(v schema.Value) []string {
+func values(v cluster.Value) []string {
 	switch v.Form {
 	case "":
 		return []string{v.Text}
@@ -88,7 +87,7 @@ func FuzzWhatPassesTakesNothingAway(f *testing.F) {
 			return
 		}
 		sim := lab(t, token)
-		path, query := api.ReadAddress(address)
+		path, query := cluster.ReadAddress(address)
 		req := pvesim.Request{Method: method, Path: path, Query: query, Body: body, Header: http.Header{"Authorization": {"PVEAPIToken=" + token + "=" + secret}}}
 		if contentType != "" {
 			req.Header.Set("Content-Type", contentType)

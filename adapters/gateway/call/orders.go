@@ -9,8 +9,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// orders is for calls that become ops of a class. It parses a call with the template of the class's own request.
-func orders(c op.Class) rule {
+// asOp is for calls that become ops of a class. It parses a call with the template of the class's own request.
+func asOp(c op.Class) rule {
 	return func(m matched) Verdict {
 		in, err := m.intent(c)
 		if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/domain/change"
-	"github.com/writ-pve/writ/domain/shorten"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 //go:embed params.txt
@@ -46,7 +46,7 @@ var paramName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]*$`)
 func (c Call) Recorded(old map[string]string) []change.Param {
 	size := 0
 	value := func(s string) *string {
-		s = shorten.Text(s, maxValue)
+		s = text.Shorten(s, maxValue)
 		size += len(s)
 		return &s
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/writ-pve/writ/domain/client/harmless"
+	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -189,7 +189,7 @@ func stopsByHA(m matched) Verdict {
 	guest := op.Guest{Type: map[string]op.GuestType{"vm": op.QEMU, "ct": op.LXC}[kind]}
 	var err error
 	if guest.VMID, err = vmid(number); err == nil && (guest.Type != "" || !typed) {
-		v.PassesIf = []harmless.Condition{{Fact: harmless.Stopped, Guest: guest, Why: v.Why}}
+		v.PassesIf = []orders.Condition{{Fact: orders.Stopped, Guest: guest, Why: v.Why}}
 	}
 	return v
 }

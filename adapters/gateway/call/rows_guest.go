@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/writ-pve/writ/domain/client/harmless"
+	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -14,7 +14,7 @@ import (
 // like a login in the guest.
 var guestRows = map[string]rule{
 	"POST /nodes/{node}/lxc":                                        createsContainer,
-	"DELETE /nodes/{node}/lxc/{vmid}":                               orders(op.GuestDestroy),
+	"DELETE /nodes/{node}/lxc/{vmid}":                               asOp(op.GuestDestroy),
 	"POST /nodes/{node}/lxc/{vmid}/clone":                           clones,
 	"PUT /nodes/{node}/lxc/{vmid}/config":                           changesGuest,
 	"POST /nodes/{node}/lxc/{vmid}/firewall/aliases":                passes,
@@ -35,21 +35,21 @@ var guestRows = map[string]rule{
 	"POST /nodes/{node}/lxc/{vmid}/remote_migrate":                  passesUnless(deletesSource, restarts),
 	"PUT /nodes/{node}/lxc/{vmid}/resize":                           passes,
 	"POST /nodes/{node}/lxc/{vmid}/snapshot":                        passes,
-	"DELETE /nodes/{node}/lxc/{vmid}/snapshot/{snapname}":           orders(op.SnapshotDelete),
+	"DELETE /nodes/{node}/lxc/{vmid}/snapshot/{snapname}":           asOp(op.SnapshotDelete),
 	"PUT /nodes/{node}/lxc/{vmid}/snapshot/{snapname}/config":       passes,
-	"POST /nodes/{node}/lxc/{vmid}/snapshot/{snapname}/rollback":    orders(op.SnapshotRollback),
+	"POST /nodes/{node}/lxc/{vmid}/snapshot/{snapname}/rollback":    asOp(op.SnapshotRollback),
 	"POST /nodes/{node}/lxc/{vmid}/spiceproxy":                      passes,
-	"POST /nodes/{node}/lxc/{vmid}/status/reboot":                   orders(op.GuestReboot),
+	"POST /nodes/{node}/lxc/{vmid}/status/reboot":                   asOp(op.GuestReboot),
 	"POST /nodes/{node}/lxc/{vmid}/status/resume":                   passes,
-	"POST /nodes/{node}/lxc/{vmid}/status/shutdown":                 orders(op.GuestShutdown),
+	"POST /nodes/{node}/lxc/{vmid}/status/shutdown":                 asOp(op.GuestShutdown),
 	"POST /nodes/{node}/lxc/{vmid}/status/start":                    passes,
-	"POST /nodes/{node}/lxc/{vmid}/status/stop":                     orders(op.GuestStop),
+	"POST /nodes/{node}/lxc/{vmid}/status/stop":                     asOp(op.GuestStop),
 	"POST /nodes/{node}/lxc/{vmid}/status/suspend":                  passes,
 	"POST /nodes/{node}/lxc/{vmid}/template":                        passes,
 	"POST /nodes/{node}/lxc/{vmid}/termproxy":                       passes,
 	"POST /nodes/{node}/lxc/{vmid}/vncproxy":                        passes,
 	"POST /nodes/{node}/qemu":                                       createsVM,
-	"DELETE /nodes/{node}/qemu/{vmid}":                              orders(op.GuestDestroy),
+	"DELETE /nodes/{node}/qemu/{vmid}":                              asOp(op.GuestDestroy),
 	"POST /nodes/{node}/qemu/{vmid}/agent":                          passesUnless(shutsDownByAgent),
 	"POST /nodes/{node}/qemu/{vmid}/agent/exec":                     passes,
 	"POST /nodes/{node}/qemu/{vmid}/agent/file-write":               passes,
@@ -88,16 +88,16 @@ var guestRows = map[string]rule{
 	"PUT /nodes/{node}/qemu/{vmid}/resize":                          passes,
 	"PUT /nodes/{node}/qemu/{vmid}/sendkey":                         passes,
 	"POST /nodes/{node}/qemu/{vmid}/snapshot":                       passes,
-	"DELETE /nodes/{node}/qemu/{vmid}/snapshot/{snapname}":          orders(op.SnapshotDelete),
+	"DELETE /nodes/{node}/qemu/{vmid}/snapshot/{snapname}":          asOp(op.SnapshotDelete),
 	"PUT /nodes/{node}/qemu/{vmid}/snapshot/{snapname}/config":      passes,
-	"POST /nodes/{node}/qemu/{vmid}/snapshot/{snapname}/rollback":   orders(op.SnapshotRollback),
+	"POST /nodes/{node}/qemu/{vmid}/snapshot/{snapname}/rollback":   asOp(op.SnapshotRollback),
 	"POST /nodes/{node}/qemu/{vmid}/spiceproxy":                     passes,
-	"POST /nodes/{node}/qemu/{vmid}/status/reboot":                  orders(op.GuestReboot),
-	"POST /nodes/{node}/qemu/{vmid}/status/reset":                   orders(op.GuestReset),
+	"POST /nodes/{node}/qemu/{vmid}/status/reboot":                  asOp(op.GuestReboot),
+	"POST /nodes/{node}/qemu/{vmid}/status/reset":                   asOp(op.GuestReset),
 	"POST /nodes/{node}/qemu/{vmid}/status/resume":                  passes,
-	"POST /nodes/{node}/qemu/{vmid}/status/shutdown":                orders(op.GuestShutdown),
+	"POST /nodes/{node}/qemu/{vmid}/status/shutdown":                asOp(op.GuestShutdown),
 	"POST /nodes/{node}/qemu/{vmid}/status/start":                   passes,
-	"POST /nodes/{node}/qemu/{vmid}/status/stop":                    orders(op.GuestStop),
+	"POST /nodes/{node}/qemu/{vmid}/status/stop":                    asOp(op.GuestStop),
 	"POST /nodes/{node}/qemu/{vmid}/status/suspend":                 passes,
 	"POST /nodes/{node}/qemu/{vmid}/template":                       passes,
 	"POST /nodes/{node}/qemu/{vmid}/termproxy":                      passes,
@@ -119,7 +119,7 @@ func createsVM(m matched) Verdict {
 	case archive == "" || archive == "0":
 		return refuse("force: without an archive, it overwrites the guest's configuration: leave it out")
 	}
-	return orders(op.RestoreOverwrite)(m)
+	return asOp(op.RestoreOverwrite)(m)
 }
 
 // createsContainer is the same for containers. Without restore=1, the host refuses VMIDs in use, even with force. But it
@@ -127,7 +127,7 @@ func createsVM(m matched) Verdict {
 func createsContainer(m matched) Verdict {
 	switch rootfs := m.Params.Get("rootfs"); {
 	case m.on("force") && m.on("restore"):
-		return orders(op.RestoreOverwrite)(m)
+		return asOp(op.RestoreOverwrite)(m)
 	case rootfs != "" && !newDisk.MatchString(mountedVolume(rootfs)):
 		return refuse("rootfs: files on that volume would be overwritten: ask for a new one, such as rootfs=local-lvm:8")
 	}
@@ -189,20 +189,20 @@ func changesGuest(m matched) Verdict {
 	if why := deletesDisk(m); why != "" {
 		return refuse("%s", why)
 	}
-	var all []harmless.Condition
+	var all []orders.Condition
 	for _, name := range m.list("delete") {
 		if detached.MatchString(name) {
-			all = append(all, harmless.Condition{Fact: harmless.NeverStarted, Disk: name, Why: destroysDisk(m, name)})
+			all = append(all, orders.Condition{Fact: orders.NeverStarted, Disk: name, Why: destroysDisk(m, name)})
 		}
 	}
 	if m.Unprotects() {
-		all = append(all, harmless.Condition{Fact: harmless.MayUnprotect, Why: "protection: others may have protected the guest: remove the protection in a call that changes nothing else, which people can approve"})
+		all = append(all, orders.Condition{Fact: orders.MayUnprotect, Why: "protection: others may have protected the guest: remove the protection in a call that changes nothing else, which people can approve"})
 	}
 	return m.orApproved(m.passesIf(all...))
 }
 
 // passesIf refuses a call about a guest unless all conditions are met.
-func (m matched) passesIf(all ...harmless.Condition) Verdict {
+func (m matched) passesIf(all ...orders.Condition) Verdict {
 	if len(all) == 0 {
 		return Verdict{Kind: Passes}
 	}
@@ -257,7 +257,7 @@ func movesDisk(m matched) Verdict {
 	if disk == "" {
 		disk = m.Params.Get("volume") // a container's
 	}
-	return m.passesIf(harmless.Condition{Fact: harmless.SoleUser, Disk: disk, Why: "delete: the disk is missing, or has another guest's number: leave it out, and the source stays"})
+	return m.passesIf(orders.Condition{Fact: orders.SoleUser, Disk: disk, Why: "delete: the disk is missing, or has another guest's number: leave it out, and the source stays"})
 }
 
 // MovesDisk reports whether a call moves a guest's disk to another storage.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/writ-pve/writ/domain/client/harmless"
+	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -44,15 +44,15 @@ var storageRows = map[string]rule{
 	"POST /nodes/{node}/ceph/start":                           passes,
 	"POST /nodes/{node}/ceph/stop":                            refused(cephByHand),
 	"POST /nodes/{node}/disks/directory":                      refused(noFormatting),
-	"DELETE /nodes/{node}/disks/directory/{name}":             orders(op.StorageWipe),
+	"DELETE /nodes/{node}/disks/directory/{name}":             asOp(op.StorageWipe),
 	"POST /nodes/{node}/disks/initgpt":                        refused(noFormatting),
 	"POST /nodes/{node}/disks/lvm":                            refused(noFormatting),
-	"DELETE /nodes/{node}/disks/lvm/{name}":                   orders(op.StorageWipe),
+	"DELETE /nodes/{node}/disks/lvm/{name}":                   asOp(op.StorageWipe),
 	"POST /nodes/{node}/disks/lvmthin":                        refused(noFormatting),
-	"DELETE /nodes/{node}/disks/lvmthin/{name}":               orders(op.StorageWipe),
-	"PUT /nodes/{node}/disks/wipedisk":                        orders(op.StorageWipe),
+	"DELETE /nodes/{node}/disks/lvmthin/{name}":               asOp(op.StorageWipe),
+	"PUT /nodes/{node}/disks/wipedisk":                        asOp(op.StorageWipe),
 	"POST /nodes/{node}/disks/zfs":                            refused(noFormatting),
-	"DELETE /nodes/{node}/disks/zfs/{name}":                   orders(op.StorageWipe),
+	"DELETE /nodes/{node}/disks/zfs/{name}":                   asOp(op.StorageWipe),
 	"POST /nodes/{node}/replication/{id}/schedule_now":        passes,
 	"POST /nodes/{node}/storage/{storage}/content":            passes,
 	"DELETE /nodes/{node}/storage/{storage}/content/{volume}": deletesVolume,
@@ -81,15 +81,15 @@ func deletesVolume(m matched) Verdict {
 	delete(m.Params, "delay")
 	_, name, _ := strings.Cut(volumeID(m.named["storage"], m.named["volume"]), ":")
 	if strings.HasPrefix(name, "backup/") {
-		return orders(op.BackupDelete)(m)
+		return asOp(op.BackupDelete)(m)
 	}
-	v := orders(op.VolumeDelete)(m)
+	v := asOp(op.VolumeDelete)(m)
 	if made := cloudInitImage.FindStringSubmatch(name); made != nil && v.Kind == Orders {
 		if id, err := vmid(made[1]); err == nil {
-			v.PassesIf = []harmless.Condition{{Fact: harmless.OwnImage, Node: m.named["node"], Guest: op.Guest{Type: op.QEMU, VMID: id}, Disk: v.Intent.Target.Volume}}
+			v.PassesIf = []orders.Condition{{Fact: orders.OwnImage, Node: m.named["node"], Guest: op.Guest{Type: op.QEMU, VMID: id}, Disk: v.Intent.Target.Volume}}
 		}
 	} else if cloudInitFile.MatchString(name) && v.Kind == Orders {
-		v.PassesIf = []harmless.Condition{{Fact: harmless.RemovedSeed, Node: m.named["node"], Disk: v.Intent.Target.Volume}}
+		v.PassesIf = []orders.Condition{{Fact: orders.RemovedSeed, Node: m.named["node"], Disk: v.Intent.Target.Volume}}
 	}
 	return v
 }
@@ -152,7 +152,7 @@ func (m matched) inItsMode(v Verdict) Verdict {
 		v.Kind = Orders
 		v.Intent = op.Intent{Class: op.BackupOffline, Target: op.Target{Node: m.named["node"], Guest: &guest}, Params: op.Params{Storage: m.Params.Get("storage")}}
 	}
-	v.PassesIf = []harmless.Condition{{Fact: harmless.Stopped, Guest: guest, Why: cmp.Or(v.Why, why)}}
+	v.PassesIf = []orders.Condition{{Fact: orders.Stopped, Guest: guest, Why: cmp.Or(v.Why, why)}}
 	return v
 }
 

@@ -1,7 +1,7 @@
 package call
 
 import (
-	"github.com/writ-pve/writ/domain/client/harmless"
+	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -21,7 +21,7 @@ type Verdict struct {
 	Prunes bool
 	// PassesIf are conditions under which the call passes after all. Checking them takes the host and the client's record.
 	// Without any, Kind is final.
-	PassesIf []harmless.Condition
+	PassesIf []orders.Condition
 	// Depends returns the final verdict, if that depends on what the call changes. Kind is then Refused.
 	Depends func(Host) (Verdict, error)
 	// Adds is a parameter to set in a passing call, such as "remove=0".

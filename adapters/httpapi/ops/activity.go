@@ -12,8 +12,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/outside"
@@ -97,7 +96,7 @@ func (a *api) registerActivity() {
 			"Changes have no state, class, identity, signer or attempt, so these filters leave them out.",
 	}, Activity{}, "A page of operations and changes.", map[int]string{
 		412: "The cursor is of another ledger or store, or of another format of the view.",
-	}, callers.Read), a.listActivity)
+	}, route.ScopeRead), a.listActivity)
 }
 
 // An activityPart is part of one of the lists, newest first.
@@ -140,7 +139,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	text, ours := strings.CutPrefix(cmp.Or(in.Cursor, prefix+beginning), prefix)
 	from := strings.Split(text, "_")
 	if !ours || len(from) != len(lists) {
-		return nil, problem.New(http.StatusPreconditionFailed, problem.ForeignCursor, errActivityCursor.Error())
+		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, errActivityCursor.Error())
 	}
 	onlyOps := in.Kind == "operation" || len(q.States) > 0 || q.Class != "" || q.Identity != "" || q.Signer != "" || q.OpID != ""
 	for i, list := range lists {
@@ -151,7 +150,7 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 		parts[i], err = list(ctx, q, from[i])
 		var foreign *status.ForeignCursorError
 		if errors.Is(err, errActivityCursor) || errors.As(err, &foreign) {
-			return nil, problem.New(http.StatusPreconditionFailed, problem.ForeignCursor, err.Error())
+			return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, err.Error())
 		}
 		if err != nil {
 			return nil, a.Fault(ctx, "list operations and changes", err)
@@ -242,7 +241,7 @@ func (a *api) activeOutside(ctx context.Context, q status.Query, cursor string) 
 	page, err := outside.List(ctx, a.Ledger, eventstore.Revision(before))
 	for _, r := range page.Reports {
 		if r.Matches(&of) {
-			p.items = append(p.items, datedItem{ActivityItem{Outside: new(DestroyedOf(r.Destroyed))}, r.At, fmt.Sprint(r.Revision + 1)})
+			p.items = append(p.items, datedItem{ActivityItem{Outside: new(destroyedOf(r.Destroyed))}, r.At, fmt.Sprint(r.Revision + 1)})
 		}
 	}
 	if page.Next != 0 && !page.Oldest.Before(q.From) {

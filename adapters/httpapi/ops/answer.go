@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -26,9 +26,9 @@ type Answer struct {
 	Since time.Time `json:"since" doc:"When the operation entered its state."`
 }
 
-// StateName is a state in this interface: both states of failure are one, and
+// stateName is a state in this interface: both states of failure are one, and
 // tell themselves apart by their effect.
-func StateName(s op.State) string {
+func stateName(s op.State) string {
 	switch s {
 	case op.StateFailedClean:
 		return op.StateFailed.String()
@@ -39,7 +39,7 @@ func StateName(s op.State) string {
 }
 
 // Result returns the status and body for the engine's answer, or a problem.
-func Result(a job.Answer) (status int, body Answer, p *problem.Problem) {
+func Result(a job.Answer) (status int, body Answer, p *route.Problem) {
 	switch a.Outcome {
 	case job.Succeeded, job.AlreadyApplied:
 		status = http.StatusOK
@@ -52,16 +52,16 @@ func Result(a job.Answer) (status int, body Answer, p *problem.Problem) {
 	}
 	return status, Answer{
 		Outcome: a.Outcome.String(), OpID: a.OpID, NonceShort: a.Nonce.Short(), Attempt: a.Attempt,
-		State: StateName(a.State), UPID: a.UPID, Detail: a.Detail, Since: a.Since.UTC(),
+		State: stateName(a.State), UPID: a.UPID, Detail: a.Detail, Since: a.Since.UTC(),
 		LeftBehind: a.LeftBehind,
 	}, nil
 }
 
 // Refusal returns the problem for an unsuccessful outcome.
-func Refusal(a job.Answer) *problem.Problem {
+func Refusal(a job.Answer) *route.Problem {
 	status, reason := refusalStatus(a)
-	p := problem.New(status, reason, a.Detail)
-	p.OpID, p.Attempt, p.State = a.OpID, a.Attempt, StateName(a.State)
+	p := route.NewProblem(status, reason, a.Detail)
+	p.OpID, p.Attempt, p.State = a.OpID, a.Attempt, stateName(a.State)
 	if p.Detail == "" {
 		p.Detail = "the engine returned no outcome; read the op's state"
 	}
@@ -85,17 +85,17 @@ func refusalStatus(a job.Answer) (status int, reason string) {
 	case job.Conflict:
 		if a.State == 0 {
 			// It was not even read: a job holds it.
-			return http.StatusConflict, problem.Held
+			return http.StatusConflict, route.Held
 		}
-		return http.StatusConflict, problem.Conflict
+		return http.StatusConflict, route.Conflict
 	case job.QueueFull:
-		return http.StatusTooManyRequests, problem.QueueFull
+		return http.StatusTooManyRequests, route.QueueFull
 	case job.Unavailable:
-		return http.StatusServiceUnavailable, problem.Unavailable
+		return http.StatusServiceUnavailable, route.Unavailable
 	case job.Corrupt, job.Unknown, job.Succeeded, job.AlreadyApplied, job.InFlight, job.Indeterminate:
 		// Unknown: the op was claimed, and now nothing is on record.
 	}
-	return http.StatusInternalServerError, problem.Corrupt
+	return http.StatusInternalServerError, route.Corrupt
 }
 
 // GateStatus is the status for a reason of the gate.

@@ -1,4 +1,4 @@
-// Package ops submits, plans, lists and shows ops.
+// Package ops submits, plans, lists and shows ops, and takes what people decide about those that are stuck.
 package ops
 
 import (

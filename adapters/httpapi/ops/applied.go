@@ -10,8 +10,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/projections/appliedkeys"
@@ -59,7 +57,7 @@ func (a *api) registerApplied() {
 		Description: "From a view, which may lag behind the ledger. GET /v1/applied/{nonce} is always current.",
 	}, AppliedList{}, "A page of nonces.", map[int]string{
 		412: "The cursor is of another ledger or store.",
-	}, callers.Read), a.listApplied)
+	}, route.ScopeRead), a.listApplied)
 }
 
 func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOutput, error) {
@@ -68,11 +66,11 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 	if in.Cursor != "" {
 		text, ours := strings.CutPrefix(in.Cursor, prefix)
 		if !ours && strings.Count(in.Cursor, ":") == 2 && strings.Contains(in.Cursor, ":applied-") {
-			return nil, problem.New(http.StatusPreconditionFailed, problem.ForeignCursor, "the cursor is of another ledger or store: begin with the first page")
+			return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, "the cursor is of another ledger or store: begin with the first page")
 		}
 		p, err := strconv.ParseUint(text, 10, 64)
 		if !ours || err != nil || p == 0 {
-			return nil, problem.Invalid("query.cursor", errors.New("not a cursor of this list: take the next of the page before"))
+			return nil, route.InvalidField("query.cursor", errors.New("not a cursor of this list: take the next of the page before"))
 		}
 		after = eventstore.Position(p)
 	}
@@ -83,7 +81,7 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 	out := &appliedListOutput{Body: AppliedList{AsOf: a.AsOf(page.Lag), CaughtUp: page.Lag.CaughtUp, Nonces: make([]SpentNonce, 0, len(page.Entries))}}
 	for _, e := range page.Entries {
 		out.Body.Nonces = append(out.Body.Nonces, SpentNonce{
-			Nonce: string(e.Nonce), Applied: e.Applied(), State: StateName(e.State), OpID: e.OpID, Attempt: e.Attempt, Since: e.At.UTC(), Corrupt: e.Corrupt,
+			Nonce: string(e.Nonce), Applied: e.Applied(), State: stateName(e.State), OpID: e.OpID, Attempt: e.Attempt, Since: e.At.UTC(), Corrupt: e.Corrupt,
 		})
 	}
 	if page.Next != 0 {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
 type countsInput struct{ Filter }
@@ -34,7 +34,7 @@ func (a *api) registerCounts() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "count-ops", Path: "/v1/ops/counts", Summary: "Count operations by day, class and outcome",
 		Description: "Takes the filters of the list of ops.",
-	}, OpCounts{}, "The numbers.", nil, callers.Read), func(ctx context.Context, in *countsInput) (*countsOutput, error) {
+	}, OpCounts{}, "The numbers.", nil, route.ScopeRead), func(ctx context.Context, in *countsInput) (*countsOutput, error) {
 		q, p := withPeriod(a.query(&in.Filter))
 		if p != nil {
 			return nil, p

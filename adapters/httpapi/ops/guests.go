@@ -7,8 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
 // guestsTimeout bounds a look at the list of guests.
@@ -68,14 +67,14 @@ func (a *api) registerGuests() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-guests", Path: "/v1/guests", Summary: "List the guests of the host",
 		Description: "For choosing one. The list is some seconds old, and numbers are reused.",
-	}, GuestList{}, "The guests that the service may see.", map[int]string{503: "The host can't be reached."}, callers.Read, callers.Agent),
+	}, GuestList{}, "The guests that the service may see.", map[int]string{503: "The host can't be reached."}, route.ScopeRead, route.ScopeAgent),
 		func(ctx context.Context, _ *struct{}) (*guestsOutput, error) {
 			ctx, cancel := context.WithTimeout(ctx, guestsTimeout)
 			defer cancel()
 			guests, err := a.Guests(ctx)
 			if err != nil {
 				a.Log.Warn("the guests can't be listed", "err", err)
-				return nil, problem.New(http.StatusServiceUnavailable, problem.Unavailable, "the guests can't be listed: "+problem.Clip(err.Error()))
+				return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "the guests can't be listed: "+route.Clip(err.Error()))
 			}
 			return &guestsOutput{Body: GuestList{Guests: append([]Guest{}, guests...)}}, nil
 		})
@@ -87,16 +86,16 @@ func (a *api) registerGuests() {
 		Description: "As Proxmox VE describes it now. What can't be read is left out.",
 	}, GuestDetail{}, "The guest.", map[int]string{
 		404: "The service sees no guest with this number.", 503: "The host can't be reached.",
-	}, callers.Read, callers.Agent), func(ctx context.Context, in *guestInput) (*guestOutput, error) {
+	}, route.ScopeRead, route.ScopeAgent), func(ctx context.Context, in *guestInput) (*guestOutput, error) {
 		ctx, cancel := context.WithTimeout(ctx, guestsTimeout)
 		defer cancel()
 		g, err := a.DescribeGuest(ctx, in.VMID)
 		switch {
 		case err != nil:
 			a.Log.Warn("can't describe a guest", "vmid", in.VMID, "err", err)
-			return nil, problem.New(http.StatusServiceUnavailable, problem.Unavailable, "can't read the guest: "+problem.Clip(err.Error()))
+			return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "can't read the guest: "+route.Clip(err.Error()))
 		case g == nil:
-			return nil, problem.New(http.StatusNotFound, problem.NotFound, "the service sees no guest with this number")
+			return nil, route.NewProblem(http.StatusNotFound, route.NotFound, "the service sees no guest with this number")
 		}
 		return &guestOutput{Body: *g}, nil
 	})

@@ -10,12 +10,10 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -85,11 +83,11 @@ func (a *api) registerOps() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-op", Path: "/v1/ops/{nonce}", Summary: "Show an operation with its events",
 		Description: "Read from the operation's own stream, so it is current.",
-	}, Op{}, "The op.", map[int]string{404: "Nothing is on record for the nonce."}, callers.Read), a.getOp)
+	}, Op{}, "The op.", map[int]string{404: "Nothing is on record for the nonce."}, route.ScopeRead), a.getOp)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-applied", Path: "/v1/applied/{nonce}", Summary: "Check whether a nonce has run",
 		Description: "Read from the operation's own stream, so it is current. A nonce without a record is not applied.",
-	}, Applied{}, "Whether it is applied, and since when.", nil, callers.Read), a.getApplied)
+	}, Applied{}, "Whether it is applied, and since when.", nil, route.ScopeRead), a.getApplied)
 }
 
 // TargetOf shows a target.
@@ -109,12 +107,12 @@ func (a *api) getApplied(ctx context.Context, in *route.NonceInput) (*appliedOut
 	if p != nil {
 		return nil, p
 	}
-	o, err := ledger.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), n)
+	o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), n)
 	if err != nil {
 		return nil, a.Fault(ctx, "read op", err)
 	}
 	return &appliedOutput{Body: Applied{
-		NonceShort: n.Short(), Applied: o.Applied(), Spent: o.Spent(), State: StateName(o.State), OpID: o.OpID, Since: o.Since.UTC(),
+		NonceShort: n.Short(), Applied: o.Applied(), Spent: o.Spent(), State: stateName(o.State), OpID: o.OpID, Since: o.Since.UTC(),
 		LeftBehind: job.AnswerFor(&o).LeftBehind,
 	}}, nil
 }
@@ -128,9 +126,9 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 	body := Op{Events: []Event{}}
 	for rec, err := range a.Ledger.ReadStream(ctx, eventstore.StreamID(n.Stream()), 0) {
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
-			return nil, problem.New(http.StatusNotFound, problem.NotFound, "nothing is on record for this nonce here: it was never claimed")
+			return nil, route.NewProblem(http.StatusNotFound, route.NotFound, "nothing is on record for this nonce here: it was never claimed")
 		}
-		if corrupt := problem.Corruption(err); corrupt != "" {
+		if corrupt := route.Corruption(err); corrupt != "" {
 			body.Corrupt = cmp.Or(body.Corrupt, corrupt)
 			break
 		}
@@ -139,7 +137,7 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 		}
 		// Events after the first illegal one are shown but ignored.
 		if body.Corrupt == "" {
-			if err := o.Apply(ledger.RecordOf(rec)); err != nil {
+			if err := o.Apply(journal.RecordOf(rec)); err != nil {
 				body.Corrupt = err.Error()
 			}
 		}
@@ -156,7 +154,7 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 // describe fills in the state.
 func (b *Op) describe(o *op.Op) {
 	ans := job.AnswerFor(o)
-	b.NonceShort, b.State, b.OpID, b.Attempt, b.Since = o.Nonce.Short(), StateName(o.State), o.OpID, o.Attempt, o.Since.UTC()
+	b.NonceShort, b.State, b.OpID, b.Attempt, b.Since = o.Nonce.Short(), stateName(o.State), o.OpID, o.Attempt, o.Since.UTC()
 	b.Applied, b.Spent = o.Applied() && b.Corrupt == "", o.Spent() && b.Corrupt == ""
 	b.UPID, b.Detail, b.LeftBehind = ans.UPID, ans.Detail, ans.LeftBehind
 	if b.Corrupt != "" {
@@ -180,7 +178,7 @@ func (b *Op) describe(o *op.Op) {
 // eventOf returns an event without its envelope: readers must not be able to submit it. The data is left out
 // if it can't be decoded, as it may hold one.
 func eventOf(rec eventstore.Recorded) Event {
-	out := Event{Revision: uint64(rec.Revision), Type: problem.Clip(rec.Type), ID: op.ID(rec.ID).String(), At: rec.RecordedAt.UTC()}
+	out := Event{Revision: uint64(rec.Revision), Type: route.Clip(rec.Type), ID: op.ID(rec.ID).String(), At: rec.RecordedAt.UTC()}
 	e, err := op.Decode(rec.Type, rec.Data)
 	if err != nil {
 		return out

@@ -11,8 +11,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -119,7 +117,7 @@ func (a *api) registerOpsList() {
 	}, OpList{}, "A page of ops.", map[int]string{
 		412: "The cursor is of another ledger or store, of another format of the view, or from beyond this ledger's end.",
 		503: "The service is stopping, can't reach its ledger, or the list is not as far as at_least yet.",
-	}, callers.Read), a.listOps)
+	}, route.ScopeRead), a.listOps)
 	a.registerCounts()
 }
 
@@ -137,7 +135,7 @@ func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) 
 	var foreign *status.ForeignCursorError
 	switch {
 	case errors.As(err, &foreign):
-		return nil, problem.New(http.StatusPreconditionFailed, problem.ForeignCursor, err.Error())
+		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, err.Error())
 	case err != nil:
 		return nil, a.Fault(ctx, "list ops", err)
 	}
@@ -164,7 +162,7 @@ func classNames() string {
 	return strings.Join(names, ", ")
 }
 
-func (a *api) query(in *Filter) (status.Query, *problem.Problem) {
+func (a *api) query(in *Filter) (status.Query, *route.Problem) {
 	q := status.Query{
 		States: statesOf(in.State), Class: op.Class(in.Class), VMID: in.VMID, Identity: strings.ToLower(strings.TrimSpace(in.Identity)),
 		Person: strings.TrimSpace(in.Person), Search: strings.TrimSpace(in.Search),
@@ -180,7 +178,7 @@ func (a *api) query(in *Filter) (status.Query, *problem.Problem) {
 		}
 	}
 	if q.Class != "" && !q.Class.Known() {
-		return q, problem.Invalid("query.class", fmt.Errorf("there is no class %q: they are %s", in.Class, classNames()))
+		return q, route.InvalidField("query.class", fmt.Errorf("there is no class %q: they are %s", in.Class, classNames()))
 	}
 	for _, t := range []struct {
 		name, text string
@@ -191,7 +189,7 @@ func (a *api) query(in *Filter) (status.Query, *problem.Problem) {
 		}
 		at, err := time.Parse(time.RFC3339Nano, t.text)
 		if err != nil {
-			return q, problem.Invalid("query."+t.name, errors.New("not a time as RFC 3339 has it, such as 2026-11-23T09:00:00Z"))
+			return q, route.InvalidField("query."+t.name, errors.New("not a time as RFC 3339 has it, such as 2026-11-23T09:00:00Z"))
 		}
 		*t.to = at
 	}
@@ -200,14 +198,14 @@ func (a *api) query(in *Filter) (status.Query, *problem.Problem) {
 
 // withPeriod rejects a query in which until isn't later than from. Released versions of GET /v1/ops return an empty list then,
 // so that still does.
-func withPeriod(q status.Query, p *problem.Problem) (status.Query, *problem.Problem) {
+func withPeriod(q status.Query, p *route.Problem) (status.Query, *route.Problem) {
 	if p == nil && !q.Until.IsZero() && !q.From.Before(q.Until) {
-		p = problem.Invalid("query.until", errors.New("it is not later than from, so nothing can match"))
+		p = route.InvalidField("query.until", errors.New("it is not later than from, so nothing can match"))
 	}
 	return q, p
 }
 
-func (a *api) opsQuery(in *opsInput) (status.Query, *problem.Problem) {
+func (a *api) opsQuery(in *opsInput) (status.Query, *route.Problem) {
 	q, p := a.query(&in.Filter)
 	q.Limit = in.Limit
 	if p != nil || in.Cursor == "" {
@@ -215,12 +213,12 @@ func (a *api) opsQuery(in *opsInput) (status.Query, *problem.Problem) {
 	}
 	text, ours := strings.CutPrefix(in.Cursor, a.pagePrefix())
 	if !ours && strings.Count(in.Cursor, ":") == 2 && strings.Contains(in.Cursor, ":ops-") {
-		return q, problem.New(http.StatusPreconditionFailed, problem.ForeignCursor,
+		return q, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor,
 			"the cursor is of a list of another ledger or store, and means nothing here: begin with the first page")
 	}
 	after, err := status.ParseCursor(text)
 	if !ours || err != nil {
-		return q, problem.Invalid("query.cursor", errors.New("not a cursor of a list: take the next of the page before"))
+		return q, route.InvalidField("query.cursor", errors.New("not a cursor of a list: take the next of the page before"))
 	}
 	q.After = &after
 	return q, nil
@@ -242,7 +240,7 @@ func statesOf(asked []string) []status.State {
 }
 
 // awaitList waits until the list includes everything up to a cursor.
-func (a *api) awaitList(ctx context.Context, text string) *problem.Problem {
+func (a *api) awaitList(ctx context.Context, text string) *route.Problem {
 	c, p := a.ReadCursor(ctx, "query.at_least", text)
 	if p != nil {
 		return p
@@ -262,7 +260,7 @@ func (a *api) awaitList(ctx context.Context, text string) *problem.Problem {
 			return nil
 		}
 		if err := a.Status.WaitFor(ctx, lacks); err != nil {
-			return problem.New(http.StatusServiceUnavailable, problem.ViewBehind, fmt.Sprintf(
+			return route.NewProblem(http.StatusServiceUnavailable, route.ViewBehind, fmt.Sprintf(
 				"the list is not as far as position %d yet; ask again, or ask without at_least", want))
 		}
 	}
@@ -278,7 +276,7 @@ func (a *api) lacks(ctx context.Context, want eventstore.Position) (last eventst
 	n := 0
 	for e, err := range a.Ledger.ReadAll(ctx, applied, projections.OpStreams()) {
 		if err != nil {
-			if problem.Corruption(err) != "" {
+			if route.Corruption(err) != "" {
 				return 0, false, nil // the view can't get over it either
 			}
 			return 0, false, err
@@ -296,7 +294,7 @@ func (a *api) lacks(ctx context.Context, want eventstore.Position) (last eventst
 
 func itemOf(o *status.Op) OpItem {
 	return OpItem{
-		Nonce: string(o.Nonce), OpID: o.OpID, State: StateName(o.Last), Attempt: o.Attempt, Began: o.Began.UTC(), Since: o.Since.UTC(),
+		Nonce: string(o.Nonce), OpID: o.OpID, State: stateName(o.Last), Attempt: o.Attempt, Began: o.Began.UTC(), Since: o.Since.UTC(),
 		Class: string(o.Class), Target: TargetOf(o.Target), Name: o.Name, Node: o.Node, UPID: o.UPID, Effect: string(o.Effect), Kind: string(o.Kind),
 		Detail: detailOf(o), Signers: slices.Clone(o.Signers), Role: o.Role, Keyless: o.Keyless, StandingOrder: string(o.Standing), Corrupt: o.Corrupt,
 		Outcome: string(o.Outcome), Identity: o.Identity, Reason: o.Reason, RequestedBy: o.RequestedBy, SetAside: string(o.SetAside), EndedBy: o.VoidedBy,

@@ -21,8 +21,8 @@ type Destroyed struct {
 	Failed   string `json:"failed,omitempty" doc:"How the task ended, unless it succeeded. Then only a part may be gone."`
 }
 
-// DestroyedOf describes an event to clients.
-func DestroyedOf(e *outside.Destroyed) Destroyed {
+// destroyedOf describes an event to clients.
+func destroyedOf(e *outside.Destroyed) Destroyed {
 	return Destroyed{
 		Target: TargetOf(e.Target), Name: e.Name, User: e.User, UPID: e.UPID, Outcome: string(e.Outcome()), Detail: e.String(),
 		Time: e.Time.UTC(), Found: e.At.UTC(), Replaced: e.Replaced, Failed: e.Failed,

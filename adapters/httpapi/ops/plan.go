@@ -10,10 +10,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -56,7 +54,7 @@ type planInput struct {
 }
 
 // intent validates the query without asking the host.
-func (in *planInput) intent() (op.Intent, *problem.Problem) {
+func (in *planInput) intent() (op.Intent, *route.Problem) {
 	i := op.Intent{
 		Class:  op.Class(in.Class),
 		Target: op.Target{Node: in.Node, Volume: in.Volume, Disk: in.Disk},
@@ -77,7 +75,7 @@ func (in *planInput) intent() (op.Intent, *problem.Problem) {
 		i.Target.Pool = &op.Pool{Kind: op.PoolKind(in.PoolKind), Name: in.PoolName, VolumeGroup: in.PoolVolumeGroup}
 	}
 	if !i.Class.Known() {
-		return i, problem.Invalid("query.class", fmt.Errorf("%q is no class; there are %v", in.Class, op.Classes()))
+		return i, route.InvalidField("query.class", fmt.Errorf("%q is no class; there are %v", in.Class, op.Classes()))
 	}
 	checked := i
 	if i.Target.Guest != nil && in.Node == "" {
@@ -85,7 +83,7 @@ func (in *planInput) intent() (op.Intent, *problem.Problem) {
 	}
 	if err := checked.Check(); err != nil {
 		field, why, _ := strings.Cut(err.Error(), ": ")
-		return i, problem.Invalid(queryOf(field), errors.New(why))
+		return i, route.InvalidField(queryOf(field), errors.New(why))
 	}
 	return i, nil
 }
@@ -180,7 +178,7 @@ func (a *api) registerPlan() {
 			"A missing target is an obstacle, not an error.",
 	}, Plan{}, "The plan.", map[int]string{
 		503: "The host can't be reached or does not let the service look at the target, other plans are being made, or the service is stopping.",
-	}, callers.Read, callers.Agent), a.makePlan)
+	}, route.ScopeRead, route.ScopeAgent), a.makePlan)
 }
 
 func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) {
@@ -192,10 +190,10 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 	case a.plans <- struct{}{}:
 		defer func() { <-a.plans }()
 	default:
-		return nil, problem.New(http.StatusServiceUnavailable, problem.Busy, "other plans are being made, each of which asks the host about all of its guests; ask again")
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "other plans are being made, each of which asks the host about all of its guests; ask again")
 	}
 	if a.Stopping.Err() != nil {
-		return nil, problem.New(http.StatusServiceUnavailable, problem.Stopping, "the service is stopping; ask again once it is back")
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; ask again once it is back")
 	}
 	ctx, cancel := context.WithTimeout(ctx, planTimeout)
 	defer cancel()
@@ -203,10 +201,10 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 	p, err := a.Plan(ctx, intent)
 	switch {
 	case errors.Is(err, host.ErrNoExecutor):
-		return nil, problem.New(http.StatusUnprocessableEntity, string(op.KindNoExecutor), problem.Clip(err.Error()))
+		return nil, route.NewProblem(http.StatusUnprocessableEntity, string(op.KindNoExecutor), route.Clip(err.Error()))
 	case err != nil:
 		a.Log.Warn("a plan could not be made", "class", in.Class, "err", err)
-		return nil, problem.New(http.StatusServiceUnavailable, problem.Unavailable, "the target can't be looked at: "+problem.Clip(err.Error()))
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "the target can't be looked at: "+route.Clip(err.Error()))
 	}
 	return &planOutput{Body: PlanOf(p)}, nil
 }

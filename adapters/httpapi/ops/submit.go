@@ -14,13 +14,11 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/domain/timespan"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 type submitInput struct {
@@ -108,8 +106,8 @@ func (a *api) registerSubmit() {
 		424: "The host refused the request, or its task failed; effect says what that did to the target, which need not be nothing.",
 		429: "The queue is full, or the caller asks too often; nothing was done.",
 		503: "Ledger or host can't be reached, or the service is stopping. The claim is possibly written: send the same writ again.",
-	}, callers.Submit)
-	o.Middlewares = huma.Middlewares{a.Requires(callers.Submit), a.bufferWrit}
+	}, route.ScopeSubmit)
+	o.Middlewares = huma.Middlewares{a.Requires(route.ScopeSubmit), a.bufferWrit}
 	huma.Register(a.API, o, a.submit)
 	a.describeWrit()
 }
@@ -117,22 +115,22 @@ func (a *api) registerSubmit() {
 func (a *api) submit(ctx context.Context, in *submitInput) (*submitOutput, error) {
 	wait, err := parseWait(in.Wait)
 	if err != nil {
-		return nil, problem.Invalid("query.wait", err)
+		return nil, route.InvalidField("query.wait", err)
 	}
 	envelope, err := route.ParseEnvelope(in.Body.Envelope)
 	if err != nil {
-		return nil, problem.Invalid("body.envelope", err)
+		return nil, route.InvalidField("body.envelope", err)
 	}
 	if a.Stopping.Err() != nil {
-		return nil, problem.New(http.StatusServiceUnavailable, problem.Stopping, "the service is stopping; nothing was done, send the same writ again")
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; nothing was done, send the same writ again")
 	}
 	admit, cancel := context.WithTimeout(ctx, ClaimTimeout)
 	defer cancel()
-	if a.ContinueTrace != nil && in.Traceparent != "" && callers.From(ctx).By != callers.ByNothing {
+	if a.ContinueTrace != nil && in.Traceparent != "" && route.CallerFrom(ctx).By != route.ByNothing {
 		admit = a.ContinueTrace(admit, in.Traceparent)
 	}
 	ans := a.Engine.RunSignedJob(admit, job.Submission{
-		Intent: in.Body.Intent.Op(), Envelope: envelope, SubmittedBy: callers.From(ctx).Name,
+		Intent: in.Body.Intent.Op(), Envelope: envelope, SubmittedBy: route.CallerFrom(ctx).Name,
 	})
 	if ans.Outcome == job.InFlight && wait > 0 {
 		ans = a.await(ctx, ans.Nonce, wait)
@@ -166,7 +164,7 @@ func parseWait(s string) (time.Duration, error) {
 	if s == "" {
 		return 0, nil
 	}
-	d, err := timespan.Parse(s)
+	d, err := text.ParseDuration(s)
 	if err != nil {
 		return 0, fmt.Errorf("not a duration such as 30s")
 	}
@@ -190,17 +188,17 @@ func (a *api) bufferWrit(ctx huma.Context, next func(huma.Context)) {
 	envelope, p := route.ReadBody(w, r, writType)
 	if p != nil {
 		w.Header().Set("Connection", "close")
-		problem.Send(w, p, a.Log)
+		route.SendProblem(w, p, a.Log)
 		return
 	}
 	writ, err := signedop.Parse(envelope)
 	if err != nil {
-		problem.Send(w, problem.Invalid("body", err), a.Log)
+		route.SendProblem(w, route.InvalidField("body", err), a.Log)
 		return
 	}
 	body, err := json.Marshal(map[string]any{"intent": writ.UnverifiedDocument().Intent(), "envelope": base64.StdEncoding.EncodeToString(envelope)})
 	if err != nil {
-		problem.Send(w, problem.Invalid("body", err), a.Log)
+		route.SendProblem(w, route.InvalidField("body", err), a.Log)
 		return
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))

@@ -7,10 +7,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
-	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/journal"
 )
 
 const taskLogTimeout = 15 * time.Second
@@ -32,7 +30,7 @@ func (a *api) registerTaskLog() {
 		Description: "Asks Proxmox VE, which deletes old logs.",
 	}, TaskLog{}, "The log.", map[int]string{
 		404: "No task is on record for the nonce.", 503: "The host or the ledger can't be reached.",
-	}, callers.Read), a.taskLog)
+	}, route.ScopeRead), a.taskLog)
 }
 
 func (a *api) taskLog(ctx context.Context, in *route.NonceInput) (*taskLogOutput, error) {
@@ -40,19 +38,19 @@ func (a *api) taskLog(ctx context.Context, in *route.NonceInput) (*taskLogOutput
 	if p != nil {
 		return nil, p
 	}
-	o, err := ledger.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), n)
+	o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), n)
 	switch {
 	case err != nil:
 		return nil, a.Fault(ctx, "read op", err)
 	case o.Running == nil || o.Running.UPID == "":
-		return nil, problem.New(http.StatusNotFound, problem.NotFound, "no task of the host is on record for this operation")
+		return nil, route.NewProblem(http.StatusNotFound, route.NotFound, "no task of the host is on record for this operation")
 	}
 	ctx, cancel := context.WithTimeout(ctx, taskLogTimeout)
 	defer cancel()
 	lines, err := a.ReadTaskLog(ctx, o.Running.UPID)
 	if err != nil {
 		a.Log.Warn("can't read the log of a task", "upid", o.Running.UPID, "err", err)
-		return nil, problem.New(http.StatusServiceUnavailable, problem.Unavailable, "can't read the task's log: "+problem.Clip(err.Error()))
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "can't read the task's log: "+route.Clip(err.Error()))
 	}
 	return &taskLogOutput{Body: TaskLog{UPID: o.Running.UPID, Lines: append([]string{}, lines...)}}, nil
 }

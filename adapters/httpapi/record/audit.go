@@ -12,13 +12,10 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 const (
@@ -47,13 +44,13 @@ func (a *api) registerAudit() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "last-audit", Path: "/v1/audit", Summary: "Show when the ledger was last verified",
 		Description: "The service verifies its ledger only when GET /v1/audit/report asks for it.",
-	}, LastAudit{}, "The result, without a time if there is none.", nil, callers.Read), func(context.Context, *struct{}) (*lastAuditOutput, error) {
+	}, LastAudit{}, "The result, without a time if there is none.", nil, route.ScopeRead), func(context.Context, *struct{}) (*lastAuditOutput, error) {
 		if last := a.lastAudit.Load(); last != nil {
 			return &lastAuditOutput{Body: *last}, nil
 		}
 		return &lastAuditOutput{}, nil
 	})
-	stream := func(o huma.Operation, kind, what string, scope callers.Scope, schema *huma.Schema) huma.Operation {
+	stream := func(o huma.Operation, kind, what string, scope route.Scope, schema *huma.Schema) huma.Operation {
 		o = a.Get(o, "", "", map[int]string{
 			412: "The cursor is of another ledger or store, or from beyond this ledger's end.",
 			503: "The service is stopping, or other audits are under way.",
@@ -72,38 +69,38 @@ func (a *api) registerAudit() {
 		Description: "Checks every event, hash chain, transition, signature and decision, and the record of changes that passed the gateway. This can take long; " +
 			"meanwhile an empty line comes every 15 s. An incomplete report says why. Auditors who don't trust the service " +
 			"verify an export instead.",
-	}, "application/json", "The report, as writ audit verify --json prints it.", callers.Read, &huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}), a.auditReport)
+	}, "application/json", "The report, as writ audit verify --json prints it.", route.ScopeRead, &huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}), a.auditReport)
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-period", Path: periodPath, Summary: "Download the report for a period or a guest",
 		Description: "Verifies the whole ledger, which can take long, and reports as writ audit report does. The service has no seals that others have kept, " +
 			"so the report says that completeness was not checked.",
-	}, zipType, "An archive with report.html and operations.csv.", callers.Read, &huma.Schema{Type: huma.TypeString, Format: "binary"}), a.auditPeriod)
+	}, zipType, "An archive with report.html and operations.csv.", route.ScopeRead, &huma.Schema{Type: huma.TypeString, Format: "binary"}), a.auditPeriod)
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-export", Path: "/v1/audit/export", Summary: "Export the ledger as lines of JSON",
 		Description: "One event per line with its data in base64, then a manifest with counts and a digest. An export without a manifest is incomplete. " +
 			"It includes writs that can still be submitted, so it needs the scope backup.",
-	}, linesType, "The lines.", callers.Backup, &huma.Schema{Type: huma.TypeString}), a.auditExport)
+	}, linesType, "The lines.", route.ScopeBackup, &huma.Schema{Type: huma.TypeString}), a.auditExport)
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-changes", Path: "/v1/audit/changes", Summary: "Export the changes that passed the gateway, as lines of JSON",
 		Description: "The record of this instance, exactly as in its files: each line has the SHA-256 of the line before.",
-	}, linesType, "The lines.", callers.Backup, &huma.Schema{Type: huma.TypeString}), func(context.Context, *struct{}) (*huma.StreamResponse, error) {
-		return a.streamed(linesType, callers.Backup, a.Config.Changes), nil //nolint:contextcheck // it is the request's
+	}, linesType, "The lines.", route.ScopeBackup, &huma.Schema{Type: huma.TypeString}), func(context.Context, *struct{}) (*huma.StreamResponse, error) {
+		return a.streamed(linesType, route.ScopeBackup, a.Config.Changes), nil //nolint:contextcheck // it is the request's
 	})
 }
 
 // streamed returns a response of any length. It ends with the service, or when the caller loses the scope.
-func (a *api) streamed(kind string, scope callers.Scope, write func(ctx context.Context, w io.Writer) error) *huma.StreamResponse {
+func (a *api) streamed(kind string, scope route.Scope, write func(ctx context.Context, w io.Writer) error) *huma.StreamResponse {
 	return &huma.StreamResponse{Body: func(c huma.Context) {
 		r, w := humago.Unwrap(c)
 		select {
 		case a.audits <- struct{}{}:
 			defer func() { <-a.audits }()
 		default:
-			problem.Send(w, problem.New(http.StatusServiceUnavailable, problem.Busy, "other audits are under way, each of which reads the whole ledger; ask again later"), a.Log)
+			route.SendProblem(w, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "other audits are under way, each of which reads the whole ledger; ask again later"), a.Log)
 			return
 		}
 		if a.Stopping.Err() != nil {
-			problem.Send(w, problem.New(http.StatusServiceUnavailable, problem.Stopping, "the service is stopping; ask again once it is back"), a.Log)
+			route.SendProblem(w, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; ask again once it is back"), a.Log)
 			return
 		}
 		route.RecordStreaming(w)
@@ -122,7 +119,7 @@ func (a *api) streamed(kind string, scope callers.Scope, write func(ctx context.
 			err = write(ctx, &slowClientWriter{w: w, rc: rc})
 		}
 		if err != nil {
-			a.Log.Warn("an audit was cut off", "caller", callers.From(c.Context()).Name, "err", err)
+			a.Log.Warn("an audit was cut off", "caller", route.CallerFrom(c.Context()).Name, "err", err)
 			panic(http.ErrAbortHandler) // so that clients notice that it is incomplete
 		}
 	}}
@@ -130,7 +127,7 @@ func (a *api) streamed(kind string, scope callers.Scope, write func(ctx context.
 
 // endWithout calls end when the caller loses the scope, for example because the token was revoked. It returns
 // when ctx ends.
-func (a *api) endWithout(ctx context.Context, r *http.Request, scope callers.Scope, end func()) {
+func (a *api) endWithout(ctx context.Context, r *http.Request, scope route.Scope, end func()) {
 	beat := time.NewTicker(heartbeat)
 	defer beat.Stop()
 	for {
@@ -168,14 +165,14 @@ func (p *slowClientWriter) Write(b []byte) (int, error) {
 }
 
 func (a *api) auditReport(context.Context, *struct{}) (*huma.StreamResponse, error) {
-	return a.streamed("application/json", callers.Read, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // it is the request's, and ends with the service too
+	return a.streamed("application/json", route.ScopeRead, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // it is the request's, and ends with the service too
 		type result struct {
 			report *audit.Report
 			err    error
 		}
 		done := make(chan result, 1)
 		go func() {
-			r, err := audit.Verify(ctx, source.OfStore(a.Ledger), audit.Options{})
+			r, err := audit.Verify(ctx, audit.NewStoreReader(a.Ledger), audit.Options{})
 			if err == nil {
 				err = r.AddChanges(ctx, a.Config.Changes)
 			}
@@ -211,14 +208,14 @@ func (a *api) auditReport(context.Context, *struct{}) (*huma.StreamResponse, err
 func (a *api) auditExport(ctx context.Context, in *exportInput) (*huma.StreamResponse, error) {
 	var after eventstore.Cursor
 	if in.After != "" {
-		var p *problem.Problem
+		var p *route.Problem
 		if after, p = a.ReadCursor(ctx, "query.after", in.After); p != nil {
 			return nil, p
 		}
 	}
-	return a.streamed(linesType, callers.Backup, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // as above
+	return a.streamed(linesType, route.ScopeBackup, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // as above
 		out := bufio.NewWriterSize(w, 64<<10)
-		if _, err := source.NewExporter(out, a.Ledger.LedgerID(), after).Export(ctx, a.Ledger, nil); err != nil {
+		if _, err := audit.NewExporter(out, a.Ledger.LedgerID(), after).Export(ctx, a.Ledger, nil); err != nil {
 			return err
 		}
 		return out.Flush()

@@ -7,8 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
 // backupTime bounds a backup. It is copied, read and compared whole.
@@ -38,7 +37,7 @@ func (a *api) registerBackup() {
 		OperationID: "backup", Path: "/v1/store/backup", Summary: "Back up the ledger while it runs",
 		Description: "Copies the ledger to a folder on the service's machine and verifies the copy. " +
 			"Don't run a service on an old backup: it lacks the nonces that were spent since.",
-	}, BackupMade{}, map[int]string{200: "It is complete."}, map[int]string{503: "It could not be made. Nothing of it is left."}, callers.Backup), a.backup)
+	}, BackupMade{}, map[int]string{200: "It is complete."}, map[int]string{503: "It could not be made. Nothing of it is left."}, route.ScopeBackup), a.backup)
 }
 
 func (a *api) backup(ctx context.Context, in *backupInput) (*backupOutput, error) {
@@ -47,7 +46,7 @@ func (a *api) backup(ctx context.Context, in *backupInput) (*backupOutput, error
 	made, err := a.Backup(ctx, in.Body.Name)
 	if err != nil {
 		a.Log.Error("a backup could not be made", "err", err)
-		return nil, problem.New(http.StatusServiceUnavailable, problem.Unavailable, "no backup was made: "+problem.Clip(err.Error()))
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "no backup was made: "+route.Clip(err.Error()))
 	}
 	a.Log.Info("backup made", "dir", made.Path, "position", made.Position)
 	return &backupOutput{Body: made}, nil
@@ -73,7 +72,7 @@ func (a *api) registerRebuild() {
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "rebuild-view", Path: "/v1/store/rebuild-view", Summary: "Rebuild a view", DefaultStatus: http.StatusAccepted,
 		Description: "Clears the view and builds it from the whole ledger. Until that is done, its lists are incomplete and caught_up is false.",
-	}, Rebuild{}, map[int]string{202: "It is being built, or will be in a moment."}, nil, callers.Backup), a.rebuildView)
+	}, Rebuild{}, map[int]string{202: "It is being built, or will be in a moment."}, nil, route.ScopeBackup), a.rebuildView)
 }
 
 func (a *api) rebuildView(_ context.Context, in *rebuildInput) (*rebuildOutput, error) {

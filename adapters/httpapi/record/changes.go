@@ -7,7 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -43,7 +43,7 @@ func (a *api) registerChanges() {
 		OperationID: "await-change", Path: ChangesPath, Summary: "Wait until an op or a request changes",
 		Description: "Responds when any operation or request has changed since the cursor, or after 25 s with the same cursor. " +
 			"It doesn't say what has changed. Programs that show lists can wait here instead of polling.",
-	}, Changed{}, "How far the record is.", nil, callers.Read, callers.Request), a.awaitChange)
+	}, Changed{}, "How far the record is.", nil, route.ScopeRead, route.ScopeRequest), a.awaitChange)
 }
 
 // changes tracks the newest event of ops and requests. All waiters share one subscription, which the first one

@@ -13,8 +13,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
 )
@@ -67,7 +65,7 @@ func (a *api) registerEvents() {
 		412: "The cursor is of another ledger or store, or from beyond this ledger's end.",
 		429: "The caller asks too often, or follows the ledger too many times at once.",
 		503: "The service is stopping, too many follow the ledger, or it can't be read.",
-	}, callers.Read)
+	}, route.ScopeRead)
 	o.Responses["200"] = &huma.Response{
 		Description: "The events, until either side disconnects. Each is an unnamed server-sent event with this object as data and its cursor as id.",
 		Content: map[string]*huma.MediaType{
@@ -90,19 +88,19 @@ func (s *subscription) passes(typ string) bool {
 }
 
 func (a *api) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
-	s := subscription{caller: callers.From(ctx).Name, types: in.Types}
+	s := subscription{caller: route.CallerFrom(ctx).Name, types: in.Types}
 	for i, t := range in.Types {
 		if !known(t) {
-			return nil, problem.Invalid(fmt.Sprintf("query.types[%d]", i), fmt.Errorf("%q is none of the types there are: %s", problem.Clip(t), strings.Join(EventTypes(), ", ")))
+			return nil, route.InvalidField(fmt.Sprintf("query.types[%d]", i), fmt.Errorf("%q is none of the types there are: %s", route.Clip(t), strings.Join(EventTypes(), ", ")))
 		}
 	}
 	for i, prefix := range in.Streams {
 		if prefix == "" || len(prefix) > eventstore.MaxNameBytes {
-			return nil, problem.Invalid(fmt.Sprintf("query.streams[%d]", i), fmt.Errorf("%d bytes, the beginning of a stream's name has 1 to %d", len(prefix), eventstore.MaxNameBytes))
+			return nil, route.InvalidField(fmt.Sprintf("query.streams[%d]", i), fmt.Errorf("%d bytes, the beginning of a stream's name has 1 to %d", len(prefix), eventstore.MaxNameBytes))
 		}
 		s.filter.StreamPrefixes = append(s.filter.StreamPrefixes, prefix)
 	}
-	var p *problem.Problem
+	var p *route.Problem
 	if s.after, p = a.beginning(ctx, in); p != nil {
 		return nil, p
 	}
@@ -113,7 +111,7 @@ func (a *api) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse
 }
 
 // beginning returns the cursor at which a stream starts.
-func (a *api) beginning(ctx context.Context, in *eventsInput) (eventstore.Cursor, *problem.Problem) {
+func (a *api) beginning(ctx context.Context, in *eventsInput) (eventstore.Cursor, *route.Problem) {
 	switch {
 	case in.LastEventID != "":
 		return a.ReadCursor(ctx, "header.Last-Event-ID", in.LastEventID)
@@ -148,10 +146,10 @@ func (a *api) serveEvents(w http.ResponseWriter, r *http.Request, s subscription
 	leave, p := a.subscribers.join(s.caller, a.Callers.Identified())
 	if p == nil && a.Stopping.Err() != nil {
 		leave(leftStopping)
-		p = problem.New(http.StatusServiceUnavailable, problem.Stopping, "the service is stopping: go on at another one, or at this one once it is back")
+		p = route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping: go on at another one, or at this one once it is back")
 	}
 	if p != nil {
-		problem.Send(w, p, a.Log)
+		route.SendProblem(w, p, a.Log)
 		return
 	}
 	// Streams have their own limit. Otherwise a few of them would block submissions.

@@ -12,8 +12,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -103,7 +102,7 @@ func (f *feed) run(ctx context.Context) (why string) {
 			}
 		case <-beat.C:
 			// A token that was revoked while its holder listened.
-			if _, p := f.api.Callers.Authorize(f.r, callers.Read); p != nil {
+			if _, p := f.api.Callers.Authorize(f.r, route.ScopeRead); p != nil {
 				return f.end(p, leftUnauthorized)
 			}
 			f.buf.WriteString(": heartbeat\n")
@@ -112,7 +111,7 @@ func (f *feed) run(ctx context.Context) (why string) {
 			}
 			f.buf.WriteByte('\n')
 		case <-f.api.Stopping.Done():
-			return f.end(problem.New(http.StatusServiceUnavailable, problem.Stopping, "the service is stopping: go on from the last id"), leftStopping)
+			return f.end(route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping: go on from the last id"), leftStopping)
 		case <-ctx.Done():
 			return leftGone
 		}
@@ -211,7 +210,7 @@ func (f *feed) mustEnd() (why string) {
 	if f.api.Stopping.Err() != nil {
 		return leftStopping
 	}
-	if _, p := f.api.Callers.Authorize(f.r, callers.Read); p != nil {
+	if _, p := f.api.Callers.Authorize(f.r, route.ScopeRead); p != nil {
 		return leftUnauthorized
 	}
 	return ""
@@ -250,7 +249,7 @@ func (f *feed) failed(ctx context.Context, err error) string {
 }
 
 // end sends the reason and ends the stream.
-func (f *feed) end(p *problem.Problem, why string) string {
+func (f *feed) end(p *route.Problem, why string) string {
 	body, err := json.Marshal(p, json.Deterministic(true))
 	if err != nil { // only strings and numbers: can't be
 		return why
@@ -273,14 +272,14 @@ type subscribers struct {
 }
 
 // join adds a stream, if there is room. Call leave once when it ends.
-func (s *subscribers) join(caller string, identified bool) (leave func(why string), p *problem.Problem) {
+func (s *subscribers) join(caller string, identified bool) (leave func(why string), p *route.Problem) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.n >= s.most:
-		return nil, problem.New(http.StatusServiceUnavailable, problem.Busy, "too many follow the ledger; connect again later")
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many follow the ledger; connect again later")
 	case identified && s.of[caller] >= max(1, s.most/4):
-		return nil, problem.New(http.StatusTooManyRequests, problem.RateLimited, caller+" follows the ledger too many times at once; end one of them")
+		return nil, route.NewProblem(http.StatusTooManyRequests, route.RateLimited, caller+" follows the ledger too many times at once; end one of them")
 	}
 	s.n++
 	s.of[caller]++

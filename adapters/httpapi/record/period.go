@@ -9,12 +9,9 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/period"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 const zipType = "application/zip"
@@ -31,7 +28,7 @@ type periodInput struct {
 func (a *api) auditPeriod(_ context.Context, in *periodInput) (*huma.StreamResponse, error) {
 	scope, err := period.ParseScope(in.From, in.Until, in.VMID)
 	if err != nil {
-		return nil, problem.Invalid("query", err)
+		return nil, route.InvalidField("query", err)
 	}
 	query := url.Values{}
 	for name, value := range map[string]string{"from": in.From, "until": in.Until, "vmid": strconv.Itoa(in.VMID)} {
@@ -39,11 +36,11 @@ func (a *api) auditPeriod(_ context.Context, in *periodInput) (*huma.StreamRespo
 			query.Set(name, value)
 		}
 	}
-	return a.streamed(zipType, callers.Read, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // it is the request's
+	return a.streamed(zipType, route.ScopeRead, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // it is the request's
 		if _, err := w.Write(nil); err != nil { // sends the headers, and lifts the server's timeout for the replay
 			return err
 		}
-		r, err := period.Build(ctx, source.OfStore(a.Ledger), a.Config.Changes, scope, audit.Options{})
+		r, err := period.Build(ctx, audit.NewStoreReader(a.Ledger), a.Config.Changes, scope, audit.Options{})
 		if err != nil {
 			return err
 		}

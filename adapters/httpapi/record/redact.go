@@ -11,13 +11,13 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -111,7 +111,7 @@ func (f *feed) ledgerEvent(ctx context.Context, cursor string, rec eventstore.Re
 	}
 	line, err := json.Marshal(LedgerEvent{
 		Cursor: cursor, Stream: strings.ToValidUTF8(string(rec.Stream), "\ufffd"), Revision: uint64(rec.Revision),
-		Type: problem.Clip(strings.ToValidUTF8(rec.Type, "\ufffd")), ID: op.ID(rec.ID).String(), RecordedAt: rec.RecordedAt.UTC(), Withheld: withheld,
+		Type: route.Clip(strings.ToValidUTF8(rec.Type, "\ufffd")), ID: op.ID(rec.ID).String(), RecordedAt: rec.RecordedAt.UTC(), Withheld: withheld,
 	})
 	if err != nil {
 		return nil, err
@@ -212,8 +212,8 @@ func (f *feed) mayStillRun(ctx context.Context, n op.Nonce, envelope []byte) (bo
 		return !spent, nil
 	}
 	store := f.api.Ledger
-	o, err := ledger.LoadOp(ctx, store, store.LedgerID(), n)
-	if err != nil && problem.Corruption(err) == "" {
+	o, err := journal.LoadOp(ctx, store, store.LedgerID(), n)
+	if err != nil && route.Corruption(err) == "" {
 		return true, err
 	}
 	spent := err == nil && o.Spent() // a corrupt stream may turn out unspent

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -40,7 +40,7 @@ func (f *feed) redactRequest(ctx context.Context, rec eventstore.Recorded) (data
 func (f *feed) mayStillSign(ctx context.Context, n op.Nonce) (bool, error) {
 	store := f.api.Ledger
 	h, err := request.Load(ctx, store, n)
-	if err != nil && problem.Corruption(err) == "" {
+	if err != nil && route.Corruption(err) == "" {
 		return true, err
 	}
 	var envelope []byte

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -125,7 +125,7 @@ func (a *api) keepGuest(ctx context.Context, in *keepInput) (*requestOutput, err
 	r, p := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
 		r, err := a.desk.Keep(ctx, requester(ctx), op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}, in.Body.Reason)
 		if errors.Is(err, request.ErrNotFound) {
-			err = problem.New(http.StatusNotFound, problem.NotFound, fmt.Sprintf("%s %d isn't in the recycle bin, or you may not see it there", in.Type, in.VMID))
+			err = route.NewProblem(http.StatusNotFound, route.NotFound, fmt.Sprintf("%s %d isn't in the recycle bin, or you may not see it there", in.Type, in.VMID))
 		}
 		return r, err
 	})

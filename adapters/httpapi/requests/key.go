@@ -7,17 +7,16 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // keyed returns the nonce of a request with an Idempotency-Key (draft-ietf-httpapi-idempotency-key-header), and the
 // digest of its body. Both only depend on the call, so that every instance finds the first request in the ledger, also
 // after a restart. The caller's name is part of the nonce, so callers can't meet each other's requests.
-func keyed(by callers.Caller, key string, body any) (op.Nonce, op.Digest, *problem.Problem) {
-	wrong := func(err error) (op.Nonce, op.Digest, *problem.Problem) {
-		return "", op.Digest{}, problem.Invalid("header.Idempotency-Key", err)
+func keyed(by route.Caller, key string, body any) (op.Nonce, op.Digest, *route.Problem) {
+	wrong := func(err error) (op.Nonce, op.Digest, *route.Problem) {
+		return "", op.Digest{}, route.InvalidField("header.Idempotency-Key", err)
 	}
 	// Many clients leave out the quotes.
 	if inner, quoted := strings.CutPrefix(key, `"`); quoted {

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -16,28 +16,28 @@ import (
 const fullRetryAfter = 600
 
 // requestProblem is the answer for what a desk has refused or could not do.
-func (a *api) requestProblem(ctx context.Context, err error) *problem.Problem {
+func (a *api) requestProblem(ctx context.Context, err error) *route.Problem {
 	var no *request.RefusedError
 	var away *request.UnavailableError
-	var made *problem.Problem
+	var made *route.Problem
 	switch {
 	case errors.As(err, &made):
 		return made
 	case errors.Is(err, request.ErrNotFound):
-		return problem.New(http.StatusNotFound, problem.NotFound, err.Error()+", or you may not see it: the scope request shows your own alone")
+		return route.NewProblem(http.StatusNotFound, route.NotFound, err.Error()+", or you may not see it: the scope request shows your own alone")
 	case errors.As(err, &no):
-		p := problem.New(refusedRequestStatus(no.Reason), no.Reason, no.Why)
+		p := route.NewProblem(refusedRequestStatus(no.Reason), no.Reason, no.Why)
 		if no.Field != "" {
 			location := requestField(no.Field)
 			p.Detail = strings.TrimPrefix(strings.TrimPrefix(location, "body."), "intent.") + ": " + no.Why
-			p.Errors = []problem.FieldError{{Location: location, Message: problem.Clip(no.Why)}}
+			p.Errors = []route.FieldError{{Location: location, Message: route.Clip(no.Why)}}
 		}
 		if p.Status == http.StatusTooManyRequests {
 			p.RetryAfter(fullRetryAfter)
 		}
 		return p
 	case errors.As(err, &away):
-		return problem.New(http.StatusServiceUnavailable, problem.Unavailable, away.Error())
+		return route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, away.Error())
 	}
 	return a.Fault(ctx, "see to a request", err)
 }
@@ -45,11 +45,11 @@ func (a *api) requestProblem(ctx context.Context, err error) *problem.Problem {
 // refusedRequestStatus returns the status for a reason.
 func refusedRequestStatus(reason string) int {
 	switch reason {
-	case string(gate.Malformed), string(gate.UnknownClass), string(gate.LifetimeTooLong), problem.TooLarge, "no-executor", "key-used":
+	case string(gate.Malformed), string(gate.UnknownClass), string(gate.LifetimeTooLong), route.TooLarge, "no-executor", "key-used":
 		return http.StatusUnprocessableEntity
 	case "not-found", "no-identity", "plan-incomplete", "not-now":
 		return http.StatusPreconditionFailed
-	case "not-open", problem.InFlight, string(gate.SignedAlready):
+	case "not-open", route.InFlight, string(gate.SignedAlready):
 		return http.StatusConflict
 	case "too-many-requests":
 		return http.StatusTooManyRequests

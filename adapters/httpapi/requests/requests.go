@@ -1,4 +1,4 @@
-// Package requests takes requests for ops, and the signatures that people give for them.
+// Package requests takes requests for ops and their approvals, standing orders, and new passkeys.
 package requests
 
 import (
@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -86,8 +86,8 @@ type Approval struct {
 // A RequestedOp is what a submission of the same writ would be answered with now: one of the
 // two.
 type RequestedOp struct {
-	Answer  *ops.Answer      `json:"answer,omitempty"`
-	Problem *problem.Problem `json:"problem,omitempty"`
+	Answer  *ops.Answer    `json:"answer,omitempty"`
+	Problem *route.Problem `json:"problem,omitempty"`
 }
 
 // An OpRequestList is one page of requests.

@@ -10,14 +10,12 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/domain/timespan"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // requestTimeout bounds each of these ways to the record: the host is read for a new request,
@@ -108,7 +106,7 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 		412: "The target is not there, or can't be ordered as it is. Nothing was asked for.",
 		422: "The request is out of form, or asks for what can't be.",
 		429: "Too many requests are open, or the caller asks too often. Nothing was asked for.",
-	}, callers.Request, callers.Agent), a.makeRequest)
+	}, route.ScopeRequest, route.ScopeAgent), a.makeRequest)
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "sign-request", Path: "/v1/requests/{nonce}/signatures", Summary: "Sign a request",
 		Description: "The service checks the signature at once, and submits the operation with the last one that it needs. Repeating this is safe. " +
@@ -118,7 +116,7 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 		403: "The signature does not count, with the reason, such as self-approval; or the caller lacks the scope.",
 		404: "There is no such request.",
 		409: "The request takes no more signatures, or this person has signed already.",
-	}, callers.Submit), a.signRequest)
+	}, route.ScopeSubmit), a.signRequest)
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "withdraw-request", Path: "/v1/requests/{nonce}/withdraw", Summary: "Withdraw or decline a request",
 		Description: "Its operation can then never run. If it has made a guest wait, the guest is kept. Holders of its role need the scope submit, and others than the requester the scope void. Repeating this is safe.",
@@ -126,15 +124,15 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 		403: "The caller is neither the requester nor a holder of the role, and lacks the scope void.",
 		404: "There is no such request, or the caller may not see it.",
 		409: "Too late: its op is on record, or the request has expired.",
-	}, callers.Request, callers.Agent, callers.Void, callers.Submit), a.withdrawRequest)
+	}, route.ScopeRequest, route.ScopeAgent, route.ScopeVoid, route.ScopeSubmit), a.withdrawRequest)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-requests", Path: "/v1/requests", Summary: "List requests, open ones first",
 		Description: "With only the scope request, callers see their own requests and those made for them. With agent, they see their own.",
-	}, OpRequestList{}, "A page of requests.", nil, callers.Read, callers.Request, callers.Agent), a.listRequests)
+	}, OpRequestList{}, "A page of requests.", nil, route.ScopeRead, route.ScopeRequest, route.ScopeAgent), a.listRequests)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-bin", Path: "/v1/bin", Summary: "List the guests in the recycle bin",
 		Description: "Guests come there if the policy says undo, and are destroyed on their day. With only the scope request, callers see those of their own requests.",
-	}, RecycledList{}, "The guests.", nil, callers.Read, callers.Request), a.listBin)
+	}, RecycledList{}, "The guests.", nil, route.ScopeRead, route.ScopeRequest), a.listBin)
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "keep-guest", Path: "/v1/bin/{type}/{vmid}/keep", Summary: "Keep a guest that waits",
 		Description: "No earlier order can take data from the guest any more. Others than the requester need the scope void. Repeating this is safe.",
@@ -143,17 +141,17 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 		404: "The guest has never waited, or the caller may not see its request.",
 		409: "Too late: its op has begun, or has run.",
 		412: "The guest was destroyed outside writ.",
-	}, callers.Request, callers.Void), a.keepGuest)
+	}, route.ScopeRequest, route.ScopeVoid), a.keepGuest)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-request", Path: "/v1/requests/{nonce}", Summary: "Show a request with the document to sign",
 		Description: "With only the scope request, callers see those in their list.",
 	}, OpRequest{}, "The request.", map[int]string{
 		404: "There is no such request, or the caller may not see it.",
-	}, callers.Read, callers.Request, callers.Agent), a.getRequest)
+	}, route.ScopeRead, route.ScopeRequest, route.ScopeAgent), a.getRequest)
 }
 
 // changes completes an operation that changes a request.
-func (a *api) changes(o huma.Operation, ok, errors map[int]string, scopes ...callers.Scope) huma.Operation {
+func (a *api) changes(o huma.Operation, ok, errors map[int]string, scopes ...route.Scope) huma.Operation {
 	all := map[int]string{
 		503: "Ledger or host can't be reached, this instance does not lead, or the service is stopping. The detail says whether something is possibly on record.",
 	}
@@ -163,12 +161,12 @@ func (a *api) changes(o huma.Operation, ok, errors map[int]string, scopes ...cal
 
 // requester is the caller as the desk knows them.
 func requester(ctx context.Context) request.Caller {
-	c := callers.From(ctx)
-	return request.Caller{Name: c.Name, Owner: c.Owner, ReadsAll: c.May(callers.Read), Voids: c.May(callers.Void), Approves: c.May(callers.Submit), Agent: c.IsAgent()}
+	c := route.CallerFrom(ctx)
+	return request.Caller{Name: c.Name, Owner: c.Owner, ReadsAll: c.May(route.ScopeRead), Voids: c.May(route.ScopeVoid), Approves: c.May(route.ScopeSubmit), Agent: c.IsAgent()}
 }
 
 func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, error) {
-	if p := callers.From(ctx).CheckRequester(); p != nil {
+	if p := route.CallerFrom(ctx).CheckRequester(); p != nil {
 		return nil, p
 	}
 	asked := request.Asked{
@@ -178,19 +176,19 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 	}
 	if in.Body.ValidFor != "" {
 		var err error
-		if asked.ValidFor, err = timespan.Parse(in.Body.ValidFor); err != nil || asked.ValidFor < time.Second {
-			return nil, problem.Invalid("body.valid_for", errors.New("not a time such as 8h or 2d"))
+		if asked.ValidFor, err = text.ParseDuration(in.Body.ValidFor); err != nil || asked.ValidFor < time.Second {
+			return nil, route.InvalidField("body.valid_for", errors.New("not a time such as 8h or 2d"))
 		}
 	}
 	if in.Body.In != "" {
 		var err error
-		if asked.In, err = timespan.Parse(in.Body.In); err != nil || asked.In < time.Second {
-			return nil, problem.Invalid("body.in", errors.New("not a time such as 12h or 14d"))
+		if asked.In, err = text.ParseDuration(in.Body.In); err != nil || asked.In < time.Second {
+			return nil, route.InvalidField("body.in", errors.New("not a time such as 12h or 14d"))
 		}
 	}
 	if in.Key != "" {
-		var p *problem.Problem
-		if asked.Nonce, asked.Call, p = keyed(callers.From(ctx), in.Key, in.Body); p != nil {
+		var p *route.Problem
+		if asked.Nonce, asked.Call, p = keyed(route.CallerFrom(ctx), in.Key, in.Body); p != nil {
 			return nil, p
 		}
 	}
@@ -213,12 +211,12 @@ func (a *api) signRequest(ctx context.Context, in *signatureInput) (*requestOutp
 	}
 	sig, err := base64.StdEncoding.Strict().DecodeString(in.Body.Signature)
 	if err != nil {
-		return nil, problem.Invalid("body.signature", errors.New("not standard base64 with padding"))
+		return nil, route.InvalidField("body.signature", errors.New("not standard base64 with padding"))
 	}
 	var batch []byte
 	if in.Body.Batch != "" {
 		if batch, err = base64.StdEncoding.Strict().DecodeString(in.Body.Batch); err != nil {
-			return nil, problem.Invalid("body.batch", errors.New("not standard base64 with padding"))
+			return nil, route.InvalidField("body.batch", errors.New("not standard base64 with padding"))
 		}
 	}
 	r, p := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
@@ -245,9 +243,9 @@ func (a *api) withdrawRequest(ctx context.Context, in *withdrawInput) (*requestO
 }
 
 // changeRequest does what changes a request, unless the service is stopping.
-func (a *api) changeRequest(ctx context.Context, change func(context.Context) (request.Request, error)) (OpRequest, *problem.Problem) {
+func (a *api) changeRequest(ctx context.Context, change func(context.Context) (request.Request, error)) (OpRequest, *route.Problem) {
 	if a.Stopping.Err() != nil {
-		return OpRequest{}, problem.New(http.StatusServiceUnavailable, problem.Stopping, "the service is stopping; nothing was done")
+		return OpRequest{}, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; nothing was done")
 	}
 	bounded, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

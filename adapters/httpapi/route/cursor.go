@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/projections"
 )
@@ -31,19 +30,19 @@ func (a *Routes) LedgerText() string {
 
 // ReadCursor parses a cursor. It rejects those of another ledger or store, and those beyond the end: such a
 // client has seen events that this ledger lacks.
-func (a *Routes) ReadCursor(ctx context.Context, location, text string) (eventstore.Cursor, *problem.Problem) {
+func (a *Routes) ReadCursor(ctx context.Context, location, text string) (eventstore.Cursor, *Problem) {
 	parts := strings.Split(text, ":")
 	if len(parts) != 3 || parts[0] == "" || parts[1] == "" {
-		return eventstore.Cursor{}, problem.Invalid(location, fmt.Errorf("not a cursor: <ledger id>:<store>:<position>, as events come with"))
+		return eventstore.Cursor{}, InvalidField(location, fmt.Errorf("not a cursor: <ledger id>:<store>:<position>, as events come with"))
 	}
 	p, err := strconv.ParseUint(parts[2], 10, 64)
 	if err != nil || parts[2] != strconv.FormatUint(p, 10) {
-		return eventstore.Cursor{}, problem.Invalid(location, fmt.Errorf("the cursor's position is not a number in its plain form"))
+		return eventstore.Cursor{}, InvalidField(location, fmt.Errorf("the cursor's position is not a number in its plain form"))
 	}
 	if ledger := string(a.Ledger.LedgerID()); parts[0] != ledger || parts[1] != a.StoreName {
-		return eventstore.Cursor{}, problem.New(http.StatusPreconditionFailed, problem.ForeignCursor, fmt.Sprintf(
+		return eventstore.Cursor{}, NewProblem(http.StatusPreconditionFailed, ForeignCursor, fmt.Sprintf(
 			"the cursor is of ledger %s in store %s, this is ledger %s in store %s, and positions mean nothing elsewhere: begin with from=start",
-			problem.Clip(parts[0]), problem.Clip(parts[1]), ledger, a.StoreName))
+			Clip(parts[0]), Clip(parts[1]), ledger, a.StoreName))
 	}
 	if p == 0 {
 		return eventstore.Cursor{}, nil
@@ -53,7 +52,7 @@ func (a *Routes) ReadCursor(ctx context.Context, location, text string) (eventst
 	case err != nil:
 		return eventstore.Cursor{}, a.Fault(ctx, "look for a cursor's place", err)
 	case !known:
-		return eventstore.Cursor{}, problem.New(http.StatusPreconditionFailed, problem.CursorAhead, fmt.Sprintf(
+		return eventstore.Cursor{}, NewProblem(http.StatusPreconditionFailed, CursorAhead, fmt.Sprintf(
 			"the ledger has no event at position %d: the cursor has seen events that are not here, so this may be an old copy of the ledger. Find out before anything else", p))
 	}
 	return at, nil
@@ -72,7 +71,7 @@ func (a *Routes) Reaches(ctx context.Context, c eventstore.Cursor) (bool, error)
 	switch {
 	case errors.Is(err, eventstore.ErrNoEvent):
 		return false, nil
-	case err != nil && problem.Corruption(err) == "":
+	case err != nil && Corruption(err) == "":
 		return false, err
 	}
 	return true, nil // be it damaged: it is there

@@ -16,7 +16,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -32,7 +31,7 @@ func (Query) Resolve(ctx huma.Context) []error {
 	var wrong []error
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		add := func(what string) {
-			wrong = append(wrong, &huma.ErrorDetail{Location: "query." + problem.Clip(name), Message: what})
+			wrong = append(wrong, &huma.ErrorDetail{Location: "query." + Clip(name), Message: what})
 		}
 		switch values := query[name]; {
 		case len(values) > 1:
@@ -50,10 +49,10 @@ type NonceInput struct {
 }
 
 // ParseNonce reads the nonce in a path.
-func ParseNonce(s string) (op.Nonce, *problem.Problem) {
+func ParseNonce(s string) (op.Nonce, *Problem) {
 	n, err := op.ParseNonce(s)
 	if err != nil {
-		return "", problem.Invalid("path.nonce", err)
+		return "", InvalidField("path.nonce", err)
 	}
 	return n, nil
 }
@@ -84,7 +83,7 @@ func (a *Routes) BufferBody(ctx huma.Context, next func(huma.Context)) {
 	if p != nil {
 		// What is left of the body is not read: the connection ends.
 		w.Header().Set("Connection", "close")
-		problem.Send(w, p, a.Log)
+		SendProblem(w, p, a.Log)
 		return
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
@@ -92,15 +91,15 @@ func (a *Routes) BufferBody(ctx huma.Context, next func(huma.Context)) {
 }
 
 // ReadBody reads a body of one of some media types whole.
-func ReadBody(w http.ResponseWriter, r *http.Request, kinds ...string) ([]byte, *problem.Problem) {
-	tooLarge := problem.New(http.StatusRequestEntityTooLarge, problem.TooLarge, fmt.Sprintf("the body may have at most %d bytes", MaxBodyBytes))
+func ReadBody(w http.ResponseWriter, r *http.Request, kinds ...string) ([]byte, *Problem) {
+	tooLarge := NewProblem(http.StatusRequestEntityTooLarge, TooLarge, fmt.Sprintf("the body may have at most %d bytes", MaxBodyBytes))
 	kind, params, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	charset, given := params["charset"]
 	if err != nil || !slices.Contains(kinds, kind) || given && !strings.EqualFold(charset, "utf-8") {
-		return nil, problem.New(http.StatusUnsupportedMediaType, problem.WrongMediaType, "the body must be JSON, with the header Content-Type: "+strings.Join(kinds, " or "))
+		return nil, NewProblem(http.StatusUnsupportedMediaType, WrongMediaType, "the body must be JSON, with the header Content-Type: "+strings.Join(kinds, " or "))
 	}
 	if enc := r.Header.Get("Content-Encoding"); enc != "" {
-		return nil, problem.New(http.StatusUnsupportedMediaType, problem.WrongMediaType, "the body must not be compressed")
+		return nil, NewProblem(http.StatusUnsupportedMediaType, WrongMediaType, "the body must not be compressed")
 	}
 	if r.ContentLength > MaxBodyBytes {
 		return nil, tooLarge
@@ -112,9 +111,9 @@ func ReadBody(w http.ResponseWriter, r *http.Request, kinds ...string) ([]byte, 
 	case errors.As(err, &large):
 		return nil, tooLarge
 	case errors.As(err, &timeout) && timeout.Timeout():
-		return nil, problem.New(http.StatusRequestTimeout, problem.TooSlow, "the body did not arrive in time")
+		return nil, NewProblem(http.StatusRequestTimeout, TooSlow, "the body did not arrive in time")
 	case err != nil:
-		return nil, problem.New(http.StatusBadRequest, problem.BadRequest, "the body could not be read to its end")
+		return nil, NewProblem(http.StatusBadRequest, BadRequest, "the body could not be read to its end")
 	}
 	return body, nil
 }

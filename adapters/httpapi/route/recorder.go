@@ -3,8 +3,6 @@ package route
 import (
 	"net/http"
 	"time"
-
-	"github.com/writ-pve/writ/adapters/httpapi/flood"
 )
 
 // WriteTimeout limits how long a response takes, because slow clients block places that others need. Streams
@@ -20,14 +18,14 @@ type Recorder struct {
 	Operation string // method and path, as registered
 	Release   func() // frees the place among the requests; may be called again
 
-	conn      *flood.Conn
-	admitted  bool // it is an answer to an unknown caller; see flood.Conn.BeginAnonymous
+	conn      *Conn
+	admitted  bool // it is an answer to an unknown caller; see Conn.BeginAnonymous
 	streaming bool // the answer bounds itself
 }
 
 // NewRecorder returns the recorder of one request's answer.
 func NewRecorder(w http.ResponseWriter, r *http.Request) *Recorder {
-	return &Recorder{ResponseWriter: w, Operation: "other", conn: flood.ConnOf(r.Context()), Release: func() {}}
+	return &Recorder{ResponseWriter: w, Operation: "other", conn: ConnOf(r.Context()), Release: func() {}}
 }
 
 // Throttle delays unknown callers who ask again and again.

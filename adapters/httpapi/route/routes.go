@@ -1,4 +1,7 @@
-// Package route holds what all operations share: authentication, parsing, documentation and cursors.
+// Package route holds what all operations share: authentication, parsing, problems, documentation and cursors.
+//
+// The files flood_*.go limit unauthenticated clients: the connections that they hold, the answers that they get and
+// what is logged about them.
 package route
 
 import (
@@ -13,8 +16,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/writ-pve/writ/adapters/httpapi/callers"
-	"github.com/writ-pve/writ/adapters/httpapi/problem"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/projections"
 )
@@ -30,7 +31,7 @@ type Ledger interface {
 type Routes struct {
 	API huma.API // not embedded: huma would lose its configuration
 
-	Callers *callers.Authenticator
+	Callers *Authenticator
 	Ledger  Ledger
 	// StoreName is the store's part of a cursor: positions mean nothing in
 	// another store.
@@ -48,7 +49,7 @@ const Bearer = "bearer"
 
 // Get completes an operation that only reads. means says what the answer is; an operation that
 // describes its success itself has none.
-func (a *Routes) Get(o huma.Operation, answer any, means string, errors map[int]string, scopes ...callers.Scope) huma.Operation {
+func (a *Routes) Get(o huma.Operation, answer any, means string, errors map[int]string, scopes ...Scope) huma.Operation {
 	o.Method, o.Security, o.Middlewares = http.MethodGet, anyOf(scopes), huma.Middlewares{a.Requires(scopes...)}
 	var ok map[int]string
 	if means != "" {
@@ -59,7 +60,7 @@ func (a *Routes) Get(o huma.Operation, answer any, means string, errors map[int]
 }
 
 // Post completes an operation that takes a JSON body. ok says what each status of success means.
-func (a *Routes) Post(o huma.Operation, answer any, ok, errors map[int]string, scopes ...callers.Scope) huma.Operation {
+func (a *Routes) Post(o huma.Operation, answer any, ok, errors map[int]string, scopes ...Scope) huma.Operation {
 	all := forCallers(map[int]string{
 		400: "The body is not JSON.", 408: "The body did not arrive in time.", 413: "The body is too large.", 415: "The body is not application/json.",
 	})
@@ -74,7 +75,7 @@ func (a *Routes) Post(o huma.Operation, answer any, ok, errors map[int]string, s
 
 // Requires lets an operation be called only with one of some scopes, and no more
 // often than a caller may. It runs before the body is looked at.
-func (a *Routes) Requires(scopes ...callers.Scope) func(huma.Context, func(huma.Context)) {
+func (a *Routes) Requires(scopes ...Scope) func(huma.Context, func(huma.Context)) {
 	return func(ctx huma.Context, next func(huma.Context)) {
 		r, w := humago.Unwrap(ctx)
 		caller, p := a.Callers.Authorize(r, scopes...)
@@ -85,11 +86,11 @@ func (a *Routes) Requires(scopes ...callers.Scope) func(huma.Context, func(huma.
 			if p.Status == http.StatusUnauthorized {
 				w.Header().Set("WWW-Authenticate", `Bearer realm="writ"`)
 			}
-			problem.Send(w, p, a.Log)
+			SendProblem(w, p, a.Log)
 			return
 		}
 		recordCaller(w, caller.Name)
-		next(callers.With(ctx, caller))
+		next(withCaller(ctx, caller))
 	}
 }
 
@@ -117,7 +118,7 @@ func (a *Routes) Responses(body any, ok, bad map[int]string) map[string]*huma.Re
 		out[strconv.Itoa(status)] = &huma.Response{
 			Description: text,
 			Content: map[string]*huma.MediaType{
-				problem.MediaType: {Schema: registry.Schema(reflect.TypeFor[problem.Problem](), true, "")},
+				mediaType: {Schema: registry.Schema(reflect.TypeFor[Problem](), true, "")},
 			},
 		}
 	}
@@ -136,7 +137,7 @@ func forCallers(more map[int]string) map[int]string {
 }
 
 // anyOf says that one of some scopes is enough.
-func anyOf(scopes []callers.Scope) []map[string][]string {
+func anyOf(scopes []Scope) []map[string][]string {
 	var ways []map[string][]string
 	for _, s := range scopes {
 		ways = append(ways, map[string][]string{Bearer: {string(s)}})
@@ -145,8 +146,8 @@ func anyOf(scopes []callers.Scope) []map[string][]string {
 }
 
 // Fault is the answer to a question that could not be answered.
-func (a *Routes) Fault(ctx context.Context, what string, err error) *problem.Problem {
-	return problem.Fault(ctx, a.Log, what, err)
+func (a *Routes) Fault(ctx context.Context, what string, err error) *Problem {
+	return faultProblem(ctx, a.Log, what, err)
 }
 
 // Ended reports whether a channel is closed.

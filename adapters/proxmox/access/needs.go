@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/adapters/proxmox/tokens"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -50,8 +49,8 @@ type needs struct {
 }
 
 // Needs returns exactly what the service needs for the classes of a policy.
-func Needs(mode tokens.Mode, classes map[op.Class]Reach) []Need {
-	n := &needs{own: mode == tokens.ModeAttempt}
+func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
+	n := &needs{own: mode == ModeAttempt}
 	pools := Need{Object: "/pool", Privilege: "Pool.Audit", PassedOn: true, Why: "see in which pool a guest is, without which no rule grants it by pool"}
 	for _, x := range []Need{
 		{Object: "/", Privilege: "Sys.Audit", PassedOn: true, Must: true, Why: "see quorum, clocks and all tasks"},
@@ -96,8 +95,8 @@ func compareBool(x, y bool) int {
 
 // PlanNeeds returns what the service needs in addition for complete plans. Without it plans are incomplete, and some
 // orders that expect a plan don't run. It is optional because it also allows deleting.
-func PlanNeeds(mode tokens.Mode, classes map[op.Class]Reach) []Need {
-	n := &needs{own: mode == tokens.ModeAttempt}
+func PlanNeeds(mode TokenMode, classes map[op.Class]Reach) []Need {
+	n := &needs{own: mode == ModeAttempt}
 	for _, d := range class.All() {
 		if _, allowed := classes[op.Class(d.Name)]; allowed {
 			n.see(d, true)
@@ -328,7 +327,7 @@ func (h *Reader) AttemptRoles(classes map[op.Class]Reach) map[string]string {
 		return roles
 	}
 	by := api.Scope{Role: h.Service.Role}
-	for _, x := range Needs(tokens.ModeAttempt, classes) {
+	for _, x := range Needs(ModeAttempt, classes) {
 		if x.request {
 			roles[by.RoleFor(x.Privilege)] = x.Privilege
 		}

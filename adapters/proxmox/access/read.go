@@ -11,15 +11,14 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
-	"github.com/writ-pve/writ/adapters/proxmox/tokens"
 )
 
 // Reader reads the rights on a cluster.
 type Reader struct {
 	*inventory.Cluster
 
-	Service    *tokens.ServiceUser // nil if there is none
-	RolePrefix string              // what the names of the roles that Setup makes begin with
+	Service    *ServiceUser // nil if there is none
+	RolePrefix string       // what the names of the roles that Setup makes begin with
 }
 
 // Bypass reads the cluster's users and rights, and finds who can destroy something without writ. The result lists what

@@ -9,9 +9,8 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
-	"github.com/writ-pve/writ/adapters/proxmox/tokens"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -32,7 +31,7 @@ func releasedRights(r *proxmoxtest.ClassRig) {
 
 func TestTokenCannotDestroyAfterSetup(t *testing.T) {
 	for _, c := range op.Classes() {
-		for _, x := range access.Needs(tokens.ModeAttempt, map[op.Class]access.Reach{c: {Guests: true}}) {
+		for _, x := range access.Needs(access.ModeAttempt, map[op.Class]access.Reach{c: {Guests: true}}) {
 			if !x.Launch && !strings.HasSuffix(x.Privilege, ".Audit") {
 				t.Errorf("%s: the token gets %s on %s, want only audit rights", c, x.Privilege, x.Object)
 			}
@@ -98,7 +97,7 @@ func TestFailedLoginHidesNoDisk(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, true)
 	r.SetUp(destroys)
 	r.Guest(pvesim.QEMU)
-	r.Fault(fault.Fault{Kind: fault.Answer, Path: "/access/ticket", Status: 596})
+	r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Path: "/access/ticket", Status: 596})
 	found := r.Another(func(*proxmox.Config) {}).CheckVolumes(t.Context(), "pve1", 107, []string{"local-lvm:vm-107-disk-0"})
 	if len(found.Missing) > 0 || found.Failed == nil {
 		t.Errorf("got %+v, want a failure that a retry may fix", found)

@@ -6,11 +6,10 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/adapters/proxmox/tokens"
 )
 
 // userConfigHidden is the estimate for everything the token can't see.
-const userConfigHidden = tokens.UserConfigMax / 4
+const userConfigHidden = UserConfigMax / 4
 
 // UserConfig estimates the length of user.cfg, rather too high than too low. The API doesn't return it.
 type UserConfig struct {
@@ -80,7 +79,7 @@ func coded(text string) string {
 	return b.String()
 }
 
-func (u *UserConfig) token(full string, t tokens.Info, own bool) {
+func (u *UserConfig) token(full string, t TokenInfo, own bool) {
 	n := u.line("token", full, fmt.Sprint(int64(t.Expire)), "1", coded(t.Comment))
 	if own && api.AttemptTokenForm.MatchString(t.Name) {
 		u.Attempts++
@@ -90,14 +89,14 @@ func (u *UserConfig) token(full string, t tokens.Info, own bool) {
 
 func (h *Reader) sizeOfUsers(ctx context.Context, u *UserConfig) error {
 	var rows []struct {
-		User    string        `json:"userid"`
-		Expire  api.Number    `json:"expire"`
-		First   string        `json:"firstname"`
-		Last    string        `json:"lastname"`
-		Email   string        `json:"email"`
-		Comment string        `json:"comment"`
-		Keys    string        `json:"keys"`
-		Tokens  []tokens.Info `json:"tokens"`
+		User    string      `json:"userid"`
+		Expire  api.Number  `json:"expire"`
+		First   string      `json:"firstname"`
+		Last    string      `json:"lastname"`
+		Email   string      `json:"email"`
+		Comment string      `json:"comment"`
+		Keys    string      `json:"keys"`
+		Tokens  []TokenInfo `json:"tokens"`
 	}
 	if err := h.ReadCluster(ctx, "/access/users?full=1", &rows); err != nil {
 		return err

@@ -9,10 +9,9 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
-	"github.com/writ-pve/writ/adapters/proxmox/tokens"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 )
 
 // The estimate is never too low and not much too high.
@@ -39,8 +38,8 @@ func TestLengthOfUserConfig(t *testing.T) {
 		t.Errorf("of attempts: got %+v, then %+v; want none, then 300", empty, full)
 	}
 	r.Sim.FillUserConfig(100_000)
-	if got := check("nearly full"); got.Bytes < tokens.UserConfigStop {
-		t.Errorf("nearly full: got %d, want more than the %d at which launching stops", got.Bytes, tokens.UserConfigStop)
+	if got := check("nearly full"); got.Bytes < access.UserConfigStop {
+		t.Errorf("nearly full: got %d, want more than the %d at which launching stops", got.Bytes, access.UserConfigStop)
 	}
 }
 
@@ -55,10 +54,10 @@ func TestLengthOfUserConfigThatIsHidden(t *testing.T) {
 	if err != nil || len(got.Hidden) == 0 || !strings.Contains(strings.Join(got.Hidden, " "), "Sys.Audit on /access") {
 		t.Errorf("got %+v, %v; want to be told what the token lacks", got, err)
 	}
-	if got.Attempts != 10 || got.Bytes < tokens.UserConfigMax/4 {
+	if got.Attempts != 10 || got.Bytes < access.UserConfigMax/4 {
 		t.Errorf("got %+v, want its own tokens, and a good deal for the rest", got)
 	}
-	r.Fault(fault.Fault{Kind: fault.Answer, Method: "GET", Path: "/access/users", Status: 596})
+	r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/access/users", Status: 596})
 	if got, err := r.Host.Access.UserConfig(t.Context()); err == nil {
 		t.Errorf("no answer: got %+v, want an error", got)
 	}

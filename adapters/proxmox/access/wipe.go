@@ -1,10 +1,6 @@
 package access
 
-import (
-	"context"
-
-	"github.com/writ-pve/writ/adapters/proxmox/tokens"
-)
+import "context"
 
 // GrantWipeCommand grants the rights to wipe pools. They are nearly an administrator's, so no other command does.
 const GrantWipeCommand = "sudo writ setup --wipe-rights yes"
@@ -14,7 +10,7 @@ const wipePrivilege = "Sys.Modify"
 
 // HasWipeRights asks the host whether the service has been granted the rights to wipe pools.
 func (h *Reader) HasWipeRights(ctx context.Context) (bool, error) {
-	byPath, err := h.permissionsOf(ctx, h.Service.Mode() == tokens.ModeAttempt, "?path=%2F")
+	byPath, err := h.permissionsOf(ctx, h.Service.Mode() == ModeAttempt, "?path=%2F")
 	_, held := byPath["/"][wipePrivilege]
 	return held, err
 }

@@ -6,23 +6,21 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/writ-pve/writ/adapters/proxmox/attempt"
-	"github.com/writ-pve/writ/adapters/proxmox/fence"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // inBin reports whether an attempt destroys a guest in the recycle bin. No other destroy is announced while its guest is
 // protected.
-func inBin(t attempt.Attempt) bool { return t.Class == op.GuestDestroy && t.Seen.Protection }
+func inBin(t Attempt) bool { return t.Class == op.GuestDestroy && t.Seen.Protection }
 
 // openBin removes the protection of a guest in the recycle bin right before its destroy. Its errors are definite, because the
 // destroy was not sent.
-func (h *Launcher) openBin(ctx context.Context, t attempt.Attempt, p *tokenIssuer) error {
+func (h *Launcher) openBin(ctx context.Context, t Attempt, p *tokenIssuer) error {
 	if p == nil {
 		return host.Definite(errors.New("the guest is in the recycle bin, and nothing can hold back a lost request to destroy it without a service user (host.proxmox.user)"))
 	}
-	if err := fence.OpenBin(ctx, h.TaskFinder, t); err != nil {
+	if err := openBin(ctx, h.TaskFinder, t); err != nil {
 		p.discard(ctx)
 		h.closeBin(ctx, t, p.log) // the write may have taken effect
 		return host.Definite(fmt.Errorf("the protection of the guest in the recycle bin could not be removed: %w", err))
@@ -31,8 +29,8 @@ func (h *Launcher) openBin(ctx context.Context, t attempt.Attempt, p *tokenIssue
 }
 
 // closeBin protects a guest again that was not destroyed.
-func (h *Launcher) closeBin(ctx context.Context, t attempt.Attempt, log *slog.Logger) {
-	if err := fence.ProtectAgain(ctx, h.TaskFinder, t); err != nil {
+func (h *Launcher) closeBin(ctx context.Context, t Attempt, log *slog.Logger) {
+	if err := protectAgain(ctx, h.TaskFinder, t); err != nil {
 		log.Warn("a guest in the recycle bin is not protected any more, so it will be kept", "err", err)
 	}
 }

@@ -10,19 +10,15 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/adapters/proxmox/attempt"
-	"github.com/writ-pve/writ/adapters/proxmox/classes"
-	"github.com/writ-pve/writ/adapters/proxmox/fence"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
-	"github.com/writ-pve/writ/adapters/proxmox/probe"
 	"github.com/writ-pve/writ/domain/class"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // Launcher sends the requests of ops.
 type Launcher struct {
-	*attempt.TaskFinder
+	*TaskFinder
 
 	root    *rootLogin // nil if disks can't be wiped
 	Timeout time.Duration
@@ -35,7 +31,7 @@ type Launcher struct {
 }
 
 // NewLauncher makes a launcher. Without the password of root@pam it can't wipe disks.
-func NewLauncher(f *attempt.TaskFinder, timeout time.Duration, wipePassword api.Secret, log *slog.Logger) *Launcher {
+func NewLauncher(f *TaskFinder, timeout time.Duration, wipePassword api.Secret, log *slog.Logger) *Launcher {
 	l := &Launcher{TaskFinder: f, Timeout: timeout, log: log, launched: make(map[string]bool)}
 	if wipePassword != "" {
 		l.root = &rootLogin{password: wipePassword}
@@ -46,7 +42,7 @@ func NewLauncher(f *attempt.TaskFinder, timeout time.Duration, wipePassword api.
 // executor carries out the ops of one class with its driver.
 type executor struct {
 	host   *Launcher
-	driver *classes.Driver
+	driver *Driver
 }
 
 // Observe implements host.Executor.
@@ -170,7 +166,7 @@ func (x *executor) launch(ctx context.Context, a host.Attempt, announced *op.Lau
 // stayedOff returns an error if a guest was started that had to stay off until its destroy. The host doesn't destroy a running
 // guest, but one that was started and stopped again looks as before. This last look before the request leaves one round trip
 // for that.
-func (h *Launcher) stayedOff(ctx context.Context, a host.Attempt, t attempt.Attempt) error {
+func (h *Launcher) stayedOff(ctx context.Context, a host.Attempt, t Attempt) error {
 	if a.OffSince.IsZero() {
 		return nil
 	}
@@ -185,7 +181,7 @@ func (h *Launcher) stayedOff(ctx context.Context, a host.Attempt, t attempt.Atte
 }
 
 // send sends the announced request with a credential. p made it; nil: it is a shared one, or root's.
-func (x *executor) send(ctx context.Context, t attempt.Attempt, as *api.Credential, p *tokenIssuer, log *slog.Logger) (string, error) {
+func (x *executor) send(ctx context.Context, t Attempt, as *api.Credential, p *tokenIssuer, log *slog.Logger) (string, error) {
 	h, d, announced := x.host, x.driver.On(t.Target), t.Announced
 	m := d.Mutation(t)
 	if d.Complete != nil {
@@ -218,7 +214,7 @@ func (x *executor) send(ctx context.Context, t attempt.Attempt, as *api.Credenti
 			err = x.onlyAnswer(ctx, announced, err)
 		}
 		if host.IsDefinite(err) {
-			err = classes.NoteLeftLocked(ctx, h.Cluster, t, err)
+			err = noteLeftLocked(ctx, h.Cluster, t, err)
 		}
 		log.Warn("launch failed", "definite", host.IsDefinite(err), "proof", proof, "err", err)
 		return "", err
@@ -284,67 +280,67 @@ func (h *Launcher) claimLaunch(opID string) bool {
 
 // checkAnnounced refuses an announcement that isn't exactly one request of this class by this attempt, on its target
 // and with its credential.
-func (x *executor) checkAnnounced(a host.Attempt, l *op.Launching) (attempt.Attempt, error) {
+func (x *executor) checkAnnounced(a host.Attempt, l *op.Launching) (Attempt, error) {
 	t, err := x.announced(l)
 	if err != nil {
-		return attempt.Attempt{}, err
+		return Attempt{}, err
 	}
 	want, err := x.host.credentialFor(a)
 	switch {
 	case err != nil:
-		return attempt.Attempt{}, err
+		return Attempt{}, err
 	case l.OpID == "":
-		return attempt.Attempt{}, errors.New("the announcement has no op id")
+		return Attempt{}, errors.New("the announcement has no op id")
 	case !l.Target.Equal(a.Intent.Target) || l.Class != a.Intent.Class:
-		return attempt.Attempt{}, fmt.Errorf("%s of %s was announced, ordered is %s of %s", l.Class, l.Target, a.Intent.Class, a.Intent.Target)
+		return Attempt{}, fmt.Errorf("%s of %s was announced, ordered is %s of %s", l.Class, l.Target, a.Intent.Class, a.Intent.Target)
 	case l.Nonce != a.Nonce || l.Attempt != a.Number:
-		return attempt.Attempt{}, fmt.Errorf("attempt %d was announced, this is attempt %d, or that of another op", l.Attempt, a.Number)
+		return Attempt{}, fmt.Errorf("attempt %d was announced, this is attempt %d, or that of another op", l.Attempt, a.Number)
 	case l.Credential != want:
-		return attempt.Attempt{}, fmt.Errorf("%s was announced as the credential, this is %s", api.Clip(l.Credential), want)
+		return Attempt{}, fmt.Errorf("%s was announced as the credential, this is %s", api.Clip(l.Credential), want)
 	case l.Node != t.Node:
-		return attempt.Attempt{}, fmt.Errorf("node %q was announced for a target that was observed on %s", api.Clip(l.Node), t.Node)
+		return Attempt{}, fmt.Errorf("node %q was announced for a target that was observed on %s", api.Clip(l.Node), t.Node)
 	}
 	if err := x.driver.On(t.Target).Mutation(t).Check(); err != nil {
-		return attempt.Attempt{}, fmt.Errorf("it is no %s of %s: %w", l.Class, l.Target, err)
+		return Attempt{}, fmt.Errorf("it is no %s of %s: %w", l.Class, l.Target, err)
 	}
 	return t, nil
 }
 
 // announced reads an announcement of this class.
-func (x *executor) announced(l *op.Launching) (attempt.Attempt, error) {
+func (x *executor) announced(l *op.Launching) (Attempt, error) {
 	if l != nil && l.Class != x.driver.Class {
-		return attempt.Attempt{}, fmt.Errorf("class %q is not %s", api.Clip(string(l.Class)), x.driver.Class)
+		return Attempt{}, fmt.Errorf("class %q is not %s", api.Clip(string(l.Class)), x.driver.Class)
 	}
 	_, t, err := announcedAttempt(l)
 	return t, err
 }
 
-func announcedAttempt(l *op.Launching) (*classes.Driver, attempt.Attempt, error) {
+func announcedAttempt(l *op.Launching) (*Driver, Attempt, error) {
 	if l == nil {
-		return nil, attempt.Attempt{}, errors.New("nothing was announced")
+		return nil, Attempt{}, errors.New("nothing was announced")
 	}
-	d := classes.Of(l.Class)
+	d := DriverOf(l.Class)
 	if d == nil {
-		return nil, attempt.Attempt{}, fmt.Errorf("class %q is not carried out here", api.Clip(string(l.Class)))
+		return nil, Attempt{}, fmt.Errorf("class %q is not carried out here", api.Clip(string(l.Class)))
 	}
 	if (l.Target.Guest != nil) != l.Class.ActsOnGuest() {
-		return nil, attempt.Attempt{}, fmt.Errorf("read %s: class %s is not about such a target", l.Target, l.Class)
+		return nil, Attempt{}, fmt.Errorf("read %s: class %s is not about such a target", l.Target, l.Class)
 	}
 	d = d.On(l.Target)
-	t := attempt.Attempt{
+	t := Attempt{
 		Announced: l, Class: l.Class, Request: l.Request, Target: l.Target, Node: l.Observed.Node, Seen: l.Observed, ByRoot: d.ByRoot,
 	}
 	if l.Target.Guest != nil {
 		g, err := inventory.GuestOf(l.Target)
 		if err != nil {
-			return nil, attempt.Attempt{}, err
+			return nil, Attempt{}, err
 		}
 		t.Guest = g
 	}
 	if err := matches(l.Observed, l.Target); err != nil {
-		return nil, attempt.Attempt{}, err
+		return nil, Attempt{}, err
 	}
-	t.TaskType, t.TaskID = attempt.TaskOf(t)
+	t.TaskType, t.TaskID = taskOf(t)
 	return d, t, nil
 }
 
@@ -352,7 +348,7 @@ func announcedAttempt(l *op.Launching) (*classes.Driver, attempt.Attempt, error)
 var errIdle = errors.New("the host found nothing to do")
 
 // readUPID reads the answer to a launch and refuses any other task than this launch's.
-func readUPID(body []byte, idle string, a attempt.Attempt) (string, error) {
+func readUPID(body []byte, idle string, a Attempt) (string, error) {
 	r, err := api.ParseReply(body)
 	if err != nil {
 		return "", err
@@ -391,7 +387,7 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 		return host.Finding{}, fmt.Errorf("probe %s: %w", announced.Target, err)
 	}
 	d := x.driver.On(a.Target)
-	p := probe.Probe{
+	p := Probe{
 		Host: x.host.TaskFinder, Guest: a.Guest, Before: announced.Observed, ExitStatus: exitStatus, Log: log,
 		Attempt: a, NoEffect: d.NoEffect, Decide: d.Probe,
 	}
@@ -405,7 +401,7 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 	}
 	for _, line := range p.Log {
 		if f.Evidence.Effect == op.EffectNone && api.MatchAny(d.SideEffects, line) {
-			return probe.Finding(op.EffectPartial, nil, fmt.Sprintf("the task ended with %q before it changed the guest", api.Clip(p.ExitStatus)),
+			return newFinding(op.EffectPartial, nil, fmt.Sprintf("the task ended with %q before it changed the guest", api.Clip(p.ExitStatus)),
 				"but its log reports an earlier change: "+api.ClipTo(line, api.MaxReason)), nil
 		}
 	}
@@ -415,7 +411,7 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 // Executors returns an executor for each class.
 func (h *Launcher) Executors() map[op.Class]host.Executor {
 	all := map[op.Class]host.Executor{op.HostCall: callExecutor{h}}
-	for _, c := range classes.All() {
+	for _, c := range drivers() {
 		all[c.Class] = &executor{host: h, driver: c}
 	}
 	return all
@@ -431,9 +427,9 @@ func (x *executor) Fence(ctx context.Context, announced *op.Launching, recorded 
 		return host.Fence{}, fmt.Errorf("fence: %w", err)
 	}
 	if t.Described().Must["digest"] != "" {
-		return fence.Outdate(ctx, x.host.TaskFinder, t)
+		return outdate(ctx, x.host.TaskFinder, t)
 	}
-	return fence.Raise(ctx, x.host.TaskFinder, t, recorded)
+	return raiseFence(ctx, x.host.TaskFinder, t, recorded)
 }
 
 // LiftFence implements host.Executor.
@@ -442,7 +438,7 @@ func (x *executor) LiftFence(ctx context.Context, announced *op.Launching, fence
 	if err != nil {
 		return host.Lifting{}, fmt.Errorf("lift the fence: %w", err)
 	}
-	l, err := fence.Lift(ctx, x.host.TaskFinder, t, fenced.Protection, notBefore)
+	l, err := liftFence(ctx, x.host.TaskFinder, t, fenced.Protection, notBefore)
 	if err != nil {
 		return host.Lifting{}, fmt.Errorf("lift the fence of %s: %w", announced.Target, err)
 	}

@@ -7,10 +7,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/adapters/proxmox/attempt"
-	"github.com/writ-pve/writ/adapters/proxmox/classes"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -113,18 +111,18 @@ func (x callExecutor) prepare(ctx context.Context, a host.Attempt, announced *op
 	if x.host.Service == nil {
 		return nil
 	}
-	unchanged := func(ctx context.Context, _ *inventory.Cluster, _ attempt.Attempt) error {
+	unchanged := func(ctx context.Context, _ *inventory.Cluster, _ Attempt) error {
 		old, _, err := a.Caller.Look(ctx)
 		if err == nil && old != a.Intent.Params.Old {
 			err = errors.New("the values that the call replaces have changed since people signed it")
 		}
 		return err
 	}
-	t := attempt.Attempt{Announced: announced, Class: op.HostCall, Target: announced.Target, Node: announced.Node}
+	t := Attempt{Announced: announced, Class: op.HostCall, Target: announced.Target, Node: announced.Node}
 	if g := announced.Target.Guest; g != nil {
 		t.Guest = *g
 	}
-	_, err := x.host.tokenIssuer(&classes.Driver{Recheck: unchanged}, t, a).issue(ctx)
+	_, err := x.host.tokenIssuer(&Driver{Recheck: unchanged}, t, a).issue(ctx)
 	return err
 }
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/timing"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -89,7 +89,7 @@ func TestLaunchDoesNotWaitForAConnection(t *testing.T) {
 	h := proxmoxtest.NewHost(t, proxmox.Config{BaseURL: "https://" + ln.Addr().String()})
 	began := time.Now()
 	_, err = proxmoxtest.Launch(t.Context(), h.Executors()[op.GuestDestroy], proxmoxtest.Launching(proxmoxtest.VM105, ""))
-	if took, most := time.Since(began), timing.Default().StaleLook; !host.IsDefinite(err) || took > most {
+	if took, most := time.Since(began), journal.DefaultIntervals().StaleLook; !host.IsDefinite(err) || took > most {
 		t.Errorf("got %v after %s, want a definite error within %s", err, took, most)
 	}
 }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -19,7 +19,7 @@ func TestAWorkerThatNeverBeganHasNoEffect(t *testing.T) {
 				proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 					r.Guest(kind)
 					o := r.Order(op.Intent{Class: op.GuestDestroy, Target: proxmoxtest.Target(op.GuestType(kind), 107)})
-					r.Fault(fault.Fault{Kind: fault.NoWorker, Method: "DELETE", Path: "/nodes/*/*/107", NoLog: noLog})
+					r.Fault(cluster.Fault{Kind: cluster.FaultNoWorker, Method: "DELETE", Path: "/nodes/*/*/107", NoLog: noLog})
 					o.Play().Want(t, "definite", op.EffectNone, "start worker failed")
 				})
 			})
@@ -27,7 +27,7 @@ func TestAWorkerThatNeverBeganHasNoEffect(t *testing.T) {
 		t.Run(string(kind)+" restored over", func(t *testing.T) {
 			proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 				o := r.Restore(kind)
-				r.Fault(fault.Fault{Kind: fault.NoWorker, Method: "POST", Path: "/nodes/*/*"})
+				r.Fault(cluster.Fault{Kind: cluster.FaultNoWorker, Method: "POST", Path: "/nodes/*/*"})
 				tool := map[pvesim.Kind]string{pvesim.QEMU: "qm", pvesim.LXC: "pct"}[kind]
 				o.Play().Want(t, "definite", op.EffectNone, "locked (create)", tool+" unlock 107")
 			})
@@ -40,8 +40,8 @@ func TestAWorkerThatNeverBeganBesideOneThatDid(t *testing.T) {
 	r := proxmoxtest.NewAttemptRig(t)
 	r.Guest(pvesim.QEMU)
 	a, l := r.Attempt(1)
-	r.Fault(fault.Fault{
-		Kind: fault.Answer, Method: "DELETE", Path: "/nodes/pve1/qemu/107", After: true,
+	r.Fault(cluster.Fault{
+		Kind: cluster.FaultAnswer, Method: "DELETE", Path: "/nodes/pve1/qemu/107", After: true,
 		Status: 500, Reason: "got no worker upid - start worker failed",
 	})
 	_, err := r.Exec.Launch(t.Context(), a, l)
@@ -57,8 +57,8 @@ func TestAWorkerThatNeverBeganWhoseAnswerIsLost(t *testing.T) {
 			proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 				r.Guest(kind)
 				o := r.Order(op.Intent{Class: op.GuestDestroy, Target: proxmoxtest.Target(op.GuestType(kind), 107)})
-				r.Fault(fault.Fault{Kind: fault.NoWorker, Method: "DELETE", Path: "/nodes/*/*/107"})
-				r.Fault(fault.Fault{Kind: fault.Cut, Method: "DELETE", Path: "/nodes/*/*/107", After: true})
+				r.Fault(cluster.Fault{Kind: cluster.FaultNoWorker, Method: "DELETE", Path: "/nodes/*/*/107"})
+				r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: "/nodes/*/*/107", After: true})
 				if e := o.Play(); e.Effect != op.EffectNone || !e.Finding.NeverStarted || !e.Adopted {
 					t.Errorf("got %+v, want a task that never started", e)
 				}

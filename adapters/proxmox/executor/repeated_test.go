@@ -6,8 +6,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -17,8 +17,8 @@ func TestRefusalOfARepeatedRequestProvesNothing(t *testing.T) {
 	r := proxmoxtest.NewAttemptRig(t)
 	r.Guest(pvesim.QEMU)
 	a, l := r.Attempt(1)
-	r.Fault(fault.Fault{
-		Kind: fault.Answer, Method: "DELETE", Path: "/nodes/pve1/qemu/107", After: true,
+	r.Fault(cluster.Fault{
+		Kind: cluster.FaultAnswer, Method: "DELETE", Path: "/nodes/pve1/qemu/107", After: true,
 		Status: 500, Reason: "Configuration file 'nodes/pve1/qemu-server/107.conf' does not exist",
 	})
 	_, err := r.Exec.Launch(t.Context(), a, l)

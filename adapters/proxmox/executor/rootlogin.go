@@ -8,10 +8,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/adapters/proxmox/attempt"
-	"github.com/writ-pve/writ/adapters/proxmox/classes"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 )
 
 // rootLogin is the login of root@pam. It keeps only the password between two wipes, as a ticket of root@pam permits
@@ -33,7 +31,7 @@ func (h *Launcher) NoDiskWipe() error {
 
 // asRoot returns a ticket of root@pam for an announced request, if the target hasn't changed since. All errors are
 // definite, as the request needs the ticket.
-func (h *Launcher) asRoot(ctx context.Context, d *classes.Driver, t attempt.Attempt, expires time.Time) (*api.Credential, error) {
+func (h *Launcher) asRoot(ctx context.Context, d *Driver, t Attempt, expires time.Time) (*api.Credential, error) {
 	if h.root == nil {
 		return nil, host.Definite(errNoRoot)
 	}
@@ -49,7 +47,7 @@ func (h *Launcher) asRoot(ctx context.Context, d *classes.Driver, t attempt.Atte
 }
 
 // recheck returns an error if the target has changed or the signed document expired while the launch was prepared.
-func recheck(ctx context.Context, c *inventory.Cluster, d *classes.Driver, t attempt.Attempt, expires time.Time) error {
+func recheck(ctx context.Context, c *inventory.Cluster, d *Driver, t Attempt, expires time.Time) error {
 	if err := d.Recheck(ctx, c, t); err != nil {
 		return err
 	}

@@ -14,11 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/adapters/proxmox/attempt"
-	"github.com/writ-pve/writ/adapters/proxmox/classes"
-	"github.com/writ-pve/writ/adapters/proxmox/tokens"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -29,10 +27,10 @@ import (
 // this attempt and may send its request. If the answer to the token's creation is lost and the host can't be asked
 // again, there may be such a copy.
 type tokenIssuer struct {
-	host    *tokens.ServiceUser
-	driver  *classes.Driver
+	host    *access.ServiceUser
+	driver  *Driver
 	at      api.Endpoint // the guest's node, or the front node if its URL isn't known
-	attempt attempt.Attempt
+	attempt Attempt
 	earlier []int
 	expires time.Time // of the signed document
 	stem    string
@@ -44,14 +42,14 @@ type tokenIssuer struct {
 	log     *slog.Logger
 }
 
-func (h *Launcher) tokenIssuer(d *classes.Driver, t attempt.Attempt, a host.Attempt) *tokenIssuer {
-	by := api.Scope{User: h.Service.User, Token: tokens.Name(a.Nonce, a.Number), Role: h.Service.Role, Rights: attempt.RightsOf(t)}
+func (h *Launcher) tokenIssuer(d *Driver, t Attempt, a host.Attempt) *tokenIssuer {
+	by := api.Scope{User: h.Service.User, Token: access.TokenName(a.Nonce, a.Number), Role: h.Service.Role, Rights: rightsOf(t)}
 	return &tokenIssuer{
 		host: h.Service, driver: d, at: h.At(t.Node), attempt: t, earlier: a.Earlier, expires: a.ExpiresAt,
-		stem: tokens.NamePrefix(a.Nonce), number: a.Number,
+		stem: access.TokenPrefix(a.Nonce), number: a.Number,
 		by:   by,
 		opID: t.Announced.OpID,
-		what: t.Note() + " " + tokens.ExpiryNote(a.ExpiresAt),
+		what: t.Note() + " " + access.ExpiryNote(a.ExpiresAt),
 		log:  h.log.With("op_id", t.Announced.OpID, "attempt", a.Number),
 	}
 }
@@ -115,7 +113,7 @@ func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 		missing[n] = true
 	}
 	for _, t := range list {
-		n, ok := tokens.NumberOf(t.Name, p.stem)
+		n, ok := access.AttemptNumber(t.Name, p.stem)
 		if ok && !slices.Contains(p.earlier, n) {
 			return &host.OtherCopyError{Why: fmt.Sprintf("the host has token %s, of attempt %d of this op, which this ledger has not announced", t.Name, n)}
 		}
@@ -124,8 +122,8 @@ func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 	for _, n := range slices.Sorted(maps.Keys(missing)) {
 		by := p.by
 		by.Token = fmt.Sprintf("%s%d", p.stem, n)
-		_, err := p.host.Make(ctx, p.at, by, tokens.VoidExpiry, fmt.Sprintf("writ tombstone attempt=%d %s", n, p.what))
-		if errors.Is(err, tokens.ErrExists) {
+		_, err := p.host.Make(ctx, p.at, by, access.VoidExpiry, fmt.Sprintf("writ tombstone attempt=%d %s", n, p.what))
+		if errors.Is(err, access.ErrTokenExists) {
 			return &host.OtherCopyError{Why: fmt.Sprintf("token %s, of attempt %d of this op, came into being while attempt %d was prepared", by.Token, n, p.number)}
 		}
 		if err != nil {
@@ -156,12 +154,12 @@ func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
 	// virtual machine can be cloned.
 	var launch [8]byte
 	_, _ = rand.Read(launch[:]) // never fails
-	p.comment = fmt.Sprintf("writ op=%s attempt=%d %s launch=%s %s", p.opID, p.number, p.what, hex.EncodeToString(launch[:]), tokens.ClockNote(now))
+	p.comment = fmt.Sprintf("writ op=%s attempt=%d %s launch=%s %s", p.opID, p.number, p.what, hex.EncodeToString(launch[:]), access.ClockNote(now))
 	secret, err := p.host.Make(ctx, p.at, p.by, now.Add(p.host.Lease).Unix(), p.comment)
 	switch {
 	case err == nil:
 		return secret, nil
-	case errors.Is(err, tokens.ErrExists):
+	case errors.Is(err, access.ErrTokenExists):
 		return "", &host.OtherCopyError{Why: fmt.Sprintf("the host has a token of attempt %d of this op already", p.number)}
 	case notMade(err):
 		return "", host.Definite(err)
@@ -293,17 +291,17 @@ func (p *tokenIssuer) discard(ctx context.Context) {
 	}
 }
 
-func (p *tokenIssuer) revoke(ctx context.Context) (tokens.Info, error) {
+func (p *tokenIssuer) revoke(ctx context.Context) (access.TokenInfo, error) {
 	at, _, err := p.host.QuorateEndpoint(ctx, p.attempt.Node)
 	if err != nil {
-		return tokens.Info{}, err
+		return access.TokenInfo{}, err
 	}
 	return p.host.Revoke(ctx, at, p.by, p.comment)
 }
 
 // credentialFor returns the full name of the token or user that sends an attempt's request.
 func (h *Launcher) credentialFor(a host.Attempt) (string, error) {
-	if c := classes.Of(a.Intent.Class); c != nil && c.On(a.Intent.Target).ByRoot {
+	if c := DriverOf(a.Intent.Class); c != nil && c.On(a.Intent.Target).ByRoot {
 		if h.root == nil {
 			return "", errNoRoot
 		}
@@ -315,7 +313,7 @@ func (h *Launcher) credentialFor(a host.Attempt) (string, error) {
 	if _, err := op.ParseNonce(string(a.Nonce)); err != nil {
 		return "", err
 	}
-	name := tokens.Name(a.Nonce, a.Number)
+	name := access.TokenName(a.Nonce, a.Number)
 	if !api.AttemptTokenForm.MatchString(name) {
 		return "", fmt.Errorf("attempt %d is not the number of one", a.Number)
 	}

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox"
+	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
-	"github.com/writ-pve/writ/adapters/proxmox/tokens"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -24,8 +24,8 @@ func TestNameOfAnAttemptsToken(t *testing.T) {
 	if want := "writ@pve!w-9ba6e2d1a3bce4e3309374b07dc6ae96deabd9bd-7"; l.Credential != want {
 		t.Errorf("credential: got %s, want %s", l.Credential, want)
 	}
-	if r.Host.Mode() != tokens.ModeAttempt {
-		t.Errorf("mode: got %s, want %s", r.Host.Mode(), tokens.ModeAttempt)
+	if r.Host.Mode() != access.ModeAttempt {
+		t.Errorf("mode: got %s, want %s", r.Host.Mode(), access.ModeAttempt)
 	}
 	for name, a := range map[string]host.Attempt{
 		"number 0":     {Nonce: proxmoxtest.Nonce, Intent: op.Intent{Class: op.GuestDestroy, Target: l.Target}},
@@ -100,18 +100,18 @@ func TestAttemptDestroys(t *testing.T) {
 func TestEachStepOfTheLaunchFails(t *testing.T) {
 	cut := func(method, path string, after bool) func(*proxmoxtest.Rig) {
 		return func(r *proxmoxtest.Rig) {
-			r.Fault(fault.Fault{Kind: fault.Cut, Method: method, Path: path, After: after})
+			r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: method, Path: path, After: after})
 		}
 	}
 	answer := func(method, path string, status int, after bool) func(*proxmoxtest.Rig) {
 		return func(r *proxmoxtest.Rig) {
-			r.Fault(fault.Fault{Kind: fault.Answer, Method: method, Path: path, Status: status, After: after})
+			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: method, Path: path, Status: status, After: after})
 		}
 	}
 	// full makes the host refuse each time.
 	full := func(method, path, text string) func(*proxmoxtest.Rig) {
 		return func(r *proxmoxtest.Rig) {
-			r.Fault(fault.Fault{Kind: fault.Answer, Method: method, Path: path, Status: 500, Reason: text, Times: -1})
+			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: method, Path: path, Status: 500, Reason: text, Times: -1})
 		}
 	}
 	const list, acl, rights = "/access/users/*/token", "/access/acl", "/access/permissions"
@@ -127,13 +127,13 @@ func TestEachStepOfTheLaunchFails(t *testing.T) {
 		{"login: lost", cut("POST", "/access/ticket", false), "definite", "absent", "log in as writ@pve"},
 		{"login: answer lost", cut("POST", "/access/ticket", true), "definite", "absent", "log in as writ@pve"},
 		{"login: an odd answer", func(r *proxmoxtest.Rig) {
-			r.Fault(fault.Fault{Kind: fault.Answer, Method: "POST", Path: "/access/ticket", Status: 200, Body: `{"data":{"username":"writ@pve","ticket":"PVE:!tfa!x","NeedTFA":1}}`})
+			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "POST", Path: "/access/ticket", Status: 200, Body: `{"data":{"username":"writ@pve","ticket":"PVE:!tfa!x","NeedTFA":1}}`})
 		}, "definite", "absent", "second factor"},
 		{"login: user disabled", func(r *proxmoxtest.Rig) { r.Sim.DisableUser(proxmoxtest.ServiceUser, true) }, "definite", "absent", "401"},
 		{"the register: 596", answer("GET", list, 596, false), "definite", "absent", "596"},
 		{"the clock: 596", answer("GET", "/nodes/*/time", 596, false), "definite", "absent", "/time"},
 		{"the clock: out of order", func(r *proxmoxtest.Rig) {
-			r.Fault(fault.Fault{Kind: fault.Answer, Method: "GET", Path: "/nodes/*/time", Status: 200, Body: `{"data":{"time":12}}`})
+			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/time", Status: 200, Body: `{"data":{"time":12}}`})
 		}, "definite", "absent", "clock"},
 		{"the token: lost", cut("POST", proxmoxtest.TokenPath, false), "definite", "dead", "lost"},
 		{"the token: answer lost", cut("POST", proxmoxtest.TokenPath, true), "definite", "dead", "lost"},
@@ -150,7 +150,7 @@ func TestEachStepOfTheLaunchFails(t *testing.T) {
 		{"the token: 502, made", answer("POST", proxmoxtest.TokenPath, 502, true), "definite", "dead", "502"},
 		{"the token: answer lost, and then the host is down", func(r *proxmoxtest.Rig) {
 			cut("POST", proxmoxtest.TokenPath, true)(r)
-			r.Fault(fault.Fault{Kind: fault.Answer, Method: "GET", Path: proxmoxtest.TokenPath, Status: 596})
+			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: proxmoxtest.TokenPath, Status: 596})
 		}, "ambiguous", "live", "another copy"},
 		{"the token: answer lost, and it can't be made void", func(r *proxmoxtest.Rig) {
 			cut("POST", proxmoxtest.TokenPath, true)(r)
@@ -240,10 +240,10 @@ func TestCopyOfTheLedger(t *testing.T) {
 		proxmoxtest.WantKind(t, err, "another copy")
 		r.WantWrites("POST /access/ticket")
 	})
-	for name, reply := range map[string]fault.Fault{
+	for name, reply := range map[string]cluster.Fault{
 		"both at once": {},
-		"both at once, and the answer to the loser is lost": {Kind: fault.Cut, After: true},
-		"both at once, and the loser does not get the lock": {Kind: fault.Answer, After: true, Status: 500, Reason: "generating token failed: cfs-lock 'file-user_cfg' error: got lock request timeout"},
+		"both at once, and the answer to the loser is lost": {Kind: cluster.FaultCut, After: true},
+		"both at once, and the loser does not get the lock": {Kind: cluster.FaultAnswer, After: true, Status: 500, Reason: "generating token failed: cfs-lock 'file-user_cfg' error: got lock request timeout"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := proxmoxtest.NewAttemptRig(t)
@@ -252,7 +252,7 @@ func TestCopyOfTheLedger(t *testing.T) {
 			copied := r.Another(func(*proxmox.Config) {}).Executors()[op.GuestDestroy]
 			b, m := r.AttemptBy(copied, op.QEMU, 1)
 			m.OpID = l.OpID // a machine that was cloned while it ran
-			held := r.Hold("POST", proxmoxtest.TokenPath, "", fault.PointArrival)
+			held := r.Hold("POST", proxmoxtest.TokenPath, "", cluster.PointArrival)
 			loser := proxmoxtest.InBackground(t.Context(), r.Exec, a, l)
 			<-held.Reached()
 			if _, err := copied.Launch(t.Context(), b, m); err != nil {
@@ -277,7 +277,7 @@ func TestMissingTokenOfAnEarlierAttempt(t *testing.T) {
 	r := proxmoxtest.NewAttemptRig(t)
 	r.Guest(pvesim.QEMU)
 	first, l := r.Attempt(1)
-	r.Fault(fault.Fault{Kind: fault.Answer, Method: "POST", Path: "/access/ticket", Status: 595})
+	r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "POST", Path: "/access/ticket", Status: 595})
 	_, err := r.Exec.Launch(t.Context(), first, l)
 	proxmoxtest.WantKind(t, err, "definite")
 	r.WantToken(l, "absent")
@@ -331,7 +331,7 @@ func TestTokenDoesNotOutliveItsPurpose(t *testing.T) {
 			r := proxmoxtest.NewAttemptRig(t)
 			r.Guest(pvesim.QEMU)
 			a, l := r.Attempt(1)
-			held := r.Hold("DELETE", proxmoxtest.GuestPath, "", fault.PointQueue)
+			held := r.Hold("DELETE", proxmoxtest.GuestPath, "", cluster.PointQueue)
 			done := proxmoxtest.InBackground(t.Context(), r.Exec, a, l)
 			<-held.Reached()
 			c.do(r)
@@ -416,7 +416,7 @@ func TestLaunchGivenUpWhileItsTokenIsMade(t *testing.T) {
 	r := proxmoxtest.NewAttemptRig(t)
 	r.Guest(pvesim.QEMU)
 	a, l := r.Attempt(1)
-	held := r.Hold("POST", proxmoxtest.TokenPath, "", fault.PointFork)
+	held := r.Hold("POST", proxmoxtest.TokenPath, "", cluster.PointFork)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := proxmoxtest.InBackground(ctx, r.Exec, a, l)
 	<-held.Reached()

@@ -6,16 +6,14 @@ import (
 	"regexp"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/adapters/proxmox/attempt"
-	"github.com/writ-pve/writ/adapters/proxmox/classes"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // rule is a kind of failure that proves that the host has started nothing for the request and never will.
 type rule struct {
 	source string // where to look it up
-	proves func(a attempt.Attempt, err error) bool
+	proves func(a Attempt, err error) bool
 }
 
 // rules returns the rules for a class with its own refusals. They are only for requests that Proxmox VE carries out in
@@ -25,18 +23,18 @@ type rule struct {
 // act), 502 to 504 and 404 (not from Proxmox VE), 400 without errors by parameter (the server's answer to an error
 // text that it can't send), 500 with any other text (a task that can't be listed is running), broken connections and
 // redirects.
-func rules(refusals func(attempt.Attempt) []api.Pattern) []rule {
+func rules(refusals func(Attempt) []api.Pattern) []rule {
 	return []rule{
 		{
 			source: "net/http/httptrace: without GotConn there was no connection to write to",
-			proves: func(_ attempt.Attempt, err error) bool {
+			proves: func(_ Attempt, err error) bool {
 				re, ok := errors.AsType[*api.RequestError](err)
 				return ok && !re.Written
 			},
 		},
 		{
 			source: "pve-http-server AnyEvent.pm: parameters are verified before the method is called",
-			proves: onStatus(http.StatusBadRequest, func(_ attempt.Attempt, e *api.StatusError) bool { return len(e.Errors) > 0 }),
+			proves: onStatus(http.StatusBadRequest, func(_ Attempt, e *api.StatusError) bool { return len(e.Errors) > 0 }),
 		},
 		{
 			source: "pve-http-server AnyEvent.pm#authenticate_and_handle_request: every hop authenticates before it does anything",
@@ -50,7 +48,7 @@ func rules(refusals func(attempt.Attempt) []api.Pattern) []rule {
 			// Before pve-http-server 5.2, internal errors had status 501 too, so the status alone proves nothing.
 			// These two texts come only from the lookup of a method.
 			source: "pve-manager HTTPServer.pm#rest_handler, pve-http-server AnyEvent.pm",
-			proves: onStatus(http.StatusNotImplemented, func(a attempt.Attempt, e *api.StatusError) bool {
+			proves: onStatus(http.StatusNotImplemented, func(a Attempt, e *api.StatusError) bool {
 				return e.Text() == "Method '"+a.Request.Method+" "+a.Request.Path+"' not implemented" || e.Text() == "no such uri"
 			}),
 		},
@@ -60,25 +58,25 @@ func rules(refusals func(attempt.Attempt) []api.Pattern) []rule {
 		},
 		{
 			source: "pve-common RESTEnvironment.pm#fork_worker and what comes before it",
-			proves: onStatus(http.StatusInternalServerError, func(a attempt.Attempt, e *api.StatusError) bool {
+			proves: onStatus(http.StatusInternalServerError, func(a Attempt, e *api.StatusError) bool {
 				return api.MatchAny(beforeFork(), e.Text()) || refusals != nil && api.MatchAny(refusals(a), e.Text())
 			}),
 		},
 	}
 }
 
-func always(attempt.Attempt, *api.StatusError) bool { return true }
+func always(Attempt, *api.StatusError) bool { return true }
 
 // onStatus makes a condition on an answer. An HTML page isn't from Proxmox VE, and what sent it may have acted before.
-func onStatus(status int, proves func(attempt.Attempt, *api.StatusError) bool) func(attempt.Attempt, error) bool {
-	return func(a attempt.Attempt, err error) bool {
+func onStatus(status int, proves func(Attempt, *api.StatusError) bool) func(Attempt, error) bool {
+	return func(a Attempt, err error) bool {
 		e := api.AsStatus(err)
 		return e != nil && e.Status == status && !e.HTML && proves(a, e)
 	}
 }
 
 // verdict marks a launch's error as definite if a rule applies, and returns the rule's source.
-func verdict(d *classes.Driver, a attempt.Attempt, err error) (source string, marked error) {
+func verdict(d *Driver, a Attempt, err error) (source string, marked error) {
 	for _, r := range rules(d.Refusals) {
 		if r.proves(a, err) {
 			return r.source, host.Definite(err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/shorten"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // A GuestDescription describes a guest to people. Nothing is decided by it.
@@ -55,7 +55,7 @@ func (h *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescripti
 	if err := h.ReadStatus(ctx, p.Guest, &d.Seen, true); err != nil {
 		return GuestDescription{}, false, err
 	}
-	d.Notes = shorten.Text(strings.ToValidUTF8(at.Config.Option("description"), "\uFFFD"), maxNotes)
+	d.Notes = text.Shorten(strings.ToValidUTF8(at.Config.Option("description"), "\uFFFD"), maxNotes)
 	var size int64
 	sizes := at.Config.Sizes()
 	known := true

@@ -9,7 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 func TestGuestsAreDescribed(t *testing.T) {
@@ -52,7 +52,7 @@ func TestUnknownPartsOfGuestsAreNotDescribedAsNone(t *testing.T) {
 	r.Guest(pvesim.QEMU)
 	g, _ := r.Sim.Guest(107)
 	r.Sim.EditGuest(107, map[string]string{"scsi0": g.Disks[0]}) // without its size
-	r.Fault(fault.Fault{Kind: fault.Answer, Method: "GET", Path: "/nodes/*/qemu/*/rrddata", Status: 500, Reason: "RRD error"})
+	r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/qemu/*/rrddata", Status: 500, Reason: "RRD error"})
 	d, found, err := r.Host.DescribeGuest(t.Context(), 107)
 	if err != nil || !found || d.Size != nil || d.Disks != 2 || d.Traffic != nil {
 		t.Errorf("got %+v, %t, %v; want neither size nor traffic", d, found, err)
@@ -75,8 +75,8 @@ func TestTrafficIsOfTheLast60Days(t *testing.T) {
 	}
 	describe(60)
 	// A guest from the days of Proxmox VE 8: a day can't be told from a value a week.
-	r.Fault(fault.Fault{
-		Kind: fault.Answer, Method: "GET", Path: "/nodes/*/qemu/*/rrddata", Status: 200,
+	r.Fault(cluster.Fault{
+		Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/qemu/*/rrddata", Status: 200,
 		Body: `{"data":[{"time":1795000000,"netin":1,"netout":1},{"time":1795604800,"netin":1,"netout":1}]}`,
 	})
 	describe(30)
@@ -105,7 +105,7 @@ func TestAgeAndLastStartAreOfThisGuest(t *testing.T) {
 			for _, task := range c.tasks {
 				rows = append(rows, fmt.Sprintf(`{"upid":"UPID:pve1:00000001:00000001:%08X:%s:107:root@pam:","status":%q}`, task.start, task.kind, task.status))
 			}
-			r.Fault(fault.Fault{Kind: fault.Answer, Method: "GET", Path: "/nodes/*/tasks", Status: 200, Body: `{"data":[` + strings.Join(rows, ",") + `]}`})
+			r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/tasks", Status: 200, Body: `{"data":[` + strings.Join(rows, ",") + `]}`})
 			d, _, err := r.Host.DescribeGuest(t.Context(), 107)
 			if err != nil || max(0, d.Created.Unix()) != c.created || max(0, d.LastStart.Unix()) != c.started {
 				t.Errorf("got created %s, started %s, %v; want %d and %d", d.Created, d.LastStart, err, c.created, c.started)

@@ -17,7 +17,7 @@ func (h *Cluster) SeesAllGuests(ctx context.Context) error {
 		return err
 	}
 	if passedOn, held := byPath["/vms"]["VM.Audit"]; !held || !bool(passedOn) {
-		return LacksPrivilege("whether a guest uses it can't be told: token %s does not see all guests, give it VM.Audit on /vms, with propagate", h.TokenID)
+		return lacksPrivilege("whether a guest uses it can't be told: token %s does not see all guests, give it VM.Audit on /vms, with propagate", h.TokenID)
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -44,7 +44,7 @@ func TestPlanTellsHowToAddIdentity(t *testing.T) {
 }
 
 func TestErrorsQuoteNoConfiguration(t *testing.T) {
-	for name, f := range map[string]fault.Fault{
+	for name, f := range map[string]cluster.Fault{
 		"a malformed UUID":     {Status: 200, Body: `{"data":{"digest":"` + strings.Repeat("0a", 20) + `","smbios1":"uuid=hunter2"}}`},
 		"a malformed meta":     {Status: 200, Body: `{"data":{"digest":"` + strings.Repeat("0a", 20) + `","meta":"ctime=hunter2"}}`},
 		"an answer is cut off": {Status: 200, Body: `{"data":{"description":"hunter2","dig`},
@@ -55,7 +55,7 @@ func TestErrorsQuoteNoConfiguration(t *testing.T) {
 	} {
 		r := proxmoxtest.NewRig(t)
 		r.Guest(pvesim.QEMU)
-		f.Kind, f.Path, f.Times = fault.Answer, proxmoxtest.GuestPath+"/config", -1
+		f.Kind, f.Path, f.Times = cluster.FaultAnswer, proxmoxtest.GuestPath+"/config", -1
 		r.Fault(f)
 		if _, _, err := r.Host.ReadGuestConfig(t.Context(), proxmoxtest.Target(op.QEMU, 107)); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want an error without the secret", name, err)

@@ -23,14 +23,14 @@ const (
 	unclear // the storage must be listed
 )
 
-// Ownerless matches the names of volumes that never belong to a guest, such as ISO images, templates and iSCSI
+// ownerless matches the names of volumes that never belong to a guest, such as ISO images, templates and iSCSI
 // LUNs.
-var Ownerless = regexp.MustCompile(`^(?:(?:iso|vztmpl|snippets|backup|import)/|\d+\.\d+\.\d+\.|lun\d+$)`)
+var ownerless = regexp.MustCompile(`^(?:(?:iso|vztmpl|snippets|backup|import)/|\d+\.\d+\.\d+\.|lun\d+$)`)
 
 func ownerByName(name string, vmid int) ownership {
 	owner := VolumeOwner(name)
 	switch {
-	case Ownerless.MatchString(name):
+	case ownerless.MatchString(name):
 		return others
 	case owner == 0:
 		return unclear

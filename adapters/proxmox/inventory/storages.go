@@ -67,8 +67,8 @@ type PrivilegeError struct{ text string }
 
 func (e *PrivilegeError) Error() string { return e.text }
 
-// LacksPrivilege makes a PrivilegeError.
-func LacksPrivilege(format string, args ...any) error {
+// lacksPrivilege makes a PrivilegeError.
+func lacksPrivilege(format string, args ...any) error {
 	return &PrivilegeError{fmt.Sprintf(format, args...)}
 }
 
@@ -89,7 +89,7 @@ func (h *Cluster) Storages(ctx context.Context) ([]Storage, error) {
 		return nil, err
 	}
 	if !held["Datastore.Audit"] && !held["Datastore.Allocate"] {
-		return nil, LacksPrivilege("token %s does not see all storages, give it Datastore.Audit on /storage, with propagate", h.TokenID)
+		return nil, lacksPrivilege("token %s does not see all storages, give it Datastore.Audit on /storage, with propagate", h.TokenID)
 	}
 	var rows []Storage
 	if err := h.ReadCluster(ctx, "/storage", &rows); err != nil {
@@ -112,7 +112,7 @@ func (h *Cluster) StoragesOn(ctx context.Context, node string, p op.Pool) ([]str
 	// A ZFS pool can be mounted elsewhere than under its name.
 	folders := []string{"/" + p.Name}
 	for _, s := range rows {
-		if p.Kind == op.ZFS && s.Type == "zfspool" && s.On(node) && IsUnder(s.Pool, p.Name) && s.Mount != "" {
+		if p.Kind == op.ZFS && s.Type == "zfspool" && s.On(node) && isUnder(s.Pool, p.Name) && s.Mount != "" {
 			folders = append(folders, strings.TrimRight(s.Mount, "/"))
 		}
 	}
@@ -124,14 +124,14 @@ func (h *Cluster) StoragesOn(ctx context.Context, node string, p op.Pool) ([]str
 		var lies bool
 		switch p.Kind {
 		case op.ZFS:
-			lies = s.Type == "zfspool" && IsUnder(s.Pool, p.Name) ||
-				s.Path != "" && slices.ContainsFunc(folders, func(folder string) bool { return IsUnder(s.Path, folder) })
+			lies = s.Type == "zfspool" && isUnder(s.Pool, p.Name) ||
+				s.Path != "" && slices.ContainsFunc(folders, func(folder string) bool { return isUnder(s.Path, folder) })
 		case op.LVM:
 			lies = s.VGName == p.Name // including thin pools
 		case op.LVMThin:
 			lies = s.VGName == p.VolumeGroup && s.ThinPool == p.Name
 		case op.Directory:
-			lies = IsUnder(s.Path, MountFolder+p.Name)
+			lies = isUnder(s.Path, MountFolder+p.Name)
 		}
 		if lies {
 			on = append(on, s.Name)
@@ -141,8 +141,8 @@ func (h *Cluster) StoragesOn(ctx context.Context, node string, p op.Pool) ([]str
 	return on, nil
 }
 
-// IsUnder reports whether a path is a folder or lies in it.
-func IsUnder(path, folder string) bool { return path == folder || strings.HasPrefix(path, folder+"/") }
+// isUnder reports whether a path is a folder or lies in it.
+func isUnder(path, folder string) bool { return path == folder || strings.HasPrefix(path, folder+"/") }
 
 // IsNoStorage reports whether the host has no storage of that name.
 func IsNoStorage(err error, storage string) bool {

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 )
 
 // Limits of a task's log. Some storages write a hundred lines for each volume, so warnings are kept beside the

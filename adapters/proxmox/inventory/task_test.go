@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 )
 
 func taskPath(upid string) string {

@@ -200,7 +200,7 @@ func (h *Cluster) SeesAllTasks(ctx context.Context) error {
 		return err
 	}
 	if passedOn, held := byPath["/nodes"]["Sys.Audit"]; !held || !bool(passedOn) {
-		return LacksPrivilege("token %s does not see all tasks, give it Sys.Audit on /nodes, with propagate", h.TokenID)
+		return lacksPrivilege("token %s does not see all tasks, give it Sys.Audit on /nodes, with propagate", h.TokenID)
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -21,7 +21,7 @@ func TestVMIDStatusAsksQuorateNode(t *testing.T) {
 	}
 	silent := func(node string) func(*proxmoxtest.Rig) {
 		return func(r *proxmoxtest.Rig) {
-			r.Fault(fault.Fault{Kind: fault.Cut, Method: "GET", Node: node, Times: -1})
+			r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: "GET", Node: node, Times: -1})
 		}
 	}
 	cases := map[string]struct {

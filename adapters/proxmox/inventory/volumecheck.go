@@ -100,7 +100,7 @@ func (h *Cluster) seesDisks(ctx context.Context, storage string, vmid int) (bool
 func (h *Cluster) WouldListDisks(ctx context.Context, storage string, vmid int, what string) error {
 	sees, err := h.seesDisks(ctx, storage, vmid)
 	if err == nil && !sees {
-		err = LacksPrivilege("%s can't be told: %s", what, h.Grant(rightsToSeeDisks(storage, vmid)))
+		err = lacksPrivilege("%s can't be told: %s", what, h.Grant(rightsToSeeDisks(storage, vmid)))
 	}
 	return err
 }

@@ -86,7 +86,7 @@ func (h *Cluster) Backups(ctx context.Context, node, storage string) ([]Volume, 
 
 // VolumesLike lists a volume, if it exists, among as few others as possible.
 func (h *Cluster) VolumesLike(ctx context.Context, node, storage, name string) ([]Volume, error) {
-	if kind, _, inFolder := strings.Cut(name, "/"); inFolder && Ownerless.MatchString(name) {
+	if kind, _, inFolder := strings.Cut(name, "/"); inFolder && ownerless.MatchString(name) {
 		return h.listVolumes(ctx, node, storage, "?content="+kind)
 	}
 	if owner := VolumeOwner(name); owner != 0 {
@@ -157,7 +157,7 @@ func backupOwner(name string) (vmid int) {
 func (h *Cluster) WouldList(ctx context.Context, node, storage, name string) error {
 	lacks, err := h.lacksToSee(ctx, storage, name)
 	if err == nil && lacks != "" {
-		err = LacksPrivilege("storage %s of node %s does not list %s:%s, which says nothing: %s", storage, node, storage, name, h.Grant(lacks))
+		err = lacksPrivilege("storage %s of node %s does not list %s:%s, which says nothing: %s", storage, node, storage, name, h.Grant(lacks))
 	}
 	return err
 }
@@ -222,7 +222,7 @@ func (h *Cluster) SeesBackups(ctx context.Context, storage string, vmid int) (bo
 // full list of the storage shows its owner and its linked clones.
 func IsNamedByPlugin(volid string) bool {
 	_, name, _ := strings.Cut(volid, ":")
-	return VolumeOwner(name) == 0 && !Ownerless.MatchString(name)
+	return VolumeOwner(name) == 0 && !ownerless.MatchString(name)
 }
 
 // ClonesOf returns the linked clones of a volume, by the parents in a list.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -281,15 +281,15 @@ func InBackground(ctx context.Context, x host.Executor, a host.Attempt, l *op.La
 }
 
 // Hold holds a request at a point.
-func (r *Rig) Hold(method, path, node, point string) *fault.Injected {
+func (r *Rig) Hold(method, path, node, point string) *cluster.InjectedFault {
 	r.T.Helper()
-	return r.Fault(fault.Fault{Kind: fault.Hold, Method: method, Path: path, Node: node, Point: point})
+	return r.Fault(cluster.Fault{Kind: cluster.FaultHold, Method: method, Path: path, Node: node, Point: point})
 }
 
 // Late launches an attempt whose request stays at a point inside the host after the caller has got an error.
-func (r *Rig) Late(l *op.Launching, a host.Attempt, point string) *fault.Injected {
+func (r *Rig) Late(l *op.Launching, a host.Attempt, point string) *cluster.InjectedFault {
 	r.T.Helper()
-	held := r.Fault(fault.Fault{Kind: fault.Hold, Method: "DELETE", Path: GuestPath, Point: point, ClientGone: true})
+	held := r.Fault(cluster.Fault{Kind: cluster.FaultHold, Method: "DELETE", Path: GuestPath, Point: point, ClientGone: true})
 	_, err := r.Exec.Launch(r.T.Context(), a, l)
 	WantKind(r.T, err, "ambiguous")
 	return held

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -79,7 +79,7 @@ func (r *ClassRig) SwapBackup() {
 // PlayAt plays an order and calls do before a stage of its task.
 func (o *Order) PlayAt(stage string, do func()) Ending {
 	o.r.T.Helper()
-	held := o.r.Fault(fault.Fault{Kind: fault.TaskHold, Auth: o.L.Credential, Stage: stage})
+	held := o.r.Fault(cluster.Fault{Kind: cluster.TaskHold, Auth: o.L.Credential, Stage: stage})
 	upid, err := o.X.Launch(o.r.T.Context(), o.A, o.L)
 	if err != nil {
 		o.r.T.Fatal(err)

@@ -9,9 +9,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/precondition"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -150,7 +149,7 @@ func (r *ClassRig) Look(in op.Intent) (op.Observed, string) {
 	if err != nil {
 		return seen, err.Error()
 	}
-	return seen, strings.Join(precondition.Obstacles(in, seen), "; ")
+	return seen, strings.Join(host.Obstacles(in, seen), "; ")
 }
 
 const shared = "nfs"
@@ -186,7 +185,7 @@ func (r *ClassRig) Obstacles(in op.Intent) []string {
 	if err != nil {
 		r.T.Fatal(err)
 	}
-	return precondition.Obstacles(in, seen)
+	return host.Obstacles(in, seen)
 }
 
 // Others makes targets that aren't guests and returns an intent for each.

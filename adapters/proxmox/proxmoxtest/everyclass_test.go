@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/writ-pve/writ/adapters/proxmox/classes"
+	"github.com/writ-pve/writ/adapters/proxmox/executor"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/op/optest"
@@ -19,8 +19,8 @@ import (
 // and fail for the same reasons in many ways.
 func TestEveryClassHasADriver(t *testing.T) {
 	for _, c := range optest.Classes() {
-		if classes.Of(c) == nil {
-			t.Errorf("%s has no driver: write one in adapters/proxmox/classes, and list it in All (driver.go)", c)
+		if executor.DriverOf(c) == nil {
+			t.Errorf("%s has no driver: write one in adapters/proxmox/executor, and list it in All (driver.go)", c)
 		}
 	}
 }
@@ -51,8 +51,8 @@ func TestEveryClassIsSimulated(t *testing.T) {
 	names := strings.NewReplacer("{node}", "pve1", "{vmid}", "999", "{storage}", "none", "{volume}", "none:999/none.raw")
 	for _, d := range class.All() {
 		for on, q := range d.Requests {
-			if q.Task != "" && len(effect.WorkOf(q.Task)) == 0 {
-				t.Errorf("%s of a %s: say in the map works (adapters/pvesim/effect/effect.go) which effect a task %s is there to have", d.Name, on, q.Task)
+			if q.Task != "" && len(cluster.WorkOf(q.Task)) == 0 {
+				t.Errorf("%s of a %s: say in the map works (adapters/pvesim/cluster/effect.go) which effect a task %s is there to have", d.Name, on, q.Task)
 			}
 			path := regexp.MustCompile(`\{\w+\}`).ReplaceAllString(names.Replace(q.Path), "none")
 			answer := make(chan pvesim.Response, 1)
@@ -70,15 +70,15 @@ func TestEveryClassIsSimulated(t *testing.T) {
 func TestAnEffectIsOfTheClassThatItIsFor(t *testing.T) {
 	for _, tt := range []struct {
 		class op.Class
-		kind  effect.Kind
+		kind  cluster.EffectKind
 		want  bool
 	}{
-		{op.VolumeDelete, effect.VolumeDeleted, true},
-		{op.VolumeDelete, effect.BackupDeleted, false},
-		{op.BackupDelete, effect.BackupDeleted, true},
-		{op.BackupDelete, effect.VolumeDeleted, false},
-		{op.GuestDestroy, effect.GuestDestroyed, true},
-		{op.GuestDestroy, effect.GuestStopped, false},
+		{op.VolumeDelete, cluster.VolumeDeleted, true},
+		{op.VolumeDelete, cluster.BackupDeleted, false},
+		{op.BackupDelete, cluster.BackupDeleted, true},
+		{op.BackupDelete, cluster.VolumeDeleted, false},
+		{op.GuestDestroy, cluster.GuestDestroyed, true},
+		{op.GuestDestroy, cluster.GuestStopped, false},
 	} {
 		in := op.Intent{Class: tt.class, Target: op.Target{Node: "pve1", Volume: "local:1"}}
 		if tt.class.ActsOnGuest() {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -74,8 +74,8 @@ func (r *Rig) AnswerStatus(upid, exit string) {
 	if err != nil {
 		r.T.Fatal(err)
 	}
-	r.Fault(fault.Fault{
-		Kind: fault.Answer, Method: "GET", Path: "/nodes/pve1/tasks/" + upid + "/status", Status: 200, Body: string(body), Times: -1,
+	r.Fault(cluster.Fault{
+		Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/tasks/" + upid + "/status", Status: 200, Body: string(body), Times: -1,
 	})
 }
 

@@ -10,10 +10,9 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/class"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -161,7 +160,7 @@ func (o *Order) Play() Ending {
 // PlayAfter is Play, and calls meanwhile when the request has left and the host hasn't read it.
 func (o *Order) PlayAfter(meanwhile func()) Ending {
 	o.r.T.Helper()
-	held := o.r.Hold(o.L.Request.Method, o.L.Request.Path, "", fault.PointArrival)
+	held := o.r.Hold(o.L.Request.Method, o.L.Request.Path, "", cluster.PointArrival)
 	type answer struct {
 		upid string
 		err  error
@@ -248,13 +247,13 @@ func (o *Order) Conclude(e *Ending) {
 }
 
 // Deeds returns the effects of the attempt's credential since its announcement.
-func (o *Order) Deeds() []effect.Effect {
-	return slices.DeleteFunc(o.r.Sim.Effects()[o.Begin:], func(e effect.Effect) bool { return e.Auth != o.L.Credential })
+func (o *Order) Deeds() []cluster.Effect {
+	return slices.DeleteFunc(o.r.Sim.Effects()[o.Begin:], func(e cluster.Effect) bool { return e.Auth != o.L.Credential })
 }
 
 // Kinds returns the kinds of these effects in order.
-func (o *Order) Kinds() []effect.Kind {
-	var kinds []effect.Kind
+func (o *Order) Kinds() []cluster.EffectKind {
+	var kinds []cluster.EffectKind
 	for _, e := range o.Deeds() {
 		kinds = append(kinds, e.Kind)
 	}
@@ -262,16 +261,16 @@ func (o *Order) Kinds() []effect.Kind {
 }
 
 // Fulfils reports whether an effect is the op's purpose.
-func Fulfils(kind effect.Kind, in op.Intent) bool {
+func Fulfils(kind cluster.EffectKind, in op.Intent) bool {
 	about := in.About()
 	// Tasks that delete volumes and backups have the same type.
-	ofBackup := kind == effect.BackupDeleted
-	return slices.Contains(effect.WorkOf(about.Requests[in.Target.Kind()].Task), kind) && ofBackup == about.Requires(class.HoldsBackup)
+	ofBackup := kind == cluster.BackupDeleted
+	return slices.Contains(cluster.WorkOf(about.Requests[in.Target.Kind()].Task), kind) && ofBackup == about.Requires(class.HoldsBackup)
 }
 
 // Fulfilled reports whether the op's purpose was achieved.
 func (o *Order) Fulfilled() bool {
-	return slices.ContainsFunc(o.Kinds(), func(k effect.Kind) bool { return Fulfils(k, o.A.Intent) })
+	return slices.ContainsFunc(o.Kinds(), func(k cluster.EffectKind) bool { return Fulfils(k, o.A.Intent) })
 }
 
 // wantTrue compares a conclusion with what happened. It also checks that at most one request was sent.
@@ -311,13 +310,13 @@ func (e Ending) Want(t *testing.T, kind string, effect op.Effect, says ...string
 }
 
 // Undone reports whether the effects are those of a failed snapshot, which the host removes.
-func Undone(kinds []effect.Kind) bool {
+func Undone(kinds []cluster.EffectKind) bool {
 	made := 0
 	for _, k := range kinds {
 		switch k { //nolint:exhaustive // no other is undone
-		case effect.VolumeSnapshotted:
+		case cluster.VolumeSnapshotted:
 			made++
-		case effect.VolumeSnapshotDeleted:
+		case cluster.VolumeSnapshotDeleted:
 			made--
 		default:
 			return false

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 

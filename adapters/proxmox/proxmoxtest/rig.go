@@ -7,9 +7,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/domain/engine/host"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -70,7 +69,7 @@ func (r *Rig) Guest(kind pvesim.Kind, change ...func(*pvesim.Guest)) {
 	}
 }
 
-func (r *Rig) Fault(f fault.Fault) *fault.Injected {
+func (r *Rig) Fault(f cluster.Fault) *cluster.InjectedFault {
 	r.T.Helper()
 	in, err := r.Sim.Inject(f)
 	if err != nil {
@@ -128,9 +127,9 @@ func (r *Rig) Probe(l *op.Launching, task host.Task) host.Finding {
 func (r *Rig) Effects() (guests, volumes int) {
 	for _, e := range r.Sim.Effects()[r.Before:] {
 		switch e.Kind { //nolint:exhaustive // the others are not of a destroy
-		case effect.GuestDestroyed:
+		case cluster.GuestDestroyed:
 			guests++
-		case effect.VolumeFreed:
+		case cluster.VolumeFreed:
 			volumes++
 		}
 	}
@@ -162,9 +161,9 @@ func WantEffect(t *testing.T, f host.Finding, want op.Effect, residue int) {
 const GuestPath = "/nodes/*/qemu/107"
 
 func Kill(stage string) func(*Rig) {
-	return func(r *Rig) { r.Fault(fault.Fault{Kind: fault.TaskKill, VMID: 107, Stage: stage}) }
+	return func(r *Rig) { r.Fault(cluster.Fault{Kind: cluster.TaskKill, VMID: 107, Stage: stage}) }
 }
 
 func Stick(r *Rig) {
-	r.Fault(fault.Fault{Kind: fault.VolumeStuck, Volume: "*disk-1*", Times: -1, Text: "lvremove failed: in use"})
+	r.Fault(cluster.Fault{Kind: cluster.VolumeStuck, Volume: "*disk-1*", Times: -1, Text: "lvremove failed: in use"})
 }

@@ -1,18 +1,10 @@
-// Package cluster simulates the nodes of a cluster, and /etc/pve as each node sees it.
+// Package cluster simulates what guests and storages are built on: nodes, /etc/pve as each node sees it, the API's
+// daemons, tasks, locks and users. It also injects faults, and records what really happened.
 package cluster
 
 import (
 	"fmt"
 	"time"
-
-	"github.com/writ-pve/writ/adapters/pvesim/clock"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/fault"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/lock"
-	"github.com/writ-pve/writ/adapters/pvesim/random"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
-	"github.com/writ-pve/writ/adapters/pvesim/usercfg"
 )
 
 // Cluster holds the nodes and their shared state.
@@ -22,10 +14,10 @@ type Cluster struct {
 	Name    string
 	Nodes   map[string]*Node
 	Order   []*Node
-	Users   *usercfg.Config
-	UserCfg *lock.Lock // the cluster-wide lock of user.cfg
+	Users   *UserConfig
+	UserCfg *Lock // the cluster-wide lock of user.cfg
 	Started time.Time
-	Load    clock.Load // zero: the daemons answer at once
+	Load    Load // zero: the daemons answer at once
 	// FindGuest and ListGuests return the current location of guests. Package guest sets them.
 	FindGuest  func(vmid int) (GuestRef, bool)
 	ListGuests func() map[int]GuestRef
@@ -33,19 +25,19 @@ type Cluster struct {
 
 // Tools are shared by all parts of the simulation.
 type Tools struct {
-	Clock   *clock.Scheduler
-	Random  *random.Source
-	Pace    clock.Pace
-	Faults  *fault.List
-	Effects *effect.Log
-	Locks   *lock.Files
+	Clock   *Scheduler
+	Random  *Random
+	Pace    Pace
+	Faults  *Faults
+	Effects *EffectLog
+	Locks   *LockFiles
 }
 
 // New returns a cluster with these nodes. Their names must be valid and unique.
 func New(name string, nodes []string, t Tools) (*Cluster, error) {
-	s := &Cluster{Tools: t, Name: name, Nodes: map[string]*Node{}, Users: usercfg.New(), UserCfg: lock.New(t.Clock), Started: t.Clock.Now()}
+	s := &Cluster{Tools: t, Name: name, Nodes: map[string]*Node{}, Users: newUserConfig(), UserCfg: newLock(t.Clock), Started: t.Clock.Now()}
 	for i, name := range nodes {
-		if !schema.NodeName.MatchString(name) || s.Nodes[name] != nil {
+		if !nodeName.MatchString(name) || s.Nodes[name] != nil {
 			return nil, fmt.Errorf("node name %q is invalid or given twice", name)
 		}
 		n := s.newNode(name, i+1)
@@ -60,14 +52,14 @@ func New(name string, nodes []string, t Tools) (*Cluster, error) {
 func (s *Cluster) WriteUsers(n *Node, write func(), done func(lockErr string)) {
 	if !n.Quorate {
 		// The lock is in /etc/pve, which is read-only without quorum. The caller polls until the timeout.
-		s.Clock.After(lock.Timeout, func() { done("cfs-lock 'file-user_cfg' error: no quorum!") })
+		s.Clock.After(LockTimeout, func() { done("cfs-lock 'file-user_cfg' error: no quorum!") })
 		return
 	}
 	if n.View != nil {
-		s.Clock.After(lock.Timeout, func() { done("cfs-lock 'file-user_cfg' error: got lock request timeout") })
+		s.Clock.After(LockTimeout, func() { done("cfs-lock 'file-user_cfg' error: got lock request timeout") })
 		return
 	}
-	s.UserCfg.Acquire(lock.Timeout, func(got bool) {
+	s.UserCfg.Acquire(LockTimeout, func(got bool) {
 		if !got {
 			done("cfs-lock 'file-user_cfg' error: got lock request timeout")
 			return
@@ -103,14 +95,14 @@ type Node struct {
 
 // view is what a node sees while its pmxcfs lags behind or is partitioned.
 type view struct {
-	users  *usercfg.Config
+	users  *UserConfig
 	guests map[int]GuestRef
 }
 
 // GuestRef is the node and kind of a guest.
 type GuestRef struct {
 	Node    string
-	Kind    guestcfg.Kind
+	Kind    GuestKind
 	Running bool
 }
 
@@ -145,7 +137,7 @@ func (s *Cluster) newNode(name string, id int) *Node {
 func (n *Node) Now() time.Time { return n.s.Clock.Now().Add(n.Skew) }
 
 // Users returns user.cfg as this node sees it.
-func (n *Node) Users() *usercfg.Config {
+func (n *Node) Users() *UserConfig {
 	if n.View != nil {
 		return n.View.users
 	}

@@ -6,9 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // A backupJob is a section of jobs.cfg. Its time never comes.
@@ -16,20 +14,20 @@ type backupJob map[string]string
 
 // BackupJobMethods returns the methods for backup jobs. options are the parameters of a backup.
 // (pve-manager: PVE::API2::Backup)
-func (s *Guests) BackupJobMethods(options map[string]schema.Param) []api.Method {
+func (s *Guests) BackupJobMethods(options map[string]cluster.Param) []cluster.Method {
 	create := maps.Clone(options)
 	delete(create, "stdout")
-	maps.Copy(create, map[string]schema.Param{"schedule": schema.String, "enabled": schema.Boolean, "repeat-missed": schema.Boolean, "comment": schema.String})
+	maps.Copy(create, map[string]cluster.Param{"schedule": cluster.StringParam, "enabled": cluster.BooleanParam, "repeat-missed": cluster.BooleanParam, "comment": cluster.StringParam})
 	update := maps.Clone(create)
-	create["id"], update["delete"] = schema.String, schema.StringList
+	create["id"], update["delete"] = cluster.StringParam, cluster.StringListParam
 	const all, one = "/cluster/backup", "/cluster/backup/{id}"
-	audit, modify := api.OnRoot("Sys.Audit"), api.OnRoot("Sys.Modify")
-	return []api.Method{
-		api.Get("/cluster/backup-info/not-backed-up", api.Method{Protected: true, Perm: audit, Handle: s.with(listNotBackedUp)}),
-		api.Get(all, api.Method{Perm: audit, Handle: s.with(listBackupJobs)}),
-		api.Post(all, api.Method{Protected: true, Perm: modify, Params: create, Handle: s.with(createBackupJob)}),
-		api.Get(one, api.Method{Perm: audit, Handle: s.with(readBackupJob)}),
-		api.Put(one, api.Method{Protected: true, Perm: modify, Params: update, Handle: s.with(updateBackupJob)}),
+	audit, modify := cluster.OnRoot("Sys.Audit"), cluster.OnRoot("Sys.Modify")
+	return []cluster.Method{
+		cluster.Get("/cluster/backup-info/not-backed-up", cluster.Method{Protected: true, Perm: audit, Handle: s.with(listNotBackedUp)}),
+		cluster.Get(all, cluster.Method{Perm: audit, Handle: s.with(listBackupJobs)}),
+		cluster.Post(all, cluster.Method{Protected: true, Perm: modify, Params: create, Handle: s.with(createBackupJob)}),
+		cluster.Get(one, cluster.Method{Perm: audit, Handle: s.with(readBackupJob)}),
+		cluster.Put(one, cluster.Method{Protected: true, Perm: modify, Params: update, Handle: s.with(updateBackupJob)}),
 	}
 }
 
@@ -46,7 +44,7 @@ func (j backupJob) show() map[string]any {
 	for name, value := range j {
 		switch name {
 		case "enabled", "all", "remove", "stop", "repeat-missed":
-			out[name] = notation.Flag(value == "1")
+			out[name] = cluster.Flag(value == "1")
 		case "prune-backups", "fleecing", "performance":
 			parts := map[string]string{}
 			for part := range strings.SplitSeq(value, ",") {
@@ -102,7 +100,7 @@ func updateBackupJob(c *call) {
 	drop := func(names ...string) {
 		maps.DeleteFunc(j, func(name, _ string) bool { return slices.Contains(names, name) })
 	}
-	drop(notation.List(c.Params["delete"])...)
+	drop(cluster.SplitList(c.Params["delete"])...)
 	maps.Copy(j, c.Params)
 	drop("delete")
 	if _, excludes := j["exclude"]; excludes && j["pool"] == "" {
@@ -123,7 +121,7 @@ func updateBackupJob(c *call) {
 // PVE::VZDump::Plugin#remove_vmid_from_backup_jobs)
 func (s *Guests) dropFromBackupJobs(vmid int) {
 	s.backupJobs = slices.DeleteFunc(s.backupJobs, func(j backupJob) bool {
-		vmids := notation.List(j["vmid"])
+		vmids := cluster.SplitList(j["vmid"])
 		i := slices.Index(vmids, strconv.Itoa(vmid))
 		if i < 0 {
 			return false
@@ -138,7 +136,7 @@ func listNotBackedUp(c *call) {
 	out := []map[string]any{}
 	for _, vmid := range slices.Sorted(maps.Keys(c.s.Guests)) {
 		if slices.ContainsFunc(c.s.backupJobs, func(j backupJob) bool {
-			in := func(list string) bool { return slices.Contains(notation.List(j[list]), strconv.Itoa(vmid)) }
+			in := func(list string) bool { return slices.Contains(cluster.SplitList(j[list]), strconv.Itoa(vmid)) }
 			return in("vmid") || j["all"] == "1" && !in("exclude") || j["pool"] != "" && j["pool"] == c.Node.Users().PoolOf[vmid]
 		}) {
 			continue

@@ -7,12 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // cloneJob copies a VM. The copy of a template is linked unless a full one is requested. It keeps the original's meta
@@ -31,8 +27,8 @@ type cloneJob struct {
 	g    *Guest   // the copy, set by prepare
 }
 
-func (s *Guests) cloneMethod() api.Method {
-	perm := func(g *api.Grant) string {
+func (s *Guests) cloneMethod() cluster.Method {
+	perm := func(g *cluster.Grant) string {
 		if text := g.All("/vms/"+g.Vars["vmid"], "VM.Clone"); text != "" {
 			return text
 		}
@@ -41,9 +37,9 @@ func (s *Guests) cloneMethod() api.Method {
 		}
 		return g.All("/vms/"+g.Raw["newid"].Text, "VM.Allocate")
 	}
-	return api.Post("/nodes/{node}/qemu/{vmid}/clone", api.Method{Protected: true, Perm: perm, Handle: s.with(cloneGuest), Params: map[string]schema.Param{
-		"newid": schema.Required(schema.InPath["vmid"]), "name": schema.String, "description": schema.String, "full": schema.Boolean, "pool": schema.String, "snapname": schema.SnapshotName,
-		"storage": schema.InPath["storage"], "target": schema.InPath["node"], "format": schema.Enum("raw", "qcow2", "vmdk"), "bwlimit": schema.Natural,
+	return cluster.Post("/nodes/{node}/qemu/{vmid}/clone", cluster.Method{Protected: true, Perm: perm, Handle: s.with(cloneGuest), Params: map[string]cluster.Param{
+		"newid": cluster.Required(cluster.InPath["vmid"]), "name": cluster.StringParam, "description": cluster.StringParam, "full": cluster.BooleanParam, "pool": cluster.StringParam, "snapname": cluster.SnapshotName,
+		"storage": cluster.InPath["storage"], "target": cluster.InPath["node"], "format": cluster.EnumParam("raw", "qcow2", "vmdk"), "bwlimit": cluster.NaturalParam,
 	}})
 }
 
@@ -64,7 +60,7 @@ func cloneGuest(c *call) {
 	if c.Has("description") {
 		j.description = new(c.Params["description"])
 	}
-	if c.s.GuestOn(c.Node, guestcfg.QEMU, j.from) == nil {
+	if c.s.GuestOn(c.Node, cluster.QEMU, j.from) == nil {
 		c.Fail(noVM(c.Node, j.from))
 		return
 	}
@@ -72,19 +68,19 @@ func cloneGuest(c *call) {
 		c.Fail(text)
 		return
 	}
-	c.s.tasks.Fork(c.Call, "qmclone", strconv.Itoa(j.from), c.s.tasks.StartStage(), LockStage(guestcfg.QEMU, j.to), task.Instant(task.StagePrepare, 0, j.prepare))
+	c.s.tasks.Fork(c.Call, "qmclone", strconv.Itoa(j.from), c.s.tasks.StartStage(), lockStage(cluster.QEMU, j.to), cluster.Instant(cluster.StagePrepare, 0, j.prepare))
 }
 
 // refusal is checked before the reply and again by the worker.
 func (j *cloneJob) refusal(n *cluster.Node) string {
-	g := j.s.GuestOn(n, guestcfg.QEMU, j.from)
+	g := j.s.GuestOn(n, cluster.QEMU, j.from)
 	switch {
 	case j.storage != "" && j.s.storages.Usable(j.storage, n) != "":
 		return j.s.storages.Usable(j.storage, n)
 	case !n.Quorate:
 		return noQuorum
 	case g == nil:
-		return NoConfig(guestcfg.QEMU, n.Name, j.from)
+		return noConfig(cluster.QEMU, n.Name, j.from)
 	case g.Locked() != "":
 		return g.Locked()
 	case j.snapname != "" && g.Conf.Snapshot(j.snapname) == nil:
@@ -92,7 +88,7 @@ func (j *cloneJob) refusal(n *cluster.Node) string {
 	case j.storage != "" && !j.isFull(g):
 		return "parameter 'storage' not allowed for linked clones"
 	}
-	for _, d := range guestcfg.Drives(j.source(g)) {
+	for _, d := range cluster.Drives(j.source(g)) {
 		on := storage.StorageOf(d.VolID)
 		if j.storage != "" {
 			on = j.storage
@@ -125,21 +121,21 @@ func (j *cloneJob) source(g *Guest) map[string]string {
 	return g.Conf.Values
 }
 
-func (j *cloneJob) prepare(t *task.Task) string {
+func (j *cloneJob) prepare(t *cluster.Task) string {
 	if text := j.refusal(t.Node); text != "" {
 		return text
 	}
-	from := j.s.GuestOn(t.Node, guestcfg.QEMU, j.from)
+	from := j.s.GuestOn(t.Node, cluster.QEMU, j.from)
 	t.Print(fmt.Sprintf("creating a clone of VM %d with ID %d", j.from, j.to))
 	old := j.source(from)
-	j.g = j.s.Insert(t.Node, guestcfg.QEMU, j.to, map[string]string{"lock": "clone"})
+	j.g = j.s.Insert(t.Node, cluster.QEMU, j.to, map[string]string{"lock": "clone"})
 	values := map[string]string{}
 	for _, k := range slices.Sorted(maps.Keys(old)) { // in order, as MACs are random
 		v := old[k]
 		switch {
-		case k == "parent" || k == "template" || k == "lock" || guestcfg.UnusedKey.MatchString(k):
+		case k == "parent" || k == "template" || k == "lock" || cluster.UnusedKey.MatchString(k):
 		case strings.HasPrefix(k, "net"):
-			values[k] = MacPattern.ReplaceAllString(v, j.s.cluster.Random.MAC())
+			values[k] = macPattern.ReplaceAllString(v, j.s.cluster.Random.MAC())
 		default:
 			values[k] = v
 		}
@@ -154,14 +150,14 @@ func (j *cloneJob) prepare(t *task.Task) string {
 	if j.description != nil {
 		values["description"] = *j.description
 	}
-	var plan []task.Stage
-	for i, d := range guestcfg.Drives(old) {
-		plan = append(plan, task.Stage{Name: task.StageVolume + strconv.Itoa(i), Takes: j.s.cluster.Pace.Volume, Cleanup: j.undo, Do: func(t *task.Task) string {
+	var plan []cluster.Stage
+	for i, d := range cluster.Drives(old) {
+		plan = append(plan, cluster.Stage{Name: cluster.StageVolume + strconv.Itoa(i), Takes: j.s.cluster.Pace.Volume, Cleanup: j.undo, Do: func(t *cluster.Task) string {
 			return j.copyVolume(t, from, d, values)
 		}})
 	}
-	t.Prepend(append(plan, task.Stage{Name: task.StageFinish, Cleanup: j.undo, Do: func(*task.Task) string {
-		j.g.Conf = guestcfg.Config{Values: maps.Clone(values)}
+	t.Prepend(append(plan, cluster.Stage{Name: cluster.StageFinish, Cleanup: j.undo, Do: func(*cluster.Task) string {
+		j.g.Conf = cluster.GuestConfig{Values: maps.Clone(values)}
 		j.s.NoteStatus(j.g)
 		if j.target != nil {
 			j.s.MoveConfig(j.g, j.target)
@@ -174,7 +170,7 @@ func (j *cloneJob) prepare(t *task.Task) string {
 	return ""
 }
 
-func (j *cloneJob) copyVolume(t *task.Task, from *Guest, d guestcfg.Drive, values map[string]string) string {
+func (j *cloneJob) copyVolume(t *cluster.Task, from *Guest, d cluster.Drive, values map[string]string) string {
 	st, v := j.s.storages.Volume(t.Node, d.VolID)
 	if v == nil {
 		return "clone failed: " + j.s.storages.MissingVolume(t.Node, d.VolID)
@@ -185,7 +181,7 @@ func (j *cloneJob) copyVolume(t *task.Task, from *Guest, d guestcfg.Drive, value
 		if j.storage != "" {
 			st = j.s.storages.Stores[j.storage]
 		}
-		volid = j.s.storages.Allocate(st, t.Node, guestcfg.QEMU, j.to, v.Format, v.Size)
+		volid = j.s.storages.Allocate(st, t.Node, cluster.QEMU, j.to, v.Format, v.Size)
 	} else {
 		t.Print("create linked clone of drive " + d.Key + " (" + d.VolID + ")")
 		volid = j.linked(t, st, v)
@@ -196,7 +192,7 @@ func (j *cloneJob) copyVolume(t *task.Task, from *Guest, d guestcfg.Drive, value
 }
 
 // linked makes a linked clone. If it depends on its base, its id names the base. (pve-storage: clone_image)
-func (j *cloneJob) linked(t *task.Task, st *storage.Storage, base *storage.Volume) string {
+func (j *cloneJob) linked(t *cluster.Task, st *storage.Storage, base *storage.Volume) string {
 	v := storage.VolumeInfo{VMID: j.to, Size: base.Size, Content: base.Content, Format: base.Format, Parent: base.VolID}
 	parts := strings.Split(storage.NameOf(base.VolID), "/")
 	on := parts[len(parts)-1] + "/"
@@ -238,7 +234,7 @@ func (j *cloneJob) taken(st *storage.Storage, n *cluster.Node, file string) bool
 }
 
 // undo removes what a failed clone has made, the config last.
-func (j *cloneJob) undo(t *task.Task) {
+func (j *cloneJob) undo(t *cluster.Task) {
 	for _, volid := range j.made {
 		if _, v := j.s.storages.Volume(t.Node, volid); v != nil {
 			v.Drop()

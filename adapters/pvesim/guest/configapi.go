@@ -7,15 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/lock"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
-	"github.com/writ-pve/writ/adapters/pvesim/usercfg"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
-func guestConfig(kind guestcfg.Kind) func(*call) {
+func guestConfig(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		g := c.theGuest(kind)
 		if g == nil {
@@ -23,7 +18,7 @@ func guestConfig(kind guestcfg.Kind) func(*call) {
 		}
 		if name := c.Params["snapshot"]; name != "" {
 			if sn := c.theSnapshot(kind, name); sn != nil && c.mayRead(kind, sn.Values) {
-				m := guestcfg.JSONValues(kind, sn.Keys())
+				m := cluster.JSONValues(kind, sn.Keys())
 				m["digest"] = g.Conf.Digest()
 				c.OK(m)
 			}
@@ -36,7 +31,7 @@ func guestConfig(kind guestcfg.Kind) func(*call) {
 			return
 		}
 		if c.mayRead(kind, g.Conf.Next()) {
-			next := guestcfg.JSONValues(kind, g.Conf.Next())
+			next := cluster.JSONValues(kind, g.Conf.Next())
 			next["digest"] = g.Conf.Digest()
 			c.OK(next)
 		}
@@ -45,8 +40,8 @@ func guestConfig(kind guestcfg.Kind) func(*call) {
 
 // mayRead answers with an error if a container has environment variables that the caller may not change.
 // (pve-container: PVE::LXC#delete_read_restricted_options)
-func (c *call) mayRead(kind guestcfg.Kind, sections ...map[string]string) bool {
-	if kind != guestcfg.LXC || !slices.ContainsFunc(sections, func(values map[string]string) bool { return values["env"] != "" }) {
+func (c *call) mayRead(kind cluster.GuestKind, sections ...map[string]string) bool {
+	if kind != cluster.LXC || !slices.ContainsFunc(sections, func(values map[string]string) bool { return values["env"] != "" }) {
 		return true
 	}
 	text := c.Rights().All("/vms/"+strconv.Itoa(c.VMID()), "VM.Config.Options")
@@ -57,13 +52,13 @@ func (c *call) mayRead(kind guestcfg.Kind, sections ...map[string]string) bool {
 }
 
 // setConfig is PUT config. It works without a task, and checks the digest if there is one.
-func setConfig(kind guestcfg.Kind) func(*call) {
+func setConfig(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		if !c.mayConfigure() {
 			return
 		}
 		if c.s.GuestOn(c.Node, kind, c.VMID()) == nil {
-			c.Fail(NoConfig(kind, c.Node.Name, c.VMID()))
+			c.Fail(noConfig(kind, c.Node.Name, c.VMID()))
 			return
 		}
 		c.underConfigLock(kind, func() string { return c.applyConfig(kind) })
@@ -76,11 +71,11 @@ func (g *Guest) inBin() bool {
 }
 
 // underConfigLock calls write under the config's lock. It answers null, or 500 with the error that write returns.
-func (c *call) underConfigLock(kind guestcfg.Kind, write func() string) {
+func (c *call) underConfigLock(kind cluster.GuestKind, write func() string) {
 	l := c.s.cluster.Locks.At(ConfigLock(c.Node, kind, c.VMID()))
-	l.Acquire(lock.Timeout, func(got bool) {
+	l.Acquire(cluster.LockTimeout, func(got bool) {
 		if !got {
-			c.Fail("can't lock file '" + FlockPath(kind, c.VMID()) + "' - got timeout")
+			c.Fail("can't lock file '" + flockPath(kind, c.VMID()) + "' - got timeout")
 			return
 		}
 		text := write()
@@ -99,27 +94,27 @@ func (c *call) underConfigLock(kind guestcfg.Kind, write func() string) {
 // changes returns the config keys that the request sets and deletes.
 func (c *call) changes() (set map[string]string, del []string) {
 	set = map[string]string{}
-	kind := guestcfg.QEMU
+	kind := cluster.QEMU
 	if strings.Contains(c.Path, "/lxc") {
-		kind = guestcfg.LXC
+		kind = cluster.LXC
 	}
 	for k, v := range c.Params {
 		switch k {
 		case "node", "vmid", "digest", "delete", "skiplock", "force", "revert", "background_delay":
 		default:
-			if guestcfg.DriveKey.MatchString(k) || guestcfg.UnusedKey.MatchString(k) {
+			if cluster.DriveKey.MatchString(k) || cluster.UnusedKey.MatchString(k) {
 				v = plainDrive(kind, v, c.Params["storage"])
 			}
 			set[k] = v
 		}
 	}
-	return set, notation.List(c.Params["delete"])
+	return set, cluster.SplitList(c.Params["delete"])
 }
 
 // refusesOptions answers with an error if the request has an option for root@pam only.
 func (c *call) refusesOptions(names ...string) bool {
 	for _, name := range names {
-		if v := c.Params[name]; v != "" && v != "0" && c.Auth != usercfg.Root {
+		if v := c.Params[name]; v != "" && v != "0" && c.Auth != cluster.RootUser {
 			c.FailParam(name, "Only root may use this option.")
 			return true
 		}
@@ -134,7 +129,7 @@ func (c *call) mayConfigure() bool {
 	}
 	set, del := c.changes()
 	for _, k := range append(slices.Sorted(maps.Keys(set)), del...) {
-		if (k == "lock" || k == "args") && c.Auth != usercfg.Root && strings.Contains(c.Path, "/qemu/") {
+		if (k == "lock" || k == "args") && c.Auth != cluster.RootUser && strings.Contains(c.Path, "/qemu/") {
 			c.Fail("only root can set '" + k + "' config")
 			return false
 		}
@@ -146,11 +141,11 @@ func (c *call) mayConfigure() bool {
 	return true
 }
 
-func (c *call) applyConfig(kind guestcfg.Kind) string {
+func (c *call) applyConfig(kind cluster.GuestKind) string {
 	g := c.s.GuestOn(c.Node, kind, c.VMID())
 	if g == nil {
 		// The guest was destroyed while this call waited for the lock.
-		return NoConfig(kind, c.Node.Name, c.VMID())
+		return noConfig(kind, c.Node.Name, c.VMID())
 	}
 	set, del := c.changes()
 	if d := c.Params["digest"]; d != "" && d != g.Conf.Digest() {
@@ -159,10 +154,10 @@ func (c *call) applyConfig(kind guestcfg.Kind) string {
 	if text := g.Locked(); text != "" && !c.On("skiplock") {
 		return text
 	}
-	if text := Unwritable(c.Node, kind, g.VMID, c.Node.DaemonPID()); text != "" {
+	if text := unwritable(c.Node, kind, g.VMID, c.Node.DaemonPID()); text != "" {
 		return text
 	}
-	reverted := notation.List(c.Params["revert"])
+	reverted := cluster.SplitList(c.Params["revert"])
 	if len(set)+len(del)+len(reverted) == 0 {
 		return "no options specified"
 	}
@@ -177,22 +172,22 @@ func (c *call) applyConfig(kind guestcfg.Kind) string {
 	}
 	for _, k := range slices.Sorted(maps.Keys(set)) {
 		v := set[k]
-		if kind == guestcfg.LXC && guestcfg.DriveKey.MatchString(k) && g.Conf.Values["protection"] == "1" {
+		if kind == cluster.LXC && cluster.DriveKey.MatchString(k) && g.Conf.Values["protection"] == "1" {
 			return "can't update CT " + strconv.Itoa(g.VMID) + " drive '" + k + "' - protection mode enabled"
 		}
 		switch {
 		case v != "" && g.waits(k, v):
-			g.Conf.Defer(k, guestcfg.Change{Value: c.s.allocated(g.Node, g, v)})
+			g.Conf.Defer(k, cluster.PendingChange{Value: c.s.allocated(g.Node, g, v)})
 			continue
 		case k == "description":
-			v = strings.TrimRight(guestcfg.ShownDescription(kind, v), "\n")
-		case guestcfg.DriveKey.MatchString(k):
+			v = strings.TrimRight(cluster.ShownDescription(kind, v), "\n")
+		case cluster.DriveKey.MatchString(k):
 			if text := c.s.putDrive(g, k, v); text != "" {
 				return text
 			}
 			continue
 		case k == "tags":
-			v = strings.Join(notation.List(v), ";")
+			v = strings.Join(cluster.SplitList(v), ";")
 		case k == "vmgenid" && v == "1":
 			v = c.s.cluster.Random.UUID() // 1 means a new one, 0 none
 		}
@@ -203,14 +198,14 @@ func (c *call) applyConfig(kind guestcfg.Kind) string {
 	}
 	if !g.Running {
 		lacks := func(path, privilege string) string { return c.Rights().All(path, privilege) }
-		c.unapplied = g.applyPending(lacks, func(volid string) { c.s.recordEffectOfCall(c.Auth, effect.VolumeFreed, g, volid) })
+		c.unapplied = g.applyPending(lacks, func(volid string) { c.s.recordEffectOfCall(c.Auth, cluster.VolumeFreed, g, volid) })
 	}
 	c.s.NoteStatus(g)
 	switch {
 	case g.inBin() && !wasInBin:
-		c.s.recordEffectOfCall(c.Auth, effect.GuestSetAside, g, "")
+		c.s.recordEffectOfCall(c.Auth, cluster.GuestSetAside, g, "")
 	case wasInBin && !g.inBin():
-		c.s.recordEffectOfCall(c.Auth, effect.GuestKept, g, "")
+		c.s.recordEffectOfCall(c.Auth, cluster.GuestKept, g, "")
 	}
 	// The host reports these after it has written.
 	if len(c.unapplied) > 0 {
@@ -225,19 +220,19 @@ var devices = []string{"/dev/null", "/dev/zero", "/dev/fuse", "/dev/kvm", "/dev/
 // missingDevice returns the error for a device of a container that its node lacks (pve-container: PVE::LXC#update_lxc_config).
 func (g *Guest) missingDevice() string {
 	for _, k := range slices.Sorted(maps.Keys(g.Conf.Values)) {
-		if m := guestcfg.Numbered.FindStringSubmatch(k); m == nil || m[1] != "dev" {
+		if m := cluster.Numbered.FindStringSubmatch(k); m == nil || m[1] != "dev" {
 			continue
 		}
 		path, _, _ := strings.Cut(g.Conf.Values[k], ",")
-		if path = cmp.Or(guestcfg.Option(g.Conf.Values[k], "path"), path); !slices.Contains(devices, path) {
+		if path = cmp.Or(cluster.Option(g.Conf.Values[k], "path"), path); !slices.Contains(devices, path) {
 			return "Device " + path + " does not exist"
 		}
 	}
 	return ""
 }
 
-func digestMismatch(kind guestcfg.Kind) string {
-	if kind == guestcfg.LXC {
+func digestMismatch(kind cluster.GuestKind) string {
+	if kind == cluster.LXC {
 		return "detected modified configuration - file changed by other user? Try again."
 	}
 	return "checksum mismatch (file change by other user?)"
@@ -249,34 +244,34 @@ func (c *call) deleteKey(g *Guest, key string) string {
 	v := g.Conf.Values[key]
 	volid, _, _ := strings.Cut(v, ",")
 	disk := v != "" && c.s.storages.OwnerOf(g.Node, volid) == g.VMID
-	if g.Kind == guestcfg.LXC && (key == "memory" || key == "rootfs" || key == "ostype") {
+	if g.Kind == cluster.LXC && (key == "memory" || key == "rootfs" || key == "ostype") {
 		return "unable to delete required option '" + key + "'"
 	}
 	if disk && g.Conf.Values["protection"] == "1" {
-		if g.Kind == guestcfg.QEMU && guestcfg.UnusedKey.MatchString(key) {
+		if g.Kind == cluster.QEMU && cluster.UnusedKey.MatchString(key) {
 			return "can't remove unused disk '" + volid + "' - protection mode enabled"
 		}
 		whose := "drive"
-		if g.Kind == guestcfg.LXC {
+		if g.Kind == cluster.LXC {
 			whose = "CT " + strconv.Itoa(g.VMID) + " drive"
 		}
 		return "can't remove " + whose + " '" + key + "' - protection mode enabled"
 	}
 	if g.waits(key, "") {
-		g.Conf.Defer(key, guestcfg.Change{Force: c.On("force")})
+		g.Conf.Defer(key, cluster.PendingChange{Force: c.On("force")})
 		return ""
 	}
 	delete(g.Conf.Values, key)
 	switch {
 	case !disk:
-	case guestcfg.UnusedKey.MatchString(key) || g.Kind == guestcfg.QEMU && c.On("force"):
+	case cluster.UnusedKey.MatchString(key) || g.Kind == cluster.QEMU && c.On("force"):
 		if g.Conf.Refers(volid) {
 			g.Conf.Values[key] = v
 			return "unable to delete '" + volid + "' - volume is still in use (snapshot?)"
 		}
 		if _, vol := c.s.storages.Volume(g.Node, volid); vol != nil {
 			vol.Drop()
-			c.s.recordEffectOfCall(c.Auth, effect.VolumeFreed, g, volid)
+			c.s.recordEffectOfCall(c.Auth, cluster.VolumeFreed, g, volid)
 		}
 	default:
 		g.Conf.AddUnused(volid)
@@ -288,7 +283,7 @@ func (c *call) deleteKey(g *Guest, key string) string {
 func unlinkDisks(c *call) {
 	c.Params["delete"] = c.Params["idlist"]
 	delete(c.Params, "idlist")
-	setConfig(guestcfg.QEMU)(c)
+	setConfig(cluster.QEMU)(c)
 }
 
 // queueConfig is POST config, which does the same in a task.
@@ -296,16 +291,16 @@ func queueConfig(c *call) {
 	if !c.mayConfigure() {
 		return
 	}
-	if c.theGuest(guestcfg.QEMU) == nil {
+	if c.theGuest(cluster.QEMU) == nil {
 		return
 	}
 	set, _ := c.changes()
-	c.s.tasks.Fork(c.Call, "qmconfig", strconv.Itoa(c.VMID()), c.s.tasks.StartStage(), LockStage(guestcfg.QEMU, c.VMID()), task.Instant(task.StageAct, 0, func(t *task.Task) string {
+	c.s.tasks.Fork(c.Call, "qmconfig", strconv.Itoa(c.VMID()), c.s.tasks.StartStage(), lockStage(cluster.QEMU, c.VMID()), cluster.Instant(cluster.StageAct, 0, func(t *cluster.Task) string {
 		line := "update VM " + strconv.Itoa(c.VMID()) + ":"
 		for _, k := range slices.Sorted(maps.Keys(set)) {
 			line += " -" + k + " " + set[k]
 		}
 		t.Print(line)
-		return c.applyConfig(guestcfg.QEMU)
+		return c.applyConfig(cluster.QEMU)
 	}))
 }

@@ -3,65 +3,63 @@ package guest
 import (
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // privilegesToEdit lists the privileges of which PUT config needs one. Each key then needs its own.
-var privilegesToEdit = map[guestcfg.Kind][]string{
-	guestcfg.QEMU: {
+var privilegesToEdit = map[cluster.GuestKind][]string{
+	cluster.QEMU: {
 		"VM.Config.Disk", "VM.Config.CDROM", "VM.Config.CPU", "VM.Config.Memory", "VM.Config.Network",
 		"VM.Config.HWType", "VM.Config.Options", "VM.Config.Cloudinit",
 	},
-	guestcfg.LXC: {"VM.Config.Disk", "VM.Config.CPU", "VM.Config.Memory", "VM.Config.Network", "VM.Config.Options"},
+	cluster.LXC: {"VM.Config.Disk", "VM.Config.CPU", "VM.Config.Memory", "VM.Config.Network", "VM.Config.Options"},
 }
 
 // configSchema returns the schema of a config key, for create and PUT.
-func configSchema(kind guestcfg.Kind) func(name string) (schema.Param, bool) {
+func configSchema(kind cluster.GuestKind) func(name string) (cluster.Param, bool) {
 	known := qemuKeys
-	if kind == guestcfg.LXC {
+	if kind == cluster.LXC {
 		known = lxcKeys
 	}
-	return func(name string) (schema.Param, bool) {
+	return func(name string) (cluster.Param, bool) {
 		if p, ok := known[name]; ok {
 			return p, true
 		}
-		m := guestcfg.Numbered.FindStringSubmatch(name)
+		m := cluster.Numbered.FindStringSubmatch(name)
 		if m == nil {
-			return schema.Param{}, false
+			return cluster.Param{}, false
 		}
 		container := m[1] == "mp" || m[1] == "dev"
 		common := m[1] == "net" || m[1] == "unused"
-		return schema.String, common || container == (kind == guestcfg.LXC)
+		return cluster.StringParam, common || container == (kind == cluster.LXC)
 	}
 }
 
-var qemuKeys = map[string]schema.Param{
-	"acpi": schema.Boolean, "agent": schema.String, "args": schema.String, "autostart": schema.Boolean, "balloon": schema.Natural, "bios": schema.String, "boot": schema.String,
-	"bootdisk": schema.String, "cores": schema.Positive, "cpu": schema.String, "cpulimit": schema.String, "cpuunits": schema.Integer,
-	"description": {Kind: "string", MaxLen: 8192}, "efidisk0": schema.String, "freeze": schema.Boolean, "hookscript": schema.String, "hotplug": schema.String, "keyboard": schema.String, "kvm": schema.Boolean,
-	"localtime": schema.Boolean, "lock": schema.Enum("backup", "clone", "create", "migrate", "rollback", "snapshot", "snapshot-delete", "suspending", "suspended"),
-	"machine": schema.String, "memory": {Kind: "string", Check: checkMemory}, "name": schema.String, "nameserver": schema.String, "numa": schema.Boolean, "onboot": schema.Boolean,
-	"ostype": schema.String, "protection": schema.Boolean, "reboot": schema.Boolean, "scsihw": schema.String, "searchdomain": schema.String, "shares": schema.Natural, "smbios1": schema.String,
-	"sockets": schema.Positive, "startdate": schema.String, "startup": schema.String, "tablet": schema.Boolean, "tags": schema.StringList, "template": schema.Boolean,
-	"tpmstate0": schema.String, "vcpus": schema.Positive, "vga": schema.String, "vmgenid": schema.String, "watchdog": schema.String, "rng0": schema.String, "audio0": schema.String,
-	"ciuser": schema.String, "cipassword": schema.String, "cicustom": schema.String, "citype": schema.String, "sshkeys": schema.String,
+var qemuKeys = map[string]cluster.Param{
+	"acpi": cluster.BooleanParam, "agent": cluster.StringParam, "args": cluster.StringParam, "autostart": cluster.BooleanParam, "balloon": cluster.NaturalParam, "bios": cluster.StringParam, "boot": cluster.StringParam,
+	"bootdisk": cluster.StringParam, "cores": cluster.PositiveParam, "cpu": cluster.StringParam, "cpulimit": cluster.StringParam, "cpuunits": cluster.IntegerParam,
+	"description": {Kind: "string", MaxLen: 8192}, "efidisk0": cluster.StringParam, "freeze": cluster.BooleanParam, "hookscript": cluster.StringParam, "hotplug": cluster.StringParam, "keyboard": cluster.StringParam, "kvm": cluster.BooleanParam,
+	"localtime": cluster.BooleanParam, "lock": cluster.EnumParam("backup", "clone", "create", "migrate", "rollback", "snapshot", "snapshot-delete", "suspending", "suspended"),
+	"machine": cluster.StringParam, "memory": {Kind: "string", Check: checkMemory}, "name": cluster.StringParam, "nameserver": cluster.StringParam, "numa": cluster.BooleanParam, "onboot": cluster.BooleanParam,
+	"ostype": cluster.StringParam, "protection": cluster.BooleanParam, "reboot": cluster.BooleanParam, "scsihw": cluster.StringParam, "searchdomain": cluster.StringParam, "shares": cluster.NaturalParam, "smbios1": cluster.StringParam,
+	"sockets": cluster.PositiveParam, "startdate": cluster.StringParam, "startup": cluster.StringParam, "tablet": cluster.BooleanParam, "tags": cluster.StringListParam, "template": cluster.BooleanParam,
+	"tpmstate0": cluster.StringParam, "vcpus": cluster.PositiveParam, "vga": cluster.StringParam, "vmgenid": cluster.StringParam, "watchdog": cluster.StringParam, "rng0": cluster.StringParam, "audio0": cluster.StringParam,
+	"ciuser": cluster.StringParam, "cipassword": cluster.StringParam, "cicustom": cluster.StringParam, "citype": cluster.StringParam, "sshkeys": cluster.StringParam,
 }
 
-var lxcKeys = map[string]schema.Param{
-	"arch": schema.String, "cmode": schema.String, "console": schema.Boolean, "cores": schema.Positive, "cpulimit": schema.String, "cpuunits": schema.Natural,
-	"debug": schema.Boolean, "description": {Kind: "string", MaxLen: 8192}, "env": schema.String, "features": schema.String, "hookscript": schema.String, "hostname": schema.String,
-	"lock":   schema.Enum("backup", "create", "destroyed", "disk", "fstrim", "migrate", "mounted", "rollback", "snapshot", "snapshot-delete"),
-	"memory": {Kind: "integer", Min: new(16)}, "nameserver": schema.String, "onboot": schema.Boolean, "ostype": schema.String, "protection": schema.Boolean,
-	"rootfs": schema.String, "searchdomain": schema.String, "startup": schema.String, "swap": schema.Natural, "tags": schema.StringList, "template": schema.Boolean, "timezone": schema.String,
-	"tty": schema.Natural, "unprivileged": schema.Boolean,
+var lxcKeys = map[string]cluster.Param{
+	"arch": cluster.StringParam, "cmode": cluster.StringParam, "console": cluster.BooleanParam, "cores": cluster.PositiveParam, "cpulimit": cluster.StringParam, "cpuunits": cluster.NaturalParam,
+	"debug": cluster.BooleanParam, "description": {Kind: "string", MaxLen: 8192}, "env": cluster.StringParam, "features": cluster.StringParam, "hookscript": cluster.StringParam, "hostname": cluster.StringParam,
+	"lock":   cluster.EnumParam("backup", "create", "destroyed", "disk", "fstrim", "migrate", "mounted", "rollback", "snapshot", "snapshot-delete"),
+	"memory": {Kind: "integer", Min: new(16)}, "nameserver": cluster.StringParam, "onboot": cluster.BooleanParam, "ostype": cluster.StringParam, "protection": cluster.BooleanParam,
+	"rootfs": cluster.StringParam, "searchdomain": cluster.StringParam, "startup": cluster.StringParam, "swap": cluster.NaturalParam, "tags": cluster.StringListParam, "template": cluster.BooleanParam, "timezone": cluster.StringParam,
+	"tty": cluster.NaturalParam, "unprivileged": cluster.BooleanParam,
 }
 
 func checkMemory(s string) string {
 	first, _, _ := strings.Cut(s, ",")
 	first = strings.TrimPrefix(first, "current=")
-	if !notation.IsInteger(first) {
+	if !cluster.IsInteger(first) {
 		return "invalid format - format error\nmemory.current: type check ('integer') failed - got '" + first + "'\n"
 	}
 	return ""
@@ -70,7 +68,7 @@ func checkMemory(s string) string {
 // privFor returns the privilege for changing a key.
 func privFor(key string) string {
 	switch {
-	case guestcfg.DriveKey.MatchString(key) || guestcfg.UnusedKey.MatchString(key):
+	case cluster.DriveKey.MatchString(key) || cluster.UnusedKey.MatchString(key):
 		return "VM.Config.Disk"
 	case strings.HasPrefix(key, "net") || key == "nameserver" || key == "searchdomain" || key == "hostname":
 		return "VM.Config.Network"

@@ -3,16 +3,14 @@ package guest
 import (
 	"strconv"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // consoleMethod returns the method with which a client asks for a guest's console. Nothing serves the console itself.
 // (qemu-server: PVE::API2::Qemu#vncproxy)
-func (s *Guests) consoleMethod(kind guestcfg.Kind) api.Method {
-	return api.Post("/nodes/{node}/"+string(kind)+"/{vmid}/vncproxy", api.Method{
-		Protected: true, Perm: api.OnGuest("VM.Console"), Params: map[string]schema.Param{"websocket": schema.Boolean, "generate-password": schema.Boolean},
+func (s *Guests) consoleMethod(kind cluster.GuestKind) cluster.Method {
+	return cluster.Post("/nodes/{node}/"+string(kind)+"/{vmid}/vncproxy", cluster.Method{
+		Protected: true, Perm: cluster.OnGuest("VM.Console"), Params: map[string]cluster.Param{"websocket": cluster.BooleanParam, "generate-password": cluster.BooleanParam},
 		Handle: s.with(func(c *call) {
 			if c.theGuest(kind) == nil {
 				return

@@ -8,26 +8,21 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
-	"github.com/writ-pve/writ/adapters/pvesim/usercfg"
 )
 
 // createGuest is POST of a guest: a new one or a restore.
-func createGuest(kind guestcfg.Kind) func(*call) {
+func createGuest(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		s, vmid := c.s, c.VMID()
 		archive := c.Params["archive"]
 		switch {
-		case kind == guestcfg.QEMU && archive != "" && archive != "0", kind == guestcfg.LXC && c.On("restore"):
+		case kind == cluster.QEMU && archive != "" && archive != "0", kind == cluster.LXC && c.On("restore"):
 			s.Restore(c.Call, kind)
 			return
 		}
-		if kind == guestcfg.QEMU && c.Has("args") && c.Auth != usercfg.Root {
+		if kind == cluster.QEMU && c.Has("args") && c.Auth != cluster.RootUser {
 			c.Fail("only root can set 'args' config")
 			return
 		}
@@ -35,7 +30,7 @@ func createGuest(kind guestcfg.Kind) func(*call) {
 			c.Fail("cluster not ready - no quorum?")
 			return
 		}
-		if kind == guestcfg.QEMU {
+		if kind == cluster.QEMU {
 			if text := c.s.MayCreate(c.Call, false); text != "" {
 				c.Forbid(text)
 				return
@@ -44,18 +39,18 @@ func createGuest(kind guestcfg.Kind) func(*call) {
 		// With force the host accepts a VMID in use on its own node, even without an archive
 		// (pve-guest-common AbstractConfig.pm#create_and_lock_config).
 		old := s.GuestOn(c.Node, kind, vmid)
-		if old != nil && (kind != guestcfg.QEMU || !c.On("force")) {
+		if old != nil && (kind != cluster.QEMU || !c.On("force")) {
 			old = nil
 		}
 		if ref, taken := c.Node.Exists(vmid); taken && old == nil {
 			text := ref.Kind.Word() + " " + strconv.Itoa(vmid) + " already exists on node '" + ref.Node + "'"
-			if kind == guestcfg.QEMU {
+			if kind == cluster.QEMU {
 				text = "unable to create VM " + strconv.Itoa(vmid) + " - " + text
 			}
 			c.Fail(text)
 			return
 		}
-		if kind == guestcfg.LXC {
+		if kind == cluster.LXC {
 			if text := c.s.MayCreate(c.Call, false); text != "" {
 				c.Forbid(text)
 				return
@@ -70,12 +65,12 @@ func createGuest(kind guestcfg.Kind) func(*call) {
 			return
 		}
 		set, _ := c.changes()
-		if kind == guestcfg.LXC && set["rootfs"] == "" {
+		if kind == cluster.LXC && set["rootfs"] == "" {
 			set["rootfs"] = cmp.Or(c.Params["storage"], "local") + ":4"
 		}
 		for _, k := range slices.Sorted(maps.Keys(set)) {
 			v := set[k]
-			if store, _, ok := storage.ParseAllocation(kind, v); ok && guestcfg.DriveKey.MatchString(k) {
+			if store, _, ok := storage.ParseAllocation(kind, v); ok && cluster.DriveKey.MatchString(k) {
 				if text := s.storages.Usable(store, c.Node); text != "" {
 					c.Fail(text)
 					return
@@ -91,14 +86,14 @@ func createGuest(kind guestcfg.Kind) func(*call) {
 		if p := set["pool"]; p != "" {
 			s.cluster.Users.SetPool(vmid, p)
 		}
-		for _, k := range RestoreOptions {
+		for _, k := range restoreOptions {
 			delete(set, k)
 		}
 		startIt := c.On("start")
-		c.s.tasks.Fork(c.Call, kind.Prefix()+"create", strconv.Itoa(vmid), s.tasks.StartStage(), task.Instant(task.StageAct, s.cluster.Pace.Volume, func(t *task.Task) string {
+		c.s.tasks.Fork(c.Call, kind.Prefix()+"create", strconv.Itoa(vmid), s.tasks.StartStage(), cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
 			if old != nil {
 				lost := *old
-				s.RecordEffect(t, effect.GuestOverwritten, &lost, "")
+				s.RecordEffect(t, cluster.GuestOverwritten, &lost, "")
 				s.BecomeAnother(old)
 			}
 			return s.build(t, g, set, startIt)
@@ -107,28 +102,28 @@ func createGuest(kind guestcfg.Kind) func(*call) {
 }
 
 // build makes the volumes and then the config.
-func (s *Guests) build(t *task.Task, g *Guest, set map[string]string, startIt bool) string {
+func (s *Guests) build(t *cluster.Task, g *Guest, set map[string]string, startIt bool) string {
 	if s.Guests[g.VMID] != g {
-		return NoConfig(g.Kind, t.Node.Name, g.VMID)
+		return noConfig(g.Kind, t.Node.Name, g.VMID)
 	}
 	values := map[string]string{}
 	d := Description{Kind: g.Kind, VMID: g.VMID}
-	if g.Kind == guestcfg.QEMU {
+	if g.Kind == cluster.QEMU {
 		s.qemuDefaults(t.Node, &d, values)
 	} else {
 		values["arch"], values["ostype"], values["memory"], values["swap"] = "amd64", "debian", "512", "512"
 	}
 	boot := ""
-	for _, k := range slices.SortedFunc(maps.Keys(set), guestcfg.ByDriveOrder) {
+	for _, k := range slices.SortedFunc(maps.Keys(set), cluster.ByDriveOrder) {
 		v := set[k]
 		store, size, ok := storage.ParseAllocation(g.Kind, v)
 		switch {
-		case ok && guestcfg.DriveKey.MatchString(k):
-			format := guestcfg.Option(v, "format")
+		case ok && cluster.DriveKey.MatchString(k):
+			format := cluster.Option(v, "format")
 			v = s.allocated(t.Node, g, v)
 			if st := s.storages.Stores[store]; st.FileBased() {
 				volid, _, _ := strings.Cut(v, ",")
-				t.Print(Formatting(st.FilePath(volid), format, size))
+				t.Print(formatting(st.FilePath(volid), format, size))
 			}
 			t.Print(k + ": successfully created disk '" + v + "'")
 			if boot == "" {
@@ -139,17 +134,17 @@ func (s *Guests) build(t *task.Task, g *Guest, set map[string]string, startIt bo
 			if _, vol := s.storages.Volume(t.Node, volid); vol == nil {
 				return s.storages.MissingVolume(t.Node, volid)
 			}
-			s.RecordEffect(t, effect.VolumeOverwritten, g, volid)
+			s.RecordEffect(t, cluster.VolumeOverwritten, g, volid)
 		case strings.HasPrefix(k, "net"):
 			v = s.withMAC(g.Kind, v)
 		case k == "unprivileged" && v == "0":
 			continue
 		case k == "tags":
-			v = strings.Join(notation.List(v), ";")
+			v = strings.Join(cluster.SplitList(v), ";")
 		}
 		values[k] = v
 	}
-	if g.Kind == guestcfg.QEMU {
+	if g.Kind == cluster.QEMU {
 		if values["boot"] == "" {
 			values["boot"] = boot
 		}
@@ -157,7 +152,7 @@ func (s *Guests) build(t *task.Task, g *Guest, set map[string]string, startIt bo
 			values["boot"] = " "
 		}
 	}
-	g.Conf = guestcfg.Config{Values: values}
+	g.Conf = cluster.GuestConfig{Values: values}
 	s.NoteStatus(g)
 	if startIt {
 		g.Start()
@@ -166,11 +161,11 @@ func (s *Guests) build(t *task.Task, g *Guest, set map[string]string, startIt bo
 }
 
 // withMAC adds a MAC address to a network card without one.
-func (s *Guests) withMAC(kind guestcfg.Kind, v string) string {
-	if MacPattern.MatchString(v) {
+func (s *Guests) withMAC(kind cluster.GuestKind, v string) string {
+	if macPattern.MatchString(v) {
 		return v
 	}
-	if kind == guestcfg.LXC {
+	if kind == cluster.LXC {
 		return v + ",hwaddr=" + s.cluster.Random.MAC() + ",type=veth"
 	}
 	model, rest, more := strings.Cut(v, ",")
@@ -180,23 +175,23 @@ func (s *Guests) withMAC(kind guestcfg.Kind, v string) string {
 	return model + "=" + s.cluster.Random.MAC() + rest
 }
 
-// Formatting returns what qemu-img prints for a new image.
-func Formatting(path, format string, size int64) string {
+// formatting returns what qemu-img prints for a new image.
+func formatting(path, format string, size int64) string {
 	if format == "qcow2" {
 		return fmt.Sprintf("Formatting '%s', fmt=qcow2 cluster_size=65536 extended_l2=off preallocation=metadata compression_type=zlib size=%d lazy_refcounts=off refcount_bits=16", path, size)
 	}
 	return fmt.Sprintf("Formatting '%s', fmt=raw size=%d preallocation=off", path, size)
 }
 
-// RestoreOptions are the request's keys that aren't config keys.
-var RestoreOptions = []string{
+// restoreOptions are the request's keys that aren't config keys.
+var restoreOptions = []string{
 	"node", "vmid", "archive", "ostemplate", "restore", "force", "unique", "pool", "start", "storage", "bwlimit", "live-restore",
 	"import-working-storage", "ignore-unpack-errors", "password", "ssh-public-keys",
 }
 
 // MayCreate returns why the caller may not make or overwrite the guest, or "". VM.Backup is enough to restore over a
 // guest.
-func (s *Guests) MayCreate(c *api.Call, overwrites bool) string {
+func (s *Guests) MayCreate(c *cluster.Call, overwrites bool) string {
 	r, vm := c.Rights(), "/vms/"+c.Params["vmid"]
 	pool := c.Params["pool"]
 	switch {

@@ -7,14 +7,11 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // destroyGuest is DELETE of a guest. Some checks fail in the reply, and the task repeats them under the config's lock.
 // (qemu-server: PVE::API2::Qemu#destroy_vm, pve-container: PVE::API2::LXC#destroy_vm)
-func destroyGuest(kind guestcfg.Kind) func(*call) {
+func destroyGuest(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		s, vmid := c.s, c.VMID()
 		if c.refusesOptions("skiplock") {
@@ -25,7 +22,7 @@ func destroyGuest(kind guestcfg.Kind) func(*call) {
 			c.Fail(text)
 			return
 		}
-		stages := []task.Stage{s.tasks.StartStage(), LockStage(kind, vmid), task.Instant(task.StageCheck, 0, d.check)}
+		stages := []cluster.Stage{s.tasks.StartStage(), lockStage(kind, vmid), cluster.Instant(cluster.StageCheck, 0, d.check)}
 		c.s.tasks.Fork(c.Call, kind.Prefix()+"destroy", strconv.Itoa(vmid), stages...)
 	}
 }
@@ -33,7 +30,7 @@ func destroyGuest(kind guestcfg.Kind) func(*call) {
 // destroy is one worker. It destroys the guest that has the VMID when it gets the lock.
 type destroy struct {
 	s            *Guests
-	kind         guestcfg.Kind
+	kind         cluster.GuestKind
 	vmid         int
 	purge        bool
 	unreferenced bool
@@ -46,12 +43,12 @@ type destroy struct {
 // refuse returns the errors that need no task.
 func (d *destroy) refuse(n *cluster.Node, g *Guest) string {
 	if g == nil {
-		return NoConfig(d.kind, n.Name, d.vmid)
+		return noConfig(d.kind, n.Name, d.vmid)
 	}
 	if text := d.protected(g); text != "" {
 		return text
 	}
-	if text := g.Locked(); d.kind == guestcfg.LXC && text != "" {
+	if text := g.Locked(); d.kind == cluster.LXC && text != "" {
 		return text
 	}
 	if id := d.s.replicated(d.vmid); id != "" && !d.purge {
@@ -74,23 +71,23 @@ func (d *destroy) protected(g *Guest) string {
 }
 
 func (d *destroy) isRunning() string {
-	if d.kind == guestcfg.LXC {
+	if d.kind == cluster.LXC {
 		return "unable to destroy CT " + strconv.Itoa(d.vmid) + " - container is running"
 	}
 	return "VM " + strconv.Itoa(d.vmid) + " is running - destroy failed"
 }
 
-func (d *destroy) forceStop(t *task.Task) string {
-	if g := d.s.GuestOn(t.Node, guestcfg.LXC, d.vmid); g != nil && g.Running {
+func (d *destroy) forceStop(t *cluster.Task) string {
+	if g := d.s.GuestOn(t.Node, cluster.LXC, d.vmid); g != nil && g.Running {
 		t.Print("forced to stop CT " + strconv.Itoa(d.vmid) + " before destroying!")
 		g.Stop()
-		d.s.RecordEffect(t, effect.GuestStopped, g, "")
+		d.s.RecordEffect(t, cluster.GuestStopped, g, "")
 	}
 	return ""
 }
 
 // check plans the later stages, under the lock.
-func (d *destroy) check(t *task.Task) string {
+func (d *destroy) check(t *cluster.Task) string {
 	g := d.s.GuestOn(t.Node, d.kind, d.vmid)
 	if text := d.refuse(t.Node, g); text != "" {
 		return text
@@ -99,42 +96,42 @@ func (d *destroy) check(t *task.Task) string {
 		return text
 	}
 	d.g = g
-	if d.kind == guestcfg.QEMU && g.Conf.Values["template"] == "1" {
+	if d.kind == cluster.QEMU && g.Conf.Values["template"] == "1" {
 		for _, volid := range g.Disks() {
 			if _, v := d.s.storages.Volume(t.Node, volid); v != nil && v.LinkedClones > 0 {
 				return "base volume '" + volid + "' is still in use by linked cloned"
 			}
 		}
 	}
-	var plan []task.Stage
+	var plan []cluster.Stage
 	if g.Running {
 		// After all checks (pve-container API2/LXC.pm#destroy_vm), so that a container that was
 		// protected meanwhile keeps running.
-		plan = append(plan, task.Instant("stop", d.s.cluster.Pace.Power, d.forceStop))
+		plan = append(plan, cluster.Instant("stop", d.s.cluster.Pace.Power, d.forceStop))
 	}
 	for i, volid := range g.Disks() {
-		plan = append(plan, task.Stage{
-			Name: task.StageFree + strconv.Itoa(i), Takes: d.s.cluster.Pace.Volume, SurvivesInterrupt: d.kind == guestcfg.QEMU,
-			Do: func(t *task.Task) string { return d.free(t, volid) },
+		plan = append(plan, cluster.Stage{
+			Name: cluster.StageFree + strconv.Itoa(i), Takes: d.s.cluster.Pace.Volume, SurvivesInterrupt: d.kind == cluster.QEMU,
+			Do: func(t *cluster.Task) string { return d.free(t, volid) },
 		})
 	}
 	if d.unreferenced {
-		plan = append(plan, task.Instant(task.StageStray, 0, d.findStray))
+		plan = append(plan, cluster.Instant(cluster.StageStray, 0, d.findStray))
 	}
 	pause := d.s.cluster.Pace.Cleanup
-	plan = append(plan, task.Instant(task.StageZombie, pause, d.empty), task.Stage{Name: task.StageAccess, Takes: pause, Wait: d.dropAccess})
+	plan = append(plan, cluster.Instant(cluster.StageZombie, pause, d.empty), cluster.Stage{Name: cluster.StageAccess, Takes: pause, Wait: d.dropAccess})
 	if d.purge {
-		plan = append(plan, task.Instant(task.StagePurge, pause, d.purgeRefs))
+		plan = append(plan, cluster.Instant(cluster.StagePurge, pause, d.purgeRefs))
 	}
-	t.Prepend(append(plan, task.Instant(task.StageUnlink, pause, d.unlink))...)
+	t.Prepend(append(plan, cluster.Instant(cluster.StageUnlink, pause, d.unlink))...)
 	return ""
 }
 
 // findStray lists other volumes with the guest's VMID on every storage for its kind of disk. A storage that can't be
 // listed ends the task after the config's volumes are gone.
-func (d *destroy) findStray(t *task.Task) string {
-	content := map[guestcfg.Kind]string{guestcfg.QEMU: "images", guestcfg.LXC: "rootdir"}[d.kind]
-	var plan []task.Stage
+func (d *destroy) findStray(t *cluster.Task) string {
+	content := map[cluster.GuestKind]string{cluster.QEMU: "images", cluster.LXC: "rootdir"}[d.kind]
+	var plan []cluster.Stage
 	for _, id := range slices.Sorted(maps.Keys(d.s.storages.Stores)) {
 		st := d.s.storages.Stores[id]
 		if st.Disabled || len(st.Nodes) > 0 && !slices.Contains(st.Nodes, t.Node.Name) || !slices.Contains(st.Content, content) {
@@ -151,11 +148,11 @@ func (d *destroy) findStray(t *task.Task) string {
 		}
 		slices.Sort(found)
 		for _, volid := range found {
-			plan = append(plan, task.Instant(task.StageStray+strconv.Itoa(len(plan)), d.s.cluster.Pace.Volume, func(t *task.Task) string {
+			plan = append(plan, cluster.Instant(cluster.StageStray+strconv.Itoa(len(plan)), d.s.cluster.Pace.Volume, func(t *cluster.Task) string {
 				if _, v := d.s.storages.Volume(t.Node, volid); v == nil {
 					return "" // it had two names
 				}
-				if failure := d.remove(t, volid); failure != "" && d.kind == guestcfg.LXC {
+				if failure := d.remove(t, volid); failure != "" && d.kind == cluster.LXC {
 					t.Print(failure)
 				} else if failure != "" {
 					t.Warn(failure)
@@ -170,14 +167,14 @@ func (d *destroy) findStray(t *task.Task) string {
 
 // free removes a volume. The config is still complete and unlocked, so a task that ends here leaves only missing
 // volumes as a trace. A failure is a warning for VMs and ends the task for containers.
-func (d *destroy) free(t *task.Task, volid string) string {
+func (d *destroy) free(t *cluster.Task, volid string) string {
 	store, _, _ := strings.Cut(volid, ":")
-	if d.s.storages.Stores[store] == nil && !t.Interrupted && d.kind == guestcfg.QEMU {
+	if d.s.storages.Stores[store] == nil && !t.Interrupted && d.kind == cluster.QEMU {
 		t.Warn("failed to get path and owner of volume '" + volid + "': " + d.s.storages.Usable(store, t.Node))
 		return ""
 	}
 	failure := d.remove(t, volid)
-	if failure == "" || d.kind == guestcfg.LXC {
+	if failure == "" || d.kind == cluster.LXC {
 		return failure
 	}
 	t.Warn("Could not remove disk '" + volid + "', check manually: " + failure)
@@ -185,7 +182,7 @@ func (d *destroy) free(t *task.Task, volid string) string {
 }
 
 // remove deletes a volume or returns an error.
-func (d *destroy) remove(t *task.Task, volid string) string {
+func (d *destroy) remove(t *cluster.Task, volid string) string {
 	store, _, _ := strings.Cut(volid, ":")
 	st, v := d.s.storages.Volume(t.Node, volid)
 	switch unusable := d.s.storages.Usable(store, t.Node); {
@@ -203,27 +200,27 @@ func (d *destroy) remove(t *task.Task, volid string) string {
 	failure := d.s.cluster.Faults.Stuck(volid)
 	if failure == "" {
 		v.Drop()
-		d.s.RecordEffect(t, effect.VolumeFreed, d.g, volid)
+		d.s.RecordEffect(t, cluster.VolumeFreed, d.g, volid)
 	}
 	return failure
 }
 
 // empty replaces the config by its lock. Without quorum this fails after the volumes are gone, and the config still
 // lists them.
-func (d *destroy) empty(t *task.Task) string {
-	if text := Unwritable(t.Node, d.kind, d.vmid, t.PID); text != "" {
+func (d *destroy) empty(t *cluster.Task) string {
+	if text := unwritable(t.Node, d.kind, d.vmid, t.PID); text != "" {
 		return text
 	}
 	d.g.KeepIdentity()
-	d.g.Conf = guestcfg.Config{Values: map[string]string{"lock": "destroyed"}}
+	d.g.Conf = cluster.GuestConfig{Values: map[string]string{"lock": "destroyed"}}
 	d.s.NoteStatus(d.g)
-	d.s.RecordEffect(t, effect.ConfigEmptied, d.g, "")
+	d.s.RecordEffect(t, cluster.ConfigEmptied, d.g, "")
 	return ""
 }
 
 // dropAccess takes the cluster-wide lock of user.cfg. If it can't, the guest stays as "lock: destroyed", which only
 // root can clear.
-func (d *destroy) dropAccess(t *task.Task, resume func(string)) {
+func (d *destroy) dropAccess(t *cluster.Task, resume func(string)) {
 	d.s.cluster.WriteUsers(t.Node, func() {
 		if t.Alive {
 			d.s.cluster.Users.RemoveGuest(d.vmid)
@@ -236,7 +233,7 @@ func (d *destroy) dropAccess(t *task.Task, resume func(string)) {
 	})
 }
 
-func (d *destroy) purgeRefs(t *task.Task) string {
+func (d *destroy) purgeRefs(t *cluster.Task) string {
 	t.Print("purging " + d.kind.Word() + " " + strconv.Itoa(d.vmid) + " from related configurations..")
 	d.s.DropReplication(d.vmid)
 	d.s.dropFromBackupJobs(d.vmid)
@@ -247,7 +244,7 @@ func (d *destroy) purgeRefs(t *task.Task) string {
 	return ""
 }
 
-func (d *destroy) unlink(t *task.Task) string {
+func (d *destroy) unlink(t *cluster.Task) string {
 	if !t.Node.Quorate {
 		return "unable to delete '/etc/pve/" + d.kind.File(t.Node.Name, d.vmid) + "' - Permission denied"
 	}
@@ -255,6 +252,6 @@ func (d *destroy) unlink(t *task.Task) string {
 		return "" // another administrator was faster
 	}
 	d.s.Remove(d.g)
-	d.s.RecordEffect(t, effect.GuestDestroyed, d.g, "")
+	d.s.RecordEffect(t, cluster.GuestDestroyed, d.g, "")
 	return ""
 }

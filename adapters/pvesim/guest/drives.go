@@ -7,24 +7,18 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // plainDrive returns a drive as configs have it. The request may have file=VOLUME, volume=VOLUME, or for a container's
 // new disk only a size.
-func plainDrive(kind guestcfg.Kind, value, store string) string {
+func plainDrive(kind cluster.GuestKind, value, store string) string {
 	first, rest, more := strings.Cut(value, ",")
 	for _, name := range []string{"file=", "volume="} {
 		first = strings.TrimPrefix(first, name)
 	}
-	if _, _, ok := storage.ParseAllocation(kind, ":"+first); ok && kind == guestcfg.LXC && store != "" {
+	if _, _, ok := storage.ParseAllocation(kind, ":"+first); ok && kind == cluster.LXC && store != "" {
 		first = store + ":" + first
 	}
 	if more {
@@ -41,8 +35,8 @@ func (s *Guests) allocated(n *cluster.Node, g *Guest, value string) string {
 	if !ok || st == nil {
 		return value
 	}
-	volid := s.storages.Allocate(st, n, g.Kind, g.VMID, guestcfg.Option(value, "format"), size)
-	options := []string{"size=" + notation.Size(size)}
+	volid := s.storages.Allocate(st, n, g.Kind, g.VMID, cluster.Option(value, "format"), size)
+	options := []string{"size=" + cluster.FormatSize(size)}
 	_, given, _ := strings.Cut(value, ",")
 	for _, option := range strings.FieldsFunc(given, func(r rune) bool { return r == ',' }) {
 		if name, _, _ := strings.Cut(option, "="); name != "format" && name != "size" {
@@ -73,30 +67,30 @@ var resizePattern = regexp.MustCompile(`^(\+?)(\d+(?:\.\d+)?)([KMGT]?)$`)
 
 // resizeMethod is PUT resize, a task that changes the size in the config and so the digest.
 // (qemu-server: PVE::API2::Qemu#resize_vm, pve-container: PVE::API2::LXC#resize_vm)
-func (s *Guests) resizeMethod(kind guestcfg.Kind) api.Method {
-	params := map[string]schema.Param{
-		"disk": schema.Required(schema.String), "digest": {Kind: "string", MaxLen: 40},
-		"size": schema.Required(schema.Param{Kind: "string", Check: schema.Pattern(resizePattern, `(?^:\+?\d+(\.\d+)?[KMGT]?)`)}),
+func (s *Guests) resizeMethod(kind cluster.GuestKind) cluster.Method {
+	params := map[string]cluster.Param{
+		"disk": cluster.Required(cluster.StringParam), "digest": {Kind: "string", MaxLen: 40},
+		"size": cluster.Required(cluster.Param{Kind: "string", Check: cluster.PatternParam(resizePattern, `(?^:\+?\d+(\.\d+)?[KMGT]?)`)}),
 	}
-	if kind == guestcfg.QEMU {
-		params["skiplock"] = schema.Boolean
+	if kind == cluster.QEMU {
+		params["skiplock"] = cluster.BooleanParam
 	}
-	return api.Put("/nodes/{node}/"+string(kind)+"/{vmid}/resize", api.Method{
-		Protected: true, Perm: api.OnGuest("VM.Config.Disk"), Params: params, Handle: s.with(func(c *call) {
+	return cluster.Put("/nodes/{node}/"+string(kind)+"/{vmid}/resize", cluster.Method{
+		Protected: true, Perm: cluster.OnGuest("VM.Config.Disk"), Params: params, Handle: s.with(func(c *call) {
 			if c.refusesOptions("skiplock") {
 				return
 			}
-			c.s.tasks.Fork(c.Call, "resize", strconv.Itoa(c.VMID()), c.s.tasks.StartStage(), LockStage(kind, c.VMID()), task.Instant(task.StageAct, c.s.cluster.Pace.Volume, func(t *task.Task) string {
+			c.s.tasks.Fork(c.Call, "resize", strconv.Itoa(c.VMID()), c.s.tasks.StartStage(), lockStage(kind, c.VMID()), cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
 				return c.resize(t, kind)
 			}))
 		}),
 	})
 }
 
-func (c *call) resize(t *task.Task, kind guestcfg.Kind) string {
+func (c *call) resize(t *cluster.Task, kind cluster.GuestKind) string {
 	g := c.s.GuestOn(t.Node, kind, c.VMID())
 	if g == nil {
-		return NoConfig(kind, t.Node.Name, c.VMID())
+		return noConfig(kind, t.Node.Name, c.VMID())
 	}
 	if d := c.Params["digest"]; d != "" && d != g.Conf.Digest() {
 		return digestMismatch(kind)
@@ -119,7 +113,7 @@ func (c *call) resize(t *task.Task, kind guestcfg.Kind) string {
 	}
 	size := resized(c.Params["size"], v.Size)
 	switch {
-	case size < v.Size && kind == guestcfg.LXC:
+	case size < v.Size && kind == cluster.LXC:
 		return "unable to shrink disk size"
 	case size < v.Size:
 		return "shrinking disks is not supported"
@@ -131,10 +125,10 @@ func (c *call) resize(t *task.Task, kind guestcfg.Kind) string {
 	}
 	// The volume grows before the config changes.
 	v.Size = size
-	if text := Unwritable(t.Node, kind, g.VMID, t.PID); text != "" {
+	if text := unwritable(t.Node, kind, g.VMID, t.PID); text != "" {
 		return text
 	}
-	g.Conf.Values[disk] = strings.Replace(drive, "size="+guestcfg.Option(drive, "size"), "size="+notation.Size(size), 1)
+	g.Conf.Values[disk] = strings.Replace(drive, "size="+cluster.Option(drive, "size"), "size="+cluster.FormatSize(size), 1)
 	c.s.NoteStatus(g)
 	return ""
 }
@@ -156,21 +150,21 @@ func resized(text string, now int64) int64 {
 // moveDiskMethod copies a disk to another storage. The old disk is deleted on request and otherwise stays as unused.
 // With target-vmid, another guest gets the disk instead.
 // (qemu-server: PVE::API2::Qemu#move_vm_disk, pve-container: PVE::API2::LXC#move_volume)
-func (s *Guests) moveDiskMethod(kind guestcfg.Kind) api.Method {
+func (s *Guests) moveDiskMethod(kind cluster.GuestKind) cluster.Method {
 	path, disk, taskType := "/move_disk", "disk", "qmmove"
-	if kind == guestcfg.LXC {
+	if kind == cluster.LXC {
 		path, disk, taskType = "/move_volume", "volume", "move_volume"
 	}
-	params := map[string]schema.Param{
-		disk: schema.Required(schema.String), "storage": schema.String, "delete": schema.Boolean,
-		"digest": {Kind: "string", MaxLen: 40}, "bwlimit": schema.Natural,
-		"target-vmid": schema.InPath["vmid"], "target-" + disk: schema.String, "target-digest": {Kind: "string", MaxLen: 40},
+	params := map[string]cluster.Param{
+		disk: cluster.Required(cluster.StringParam), "storage": cluster.StringParam, "delete": cluster.BooleanParam,
+		"digest": {Kind: "string", MaxLen: 40}, "bwlimit": cluster.NaturalParam,
+		"target-vmid": cluster.InPath["vmid"], "target-" + disk: cluster.StringParam, "target-digest": {Kind: "string", MaxLen: 40},
 	}
-	if kind == guestcfg.QEMU {
-		params["format"] = schema.Enum("raw", "qcow2", "vmdk")
+	if kind == cluster.QEMU {
+		params["format"] = cluster.EnumParam("raw", "qcow2", "vmdk")
 	}
-	return api.Post("/nodes/{node}/"+string(kind)+"/{vmid}"+path, api.Method{
-		Protected: true, Perm: api.OnGuest("VM.Config.Disk"), Params: params, Handle: s.with(func(c *call) {
+	return cluster.Post("/nodes/{node}/"+string(kind)+"/{vmid}"+path, cluster.Method{
+		Protected: true, Perm: cluster.OnGuest("VM.Config.Disk"), Params: params, Handle: s.with(func(c *call) {
 			g := c.theGuest(kind)
 			if g == nil {
 				return
@@ -199,17 +193,17 @@ func (s *Guests) moveDiskMethod(kind guestcfg.Kind) api.Method {
 				c.Forbid(text)
 				return
 			}
-			s.tasks.Fork(c.Call, taskType, strconv.Itoa(g.VMID), s.tasks.StartStage(), LockStage(kind, g.VMID), task.Instant(task.StageAct, s.cluster.Pace.Volume, func(t *task.Task) string {
+			s.tasks.Fork(c.Call, taskType, strconv.Itoa(g.VMID), s.tasks.StartStage(), lockStage(kind, g.VMID), cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
 				return c.moveDisk(t, kind, key, target)
 			}))
 		}),
 	})
 }
 
-func (c *call) moveDisk(t *task.Task, kind guestcfg.Kind, key, target string) string {
+func (c *call) moveDisk(t *cluster.Task, kind cluster.GuestKind, key, target string) string {
 	s, g := c.s, c.s.GuestOn(t.Node, kind, c.VMID())
 	if g == nil {
-		return NoConfig(kind, t.Node.Name, c.VMID())
+		return noConfig(kind, t.Node.Name, c.VMID())
 	}
 	if text := g.Locked(); text != "" {
 		return text
@@ -221,8 +215,8 @@ func (c *call) moveDisk(t *task.Task, kind guestcfg.Kind, key, target string) st
 	}
 	moved := s.storages.Allocate(s.storages.Stores[target], t.Node, kind, g.VMID, c.Params["format"], v.Size)
 	g.Conf.Values[key] = strings.TrimSuffix(moved+","+options, ",")
-	if guestcfg.Option(options, "size") == "" {
-		g.Conf.Values[key] += ",size=" + notation.Size(v.Size)
+	if cluster.Option(options, "size") == "" {
+		g.Conf.Values[key] += ",size=" + cluster.FormatSize(v.Size)
 	}
 	switch {
 	case !c.On("delete"):
@@ -231,7 +225,7 @@ func (c *call) moveDisk(t *task.Task, kind guestcfg.Kind, key, target string) st
 		return "you can't move a disk with snapshots and delete the source"
 	default:
 		v.Drop()
-		s.RecordEffect(t, effect.VolumeFreed, g, volid)
+		s.RecordEffect(t, cluster.VolumeFreed, g, volid)
 	}
 	s.NoteStatus(g)
 	return ""
@@ -253,7 +247,7 @@ func (c *call) reassignDisk(from *Guest, taskType, key, targetKey string) {
 		c.Fail("Target disk key '" + targetKey + "' is already in use for VM '" + id + "'")
 	default:
 		name := strconv.Itoa(from.VMID) + "-" + key + ">" + id + "-" + targetKey
-		s.tasks.Fork(c.Call, taskType, name, s.tasks.StartStage(), LockStage(from.Kind, from.VMID), task.Instant(task.StageAct, s.cluster.Pace.Volume, func(t *task.Task) string {
+		s.tasks.Fork(c.Call, taskType, name, s.tasks.StartStage(), lockStage(from.Kind, from.VMID), cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
 			st, v := s.storages.Volume(t.Node, volid)
 			if v == nil {
 				return s.storages.MissingVolume(t.Node, volid)

@@ -9,9 +9,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 )
 
@@ -19,10 +16,10 @@ import (
 type Guest struct {
 	s              *Guests
 	Instance       int
-	Kind           guestcfg.Kind
+	Kind           cluster.GuestKind
 	VMID           int
 	Node           *cluster.Node
-	Conf           guestcfg.Config
+	Conf           cluster.GuestConfig
 	Running        bool
 	Paused         bool // the processors of a running guest are stopped
 	pid            int
@@ -34,10 +31,10 @@ type Guest struct {
 // Description describes a guest to make or an existing one.
 type Description struct {
 	// Instance identifies the machine. The Sim assigns it and never reuses it.
-	Instance int           `json:"instance"`
-	Kind     guestcfg.Kind `json:"kind"`
-	VMID     int           `json:"vmid"`
-	Node     string        `json:"node"`
+	Instance int               `json:"instance"`
+	Kind     cluster.GuestKind `json:"kind"`
+	VMID     int               `json:"vmid"`
+	Node     string            `json:"node"`
 	// Name is the name of a VM or the hostname of a container.
 	Name string `json:"name,omitempty"`
 	// Disks are new disks ("storage:GiB[,format=…]") or existing volume ids, for scsi0, scsi1, ... or rootfs, mp0, ...
@@ -78,7 +75,7 @@ func (s *Guests) AddGuest(d Description) (*Guest, error) {
 		n = s.cluster.Nodes[d.Node]
 	}
 	if d.Kind == "" {
-		d.Kind = guestcfg.QEMU
+		d.Kind = cluster.QEMU
 	}
 	if d.VMID == 0 {
 		d.VMID = s.NextID()
@@ -86,10 +83,10 @@ func (s *Guests) AddGuest(d Description) (*Guest, error) {
 	switch {
 	case n == nil:
 		return nil, fmt.Errorf("add guest %d: no node %q", d.VMID, d.Node)
-	case d.Kind != guestcfg.QEMU && d.Kind != guestcfg.LXC:
+	case d.Kind != cluster.QEMU && d.Kind != cluster.LXC:
 		return nil, fmt.Errorf("add guest %d: kind %q is neither qemu nor lxc", d.VMID, d.Kind)
-	case d.VMID < schema.MinVMID || d.VMID > schema.MaxVMID:
-		return nil, fmt.Errorf("add guest %d: VMIDs go from %d to %d", d.VMID, schema.MinVMID, schema.MaxVMID)
+	case d.VMID < cluster.MinVMID || d.VMID > cluster.MaxVMID:
+		return nil, fmt.Errorf("add guest %d: VMIDs go from %d to %d", d.VMID, cluster.MinVMID, cluster.MaxVMID)
 	case s.Guests[d.VMID] != nil:
 		return nil, fmt.Errorf("add guest %d: VMID is in use on node %s", d.VMID, s.Guests[d.VMID].Node.Name)
 	}
@@ -98,7 +95,7 @@ func (s *Guests) AddGuest(d Description) (*Guest, error) {
 		return nil, err
 	}
 	g := s.Insert(n, d.Kind, d.VMID, values)
-	for _, drive := range guestcfg.Drives(values) {
+	for _, drive := range cluster.Drives(values) {
 		if d.Template && !storage.IsBase(drive.VolID) {
 			if text := s.rebase(n, g, drive); text != "" {
 				return nil, fmt.Errorf("add guest %d: %s", d.VMID, text)
@@ -129,7 +126,7 @@ func (s *Guests) initialConfig(n *cluster.Node, d *Description) (map[string]stri
 			v[key] = text
 		}
 	}
-	if d.Kind == guestcfg.QEMU {
+	if d.Kind == cluster.QEMU {
 		s.qemuDefaults(n, d, v)
 		set("name", d.Name)
 	} else {
@@ -138,7 +135,7 @@ func (s *Guests) initialConfig(n *cluster.Node, d *Description) (map[string]stri
 	}
 	for i, spec := range d.Disks {
 		key := "scsi" + strconv.Itoa(i)
-		if d.Kind == guestcfg.LXC {
+		if d.Kind == cluster.LXC {
 			key = "mp" + strconv.Itoa(i-1)
 			if i == 0 {
 				key = "rootfs"
@@ -185,8 +182,8 @@ func (s *Guests) qemuDefaults(n *cluster.Node, d *Description, v map[string]stri
 	v["memory"] = "512"
 }
 
-func netConfig(kind guestcfg.Kind, i int, mac string) string {
-	if kind == guestcfg.LXC {
+func netConfig(kind cluster.GuestKind, i int, mac string) string {
+	if kind == cluster.LXC {
 		return fmt.Sprintf("name=eth%d,bridge=vmbr0,hwaddr=%s,type=veth", i, mac)
 	}
 	return "virtio=" + mac + ",bridge=vmbr0"
@@ -198,19 +195,19 @@ func (s *Guests) drive(n *cluster.Node, d *Description, spec string) (string, er
 		if text := s.storages.Usable(store, n); text != "" {
 			return "", fmt.Errorf("add guest %d: disk %q: %s", d.VMID, spec, text)
 		}
-		return s.storages.Allocate(s.storages.Stores[store], n, d.Kind, d.VMID, guestcfg.Option(spec, "format"), size) + ",size=" + notation.Size(size), nil
+		return s.storages.Allocate(s.storages.Stores[store], n, d.Kind, d.VMID, cluster.Option(spec, "format"), size) + ",size=" + cluster.FormatSize(size), nil
 	}
 	_, v := s.storages.Volume(n, spec)
 	if v == nil {
 		return "", fmt.Errorf("add guest %d: disk %q is neither storage:GiB nor a volume on node %s", d.VMID, spec, n.Name)
 	}
-	return spec + ",size=" + notation.Size(v.Size), nil
+	return spec + ",size=" + cluster.FormatSize(v.Size), nil
 }
 
 // Insert adds a config file.
-func (s *Guests) Insert(n *cluster.Node, kind guestcfg.Kind, vmid int, values map[string]string) *Guest {
+func (s *Guests) Insert(n *cluster.Node, kind cluster.GuestKind, vmid int, values map[string]string) *Guest {
 	s.lastInstance++
-	g := &Guest{s: s, Instance: s.lastInstance, Kind: kind, VMID: vmid, Node: n, Conf: guestcfg.Config{Values: values}}
+	g := &Guest{s: s, Instance: s.lastInstance, Kind: kind, VMID: vmid, Node: n, Conf: cluster.GuestConfig{Values: values}}
 	s.Guests[vmid] = g
 	n.RefreshAfterWrite()
 	s.NoteStatus(g)
@@ -251,7 +248,7 @@ func (g *Guest) Stop() {
 // Title returns the name for lists.
 func (g *Guest) Title() string {
 	key := "name"
-	if g.Kind == guestcfg.LXC {
+	if g.Kind == cluster.LXC {
 		key = "hostname"
 	}
 	if n := g.Conf.Values[key]; n != "" {
@@ -261,10 +258,10 @@ func (g *Guest) Title() string {
 }
 
 // UUID returns the machine's UUID, or "".
-func (g *Guest) UUID() string { return UUIDIn(g.Conf.Values) }
+func (g *Guest) UUID() string { return uuidIn(g.Conf.Values) }
 
-// UUIDIn returns the UUID in a guest's config, or "".
-func UUIDIn(values map[string]string) string {
+// uuidIn returns the UUID in a guest's config, or "".
+func uuidIn(values map[string]string) string {
 	for part := range strings.SplitSeq(values["smbios1"], ",") {
 		if u, ok := strings.CutPrefix(part, "uuid="); ok {
 			return u
@@ -281,7 +278,7 @@ func (s *Guests) BecomeAnother(g *Guest) {
 
 // DisksIn returns the guest's volumes in a config.
 func (s *Guests) DisksIn(n *cluster.Node, vmid int, values map[string]string) []string {
-	g := Guest{s: s, Node: n, VMID: vmid, Conf: guestcfg.Config{Values: values}}
+	g := Guest{s: s, Node: n, VMID: vmid, Conf: cluster.GuestConfig{Values: values}}
 	return g.Disks()
 }
 
@@ -313,7 +310,7 @@ func (g *Guest) Describe() Description {
 		HA: g.s.HA[g.VMID], Digest: g.Conf.Digest(), Config: maps.Clone(v),
 	}
 	if v["tags"] != "" {
-		d.Tags = notation.List(v["tags"])
+		d.Tags = cluster.SplitList(v["tags"])
 	}
 	if _, at, ok := strings.Cut(v["meta"], "ctime="); ok {
 		d.Created, _ = strconv.ParseInt(at, 10, 64)
@@ -322,7 +319,7 @@ func (g *Guest) Describe() Description {
 		d.Snapshots = append(d.Snapshots, g.Conf.Snapshots[i].Name)
 	}
 	for i := 0; v["net"+strconv.Itoa(i)] != ""; i++ {
-		if m := MacPattern.FindString(v["net"+strconv.Itoa(i)]); m != "" {
+		if m := macPattern.FindString(v["net"+strconv.Itoa(i)]); m != "" {
 			d.MACs = append(d.MACs, m)
 		}
 	}
@@ -330,7 +327,7 @@ func (g *Guest) Describe() Description {
 }
 
 // GuestOn returns the guest whose config file is on n, or nil.
-func (s *Guests) GuestOn(n *cluster.Node, kind guestcfg.Kind, vmid int) *Guest {
+func (s *Guests) GuestOn(n *cluster.Node, kind cluster.GuestKind, vmid int) *Guest {
 	if g := s.Guests[vmid]; g != nil && g.Kind == kind && g.Node == n {
 		return g
 	}
@@ -341,9 +338,9 @@ func (s *Guests) GuestOn(n *cluster.Node, kind guestcfg.Kind, vmid int) *Guest {
 func (g *Guest) Disks() []string {
 	var out []string
 	add := func(values map[string]string) {
-		keys := slices.SortedFunc(maps.Keys(values), guestcfg.ByDriveOrder)
+		keys := slices.SortedFunc(maps.Keys(values), cluster.ByDriveOrder)
 		for _, k := range keys {
-			if !guestcfg.DriveKey.MatchString(k) && !guestcfg.UnusedKey.MatchString(k) && k != "vmstate" {
+			if !cluster.DriveKey.MatchString(k) && !cluster.UnusedKey.MatchString(k) && k != "vmstate" {
 				continue
 			}
 			volid, _, _ := strings.Cut(values[k], ",")
@@ -365,7 +362,7 @@ func (g *Guest) Disks() []string {
 // 500 MiB.
 func (s *Guests) allocateState(n *cluster.Node, g *Guest, name string) string {
 	store := "local"
-	if ds := guestcfg.Drives(g.Conf.Values); len(ds) > 0 {
+	if ds := cluster.Drives(g.Conf.Values); len(ds) > 0 {
 		store = storage.StorageOf(ds[0].VolID)
 	}
 	st := s.storages.Stores[store]
@@ -383,13 +380,13 @@ func (s *Guests) allocateState(n *cluster.Node, g *Guest, name string) string {
 
 // show returns the config for the API.
 func (g *Guest) show() map[string]any {
-	out := guestcfg.JSONValues(g.Kind, g.Conf.Values)
+	out := cluster.JSONValues(g.Kind, g.Conf.Values)
 	out["digest"] = g.Conf.Digest()
 	return out
 }
 
-// MacPattern matches a MAC address.
-var MacPattern = regexp.MustCompile(`(?i)\b[0-9a-f]{2}(:[0-9a-f]{2}){5}\b`)
+// macPattern matches a MAC address.
+var macPattern = regexp.MustCompile(`(?i)\b[0-9a-f]{2}(:[0-9a-f]{2}){5}\b`)
 
 const noQuorum = "cluster not ready - no quorum?"
 

@@ -9,12 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
-	"github.com/writ-pve/writ/adapters/pvesim/usercfg"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // HAManaged reports whether power calls for a VMID go to the HA stack. It is false for a resource in state "ignored",
@@ -26,7 +21,7 @@ func (s *Guests) HAManaged(vmid int) bool {
 
 // requestHA is a power call for a guest under HA. Its task only stores the request. The guest's node acts on it later,
 // in a task of root@pam.
-func (c *call) requestHA(kind guestcfg.Kind, what string) {
+func (c *call) requestHA(kind cluster.GuestKind, what string) {
 	s, vmid := c.s, c.VMID()
 	word := what
 	if what == "shutdown" {
@@ -40,13 +35,13 @@ func (c *call) requestHA(kind guestcfg.Kind, what string) {
 }
 
 // haStages returns the stages of that task.
-func (s *Guests) haStages(kind guestcfg.Kind, vmid int, word string, timeout int) []task.Stage {
+func (s *Guests) haStages(kind cluster.GuestKind, vmid int, word string, timeout int) []cluster.Stage {
 	command := "ha-manager crm-command stop " + sid(kind, vmid) + " " + strconv.Itoa(timeout)
 	state := "stopped"
 	if word == "start" {
 		command, state = "ha-manager set "+sid(kind, vmid)+" --state started", "started"
 	}
-	return []task.Stage{s.tasks.StartStage(), task.Instant(task.StageAct, 0, func(t *task.Task) string {
+	return []cluster.Stage{s.tasks.StartStage(), cluster.Instant(cluster.StageAct, 0, func(t *cluster.Task) string {
 		t.Print("Requesting HA " + word + " for " + kind.Word() + " " + strconv.Itoa(vmid))
 		if !t.Node.Quorate {
 			return "command '" + command + "' failed: exit code 255"
@@ -60,8 +55,8 @@ func (s *Guests) haStages(kind guestcfg.Kind, vmid int, word string, timeout int
 	})}
 }
 
-func sid(kind guestcfg.Kind, vmid int) string {
-	if kind == guestcfg.LXC {
+func sid(kind cluster.GuestKind, vmid int) string {
+	if kind == cluster.LXC {
 		return "ct:" + strconv.Itoa(vmid)
 	}
 	return "vm:" + strconv.Itoa(vmid)
@@ -84,7 +79,7 @@ func (s *Guests) applyHAState(vmid int, patience time.Duration) {
 		default:
 			p.what = "stop"
 		}
-		s.tasks.Spawn(g.Node, g.Kind.Prefix()+p.what, strconv.Itoa(vmid), usercfg.Root, p.stages()...)
+		s.tasks.Spawn(g.Node, g.Kind.Prefix()+p.what, strconv.Itoa(vmid), cluster.RootUser, p.stages()...)
 	})
 }
 
@@ -103,24 +98,24 @@ func (s *Guests) DropHA(vmid int) {
 
 // haMethods returns the methods below /cluster/ha.
 // (pve-ha-manager: PVE::API2::HA::Resources, PVE::API2::HA::Status)
-func (s *Guests) haMethods() []api.Method {
+func (s *Guests) haMethods() []cluster.Method {
 	one := "/cluster/ha/resources/{sid}"
-	options := func() map[string]schema.Param {
-		return map[string]schema.Param{
-			"state":   schema.Enum("started", "stopped", "enabled", "disabled", "ignored"),
-			"comment": {Kind: "string", MaxLen: 4096}, "group": schema.SnapshotName, "failback": schema.Boolean, "auto-rebalance": schema.Boolean,
-			"max_relocate": schema.Natural, "max_restart": schema.Natural,
+	options := func() map[string]cluster.Param {
+		return map[string]cluster.Param{
+			"state":   cluster.EnumParam("started", "stopped", "enabled", "disabled", "ignored"),
+			"comment": {Kind: "string", MaxLen: 4096}, "group": cluster.SnapshotName, "failback": cluster.BooleanParam, "auto-rebalance": cluster.BooleanParam,
+			"max_relocate": cluster.NaturalParam, "max_restart": cluster.NaturalParam,
 		}
 	}
 	add, change := options(), options()
-	add["sid"], add["type"] = schema.Required(schema.InPath["sid"]), schema.Enum("ct", "vm")
-	change["delete"], change["digest"] = schema.StringList, schema.Param{Kind: "string", MaxLen: 64}
-	return []api.Method{
-		api.Post("/cluster/ha/resources", api.Method{Protected: true, Perm: api.OnRoot("Sys.Console"), Params: add, Handle: s.with(addHA)}),
-		api.Get(one, api.Method{Perm: api.OnRoot("Sys.Audit"), Handle: s.with(haResource)}),
-		api.Put(one, api.Method{Protected: true, Perm: api.OnRoot("Sys.Console"), Params: change, Handle: s.with(changeHA)}),
-		api.Del(one, api.Method{Protected: true, Perm: api.OnRoot("Sys.Console"), Params: map[string]schema.Param{"purge": schema.Boolean}, Handle: s.with(removeHA)}),
-		api.Get("/cluster/ha/status/current", api.Method{Perm: api.OnRoot("Sys.Audit"), Handle: s.with(haStatus)}),
+	add["sid"], add["type"] = cluster.Required(cluster.InPath["sid"]), cluster.EnumParam("ct", "vm")
+	change["delete"], change["digest"] = cluster.StringListParam, cluster.Param{Kind: "string", MaxLen: 64}
+	return []cluster.Method{
+		cluster.Post("/cluster/ha/resources", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: add, Handle: s.with(addHA)}),
+		cluster.Get(one, cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(haResource)}),
+		cluster.Put(one, cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: change, Handle: s.with(changeHA)}),
+		cluster.Del(one, cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: map[string]cluster.Param{"purge": cluster.BooleanParam}, Handle: s.with(removeHA)}),
+		cluster.Get("/cluster/ha/status/current", cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(haStatus)}),
 	}
 }
 
@@ -136,7 +131,7 @@ func (c *call) parseSID() (id string, vmid int, ok bool) {
 		return sid(ref.Kind, n), n, true
 	}
 	_, name, _ := strings.Cut(id, ":")
-	return id, int(notation.LeadingInt(name)), true
+	return id, int(cluster.LeadingInt(name)), true
 }
 
 // configured reports whether the HA config has a resource with exactly this id.
@@ -149,7 +144,7 @@ func (s *Guests) sidOf(vmid int) string {
 	if g := s.Guests[vmid]; g != nil {
 		return sid(g.Kind, vmid)
 	}
-	return sid(guestcfg.QEMU, vmid)
+	return sid(cluster.QEMU, vmid)
 }
 
 func haResource(c *call) {
@@ -233,7 +228,7 @@ func changeHA(c *call) {
 	case !c.s.configured(id, vmid):
 		c.Fail("update resources config failed: no such resource '" + id + "'")
 	default:
-		for _, k := range notation.List(c.Params["delete"]) {
+		for _, k := range cluster.SplitList(c.Params["delete"]) {
 			delete(c.s.haOptions[vmid], k)
 		}
 		c.setHA(vmid)
@@ -280,7 +275,7 @@ func removeHA(c *call) {
 // haStatus shows the quorum and a row for each managed resource.
 func haStatus(c *call) {
 	n := c.Node
-	quorum := map[string]any{"id": "quorum", "type": "quorum", "node": n.Name, "status": "OK", "quorate": notation.Flag(n.Quorate)}
+	quorum := map[string]any{"id": "quorum", "type": "quorum", "node": n.Name, "status": "OK", "quorate": cluster.Flag(n.Quorate)}
 	if !n.Quorate {
 		quorum["status"] = "No quorum on node '" + n.Name + "'!"
 	}

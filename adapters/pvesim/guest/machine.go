@@ -4,33 +4,29 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // machineMethods returns the power methods of VMs only. HA doesn't affect them.
-func (s *Guests) machineMethods() []api.Method {
-	return []api.Method{
-		api.Post("/nodes/{node}/qemu/{vmid}/status/reset", api.Method{
-			Protected: true, Perm: api.OnGuest("VM.PowerMgmt"), Handle: s.with(reset), Params: map[string]schema.Param{"skiplock": schema.Boolean},
+func (s *Guests) machineMethods() []cluster.Method {
+	return []cluster.Method{
+		cluster.Post("/nodes/{node}/qemu/{vmid}/status/reset", cluster.Method{
+			Protected: true, Perm: cluster.OnGuest("VM.PowerMgmt"), Handle: s.with(reset), Params: map[string]cluster.Param{"skiplock": cluster.BooleanParam},
 		}),
-		api.Post("/nodes/{node}/qemu/{vmid}/status/resume", api.Method{
-			Protected: true, Perm: api.OnGuest("VM.PowerMgmt"), Handle: s.with(resume),
-			Params: map[string]schema.Param{"skiplock": schema.Boolean, "nocheck": schema.Boolean},
+		cluster.Post("/nodes/{node}/qemu/{vmid}/status/resume", cluster.Method{
+			Protected: true, Perm: cluster.OnGuest("VM.PowerMgmt"), Handle: s.with(resume),
+			Params: map[string]cluster.Param{"skiplock": cluster.BooleanParam, "nocheck": cluster.BooleanParam},
 		}),
-		api.Post("/nodes/{node}/qemu/{vmid}/status/suspend", api.Method{
-			Protected: true, Perm: api.OnGuest("VM.PowerMgmt"), Handle: s.with(suspend),
-			Params: map[string]schema.Param{"skiplock": schema.Boolean, "todisk": schema.Boolean},
+		cluster.Post("/nodes/{node}/qemu/{vmid}/status/suspend", cluster.Method{
+			Protected: true, Perm: cluster.OnGuest("VM.PowerMgmt"), Handle: s.with(suspend),
+			Params: map[string]cluster.Param{"skiplock": cluster.BooleanParam, "todisk": cluster.BooleanParam},
 		}),
 	}
 }
 
 // checkRunning answers with an error if the VM in the path isn't running on the node.
 func (c *call) checkRunning() bool {
-	g := c.s.GuestOn(c.Node, guestcfg.QEMU, c.VMID())
+	g := c.s.GuestOn(c.Node, cluster.QEMU, c.VMID())
 	if g == nil {
 		c.Fail(noVM(c.Node, c.VMID()))
 		return false
@@ -42,13 +38,13 @@ func (c *call) checkRunning() bool {
 }
 
 func (c *call) machineJob(what string) *powerJob {
-	return &powerJob{s: c.s, kind: guestcfg.QEMU, vmid: c.VMID(), what: what, skipLock: c.On("skiplock")}
+	return &powerJob{s: c.s, kind: cluster.QEMU, vmid: c.VMID(), what: what, skipLock: c.On("skiplock")}
 }
 
 // forkUnderLock acts in a task that holds the lock of the VM's config.
-func (c *call) forkUnderLock(taskType string, act func(*task.Task) string) {
-	c.s.tasks.Fork(c.Call, taskType, strconv.Itoa(c.VMID()), c.s.tasks.StartStage(), LockStage(guestcfg.QEMU, c.VMID()),
-		task.Instant(task.StageAct, c.s.cluster.Pace.Power, act), task.EndStage())
+func (c *call) forkUnderLock(taskType string, act func(*cluster.Task) string) {
+	c.s.tasks.Fork(c.Call, taskType, strconv.Itoa(c.VMID()), c.s.tasks.StartStage(), lockStage(cluster.QEMU, c.VMID()),
+		cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Power, act), cluster.EndStage())
 }
 
 // reset resets a machine (qemu-server: PVE::API2::Qemu#vm_reset).
@@ -58,10 +54,10 @@ func reset(c *call) {
 	}
 }
 
-func (p *powerJob) reset(t *task.Task) string {
+func (p *powerJob) reset(t *cluster.Task) string {
 	g := p.s.GuestOn(t.Node, p.kind, p.vmid)
 	if g == nil {
-		return NoConfig(p.kind, t.Node.Name, p.vmid)
+		return noConfig(p.kind, t.Node.Name, p.vmid)
 	}
 	if text := p.refusedByLock(g); text != "" {
 		return text
@@ -69,7 +65,7 @@ func (p *powerJob) reset(t *task.Task) string {
 	if !g.Running {
 		return "VM " + strconv.Itoa(p.vmid) + " not running"
 	}
-	p.s.RecordEffect(t, effect.GuestReset, g, "")
+	p.s.RecordEffect(t, cluster.GuestReset, g, "")
 	return ""
 }
 
@@ -87,7 +83,7 @@ func resume(c *call) {
 }
 
 // resume continues a paused machine, even one that a backup holds (qemu-server: PVE::QemuServer::RunState#vm_resume).
-func (p *powerJob) resume(t *task.Task) string {
+func (p *powerJob) resume(t *cluster.Task) string {
 	g := p.s.GuestOn(t.Node, p.kind, p.vmid)
 	switch {
 	case g == nil || !g.Running:
@@ -101,7 +97,7 @@ func (p *powerJob) resume(t *task.Task) string {
 		return text
 	}
 	g.Paused = false
-	p.s.RecordEffect(t, effect.GuestResumed, g, "")
+	p.s.RecordEffect(t, cluster.GuestResumed, g, "")
 	return ""
 }
 
@@ -125,16 +121,16 @@ func suspend(c *call) {
 		return
 	}
 	s.tasks.Fork(c.Call, "qmsuspend", id, slices.Concat(
-		[]task.Stage{s.tasks.StartStage()},
-		underLock(p.kind, p.vmid, task.Instant(task.StageMark, 0, p.beginHibernation)),
-		[]task.Stage{task.Instant(task.StageMemory, s.cluster.Pace.Power, func(*task.Task) string { return "" })},
-		underLock(p.kind, p.vmid, task.Instant(task.StageFinish, 0, p.endHibernation)),
-		[]task.Stage{task.EndStage()},
+		[]cluster.Stage{s.tasks.StartStage()},
+		underLock(p.kind, p.vmid, cluster.Instant(cluster.StageMark, 0, p.beginHibernation)),
+		[]cluster.Stage{cluster.Instant(cluster.StageMemory, s.cluster.Pace.Power, func(*cluster.Task) string { return "" })},
+		underLock(p.kind, p.vmid, cluster.Instant(cluster.StageFinish, 0, p.endHibernation)),
+		[]cluster.Stage{cluster.EndStage()},
 	)...)
 }
 
 // pause stops the processors, even during a backup.
-func (p *powerJob) pause(t *task.Task) string {
+func (p *powerJob) pause(t *cluster.Task) string {
 	g, text := p.running(t)
 	if text != "" {
 		return text
@@ -144,13 +140,13 @@ func (p *powerJob) pause(t *task.Task) string {
 	}
 	if !g.Paused {
 		g.Paused = true
-		p.s.RecordEffect(t, effect.GuestPaused, g, "")
+		p.s.RecordEffect(t, cluster.GuestPaused, g, "")
 	}
 	return ""
 }
 
 // beginHibernation makes the volume for the memory. If the task is killed later, the config stays locked.
-func (p *powerJob) beginHibernation(t *task.Task) string {
+func (p *powerJob) beginHibernation(t *cluster.Task) string {
 	g, text := p.running(t)
 	if text != "" {
 		return text
@@ -167,7 +163,7 @@ func (p *powerJob) beginHibernation(t *task.Task) string {
 	return ""
 }
 
-func (p *powerJob) endHibernation(t *task.Task) string {
+func (p *powerJob) endHibernation(t *cluster.Task) string {
 	g, text := p.running(t)
 	if text != "" {
 		return text
@@ -180,11 +176,11 @@ func (p *powerJob) endHibernation(t *task.Task) string {
 	return ""
 }
 
-func (p *powerJob) running(t *task.Task) (*Guest, string) {
+func (p *powerJob) running(t *cluster.Task) (*Guest, string) {
 	g := p.s.GuestOn(t.Node, p.kind, p.vmid)
 	switch {
 	case g == nil:
-		return nil, NoConfig(p.kind, t.Node.Name, p.vmid)
+		return nil, noConfig(p.kind, t.Node.Name, p.vmid)
 	case !g.Running:
 		return nil, "VM " + strconv.Itoa(p.vmid) + " not running"
 	}
@@ -192,11 +188,11 @@ func (p *powerJob) running(t *task.Task) (*Guest, string) {
 }
 
 // wakeUp unlocks a hibernated machine that is starting, and frees the volume with its memory.
-func (s *Guests) wakeUp(t *task.Task, g *Guest) {
+func (s *Guests) wakeUp(t *cluster.Task, g *Guest) {
 	volid := g.Conf.Values["vmstate"]
 	if _, v := s.storages.Volume(t.Node, volid); volid != "" && v != nil {
 		v.Drop()
-		s.RecordEffect(t, effect.VolumeFreed, g, volid)
+		s.RecordEffect(t, cluster.VolumeFreed, g, volid)
 	}
 	delete(g.Conf.Values, "lock")
 	delete(g.Conf.Values, "vmstate")

@@ -5,28 +5,23 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // restartMigrationMethods returns the migrations that can restart containers: that of one, and those of many guests.
-func (s *Guests) restartMigrationMethods() []api.Method {
-	target := schema.Required(schema.InPath["node"])
-	ofNode := map[string]schema.Param{
-		"target": target, "vms": schema.StringList, "maxworkers": schema.Positive, "max-workers": schema.Positive, "with-local-disks": schema.Boolean,
+func (s *Guests) restartMigrationMethods() []cluster.Method {
+	target := cluster.Required(cluster.InPath["node"])
+	ofNode := map[string]cluster.Param{
+		"target": target, "vms": cluster.StringListParam, "maxworkers": cluster.PositiveParam, "max-workers": cluster.PositiveParam, "with-local-disks": cluster.BooleanParam,
 	}
 	ofCluster := maps.Clone(ofNode)
-	ofCluster["online"] = schema.Boolean
-	return []api.Method{
-		api.Post("/nodes/{node}/lxc/{vmid}/migrate", api.Method{Protected: true, Perm: api.OnGuest("VM.Migrate"), Handle: s.with(migrateContainer), Params: map[string]schema.Param{
-			"target": target, "online": schema.Boolean, "restart": schema.Boolean, "timeout": schema.Integer, "bwlimit": schema.Natural,
+	ofCluster["online"] = cluster.BooleanParam
+	return []cluster.Method{
+		cluster.Post("/nodes/{node}/lxc/{vmid}/migrate", cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Handle: s.with(migrateContainer), Params: map[string]cluster.Param{
+			"target": target, "online": cluster.BooleanParam, "restart": cluster.BooleanParam, "timeout": cluster.IntegerParam, "bwlimit": cluster.NaturalParam,
 		}}),
-		api.Post("/nodes/{node}/migrateall", api.Method{Protected: true, Params: ofNode, Handle: s.with(func(c *call) { c.migrateMany("migrateall", c.Node, true) })}),
-		api.Post("/cluster/bulk-action/guest/migrate", api.Method{Protected: true, Params: ofCluster, Handle: s.with(func(c *call) { c.migrateMany("bulk-migrate", nil, c.On("online")) })}),
+		cluster.Post("/nodes/{node}/migrateall", cluster.Method{Protected: true, Params: ofNode, Handle: s.with(func(c *call) { c.migrateMany("migrateall", c.Node, true) })}),
+		cluster.Post("/cluster/bulk-action/guest/migrate", cluster.Method{Protected: true, Params: ofCluster, Handle: s.with(func(c *call) { c.migrateMany("bulk-migrate", nil, c.On("online")) })}),
 	}
 }
 
@@ -47,16 +42,16 @@ func (c *call) migrationTarget(from *cluster.Node) *cluster.Node {
 
 // migrateContainer is POST migrate (pve-container: PVE::API2::LXC#migrate_vm).
 func migrateContainer(c *call) {
-	if target := c.migrationTarget(c.Node); target != nil && c.theGuest(guestcfg.LXC) != nil {
-		c.s.tasks.Fork(c.Call, guestcfg.LXC.MigrationTask(), strconv.Itoa(c.VMID()), c.s.containerMigration(c.VMID(), target, c.On("restart"))...)
+	if target := c.migrationTarget(c.Node); target != nil && c.theGuest(cluster.LXC) != nil {
+		c.s.tasks.Fork(c.Call, cluster.LXC.MigrationTask(), strconv.Itoa(c.VMID()), c.s.containerMigration(c.VMID(), target, c.On("restart"))...)
 	}
 }
 
 // containerMigration returns the stages of a container's migration. A running container stops first, and starts on the target.
-func (s *Guests) containerMigration(vmid int, to *cluster.Node, restart bool) []task.Stage {
+func (s *Guests) containerMigration(vmid int, to *cluster.Node, restart bool) []cluster.Stage {
 	stopped := false
-	stop := task.Instant(task.StageStop, 0, func(t *task.Task) string {
-		switch g := s.GuestOn(t.Node, guestcfg.LXC, vmid); {
+	stop := cluster.Instant(cluster.StageStop, 0, func(t *cluster.Task) string {
+		switch g := s.GuestOn(t.Node, cluster.LXC, vmid); {
 		case g == nil || !g.Running || g.Locked() != "":
 		case !restart:
 			return "running container can only be migrated in restart mode"
@@ -66,19 +61,19 @@ func (s *Guests) containerMigration(vmid int, to *cluster.Node, restart bool) []
 		}
 		return ""
 	})
-	start := task.Instant(task.StageUp, 0, func(t *task.Task) string {
-		if g := s.GuestOn(to, guestcfg.LXC, vmid); g != nil && stopped {
+	start := cluster.Instant(cluster.StageUp, 0, func(t *cluster.Task) string {
+		if g := s.GuestOn(to, cluster.LXC, vmid); g != nil && stopped {
 			s.StartGuest(t, g)
 		}
 		return ""
 	})
-	return append(slices.Insert(s.migrationStages(guestcfg.LXC, vmid, to), 2, stop), start)
+	return append(slices.Insert(s.migrationStages(cluster.LXC, vmid, to), 2, stop), start)
 }
 
 // migrateMany starts a migration for each guest of a node, or with nil of the cluster. Unlike the host's, its task doesn't wait
 // for them. (pve-manager: PVE::API2::Nodes#migrateall, PVE::API2::Cluster::BulkAction::Guest#migrate)
 func (c *call) migrateMany(taskType string, from *cluster.Node, online bool) {
-	s, listed := c.s, notation.List(c.Params["vms"])
+	s, listed := c.s, cluster.SplitList(c.Params["vms"])
 	refusal := ""
 	if len(listed) == 0 {
 		refusal = c.Rights().All("/", "VM.Migrate")
@@ -96,12 +91,12 @@ func (c *call) migrateMany(taskType string, from *cluster.Node, online bool) {
 	if target == nil {
 		return
 	}
-	s.tasks.Fork(c.Call, taskType, "", s.tasks.StartStage(), task.Instant(task.StageAct, 0, func(t *task.Task) string {
+	s.tasks.Fork(c.Call, taskType, "", s.tasks.StartStage(), cluster.Instant(cluster.StageAct, 0, func(t *cluster.Task) string {
 		for _, vmid := range slices.Sorted(maps.Keys(s.Guests)) {
 			g, id := s.Guests[vmid], strconv.Itoa(vmid)
 			switch {
 			case g.Node == target, from != nil && g.Node != from, len(listed) > 0 && !slices.Contains(listed, id):
-			case g.Kind == guestcfg.LXC:
+			case g.Kind == cluster.LXC:
 				s.tasks.Spawn(g.Node, g.Kind.MigrationTask(), id, t.User, s.containerMigration(vmid, target, online)...)
 			case g.Running && (!online || !c.On("with-local-disks") && len(s.localDisks(g)) > 0):
 				t.Warn("VM " + id + " is running, and can't be migrated with these options")

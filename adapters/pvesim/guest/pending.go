@@ -6,9 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // Changes that a running machine can't take wait in its config. Starting or stopping it through the API applies them, and so
@@ -24,11 +22,11 @@ var (
 
 // waits reports whether a change of a key waits for a restart. The value is empty for a deletion.
 func (g *Guest) waits(key, value string) bool {
-	if g.Kind != guestcfg.QEMU || !g.Running || slices.Contains(fastKeys, key) || guestcfg.UnusedKey.MatchString(key) {
+	if g.Kind != cluster.QEMU || !g.Running || slices.Contains(fastKeys, key) || cluster.UnusedKey.MatchString(key) {
 		return false
 	}
 	now := g.Conf.Values[key]
-	if guestcfg.Option(now, "media") == "cdrom" || guestcfg.Option(value, "media") == "cdrom" {
+	if cluster.Option(now, "media") == "cdrom" || cluster.Option(value, "media") == "cdrom" {
 		return false
 	}
 	return g.Conf.Values["hotplug"] == "0" || slices.Contains(coldKeys, key) || strings.HasPrefix(key, "ide") || strings.HasPrefix(key, "sata")
@@ -41,7 +39,7 @@ func (g *Guest) applyPending(lacks func(path, privilege string) string, freed fu
 	for _, key := range slices.Sorted(maps.Keys(g.Conf.Pending)) {
 		change := g.Conf.Pending[key]
 		volid, _, _ := strings.Cut(g.Conf.Values[key], ",")
-		own := guestcfg.DriveKey.MatchString(key) && g.s.storages.OwnerOf(g.Node, volid) == g.VMID
+		own := cluster.DriveKey.MatchString(key) && g.s.storages.OwnerOf(g.Node, volid) == g.VMID
 		if own && change.Force {
 			if text := lacks("/vms/"+strconv.Itoa(g.VMID), "VM.Config.Disk"); text != "" {
 				failed[key] = "unable to apply pending change " + key + " : 403 " + strings.TrimSpace(text) + "\n"
@@ -61,12 +59,12 @@ func (g *Guest) applyPending(lacks func(path, privilege string) string, freed fu
 }
 
 // applyPendingIn applies the waiting changes in a task that starts or stops the machine.
-func (s *Guests) applyPendingIn(t *task.Task, g *Guest) {
-	g.applyPending(func(_, _ string) string { return "" }, func(volid string) { s.RecordEffect(t, effect.VolumeFreed, g, volid) })
+func (s *Guests) applyPendingIn(t *cluster.Task, g *Guest) {
+	g.applyPending(func(_, _ string) string { return "" }, func(volid string) { s.RecordEffect(t, cluster.VolumeFreed, g, volid) })
 }
 
 // guestPending lists the config keys, each with the current value and the change that waits.
-func guestPending(kind guestcfg.Kind) func(*call) {
+func guestPending(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		g := c.theGuest(kind)
 		if g == nil || !c.mayRead(kind, g.Conf.Values, g.Conf.Next()) {
@@ -76,7 +74,7 @@ func guestPending(kind guestcfg.Kind) func(*call) {
 		for key, value := range g.show() {
 			byKey[key] = map[string]any{"key": key, "value": value}
 		}
-		next := guestcfg.JSONValues(kind, g.Conf.Next())
+		next := cluster.JSONValues(kind, g.Conf.Next())
 		for key, change := range g.Conf.Pending {
 			if byKey[key] == nil {
 				byKey[key] = map[string]any{"key": key}

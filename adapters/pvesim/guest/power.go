@@ -5,11 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // onlyRoot lists the options for root@pam with a ticket. They have no other effect here.
@@ -25,7 +21,7 @@ var onlyRoot = map[string][]string{
 // power is start, stop, shutdown or reboot. For VMs most errors are the task's, and for containers many are in the
 // reply.
 // (qemu-server: PVE::API2::Qemu#vm_start and following, pve-container: PVE::API2::LXC::Status)
-func power(kind guestcfg.Kind, what string) func(*call) {
+func power(kind cluster.GuestKind, what string) func(*call) {
 	return func(c *call) {
 		if c.refusesOptions(onlyRoot[what]...) {
 			return
@@ -56,18 +52,18 @@ func power(kind guestcfg.Kind, what string) func(*call) {
 }
 
 // powerRefusal returns the errors that need no task.
-func powerRefusal(kind guestcfg.Kind, what string, vmid int, n *cluster.Node, g *Guest) string {
+func powerRefusal(kind cluster.GuestKind, what string, vmid int, n *cluster.Node, g *Guest) string {
 	running := g != nil && g.Running
 	switch {
-	case kind == guestcfg.LXC && what == "start" && running:
+	case kind == cluster.LXC && what == "start" && running:
 		return "CT " + strconv.Itoa(vmid) + " already running"
-	case kind == guestcfg.LXC && what == "reboot" && !running:
+	case kind == cluster.LXC && what == "reboot" && !running:
 		return "VM " + strconv.Itoa(vmid) + " not running" // for containers too
-	case kind == guestcfg.LXC && what != "start" && !running:
+	case kind == cluster.LXC && what != "start" && !running:
 		return "CT " + strconv.Itoa(vmid) + " not running"
-	case kind == guestcfg.QEMU && what == "reboot" && g == nil:
+	case kind == cluster.QEMU && what == "reboot" && g == nil:
 		return noVM(n, vmid)
-	case kind == guestcfg.QEMU && what == "reboot" && !running:
+	case kind == cluster.QEMU && what == "reboot" && !running:
 		return "VM " + strconv.Itoa(vmid) + " not running"
 	case what == "start" && !n.Quorate:
 		return noQuorum
@@ -76,11 +72,11 @@ func powerRefusal(kind guestcfg.Kind, what string, vmid int, n *cluster.Node, g 
 }
 
 // overruleStage aborts the guest's running shutdowns, which hold the config's lock, as far as the caller may.
-func (p *powerJob) overruleStage() task.Stage {
-	return task.Instant(task.StageOverrule, 0, func(t *task.Task) string {
+func (p *powerJob) overruleStage() cluster.Stage {
+	return cluster.Instant(cluster.StageOverrule, 0, func(t *cluster.Task) string {
 		var upids []string
 		for _, other := range p.s.tasks.LogOf(t.Node).Running() {
-			if other.Type != p.kind.Prefix()+"shutdown" || other.ID != strconv.Itoa(p.vmid) || !p.mayOverrule && !task.MayRead(p.auth, other) {
+			if other.Type != p.kind.Prefix()+"shutdown" || other.ID != strconv.Itoa(p.vmid) || !p.mayOverrule && !cluster.MayRead(p.auth, other) {
 				continue
 			}
 			upids = append(upids, other.UPID)
@@ -94,32 +90,32 @@ func (p *powerJob) overruleStage() task.Stage {
 }
 
 // powerMethods returns the power methods with each kind's parameters.
-func (s *Guests) powerMethods(kind guestcfg.Kind) []api.Method {
-	params := map[string]map[string]schema.Param{
-		"start":    {"skiplock": schema.Boolean, "debug": schema.Boolean},
-		"stop":     {"skiplock": schema.Boolean, "overrule-shutdown": schema.Boolean},
-		"shutdown": {"forceStop": schema.Boolean, "timeout": schema.Natural},
-		"reboot":   {"timeout": schema.Natural},
+func (s *Guests) powerMethods(kind cluster.GuestKind) []cluster.Method {
+	params := map[string]map[string]cluster.Param{
+		"start":    {"skiplock": cluster.BooleanParam, "debug": cluster.BooleanParam},
+		"stop":     {"skiplock": cluster.BooleanParam, "overrule-shutdown": cluster.BooleanParam},
+		"shutdown": {"forceStop": cluster.BooleanParam, "timeout": cluster.NaturalParam},
+		"reboot":   {"timeout": cluster.NaturalParam},
 	}
-	if kind == guestcfg.QEMU {
-		node := schema.InPath["node"]
-		params["start"] = map[string]schema.Param{
-			"skiplock": schema.Boolean, "timeout": schema.Natural, "machine": schema.String, "force-cpu": schema.String, "stateuri": {Kind: "string", MaxLen: 128},
-			"migratedfrom": node, "migration_network": schema.String, "migration_type": schema.Enum("secure", "insecure"), "nets-host-mtu": schema.String,
-			"targetstorage": schema.String, "with-conntrack-state": schema.Boolean,
+	if kind == cluster.QEMU {
+		node := cluster.InPath["node"]
+		params["start"] = map[string]cluster.Param{
+			"skiplock": cluster.BooleanParam, "timeout": cluster.NaturalParam, "machine": cluster.StringParam, "force-cpu": cluster.StringParam, "stateuri": {Kind: "string", MaxLen: 128},
+			"migratedfrom": node, "migration_network": cluster.StringParam, "migration_type": cluster.EnumParam("secure", "insecure"), "nets-host-mtu": cluster.StringParam,
+			"targetstorage": cluster.StringParam, "with-conntrack-state": cluster.BooleanParam,
 		}
 		for _, name := range []string{"keepActive", "skiplock"} {
-			params["stop"][name], params["shutdown"][name] = schema.Boolean, schema.Boolean
+			params["stop"][name], params["shutdown"][name] = cluster.BooleanParam, cluster.BooleanParam
 		}
-		params["stop"]["timeout"], params["stop"]["migratedfrom"] = schema.Natural, node
+		params["stop"]["timeout"], params["stop"]["migratedfrom"] = cluster.NaturalParam, node
 	}
-	var out []api.Method
+	var out []cluster.Method
 	for _, what := range []string{"start", "stop", "shutdown", "reboot"} {
-		out = append(out, api.Post("/nodes/{node}/"+string(kind)+"/{vmid}/status/"+what, api.Method{
-			Protected: true, Perm: api.OnGuest("VM.PowerMgmt"), Params: params[what], Handle: s.with(power(kind, what)),
+		out = append(out, cluster.Post("/nodes/{node}/"+string(kind)+"/{vmid}/status/"+what, cluster.Method{
+			Protected: true, Perm: cluster.OnGuest("VM.PowerMgmt"), Params: params[what], Handle: s.with(power(kind, what)),
 		}))
 	}
-	if kind == guestcfg.QEMU {
+	if kind == cluster.QEMU {
 		out = append(append(out, s.machineMethods()...), s.stopAllMethods()...)
 	}
 	return out

@@ -6,18 +6,13 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
-	"github.com/writ-pve/writ/adapters/pvesim/usercfg"
 )
 
 // powerJob is the worker of a power call. It acts on the guest that has the VMID when it gets the lock.
 type powerJob struct {
 	s        *Guests
-	kind     guestcfg.Kind
+	kind     cluster.GuestKind
 	vmid     int
 	what     string
 	force    bool
@@ -28,35 +23,35 @@ type powerJob struct {
 	auth                  string
 }
 
-func (p *powerJob) stages() []task.Stage {
-	st := []task.Stage{p.s.tasks.StartStage()}
+func (p *powerJob) stages() []cluster.Stage {
+	st := []cluster.Stage{p.s.tasks.StartStage()}
 	if p.overrule {
 		st = append(st, p.overruleStage())
 	}
-	st = append(st, LockStage(p.kind, p.vmid))
+	st = append(st, lockStage(p.kind, p.vmid))
 	takes := p.s.cluster.Pace.Power
 	switch {
 	case p.what == "shutdown":
-		st = append(st, task.Stage{Name: task.StageAct, Takes: takes, Wait: p.shutdown})
-	case p.what == "reboot" && p.kind == guestcfg.LXC:
+		st = append(st, cluster.Stage{Name: cluster.StageAct, Takes: takes, Wait: p.shutdown})
+	case p.what == "reboot" && p.kind == cluster.LXC:
 		p.force = true
-		st = append(st, task.Stage{Name: task.StageStop, Takes: takes, Wait: p.shutdown}, task.Instant(task.StageUp, takes, p.startAgain))
+		st = append(st, cluster.Stage{Name: cluster.StageStop, Takes: takes, Wait: p.shutdown}, cluster.Instant(cluster.StageUp, takes, p.startAgain))
 	case p.what == "reboot":
-		st = append(st, task.Stage{Name: task.StageStop, Takes: takes, Wait: p.shutdown})
+		st = append(st, cluster.Stage{Name: cluster.StageStop, Takes: takes, Wait: p.shutdown})
 	default:
-		st = append(st, task.Instant(task.StageAct, takes, p.startOrStop))
+		st = append(st, cluster.Instant(cluster.StageAct, takes, p.startOrStop))
 	}
-	return append(st, task.EndStage())
+	return append(st, cluster.EndStage())
 }
 
 func (p *powerJob) missing(n *cluster.Node) string {
-	if p.kind == guestcfg.LXC || p.what == "start" {
-		return NoConfig(p.kind, n.Name, p.vmid)
+	if p.kind == cluster.LXC || p.what == "start" {
+		return noConfig(p.kind, n.Name, p.vmid)
 	}
 	return noVM(n, p.vmid)
 }
 
-func (p *powerJob) startOrStop(t *task.Task) string {
+func (p *powerJob) startOrStop(t *cluster.Task) string {
 	g := p.s.GuestOn(t.Node, p.kind, p.vmid)
 	if g == nil {
 		return p.missing(t.Node)
@@ -79,21 +74,21 @@ func (p *powerJob) refusedByLock(g *Guest) string {
 	lock := g.Conf.Values["lock"]
 	switch {
 	case lock == "" || p.skipLock,
-		p.kind == guestcfg.LXC && lock == "mounted",
-		p.kind == guestcfg.QEMU && p.what == "start" && lock == "suspended":
+		p.kind == cluster.LXC && lock == "mounted",
+		p.kind == cluster.QEMU && p.what == "start" && lock == "suspended":
 		return ""
 	}
 	return g.Locked()
 }
 
-func (p *powerJob) start(t *task.Task, g *Guest) string {
+func (p *powerJob) start(t *cluster.Task, g *Guest) string {
 	if g.Conf.Values["template"] == "1" {
-		if p.kind == guestcfg.LXC {
+		if p.kind == cluster.LXC {
 			return "you can't start a CT if it's a template"
 		}
 		return "you can't start a vm if it's a template"
 	}
-	if p.kind == guestcfg.QEMU && g.Running && g.Conf.Values["lock"] == "backup" {
+	if p.kind == cluster.QEMU && g.Running && g.Conf.Values["lock"] == "backup" {
 		return "" // a VM in a backup is resumed, which changes nothing here
 	}
 	if text := p.refusedByLock(g); text != "" {
@@ -102,7 +97,7 @@ func (p *powerJob) start(t *task.Task, g *Guest) string {
 	if g.Running {
 		return p.kind.Word() + " " + strconv.Itoa(p.vmid) + " already running"
 	}
-	for _, d := range guestcfg.Drives(g.Conf.Values) {
+	for _, d := range cluster.Drives(g.Conf.Values) {
 		if text := p.s.storages.Usable(storage.StorageOf(d.VolID), t.Node); text != "" {
 			return text
 		}
@@ -110,7 +105,7 @@ func (p *powerJob) start(t *task.Task, g *Guest) string {
 			return "volume '" + d.VolID + "' does not exist"
 		}
 	}
-	if p.kind == guestcfg.QEMU && g.Conf.Values["lock"] == "suspended" {
+	if p.kind == cluster.QEMU && g.Conf.Values["lock"] == "suspended" {
 		p.s.wakeUp(t, g)
 	}
 	p.s.StartGuest(t, g)
@@ -118,28 +113,28 @@ func (p *powerJob) start(t *task.Task, g *Guest) string {
 }
 
 // SpawnStart starts a guest in a task of its own.
-func (s *Guests) SpawnStart(n *cluster.Node, kind guestcfg.Kind, vmid int, user string) {
+func (s *Guests) SpawnStart(n *cluster.Node, kind cluster.GuestKind, vmid int, user string) {
 	p := &powerJob{s: s, kind: kind, vmid: vmid, what: "start"}
 	s.tasks.Spawn(n, kind.Prefix()+"start", strconv.Itoa(vmid), user, p.stages()...)
 }
 
 // StartGuest starts a guest and records the effect.
-func (s *Guests) StartGuest(t *task.Task, g *Guest) {
+func (s *Guests) StartGuest(t *cluster.Task, g *Guest) {
 	s.applyPendingIn(t, g)
 	g.Start()
-	s.RecordEffect(t, effect.GuestStarted, g, "")
+	s.RecordEffect(t, cluster.GuestStarted, g, "")
 }
 
 // StopGuest stops a guest and records the effect.
-func (s *Guests) StopGuest(t *task.Task, g *Guest) {
+func (s *Guests) StopGuest(t *cluster.Task, g *Guest) {
 	s.applyPendingIn(t, g)
 	g.Stop()
-	s.RecordEffect(t, effect.GuestStopped, g, "")
+	s.RecordEffect(t, cluster.GuestStopped, g, "")
 	s.RestartByHA(g.VMID)
 }
 
 // shutdown asks the guest to stop, and decides about a deaf one when patience is over.
-func (p *powerJob) shutdown(t *task.Task, resume func(string)) {
+func (p *powerJob) shutdown(t *cluster.Task, resume func(string)) {
 	g := p.s.GuestOn(t.Node, p.kind, p.vmid)
 	switch {
 	case g == nil:
@@ -150,7 +145,7 @@ func (p *powerJob) shutdown(t *task.Task, resume func(string)) {
 		return
 	}
 	// A container's reboot ignores the lock.
-	if text := p.refusedByLock(g); text != "" && (p.kind == guestcfg.QEMU || p.what != "reboot") {
+	if text := p.refusedByLock(g); text != "" && (p.kind == cluster.QEMU || p.what != "reboot") {
 		resume(text)
 		return
 	}
@@ -162,7 +157,7 @@ func (p *powerJob) shutdown(t *task.Task, resume func(string)) {
 	patience := p.limit(g)
 	if p.force {
 		p.s.cluster.Clock.After(patience, func() {
-			if t.Alive && p.kind == guestcfg.QEMU {
+			if t.Alive && p.kind == cluster.QEMU {
 				t.Print("VM still running - terminating now with SIGTERM")
 			}
 			p.processEnded(t, g)
@@ -170,7 +165,7 @@ func (p *powerJob) shutdown(t *task.Task, resume func(string)) {
 		})
 		return
 	}
-	if p.kind == guestcfg.QEMU {
+	if p.kind == cluster.QEMU {
 		p.s.cluster.Clock.After(patience, func() { resume("VM quit/powerdown failed - got timeout") })
 		return
 	}
@@ -189,8 +184,8 @@ func (p *powerJob) limit(g *Guest) time.Duration {
 		return *p.patience
 	}
 	for part := range strings.SplitSeq(g.Conf.Values["startup"], ",") {
-		if text, ok := strings.CutPrefix(part, "down="); ok && p.kind == guestcfg.QEMU && notation.LeadingInt(text) > 0 {
-			return time.Duration(notation.LeadingInt(text)) * time.Second
+		if text, ok := strings.CutPrefix(part, "down="); ok && p.kind == cluster.QEMU && cluster.LeadingInt(text) > 0 {
+			return time.Duration(cluster.LeadingInt(text)) * time.Second
 		}
 	}
 	return shutdownPatience
@@ -200,19 +195,19 @@ const shutdownPatience = time.Minute
 
 // processEnded handles the end of the guest's process. After a VM's reboot request, qmeventd starts it again in a task
 // of root@pam, which waits for the lock that this one holds.
-func (p *powerJob) processEnded(t *task.Task, g *Guest) {
+func (p *powerJob) processEnded(t *cluster.Task, g *Guest) {
 	if !t.Alive || !g.Running {
 		return
 	}
 	p.s.StopGuest(t, g)
-	if p.what == "reboot" && p.kind == guestcfg.QEMU {
-		p.s.SpawnStart(t.Node, p.kind, p.vmid, usercfg.Root)
+	if p.what == "reboot" && p.kind == cluster.QEMU {
+		p.s.SpawnStart(t.Node, p.kind, p.vmid, cluster.RootUser)
 	}
 }
 
 // startAgain is the second half of a container's reboot.
-func (p *powerJob) startAgain(t *task.Task) string {
-	g := p.s.GuestOn(t.Node, guestcfg.LXC, p.vmid)
+func (p *powerJob) startAgain(t *cluster.Task) string {
+	g := p.s.GuestOn(t.Node, cluster.LXC, p.vmid)
 	if g == nil {
 		return p.missing(t.Node)
 	}

@@ -5,11 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 )
 
@@ -36,7 +32,7 @@ func (s *Guests) replicated(vmid int) string {
 }
 
 // replicable returns the volumes that replication copies.
-func (s *Guests) replicable(g *Guest, of []guestcfg.Drive) []*storage.Volume {
+func (s *Guests) replicable(g *Guest, of []cluster.Drive) []*storage.Volume {
 	var out []*storage.Volume
 	for _, d := range of {
 		if st, v := s.storages.Volume(g.Node, d.VolID); v != nil && isReplicable(st) {
@@ -68,7 +64,7 @@ func listReplication(c *call) {
 		}
 		_, num, _ := strings.Cut(r.id, "-")
 		out = append(out, map[string]any{
-			"id": r.id, "type": "local", "guest": r.vmid, "jobnum": int(notation.LeadingInt(num)), "source": g.Node.Name, "target": r.target,
+			"id": r.id, "type": "local", "guest": r.vmid, "jobnum": int(cluster.LeadingInt(num)), "source": g.Node.Name, "target": r.target,
 		})
 	}
 	c.OK(out)
@@ -102,7 +98,7 @@ func (s *Guests) RunReplication(vmid int) (found bool) {
 		}
 		found = true
 		target := s.cluster.Nodes[r.target]
-		for _, v := range s.replicable(g, guestcfg.Drives(g.Conf.Values)) {
+		for _, v := range s.replicable(g, cluster.Drives(g.Conf.Values)) {
 			st := s.storages.Stores[storage.StorageOf(v.VolID)]
 			prefix := replicationSnapshot + r.id + "_"
 			v.Snapshots = slices.DeleteFunc(v.Snapshots, func(name string) bool { return strings.HasPrefix(name, prefix) })
@@ -116,9 +112,9 @@ func (s *Guests) RunReplication(vmid int) (found bool) {
 }
 
 // jobMethods returns the methods that show replication jobs.
-func (s *Guests) jobMethods() []api.Method {
-	return []api.Method{
-		api.Get("/cluster/replication", api.Method{Handle: s.with(listReplication)}),
-		api.Get("/nodes/{node}/replication", api.Method{Params: map[string]schema.Param{"guest": schema.InPath["vmid"]}, Handle: s.with(listReplication)}),
+func (s *Guests) jobMethods() []cluster.Method {
+	return []cluster.Method{
+		cluster.Get("/cluster/replication", cluster.Method{Handle: s.with(listReplication)}),
+		cluster.Get("/nodes/{node}/replication", cluster.Method{Params: map[string]cluster.Param{"guest": cluster.InPath["vmid"]}, Handle: s.with(listReplication)}),
 	}
 }

@@ -4,44 +4,40 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 )
 
 // snapshotMethods returns the methods below /snapshot of a guest.
-func (s *Guests) snapshotMethods(kind guestcfg.Kind) []api.Method {
+func (s *Guests) snapshotMethods(kind cluster.GuestKind) []cluster.Method {
 	all := "/nodes/{node}/" + string(kind) + "/{vmid}/snapshot"
 	one := all + "/{snapname}"
-	anyOf := func(privs ...string) func(*api.Grant) string {
-		return func(g *api.Grant) string { return g.Any("/vms/"+g.Vars["vmid"], privs...) }
+	anyOf := func(privs ...string) func(*cluster.Grant) string {
+		return func(g *cluster.Grant) string { return g.Any("/vms/"+g.Vars["vmid"], privs...) }
 	}
-	take := map[string]schema.Param{"snapname": schema.Required(schema.SnapshotName), "description": schema.String}
-	if kind == guestcfg.QEMU {
-		take["vmstate"] = schema.Boolean
+	take := map[string]cluster.Param{"snapname": cluster.Required(cluster.SnapshotName), "description": cluster.StringParam}
+	if kind == cluster.QEMU {
+		take["vmstate"] = cluster.BooleanParam
 	}
-	feature := map[string]schema.Param{"feature": schema.Required(schema.Enum("snapshot", "clone", "copy")), "snapname": schema.SnapshotName}
-	return []api.Method{
-		api.Get("/nodes/{node}/"+string(kind)+"/{vmid}/feature", api.Method{
-			Protected: true, Perm: api.OnGuest("VM.Audit"), Params: feature, Handle: s.with(guestFeature(kind)),
+	feature := map[string]cluster.Param{"feature": cluster.Required(cluster.EnumParam("snapshot", "clone", "copy")), "snapname": cluster.SnapshotName}
+	return []cluster.Method{
+		cluster.Get("/nodes/{node}/"+string(kind)+"/{vmid}/feature", cluster.Method{
+			Protected: true, Perm: cluster.OnGuest("VM.Audit"), Params: feature, Handle: s.with(guestFeature(kind)),
 		}),
-		api.Get(all, api.Method{Protected: true, Perm: api.OnGuest("VM.Audit"), Handle: s.with(guestSnapshots(kind))}),
-		api.Post(all, api.Method{Protected: true, Perm: api.OnGuest("VM.Snapshot"), Params: take, Handle: s.with(createSnapshot(kind))}),
-		api.Del(one, api.Method{Protected: true, Perm: api.OnGuest("VM.Snapshot"), Params: map[string]schema.Param{"force": schema.Boolean}, Handle: s.with(deleteSnapshot(kind))}),
-		api.Get(one+"/config", api.Method{Perm: anyOf("VM.Snapshot", "VM.Snapshot.Rollback", "VM.Audit"), Handle: s.with(snapshotConfig(kind))}),
-		api.Put(one+"/config", api.Method{
-			Protected: true, Perm: api.OnGuest("VM.Snapshot"), Params: map[string]schema.Param{"description": schema.String}, Handle: s.with(describeSnapshot(kind)),
+		cluster.Get(all, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Audit"), Handle: s.with(guestSnapshots(kind))}),
+		cluster.Post(all, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: take, Handle: s.with(createSnapshot(kind))}),
+		cluster.Del(one, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: map[string]cluster.Param{"force": cluster.BooleanParam}, Handle: s.with(deleteSnapshot(kind))}),
+		cluster.Get(one+"/config", cluster.Method{Perm: anyOf("VM.Snapshot", "VM.Snapshot.Rollback", "VM.Audit"), Handle: s.with(snapshotConfig(kind))}),
+		cluster.Put(one+"/config", cluster.Method{
+			Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: map[string]cluster.Param{"description": cluster.StringParam}, Handle: s.with(describeSnapshot(kind)),
 		}),
-		api.Post(one+"/rollback", api.Method{
-			Protected: true, Perm: anyOf("VM.Snapshot", "VM.Snapshot.Rollback"), Params: map[string]schema.Param{"start": schema.Boolean}, Handle: s.with(rollback(kind)),
+		cluster.Post(one+"/rollback", cluster.Method{
+			Protected: true, Perm: anyOf("VM.Snapshot", "VM.Snapshot.Rollback"), Params: map[string]cluster.Param{"start": cluster.BooleanParam}, Handle: s.with(rollback(kind)),
 		}),
 	}
 }
 
-func guestSnapshots(kind guestcfg.Kind) func(*call) {
+func guestSnapshots(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		g := c.theGuest(kind)
 		if g == nil {
@@ -50,9 +46,9 @@ func guestSnapshots(kind guestcfg.Kind) func(*call) {
 		out := []map[string]any{}
 		for i := range g.Conf.Snapshots {
 			sn := &g.Conf.Snapshots[i]
-			m := map[string]any{"name": sn.Name, "snaptime": sn.Time, "description": guestcfg.ShownDescription(kind, sn.Description)}
-			if kind == guestcfg.QEMU {
-				m["vmstate"] = notation.Flag(sn.VMState != "")
+			m := map[string]any{"name": sn.Name, "snaptime": sn.Time, "description": cluster.ShownDescription(kind, sn.Description)}
+			if kind == cluster.QEMU {
+				m["vmstate"] = cluster.Flag(sn.VMState != "")
 			}
 			if sn.Parent != "" {
 				m["parent"] = sn.Parent
@@ -62,7 +58,7 @@ func guestSnapshots(kind guestcfg.Kind) func(*call) {
 			}
 			out = append(out, m)
 		}
-		now := map[string]any{"name": "current", "description": "You are here!", "digest": g.Conf.Digest(), "running": notation.Flag(g.Running)}
+		now := map[string]any{"name": "current", "description": "You are here!", "digest": g.Conf.Digest(), "running": cluster.Flag(g.Running)}
 		if p := g.Conf.Values["parent"]; p != "" {
 			now["parent"] = p
 		}
@@ -71,7 +67,7 @@ func guestSnapshots(kind guestcfg.Kind) func(*call) {
 }
 
 // theSnapshot returns the snapshot in the path, or answers with an error and returns nil.
-func (c *call) theSnapshot(kind guestcfg.Kind, name string) *guestcfg.Snapshot {
+func (c *call) theSnapshot(kind cluster.GuestKind, name string) *cluster.Snapshot {
 	g := c.theGuest(kind)
 	if g == nil {
 		return nil
@@ -85,21 +81,21 @@ func (c *call) theSnapshot(kind guestcfg.Kind, name string) *guestcfg.Snapshot {
 
 func noSnapshot(name string) string { return "snapshot '" + name + "' does not exist" }
 
-func snapshotConfig(kind guestcfg.Kind) func(*call) {
+func snapshotConfig(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		if sn := c.theSnapshot(kind, c.Params["snapname"]); sn != nil {
-			c.OK(guestcfg.JSONValues(kind, sn.Keys()))
+			c.OK(cluster.JSONValues(kind, sn.Keys()))
 		}
 	}
 }
 
 // describeSnapshot works without a task, under the config's lock.
-func describeSnapshot(kind guestcfg.Kind) func(*call) {
+func describeSnapshot(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		c.underConfigLock(kind, func() string {
 			g := c.s.GuestOn(c.Node, kind, c.VMID())
 			if g == nil {
-				return NoConfig(kind, c.Node.Name, c.VMID())
+				return noConfig(kind, c.Node.Name, c.VMID())
 			}
 			if text := g.Locked(); text != "" {
 				return text
@@ -108,7 +104,7 @@ func describeSnapshot(kind guestcfg.Kind) func(*call) {
 			if sn == nil {
 				return noSnapshot(c.Params["snapname"])
 			}
-			if text := Unwritable(c.Node, kind, g.VMID, c.Node.DaemonPID()); text != "" {
+			if text := unwritable(c.Node, kind, g.VMID, c.Node.DaemonPID()); text != "" {
 				return text
 			}
 			if c.Has("description") {
@@ -120,8 +116,8 @@ func describeSnapshot(kind guestcfg.Kind) func(*call) {
 }
 
 // createSnapshot checks only the name before the task, and for a VM the config.
-func createSnapshot(kind guestcfg.Kind) func(*call) {
-	reserved := map[guestcfg.Kind][]string{guestcfg.QEMU: {"current", "pending"}, guestcfg.LXC: {"current", "vzdump"}}[kind]
+func createSnapshot(kind cluster.GuestKind) func(*call) {
+	reserved := map[cluster.GuestKind][]string{cluster.QEMU: {"current", "pending"}, cluster.LXC: {"current", "vzdump"}}[kind]
 	return func(c *call) {
 		name := c.Params["snapname"]
 		for _, r := range reserved {
@@ -130,7 +126,7 @@ func createSnapshot(kind guestcfg.Kind) func(*call) {
 				return
 			}
 		}
-		if kind == guestcfg.QEMU && c.theGuest(kind) == nil {
+		if kind == cluster.QEMU && c.theGuest(kind) == nil {
 			return
 		}
 		j := c.snapshotJob(kind)
@@ -140,7 +136,7 @@ func createSnapshot(kind guestcfg.Kind) func(*call) {
 }
 
 // deleteSnapshot checks nothing before the task, like rollback.
-func deleteSnapshot(kind guestcfg.Kind) func(*call) {
+func deleteSnapshot(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		j := c.snapshotJob(kind)
 		j.force = c.On("force")
@@ -148,7 +144,7 @@ func deleteSnapshot(kind guestcfg.Kind) func(*call) {
 	}
 }
 
-func rollback(kind guestcfg.Kind) func(*call) {
+func rollback(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		j := c.snapshotJob(kind)
 		if j.start = c.On("start"); j.start {
@@ -161,12 +157,12 @@ func rollback(kind guestcfg.Kind) func(*call) {
 	}
 }
 
-func (c *call) snapshotJob(kind guestcfg.Kind) *snapshotJob {
+func (c *call) snapshotJob(kind cluster.GuestKind) *snapshotJob {
 	return &snapshotJob{s: c.s, kind: kind, vmid: c.VMID(), name: c.Params["snapname"]}
 }
 
 // guestFeature reports whether the storages of all drives support an operation.
-func guestFeature(kind guestcfg.Kind) func(*call) {
+func guestFeature(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		g := c.theGuest(kind)
 		if g == nil {
@@ -182,11 +178,11 @@ func guestFeature(kind guestcfg.Kind) func(*call) {
 			values = sn.Values
 		}
 		able := true
-		for _, d := range guestcfg.Drives(values) {
+		for _, d := range cluster.Drives(values) {
 			able = able && c.s.able(g.Node, d.VolID, c.Params["feature"])
 		}
-		m := map[string]any{"hasFeature": notation.Flag(able)}
-		if kind == guestcfg.QEMU {
+		m := map[string]any{"hasFeature": cluster.Flag(able)}
+		if kind == cluster.QEMU {
 			m["nodes"] = []string{c.Node.Name}
 		}
 		c.OK(m)

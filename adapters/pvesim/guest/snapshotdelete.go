@@ -5,35 +5,33 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // delete writes "lock: snapshot-delete" and "snapstate: delete", removes memory and volumes one by one, each also from
 // the section, and then section and lock. If the worker dies before that, lock and state stay and even force doesn't
 // help.
-func (j *snapshotJob) delete() []task.Stage {
-	st := []task.Stage{j.s.tasks.StartStage()}
+func (j *snapshotJob) delete() []cluster.Stage {
+	st := []cluster.Stage{j.s.tasks.StartStage()}
 	if !j.force {
 		st = append(st, j.migrationLock(func(string) string { return "Failed to obtain guest migration lock - replication running?" }))
 	}
-	if j.kind == guestcfg.QEMU {
-		st = append(st, j.locked(task.StageCheck, j.checkDelete)...) // looks for a TPM's state
+	if j.kind == cluster.QEMU {
+		st = append(st, j.locked(cluster.StageCheck, j.checkDelete)...) // looks for a TPM's state
 	} else {
-		st = append(st, task.Instant(task.StageCheck, 0, j.checkDelete))
+		st = append(st, cluster.Instant(cluster.StageCheck, 0, j.checkDelete))
 	}
-	st = append(st, j.locked(task.StageMark, j.markDelete)...)
-	return append(st, j.locked(task.StagePrepare, j.prepareDelete)...)
+	st = append(st, j.locked(cluster.StageMark, j.markDelete)...)
+	return append(st, j.locked(cluster.StagePrepare, j.prepareDelete)...)
 }
 
-func (j *snapshotJob) checkDelete(t *task.Task) string {
+func (j *snapshotJob) checkDelete(t *cluster.Task) string {
 	_, _, text := j.section(t)
 	return text
 }
 
-func (j *snapshotJob) markDelete(t *task.Task) string {
+func (j *snapshotJob) markDelete(t *cluster.Task) string {
 	g, text := j.guest(t)
 	if text != "" {
 		return text
@@ -49,7 +47,7 @@ func (j *snapshotJob) markDelete(t *task.Task) string {
 }
 
 // marked returns the section and checks the lock.
-func (j *snapshotJob) marked(t *task.Task) (*Guest, *guestcfg.Snapshot, string) {
+func (j *snapshotJob) marked(t *cluster.Task) (*Guest, *cluster.Snapshot, string) {
 	g, text := j.guest(t)
 	if text == "" && g.Conf.Values["lock"] != "snapshot-delete" {
 		text = "encountered invalid lock, expected 'snapshot-delete'"
@@ -60,7 +58,7 @@ func (j *snapshotJob) marked(t *task.Task) (*Guest, *guestcfg.Snapshot, string) 
 	return j.section(t)
 }
 
-func (j *snapshotJob) prepareDelete(t *task.Task) string {
+func (j *snapshotJob) prepareDelete(t *cluster.Task) string {
 	g, sn, text := j.marked(t)
 	switch {
 	case text != "":
@@ -73,31 +71,31 @@ func (j *snapshotJob) prepareDelete(t *task.Task) string {
 	}
 	sn.State = "delete"
 	// Plan from the present section, which the steps shorten.
-	var plan []task.Stage
+	var plan []cluster.Stage
 	if sn.VMState != "" {
 		volid := sn.VMState
-		plan = append(plan, task.Instant(task.StageMemory, j.s.cluster.Pace.Volume, func(t *task.Task) string { return j.freeMemory(t, volid) }))
+		plan = append(plan, cluster.Instant(cluster.StageMemory, j.s.cluster.Pace.Volume, func(t *cluster.Task) string { return j.freeMemory(t, volid) }))
 		if !j.force {
-			plan = append(plan, j.locked(task.StageRecord+"memory", func(t *task.Task) string { return j.removeKey(t, "vmstate") })...)
+			plan = append(plan, j.locked(cluster.StageRecord+"memory", func(t *cluster.Task) string { return j.removeKey(t, "vmstate") })...)
 		}
 	}
-	for i, d := range guestcfg.Drives(sn.Values) {
-		plan = append(plan, task.Stage{
-			Name: task.StageVolume + strconv.Itoa(i), Takes: j.s.cluster.Pace.Volume, SurvivesInterrupt: j.force,
-			Do: func(t *task.Task) string { return j.deleteVolumeSnapshot(t, d) },
+	for i, d := range cluster.Drives(sn.Values) {
+		plan = append(plan, cluster.Stage{
+			Name: cluster.StageVolume + strconv.Itoa(i), Takes: j.s.cluster.Pace.Volume, SurvivesInterrupt: j.force,
+			Do: func(t *cluster.Task) string { return j.deleteVolumeSnapshot(t, d) },
 		})
 		if !j.force {
-			plan = append(plan, j.locked(task.StageRecord+strconv.Itoa(i), func(t *task.Task) string { return j.removeKey(t, d.Key) })...)
+			plan = append(plan, j.locked(cluster.StageRecord+strconv.Itoa(i), func(t *cluster.Task) string { return j.removeKey(t, d.Key) })...)
 		}
 	}
-	covered := guestcfg.Drives(sn.Values)
-	finish := j.locked(task.StageFinish, func(t *task.Task) string { return j.finishDelete(t, covered) })
-	t.Prepend(slices.Concat(plan, finish, []task.Stage{task.EndStage()})...)
+	covered := cluster.Drives(sn.Values)
+	finish := j.locked(cluster.StageFinish, func(t *cluster.Task) string { return j.finishDelete(t, covered) })
+	t.Prepend(slices.Concat(plan, finish, []cluster.Stage{cluster.EndStage()})...)
 	return ""
 }
 
 // ignoreIfForced only logs a failure if force is set.
-func (j *snapshotJob) ignoreIfForced(t *task.Task, failure string) string {
+func (j *snapshotJob) ignoreIfForced(t *cluster.Task, failure string) string {
 	if failure != "" && j.force {
 		t.Print(failure)
 		return ""
@@ -105,7 +103,7 @@ func (j *snapshotJob) ignoreIfForced(t *task.Task, failure string) string {
 	return failure
 }
 
-func (j *snapshotJob) freeMemory(t *task.Task, volid string) string {
+func (j *snapshotJob) freeMemory(t *cluster.Task, volid string) string {
 	g, text := j.guest(t)
 	if text != "" {
 		return text
@@ -118,12 +116,12 @@ func (j *snapshotJob) freeMemory(t *task.Task, volid string) string {
 			return j.ignoreIfForced(t, text)
 		}
 		v.Drop()
-		j.effect(t, effect.VolumeFreed, g, volid)
+		j.effect(t, cluster.VolumeFreed, g, volid)
 	}
 	return ""
 }
 
-func (j *snapshotJob) deleteVolumeSnapshot(t *task.Task, d guestcfg.Drive) string {
+func (j *snapshotJob) deleteVolumeSnapshot(t *cluster.Task, d cluster.Drive) string {
 	if t.Interrupted {
 		t.Interrupted = false
 		return j.ignoreIfForced(t, "received interrupt")
@@ -139,12 +137,12 @@ func (j *snapshotJob) deleteVolumeSnapshot(t *task.Task, d guestcfg.Drive) strin
 	case v == nil || !v.DropSnapshot(j.name):
 		return j.ignoreIfForced(t, st.NoSnapshotToDelete(t, d.VolID, j.name))
 	}
-	j.effect(t, effect.VolumeSnapshotDeleted, g, d.VolID)
+	j.effect(t, cluster.VolumeSnapshotDeleted, g, d.VolID)
 	return ""
 }
 
 // removeKey removes a key from the section, so that the config shows the progress.
-func (j *snapshotJob) removeKey(t *task.Task, key string) string {
+func (j *snapshotJob) removeKey(t *cluster.Task, key string) string {
 	_, sn, text := j.marked(t)
 	if text == "" {
 		text = j.write(t)
@@ -161,7 +159,7 @@ func (j *snapshotJob) removeKey(t *task.Task, key string) string {
 	return ""
 }
 
-func (j *snapshotJob) finishDelete(t *task.Task, covered []guestcfg.Drive) string {
+func (j *snapshotJob) finishDelete(t *cluster.Task, covered []cluster.Drive) string {
 	g, _, text := j.marked(t)
 	if text == "" {
 		text = j.write(t)
@@ -174,6 +172,6 @@ func (j *snapshotJob) finishDelete(t *task.Task, covered []guestcfg.Drive) strin
 	for _, d := range covered {
 		g.Conf.AddUnused(d.VolID)
 	}
-	j.effect(t, effect.SnapshotDeleted, g, "")
+	j.effect(t, cluster.SnapshotDeleted, g, "")
 	return ""
 }

@@ -4,17 +4,15 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // snapshotJob is the worker of a snapshot call. It acts on the guest that has the VMID when it gets a lock.
 // (pve-guest-common: PVE::AbstractConfig#snapshot_create, #snapshot_delete, #snapshot_rollback)
 type snapshotJob struct {
 	s       *Guests
-	kind    guestcfg.Kind
+	kind    cluster.GuestKind
 	vmid    int
 	name    string
 	comment string
@@ -22,20 +20,20 @@ type snapshotJob struct {
 	force   bool // delete although storage fails
 	start   bool // after a rollback
 
-	undo []guestcfg.Drive // volumes that a create has reached
+	undo []cluster.Drive // volumes that a create has reached
 }
 
 // guest returns the guest. Each step looks it up again.
-func (j *snapshotJob) guest(t *task.Task) (*Guest, string) {
+func (j *snapshotJob) guest(t *cluster.Task) (*Guest, string) {
 	g := j.s.GuestOn(t.Node, j.kind, j.vmid)
 	if g == nil {
-		return nil, NoConfig(j.kind, t.Node.Name, j.vmid)
+		return nil, noConfig(j.kind, t.Node.Name, j.vmid)
 	}
 	return g, ""
 }
 
 // section returns the guest and the snapshot.
-func (j *snapshotJob) section(t *task.Task) (*Guest, *guestcfg.Snapshot, string) {
+func (j *snapshotJob) section(t *cluster.Task) (*Guest, *cluster.Snapshot, string) {
 	g, text := j.guest(t)
 	if text != "" {
 		return nil, nil, text
@@ -47,26 +45,26 @@ func (j *snapshotJob) section(t *task.Task) (*Guest, *guestcfg.Snapshot, string)
 	return g, sn, ""
 }
 
-func (j *snapshotJob) write(t *task.Task) string { return Unwritable(t.Node, j.kind, j.vmid, t.PID) }
+func (j *snapshotJob) write(t *cluster.Task) string { return unwritable(t.Node, j.kind, j.vmid, t.PID) }
 
 // locked runs a step under the config's flock.
-func (j *snapshotJob) locked(name string, step func(*task.Task) string) []task.Stage {
-	return underLock(j.kind, j.vmid, task.Instant(name, 0, step))
+func (j *snapshotJob) locked(name string, step func(*cluster.Task) string) []cluster.Stage {
+	return underLock(j.kind, j.vmid, cluster.Instant(name, 0, step))
 }
 
-func (j *snapshotJob) effect(t *task.Task, kind effect.Kind, g *Guest, volid string) {
+func (j *snapshotJob) effect(t *cluster.Task, kind cluster.EffectKind, g *Guest, volid string) {
 	j.s.RecordSnapshotEffect(t, kind, g, volid, j.name)
 }
 
 // migrationLock takes the lock of replication and migration until the worker ends.
-func (j *snapshotJob) migrationLock(failed func(why string) string) task.Stage {
-	return flockStage(task.StageMigration, Migration, j.vmid, failed)
+func (j *snapshotJob) migrationLock(failed func(why string) string) cluster.Stage {
+	return flockStage(cluster.StageMigration, Migration, j.vmid, failed)
 }
 
 // AddSnapshot makes a snapshot of a guest and its volumes at once.
 func (s *Guests) AddSnapshot(g *Guest, name, description string) {
 	sn := g.Conf.TakeSnapshot(name, description, "", g.Node.Now().Unix())
-	for _, d := range guestcfg.Drives(sn.Values) {
+	for _, d := range cluster.Drives(sn.Values) {
 		if _, v := s.storages.Volume(g.Node, d.VolID); v != nil {
 			v.Snapshots = append(v.Snapshots, name)
 		}
@@ -76,12 +74,12 @@ func (s *Guests) AddSnapshot(g *Guest, name, description string) {
 
 // create writes the section and the lock, takes a snapshot of each volume, and then removes lock and snapstate and
 // makes the snapshot the parent.
-func (j *snapshotJob) create() []task.Stage {
-	return append([]task.Stage{j.s.tasks.StartStage()}, j.locked(task.StagePrepare, j.prepareCreate)...)
+func (j *snapshotJob) create() []cluster.Stage {
+	return append([]cluster.Stage{j.s.tasks.StartStage()}, j.locked(cluster.StagePrepare, j.prepareCreate)...)
 }
 
 // prepareCreate leaves "lock: snapshot" in the config, which only commit or the clean-up removes.
-func (j *snapshotJob) prepareCreate(t *task.Task) string {
+func (j *snapshotJob) prepareCreate(t *cluster.Task) string {
 	g, text := j.guest(t)
 	if text != "" {
 		return text
@@ -95,7 +93,7 @@ func (j *snapshotJob) prepareCreate(t *task.Task) string {
 	if g.Conf.Snapshot(j.name) != nil {
 		return "snapshot name '" + j.name + "' already used"
 	}
-	covered := guestcfg.Drives(g.Conf.Values)
+	covered := cluster.Drives(g.Conf.Values)
 	for _, d := range covered {
 		if st, v := j.s.storages.Volume(t.Node, d.VolID); st == nil || v == nil || !st.CanSnapshot(v) {
 			return "snapshot feature is not available"
@@ -112,25 +110,25 @@ func (j *snapshotJob) prepareCreate(t *task.Task) string {
 	sn.VMState = memory
 	g.Conf.Values["lock"] = "snapshot"
 
-	var plan []task.Stage
+	var plan []cluster.Stage
 	if memory != "" {
-		plan = append(plan, task.Stage{Name: task.StageMemory, Takes: j.s.cluster.Pace.Power, Cleanup: j.undoCreate, Do: func(t *task.Task) string {
+		plan = append(plan, cluster.Stage{Name: cluster.StageMemory, Takes: j.s.cluster.Pace.Power, Cleanup: j.undoCreate, Do: func(t *cluster.Task) string {
 			t.Print("saving VM state and RAM using storage '" + storage.StorageOf(memory) + "'")
 			t.Print("completed saving the VM state in 1s, saved 16.00 MiB")
 			return ""
 		}})
 	}
 	for i, d := range covered {
-		plan = append(plan, task.Stage{
-			Name: task.StageVolume + strconv.Itoa(i), Takes: j.s.cluster.Pace.Volume, SurvivesInterrupt: true, Cleanup: j.undoCreate,
-			Do: func(t *task.Task) string { return j.snapshotVolume(t, d) },
+		plan = append(plan, cluster.Stage{
+			Name: cluster.StageVolume + strconv.Itoa(i), Takes: j.s.cluster.Pace.Volume, SurvivesInterrupt: true, Cleanup: j.undoCreate,
+			Do: func(t *cluster.Task) string { return j.snapshotVolume(t, d) },
 		})
 	}
-	t.Prepend(slices.Concat(plan, j.locked(task.StageFinish, j.commit), []task.Stage{task.EndStage()})...)
+	t.Prepend(slices.Concat(plan, j.locked(cluster.StageFinish, j.commit), []cluster.Stage{cluster.EndStage()})...)
 	return ""
 }
 
-func (j *snapshotJob) snapshotVolume(t *task.Task, d guestcfg.Drive) string {
+func (j *snapshotJob) snapshotVolume(t *cluster.Task, d cluster.Drive) string {
 	if t.Interrupted {
 		t.Interrupted = false
 		return "received interrupt"
@@ -139,7 +137,7 @@ func (j *snapshotJob) snapshotVolume(t *task.Task, d guestcfg.Drive) string {
 	if text != "" {
 		return text
 	}
-	if j.kind == guestcfg.QEMU {
+	if j.kind == cluster.QEMU {
 		t.Print("snapshotting 'drive-" + d.Key + "' (" + d.VolID + ")")
 	}
 	st, v := j.s.storages.Volume(t.Node, d.VolID)
@@ -151,12 +149,12 @@ func (j *snapshotJob) snapshotVolume(t *task.Task, d guestcfg.Drive) string {
 	}
 	v.Snapshots = append(v.Snapshots, j.name)
 	j.undo = append(j.undo, d)
-	j.effect(t, effect.VolumeSnapshotted, g, d.VolID)
+	j.effect(t, cluster.VolumeSnapshotted, g, d.VolID)
 	return ""
 }
 
 // undoCreate removes all of a failed create. After a killed one, lock and section stay.
-func (j *snapshotJob) undoCreate(t *task.Task) {
+func (j *snapshotJob) undoCreate(t *cluster.Task) {
 	t.Print("snapshot create failed: starting cleanup")
 	g, sn, text := j.section(t)
 	if text == "" {
@@ -171,14 +169,14 @@ func (j *snapshotJob) undoCreate(t *task.Task) {
 	}
 	for _, d := range j.undo {
 		if _, v := j.s.storages.Volume(t.Node, d.VolID); v != nil && v.DropSnapshot(j.name) {
-			j.effect(t, effect.VolumeSnapshotDeleted, g, d.VolID)
+			j.effect(t, cluster.VolumeSnapshotDeleted, g, d.VolID)
 		}
 	}
 	g.Conf.DropSnapshot(j.name)
 	delete(g.Conf.Values, "lock")
 }
 
-func (j *snapshotJob) commit(t *task.Task) string {
+func (j *snapshotJob) commit(t *cluster.Task) string {
 	g, text := j.guest(t)
 	switch {
 	case text != "":
@@ -199,6 +197,6 @@ func (j *snapshotJob) commit(t *task.Task) string {
 	sn.State = ""
 	delete(g.Conf.Values, "lock")
 	g.Conf.Values["parent"] = j.name
-	j.effect(t, effect.SnapshotCreated, g, "")
+	j.effect(t, cluster.SnapshotCreated, g, "")
 	return ""
 }

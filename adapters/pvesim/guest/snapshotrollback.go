@@ -6,26 +6,24 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // rollback checks, stops a running guest and writes "lock: rollback" under one flock. Then it rolls back the volumes
 // one by one without a flock, and restores the snapshot's config. If the worker dies in between, the lock stays and
 // the disks are from different times.
-func (j *snapshotJob) rollback() []task.Stage {
+func (j *snapshotJob) rollback() []cluster.Stage {
 	s := j.s
-	lock := j.migrationLock(task.LockFailure(migrationPath(j.vmid)))
+	lock := j.migrationLock(cluster.LockFailure(migrationPath(j.vmid)))
 	first := underLock(j.kind, j.vmid,
-		task.Instant(task.StageCheck, 0, j.checkRollback),
-		task.Instant(task.StageStop, 0, j.stopForRollback),
-		task.Instant(task.StageMark, 0, j.markRollback))
-	return slices.Concat([]task.Stage{s.tasks.StartStage(), lock}, first)
+		cluster.Instant(cluster.StageCheck, 0, j.checkRollback),
+		cluster.Instant(cluster.StageStop, 0, j.stopForRollback),
+		cluster.Instant(cluster.StageMark, 0, j.markRollback))
+	return slices.Concat([]cluster.Stage{s.tasks.StartStage(), lock}, first)
 }
 
-func (j *snapshotJob) checkRollback(t *task.Task) string {
+func (j *snapshotJob) checkRollback(t *cluster.Task) string {
 	g, text := j.guest(t)
 	if text == "" && g.Conf.Values["template"] == "1" {
 		text = "you can't rollback if vm is a template"
@@ -37,13 +35,13 @@ func (j *snapshotJob) checkRollback(t *task.Task) string {
 	if sn == nil {
 		return noSnapshot(j.name)
 	}
-	for _, d := range guestcfg.Drives(sn.Values) {
+	for _, d := range cluster.Drives(sn.Values) {
 		if text := j.s.storages.Usable(storage.StorageOf(d.VolID), t.Node); text != "" {
 			return text
 		}
 	}
 	j.dropReplicationSnapshots(t, g, sn)
-	for _, d := range guestcfg.Drives(sn.Values) {
+	for _, d := range cluster.Drives(sn.Values) {
 		st, v := j.s.storages.Volume(t.Node, d.VolID)
 		if text := st.RollbackBlocked(v, d.VolID, j.name); text != "" {
 			return text
@@ -57,11 +55,11 @@ func (j *snapshotJob) checkRollback(t *task.Task) string {
 
 // dropReplicationSnapshots removes the snapshots of replication that are in the way of a rollback. It comes before the
 // check of the guest's lock.
-func (j *snapshotJob) dropReplicationSnapshots(t *task.Task, g *Guest, sn *guestcfg.Snapshot) {
+func (j *snapshotJob) dropReplicationSnapshots(t *cluster.Task, g *Guest, sn *cluster.Snapshot) {
 	if j.s.replicated(j.vmid) == "" {
 		return
 	}
-	volumes := j.s.replicable(g, guestcfg.Drives(sn.Values))
+	volumes := j.s.replicable(g, cluster.Drives(sn.Values))
 	newer := func(v *storage.Volume) []string { return v.Snapshots[slices.Index(v.Snapshots, j.name)+1:] }
 	for _, v := range volumes {
 		if slices.ContainsFunc(newer(v), func(name string) bool { return !strings.HasPrefix(name, replicationSnapshot) }) {
@@ -72,21 +70,21 @@ func (j *snapshotJob) dropReplicationSnapshots(t *task.Task, g *Guest, sn *guest
 		for _, name := range slices.Clone(newer(v)) {
 			t.Print("WARN: removing replication snapshot '" + v.VolID + "@" + name + "'")
 			v.DropSnapshot(name)
-			j.s.RecordSnapshotEffect(t, effect.VolumeSnapshotDeleted, g, v.VolID, name)
+			j.s.RecordSnapshotEffect(t, cluster.VolumeSnapshotDeleted, g, v.VolID, name)
 		}
 	}
 }
 
 // stopForRollback kills a running guest. If the worker dies here, the guest is down, nothing is rolled back and the
 // config shows nothing.
-func (j *snapshotJob) stopForRollback(t *task.Task) string {
+func (j *snapshotJob) stopForRollback(t *cluster.Task) string {
 	if g := j.s.GuestOn(t.Node, j.kind, j.vmid); g != nil && g.Running {
 		j.s.StopGuest(t, g)
 	}
 	return ""
 }
 
-func (j *snapshotJob) markRollback(t *task.Task) string {
+func (j *snapshotJob) markRollback(t *cluster.Task) string {
 	g, sn, text := j.section(t)
 	if text == "" && g.Running {
 		text = "unable to rollback vm " + strconv.Itoa(j.vmid) + ": vm is running"
@@ -98,19 +96,19 @@ func (j *snapshotJob) markRollback(t *task.Task) string {
 		return text
 	}
 	g.Conf.Values["lock"] = "rollback"
-	var plan []task.Stage
-	for i, d := range guestcfg.Drives(sn.Values) {
-		plan = append(plan, task.Instant(task.StageVolume+strconv.Itoa(i), j.s.cluster.Pace.Volume, func(t *task.Task) string { return j.rollBackVolume(t, d) }))
+	var plan []cluster.Stage
+	for i, d := range cluster.Drives(sn.Values) {
+		plan = append(plan, cluster.Instant(cluster.StageVolume+strconv.Itoa(i), j.s.cluster.Pace.Volume, func(t *cluster.Task) string { return j.rollBackVolume(t, d) }))
 	}
-	plan = append(plan, j.locked(task.StageFinish, j.applySnapshot)...)
+	plan = append(plan, j.locked(cluster.StageFinish, j.applySnapshot)...)
 	if j.start {
-		plan = append(plan, task.Instant(task.StageUp, 0, j.startAfter))
+		plan = append(plan, cluster.Instant(cluster.StageUp, 0, j.startAfter))
 	}
-	t.Prepend(append(plan, task.EndStage())...)
+	t.Prepend(append(plan, cluster.EndStage())...)
 	return ""
 }
 
-func (j *snapshotJob) rollBackVolume(t *task.Task, d guestcfg.Drive) string {
+func (j *snapshotJob) rollBackVolume(t *cluster.Task, d cluster.Drive) string {
 	g, text := j.guest(t)
 	if text != "" {
 		return text
@@ -125,13 +123,13 @@ func (j *snapshotJob) rollBackVolume(t *task.Task, d guestcfg.Drive) string {
 	if text := st.RollbackBlocked(v, d.VolID, j.name); text != "" { // again, as Storage.pm#volume_snapshot_rollback does
 		return text
 	}
-	j.effect(t, effect.VolumeRolledBack, g, d.VolID)
+	j.effect(t, cluster.VolumeRolledBack, g, d.VolID)
 	return ""
 }
 
 // applySnapshot restores the config. It keeps description and unused disks, marks drives as unused that the snapshot
 // doesn't have, and changes a VM's generation id. A container's config may end up unchanged.
-func (j *snapshotJob) applySnapshot(t *task.Task) string {
+func (j *snapshotJob) applySnapshot(t *cluster.Task) string {
 	g, sn, text := j.section(t)
 	switch {
 	case text != "":
@@ -148,7 +146,7 @@ func (j *snapshotJob) applySnapshot(t *task.Task) string {
 	}
 	old, values := g.Conf.Values, maps.Clone(sn.Values)
 	for k, v := range old {
-		if k == "description" || guestcfg.UnusedKey.MatchString(k) {
+		if k == "description" || cluster.UnusedKey.MatchString(k) {
 			values[k] = v
 		}
 	}
@@ -157,11 +155,11 @@ func (j *snapshotJob) applySnapshot(t *task.Task) string {
 		values["vmgenid"] = j.s.cluster.Random.UUID()
 	}
 	g.Conf.Values, g.Conf.Pending = values, nil
-	for _, d := range guestcfg.Drives(old) {
+	for _, d := range cluster.Drives(old) {
 		g.Conf.AddUnused(d.VolID)
 	}
 	j.s.NoteStatus(g)
-	j.effect(t, effect.GuestRolledBack, g, "")
+	j.effect(t, cluster.GuestRolledBack, g, "")
 	if sn.VMState != "" {
 		j.s.StartGuest(t, g)
 	}
@@ -169,9 +167,9 @@ func (j *snapshotJob) applySnapshot(t *task.Task) string {
 }
 
 // startAfter starts the guest in a separate task of the caller, and doesn't wait for it.
-func (j *snapshotJob) startAfter(t *task.Task) string {
+func (j *snapshotJob) startAfter(t *cluster.Task) string {
 	g := j.s.GuestOn(t.Node, j.kind, j.vmid)
-	if j.kind == guestcfg.QEMU && g != nil && g.Running {
+	if j.kind == cluster.QEMU && g != nil && g.Running {
 		return ""
 	}
 	if text := powerRefusal(j.kind, "start", j.vmid, t.Node, g); text != "" {

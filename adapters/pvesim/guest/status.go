@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
 )
 
 // Status is what pvestatd broadcasts about a guest.
@@ -87,7 +86,7 @@ func (g *Guest) status() *Status {
 // memory returns the configured memory in bytes.
 func (g *Guest) memory() int64 {
 	mib := int64(512)
-	if n := notation.LeadingInt(g.Conf.Values["memory"]); n > 0 {
+	if n := cluster.LeadingInt(g.Conf.Values["memory"]); n > 0 {
 		mib = n
 	}
 	return mib << 20

@@ -5,18 +5,17 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
-func listGuests(kind guestcfg.Kind) func(*call) {
+func listGuests(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		out := []map[string]any{}
 		for _, vmid := range slices.Sorted(maps.Keys(c.s.Guests)) {
 			g := c.s.Guests[vmid]
 			if g.Kind == kind && g.Node == c.Node && c.Can("/vms/"+strconv.Itoa(vmid), "VM.Audit") {
 				row := g.row(c.s)
-				if kind == guestcfg.QEMU && c.On("full") {
+				if kind == cluster.QEMU && c.On("full") {
 					row["qmpstatus"] = row["status"]
 				}
 				out = append(out, row)
@@ -29,16 +28,16 @@ func listGuests(kind guestcfg.Kind) func(*call) {
 // row returns what the guest lists and status/current share.
 func (g *Guest) row(s *Guests) map[string]any {
 	m := map[string]any{
-		"vmid": g.VMID, "name": g.Title(), "status": "stopped", "cpu": 0, "cpus": max(1, notation.LeadingInt(g.Conf.Values["cores"])),
+		"vmid": g.VMID, "name": g.Title(), "status": "stopped", "cpu": 0, "cpus": max(1, cluster.LeadingInt(g.Conf.Values["cores"])),
 		"mem": 0, "maxmem": g.memory(), "disk": 0, "maxdisk": g.rootSize(), "netin": 0, "netout": 0, "uptime": 0,
 	}
 	if g.Running {
 		m["status"], m["pid"], m["uptime"] = "running", g.pid, s.cluster.Clock.Now().Unix()-g.since
 	}
 	pressure := any(nil) // cgroup v1 has none for containers
-	if g.Kind == guestcfg.LXC {
+	if g.Kind == cluster.LXC {
 		m["type"], m["diskread"], m["diskwrite"] = "lxc", 0, 0
-		m["swap"], m["maxswap"] = 0, notation.LeadingInt(g.Conf.Values["swap"])<<20
+		m["swap"], m["maxswap"] = 0, cluster.LeadingInt(g.Conf.Values["swap"])<<20
 	} else {
 		m["memhost"] = 0
 		pressure = 0
@@ -59,14 +58,14 @@ func (g *Guest) row(s *Guests) map[string]any {
 	return m
 }
 
-func guestCurrent(kind guestcfg.Kind) func(*call) {
+func guestCurrent(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		g := c.theGuest(kind)
 		if g == nil {
 			return
 		}
 		m := g.row(c.s)
-		if kind == guestcfg.QEMU {
+		if kind == cluster.QEMU {
 			m["qmpstatus"] = m["status"]
 			if g.Paused {
 				m["qmpstatus"] = "paused"
@@ -90,7 +89,7 @@ var trafficSteps = map[string][2]int64{
 }
 
 // guestTraffic is GET rrddata. It omits values for times when the guest didn't run.
-func guestTraffic(kind guestcfg.Kind) func(*call) {
+func guestTraffic(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		g := c.theGuest(kind)
 		if g == nil {

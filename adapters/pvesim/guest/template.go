@@ -6,15 +6,13 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // makeTemplate turns a guest into a template and its disks into bases. For a container the checks come before the
 // task, and the reply is null.
 // (qemu-server: PVE::API2::Qemu#template, pve-container: PVE::API2::LXC#template)
-func makeTemplate(kind guestcfg.Kind) func(*call) {
+func makeTemplate(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		s, vmid := c.s, c.VMID()
 		check := func(n *cluster.Node) string {
@@ -24,14 +22,14 @@ func makeTemplate(kind guestcfg.Kind) func(*call) {
 			c.Fail(text)
 			return
 		}
-		convert := func(t *task.Task) string {
+		convert := func(t *cluster.Task) string {
 			if text := check(t.Node); text != "" {
 				return text
 			}
 			return s.templatePlan(t, s.GuestOn(t.Node, kind, vmid), c.Params["disk"])
 		}
-		stages := []task.Stage{s.tasks.StartStage(), LockStage(kind, vmid), task.Instant(task.StagePrepare, 0, convert)}
-		if kind == guestcfg.LXC {
+		stages := []cluster.Stage{s.tasks.StartStage(), lockStage(kind, vmid), cluster.Instant(cluster.StagePrepare, 0, convert)}
+		if kind == cluster.LXC {
 			s.tasks.Spawn(c.Node, "vztemplate", strconv.Itoa(vmid), c.Auth, stages...)
 			c.OK(nil)
 			return
@@ -40,9 +38,9 @@ func makeTemplate(kind guestcfg.Kind) func(*call) {
 	}
 }
 
-func templateRefusal(kind guestcfg.Kind, n *cluster.Node, vmid int, g *Guest, oneDisk bool) string {
+func templateRefusal(kind cluster.GuestKind, n *cluster.Node, vmid int, g *Guest, oneDisk bool) string {
 	if g == nil {
-		return NoConfig(kind, n.Name, vmid)
+		return noConfig(kind, n.Name, vmid)
 	}
 	word := kind.Word()
 	switch {
@@ -52,7 +50,7 @@ func templateRefusal(kind guestcfg.Kind, n *cluster.Node, vmid int, g *Guest, on
 		return "unable to create template, because " + word + " contains snapshots"
 	case g.Conf.Values["template"] == "1" && !oneDisk:
 		return "you can't convert a template to a template"
-	case g.Running && kind == guestcfg.LXC:
+	case g.Running && kind == cluster.LXC:
 		return "you can't convert a CT to template if the CT is running"
 	case g.Running:
 		return "you can't convert a VM to template if VM is running"
@@ -61,31 +59,31 @@ func templateRefusal(kind guestcfg.Kind, n *cluster.Node, vmid int, g *Guest, on
 }
 
 // templatePlan marks the config and renames the volumes one by one, or only a single drive.
-func (s *Guests) templatePlan(t *task.Task, g *Guest, only string) string {
-	if text := Unwritable(t.Node, g.Kind, g.VMID, t.PID); text != "" {
+func (s *Guests) templatePlan(t *cluster.Task, g *Guest, only string) string {
+	if text := unwritable(t.Node, g.Kind, g.VMID, t.PID); text != "" {
 		return text
 	}
 	g.Conf.Values["template"] = "1"
 	s.NoteStatus(g)
-	var plan []task.Stage
-	for i, d := range guestcfg.Drives(g.Conf.Values) {
+	var plan []cluster.Stage
+	for i, d := range cluster.Drives(g.Conf.Values) {
 		if only != "" && d.Key != only || storage.IsBase(d.VolID) {
 			continue
 		}
-		plan = append(plan, task.Instant(task.StageVolume+strconv.Itoa(i), s.cluster.Pace.Volume, func(t *task.Task) string { return s.rebase(t.Node, g, d) }))
+		plan = append(plan, cluster.Instant(cluster.StageVolume+strconv.Itoa(i), s.cluster.Pace.Volume, func(t *cluster.Task) string { return s.rebase(t.Node, g, d) }))
 	}
 	t.Prepend(plan...)
 	return ""
 }
 
 // rebase renames a volume to a base, on the storage and then in the config.
-func (s *Guests) rebase(n *cluster.Node, g *Guest, d guestcfg.Drive) string {
+func (s *Guests) rebase(n *cluster.Node, g *Guest, d cluster.Drive) string {
 	st, v := s.storages.Volume(n, d.VolID)
 	switch {
 	case v == nil:
 		return s.storages.MissingVolume(n, d.VolID)
 	case st.Type == "lvm":
-		if g.Kind == guestcfg.LXC {
+		if g.Kind == cluster.LXC {
 			return "Template feature is not available for '" + d.VolID + "'"
 		}
 		return ""

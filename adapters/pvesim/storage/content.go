@@ -7,12 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/lock"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
 )
 
 // volumeInPath returns the volume in the request's path, or answers with an error.
@@ -51,7 +46,7 @@ func (c *call) volumeInPath() (st *Storage, volid string, name VolumeName, ok bo
 
 // RefuseVolume returns why the caller may not read a volume, or "", like check_volume_access. Reader is the guest for which the
 // volume is read, if any.
-func (s *Storages) RefuseVolume(c *api.Call, volid string, name VolumeName, reader int) string {
+func (s *Storages) RefuseVolume(c *cluster.Call, volid string, name VolumeName, reader int) string {
 	path, owner := "/storage/"+StorageOf(volid), "/vms/"+strconv.Itoa(name.Owner)
 	r := c.Rights()
 	switch {
@@ -95,7 +90,7 @@ func showVolume(c *call) {
 	}
 	m := map[string]any{"path": st.FilePath(volid), "size": v.Size, "used": allocated(v), "format": name.format}
 	if v.Content == "backup" {
-		m["notes"], m["protected"] = v.Notes, notation.Flag(v.Protected)
+		m["notes"], m["protected"] = v.Notes, cluster.Flag(v.Protected)
 	}
 	c.OK(m)
 }
@@ -196,27 +191,27 @@ func (s *Storages) FreeAsRoot(n *cluster.Node, volid string, owner int) {
 	s.tasks.Spawn(n, "imgdel", strconv.Itoa(owner)+"@"+store, "root@pam", s.deletionStages(store, volid)...)
 }
 
-func (s *Storages) deletionStages(store, volid string) []task.Stage {
-	return []task.Stage{
+func (s *Storages) deletionStages(store, volid string) []cluster.Stage {
+	return []cluster.Stage{
 		s.tasks.StartStage(),
-		{Name: task.StageLock, Wait: func(t *task.Task, resume func(string)) {
+		{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
 			if text := s.Usable(store, t.Node); text != "" {
 				resume(text)
 				return
 			}
 			key, failed := s.Stores[store].Lock(t.Node)
-			t.TakeLock(key, lock.Timeout, failed, resume)
+			t.TakeLock(key, cluster.LockTimeout, failed, resume)
 		}},
-		task.Instant(task.StageFree+"0", s.cluster.Pace.Volume, func(t *task.Task) string {
+		cluster.Instant(cluster.StageFree+"0", s.cluster.Pace.Volume, func(t *cluster.Task) string {
 			failure := s.FreeVolume(t, volid, func(v *Volume) {
 				if typ := s.Stores[store].Type; typ == "lvm" || typ == "lvmthin" {
 					t.Print(`  Logical volume "` + NameOf(volid) + `" successfully removed.`)
 				}
-				kind := effect.VolumeDeleted
+				kind := cluster.VolumeDeleted
 				if v.Content == "backup" {
-					kind = effect.BackupDeleted
+					kind = cluster.BackupDeleted
 				}
-				s.tasks.Record(t, effect.Effect{Kind: kind, VMID: v.VMID, Volume: volid})
+				s.tasks.Record(t, cluster.Effect{Kind: kind, VMID: v.VMID, Volume: volid})
 			})
 			t.Unlock()
 			if failure == "" {
@@ -224,14 +219,14 @@ func (s *Storages) deletionStages(store, volid string) []task.Stage {
 			}
 			return failure
 		}),
-		task.EndStage(),
+		cluster.EndStage(),
 	}
 }
 
 // FreeVolume deletes a volume like vdisk_free and then calls gone. A missing volume is only an error on thick LVM and on backup
 // servers.
 // (pve-storage: PVE::Storage#vdisk_free and free_image of each plugin)
-func (s *Storages) FreeVolume(t *task.Task, volid string, gone func(v *Volume)) (failure string) {
+func (s *Storages) FreeVolume(t *cluster.Task, volid string, gone func(v *Volume)) (failure string) {
 	store, name, _ := strings.Cut(volid, ":")
 	if text := s.Usable(store, t.Node); text != "" {
 		return text
@@ -263,7 +258,7 @@ func (s *Storages) FreeVolume(t *task.Task, volid string, gone func(v *Volume)) 
 	gone(v)
 	if st.Type == "lvm" && st.SafeRemove {
 		// A second task overwrites the data, which have another name until then.
-		s.tasks.Spawn(t.Node, "imgdel", "", t.User, s.tasks.StartStage(), task.Instant(task.StageZero, s.cluster.Pace.Volume, func(t *task.Task) string {
+		s.tasks.Spawn(t.Node, "imgdel", "", t.User, s.tasks.StartStage(), cluster.Instant(cluster.StageZero, s.cluster.Pace.Volume, func(t *cluster.Task) string {
 			t.Print("zero-out data on image " + name + " (/dev/" + st.group() + "/del-" + name + ")")
 			t.Print("successfully removed volume " + name + " (" + st.group() + "/del-" + name + ")")
 			return ""
@@ -303,7 +298,7 @@ func uploadFile(c *call) {
 		return
 	}
 	volid := st.ID + ":" + content + "/" + c.Params["filename"]
-	c.s.tasks.Fork(c.Call, "imgcopy", "", c.s.tasks.StartStage(), task.Instant(task.StageAct, c.s.cluster.Pace.Volume, func(t *task.Task) string {
+	c.s.tasks.Fork(c.Call, "imgcopy", "", c.s.tasks.StartStage(), cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
 		if _, v := c.s.Volume(t.Node, volid); v != nil {
 			v.Drop()
 		}

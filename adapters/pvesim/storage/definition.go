@@ -12,8 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // definition returns a storage's section of storage.cfg as the API shows it.
@@ -75,7 +74,7 @@ func (s *Storages) removeDefinition(id string) {
 
 // removeFromNode removes one node from matching storages, and storages without any other node from the configuration.
 // (pve-storage: PVE::API2::Storage::Config#cleanup_storages_for_node)
-func (s *Storages) removeFromNode(t *task.Task, match func(st *Definition) bool, done func(failure string)) {
+func (s *Storages) removeFromNode(t *cluster.Task, match func(st *Definition) bool, done func(failure string)) {
 	s.withStorageConfig(t.Node, func() string {
 		for _, id := range slices.Sorted(maps.Keys(s.Stores)) {
 			st := s.Stores[id]
@@ -94,7 +93,7 @@ func (s *Storages) removeFromNode(t *task.Task, match func(st *Definition) bool,
 				continue
 			}
 			s.removeDefinition(id)
-			s.tasks.Record(t, effect.Effect{Kind: effect.StorageRemoved, Device: id})
+			s.tasks.Record(t, cluster.Effect{Kind: cluster.StorageRemoved, Device: id})
 		}
 		return ""
 	}, done)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // listDisks is GET disks/list.
@@ -80,7 +80,7 @@ func (d *Disk) row(used string, noSMART bool) map[string]any {
 	}
 	m := map[string]any{
 		"devpath": d.DevPath, "size": d.Size, "serial": known(d.Serial), "wwn": known(d.WWN), "model": known(d.Model),
-		"vendor": known(d.Vendor), "gpt": notation.Flag(d.GPT), "rpm": 0, "type": kind, "health": "UNKNOWN", "wearout": "N/A",
+		"vendor": known(d.Vendor), "gpt": cluster.Flag(d.GPT), "rpm": 0, "type": kind, "health": "UNKNOWN", "wearout": "N/A",
 		"osdid": -1, "osdid-list": nil,
 	}
 	if kind == "hdd" {
@@ -106,7 +106,7 @@ func (d *Disk) row(used string, noSMART bool) map[string]any {
 
 func (h *Hardware) partRow(d *Disk, p *Partition) map[string]any {
 	m := map[string]any{
-		"devpath": p.DevPath, "parent": d.DevPath, "size": p.Size, "gpt": notation.Flag(d.GPT), "type": "partition", "used": nil,
+		"devpath": p.DevPath, "parent": d.DevPath, "size": p.Size, "gpt": cluster.Flag(d.GPT), "type": "partition", "used": nil,
 		"osdid": -1, "osdid-list": nil,
 	}
 	if used := h.use(p.DevPath, p.Used, p.Mounted); used != "" {

@@ -5,9 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/lock"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // poolKind has the differences in the removal of the kinds of pools.
@@ -49,9 +47,9 @@ func removePool(k poolKind) func(*call) {
 		if k.kind == PoolLVMThin {
 			id = r.vg + "-" + r.name
 		}
-		c.s.tasks.Fork(c.Call, k.task, id, c.s.tasks.StartStage(), task.Stage{Name: task.StageLock, Wait: func(t *task.Task, resume func(string)) {
-			t.TakeLock(diskLock(t.Node), lock.Timeout, task.LockFailure("/run/lock/pve-diskmanage.lck"), resume)
-		}}, task.Instant(task.StageDestroy, c.s.cluster.Pace.Volume, r.destroy))
+		c.s.tasks.Fork(c.Call, k.task, id, c.s.tasks.StartStage(), cluster.Stage{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
+			t.TakeLock(diskLock(t.Node), cluster.LockTimeout, cluster.LockFailure("/run/lock/pve-diskmanage.lck"), resume)
+		}}, cluster.Instant(cluster.StageDestroy, c.s.cluster.Pace.Volume, r.destroy))
 	}
 }
 
@@ -65,7 +63,7 @@ type poolRemoval struct {
 }
 
 // destroy destroys the pool and plans the cleanup. Later failures don't bring it back.
-func (r *poolRemoval) destroy(t *task.Task) string {
+func (r *poolRemoval) destroy(t *cluster.Task) string {
 	h := r.s.HardwareOf(t.Node)
 	p := h.Pool(r.kind, r.vg, r.name)
 	if p == nil && r.missing != nil {
@@ -82,24 +80,24 @@ func (r *poolRemoval) destroy(t *task.Task) string {
 			return o == p || r.kind == PoolLVM && o.Kind == PoolLVMThin && o.VG == r.name
 		})
 		r.mark(t, p)
-		r.s.tasks.Record(t, effect.Effect{Kind: effect.PoolDestroyed, Device: r.device()})
+		r.s.tasks.Record(t, cluster.Effect{Kind: cluster.PoolDestroyed, Device: r.device()})
 	}
 	if r.kind == PoolLVM {
 		t.Print("  Volume group \"" + r.name + "\" successfully removed")
 	}
-	var plan []task.Stage
+	var plan []cluster.Stage
 	if r.config {
-		plan = append(plan, task.Stage{Name: task.StageConfig, Takes: r.s.cluster.Pace.Cleanup, Wait: r.cleanConfig})
+		plan = append(plan, cluster.Stage{Name: cluster.StageConfig, Takes: r.s.cluster.Pace.Cleanup, Wait: r.cleanConfig})
 	}
 	if r.disks {
 		if r.kind == PoolLVMThin {
-			plan = append(plan, task.Instant(task.StageCheck, 0, r.groupUnused))
+			plan = append(plan, cluster.Instant(cluster.StageCheck, 0, r.groupUnused))
 		}
 		for i, dev := range members {
 			plan = append(plan, r.wipe(i, dev))
 		}
 	}
-	t.Prepend(append(plan, task.Instant(task.StageEnd, 0, func(*task.Task) string {
+	t.Prepend(append(plan, cluster.Instant(cluster.StageEnd, 0, func(*cluster.Task) string {
 		if r.configErr != "" {
 			return "config cleanup failed - " + r.configErr
 		}
@@ -117,7 +115,7 @@ func (r *poolRemoval) device() string {
 
 // members returns the devices to wipe: for a thin pool those of its volume group, and for a directory on a disk's only partition
 // the whole disk.
-func (r *poolRemoval) members(t *task.Task, p *DiskPool) []string {
+func (r *poolRemoval) members(t *cluster.Task, p *DiskPool) []string {
 	h := r.s.HardwareOf(t.Node)
 	devs := p.Members
 	if g := h.Pool(PoolLVM, "", r.vg); r.kind == PoolLVMThin && g != nil {
@@ -134,7 +132,7 @@ func (r *poolRemoval) members(t *task.Task, p *DiskPool) []string {
 }
 
 // mark updates the members as the tools leave them.
-func (r *poolRemoval) mark(t *task.Task, p *DiskPool) {
+func (r *poolRemoval) mark(t *cluster.Task, p *DiskPool) {
 	for _, dev := range p.Members {
 		d, part := r.s.HardwareOf(t.Node).find(dev)
 		switch {
@@ -152,7 +150,7 @@ func (r *poolRemoval) mark(t *task.Task, p *DiskPool) {
 }
 
 // dropVolumes removes the pool's volumes. For a directory, the data stay on the unmounted disk.
-func (r *poolRemoval) dropVolumes(t *task.Task) {
+func (r *poolRemoval) dropVolumes(t *cluster.Task) {
 	for _, id := range slices.Sorted(maps.Keys(r.s.Stores)) {
 		st := r.s.Stores[id]
 		thin := r.kind == PoolLVM && st.Type == "lvmthin" && st.VG == r.name
@@ -162,13 +160,13 @@ func (r *poolRemoval) dropVolumes(t *task.Task) {
 		for _, v := range st.VolumesOn(t.Node, 0) {
 			v.Drop()
 			if r.kind != PoolDirectory {
-				r.s.tasks.Record(t, effect.Effect{Kind: effect.VolumeDeleted, VMID: v.VMID, Volume: st.VolID(v), Device: r.device()})
+				r.s.tasks.Record(t, cluster.Effect{Kind: cluster.VolumeDeleted, VMID: v.VMID, Volume: st.VolID(v), Device: r.device()})
 			}
 		}
 	}
 }
 
-func (r *poolRemoval) cleanConfig(t *task.Task, resume func(string)) {
+func (r *poolRemoval) cleanConfig(t *cluster.Task, resume func(string)) {
 	r.s.removeFromNode(t, func(st *Definition) bool { return r.matches(st, r.vg, r.name) }, func(failure string) {
 		if failure != "" && t.Alive {
 			t.Print(failure)
@@ -178,7 +176,7 @@ func (r *poolRemoval) cleanConfig(t *task.Task, resume func(string)) {
 	})
 }
 
-func (r *poolRemoval) groupUnused(t *task.Task) string {
+func (r *poolRemoval) groupUnused(t *cluster.Task) string {
 	g := r.s.HardwareOf(t.Node).Pool(PoolLVM, "", r.vg)
 	switch {
 	case g == nil:
@@ -189,10 +187,10 @@ func (r *poolRemoval) groupUnused(t *task.Task) string {
 	return ""
 }
 
-func (r *poolRemoval) wipe(i int, dev string) task.Stage {
-	st := r.s.wipeStage(task.StageWipe+":"+strconv.Itoa(i), dev)
+func (r *poolRemoval) wipe(i int, dev string) cluster.Stage {
+	st := r.s.wipeStage(cluster.StageWipe+":"+strconv.Itoa(i), dev)
 	wipe := st.Do
-	st.Do = func(t *task.Task) string {
+	st.Do = func(t *cluster.Task) string {
 		if failure := wipe(t); failure != "" {
 			if r.kind == PoolDirectory {
 				return failure

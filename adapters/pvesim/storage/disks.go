@@ -7,11 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
-	"github.com/writ-pve/writ/adapters/pvesim/usercfg"
 )
 
 // Disk is one block device of a node.
@@ -173,8 +169,8 @@ func checkDevice(text string) string {
 }
 
 // rootByTicket only accepts root@pam itself, not its tokens.
-func rootByTicket(g *api.Grant) string {
-	if g.ID != usercfg.Root {
+func rootByTicket(g *cluster.Grant) string {
+	if g.ID != cluster.RootUser {
 		return "Permission check failed (user != root@pam)"
 	}
 	return ""
@@ -187,10 +183,10 @@ func wipeDisk(c *call) {
 		c.Fail(text)
 		return
 	}
-	c.s.tasks.Fork(c.Call, "wipedisk", path.Base(dev), c.s.tasks.StartStage(), c.s.wipeStage(task.StageWipe, dev), task.Instant(task.StageZero, c.s.cluster.Pace.Volume, func(t *task.Task) string {
+	c.s.tasks.Fork(c.Call, "wipedisk", path.Base(dev), c.s.tasks.StartStage(), c.s.wipeStage(cluster.StageWipe, dev), cluster.Instant(cluster.StageZero, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
 		c.s.printZeroing(t, dev)
 		return ""
-	}), task.EndStage())
+	}), cluster.EndStage())
 }
 
 // busyDisk returns why a disk can't be wiped, or "". It checks mounts and holders, which members of ZFS pools don't have.
@@ -227,8 +223,8 @@ func (s *Storages) busyDisk(n *cluster.Node, dev string) string {
 
 // wipeStage removes every signature from a device, which makes its data inaccessible.
 // (pve-storage: PVE::Diskmanage#wipe_blockdev)
-func (s *Storages) wipeStage(name, dev string) task.Stage {
-	return task.Instant(name, s.cluster.Pace.Volume, func(t *task.Task) string {
+func (s *Storages) wipeStage(name, dev string) cluster.Stage {
+	return cluster.Instant(name, s.cluster.Pace.Volume, func(t *cluster.Task) string {
 		h := s.HardwareOf(t.Node)
 		d, part := h.find(dev)
 		if d == nil {
@@ -260,7 +256,7 @@ func (s *Storages) wipeStage(name, dev string) task.Stage {
 		}
 		// Without the labels of its members, a volume group is gone.
 		h.Pools = slices.DeleteFunc(h.Pools, func(p *DiskPool) bool { return p.Kind == PoolLVM && slices.Contains(p.Members, dev) })
-		s.tasks.Record(t, effect.Effect{Kind: effect.DiskWiped, Device: dev, Name: d.Serial})
+		s.tasks.Record(t, cluster.Effect{Kind: cluster.DiskWiped, Device: dev, Name: d.Serial})
 		return ""
 	})
 }
@@ -277,7 +273,7 @@ func erased(dev, signature string) string {
 }
 
 // printZeroing prints the output of dd, which overwrites up to 200 MiB.
-func (s *Storages) printZeroing(t *task.Task, dev string) {
+func (s *Storages) printZeroing(t *cluster.Task, dev string) {
 	d, part := s.HardwareOf(t.Node).find(dev)
 	if d == nil {
 		return

@@ -3,24 +3,22 @@ package storage
 import (
 	"maps"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/schema"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // editMethods returns the methods that add and change storages. Only folders can be added. (pve-storage: PVE::API2::Storage::Config)
-func (s *Storages) editMethods() []api.Method {
-	allocate := func(g *api.Grant) string { return g.All("/storage", "Datastore.Allocate") }
-	add := map[string]schema.Param{
-		"content": schema.StringList, "nodes": schema.StringList, "shared": schema.Boolean, "disable": schema.Boolean,
-		"prune-backups": schema.String, "max-protected-backups": schema.Integer,
+func (s *Storages) editMethods() []cluster.Method {
+	allocate := func(g *cluster.Grant) string { return g.All("/storage", "Datastore.Allocate") }
+	add := map[string]cluster.Param{
+		"content": cluster.StringListParam, "nodes": cluster.StringListParam, "shared": cluster.BooleanParam, "disable": cluster.BooleanParam,
+		"prune-backups": cluster.StringParam, "max-protected-backups": cluster.IntegerParam,
 	}
 	change := maps.Clone(add)
-	change["delete"], change["digest"] = schema.StringList, schema.Param{Kind: "string", MaxLen: 64}
-	add["storage"], add["type"], add["path"] = schema.Required(schema.InPath["storage"]), schema.Required(schema.Enum("dir")), schema.Required(schema.String)
-	return []api.Method{
-		api.Post("/storage", api.Method{Protected: true, Perm: allocate, Params: add, Handle: s.with(addStorage)}),
-		api.Put("/storage/{storage}", api.Method{Protected: true, Perm: allocate, Params: change, Handle: s.with(changeStorage)}),
+	change["delete"], change["digest"] = cluster.StringListParam, cluster.Param{Kind: "string", MaxLen: 64}
+	add["storage"], add["type"], add["path"] = cluster.Required(cluster.InPath["storage"]), cluster.Required(cluster.EnumParam("dir")), cluster.Required(cluster.StringParam)
+	return []cluster.Method{
+		cluster.Post("/storage", cluster.Method{Protected: true, Perm: allocate, Params: add, Handle: s.with(addStorage)}),
+		cluster.Put("/storage/{storage}", cluster.Method{Protected: true, Perm: allocate, Params: change, Handle: s.with(changeStorage)}),
 	}
 }
 
@@ -47,16 +45,16 @@ func changeStorage(c *call) {
 // define applies a call's parameters to a definition, and stores it.
 func (c *call) define(d Definition) {
 	values := make(map[string]string)
-	for _, name := range notation.List(c.Params["delete"]) {
+	for _, name := range cluster.SplitList(c.Params["delete"]) {
 		values[name] = ""
 	}
 	maps.Copy(values, c.Params)
 	for name, value := range values {
 		switch name {
 		case "content":
-			d.Content = notation.List(value)
+			d.Content = cluster.SplitList(value)
 		case "nodes":
-			d.Nodes = notation.List(value)
+			d.Nodes = cluster.SplitList(value)
 		case "shared":
 			d.Shared = value == "1"
 		case "disable":

@@ -7,14 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/pvesim/api"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
 )
 
 // MaySeeStorage reports whether lists include a storage for the caller.
-func (s *Storages) MaySeeStorage(c *api.Call, id string) bool {
+func (s *Storages) MaySeeStorage(c *cluster.Call, id string) bool {
 	return c.Rights().Any("/storage/"+id, "Datastore.Audit", "Datastore.AllocateSpace") == ""
 }
 
@@ -41,8 +38,8 @@ func (st *Storage) ContentList() string {
 func (st *Storage) figures(n *cluster.Node) map[string]any {
 	active := !st.Disabled && st.Unreachable(n) == ""
 	m := map[string]any{
-		"type": st.Type, "content": st.ContentList(), "shared": notation.Flag(st.Shared),
-		"enabled": notation.Flag(!st.Disabled), "active": notation.Flag(active), "total": 0, "used": 0, "avail": 0,
+		"type": st.Type, "content": st.ContentList(), "shared": cluster.Flag(st.Shared),
+		"enabled": cluster.Flag(!st.Disabled), "active": cluster.Flag(active), "total": 0, "used": 0, "avail": 0,
 	}
 	if active {
 		total := st.Capacity()
@@ -57,7 +54,7 @@ func nodeStorages(c *call) {
 		st := c.s.Stores[id]
 		elsewhere := len(st.Nodes) > 0 && !slices.Contains(st.Nodes, c.Node.Name)
 		if elsewhere || !c.s.MaySeeStorage(c.Call, id) || c.Has("storage") && c.Params["storage"] != id || c.On("enabled") && st.Disabled ||
-			c.Has("content") && !slices.ContainsFunc(notation.List(c.Params["content"]), func(w string) bool { return slices.Contains(st.Content, w) }) {
+			c.Has("content") && !slices.ContainsFunc(cluster.SplitList(c.Params["content"]), func(w string) bool { return slices.Contains(st.Content, w) }) {
 			continue
 		}
 		m := st.figures(c.Node)
@@ -97,7 +94,7 @@ func storageContent(c *call) {
 }
 
 // openingImages returns how long a content list takes: on file-based storages, the host runs qemu-img for each image.
-func (s *Storages) openingImages(c *api.Call) time.Duration {
+func (s *Storages) openingImages(c *cluster.Call) time.Duration {
 	st := s.Stores[c.Params["storage"]]
 	if s.cluster.Load.Image == 0 || st == nil || !st.FileBased() || c.Has("content") && c.Params["content"] != "images" && c.Params["content"] != "rootdir" {
 		return 0
@@ -149,7 +146,7 @@ func (s *Storages) contentRow(st *Storage, v *Volume) map[string]any {
 	}
 	if v.Content == "images" || v.Content == "rootdir" {
 		m["content"] = "images"
-		if ref, there := s.cluster.FindGuest(v.VMID); there && ref.Kind == guestcfg.LXC {
+		if ref, there := s.cluster.FindGuest(v.VMID); there && ref.Kind == cluster.LXC {
 			m["content"] = "rootdir"
 		}
 		if st.FileBased() {

@@ -6,18 +6,16 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/effect"
-	"github.com/writ-pve/writ/adapters/pvesim/notation"
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // PruneBackups removes all but the newest backups of a guest, or of each guest if vmid is 0, and returns their ids.
-func (s *Storages) PruneBackups(t *task.Task, store, keep string, vmid int) (removed []string) {
+func (s *Storages) PruneBackups(t *cluster.Task, store, keep string, vmid int) (removed []string) {
 	return s.pruneOfType(t, store, keep, vmid, "")
 }
 
 // pruneOfType is PruneBackups for one type of guests, or for both if the type is empty.
-func (s *Storages) pruneOfType(t *task.Task, store, keep string, vmid int, guests string) (removed []string) {
+func (s *Storages) pruneOfType(t *cluster.Task, store, keep string, vmid int, guests string) (removed []string) {
 	st := s.Stores[store]
 	for _, v := range outdated(st.VolumesOn(t.Node, vmid), keep) {
 		if guests != "" && guests != subtype(v.VolID) {
@@ -25,7 +23,7 @@ func (s *Storages) pruneOfType(t *task.Task, store, keep string, vmid int, guest
 		}
 		v.Drop()
 		removed = append(removed, st.VolID(v))
-		s.tasks.Record(t, effect.Effect{Kind: effect.BackupDeleted, VMID: v.VMID, Volume: st.VolID(v)})
+		s.tasks.Record(t, cluster.Effect{Kind: cluster.BackupDeleted, VMID: v.VMID, Volume: st.VolID(v)})
 	}
 	return removed
 }
@@ -35,7 +33,7 @@ func (s *Storages) pruneOfType(t *task.Task, store, keep string, vmid int, guest
 // (pve-storage: PVE::Storage::Plugin#prune_backups)
 func outdated(volumes []*Volume, keep string) []*Volume {
 	last := 0
-	for _, option := range notation.List(keep) {
+	for _, option := range cluster.SplitList(keep) {
 		if n, ok := strings.CutPrefix(option, "keep-last="); ok {
 			last, _ = strconv.Atoi(n)
 		}
@@ -104,7 +102,7 @@ func pruneBackups(c *call) {
 		c.Forbid(refusal)
 		return
 	}
-	c.s.tasks.Fork(c.Call, "prunebackups", id, c.s.tasks.StartStage(), task.Instant(task.StageAct, c.s.cluster.Pace.Volume, func(t *task.Task) string {
+	c.s.tasks.Fork(c.Call, "prunebackups", id, c.s.tasks.StartStage(), cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
 		if text := c.s.Usable(store, t.Node); text != "" {
 			return text
 		}
@@ -112,5 +110,5 @@ func pruneBackups(c *call) {
 			t.Print("removing backup '" + volid + "'")
 		}
 		return ""
-	}), task.EndStage())
+	}), cluster.EndStage())
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/writ-pve/writ/adapters/pvesim/task"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 // DropSnapshot removes a snapshot of the volume and reports whether there was one.
@@ -49,7 +49,7 @@ func (st *Storage) RollbackBlocked(v *Volume, volid, name string) string {
 }
 
 // NoSnapshotToApply returns the error of a rollback without the snapshot.
-func (st *Storage) NoSnapshotToApply(t *task.Task, volid, name string) string {
+func (st *Storage) NoSnapshotToApply(t *cluster.Task, volid, name string) string {
 	if st.FileBased() {
 		t.Print("qemu-img: Could not apply snapshot '" + name + "': Failed to load snapshot: No such file or directory")
 		return "command '/usr/bin/qemu-img snapshot -a " + name + " " + st.FilePath(volid) + "' failed: exit code 1"
@@ -58,7 +58,7 @@ func (st *Storage) NoSnapshotToApply(t *task.Task, volid, name string) string {
 }
 
 // NoSnapshotToDelete returns the error of deleting a missing snapshot.
-func (st *Storage) NoSnapshotToDelete(t *task.Task, volid, name string) string {
+func (st *Storage) NoSnapshotToDelete(t *cluster.Task, volid, name string) string {
 	if st.FileBased() {
 		t.Print("qemu-img: Could not delete snapshot '" + name + "': snapshot not found")
 		return "command '/usr/bin/qemu-img snapshot -d " + name + " " + st.FilePath(volid) + "' failed: exit code 1"

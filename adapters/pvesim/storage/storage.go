@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/adapters/pvesim/guestcfg"
 )
 
 // Definition is the configuration of a storage.
@@ -174,9 +173,9 @@ func (st *Storage) Unreachable(n *cluster.Node) string {
 }
 
 // Allocate creates a disk with the next free name and returns its volume id.
-func (s *Storages) Allocate(st *Storage, n *cluster.Node, kind guestcfg.Kind, vmid int, format string, size int64) string {
+func (s *Storages) Allocate(st *Storage, n *cluster.Node, kind cluster.GuestKind, vmid int, format string, size int64) string {
 	content := "images"
-	if kind == guestcfg.LXC {
+	if kind == cluster.LXC {
 		content = "rootdir"
 	}
 	if format == "" {
@@ -184,7 +183,7 @@ func (s *Storages) Allocate(st *Storage, n *cluster.Node, kind guestcfg.Kind, vm
 	}
 	for i := 0; ; i++ {
 		name := fmt.Sprintf("vm-%d-disk-%d", vmid, i)
-		if st.Type == "zfspool" && kind == guestcfg.LXC {
+		if st.Type == "zfspool" && kind == cluster.LXC {
 			name, format = fmt.Sprintf("subvol-%d-disk-%d", vmid, i), "subvol"
 		}
 		volid := st.ID + ":" + name
@@ -205,14 +204,14 @@ func (s *Storages) Allocate(st *Storage, n *cluster.Node, kind guestcfg.Kind, vm
 }
 
 // ParseAllocation parses "storage:GiB", which requests a new disk.
-func ParseAllocation(kind guestcfg.Kind, spec string) (store string, size int64, ok bool) {
+func ParseAllocation(kind cluster.GuestKind, spec string) (store string, size int64, ok bool) {
 	first, _, _ := strings.Cut(spec, ",")
 	store, gib, found := strings.Cut(first, ":")
 	n, err := strconv.ParseFloat(gib, 64)
 	if !found || err != nil || n <= 0 {
 		return "", 0, false
 	}
-	if kind == guestcfg.LXC {
+	if kind == cluster.LXC {
 		return store, int64(n*1024) << 20, true // rounded down to MiB
 	}
 	return store, int64(math.Ceil(n*1024*1024)) << 10, true // rounded up to KiB
@@ -220,7 +219,7 @@ func ParseAllocation(kind guestcfg.Kind, spec string) (store string, size int64,
 
 // Archive is the guest in a backup. It is immutable.
 type Archive struct {
-	Kind guestcfg.Kind `json:"kind"`
+	Kind cluster.GuestKind `json:"kind"`
 	// Config is the guest's config at the time of the backup.
 	Config map[string]string `json:"config"`
 }

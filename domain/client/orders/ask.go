@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/engine/precondition"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -23,7 +23,7 @@ func (d *Desk) askPeople(ctx context.Context, w wish, o *client.Order, m client.
 			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != client.Same && seen.Digest != w.seen.Digest {
 				cant = fmt.Sprintf("guest %d has changed while it was looked at: try again", seen.VMID)
 			} else {
-				cant = d.cantRun(ctx, w, precondition.Obstacles(o.Intent, seen))
+				cant = d.cantRun(ctx, w, host.Obstacles(o.Intent, seen))
 			}
 			return cant
 		},

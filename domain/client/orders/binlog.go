@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -79,7 +79,7 @@ func approvalLines(r request.Request) (lines []logLine) {
 // eventsOfStay returns the events of a request's stay in the recycle bin.
 func (d *Desk) eventsOfStay(ctx context.Context, r request.Request) (events []bin.Event, _ error) {
 	within := false
-	for rec, err := range ledger.Records(d.cfg.Store.ReadStream(ctx, eventstore.StreamID(bin.StreamOf(r.Plan.Target)), 0)) {
+	for rec, err := range journal.Records(d.cfg.Store.ReadStream(ctx, eventstore.StreamID(bin.StreamOf(r.Plan.Target)), 0)) {
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
 			break
 		}

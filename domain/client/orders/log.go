@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -33,7 +33,7 @@ func (d *Desk) Log(ctx context.Context, t Task) (log []string, err error) {
 		}
 	}
 	ended, disk := false, (*op.VolumeSeen)(nil)
-	for rec, err := range ledger.Records(d.cfg.Store.ReadStream(ctx, eventstore.StreamID(o.Nonce.Stream()), 0)) {
+	for rec, err := range journal.Records(d.cfg.Store.ReadStream(ctx, eventstore.StreamID(o.Nonce.Stream()), 0)) {
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
 			break
 		}

@@ -19,10 +19,10 @@ import (
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
@@ -84,7 +84,7 @@ type Config struct {
 	Host     Host
 	Requests Requests
 	Standing standing.Orderer // nil: people are asked for everything
-	Clock    timing.Clock
+	Clock    journal.Clock
 	// WithoutApproval reports whether the policy lets a call pass the gateway; nil: none passes.
 	WithoutApproval func(ctx context.Context, in op.Intent) (bool, error)
 	// Nonces lists the requests of all callers; nil: clients only see their own tasks.

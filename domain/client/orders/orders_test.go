@@ -15,11 +15,11 @@ import (
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
-	enginehost "github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	enginehost "github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
@@ -63,7 +63,7 @@ func newWorld(t *testing.T) *world {
 
 // starts begins a new process over the same ledger.
 func (w *world) starts() {
-	w.book = client.NewBook(ledger.Identity{Site: gate.Site{Agent: "lab", Ledger: ledgerID}, Instance: "i"}, w.store, clocktest.Clock{}, func() uint64 { return 1 })
+	w.book = client.NewBook(journal.Identity{Site: gate.Site{Agent: "lab", Ledger: ledgerID}, Instance: "i"}, w.store, clocktest.Clock{}, func() uint64 { return 1 })
 	w.desk = orders.NewDesk(w.t.Context(), orders.Config{
 		Book: w.book, Store: w.store, Engine: w, Host: w, Requests: w, Standing: w, Clock: clocktest.Clock{},
 		Draw: func() op.Claim { w.drawn++; return op.Claim{w.drawn} },

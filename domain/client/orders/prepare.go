@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/engine/precondition"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -193,7 +193,7 @@ func (d *Desk) stops(ctx context.Context, w wish) (stops bool) {
 
 // atAGlance returns what keeps an op from running, as far as a guest's configuration and status show it.
 func (d *Desk) atAGlance(ctx context.Context, w wish) error {
-	obstacles := precondition.AtAGlance(w.in, w.seen)
+	obstacles := host.QuickObstacles(w.in, w.seen)
 	if len(obstacles) > 0 && op.ObstacleOn(op.FieldProtection)(obstacles[0]) {
 		if err := d.inBin(ctx, w); err != nil {
 			return err

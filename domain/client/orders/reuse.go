@@ -11,9 +11,9 @@ import (
 
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -62,7 +62,7 @@ func (d *Desk) otherUse(ctx context.Context, w wish, now op.Nonce, guest client.
 		if takes != class.TakesGuest && takes != class.TakesGuestsStead || o.Nonce == now {
 			continue
 		}
-		op, err := ledger.LoadOp(ctx, d.cfg.Store, d.cfg.Store.LedgerID(), o.Nonce)
+		op, err := journal.LoadOp(ctx, d.cfg.Store, d.cfg.Store.LedgerID(), o.Nonce)
 		if err != nil {
 			return nil, unavailable("an earlier order can't be read: %v; nothing was done", err)
 		}

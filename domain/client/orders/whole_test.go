@@ -14,11 +14,11 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/clocktest"
-	enginehost "github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	enginehost "github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -51,7 +51,7 @@ func (s *service) start() {
 	<-s.Engine.Ready()
 	var err error
 	s.requests, err = request.NewDesk(request.Config{
-		Identity: ledger.Identity{Site: standingtest.Site(), Instance: "node"}, Store: s.Store, Policies: s.Policies, Engine: s.Engine,
+		Identity: journal.Identity{Site: standingtest.Site(), Instance: "node"}, Store: s.Store, Policies: s.Policies, Engine: s.Engine,
 		Host: host{s.Host}, Requests: lister{s}, OnGuest: func(context.Context, int, time.Time) ([]op.Nonce, error) { return nil, nil },
 		Guests: func(context.Context) ([]string, error) { return nil, nil },
 		Clock:  clocktest.Clock{}, Draw: s.Draw, Room: func() error { return nil }, Frozen: func(context.Context) error { return nil },

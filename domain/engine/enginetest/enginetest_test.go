@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine/enginetest"
-	"github.com/writ-pve/writ/domain/engine/precondition"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -21,7 +21,7 @@ func TestOrderFitsItsTarget(t *testing.T) {
 			}
 			doc = u.UnverifiedDocument()
 		}
-		if why := precondition.Unmet(o.Intent, doc, o.Seen(enginetest.Untouched)); len(why) > 0 {
+		if why := host.Unmet(o.Intent, doc, o.Seen(enginetest.Untouched)); len(why) > 0 {
 			t.Errorf("%s: got unmet preconditions %q", c.Class, why)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -27,7 +27,7 @@ func (j *Job) onOpRead(now time.Time, in OpRead) Command {
 	case in.Err != nil:
 		return j.finish(Answer{
 			Outcome: Unavailable, Nonce: j.unverified.Nonce(),
-			Detail: fmt.Sprintf("the ledger could not be read: %s; deliver the same writ again", ledger.Redacted(j.unverified.Nonce(), in.Err)),
+			Detail: fmt.Sprintf("the ledger could not be read: %s; deliver the same writ again", journal.Redacted(j.unverified.Nonce(), in.Err)),
 		})
 	}
 	j.op = in.Op
@@ -86,9 +86,9 @@ func (j *Job) refuse(now time.Time, d gate.Decision) Command {
 	j.answer = Answer{Outcome: RefusedByGate, Reason: d.Reason, Detail: d.Detail, State: j.op.State, OpID: j.op.OpID, Attempt: j.op.Attempt}
 	r := op.Refused{
 		Agent: j.who.Site.Agent, Instance: j.who.Instance, At: now.UTC(),
-		Reason: string(d.Reason), Detail: ledger.Text(d.Detail),
+		Reason: string(d.Reason), Detail: journal.FitText(d.Detail),
 		EnvelopeSHA256: op.DigestOf(j.sub.Envelope),
-		Intent:         refused(j.sub.Intent), SubmittedBy: ledger.Name(j.sub.SubmittedBy),
+		Intent:         refused(j.sub.Intent), SubmittedBy: journal.FitName(j.sub.SubmittedBy),
 	}
 	if j.policy != nil {
 		r.PolicySerial = j.policy.Serial()
@@ -237,10 +237,10 @@ func (j *Job) onReserved(now time.Time, in Reserved) Command {
 // refused limits the size of an unchecked intent, so that it neither fills the record nor makes recording
 // its refusal fail.
 func refused(i op.Intent) op.Intent {
-	i.Class, i.Target.Node = op.Class(ledger.Name(string(i.Class))), ledger.Name(i.Target.Node)
+	i.Class, i.Target.Node = op.Class(journal.FitName(string(i.Class))), journal.FitName(i.Target.Node)
 	if i.Target.Guest != nil {
 		g := *i.Target.Guest
-		g.Type = op.GuestType(ledger.Name(string(g.Type)))
+		g.Type = op.GuestType(journal.FitName(string(g.Type)))
 		i.Target.Guest = &g
 	}
 	return i

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -38,21 +38,21 @@ func (j *Job) put(p phase, e op.Event) Command {
 
 func (j *Job) onAppend(now time.Time, in AppendDone) Command {
 	switch in.Outcome {
-	case ledger.AppendOK:
+	case journal.AppendOK:
 		j.op, j.pending = j.after, nil
 		return j.onRecord(now)
-	case ledger.AppendUnknown:
+	case journal.AppendUnknown:
 		if corrupt := (*eventstore.CorruptError)(nil); errors.As(in.Err, &corrupt) {
 			// The stream was deleted or truncated, so the same append would fail forever. Read the record.
-			in.Outcome = ledger.AppendLost
+			in.Outcome = journal.AppendLost
 			break
 		}
 		// The record may be there, or may still get there. Only the same append, with the same bytes and id at
 		// the same revision, can find out. Any other event written now could end up beside it.
 		return j.pause(j.timing.AppendRetry, j.timing.AppendRetryMax, Append{Nonce: j.op.Nonce, Record: *j.pending, Volumes: j.volumes})
-	case ledger.AppendLost, ledger.AppendRefused:
+	case journal.AppendLost, journal.AppendRefused:
 	}
-	if j.phase == phaseClaim && in.Outcome == ledger.AppendLost {
+	if j.phase == phaseClaim && in.Outcome == journal.AppendLost {
 		// Another writer moved the op on. Nothing of ours is on record.
 		if j.unverified == nil {
 			j.claimed = false
@@ -60,10 +60,10 @@ func (j *Job) onAppend(now time.Time, in AppendDone) Command {
 		}
 		return j.readOp()
 	}
-	if j.phase == phaseAnnounce && in.Outcome == ledger.AppendRefused {
+	if j.phase == phaseAnnounce && in.Outcome == journal.AppendRefused {
 		return j.failUnannounced(now, in.Err)
 	}
-	if j.phase == phaseRunning && in.Outcome == ledger.AppendLost && j.found != "" {
+	if j.phase == phaseRunning && in.Outcome == journal.AppendLost && j.found != "" {
 		return j.rereadContested()
 	}
 	return j.onAppendFailed(in)
@@ -94,7 +94,7 @@ func (j *Job) onRecord(now time.Time) Command {
 
 // onAppendFailed ends the job. Its event will never be on record.
 func (j *Job) onAppendFailed(in AppendDone) Command {
-	if j.claimed && in.Outcome == ledger.AppendLost {
+	if j.claimed && in.Outcome == journal.AppendLost {
 		return j.overtaken()
 	}
 	a := AnswerFor(&j.op)
@@ -102,7 +102,7 @@ func (j *Job) onAppendFailed(in AppendDone) Command {
 	if j.claimed {
 		a.Outcome = Indeterminate
 	}
-	a.Detail = fmt.Sprintf("%s could not be put on record: %s", j.pending.Type, ledger.Redacted(j.op.Nonce, in.Err))
+	a.Detail = fmt.Sprintf("%s could not be put on record: %s", j.pending.Type, journal.Redacted(j.op.Nonce, in.Err))
 	return j.finish(a)
 }
 
@@ -148,5 +148,5 @@ func (j *Job) yieldTo(now op.Op) Command {
 // an announcement, nothing is sent.
 func (j *Job) failUnannounced(now time.Time, err error) Command {
 	return j.fail(now, op.KindPrecondition, op.EffectNone,
-		"what was seen of the target can't be put on record, so nothing was sent: "+ledger.Redacted(j.op.Nonce, err), nil)
+		"what was seen of the target can't be put on record, so nothing was sent: "+journal.Redacted(j.op.Nonce, err), nil)
 }

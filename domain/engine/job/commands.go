@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -196,7 +196,7 @@ type (
 	}
 	// AppendDone is what became of an append.
 	AppendDone struct {
-		Outcome ledger.AppendOutcome
+		Outcome journal.AppendOutcome
 		Err     error
 	}
 	// TargetLocked means that the target is locked, unless one of its fields is set. Blocked says which op

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -35,7 +35,7 @@ const (
 // askAgain retries a question that the host did not answer.
 func (j *Job) askAgain(what string, err error, again Command) Command {
 	j.unanswered++
-	j.notResponding = fmt.Sprintf("%s, asked %d times: %s", what, j.unanswered, ledger.Text(err.Error()))
+	j.notResponding = fmt.Sprintf("%s, asked %d times: %s", what, j.unanswered, journal.FitText(err.Error()))
 	most := askTries
 	if j.recovering {
 		most = recoverAskTries
@@ -75,7 +75,7 @@ func (j *Job) onTask(now time.Time, in TaskAsked) Command {
 		return j.askAgain("the host could not be asked about the task", fmt.Errorf("phase %d is none", in.Task.Phase), j.ask())
 	}
 	j.ended = true
-	j.exitStatus, j.log = ledger.Text(in.Task.ExitStatus), ledger.Lines(in.Task.Log)
+	j.exitStatus, j.log = journal.FitText(in.Task.ExitStatus), journal.FitLines(in.Task.Log)
 	// If the job lets go before the target is probed, the target stays locked.
 	j.orphan = !host.Succeeded(j.exitStatus)
 	if !host.Succeeded(j.exitStatus) && in.PrecedesEffect {
@@ -117,7 +117,7 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 			return j.indeterminate(said + ", but " + j.alarm)
 		}
 		return j.put(phaseEnd, &op.Succeeded{
-			Header: j.header(now), ExitStatus: j.exitStatus, Evidence: ev, Residue: ledger.Lines(in.Finding.Residue),
+			Header: j.header(now), ExitStatus: j.exitStatus, Evidence: ev, Residue: journal.FitLines(in.Finding.Residue),
 		})
 	case op.EffectPartial:
 		if j.orphan || j.forgotten {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -24,7 +24,7 @@ func (j *Job) onBeforeRead(now time.Time, in OpRead) Command {
 	case in.Err != nil:
 		return j.finish(Answer{
 			Outcome: Unavailable, Nonce: j.unverified.Nonce(),
-			Detail: fmt.Sprintf("the operation that this one follows could not be read: %s; nothing was done, %s", ledger.Redacted(after, in.Err), j.sub.WhatNext()),
+			Detail: fmt.Sprintf("the operation that this one follows could not be read: %s; nothing was done, %s", journal.Redacted(after, in.Err), j.sub.WhatNext()),
 		})
 	case !Stopped(&in.Op, j.sub.Intent.Target.Guest):
 		return j.refuse(now, gate.Refuse(gate.TooEarly, fmt.Sprintf("after: %s has not stopped the guest: submit this once it has succeeded", after.Short())))

@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -60,8 +59,8 @@ type Job struct {
 	Resumable bool // recovery takes the op up again if the job lets go of it
 	MayWait   bool // there are requests, so guests may wait and be kept
 
-	who    ledger.Identity
-	timing timing.Intervals
+	who    journal.Identity
+	timing journal.Intervals
 	draw   func() op.Claim // 128 fresh random bits for each claim
 
 	sub        Submission
@@ -115,7 +114,7 @@ type Job struct {
 }
 
 // New prepares a job. Draw returns 128 fresh random bits each time. The submission is copied.
-func New(who ledger.Identity, pace timing.Intervals, draw func() op.Claim, sub Submission) *Job {
+func New(who journal.Identity, pace journal.Intervals, draw func() op.Claim, sub Submission) *Job {
 	return &Job{who: who, timing: pace, draw: draw, sub: sub.clone()}
 }
 

@@ -6,11 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/precondition"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -76,13 +74,13 @@ func (j *Job) look(now time.Time) Command {
 		return j.to(phaseLookTarget, Observe{Attempt: a, Since: j.oldestRead})
 	}
 	// The age counts from the oldest read that the survey may have shared. So sharing doesn't extend the limit.
-	if age := timing.Age(now, j.oldestRead); age > j.timing.StaleSurvey || timing.Age(now, j.surveyed) < 0 {
+	if age := journal.Age(now, j.oldestRead); age > j.timing.StaleSurvey || journal.Age(now, j.surveyed) < 0 {
 		j.survey = nil
 		return j.tooSlow(now, "finding out who else uses the target's disks", age, j.timing.StaleSurvey)
 	}
 	known := *j.survey
 	if known.NodeTime != 0 {
-		known.NodeTime += int64(timing.Age(now, j.surveyed).Round(time.Second) / time.Second)
+		known.NodeTime += int64(journal.Age(now, j.surveyed).Round(time.Second) / time.Second)
 	}
 	a.Survey, j.lookFrom = &known, now
 	return j.to(phaseLookTarget, Observe{Attempt: a})
@@ -95,13 +93,13 @@ func (j *Job) sharedFor(now time.Time) time.Duration {
 	if j.sub.BatchBegan.IsZero() || j.lookTries > 0 {
 		return 0
 	}
-	return max(0, min(timing.Age(now, j.sub.BatchBegan), j.timing.StaleSurvey/2))
+	return max(0, min(journal.Age(now, j.sub.BatchBegan), j.timing.StaleSurvey/2))
 }
 
 // refuseLate ends an attempt that the gate no longer allows.
 func (j *Job) refuseLate(now time.Time, d gate.Decision) Command {
 	return j.put(phaseEnd, &op.Failed{
-		Header: j.header(now), Kind: op.KindRefused, Reason: string(d.Reason), Effect: op.EffectNone, Message: ledger.Text(d.Detail),
+		Header: j.header(now), Kind: op.KindRefused, Reason: string(d.Reason), Effect: op.EffectNone, Message: journal.FitText(d.Detail),
 	})
 }
 
@@ -137,14 +135,14 @@ func (j *Job) onObserved(now time.Time, in HostObserved) Command {
 			return j.interrupted(now, strings.Join(why, "; "))
 		}
 		text := strings.Join(why, "; ")
-		if news := precondition.Protected(j.document().Expect, in.Seen); news != "" {
+		if news := host.OtherGuest(j.document().Expect, in.Seen); news != "" {
 			text = news + "; " + text
 		}
 		return j.fail(now, op.KindPrecondition, op.EffectNone, text, &op.Evidence{Effect: op.EffectNone, Reasons: why})
 	}
 	if j.survey == nil {
 		j.survey = &in.Seen
-		if timing.Age(now, j.permitted) > j.timing.StaleLook/2 {
+		if journal.Age(now, j.permitted) > j.timing.StaleLook/2 {
 			return j.to(phaseLookPolicy, ReadPolicy{}) // policy and facts may have changed meanwhile
 		}
 		return j.look(now)
@@ -205,7 +203,7 @@ func (j *Job) launch(now time.Time) Command {
 }
 
 // lookAge is how long ago the last look at the target began.
-func (j *Job) lookAge(now time.Time) time.Duration { return timing.Age(now, j.lookFrom) }
+func (j *Job) lookAge(now time.Time) time.Duration { return journal.Age(now, j.lookFrom) }
 
 func (j *Job) onLaunch(now time.Time, in LaunchDone) Command {
 	switch {
@@ -238,7 +236,7 @@ func (j *Job) indeterminate(detail string) Command {
 
 // fail ends the attempt on record.
 func (j *Job) fail(now time.Time, kind op.FailureKind, effect op.Effect, message string, seen *op.Evidence) Command {
-	f := &op.Failed{Header: j.header(now), Kind: kind, Effect: effect, Message: ledger.Text(message), LogTail: j.log}
+	f := &op.Failed{Header: j.header(now), Kind: kind, Effect: effect, Message: journal.FitText(message), LogTail: j.log}
 	if seen != nil {
 		fit := evidence(*seen)
 		f.Evidence = &fit
@@ -247,7 +245,7 @@ func (j *Job) fail(now time.Time, kind op.FailureKind, effect op.Effect, message
 }
 
 func evidence(e op.Evidence) op.Evidence {
-	return op.Evidence{Effect: e.Effect, Reasons: ledger.Lines(e.Reasons)}
+	return op.Evidence{Effect: e.Effect, Reasons: journal.FitLines(e.Reasons)}
 }
 
 func (j *Job) attempt() host.Attempt {

@@ -5,16 +5,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // NewRecovery prepares a job for an op in flight that no live job holds. It continues at the step that the
 // record shows, with the same functions, but launches nothing. If the op has ended and its fence stands, the
 // job lifts the fence.
-func NewRecovery(who ledger.Identity, pace timing.Intervals, o op.Op) *Job {
+func NewRecovery(who journal.Identity, pace journal.Intervals, o op.Op) *Job {
 	return &Job{
 		who: who, timing: pace, sub: Submission{Intent: o.Started.Intent}, op: o, claimed: true, recovering: true, Resumable: true, releasing: o.FenceStands(),
 	}
@@ -91,7 +90,7 @@ func (j *Job) onTasksFound(now time.Time, in TasksFound) Command {
 		// With a shared credential, the tasks of two ops can look alike. The first op to record the UPID has it.
 		return j.to(phaseTake, TakeTask{UPID: j.found, OpID: j.op.OpID, Target: j.op.Started.Target})
 	case len(s.UPIDs) > 1:
-		return j.indeterminate(fmt.Sprintf("%d tasks of the host can be this attempt's: %s", len(s.UPIDs), strings.Join(ledger.Lines(s.UPIDs), ", ")))
+		return j.indeterminate(fmt.Sprintf("%d tasks of the host can be this attempt's: %s", len(s.UPIDs), strings.Join(journal.FitLines(s.UPIDs), ", ")))
 	case j.fence != nil && (j.phase != phaseFind || j.tries+1 >= j.timing.FindTries):
 		// Allow as much time as before the fence: a task that began right before it, and was killed since, may
 		// not be listed yet.
@@ -177,7 +176,7 @@ func (j *Job) behindFence() Command {
 		return j.raiseFence()
 	}
 	if !j.raised.Confirmed {
-		why := "no task was found, and a late request can't be ruled out: " + strings.Join(ledger.Lines(j.raised.Reasons), "; ")
+		why := "no task was found, and a late request can't be ruled out: " + strings.Join(journal.FitLines(j.raised.Reasons), "; ")
 		if !j.inherited() && j.found == "" {
 			return j.indeterminate(why)
 		}
@@ -192,7 +191,7 @@ func (j *Job) behindFence() Command {
 // afterFence continues after a search behind the fence that found no task.
 func (j *Job) afterFence(s host.TaskSearch) Command {
 	if !s.Complete {
-		return j.indeterminate("fenced, but the host's history does not reach far enough to say that no task ran: " + strings.Join(ledger.Lines(s.Reasons), "; "))
+		return j.indeterminate("fenced, but the host's history does not reach far enough to say that no task ran: " + strings.Join(journal.FitLines(s.Reasons), "; "))
 	}
 	return j.to(phaseProbeFenced, ProbeHost{Announced: AsFenced(j.op.Launching, j.fence)})
 }
@@ -230,7 +229,7 @@ func (j *Job) onProbeFenced(now time.Time, in Probed) Command {
 	case op.EffectDone:
 		// Someone else removed the target after the fence was raised, and with it the guest's protection. A
 		// request that the host has accepted and delays would act on the next guest with the VMID.
-		return j.indeterminate("the target was removed outside writ after it was fenced, and with it what held back a request that the host may have accepted before: " + strings.Join(ledger.Lines(ev.Reasons), "; "))
+		return j.indeterminate("the target was removed outside writ after it was fenced, and with it what held back a request that the host may have accepted before: " + strings.Join(journal.FitLines(ev.Reasons), "; "))
 	case op.EffectPartial, op.EffectUnknown:
 	}
 	return j.indeterminate("fenced and no task found, but the target is not as it was: " + strings.Join(ev.Reasons, "; "))
@@ -245,7 +244,7 @@ func (j *Job) rereadContested() Command {
 func (j *Job) onContestRead(now time.Time, in OpRead) Command {
 	upid := j.found
 	if in.Err != nil {
-		return j.rereadFailed(in.Err, fmt.Sprintf("the host started %s, which can't be put on record", ledger.Text(upid)))
+		return j.rereadFailed(in.Err, fmt.Sprintf("the host started %s, which can't be put on record", journal.FitText(upid)))
 	}
 	lost, newer := j.op, in.Op
 	if newer.OpID == lost.OpID && (newer.State.InFlight() && newer.Running == nil || newer.Running != nil && newer.Running.UPID == upid) {
@@ -259,7 +258,7 @@ func (j *Job) onContestRead(now time.Time, in OpRead) Command {
 		upid, lost.Attempt, j.op.State)
 	j.contest = &op.Contested{
 		Agent: j.who.Site.Agent, Instance: j.who.Instance, At: now.UTC(),
-		NonceShort: lost.Nonce.Short(), OpID: lost.OpID, Attempt: lost.Attempt, UPID: ledger.Text(upid), State: j.op.State.String(),
+		NonceShort: lost.Nonce.Short(), OpID: lost.OpID, Attempt: lost.Attempt, UPID: journal.FitText(upid), State: j.op.State.String(),
 	}
 	return j.to(phaseRefusal, RecordContested{Contested: *j.contest})
 }

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/host"
-	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // If an op fails without an effect behind a fence, its guest stays protected. The steps below lift that
-// protection, as a part of recovery, which decides when (domain/engine/recovery/release.go).
+// protection, as a part of recovery, which decides when (domain/engine/recovery_release.go).
 
 // releaseBegin returns the first command for an op whose fence stands.
 func (j *Job) releaseBegin() Command {
@@ -34,7 +34,7 @@ func (j *Job) onFenceLifted(now time.Time, in FenceLifted) Command {
 	if in.Err != nil || in.Lifting.State != host.Lifted && in.Lifting.State != host.LeftToPeople {
 		return j.finish(AnswerFor(&j.op)) // later, by another job
 	}
-	return j.put(phaseReleased, &op.FenceReleased{Header: j.header(now), Lifted: in.Lifting.State == host.Lifted, Reason: ledger.Text(in.Lifting.Reason)})
+	return j.put(phaseReleased, &op.FenceReleased{Header: j.header(now), Lifted: in.Lifting.State == host.Lifted, Reason: journal.FitText(in.Lifting.Reason)})
 }
 
 // FenceNews returns what is still to be recorded of a fence; nil if nothing is.

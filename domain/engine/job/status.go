@@ -3,7 +3,7 @@ package job
 import (
 	"fmt"
 
-	"github.com/writ-pve/writ/domain/engine/ledger"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -69,7 +69,7 @@ func waitsFor(cmd Command) string {
 	case LiftFence:
 		return "the guest is looked at, whose protection is to be lifted"
 	case AskTask:
-		return "the host is asked how its task stands: " + ledger.Text(c.UPID)
+		return "the host is asked how its task stands: " + journal.FitText(c.UPID)
 	case ProbeHost:
 		return "the target is compared with what was announced"
 	case Append:

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/engine/precondition"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -50,7 +50,7 @@ func (j *Job) onLookStay(now time.Time, in StayRead) Command {
 
 // unmet returns why the op must not be launched on the target as it was observed.
 func (j *Job) unmet(seen op.Observed) []string {
-	why := append(precondition.Unmet(j.sub.Intent, j.document(), seen), j.unmetByCall(seen)...)
+	why := append(host.Unmet(j.sub.Intent, j.document(), seen), j.unmetByCall(seen)...)
 	if j.stay.Kept != "" {
 		why = append(why, op.Obstacle("kept", "%s was kept after this was ordered, and writ can't rule out that it has data there: "+
 			"if you still want this, run writ keep for it, and order this again", j.stay.Kept))

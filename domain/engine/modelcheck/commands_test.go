@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/writ-pve/writ/domain/engine/enginetest"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -225,7 +225,7 @@ func (t turn) append() {
 	rec, _ := t.appending(t.s, t.p, t.j)
 	r := t.records[rec]
 	answer := func(err error) job.AppendDone {
-		return job.AppendDone(ledger.AppendRecord(context.Background(), oneAnswer{err: err, revision: eventstore.Revision(r.Revision)}, t.nonce.Stream(), r))
+		return job.AppendDone(journal.AppendRecord(context.Background(), oneAnswer{err: err, revision: eventstore.Revision(r.Revision)}, t.nonce.Stream(), r))
 	}
 	write := func(n *state) { t.world.append(n, rec) }
 	wire := func(n *state) { n.wire(rec) }

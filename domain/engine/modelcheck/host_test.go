@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/writ-pve/writ/domain/engine/enginetest"
-	"github.com/writ-pve/writ/domain/engine/host"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
 

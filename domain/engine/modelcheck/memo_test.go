@@ -10,9 +10,8 @@ import (
 
 	"github.com/writ-pve/writ/domain/engine/enginetest"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/engine/ledger"
-	"github.com/writ-pve/writ/domain/engine/timing"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -21,7 +20,7 @@ import (
 var now = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 
 // pace gives up early, because one more retry of the same question shows nothing new.
-var pace = timing.Intervals{
+var pace = journal.Intervals{
 	AppendRetry: time.Millisecond, AppendRetryMax: time.Millisecond, HostRetry: time.Millisecond, HostRetryMax: time.Millisecond,
 	FindTries: 2, LookTries: 2, Poll: time.Millisecond, PollMax: time.Millisecond, StaleLook: time.Second, StaleSurvey: time.Second,
 }
@@ -87,8 +86,8 @@ func newMemo(tb testing.TB, class op.Class) *memo {
 	return m
 }
 
-func identity(instance int, epoch uint8) ledger.Identity {
-	return ledger.Identity{Site: enginetest.Site(), Instance: []string{"node-a", "node-b"}[instance], Epoch: uint64(epoch)}
+func identity(instance int, epoch uint8) journal.Identity {
+	return journal.Identity{Site: enginetest.Site(), Instance: []string{"node-a", "node-b"}[instance], Epoch: uint64(epoch)}
 }
 
 func (m *memo) draw() op.Claim {
@@ -208,7 +207,7 @@ type manner struct {
 var manners = map[reflect.Type]manner{
 	reflect.TypeFor[time.Time]():            {same: true},
 	reflect.TypeFor[job.Submission]():       {same: true},
-	reflect.TypeFor[timing.Intervals]():     {same: true},
+	reflect.TypeFor[journal.Intervals]():    {same: true},
 	reflect.TypeFor[gate.Decision]():        {same: true},
 	reflect.TypeFor[*gate.Policy]():         {isSet: true},
 	reflect.TypeFor[*gate.Authenticated]():  {isSet: true},

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -135,7 +135,7 @@ func (s *Story) Write(typ string, data []byte) eventstore.Recorded {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if done := ledger.AppendRecord(s.t.Context(), s.store, request.Stream(s.Nonce), rec); done.Outcome != ledger.AppendOK {
+	if done := journal.AppendRecord(s.t.Context(), s.store, request.Stream(s.Nonce), rec); done.Outcome != journal.AppendOK {
 		s.t.Fatal(done.Err)
 	}
 	s.Tail = tail

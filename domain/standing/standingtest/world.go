@@ -16,11 +16,11 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
-	"github.com/writ-pve/writ/domain/engine/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/hosttest"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -66,7 +66,7 @@ func Site() gate.Site { return gate.Site{Agent: "lab", Ledger: string(Ledger)} }
 func (w *World) Start(instance string, lease time.Duration) *Service {
 	w.tb.Helper()
 	s := &Service{Store: storetest.NewFaulty(w.Memory)}
-	who := ledger.Identity{Site: Site(), Instance: instance}
+	who := journal.Identity{Site: Site(), Instance: instance}
 	s.Policies = engine.NewPolicyBook(s.Store, who, clocktest.Clock{})
 	book := standing.NewBook(s.Store, clocktest.Clock{})
 	var err error

@@ -11,7 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
-	"github.com/writ-pve/writ/projections/audit/foreign"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
 // A Kind is a kind of exception, as the CSV names it.
@@ -75,7 +75,7 @@ func (p *replay) rollbackAccepted(e op.RollbackAccepted) {
 	if !p.mayConcern(e.At) {
 		return
 	}
-	x := Exception{Kind: Rollback, At: e.At, Title: foreign.Line(e.By) + " accepted an older copy of the record", Text: fmt.Sprintf("Reason: “%s”", text(e.Reason))}
+	x := Exception{Kind: Rollback, At: e.At, Title: audit.SafeLine(e.By) + " accepted an older copy of the record", Text: fmt.Sprintf("Reason: “%s”", text(e.Reason))}
 	if !p.active.IsZero() {
 		x.Text += fmt.Sprintf(" Anything after %s may be missing.", when(p.active))
 	}
@@ -89,7 +89,7 @@ func (p *replay) alarmRaised(e notice.RaisedAlarm) {
 	if !p.mayConcern(e.At) {
 		return
 	}
-	x := Exception{Kind: Alarm, At: e.At, Title: "Instance " + foreign.Line(e.Instance) + " raised an alarm", Text: text(e.Message)}
+	x := Exception{Kind: Alarm, At: e.At, Title: "Instance " + audit.SafeLine(e.Instance) + " raised an alarm", Text: text(e.Message)}
 	if p.VMID != 0 {
 		x.Text = "Its text can name other guests, so only the report for all guests has it."
 	}
@@ -115,7 +115,7 @@ func (p *replay) tasksRead(e outside.TasksRead) {
 	for _, gap := range e.Missed {
 		if p.before(gap.From) && !gap.To.Before(p.From) {
 			p.Exceptions = append(p.Exceptions, Exception{
-				Kind: Forgotten, At: gap.From, Title: fmt.Sprintf("Node %s, until %s", foreign.Line(gap.Node), when(gap.To)),
+				Kind: Forgotten, At: gap.From, Title: fmt.Sprintf("Node %s, until %s", audit.SafeLine(gap.Node), when(gap.To)),
 			})
 		}
 	}
@@ -189,7 +189,7 @@ func (a Approval) exceptions(at time.Time) (all []Exception) {
 
 // exception ranks keys that look borrowed before those that look like a newcomer's.
 func (k newKey) exception(did string) Exception {
-	person := foreign.Line(k.Person)
+	person := audit.SafeLine(k.Person)
 	x := Exception{Kind: NewKey, At: k.signed, Text: fmt.Sprintf("A key was added under the name %s on %s. After %s, it %s.",
 		person, when(k.added), span(k.signed.Sub(k.added)), did)}
 	if !k.removed.IsZero() {
@@ -200,6 +200,6 @@ func (k newKey) exception(did string) Exception {
 		x.Text += fmt.Sprintf(" %s already had another key.", person)
 		x.rank--
 	}
-	x.Text += " The new key is " + foreign.Line(gate.ShortFingerprint(k.Key))
+	x.Text += " The new key is " + audit.SafeLine(gate.ShortFingerprint(k.Key))
 	return x
 }

@@ -22,8 +22,6 @@ import (
 	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/foreign"
-	"github.com/writ-pve/writ/projections/audit/source"
 )
 
 // A Scope selects what a report is about. The zero value selects everything.
@@ -99,7 +97,7 @@ type replay struct {
 
 // Build verifies a ledger, and returns its report. It fails if the ledger can't be read to its end. changes writes the
 // record of changes that passed the gateway.
-func Build(ctx context.Context, src source.Reader, changes func(context.Context, io.Writer) error, s Scope, o audit.Options) (*Report, error) {
+func Build(ctx context.Context, src audit.Reader, changes func(context.Context, io.Writer) error, s Scope, o audit.Options) (*Report, error) {
 	p := &replay{
 		Report: &Report{Scope: s}, rows: make(map[string]*Operation), damaged: make(map[string]bool),
 		requests: make(map[op.Nonce]*asked), orders: make(map[op.Nonce]*StandingOrder), keys: make(keys),
@@ -158,7 +156,7 @@ func decoded[E any](data []byte, use func(E)) {
 }
 
 // text makes free text from the ledger safe to display.
-func text(s string) string { return foreign.Text(foreign.HideNonces(s), maxText) }
+func text(s string) string { return audit.SafeText(audit.HideNonces(s), maxText) }
 
 // maxText is more than any reason has.
 const maxText = 4096
@@ -166,7 +164,7 @@ const maxText = 4096
 func texts(all []string) []string {
 	safe := make([]string, len(all))
 	for i, s := range all {
-		safe[i] = foreign.Line(s)
+		safe[i] = audit.SafeLine(s)
 	}
 	return safe
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections/audit"
-	"github.com/writ-pve/writ/projections/audit/foreign"
 	"github.com/writ-pve/writ/projections/audit/launch"
 )
 
@@ -108,9 +107,9 @@ func (p *replay) requestEvent(rec *eventstore.Recorded) {
 		decoded(rec.Data, func(e request.Made) {
 			a := &asked{document: e.DocumentSHA256, backups: backupsOf(e.Plan), approvals: make(map[op.Signer]*newKey)}
 			if e.ByAgent {
-				a.via = "AI agent " + foreign.Line(e.AskedBy)
+				a.via = "AI agent " + audit.SafeLine(e.AskedBy)
 			} else if e.AskedBy != e.RequestedBy {
-				a.via = foreign.Line(e.AskedBy)
+				a.via = audit.SafeLine(e.AskedBy)
 			}
 			p.requests[n] = a
 		})
@@ -129,7 +128,7 @@ func backupsOf(plan op.Plan) Backups {
 	b := Backups{Whole: plan.Class != "" && len(plan.Unknown) == 0}
 	for _, item := range slices.SortedStableFunc(slices.Values(plan.Remains), func(x, y op.PlanItem) int { return cmp.Compare(y.Time, x.Time) }) {
 		if item.Kind == op.PlanBackup {
-			b.Listed = append(b.Listed, foreign.Line(item.Name))
+			b.Listed = append(b.Listed, audit.SafeLine(item.Name))
 		}
 	}
 	return b
@@ -138,9 +137,9 @@ func backupsOf(plan op.Plan) Backups {
 // approval describes signatures. They count as made at a time, unless a request shows when they were: a guest in the
 // recycle bin is destroyed many days after its approval.
 func (p *replay) approval(requester string, signers []op.Signer, role string, policy uint64, at time.Time, in *asked) Approval {
-	a := Approval{Requester: foreign.Line(requester), Role: foreign.Line(role), Policy: policy}
+	a := Approval{Requester: audit.SafeLine(requester), Role: audit.SafeLine(role), Policy: policy}
 	for _, s := range signers {
-		a.Approvers, a.Keys = append(a.Approvers, foreign.Line(s.Person)), append(a.Keys, foreign.Line(s.Key))
+		a.Approvers, a.Keys = append(a.Approvers, audit.SafeLine(s.Person)), append(a.Keys, audit.SafeLine(s.Key))
 		a.Second = a.Second || !strings.EqualFold(s.Person, requester)
 		k := p.keys.isNew(s, at)
 		if in != nil && in.approvals[s] != nil {
@@ -161,12 +160,12 @@ func (p *replay) standingMade(e standing.Made) {
 		doc := u.Unverified()
 		p.orders[e.Order] = &StandingOrder{
 			Approval: p.approval(doc.RequestedBy, e.Signers, doc.Role, e.PolicySerial, e.At, nil),
-			Nonce:    short(e.Order), Client: foreign.Line(doc.Client), Reason: text(doc.Reason), Signed: e.At,
+			Nonce:    short(e.Order), Client: audit.SafeLine(doc.Client), Reason: text(doc.Reason), Signed: e.At,
 		}
 	}
 }
 
-func short(n op.Nonce) string { return foreign.Line(strings.TrimSuffix(n.Short(), "…")) }
+func short(n op.Nonce) string { return audit.SafeLine(strings.TrimSuffix(n.Short(), "…")) }
 
 func (p *replay) opEvent(e audit.Observed) {
 	o := e.Op
@@ -219,18 +218,18 @@ func (p *replay) begin(stream string, in op.Intent, at time.Time) *Operation {
 	}
 	about := in.About()
 	row := &Operation{
-		Began: at, Nonce: short(op.Nonce(strings.TrimPrefix(stream, op.StreamPrefix))), Class: foreign.Line(string(in.Class)),
-		Action: foreign.Line(cmp.Or(about.Order, string(in.Class), "Unknown operation")), Result: about.Outcome, Target: foreign.Line(in.Target.String()), VMID: vmid,
+		Began: at, Nonce: short(op.Nonce(strings.TrimPrefix(stream, op.StreamPrefix))), Class: audit.SafeLine(string(in.Class)),
+		Action: audit.SafeLine(cmp.Or(about.Order, string(in.Class), "Unknown operation")), Result: about.Outcome, Target: audit.SafeLine(in.Target.String()), VMID: vmid,
 	}
 	switch {
 	case in.Class == op.HostCall:
-		row.Action, row.Target = foreign.Line(cmp.Or(in.Params.CallTitle(), row.Action)), ""
+		row.Action, row.Target = audit.SafeLine(cmp.Or(in.Params.CallTitle(), row.Action)), ""
 	case in.Class == op.SnapshotDelete:
-		row.Action = "Delete snapshot " + foreign.Line(in.Params.Snapshot) + " of"
+		row.Action = "Delete snapshot " + audit.SafeLine(in.Params.Snapshot) + " of"
 	case in.Params.Snapshot != "":
-		row.Action = "Roll back to snapshot " + foreign.Line(in.Params.Snapshot) + ":"
+		row.Action = "Roll back to snapshot " + audit.SafeLine(in.Params.Snapshot) + ":"
 	case in.Params.Archive != "":
-		row.Action = "Replace with backup " + foreign.Line(in.Params.Archive) + ":"
+		row.Action = "Replace with backup " + audit.SafeLine(in.Params.Archive) + ":"
 	case in.Target.Node == "":
 		row.Target = ""
 	}
@@ -272,8 +271,8 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 		}
 	}
 	x := doc.Expect
-	row.ID, row.Reason = foreign.Line(e.OpID), text(doc.Reason)
-	row.Name, row.Identity = foreign.Line(cmp.Or(x.Name, e.Facts.Name)), identity(x.SMBIOSUUID, x.WritID, x.MACs)
+	row.ID, row.Reason = audit.SafeLine(e.OpID), text(doc.Reason)
+	row.Name, row.Identity = audit.SafeLine(cmp.Or(x.Name, e.Facts.Name)), identity(x.SMBIOSUUID, x.WritID, x.MACs)
 	row.Ended, row.Outcome, row.Evidence = time.Time{}, Unsettled, ""
 	if launch.TakesGuest(e.Intent) {
 		row.Backups = new(Backups)
@@ -288,18 +287,18 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 
 // identity tells a guest from others that had its number.
 func identity(uuid, writID string, macs []string) string {
-	return foreign.Line(cmp.Or(uuid, writID, strings.Join(macs, " ")))
+	return audit.SafeLine(cmp.Or(uuid, writID, strings.Join(macs, " ")))
 }
 
 func (row *Operation) launched(in op.Intent, e *op.Launching) {
 	seen := e.Observed
-	row.Name, row.Identity = cmp.Or(foreign.Line(seen.Name), row.Name), cmp.Or(identity(seen.SMBIOSUUID, seen.WritID, seen.MACs), row.Identity)
+	row.Name, row.Identity = cmp.Or(audit.SafeLine(seen.Name), row.Name), cmp.Or(identity(seen.SMBIOSUUID, seen.WritID, seen.MACs), row.Identity)
 	if seen.Disk != nil {
-		row.Identity = foreign.Line(cmp.Or(seen.Disk.Serial, seen.Disk.WWN))
+		row.Identity = audit.SafeLine(cmp.Or(seen.Disk.Serial, seen.Disk.WWN))
 	}
 	row.Volumes, row.LeftBehind = texts(launch.Removed(in, seen)), texts(seen.Stays)
 	if b := e.Facts.Backup; b != nil && row.Backups != nil {
-		row.Backups.Checked = foreign.Line(b.ID)
+		row.Backups.Checked = audit.SafeLine(b.ID)
 	}
 }
 

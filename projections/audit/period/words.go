@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/projections/audit/foreign"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
 func when(t time.Time) string { return t.UTC().Format("2 January 2006, 15:04") }
@@ -121,7 +121,7 @@ type Power struct {
 func (r *Report) Powers() (all []Power) {
 	doc := r.Policy.Policy
 	for _, name := range slices.Sorted(maps.Keys(doc.Roles)) {
-		all = append(all, Power{foreign.Line(name), text(doc.Roles[name].Approvers()), texts(doc.Roles[name].Powers())})
+		all = append(all, Power{audit.SafeLine(name), text(doc.Roles[name].Approvers()), texts(doc.Roles[name].Powers())})
 	}
 	if unsigned := doc.Unsigned(); len(unsigned) > 0 {
 		all = append(all, Power{"–", "no approval needed", texts(unsigned)})

@@ -1,5 +1,5 @@
 // What each class of order is. It is made of the program's own description:
-// go test ./cmd/writ/browser -run EveryClass -update
+// go test ./cmd/writ/e2e/browser -run EveryClass -update
 
 export const classes = [
   {"name":"guest-destroy","on":["qemu","lxc"],"params":[{"name":"purge","loss":"its places in backup jobs, replication and HA (purge)"},{"name":"force","on":["lxc"],"loss":"whatever it is doing: a running container is stopped first (force)"},{"name":"destroy_unreferenced_disks","loss":"disks that its configuration does not name, as far as they are listed here (destroy_unreferenced_disks)"}],"order":"Destroy","outcome":"destroyed","headline":"DESTROY {target}","losses":["its configuration and snapshots","{volumes}"],"takes":true},

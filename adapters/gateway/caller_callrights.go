@@ -1,0 +1,44 @@
+package gateway
+
+import (
+	"strconv"
+
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// callNeeds returns the main rights for a host-call, so that clients without them can't ask people. The host checks all rights
+// when the op sends the call.
+func callNeeds(in op.Intent) ([]need, error) {
+	c, err := in.Params.ParseCall()
+	if err != nil {
+		return nil, err
+	}
+	guests := func(privilege string) (needs []need) {
+		for _, vmid := range append(c.OtherGuests(), in.Target.Owner()) {
+			if vmid != 0 {
+				needs = append(needs, on("/vms/"+strconv.Itoa(vmid), privilege))
+			}
+		}
+		return needs
+	}
+	switch {
+	case c.IsJob():
+		return []need{on("/", "Sys.Modify")}, nil
+	case c.Storage() != "":
+		return []need{on("/storage", "Datastore.Allocate")}, nil
+	case in.Target.Volume != "":
+		n := volumeNeed(in.Target.Volume)
+		n.ways = append(n.ways, on("/storage/"+in.Target.Storage(), "Datastore.Allocate").ways...)
+		return []need{n}, nil
+	case c.Topic == class.Unprotection:
+		return guests("VM.Config.Options"), nil
+	case c.Topic == class.DiskReassign:
+		return guests("VM.Config.Disk"), nil
+	case c.Topic == class.Restart:
+		return guests("VM.Migrate"), nil
+	case c.Topic == class.NodeReboot:
+		return []need{on("/nodes/"+in.Target.Node, "Sys.PowerMgmt")}, nil
+	}
+	return nil, errUnknownNeeds
+}

@@ -1,0 +1,147 @@
+package gateway
+
+import (
+	"errors"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// root may do what no privilege allows, but only with a ticket.
+const root = "root@pam"
+
+// A right is at least one of several privileges on an object of the host's access control.
+type right struct {
+	object     string
+	privileges []string
+}
+
+func (r right) String() string { return r.object + ", " + strings.Join(r.privileges, "|") }
+
+// A need is met by any of its ways. A way takes all its rights.
+type need struct {
+	ways     [][]right
+	onlyRoot bool
+}
+
+// String formats the rights as the host does when it refuses.
+func (n need) String() string {
+	ways := make([]string, len(n.ways))
+	for i, way := range n.ways {
+		rights := make([]string, len(way))
+		for j, r := range way {
+			rights[j] = r.String()
+		}
+		ways[i] = strings.Join(rights, " and ")
+	}
+	return strings.Join(ways, " or ")
+}
+
+// on returns the need for at least one of the privileges.
+func on(object string, privileges ...string) need {
+	return need{ways: [][]right{{{object, privileges}}}}
+}
+
+// needsOf returns the rights that the host requires for a call. The op that replaces the call may require
+// others, but runs with the service's rights. Unknown calls are refused.
+func needsOf(c call.Call, in op.Intent) ([]need, error) {
+	if in.Class == op.HostCall {
+		return callNeeds(in)
+	}
+	part := strings.Split(strings.TrimPrefix(c.Path, "/"), "/")
+	if len(part) < 3 || part[0] != "nodes" {
+		return nil, errUnknownNeeds
+	}
+	switch kind := part[2]; {
+	case kind == "qemu" || kind == "lxc":
+		needs, err := guestNeeds(c.Method, part[3:], in)
+		if err == nil && in.Params.Start != nil && *in.Params.Start {
+			needs = append(needs, on("/vms/"+strconv.Itoa(in.Target.Guest.VMID), "VM.PowerMgmt"))
+		}
+		return needs, err
+	case kind == "vzdump" && in.Target.Guest != nil:
+		return []need{on("/vms/"+strconv.Itoa(in.Target.Guest.VMID), "VM.Backup"), on("/storage/"+in.Params.Storage, "Datastore.AllocateSpace")}, nil
+	case kind == "storage" && len(part) > 5 && part[4] == "content" && c.Method == "DELETE":
+		return []need{volumeNeed(in.Target.Volume)}, nil
+	case kind == "disks" && len(part) == 5 && c.Method == "DELETE":
+		needs := []need{on("/", "Sys.Modify")}
+		if in.Params.CleanupConfig != nil && *in.Params.CleanupConfig {
+			needs = append(needs, on("/storage", "Datastore.Allocate"))
+		}
+		return needs, nil
+	case kind == "disks" && len(part) == 4 && part[3] == "wipedisk":
+		return []need{{onlyRoot: true}}, nil
+	}
+	return nil, errUnknownNeeds
+}
+
+var errUnknownNeeds = errors.New("the gateway doesn't know which privilege this call requires")
+
+// guestNeeds handles calls below /nodes/{node}/qemu and /nodes/{node}/lxc.
+func guestNeeds(method string, below []string, in op.Intent) ([]need, error) {
+	if len(below) == 0 {
+		return restoreNeeds(in)
+	}
+	guest := "/vms/" + below[0]
+	switch call := method + " " + strings.Join(below[1:], "/"); {
+	case call == "DELETE ":
+		return []need{on(guest, "VM.Allocate")}, nil
+	case strings.HasSuffix(call, " config"):
+		return []need{on(guest, "VM.Config.Disk")}, nil
+	case strings.HasPrefix(call, "POST status/"):
+		return []need{on(guest, "VM.PowerMgmt")}, nil
+	case len(below) == 4 && below[1] == "snapshot" && below[3] == "rollback" && method == "POST":
+		return []need{on(guest, "VM.Snapshot", "VM.Snapshot.Rollback")}, nil
+	case len(below) == 3 && below[1] == "snapshot" && method == "DELETE":
+		return []need{on(guest, "VM.Snapshot")}, nil
+	}
+	return nil, errUnknownNeeds
+}
+
+// restoreNeeds handles restoring a backup over a guest. Callers who may back up a guest may also restore it.
+func restoreNeeds(in op.Intent) ([]need, error) {
+	if in.Target.Guest == nil || in.Params.Archive == "" || in.Params.Storage == "" {
+		return nil, errUnknownNeeds
+	}
+	vmid := strconv.Itoa(in.Target.Guest.VMID)
+	needs := []need{on("/vms/"+vmid, "VM.Allocate", "VM.Backup"), on("/storage/"+in.Params.Storage, "Datastore.AllocateSpace")}
+	owner := ownerOf(in.Params.Archive)
+	if owner == vmid {
+		return needs, nil
+	}
+	storage, _, _ := strings.Cut(in.Params.Archive, ":")
+	archive := on("/storage/"+storage, "Datastore.Allocate")
+	if owner != "" {
+		archive.ways = append(archive.ways, backupRights(storage, owner))
+	}
+	return append(needs, archive), nil
+}
+
+// volumeNeed handles deleting a volume.
+func volumeNeed(volume string) need {
+	storage, _, _ := strings.Cut(volume, ":")
+	if owner := ownerOf(volume); owner != "" {
+		return need{ways: [][]right{backupRights(storage, owner)}}
+	}
+	return on("/storage/"+storage, "Datastore.Allocate")
+}
+
+func backupRights(storage, owner string) []right {
+	return []right{{"/storage/" + storage, []string{"Datastore.AllocateSpace"}}, {"/vms/" + owner, []string{"VM.Backup"}}}
+}
+
+// backupNames matches backups whose names contain their guest's VMID (pve-storage
+// Storage/Plugin.pm#parse_volname, Storage/PBSPlugin.pm).
+var backupNames = regexp.MustCompile(`^[^:]+:backup/(?:vzdump-(?:lxc|openvz|qemu)-([0-9]+)-.+|(?:vm|ct)/([0-9]+)/.+)$`)
+
+// ownerOf returns the VMID of a backup's guest, or "" if the name doesn't contain it.
+func ownerOf(volume string) string {
+	m := backupNames.FindStringSubmatch(volume)
+	if m == nil {
+		return ""
+	}
+	return m[1] + m[2]
+}

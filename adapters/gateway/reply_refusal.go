@@ -1,0 +1,32 @@
+package gateway
+
+import "net/http"
+
+// onRefusal returns a writer for which Refuse and NoteRefusal call refused, before the client gets the response.
+func onRefusal(w http.ResponseWriter, refused func(status int, text string)) http.ResponseWriter {
+	return &observed{w, refused}
+}
+
+// noteRefusal reports a refusal without responding, such as that of a part of a call.
+func noteRefusal(w http.ResponseWriter, status int, text string) {
+	if o, ok := w.(*observed); ok {
+		o.refused(status, text)
+	}
+}
+
+type observed struct {
+	http.ResponseWriter
+
+	refused func(status int, text string)
+}
+
+// Unwrap lets http.ResponseController flush and hijack the connection.
+func (o *observed) Unwrap() http.ResponseWriter { return o.ResponseWriter }
+
+// unobserved returns a writer for errors that refuse nothing.
+func unobserved(w http.ResponseWriter) http.ResponseWriter {
+	if o, ok := w.(*observed); ok {
+		return o.ResponseWriter
+	}
+	return w
+}

@@ -1,0 +1,73 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/projections/recoveryqueue"
+)
+
+// A FencedGuest is a guest that writ has protected because a request for it got lost.
+// The op has ended without an effect, and runs again once the protection is lifted.
+type FencedGuest struct {
+	Nonce   string    `json:"nonce" doc:"The nonce, whole, of the op whose request got lost."`
+	OpID    string    `json:"op_id"`
+	Class   string    `json:"class"`
+	Target  Target    `json:"target"`
+	Name    string    `json:"name,omitempty" doc:"What the guest was called when the attempt began."`
+	Attempt int       `json:"attempt" doc:"The attempt that has ended without an effect."`
+	Since   time.Time `json:"since" doc:"When its newest event happened."`
+
+	LeftToPeople bool   `json:"left_to_people" doc:"The service does not lift the protection; detail says why, and how to do it."`
+	Detail       string `json:"detail" doc:"Until when the guest stays protected, or what is left to do."`
+}
+
+// fences lists guests that are protected because of ops that have ended, unless the writ has expired.
+func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, waiting map[op.Nonce]string) ([]FencedGuest, error) {
+	left, err := a.queue.LeftProtected(ctx)
+	if err != nil {
+		return nil, err
+	}
+	guests := []FencedGuest{}
+	for _, it := range slices.Concat(queued, left) {
+		if it.State != op.StateFailedClean || it.Corrupt != "" || it.Nonce == "" {
+			continue
+		}
+		o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), it.Nonce)
+		switch {
+		case route.Corruption(err) != "":
+			continue // it is listed as what it is once the view knows
+		case err != nil:
+			return nil, err
+		}
+		leave := o.State == op.StateFailedClean && o.Released != nil && !o.Released.Lifted
+		if !o.FenceStands() && !leave || leave && a.writExpired(&o) {
+			continue
+		}
+		g := FencedGuest{
+			Nonce: string(o.Nonce), OpID: o.OpID, Class: string(o.Started.Class), Target: TargetOf(o.Started.Target),
+			Name: o.Started.Facts.Name, Attempt: o.Attempt, Since: o.Since.UTC(), LeftToPeople: leave, Detail: waiting[o.Nonce],
+		}
+		switch {
+		case leave:
+			g.Detail = o.Released.Reason
+		case g.Detail == "":
+			g.Detail = fmt.Sprintf("the guest is protected against a late request of op %s; whichever instance leads lifts that", o.OpID)
+		}
+		guests = append(guests, g)
+	}
+	slices.SortStableFunc(guests, func(a, b FencedGuest) int { return a.Since.Compare(b.Since) })
+	return guests, nil
+}
+
+// writExpired reports whether the writ of an op has expired.
+func (a *recoveryAPI) writExpired(o *op.Op) bool {
+	u, err := signedop.Parse(o.Started.Envelope)
+	return err != nil || !a.Now().Before(u.UnverifiedDocument().ExpiresAt)
+}

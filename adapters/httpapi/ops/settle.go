@@ -1,0 +1,212 @@
+package ops
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/settlement"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// resolveTimeout bounds the way of a resolution or a void to the record: the host
+// may have to be asked, and a fence be raised.
+const resolveTimeout = 2 * time.Minute
+
+type resolveInput struct {
+	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce, whole: 32 to 128 lower-case hex digits."`
+	Body  struct {
+		Envelope string `json:"envelope" minLength:"1" maxLength:"87384" doc:"The signed resolution: the bytes of the DSSE envelope exactly as they are in its file, in standard base64 with padding."`
+	}
+}
+
+type voidInput struct {
+	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce, whole: 32 to 128 lower-case hex digits."`
+	Body  struct {
+		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"Why the writ is taken back. People and auditors will read it."`
+	}
+}
+
+// Settled is the state of an op after a resolution or void.
+type Settled struct {
+	NonceShort string    `json:"nonce_short" doc:"The beginning of the nonce."`
+	OpID       string    `json:"op_id,omitempty" doc:"The attempt; none if the writ never ran."`
+	Attempt    int       `json:"attempt" doc:"The number of attempts."`
+	State      string    `json:"state" enum:"succeeded,failed,voided" doc:"The operation's state on record."`
+	Effect     string    `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What the attempt did to the host, on the word of those who signed."`
+	Spent      bool      `json:"spent" doc:"The nonce can never run again. If not, the same writ may be submitted once more while it is valid."`
+	Detail     string    `json:"detail" doc:"What is on record, for people."`
+	Since      time.Time `json:"since" doc:"When the operation entered its state."`
+}
+
+type settledOutput struct{ Body Settled }
+
+func (a *recoveryAPI) registerSettle() {
+	settles := func(o huma.Operation, scope route.Scope, errors map[int]string) huma.Operation {
+		return a.Post(o, Settled{}, map[int]string{200: "It is on record."}, errors, scope)
+	}
+	huma.Register(a.API, settles(huma.Operation{
+		OperationID: "resolve", Path: "/v1/recovery/{nonce}/resolve", Summary: "Settle an operation with an unknown outcome",
+		Description: "Takes a resolution, in which people with a resolving role sign what became of one attempt. Repeating this is safe.",
+	}, route.ScopeResolve, map[int]string{
+		403: "The gate refused it, with the reason; or the caller lacks the scope.",
+		409: "It doesn't fit the op's state: another op, another attempt, an older state; the op has ended; or it is being worked on (reason held: hand it in again a little later); or it says that there was no effect while there may still be one. Nothing was changed.",
+		422: "The resolution is malformed, or the request is.",
+		503: "Ledger or host can't be reached, or the service is stopping. The resolution is possibly on record: hand it in again to learn.",
+	}), a.resolve)
+	huma.Register(a.API, settles(huma.Operation{
+		OperationID: "void", Path: "/v1/ops/{nonce}/void", Summary: "Void a writ before it runs",
+		Description: "Its nonce can then never run. This also works if the writ was never submitted. Repeating this is safe.",
+	}, route.ScopeVoid, map[int]string{
+		409: "Too late: the op is in flight, or its nonce is spent already. Nothing was changed.",
+		503: "The ledger can't be reached, or the service is stopping. It is possibly voided: void it again to be certain.",
+	}), a.void)
+}
+
+func (a *recoveryAPI) resolve(ctx context.Context, in *resolveInput) (*settledOutput, error) {
+	n, p := route.ParseNonce(in.Nonce)
+	if p != nil {
+		return nil, p
+	}
+	raw, err := route.ParseEnvelope(in.Body.Envelope)
+	if err != nil {
+		return nil, route.InvalidField("body.envelope", err)
+	}
+	// The gate rejects malformed resolutions, and records that. A resolution for another op is the caller's mistake.
+	if u, err := signedop.ParseResolution(raw); err == nil && u.Nonce() != n {
+		p := route.NewProblem(http.StatusConflict, route.Conflict, "nonce: the resolution is about op "+u.Nonce().Short()+", not about "+n.Short()+"; nothing was changed")
+		p.NonceShort = n.Short()
+		return nil, p
+	}
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	ans := a.RecoveryEngine.Resolve(ctx, raw, route.CallerFrom(ctx).Name)
+	if ans.Outcome != job.Succeeded && ans.Outcome != job.Failed {
+		p := Refusal(ans)
+		if p.Reason == route.Held {
+			p.Retry()
+		}
+		return nil, p
+	}
+	return &settledOutput{Body: settled(ans)}, nil
+}
+
+func (a *recoveryAPI) void(ctx context.Context, in *voidInput) (*settledOutput, error) {
+	n, p := route.ParseNonce(in.Nonce)
+	if p != nil {
+		return nil, p
+	}
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	ans := a.RecoveryEngine.Void(ctx, n, route.CallerFrom(ctx).Name, in.Body.Reason)
+	if ans.Outcome != job.Voided {
+		return nil, tooLate(ans)
+	}
+	return &settledOutput{Body: settled(ans)}, nil
+}
+
+// tooLate is the problem for an op that could not be voided.
+func tooLate(a job.Answer) *route.Problem {
+	p := Refusal(a)
+	switch a.Outcome { //nolint:exhaustive // all others are what they are
+	case job.InFlight, job.Indeterminate:
+		p = route.NewProblem(http.StatusConflict, route.InFlight, "too late to take it back: it is "+a.State.String()+" and may take effect. It is left as it is")
+	case job.Succeeded, job.AlreadyApplied, job.Failed:
+		p = route.NewProblem(http.StatusConflict, "nonce-spent", "it has ended, and its nonce can never run again: "+route.Clip(a.Detail)+". It is left as it is")
+	}
+	p.OpID, p.Attempt, p.State, p.NonceShort = a.OpID, a.Attempt, stateName(a.State), a.Nonce.Short()
+	if a.Failure != nil {
+		p.Effect = string(a.Failure.Effect)
+	}
+	return p
+}
+
+func settled(a job.Answer) Settled {
+	s := Settled{
+		NonceShort: a.Nonce.Short(), OpID: a.OpID, Attempt: a.Attempt, State: stateName(a.State),
+		Spent: a.State != op.StateFailedClean, Detail: a.Detail, Since: a.Since.UTC(),
+	}
+	switch {
+	case a.Failure != nil:
+		s.Effect = string(a.Failure.Effect)
+	case a.State == op.StateSucceeded:
+		s.Effect = string(op.EffectDone)
+	}
+	return s
+}
+
+// A Resolution is signed, but not by enough people yet.
+type Resolution struct {
+	Envelope []byte   `json:"envelope" doc:"The resolution with its signatures, in base64. Sign exactly this document, and add the signature to it."`
+	SignedBy []string `json:"signed_by" nullable:"false" doc:"Whose signatures count."`
+	Needed   int      `json:"needed" doc:"How many people must sign."`
+	Missing  string   `json:"missing,omitempty" doc:"What is missing, for people. Left out if enough have signed: then submit it."`
+	MaySign  []string `json:"may_sign" nullable:"false" doc:"Whose signature would help."`
+}
+
+type resolutionOutput struct{ Body Resolution }
+
+func (a *recoveryAPI) registerSign() {
+	huma.Register(a.API, a.Post(huma.Operation{
+		OperationID: "sign-resolution", Path: "/v1/recovery/{nonce}/signatures", Summary: "Keep a resolution until enough people have signed it",
+		Description: "The next person finds it in the recovery queue. It settles nothing: with the last signature, submit the answer's envelope. Signing again is safe.",
+	}, Resolution{}, map[int]string{200: "The resolution with all its signatures."}, map[int]string{
+		403: "A signature does not count, with the reason; or the caller lacks the scope.",
+		503: "The ledger can't be reached. The signature is possibly on record: send it again.",
+	}, route.ScopeResolve), a.sign)
+}
+
+func (a *recoveryAPI) sign(ctx context.Context, in *resolveInput) (*resolutionOutput, error) {
+	n, p := route.ParseNonce(in.Nonce)
+	if p != nil {
+		return nil, p
+	}
+	raw, err := route.ParseEnvelope(in.Body.Envelope)
+	if err != nil {
+		return nil, route.InvalidField("body.envelope", err)
+	}
+	r, err := a.settlements.Sign(ctx, route.CallerFrom(ctx).Name, n, raw)
+	if refused, ok := errors.AsType[*settlement.RefusedError](err); ok {
+		return nil, route.NewProblem(http.StatusForbidden, string(refused.Reason), refused.Detail)
+	}
+	if err != nil {
+		return nil, a.Fault(ctx, "keep a signed resolution", err)
+	}
+	return &resolutionOutput{Body: resolutionOf(r)}, nil
+}
+
+// signedResolutions returns those that the engine would still accept.
+func (a *recoveryAPI) signedResolutions(ctx context.Context, o *op.Op) ([]Resolution, error) {
+	if a.settlements == nil {
+		return nil, nil
+	}
+	open, err := a.settlements.Open(ctx, o.Nonce)
+	var fit []Resolution
+	for _, r := range open {
+		u, err := signedop.ParseResolution(r.Envelope)
+		if err != nil {
+			continue
+		}
+		if doc := u.UnverifiedResolution(); doc.Attempt == o.Attempt && journal.OnlyFencedSince(ctx, a.Ledger, o, doc.Revision) {
+			fit = append(fit, resolutionOf(r))
+		}
+	}
+	return fit, err
+}
+
+func resolutionOf(r settlement.Resolution) Resolution {
+	v := Resolution{Envelope: r.Envelope, SignedBy: []string{}, Needed: r.Approvals.Needed, Missing: r.Approvals.Missing, MaySign: append([]string{}, r.Approvals.MaySign...)}
+	for _, s := range r.Approvals.Signatures {
+		if s.Fault == "" {
+			v.SignedBy = append(v.SignedBy, s.Person)
+		}
+	}
+	return v
+}

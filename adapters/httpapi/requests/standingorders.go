@@ -1,0 +1,296 @@
+package requests
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/standing"
+)
+
+// This file serves the orders by which people let programs order ops by themselves.
+
+// A StandingDesk keeps the orders by which people let programs order ops by themselves; a
+// *standing.Desk does. Its errors are standing.ErrNotFound, a *standing.RefusedError or a
+// *standing.UnavailableError; any other is the service's fault.
+type StandingDesk interface {
+	Add(ctx context.Context, by string, envelope []byte) (standing.Shown, error)
+	Get(ctx context.Context, order op.Nonce) (standing.Shown, error)
+	List(ctx context.Context) ([]standing.Shown, standing.Freeze, error)
+	Void(ctx context.Context, by string, order op.Nonce, reason string) (standing.Shown, error)
+	Freeze(ctx context.Context, by, reason string) (standing.Freeze, error)
+	Unfreeze(ctx context.Context, by string, envelope []byte) (standing.Freeze, error)
+}
+
+// A StandingOrder is what people let a program order by itself, and how far it has been used.
+type StandingOrder struct {
+	Nonce  string `json:"nonce" doc:"The order's own. Each op under it has another."`
+	State  string `json:"state" enum:"active,frozen,later,refused,expired,void" doc:"Only under an active one does the program order anything. refused: by the newest policy it does not count, and why says why."`
+	Why    string `json:"why,omitempty" doc:"Why nothing runs under it."`
+	Client string `json:"client,omitempty" doc:"The program. This and what follows is left out of one that was taken back before it was on record."`
+
+	Classes     []string        `json:"classes,omitempty" nullable:"false"`
+	Limits      []StandingLimit `json:"limits,omitempty" nullable:"false" doc:"All of them hold."`
+	Used        int             `json:"used" doc:"How many ops were ever counted."`
+	LastUsed    time.Time       `json:"last_used,omitzero"`
+	Role        string          `json:"role,omitempty" doc:"The role in which people have signed it."`
+	SignedBy    []string        `json:"signed_by,omitempty" nullable:"false" doc:"The people whose signatures counted when it was put on record."`
+	RequestedBy string          `json:"requested_by,omitempty"`
+	Reason      string          `json:"reason,omitempty"`
+	NotBefore   time.Time       `json:"not_before,omitzero"`
+	ExpiresAt   time.Time       `json:"expires_at,omitzero"`
+	AddedAt     time.Time       `json:"added_at,omitzero"`
+	AddedBy     string          `json:"added_by,omitempty" doc:"The caller that handed it in."`
+
+	Envelope       []byte `json:"envelope,omitempty" doc:"Exactly what people have signed, with their signatures, in base64. Left out in lists."`
+	DocumentSHA256 string `json:"document_sha256,omitempty"`
+}
+
+// A StandingLimit is how many ops a program may order, and how many are left.
+type StandingLimit struct {
+	Ops  int    `json:"ops"`
+	Per  string `json:"per,omitempty" example:"1h" doc:"In any stretch of so much time; left out: in all."`
+	Left int    `json:"left" doc:"How many are left now."`
+}
+
+// A StandingFreeze says whether all standing orders are stopped.
+type StandingFreeze struct {
+	Frozen bool      `json:"frozen" doc:"No program orders anything by itself. What people sign goes on."`
+	Freeze uint64    `json:"freeze" doc:"The number of the newest freeze, which the document that ends it must name; 0 if there was none."`
+	By     string    `json:"by,omitempty"`
+	Reason string    `json:"reason,omitempty"`
+	At     time.Time `json:"at,omitzero"`
+}
+
+// A StandingList is every standing order.
+type StandingList struct {
+	Freeze         StandingFreeze  `json:"freeze"`
+	StandingOrders []StandingOrder `json:"standing_orders" nullable:"false" doc:"The newest first."`
+}
+
+type (
+	standingOutput     struct{ Body StandingOrder }
+	standingListOutput struct{ Body StandingList }
+	freezeOutput       struct{ Body StandingFreeze }
+
+	standingEnvelopeInput struct {
+		Body struct {
+			Envelope string `json:"envelope" minLength:"1" maxLength:"87384" doc:"The signed document: the bytes of the DSSE envelope exactly as they are in its file, in standard base64 with padding."`
+		}
+	}
+	freezeInput struct {
+		Body struct {
+			Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"Why. People and auditors will read it."`
+		}
+	}
+)
+
+type voidInput struct {
+	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce, whole: 32 to 128 lower-case hex digits."`
+	Body  struct {
+		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"Why the writ is taken back. People and auditors will read it."`
+	}
+}
+
+// changeTimeout bounds each way to the record.
+const changeTimeout = 2 * time.Minute
+
+type standingAPI struct {
+	*route.Routes
+
+	desk StandingDesk
+}
+
+// RegisterStandingOrders adds the operations.
+func RegisterStandingOrders(routes *route.Routes, desk StandingDesk) {
+	a := &standingAPI{Routes: routes, desk: desk}
+	changes := func(o huma.Operation, body any, done string, scope route.Scope, errors map[int]string) huma.Operation {
+		all := map[int]string{
+			503: "The ledger can't be reached, this instance does not lead, or the service is stopping. The detail says whether something is possibly on record.",
+		}
+		maps.Copy(all, errors)
+		return a.Post(o, body, map[int]string{200: done}, all, scope)
+	}
+	huma.Register(a.API, changes(huma.Operation{
+		OperationID: "add-standing-order", Path: "/v1/standing", Summary: "Add a standing order",
+		Description: "The program that it names can then order by itself what people have allowed. Repeating this is safe.",
+	}, StandingOrder{}, "The standing order.", route.ScopeSubmit, map[int]string{
+		403: "The gate refused it, with the reason, such as quorum-not-met; or the caller lacks the scope.",
+		409: "It was taken back, or another one has its nonce.",
+	}), a.addStanding)
+	huma.Register(a.API, a.Get(huma.Operation{
+		OperationID: "list-standing-orders", Path: "/v1/standing", Summary: "List standing orders, and whether they are frozen",
+		Description: "Includes expired and void ones.",
+	}, StandingList{}, "All standing orders.", nil, route.ScopeRead), a.listStanding)
+	huma.Register(a.API, a.Get(huma.Operation{
+		OperationID: "get-standing-order", Path: "/v1/standing/{nonce}", Summary: "Show a standing order with its signed document",
+		Description: "Also returns what is left of its limits.",
+	}, StandingOrder{}, "The standing order.", map[int]string{404: "There is no such standing order."}, route.ScopeRead), a.getStanding)
+	huma.Register(a.API, changes(huma.Operation{
+		OperationID: "void-standing-order", Path: "/v1/standing/{nonce}/void", Summary: "Void a standing order",
+		Description: "No operation can then begin under it. This also works before it is added, which is then impossible. Repeating this is safe.",
+	}, StandingOrder{}, "The standing order, void.", route.ScopeVoid, nil), a.voidStanding)
+	huma.Register(a.API, changes(huma.Operation{
+		OperationID: "freeze", Path: "/v1/freeze", Summary: "Stop all standing orders",
+		Description: "No program can then order anything by itself, until people sign that the freeze ends. Writs that people sign still run. Each call starts another freeze.",
+	}, StandingFreeze{}, "The freeze.", route.ScopeVoid, nil), a.freeze)
+	huma.Register(a.API, changes(huma.Operation{
+		OperationID: "end-freeze", Path: "/v1/freeze/end", Summary: "End a freeze",
+		Description: "Takes a signed document that names the freeze.",
+	}, StandingFreeze{}, "The state. It is still frozen if there was another freeze since.", route.ScopeSubmit, map[int]string{
+		403: "The gate refused it, with the reason; or the caller lacks the scope.",
+		409: "It ends another freeze than the one that lasts.",
+	}), a.endFreeze)
+}
+
+func standingView(s *standing.Shown) StandingOrder {
+	v := StandingOrder{Nonce: string(s.Nonce), State: string(s.State), Why: s.Why, Used: s.Used}
+	if s.Envelope == nil {
+		return v
+	}
+	o := s.Order
+	v.Client, v.Role, v.RequestedBy, v.Reason = o.Client, o.Role, o.RequestedBy, o.Reason
+	v.NotBefore, v.ExpiresAt, v.AddedAt, v.AddedBy = o.NotBefore, o.ExpiresAt, s.AddedAt.UTC(), s.AddedBy
+	v.DocumentSHA256 = s.Digest.String()
+	if !s.LastUsed.IsZero() {
+		v.LastUsed = s.LastUsed.UTC()
+	}
+	for _, c := range o.Classes {
+		v.Classes = append(v.Classes, string(c))
+	}
+	for _, l := range s.Limits {
+		v.Limits = append(v.Limits, StandingLimit{Ops: l.Ops, Per: l.Per, Left: l.Left})
+	}
+	for _, p := range s.Signers {
+		v.SignedBy = append(v.SignedBy, p.Person)
+	}
+	return v
+}
+
+func freezeView(f standing.Freeze) StandingFreeze {
+	v := StandingFreeze{Frozen: f.Frozen, Freeze: f.Number, By: f.By, Reason: f.Reason}
+	if !f.At.IsZero() {
+		v.At = f.At.UTC()
+	}
+	return v
+}
+
+// standingProblem is the answer for what a desk has refused or could not do.
+func (a *standingAPI) standingProblem(ctx context.Context, err error) *route.Problem {
+	var no *standing.RefusedError
+	var away *standing.UnavailableError
+	switch {
+	case errors.Is(err, standing.ErrNotFound):
+		return route.NewProblem(http.StatusNotFound, route.NotFound, err.Error())
+	case errors.As(err, &no):
+		status := ops.GateStatus(gate.Reason(no.Reason))
+		if no.Reason == standing.ReasonVoided || no.Reason == standing.ReasonNotFrozen {
+			status = http.StatusConflict
+		}
+		return route.NewProblem(status, no.Reason, no.Why)
+	case errors.As(err, &away):
+		return route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, away.Error())
+	}
+	return a.Fault(ctx, "see to a standing order", err)
+}
+
+// changeStanding does what changes standing orders, unless the service is stopping.
+func changeStanding[T any](ctx context.Context, a *standingAPI, change func(context.Context) (T, error)) (T, *route.Problem) {
+	var none T
+	if a.Stopping.Err() != nil {
+		return none, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; nothing was done")
+	}
+	bounded, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	done, err := change(bounded)
+	if err != nil {
+		return none, a.standingProblem(ctx, err)
+	}
+	return done, nil
+}
+
+func (a *standingAPI) addStanding(ctx context.Context, in *standingEnvelopeInput) (*standingOutput, error) {
+	raw, err := route.ParseEnvelope(in.Body.Envelope)
+	if err != nil {
+		return nil, route.InvalidField("body.envelope", err)
+	}
+	s, p := changeStanding(ctx, a, func(ctx context.Context) (standing.Shown, error) {
+		return a.desk.Add(ctx, route.CallerFrom(ctx).Name, raw)
+	})
+	if p != nil {
+		return nil, p
+	}
+	return &standingOutput{Body: standingView(&s)}, nil
+}
+
+func (a *standingAPI) listStanding(ctx context.Context, _ *struct{}) (*standingListOutput, error) {
+	all, freeze, err := a.desk.List(ctx)
+	if err != nil {
+		return nil, a.standingProblem(ctx, err)
+	}
+	out := &standingListOutput{Body: StandingList{Freeze: freezeView(freeze), StandingOrders: make([]StandingOrder, 0, len(all))}}
+	for i := range all {
+		out.Body.StandingOrders = append(out.Body.StandingOrders, standingView(&all[i]))
+	}
+	return out, nil
+}
+
+func (a *standingAPI) getStanding(ctx context.Context, in *route.NonceInput) (*standingOutput, error) {
+	n, p := route.ParseNonce(in.Nonce)
+	if p != nil {
+		return nil, p
+	}
+	s, err := a.desk.Get(ctx, n)
+	if err != nil {
+		return nil, a.standingProblem(ctx, err)
+	}
+	v := standingView(&s)
+	v.Envelope = s.Envelope
+	return &standingOutput{Body: v}, nil
+}
+
+func (a *standingAPI) voidStanding(ctx context.Context, in *voidInput) (*standingOutput, error) {
+	n, p := route.ParseNonce(in.Nonce)
+	if p != nil {
+		return nil, p
+	}
+	s, p := changeStanding(ctx, a, func(ctx context.Context) (standing.Shown, error) {
+		return a.desk.Void(ctx, route.CallerFrom(ctx).Name, n, in.Body.Reason)
+	})
+	if p != nil {
+		return nil, p
+	}
+	return &standingOutput{Body: standingView(&s)}, nil
+}
+
+func (a *standingAPI) freeze(ctx context.Context, in *freezeInput) (*freezeOutput, error) {
+	f, p := changeStanding(ctx, a, func(ctx context.Context) (standing.Freeze, error) {
+		return a.desk.Freeze(ctx, route.CallerFrom(ctx).Name, in.Body.Reason)
+	})
+	if p != nil {
+		return nil, p
+	}
+	return &freezeOutput{Body: freezeView(f)}, nil
+}
+
+func (a *standingAPI) endFreeze(ctx context.Context, in *standingEnvelopeInput) (*freezeOutput, error) {
+	raw, err := route.ParseEnvelope(in.Body.Envelope)
+	if err != nil {
+		return nil, route.InvalidField("body.envelope", err)
+	}
+	f, p := changeStanding(ctx, a, func(ctx context.Context) (standing.Freeze, error) {
+		return a.desk.Unfreeze(ctx, route.CallerFrom(ctx).Name, raw)
+	})
+	if p != nil {
+		return nil, p
+	}
+	return &freezeOutput{Body: freezeView(f)}, nil
+}

@@ -1,0 +1,237 @@
+package route
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signin"
+)
+
+// SignIns keeps the sessions of the web page; a *signin.Book does.
+type SignIns interface {
+	SignIn(ctx context.Context, caller string, link, cookie op.Digest) (until time.Time, err error)
+	CheckUnused(ctx context.Context, link op.Digest) error
+	Find(ctx context.Context, link, cookie op.Digest) (signin.SignedIn, error)
+	SignOut(ctx context.Context, caller string, link op.Digest) error
+}
+
+// signInTimeout limits each access to the sessions.
+const signInTimeout = 15 * time.Second
+
+// CookiePrefix begins the names of the web page's cookies, after __Host- if they have that.
+const CookiePrefix = "writ-"
+
+// cookieName returns the name of this ledger's cookie. Browsers send cookies to every port of a host, and two
+// services may run there. With https, the prefix __Host- keeps other hosts from setting the cookie.
+func (a *Authenticator) cookieName(r *http.Request) (name string, secure bool) {
+	id := string(a.ledger)
+	name = CookiePrefix + id[:min(8, len(id))]
+	if r.TLS != nil || strings.HasPrefix(a.cfg.URL, "https:") {
+		return "__Host-" + name, true
+	}
+	return name, false
+}
+
+// newCookie returns the header that sets the cookie, or deletes it if value is empty.
+func (a *Authenticator) newCookie(r *http.Request, value string, until time.Time) string {
+	name, secure := a.cookieName(r)
+	c := http.Cookie{ //nolint:gosec // it is not Secure at http://localhost alone
+		Name: name, Value: value, Path: "/", MaxAge: int(until.Sub(a.now()).Seconds()),
+		HttpOnly: true, Secure: secure, SameSite: http.SameSiteStrictMode,
+	}
+	if value == "" {
+		c.MaxAge = -1
+	}
+	return c.String()
+}
+
+// cookieOf returns the browser's cookie, or nothing.
+func (a *Authenticator) cookieOf(r *http.Request) string {
+	if a.cfg.SignIns == nil {
+		return ""
+	}
+	name, _ := a.cookieName(r)
+	if c, err := r.Cookie(name); err == nil {
+		return c.Value
+	}
+	return ""
+}
+
+// signedIn returns the caller of a session. Its link must still belong to a token, so revoking the token also
+// ends the session.
+func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Problem) {
+	ended := NewProblem(http.StatusUnauthorized, Unauthorized, "you are not signed in any more: open a new link, which is made with: writ token create YOU --web")
+	digest, secret, _ := strings.Cut(cookie, ".")
+	var link op.Digest
+	if link.UnmarshalText([]byte(digest)) != nil {
+		return Caller{}, ended
+	}
+	t, _ := a.tokenOf(link)
+	if t == nil || !t.Expires.IsZero() && !a.now().Before(t.Expires) {
+		return Caller{}, ended
+	}
+	if isChange(r) && r.Header.Get("Origin") == "" {
+		return Caller{}, NewProblem(http.StatusForbidden, WrongOrigin, "with a cookie only the service's own page changes anything, and a browser says in Origin that it is that one; programs show a token")
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), signInTimeout)
+	defer cancel()
+	in, err := a.cfg.SignIns.Find(ctx, link, op.DigestOf([]byte(secret)))
+	switch {
+	case errors.Is(err, signin.ErrNotSignedIn), err == nil && in.Caller != t.Name:
+		return Caller{}, ended
+	case err != nil:
+		return Caller{}, faultProblem(ctx, a.log, "find out who is signed in", err)
+	}
+	return callerOfLink(t, link, in.ExpiresAt), nil
+}
+
+func callerOfLink(t *Token, link op.Digest, until time.Time) Caller {
+	if !t.Expires.IsZero() && t.Expires.Before(until) {
+		until = t.Expires
+	}
+	return Caller{Name: t.Name, Owner: t.Owner, Scopes: t.Scopes, By: BySignIn, Until: until, Link: link}
+}
+
+// tokenOf returns the link with a digest and its token, or nil. The timing only depends on the digest, which
+// doesn't reveal the secret.
+func (a *Authenticator) tokenOf(link op.Digest) (*Token, Link) {
+	tokens := *a.tokens.Load()
+	for i := range tokens {
+		if at := slices.IndexFunc(tokens[i].Links, func(l Link) bool { return l.SHA256 == link }); at >= 0 {
+			return &tokens[i], tokens[i].Links[at]
+		}
+	}
+	return nil, Link{}
+}
+
+// SignIn uses a link, and returns the browser's cookie and its caller.
+func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c Caller, p *Problem) {
+	refused := func(status int, reason, why string) (string, Caller, *Problem) {
+		return "", Caller{}, NewProblem(status, reason, why+". Make another one with: writ token create YOU --web")
+	}
+	link := op.DigestOf([]byte(secret))
+	t, l := a.tokenOf(link)
+	if t == nil && a.cfg.ReadTokens != nil {
+		a.cfg.ReadTokens()
+		t, l = a.tokenOf(link)
+	}
+	if t == nil {
+		return refused(http.StatusUnauthorized, Unauthorized, "the link is not known here, or not any more")
+	}
+	var another string // who is signed in with this browser, if it is not the link's caller
+	if has := a.cookieOf(r); has != "" {
+		switch c, p := a.signedIn(r, has); {
+		case p != nil:
+		case c.Link == link: // opened again, in the browser that it has signed in
+			return a.newCookie(r, has, c.Until), c, nil
+		case c.Name != t.Name:
+			another = c.Name
+		}
+	}
+	// Abs, because a clock that was set back must not extend it.
+	age := a.now().Sub(l.Made)
+	late := age.Abs() > LinkLifetime || !t.Expires.IsZero() && !a.now().Before(t.Expires)
+	own := rand.Text() + rand.Text() // 256 bits
+	ctx, cancel := context.WithTimeout(r.Context(), signInTimeout)
+	defer cancel()
+	var until time.Time
+	var err error
+	if late || another != "" { // a link that was used already matters more
+		err = a.cfg.SignIns.CheckUnused(ctx, link)
+	} else {
+		until, err = a.cfg.SignIns.SignIn(ctx, t.Name, link, op.DigestOf([]byte(own)))
+	}
+	switch {
+	case errors.Is(err, signin.ErrUsed):
+		return refused(http.StatusGone, LinkUsed, "the link works once and was used already. If that was not you, end that session at once: writ token revoke "+t.Name)
+	case err != nil:
+		return "", Caller{}, faultProblem(ctx, a.log, "sign in", err)
+	case late:
+		return refused(http.StatusGone, LinkExpired, "the link was good for ten minutes")
+	case another != "":
+		return "", Caller{}, NewProblem(http.StatusConflict, Conflict, "you are signed in as "+another+", and the link is for "+t.Name+": sign out first if you mean to be "+t.Name+", and open it again")
+	}
+	a.log.Info("signed in to the web page", "caller", t.Name, "from", r.RemoteAddr)
+	c = callerOfLink(t, link, until)
+	return a.newCookie(r, link.String()+"."+own, c.Until), c, nil
+}
+
+// SignOut ends a session, and returns the header that deletes its cookie.
+func (a *Authenticator) SignOut(ctx context.Context, r *http.Request, c Caller) (cookie string, p *Problem) {
+	if c.By != BySignIn {
+		return "", NewProblem(http.StatusConflict, Conflict, "you have not signed in with a link: there is nothing to end")
+	}
+	ctx, cancel := context.WithTimeout(ctx, signInTimeout)
+	defer cancel()
+	if err := a.cfg.SignIns.SignOut(ctx, c.Name, c.Link); err != nil {
+		return "", faultProblem(ctx, a.log, "sign out", err)
+	}
+	a.log.Info("signed out of the web page", "caller", c.Name)
+	return a.newCookie(r, "", a.now()), nil
+}
+
+// A rateLimiter limits the requests of each caller, with bursts of two seconds' worth.
+//
+// It only has buckets for configured names, so unauthenticated clients can't fill its memory.
+type rateLimiter struct {
+	perSecond float64 // 0: no bound
+
+	mu      sync.Mutex // guards what follows
+	buckets map[string]*bucket
+}
+
+type bucket struct {
+	left float64 // requests
+	at   time.Time
+}
+
+func newRateLimiter(perSecond float64) *rateLimiter {
+	return &rateLimiter{perSecond: perSecond, buckets: make(map[string]*bucket)}
+}
+
+// take counts a request, or returns how long to wait until the next is allowed.
+func (l *rateLimiter) take(caller string, now time.Time) (wait time.Duration) {
+	if l.perSecond <= 0 {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	most := max(1, 2*l.perSecond)
+	b := l.buckets[caller]
+	if b == nil {
+		b = &bucket{left: most, at: now}
+		l.buckets[caller] = b
+	}
+	// A clock that was set back must not reduce the bucket.
+	b.left = min(most, b.left+max(0, now.Sub(b.at).Seconds())*l.perSecond)
+	b.at = now
+	if b.left < 1 {
+		return time.Duration((1 - b.left) / l.perSecond * float64(time.Second))
+	}
+	b.left--
+	return 0
+}
+
+// Limit rejects a caller who sends too many requests. Unauthenticated callers on this machine have no limit.
+func (a *Authenticator) Limit(caller string) *Problem {
+	if !a.Identified() {
+		return nil
+	}
+	wait := a.limiter.take(caller, a.now())
+	if wait == 0 {
+		return nil
+	}
+	p := NewProblem(http.StatusTooManyRequests, RateLimited,
+		fmt.Sprintf("%s sends more than %g requests a second; nothing was done, send it again later", caller, a.cfg.RequestsPerSecond))
+	p.RetryAfter(max(1, int(math.Ceil(wait.Seconds()))))
+	return p
+}

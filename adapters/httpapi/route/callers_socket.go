@@ -1,0 +1,61 @@
+package route
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// Headers that name the caller of the socket. Elsewhere they mean nothing.
+const (
+	// PersonHeader names a person of the policy. Any other name is rejected.
+	PersonHeader = "Writ-Person"
+	// UserHeader is a login name. It only counts if the policy has a person of that name, or of that name in lower case.
+	UserHeader = "Writ-User"
+)
+
+type socketKey struct{}
+
+// OnSocket marks the context of a connection to the socket. The file's permissions have authenticated its client.
+func OnSocket(ctx context.Context) context.Context {
+	return context.WithValue(ctx, socketKey{}, true)
+}
+
+func isOnSocket(ctx context.Context) bool { return ctx.Value(socketKey{}) != nil }
+
+// socketCaller returns the administrator who calls through the socket. They can edit the policy and the tokens, so
+// they get every scope, and their word for who they are is enough.
+func (a *Authenticator) socketCaller(r *http.Request) (Caller, *Problem) {
+	c := Caller{Name: localCaller, Scopes: Scopes(), By: BySocket}
+	named, user := r.Header.Get(PersonHeader), r.Header.Get(UserHeader)
+	people, err := a.cfg.People(r.Context())
+	switch {
+	case err != nil && (named != "" || isChange(r)):
+		return Caller{}, faultProblem(r.Context(), a.log, "read the people of the policy", err)
+	case named != "" && !slices.Contains(people, named):
+		return Caller{}, notAPerson(named, people)
+	case named != "":
+		c.Name, c.Owner = named, named
+	case slices.Contains(people, user):
+		c.Name, c.Owner = user, user
+	case slices.Contains(people, strings.ToLower(user)):
+		c.Name, c.Owner = strings.ToLower(user), strings.ToLower(user)
+	default:
+		c.nameless = notAPerson(user, people)
+	}
+	return c, nil
+}
+
+func notAPerson(name string, people []string) *Problem {
+	fix := "the policy has no people yet"
+	if len(people) > 0 {
+		fix = "say who you are with --as, one of: " + Clip(strings.Join(people, ", "))
+	}
+	return NewProblem(http.StatusForbidden, UnknownPerson, fmt.Sprintf("%q is not a person of the policy; %s", Clip(name), fix))
+}
+
+// CheckRequester rejects a caller of the socket who is no person of the policy. Otherwise they could approve their own
+// request.
+func (c Caller) CheckRequester() *Problem { return c.nameless }

@@ -1,0 +1,63 @@
+package route
+
+import (
+	"net/netip"
+	"sync"
+	"time"
+)
+
+// Log lines a minute about unauthenticated requests, in all and by address.
+const (
+	anonymousLines = 20
+	addressLines   = 5
+)
+
+// A LimitedLog limits log lines about unauthenticated requests, as the log may be on the ledger's disk. The rest is
+// counted.
+type LimitedLog struct {
+	mu     sync.Mutex // guards what follows
+	minute time.Time  // when it began
+	lines  int
+	from   map[string]int // lines by address; no more addresses than lines
+	folded int            // requests without a line
+}
+
+// Rotate starts a new minute if the last one is over, and returns how many requests of that had no line.
+func (d *LimitedLog) Rotate(now time.Time) (folded int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	// A clock that was set back also starts a new minute.
+	if age := now.Sub(d.minute); age >= 0 && age < time.Minute {
+		return 0
+	}
+	folded = d.folded
+	d.minute, d.lines, d.from, d.folded = now, 0, make(map[string]int), 0
+	return folded
+}
+
+// Allow reports whether an unauthenticated request gets a log line.
+func (d *LimitedLog) Allow(remote string) bool {
+	from := sourceOf(remote)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.lines >= anonymousLines || d.from[from] >= addressLines {
+		d.folded++
+		return false
+	}
+	d.lines++
+	d.from[from]++
+	return true
+}
+
+// sourceOf returns what counts as one address. For IPv6 that is the /64.
+func sourceOf(remote string) string {
+	a, err := netip.ParseAddrPort(remote)
+	if err != nil {
+		return remote
+	}
+	addr := a.Addr().Unmap()
+	if addr.Is4() {
+		return addr.String()
+	}
+	return netip.PrefixFrom(addr.WithZone(""), 64).Masked().String()
+}

@@ -1,0 +1,203 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/go-json-experiment/json"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// Every answer that is not a success has a problem as its body (RFC 9457).
+
+// mediaType is that of a Problem.
+const mediaType = "application/problem+json"
+
+// Reasons beside those of the gate and the kinds of failure.
+const (
+	BadRequest     = "bad-request"      // the request is out of form
+	Unauthorized   = "unauthorized"     // no token, or an unknown one
+	ScopeMissing   = "scope-missing"    // the token may not do this
+	UnknownPerson  = "unknown-person"   // the caller of the socket is no person of the policy
+	NotFound       = "not-found"        // no such op, or no such path
+	WrongMethod    = "wrong-method"     // the path knows other methods
+	WrongMediaType = "wrong-media-type" // the body is not application/json
+	TooLarge       = "too-large"        // the body is larger than allowed
+	TooSlow        = "too-slow"         // the body did not arrive in time
+	WrongHost      = "wrong-host"       // addressed to another host
+	WrongOrigin    = "wrong-origin"     // a browser sent it for another page than the service's own
+	LinkUsed       = "link-used"        // the sign-in link was used before
+	LinkExpired    = "link-expired"     // the sign-in link is too old
+	Busy           = "busy"             // too many requests under way
+	Stopping       = "stopping"         // the service is being stopped
+	QueueFull      = "queue-full"       // too many ops under way
+	RateLimited    = "rate-limited"     // too many requests of one caller
+	ForeignCursor  = "foreign-cursor"   // of another ledger or store
+	CursorAhead    = "cursor-ahead"     // beyond the ledger's end
+	ViewBehind     = "view-behind"      // the view did not come as far as at_least in time
+	Conflict       = "conflict"         // doesn't fit the op's state
+	InFlight       = "in-flight"        // too late: the op is under way
+	Held           = "held"             // recovery is at work on the op right now
+	Unavailable    = "unavailable"      // ledger or host can't be asked
+	Corrupt        = "corrupt"          // the op's stream is damaged
+	Internal       = "internal"         // the service is at fault
+)
+
+const (
+	maxErrors = 20
+	maxText   = 300
+	// retryAfterSeconds is when to try again, unless a problem says otherwise.
+	retryAfterSeconds = 2
+)
+
+// A Problem is the body of every answer that is not a success (RFC 9457).
+type Problem struct {
+	Title  string `json:"title" doc:"The status in words."`
+	Status int    `json:"status" doc:"The HTTP status."`
+	// Reason is for programs: one of the gate's reasons, of the kinds of
+	// failure, or of those of this package.
+	Reason string `json:"reason" doc:"What went wrong, for programs: a reason of the gate (such as quorum-not-met), a kind of failure (such as precondition), or one of the interface itself (such as queue-full)."`
+	Detail string `json:"detail" doc:"What went wrong and what to do, for people."`
+
+	OpID       string `json:"op_id,omitempty" doc:"The attempt, if there is one."`
+	NonceShort string `json:"nonce_short,omitempty" doc:"The beginning of the nonce."`
+	Nonce      string `json:"nonce,omitempty" doc:"The nonce, whole, of an op that was asked for without a writ, once it is on record."`
+	Attempt    int    `json:"attempt,omitzero" doc:"The number of the attempt, from 1."`
+	State      string `json:"state,omitempty" doc:"The operation's state on record." enum:"absent,started,launching,task-running,succeeded,failed,voided"`
+	Effect     string `json:"effect,omitempty" doc:"What a failed attempt did to the host. Only after none may the same writ run again." enum:"none,done,partial,unknown"`
+
+	Errors []FieldError `json:"errors,omitempty" nullable:"false" doc:"Which fields are invalid."`
+
+	retryAfter int // seconds; 0 for none
+}
+
+// A FieldError says what is out of form in a request.
+type FieldError struct {
+	Location string `json:"location" doc:"Such as body.intent.target.guest.vmid."`
+	Message  string `json:"message"`
+}
+
+// Error implements error. It includes invalid fields, which Detail doesn't name.
+func (p *Problem) Error() string {
+	if len(p.Errors) == 0 {
+		return p.Reason + ": " + p.Detail
+	}
+	fields := make([]string, len(p.Errors))
+	for i, e := range p.Errors {
+		fields[i] = e.Location + ": " + e.Message
+	}
+	return p.Reason + ": " + strings.Join(fields, "; ")
+}
+
+// GetStatus implements huma.StatusError.
+func (p *Problem) GetStatus() int { return p.Status }
+
+// GetHeaders implements huma.HeadersError.
+func (p *Problem) GetHeaders() http.Header {
+	h := http.Header{}
+	if p.retryAfter > 0 {
+		h.Set("Retry-After", strconv.Itoa(p.retryAfter))
+	}
+	return h
+}
+
+// ContentType implements huma.ContentTypeFilter.
+func (p *Problem) ContentType(string) string { return mediaType }
+
+// NewProblem returns a problem. Busy services ask callers to try again.
+func NewProblem(status int, reason, detail string) *Problem {
+	p := &Problem{Title: http.StatusText(status), Status: status, Reason: reason, Detail: detail}
+	if status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests {
+		p.retryAfter = retryAfterSeconds
+	}
+	return p
+}
+
+// ProblemFromHuma converts huma's errors. It doesn't quote the request, which may hold an envelope.
+func ProblemFromHuma(_ huma.Context, _ string, v any) (any, error) {
+	m, ok := v.(*huma.ErrorModel)
+	if !ok {
+		return v, nil
+	}
+	p := NewProblem(m.Status, BadRequest, "the request is out of form; see errors")
+	if m.Status >= http.StatusInternalServerError {
+		p.Reason, p.Detail = Internal, "the service is at fault; see its log"
+		return p, nil
+	}
+	if len(m.Errors) == 0 {
+		p.Detail = Clip(m.Detail)
+	}
+	for i, e := range m.Errors {
+		if i == maxErrors {
+			break
+		}
+		p.Errors = append(p.Errors, FieldError{Location: Clip(e.Location), Message: Clip(e.Message)})
+	}
+	return p, nil
+}
+
+// Clip shortens a text that is only for people.
+func Clip(s string) string {
+	return strings.ToValidUTF8(text.Shorten(s, maxText), "")
+}
+
+// SendProblem writes a problem outside of huma.
+func SendProblem(w http.ResponseWriter, p *Problem, log *slog.Logger) {
+	body, err := json.Marshal(p, json.Deterministic(true))
+	if err != nil { // only strings and numbers: can't be
+		log.Error("a problem could not be encoded", "err", err)
+	}
+	for name, values := range p.GetHeaders() {
+		w.Header()[name] = values
+	}
+	w.Header().Set("Content-Type", mediaType)
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	w.WriteHeader(p.Status)
+	_, _ = w.Write(body) // fails if the client has disconnected
+}
+
+// RetryAfter sets when to try again.
+func (p *Problem) RetryAfter(seconds int) { p.retryAfter = seconds }
+
+// Retry asks the caller to try again after the usual time.
+func (p *Problem) Retry() { p.RetryAfter(retryAfterSeconds) }
+
+// InvalidField says what is out of form in one field.
+func InvalidField(location string, err error) *Problem {
+	p := NewProblem(http.StatusUnprocessableEntity, BadRequest, "the request is out of form; see errors")
+	p.Errors = []FieldError{{Location: location, Message: Clip(err.Error())}}
+	return p
+}
+
+// Corruption says why stored bytes can't be what was written; empty if the
+// error says nothing of the kind.
+func Corruption(err error) string {
+	var stored *eventstore.CorruptError
+	var folded *op.CorruptStreamError
+	switch {
+	case errors.As(err, &stored):
+		return Clip(stored.Why)
+	case errors.As(err, &folded):
+		return Clip(folded.Error())
+	}
+	return ""
+}
+
+// faultProblem is the answer to a question that could not be answered.
+func faultProblem(ctx context.Context, log *slog.Logger, what string, err error) *Problem {
+	if why := Corruption(err); why != "" {
+		return NewProblem(http.StatusInternalServerError, Corrupt, why+". The op is not run; compare the ledger with a backup or another replica")
+	}
+	if ctx.Err() == nil {
+		log.Error("a question could not be answered", "what", what, "err", err)
+	}
+	return NewProblem(http.StatusServiceUnavailable, Unavailable, "the ledger or a view of it can't be read at the moment; ask again")
+}

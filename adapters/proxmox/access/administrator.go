@@ -1,0 +1,144 @@
+package access
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+)
+
+// This file changes a host's users, roles and rights during writ's setup, with a person's credential. The
+// service never has that credential.
+
+// Administrator is a login at one host.
+type Administrator struct {
+	base   string
+	client *http.Client
+	as     http.Header
+}
+
+// Errors of a login.
+var (
+	ErrWrongPassword = errors.New("the host refuses this password")
+	ErrSecondFactor  = errors.New("has a second factor")
+)
+
+// timeout is more than the host's own 30 seconds.
+const timeout = 45 * time.Second
+
+func connect(base string, conf *tls.Config) *Administrator {
+	return &Administrator{
+		base: strings.TrimRight(base, "/") + "/api2/json", as: http.Header{},
+		client: &http.Client{
+			Timeout: timeout, Transport: &http.Transport{TLSClientConfig: conf, DisableKeepAlives: true},
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+	}
+}
+
+// AdministratorWithToken uses an API token.
+func AdministratorWithToken(base string, conf *tls.Config, id string, secret api.Secret) *Administrator {
+	a := connect(base, conf)
+	a.as.Set("Authorization", "PVEAPIToken="+id+"="+string(secret))
+	return a
+}
+
+// AdministratorWithPassword logs a user in.
+func AdministratorWithPassword(ctx context.Context, base string, conf *tls.Config, user string, password api.Secret) (*Administrator, error) {
+	a := connect(base, conf)
+	var answer struct {
+		Ticket  string `json:"ticket"`
+		CSRF    string `json:"CSRFPreventionToken"`
+		NeedTFA int    `json:"NeedTFA"`
+	}
+	err := a.Do(ctx, http.MethodPost, "/access/ticket", url.Values{"username": {user}, "password": {string(password)}}, &answer)
+	var refused *refusalError
+	switch {
+	case errors.As(err, &refused) && refused.code == http.StatusUnauthorized:
+		return nil, fmt.Errorf("%w for %s", ErrWrongPassword, user)
+	case err != nil:
+		return nil, fmt.Errorf("sign in as %s: %w", user, err)
+	case answer.NeedTFA != 0 || strings.HasPrefix(answer.Ticket, "PVE:!tfa!"):
+		return nil, fmt.Errorf("%s %w", user, ErrSecondFactor)
+	case answer.Ticket == "" || answer.CSRF == "":
+		return nil, errors.New("the host's answer holds no ticket")
+	}
+	a.as.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(answer.Ticket))
+	a.as.Set("CSRFPreventionToken", answer.CSRF)
+	return a, nil
+}
+
+// Do sends a request once and decodes the answer's data. Its errors contain the host's.
+func (a *Administrator) Do(ctx context.Context, method, path string, params url.Values, into any) error {
+	target, body := a.base+path, io.Reader(nil)
+	if method == http.MethodGet || method == http.MethodDelete {
+		if len(params) > 0 {
+			target += "?" + params.Encode()
+		}
+	} else {
+		body = strings.NewReader(params.Encode())
+	}
+	req, err := http.NewRequestWithContext(ctx, method, target, body)
+	if err != nil {
+		return err
+	}
+	req.GetBody = nil // or net/http might send it again
+	for name, values := range a.as {
+		req.Header[name] = values
+	}
+	if body != nil {
+		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	res, err := a.client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(res.Body, 1<<20))
+	if err != nil {
+		return fmt.Errorf("%s %s: the answer broke off: %w", method, path, err)
+	}
+	var answer struct {
+		Data    json.RawMessage   `json:"data"`
+		Errors  map[string]string `json:"errors"`
+		Message string            `json:"message"`
+	}
+	err = json.Unmarshal(data, &answer)
+	if res.StatusCode != http.StatusOK {
+		return refusal(method, path, res, answer.Errors)
+	}
+	if err == nil && into != nil && !bytes.Equal(answer.Data, []byte("null")) {
+		err = json.Unmarshal(answer.Data, into)
+	}
+	if err != nil {
+		return fmt.Errorf("%s %s: the answer is not one of Proxmox VE", method, path)
+	}
+	return nil
+}
+
+// refusalError is the host's error.
+type refusalError struct {
+	code  int
+	words string
+}
+
+func (e *refusalError) Error() string { return e.words }
+
+func refusal(method, path string, res *http.Response, wrong map[string]string) error {
+	var fields []string
+	for name, why := range wrong {
+		fields = append(fields, name+": "+strings.TrimSpace(why))
+	}
+	slices.Sort(fields)
+	return &refusalError{res.StatusCode, api.Clip(strings.Join(append([]string{method + " " + path + ": " + res.Status}, fields...), "; "))}
+}

@@ -1,0 +1,89 @@
+package executor
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Attempt is a checked announcement.
+type Attempt struct {
+	Announced *op.Launching
+
+	Class   op.Class
+	Request op.Request
+	Target  op.Target
+	Node    string   // that carries out the request
+	Guest   op.Guest // zero if the target is none
+	Seen    op.Observed
+
+	TaskType, TaskID string // of the task that the request starts
+	// ByRoot means that only root@pam may send the request, with a ticket instead of a token.
+	ByRoot bool
+
+	Token attemptToken
+}
+
+// Note describes the attempt in a token's comment.
+func (t Attempt) Note() string {
+	if t.Target.Guest != nil {
+		return fmt.Sprintf("target=%s/%d", t.Guest.Type, t.Guest.VMID)
+	}
+	return "target=" + strings.ReplaceAll(t.Target.Key(), " ", "_")
+}
+
+// Query returns the announced query, or an empty one if it is invalid.
+func (t Attempt) Query() url.Values {
+	q, err := url.ParseQuery(t.Request.Query)
+	if err != nil {
+		return nil
+	}
+	return q
+}
+
+// Archive returns the id of the observed backup.
+func (t Attempt) Archive() string {
+	if t.Seen.Archive == nil {
+		return ""
+	}
+	return t.Seen.Archive.ID
+}
+
+// Snapshot returns the name of the observed snapshot.
+func (t Attempt) Snapshot() string {
+	if t.Seen.Snapshot == nil {
+		return ""
+	}
+	return t.Seen.Snapshot.Name
+}
+
+// attemptToken is an announced attempt's token, and whether this Host can revoke it.
+type attemptToken struct {
+	// Name is the name of the attempt's own token, or "" with a shared one.
+	Name string
+	// Untouchable is why this Host can't change the attempt's token, or "".
+	Untouchable string
+}
+
+// TokenOf reads an announcement's credential. It doesn't depend on the present configuration.
+func (h *TaskFinder) TokenOf(l *op.Launching) (attemptToken, error) {
+	user, name, _ := strings.Cut(l.Credential, "!")
+	if !api.AttemptTokenForm.MatchString(name) {
+		return attemptToken{}, nil
+	}
+	if want := access.TokenName(l.Nonce, l.Attempt); name != want {
+		return attemptToken{}, fmt.Errorf("the announced credential %s is not that of attempt %d of this op", api.Clip(l.Credential), l.Attempt)
+	}
+	s := attemptToken{Name: name}
+	switch {
+	case h.Service == nil:
+		s.Untouchable = "no service user is configured: give the password of " + user
+	case h.Service.User != user:
+		s.Untouchable = fmt.Sprintf("the service user is %s: give the password of %s for as long as attempts of it are open", h.Service.User, user)
+	}
+	return s, nil
+}

@@ -1,0 +1,76 @@
+package executor
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/class"
+)
+
+// rightsOf returns exactly the rights that the class's description requires for an attempt's token. Rights that depend
+// on the configuration in an archive come from Driver.ExtraRights.
+func rightsOf(t Attempt) []api.Right {
+	var rights []api.Right
+	for _, r := range t.Class.On(t.Target).Rights {
+		if !t.takes(r.When) || r.On == class.OnGivenStorage && t.givenStorage() == "" {
+			continue
+		}
+		if x := (api.Right{Object: t.object(r.On), Privilege: r.Privilege}); !slices.Contains(rights, x) {
+			rights = append(rights, x)
+		}
+	}
+	return rights
+}
+
+// takes reports whether the case applies to the attempt.
+func (t Attempt) takes(c class.Case) bool {
+	archive, volume := t.Seen.Archive, t.Seen.Volume
+	switch c {
+	case class.Always:
+		return true
+	case class.OwnedBackup:
+		return volume != nil && volume.VMID != 0
+	case class.StrayBackup:
+		return volume == nil || volume.VMID == 0
+	case class.OthersArchive:
+		return archive != nil && archive.VMID != 0 && archive.VMID != t.Guest.VMID
+	case class.StrayArchive:
+		return archive != nil && archive.VMID == 0
+	case class.RemovingStorages:
+		return t.Query().Get("cleanup-config") == "1"
+	case class.Starting:
+		return t.Query().Get("start") == "1"
+	case class.InArchive:
+	}
+	return false
+}
+
+// object returns the object of a right.
+func (t Attempt) object(on class.Object) string {
+	switch on {
+	case class.OnGuest:
+		return "/vms/" + api.FormatVMID(t.Guest.VMID)
+	case class.OnBackedUp:
+		if t.Seen.Archive != nil {
+			return "/vms/" + api.FormatVMID(t.Seen.Archive.VMID)
+		}
+		return "/vms/" + api.FormatVMID(t.Seen.Volume.VMID)
+	case class.OnStorage:
+		return "/storage/" + t.Target.Storage()
+	case class.OnGivenStorage:
+		return "/storage/" + t.givenStorage()
+	case class.OnArchiveStorage:
+		storage, _, _ := strings.Cut(t.Archive(), ":")
+		return "/storage/" + storage
+	case class.OnRoot:
+		return "/"
+	case class.OnStorages:
+		return "/storage"
+	case class.OnBridges, class.OnMappings:
+	}
+	panic("proxmox: internal error: a right on an object that only an archive names")
+}
+
+// givenStorage returns the storage in the order; empty if it names none.
+func (t Attempt) givenStorage() string { return t.Query().Get("storage") }

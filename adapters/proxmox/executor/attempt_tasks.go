@@ -1,0 +1,178 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Limits of the search for tasks.
+const (
+	// clockDoubt is how much a clock's present offset may differ from that at the announcement.
+	clockDoubt = 10 * time.Second
+	// asideTimeout limits optional reads.
+	asideTimeout = 5 * time.Second
+)
+
+// A TaskFinder finds the tasks of attempts.
+type TaskFinder struct {
+	*inventory.Cluster
+
+	Service *access.ServiceUser // nil if there is none
+}
+
+// FilterFor returns the filter for an attempt's tasks. Its start time comes from the announced node's present clock
+// and, with the attempt's own token, also from its clock before the token was made. The earlier one counts, in case
+// the clock was changed.
+func (h *TaskFinder) FilterFor(ctx context.Context, t Attempt) (inventory.TaskFilter, error) {
+	there, err := h.NodeTime(ctx, t.Node)
+	if err != nil {
+		return inventory.TaskFilter{}, err
+	}
+	ahead := time.Until(there) // of our clock, minus the time that the answer took
+	tr := inventory.TaskFilter{
+		Node: t.Node, Type: t.TaskType, ID: t.TaskID, User: t.Announced.Credential, Own: t.Token.Name != "",
+		From: t.Announced.At.Add(ahead - clockDoubt).Unix(),
+	}
+	switch then, known, err := h.ClockBefore(ctx, t); {
+	case err != nil:
+		tr.Unsure = err.Error()
+	case known:
+		tr.From = min(tr.From, then.Add(-clockDoubt).Unix())
+	}
+	return tr, nil
+}
+
+// ClockBefore returns the node's clock from before the attempt's token was made, which the token's comment has. known
+// is false for a shared token, and for a tombstone made without a token, with which nothing was ever sent.
+func (h *TaskFinder) ClockBefore(ctx context.Context, t Attempt) (then time.Time, known bool, err error) {
+	switch {
+	case t.Token.Name == "":
+		return time.Time{}, false, nil
+	case t.Token.Untouchable != "":
+		return time.Time{}, false, errors.New(t.Token.Untouchable)
+	}
+	// Read it at the node itself, where a fence has seen the token.
+	token, found, err := h.Service.Read(ctx, h.At(t.Node), api.Scope{User: h.Service.User, Token: t.Token.Name})
+	switch {
+	case err != nil:
+		return time.Time{}, false, err
+	case !found:
+		return time.Time{}, false, errors.New("the attempt's token is not there")
+	}
+	then, known = access.ClockIn(token.Comment)
+	return then, known, nil
+}
+
+// SearchNode searches the announced node. Its clock could only be read with Sys.Audit there, which also shows all
+// tasks.
+func (h *TaskFinder) SearchNode(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) error {
+	found, reaches, err := h.MatchingTasks(ctx, t)
+	addTasks(s, found...)
+	if err != nil {
+		return err
+	}
+	since := time.Unix(t.From, 0).UTC().Format(time.RFC3339)
+	s.Complete = reaches && t.Unsure == ""
+	switch {
+	case s.Complete:
+		s.Reasons = append(s.Reasons, fmt.Sprintf("node %s was asked for all its tasks since %s", t.Node, since))
+	case reaches:
+		s.Reasons = append(s.Reasons, fmt.Sprintf("node %s was asked for its tasks since %s by its clock, but how that stood at the launch can't be told: %s", t.Node, since, t.Unsure))
+	default:
+		s.Reasons = append(s.Reasons, fmt.Sprintf("the task history of node %s does not reach back to %s: it has been cut off, or the node had none before", t.Node, since))
+	}
+	return nil
+}
+
+// SearchLog searches the cluster's log, the only place with tasks that never got into a node's list.
+func (h *TaskFinder) SearchLog(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
+	if t.User != h.TokenID && !h.SeesLog(ctx) {
+		who := h.TokenID
+		if h.Service != nil {
+			who = h.Service.User
+		}
+		s.Reasons = append(s.Reasons, fmt.Sprintf("the cluster's log, which shows tasks that never got into a list, is hidden from %s: give it Sys.Syslog on /", who))
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
+	defer cancel()
+	tasks, err := h.LoggedTasks(ctx)
+	if err != nil {
+		s.Reasons = append(s.Reasons, "the cluster's log could not be read: "+err.Error())
+		return
+	}
+	for _, u := range tasks {
+		if t.Matches(u) {
+			addTasks(s, u.String())
+		}
+	}
+}
+
+// SearchOtherNodes searches the other nodes that are online.
+func (h *TaskFinder) SearchOtherNodes(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
+	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
+	defer cancel()
+	state, err := h.State(ctx, h.Front)
+	if err != nil {
+		s.Reasons = append(s.Reasons, "which other nodes there are could not be asked: "+err.Error())
+		return
+	}
+	query := url.Values{"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {t.Type}}
+	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
+		if node == t.Node || !state.Online[node] {
+			continue
+		}
+		rows, err := h.ListTasks(ctx, node, query)
+		if err != nil {
+			s.Reasons = append(s.Reasons, fmt.Sprintf("node %s, which can't have run the request, could not be asked: %v", node, err))
+			continue
+		}
+		for _, row := range rows {
+			if u, err := api.ParseUPID(row.UPID); err == nil && t.Matches(u) {
+				addTasks(s, row.UPID)
+			}
+		}
+	}
+}
+
+func addTasks(s *host.TaskSearch, upids ...string) {
+	for _, upid := range upids {
+		if !slices.Contains(s.UPIDs, upid) {
+			s.UPIDs = append(s.UPIDs, upid)
+		}
+	}
+}
+
+// errPending means that a write was not sent, because it would have applied changes that writ was not ordered to make.
+var errPending = errors.New("the configuration was left alone")
+
+// Configure changes a guest's configuration as the service user, or with the API token if there is none. The host can report an
+// error after it has written: see inventory.MayHaveWritten.
+func (h *TaskFinder) Configure(ctx context.Context, m api.Mutation) error {
+	switch pending, err := h.PendingChanges(ctx, m.Scope.Node, m.Scope.Guest); {
+	case inventory.IsNoGuest(err, m.Scope.Node, m.Scope.Guest):
+		return err
+	case err != nil:
+		return api.NotSent(m, fmt.Errorf("look for pending changes: %w", err))
+	case len(pending) > 0:
+		return fmt.Errorf("%w: %s", errPending, op.PendingAdvice(m.Scope.Node, m.Scope.Guest.VMID, pending))
+	}
+	at := h.At(m.Scope.Node)
+	if h.Service != nil {
+		_, err := h.Service.SendAsUser(ctx, at, m)
+		return err
+	}
+	_, err := h.Send(ctx, at, m, h.Token, h.PollTimeout)
+	return err
+}

@@ -1,0 +1,187 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// backupDriver backs up a guest while it runs, and keeps all earlier backups.
+func backupDriver() *Driver {
+	return &Driver{
+		Class:   op.BackupCreate,
+		Observe: observeGuest,
+		Compose: func(in op.Intent, seen op.Observed) op.Request {
+			query := url.Values{
+				"vmid": {api.FormatVMID(in.Target.Guest.VMID)}, "storage": {in.Params.Storage}, "mode": {"snapshot"}, "remove": {"0"},
+			}
+			return op.Request{Method: http.MethodPost, Path: "/nodes/" + url.PathEscape(seen.Node) + "/vzdump", Query: query.Encode()}
+		},
+		NoEffect: backupTaskTexts,
+		// The host ignores guests on other nodes (pve-manager API2/VZDump.pm#vzdump).
+		NothingToDo: "OK",
+		Recheck:     sameConfig,
+		Probe:       probeBackup,
+	}
+}
+
+// offlineDriver backs a guest up while it is shut down.
+func offlineDriver() *Driver {
+	d := backupDriver()
+	online := d.Compose
+	d.Class, d.Probe = op.BackupOffline, probeOffline
+	d.Compose = func(in op.Intent, seen op.Observed) op.Request {
+		r := online(in, seen)
+		r.Query = url.Values{
+			"vmid": {api.FormatVMID(in.Target.Guest.VMID)}, "storage": {in.Params.Storage}, "mode": {"stop"}, "remove": {"0"}, "compress": {"zstd"}, "notes-template": {"{{guestname}}"},
+		}.Encode()
+		return r
+	}
+	return d
+}
+
+// probeOffline finds out whether a backup was made, and what became of the guest, which the task shuts down and starts again.
+func probeOffline(ctx context.Context, p *Probe) (host.Finding, error) {
+	f, err := probeBackup(ctx, p)
+	if err != nil || f.Evidence.Effect != op.EffectDone && f.Evidence.Effect != op.EffectNone {
+		return f, err
+	}
+	w, err := lookAtPower(ctx, p)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	untouched := w.stayed || w.gone != "" || w.doubt != ""
+	told := slices.ContainsFunc(p.Log, func(line string) bool { return strings.Contains(line, "stopping virtual guest") })
+	switch {
+	case f.Evidence.Effect == op.EffectDone && w.now.Status == "stopped":
+		f.Evidence.Reasons = append(f.Evidence.Reasons, w.state()+": the task starts it again, so that has failed, or it was stopped since; start it")
+	case f.Evidence.Effect == op.EffectDone:
+	case told:
+		f = newFinding(op.EffectPartial, nil, append(f.Evidence.Reasons, "but the guest was told to shut down, and by now "+w.state())...)
+	case !w.began() && !untouched:
+		f = newFinding(op.EffectUnknown, nil, append(f.Evidence.Reasons, "but the guest was stopped since, and it can't be told by whom: "+w.state())...)
+	}
+	return f, nil
+}
+
+// backupTaskTexts come before a task touches the guest (pve-manager VZDump.pm#new, #exec_backup).
+var backupTaskTexts = api.WholeTexts(
+	`could not activate storage '[^\n]+`,
+	`could not get storage information for '[^\n]+`,
+	`can't acquire lock '/var/run/vzdump\.lock' - got timeout`,
+)
+
+// probeBackup finds out whether a backup was made. The task locks the guest, writes the archive under a temporary name,
+// renames it, and unlocks. It removes incomplete archives.
+func probeBackup(ctx context.Context, p *Probe) (host.Finding, error) {
+	s, err := p.LookAtGuest(ctx)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	made, blind, err := backupsSince(ctx, p)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	own := namedInLog(p, made)
+	listed := "backups of the guest that were made since: " + strings.Join(made, ", ")
+	locked := s.Gone == "" && s.Now.Lock == "backup"
+	switch {
+	case p.SaysDone() && len(made) > 0:
+		return newFinding(op.EffectDone, nil, s.Said, "the storage lists "+listed), nil
+	case p.SaysDone():
+		return newFinding(op.EffectDone, nil, s.Said, strings.TrimSpace("by now the storage shows no backup of the guest that was made since "+blind)), nil
+	case own != "" && locked:
+		return s.Unclear(op.EffectPartial, "the backup was made: "+own, s.Said, "the guest is still locked (backup): "+unlockAfterBackup(p, s.Now.Node)), nil
+	case own != "":
+		return newFinding(op.EffectDone, nil, "the backup was made: "+own+", as the task's log names it", s.Said), nil
+	case archived(p.Log) != "" && len(made) == 0 && blind == "" && !locked:
+		return newFinding(op.EffectDone, nil, s.Said, "a backup was made, says the task's log ("+archived(p.Log)+"); by now the storage shows no backup of the guest that was made since"), nil
+	case len(made) > 0:
+		return s.Unclear(op.EffectUnknown, "the storage lists "+listed+"; whether one of them is the attempt's can't be told", s.Said), nil
+	case blind != "":
+		return s.Unclear(op.EffectUnknown, "whether a backup was made can't be told "+blind, s.Said), nil
+	case locked && s.Began():
+		return s.Unclear(op.EffectPartial, "no backup was made, and the guest is locked (backup): "+unlockAfterBackup(p, s.Now.Node), s.Said), nil
+	case locked:
+		return s.Unclear(op.EffectUnknown, "no backup was made, and the guest is locked (backup), it can't be told for whom: "+unlockAfterBackup(p, s.Now.Node)), nil
+	case s.Gone != "":
+		return s.Vanished(), nil
+	case p.ExitStatus != "" && !inventory.HasLog(p.Log):
+		// Only the log would show a backup that was made and deleted since.
+		return s.Unclear(op.EffectUnknown, "no backup is listed that was made since, and whether the task made one can't be told: its log can't be read", s.Said), nil
+	}
+	return s.Unchanged("the guest is not locked by a backup, and its storage lists no backup of it that was made since"), nil
+}
+
+func unlockAfterBackup(p *Probe, node string) string {
+	text := "if no backup of it is running, " + unlockBy(p.Guest, node) + ", and remove what is half written from the storage's folder dump"
+	if p.Guest.Type == op.LXC {
+		text += ", and the container's snapshot vzdump if there is one"
+	}
+	return text
+}
+
+// backupsSince returns the guest's backups that began after the announcement. Blind is why there may be more.
+func backupsSince(ctx context.Context, p *Probe) (made []string, blind string, err error) {
+	storage := p.Attempt.Query().Get("storage")
+	rows, err := p.Host.Backups(ctx, p.Attempt.Node, storage)
+	switch e := api.AsStatus(err); {
+	case inventory.IsNoStorage(err, storage):
+		return nil, fmt.Sprintf("(storage %s has been taken out of the configuration)", storage), nil
+	case e != nil && e.Status == http.StatusForbidden:
+		return nil, fmt.Sprintf("(%s)", e.Text()), nil
+	case err != nil:
+		return nil, "", err
+	}
+	tr, err := p.Host.FilterFor(ctx, p.Attempt)
+	if err != nil {
+		return nil, "", err
+	}
+	if tr.Unsure != "" {
+		blind = fmt.Sprintf("(how the clock of node %s stood at the launch can't be told: %s)", p.Attempt.Node, tr.Unsure)
+	}
+	for _, row := range rows {
+		if row.Content == "backup" && row.VMID != nil && int(*row.VMID) == p.Guest.VMID && (row.CTime == nil || int64(*row.CTime) >= tr.From) {
+			made = append(made, row.VolID)
+		}
+	}
+	sees, err := p.Host.SeesBackups(ctx, storage, p.Guest.VMID)
+	if err == nil && !sees {
+		blind = fmt.Sprintf("(%s would need Datastore.AllocateSpace on /storage/%s and VM.Backup on /vms/%d to see it)", p.Host.Lister(), storage, p.Guest.VMID)
+	}
+	slices.Sort(made)
+	return made, blind, err
+}
+
+// archived returns the line of a task's log that shows that the backup is complete. Later errors leave it in place
+// (pve-manager VZDump.pm#exec_backup_task).
+func archived(log []string) string {
+	for _, line := range log {
+		if strings.HasPrefix(line, "INFO: archive file size: ") || strings.HasPrefix(line, "INFO: Finished Backup of VM ") {
+			return line
+		}
+	}
+	return ""
+}
+
+// namedInLog returns the backup that the task's log names. Only files get their names when they are complete, so this
+// doesn't work for backup servers.
+func namedInLog(p *Probe, made []string) string {
+	for _, volid := range made {
+		name := volid[strings.LastIndexByte(volid, '/')+1:]
+		for _, line := range p.Log {
+			if strings.Contains(line, "creating vzdump archive '") && strings.HasSuffix(line, "/"+name+"'") {
+				return volid
+			}
+		}
+	}
+	return ""
+}

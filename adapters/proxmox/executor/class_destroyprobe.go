@@ -1,0 +1,308 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// probeDestroy finds out what a destroy did. It has visible stages, and can end at any of them: volumes are removed one by
+// one, while the configuration stays. Then the configuration is replaced by the line "lock: destroyed". Last, it is removed,
+// and the VMID is free.
+func probeDestroy(ctx context.Context, p *Probe) (host.Finding, error) {
+	v, err := p.Host.VMIDStatus(ctx, p.Guest.VMID)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	if v.Free {
+		if !v.Quorate {
+			return newFinding(op.EffectUnknown, nil, fmt.Sprintf(
+				"VMID %d seems free, but the node that says so is not part of a quorate cluster, and its copy may be old", p.Guest.VMID)), nil
+		}
+		return guestGone(ctx, p, nil, fmt.Sprintf("no node of the quorate cluster has a guest with VMID %d", p.Guest.VMID))
+	}
+	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
+	if err != nil {
+		// The token's right on a guest is removed with it.
+		if inventory.IsHidden(err) && p.SaysDone() {
+			return newFinding(op.EffectUnknown, nil, fmt.Sprintf(
+				"the task ended with %q, yet VMID %d is in use and the token may not see by whom: "+
+					"it is either the same guest or one that was made since", api.Clip(p.ExitStatus), p.Guest.VMID)), nil
+		}
+		return host.Finding{}, err
+	}
+	if !at.Found {
+		if at.Other != "" {
+			f, err := guestGone(ctx, p, nil, fmt.Sprintf("VMID %d is now a guest of type %s", p.Guest.VMID, at.Other))
+			if err != nil {
+				return host.Finding{}, err
+			}
+			return withOrphans(ctx, p, f, op.Observed{})
+		}
+		f := newFinding(op.EffectUnknown, nil, fmt.Sprintf("VMID %d was in use and then free while it was looked at", p.Guest.VMID))
+		f.Passing = true
+		return f, nil
+	}
+	f, err := compareGuest(ctx, p, at.Config.Seen, v.Quorate)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	return withOrphans(ctx, p, f, at.Config.Seen)
+}
+
+// withOrphans checks whether child processes of a killed task may still remove volumes. Until that is ruled out, the target
+// stays locked, because another guest's volumes may have the same names by now. Once the configuration is marked as
+// destroyed, all volumes are gone.
+func withOrphans(ctx context.Context, p *Probe, f host.Finding, now op.Observed) (host.Finding, error) {
+	if f.MayStillAct || now.Lock == "destroyed" || f.Evidence.Effect == op.EffectNone {
+		return f, nil
+	}
+	doubt, _, err := p.OrphanProcesses(ctx)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	if doubt != "" {
+		f.MayStillAct = true
+		f.Evidence.Reasons = append(f.Evidence.Reasons, doubt)
+	}
+	return f, nil
+}
+
+// compareGuest decides about a guest with the same VMID and type.
+func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) (host.Finding, error) {
+	if now.Lock == "destroyed" {
+		return newFinding(op.EffectPartial, nil, fmt.Sprintf(
+			"a destroy of %s %d on node %s ended between the removal of its volumes and that of its configuration; "+
+				"only root on the node can remove what is left", p.Guest.Type, p.Guest.VMID, now.Node)), nil
+	}
+	alike := inventory.MatchIdentity(p.Before, now)
+	switch alike.Verdict(p.SaysDone()) {
+	case inventory.OtherGuest:
+		reason := fmt.Sprintf("VMID %d is now another guest: %s", p.Guest.VMID, alike.String())
+		if !quorate {
+			return newFinding(op.EffectUnknown, nil, reason+"; but the cluster is not quorate"), nil
+		}
+		return guestGone(ctx, p, now.Volumes, reason)
+	case inventory.Undecided:
+		f := newFinding(op.EffectUnknown, nil, fmt.Sprintf(
+			"VMID %d is in use, and it can't be told whether by the same guest: %s", p.Guest.VMID, alike.String()))
+		f.Passing = len(alike.Equal)+len(alike.Unequal) == 0 // a guest that is being created has no identity yet
+		return f, nil
+	case inventory.SameGuest:
+	}
+	still := fmt.Sprintf("the guest is on node %s: %s", now.Node, alike.String())
+	if p.SaysDone() {
+		return newFinding(op.EffectUnknown, nil, still, fmt.Sprintf("yet the task ended with %q", api.Clip(p.ExitStatus))), nil
+	}
+	vols := p.Host.CheckVolumes(ctx, now.Node, p.Guest.VMID, p.Before.Volumes)
+	var referred, moved []string
+	for _, volid := range vols.Missing {
+		if slices.Contains(now.Volumes, volid) {
+			referred = append(referred, volid)
+		} else {
+			moved = append(moved, volid)
+		}
+	}
+	lost, left := lostVolumes(ctx, p, now.Node, referred)
+	// A destroy doesn't change the configuration while it removes volumes. So it didn't remove those that the configuration no
+	// longer names.
+	if len(lost) > 0 {
+		return newFinding(op.EffectPartial, nil, still, "its configuration refers to volumes that are gone: "+strings.Join(lost, ", ")), nil
+	}
+	if vols.Failed != nil {
+		return host.Finding{}, vols.Failed
+	}
+	reasons := append([]string{still}, guestDoubts(p, now, quorate)...)
+	if left != "" {
+		reasons = append(reasons, left)
+	}
+	if len(moved) > 0 {
+		reasons = append(reasons, fmt.Sprintf("it no longer has these volumes, and node %s does not list them: %s", now.Node, strings.Join(moved, ", ")))
+	}
+	reasons = append(reasons, vols.Reasons...)
+	stopped, err := forcedStop(ctx, p, now)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	if stopped != "" {
+		// A destroy with force stops the guest first, which leaves no trace in configuration or volumes.
+		reasons = append(reasons, stopped)
+	}
+	if len(reasons) > 1 {
+		return newFinding(op.EffectUnknown, nil, reasons...), nil
+	}
+	doubt, proof, err := p.OrphanProcesses(ctx)
+	switch {
+	case err != nil:
+		return host.Finding{}, err
+	case doubt != "":
+		f := newFinding(op.EffectUnknown, nil, still, doubt)
+		f.MayStillAct = true
+		return f, nil
+	}
+	reasons = append(reasons,
+		"its configuration is unchanged, to the byte (digest "+now.Digest+"), and not locked",
+		fmt.Sprintf("all %d volumes that it had are there", len(p.Before.Volumes)))
+	if proof != "" {
+		reasons = append(reasons, proof)
+	}
+	return newFinding(op.EffectNone, nil, reasons...), nil
+}
+
+// forcedStop returns why a destroy with force may have stopped the container; empty if it hasn't.
+func forcedStop(ctx context.Context, p *Probe, now op.Observed) (string, error) {
+	if p.Attempt.Query().Get("force") != "1" {
+		return "", nil
+	}
+	if p.Before.Status != "running" {
+		if p.ExitStatus == "" {
+			return "", nil
+		}
+		return "it was stopped at the announcement; whether someone had started it before the task stopped it can't be told", nil
+	}
+	if err := p.Host.ReadStatus(ctx, p.Guest, &now, false); err != nil {
+		return "", err
+	}
+	if now.Status != "running" {
+		return "it was running and is stopped now, as the request asked for first", nil
+	}
+	if _, stayed, err := sameRun(ctx, p, now); err != nil {
+		return "", err
+	} else if !stayed && p.ExitStatus != "" {
+		return fmt.Sprintf("it is running, for %d s, and was for %d s at the announcement: the request asked to stop it first, "+
+			"and whether someone has started it again since can't be told", now.Uptime, p.Before.Uptime), nil
+	}
+	return "", nil
+}
+
+// guestDoubts returns why a guest that still exists may not be untouched.
+func guestDoubts(p *Probe, now op.Observed, quorate bool) []string {
+	var out []string
+	if now.Digest != p.Before.Digest {
+		out = append(out, fmt.Sprintf("its configuration was changed: digest %s, it was %s", now.Digest, p.Before.Digest))
+	}
+	if now.Lock != "" {
+		out = append(out, fmt.Sprintf("its configuration is locked (%s)", api.Clip(now.Lock)))
+	}
+	if !quorate {
+		out = append(out, "the cluster is not quorate, so its state may be old")
+	}
+	return out
+}
+
+var (
+	unremovedForm = regexp.MustCompile(`Could not remove disk '([^']+)'`)
+	unknownForm   = regexp.MustCompile(`failed to get path and owner of volume '([^']+)'`)
+)
+
+// guestGone returns the finding for a guest that no longer exists, with the volumes that it left behind. Taken are volumes of
+// the VMID's next guest.
+func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (host.Finding, error) {
+	if !p.SaysDone() {
+		switch migration, err := p.Migrated(ctx); {
+		case err != nil:
+			return host.Finding{}, err
+		case migration != "":
+			return newFinding(op.EffectUnknown, nil, reason, fmt.Sprintf(
+				"task %s has migrated the guest since: look at its log whether to another cluster, where it lives on", migration)), nil
+		}
+	}
+	look := slices.DeleteFunc(freedVolumes(p), func(volid string) bool { return slices.Contains(taken, volid) })
+	vols := p.Host.CheckVolumes(ctx, p.Before.Node, p.Guest.VMID, look)
+	residue := vols.Present
+	reasons := append([]string{reason}, vols.Reasons...)
+	if len(residue) > 0 && taken == nil {
+		if why := whoseVolumes(ctx, p); why != "" {
+			reasons = append(reasons, "listed are "+strings.Join(residue, ", ")+", but "+why)
+			residue = nil
+		}
+	}
+	for _, volid := range vols.Unclear {
+		why := notRemovedText(p, volid)
+		if why == "" && !warnedOfAll(p) && slices.Contains(vols.Unusable, volid) {
+			why = "no log of the task says that it was removed"
+		}
+		if why != "" && !slices.Contains(residue, volid) {
+			residue = append(residue, volid)
+			reasons = append(reasons, volid+": "+why)
+		}
+	}
+	left, why := notRemoved(ctx, p, look, false)
+	residue, reasons = append(residue, left...), append(reasons, why...)
+	if len(residue) > 0 {
+		reasons = append(reasons, "volumes left behind: "+strings.Join(residue, ", "))
+	}
+	slices.Sort(residue)
+	return newFinding(op.EffectDone, residue, reasons...), nil
+}
+
+// freedVolumes returns the volumes that the host should have removed: those of the configuration, and others that the task
+// warns about, which only snapshots referred to.
+func freedVolumes(p *Probe) []string {
+	all := slices.Clone(p.Before.Volumes)
+	for _, line := range p.Log {
+		volid := unremoved(line)
+		_, name, _ := strings.Cut(volid, ":")
+		owner := inventory.VolumeOwner(name) // 0 if unknown
+		if volid != "" && (owner == p.Guest.VMID || owner == 0) && !slices.Contains(all, volid) {
+			all = append(all, volid)
+		}
+	}
+	return all
+}
+
+// unremoved returns the volume that a line of a task's log reports as not removed; empty if there is none.
+func unremoved(line string) string {
+	for _, form := range []*regexp.Regexp{unremovedForm, unknownForm} {
+		if m := form.FindStringSubmatch(line); m != nil {
+			return m[1]
+		}
+	}
+	return ""
+}
+
+// notRemovedText returns the task's warning that it could not remove a volume; empty if there is none.
+func notRemovedText(p *Probe, volid string) string {
+	i := slices.IndexFunc(p.Log, func(line string) bool { return unremoved(line) == volid })
+	if i < 0 {
+		return ""
+	}
+	return "by the task's log: " + api.Clip(p.Log[i])
+}
+
+// warnedOfAll reports whether the task succeeded and the log contains all of its warnings. Then everything else succeeded.
+func warnedOfAll(p *Probe) bool {
+	if p.ExitStatus == "OK" {
+		return true
+	}
+	count, ok := strings.CutPrefix(p.ExitStatus, "WARNINGS: ")
+	n, err := strconv.Atoi(count)
+	warned := 0
+	for _, line := range p.Log {
+		if strings.HasPrefix(line, inventory.WarningMark) {
+			warned++
+		}
+	}
+	return ok && err == nil && warned >= n
+}
+
+// whoseVolumes returns why the VMID's remaining volumes may belong to its next guest; empty if they don't. People may delete
+// whatever is reported as left behind.
+func whoseVolumes(ctx context.Context, p *Probe) string {
+	free, err := p.Host.VMIDFree(ctx, p.Host.Front, p.Guest.VMID)
+	switch {
+	case err != nil:
+		return "it can't be told whose: " + err.Error()
+	case !free:
+		return fmt.Sprintf("VMID %d is in use again, and they may be its new guest's", p.Guest.VMID)
+	}
+	return ""
+}

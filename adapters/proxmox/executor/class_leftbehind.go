@@ -1,0 +1,64 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+)
+
+var notThereForm = regexp.MustCompile(`^disk image '([^']+)' does not exist$`)
+
+// notRemoved returns the volumes of a destroyed guest that are still on another node, or that the task didn't find though
+// they were there before. A guest's configuration can move without its disks at the last moment. Replaced means that the
+// VMID's next guest is known and has none of the volumes.
+func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (left, reasons []string) {
+	if len(volids) == 0 {
+		return nil, nil
+	}
+	if d := p.Before.Disks; d != nil {
+		reasons = append(reasons, "already missing before: "+strings.Join(d.Missing, ", "))
+		if len(d.NotAsked) > 0 {
+			reasons = append(reasons, "these nodes may have them, and were off: "+strings.Join(d.NotAsked, ", "))
+		}
+	}
+	m, err := inventory.ReadStorages(ctx, p.Host.Cluster)
+	var off []string
+	if err == nil {
+		left, off, err = m.StillOn(ctx, p.Before.Node, p.Guest, volids)
+	}
+	if len(off) > 0 {
+		reasons = append(reasons, "these nodes are off, and may have volumes of these names: "+strings.Join(off, ", "))
+	}
+	if err != nil {
+		reasons = append(reasons, "whether another node has volumes of the guest can't be told: "+err.Error())
+	}
+	if len(left) > 0 && !replaced {
+		if why := whoseVolumes(ctx, p); why != "" {
+			reasons = append(reasons, fmt.Sprintf("listed are %s, but %s", strings.Join(left, ", "), why))
+			left = nil
+		}
+	}
+	for _, volid := range volids {
+		found := slices.ContainsFunc(left, func(text string) bool { return strings.HasPrefix(text, volid+" ") })
+		if !found && !p.Before.IsMissing(volid) && saysNotThere(p.Log, volid) {
+			left = append(left, volid)
+			reasons = append(reasons, volid+": by the task's log it did not exist, though it did right before the launch; look for it on the other nodes")
+		}
+	}
+	return left, reasons
+}
+
+// saysNotThere reports whether a task's log says that a volume didn't exist.
+func saysNotThere(log []string, volid string) bool {
+	_, name, _ := strings.Cut(volid, ":")
+	parts := strings.Split(name, "/")
+	file := "/" + strings.Join(parts[max(0, len(parts)-2):], "/") // without the base of a linked clone
+	return slices.ContainsFunc(log, func(line string) bool {
+		m := notThereForm.FindStringSubmatch(line)
+		return m != nil && strings.HasSuffix(m[1], file)
+	})
+}

@@ -1,0 +1,260 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// restoreTaskTexts come before a task touches the guest, except for lateRestoreTexts. The host locks the guest (create) before
+// the task starts, and the task removes
+// that lock when it ends (qemu-server API2/Qemu.pm#create_vm, pve-container API2/LXC.pm#create_vm).
+var restoreTaskTexts = api.WholeTexts(
+	`unable to restore VM [0-9]+ - - protection mode enabled`,
+	`unable to restore VM [0-9]+ - vm is running`,
+	`volume '[^'\n]+' does not exist`,
+	`Permission check failed \(/(?:sdn|mapping)/[^\n]*\)`,
+	`unable to restore CT [0-9]+ - volume '[^'\n]+' does not exist`,
+	`unable to restore CT [0-9]+ - ERROR: archive contains no configuration file`,
+	`unable to restore CT [0-9]+ - can't overwrite running container`,
+	`can't lock file '/var/lock/qemu-server/lock-[0-9]+\.conf' - got timeout`,
+	`can't lock file '/run/lock/lxc/pve-config-[0-9]+\.lock' - got timeout`,
+)
+
+// lateRestoreTexts can also come after the old guest is gone. The host activates volumes again later, and checks the rights
+// for a machine's networks and devices once more at the very end (qemu-server QemuServer.pm#restore_vma_archive).
+var lateRestoreTexts = api.WholeTexts(
+	`(?:unable to restore CT [0-9]+ - )?volume '[^'\n]+' does not exist`,
+	`unable to restore CT [0-9]+ - ERROR: archive contains no configuration file`,
+	`Permission check failed [^\n]*`,
+)
+
+// probeRestore finds out what a restore did. The host first locks the guest (create). For a machine, it then replaces the
+// configuration by a stub and removes the disks one by one. For a container, it creates the new volumes before it removes the
+// old ones. If the restore fails after that, the container is gone. In the end, the configuration is that of the backup, with
+// new volumes and, for a machine, a new generation id.
+func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
+	f, decided, err := p.EndedEarly(ctx, restoreTaskTexts)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	s, err := p.LookAtGuest(ctx)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	if api.MatchAny(lateRestoreTexts, p.ExitStatus) && (s.Gone != "" || !sameDisks(p.Before, s.Now)) {
+		decided = decided && f.Evidence.Effect != op.EffectNone
+	}
+	switch {
+	case decided && s.Gone == "" && s.Now.Lock == "create":
+		return newFinding(op.EffectPartial, nil, append(f.Evidence.Reasons, lockedWhole(p, s.Now))...), nil
+	case decided:
+		return f, nil
+	case s.Gone != "" && p.SaysDone():
+		return s.Vanished(), nil
+	case s.Gone != "":
+		return goneInRestore(ctx, s)
+	case p.SaysDone():
+		return withOldVolumes(ctx, s, saidToBeRestored(s)), nil
+	case emptied(p.Before, s.Now) && s.Began():
+		return stubOfRestore(ctx, s), nil
+	case emptied(p.Before, s.Now):
+		return s.Unclear(op.EffectUnknown, "what is left of the guest is a stub, without disks, and it can't be told by whose doing"), nil
+	}
+	return halfRestored(ctx, s)
+}
+
+// lost tells people that the guest can't be saved.
+func lost(p *Probe) string {
+	return fmt.Sprintf("the guest that was there is lost, and %s is not restored; the backup is untouched: restore it once more by hand", p.Attempt.Archive())
+}
+
+func unlockBy(g op.Guest, node string) string {
+	tool := "qm"
+	if g.Type == op.LXC {
+		tool = "pct"
+	}
+	return fmt.Sprintf("unlock it on node %s (%s unlock %d)", node, tool, g.VMID)
+}
+
+// lockedWhole tells people how to unlock a guest that has lost nothing.
+func lockedWhole(p *Probe, now op.Observed) string {
+	return fmt.Sprintf("the guest is locked (create), which its restore writes first, and all its volumes are there: nothing is lost; %s", unlockBy(p.Guest, now.Node))
+}
+
+// saidToBeRestored decides about a guest whose task reports success.
+func saidToBeRestored(s *GuestResult) host.Finding {
+	now, before := s.Now, s.Probe.Before
+	switch {
+	case now.Lock == "create":
+		return s.Unclear(op.EffectUnknown, "the guest is locked (create)", "yet "+s.Said)
+	case now.Digest == before.Digest && before.VMGenID != "":
+		return s.Unclear(op.EffectUnknown, fmt.Sprintf("the guest is as it was, to the byte (digest %s), with the generation id that a restore renews", now.Digest), "yet "+s.Said)
+	case now.Digest == before.Digest && s.Probe.Guest.Type == op.LXC:
+		return s.Unclear(op.EffectUnknown, fmt.Sprintf("the container is as it was, to the byte (digest %s), with the volumes in whose place a restore makes others", now.Digest), "yet "+s.Said)
+	case now.Digest == before.Digest:
+		// New disks have the names of those that were removed before.
+		return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("the machine's configuration is as it was, to the byte (digest %s): it has no generation id, and a restore of its own backup gives it that", now.Digest))
+	}
+	return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("the guest's configuration is another one: digest %s, it was %s", now.Digest, before.Digest))
+}
+
+// withOldVolumes adds the old guest's remaining volumes to a finding. If the host can't remove a machine's disk, it only logs
+// that, and the task ends with OK (qemu-server QemuServer.pm#restore_cleanup_oldconf). Volumes in the new configuration, even as
+// unused disks, don't count.
+func withOldVolumes(ctx context.Context, s *GuestResult, f host.Finding) host.Finding {
+	if f.Evidence.Effect != op.EffectDone {
+		return f
+	}
+	old := slices.DeleteFunc(slices.Clone(s.Probe.Before.Volumes), func(volid string) bool { return slices.Contains(s.Now.Volumes, volid) })
+	vols := s.Probe.Host.CheckVolumes(ctx, s.Now.Node, s.Probe.Guest.VMID, old)
+	elsewhere, why := notRemoved(ctx, s.Probe, old, true)
+	f.Evidence.Reasons = slices.Concat(f.Evidence.Reasons, why)
+	if left := slices.Concat(vols.Present, vols.Unusable, elsewhere); len(left) > 0 {
+		slices.Sort(left)
+		f.Residue = left
+		f.Evidence.Reasons = slices.Concat(f.Evidence.Reasons, vols.Reasons, []string{
+			"volumes of the guest that was there are left behind, and no configuration refers to them: " + strings.Join(left, ", "),
+		})
+	}
+	return f
+}
+
+// goneInRestore decides about a missing guest whose restore isn't known to have succeeded.
+func goneInRestore(ctx context.Context, s *GuestResult) (host.Finding, error) {
+	p := s.Probe
+	v, err := p.Host.VMIDStatus(ctx, p.Guest.VMID)
+	switch {
+	case err != nil:
+		return host.Finding{}, err
+	case p.Guest.Type != op.LXC || !s.Began() || !v.Free || !v.Quorate:
+		return s.Unclear(op.EffectUnknown, s.Gone, s.Said), nil
+	}
+	switch migration, err := p.Migrated(ctx); {
+	case err != nil:
+		return host.Finding{}, err
+	case migration != "":
+		return s.Unclear(op.EffectUnknown, s.Gone, s.Said, "task "+migration+" has migrated the guest since: look at its log whether to another cluster, where it lives on"), nil
+	}
+	residue, reasons := remainingVolumes(ctx, p, p.Before.Node, nil, true)
+	return partlyRestored(s, residue, append([]string{s.Gone, s.Said, lost(p)}, reasons...)...), nil
+}
+
+// sameDisks reports whether a guest still has its volumes and, if it is a machine, its generation id.
+func sameDisks(before, now op.Observed) bool {
+	return !emptied(before, now) && before.VMGenID == now.VMGenID && slices.Equal(before.Volumes, now.Volumes)
+}
+
+// emptied reports whether the configuration has lost the guest's identity and disks. A restore replaces it by such a stub.
+func emptied(before, now op.Observed) bool {
+	return bare(now) && !bare(before)
+}
+
+func bare(o op.Observed) bool {
+	return o.Name == "" && o.SMBIOSUUID == "" && o.VMGenID == "" && len(o.MACs) == 0 && len(o.Volumes) == 0
+}
+
+func stubOfRestore(ctx context.Context, s *GuestResult) host.Finding {
+	p := s.Probe
+	reasons := []string{fmt.Sprintf("what is left of %s %d on node %s is a stub, without disks", p.Guest.Type, p.Guest.VMID, s.Now.Node), s.Said, lost(p)}
+	if s.Now.Lock != "" {
+		reasons = append(reasons, fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(s.Now.Lock), unlockBy(p.Guest, s.Now.Node)))
+	}
+	residue, more := remainingVolumes(ctx, p, s.Now.Node, nil, true)
+	return partlyRestored(s, residue, append(reasons, more...)...)
+}
+
+// halfRestored decides about a guest with a complete configuration whose restore isn't known to have succeeded.
+func halfRestored(ctx context.Context, s *GuestResult) (host.Finding, error) {
+	p, now, before := s.Probe, s.Now, s.Probe.Before
+	var referred []string // old volumes in the present configuration
+	for _, volid := range before.Volumes {
+		if slices.Contains(now.Volumes, volid) {
+			referred = append(referred, volid)
+		}
+	}
+	renewed := before.VMGenID != "" && now.VMGenID != "" && now.VMGenID != before.VMGenID
+	vols := p.Host.CheckVolumes(ctx, now.Node, p.Guest.VMID, referred)
+	lostOnes, left := lostVolumes(ctx, p, now.Node, vols.Missing)
+	if !renewed && left != "" {
+		return s.Unclear(op.EffectUnknown, left, s.Said), nil
+	}
+	vols.Missing = lostOnes
+	switch {
+	case !renewed && len(vols.Missing) > 0 && !s.Began():
+		return s.Unclear(op.EffectUnknown, "its configuration refers to volumes that are gone, and it can't be told by whose doing: "+strings.Join(vols.Missing, ", ")), nil
+	case !renewed && len(vols.Missing) > 0:
+		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
+		reasons := []string{"its configuration refers to volumes that are gone: " + strings.Join(vols.Missing, ", "), s.Said, lost(p)}
+		if now.Lock != "" {
+			reasons = append(reasons, fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(now.Lock), unlockBy(p.Guest, now.Node)))
+		}
+		return partlyRestored(s, residue, append(reasons, more...)...), nil
+	case renewed || !slices.Equal(now.Volumes, before.Volumes):
+		return s.Unclear(op.EffectUnknown, "the guest has other volumes, or another generation id, than when the request was announced, but no task says that the restore was finished: "+
+			"look whether it is the guest of the backup, and whole", s.Said), nil
+	case vols.Failed != nil:
+		return host.Finding{}, vols.Failed
+	case now.Lock == "create" && len(vols.Unclear) == 0 && s.Began():
+		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
+		return partlyRestored(s, residue, append([]string{lockedWhole(p, now), s.Said}, more...)...), nil
+	case len(vols.Unclear) > 0 || now.Lock != "" || now.Digest != before.Digest:
+		reason := fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q", now.Digest, before.Digest, api.Clip(now.Lock))
+		return s.Unclear(op.EffectUnknown, append([]string{reason, s.Said}, vols.Reasons...)...), nil
+	}
+	return s.Unchanged(fmt.Sprintf("the guest is as it was, to the byte (digest %s), and all %d volumes that it had are there", now.Digest, len(before.Volumes))), nil
+}
+
+// partlyRestored returns a partial effect with the volumes that were left behind.
+func partlyRestored(s *GuestResult, residue []string, reasons ...string) host.Finding {
+	f := s.Unclear(op.EffectPartial, reasons...)
+	f.Residue = residue
+	return f
+}
+
+// remainingVolumes returns the guest's volumes that no configuration refers to. Kept are those that one does. The memory of
+// snapshots only counts if the snapshots are lost.
+func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string, snapshotsLost bool) (residue, reasons []string) {
+	storages := []string{p.Attempt.Query().Get("storage")}
+	if storages[0] == "" {
+		archive, err := p.Host.ReadArchive(ctx, node, p.Attempt.Archive())
+		if err != nil {
+			reasons = append(reasons, fmt.Sprintf("on which storages the restore makes disks could not be read: %v", err))
+		}
+		storages = archive.Storages()
+	}
+	for _, volid := range p.Before.Volumes {
+		storage, _, _ := strings.Cut(volid, ":")
+		storages = append(storages, storage)
+	}
+	slices.Sort(storages)
+	for _, storage := range slices.Compact(storages) {
+		rows, err := p.Host.VolumesOf(ctx, node, storage, p.Guest.VMID)
+		if err != nil {
+			reasons = append(reasons, fmt.Sprintf("what is left on storage %s could not be listed: %v", storage, err))
+			continue
+		}
+		for _, row := range rows {
+			disk := row.Content == "images" || row.Content == "rootdir"
+			memory := strings.Contains(row.VolID, fmt.Sprintf("vm-%d-state-", p.Guest.VMID))
+			if disk && row.VMID != nil && int(*row.VMID) == p.Guest.VMID && !slices.Contains(kept, row.VolID) && (snapshotsLost || !memory) {
+				residue = append(residue, row.VolID)
+			}
+		}
+	}
+	slices.Sort(residue)
+	old := slices.DeleteFunc(slices.Clone(residue), func(volid string) bool { return !slices.Contains(p.Before.Volumes, volid) })
+	made := slices.DeleteFunc(slices.Clone(residue), func(volid string) bool { return slices.Contains(p.Before.Volumes, volid) })
+	if len(old) > 0 {
+		reasons = append(reasons, "of its volumes these are listed yet, and no configuration refers to them (under the same name they may be new and empty): "+strings.Join(old, ", "))
+	}
+	if len(made) > 0 {
+		reasons = append(reasons, "volumes that were not the guest's are listed, and no configuration refers to them: "+strings.Join(made, ", "))
+	}
+	return residue, reasons
+}

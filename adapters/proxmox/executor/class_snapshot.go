@@ -1,0 +1,299 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// snapshotDrivers are for classes about one snapshot of a guest. Nearly all refusals come from the task.
+func snapshotDrivers() []*Driver {
+	return []*Driver{
+		{
+			Class: op.SnapshotRollback, Observe: observeInSnapshot, NoEffect: rollbackTexts, Recheck: sameConfig, Probe: withNotSeen(probeRollback),
+			SideEffects: replicationLines,
+			Compose: func(in op.Intent, seen op.Observed) op.Request {
+				query := url.Values{}
+				setBool(query, "start", in.Params.Start)
+				return op.Request{Method: http.MethodPost, Path: snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot) + "/rollback", Query: query.Encode()}
+			},
+		},
+		{
+			Class: op.SnapshotDelete, Observe: observeInSnapshot, NoEffect: snapshotDeleteTexts, Recheck: sameConfig, Probe: withNotSeen(probeSnapshotDelete),
+			Compose: func(in op.Intent, seen op.Observed) op.Request {
+				return op.Request{Method: http.MethodDelete, Path: snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot)}
+			},
+		},
+		{
+			Class: op.SnapshotCreate, Observe: observeSnapshot, NoEffect: snapshotCreateTexts, Recheck: sameConfig, Probe: probeSnapshotCreate,
+			Compose: func(in op.Intent, seen op.Observed) op.Request {
+				query := url.Values{"snapname": {in.Params.Snapshot}}
+				return op.Request{Method: http.MethodPost, Path: api.GuestPath(seen.Node, *in.Target.Guest) + "/snapshot", Query: query.Encode()}
+			},
+			// qemu-server API2/Qemu.pm#snapshot, pve-container API2/LXC/Snapshot.pm#snapshot
+			Refusals: func(t Attempt) []api.Pattern {
+				return api.WholeTexts(regexp.QuoteMeta(inventory.NoConfigText(t.Node, t.Guest)), `unable to use snapshot name '[^'\n]+' \(reserved name\)`)
+			},
+		},
+	}
+}
+
+// snapshotPath returns the path of a snapshot below the API's root. The name must be checked.
+func snapshotPath(node string, g op.Guest, name string) string {
+	return api.GuestPath(node, g) + "/snapshot/" + url.PathEscape(name)
+}
+
+// Errors of tasks before any change (pve-guest-common AbstractConfig.pm#snapshot_rollback, #snapshot_delete,
+// #snapshot_create). These tasks lock and read the configuration several times, and a rollback repeats most of its checks
+// when all volumes are done. So a timeout of that lock proves nothing, nor does a missing configuration, a missing or
+// incomplete snapshot, or a template in a rollback or deletion.
+var (
+	// Not "can't rollback, …": the host checks each volume again right before its turn, when others are already rolled back
+	// (pve-storage Storage.pm#volume_snapshot_rollback).
+	rollbackTexts = api.WholeTexts(
+		lockedText,
+		`can't lock file '/var/lock/pve-manager/pve-migrate-[0-9]+' - got timeout`,
+	)
+	snapshotDeleteTexts = api.WholeTexts(
+		lockedText,
+		`Failed to obtain guest migration lock - replication running\?`,
+		`snapshot '[^'\n]+' needed by replication job '[^'\n]+' - run replication first`,
+	)
+	snapshotCreateTexts = api.WholeTexts(
+		lockedText,
+		`snapshot name '[^'\n]+' already used`,
+		`snapshot feature is not available`,
+		`you can't take a snapshot if it's a template`,
+	)
+)
+
+const lockedText = `(?:VM|CT) is locked \([a-z-]+\)`
+
+// replicationLines report that a rollback has removed snapshots of replication, which it does before most of its checks
+// (pve-guest-common AbstractConfig.pm#snapshot_rollback, Replication.pm#prepare).
+var replicationLines = api.WholeTexts(`WARN: removing replication snapshot '[^\n]+`, `delete stale replication snapshot '[^\n]+`)
+
+// observeSnapshot reads the guest and the snapshot that the intent names.
+func observeSnapshot(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
+	seen, err := h.ReadGuest(ctx, a.Intent.Target)
+	if err != nil || !seen.Found {
+		return seen, err
+	}
+	seen.Snapshot, err = h.ReadSnapshot(ctx, seen.Node, *a.Intent.Target.Guest, a.Intent.Params.Snapshot)
+	if err != nil {
+		return op.Observed{}, fmt.Errorf("read the snapshots of %s: %w", a.Intent.Target, err)
+	}
+	return seen, nil
+}
+
+// observeInSnapshot is observeSnapshot for classes that change the volumes in the snapshot.
+func observeInSnapshot(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
+	seen, err := observeSnapshot(ctx, h, a)
+	if err != nil || !seen.Found || seen.Snapshot == nil {
+		return seen, err
+	}
+	g := *a.Intent.Target.Guest
+	volids, memory, sizes, err := volumesInSnapshot(ctx, h, seen.Node, g, seen.Snapshot.Name)
+	var m *inventory.Storages
+	if err == nil && len(volids) > 0 {
+		if m, err = inventory.ReadStorages(ctx, h); err == nil {
+			seen.Disks, err = m.Disks(ctx, seen.Node, g, volids, sizes)
+		}
+	}
+	if err != nil {
+		return op.Observed{}, fmt.Errorf("look for the volumes in snapshot %s of %s: %w", seen.Snapshot.Name, a.Intent.Target, err)
+	}
+	switch {
+	case len(volids) == 0:
+	case a.Intent.Class == op.SnapshotRollback: // it only reads the memory
+		err = m.ObserveRollback(ctx, g, &seen, slices.DeleteFunc(volids, func(volid string) bool { return volid == memory }))
+	default:
+		err = m.ObserveSnapshotDelete(ctx, g, &seen, volids, memory)
+	}
+	return settled(a.Intent.Target, seen, err)
+}
+
+// volumesInSnapshot returns the volumes in a snapshot, without those in CD drives, the one among them that holds its memory,
+// and the sizes that they must have now.
+func volumesInSnapshot(ctx context.Context, h *inventory.Cluster, node string, g op.Guest, name string) (volids []string, memory string, sizes map[string]int64, err error) {
+	then, err := h.ReadConfigOf(ctx, node, g, "?snapshot="+url.QueryEscape(name), h.ListOnce())
+	if err != nil {
+		return nil, "", nil, err
+	}
+	now, err := h.ReadConfig(ctx, node, g)
+	if err != nil {
+		return nil, "", nil, err
+	}
+	for key, volid := range then.Drives {
+		if then.DriveOption(key, "media") != "cdrom" && !strings.HasPrefix(volid, "/dev/") {
+			volids = append(volids, volid)
+		}
+	}
+	slices.Sort(volids)
+	return slices.Compact(volids), then.Drives["vmstate"], now.ExpectedSizes(), nil
+}
+
+// lookAtSnapshot reads the guest and one of its snapshots; nil if there is none of that name.
+func lookAtSnapshot(ctx context.Context, p *Probe, atGuest func(context.Context) (*GuestResult, error), name string) (*GuestResult, *op.SnapshotSeen, error) {
+	s, err := atGuest(ctx)
+	if err != nil || s.Gone != "" {
+		return s, nil, err
+	}
+	snap, err := p.Host.ReadSnapshot(ctx, s.Now.Node, p.Guest, name)
+	return s, snap, err
+}
+
+// lookDecides returns the result if the guest is gone or could not be read.
+func lookDecides(s *GuestResult, err error) (host.Finding, error) {
+	if err != nil {
+		return host.Finding{}, err
+	}
+	return s.Vanished(), nil
+}
+
+// probeRollback finds out what a rollback did. The host stops a running guest, writes "lock: rollback", rolls the volumes
+// back one by one, and restores the snapshot's configuration, with the snapshot as its parent. Machines get a new
+// generation id. A container's configuration can be identical afterwards.
+func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
+	name := p.Attempt.Snapshot()
+	s, snap, err := lookAtSnapshot(ctx, p, p.LookAtGuest, name)
+	if err != nil || s.Gone != "" {
+		return lookDecides(s, err)
+	}
+	if is := snap != nil && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time; !is {
+		// A rollback also restores the guest's identity at the snapshot's time. If the guest still has that snapshot, it is
+		// the same one.
+		if s.Gone = s.OtherGuest(); s.Gone != "" {
+			return s.Vanished(), nil
+		}
+	}
+	current := snap != nil && snap.Current && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time
+	renewed := p.Before.VMGenID != "" && s.Now.VMGenID != "" && s.Now.VMGenID != p.Before.VMGenID
+	switch {
+	case p.SaysDone() && current:
+		return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("the guest's present state comes from snapshot %s", name)), nil
+	case p.SaysDone():
+		// The guest may have changed since. For containers, the task's success is the only proof.
+		return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("by now the guest's present state no longer comes from snapshot %s", name)), nil
+	case s.Now.Lock == "rollback" && s.Began():
+		return s.Unclear(op.EffectPartial, fmt.Sprintf("the guest is locked (rollback): some of its volumes may be of the time of %s and some not. "+
+			"Unlock it on node %s (qm unlock or pct unlock %d), and sign another rollback", name, s.Now.Node, p.Guest.VMID), s.Said), nil
+	case s.Now.Lock == "rollback":
+		return s.Unclear(op.EffectUnknown, "the guest is locked (rollback), and it can't be told by whom: look for the task that has begun it"), nil
+	case current && renewed && s.Began():
+		return s.Reached(ctx, fmt.Sprintf("the guest's present state comes from snapshot %s, and its generation id is a new one", name), nil)
+	}
+	restarted, stayed, err := sameRun(ctx, p, s.Now)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	f := notRolledBack(s, restarted, stayed)
+	if f.Evidence.Effect != op.EffectNone || !s.Began() || p.Before.Status == "running" {
+		return f, nil
+	}
+	// Only the lock shows that the rollback of a stopped guest ended half-way, and people may have unlocked the guest since.
+	now, err := p.EndedJustNow(ctx)
+	if err != nil || now {
+		return f, err
+	}
+	return s.Unclear(op.EffectUnknown, append(f.Evidence.Reasons, s.Said+" a while ago: had it locked the guest and rolled back some of its volumes, "+
+		"someone may have unlocked it since. Look at the data, or sign another rollback")...), nil
+}
+
+// notRolledBack decides if neither the guest's state nor a task shows a rollback.
+func notRolledBack(s *GuestResult, restarted, stayed bool) host.Finding {
+	now, before := s.Now, s.Probe.Before
+	same := "the guest is as it was, to the byte (digest " + now.Digest + ")"
+	switch {
+	case before.Status == "running" && now.Status == "stopped" && s.Began():
+		return s.Unclear(op.EffectPartial, "the guest was running and is stopped, as a rollback does first", s.Said+"; start it, or sign another rollback")
+	case stayed && s.Began() && !s.Killed && now.Digest != before.Digest:
+		return s.Unchanged("others have changed the guest, but it has kept running, and a rollback stops it first; " + s.Said)
+	case now.Digest != before.Digest || now.Lock != "" || before.Status != now.Status:
+		return s.Unclear(op.EffectUnknown, fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q; %s, it was %s",
+			now.Digest, before.Digest, api.Clip(now.Lock), now.Status, before.Status))
+	case restarted && s.Began():
+		return s.Unclear(op.EffectPartial, same+", but was stopped since, as a rollback does first, and started again", s.Said)
+	case before.Status == "running" && !stayed:
+		return s.Unclear(op.EffectUnknown, same+", but whether it was stopped since, as a rollback does first, can't be told, or not by whom")
+	case s.Probe.Guest.Type == op.QEMU && before.VMGenID != "":
+		return s.Unchanged(same + ", with the same generation id, which a rollback renews")
+	case !s.Began():
+		return s.Unchanged(same + ", and no task of the attempt is known")
+	case !s.Killed:
+		// An error after the guest was locked leaves the lock. Before that, the task only stops a running guest.
+		return s.Unchanged(same + " and not locked, as a rollback that fails half-way leaves it; " + s.Said)
+	}
+	return s.Unclear(op.EffectUnknown, same+", which it can be after a rollback too: only the task's end tells, and that is not known", s.Said)
+}
+
+// probeSnapshotDelete finds out whether a snapshot was deleted. The task locks the guest, marks the snapshot, and deletes it
+// from one volume after the other. Last, it removes the entry and the lock.
+func probeSnapshotDelete(ctx context.Context, p *Probe) (host.Finding, error) {
+	name := p.Attempt.Snapshot()
+	s, snap, err := lookAtSnapshot(ctx, p, p.LookAtSameGuest, name)
+	if err != nil || s.Gone != "" {
+		return lookDecides(s, err)
+	}
+	is := snap != nil && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time
+	gone := fmt.Sprintf("the guest has no such snapshot %s any more", name)
+	switch {
+	case p.SaysDone() && is:
+		return s.Unclear(op.EffectUnknown, fmt.Sprintf("snapshot %s is still there", name), "yet "+s.Said), nil
+	case p.SaysDone():
+		return newFinding(op.EffectDone, nil, s.Said, gone), nil
+	case s.Began() && (is && snap.State != "" || s.Now.Lock == "snapshot-delete"):
+		return s.Unclear(op.EffectPartial, fmt.Sprintf("the deletion of snapshot %s was begun and not ended: some volumes may have lost it, and it can't be rolled back to. "+
+			"Unlock the guest on node %s (qm unlock or pct unlock %d) and delete it there with force", name, s.Now.Node, p.Guest.VMID), s.Said), nil
+	case is && snap.State != "" || s.Now.Lock == "snapshot-delete":
+		return s.Unclear(op.EffectUnknown, fmt.Sprintf("a snapshot of the guest is being deleted, or was and the deletion has not ended (lock %q, snapshot %s), and it can't be told by whom",
+			api.Clip(s.Now.Lock), name)), nil
+	case !is && p.ExitStatus == fmt.Sprintf("snapshot '%s' does not exist", name):
+		// In a later stage, this error leaves the guest locked.
+		return s.Unchanged(gone + ", and the task didn't find it: " + s.Said), nil
+	case !is && s.Began():
+		return s.Reached(ctx, gone, nil)
+	case !is:
+		return s.Unclear(op.EffectUnknown, gone+", and it can't be told who deleted it"), nil
+	}
+	return s.Unchanged(fmt.Sprintf("snapshot %s of the same time is there, and whole", name)), nil
+}
+
+// probeSnapshotCreate finds out whether a snapshot was created. The task locks the guest, writes a marked entry, snapshots
+// the volumes, and last removes mark and lock. It undoes a failed snapshot.
+func probeSnapshotCreate(ctx context.Context, p *Probe) (host.Finding, error) {
+	name := p.Attempt.Query().Get("snapname")
+	s, snap, err := lookAtSnapshot(ctx, p, p.LookAtSameGuest, name)
+	if err != nil || s.Gone != "" {
+		return lookDecides(s, err)
+	}
+	switch {
+	case p.SaysDone() && snap != nil && snap.State == "":
+		return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("the guest has snapshot %s", name)), nil
+	case p.SaysDone():
+		return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("since then snapshot %s was deleted, or is being", name)), nil
+	case s.Began() && (snap != nil && snap.State != "" || s.Now.Lock == "snapshot"):
+		return s.Unclear(op.EffectPartial, fmt.Sprintf("snapshot %s was begun and not ended; unlock the guest on node %s (qm unlock or pct unlock %d) and delete it",
+			name, s.Now.Node, p.Guest.VMID), s.Said), nil
+	case snap != nil && snap.State != "" || s.Now.Lock == "snapshot":
+		return s.Unclear(op.EffectUnknown, fmt.Sprintf("a snapshot of the guest is being made, or was begun and not ended (lock %q), and it can't be told by whom", api.Clip(s.Now.Lock))), nil
+	case snap != nil && s.Began():
+		return s.Reached(ctx, fmt.Sprintf("the guest has snapshot %s", name), snap)
+	case snap != nil:
+		return s.Unclear(op.EffectUnknown, fmt.Sprintf("the guest has snapshot %s, and it can't be told who made it", name)), nil
+	}
+	reason := fmt.Sprintf("the guest has no snapshot %s", name)
+	if s.Began() {
+		reason += "; " + s.Said + ": what it had made it takes away again, and its log says what it could not"
+	}
+	return s.Unchanged(reason), nil
+}

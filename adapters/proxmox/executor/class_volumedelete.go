@@ -1,0 +1,231 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// volumeDrivers delete one volume or backup from its storage. The host even deletes a disk of a running, protected guest, and
+// a missing volume counts as deleted.
+func volumeDrivers() []*Driver {
+	return []*Driver{volumeDriver(op.VolumeDelete), volumeDriver(op.BackupDelete)}
+}
+
+func volumeDriver(class op.Class) *Driver {
+	return &Driver{
+		Class:   class,
+		Observe: observeVolume,
+		Compose: func(in op.Intent, seen op.Observed) op.Request {
+			return op.Request{Method: http.MethodDelete, Path: inventory.VolumePath(seen.Node, in.Target.Volume)}
+		},
+		// pve-storage API2/Storage/Content.pm#delete. It only answers with a task's error if the request has a delay.
+		Refusals: func(t Attempt) []api.Pattern {
+			return api.WholeTexts(
+				`unable to parse volume ID '[^'\n]*'`,
+				`unable to parse volume filename '[^'\n]*'`,
+				`unable to parse [a-z]+ volume name '[^'\n]*'`,
+				`storage '`+regexp.QuoteMeta(t.Target.Storage())+`' does not exist`)
+		},
+		NoEffect: volumeTaskTexts,
+		Recheck:  sameVolume,
+		Probe:    probeVolume,
+	}
+}
+
+// volumeTaskTexts come before a task removes anything (pve-storage Storage.pm#vdisk_free, LVMPlugin.pm#free_image). LVM
+// removes the snapshots of a qcow2 image after the image, so a missing volume whose name begins with snap_ proves nothing.
+var volumeTaskTexts = api.WholeTexts(
+	`cannot remove protected volume '[^'\n]+' on '[^'\n]+'`,
+	`base volume '[^'\n]+' is still in use by linked clones?d?`,
+	`storage '[^'\n]+' does not exist`,
+	`storage '[^'\n]+' is disabled`,
+	`storage '[^'\n]+' is not available on node '[^'\n]+'`,
+	`can't lock file '/var/lock/pve-manager/pve-storage-[^'\n]+' - got timeout`,
+	`cfs-lock 'storage-[^'\n]+' error: (?:got lock request timeout|no quorum!)`,
+	`lvremove '[^'/\n]+/(?:vm|base)-[^'\n]+' error:\s+Failed to find logical volume "[^"\n]+"`,
+)
+
+// observeVolume reads a volume and its users.
+func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
+	t := a.Intent.Target
+	state, err := h.State(ctx, h.At(t.Node))
+	if err != nil {
+		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
+	}
+	v, rows, err := h.ReadVolume(ctx, t.Node, t.Volume)
+	if err != nil && !inventory.IsNoStorage(err, t.Storage()) {
+		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
+	}
+	seen := op.Observed{Node: t.Node, NodeOnline: state.Online[t.Node], Quorate: state.Quorate}
+	if v == nil {
+		return seen, nil
+	}
+	seen.Found, seen.Volume = true, v
+	if a.Intent.Class != op.VolumeDelete {
+		return seen, nil // guests refer to no backup
+	}
+	m, err := inventory.ReadStorages(ctx, h)
+	if err != nil {
+		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
+	}
+	if inventory.IsNamedByPlugin(t.Volume) { // VolumesLike has listed the whole storage
+		v.Users = inventory.ClonesOf(t.Volume, rows)
+	}
+	users, _, err := m.Users(ctx, inventory.VolumeQuery{Node: t.Node, VolIDs: []string{t.Volume}, Owners: []int{v.VMID}})
+	if err != nil {
+		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
+	}
+	// An unused disk of its owner doesn't count: removing the entry from the configuration would destroy the disk.
+	users = slices.DeleteFunc(users, func(u inventory.VolumeUse) bool { return u.IsDetached() && u.Guest.Guest.VMID == v.VMID })
+	v.Users = append(v.Users, inventory.UseTexts(users)...)
+	if v.VMID == 0 {
+		return seen, nil
+	}
+	if len(v.Users) == 0 {
+		if v.Users, err = h.Restores(ctx, v.VMID); err != nil {
+			return op.Observed{}, fmt.Errorf("look for a restore of guest %d: %w", v.VMID, err)
+		}
+	}
+	// No configuration on the target node names replicas.
+	jobs, err := h.ReplicationJobs(ctx, v.VMID)
+	if err != nil {
+		return op.Observed{}, fmt.Errorf("look for replication jobs of guest %d: %w", v.VMID, err)
+	}
+	for _, job := range jobs {
+		if strings.HasSuffix(job, " to "+t.Node) {
+			v.Users = append(v.Users, "replication "+job)
+		}
+	}
+	return seen, nil
+}
+
+// sameVolume reads the volume once more. The attempt's token has a right on the storage, which outlives the volume.
+func sameVolume(ctx context.Context, h *inventory.Cluster, t Attempt) error {
+	now, _, err := h.ReadVolume(ctx, t.Node, t.Target.Volume)
+	switch {
+	case err != nil:
+		return err
+	case now == nil:
+		return fmt.Errorf("there is no %s any more", t.Target)
+	case !sameAs(now, t.Seen.Volume):
+		return fmt.Errorf("%s is another one than before: %d bytes of %d, they were %d of %d",
+			t.Target, now.Size, now.CTime, t.Seen.Volume.Size, t.Seen.Volume.CTime)
+	}
+	return nil
+}
+
+// sameAs compares a volume with an earlier look at it. Where the size varies, the time has to do: the host activates a qcow2
+// image before it removes it (pve-storage LVMPlugin.pm#free_image), so the image has another size after a failure.
+func sameAs(now, before *op.VolumeSeen) bool {
+	sameSize := now.Size == before.Size || inventory.SizeVaries(now.ID) && now.CTime != 0
+	return now.ID == before.ID && sameSize && now.CTime == before.CTime
+}
+
+// probeVolume finds out whether a volume is gone. Its id may have been reused.
+func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
+	storage := p.Attempt.Target.Storage()
+	said := fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
+	now, rows, err := p.Host.ReadVolume(ctx, p.Attempt.Node, p.Attempt.Target.Volume)
+	switch {
+	case inventory.IsNoStorage(err, storage) && p.SaysDone():
+		return newFinding(op.EffectDone, nil, said, fmt.Sprintf("storage %s has been taken out of the configuration since", storage)), nil
+	case inventory.IsNoStorage(err, storage):
+		return newFinding(op.EffectUnknown, nil, fmt.Sprintf("storage %s has been taken out of the configuration, so whether the volume is on it can't be told: "+
+			"define it again and look", storage), said), nil
+	case err != nil:
+		return host.Finding{}, err
+	case now == nil && p.ExitStatus != "":
+		return volumeGone(ctx, p, rows, said)
+	case now == nil:
+		return newFinding(op.EffectUnknown, nil, fmt.Sprintf("storage %s does not list it any more, and it can't be told who removed it", storage)), nil
+	case !sameAs(now, p.Before.Volume):
+		return otherVolume(p, *now, said), nil
+	case p.SaysDone():
+		f := newFinding(op.EffectUnknown, []string{now.ID}, fmt.Sprintf("storage %s still lists it", storage), "yet "+said)
+		if now.CTime == 0 {
+			f.Evidence.Reasons = append(f.Evidence.Reasons, "the storage does not tell when a volume was made: it may be another one of the same size")
+		}
+		return f, nil
+	}
+	doubt, proof, err := p.OrphanProcesses(ctx)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	still := fmt.Sprintf("storage %s lists it, with the same size and time", storage)
+	if now.CTime == 0 {
+		still = fmt.Sprintf("storage %s lists it, with the same size", storage)
+	}
+	if doubt != "" {
+		f := newFinding(op.EffectUnknown, nil, still, doubt)
+		f.MayStillAct = true
+		return f, nil
+	}
+	reasons := []string{still}
+	if p.ExitStatus != "" {
+		reasons = append(reasons, said)
+	}
+	if proof != "" {
+		reasons = append(reasons, proof)
+	}
+	return newFinding(op.EffectNone, nil, reasons...), nil
+}
+
+// otherVolume decides about a volume with the same id, but another size or time. Only the task's success shows that it is
+// another volume, because changes to a file also change its time.
+func otherVolume(p *Probe, now op.VolumeSeen, said string) host.Finding {
+	before := p.Before.Volume
+	other := fmt.Sprintf("storage %s lists a volume of that id with another size or time: %d bytes of %d, they were %d of %d",
+		p.Attempt.Target.Storage(), now.Size, now.CTime, before.Size, before.CTime)
+	if p.SaysDone() {
+		return newFinding(op.EffectDone, nil, said, other+"; it was made since")
+	}
+	return newFinding(op.EffectUnknown, nil, other+": it was changed or recreated", said)
+}
+
+// volumeGone decides about a volume that is missing after a task of the attempt. The volume may also have migrated with its
+// guest, or been moved or renamed. A task that finds no volume still reports that it removed it.
+func volumeGone(ctx context.Context, p *Probe, rows []inventory.Volume, said string) (host.Finding, error) {
+	before := p.Before.Volume
+	storage := p.Attempt.Target.Storage()
+	gone := fmt.Sprintf("storage %s does not list it any more", storage)
+	removed := p.SaysDone() || slices.Contains(p.Log, "Removed volume '"+before.ID+"'")
+	if _, name, _ := strings.Cut(before.ID, ":"); !removed && len(rows) == 0 && strings.Contains(name, "/") {
+		// The rows only cover this guest, which may have had no other volume.
+		all, err := p.Host.ListVolumes(ctx, p.Attempt.Node, storage)
+		switch {
+		case err != nil:
+			return host.Finding{}, err
+		case len(all) == 0:
+			return newFinding(op.EffectUnknown, nil, gone, said, fmt.Sprintf(
+				"it lists nothing at all: if what its folder lies on is not mounted on node %s, the volume is still there; mount it, and look again", p.Attempt.Node)), nil
+		}
+	}
+	if before.VMID == 0 || before.Content == "backup" {
+		return newFinding(op.EffectDone, nil, gone, said), nil // no task moves it
+	}
+	m, err := inventory.ReadStorages(ctx, p.Host.Cluster)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	move, err := p.TakenElsewhere(ctx, before.VMID, removed, m.Everywhere(storage))
+	if err != nil {
+		return host.Finding{}, err
+	}
+	if move.Why == "" {
+		return newFinding(op.EffectDone, nil, gone, said), nil
+	}
+	where := "no storage that could be asked lists a volume of its size and guest"
+	if found := m.Elsewhere(ctx, *before, move.Owners); len(found) > 0 {
+		where = "it may be what is listed as " + api.ClipTo(strings.Join(found, ", "), api.MaxReason)
+	}
+	return newFinding(op.EffectUnknown, nil, gone+", which does not prove that it was deleted: "+move.Why, where, said), nil
+}

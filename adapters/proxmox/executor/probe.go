@@ -1,0 +1,104 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Probe compares a target at the announcement with its present state.
+type Probe struct {
+	Host       *TaskFinder
+	Guest      op.Guest // zero if the target is none
+	Before     op.Observed
+	ExitStatus string // the task's exit status, if known
+	Log        []string
+
+	Attempt Attempt
+	// NoEffect and decide come from the class: errors of a task that has changed nothing, and the function that
+	// decides by the host's state.
+	NoEffect []api.Pattern
+	Decide   func(ctx context.Context, p *Probe) (host.Finding, error)
+
+	neverStarted string // why the task is known not to have started; see Run
+	replaced     bool   // the target is gone or replaced although the op should keep it
+}
+
+// SaysDone reports whether the attempt's own task was successful.
+func (p *Probe) SaysDone() bool { return host.Succeeded(p.ExitStatus) }
+
+// newFinding returns an effect with what is left and the reasons.
+func newFinding(effect op.Effect, residue []string, reasons ...string) host.Finding {
+	return host.Finding{Evidence: op.Evidence{Effect: effect, Reasons: reasons}, Residue: residue}
+}
+
+// Run finds out what the attempt did. It did nothing only if the host has no other task of it.
+func (p *Probe) Run(ctx context.Context) (host.Finding, error) {
+	if f, decided, err := p.EndedEarly(ctx, p.NoEffect); decided || err != nil {
+		return f, err
+	}
+	p.neverStarted = p.lacksStart(ctx)
+	f, err := p.Decide(ctx, p)
+	if p.neverStarted != "" && (err != nil || f.Evidence.Effect != op.EffectNone) {
+		// This is proof only for an unchanged target.
+		p.neverStarted, p.replaced = "", false
+		f, err = p.Decide(ctx, p)
+	}
+	if err == nil && f.Evidence.Effect == op.EffectNone {
+		f, err = p.checkDuplicates(ctx, f)
+		f.NeverStarted = p.neverStarted != "" && f.Evidence.Effect == op.EffectNone
+	}
+	if err == nil && f.Evidence.Effect == op.EffectDone && !p.outlived() {
+		err = p.byTime(ctx, &f)
+	}
+	return f, err
+}
+
+// emptyLog is the line that the host shows for a task's empty log.
+const emptyLog = "no content"
+
+// lacksStart returns the proof that the attempt's task never started, or "".
+//
+// A host that can't start a forked worker kills it and still lists it as a task. It also answers "got no worker upid",
+// but that answer can be lost. The daemon logs a worker's start right when it starts it, and later its end (pve-common
+// RESTEnvironment.pm#fork_worker, #log_task_result). So a worker with a logged end and no logged start never began, if
+// the cluster's log reaches back far enough. Logging can fail, so the task's own log must be empty too, and the target
+// untouched (see Run).
+func (p *Probe) lacksStart(ctx context.Context) string {
+	if !api.MatchAny(killedTexts, p.ExitStatus) || !slices.Equal(p.Log, []string{emptyLog}) {
+		return ""
+	}
+	// What can't be read proves nothing.
+	if !p.Host.SeesLog(ctx) {
+		return ""
+	}
+	tasks, err := p.tasks(ctx)
+	if err != nil || len(tasks) != 1 {
+		return ""
+	}
+	task, err := api.ParseUPID(tasks[0])
+	if err != nil {
+		return ""
+	}
+	at, err := p.Host.DirectEndpoint(ctx, task.Node) // other nodes' copies may be behind
+	if err != nil {
+		return ""
+	}
+	log, err := p.Host.Log(ctx, at)
+	// All nodes share the log, which drops its oldest lines. It has everything that this node wrote after its oldest
+	// line.
+	older := func(r inventory.LogRow) bool { return r.Node == task.Node && int64(r.Time) < int64(task.Start) }
+	says := func(what string) bool {
+		return slices.ContainsFunc(log, func(r inventory.LogRow) bool { return strings.HasPrefix(r.Message, what+" task "+tasks[0]) })
+	}
+	if err != nil || !slices.ContainsFunc(log, older) || says("starting") || !says("end") {
+		return ""
+	}
+	return fmt.Sprintf("the host could not start the task: its log is empty, and the cluster's log has its end, but no start (%s)", tasks[0])
+}

@@ -1,0 +1,195 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// GuestResult is the state of a guest that its op should keep.
+type GuestResult struct {
+	Probe *Probe
+	Now   op.Observed
+	Gone  string // why the guest is gone, or ""
+	Said  string // the task's end, for people
+	// Killed: the task's worker was killed or interrupted, so its exit status doesn't show how far it got.
+	Killed bool
+	// leftover is why a killed worker may have left a running process.
+	leftover string
+}
+
+// flockTexts are the errors of a task that didn't get a lock file. Then none of its processes is running.
+var flockTexts = api.WholeTexts(
+	`can't lock file '/var/lock/qemu-server/lock-[0-9]+\.conf' - got timeout`,
+	`can't lock file '/run/lock/lxc/pve-config-[0-9]+\.lock' - got timeout`,
+	`can't lock file '/var/lock/pve-manager/pve-migrate-[0-9]+' - got timeout`,
+)
+
+// LookAtGuest reads a guest that the op should keep or replace. It doesn't compare identities.
+func (p *Probe) LookAtGuest(ctx context.Context) (*GuestResult, error) {
+	s := &GuestResult{Probe: p, Said: fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))}
+	s.Killed = api.MatchAny(killedTexts, p.ExitStatus) && !api.MatchAny(flockTexts, p.ExitStatus)
+	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
+	switch {
+	case err != nil && inventory.IsHidden(err):
+		s.Gone = err.Error()
+		return s, nil
+	case err != nil:
+		return nil, err
+	case !at.Found:
+		s.Gone = fmt.Sprintf("there is no %s guest with VMID %d any more", p.Guest.Type, p.Guest.VMID)
+		return s, nil
+	}
+	s.Now = at.Config.Seen
+	if err := p.Host.ReadStatus(ctx, p.Guest, &s.Now, false); err != nil {
+		return nil, err
+	}
+	if s.Killed {
+		s.leftover, _, err = p.OrphanProcesses(ctx)
+	}
+	return s, err
+}
+
+// LookAtSameGuest is LookAtGuest for an op that keeps the guest's identity: another guest with the VMID means that it
+// is gone.
+func (p *Probe) LookAtSameGuest(ctx context.Context) (*GuestResult, error) {
+	s, err := p.LookAtGuest(ctx)
+	if err == nil && s.Gone == "" {
+		s.Gone = s.OtherGuest()
+	}
+	return s, err
+}
+
+// OtherGuest returns why the guest is another one or may be, or "" if it seems to be the same.
+func (s *GuestResult) OtherGuest() string {
+	alike := inventory.MatchIdentity(s.Probe.Before, s.Now)
+	switch {
+	case alike.Verdict(s.Probe.SaysDone()) == inventory.OtherGuest:
+		return fmt.Sprintf("VMID %d is now another guest: %s", s.Probe.Guest.VMID, alike.String())
+	case len(alike.Equal) == 0 && len(alike.Unequal) > 0:
+		return fmt.Sprintf("it can't be told whether VMID %d is the same guest: %s", s.Probe.Guest.VMID, alike.String())
+	}
+	return ""
+}
+
+// Began reports whether a task of the attempt is known to have run.
+func (s *GuestResult) Began() bool { return s.Probe.ExitStatus != "" }
+
+// Unclear returns a finding that leaves something undecided.
+func (s *GuestResult) Unclear(effect op.Effect, reasons ...string) host.Finding {
+	if s.leftover != "" {
+		reasons = append(reasons, s.leftover)
+	}
+	f := newFinding(effect, nil, reasons...)
+	f.MayStillAct = s.leftover != ""
+	return f
+}
+
+// Vanished decides about a guest that is gone.
+func (s *GuestResult) Vanished() host.Finding {
+	if !s.Probe.SaysDone() {
+		return s.Unclear(op.EffectUnknown, s.Gone)
+	}
+	return s.Probe.DoneBefore(s.Gone)
+}
+
+// DoneBefore decides about a successful task on a VMID whose guest is gone or unknown. An attempt's own token lost its
+// right with the announced guest, so the task was on that guest. With a shared token, it may have been on a later
+// guest.
+func (p *Probe) DoneBefore(gone string) host.Finding {
+	said := fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
+	if p.Attempt.Token.Name == "" {
+		return newFinding(op.EffectUnknown, nil, said, "and by now: "+gone, "whether the guest was still the announced one when the task began can't be told with a token "+
+			"whose rights do not go with the guest: compare when it was removed with the task's start")
+	}
+	p.replaced = true
+	return newFinding(op.EffectDone, nil, said, "and since: "+gone)
+}
+
+// Unchanged decides about a guest without a trace of the op.
+func (s *GuestResult) Unchanged(reason string) host.Finding {
+	if s.leftover != "" {
+		return s.Unclear(op.EffectUnknown, reason)
+	}
+	return newFinding(op.EffectNone, nil, reason)
+}
+
+// Reached decides about a guest that is as intended although the task doesn't report success, as another task may have
+// done it. made is the snapshot that the op should make, or nil.
+func (s *GuestResult) Reached(ctx context.Context, reason string, made *op.SnapshotSeen) (host.Finding, error) {
+	if s.Now.Node != s.Probe.Attempt.Node {
+		// One node's tasks don't show what happened to the guest on others.
+		return s.Unclear(op.EffectUnknown, reason, fmt.Sprintf("%s, and the guest is on node %s by now: it can have been a task there, look at its tasks", s.Said, s.Now.Node)), nil
+	}
+	own, rival, err := s.Probe.rival(ctx)
+	if err == nil && rival == "" && made != nil {
+		rival = madeNot(own, made)
+	}
+	switch {
+	case err != nil:
+		return host.Finding{}, err
+	case rival != "":
+		return s.Unclear(op.EffectUnknown, reason, s.Said+", and "+rival), nil
+	}
+	return newFinding(op.EffectDone, nil, reason, s.Said, fmt.Sprintf("node %s lists no other task that can have done it, nor does the cluster's log", s.Probe.Attempt.Node)), nil
+}
+
+// madeNot returns why a snapshot may not be from a task that has ended, or "" if it was made while the task ran. A
+// snapshot's time is when its task wrote it into the configuration, by the same clock as the task's times
+// (pve-guest-common AbstractConfig.pm#__snapshot_prepare).
+func madeNot(r inventory.TaskRow, made *op.SnapshotSeen) string {
+	u, err := api.ParseUPID(r.UPID)
+	switch {
+	case err != nil:
+		return err.Error()
+	case r.End == nil:
+		return fmt.Sprintf("when task %s ended is not listed yet: look again", r.UPID)
+	case made.Time < int64(u.Start) || made.Time > int64(*r.End):
+		return fmt.Sprintf("snapshot %s was made at %d by the node's clock, while task %s ran from %d to %d: another has made it",
+			made.Name, made.Time, r.UPID, u.Start, int64(*r.End))
+	}
+	return ""
+}
+
+// rival returns the attempt's task as its node lists it, and another task since the announcement that may have done
+// the same, or "". A task may be only in the cluster's log, where Sys.Syslog on / shows all.
+func (p *Probe) rival(ctx context.Context) (own inventory.TaskRow, rival string, err error) {
+	tr, err := p.Host.FilterFor(ctx, p.Attempt)
+	if err != nil {
+		return own, "", err
+	}
+	rows, err := p.Host.ListTasks(ctx, p.Attempt.Node, url.Values{
+		"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {tr.Type}, "vmid": {tr.ID}, "since": {fmt.Sprint(tr.From)},
+	})
+	if err != nil {
+		return own, "", err
+	}
+	logged, err := p.Host.LoggedTasks(ctx)
+	if err != nil {
+		return own, "", err
+	}
+	for _, row := range rows {
+		u, err := api.ParseUPID(row.UPID)
+		if err != nil || row.UPID == own.UPID {
+			continue // a task is briefly in both lists
+		}
+		if own.UPID != "" || !tr.Matches(u) {
+			return own, "it can have been task " + row.UPID + ": compare their times", nil
+		}
+		own = row
+	}
+	if own.UPID == "" {
+		return own, fmt.Sprintf("node %s does not list it any more, nor what else was done", p.Attempt.Node), nil
+	}
+	for _, u := range logged {
+		if u.Node == tr.Node && u.Type == tr.Type && u.ID == tr.ID && int64(u.Start) >= tr.From && u.String() != own.UPID {
+			return own, "it can have been task " + u.String() + ", of which only the cluster's log knows: compare their times", nil
+		}
+	}
+	return own, "", nil
+}

@@ -1,0 +1,45 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// ChangedVolumes lists a guest's volumes again on the node that will carry out an op, and returns what differs from
+// an earlier look at them.
+func ChangedVolumes(ctx context.Context, h *Cluster, node string, guest op.Guest, before op.DisksSeen) ([]string, error) {
+	lists := make(map[diskPlace]*listing)
+	for _, v := range before.Volumes {
+		lists[placeOf(node, guest, v.ID)] = new(listing)
+	}
+	for _, volid := range before.Missing {
+		lists[placeOf(node, guest, volid)] = new(listing)
+	}
+	readLists(ctx, h, lists)
+	var changed []string
+	note := func(format string, args ...any) { changed = append(changed, fmt.Sprintf(format, args...)) }
+	for _, was := range before.Volumes {
+		list := lists[placeOf(node, guest, was.ID)]
+		if list.err != nil {
+			return nil, list.err
+		}
+		now := list.volume(was.ID)
+		switch {
+		case now == nil:
+			note("%s: node %s had it a moment ago, and doesn't list it any more; find out what removed it before you order this again", was.ID, node)
+		case sizeOf(now) != was.Size && sizeOf(now) > 0 && was.Size > 0: // some are only known while the volume is active
+			note("%s: on node %s it has %d bytes, and had %d a moment ago; find out what changed it before you order this again", was.ID, node, sizeOf(now), was.Size)
+		}
+	}
+	for _, volid := range before.Missing {
+		switch list := lists[placeOf(node, guest, volid)]; {
+		case list.err != nil && !cantUse(list.err):
+			return nil, list.err
+		case list.volume(volid) != nil:
+			note("%s: it was missing a moment ago, and now node %s lists it; order this again if it may go", volid, node)
+		}
+	}
+	return changed, nil
+}

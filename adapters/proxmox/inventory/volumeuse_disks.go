@@ -1,0 +1,245 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+const listsAtOnce = 8 // lists of volumes read at a time
+
+// A diskPlace is a list of a guest's disks.
+type diskPlace struct {
+	node, storage string
+	owner         int
+}
+
+func (p diskPlace) compare(q diskPlace) int {
+	return cmp.Or(cmp.Compare(p.node, q.node), cmp.Compare(p.storage, q.storage), cmp.Compare(p.owner, q.owner))
+}
+
+// Disks looks for a guest's volumes on the node that will carry out an op. A guest's configuration can
+// move to another node without its disks. There, the same volume names mean other volumes or none.
+// Names, sizes and times can't tell two volumes apart, so Disks asks all nodes that don't share the
+// storage. Sizes are those that the volumes must have (GuestConfig.ExpectedSizes).
+func (g *Storages) Disks(ctx context.Context, node string, guest op.Guest, volids []string, sizes map[string]int64) (*op.DisksSeen, error) {
+	if len(volids) == 0 {
+		return nil, nil //nolint:nilnil // a guest without disks
+	}
+	l := &diskLook{Storages: g, node: node, guest: guest, lists: make(map[diskPlace]*listing)}
+	if err := l.ask(ctx, volids, true); err != nil {
+		return nil, err
+	}
+	for _, volid := range volids {
+		if err := l.compare(ctx, volid, sizes[volid]); err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(l.seen.NotAsked)
+	l.seen.NotAsked = slices.Compact(l.seen.NotAsked)
+	return &l.seen, nil
+}
+
+type diskLook struct {
+	*Storages
+
+	node  string
+	guest op.Guest
+	lists map[diskPlace]*listing // nil where the node is off
+	jobs  []string               // replication jobs of the guest
+	off   []string               // other nodes that may have the guest's volumes
+	seen  op.DisksSeen
+}
+
+func (l *diskLook) placeOf(volid string) diskPlace { return placeOf(l.node, l.guest, volid) }
+
+func placeOf(node string, guest op.Guest, volid string) diskPlace {
+	storage, name, _ := strings.Cut(volid, ":")
+	p := diskPlace{node, storage, VolumeOwner(name)}
+	if p.owner == 0 {
+		p.owner = guest.VMID // third-party names don't show the owner
+	}
+	return p
+}
+
+// ask lists the guest's volumes on each storage and node, in parallel. Unless here is set, it skips the
+// node that carries out the op.
+func (l *diskLook) ask(ctx context.Context, volids []string, here bool) error {
+	var online map[string]bool
+	for _, volid := range volids {
+		p := l.placeOf(volid)
+		onNode := l.byName(p.storage).On(l.node)
+		if here && onNode {
+			l.lists[p] = new(listing)
+		}
+		if l.Everywhere(p.storage) && (onNode || !here) {
+			continue
+		}
+		if online == nil {
+			state, err := l.host.State(ctx, l.host.Front)
+			if err != nil {
+				return err
+			}
+			online = state.Online
+		}
+		for other, on := range online {
+			if p.node = other; other == l.node || !l.byName(p.storage).On(other) {
+				continue
+			}
+			l.lists[p] = nil
+			if on {
+				l.lists[p] = new(listing)
+			} else {
+				l.off = append(l.off, other)
+			}
+		}
+	}
+	readLists(ctx, l.host, l.lists)
+	for _, p := range slices.SortedFunc(maps.Keys(l.lists), diskPlace.compare) { // so that each look reports the same error
+		list := l.lists[p]
+		if list == nil || list.err == nil {
+			continue
+		}
+		if p.node == l.node || !cantUse(list.err) {
+			return list.err
+		}
+		l.lists[p] = nil // that node can't use the storage
+	}
+	for p := range l.lists {
+		if p.node != l.node && l.isReplicable(p.storage) {
+			var err error
+			l.jobs, err = l.host.ReplicationJobs(ctx, l.guest.VMID)
+			return err
+		}
+	}
+	return nil
+}
+
+// readLists reads the lists in parallel, except for those that are nil.
+func readLists(ctx context.Context, h *Cluster, lists map[diskPlace]*listing) {
+	if len(lists) > 1 {
+		ctx = h.ChooseLister(ctx)
+	}
+	slots := make(chan struct{}, listsAtOnce)
+	var readers sync.WaitGroup
+	for p, list := range lists {
+		if list == nil {
+			continue
+		}
+		slots <- struct{}{}
+		readers.Go(func() {
+			defer func() { <-slots }()
+			list.rows, list.err = h.VolumesOf(ctx, p.node, p.storage, p.owner)
+		})
+	}
+	readers.Wait()
+}
+
+// cantUse reports whether a node answered that it can't use a storage.
+func cantUse(err error) bool {
+	e := api.AsStatus(err)
+	return e != nil && e.Status == http.StatusInternalServerError && e.FromAPI
+}
+
+func (l *diskLook) isReplicable(storage string) bool { return l.byName(storage).Type == "zfspool" }
+
+// isReplica reports whether replication explains that another node has a volume. A job copies ZFS
+// volumes to its target, which keeps them when a destroy of the guest is interrupted. After a failure
+// the guest may run on the target, but then the target has the copy.
+func (l *diskLook) isReplica(p diskPlace, copied bool) bool {
+	return l.isReplicable(p.storage) && slices.ContainsFunc(l.jobs, func(job string) bool {
+		return strings.HasSuffix(job, " to "+p.node) || copied && strings.HasSuffix(job, " to "+l.node)
+	})
+}
+
+// compare records which nodes have a volume.
+func (l *diskLook) compare(ctx context.Context, volid string, size int64) error {
+	at := l.placeOf(volid)
+	here := l.lists[at].volume(volid)
+	var there []string
+	for p, list := range l.lists {
+		if p.node == l.node || p.storage != at.storage || p.owner != at.owner || l.isReplica(p, here != nil) {
+			continue
+		}
+		if list == nil {
+			l.seen.NotAsked = append(l.seen.NotAsked, p.node)
+		} else if v := list.volume(volid); v != nil {
+			there = append(there, fmt.Sprintf("%s (%d bytes)", p.node, sizeOf(v)))
+		}
+	}
+	slices.Sort(there)
+	others := strings.Join(there, ", ")
+	wrong := func(format string, args ...any) {
+		l.seen.Wrong = append(l.seen.Wrong, volid+": "+fmt.Sprintf(format, args...))
+	}
+	switch {
+	case here == nil && others != "":
+		wrong("node %s does not have it, but node %s does; move the guest's configuration back there, or the volume to node %s", l.node, others, l.node)
+		return nil
+	case here == nil:
+		return l.unlisted(ctx, at, volid)
+	}
+	now := sizeOf(here)
+	seen := op.ListedVolume{VolumeSeen: op.VolumeSeen{ID: volid, Size: now, Content: here.Content, VMID: at.owner}, Expected: size}
+	if here.CTime != nil {
+		seen.CTime = max(0, int64(*here.CTime))
+	}
+	l.seen.Volumes = append(l.seen.Volumes, seen)
+	if others != "" {
+		// If the nodes share the storage, deleting "the other one" would delete the volume. So the message
+		// names that case first.
+		wrong("node %s has it (%d bytes), and so has node %s; if these nodes share storage %s, this is one volume: mark the storage as shared. "+
+			"Otherwise find out which volume is the guest's, move its configuration there if necessary, and delete the other one", l.node, now, others, at.storage)
+	}
+	// Storages round up, and some keep metadata in the volume.
+	if size > 0 && now > 0 && max(now, size)-min(now, size) >= sizeStep+size/4096 {
+		tool := map[op.GuestType]string{op.QEMU: "qm disk", op.LXC: "pct"}[l.guest.Type]
+		wrong("on node %s it has %d bytes, but the guest's configuration says %d; it was resized by hand, or is another volume of that name. If it is the right one, run %s rescan --vmid %d on node %s",
+			l.node, now, size, tool, l.guest.VMID, l.node)
+	}
+	return nil
+}
+
+// unlisted records a volume that no node lists as missing, if the reader would have seen it.
+func (l *diskLook) unlisted(ctx context.Context, at diskPlace, volid string) error {
+	err := l.host.WouldListDisks(ctx, at.storage, at.owner, "whether "+volid+" is there")
+	if signer := l.host.Signer; signer.Excuses(err, "whether the guest's disks are on its node, as large as its configuration says") {
+		if v, claimed := signer.Claimed[volid]; !claimed || v != nil {
+			return nil
+		}
+		err = nil
+	}
+	l.seen.Missing = append(l.seen.Missing, volid)
+	return err
+}
+
+func sizeOf(v *Volume) int64 {
+	if v.Size == nil {
+		return 0
+	}
+	return max(0, int64(*v.Size))
+}
+
+// volume finds a volume in a list, ignoring the base of linked clones. A nil list is empty.
+func (l *listing) volume(volid string) *Volume {
+	if l == nil {
+		return nil
+	}
+	name := func(volid string) string {
+		_, name, _ := strings.Cut(volid, ":")
+		return withoutBase(name)
+	}
+	i := slices.IndexFunc(l.rows, func(row Volume) bool { return name(row.VolID) == name(volid) })
+	if i < 0 {
+		return nil
+	}
+	return &l.rows[i]
+}

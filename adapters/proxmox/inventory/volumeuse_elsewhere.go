@@ -1,0 +1,51 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// sizeStep is how much a volume's size can change when it is moved, because storages round up.
+const sizeStep = 4 << 20
+
+// Elsewhere returns volumes that may be v after a move: those of its size that belong to one of the
+// owners. The result is a hint for people, so storages that can't be listed are skipped.
+func (g *Storages) Elsewhere(ctx context.Context, v op.VolumeSeen, owners []int) []string {
+	if _, err := g.size(ctx, "", ""); err != nil {
+		return nil
+	}
+	at := make([]nodeStorage, 0, len(g.sizes))
+	for s := range g.sizes {
+		at = append(at, s)
+	}
+	slices.SortFunc(at, func(a, b nodeStorage) int {
+		return cmp.Or(strings.Compare(a.storage, b.storage), strings.Compare(a.node, b.node))
+	})
+	var found []string
+	asked := make(map[string]bool) // storages that all nodes share
+	for _, s := range at {
+		if asked[s.storage] {
+			continue
+		}
+		for _, owner := range owners {
+			rows, err := g.host.VolumesOf(ctx, s.node, s.storage, owner)
+			if err != nil {
+				continue
+			}
+			asked[s.storage] = g.Everywhere(s.storage)
+			for _, row := range rows {
+				if row.Size == nil || row.VMID == nil || row.Content != v.Content || int(*row.VMID) != owner {
+					continue
+				}
+				if size := int64(*row.Size); max(size, v.Size)-min(size, v.Size) < sizeStep {
+					found = append(found, row.VolID+" on node "+s.node)
+				}
+			}
+		}
+	}
+	return found
+}

@@ -1,0 +1,135 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// An UnsettledError means that a guest was read, but not who else uses its volumes.
+type UnsettledError struct {
+	Seen op.Observed
+	Err  error
+}
+
+func (e *UnsettledError) Error() string { return e.Err.Error() }
+
+func (e *UnsettledError) Unwrap() error { return e.Err }
+
+// ObserveVolumes adds the state of a guest's volumes to seen: who else uses them or has linked clones of
+// them, which ones the host can't remove, and whether they are where they should be. With stray, it
+// includes disks that have the guest's number but aren't in its configuration.
+func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observed, config GuestConfig, stray bool) (op.Observed, error) {
+	volids, doubts, err := h.OwnVolumes(ctx, g, config)
+	if err != nil || len(volids) == 0 && !stray {
+		return seen, err
+	}
+	for _, volid := range slices.Sorted(maps.Keys(doubts)) {
+		if h.Signer.Excuses(doubts[volid], "whose "+volid+" is") {
+			delete(doubts, volid)
+		}
+		if IsPrivilegeError(doubts[volid]) {
+			return seen, doubts[volid]
+		}
+	}
+	m, err := ReadStorages(ctx, h)
+	if err != nil {
+		return seen, err
+	}
+	if stray {
+		if seen.Stray, err = m.stray(ctx, seen.Node, g, volids); err != nil {
+			return seen, err
+		}
+		volids = append(volids, seen.Stray...)
+		seen.Volumes = slices.Sorted(slices.Values(slices.Concat(seen.Volumes, seen.Stray)))
+	}
+	var look []string
+	for _, volid := range volids {
+		storage, _, _ := strings.Cut(volid, ":")
+		why, err := m.unusable(ctx, seen.Node, storage)
+		if err == nil && why == "" {
+			err = doubts[volid]
+		}
+		if err != nil {
+			return seen, err
+		}
+		if why != "" {
+			seen.Stays = append(seen.Stays, volid+": "+why)
+		}
+		// A guest may have moved, without its disks, to a node that lacks their storage.
+		if why == "" || !m.Everywhere(storage) && !m.byName(storage).On(seen.Node) {
+			look = append(look, volid)
+		}
+	}
+	uses, skipped, err := m.Users(ctx, VolumeQuery{Node: seen.Node, VolIDs: volids, Own: &g, SkipUnreadable: true})
+	if err != nil {
+		return seen, err
+	}
+	addUsers(&seen, uses, skipped)
+	if seen.Disks, err = m.Disks(ctx, seen.Node, g, look, config.ExpectedSizes()); err != nil {
+		return seen, err
+	}
+	list := h.ListOnce()
+	for _, volid := range seen.Volumes {
+		storage, _, _ := strings.Cut(volid, ":")
+		if !m.mayHaveUnnamedClones(seen, volid) {
+			continue
+		}
+		if why, _ := m.unusable(ctx, seen.Node, storage); why != "" {
+			continue // it stays
+		}
+		rows, err := list(ctx, seen.Node, storage, 0) // clones belong to other guests
+		if err != nil {
+			return seen, fmt.Errorf("look for clones of %s: %w", volid, err)
+		}
+		seen.Clones = append(seen.Clones, ClonesOf(volid, rows)...)
+	}
+	slices.Sort(seen.Clones)
+	seen.Clones = slices.Compact(seen.Clones)
+	return seen, nil
+}
+
+// addUsers adds the result of a search to seen.
+func addUsers(seen *op.Observed, uses []VolumeUse, skipped SkippedGuests) {
+	for _, u := range uses {
+		if u.clone {
+			seen.Clones = append(seen.Clones, u.Value)
+			continue
+		}
+		text := u.String()
+		if u.Value != "" && u.Value == u.VolID {
+			text += " (" + u.VolID + ")"
+		}
+		seen.Users = append(seen.Users, text)
+	}
+	all, refused := skipped.Texts()
+	seen.Users = slices.Compact(slices.Sorted(slices.Values(seen.Users)))
+	seen.NotSeen, seen.Unread = addNew(seen.NotSeen, all), addNew(seen.Unread, refused)
+}
+
+func addNew(list, more []string) []string {
+	for _, text := range more {
+		if !slices.Contains(list, text) {
+			list = append(list, text)
+		}
+	}
+	return list
+}
+
+// mayHaveUnnamedClones reports whether only the storage's full list shows all linked clones of a volume.
+// Configurations lack those that only a snapshot names, that an interrupted clone has left, or whose names
+// don't show the base. The host refuses to destroy a virtual machine with such clones, but removes a
+// container's other volumes first. Containers have linked clones only on ZFS, RBD and by plugins, and for
+// ZFS and RBD the host reads the full list anyway.
+func (g *Storages) mayHaveUnnamedClones(seen op.Observed, volid string) bool {
+	storage, _, _ := strings.Cut(volid, ":")
+	switch g.byName(storage).Type {
+	case "zfspool", "rbd":
+		return seen.Type == op.LXC
+	}
+	return seen.Template && IsNamedByPlugin(volid)
+}

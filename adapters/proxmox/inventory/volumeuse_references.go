@@ -1,0 +1,321 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// readersPerNode is how many guests of a node a search reads at a time. The inventory limits all searches
+// together.
+const readersPerNode = 8
+
+// A Reference is a place in a guest's configuration that names a volume, device or folder.
+type Reference struct {
+	Guest Placement
+	where string // such as "scsi1", or "snapshot before scsi0"
+	Value string // empty if the guest as a whole may use it
+}
+
+func (r Reference) String() string { return r.Guest.String() + " " + r.where }
+
+// IsDetached reports whether the guest only lists the disk as unused.
+func (r Reference) IsDetached() bool { return detachedKey.MatchString(r.where) }
+
+var detachedKey = regexp.MustCompile(`^unused\d+$`)
+
+// A referenceSearch is for guests that refer to something.
+type referenceSearch struct {
+	Refers  func(r Reference) bool
+	Nodes   []string // whose guests must be read; nil for all
+	others  bool     // also read guests of other nodes that are online
+	owners  []int    // also search the snapshots of these guests
+	raw     bool     // also search raw LXC options, which takes another read
+	present bool     // skip the guests that can't be read, and return them
+}
+
+func (s referenceSearch) needs(node string) bool {
+	return s.Nodes == nil || slices.Contains(s.Nodes, node)
+}
+
+// isBusyOwner reports whether a task has locked one of the owners. Tasks create volumes before a configuration refers to
+// them. At the target of a migration, they are the guest's only disks a moment later.
+func (s referenceSearch) isBusyOwner(g Placement) bool {
+	idle := g.Lock == "" || g.Lock == "suspended" || g.Lock == "mounted" // no task holds these locks
+	return !idle && slices.Contains(s.owners, g.Guest.VMID)
+}
+
+// SkippedGuests are the guests that a search couldn't read.
+type SkippedGuests struct {
+	Offline []Placement // their nodes are off
+	Refused []Placement // the host doesn't show their configurations
+}
+
+// Texts names all of the guests, and the refused ones alone.
+func (s SkippedGuests) Texts() (all, refused []string) {
+	refused = OfflineTexts(s.Refused)
+	return append(OfflineTexts(s.Offline), refused...), refused
+}
+
+// isRefused reports whether the host has denied a read. Other errors may pass, so they fail a search, which is then repeated.
+func isRefused(err error) bool {
+	e := api.AsStatus(err)
+	return e != nil && e.Status == http.StatusForbidden
+}
+
+// UnreadableGuests reads all guests as a search does, and returns those that it skips.
+func UnreadableGuests(ctx context.Context, h *Cluster) (SkippedGuests, error) {
+	_, skipped, err := findReferences(ctx, h, referenceSearch{Refers: func(Reference) bool { return false }, present: true})
+	return skipped, err
+}
+
+// GuestsReferring returns where guests refer to something, such as "qemu/105 scsi1".
+func GuestsReferring(ctx context.Context, h *Cluster, refers func(value string) bool) ([]string, error) {
+	found, _, err := findReferences(ctx, h, referenceSearch{Refers: func(r Reference) bool { return refers(r.Value) }, raw: true})
+	return ReferenceTexts(found), err
+}
+
+// ReferenceTexts returns sorted, unique texts.
+func ReferenceTexts(found []Reference) []string {
+	var all []string
+	for _, r := range found {
+		all = append(all, r.String())
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// findReferences reads each guest of the cluster once. It fails unless the token sees all guests, because the host
+// doesn't check who uses a volume.
+func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found []Reference, _ SkippedGuests, err error) {
+	if err := h.SeesAllGuests(ctx); err != nil {
+		return nil, SkippedGuests{}, err
+	}
+	guests, err := h.AllGuests(ctx)
+	if err != nil {
+		return nil, SkippedGuests{}, err
+	}
+	l := &runningSearch{referenceSearch: s, host: h, began: api.ReadSince(ctx), off: make(map[string]bool)}
+	l.shared = host.SharedSince(ctx, l.began)
+	if err := l.ownersListed(ctx, guests, s.owners); err != nil {
+		return nil, SkippedGuests{}, err
+	}
+	for _, g := range guests {
+		if s.isBusyOwner(g) {
+			found = append(found, Reference{Guest: g, where: "locked (" + api.Clip(g.Lock) + ") by a task that may be making it: wait for its end, or unlock the guest if none is running"})
+		}
+	}
+	state, err := h.State(ctx, h.Front)
+	if err != nil {
+		return nil, SkippedGuests{}, err
+	}
+	var away []Placement
+	guests = slices.DeleteFunc(guests, func(g Placement) bool {
+		off := !state.Online[g.Node]
+		// The guest that a volume is named for most likely uses it.
+		if off && (s.needs(g.Node) || s.others && slices.Contains(s.owners, g.Guest.VMID)) {
+			away = append(away, g)
+		}
+		return off || !s.others && !s.needs(g.Node)
+	})
+	if len(away) > 0 && !s.present {
+		return nil, SkippedGuests{}, fmt.Errorf("whether a guest uses it can't be told: %s can't be read, as their nodes are off: turn them on", strings.Join(OfflineTexts(away), "; "))
+	}
+	l.away, l.found = away, found
+	h.LongestUnread(guests)
+	byNode := make(map[string][]Placement)
+	for _, g := range guests {
+		byNode[g.Node] = append(byNode[g.Node], g)
+	}
+	var readers sync.WaitGroup
+	for _, guests := range byNode {
+		next := make(chan Placement, len(guests))
+		for _, g := range guests {
+			next <- g
+		}
+		close(next)
+		for range min(readersPerNode, len(guests)) {
+			readers.Go(func() {
+				for g := range next {
+					l.read(ctx, g)
+				}
+			})
+		}
+	}
+	readers.Wait()
+	return l.found, SkippedGuests{l.away, l.refused}, l.failed
+}
+
+// A runningSearch is a search under way.
+type runningSearch struct {
+	referenceSearch
+
+	host   *Cluster
+	began  time.Time // reads of other searches since then count
+	shared time.Time // and since then, if they show that a guest refers to nothing that is searched for
+
+	mu      sync.Mutex
+	found   []Reference     // guarded by mu
+	off     map[string]bool // guarded by mu: nodes that went offline meanwhile
+	away    []Placement     // guarded by mu
+	refused []Placement     // guarded by mu
+	failed  error           // guarded by mu: the first error, which ends the search
+}
+
+func (l *runningSearch) read(ctx context.Context, g Placement) {
+	l.mu.Lock()
+	skip := l.failed != nil
+	if l.off[g.Node] {
+		l.away, skip = append(l.away, g), true
+	}
+	l.mu.Unlock()
+	if skip {
+		return
+	}
+	since := l.shared
+	if slices.Contains(l.owners, g.Guest.VMID) {
+		since = l.began // the likeliest user
+	}
+	named, err := l.namedBy(ctx, g, since)
+	if slices.ContainsFunc(named, l.Refers) && since.Before(l.began) {
+		named, err = l.namedBy(ctx, g, l.began) // people may have just detached the disk, as they were told to
+	}
+	if IsNoGuest(err, g.Node, g.Guest) {
+		named, err = l.follow(ctx, g.Guest.VMID)
+	}
+	off := err != nil && l.present && api.Unanswered(err) && (!l.needs(g.Node) || l.isOff(ctx, g.Node))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case off:
+		l.off[g.Node], l.away = true, append(l.away, g)
+	case l.present && isRefused(err):
+		l.refused = append(l.refused, g)
+	case isRefused(err) && l.host.Signer.Excuses(err, "whether "+g.String()+" uses it"):
+	case err != nil && l.failed == nil:
+		l.failed = fmt.Errorf("whether %s guest %d uses it: %w", g.Guest.Type, g.Guest.VMID, err)
+	}
+	l.found = append(l.found, slices.DeleteFunc(named, func(r Reference) bool { return !l.Refers(r) })...)
+}
+
+// follow reads the guest that has a VMID now, because the listed one is gone. In a large cluster, some guest
+// is nearly always being moved, removed or replaced.
+func (l *runningSearch) follow(ctx context.Context, vmid int) ([]Reference, error) {
+	ctx = api.ReadAgain(ctx) // the earlier list is outdated
+	guests, err := l.host.AllGuests(ctx)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(guests, func(g Placement) bool { return g.Guest.VMID == vmid })
+	if i < 0 {
+		return nil, l.ownersListed(ctx, nil, []int{vmid})
+	}
+	now := guests[i]
+	if l.isBusyOwner(now) {
+		return nil, fmt.Errorf("it was moved or replaced, and is locked (%s): ask again", api.Clip(now.Lock))
+	}
+	named, err := l.namedBy(ctx, now, l.began)
+	if IsNoGuest(err, now.Node, now.Guest) {
+		return nil, fmt.Errorf("it is moving or being removed, ask again: %w", err)
+	}
+	return named, err
+}
+
+// isOff reports whether the cluster considers a node offline; false if it can't be asked.
+func (l *runningSearch) isOff(ctx context.Context, node string) bool {
+	state, err := l.host.State(api.ReadAgain(ctx), l.host.Front)
+	return err == nil && !state.Online[node]
+}
+
+// OfflineTexts names the first few guests of each node.
+func OfflineTexts(away []Placement) []string {
+	const shown = 5
+	byNode := make(map[string][]string)
+	var nodes []string
+	for _, g := range away {
+		if byNode[g.Node] == nil {
+			nodes = append(nodes, g.Node)
+		}
+		byNode[g.Node] = append(byNode[g.Node], g.String())
+	}
+	slices.Sort(nodes)
+	var parts []string
+	for _, node := range nodes {
+		names := byNode[node]
+		slices.Sort(names)
+		text := strings.Join(names[:min(shown, len(names))], ", ")
+		if len(names) > shown {
+			text += fmt.Sprintf(" and %d more", len(names)-shown)
+		}
+		parts = append(parts, text+" on node "+node)
+	}
+	return parts
+}
+
+// ownersListed returns an error if one of the owners exists but isn't listed. The token may lack rights on
+// that guest alone.
+func (l *runningSearch) ownersListed(ctx context.Context, guests []Placement, owners []int) error {
+	for _, vmid := range owners {
+		if vmid == 0 || slices.ContainsFunc(guests, func(g Placement) bool { return g.Guest.VMID == vmid }) {
+			continue
+		}
+		free, err := l.host.VMIDFree(ctx, l.host.Front, vmid)
+		switch {
+		case err != nil:
+			return err
+		case !free:
+			return lacksPrivilege("whether guest %d uses it can't be told: VMID %d is in use and token %s does not see by whom, give it VM.Audit on /vms/%d",
+				vmid, vmid, l.host.TokenID, vmid)
+		}
+	}
+	return nil
+}
+
+// namedBy returns everything that a guest refers to, including pending changes and, for owners, snapshots.
+func (l *runningSearch) namedBy(ctx context.Context, g Placement, since time.Time) ([]Reference, error) {
+	named, err := l.host.Mentions(ctx, g, since)
+	if err != nil {
+		return nil, err
+	}
+	found := references(g, "", named)
+	if l.raw && g.Guest.Type == op.LXC {
+		more, err := l.host.ConfigMentions(ctx, g, "", since)
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, references(g, "", more)...)
+	}
+	if !slices.Contains(l.owners, g.Guest.VMID) {
+		return found, nil
+	}
+	rows, _, err := l.host.Snapshots(ctx, g.Node, g.Guest)
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		more, err := l.host.ConfigMentions(ctx, g, "?snapshot="+url.QueryEscape(row.Name), since)
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, references(g, "snapshot "+api.Clip(row.Name)+" ", more)...)
+	}
+	return found, nil
+}
+
+func references(g Placement, in string, named []Mention) []Reference {
+	found := make([]Reference, len(named))
+	for i, m := range named {
+		found[i] = Reference{Guest: g, where: in + m.Key, Value: m.Value}
+	}
+	return found
+}

@@ -1,0 +1,282 @@
+package inventory
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+)
+
+// Storages are the storages of the cluster. They find out whether two names mean one volume. Everything is
+// read once, when it is first needed. It must not be used concurrently.
+type Storages struct {
+	host   *Cluster
+	rows   []storage
+	sizes  map[nodeStorage]int64
+	lists  map[nodeVolume]listing // what VolumesLike has listed
+	broken map[nodeStorage]string // why nodes can't use storages; empty if they can
+}
+
+// A nodeStorage is a storage as one node has it.
+type nodeStorage struct{ node, storage string }
+
+// A nodeVolume is a volume as one node has it.
+type nodeVolume struct{ node, volid string }
+
+type listing struct {
+	rows []Volume
+	err  error
+}
+
+// ReadStorages reads the definitions of all storages.
+func ReadStorages(ctx context.Context, h *Cluster) (*Storages, error) {
+	rows, err := h.Storages(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]storage, len(rows))
+	for i, s := range rows {
+		all[i] = storage{s}
+	}
+	return &Storages{host: h, rows: all, lists: make(map[nodeVolume]listing), broken: make(map[nodeStorage]string)}, nil
+}
+
+// byName returns a storage. If the cluster doesn't define it, only the name is set.
+func (g *Storages) byName(name string) storage {
+	i := slices.IndexFunc(g.rows, func(s storage) bool { return s.Name == name })
+	if i < 0 {
+		return storage{Storage{Name: name}}
+	}
+	return g.rows[i]
+}
+
+// IsDefined reports whether the cluster defines a storage for a node.
+func (g *Storages) IsDefined(name, node string) bool {
+	s := g.byName(name)
+	return s.Type != "" && s.On(node)
+}
+
+// Everywhere reports whether all nodes have the same volumes on a storage: because it is shared, or
+// because its folder lies inside a shared file system.
+func (g *Storages) Everywhere(name string) bool {
+	s := g.byName(name)
+	return bool(s.Shared) || s.folder() != "" && slices.ContainsFunc(g.rows, func(o storage) bool {
+		return bool(o.Shared) && o.folder() != "" && isUnder(s.folder(), o.folder())
+	})
+}
+
+// perhapsShared reports whether nodes may have the same volumes on a storage that isn't marked as shared:
+// on a share that each of them mounts, on a disk that all are connected to, or by a third-party plugin.
+func (s storage) perhapsShared() bool {
+	return s.Type == "dir" || s.Type == "lvm" || families[s.Type] == ""
+}
+
+// unusable returns why a node can't remove anything from a storage; empty if it can.
+func (g *Storages) unusable(ctx context.Context, node, storage string) (string, error) {
+	at := nodeStorage{node, storage}
+	if why, known := g.broken[at]; known {
+		return why, nil
+	}
+	why, err := g.whyUnusable(ctx, at)
+	if err == nil {
+		g.broken[at] = why
+	}
+	return why, err
+}
+
+func (g *Storages) whyUnusable(ctx context.Context, at nodeStorage) (string, error) {
+	s := g.byName(at.storage)
+	switch {
+	case s.Type == "":
+		return fmt.Sprintf("storage %s is not defined any more", at.storage), nil
+	case bool(s.Disabled):
+		return fmt.Sprintf("storage %s is disabled", at.storage), nil
+	case !s.On(at.node):
+		return fmt.Sprintf("storage %s is not defined for node %s", at.storage, at.node), nil
+	}
+	path := fmt.Sprintf("/nodes/%s/storage/%s/status", url.PathEscape(at.node), url.PathEscape(at.storage))
+	var status struct {
+		Active *api.Flag `json:"active"`
+	}
+	if err := g.host.ReadNode(ctx, at.node, path, &status); err != nil {
+		return "", err
+	}
+	if status.Active == nil {
+		return "", fmt.Errorf("GET %s: it is not said whether the storage is active", path)
+	}
+	if !*status.Active {
+		return fmt.Sprintf("storage %s is not active on node %s", at.storage, at.node), nil
+	}
+	return "", nil
+}
+
+// size returns the size of a storage's file system or pool; 0 if it is unavailable or unknown. Nodes
+// report the sizes of all storages every few seconds.
+func (g *Storages) size(ctx context.Context, node, storage string) (int64, error) {
+	if g.sizes == nil {
+		const path = "/cluster/resources?type=storage"
+		var rows []struct {
+			Storage string     `json:"storage"`
+			Node    string     `json:"node"`
+			Status  string     `json:"status"`
+			Size    api.Number `json:"maxdisk"`
+		}
+		if err := g.host.ReadCluster(ctx, path, &rows); err != nil {
+			return 0, err
+		}
+		g.sizes = make(map[nodeStorage]int64, len(rows))
+		for _, row := range rows {
+			if row.Status == "available" {
+				g.sizes[nodeStorage{row.Node, row.Storage}] = int64(row.Size)
+			}
+		}
+	}
+	return g.sizes[nodeStorage{node, storage}], nil
+}
+
+// asLarge reports whether two storages may be one by their sizes, which can change slightly between two
+// reads if others use the same pool.
+func (g *Storages) asLarge(ctx context.Context, a, b nodeStorage) (bool, error) {
+	mine, err := g.size(ctx, a.node, a.storage)
+	if err != nil {
+		return false, err
+	}
+	theirs, err := g.size(ctx, b.node, b.storage)
+	return mine == 0 || theirs == 0 || max(mine, theirs)-min(mine, theirs) <= max(mine, theirs)/100, err
+}
+
+// related returns the other storages that may have the volumes that a storage has on a node.
+func (g *Storages) related(ctx context.Context, node, storage string) ([]relatedStorage, error) {
+	own := g.byName(storage)
+	var all []relatedStorage
+	for _, s := range g.rows {
+		k := own.relationTo(s)
+		if k == unrelated || s.Name == storage {
+			continue
+		}
+		r := relatedStorage{storage: s, relation: k, node: node}
+		if !s.On(node) {
+			// Other nodes only have the same volumes on a shared storage.
+			if !g.Everywhere(own.Name) && !g.Everywhere(s.Name) {
+				continue
+			}
+			r.node, _, _ = strings.Cut(s.Nodes, ",")
+		}
+		if k == maybeSameBacking {
+			alike, err := g.asLarge(ctx, nodeStorage{node, storage}, nodeStorage{r.node, s.Name})
+			if err != nil {
+				return nil, err
+			}
+			if !alike {
+				continue
+			}
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+type relatedStorage struct {
+	storage
+
+	relation relation
+	node     string // where it can be asked
+}
+
+// copyAge is the time difference that tells a copy from its original, which has the same name and size.
+// Nodes may see outdated times of files on a share while these are written to. ISO images aren't.
+const copyAge = 5 * time.Minute
+
+// isSame reports whether two storages list the same volume under a name.
+func (g *Storages) isSame(ctx context.Context, at nodeStorage, name string, other nodeStorage) (bool, error) {
+	mine, err := g.row(ctx, at, name)
+	if err != nil {
+		return false, err
+	}
+	theirs, err := g.row(ctx, other, name)
+	switch {
+	case err != nil:
+		return false, err
+	case mine == nil || theirs == nil:
+		return false, nil
+	case mine.Size != nil && theirs.Size != nil && *mine.Size != *theirs.Size:
+		return false, nil
+	case mine.CTime != nil && theirs.CTime != nil:
+		apart := time.Duration(max(*mine.CTime, *theirs.CTime)-min(*mine.CTime, *theirs.CTime)) * time.Second
+		if apart > copyAge || apart > 0 && ownerless.MatchString(name) {
+			return false, nil
+		}
+	}
+	moved, err := g.movedBetween(ctx, at, other, VolumeOwner(name))
+	return !moved && err == nil, err
+}
+
+// movedBetween reports whether a recorded move proves that two storages hold different files for a guest.
+func (g *Storages) movedBetween(ctx context.Context, a, b nodeStorage, vmid int) (bool, error) {
+	node := a.node
+	switch {
+	case g.host.MovedBetween == nil, vmid == 0:
+		return false, nil
+	case g.Everywhere(a.storage) && g.Everywhere(b.storage):
+		node = ""
+	case a.node != b.node:
+		return false, nil
+	}
+	return g.host.MovedBetween(ctx, vmid, node, g.byName(a.storage).Location(), g.byName(b.storage).Location())
+}
+
+// row returns a volume as its storage lists it; nil if there is none.
+func (g *Storages) row(ctx context.Context, at nodeStorage, name string) (*Volume, error) {
+	v := nodeVolume{at.node, at.storage + ":" + name}
+	l, known := g.lists[v]
+	if !known {
+		l.rows, l.err = g.host.VolumesLike(ctx, at.node, at.storage, name)
+		g.lists[v] = l
+	}
+	if l.err != nil {
+		return nil, l.err
+	}
+	if i := slices.IndexFunc(l.rows, func(r Volume) bool { return r.VolID == v.volid }); i >= 0 {
+		return &l.rows[i], nil
+	}
+	return nil, g.host.WouldList(ctx, at.node, at.storage, name)
+}
+
+// Names returns all storages that have a volume, sorted: its own, those on the same or a nested backing
+// storage, and those that list the same volume. Storages that can't be listed are left out.
+func (g *Storages) Names(ctx context.Context, node, volid string) ([]string, error) {
+	storage, name, _ := strings.Cut(volid, ":")
+	all := []string{storage}
+	relatives, err := g.related(ctx, node, storage)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range relatives {
+		if r.relation > maybeSameBacking {
+			if g.byName(storage).names(r.storage) {
+				all = append(all, r.Name)
+			}
+			continue
+		}
+		// Asking an unavailable storage may take long.
+		size, err := g.size(ctx, r.node, r.Name)
+		if err != nil {
+			return nil, err
+		}
+		if size == 0 {
+			continue
+		}
+		switch same, err := g.isSame(ctx, nodeStorage{node, storage}, name, nodeStorage{r.node, r.Name}); {
+		case IsPrivilegeError(err):
+			return nil, err
+		case same:
+			all = append(all, r.Name)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all), nil
+}

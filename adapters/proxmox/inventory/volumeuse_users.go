@@ -1,0 +1,268 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A VolumeUse is a guest's reference to a volume, by any of its names.
+type VolumeUse struct {
+	Reference
+
+	VolID string // as in the query
+	doubt string // why it may be another volume; empty if it isn't
+	clone bool   // the guest has a linked clone of it
+}
+
+// String returns a text such as "qemu/106 scsi1 (as other:107/vm-107-disk-0.raw)".
+func (u VolumeUse) String() string {
+	text := u.Reference.String()
+	if u.clone {
+		text += " (linked clone " + api.Clip(u.Value) + ")"
+	} else if u.Value != u.VolID {
+		text += " (as " + api.Clip(u.Value) + ")"
+	}
+	if u.doubt != "" {
+		text += ", possibly: " + api.ClipTo(u.doubt, api.MaxReason)
+	}
+	return text
+}
+
+// UseTexts returns sorted, unique texts.
+func UseTexts(uses []VolumeUse) []string {
+	var all []string
+	for _, u := range uses {
+		all = append(all, u.String())
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// A VolumeQuery asks who uses volumes that a node is about to remove.
+type VolumeQuery struct {
+	Node   string
+	VolIDs []string
+	Own    *op.Guest // a guest to ignore
+	Owners []int     // also search the snapshots of these guests
+	// SkipUnreadable skips and returns the guests that are on offline nodes, or that the host doesn't show.
+	SkipUnreadable bool
+}
+
+// Users finds the guests that refer to volumes, by any storage's name or by path. If each node has its own
+// storage of that name, only guests of the same node count.
+func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, SkippedGuests, error) {
+	if len(q.VolIDs) == 0 {
+		return nil, SkippedGuests{}, nil
+	}
+	s := referenceSearch{
+		Nodes: []string{q.Node}, owners: q.Owners, present: q.SkipUnreadable,
+		others: len(q.Owners) > 0, // a guest may have moved to another node without the volume
+	}
+	paths := make(map[string]string)
+	byName := make(map[string][]string)
+	for _, volid := range q.VolIDs {
+		storage, name, _ := strings.Cut(volid, ":")
+		byName[withoutBase(name)] = append(byName[withoutBase(name)], volid)
+		for _, p := range g.byName(storage).paths(name) {
+			paths[p] = volid
+		}
+		spread, err := g.seenElsewhere(ctx, q.Node, storage)
+		if err != nil {
+			return nil, SkippedGuests{}, err
+		}
+		if spread {
+			s.Nodes = nil
+		}
+		s.others = s.others || g.byName(storage).perhapsShared()
+	}
+	// Guests can also be given a folder on a container's disk.
+	at := func(place string) string {
+		for p, volid := range paths {
+			if isUnder(usualPath(place), p) || isUnder(wholePath(place), p) {
+				return volid
+			}
+		}
+		return ""
+	}
+	s.Refers = func(r Reference) bool {
+		if q.Own != nil && r.Guest.Guest == *q.Own {
+			return false
+		}
+		if strings.HasPrefix(r.Value, "/") {
+			return at(r.Value) != ""
+		}
+		_, name, _ := strings.Cut(r.Value, ":")
+		return byName[withoutBase(name)] != nil || byName[baseOf(name)] != nil
+	}
+	found, skipped, err := findReferences(ctx, g.host, s)
+	if err != nil {
+		return nil, SkippedGuests{}, err
+	}
+	var uses []VolumeUse
+	for _, r := range found {
+		if r.Value == "" {
+			uses = append(uses, VolumeUse{Reference: r})
+			continue
+		}
+		if strings.HasPrefix(r.Value, "/") {
+			volid := at(r.Value)
+			storage, _, _ := strings.Cut(volid, ":")
+			if r.Guest.Node == q.Node || g.Everywhere(storage) {
+				uses = append(uses, VolumeUse{Reference: r, VolID: volid})
+			}
+			continue
+		}
+		storage, name, _ := strings.Cut(r.Value, ":")
+		for _, volid := range byName[withoutBase(name)] {
+			if means, doubt := g.means(ctx, r, q.Node, volid); means {
+				uses = append(uses, VolumeUse{Reference: r, VolID: volid, doubt: doubt})
+			}
+		}
+		base := Reference{Guest: r.Guest, Value: storage + ":" + baseOf(name)}
+		for _, volid := range byName[baseOf(name)] {
+			if means, doubt := g.means(ctx, base, q.Node, volid); means {
+				uses = append(uses, VolumeUse{Reference: r, VolID: volid, doubt: doubt, clone: true})
+			}
+		}
+	}
+	return uses, skipped, nil
+}
+
+// seenElsewhere reports whether guests of other nodes can use what a storage holds on a node, because the
+// storage is shared or may lie on a shared one. An unavailable server can't have what the node just listed.
+func (g *Storages) seenElsewhere(ctx context.Context, node, storage string) (bool, error) {
+	if g.Everywhere(storage) {
+		return true, nil
+	}
+	relatives, err := g.related(ctx, node, storage)
+	return slices.ContainsFunc(relatives, func(r relatedStorage) bool {
+		return g.Everywhere(r.Name) && (r.relation > maybeSameBacking || g.sizes[nodeStorage{r.node, r.Name}] > 0)
+	}), err
+}
+
+// means reports whether a guest's reference to a volume of the same name means the volume on a node. If
+// that is unclear, it returns true and the doubt.
+func (g *Storages) means(ctx context.Context, r Reference, node, volid string) (means bool, doubt string) {
+	storage, name, _ := strings.Cut(volid, ":")
+	other, _, _ := strings.Cut(r.Value, ":")
+	own, theirs := g.byName(storage), g.byName(other)
+	k := own.relationTo(theirs)
+	at := nodeStorage{r.Guest.Node, other}
+	apart := r.Guest.Node != node && !g.Everywhere(own.Name) && !g.Everywhere(theirs.Name)
+	if apart && k == sameBacking && theirs.On(node) && !ownerless.MatchString(name) {
+		if why := g.leftHere(ctx, at, r.Value); why != "" {
+			return true, why
+		}
+	}
+	switch {
+	case k == unrelated, apart && !(own.perhapsShared() && theirs.perhapsShared()):
+		return false, ""
+	case apart:
+		k = maybeSameBacking
+	case k == sameBacking:
+		return true, ""
+	case theirs.On(node):
+		at.node = node
+	}
+	if k == maybeSameBacking {
+		switch alike, err := g.asLarge(ctx, nodeStorage{node, storage}, at); {
+		case err != nil:
+			return true, err.Error()
+		case !alike:
+			return false, ""
+		}
+	}
+	same, err := g.isSame(ctx, nodeStorage{node, storage}, name, at)
+	switch {
+	case err != nil:
+		return true, err.Error()
+	case same && apart:
+		return true, fmt.Sprintf("nodes %s and %s list the same: if they share storage %s, mark it as shared; if this is a copy, it is too new to be told from the disk: remove it on the node", node, at.node, storage)
+	}
+	return same, ""
+}
+
+// leftHere returns why a guest's disk may be on another node than the guest, whose configuration can move
+// without its disks. Empty if the guest's node has a volume of that name.
+func (g *Storages) leftHere(ctx context.Context, guest nodeStorage, volid string) string {
+	if g.byName(guest.storage).On(guest.node) {
+		_, name, _ := strings.Cut(volid, ":")
+		switch there, err := g.row(ctx, guest, name); {
+		case err != nil:
+			return err.Error()
+		case there != nil:
+			return ""
+		}
+	}
+	return fmt.Sprintf("the guest is on node %s, which does not have this volume; it may have moved without its disks", guest.node)
+}
+
+// baseForm matches the base in the name of a linked clone. Storages whose clones depend on the base
+// put it there: those of files, ZFS and RBD, but not LVM-thin, and Btrfs only for qcow2 (pve-storage,
+// #clone_image of each plugin). The host decides by these names too (Storage.pm#volume_is_base_and_used).
+var baseForm = regexp.MustCompile(`^((?:\d+/)?base(?:vol)?-[^/]+)/`)
+
+func withoutBase(name string) string { return baseForm.ReplaceAllString(name, "") }
+
+func baseOf(name string) string {
+	if m := baseForm.FindStringSubmatch(name); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+// paths returns where a node has a volume of the storage. Guests can refer to a disk by its path.
+func (s storage) paths(name string) []string {
+	switch families[s.Type] {
+	case "files":
+		parts := strings.Split(name, "/")
+		if below, ok := contentFolders[parts[0]]; ok {
+			return []string{path.Join(append([]string{s.folder(), below}, parts[1:]...)...)}
+		}
+		// The name of a linked clone begins with its base.
+		file := path.Join(append([]string{s.folder(), "images"}, parts[max(0, len(parts)-2):]...)...)
+		if s.Type == "btrfs" { // a raw image is a file in a subvolume of its own
+			return []string{file, strings.TrimSuffix(file, ".raw")}
+		}
+		return []string{file}
+	case "lvm":
+		return []string{"/dev/" + s.VGName + "/" + name, fmt.Sprintf("/dev/mapper/%s-%s", dashes(s.VGName), dashes(name))}
+	case "zfspool":
+		last := name[strings.LastIndexByte(name, '/')+1:]
+		return []string{"/dev/zvol/" + s.Pool + "/" + last, path.Join(cmp.Or(s.Mount, "/"+s.Pool), last)}
+	case "rbd":
+		return []string{path.Join("/dev/rbd", s.Pool, s.Namespace, withoutBase(name))}
+	}
+	return nil
+}
+
+var (
+	rbdLink       = regexp.MustCompile(`^/dev/rbd-pve/(?:[0-9a-f-]{36}/)?`) // with the id of the Ceph cluster
+	partitionLink = regexp.MustCompile(`^(/dev/.+)-part\d+$`)
+)
+
+// usualPath is wholePath, but a partition counts as its device. A volume's own name can also end like a partition's.
+func usualPath(place string) string { return partitionLink.ReplaceAllString(wholePath(place), "$1") }
+
+// wholePath returns a path in the form that paths uses.
+func wholePath(place string) string {
+	place = path.Clean(place)
+	if name, ok := strings.CutPrefix(place, "/dev/disk/by-id/dm-name-"); ok {
+		return "/dev/mapper/" + name
+	}
+	return rbdLink.ReplaceAllString(place, "/dev/rbd/")
+}
+
+// contentFolders are the folders of a file storage for content other than disks.
+var contentFolders = map[string]string{"iso": "template/iso", "vztmpl": "template/cache", "snippets": "snippets", "backup": "dump"}
+
+// dashes escapes a name as the device mapper does.
+func dashes(name string) string { return strings.ReplaceAll(name, "-", "--") }

@@ -1,0 +1,267 @@
+package proxmox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A Planner finds out what an op would do.
+type Planner struct {
+	Cluster *inventory.Cluster
+	// Observe reads a target as the class's executor does.
+	Observe func(ctx context.Context, a host.Attempt) (op.Observed, error)
+	// Unable returns the obstacles that come from how this service is set up.
+	Unable func(ctx context.Context, in op.Intent) []string
+}
+
+// Plan finds out what an op would do now. It changes nothing. The cluster may change before the op runs: only the
+// plan's digest in a signed document stops the op then. The node of a guest may be left out. A missing target is an
+// obstacle, not an error.
+//
+// The plan lists as unknown what couldn't be read, and which privilege is missing. An error means that the target
+// itself couldn't be read.
+func (x Planner) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
+	h := x.Cluster
+	p := op.Plan{Class: in.Class, Target: in.Target.Clone()}
+	if in.Target.Guest != nil && in.Target.Node == "" {
+		found, ok, err := h.FindGuest(ctx, in.Target.Guest.VMID)
+		if err != nil {
+			return op.Plan{}, fmt.Errorf("plan: %w", err)
+		}
+		if !ok || found.Guest.Type != in.Target.Guest.Type {
+			p.Obstacles = []string{op.Obstacle("target", "no %s guest %d is listed, or token %s does not see it (VM.Audit on /vms/%d)",
+				in.Target.Guest.Type, in.Target.Guest.VMID, h.TokenID, in.Target.Guest.VMID)}
+			p.Unknown = []op.PlanGap{nothingThere}
+			return p, nil
+		}
+		in.Target.Node = found.Node
+	}
+	if err := in.Check(); err != nil {
+		return op.Plan{}, fmt.Errorf("plan: %w", err)
+	}
+	seen, err := x.Observe(ctx, host.Attempt{Intent: in})
+	unsettled, half := errors.AsType[*inventory.UnsettledError](err)
+	if half {
+		seen = unsettled.Seen
+	} else if err != nil {
+		return op.Plan{}, fmt.Errorf("plan: %w", err)
+	}
+	p.Target = in.Target.Clone()
+	p.Obstacles = host.Obstacles(in, seen)
+	if half {
+		p.Obstacles = append(p.Obstacles, unsettled.Error())
+	}
+	p.Obstacles = append(p.Obstacles, x.Unable(ctx, in)...)
+	if lacks := h.LacksIdentity(ctx, in, seen); lacks != "" {
+		p.Obstacles = append(p.Obstacles, op.Obstacle("identity", "%s", lacks))
+	}
+	if !seen.Found {
+		p.Unknown = []op.PlanGap{nothingThere}
+		return p, nil
+	}
+	p.Target.Node, p.Name = seen.Node, seen.Name
+	l := &planner{host: h, in: in, seen: seen, plan: &p}
+	if half {
+		l.unsettled = unsettled.Err
+	}
+	if in.Class == op.HostCall {
+		l.hostCall(ctx)
+	} else {
+		l.losses(ctx)
+		l.stops()
+		l.remains(ctx)
+	}
+	if in.About().Expects == class.SnapshotThere && seen.Snapshot == nil {
+		p.Unknown = append(p.Unknown, nothingThere)
+	}
+	p.Unknown = append(p.Unknown, h.Signer.Hidden()...)
+	p.Sort()
+	return p, nil
+}
+
+// nothingThere keeps plans for missing or hidden targets from having a digest. Otherwise they would seem to take
+// nothing away.
+var nothingThere = op.PlanGap{What: "what would be taken away", Why: "there is nothing that the op could act on: see what keeps it from running", TakenAway: true}
+
+// planDigest returns the digest of what an op would take away from an observed target. It doesn't read the rest of the
+// plan.
+func planDigest(ctx context.Context, h *inventory.Cluster, in op.Intent, seen op.Observed) (string, error) {
+	p := op.Plan{Class: in.Class, Target: in.Target.Clone()}
+	x := &planner{host: h, in: in, seen: seen, plan: &p}
+	x.losses(ctx)
+	d, err := p.Digest()
+	if err != nil {
+		return "", fmt.Errorf("read what %s of %s would take away: %w", in.Class, in.Target, err)
+	}
+	return d.String(), nil
+}
+
+// A planner fills in a plan. Reads that fail leave a gap in it.
+type planner struct {
+	host *inventory.Cluster
+	in   op.Intent
+	seen op.Observed
+	plan *op.Plan
+
+	unsettled error // why it is unknown who else uses the guest's volumes
+
+	rows   []inventory.Storage // cached
+	list   inventory.VolumeLister
+	disks  []string          // volumes that are taken away, or whose content is
+	others map[string]string // volumes that the guest uses but doesn't own, each with a note
+	drives map[string]string // the guest's own volumes by key
+	sizes  map[string]int64  // of drives
+	found  []*backup         // that remain
+}
+
+func (x *planner) takes(i op.PlanItem)  { x.plan.TakesAway = append(x.plan.TakesAway, i) }
+func (x *planner) leaves(i op.PlanItem) { x.plan.Remains = append(x.plan.Remains, i) }
+
+// unread notes what could not be read. Lost is for what is taken away.
+func (x *planner) unread(what string, err error) { x.gap(what, err.Error(), false) }
+func (x *planner) lost(what string, err error)   { x.gap(what, err.Error(), true) }
+
+func (x *planner) vmid() int         { return x.in.Target.Guest.VMID }
+func (x *planner) guestName() string { return string(x.seen.Type) + "/" + api.FormatVMID(x.vmid()) }
+func (x *planner) purges() bool      { return isSet(x.in.Params.Purge) }
+
+func isSet(b *bool) bool { return b != nil && *b }
+
+func (x *planner) gap(what, why string, takenAway bool) {
+	g := op.PlanGap{What: what, Why: api.ClipTo(why, api.MaxReason), TakenAway: takenAway}
+	if !slices.Contains(x.plan.Unknown, g) {
+		x.plan.Unknown = append(x.plan.Unknown, g)
+	}
+}
+
+// losses reads what is taken away, which is what the digest covers.
+func (x *planner) losses(ctx context.Context) {
+	switch x.in.About().Takes {
+	case class.TakesGuest:
+		x.guestItself(ctx)
+		x.access(ctx)
+		if x.purges() {
+			x.services(ctx, x.takes, x.lost)
+		}
+	case class.TakesGuestsStead:
+		x.guestItself(ctx)
+	case class.TakesSince:
+		x.rolledBack(ctx)
+	case class.TakesSnapshot:
+		x.snapshotItself(ctx)
+	case class.TakesVolume:
+		x.volumeItself()
+	case class.TakesPool, class.TakesContent:
+		x.poolItself(ctx)
+	case class.TakesNothing:
+	}
+}
+
+// stops notes whether the op would stop a running guest. If the class requires a stopped guest, only force does.
+func (x *planner) stops() {
+	about := x.in.About()
+	if x.seen.Status != "running" || about.Stops == "" || about.Requires(class.Stopped) && !isSet(x.in.Params.Force) {
+		return
+	}
+	note := about.Stops
+	if isSet(x.in.Params.Start) {
+		note = "as by pulling the plug; it is started again afterwards"
+	}
+	x.plan.Stops = append(x.plan.Stops, op.PlanItem{Kind: op.PlanGuest, Name: x.guestName(), Note: note})
+}
+
+// remains reads what the op leaves, which the digest doesn't cover.
+func (x *planner) remains(ctx context.Context) {
+	switch x.in.About().Takes {
+	case class.TakesGuest:
+		if !x.purges() {
+			x.services(ctx, x.leavesService, x.unread)
+		}
+	case class.TakesGuestsStead:
+		x.services(ctx, x.passesOn, x.unread)
+		x.memberships(ctx, x.passesOn, x.unread)
+	case class.TakesVolume:
+		if v := x.seen.Volume; v.VMID != 0 {
+			x.backups(ctx, v.VMID, v.ID)
+		}
+		x.tellBackups(ctx)
+		return
+	case class.TakesPool, class.TakesContent:
+		return
+	case class.TakesSince, class.TakesSnapshot, class.TakesNothing:
+		if x.in.Target.Guest == nil {
+			return
+		}
+		x.otherSnapshots(ctx)
+	}
+	for volid, where := range x.others {
+		x.leaves(op.PlanItem{Kind: op.PlanVolume, Name: volid, Note: where})
+	}
+	for _, volid := range x.seen.Clones {
+		x.leaves(op.PlanItem{Kind: op.PlanClone, Name: volid, Note: "stands on a volume of the guest"})
+	}
+	x.sharers(ctx)
+	x.backups(ctx, x.vmid(), "")
+	x.tellBackups(ctx)
+}
+
+// sharers finds other guests that refer to the guest's volumes.
+func (x *planner) sharers(ctx context.Context) {
+	x.notSeen(x.seen.NotSeen, x.seen.Unread)
+	if x.unsettled != nil {
+		x.unread("other guests that refer to its disks", x.unsettled)
+		return
+	}
+	looked := x.in.About().Requires(class.DisksNotShared)
+	if len(x.disks) == 0 || looked && len(x.seen.Users) == 0 {
+		return
+	}
+	m, err := inventory.ReadStorages(ctx, x.host)
+	if err != nil {
+		x.unread("other guests that refer to its disks", err)
+		return
+	}
+	uses, skipped, err := m.Users(ctx, inventory.VolumeQuery{Node: x.seen.Node, VolIDs: x.disks, Own: x.in.Target.Guest, SkipUnreadable: true})
+	if err != nil {
+		x.unread("other guests that refer to its disks", err)
+		return
+	}
+	if !looked {
+		x.notSeen(skipped.Texts())
+	}
+	for i := range x.plan.TakesAway {
+		if item := &x.plan.TakesAway[i]; item.Kind == op.PlanVolume || item.Kind == op.PlanContent {
+			item.Users = inventory.UseTexts(slices.DeleteFunc(slices.Clone(uses), func(u inventory.VolumeUse) bool { return u.VolID != item.Name }))
+		}
+	}
+}
+
+func (x *planner) notSeen(all, unread []string) {
+	x.plan.Unknown = append(x.plan.Unknown, NotSeen(x.host, all, unread)...)
+}
+
+// NotSeen names the guests that couldn't be read, and may use the target's volumes. The lists are as in op.Observed.
+func NotSeen(h *inventory.Cluster, all, unread []string) []op.PlanGap {
+	var gaps []op.PlanGap
+	if off := slices.DeleteFunc(slices.Clone(all), func(text string) bool { return slices.Contains(unread, text) }); len(off) > 0 {
+		why := "not seen, as their nodes are off: " + strings.Join(off, "; ")
+		gaps = append(gaps, op.PlanGap{What: "other guests that refer to its disks", Why: api.ClipTo(why, api.MaxReason)})
+	}
+	why := "the host refuses to show the configuration, and a guest that uses one would lose it. writ doctor says which right is missing"
+	if h.Signer != nil && h.UserReader == nil {
+		why = "the role PVEAuditor can't show a container with environment variables; the service reads it if writ doctor finds no right missing"
+	}
+	for _, guests := range unread {
+		gaps = append(gaps, op.PlanGap{What: "whether its disks are used by " + guests, Why: why})
+	}
+	return gaps
+}

@@ -1,0 +1,238 @@
+package proxmox
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Storages list backups by VMID, which earlier guests may have had. Only the archive shows which guest was backed up.
+
+const (
+	archivesInARow = 3                // read before checking whether one is the guest's
+	archivesRead   = 12               // at most, beside the one that is restored or deleted
+	archivesAtOnce = 2                // a node's daemon handles three such calls at a time
+	archivesTime   = 15 * time.Second // for all of them
+)
+
+// A backup is one that a plan lists.
+type backup struct {
+	op.PlanItem
+
+	node    string // can read it
+	read    bool
+	archive inventory.Archive
+	err     error // of reading the archive
+}
+
+var errHidden = errors.New("its content is hidden")
+
+// tellBackups lists the backups, newest first, and checks whose they are until one is the guest's.
+func (x *planner) tellBackups(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, archivesTime)
+	defer cancel()
+	guest, subject := x.seen, x.backupInQuestion()
+	switch {
+	case subject == nil:
+	case x.in.Class == op.BackupDelete:
+		x.readArchives(ctx, []*backup{subject})
+		addNote(&x.plan.TakesAway[0], x.whoseNow(ctx, subject))
+		guest = subject.archive.Guest
+	default:
+		x.readArchives(ctx, []*backup{subject})
+		addNote(&subject.PlanItem, "this one is restored")
+		if goes := subject.archive.Goes; x.in.Params.Storage == "" && len(goes) > 0 {
+			var disks []string
+			for _, drive := range slices.Sorted(maps.Keys(goes)) {
+				disks = append(disks, drive+" on "+goes[drive])
+			}
+			addNote(&subject.PlanItem, "makes "+strings.Join(disks, ", "))
+		}
+		x.tell(subject, guest)
+		if a := subject.archive; a.Guest.Type == op.LXC && len(a.Omits) > 0 {
+			// pve-container API2/LXC.pm#create_vm makes new volumes for all of them.
+			addNote(&subject.PlanItem, "comes back EMPTY: "+strings.Join(a.Omits, ", "))
+		}
+		x.leaves(subject.PlanItem)
+	}
+	rest := slices.DeleteFunc(x.found, func(b *backup) bool { return b == subject })
+	slices.SortFunc(rest, func(a, b *backup) int { return cmp.Or(cmp.Compare(b.Time, a.Time), strings.Compare(a.Name, b.Name)) })
+	known := false
+	for i, b := range rest {
+		if i%archivesInARow == 0 && !known && i < archivesRead {
+			x.readArchives(ctx, rest[i:min(len(rest), i+archivesInARow)])
+		}
+		if b.read {
+			known = x.tell(b, guest) || known
+		} else {
+			addNote(&b.PlanItem, "not checked whose it is, as newer ones were")
+		}
+		x.leaves(b.PlanItem)
+	}
+}
+
+// backupInQuestion returns the backup that is restored or deleted; nil if there is none.
+func (x *planner) backupInQuestion() *backup {
+	v := x.seen.Archive
+	if x.in.Class == op.BackupDelete {
+		v = x.seen.Volume
+	}
+	if v == nil || v.Content != "backup" {
+		return nil
+	}
+	for _, b := range x.found {
+		if b.Name == v.ID && b.node == x.seen.Node {
+			return b
+		}
+	}
+	return &backup{PlanItem: op.PlanItem{Kind: op.PlanBackup, Name: v.ID, Size: &v.Size, Time: v.CTime}, node: x.seen.Node}
+}
+
+// readArchives reads the configurations in backups.
+func (x *planner) readArchives(ctx context.Context, all []*backup) {
+	if len(all) > 1 {
+		ctx = x.host.ChooseLister(ctx)
+	}
+	places := make(chan struct{}, archivesAtOnce)
+	var wg sync.WaitGroup
+	for _, b := range all {
+		if b.read {
+			continue
+		}
+		wg.Go(func() {
+			places <- struct{}{}
+			defer func() { <-places }()
+			b.read = true
+			b.archive, b.err = x.host.ReadArchive(ctx, b.node, b.Name)
+			switch refused := api.AsStatus(b.err); {
+			case refused != nil && refused.Status == http.StatusForbidden:
+				b.err = fmt.Errorf("%s for %s", refused.Text(), x.host.Lister())
+			case refused != nil:
+				b.err = errors.New(refused.Text())
+			case b.err != nil && ctx.Err() != nil:
+				b.err = fmt.Errorf("node %s did not read it within %s", b.node, archivesTime)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// tell notes whose backup it is and what it lacks. It reports whether it is the guest's.
+func (x *planner) tell(b *backup, guest op.Observed) bool {
+	if b.err != nil {
+		addNote(&b.PlanItem, "can't tell whose it is: "+api.Clip(b.err.Error()))
+		return false
+	}
+	a := b.archive
+	if guest.Type == "" { // the op is about a volume
+		addNote(&b.PlanItem, "of "+nameOf(a.Guest))
+		if x.in.Class == op.VolumeDelete {
+			addNote(&b.PlanItem, holdsVolume(a, x.in.Target.Volume))
+		}
+		return false
+	}
+	lacks := slices.Clone(a.Omits)
+	verdict, marks := inventory.MatchBackup(a.Guest, guest)
+	switch verdict {
+	case inventory.SameGuest:
+		which := "this guest"
+		if x.in.Class == op.BackupDelete {
+			which = "the same guest"
+		}
+		addNote(&b.PlanItem, "of "+which+" ("+marks+")")
+		lacks = append(lacks, x.drivesNotIn(a)...)
+	case inventory.OtherGuest:
+		b.Kind = op.PlanOtherBackup
+		addNote(&b.PlanItem, "of another guest, "+nameOf(a.Guest))
+	case inventory.Undecided:
+		addNote(&b.PlanItem, fmt.Sprintf("can't tell whose it is: of %s (%s)", nameOf(a.Guest), marks))
+		lacks = append(lacks, x.drivesNotIn(a)...)
+	}
+	if len(lacks) > 0 {
+		slices.Sort(lacks)
+		addNote(&b.PlanItem, "WITHOUT "+strings.Join(slices.Compact(lacks), ", "))
+	}
+	return verdict == inventory.SameGuest
+}
+
+// whoseNow compares a backup with the guest that has its VMID now.
+func (x *planner) whoseNow(ctx context.Context, b *backup) string {
+	if b.err != nil {
+		return "can't tell whose it is: " + api.Clip(b.err.Error())
+	}
+	of := "of " + nameOf(b.archive.Guest)
+	vmid := x.seen.Volume.VMID
+	if vmid == 0 {
+		return of
+	}
+	at, found, err := x.host.FindGuest(ctx, vmid)
+	if err == nil && !found {
+		return fmt.Sprintf("%s; token %s sees no guest %d now", of, x.host.TokenID, vmid)
+	}
+	var now inventory.GuestConfig
+	if err == nil {
+		now, err = x.host.ReadConfig(ctx, at.Node, *at.Guest)
+	}
+	if err != nil {
+		return fmt.Sprintf("%s; can't tell whether that is guest %d now: %s", of, vmid, api.Clip(err.Error()))
+	}
+	switch verdict, marks := inventory.MatchBackup(b.archive.Guest, now.Seen); verdict {
+	case inventory.SameGuest:
+		return fmt.Sprintf("%s, which is guest %d now (%s)", of, vmid, marks)
+	case inventory.OtherGuest:
+		return fmt.Sprintf("%s, and guest %d is another one now: %s", of, vmid, nameOf(now.Seen))
+	case inventory.Undecided:
+		of += fmt.Sprintf("; can't tell whether that is guest %d now (%s)", vmid, marks)
+	}
+	return of
+}
+
+// drivesNotIn returns the guest's drives and mount points that a backup lacks. A drive that was moved to another
+// storage has another volume, but the same size.
+func (x *planner) drivesNotIn(a inventory.Archive) []string {
+	held := make(map[string]bool)
+	for _, value := range a.Holds {
+		held[inventory.DriveVolume(value)] = true
+	}
+	var lacks []string
+	for key, volid := range x.drives {
+		value, there := a.Holds[key]
+		text, _ := inventory.Property(value, "size")
+		size, known := inventory.ParseSize(text)
+		if !held[volid] && (!there || known && size != x.sizes[volid]) {
+			lacks = append(lacks, key)
+		}
+	}
+	return lacks
+}
+
+// holdsVolume says whether a backup has a volume of that name. The host reuses names.
+func holdsVolume(a inventory.Archive, volid string) string {
+	for _, key := range slices.Sorted(maps.Keys(a.Holds)) {
+		if inventory.DriveVolume(a.Holds[key]) == volid {
+			return "holds a volume of this name (" + key + ")"
+		}
+	}
+	return "holds no volume of this name"
+}
+
+func nameOf(g op.Observed) string {
+	kind := map[op.GuestType]string{op.QEMU: "virtual machine", op.LXC: "container"}[g.Type]
+	if g.Name == "" {
+		return "a " + kind + " without a name"
+	}
+	return fmt.Sprintf("%s %q", kind, api.ClipTo(g.Name, 64))
+}
+
+func addNote(i *op.PlanItem, note string) { i.Note = strings.TrimPrefix(i.Note+"; "+note, "; ") }

@@ -1,0 +1,306 @@
+package proxmox
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A section is one of a guest's configurations: the present one, the one after pending changes, or that of a
+// snapshot.
+type section struct {
+	digest  string
+	volumes []string            // the guest's own, sorted
+	others  []string            // other volumes that it refers to
+	memory  string              // of a snapshot: the volume with the guest's memory
+	where   map[string][]string // volume -> keys
+	sizes   map[string]int64    // as far as the configuration states them
+	discs   map[string]bool     // volumes in CD drives
+	unsaved map[string]bool     // volumes that the guest's backups leave out
+	owners  map[string]int      // if the names don't show them
+	doubts  map[string]error    // why a volume that counts as the guest's own may not be
+}
+
+func (x *planner) section(ctx context.Context, query string) (section, error) {
+	if x.list == nil {
+		x.list = x.host.ListOnce()
+	}
+	c, err := x.host.ReadConfigOf(ctx, x.seen.Node, *x.in.Target.Guest, query, x.list)
+	return sectionOf(c), err
+}
+
+func sectionOf(c inventory.GuestConfig) section {
+	s := section{
+		digest: c.Seen.Digest, volumes: c.Seen.Volumes, where: make(map[string][]string), sizes: c.Sizes(), discs: make(map[string]bool),
+		unsaved: make(map[string]bool), owners: c.Owners, doubts: c.Doubts,
+	}
+	for _, key := range slices.Sorted(maps.Keys(c.Drives)) {
+		volid := c.Drives[key]
+		s.where[volid] = append(s.where[volid], key)
+		if key == "vmstate" {
+			s.memory = volid
+		}
+		if !slices.Contains(s.volumes, volid) {
+			s.others = append(s.others, volid)
+		}
+		if c.DriveOption(key, "media") == "cdrom" {
+			s.discs[volid] = true
+		}
+		// qemu-server QemuConfig.pm, pve-container LXC/Config.pm: #get_backup_volumes
+		saved := c.DriveOption(key, "backup")
+		if saved == "0" || strings.HasPrefix(key, "unused") || strings.HasPrefix(key, "mp") && saved != "1" {
+			s.unsaved[volid] = true
+		}
+	}
+	return s
+}
+
+var errChanged = errors.New("the guest's configuration was changed while it was being read, ask again")
+
+// guestItself takes away a guest's configuration, volumes and snapshots. A destroy removes the guest's own volumes
+// in its configuration, before and after pending changes, and the memory of snapshots (qemu-server
+// QemuServer.pm#destroy_vm, pve-container LXC.pm#destroy_lxc_container).
+func (x *planner) guestItself(ctx context.Context) {
+	with := "with notes, tags and firewall rules"
+	if x.in.About().Takes == class.TakesGuestsStead {
+		with = "with notes and tags; firewall rules stay, and apply to what is restored, unless the backup has its own"
+	}
+	x.takes(op.PlanItem{Kind: op.PlanConfig, Name: x.guestName(), Note: with})
+	next, err := x.section(ctx, "")
+	if err != nil {
+		x.lost("the guest's volumes", err)
+		return
+	}
+	owned := map[string]string{} // volume -> where
+	sizes := map[string]int64{}
+	x.drives, x.sizes = map[string]string{}, sizes
+	add := func(s section, volids []string, what string) {
+		for _, volid := range volids {
+			if err := s.doubts[volid]; err != nil && x.stays(volid) == "" {
+				x.lost("whose "+volid+" is", err)
+			}
+			where := strings.TrimSpace(what + " " + strings.Join(s.where[volid], ", "))
+			if s.unsaved[volid] {
+				where += "; backups leave it out"
+			}
+			if owned[volid] == "" {
+				owned[volid] = where
+			}
+			if n, ok := s.sizes[volid]; ok {
+				sizes[volid] = n
+			}
+		}
+	}
+	add(next, next.volumes, "")
+	for _, volid := range next.volumes {
+		for _, key := range next.where[volid] {
+			if !next.discs[volid] { // the host recreates the cloud-init disk
+				x.drives[key] = volid
+			}
+		}
+	}
+	x.addSnapshots(ctx, func(name string, s section) {
+		if s.memory != "" && slices.Contains(s.volumes, s.memory) {
+			add(s, []string{s.memory}, "memory of snapshot "+api.Clip(name))
+		}
+	})
+	// Read last: if its digest is the expected one, nothing changed meanwhile.
+	now, err := x.section(api.ReadAgain(ctx), "?current=1")
+	switch {
+	case err != nil:
+		x.lost("the guest's volumes", err)
+	case now.digest != x.seen.Digest || next.digest != x.seen.Digest:
+		x.lost("the guest's volumes", errChanged)
+	}
+	add(now, now.volumes, "until a restart:")
+	for _, volid := range x.seen.Stray {
+		owned[volid] = "has the guest's number, and no configuration names it: it may be an earlier guest's"
+	}
+	x.takeVolumes(ctx, owned, sizes)
+	x.noteOthers(next, owned)
+}
+
+// addSnapshots takes away the guest's snapshots, and shows the configuration of each.
+func (x *planner) addSnapshots(ctx context.Context, show func(name string, s section)) {
+	rows, _, err := x.host.Snapshots(ctx, x.seen.Node, *x.in.Target.Guest)
+	if err != nil {
+		x.lost("the guest's snapshots", err)
+		return
+	}
+	for _, row := range rows {
+		x.takes(snapshotItem(row))
+		s, err := x.section(ctx, "?snapshot="+url.QueryEscape(row.Name))
+		if err != nil {
+			x.lost("volumes of snapshot "+api.Clip(row.Name), err)
+			continue
+		}
+		show(row.Name, s)
+	}
+}
+
+func snapshotItem(row inventory.Snapshot) op.PlanItem {
+	i := op.PlanItem{Kind: op.PlanSnapshot, Name: row.Name}
+	if row.Time != nil {
+		i.Time = int64(*row.Time)
+	}
+	if row.State != "" {
+		i.Note = "incomplete (" + api.Clip(row.State) + ")"
+	}
+	return i
+}
+
+// takeVolumes takes away volumes. Their sizes come from the configuration, which needs no further privileges, or else
+// from the storage. A missing volume has no size, so it changes the plan's digest.
+func (x *planner) takeVolumes(ctx context.Context, owned map[string]string, sizes map[string]int64) {
+	for _, volid := range slices.Sorted(maps.Keys(owned)) {
+		item := op.PlanItem{Kind: op.PlanVolume, Name: volid, Note: owned[volid]}
+		if why := x.stays(volid); why != "" {
+			item.Note += "; left behind: " + why
+			x.leaves(item)
+			continue
+		}
+		x.disks = append(x.disks, volid)
+		if x.in.About().Takes == class.TakesGuestsStead && x.seen.Type == op.QEMU {
+			item.Note += "; stays, unattached, if the backup has no such drive"
+		}
+		if n, ok := sizes[volid]; x.seen.IsMissing(volid) {
+			item.Note += "; missing"
+		} else if ok {
+			item.Size = &n
+		} else {
+			x.sizeOnStorage(ctx, &item)
+		}
+		x.takes(item)
+	}
+}
+
+// stays returns why the host can't remove one of the guest's own volumes; empty if it can.
+func (x *planner) stays(volid string) string {
+	for _, text := range x.seen.Stays {
+		if why, ok := strings.CutPrefix(text, volid+": "); ok {
+			return why
+		}
+	}
+	return ""
+}
+
+func (x *planner) sizeOnStorage(ctx context.Context, item *op.PlanItem) {
+	v, _, err := x.host.ReadVolume(ctx, x.seen.Node, item.Name)
+	switch {
+	case err != nil:
+		x.lost("size of "+item.Name, err)
+	case v == nil:
+		item.Note += "; its storage does not list it"
+	default:
+		item.Size = &v.Size
+	}
+}
+
+// noteOthers collects the volumes that the guest refers to but doesn't own.
+func (x *planner) noteOthers(s section, owned map[string]string) {
+	x.others = make(map[string]string)
+	for _, volid := range s.others {
+		if owned[volid] != "" {
+			continue
+		}
+		_, name, _ := strings.Cut(volid, ":")
+		note := strings.Join(s.where[volid], ", ") + " of the guest, without an owner"
+		if owner := cmp.Or(inventory.VolumeOwner(name), s.owners[volid]); owner != 0 {
+			note = fmt.Sprintf("%s of the guest, and counts as guest %d's", strings.Join(s.where[volid], ", "), owner)
+		}
+		x.others[volid] = note
+	}
+}
+
+// rolledBack takes away all changes since a snapshot: to the configuration, and to the volumes in the snapshot. The
+// host also rolls back volumes of other owners, but nothing in CD drives (qemu-server
+// QemuConfig.pm#__snapshot_rollback_vol_rollback).
+func (x *planner) rolledBack(ctx context.Context) {
+	s := x.seen.Snapshot
+	if s == nil {
+		return // which is an obstacle
+	}
+	since := "everything since snapshot " + s.Name
+	x.takes(op.PlanItem{Kind: op.PlanConfig, Name: x.guestName(), Time: s.Time, Note: since})
+	then, err := x.section(ctx, "?snapshot="+url.QueryEscape(s.Name))
+	if err != nil {
+		x.lost("volumes of snapshot "+s.Name, err)
+		return
+	}
+	now, err := x.section(api.ReadAgain(ctx), "")
+	switch {
+	case err != nil:
+		x.lost("the guest's volumes", err)
+		return
+	case now.digest != x.seen.Digest:
+		x.lost("the guest's volumes", errChanged)
+	}
+	x.others = make(map[string]string)
+	foreign := slices.DeleteFunc(slices.Clone(then.others), func(volid string) bool {
+		return then.discs[volid] || strings.HasPrefix(volid, "/dev/")
+	})
+	for _, volid := range slices.Concat(then.volumes, foreign) {
+		if volid == then.memory {
+			continue
+		}
+		x.disks = append(x.disks, volid)
+		item := op.PlanItem{Kind: op.PlanContent, Name: volid, Time: s.Time, Note: since}
+		if slices.Contains(foreign, volid) {
+			item.Note += "; not the guest's own, but in its snapshot"
+		}
+		if n, ok := now.sizes[volid]; ok {
+			item.Size = &n
+		} else if n, ok := then.sizes[volid]; ok {
+			item.Size = &n
+		} else {
+			x.sizeOnStorage(ctx, &item)
+		}
+		x.takes(item)
+	}
+	for _, volid := range now.volumes {
+		if !slices.Contains(then.volumes, volid) {
+			x.others[volid] = "not in the snapshot: it stays, unattached"
+		}
+	}
+}
+
+// snapshotItself takes away one snapshot with its memory.
+func (x *planner) snapshotItself(ctx context.Context) {
+	s := x.seen.Snapshot
+	if s == nil {
+		return // which is an obstacle
+	}
+	x.takes(op.PlanItem{Kind: op.PlanSnapshot, Name: s.Name, Time: s.Time})
+	then, err := x.section(ctx, "?snapshot="+url.QueryEscape(s.Name))
+	if err != nil {
+		x.lost("volumes of snapshot "+s.Name, err)
+		return
+	}
+	if then.memory != "" && slices.Contains(then.volumes, then.memory) {
+		x.takeVolumes(ctx, map[string]string{then.memory: "memory of the snapshot"}, then.sizes)
+	}
+}
+
+// otherSnapshots are those that the op leaves.
+func (x *planner) otherSnapshots(ctx context.Context) {
+	rows, _, err := x.host.Snapshots(ctx, x.seen.Node, *x.in.Target.Guest)
+	if err != nil {
+		x.unread("the guest's snapshots", err)
+		return
+	}
+	for _, row := range rows {
+		if x.in.About().Takes != class.TakesSnapshot || row.Name != x.in.Params.Snapshot {
+			x.leaves(snapshotItem(row))
+		}
+	}
+}

@@ -1,6 +1,0 @@
-// Package tokens makes an API token for each attempt and revokes it.
-//
-// A token's name is derived from the nonce and the attempt, and the host makes a token only if the name is free. So the host
-// itself records what was launched, and refuses to launch an attempt twice, even for another copy of the ledger. A
-// revoked token stays as a tombstone until its attempt can't be launched any more (register.go).
-package tokens

@@ -1,7 +1,0 @@
-//go:build !unix
-
-package doctor
-
-import "context"
-
-func (*doctor) checkReadable(context.Context) {}

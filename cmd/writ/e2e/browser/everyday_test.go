@@ -1,0 +1,140 @@
+package browser
+
+import (
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/golden"
+)
+
+const staticFolder = "../../../../adapters/webpage/static"
+
+// jargon are the words that stay out of everyday pages. People request, approve, decline and keep.
+var jargon = regexp.MustCompile(`(?i)\b(nonces?|quorate|fenc(e|es|ed)|epoch|withdr[ae]w\w*|void(s|ed)|taken out)\b`)
+
+// usesEverydayWords checks what a page shows without a click.
+func (p *person) usesEverydayWords(name string) {
+	p.t.Helper()
+	for line := range strings.Lines(p.reads()) {
+		if jargon.MatchString(line) {
+			p.t.Errorf("%s is not in everyday words: %s", name, line)
+		}
+	}
+}
+
+// This covers the texts that no other test gets to see.
+func TestScriptsUseEverydayWords(t *testing.T) {
+	comments, inserted, texts := regexp.MustCompile(`(?m)(^|\s)// .*`), regexp.MustCompile(`\$\{[^{}]*\}`), regexp.MustCompile("'[^'\n]*'|`[^`\n]*`")
+	files := os.DirFS(staticFolder)
+	own, _ := fs.Glob(files, "*.js") // fails only for a malformed pattern
+	views, _ := fs.Glob(files, "views/*.js")
+	for _, name := range append(slices.Concat(own, views), "order/frame.js") {
+		script, err := fs.ReadFile(files, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		code := comments.ReplaceAllString(string(script), "")
+		for inserted.MatchString(code) {
+			code = inserted.ReplaceAllString(code, "x")
+		}
+		for _, text := range texts.FindAllString(code, -1) {
+			forPeople := strings.Contains(text, " ") || text[1] >= 'A' && text[1] <= 'Z'
+			if forPeople && jargon.MatchString(text) && name != "rewordings.js" && text != "'the request was withdrawn'" { // which the page hides
+				t.Errorf("%s is not in everyday words: %s", name, text)
+			}
+		}
+	}
+}
+
+func TestPageRewordsAsNoticesDo(t *testing.T) {
+	var script strings.Builder
+	script.WriteString("// Phrases in the record, and their everyday wording. It is made of notice.Rewordings:\n// go test ./cmd/writ/e2e/browser -run Rewords -update\n\nexport const rewordings = new Map([\n")
+	for pair := range slices.Chunk(notice.Rewordings(), 2) {
+		fmt.Fprintf(&script, "  [%q, %q],\n", pair[0], pair[1])
+	}
+	golden.Compare(t, staticFolder+"/rewordings.js", script.String()+"]);\n")
+}
+
+func TestEverydayWorkOnAPhone(t *testing.T) {
+	s := startSiteWith(t, func(*site) []string { return []string{"WRIT_SERVE_PROXMOX_LISTEN=127.0.0.1:0"} }, emptyPolicy, "bob")
+	bob := s.signsIn("bob")
+	s.enforce(people(bob.enrols()) + "roles: {operator: {holders: [bob], quorum: 1, requester_counts: true, max_lifetime: 24h, allow: [{classes: [guest-destroy], on: {vmids: [180-189]}}]}}\n")
+	s.sayingNoIsEasy(bob)
+	s.activityShowsRefusedAttempts(bob)
+}
+
+// Decline stands next to Sign on a phone's first screen, and needs no reason.
+func (s *site) sayingNoIsEasy(bob *person) {
+	t := s.t
+	var asked []string
+	for i := range 4 {
+		s.addVM(180+i, fmt.Sprint("runner-", i))
+		asked = append(asked, strings.TrimPrefix(bob.asksWhy(180+i, "They are old"), "#/request/"))
+	}
+	const sideBySide = `() => {
+		const [yes, no] = [...document.querySelectorAll('.decide button')].map(b => b.getBoundingClientRect())
+		return no?.top === yes.top && no.bottom <= innerHeight && no.right <= innerWidth
+	}`
+	bob.isOnAPhone()
+	bob.open("/#/request/" + asked[0])
+	bob.sees("Sign to destroy runner-0")
+	bob.until("sees Decline next to Sign", sideBySide)
+	bob.clicks("Decline")
+	bob.looks("decline")
+	bob.clicks("Decline for good")
+	bob.sees("runner-0 will not be destroyed", "bob declined it")
+	bob.seesNo("no reason given")
+
+	bob.isOnAPhone()
+	bob.open("/#/together/" + strings.Join(asked[1:], ","))
+	bob.sees("Sign all 3", "Lost for good: 3 guests, 3 disks with 12 GiB", "1 disk with 4 GiB")
+	bob.until("sees Decline next to Sign", sideBySide)
+	bob.looks("together")
+	bob.clicks("Decline all 3")
+	bob.fills("Reason", "still needed")
+	bob.clicks("Decline all 3 for good")
+	bob.sees("You declined three requests")
+	for _, n := range asked {
+		if h, err := request.Load(t.Context(), s.service.Store, op.Nonce(n)); err != nil || h.State != request.StateWithdrawn {
+			t.Errorf("request %s is %s, %v", n, h.State, err)
+		}
+	}
+}
+
+// Activity has refused attempts, and its first rows are on a phone's first screen.
+func (s *site) activityShowsRefusedAttempts(bob *person) {
+	t := s.t
+	s.sim.AddUser("ben@pve", "")
+	s.sim.Grant("/", "ben@pve", "PVEAuditor", true)
+	_, err := s.sim.AddToken("ben@pve!ci", pvesim.Token{Secret: "secret"})
+	s.must(err)
+	for _, token := range []string{"nobody@pve!ci=secret", "ben@pve!ci=secret"} {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, s.service.GatewayURL+"/api2/json/nodes/pve1/qemu/180", nil)
+		s.must(err)
+		r.Header = http.Header{"Authorization": {"PVEAPIToken=" + token}, "X-Forwarded-For": {"192.0.2.7"}}
+		resp, err := http.DefaultClient.Do(r)
+		s.must(err)
+		resp.Body.Close()
+	}
+	bob.isOnAPhone()
+	bob.open("/#/ops")
+	bob.sees("Virtual machine 180 was not destroyed", "Permission check failed", "ben@pve!ci", "from 192.0.2.7 via 127.0.0.1", "A sign-in failed", "Unknown user", "Declined")
+	if bottom, screen := get[float64](bob, `document.querySelectorAll('td .what')[1].getBoundingClientRect().bottom`), get[float64](bob, `innerHeight`); bottom > screen {
+		t.Errorf("the second row's title ends at %v px, and the screen at %v px", bottom, screen)
+	}
+	bob.seesNo("They are old") // it would pass for the reason of the person who declined
+	bob.looks("activity")
+	bob.open("/#/ops//refused")
+	bob.sees("A sign-in failed")
+	bob.seesNo("will not be destroyed")
+}

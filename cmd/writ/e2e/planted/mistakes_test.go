@@ -1,0 +1,291 @@
+package planted
+
+// A mistake is a plausible change to one place in the program.
+type mistake struct {
+	is, cost string
+	in       string // package and function
+	change   change
+	test     string // fails with the mistake
+}
+
+var mistakes = []mistake{
+	// Once.
+	{
+		is:   "event id does not depend on the data",
+		cost: "two instances claim one operation, because EventStoreDB reports success for an id that it already has",
+		in:   "op.EventID", change: replacedName("data", "nil"),
+		test: "TestClaimsHaveDistinctEventIDs",
+	},
+	{
+		is:   "every successful append counts as the writer's own",
+		cost: "the engine acts on a claim or announcement that is not on record",
+		in:   "journal.AppendRecord", change: alwaysTrue("got"),
+		test: "TestSuccessAtAnotherRevisionIsNotOurs",
+	},
+	{
+		is:   "append ignores the expected revision",
+		cost: "two claims of one operation succeed",
+		in:   "pebblestore.decide", change: alwaysFalse("matches"),
+		test: "TestOneOfSeveralAppendsInAGroupWins",
+	},
+	{
+		is:   "request is sent again after a broken connection",
+		cost: "the first one took effect, and the second hits the next guest with the VMID",
+		in:   "api.send", change: repeatedOnError("RoundTrip"),
+		test: "TestLaunchVerdict",
+	},
+	{
+		is:   "operations on one guest run concurrently",
+		cost: "the second destroys the successor of the first one's guest",
+		in:   "engine.LockBlocked", change: alwaysTrue("queues"),
+		test: "TestOneOpAtATimePerTarget",
+	},
+
+	// The announcement comes before the launch, and both are on disk.
+	{
+		is:   "request is sent before its announcement is durable",
+		cost: "after a crash the guest is gone, but the record says that nothing was sent",
+		in:   "journal.AppendRecord", change: replacedName("AppendUnknown", "AppendOK"),
+		test: "TestAppendFaults",
+	},
+	{
+		is:   "append reports success before the sync",
+		cost: "the same after a power failure",
+		in:   "pebblestore.acknowledgeAll", change: swapped("durable", "answer"),
+		test: "TestPowerFailure",
+	},
+
+	// No false end.
+	{
+		is:   "every launch error proves that nothing started",
+		cost: "a request without an answer took effect, and the next submission sends it again",
+		in:   "job.onLaunch", change: alwaysTrue("IsDefinite"),
+		test: "TestAttemptEnds",
+	},
+	{
+		is:   "unknown effect allows another attempt",
+		cost: "the first one destroyed the guest, the second one destroys the next guest with its VMID",
+		in:   "op.TriggerOf", change: alwaysTrue("EffectNone"),
+		test: "TestFold",
+	},
+	{
+		is:   "missing task proves that none ran",
+		cost: "the host has forgotten the task, and its operation ends with effect none",
+		in:   "job.afterFence", change: alwaysFalse("Complete"),
+		test: "TestRecovery",
+	},
+	{
+		is:   "node without quorum is trusted about a missing guest",
+		cost: "the record reports success, but the guest still runs in the rest of the cluster",
+		in:   "executor.probeDestroy", change: alwaysFalse("Quorate"),
+		test: "TestProbe",
+	},
+
+	// The fence, and who leads.
+	{
+		is:   "unconfirmed fence counts",
+		cost: "the operation ends with effect none, but its request still takes effect",
+		in:   "job.behindFence", change: alwaysFalse("Confirmed"),
+		test: "TestRecovery",
+	},
+	{
+		is:   "protection is lifted while another operation needs it",
+		cost: "the other operation's late request destroys a guest that the record calls untouched",
+		in:   "engine.liftDue", change: alwaysTrue("target"),
+		test: "TestProtectionStaysWhileAnotherFenceNeedsIt",
+	},
+	{
+		is:   "protection set by others is lifted",
+		cost: "a guest is destroyed although a user has protected it",
+		in:   "executor.isProtected", change: alwaysTrue("restOf"),
+		test: "TestAConfigurationThatOthersHaveLeftIsNotTheFences",
+	},
+	{
+		is:   "guest is protected before that is on record",
+		cost: "after a crash in between the guest stays protected forever",
+		in:   "executor.protect", change: alwaysFalse("lifted"),
+		test: "TestASuccessorKnowsWhoProtectedTheGuest",
+	},
+	{
+		is:   "fence does not protect the guest",
+		cost: "a request whose token was already checked destroys it",
+		in:   "executor.raiseFence", change: replacedCall("protect", "true"),
+		test: "TestFenceStopsALateRequest",
+	},
+	{
+		is:   "superseded instance launches",
+		cost: "after an hour's pause it sends a request that its successor has settled",
+		in:   "leader.ReasonNotToSend", change: ignoredError("Holds"),
+		test: "TestSuccessorFencesFirst",
+	},
+	{
+		is:   "old copy of the ledger is not detected",
+		cost: "a restored backup repeats operations that it doesn't know",
+		in:   "leader.compare", change: alwaysFalse("Position", "0"),
+		test: "TestLedgerAgainstItsMark",
+	},
+	{
+		is:   "instance launches while another copy of the ledger is in use",
+		cost: "both run the same writ",
+		in:   "leader.Suspended", change: alwaysTrue("err"),
+		test: "TestAnotherCopyOfTheLedgerStopsLaunching",
+	},
+
+	// The gate, and the second check.
+	{
+		is:   "writ for another ledger is accepted",
+		cost: "it runs once in each cluster",
+		in:   "gate.checkPlaceAndTime", change: alwaysFalse("audience"),
+		test: "TestPermitRepeatsTheChecksOfAuthenticate",
+	},
+	{
+		is:   "expired writ runs",
+		cost: "the signers only approved the operation for an hour",
+		in:   "gate.checkTime", change: alwaysFalse("Before", "expiresAt"),
+		test: "TestPermitRepeatsTheChecksOfAuthenticate",
+	},
+	{
+		is:   "revoked key counts",
+		cost: "a stolen key still works",
+		in:   "gate.stateAt", change: alwaysFalse("Before", "revokedAt"),
+		test: "TestPermitRepeatsTheChecksOfAuthenticate",
+	},
+	{
+		is:   "two signatures by one key count twice",
+		cost: "one person forms a quorum of two",
+		in:   "signedop.verify", change: alwaysTrue("Contains"),
+		test: "TestTheDSSELibraryAgrees",
+	},
+	{
+		is:   "parameters are not compared with the signed ones",
+		cost: "the submitter can add a purge",
+		in:   "gate.mismatch", change: alwaysFalse("Differs"),
+		test: "TestEveryFieldOfAnIntentIsCompared",
+	},
+	{
+		is:   "guest is not compared with the signed one",
+		cost: "another guest that now has the VMID is destroyed",
+		in:   "host.unmet", change: skipped("identityMismatch"),
+		test: "TestAttemptEnds",
+	},
+	{
+		is:   "volumes are not listed again before the launch",
+		cost: "a disk that was exchanged after the survey is destroyed",
+		in:   "executor.LastLook", change: alwaysFalse("changed"),
+		test: "TestVolumeChangedAfterSurveyStopsLaunch",
+	},
+	{
+		is:   "second check uses the old policy",
+		cost: "a new policy doesn't stop operations that are already waiting",
+		in:   "job.onLookPolicy", change: skipped("policy"),
+		test: "TestSecondLook",
+	},
+	{
+		is:   "guest's days in the recycle bin are not counted",
+		cost: "a guest that was destroyed by mistake is gone at once",
+		in:   "gate.checkUndo", change: alwaysFalse("Before"),
+		test: "TestUndoDelaysDestroys",
+	},
+	{
+		is:   "starts of a guest in the recycle bin are overlooked",
+		cost: "a guest that is in use again is destroyed",
+		in:   "bin.judge", change: alwaysFalse("Started"),
+		test: "TestChangesInTheRecycleBin",
+	},
+	{
+		is:   "guest that could not be destroyed leaves the list of the recycle bin",
+		cost: "it stays protected, and people can no longer keep it",
+		in:   "bin.InBin", change: replacedCall("Active", "g.State.Active() && g.State != StateStranded"),
+		test: "TestGuestThatCouldNotBeDestroyedStaysInTheRecycleBin",
+	},
+	{
+		is:   "withdrawing a request does not keep its guest",
+		cost: "the command reports success, and a newer request destroys the guest",
+		in:   "request.keptByWithdrawing", change: alwaysTrue("hasWait"),
+		test: "TestWithdrawingAnyRequestOfAWaitKeepsTheGuest",
+	},
+
+	// Kept means kept.
+	{
+		is:   "keep does not bar older orders",
+		cost: "a file that was signed before people kept the guest destroys it",
+		in:   "job.unmet", change: alwaysFalse("k"),
+		test: "TestKeepBarsEarlierFiles",
+	},
+	{
+		is:   "changed configuration does not strand a guest",
+		cost: "a guest that people have begun to use again is destroyed",
+		in:   "bin.Changed", change: alwaysFalse("Config"),
+		test: "TestChangesInTheRecycleBin",
+	},
+	{
+		is:   "late approval does not move the day",
+		cost: "the guest is destroyed sooner than its approver was told",
+		in:   "bin.laterDay", change: alwaysFalse("approvedLate"),
+		test: "TestNoDestroyComesAsASurprise",
+	},
+	{
+		is:   "request does not show the recorded state",
+		cost: "people believe that a stranded guest will be destroyed, or miss that its day has moved",
+		in:   "request.showWith", change: alwaysTrue("Request", "Nonce"),
+		test: "TestDayThatMovesPastTheExpiryStrandsTheGuest",
+	},
+	{
+		is:   "marked guest is reported as kept",
+		cost: "the command succeeds, but the guest stays protected, and doesn't start with its node",
+		in:   "bin.leave", change: alwaysFalse("marked"),
+		test: "TestKeptGuestHasItsOldConfiguration",
+	},
+	{
+		is:   "keep ignores requests of an older version",
+		cost: "after an upgrade, people are told that their guest isn't in the recycle bin",
+		in:   "request.Keep", change: alwaysFalse("Active"),
+		test: "TestGuestInAnOldLedgerCanBeKeptAtOnce",
+	},
+	{
+		is:   "stranded guests are polled",
+		cost: "an idle service floods the host with requests",
+		in:   "bin.lookDaily", change: alwaysTrue("Before", "next"),
+		test: "TestGuestsThatCannotGoAreNotPolled",
+	},
+
+	// The record, and who reads it.
+	{
+		is:   "broken chain is not detected",
+		cost: "the engine acts on an event that was edited in the store",
+		in:   "op.Check", change: alwaysFalse("Chain"),
+		test: "TestApplyRejectsCorruptRecords",
+	},
+	{
+		is:   "audit trusts recorded decisions",
+		cost: "an operation without signatures passes",
+		in:   "audit.checkClaim", change: alwaysFalse("sameDecision"),
+		test: "TestForgedEvents",
+	},
+	{
+		is:   "change passes the gateway before it is on disk",
+		cost: "after a power failure, no record says who made it",
+		in:   "changefiles.write", change: replacedCall("Sync", "error(nil)"),
+		test: "TestCallIsOnDiskBeforeItPasses",
+	},
+
+	// Standing orders.
+	{
+		is:   "standing order has no limit",
+		cost: "a faulty controller destroys everything that it has created",
+		in:   "gate.exceeded", change: alwaysTrue("Ops"),
+		test: "TestLimitsHold",
+	},
+	{
+		is:   "every guest counts as the client's own",
+		cost: "a program destroys another user's guest that now has the VMID",
+		in:   "gate.notOwn", change: alwaysTrue("Made", "guest"),
+		test: "TestOpsUnderStandingOrders",
+	},
+	{
+		is:   "freeze is not checked again",
+		cost: "guests are destroyed after people have stopped all standing orders",
+		in:   "job.announced", change: alwaysFalse("standing"),
+		test: "TestVoidBeforeTheLaunch",
+	},
+}

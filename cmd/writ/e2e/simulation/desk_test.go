@@ -1,0 +1,110 @@
+package simulation_test
+
+import (
+	"context"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/standing"
+)
+
+// serveRequests opens the request desk of a process.
+func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked) {
+	s := p.sim
+	p.desk = must(request.NewDesk(request.Config{
+		Identity: cfg.Identity, Store: cfg.Store, Policies: p.book, Engine: p.engine, Host: h, Bin: true, Requests: openRequests{p},
+		Guests: p.guestsInCare, AliveAt: p.of.aliveAt, NoteAlive: func(now time.Time) { p.of.aliveAt = now },
+		Witness: func(ctx context.Context, stream string, revision uint64) error {
+			if s.requests.old {
+				return nil
+			}
+			err := leader.Witness(asking(ctx, "witness", stream), cfg.Store, h.Entries(), s.accepted, stream, revision)
+			if err == nil && s.requests.losesKeep {
+				s.after(time.Second, func() { s.requests.loseKeep(stream, revision) })
+			}
+			return err
+		},
+		OnGuest: p.opsOnGuest, Clock: p, Draw: p.draw, Room: func() error { return nil },
+		Frozen: func(context.Context) error { return s.requests.frozen },
+	}))
+	p.standing = must(standing.NewDesk(standing.Config{
+		Identity: cfg.Identity, Store: cfg.Store, Book: p.standingOrders, Policies: p.book, Engine: p.engine, Host: h, Clock: p, Room: func() error { return nil },
+	}))
+	ctx = context.WithValue(ctx, callerKey{}, " to tend requests")
+	s.calls.Go(func() {
+		for p.Wait(ctx, request.TendEvery) == nil {
+			_ = p.desk.Tend(ctx)
+		}
+	})
+}
+
+// openRequests lists the open requests, and sometimes one that has ended.
+type openRequests struct{ by *process }
+
+func (l openRequests) Open(ctx context.Context) (open []op.Nonce, err error) {
+	err = store{l.by.copy, l.by}.read(ctx, "open requests", func() {
+		for _, o := range l.by.sim.requests.all {
+			if !o.lost && (!o.ended || l.by.sim.rng.per1000(50)) {
+				open = append(open, o.nonce)
+			}
+		}
+	})
+	return open, err
+}
+
+func (openRequests) List(context.Context, string, request.Query, eventstore.Position) ([]op.Nonce, string, error) {
+	panic("nothing here asks for pages")
+}
+
+// guestsInCare lists no more guests than it must.
+func (p *process) guestsInCare(ctx context.Context) (found []string, err error) {
+	err = store{p.copy, p}.read(ctx, "the guests that wait", func() {
+		for _, stream := range p.copy.guests {
+			if must(bin.Load(context.Background(), p.copy.memory, stream)).NeedsCare(p.Now()) {
+				found = append(found, stream)
+			}
+		}
+	})
+	return found, err
+}
+
+// opsOnGuest also returns the ops that the desk has ordered for other guests.
+func (p *process) opsOnGuest(ctx context.Context, vmid int, _ time.Time) (found []op.Nonce, err error) {
+	err = store{p.copy, p}.read(ctx, "the ops on a guest", func() {
+		for _, n := range p.copy.nonces {
+			if o := p.sim.orders[n]; o == nil || o.vmid == vmid {
+				found = append(found, n)
+			}
+		}
+	})
+	return found, err
+}
+
+// doze prolongs the waits of a process while nothing happens, so that days pass quickly. stir ends that.
+func (r *requests) doze(c *call, d *dice, now time.Time) {
+	if c.due.Sub(now) < 900*time.Millisecond || now.Before(r.awake) || r.calls > 0 {
+		return
+	}
+	if lead := r.sim.leader(); lead != nil && (!r.sim.rests(lead.copy) || len(lead.copy.standing()) > 0) {
+		return
+	}
+	c.soon, c.due = c.due, now.Add(d.between(r.sim.lease/8, r.sim.longestDoze()))
+}
+
+func (s *sim) longestDoze() time.Duration { return s.lease / 3 }
+
+// stir keeps all processes awake for a while.
+func (r *requests) stir() {
+	now := r.sim.now()
+	r.awake = now.Add(15 * time.Second)
+	for _, c := range r.sim.parked {
+		if !c.soon.IsZero() {
+			c.due, c.soon = c.soon, time.Time{}
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package simulation_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
+)
+
+// This file has the other ways to take data from a guest: a tool, its standing order, and signed files.
+
+// tool is a program behind the gateway.
+var tool = request.Caller{Name: "tool@pve", Tool: true}
+
+func destroyOf(g pvesim.Guest) op.Intent {
+	return op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: g.Node, Guest: &op.Guest{Type: op.GuestType(g.Kind), VMID: g.VMID}}}
+}
+
+// remove lets the tool remove a guest. As in the gateway, people are asked unless a standing order covers it.
+func (r *requests) remove(p *process, vmid int) {
+	s := r.sim
+	g, ok := s.world.pve.Guest(vmid)
+	if !ok {
+		return
+	}
+	in := destroyOf(g)
+	asked := request.Asked{Intent: in, Reason: "the plan says so", ValidFor: 4 * r.undo, Nonce: op.NonceOf(p.draw())}
+	s.tell("the tool removes guest", g.Name)
+	if s.rng.per1000(600) {
+		r.call(func(ctx context.Context) { r.make(ctx, p, tool, asked) })
+		return
+	}
+	seen, err := s.world.people.ReadGuest(context.Background(), in.Target)
+	if err != nil {
+		return
+	}
+	o := r.newOrder(op.NonceOf(p.draw()), in, g)
+	o.standing, o.approved = true, true
+	permit := r.standingOrder()
+	r.call(func(ctx context.Context) {
+		if _, err := p.standing.Add(ctx, "boss", permit); err != nil {
+			r.answered("standing order", err)
+		}
+		a, err := p.standing.Order(ctx, standing.Asked{Client: tool.Name, Nonce: o.nonce, Intent: in, Seen: seen})
+		if r.answered("ordered by the tool", err); errors.Is(err, standing.ErrNotCovered) {
+			r.make(ctx, p, tool, asked)
+		} else if err == nil {
+			s.answered(a)
+		}
+	})
+}
+
+// standingOrder returns the tool's standing order for the present ledger.
+func (r *requests) standingOrder() []byte {
+	s := r.sim
+	sum := sha256.Sum256([]byte(s.audience))
+	return must(signedop.SealStandingOrder(signedop.StandingOrder{
+		Version: 1, Nonce: op.Nonce(fmt.Sprintf("%x", sum[:16])), Audience: agent + "/" + s.audience, Client: tool.Name,
+		Classes: []op.Class{op.GuestDestroy}, On: signedop.On{VMIDs: []string{"100-199"}}, Limits: []signedop.Limit{{Ops: 100}},
+		Role: "urgent", RequestedBy: "bob", NotBefore: s.start.Add(-time.Hour).UTC(), ExpiresAt: s.start.Add(150 * time.Hour).UTC(), Reason: "it tidies up",
+	}, bob))
+}
+
+// newOrder notes an order that has no request.
+func (r *requests) newOrder(n op.Nonce, in op.Intent, g pvesim.Guest) *opRequest {
+	s := r.sim
+	o := &opRequest{order: &order{nonce: n, vmid: vmidOf(in), audience: s.audience, prize: s.world.prize(in)}, guest: r.recordOf(g), step: s.step}
+	o.doc.Class, o.doc.Target, o.doc.Params = in.Class, in.Target, in.Params
+	s.orders[n], r.direct[n] = o.order, o
+	return o
+}
+
+// signFile lets bob sign a file that takes data from a guest, and put it aside. Some files are post-dated.
+func (r *requests) signFile(vmid int) {
+	s, w, d := r.sim, r.sim.world, &r.sim.rng
+	class := []op.Class{op.GuestDestroy, op.GuestDestroy, op.SnapshotDelete, op.VolumeDelete}[d.upTo(4)]
+	in, ok := w.intent(class, vmid)
+	if !ok {
+		return
+	}
+	g, _ := w.pve.Guest(vmid)
+	r.strays[vmid] = r.strays[vmid] || class == op.VolumeDelete
+	seen, err := w.people.Executors()[class].Observe(context.Background(), host.Attempt{Intent: in})
+	if err != nil || !seen.Found {
+		return
+	}
+	sum := sha256.Sum256(fmt.Append(nil, "file", s.seed, len(r.files)))
+	now := s.now().UTC().Truncate(time.Second)
+	doc := signedop.Document{
+		Version: 1, Nonce: op.Nonce(fmt.Sprintf("%x", sum[:16])), Audience: agent + "/" + s.audience, Class: class, Target: in.Target, Params: in.Params,
+		Expect: signedop.ExpectSeen(in, seen, false), Role: "urgent", RequestedBy: "bob", NotBefore: now, ExpiresAt: now.Add(150 * time.Hour), Reason: "by file",
+	}
+	if d.per1000(200) {
+		doc.SignedAt, doc.NotBefore = now, now.Add(r.undo/2)
+	}
+	raw, err := signedop.Seal(doc, bob)
+	if err != nil {
+		return // a guest that is half destroyed can't be identified
+	}
+	o := r.newOrder(doc.Nonce, in, g)
+	o.doc, o.envelope, o.document, o.approved, o.signedAt = doc, raw, must(doc.Encode()), true, now
+	r.files = append(r.files, o)
+	s.tell("a person signs a file for", o.label())
+}
+
+// deliverFiles submits the files that were signed for a guest.
+func (r *requests) deliverFiles(i *instance, vmid int) {
+	g, ok := r.sim.world.pve.Guest(vmid)
+	for _, o := range r.files {
+		if ok && o.guest == r.recordOf(g) {
+			r.sim.deliver(i, o.order, 0)
+		}
+	}
+}
+
+// retry repeats what may have removed a guest, now that it is kept.
+func (r *requests) retry(vmid int) {
+	s := r.sim
+	lead := s.leader()
+	if lead == nil || s.over {
+		return
+	}
+	r.stir()
+	if s.rng.per1000(300) {
+		r.signFile(vmid) // which the keep doesn't bar
+	}
+	if r.deliverFiles(lead, vmid); s.rng.per1000(700) {
+		r.remove(lead.up, vmid)
+	}
+}

@@ -1,0 +1,95 @@
+package apiclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+)
+
+// Of returns the flags for the service of a configuration. $WRIT_URL has priority, because the
+// certificate may be valid for another address than the service listens at.
+func Of(c *config.Config) Flags {
+	return Flags{URL: os.Getenv(config.URLVariable), tokenFile: os.Getenv(config.TokenFileVariable), local: c}
+}
+
+// Local returns a client of the service of a configuration, whatever the environment says. It needs
+// neither a token nor a certificate, but only works for root and the service's user.
+func Local(c *config.Config) (*Client, error) {
+	service, err := Flags{local: c}.Open()
+	if err == nil {
+		service.viaSocket(c.SocketPath(), "")
+	}
+	return service, err
+}
+
+// At returns the flags for the service of a configuration, unless --url names another one.
+func (f Flags) At(c *config.Config) Flags {
+	f.local = c
+	return f
+}
+
+// ListensAt returns the address at which a configuration's service listens.
+func ListensAt(c *config.Config) string {
+	if c.TLS.CertFile != "" {
+		return "https://" + c.Listen
+	}
+	return "http://" + c.Listen
+}
+
+// usesSocket reports whether to try the socket of the local service. A service without tokens and TLS
+// lets everyone on its machine in, and its users rely on being nameless there.
+func (f Flags) usesSocket() bool {
+	c := f.local
+	return f.person != "" || f.caFile == "" && f.certFile == "" && (c.AuthenticatesCallers() || c.TLS.CertFile != "" || strings.HasSuffix(c.Listen, ":0"))
+}
+
+// A socket is the way to a service on this machine.
+type socket struct {
+	http   *http.Client
+	person string // --as
+}
+
+func (c *Client) viaSocket(path, person string) {
+	c.socket = &socket{person: person, http: newHTTP(&http.Transport{
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
+			if err != nil {
+				return nil, &closedSocketError{path, err}
+			}
+			return conn, nil
+		},
+	})}
+}
+
+// A closedSocketError means that the socket could not be opened, so nothing was sent.
+type closedSocketError struct {
+	path string
+	err  error
+}
+
+func (e *closedSocketError) Error() string {
+	if errors.Is(e.err, fs.ErrPermission) {
+		return fmt.Sprintf("only root may open %s: run the command with sudo", e.path)
+	}
+	return fmt.Sprintf("no service listens at %s: start it, or restart it after an upgrade", e.path)
+}
+
+// send sends a request through the socket.
+func (s *socket) send(req *http.Request) (*http.Response, error) {
+	req.URL.Scheme, req.URL.Host, req.Host = "http", "localhost", "localhost"
+	if s.person != "" {
+		req.Header.Set(route.PersonHeader, s.person)
+	}
+	req.Header.Set(route.UserHeader, cmp.Or(os.Getenv("SUDO_USER"), console.LoginName()))
+	return s.http.Do(req)
+}

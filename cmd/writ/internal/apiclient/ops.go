@@ -1,0 +1,198 @@
+package apiclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// IsOpID reports whether a word has the form of an attempt's id, which writ submit prints.
+func IsOpID(given string) bool {
+	return len(given) == op.OpIDDigits && strings.Trim(given, "0123456789abcdef") == ""
+}
+
+// NonceOfAttempt returns the nonce of an attempt's operation, or "" if the service doesn't know the
+// attempt.
+func (c *Client) NonceOfAttempt(ctx context.Context, opID string) (op.Nonce, error) {
+	query := url.Values{"op_id": {opID}}
+	for {
+		list, err := c.Ops(ctx, query)
+		switch {
+		case err != nil:
+			return "", fmt.Errorf("look for op %s: %w", opID, err)
+		case len(list.Ops) > 0:
+			return op.Nonce(list.Ops[0].Nonce), nil
+		case list.Next == "":
+			return "", nil
+		}
+		query.Set("cursor", list.Next)
+	}
+}
+
+// minPrefix is how many digits of a nonce are required. Lists show as many.
+const minPrefix = 8
+
+// pageOfOps is the longest page of the list of operations.
+const pageOfOps = 500
+
+// FindNonce completes the nonce of an operation. It also accepts the id of an attempt.
+func (c *Client) FindNonce(ctx context.Context, given string) (op.Nonce, error) {
+	if IsOpID(given) {
+		if n, err := c.NonceOfAttempt(ctx, given); n != "" || err != nil {
+			return n, err
+		}
+	}
+	return completeNonce(given, "op", func(prefix string) ([]string, error) {
+		var nonces []string
+		for query := (url.Values{"search": {prefix}, "limit": {strconv.Itoa(pageOfOps)}}); ; {
+			list, err := c.Ops(ctx, query)
+			for _, o := range list.Ops {
+				nonces = append(nonces, o.Nonce)
+			}
+			if err != nil || list.Next == "" {
+				return nonces, err
+			}
+			query.Set("cursor", list.Next)
+		}
+	})
+}
+
+// IsID reports whether a word is a nonce or enough of its beginning, as lists show it.
+func IsID(given string) bool {
+	given = strings.TrimRight(given, "….")
+	return len(given) >= minPrefix && strings.Trim(given, "0123456789abcdef") == ""
+}
+
+// ErrUnknownID means that nothing has an id which begins with the given digits.
+var ErrUnknownID = errors.New("there is no")
+
+// completeNonce accepts a complete nonce, or the beginning of one that list returns. what names
+// their kind in errors.
+func completeNonce(given, what string, list func(prefix string) ([]string, error)) (op.Nonce, error) {
+	if !IsID(given) {
+		return "", console.Usagef("%q is no id: give the %d digits that lists show, or more", given, minPrefix)
+	}
+	given = strings.TrimRight(given, "….")
+	if n, err := op.ParseNonce(given); err == nil {
+		return n, nil
+	}
+	nonces, err := list(given)
+	if err != nil {
+		return "", err
+	}
+	var found []op.Nonce
+	for _, n := range nonces {
+		if strings.HasPrefix(n, given) && !slices.Contains(found, op.Nonce(n)) {
+			found = append(found, op.Nonce(n))
+		}
+	}
+	switch len(found) {
+	case 1:
+		return found[0], nil
+	case 0:
+		return "", fmt.Errorf("%w %s with an id that begins with %s", ErrUnknownID, what, given)
+	}
+	return "", fmt.Errorf("more than one %s has an id that begins with %s: give more digits, which lists have with --json", what, given)
+}
+
+// UnendedStates are the states of operations that are in flight or need attention.
+const UnendedStates = "in-flight,corrupt"
+
+// Ops returns a page of the list of operations.
+func (c *Client) Ops(ctx context.Context, query url.Values) (ops.OpList, error) {
+	var list ops.OpList
+	err := c.Get(ctx, "/v1/ops?"+query.Encode(), &list)
+	return list, err
+}
+
+// Applied returns a page of the list of spent nonces.
+func (c *Client) Applied(ctx context.Context, query url.Values) (ops.AppliedList, error) {
+	var list ops.AppliedList
+	err := c.Get(ctx, "/v1/applied?"+query.Encode(), &list)
+	return list, err
+}
+
+// OpsInFlight returns all operations that are in flight or corrupt.
+func (c *Client) OpsInFlight(ctx context.Context) (ops.OpList, error) {
+	query := url.Values{"state": {UnendedStates}, "limit": {strconv.Itoa(pageOfOps)}}
+	all, err := c.Ops(ctx, query)
+	for next := all.Next; err == nil && next != ""; {
+		query.Set("cursor", next)
+		var page ops.OpList
+		page, err = c.Ops(ctx, query)
+		all.Ops, next = append(all.Ops, page.Ops...), page.Next
+	}
+	all.Next = ""
+	return all, err
+}
+
+// Recovery returns the operations in flight and why they are.
+func (c *Client) Recovery(ctx context.Context) (ops.Recovery, error) {
+	var r ops.Recovery
+	err := c.Get(ctx, "/v1/recovery", &r)
+	return r, err
+}
+
+// FindInFlight finds an operation in flight by its nonce, the beginning of it, or the id of an
+// attempt.
+func (c *Client) FindInFlight(ctx context.Context, given string) (ops.RecoveryItem, error) {
+	r, err := c.Recovery(ctx)
+	if err != nil {
+		return ops.RecoveryItem{}, err
+	}
+	if IsOpID(given) {
+		n, err := c.NonceOfAttempt(ctx, given)
+		if err != nil {
+			return ops.RecoveryItem{}, err
+		}
+		if n != "" {
+			given = string(n)
+		}
+	}
+	n, err := completeNonce(given, "op in flight", func(string) ([]string, error) {
+		nonces := make([]string, len(r.Ops))
+		for i, it := range r.Ops {
+			nonces[i] = it.Nonce
+		}
+		return nonces, nil
+	})
+	if err != nil {
+		return ops.RecoveryItem{}, err
+	}
+	for _, it := range r.Ops {
+		if it.Nonce == string(n) {
+			return it, nil
+		}
+	}
+	why := "it has ended, or never ran here"
+	if !r.CaughtUp {
+		why += ", or the service's view lags behind its ledger"
+	}
+	return ops.RecoveryItem{}, fmt.Errorf("op %s is not in flight: %s (see writ ops show)", n.Short(), why)
+}
+
+// TargetText describes a target in a line. A guest's name is optional.
+func TargetText(t ops.Target, name string) string {
+	what := t.Volume + t.Disk // one of them
+	switch {
+	case t.Guest != nil:
+		what = fmt.Sprintf("%s %d", t.Guest.Type, t.Guest.VMID)
+		if name != "" {
+			what += " (" + console.OneLine(name) + ")"
+		}
+	case t.Pool != nil:
+		what = op.Pool{Kind: op.PoolKind(t.Pool.Kind), Name: t.Pool.Name, VolumeGroup: t.Pool.VolumeGroup}.String()
+	}
+	if what == "" {
+		return t.Node
+	}
+	return what + " on " + t.Node
+}

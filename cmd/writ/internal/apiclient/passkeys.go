@@ -1,0 +1,73 @@
+package apiclient
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// WaitingPasskeys returns a person's passkeys that wait to be confirmed, oldest first. It leaves out their
+// numbers, which must come from the person.
+func (c *Client) WaitingPasskeys(ctx context.Context, person string) ([]requests.WaitingPasskey, error) {
+	var list requests.WaitingPasskeyList
+	err := c.Get(ctx, "/v1/passkeys/"+url.PathEscape(person), &list)
+	return list.Passkeys, err
+}
+
+// A ConfirmedPasskey is in the policy in force.
+type ConfirmedPasskey struct {
+	requests.NewPasskey
+
+	Fingerprint string `json:"-"`
+	// Roleless means that the person holds no role, so their signatures don't count yet.
+	Roleless bool `json:"-"`
+}
+
+// ConfirmPasskey adds the passkey with a number to the policy file, and puts that in force. A wrong number
+// changes nothing, and returns a *route.Problem with the status 404.
+func (c *Client) ConfirmPasskey(ctx context.Context, policyPath, person, number string) (ConfirmedPasskey, error) {
+	return c.ConfirmPasskeyBy(ctx, policyPath, person, number, func(key gate.Key) (op.Digest, error) { return config.AddKey(policyPath, person, key) })
+}
+
+// ConfirmPasskeyBy is ConfirmPasskey for a caller that writes the policy itself. write returns the new file's digest.
+func (c *Client) ConfirmPasskeyBy(ctx context.Context, policyPath, person, number string, write func(gate.Key) (op.Digest, error)) (ConfirmedPasskey, error) {
+	at := "/v1/passkeys/" + url.PathEscape(person) + "/" + url.PathEscape(number)
+	var made requests.NewPasskey
+	if err := c.Get(ctx, at, &made); err != nil {
+		return ConfirmedPasskey{}, err
+	}
+	// The service checked this, too. But the policy decides who may destroy what.
+	key, err := signedop.ParseKey(made.Key, signedop.WebAuthn)
+	if err == nil {
+		key, err = key.WithOrigins([]string{made.Origin})
+	}
+	if err == nil {
+		err = signedop.CheckNewPasskey(key, made.Signature)
+	}
+	if err != nil {
+		return ConfirmedPasskey{}, fmt.Errorf("the service returned a passkey that can't be used: %w", err)
+	}
+	file, err := write(gate.Key{Key: made.Key, Format: signedop.WebAuthn.String(), Origins: []string{made.Origin}})
+	if err != nil {
+		return ConfirmedPasskey{}, err
+	}
+	reply, err := c.Do(ctx, http.MethodPost, at+"/confirm", map[string]op.Digest{"policy_sha256": file})
+	if err == nil && reply.Problem != nil {
+		err = reply.Problem
+	}
+	if err != nil {
+		return ConfirmedPasskey{}, fmt.Errorf("%s has the passkey now, but is not in force: %v. Correct that, then reload the service: systemctl reload writ", policyPath, err)
+	}
+	p, err := c.Policy(ctx) // callers without a token may not read it
+	holds := func(r httpapi.PolicyRole) bool { return slices.Contains(r.Holders, person) }
+	return ConfirmedPasskey{NewPasskey: made, Fingerprint: key.Fingerprint, Roleless: err == nil && !slices.ContainsFunc(p.Roles, holds)}, nil
+}

@@ -1,0 +1,128 @@
+package apiclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Requests returns a page of the list of requests.
+func (c *Client) Requests(ctx context.Context, query url.Values) (requests.OpRequestList, error) {
+	var list requests.OpRequestList
+	err := c.Get(ctx, "/v1/requests?"+query.Encode(), &list)
+	return list, err
+}
+
+// Bin returns the guests in the recycle bin.
+func (c *Client) Bin(ctx context.Context) (requests.RecycledList, error) {
+	var list requests.RecycledList
+	err := c.Get(ctx, "/v1/bin", &list)
+	return list, err
+}
+
+// Request returns one request.
+func (c *Client) Request(ctx context.Context, n op.Nonce) (requests.OpRequest, error) {
+	var r requests.OpRequest
+	err := c.Get(ctx, "/v1/requests/"+string(n), &r)
+	return r, err
+}
+
+// RequestLink returns the address of a request's page, or "" if the service has no known address for
+// people.
+func (c *Client) RequestLink(ctx context.Context, n op.Nonce) string {
+	page := ""
+	if base, err := url.Parse(c.Base); err == nil && net.ParseIP(base.Hostname()).IsLoopback() {
+		page = base.Scheme + "://" + net.JoinHostPort("localhost", base.Port()) // where browsers allow passkeys
+	}
+	if s, err := c.Session(ctx); err == nil && s.URL != "" {
+		page = s.URL
+	}
+	if page == "" {
+		return ""
+	}
+	return page + "/#/request/" + string(n)
+}
+
+// FindRequest returns the nonce of a request, given its first digits. An open request is also found by its guest's name or
+// VMID.
+func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error) {
+	if !IsID(given) {
+		return c.findRequestOfGuest(ctx, given)
+	}
+	var ofGuest []string // a guest's name or VMID can look like an id
+	n, err := completeNonce(given, "request that you may see", func(prefix string) ([]string, error) {
+		var nonces []string
+		for query := (url.Values{"limit": {"200"}}); ; {
+			list, err := c.Requests(ctx, query)
+			for _, r := range list.Requests {
+				if strings.HasPrefix(r.Nonce, prefix) {
+					nonces = append(nonces, r.Nonce)
+				} else if r.State == "open" && isForGuest(&r, given) {
+					ofGuest = append(ofGuest, r.Nonce)
+				}
+			}
+			// The open ones come first. All of them are read, so that it is never unclear which one gets approved.
+			pastOpen := slices.ContainsFunc(list.Requests, func(r requests.OpRequest) bool { return r.State != "open" })
+			if err != nil || list.Next == "" || pastOpen && len(nonces) > 0 {
+				return nonces, err
+			}
+			query.Set("cursor", list.Next)
+		}
+	})
+	switch {
+	case len(ofGuest) > 0 && errors.Is(err, ErrUnknownID):
+		return c.findRequestOfGuest(ctx, given)
+	case len(ofGuest) > 0 && err == nil:
+		return "", console.Usagef("%s is both the beginning of an id and a guest, so give the whole id: %s, or for the guest %s", given, string(n), strings.Join(ofGuest, ", "))
+	}
+	return n, err
+}
+
+// isForGuest reports whether a request's target is the guest with a name or VMID.
+func isForGuest(r *requests.OpRequest, guest string) bool {
+	g := r.Target.Guest
+	return g != nil && (guest != "" && strings.EqualFold(r.Name, guest) || strconv.Itoa(g.VMID) == guest)
+}
+
+// OpenRequests returns all open requests that the caller may see, the newest first.
+func (c *Client) OpenRequests(ctx context.Context) ([]requests.OpRequest, error) {
+	var all []requests.OpRequest
+	for query := (url.Values{"state": {"open"}, "limit": {"200"}}); ; {
+		list, err := c.Requests(ctx, query)
+		if all = append(all, list.Requests...); err != nil || list.Next == "" {
+			return all, err
+		}
+		query.Set("cursor", list.Next)
+	}
+}
+
+func (c *Client) findRequestOfGuest(ctx context.Context, guest string) (op.Nonce, error) {
+	open, err := c.OpenRequests(ctx)
+	if err != nil {
+		return "", err
+	}
+	var found op.Nonce
+	var choices []string
+	for _, r := range open {
+		if isForGuest(&r, guest) {
+			found = op.Nonce(r.Nonce)
+			choices = append(choices, fmt.Sprintf("%.8s (%s of %s)", r.Nonce, r.Class, TargetText(r.Target, r.Name)))
+		}
+	}
+	switch len(choices) {
+	case 1:
+		return found, nil
+	case 0:
+		return "", console.Usagef("%q is neither an id of %d digits or more, nor a guest with an open request: see writ requests", guest, minPrefix)
+	}
+	return "", console.Usagef("%s has %d open requests, so name one by its id: %s", guest, len(choices), strings.Join(choices, ", "))
+}

@@ -1,0 +1,130 @@
+package admin
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/highwater"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+type acceptFlags struct {
+	config, reason string
+	yes            bool
+}
+
+func newAcceptRollbackCmd(a *app) *cobra.Command {
+	var f acceptFlags
+	cmd := &cobra.Command{
+		Use:   "accept-rollback",
+		Short: "Accept an older copy of the ledger as the valid one",
+		Long: `If the newest copy of the ledger is lost and was replaced with an older one, such as a backup or a
+machine that was rolled back, the service launches nothing: writs may have run that this copy
+doesn't know.
+
+This command records that people accept the copy as valid. The ledger gets a new audience, so all
+existing writs are void and nothing can run twice. What is still wanted needs new writs. Attempts
+that only the host remembers are recorded. The read models are deleted and rebuilt at the next
+start.
+
+First stop the service, and make sure that no other copy of the ledger is in use.`,
+		Args: console.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.acceptRollback(cmd.Context(), f) },
+	}
+	fl := cmd.Flags()
+	config.RegisterFlag(fl, &f.config)
+	fl.StringVar(&f.reason, "reason", "", "what happened, for the record (required)")
+	fl.BoolVar(&f.yes, "yes", false, "do not ask")
+	return cmd
+}
+
+// An acceptRollbackResult is the output of store accept-rollback.
+type acceptRollbackResult struct {
+	Ledger   string   `json:"ledger"`
+	Was      string   `json:"was"`      // the audience until now
+	Audience string   `json:"audience"` // from now on
+	Attempts []string `json:"attempts"` // that the host remembers, and this copy does not
+}
+
+func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
+	if strings.TrimSpace(f.reason) == "" {
+		return console.Usagef("--reason is required: what happened, for the record")
+	}
+	c, err := config.Load(f.config, os.Environ())
+	if err != nil {
+		return err
+	}
+	log := slog.New(slog.DiscardHandler)
+	store, err := ledger.Open(ctx, c, log)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	was, err := leader.ReadProvenance(ctx, store)
+	if err != nil {
+		return err
+	}
+	host, err := pvehost.Open(c, log)
+	if err != nil {
+		return err
+	}
+	defer host.Close()
+	strangers, err := ledger.UnknownAttempts(ctx, store, func(known func(string) bool) ([]string, error) {
+		return host.ForeignAttempts(ctx, func(c string) bool {
+			_, accepted := was.Accepted[c]
+			return accepted || known(c)
+		})
+	})
+	if err != nil {
+		return fmt.Errorf("without the host's answer another copy may still be in use: %w", pvehost.Flags{Config: f.config}.Explain(err))
+	}
+	done := acceptRollbackResult{Ledger: string(store.LedgerID()), Was: c.Agent + "/" + was.Audience, Attempts: strangers}
+	fmt.Fprintf(a.Err, "Ledger %s, audience %s.\nThe host remembers %d attempts that this copy doesn't know.\n"+
+		"All writs that were signed for this audience become void.\n", done.Ledger, done.Was, len(strangers))
+	if !f.yes {
+		ok, err := a.Confirm(ctx, "Accept this copy as the valid one?")
+		if err != nil {
+			return err
+		}
+		if !ok {
+			fmt.Fprintln(a.Err, "Nothing was changed.")
+			return console.ExitWith(console.ExitFailed)
+		}
+	}
+	if err := service.DeleteViews(c.Store.Views); err != nil {
+		return err
+	}
+	var id [8]byte
+	_, _ = rand.Read(id[:])
+	accepted := op.RollbackAccepted{
+		Audience: hex.EncodeToString(id[:]), At: clock.System{}.Now(), By: console.UserName(), Reason: f.reason, Attempts: strangers,
+	}
+	if err := files.SameOwner(c.Store.HighWater, func() error {
+		return leader.AcceptRollback(ctx, store, highwater.At(c.Store.HighWater), c.Agent, accepted)
+	}); err != nil {
+		return err
+	}
+	done.Audience = c.Agent + "/" + accepted.Audience
+	return a.Show(done, func(w io.Writer) {
+		fmt.Fprintf(w, "This copy counts from now on. Its audience is %s.\nWrits that were signed for %s are void.\n\n"+
+			"Next: start the service, and sign again what is still wanted. With --config, writ sign asks the service for its audience;\n"+
+			"without --config, give --audience %s\n", done.Audience, done.Was, done.Audience)
+	})
+}

@@ -1,0 +1,245 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/gateway"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// A gatewayClientView is the output about a client. Token is only set when it is created.
+type gatewayClientView struct {
+	Name       string    `json:"name"`
+	Credential string    `json:"credential"`
+	Created    time.Time `json:"created"`
+	// GatewayOnly means that the host doesn't accept the client's secret.
+	GatewayOnly bool   `json:"gateway_only"`
+	Token       string `json:"token,omitempty"`
+	File        string `json:"token_file,omitempty"` // contains the token
+}
+
+func viewGatewayClient(c config.GatewayClient) gatewayClientView {
+	return gatewayClientView{Name: c.Name, Credential: c.Credential, Created: c.Created.UTC(), GatewayOnly: c.Secret != ""}
+}
+
+type gatewayClientFlags struct {
+	config, credential, secretFile, out string
+}
+
+func newGatewayClientAddCmd(a *app) *cobra.Command {
+	var f gatewayClientFlags
+	cmd := &cobra.Command{
+		Use:   "add NAME --credential USER@REALM!TOKEN",
+		Short: "Give a credential a name, or hide it behind the gateway",
+		Long: `Names a credential of the host. A client can have several: add the new one under the same name
+before you remove the old one.
+
+With --secret-file, writ keeps the token's secret and creates another one that only works at the
+gateway. With that one, the client can't bypass writ. If the client has known the token's secret,
+recreate the token first: pveum user token remove, then add.`,
+		Example: `  writ gateway client add terraform --credential terraform@pve!ci
+  writ gateway client add terraform --credential terraform@pve!ci \
+      --secret-file ci.secret --out terraform.token`,
+		Args: console.OneArg("the client's name"),
+		RunE: func(cmd *cobra.Command, args []string) error { return a.addGatewayClient(cmd.Context(), f, args[0]) },
+	}
+	config.RegisterFlag(cmd.Flags(), &f.config)
+	fl := cmd.Flags()
+	fl.StringVar(&f.credential, "credential", "", "the user, user@realm, or API token, user@realm!token, as the host knows it (required)")
+	fl.StringVar(&f.secretFile, "secret-file", "", "file with the API token's secret, for writ to keep: the client gets another one")
+	fl.StringVarP(&f.out, "out", "o", "", "write the client's token to this new file, readable by you alone, in place of showing it")
+	return cmd
+}
+
+var credentialForm = regexp.MustCompile(`^[^\s:/!;%=]+@[A-Za-z][A-Za-z0-9.\-_]+(![A-Za-z][A-Za-z0-9.\-_]+)?$`)
+
+func (f *gatewayClientFlags) check(name string) error {
+	if err := signedop.CheckName(name); err != nil {
+		return console.Usagef("%v", err)
+	}
+	if strings.Contains(name, "@") {
+		return console.Usagef("%q has an @ in it, as users of the host have: choose another name", name)
+	}
+	switch {
+	case f.credential == "":
+		return console.Usagef("--credential is required: user@realm, or user@realm!token")
+	case !credentialForm.MatchString(f.credential):
+		return console.Usagef("--credential: %q is neither a user, user@realm, nor an API token, user@realm!token", f.credential)
+	case f.secretFile != "" && !strings.Contains(f.credential, "!"):
+		return console.Usagef("--secret-file goes with an API token, and %s is a user", f.credential)
+	case f.out != "" && f.secretFile == "":
+		return console.Usagef("--out goes with --secret-file: without it no token is made")
+	}
+	return nil
+}
+
+func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name string) error {
+	if err := f.check(name); err != nil {
+		return err
+	}
+	c, err := config.Load(f.config, os.Environ())
+	if err != nil {
+		return err
+	}
+	entry, own := config.GatewayClient{Name: name, Credential: f.credential, Created: a.Now().UTC().Truncate(time.Second)}, ""
+	if f.secretFile != "" {
+		if err := files.CheckNew(f.out); err != nil {
+			return err
+		}
+		secret, err := files.ReadToken(f.secretFile)
+		if err != nil {
+			return fmt.Errorf("--secret-file: %w", err)
+		}
+		if err := a.checkAtHost(ctx, c, f.credential+"="+string(secret)); err != nil {
+			return fmt.Errorf("--secret-file: %w", err)
+		}
+		entry, own = config.NewGatewayToken(name, f.credential, string(secret), a.Now())
+	}
+	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
+		for _, other := range file.Clients {
+			if other.Credential == f.credential {
+				return fmt.Errorf("%s is that of client %s: remove it first (writ gateway client remove %s --credential '%s')", f.credential, other.Name, other.Name, f.credential)
+			}
+		}
+		file.Clients = append(file.Clients, entry)
+		return nil
+	}, func() error {
+		if f.out == "" {
+			return nil
+		}
+		return files.WriteNew(f.out, []byte(f.credential+"="+own+"\n"), 0o600)
+	})
+	if err != nil {
+		return err
+	}
+	v := viewGatewayClient(entry)
+	if v.File = f.out; own != "" && f.out == "" {
+		v.Token = f.credential + "=" + own
+	}
+	return a.Show(v, func(w io.Writer) { gatewayClientText(w, v) })
+}
+
+// checkAtHost returns an error if the host rejects an API token.
+func (a *app) checkAtHost(ctx context.Context, c *config.Config, token string) error {
+	host, known, err := pvehost.Endpoint(c)
+	if err != nil {
+		return err
+	}
+	transport := gateway.NewTransport(known, nil)
+	defer transport.Close()
+	callers := gateway.NewCallers(gateway.CallersConfig{Host: host, Transport: transport, Now: a.Now})
+	r := &http.Request{Method: http.MethodGet, Header: http.Header{"Authorization": {"PVEAPIToken=" + token}}}
+	_, err = callers.Identify(ctx, r)
+	if _, refused := errors.AsType[*gateway.Refusal](err); refused {
+		return errors.New("the host rejects the token with this secret: check that it exists and is enabled")
+	}
+	return err
+}
+
+func gatewayClientText(w io.Writer, v gatewayClientView) {
+	fmt.Fprintf(w, "%s is %s\n", v.Credential, v.Name)
+	switch {
+	case v.Token != "":
+		fmt.Fprintf(w, "\n%s\n\nThe client uses this token at the gateway. It is shown only once, and doesn't work at the host.\n", v.Token)
+	case v.File != "":
+		fmt.Fprintf(w, "The client uses the token in %s at the gateway. It doesn't work at the host.\n", v.File)
+	}
+}
+
+func newGatewayClientLsCmd(a *app) *cobra.Command {
+	var path string
+	cmd := &cobra.Command{
+		Use: "ls", Short: "List the clients that have names", Args: console.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			c, err := config.Load(path, os.Environ())
+			if err != nil {
+				return err
+			}
+			file, err := c.ReadGatewayClients()
+			if err != nil {
+				return err
+			}
+			views := make([]gatewayClientView, len(file.Clients))
+			for i, client := range file.Clients {
+				views[i] = viewGatewayClient(client)
+			}
+			return a.Show(map[string]any{"clients": views}, func(w io.Writer) { gatewayClientsText(w, views) })
+		},
+	}
+	config.RegisterFlag(cmd.Flags(), &path)
+	return cmd
+}
+
+func gatewayClientsText(w io.Writer, views []gatewayClientView) {
+	if len(views) == 0 {
+		fmt.Fprintln(w, "No client has a name; writ gateway client add adds one.")
+		return
+	}
+	t := console.NewTable(w)
+	fmt.Fprintln(t, "NAME\tCREDENTIAL\tSINCE\tSECRET WORKS")
+	for _, v := range views {
+		where := "at the host, too"
+		if v.GatewayOnly {
+			where = "only at the gateway"
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", v.Name, v.Credential, v.Created.Format(time.RFC3339), where)
+	}
+	_ = t.Flush()
+}
+
+func newGatewayClientRemoveCmd(a *app) *cobra.Command {
+	var f gatewayClientFlags
+	cmd := &cobra.Command{
+		Use: "remove NAME", Short: "Take a client's name away, and the tokens made for it",
+		Long: `Removes a name from all its credentials, or from one. A token that only worked at the gateway no
+longer works. Other credentials keep working without a name; to lock a client out, remove its
+token from the host.`,
+		Args: console.OneArg("the client's name"),
+		RunE: func(_ *cobra.Command, args []string) error { return a.removeGatewayClient(f, args[0]) },
+	}
+	config.RegisterFlag(cmd.Flags(), &f.config)
+	cmd.Flags().StringVar(&f.credential, "credential", "", "remove this credential alone")
+	return cmd
+}
+
+func (a *app) removeGatewayClient(f gatewayClientFlags, name string) error {
+	c, err := config.Load(f.config, os.Environ())
+	if err != nil {
+		return err
+	}
+	removed := []string{}
+	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
+		file.Clients = slices.DeleteFunc(file.Clients, func(g config.GatewayClient) bool {
+			goes := g.Name == name && (f.credential == "" || f.credential == g.Credential)
+			if goes {
+				removed = append(removed, g.Credential)
+			}
+			return goes
+		})
+		if len(removed) == 0 {
+			return fmt.Errorf("no such client is in %s; writ gateway client ls lists them", c.Serve.ProxmoxClientsFile)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return a.Show(map[string]any{"removed": name, "credentials": removed}, func(w io.Writer) {
+		fmt.Fprintf(w, "%s: name removed\n", strings.Join(removed, ", "))
+	})
+}

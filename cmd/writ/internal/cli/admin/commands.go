@@ -1,0 +1,63 @@
+// Package admin has the commands for operators: policies, tokens, gateway clients, standing orders, notices and the
+// ledger.
+package admin
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+)
+
+type app struct{ *console.Console }
+
+// Commands returns the commands.
+func Commands(c *console.Console) []*cobra.Command {
+	a := &app{c}
+	return []*cobra.Command{
+		newPolicyCmd(a), newTokenCmd(a), newGatewayCmd(a), newPasskeyCmd(a), newStandingCmd(a), newFreezeCmd(a), newUnfreezeCmd(a),
+		newStoreCmd(a), newNotifyCmd(a), newEventstoreCmd(a),
+	}
+}
+
+func newGatewayCmd(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "gateway", Short: "Name the clients of the Proxmox VE gateway",
+		Long: `Tools that only know the API of Proxmox VE can use the gateway at serve.proxmox_listen. It accepts
+every credential of the host.`,
+	}
+	clients := &cobra.Command{
+		Use: "client", Short: "Give credentials names, or make tokens that are good only at the gateway",
+		Long: `Without a name, a client appears as its credential on the host, user@realm or user@realm!token. A
+name replaces the credential on record, in standing orders and in the log, and stays when the
+client gets a new one.
+
+Names, and secrets that only writ has, are in the file serve.proxmox_clients_file. The service
+reloads it within a second.`,
+	}
+	clients.AddCommand(newGatewayClientAddCmd(a), newGatewayClientLsCmd(a), newGatewayClientRemoveCmd(a))
+	cmd.AddCommand(clients)
+	return cmd
+}
+
+func newPolicyCmd(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "policy",
+		Short: "Work with policy files",
+	}
+	cmd.AddCommand(&cobra.Command{
+		Use:   "check FILE",
+		Short: "Check a policy file and show who may do what",
+		Args:  console.OneArg("the policy file"),
+		RunE:  func(_ *cobra.Command, args []string) error { return a.policyCheck(args[0]) },
+	})
+	return cmd
+}
+
+func newStoreCmd(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "store",
+		Short: "Back up, check, move and repair the ledger",
+	}
+	cmd.AddCommand(newBackupCmd(a), newStoreVerifyCmd(a), newStoreCopyCmd(a), newRebuildViewsCmd(a), newAcceptRollbackCmd(a), newAllowAccountCmd(a))
+	return cmd
+}

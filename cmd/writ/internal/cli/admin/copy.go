@@ -1,0 +1,129 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/eventstore"
+)
+
+type copyFlags struct {
+	config, to string
+	yes        bool
+}
+
+// A copyResult is the output of store copy.
+type copyResult struct {
+	Ledger  string `json:"ledger"`
+	To      string `json:"to"` // the target's name in cursors
+	Events  uint64 `json:"events"`
+	Streams uint64 `json:"streams"`
+	Copied  uint64 `json:"copied"` // by this run
+	Broken  uint64 `json:"broken"` // streams whose chain was already broken
+}
+
+func newStoreCopyCmd(a *app) *cobra.Command {
+	var f copyFlags
+	cmd := &cobra.Command{
+		Use:   "copy",
+		Short: "Move the ledger to another store",
+		Long: `Copies the ledger from the store of one configuration to that of another: from a folder to
+EventStoreDB, or back. Then it compares all events, checks every chain at the target, and closes
+the source, so that no service can use it.
+
+The target must be empty or contain the beginning of the same ledger: an interrupted copy resumes.
+Anything else is refused. Stop the services first. Cursors and checkpoints of the old store are
+invalid in the new one, so followers have to start from the beginning.`,
+		Args: console.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.copyStore(cmd.Context(), f) },
+	}
+	fl := cmd.Flags()
+	fl.StringVar(&f.config, "config", config.DefaultPath(), "configuration of the current store; $"+config.PathVariable+" changes the default")
+	fl.StringVar(&f.to, "to", "", "configuration with the new place of the ledger (required)")
+	fl.BoolVar(&f.yes, "yes", false, "do not ask")
+	return cmd
+}
+
+func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
+	if f.to == "" {
+		return console.Usagef("--to is required: the configuration that names the new store")
+	}
+	from, err := config.Load(f.config, nil)
+	if err != nil {
+		return err
+	}
+	to, err := config.Load(f.to, os.Environ())
+	if err != nil {
+		return err
+	}
+	if from.Agent != to.Agent {
+		return console.Usagef("agent: %s is %q and %s is %q: the agent's name is part of every audience and can't change", f.config, from.Agent, f.to, to.Agent)
+	}
+	if old, other := files.Stat(from.Store.Embedded.Path), files.Stat(to.Store.Embedded.Path); old != nil && other != nil && os.SameFile(old, other) {
+		return sameStore(f)
+	}
+	log := slog.New(slog.DiscardHandler)
+	source, err := ledger.Open(ctx, from, log)
+	if err != nil {
+		return fmt.Errorf("the source: %w", err)
+	}
+	defer func() { err = errors.Join(err, source.Close()) }()
+	target, err := ledger.OpenTarget(ctx, to, source.LedgerID(), log)
+	if err != nil {
+		return fmt.Errorf("the target: %w", err)
+	}
+	defer func() { err = errors.Join(err, target.Close()) }()
+	if source.StoreName == target.StoreName && source.Embedded == nil {
+		return sameStore(f)
+	}
+	if !f.yes {
+		ok, err := a.Confirm(ctx, fmt.Sprintf("Move ledger %s and close the store that it is in now?", source.LedgerID()))
+		if err != nil {
+			return err
+		}
+		if !ok {
+			fmt.Fprintln(a.Err, "Nothing was changed.")
+			return console.ExitWith(console.ExitFailed)
+		}
+	}
+	report, err := ledger.Move(ctx, from.Agent, source, target, a.copyProgress())
+	if err != nil {
+		return err
+	}
+	if err := ledger.MarkEnd(ctx, target, to.Store.HighWater); err != nil {
+		return err
+	}
+	done := copyResult{
+		Ledger: string(source.LedgerID()), To: target.StoreName,
+		Events: report.Events, Streams: report.Streams, Copied: report.Copied, Broken: report.Broken,
+	}
+	return a.Show(done, func(w io.Writer) {
+		fmt.Fprintf(w, "Ledger %s is in %s now: %d events in %d streams, compared one by one, every chain checked.\n", done.Ledger, done.To, done.Events, done.Streams)
+		if done.Broken > 0 {
+			fmt.Fprintf(w, "%d streams have a broken chain, here as there. writ audit verify says which.\n", done.Broken)
+		}
+		fmt.Fprintf(w, "The old store is closed. Next: writ serve --config %s\n", f.to)
+	})
+}
+
+func sameStore(f copyFlags) error {
+	return console.Usagef("%s and %s name the same store: --to is for a configuration of the new one", f.config, f.to)
+}
+
+// copyProgress shows the progress on a terminal.
+func (a *app) copyProgress() func(eventstore.CopyProgress) {
+	if a.JSON || !console.IsColoured(a.Err) {
+		return nil
+	}
+	return func(p eventstore.CopyProgress) { fmt.Fprintf(a.Err, "\r%s: %d events", p.Phase, p.Events) }
+}

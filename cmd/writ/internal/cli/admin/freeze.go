@@ -1,0 +1,66 @@
+package admin
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
+)
+
+func newFreezeCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	var reason string
+	cmd := &cobra.Command{
+		Use: "freeze --reason TEXT", Short: "Stop all standing orders at once",
+		Long: `Stops all standing orders until people have signed the end of the freeze. Operations that people
+approve still run, and tasks on the host continue. The token needs the scope void. Each freeze
+has to be ended separately.
+
+To end it:
+
+  writ sign --unfreeze NUMBER ...   in a role with unfreeze: true
+  writ unfreeze freeze-NUMBER.unfreeze` + standingExitCodes,
+		Args: console.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if reason == "" {
+				return console.Usagef("--reason is required: what has happened; people will read it before they end the freeze")
+			}
+			c, err := f.Open()
+			if err != nil {
+				return err
+			}
+			return changeStanding(cmd.Context(), a, c, "/v1/freeze", map[string]string{"reason": reason}, freezeText)
+		},
+	}
+	f.Register(cmd)
+	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")
+	return cmd
+}
+
+func newUnfreezeCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	cmd := &cobra.Command{
+		Use: "unfreeze FILE", Short: "End a freeze of standing orders",
+		Long: "Submits what people have signed with writ sign --unfreeze. It ends one freeze, but no later one." + standingExitCodes,
+		Args: console.OneArg("the file that people have signed"),
+		RunE: handIn(a, &f, "/v1/freeze/end", func(file *order.File) bool { return file.Unfreeze != nil }, freezeText),
+	}
+	f.Register(cmd)
+	return cmd
+}
+
+func freezeText(w io.Writer, f requests.StandingFreeze) {
+	w = console.SafeWriter{W: w}
+	if !f.Frozen {
+		fmt.Fprintln(w, "Standing orders are not frozen.")
+		return
+	}
+	fmt.Fprintf(w, "ALL STANDING ORDERS ARE FROZEN since %s, by %s: %s\n", f.At.Format(time.RFC3339), f.By, f.Reason)
+	fmt.Fprintf(w, "To end freeze %d: writ sign --unfreeze %d, then writ unfreeze FILE\n", f.Freeze, f.Freeze)
+}

@@ -1,0 +1,67 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+)
+
+func newPasskeyCmd(a *app) *cobra.Command {
+	cmd := &cobra.Command{Use: "passkey", Short: "Let people sign with the passkeys that they made on the web page"}
+	cmd.AddCommand(newPasskeyConfirmCmd(a))
+	return cmd
+}
+
+func newPasskeyConfirmCmd(a *app) *cobra.Command {
+	var path string
+	cmd := &cobra.Command{
+		Use: "confirm PERSON NUMBER", Short: "Add a person's new passkey to the policy",
+		Long: `Adds a passkey to the policy file and puts the policy in force. Run it where the service runs, as a
+user who may change the policy.
+
+The person's own page shows the number. Hear it from them in person or on the phone, because the
+maker of the passkey can sign in their name.`,
+		Example: `  writ passkey confirm carol 4719-0362`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 2 {
+				return console.Usagef("name the person and the number on their page, such as: writ passkey confirm carol 4719-0362")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.confirmPasskey(cmd.Context(), path, args[0], args[1])
+		},
+	}
+	config.RegisterFlag(cmd.Flags(), &path)
+	return cmd
+}
+
+func (a *app) confirmPasskey(ctx context.Context, path, person, number string) error {
+	c, err := config.Load(path, os.Environ())
+	if err != nil {
+		return err
+	}
+	service, err := apiclient.Of(c).Open() // on the service's machine it needs no token
+	if err != nil {
+		return err
+	}
+	made, err := service.ConfirmPasskey(ctx, c.Policy.Path, person, number)
+	if err != nil {
+		return err
+	}
+	return a.Show(made, func(w io.Writer) {
+		if made.Roleless {
+			fmt.Fprintf(w, "The passkey %s of %s is in %s.\n", made.Fingerprint, person, c.Policy.Path)
+			fmt.Fprintf(w, "%s holds no role, and can't approve yet. To add them to the everyday role: writ invite %[1]s\n", person)
+			return
+		}
+		fmt.Fprintf(w, "%s can now sign on %s with the passkey %s. It is in %s.\n", person, made.Origin, made.Fingerprint, c.Policy.Path)
+	})
+}

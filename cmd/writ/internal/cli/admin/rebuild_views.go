@@ -1,0 +1,93 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+)
+
+// A rebuildViewsResult is the output of store rebuild-views.
+type rebuildViewsResult struct {
+	Views []string `json:"views"` // that will be rebuilt
+}
+
+func newRebuildViewsCmd(a *app) *cobra.Command {
+	var (
+		f    apiclient.Flags
+		path string
+	)
+	cmd := &cobra.Command{
+		Use:   "rebuild-views [VIEW...]",
+		Short: "Rebuild the read models from the ledger",
+		Long: `Rebuilds views of the ledger from its first event. Use it if a view returns errors, or
+if you doubt what it shows. The ledger itself is not touched.
+
+Until a view is rebuilt, lists made from it are incomplete and say so. The command asks
+the running service, which takes the scope backup. While the service is stopped, use
+--config: the next start rebuilds the views, and launches nothing until
+` + strings.Join(service.ViewsNeededToStart, " and ") + ` are complete. Without a VIEW all are rebuilt:
+` + strings.Join(service.ViewNames, ", ") + `.
+The last one is behind writ ops ls.`,
+		ValidArgs: service.ViewNames,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			for _, name := range args {
+				if !slices.Contains(service.ViewNames, name) {
+					return console.Usagef("there is no view %q: they are %s", name, strings.Join(service.ViewNames, ", "))
+				}
+			}
+			if args = slices.Compact(slices.Sorted(slices.Values(args))); len(args) == 0 {
+				args = service.ViewNames
+			}
+			if path == "" {
+				if err := requestRebuild(cmd.Context(), f, args); err != nil {
+					return err
+				}
+				return a.Show(rebuildViewsResult{args}, func(w io.Writer) {
+					fmt.Fprintf(w, "The service builds again: %s. Until that is done, lists are incomplete and say so.\n", strings.Join(args, ", "))
+				})
+			}
+			c, err := config.Load(path, os.Environ())
+			if err != nil {
+				return err
+			}
+			if err := service.ClearViews(cmd.Context(), c.Store.Views, args); err != nil {
+				return err
+			}
+			return a.Show(rebuildViewsResult{args}, func(w io.Writer) {
+				fmt.Fprintf(w, "The next start of the service builds again: %s.\n", strings.Join(args, ", "))
+			})
+		},
+	}
+	f.Register(cmd)
+	cmd.Flags().StringVar(&path, "config", "", "configuration file of a stopped service: rebuild at its next start")
+	return cmd
+}
+
+// requestRebuild asks a running service. After an error it may rebuild some of them.
+func requestRebuild(ctx context.Context, f apiclient.Flags, names []string) error {
+	c, err := f.Open()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		r, err := c.Do(ctx, http.MethodPost, "/v1/store/rebuild-view", map[string]string{"view": name})
+		if err != nil {
+			return err
+		}
+		if r.Problem != nil {
+			return r.Problem
+		}
+	}
+	return nil
+}

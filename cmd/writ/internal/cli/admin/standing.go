@@ -1,0 +1,240 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+const standingExitCodes = `
+
+Exit codes:
+  0  done
+  1  the service could not be asked, doesn't know the standing order, or failed
+  2  the command line is wrong
+  5  refused: signatures are missing, or it was already voided
+  8  undecided: the service can't be reached; try again, which is safe`
+
+func newStandingCmd(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "standing", Short: "Let programs order certain operations by themselves",
+		Long: `A standing order lets one client of the Proxmox VE gateway run certain operations without asking,
+within limits and until a date. People sign it first:
+
+  writ sign --standing terms.yaml ...      writ sign --help shows the terms
+  writ cosign terraform-6f1c9a0e.standing  if the role needs more people
+  writ standing add terraform-6f1c9a0e.standing
+
+writ freeze stops all standing orders.`,
+	}
+	cmd.AddCommand(newStandingAddCmd(a), newStandingLsCmd(a), newStandingShowCmd(a), newStandingVoidCmd(a))
+	return cmd
+}
+
+func newStandingAddCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	cmd := &cobra.Command{
+		Use: "add FILE", Short: "Put a signed standing order in force",
+		Long: "Submits a standing order that enough people have signed. Adding it again is safe." + standingExitCodes,
+		Args: console.OneArg("the file of a standing order"),
+		RunE: handIn(a, &f, "/v1/standing", func(file *order.File) bool { return file.Standing != nil }, standingText),
+	}
+	f.Register(cmd)
+	return cmd
+}
+
+func newStandingLsCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	cmd := &cobra.Command{
+		Use: "ls", Short: "List standing orders and what is left of them", Args: console.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := f.Open()
+			if err != nil {
+				return err
+			}
+			var list requests.StandingList
+			if err := c.Get(cmd.Context(), "/v1/standing", &list); err != nil {
+				return err
+			}
+			return a.Show(list, func(w io.Writer) { standingListText(w, list) })
+		},
+	}
+	f.Register(cmd)
+	return cmd
+}
+
+func newStandingShowCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	cmd := &cobra.Command{
+		Use: "show ID", Short: "Show a standing order and its use",
+		Args: console.OneArg("the standing order's id, or its file"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := f.Open()
+			if err != nil {
+				return err
+			}
+			n, err := findStanding(cmd.Context(), c, args[0])
+			if err != nil {
+				return err
+			}
+			var s requests.StandingOrder
+			if err := c.Get(cmd.Context(), "/v1/standing/"+string(n), &s); err != nil {
+				return err
+			}
+			return a.Show(s, func(w io.Writer) {
+				standingText(w, s)
+				if u, err := signedop.ParseStandingOrder(s.Envelope); err == nil {
+					fmt.Fprintln(w)
+					order.DescribeStanding(console.SafeWriter{W: w}, u.Unverified(), a.Now())
+				}
+			})
+		},
+	}
+	f.Register(cmd)
+	return cmd
+}
+
+func newStandingVoidCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	var reason string
+	cmd := &cobra.Command{
+		Use: "void ID|FILE --reason TEXT", Short: "Void a standing order",
+		Long: "No operation starts under it any more; running ones continue. A standing order that isn't in force\nyet can be voided with its file or complete nonce. The token needs the scope void." + standingExitCodes,
+		Args: console.OneArg("the standing order's id, or its file"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if reason == "" {
+				return console.Usagef("--reason is required: why you void it; people and auditors will read it")
+			}
+			c, err := f.Open()
+			if err != nil {
+				return err
+			}
+			n, err := findStanding(cmd.Context(), c, args[0])
+			if err != nil {
+				return err
+			}
+			return changeStanding(cmd.Context(), a, c, "/v1/standing/"+string(n)+"/void", map[string]string{"reason": reason}, standingText)
+		},
+	}
+	f.Register(cmd)
+	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")
+	return cmd
+}
+
+// findStanding accepts a nonce, the beginning of one on record, or a file.
+func findStanding(ctx context.Context, c *apiclient.Client, given string) (op.Nonce, error) {
+	short := strings.TrimSuffix(given, "…")
+	if n, err := op.ParseNonce(short); err == nil {
+		return n, nil
+	}
+	if len(short) < op.MinNonceDigits && len(short) >= 8 && strings.Trim(short, "0123456789abcdef") == "" {
+		var list requests.StandingList
+		if err := c.Get(ctx, "/v1/standing", &list); err != nil {
+			return "", err
+		}
+		var found []op.Nonce
+		for _, s := range list.StandingOrders {
+			if strings.HasPrefix(s.Nonce, short) {
+				found = append(found, op.Nonce(s.Nonce))
+			}
+		}
+		switch len(found) {
+		case 0:
+			return "", fmt.Errorf("no standing order on record has an id that begins with %s; writ standing ls lists them", short)
+		case 1:
+			return found[0], nil
+		}
+		return "", fmt.Errorf("%d standing orders on record have an id that begins with %s; writ --json standing ls shows them completely", len(found), short)
+	}
+	file, err := order.ReadFile(given)
+	if err != nil {
+		return "", fmt.Errorf("%q is not a nonce, and not a readable file: %w", given, err)
+	}
+	if file.Standing == nil {
+		return "", fmt.Errorf("%s is a %s, not a standing order", given, file.Noun())
+	}
+	return file.Nonce(), nil
+}
+
+// handIn returns a command's function that submits one kind of signed file.
+func handIn[T any](a *app, f *apiclient.Flags, path string, takes func(*order.File) bool, text func(io.Writer, T)) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		file, err := order.ReadFile(args[0])
+		if err != nil {
+			return err
+		}
+		if !takes(file) {
+			return fmt.Errorf("%s is a %s: use %s", args[0], file.Noun(), file.HandsIn())
+		}
+		c, err := f.Open()
+		if err != nil {
+			return err
+		}
+		return changeStanding(cmd.Context(), a, c, path, map[string][]byte{"envelope": file.Raw}, text)
+	}
+}
+
+// changeStanding changes standing orders or a freeze, and prints the new state.
+func changeStanding[T any](ctx context.Context, a *app, c *apiclient.Client, path string, body any, text func(io.Writer, T)) error {
+	now, failed := apiclient.Post[T](ctx, c, path, body, "Run the same command again to be certain.")
+	if now == nil {
+		return apiclient.ShowOutcome(a.Console, failed, failed, nil)
+	}
+	return a.Show(now, func(w io.Writer) { text(w, *now) })
+}
+
+func standingText(w io.Writer, s requests.StandingOrder) {
+	w = console.SafeWriter{W: w}
+	fmt.Fprintf(w, "standing order %s: %s\n", op.Nonce(s.Nonce).Short(), s.State)
+	if s.Why != "" {
+		fmt.Fprintf(w, "  why       %s\n", s.Why)
+	}
+	if s.Client == "" {
+		return
+	}
+	fmt.Fprintf(w, "  for       %s: %s\n", s.Client, strings.Join(s.Classes, ", "))
+	fmt.Fprintf(w, "  used      %d times; left now: %s\n", s.Used, leftText(s.Limits))
+	fmt.Fprintf(w, "  until     %s\n", s.ExpiresAt.Format(time.RFC3339))
+	fmt.Fprintf(w, "  signed    by %s as %s\n", strings.Join(s.SignedBy, ", "), s.Role)
+}
+
+func leftText(limits []requests.StandingLimit) string {
+	all := make([]string, len(limits))
+	for i, l := range limits {
+		all[i] = fmt.Sprintf("%d of %d in all", l.Left, l.Ops)
+		if l.Per != "" {
+			all[i] = fmt.Sprintf("%d of %d within %s", l.Left, l.Ops, l.Per)
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+func standingListText(w io.Writer, list requests.StandingList) {
+	w = console.SafeWriter{W: w}
+	if list.Freeze.Frozen {
+		freezeText(w, list.Freeze)
+		fmt.Fprintln(w)
+	}
+	if len(list.StandingOrders) == 0 {
+		fmt.Fprintln(w, "There is no standing order: everything that programs destroy needs approval.")
+		return
+	}
+	t := console.NewTable(w)
+	fmt.Fprintln(t, "ID\tFOR\tCLASSES\tSTATE\tLEFT\tUNTIL\tREASON")
+	for _, s := range list.StandingOrders {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(s.Nonce).Short(), s.Client, strings.Join(s.Classes, ","), s.State, leftText(s.Limits),
+			s.ExpiresAt.Format("2006-01-02 15:04Z"), console.OneLine(s.Reason))
+	}
+	_ = t.Flush()
+}

@@ -1,0 +1,289 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+//nolint:gosec // contains no token
+const tokenLong = `Creates and revokes the tokens of a service's callers. The file tokens_file of the configuration
+keeps their SHA-256 and scopes. The service reloads it within a second. A revoked token is
+rejected from then on, and open streams of its holder end within fifteen seconds.
+
+No token is enough for a destructive operation: that takes signatures. The scopes are
+
+  submit    submit writs
+  read      see operations, follow the ledger, read metrics
+  resolve   submit signed resolutions
+  void      void writs, without a signature
+  request   ask for operations that people then approve, and see and withdraw own requests;
+            enough for scripts
+  agent     for an AI agent (writ mcp): find guests, and ask for operations. Approvers see that an
+            agent asks, and it has at most five open requests
+  backup    copy and export the ledger, which contains writs that can still be submitted`
+
+func newTokenCmd(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "token", Short: "Make and revoke the tokens of callers", Long: tokenLong,
+	}
+	cmd.AddCommand(newTokenCreateCmd(a), newTokenLsCmd(a), newTokenRevokeCmd(a))
+	return cmd
+}
+
+type tokenFlags struct {
+	config, out, owner string
+	scopes             []string
+	expires            time.Duration
+	web                bool
+}
+
+// A tokenView is the output about a token. Token is only set when it is created.
+type tokenView struct {
+	Name    string        `json:"name"`
+	Scopes  []route.Scope `json:"scopes"`
+	Owner   string        `json:"owner,omitempty"`
+	SHA256  string        `json:"sha256,omitempty"` // empty if the caller only has links
+	Created time.Time     `json:"created"`
+	Expires *time.Time    `json:"expires,omitempty"`
+	Expired bool          `json:"expired,omitempty"`
+	// Browsers counts the links of the last month. Each may have signed a browser in.
+	Browsers int    `json:"browsers,omitzero"`
+	Token    string `json:"token,omitempty"`
+	File     string `json:"token_file,omitempty"` // contains the token
+	// Warnings are only set when it is created.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+func viewToken(t config.TokenEntry, now time.Time) tokenView {
+	v := tokenView{Name: t.Name, Scopes: t.Scopes, Owner: t.Owner, Created: t.Created.UTC(), Browsers: len(t.Links)}
+	if t.SHA256 != (op.Digest{}) {
+		v.SHA256 = t.SHA256.String()
+	}
+	if !t.Expires.IsZero() {
+		at := t.Expires.UTC()
+		v.Expires, v.Expired = &at, !now.Before(at)
+	}
+	return v
+}
+
+func newTokenCreateCmd(a *app) *cobra.Command {
+	var f tokenFlags
+	cmd := &cobra.Command{
+		Use:   "create NAME --scope SCOPE,...|--web",
+		Short: "Make a token, or a link to sign in with, and show it once",
+		Long: `Creates a token for a caller, whose name goes on record with its submissions. The token is printed
+once, or written to a file with --out; only its SHA-256 is kept.
+
+If a script requests operations for a person, name the person with --owner. They count as the
+requester, so they can't approve these requests unless the role allows that.
+
+With --web it prints a link that signs a person in to the web page. The link works once, for ten
+minutes, and the browser stays signed in for 30 days. Another browser needs another link. Revoking
+the name signs all of them out. The default scopes are read, submit, request, resolve and void.`,
+		Example: `  writ token create controller --scope submit,read --out controller.token
+  writ token create prometheus --scope read --expires 365d
+  writ token create bot --scope request --owner alice --out bot.token
+  writ token create claude --scope agent --owner alice --out claude.token
+  writ token create alice --web`,
+		Args: console.OneArg("the caller's name"),
+		RunE: func(_ *cobra.Command, args []string) error { return a.createToken(f, args[0]) },
+	}
+	config.RegisterFlag(cmd.Flags(), &f.config)
+	fl := cmd.Flags()
+	fl.StringSliceVar(&f.scopes, "scope", nil, "what the caller may do: submit, read, resolve, void, request, agent, backup (required without --web)")
+	fl.BoolVar(&f.web, "web", false, "print a link with which a person signs in to the web page")
+	fl.StringVar(&f.owner, "owner", "", "the person for whom the caller acts, as named in the policy")
+	fl.DurationVar(&f.expires, "expires", 0, "for how long it is good, such as 12h, 90d or 2w; 0: until it is revoked")
+	fl.StringVarP(&f.out, "out", "o", "", "write the token to this new file, readable by you alone, in place of showing it")
+	console.Complete(cmd, "scope", route.Scopes())
+	return cmd
+}
+
+func (a *app) createToken(f tokenFlags, name string) error {
+	if err := signedop.CheckName(name); err != nil {
+		return console.Usagef("%v", err)
+	}
+	if len(f.scopes) == 0 && !f.web {
+		return console.Usagef("--scope is required: what the caller may do, some of submit, read, resolve, void, request, agent, backup")
+	}
+	if len(f.scopes) > 1 && slices.Contains(f.scopes, string(route.ScopeAgent)) {
+		return console.Usagef("--scope: agent stands alone, so that the agent can only ask")
+	}
+	if f.owner != "" {
+		if err := signedop.CheckName(f.owner); err != nil {
+			return console.Usagef("--owner: %v", err)
+		}
+	}
+	if f.expires < 0 {
+		return console.Usagef("--expires: %s is in the past", f.expires)
+	}
+	c, err := config.LoadWithTokensFile(f.config)
+	if err != nil {
+		return err
+	}
+	if err := files.CheckNew(f.out); err != nil {
+		return err
+	}
+	entry := config.TokenEntry{Name: name, Owner: f.owner, Created: a.Now().UTC().Truncate(time.Second)}
+	for _, s := range f.scopes {
+		entry.Scopes = append(entry.Scopes, route.Scope(s))
+	}
+	if f.expires > 0 {
+		entry.Expires = entry.Created.Add(f.expires)
+	}
+	if err := route.CheckScopes(entry.Scopes); err != nil && len(f.scopes) > 0 {
+		return console.Usagef("--scope: %v", err)
+	}
+	if f.web {
+		return a.createLink(f, c, entry)
+	}
+	secret := config.NewSecret()
+	entry.SHA256 = op.DigestOf([]byte(secret))
+	err = c.AddToken(entry, func() error {
+		if f.out == "" {
+			return nil
+		}
+		// Before the service accepts it: a token that can't be saved must not work.
+		return files.WriteNew(f.out, []byte(secret+"\n"), 0o600)
+	})
+	if err != nil {
+		return err
+	}
+	v := viewToken(entry, a.Now())
+	v.Warnings = ownerWarnings(c, entry.Owner)
+	if v.File = f.out; f.out == "" {
+		v.Token = secret
+	}
+	return a.Show(v, func(w io.Writer) { createdText(w, v) })
+}
+
+// ownerWarnings warns if the policy doesn't know a caller's owner, who could then approve the
+// caller's requests.
+func ownerWarnings(c *config.Config, owner string) []string {
+	policy := config.PolicyInForce(c.Policy.Path)
+	if owner == "" || policy == nil {
+		return nil
+	}
+	if doubt := policy.Document().DoubtRequester(owner); doubt != "" {
+		return []string{"the caller's owner: " + strings.TrimPrefix(doubt, "requested_by: ")}
+	}
+	return nil
+}
+
+func createdText(w io.Writer, v tokenView) {
+	defer console.PrintWarnings(w, v.Warnings)
+	whose := v.Name
+	if v.Owner != "" {
+		whose += ", who acts for " + v.Owner
+	}
+	fmt.Fprintf(w, "token of %s (%s), good %s\n", whose, scopesText(v.Scopes), untilText(v))
+	if v.Owner == "" && (slices.Contains(v.Scopes, route.ScopeRequest) || slices.Contains(v.Scopes, route.ScopeAgent)) {
+		// Without an owner, the service can't connect a script with its person.
+		fmt.Fprintf(w, "Whatever it asks for is requested by %s. If it asks for a person, make it with --owner, or that person can approve it.\n", v.Name)
+	}
+	if v.Token == "" {
+		fmt.Fprintf(w, "It is in %s and nowhere else.\n", v.File)
+		return
+	}
+	fmt.Fprintf(w, "\n%s\n\nIt is shown this once; only its SHA-256 is kept.\n", v.Token)
+}
+
+func scopesText(scopes []route.Scope) string {
+	names := make([]string, len(scopes))
+	for i, s := range scopes {
+		names[i] = string(s)
+	}
+	return strings.Join(names, ", ")
+}
+
+func untilText(v tokenView) string {
+	switch {
+	case v.Expires == nil:
+		return "until it is revoked"
+	case v.Expired:
+		return "no more: it expired at " + v.Expires.Format(time.RFC3339)
+	}
+	return "until " + v.Expires.Format(time.RFC3339)
+}
+
+func newTokenLsCmd(a *app) *cobra.Command {
+	var f tokenFlags
+	cmd := &cobra.Command{
+		Use: "ls", Short: "List the tokens", Args: console.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			c, err := config.LoadWithTokensFile(f.config)
+			if err != nil {
+				return err
+			}
+			file, err := config.ReadTokens(c.TokensFile)
+			if err != nil {
+				return err
+			}
+			views := make([]tokenView, len(file.Tokens))
+			for i, t := range file.Tokens {
+				views[i] = viewToken(t, a.Now())
+			}
+			return a.Show(map[string]any{"tokens": views}, func(w io.Writer) { tokensText(w, views, len(c.Tokens)) })
+		},
+	}
+	config.RegisterFlag(cmd.Flags(), &f.config)
+	return cmd
+}
+
+func tokensText(w io.Writer, views []tokenView, inline int) {
+	if len(views) == 0 {
+		fmt.Fprintln(w, "There is no token; writ token create creates one.")
+	} else {
+		t := console.NewTable(w)
+		fmt.Fprintln(t, "NAME\tSCOPES\tMADE\tGOOD\tBROWSERS\tOWNER")
+		for _, v := range views {
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\n", v.Name, scopesText(v.Scopes), v.Created.Format(time.RFC3339), untilText(v), v.Browsers, cmp.Or(v.Owner, "-"))
+		}
+		_ = t.Flush()
+	}
+	if inline > 0 {
+		fmt.Fprintf(w, "The configuration has %d more under tokens.\n", inline)
+	}
+}
+
+func newTokenRevokeCmd(a *app) *cobra.Command {
+	var f tokenFlags
+	cmd := &cobra.Command{
+		Use: "revoke NAME", Short: "Revoke a caller's token", Args: console.OneArg("the caller's name"),
+		Long: `Revokes a caller's token and signs out all browsers that used links of the caller. Without any
+tokens, the service only accepts client certificates.`,
+		RunE: func(_ *cobra.Command, args []string) error {
+			c, err := config.LoadWithTokensFile(f.config)
+			if err != nil {
+				return err
+			}
+			err = c.ChangeTokens(func(file *config.TokensFile) error {
+				i := slices.IndexFunc(file.Tokens, func(t config.TokenEntry) bool { return t.Name == args[0] })
+				if i < 0 {
+					return fmt.Errorf("no token of %s is in %s; writ token ls lists them", args[0], c.TokensFile)
+				}
+				file.Tokens = slices.Delete(file.Tokens, i, i+1)
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+			return a.Show(map[string]string{"revoked": args[0]}, func(w io.Writer) { fmt.Fprintf(w, "revoked the token of %s\n", args[0]) })
+		},
+	}
+	config.RegisterFlag(cmd.Flags(), &f.config)
+	return cmd
+}

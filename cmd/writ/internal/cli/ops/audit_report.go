@@ -1,0 +1,160 @@
+package ops
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/webpage"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/projections/audit"
+	"github.com/writ-pve/writ/projections/audit/period"
+)
+
+type auditReportFlags struct {
+	auditFlags
+	evidenceFlags
+
+	from, until, out string
+	vmid             int
+}
+
+func newAuditReportCmd(a *app) *cobra.Command {
+	var f auditReportFlags
+	cmd := &cobra.Command{
+		Use:   "report --out FOLDER",
+		Short: "Write the report for a period or a guest",
+		Long: `Checks the whole ledger as writ audit verify does, and writes two files about the destructive
+operations of a period: report.html, which prints well, and operations.csv. The page begins with the
+exceptions, such as an approval by the requester alone or with a new key.
+
+  writ audit report --from 2026-10-01 --until 2027-01-01 --out q4
+  writ audit report --vmid 105 --out web-3
+
+The exit code is 0 if the ledger is sound, even with exceptions, and 10 if it isn't. If the ledger
+can't be read to its end, the exit code is 1, and nothing is written.`,
+		Args: console.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.auditReport(cmd, &f) },
+	}
+	f.auditFlags.register(cmd)
+	f.evidenceFlags.register(cmd)
+	fl := cmd.Flags()
+	fl.StringVar(&f.from, "from", "", "first day of the period in UTC, such as 2026-10-01, or a time in RFC 3339")
+	fl.StringVar(&f.until, "until", "", "first day or time after the period")
+	fl.IntVar(&f.vmid, "vmid", 0, "only the guests with this number, and their disks and backups")
+	fl.StringVar(&f.out, "out", "", "folder for the two files; an earlier report there is replaced")
+	return cmd
+}
+
+// A reportSummary is what the command prints.
+type reportSummary struct {
+	Page         string              `json:"page"`
+	CSV          string              `json:"csv"`
+	Operations   int                 `json:"operations"`
+	SecondPerson int                 `json:"second_person"`
+	Exceptions   map[period.Kind]int `json:"exceptions"`
+	Sound        bool                `json:"sound"`
+	Sealed       bool                `json:"sealed"` // seals cover the whole period
+}
+
+func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
+	if err := console.NotEmpty(cmd, "from", "until"); err != nil {
+		return err
+	}
+	scope, err := period.ParseScope(f.from, f.until, f.vmid)
+	switch {
+	case err != nil:
+		return console.Usagef("--%v", err)
+	case f.vmid == 0 && cmd.Flags().Changed("vmid"): // a customer must not get the report about all guests
+		return console.Usagef("--vmid: 0 is not the number of a guest")
+	case f.out == "":
+		return console.Usagef("--out is required: the folder for %s and %s", period.PageFile, period.CSVFile)
+	}
+	var o audit.Options
+	if err := f.read(a, &o); err != nil {
+		return err
+	}
+	r, err := a.writeReport(cmd, f, scope, o)
+	if err != nil {
+		return err
+	}
+	s := reportSummary{
+		Page: filepath.Join(f.out, period.PageFile), CSV: filepath.Join(f.out, period.CSVFile), Operations: len(r.Operations), SecondPerson: r.Second(),
+		Exceptions: make(map[period.Kind]int), Sound: r.Audit.Sound, Sealed: r.Sealed(),
+	}
+	for _, x := range r.Exceptions {
+		s.Exceptions[x.Kind]++
+	}
+	err = a.Show(s, func(w io.Writer) {
+		fmt.Fprintf(w, "%s\n%s.\n%s\nWrote %s and %s. For a PDF, print the page in a browser.\n", r.Headline(), r.Audit.Verdict(), r.Coverage(), s.Page, s.CSV)
+	})
+	if err == nil && !s.Sound {
+		return console.ExitWith(console.ExitUnsound)
+	}
+	return err
+}
+
+func (a *app) writeReport(cmd *cobra.Command, f *auditReportFlags, scope period.Scope, o audit.Options) (_ *period.Report, err error) {
+	style, err := webpage.BaseStyle()
+	if err != nil {
+		return nil, err
+	}
+	src, err := f.open(cmd.Context(), a, cmd)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, src.close()) }()
+	if err := files.CheckWritable(f.out); err != nil { // before the check, which can take long
+		return nil, err
+	}
+	m := a.NewProgressMeter("checked")
+	defer m.End()
+	o.Progress = func(p audit.Progress) { m.Show(console.Progress(p)) }
+	r, err := period.Build(cmd.Context(), src.source, func(ctx context.Context, w io.Writer) error {
+		m.End() // it says which changes it reads
+		return src.changes(ctx, w)
+	}, scope, o)
+	if err != nil {
+		return nil, fmt.Errorf("%w. No report was written", err)
+	}
+	written := map[string]*bytes.Buffer{period.CSVFile: {}, period.PageFile: {}}
+	origin := period.Origin{Version: cmd.Root().Version, Command: commandLine(cmd, f), At: a.Now(), Style: style}
+	if err := r.Write(origin, func(name string) (io.Writer, error) { return written[name], nil }); err != nil {
+		return nil, err
+	}
+	if err := files.MakeFolder(f.out); err != nil {
+		return nil, err
+	}
+	for _, name := range []string{period.CSVFile, period.PageFile} {
+		if err := files.Replace(filepath.Join(f.out, name), written[name].Bytes()); err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+// commandLine returns the command that repeats the report, without the flags for credentials.
+func commandLine(cmd *cobra.Command, f *auditReportFlags) string {
+	words := []string{cmd.CommandPath()}
+	add := func(flag string, values ...string) {
+		for _, v := range values {
+			words = append(words, "--"+flag, files.ShellQuote(v))
+		}
+	}
+	for _, flag := range []string{"from", "until", "vmid", "store", "export", "url"} {
+		if cmd.Flags().Changed(flag) {
+			add(flag, cmd.Flags().Lookup(flag).Value.String())
+		}
+	}
+	add("seals", f.seals...)
+	add("known-policy", f.known...)
+	add("out", f.out)
+	return strings.Join(words, " ")
+}

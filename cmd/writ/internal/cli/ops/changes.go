@@ -1,0 +1,186 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/notice"
+)
+
+func newChangesCmd(a *app) *cobra.Command {
+	cmd := &cobra.Command{Use: "changes", Short: "See who changed what"}
+	cmd.AddCommand(newChangesLsCmd(a))
+	return console.ListByDefault(cmd)
+}
+
+func newChangesLsCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	var cursor, guest string
+	filters := []string{"state", "class", "signer", "vmid", "node", "person", "search", "outcome", "from", "until", "limit"} // as the service calls them
+	cmd := &cobra.Command{
+		Use:   "ls",
+		Short: "List operations and other changes",
+		Long: `Lists operations, all other changes that passed the gateway for
+Proxmox VE, the attempts that it refused, and what was destroyed without an
+order, the newest first. Filters are combined with "and".
+
+Other changes that were made at the host's own address aren't recorded.`,
+		Example: `  writ changes ls
+  writ changes ls --vmid 105 --from 7d
+  writ changes ls --outcome refused
+  writ changes ls --person terraform --json`,
+		Args: console.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := console.NotEmpty(cmd, filters...); err != nil {
+				return err
+			}
+			query := url.Values{}
+			if cursor != "" {
+				query.Set("cursor", cursor)
+			}
+			for _, name := range filters {
+				flag := cmd.Flag(name)
+				if !flag.Changed {
+					continue
+				}
+				value := flag.Value.String()
+				if known := map[string][]string{"state": listStates, "outcome": outcomes}[name]; known != nil {
+					if err := checkWords(name, strings.Split(value, ","), known); err != nil {
+						return err
+					}
+				}
+				if name == "from" || name == "until" {
+					at, err := pointInTime(value, a.Now())
+					if err != nil {
+						return console.Usagef("--%s %q: %w", name, value, err)
+					}
+					value = at
+				}
+				query.Set(name, value)
+			}
+			if err := cmp.Or(console.NotEmpty(cmd, "guest"), console.OneOf(cmd, "guest", "vmid")); err != nil {
+				return err
+			}
+			c, err := f.Open()
+			if err == nil {
+				err = c.FilterByGuest(cmd.Context(), query, guest)
+			}
+			if err != nil {
+				return err
+			}
+			list, err := activity(cmd.Context(), c, query)
+			if err != nil {
+				return err
+			}
+			return a.Show(list, func(w io.Writer) { activityText(console.SafeWriter{W: w}, list) })
+		},
+	}
+	f.Register(cmd)
+	fl := cmd.Flags()
+	fl.String("state", "", "only operations, in one of these states: "+strings.Join(listStates, ", "))
+	fl.String("class", "", "only operations of this class, such as guest-destroy")
+	fl.String("signer", "", "only operations that this person signed")
+	fl.StringVar(&guest, "guest", "", "changes of the guest with this name or VMID")
+	fl.Int("vmid", 0, "changes of the guest with this VMID")
+	fl.String("node", "", "changes on this node")
+	fl.String("person", "", "changes by this user or program, and operations that they requested, signed or withdrew")
+	fl.String("search", "", "changes with this text, such as a parameter or value")
+	fl.String("outcome", "", "changes with this outcome: "+strings.Join(outcomes, ", "))
+	fl.String("from", "", "changes since this time, such as 2026-11-23T09:00:00Z, or in the last 24h or 7d")
+	fl.String("until", "", "changes before this time, or more than 24h or 7d ago")
+	fl.Int("limit", 0, "the most changes to list, up to 500 (default 100)")
+	fl.StringVar(&cursor, "cursor", "", "continue after the previous page")
+	console.Complete(cmd, "outcome", outcomes)
+	return cmd
+}
+
+var outcomes = []string{"running", "done", "failed", "unknown", "blocked", "withdrawn", "refused"}
+
+// activity returns the next page that isn't empty, or the last one.
+func activity(ctx context.Context, c *apiclient.Client, query url.Values) (list ops.Activity, err error) {
+	for {
+		list = ops.Activity{}
+		if err := c.Get(ctx, "/v1/activity?"+query.Encode(), &list); err != nil || len(list.Items) > 0 || list.Next == "" {
+			return list, err
+		}
+		query.Set("cursor", list.Next)
+	}
+}
+
+func activityText(w io.Writer, list ops.Activity) {
+	if !list.RecordsChanges {
+		console.Paragraph(w, "The gateway is off, so most changes by others aren't recorded. To record all, set serve.proxmox_listen, and have clients use that address.")
+	}
+	if !list.CaughtUp {
+		fmt.Fprintln(w, "The list lags behind the ledger: operations may be missing.")
+	}
+	if len(list.Items) == 0 {
+		fmt.Fprintln(w, "No matching change.")
+	} else {
+		t := console.NewTable(w)
+		fmt.Fprintln(t, "TIME\tWHO\tOUTCOME\tWHAT")
+		for _, item := range list.Items {
+			fmt.Fprintln(t, activityRow(item))
+		}
+		_ = t.Flush()
+	}
+	console.PrintMore(w, list.Next)
+}
+
+func activityRow(item ops.ActivityItem) string {
+	row := func(at time.Time, who, outcome, what string) string {
+		return strings.Join([]string{at.Format(time.RFC3339), cmp.Or(who, "-"), outcome, console.OneLine(what)}, "\t")
+	}
+	switch {
+	case item.Gap != nil:
+		return row(item.Gap.From, "", "unknown", fmt.Sprintf("%d changes until %s could not be recorded", item.Gap.Missed, item.Gap.Until.Format(time.RFC3339)))
+	case item.Outside != nil:
+		return row(item.Outside.Found, item.Outside.User, item.Outside.Outcome, item.Outside.Detail)
+	case item.Op != nil:
+		o := item.Op
+		what := o.Class + " of " + apiclient.TargetText(o.Target, o.Name)
+		if len(o.Signers) > 0 {
+			what += ", approved by " + strings.Join(o.Signers, ", ")
+		}
+		if o.Outcome == "withdrawn" && o.Detail != "" {
+			what += ": " + notice.Plain(o.Detail)
+		}
+		outcome := o.Outcome
+		if outcome == "withdrawn" {
+			outcome = voidedWord(o)
+		}
+		return row(o.Began, cmp.Or(o.EndedBy, o.RequestedBy), outcome, what)
+	}
+	c := item.Change
+	if c.Count > 0 {
+		return row(c.At, "", c.Outcome, c.Reason)
+	}
+	who := c.User
+	if c.Token != "" {
+		who += "!" + c.Token
+	}
+	outcome := c.Outcome
+	if c.Outcome == "failed" {
+		outcome = fmt.Sprintf("failed (%d)", c.Status)
+	}
+	call := change.Call{Method: c.Method, Path: c.Path}
+	for _, p := range c.Params {
+		call.Params = append(call.Params, change.Param(p))
+	}
+	what := call.String()
+	if c.Reason != "" {
+		what += ": " + c.Reason
+	}
+	return row(c.At, cmp.Or(c.Client, who, "unknown user")+" from "+change.Origin(c.Address, c.ForwardedFor), outcome, what)
+}

@@ -1,0 +1,223 @@
+package ops
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// listFlags are the filters of ops ls. The service applies them: see ops.Filter and status.Query.
+type listFlags struct {
+	all                                    bool
+	states                                 []string
+	class, node, signer, opID, from, until string
+	vmid, limit                            int
+	guest                                  string
+	cursor, atLeast                        string
+}
+
+func newOpsLsCmd(a *app) *cobra.Command {
+	var (
+		f apiclient.Flags
+		l listFlags
+	)
+	cmd := &cobra.Command{
+		Use:   "ls",
+		Short: "List ops: those in flight, or with a filter",
+		Long: `Lists operations, the newest first. Without a filter it lists those in flight, and those with a
+corrupt stream, which need attention. Filters are combined with "and". --all lists everything.
+
+A page that isn't the last one ends with the command for the next. Operations never change their
+place in the list.
+
+If a writ was voided before it was submitted, only its id is known. So --state voided finds
+it, but not filters by class, guest, node or signer.`,
+		Example: `  writ ops ls
+  writ ops ls --all --limit 20
+  writ ops ls --state failed,corrupt --from 2026-11-01T00:00:00Z
+  writ ops ls --guest web-3`,
+		Args: console.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := console.NotEmpty(cmd, "state", "class", "guest", "vmid", "node", "signer", "op-id", "from", "until"); err != nil {
+				return err
+			}
+			if err := console.OneOf(cmd, "guest", "vmid"); err != nil {
+				return err
+			}
+			query, err := l.query(a.Now())
+			if err != nil {
+				return err
+			}
+			c, err := f.Open()
+			if err == nil {
+				err = c.FilterByGuest(cmd.Context(), query, l.guest)
+			}
+			if err != nil {
+				return err
+			}
+			list, err := c.Ops(cmd.Context(), query)
+			for err == nil && len(list.Ops) == 0 && list.Next != "" { // an empty page isn't always the last one
+				query.Set("cursor", list.Next)
+				list, err = c.Ops(cmd.Context(), query)
+			}
+			if err != nil {
+				return err
+			}
+			return a.Show(list, func(w io.Writer) { listText(w, list, query.Get("state") == apiclient.UnendedStates, a.Now()) })
+		},
+	}
+	f.Register(cmd)
+	fl := cmd.Flags()
+	fl.BoolVar(&l.all, "all", false, "all ops, not just those in flight")
+	fl.StringSliceVar(&l.states, "state", nil, "ops in one of these states: "+strings.Join(listStates, ", "))
+	fl.StringVar(&l.class, "class", "", "ops of this class, such as guest-destroy")
+	fl.StringVar(&l.guest, "guest", "", "ops on the guest with this name or VMID")
+	fl.IntVar(&l.vmid, "vmid", 0, "ops on the guest with this VMID")
+	fl.StringVar(&l.node, "node", "", "ops that name this node, or were sent to it")
+	fl.StringVar(&l.signer, "signer", "", "ops that this person signed")
+	fl.StringVar(&l.opID, "op-id", "", "the op with this attempt")
+	fl.StringVar(&l.from, "from", "", "ops that began since this time, such as 2026-11-23T09:00:00Z, or in the last 24h or 7d")
+	fl.StringVar(&l.until, "until", "", "ops that began before this time, or more than 24h or 7d ago")
+	fl.IntVar(&l.limit, "limit", 0, "the most ops to list, up to 500 (default 100)")
+	fl.StringVar(&l.cursor, "cursor", "", "continue after the previous page")
+	fl.StringVar(&l.atLeast, "at-least", "", "wait until the list includes this cursor of the ledger")
+	console.Complete(cmd, "state", listStates)
+	console.Complete(cmd, "class", op.Classes())
+	return cmd
+}
+
+var listStates = []string{"in-flight", "started", "launching", "task-running", "succeeded", "failed", "failed-clean", "voided", "corrupt"}
+
+// query returns the query of the request to the service.
+func (l *listFlags) query(now time.Time) (url.Values, error) {
+	if err := checkWords("state", l.states, listStates); err != nil {
+		return nil, err
+	}
+	q := url.Values{}
+	set := func(name, value string) {
+		if value != "" {
+			q.Set(name, value)
+		}
+	}
+	set("state", strings.Join(l.states, ","))
+	set("class", l.class)
+	set("node", l.node)
+	set("signer", l.signer)
+	set("op_id", l.opID)
+	if l.vmid != 0 {
+		q.Set("vmid", strconv.Itoa(l.vmid))
+	}
+	for _, t := range []struct{ flag, name, value string }{{"--from", "from", l.from}, {"--until", "until", l.until}} {
+		at, err := pointInTime(t.value, now)
+		if err != nil {
+			return nil, console.Usagef("%s %q: %w", t.flag, t.value, err)
+		}
+		set(t.name, at)
+	}
+	if len(l.states) > 0 && l.all {
+		return nil, console.Usagef("--all and --state can't be given together")
+	}
+	if len(q) == 0 && !l.all && l.guest == "" {
+		q.Set("state", apiclient.UnendedStates)
+	}
+	if l.limit != 0 {
+		q.Set("limit", strconv.Itoa(l.limit))
+	}
+	set("cursor", l.cursor)
+	set("at_least", l.atLeast)
+	return q, nil
+}
+
+func checkWords(flag string, given, known []string) error {
+	for _, word := range given {
+		if !slices.Contains(known, word) {
+			return console.Usagef("--%s %q is none of %s", flag, word, strings.Join(known, ", "))
+		}
+	}
+	return nil
+}
+
+// pointInTime parses a time, a day, which begins at midnight UTC as lists show it, or a duration before now.
+func pointInTime(typed string, now time.Time) (string, error) {
+	if typed == "" {
+		return "", nil
+	}
+	if ago, err := text.ParseDuration(typed); err == nil && ago >= 0 {
+		return now.Add(-ago).UTC().Format(time.RFC3339Nano), nil
+	}
+	at, err := time.Parse(time.RFC3339Nano, typed)
+	if err != nil {
+		at, err = time.Parse(time.DateOnly, typed)
+	}
+	if err != nil {
+		return "", errors.New("not a time such as 2026-11-23 or 2026-11-23T09:00:00Z, nor a span such as 24h or 7d")
+	}
+	return at.UTC().Format(time.RFC3339Nano), nil
+}
+
+func listText(w io.Writer, list ops.OpList, inFlight bool, now time.Time) {
+	w = console.SafeWriter{W: w}
+	if !list.CaughtUp {
+		fmt.Fprintln(w, "The list lags behind the ledger: ops may be missing.")
+	}
+	switch {
+	case len(list.Ops) == 0 && inFlight:
+		fmt.Fprintln(w, "No op is in flight.\nwrit ops --all lists those that have ended.")
+	case len(list.Ops) == 0:
+		fmt.Fprintln(w, "No matching op.")
+	default:
+		listTable(w, list.Ops, inFlight, now)
+	}
+	console.PrintMore(w, list.Next)
+}
+
+func listTable(w io.Writer, ops []ops.OpItem, inFlight bool, now time.Time) {
+	t := console.NewTable(w)
+	head := "ID\tCLASS\tTARGET\tSTATE\tBEGAN\tDETAIL"
+	if inFlight {
+		head = "ID\tCLASS\tTARGET\tSTATE\tFOR\tWHY"
+	}
+	fmt.Fprintln(t, head)
+	for _, o := range ops {
+		state := o.State
+		switch {
+		case o.Corrupt != "":
+			state = "corrupt"
+		case o.State == "voided":
+			state = voidedWord(&o)
+		case o.State == "failed":
+			state += ", effect " + o.Effect
+		}
+		when := o.Began.Format(time.RFC3339)
+		if inFlight {
+			when = now.Sub(o.Since).Round(time.Second).String()
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(o.Nonce).Short(), o.Class, apiclient.TargetText(o.Target, o.Name), state, when, console.OneLine(notice.Plain(o.Detail)))
+	}
+	_ = t.Flush()
+}
+
+// voidedWord returns what people did to an op that can't run any more, as the page and notices call it.
+func voidedWord(o *ops.OpItem) string {
+	switch {
+	case o.SetAside != "" && (o.EndedBy != "" || strings.Contains(o.Detail, "so it was kept")): // only the wording depends on it
+		return "kept"
+	case o.EndedBy == "":
+		return "ended" // by the service
+	}
+	return "declined"
+}

@@ -1,0 +1,79 @@
+package ops
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/describe"
+	"github.com/writ-pve/writ/domain/notice"
+)
+
+func newOpsShowCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	cmd := &cobra.Command{
+		Use:   "show ID",
+		Short: "Show an op with its events",
+		Long: `Shows the state of an operation and its events. Give the eight digits that lists show, or what
+writ submit or writ inspect has printed.`,
+		Args: console.OneArg("the id that lists show"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, err := f.Open()
+			if err != nil {
+				return err
+			}
+			nonce, err := c.FindNonce(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			var o ops.Op
+			if err := c.Get(cmd.Context(), "/v1/ops/"+string(nonce), &o); err != nil {
+				return err
+			}
+			return a.Show(o, func(w io.Writer) { opText(w, o) })
+		},
+	}
+	f.Register(cmd)
+	return cmd
+}
+
+func opText(w io.Writer, o ops.Op) {
+	w = console.SafeWriter{W: w}
+	t := console.NewTable(w)
+	row := func(name, value string) {
+		if value != "" {
+			fmt.Fprintf(t, "%s\t%s\n", name, console.OneLine(value))
+		}
+	}
+	row("id", o.NonceShort)
+	row("state", fmt.Sprintf("%s since %s", o.State, o.Since.Format(time.RFC3339)))
+	row("what", o.Class)
+	if o.Target != nil {
+		row("target", apiclient.TargetText(*o.Target, o.Name))
+	}
+	if o.Attempt > 0 {
+		row("op", fmt.Sprintf("%s, attempt %d", o.OpID, o.Attempt))
+	}
+	row("upid", o.UPID)
+	row("effect", o.Effect)
+	row("left behind", strings.Join(o.LeftBehind, ", "))
+	row("detail", notice.Plain(o.Detail))
+	row("CORRUPT", o.Corrupt)
+	_ = t.Flush()
+	fmt.Fprintln(w)
+	t = console.NewTable(w)
+	fmt.Fprintln(t, "#\tAT\tEVENT\tWHAT")
+	if o.Omitted > 0 {
+		fmt.Fprintf(t, "\t\t(%d older)\t\n", o.Omitted)
+	}
+	for _, e := range o.Events {
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", e.Revision, e.At.Format("2006-01-02T15:04:05.000Z07:00"), console.OneLine(e.Type), console.OneLine(notice.Plain(describe.Of(e))))
+	}
+	_ = t.Flush()
+}

@@ -1,0 +1,231 @@
+package requests
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+func newBinCmd(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "bin", Short: "List the guests in the recycle bin, or destroy one now",
+		Long: `If a rule of the policy says undo: 14d, guests that people want destroyed first spend 14 days in
+the recycle bin, switched off and protected. Until its day, you can keep a guest: writ keep`,
+	}
+	var f apiclient.Flags
+	ls := &cobra.Command{
+		Use: "ls", Short: "List the guests in the recycle bin, the next to be destroyed first", Args: console.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := f.Open()
+			if err != nil {
+				return err
+			}
+			list, err := c.Bin(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return a.Show(list, func(w io.Writer) { binText(w, list) })
+		},
+	}
+	f.Register(ls)
+	cmd.AddCommand(ls, newBinDestroyCmd(a))
+	return console.ListByDefault(cmd)
+}
+
+func binText(w io.Writer, list requests.RecycledList) {
+	w = console.SafeWriter{W: w}
+	if len(list.Guests) == 0 {
+		fmt.Fprintln(w, "The recycle bin is empty.")
+		return
+	}
+	t := console.NewTable(w)
+	fmt.Fprintln(t, "GUEST\tSTATE\tDESTROYED\tSIZE\tFOR\tREASON")
+	for i := range list.Guests {
+		g, size := &list.Guests[i], "unknown"
+		if g.Size > 0 {
+			size = console.HumanBytes(g.Size)
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", apiclient.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g), size, console.OneLine(g.RequestedBy), console.OneLine(g.Reason))
+	}
+	_ = t.Flush()
+	for i := range list.Guests {
+		if g := &list.Guests[i]; g.Why != "" {
+			console.Paragraph(w, apiclient.TargetText(g.Target, g.Name)+": "+notice.Plain(g.Why))
+		}
+	}
+	if len(list.Storages) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	t = console.NewTable(w)
+	fmt.Fprintln(t, "STORAGE\tHELD BY THE BIN")
+	for _, s := range list.Storages {
+		fmt.Fprintf(t, "%s\t%s\n", s.Storage, console.HumanBytes(s.Size))
+	}
+	_ = t.Flush()
+	fmt.Fprintln(w, "To free space now: writ bin destroy GUEST")
+}
+
+// destroyed says when a guest is destroyed, and what is missing for that.
+func destroyed(g *requests.RecycledGuest) string {
+	day := g.DestroyedAt.Format("2006-01-02 15:04")
+	switch state := bin.State(g.Wait.State); {
+	case state == bin.StateLeaving:
+		return "no: it was kept"
+	case state == bin.StateStranded:
+		return "no: request it again, or keep it"
+	case state == bin.StateDestroying:
+		return "now"
+	case g.Missing != "" && g.NoBackup:
+		return day + ", if approved and backed up"
+	case g.Missing != "":
+		return day + ", if approved"
+	case g.NoBackup:
+		return day + ", if backed up"
+	case state == bin.StateDue && g.Why != "":
+		return "not yet: see below"
+	case state == bin.StateDue:
+		return "as soon as possible"
+	}
+	return day
+}
+
+// guestFlags name one guest.
+type guestFlags struct{ qemu, lxc int }
+
+func (f *guestFlags) register(cmd *cobra.Command) {
+	cmd.Flags().IntVar(&f.qemu, "qemu", 0, "in place of GUEST: the VMID of a virtual machine")
+	cmd.Flags().IntVar(&f.lxc, "lxc", 0, "in place of GUEST: the VMID of a container")
+}
+
+// open returns a client, and the guest that the flags or the argument name.
+func (f *guestFlags) open(ctx context.Context, service apiclient.Flags, args []string) (*apiclient.Client, op.Guest, error) {
+	if len(args) == 0 && (f.qemu == 0) == (f.lxc == 0) {
+		return nil, op.Guest{}, console.Usagef("name exactly one guest: by its name or number, or with either --qemu VMID or --lxc VMID")
+	}
+	c, err := service.Open()
+	switch {
+	case err != nil:
+		return nil, op.Guest{}, err
+	case f.lxc != 0:
+		return c, op.Guest{Type: op.LXC, VMID: f.lxc}, nil
+	case f.qemu != 0:
+		return c, op.Guest{Type: op.QEMU, VMID: f.qemu}, nil
+	}
+	g, err := findWaiting(ctx, c, args[0])
+	return c, g, err
+}
+
+// findWaiting prefers the guests that wait, in the recycle bin or outside: a guest's successor often has its name, and the host may be down.
+func findWaiting(ctx context.Context, c *apiclient.Client, name string) (op.Guest, error) {
+	list, err := c.Bin(ctx)
+	if err != nil {
+		return op.Guest{}, err
+	}
+	open, err := c.OpenRequests(ctx)
+	if err != nil {
+		return op.Guest{}, err
+	}
+	var all []order.NamedGuest
+	add := func(t ops.Target, name string) {
+		if g := t.Guest; g != nil && !slices.ContainsFunc(all, func(other order.NamedGuest) bool { return other.VMID == g.VMID }) {
+			all = append(all, order.NewNamedGuest(g.Type, g.VMID, name))
+		}
+	}
+	for i := range list.Guests {
+		add(list.Guests[i].Target, list.Guests[i].Name)
+	}
+	for i := range open {
+		if open[i].Wait != nil {
+			add(open[i].Target, open[i].Name)
+		}
+	}
+	if g, err := order.FindGuest(all, name); !errors.Is(err, order.ErrNoSuchGuest) {
+		return g, err
+	}
+	found, err := c.FindGuests(ctx, name)
+	if err != nil {
+		return op.Guest{}, fmt.Errorf("%q isn't in the recycle bin, and %w", name, err)
+	}
+	return found[0], nil
+}
+
+// findInBin returns a guest's entry in the recycle bin, or an error if it has none.
+func findInBin(ctx context.Context, c *apiclient.Client, g op.Guest) (*requests.RecycledGuest, error) {
+	list, err := c.Bin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i := range list.Guests {
+		if t := list.Guests[i].Target.Guest; t != nil && op.GuestType(t.Type) == g.Type && t.VMID == g.VMID {
+			return &list.Guests[i], nil
+		}
+	}
+	// A guest that was restored from a backup can have the marks, but writ only changes guests that are on record.
+	return nil, fmt.Errorf("%s %d isn't in the recycle bin, or you may not see it there (writ bin ls). If it was restored from a backup made there, "+
+		"remove its protection and the line in its notes in Proxmox VE", g.Type, g.VMID)
+}
+
+func newBinDestroyCmd(a *app) *cobra.Command {
+	var f requestFlags
+	var guest guestFlags
+	cmd := &cobra.Command{
+		Use:   "destroy GUEST",
+		Short: "Request that a guest in the recycle bin is destroyed now",
+		Long: `Requests that a guest in the recycle bin is destroyed before its day. That happens as soon as a role
+without undo has approved it. Until then, and if people decline it, the guest waits as before.
+If the policy has no such role, the refusal shows the lines to add.
+
+The exit codes are those of writ request. It is 1 if the guest isn't in the recycle bin.`,
+		Example: "  writ bin destroy web-3 --reason 'OPS-131: local-lvm is full'",
+		Args:    order.GuestArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, g, err := guest.open(cmd.Context(), f.client, args)
+			if err != nil {
+				return err
+			}
+			return a.destroyNow(cmd.Context(), c, f, g)
+		},
+	}
+	f.client.Register(cmd)
+	guest.register(cmd)
+	fl := cmd.Flags()
+	fl.StringVar(&f.reason, "reason", "its space is needed", "why, in one line: people read it before they sign")
+	fl.StringVar(&f.role, "role", "", "the role in which people approve (default: the one that needs the fewest)")
+	fl.BoolVar(&f.wait, "wait", false, "wait until it is approved and has run")
+	return cmd
+}
+
+// destroyNow requests the op that a guest in the recycle bin waits for, without the wait.
+func (a *app) destroyNow(ctx context.Context, c *apiclient.Client, f requestFlags, g op.Guest) error {
+	there, err := findInBin(ctx, c, g)
+	if err != nil {
+		return err
+	}
+	if there.Since.IsZero() {
+		return fmt.Errorf("%s %d hasn't reached the recycle bin: see writ bin ls", g.Type, g.VMID)
+	}
+	r, err := c.Request(ctx, op.Nonce(there.Nonce))
+	if err != nil {
+		return err
+	}
+	v, err := reviewOf(op.Nonce(there.Nonce), r)
+	if err != nil {
+		return err
+	}
+	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &g}, Params: v.order.Params}
+	return a.request(ctx, f, asking{Intent: in, Reason: f.reason, Role: f.role, AtOnce: true, SetAside: v.order.SetAside})
+}

@@ -1,0 +1,116 @@
+package requests
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+var (
+	day   = time.Date(2027, 1, 6, 9, 0, 0, 0, time.UTC)
+	web1  = ops.TargetOf(op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100}})
+	nonce = "7865daa7f1c94e0ab2d35c6e8f901a2b"
+)
+
+// The request is open in all of them, so only the recorded state tells them apart.
+func TestBinShowsRecordedState(t *testing.T) {
+	for _, c := range []struct{ state, why, want string }{
+		{"entering", "web-1 can't be put into the recycle bin yet: it is locked", "2027-01-06 09:00"},
+		{"waiting", "its day has moved", "2027-01-06 09:00"},
+		{"due", "", "as soon as possible"},
+		{"due", "it is locked", "not yet: see below"},
+		{"destroying", "", "now"},
+		{"stranded", "web-1 is not as it was", "no: request it again, or keep it"},
+		{"leaving", "it still has the marks", "no: it was kept"},
+	} {
+		var text strings.Builder
+		binText(&text, requests.RecycledList{
+			Guests:   []requests.RecycledGuest{{State: "open", Target: web1, DestroyedAt: day, Wait: requests.GuestWait{State: c.state}, Why: c.why}},
+			Storages: []requests.StorageSpace{{Storage: "ceph", Size: 3 << 30}},
+		})
+		if want := c.state + " +" + c.want + " (?s:.*)" + c.why + "(?s:.*)\nceph +3(.0)? GiB"; !regexp.MustCompile(want).MatchString(text.String()) {
+			t.Errorf("got\n%swant %q", text.String(), want)
+		}
+	}
+}
+
+// keepAt runs writ keep against a service that has these routes, and returns its output and exit code.
+func keepAt(t *testing.T, routes map[string]any) (string, int) {
+	t.Helper()
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer, ok := routes[r.Method+" "+r.URL.Path]
+		if w.Header().Set("Content-Type", "application/json"); !ok {
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusNotFound)
+			answer = map[string]any{"status": http.StatusNotFound, "reason": "not-found", "title": "Not Found"}
+		}
+		if err := json.NewEncoder(w).Encode(answer); err != nil {
+			t.Error(err)
+		}
+	}))
+	defer service.Close()
+	var out strings.Builder
+	cmd := newKeepCmd(&app{&console.Console{Out: &out, Err: &out, Now: time.Now}})
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SetArgs([]string{"--url", service.URL, "--qemu", "100"})
+	err := cmd.ExecuteContext(t.Context())
+	if exit, ok := errors.AsType[*console.ExitError](err); ok {
+		return out.String(), exit.Code
+	} else if err != nil {
+		return err.Error(), console.ExitFailed
+	}
+	return out.String(), console.ExitOK
+}
+
+func TestKeepExitsZeroOnlyIfGuestIsKept(t *testing.T) {
+	for _, c := range []struct {
+		wait requests.GuestWait
+		code int
+		says string
+	}{
+		{requests.GuestWait{State: "kept", Why: request.NoReason}, 0, "^kept: qemu 100 on pve1\n$"},
+		{requests.GuestWait{State: "kept", Why: "it is needed; its storage has lost local:snippets/a.yaml"}, 0, "^kept: .*\n.*lost local:snippets/a.yaml"},
+		{requests.GuestWait{State: "leaving", ProtectedUntil: day}, 0, "stays protected until 2027-01-06T09:00:00Z, because a lost request"},
+		{requests.GuestWait{State: "leaving", Why: "the guest is locked"}, 8, "^leaving: .* can't be destroyed any more, but it still has the marks.*\nthe guest is locked"},
+		{requests.GuestWait{State: "waiting"}, 8, "^waiting: "},
+	} {
+		out, code := keepAt(t, map[string]any{"POST /v1/bin/qemu/100/keep": requests.OpRequest{Target: web1, Wait: &c.wait}})
+		if code != c.code || !regexp.MustCompile(c.says).MatchString(out) {
+			t.Errorf("%+v: got %d and %q, want %d and %q", c.wait, code, out, c.code, c.says)
+		}
+	}
+}
+
+func TestKeepWorksWithOlderService(t *testing.T) {
+	out, code := keepAt(t, map[string]any{
+		"GET /v1/bin": requests.RecycledList{Guests: []requests.RecycledGuest{{Nonce: nonce, Target: web1}}},
+		"POST /v1/requests/" + nonce + "/withdraw": requests.OpRequest{Target: web1, Why: request.NoReason},
+	})
+	if code != 0 || out != "kept: qemu 100 on pve1\n" {
+		t.Errorf("got %d and %q", code, out)
+	}
+}
+
+func TestApproverReadsTheRealDay(t *testing.T) {
+	r := requests.OpRequest{State: "open", SetAside: nonce, Target: web1, NotBefore: day, RunsAt: day.Add(24 * time.Hour), Wait: &requests.GuestWait{State: "waiting"}}
+	var text strings.Builder
+	if signersText(&text, &r); !strings.Contains(text.String(), "on 2027-01-07T09:00:00Z at the earliest") {
+		t.Errorf("got %q, want the day after not_before", text.String())
+	}
+	text.Reset()
+	r.Wait.State = "stranded"
+	if signersText(&text, &r); strings.Contains(text.String(), "2027") || !strings.Contains(text.String(), "stranded") {
+		t.Errorf("got %q, want no day for a stranded guest", text.String())
+	}
+}

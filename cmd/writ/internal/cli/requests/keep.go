@@ -1,0 +1,105 @@
+package requests
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+func newKeepCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	var guest guestFlags
+	var reason string
+	cmd := &cobra.Command{
+		Use:   "keep GUEST",
+		Short: "Keep a guest that is in the recycle bin",
+		Long: `Keeps a guest that was to be destroyed. It gets its notes and autostart back, loses its protection,
+and stays switched off. No earlier order can take data from it any more, and no standing order
+covers it. The requester may keep it; others need a token with the scope void. Repeating it is safe.
+
+Exit codes:
+  0  it is kept; after a lost request to destroy it, it stays protected for up to 15 minutes
+  1  the service could not be asked, the guest isn't in the recycle bin, or the command failed
+  2  the command line is wrong
+  3  too late: it is being destroyed
+  5  refused, with the reason
+  6  it was destroyed outside writ
+  8  undecided, or it can't be destroyed any more but still has its marks: keep it again`,
+		Example: "  writ keep web-3\n  writ keep 110",
+		Args:    order.GuestArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c, g, err := guest.open(cmd.Context(), f, args)
+			if err != nil {
+				return err
+			}
+			return a.keep(cmd.Context(), c, g, reason)
+		},
+	}
+	f.Register(cmd)
+	guest.register(cmd)
+	cmd.Flags().StringVar(&reason, "reason", request.NoReason, "why, in one line, for the record")
+	return cmd
+}
+
+func (a *app) keep(ctx context.Context, c *apiclient.Client, g op.Guest, reason string) error {
+	const again = "Keep it again to be certain."
+	body := map[string]string{"reason": reason}
+	o := postRequest(ctx, c, fmt.Sprintf("/v1/bin/%s/%d/keep", g.Type, g.VMID), body, again)
+	if p := o.Problem; p != nil && (p.Reason == route.NotFound || p.Reason == route.InFlight) {
+		there, err := findInBin(ctx, c, g)
+		switch {
+		case err != nil && p.Reason == route.InFlight:
+			return fmt.Errorf("%s; %w", p.Detail, err)
+		case err != nil:
+			return err
+		case p.Reason == route.NotFound: // an older service lacks the route
+			o = postRequest(ctx, c, "/v1/requests/"+there.Nonce+"/withdraw", body, again)
+		}
+	}
+	if o.Problem != nil {
+		o.Code = apiclient.ExitCodeOfVoid(o.Problem)
+	} else if o.Request != nil && !isKept(o.Request.Wait) {
+		o.Code = console.ExitTryAgain
+	}
+	return a.showRequest(o, func(w io.Writer, r *requests.OpRequest) { keptText(w, r, reason) })
+}
+
+// isKept reports whether a keep has done all that it can. Older services report no wait.
+func isKept(w *requests.GuestWait) bool {
+	return w == nil || bin.State(w.State) == bin.StateKept || bin.State(w.State) == bin.StateLeaving && !w.ProtectedUntil.IsZero()
+}
+
+// keptText says what became of a guest that was kept for a reason.
+func keptText(w io.Writer, r *requests.OpRequest, reason string) {
+	name, wait := apiclient.TargetText(r.Target, r.Name), r.Wait
+	switch {
+	case wait == nil || bin.State(wait.State) == bin.StateKept:
+		fmt.Fprintf(w, "kept: %s\n", name)
+		if wait != nil && wait.Why != reason {
+			fmt.Fprintln(w, notice.Plain(wait.Why)) // also lists what is missing
+		} else if wait == nil && r.Why != reason {
+			fmt.Fprintln(w, r.Why)
+		}
+	case bin.State(wait.State) != bin.StateLeaving:
+		fmt.Fprintf(w, "%s: %s has changed its state since it was kept: see writ bin ls\n", wait.State, name)
+	case !wait.ProtectedUntil.IsZero():
+		fmt.Fprintf(w, "kept: %s\nIt stays protected until %s, because a lost request to destroy it may still arrive. Don't remove the protection: writ removes its marks then.\n",
+			name, wait.ProtectedUntil.Format(time.RFC3339))
+	default:
+		fmt.Fprintf(w, "leaving: %s can't be destroyed any more, but it still has the marks of the recycle bin.\n%s\n"+
+			"writ goes on trying to remove them. Keep it again to try now.\n", name, notice.Plain(wait.Why))
+	}
+}

@@ -1,0 +1,132 @@
+package requests
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A requestOutcome is the output of commands that change a request.
+type requestOutcome struct {
+	Request *requests.OpRequest `json:"request,omitempty"`
+	apiclient.Failure
+}
+
+func postRequest(ctx context.Context, c *apiclient.Client, path string, body any, again string) (o requestOutcome) {
+	o.Request, o.Failure = apiclient.Post[requests.OpRequest](ctx, c, path, body, again)
+	return o
+}
+
+// showRequest prints an outcome. text prints the request.
+func (a *app) showRequest(o requestOutcome, text func(w io.Writer, r *requests.OpRequest)) error {
+	return apiclient.ShowOutcome(a.Console, o, o.Failure, func(w io.Writer) { text(w, o.Request) })
+}
+
+// outcomes is the output of commands that change several requests.
+type outcomes struct {
+	Requests []requestOutcome `json:"requests"`
+}
+
+// addOutcome adds an outcome, and prints it unless the output is JSON.
+func (a *app) addOutcome(all *outcomes, o requestOutcome, text func(w io.Writer, r *requests.OpRequest)) error {
+	all.Requests = append(all.Requests, o)
+	if a.JSON {
+		return nil
+	}
+	if err := a.showRequest(o, text); o.Code == console.ExitOK {
+		return err
+	}
+	return nil
+}
+
+// showOutcomes prints all outcomes as JSON, if wanted, and returns the exit code of the first failure.
+func (a *app) showOutcomes(all outcomes) error {
+	if a.JSON {
+		if err := a.Show(all, nil); err != nil {
+			return err
+		}
+	}
+	for _, o := range all.Requests {
+		if o.Code != console.ExitOK {
+			return console.ExitWith(o.Code)
+		}
+	}
+	return nil
+}
+
+// signersText lists who has approved a request, and who still can.
+func signersText(w io.Writer, r *requests.OpRequest) {
+	for _, s := range r.Approvals {
+		fmt.Fprintf(w, "  approved by %s (%s) at %s\n", s.Person, s.Key, s.At.Format(time.RFC3339))
+	}
+	if r.State != "open" {
+		return
+	}
+	if r.After != "" {
+		fmt.Fprintf(w, "  first     the guest is shut down (request %s)\n", op.Nonce(r.After).Short())
+	}
+	waitText(w, r)
+	if r.Missing != "" {
+		fmt.Fprintf(w, "  missing   %s\n", r.Missing)
+	}
+	if len(r.MaySign) > 0 {
+		fmt.Fprintf(w, "  may sign  %s, until %s\n", strings.Join(r.MaySign, ", "), r.ExpiresAt.Format(time.RFC3339))
+	}
+	if r.Why != "" {
+		fmt.Fprintf(w, "  waits     %s\n", notice.Plain(r.Why))
+	}
+}
+
+// opOf returns the outcome of a request's operation, as submit would print it. Its code is
+// console.ExitInFlight until the operation has ended.
+func opOf(r *requests.OpRequest) apiclient.OpOutcome {
+	switch {
+	case r.Op != nil && r.Op.Problem != nil:
+		return apiclient.OpOutcome{Problem: r.Op.Problem, Code: apiclient.ExitCodeOfProblem(r.Op.Problem)}
+	case r.Op != nil && r.Op.Answer != nil:
+		status := http.StatusAccepted
+		if o := r.Op.Answer.Outcome; o == "succeeded" || o == "already-applied" {
+			status = http.StatusOK
+		}
+		return apiclient.OpOutcome{Answer: r.Op.Answer, Code: apiclient.ExitCodeOfAnswer(status, r.Op.Answer)}
+	case r.State == "withdrawn", r.State == "expired":
+		return apiclient.OpOutcome{Code: console.ExitRefused}
+	}
+	return apiclient.OpOutcome{Code: console.ExitInFlight}
+}
+
+// awaitRequest waits until a request and its operation have ended, or ctx ends. It survives
+// restarts of the service.
+func awaitRequest(ctx context.Context, c *apiclient.Client, r *requests.OpRequest, wait func(context.Context, time.Duration) error) (*requests.OpRequest, error) {
+	pause := 250 * time.Millisecond
+	for away := time.Duration(0); opOf(r).Code == console.ExitInFlight; {
+		if wait(ctx, pause) != nil {
+			return r, console.ErrInterrupted
+		}
+		next, err := c.Request(ctx, op.Nonce(r.Nonce))
+		var p *route.Problem
+		switch {
+		case err == nil:
+			r, away, pause = &next, 0, min(2*pause, 2*time.Second)
+			continue
+		case ctx.Err() != nil:
+			return r, console.ErrInterrupted
+		case errors.As(err, &p) && apiclient.ExitCodeOfProblem(p) != console.ExitTryAgain, apiclient.ExitCodeOfError(err) != console.ExitTryAgain, away > 10*time.Minute:
+			return r, err
+		}
+		pause = min(2*pause, 15*time.Second)
+		away += pause
+	}
+	return r, nil
+}

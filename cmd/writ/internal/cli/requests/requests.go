@@ -1,0 +1,152 @@
+package requests
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+func newRequestsCmd(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "requests", Short: "List, show and withdraw requests for operations",
+		Long: `Shows and withdraws requests (writ request). A token with the scope request sees its own requests,
+one with read sees all.`,
+	}
+	cmd.AddCommand(newRequestsLsCmd(a), newRequestsShowCmd(a), newRequestsWithdrawCmd(a))
+	return console.ListByDefault(cmd)
+}
+
+func newRequestsLsCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	var state, cursor string
+	var all bool
+	var limit int
+	cmd := &cobra.Command{
+		Use: "ls", Short: "List the requests that wait for approval", Args: console.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := console.OneOf(cmd, "all", "state"); err != nil {
+				return err
+			}
+			if err := console.NotEmpty(cmd, "state", "cursor", "limit"); err != nil {
+				return err
+			}
+			query := url.Values{}
+			if !all {
+				query.Set("state", state)
+			}
+			if limit != 0 {
+				query.Set("limit", strconv.Itoa(limit))
+			}
+			if cursor != "" {
+				query.Set("cursor", cursor)
+			}
+			c, err := f.Open()
+			if err != nil {
+				return err
+			}
+			list, err := c.Requests(cmd.Context(), query)
+			if err != nil {
+				return err
+			}
+			return a.Show(list, func(w io.Writer) { requestsText(w, list, a.Now()) })
+		},
+	}
+	f.Register(cmd)
+	fl := cmd.Flags()
+	fl.StringVar(&state, "state", string(request.StateOpen), "only those in this state: open, submitted, withdrawn, expired")
+	fl.BoolVar(&all, "all", false, "in every state")
+	fl.IntVar(&limit, "limit", 0, "the most requests to list, up to 200 (default 50)")
+	fl.StringVar(&cursor, "cursor", "", "go on where the list before ended, as it says")
+	console.Complete(cmd, "state", request.States())
+	return cmd
+}
+
+func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
+	w = console.SafeWriter{W: w}
+	if len(list.Requests) == 0 {
+		fmt.Fprintln(w, "No matching request.")
+	} else {
+		t := console.NewTable(w)
+		fmt.Fprintln(t, "ID\tCLASS\tTARGET\tSTATE\tAPPROVED\tFOR\tREASON")
+		for _, r := range list.Requests {
+			state := stateWord(&r)
+			if r.Wait != nil && bin.State(r.Wait.State) != bin.StateWaiting && state != kept {
+				state += ", " + r.Wait.State
+			} else if day := dayOf(&r); state == string(request.StateOpen) && day.After(now) {
+				state += ", runs from " + day.UTC().Format("2006-01-02 15:04")
+			} else if left := r.ExpiresAt.Sub(now).Round(time.Minute); state == string(request.StateOpen) && left > 0 {
+				state += fmt.Sprintf(", %d:%02d h left", int(left.Hours()), int(left.Minutes())%60)
+			}
+			asker := console.OneLine(r.RequestedBy)
+			if r.ByAgent {
+				asker += " (AI agent)"
+			}
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d of %d\t%s\t%s\n", op.Nonce(r.Nonce).Short(), r.Class, cmp.Or(console.OneLine(r.Title), apiclient.TargetText(r.Target, r.Name)), state,
+				len(r.Approvals), r.Needed, asker, console.OneLine(r.Reason))
+		}
+		_ = t.Flush()
+	}
+	console.PrintMore(w, list.Next)
+}
+
+func newRequestsWithdrawCmd(a *app) *cobra.Command {
+	var f apiclient.Flags
+	var reason string
+	cmd := &cobra.Command{
+		Use:   "withdraw ID --reason TEXT",
+		Short: "Withdraw a request, so that it can never run",
+		Long: `Withdraws a request: it can never run from then on, whatever approvals it already has.
+If it has made a guest wait, the guest is kept, as with writ keep.
+The requester may withdraw it; others need a token with the scope void. Withdrawing again is safe.
+
+Exit codes:
+  0  it is withdrawn
+  1  the service could not be asked, doesn't know the request, or failed
+  2  the command line is wrong
+  3  too late: enough people have approved, and the operation has started
+  5  it has already ended
+  8  undecided: withdraw it again`,
+		Args: console.OneArg("the request's id, or its guest"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if reason == "" {
+				return console.Usagef("--reason is required: why you withdraw it; people and auditors will read it")
+			}
+			c, err := f.Open()
+			if err != nil {
+				return err
+			}
+			n, err := c.FindRequest(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			o := postRequest(cmd.Context(), c, "/v1/requests/"+string(n)+"/withdraw", map[string]string{"reason": reason}, "Withdraw it again to be certain.")
+			if o.Problem != nil {
+				o.Code = apiclient.ExitCodeOfVoid(o.Problem)
+			}
+			if o.Code == console.ExitInFlight && !a.JSON {
+				if r, err := c.Request(cmd.Context(), n); err == nil && opOf(&r).Code != console.ExitInFlight {
+					fmt.Fprintln(a.Out, "Too late to withdraw it: the operation has ended.")
+					endedText(console.SafeWriter{W: a.Out}, &r)
+					return console.ExitWith(o.Code)
+				}
+			}
+			return a.showRequest(o, recordedEndText)
+		},
+	}
+	f.Register(cmd)
+	f.CompleteRequests(cmd)
+	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")
+	return cmd
+}

@@ -1,0 +1,103 @@
+package requests
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// waitText prints the state of an open request's guest, and when its operation runs.
+func waitText(w io.Writer, r *requests.OpRequest) {
+	if r.Wait != nil {
+		fmt.Fprintf(w, "  state     %s\n", stateText(r))
+	}
+	if r.Replaces != "" {
+		fmt.Fprintf(w, "  replaces  request %s, which can't run any more\n", op.Nonce(r.Replaces).Short())
+	}
+	switch day := dayOf(r); {
+	case r.Wait != nil && bin.State(r.Wait.State) == bin.StateStranded:
+	case r.AtOnce:
+		fmt.Fprintln(w, "  runs      as soon as it is approved, without waiting for the guest's day")
+	case day.After(r.MadeAt):
+		keep := "to keep the target, decline the request"
+		if r.SetAside != "" && r.Target.Guest != nil {
+			keep = fmt.Sprintf("it waits in the recycle bin until then, and writ keep --%s %d keeps it", r.Target.Guest.Type, r.Target.Guest.VMID)
+		}
+		fmt.Fprintf(w, "  runs      on %s at the earliest; %s\n", day.Format(time.RFC3339), keep)
+	}
+}
+
+// dayOf returns when a request's operation runs at the earliest. Older services only report not_before.
+func dayOf(r *requests.OpRequest) time.Time { return cmp.Or(r.RunsAt, r.NotBefore) }
+
+const kept = "kept"
+
+// stateWord returns a request's state as the page and notices call it. On record, a keep and a decline are both withdrawals.
+func stateWord(r *requests.OpRequest) string {
+	wasOrder := !r.AtOnce && (!r.ByAgent || len(r.Approvals) > 0) // these only become their guest's order with an approval
+	switch {
+	case r.State != "withdrawn":
+		return r.State
+	case r.Wait != nil && (bin.State(r.Wait.State) == bin.StateKept || bin.State(r.Wait.State) == bin.StateLeaving),
+		r.Wait == nil && r.EndedBy != "" && !r.SetAsideAt.IsZero() && wasOrder && !r.GuestInBin: // its guest has had a newer request since
+		return kept
+	case r.EndedBy == "":
+		return "ended" // by the service
+	}
+	return "declined"
+}
+
+// stateText names the recorded state of a request's wait, and explains it.
+func stateText(r *requests.OpRequest) string {
+	means := map[bin.State]string{
+		bin.StateEntering: "its wait hasn't begun", bin.StateWaiting: "it must stay unchanged until its day", bin.StateDue: "its day has come",
+		bin.StateDestroying: "its operation is running", bin.StateStranded: "this request can't run any more",
+		bin.StateLeaving: "it is kept, and can't be destroyed any more", bin.StateKept: "no earlier order can take data from it", bin.StateGone: "it no longer waits",
+	}
+	if r.SetAside != "" {
+		means[bin.StateEntering], means[bin.StateWaiting] = "it is on its way into the recycle bin", "it is in the recycle bin"
+		means[bin.StateLeaving] += ", but it still has the marks of the recycle bin"
+		means[bin.StateGone] = "it was destroyed"
+	}
+	return r.Wait.State + ": " + means[bin.State(r.Wait.State)]
+}
+
+// guestText prints the state of the guest of a request that has ended.
+func guestText(w io.Writer, r *requests.OpRequest) {
+	switch {
+	case r.Wait != nil:
+		fmt.Fprintf(w, "  state     %s\n", stateText(r))
+		if r.Wait.Why != "" && r.Wait.Why != r.Why {
+			fmt.Fprintf(w, "            %s\n", notice.Plain(r.Wait.Why))
+		}
+	case r.GuestInBin:
+		fmt.Fprintln(w, "  state     the guest is still in the recycle bin, under another request: see writ bin ls")
+	}
+}
+
+// warnOfGuest prints what people have decided about the guest of an open request before.
+func warnOfGuest(w io.Writer, r *requests.OpRequest) {
+	var notes []string
+	switch {
+	case !r.GuestInBin:
+	case r.AtOnce:
+		notes = append(notes, "The guest is in the recycle bin. Once approved, it is destroyed at once, and can't be kept any more.")
+	case r.SetAside != "":
+		notes = append(notes, "The guest is in the recycle bin already. Once approved, this replaces the order that it has.")
+	default:
+		notes = append(notes, "The guest is in the recycle bin. Keeping it won't bring back what this takes.")
+	}
+	if !r.KeptAt.IsZero() {
+		notes = append(notes, fmt.Sprintf("The guest was to go before, and was kept on %s.", r.KeptAt.Format(time.RFC3339)))
+	}
+	if r.State == "open" {
+		order.PlanTexts(w, "NOTE, the service says:", notes)
+	}
+}

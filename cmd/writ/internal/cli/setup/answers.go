@@ -1,0 +1,188 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// Answers that several questions share.
+const (
+	none      = "none"
+	unchanged = "unchanged"
+)
+
+const usualRecycleBin = 14 * 24 * time.Hour
+
+// askPerson asks for the first person's name. In a policy that has people, it only looks for the user.
+func (g *guide) askPerson(ctx context.Context) (err error) {
+	if !g.fresh {
+		doc := g.policy.document()
+		for _, name := range slices.Concat([]string{g.f.person, whoSitsThere()}, doc.Roles[ownerRole].Holders, doc.Roles[everydayRole].Holders) {
+			if _, known := doc.People[name]; known {
+				g.person = name
+				break
+			}
+		}
+		return nil
+	}
+	if err := checkVMIDs(g.f.vmids); err != nil {
+		return err
+	}
+	usual := whoSitsThere()
+	if usual == "root" { // many people work as root
+		usual = cmp.Or(nameInKey(cmp.Or(g.f.key, usualKey())), usual)
+	}
+	g.person, err = g.answerOr(ctx, "person", g.f.person, "Your name, best as in Proxmox VE", usual, func(typed string) (string, error) {
+		return typed, signedop.CheckName(typed)
+	})
+	g.policy.addRoles(g.person, g.f.vmids)
+	return err
+}
+
+// canChange reports whether a question about the policy applies. Setup only knows how to change the everyday role.
+func (g *guide) canChange(flag, given string) (bool, error) {
+	_, found := g.policy.everydayRule()
+	if !found && given != "" {
+		return false, console.Usagef("--%s: %s has no role %s that destroys guests: make this change in an editor, as docs/policy.md says", flag, g.policy.path, everydayRole)
+	}
+	return found, nil
+}
+
+func (g *guide) askRecycleBin(ctx context.Context) error {
+	if can, err := g.canChange("recycle-bin", g.f.recycleBin); !can {
+		return err
+	}
+	stay := g.policy.recycleBin()
+	if g.fresh && g.conf.Host.Proxmox.User != "" {
+		stay = usualRecycleBin
+	}
+	usual := none
+	if stay > 0 {
+		usual = text.DurationInWords(stay)
+	}
+	_, err := g.answerOr(ctx, "recycle-bin", g.f.recycleBin, "How long do removed guests stay in the recycle bin", usual, func(typed string) (_ string, err error) {
+		if typed == usual {
+			return typed, nil
+		}
+		wanted, err := parseStay(typed)
+		if err == nil && wanted > 0 && g.conf.Host.Proxmox.User == "" {
+			err = fmt.Errorf("the recycle bin needs a service user: set host.proxmox.user in %s", g.f.config)
+		}
+		if err == nil {
+			stay = wanted
+		}
+		return typed, err
+	})
+	if err != nil {
+		return err
+	}
+	if g.policy.setRecycleBin(stay); stay > 0 {
+		g.say("Removed guests can be kept for %s.", text.DurationInWords(stay))
+	}
+	return nil
+}
+
+var stayForm = regexp.MustCompile(`^(\d+) ?(?:(w)eeks?|(d)ays?|(h)ours?|(m)inutes?)?$`)
+
+// parseStay parses a time in the recycle bin: 14d, 2 weeks, a number of days, or none.
+func parseStay(typed string) (time.Duration, error) {
+	answer := strings.ToLower(strings.TrimSpace(typed))
+	if answer == none || answer == "no" || answer == "off" {
+		return 0, nil
+	}
+	if m := stayForm.FindStringSubmatch(answer); m != nil {
+		answer = m[1] + cmp.Or(strings.Join(m[2:], ""), "d")
+	}
+	stay, err := text.ParseDuration(answer)
+	if err != nil || stay != 0 && stay < time.Second || stay > gate.MaxUndo {
+		return 0, fmt.Errorf("%q is not a time of up to %s, such as 14 days or 12h, or none", typed, text.DurationInWords(gate.MaxUndo))
+	}
+	return stay, nil
+}
+
+func (g *guide) askStop(ctx context.Context) error {
+	if can, err := g.canChange("approve-stop", g.f.approveStop); !can {
+		return err
+	}
+	needs, err := g.yesOrNo(ctx, g.asks, "approve-stop", g.f.approveStop, "Does stopping or rebooting a guest need approval", !g.fresh && g.policy.stopNeedsApproval())
+	if err == nil {
+		g.policy.setStopNeedsApproval(needs)
+	}
+	return err
+}
+
+// askGaps completes a new policy. For an older one it asks first.
+func (g *guide) askGaps(ctx context.Context, storages []string) error {
+	gaps := g.policy.gaps(storages)
+	if can, err := g.canChange("complete-policy", g.f.completePolicy); !can || len(gaps) == 0 {
+		return err
+	}
+	if !g.fresh && g.f.completePolicy == "" {
+		var classes []op.Class
+		for _, gap := range gaps {
+			classes = append(classes, gap.rule.Classes...)
+		}
+		g.say("These can't be approved everywhere, so their buttons in Proxmox VE can fail:\n  %s", strings.Trim(yamlList(classes), "[]"))
+	}
+	fill, err := g.yesOrNo(ctx, g.asks && !g.fresh, "complete-policy", g.f.completePolicy, "Add them to the policy", g.fresh)
+	if fill {
+		g.policy.fill(gaps)
+	}
+	return err
+}
+
+// askKey asks for an SSH key if the first person gets no passkey on a phone.
+func (g *guide) askKey(ctx context.Context) (err error) {
+	if !g.fresh {
+		return nil
+	}
+	page := g.conf.Serve.LinkedPage()
+	if g.route != nil {
+		page = cmp.Or(g.route.proxy, "https://"+g.route.name)
+	}
+	// Root must not run a package's service itself: the service's user couldn't read what it writes.
+	canEnrol := g.CanAsk() && page != "" && (g.route != nil || g.conf.TokensFile != "") && g.f.start == "" && (g.systemd || g.f.config != config.PackagedPath)
+	if g.f.key == "" && canEnrol && hostOf(page) != "localhost" {
+		g.needsPasskey = true
+		return nil
+	}
+	if g.key, err = g.publicKey(ctx, g.f.key, canEnrol); err != nil {
+		return err
+	}
+	if g.needsPasskey = g.key == passkeyInstead; g.needsPasskey {
+		g.key = ""
+		return nil
+	}
+	line, _, err := readPublicKey(g.key)
+	g.policy.addKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
+	return err
+}
+
+// yesOrNo returns the value of a flag. Without the flag it asks, or returns the default.
+func (a *app) yesOrNo(ctx context.Context, asks bool, flag, given, question string, usual bool) (bool, error) {
+	if given == "" && !asks {
+		return usual, nil
+	}
+	word, err := a.answer(ctx, flag, given, question, map[bool]string{true: "yes", false: "no"}[usual], func(typed string) (string, error) {
+		switch strings.ToLower(typed) {
+		case "y", "yes", "true":
+			return "yes", nil
+		case "n", "no", "false":
+			return "no", nil
+		}
+		return "", fmt.Errorf("%q is neither yes nor no", typed)
+	})
+	return word == "yes", err
+}

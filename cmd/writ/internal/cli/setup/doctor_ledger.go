@@ -1,0 +1,258 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/highwater"
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/feature"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+const (
+	// fsyncs is how many are timed. An operation waits for about ten, so it suffers from more than
+	// fsyncSlow.
+	fsyncs    = 15
+	fsyncSlow = 100 * time.Millisecond
+	readyTime = 10 * time.Second // for the service's answer
+)
+
+// checkLedger checks the ledger, or asks the service that uses it.
+func (dr *doctor) checkLedger(ctx context.Context) {
+	dr.progress("open the ledger")
+	store, err := ledger.Open(ctx, dr.conf, slog.New(slog.DiscardHandler))
+	if err != nil {
+		dr.askService(ctx, err)
+		return
+	}
+	dr.checkStore(ctx, store)
+	if dr.conf.Store.Remote() {
+		dr.askAboutMark(ctx)
+	}
+	if err := store.Close(); err != nil {
+		dr.diagnosis.add(Fail, "ledger", "", "close it: %v", err)
+	}
+	dr.checkFsync()
+}
+
+// askService asks the service about a ledger that can't be opened, usually because the service is
+// running.
+func (dr *doctor) askService(ctx context.Context, cause error) {
+	url, ready, err := dr.askReady(ctx)
+	if err != nil {
+		dr.diagnosis.add(Fail, "ledger", "if a service runs, use sudo, or name it by --url", "%v; and no service answers for it: %v", cause, err)
+		return
+	}
+	dr.diagnosis.ok("ledger", "held by the service at %s", url)
+	var failing []string
+	for _, name := range slices.Sorted(maps.Keys(ready.Checks)) {
+		if text := ready.Checks[name]; text != "ok" {
+			failing = append(failing, name+": "+text)
+		}
+	}
+	if !ready.Ready || len(failing) > 0 {
+		dr.diagnosis.add(Fail, "service", "its log says why; see docs/runbooks/WritNotReady.md", "it is not ready:\n%s", strings.Join(failing, "\n"))
+	} else {
+		dr.diagnosis.ok("service", "it says that it is healthy")
+	}
+	dr.askPolicyInForce(ctx)
+}
+
+// askPolicyInForce compares the policy file with the policy that the service uses.
+func (dr *doctor) askPolicyInForce(ctx context.Context) {
+	c, err := dr.service()
+	if err != nil {
+		return
+	}
+	p, err := c.Policy(ctx)
+	if err != nil || p.SHA256 == (op.Digest{}) {
+		return // the caller may not read it, or the service is older
+	}
+	dr.comparePolicy(p.SHA256, fmt.Sprintf("serial %d", p.Serial))
+}
+
+// askAboutMark asks the service whether it can write the high-water mark: this process runs outside the service's sandbox,
+// and most often as another user.
+func (dr *doctor) askAboutMark(ctx context.Context) {
+	url, ready, err := dr.askReady(ctx)
+	switch said := ready.Checks["mark"]; {
+	case err != nil || said == "": // older services don't say it
+		dr.diagnosis.ok(markCheck, "kept in %s; %s", dr.conf.Store.HighWater, askLater)
+	case said != "ok":
+		dr.diagnosis.add(Fail, markCheck, "see docs/installing.md, Another disk", "the service at %s can't write %s: %s", url, dr.conf.Store.HighWater, said)
+	default:
+		dr.diagnosis.ok(markCheck, "the service at %s writes it", url)
+	}
+}
+
+const (
+	policyCheck = "policy in force"
+	markCheck   = "high-water mark"
+	askLater    = "run writ doctor again once the service runs, which alone knows whether it can write there"
+)
+
+// askReady asks the service for its readiness, and returns its address, too.
+func (dr *doctor) askReady(ctx context.Context) (string, httpapi.Readiness, error) {
+	dr.progress("ask the service")
+	c, err := dr.service()
+	if err != nil {
+		return apiclient.ListensAt(dr.conf), httpapi.Readiness{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, readyTime)
+	defer cancel()
+	ready, err := c.Readiness(ctx)
+	return c.Base, ready, err
+}
+
+// service returns a client of the service at --url, or else of the configuration's.
+func (dr *doctor) service() (*apiclient.Client, error) { return dr.options.Client.At(dr.conf).Open() }
+
+func (dr *doctor) checkStore(ctx context.Context, store *ledger.Ledger) {
+	if err := store.Health(ctx); err != nil {
+		dr.diagnosis.add(Fail, "ledger", "see docs/incidents.md, Alarms", "%v", err)
+	} else {
+		dr.diagnosis.ok("ledger", "%s can be used; no service holds it", store.LedgerID())
+	}
+	dr.checkPolicyInForce(ctx, store)
+	dr.checkFeatures(ctx, store)
+	if store.Embedded == nil {
+		return
+	}
+	dr.checkHighWaterMark(ctx, store)
+	r, err := ledger.SpaceOf(store.Embedded, dr.conf.Limits.DiskReserve)
+	switch {
+	case err != nil:
+		dr.diagnosis.add(Fail, "disk", "", "%v", err)
+	case !r.Enough():
+		dr.diagnosis.add(Fail, "disk", "make room", "%s: nothing is claimed", r)
+	case r.Free < r.Merging+2*r.Ends:
+		dr.diagnosis.add(Warn, "disk", "make room", "%s; below that nothing is claimed", r)
+	default:
+		dr.diagnosis.ok("disk", "%s", r)
+	}
+}
+
+// checkPolicyInForce compares the policy file with the newest policy on record.
+func (dr *doctor) checkPolicyInForce(ctx context.Context, store *ledger.Ledger) {
+	const check = policyCheck
+	rec, err := store.Head(ctx, gate.PolicyStream)
+	if errors.Is(err, eventstore.ErrStreamNotFound) {
+		dr.diagnosis.ok(check, "none yet: the first start puts the file in force")
+		return
+	}
+	var l gate.Loaded
+	if err == nil {
+		err = op.Unmarshal(rec.Data, &l)
+	}
+	if err != nil {
+		dr.diagnosis.add(Fail, check, "writ audit verify", "stream %s: %v", gate.PolicyStream, err)
+		return
+	}
+	digest, err := l.Policy.Digest()
+	if err != nil {
+		dr.diagnosis.add(Fail, check, "", "%v", err)
+		return
+	}
+	dr.comparePolicy(digest, fmt.Sprintf("serial %d, since %s,", l.Serial, l.At.UTC().Format(time.RFC3339)))
+}
+
+// comparePolicy compares the policy file with the policy in force.
+func (dr *doctor) comparePolicy(inForce op.Digest, which string) {
+	file, err := config.ReadPolicy(dr.conf.Policy.Path)
+	if err != nil {
+		return // already reported
+	}
+	if digest, err := file.Document.Digest(); err != nil || digest != inForce {
+		dr.diagnosis.add(Warn, policyCheck, "put the file in force: systemctl reload writ, or send the service SIGHUP. Its next start does the same", "%s says something else than the file", which)
+		return
+	}
+	dr.diagnosis.ok(policyCheck, "%s as in the file", which)
+}
+
+// checkFeatures reports whether older versions can read the ledger.
+func (dr *doctor) checkFeatures(ctx context.Context, store *ledger.Ledger) {
+	const check = "older versions"
+	used, err := feature.On(ctx, store)
+	var texts []string
+	for _, u := range used {
+		texts = append(texts, fmt.Sprintf("%s, since %s", u.What, u.At.Format(time.RFC3339)))
+	}
+	switch {
+	case err != nil:
+		dr.diagnosis.add(Fail, check, "writ audit verify", "%v", err)
+	case len(texts) == 0:
+		// Builds between releases may not have recorded the features they used.
+		dr.diagnosis.ok(check, "can read all of the ledger, as far as was noted (docs/upgrade.md, Going back)")
+	default:
+		dr.diagnosis.ok(check, "can't read all of the ledger: see docs/upgrade.md before you go back to one\n%s", strings.Join(texts, "\n"))
+	}
+}
+
+// checkHighWaterMark checks the mark that detects old copies of the ledger.
+func (dr *doctor) checkHighWaterMark(ctx context.Context, store *ledger.Ledger) {
+	const check, remedy = markCheck, "see docs/incidents.md, An old copy of the ledger"
+	mark, found, err := highwater.At(dr.conf.Store.HighWater).Seen(ctx)
+	switch {
+	case err != nil:
+		dr.diagnosis.add(Fail, check, remedy, "%v", err)
+	case !found:
+		dr.diagnosis.add(Fail, check, remedy, "%s is missing: nothing is launched", dr.conf.Store.HighWater)
+	case mark.Ledger != store.LedgerID():
+		dr.diagnosis.add(Fail, check, remedy, "%s is of ledger %s: nothing is launched", dr.conf.Store.HighWater, mark.Ledger)
+	default:
+		dr.diagnosis.ok(check, "of this ledger, kept in %s; %s", dr.conf.Store.HighWater, askLater)
+	}
+}
+
+// checkFsync times fsync on the ledger's disk.
+func (dr *doctor) checkFsync() {
+	if dr.conf.Store.Remote() {
+		return
+	}
+	dr.progress("time the disk")
+	took, err := timeFsync(filepath.Dir(dr.conf.Store.Embedded.Path), dr.now)
+	switch {
+	case err != nil:
+		dr.diagnosis.add(Warn, "fsync", "", "could not be timed: %v", err)
+	case took > fsyncSlow:
+		dr.diagnosis.add(Warn, "fsync", "put the ledger on a faster disk: an op waits for some ten of them", "%s", took.Round(time.Millisecond))
+	default:
+		dr.diagnosis.ok("fsync", "under %s", max(time.Millisecond, took.Round(time.Millisecond)+time.Millisecond))
+	}
+}
+
+// timeFsync returns the median time of fsync on a temporary file.
+func timeFsync(dir string, now func() time.Time) (_ time.Duration, err error) {
+	f, err := os.CreateTemp(dir, ".writ-doctor-*")
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, f.Close(), os.Remove(f.Name())) }()
+	var took []time.Duration
+	for range fsyncs {
+		if _, err := f.Write(make([]byte, 4096)); err != nil {
+			return 0, err
+		}
+		began := now()
+		if err := f.Sync(); err != nil {
+			return 0, err
+		}
+		took = append(took, now().Sub(began))
+	}
+	slices.Sort(took)
+	return took[len(took)/2], nil
+}

@@ -1,0 +1,112 @@
+package setup
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+)
+
+// ownCertificateSoon is less than the 30 days before its end at which ACME clients renew a certificate.
+const ownCertificateSoon = 14 * 24 * time.Hour
+
+// checkOwnCertificates checks when the service's certificates expire. checkListening reports those that can't be read.
+func (dr *doctor) checkOwnCertificates() {
+	for _, pair := range []config.TLS{dr.conf.TLS, dr.conf.Serve.ProxmoxTLS, dr.conf.Serve.EventsTLS} {
+		if pair.CertFile == "" {
+			continue
+		}
+		if cert, err := files.ReadKeyPair(pair.CertFile, pair.KeyFile); err == nil {
+			dr.checkExpiry(pair.CertFile, cert.Leaf)
+		}
+	}
+}
+
+// checkExpiry reports each certificate once.
+func (dr *doctor) checkExpiry(where string, cert *x509.Certificate) {
+	const check, renew = "own certificate", "renew it, and find out why automatic renewal failed; the service loads new files within seconds"
+	if slices.ContainsFunc(dr.certificates, cert.Equal) {
+		return
+	}
+	dr.certificates = append(dr.certificates, cert)
+	end := cert.NotAfter.UTC().Format("2006-01-02 15:04 UTC")
+	switch left := cert.NotAfter.Sub(dr.now()); {
+	case left <= 0:
+		dr.diagnosis.add(Fail, check, renew, "%s: expired on %s", where, end)
+	case left < min(ownCertificateSoon, cert.NotAfter.Sub(cert.NotBefore)/4): // some last only hours
+		dr.diagnosis.add(Warn, check, renew, "%s: expires soon, on %s", where, end)
+	default:
+		dr.diagnosis.ok(check, "%s: valid until %s", where, end)
+	}
+}
+
+// checkPage opens serve.url as a phone would. A failure is only a warning: this machine may have another DNS, route or
+// list of authorities than people's devices.
+func (dr *doctor) checkPage(ctx context.Context) {
+	const check = "page"
+	page := dr.conf.Serve.LinkedPage()
+	if page == "" || dr.conf.Clients.Required {
+		return
+	}
+	if _, _, err := dr.askReady(ctx); err != nil {
+		dr.diagnosis.add(Warn, check, "start the service, and run writ doctor again", "serve.url: %s can't be checked while the service doesn't answer", page)
+		return
+	}
+	dr.progress("open " + page)
+	cert, err := askHealth(ctx, page)
+	if cert != nil {
+		dr.checkExpiry(page, cert)
+	}
+	if err == nil {
+		dr.diagnosis.ok(check, "%s leads to writ", page)
+		return
+	}
+	remedy := "links and passkeys need it: check its port against listen (" + dr.conf.Listen + "), and any proxy or firewall"
+	if _, ok := errors.AsType[*net.DNSError](err); ok {
+		remedy = "links and passkeys need it: add the name to your DNS, or correct it"
+	} else if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		remedy = "phones need a certificate for this name that they trust; ignore this if they trust its authority"
+	}
+	dr.diagnosis.add(Warn, check, remedy, "serve.url: %s doesn't lead to writ from this machine: %v", page, err)
+}
+
+// askHealth checks that writ answers at an address. It also returns the certificate, if there is a trusted one.
+func askHealth(ctx context.Context, address string) (cert *x509.Certificate, err error) {
+	ctx, cancel := context.WithTimeout(ctx, readyTime)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address+"/healthz", nil)
+	if err != nil {
+		return nil, err
+	}
+	browser := http.Client{
+		Transport:     &http.Transport{DisableKeepAlives: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	resp, err := browser.Do(req)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		return nil, failed.Err
+	} else if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.TLS != nil {
+		cert = resp.TLS.PeerCertificates[0]
+	}
+	var health httpapi.Health
+	if json.NewDecoder(io.LimitReader(resp.Body, 4096)).Decode(&health) != nil || health.Status != "ok" {
+		return cert, fmt.Errorf("another server answers there (%s)", resp.Status)
+	}
+	return cert, nil
+}

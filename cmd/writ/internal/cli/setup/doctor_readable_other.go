@@ -1,0 +1,7 @@
+//go:build !unix
+
+package setup
+
+import "context"
+
+func (*doctor) checkReadable(context.Context) {}

@@ -1,0 +1,264 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox"
+	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// checkRights checks the credentials for requests and their privileges.
+func (dr *doctor) checkRights(ctx context.Context) {
+	attempt := dr.host.Mode() == access.ModeAttempt
+	if attempt {
+		dr.diagnosis.ok("credentials", "each attempt gets its own API token, created by %s; reads are sent as %s", dr.conf.Host.Proxmox.User, dr.host.Credential())
+	} else {
+		dr.diagnosis.add(Warn, "credentials", "give a service user: host.proxmox.user and password_file",
+			"every request is sent as %s: %s", dr.host.Credential(), pvehost.WithoutServiceUser)
+	}
+	if p := dr.conf.Host.Proxmox; p.WipePasswordFile != "" || p.WipePassword != "" {
+		dr.diagnosis.add(Warn, "root@pam", "take host.proxmox.wipe_password_file out where no single disks are to be wiped",
+			"its password is configured: everyone who can read the file controls the cluster")
+	}
+	if dr.hostUnasked {
+		dr.diagnosis.add(Fail, "privileges", "see above", "the host could not be asked")
+		// The commands create new secrets. If only a node is down, they would lock the service out.
+		if dr.secretLacking() {
+			dr.addCommandsUnseen(ctx)
+		}
+		return
+	}
+	login := dr.checkService(ctx)
+	dr.progress("read users, roles and rights")
+	have, unread, err := dr.host.Access.ReadAccess(ctx, dr.progress)
+	if err != nil {
+		dr.diagnosis.add(Fail, "privileges", pvehost.Remedy(err), "%v", err)
+		return
+	}
+	dr.checkWipeRights(ctx, have, login)
+	if attempt {
+		dr.checkRoles(have)
+	}
+	if len(unread) > 0 {
+		have = nil
+	}
+	if login {
+		dr.checkPrivileges(ctx, have)
+		dr.checkReads(ctx)
+	}
+	dr.addCommands(have)
+}
+
+// checkWipeRights only expects the rights to wipe pools if an administrator has granted them.
+func (dr *doctor) checkWipeRights(ctx context.Context, have *access.Access, login bool) {
+	if !dr.classes[op.StorageWipe].Withheld {
+		return
+	}
+	granted := dr.host.Access.HasWipeRightsIn(have)
+	if !granted && login { // have may be incomplete
+		granted, _ = dr.host.Access.HasWipeRights(ctx) // checkPrivileges reports the error
+	}
+	if granted {
+		grantWipe(dr.classes)
+		return
+	}
+	dr.diagnosis.ok("wiping pools", "off, because it takes nearly an administrator's rights. To grant them:\n%s", access.GrantWipeCommand)
+}
+
+// addCommandsUnseen adds the commands for a host that can't be read. It keeps a service user that
+// may exist, because a new password would lock the service out.
+func (dr *doctor) addCommandsUnseen(ctx context.Context) {
+	there := &access.Access{}
+	if user := dr.conf.Host.Proxmox.User; user != "" && !dr.lacks(pvehost.PasswordFileKey) && !dr.host.Access.RefusesLogin(ctx) {
+		there.Users = map[string]access.User{user: {Enabled: true}}
+	}
+	dr.addCommands(there)
+	dr.diagnosis.FromNothing = true
+}
+
+// addCommands adds the commands. If the policy allows nothing, they only add what is necessary for
+// reading, and remove nothing.
+func (dr *doctor) addCommands(have *access.Access) {
+	setup := dr.host.Access.Setup(dr.classes)
+	if have != nil {
+		dr.checkSharedRoles(setup.Contested(have))
+	}
+	dr.diagnosis.FromNothing, dr.diagnosis.looking = have == nil, len(dr.classes) == 0
+	dr.diagnosis.commonRoles = setup.Prefix == proxmox.DefaultRolePrefix
+	dr.diagnosis.Commands = append(dr.diagnosis.Commands, setup.Commands(have)...)
+}
+
+// checkSharedRoles warns about roles that another ledger probably uses.
+func (dr *doctor) checkSharedRoles(roles map[string][]string) {
+	if len(roles) == 0 {
+		return
+	}
+	var lines []string
+	for _, role := range slices.Sorted(maps.Keys(roles)) {
+		lines = append(lines, fmt.Sprintf("%s is given to %s, too", role, strings.Join(roles[role], ", ")))
+	}
+	dr.diagnosis.add(Warn, "roles", "name roles of this ledger's own: host.proxmox.role_prefix, such as Writ-lab2-. Then run this again",
+		"these hold something else than is needed here, and no command below changes them, because others would gain or lose rights\n%s", strings.Join(lines, "\n"))
+}
+
+// checkService reports whether the service user can log in, if there is one.
+func (dr *doctor) checkService(ctx context.Context) bool {
+	if dr.host.Mode() != access.ModeAttempt {
+		return true
+	}
+	dr.progress("log in")
+	const check = "service user"
+	user := dr.conf.Host.Proxmox.User
+	if dr.fileMissing(pvehost.PasswordFileKey) {
+		dr.diagnosis.add(Fail, check, "see above", "without its password %s can't log in", user)
+		return false
+	}
+	if err := dr.host.Access.CheckLogin(ctx); err != nil {
+		dr.diagnosis.add(Fail, check, "make it by the commands below, without a second factor; or correct its password: pveum passwd "+user, "%v", err)
+		return false
+	}
+	alive, spent, others, err := dr.host.Access.OwnTokens(ctx, dr.now())
+	switch {
+	case err != nil:
+		dr.diagnosis.add(Fail, check, "", "%v", err)
+	case len(others) > 0:
+		dr.diagnosis.add(Warn, check, "remove them: the user must only serve this ledger",
+			"%s can log in, and has tokens that are not of attempts: %s", user, strings.Join(others, ", "))
+	default:
+		dr.diagnosis.ok(check, "%s can log in; the host has %d tokens of attempts in use, and remembers %d more", user, alive, spent)
+	}
+	return true
+}
+
+// checkRoles checks the roles for tokens of attempts.
+func (dr *doctor) checkRoles(have *access.Access) {
+	const check = "attempt roles"
+	want := dr.host.Access.AttemptRoles(dr.classes)
+	var wrong []string
+	for _, role := range slices.Sorted(maps.Keys(want)) {
+		held, there := have.Roles[role]
+		switch {
+		case !there:
+			wrong = append(wrong, fmt.Sprintf("role %s is missing", role))
+		case len(held) != 1 || held[0] != want[role]:
+			wrong = append(wrong, fmt.Sprintf("role %s holds %q, and must hold %s alone", role, held, want[role]))
+		}
+	}
+	switch {
+	case len(wrong) > 0:
+		dr.diagnosis.add(Fail, check, "run the commands below", "%s", strings.Join(wrong, "\n"))
+	case len(want) > 0:
+		dr.diagnosis.ok(check, "%s, each with its one privilege", strings.Join(slices.Sorted(maps.Keys(want)), ", "))
+	}
+}
+
+// checkPrivileges checks the privileges that the policy's classes need. Without any class, writ still reports what is destroyed
+// without an order.
+func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
+	dr.progress("ask for privileges")
+	needs := access.Needs(dr.host.Mode(), dr.classes)
+	lacks, err := dr.host.Access.MissingPrivileges(ctx, needs)
+	if err != nil {
+		dr.diagnosis.add(Fail, "privileges", "", "%v", err)
+		return
+	}
+	short := make(map[op.Class]bool) // classes that can't run
+	var toMove []string
+	for _, l := range lacks {
+		if l.WithToken {
+			toMove = append(toMove, l.Privilege+" on "+l.Object)
+			continue
+		}
+		state := Warn
+		if l.Must {
+			state = Fail
+			for _, c := range l.Concerned(dr.classes) {
+				short[c] = true
+			}
+		}
+		dr.diagnosis.add(state, "privileges", "run the commands below", "%s on %s for %s: %s (to %s; for %s)",
+			l.Privilege, l.Object, dr.credential(l.Launch), l.Has, l.Why, forClasses(l.Classes))
+	}
+	if len(toMove) > 0 {
+		dr.diagnosis.add(Warn, "privileges", "run the commands below: the token then only needs audit rights",
+			"%s still makes the reads that %s should make, for which that user lacks\n%s", dr.credential(false), dr.credential(true), strings.Join(toMove, "\n"))
+	}
+	plans := access.PlanNeeds(dr.host.Mode(), dr.classes)
+	dr.checkPlans(ctx, plans)
+	if have != nil {
+		for _, e := range dr.host.Access.Exceptions(have, needs) {
+			dr.diagnosis.add(Warn, "privileges", "take the entry away if ops there are meant to run", "%s", e)
+		}
+	}
+	var fit []op.Class
+	for c, reach := range dr.classes {
+		if !short[c] && !reach.Withheld {
+			fit = append(fit, c)
+		}
+	}
+	if len(dr.classes) == 0 {
+		if len(lacks) == 0 {
+			dr.diagnosis.ok("privileges", "all that is needed to see what is destroyed without an order")
+		}
+		return
+	}
+	if len(fit) > 0 {
+		dr.diagnosis.ok("privileges", "all that is needed for %s", classList(fit))
+	}
+	dr.checkExcessPrivileges(ctx, slices.Concat(needs, plans))
+}
+
+// checkPlans reports what plans can't show. It is no failure, because the missing rights would also
+// allow deleting.
+func (dr *doctor) checkPlans(ctx context.Context, plans []access.Need) {
+	lacks, err := dr.host.Access.MissingPrivileges(ctx, plans)
+	if err != nil {
+		dr.diagnosis.add(Fail, "plans", "", "%v", err)
+		return
+	}
+	var without []string
+	for _, l := range lacks {
+		if !l.WithToken {
+			without = append(without, fmt.Sprintf("%s: %s on %s for %s (to %s)", forClasses(l.Classes), l.Privilege, l.Object, dr.credential(l.Launch), l.Why))
+		}
+	}
+	if len(without) > 0 {
+		dr.diagnosis.ok("plans", "plans (writ plan, writ sign --plan, requests) would also take\n%s\nOnly grant it if you need complete plans: it also allows deleting", strings.Join(without, "\n"))
+	}
+}
+
+func (dr *doctor) checkExcessPrivileges(ctx context.Context, needs []access.Need) {
+	more, err := dr.host.Access.ExcessPrivileges(ctx, needs)
+	if err != nil {
+		dr.diagnosis.add(Fail, "least privilege", "", "%v", err)
+		return
+	}
+	for _, launch := range []bool{false, true} {
+		var lines []string
+		for _, m := range more {
+			if m.Launch == launch {
+				lines = append(lines, "on "+m.Object+": "+strings.Join(m.Privileges, ", "))
+			}
+		}
+		if len(lines) > 0 {
+			dr.diagnosis.add(Warn, "least privilege", "run the commands below, or take it away from the groups that give it",
+				"%s may do more than it needs\n%s", dr.credential(launch), strings.Join(lines, "\n"))
+		}
+	}
+	if len(more) == 0 {
+		dr.diagnosis.ok("least privilege", "nothing beyond that")
+	}
+}
+
+func (dr *doctor) credential(launch bool) string {
+	if launch {
+		return dr.conf.Host.Proxmox.User
+	}
+	return dr.host.Credential()
+}

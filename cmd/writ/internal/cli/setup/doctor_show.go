@@ -1,0 +1,104 @@
+package setup
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/notice"
+)
+
+// A waitLine shows on a terminal what doctor is waiting for, and disappears.
+type waitLine struct{ w io.Writer }
+
+func newWaitLine(c *console.Console) *waitLine {
+	if c.JSON || !console.IsColoured(c.Err) {
+		return &waitLine{}
+	}
+	return &waitLine{c.Err}
+}
+
+func (l *waitLine) show(what string) {
+	if l.w != nil {
+		fmt.Fprint(l.w, "\r\x1b[K")
+		fmt.Fprintf(console.SafeWriter{W: l.w}, "%s …", what)
+	}
+}
+
+func (l *waitLine) end() {
+	if l.w != nil {
+		fmt.Fprint(l.w, "\r\x1b[K")
+	}
+}
+
+// A palette colours text if it is true.
+type palette bool
+
+// paint must not get untrusted text.
+func (p palette) paint(how, text string) string {
+	if !p {
+		return text
+	}
+	return "\x1b[" + how + "m" + text + "\x1b[0m"
+}
+
+func (s State) colour() string {
+	switch s {
+	case OK:
+		return "32"
+	case Warn:
+		return "33"
+	case Fail:
+		return "31;1"
+	}
+	return "0"
+}
+
+// text prints one check per line, followed by what to do. The SafeWriter removes control
+// characters, so colours bypass it.
+func (d Diagnosis) text(w console.SafeWriter, p palette) {
+	wide := 0
+	for _, f := range d.Checks {
+		wide = max(wide, len(f.Check))
+	}
+	tally := map[State]int{}
+	for _, f := range d.Checks {
+		tally[f.State]++
+		fmt.Fprint(w.W, p.paint(f.State.colour(), fmt.Sprintf("%-4s", f.State)))
+		fmt.Fprintf(w, "  %-*s  %s\n", wide, f.Check, indented(notice.Plain(f.Found), wide+8))
+		if f.Remedy != "" {
+			fmt.Fprintf(w, "%*s-> %s\n", wide+8, "", indented(f.Remedy, wide+11))
+		}
+	}
+	if len(d.Commands) > 0 {
+		what, where := "give writ what these classes need and no more", ""
+		if d.looking {
+			what = "let writ look at the host and no more, as the policy allows nothing yet"
+		}
+		if d.FromNothing {
+			where = " on a host that knows nothing of it\nyet,"
+		}
+		fmt.Fprintf(w, "\nTo %s,%s as root on any node:\n\n", what, where)
+		for _, c := range d.Commands {
+			fmt.Fprintf(w, "  %s\n", c)
+		}
+		if d.FromNothing && d.commonRoles {
+			// Otherwise this service would get the rights of another one's roles.
+			fmt.Fprint(w, "\nIf another ledger uses this cluster stop at a role that exists already: first name roles of this\nledger's own, host.proxmox.role_prefix.\n")
+		}
+		if d.FromNothing {
+			fmt.Fprint(w, "\nWhere a command is refused because something exists already go on, and run this again in the end.\n")
+		}
+		if d.looking {
+			fmt.Fprint(w, "\nRun this again once the policy allows something: that needs more rights.\n")
+		}
+	}
+	fmt.Fprintf(w, "\n%s, %s, %s.\n", console.Count(tally[OK], "check passed", "checks passed"),
+		console.Count(tally[Warn], "warning", "warnings"), console.Count(tally[Fail], "failure", "failures"))
+}
+
+// indented aligns the following lines of a text with the first.
+func indented(text string, by int) string {
+	return strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", by))
+}

@@ -1,0 +1,321 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/rogpeppe/go-internal/diff"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+)
+
+// A draft is a YAML file with changes that aren't written yet. A change only touches the lines of its key, so people's
+// comments and layout stay.
+type draft struct {
+	path         string
+	before, text string
+	err          error // of the first change that failed
+}
+
+// A keyPath leads to a value, by keys of mappings (string) and indexes of lists (int).
+type keyPath []any
+
+// listEnd is the index after the last item of a list.
+const listEnd = -1
+
+func readDraft(path string) (*draft, error) {
+	data, err := files.ReadText(path, files.MaxYAMLBytes)
+	if err != nil {
+		return nil, err
+	}
+	text := strings.TrimSuffix(string(data), "\n") + "\n"
+	return &draft{path: path, before: text, text: text}, nil
+}
+
+func (d *draft) changed() bool { return d.text != d.before }
+
+// set replaces or adds a value, which is given as YAML. An empty value removes the key.
+func (d *draft) set(value string, path ...any) {
+	if d.err != nil {
+		return
+	}
+	text, err := setValue(d.text, path, value)
+	if err != nil {
+		d.err = fmt.Errorf("%s: can't set %s to %q: %w. Make this change in an editor", d.path, keyPath(path), value, err)
+		return
+	}
+	d.text = text
+}
+
+// add appends an item to a list, which may not exist yet.
+func (d *draft) add(item string, path ...any) { d.set(item, append(path, listEnd)...) }
+
+// difference shows the changed lines, with their neighbours.
+func (d *draft) difference() string {
+	_, hunks, _ := strings.Cut(string(diff.Diff("", []byte(d.before), "", []byte(d.text))), "\n@@")
+	var shown []string
+	for line := range strings.Lines("@@" + hunks) {
+		switch line = strings.TrimSuffix(line, "\n"); {
+		case strings.HasPrefix(line, "@@"):
+			shown = append(shown, "")
+		case line[0] != ' ' || !isComment(line):
+			shown = append(shown, "  "+line[:1]+" "+line[1:])
+		}
+	}
+	return strings.Join(shown, "\n")
+}
+
+// write replaces the file, unless it has changed since it was read.
+func (d *draft) write() error {
+	if d.err != nil || !d.changed() {
+		return d.err
+	}
+	if !files.Holds(d.path, d.before) {
+		return fmt.Errorf("%s has changed meanwhile, and was not overwritten: run the command again", d.path)
+	}
+	path, err := filepath.EvalSymlinks(d.path) // a link to the file stays a link
+	if err == nil {
+		err = files.Replace(path, []byte(d.text))
+	}
+	if err == nil {
+		d.before = d.text
+	}
+	return err
+}
+
+func (p keyPath) String() string {
+	var text string
+	for _, step := range p {
+		if key, ok := step.(string); ok {
+			text = files.JoinKey(text, key)
+		}
+	}
+	return text
+}
+
+var errLayout = errors.New("the file has an unusual layout")
+
+// setValue returns the text with another value at a path.
+func setValue(text string, path keyPath, value string) (string, error) {
+	root, err := parseNode(text)
+	if err != nil {
+		return "", err
+	}
+	// Follow the path as far as it exists. key and entry are the last entry that has lines of its own.
+	var key, entry *yaml.Node
+	at, parent, rest := root, root, path
+	for len(rest) > 0 {
+		i := indexOf(at, rest[0])
+		if i < 0 {
+			break
+		}
+		if at.Kind == yaml.MappingNode && at.Style&yaml.FlowStyle == 0 {
+			key, entry = at.Content[i-1], at.Content[i]
+		}
+		at, parent, rest = at.Content[i], at, rest[1:]
+	}
+	if value == "" && len(rest) > 0 {
+		return text, nil
+	}
+	for i := len(rest) - 1; i >= 0; i-- {
+		value = entryText(rest[i], value)
+	}
+	before, lines := plainValue(root), strings.Split(text, "\n")
+	inserts := len(rest) > 0 && at.Style&yaml.FlowStyle == 0 && len(at.Content) > 0
+	if inserts {
+		lines = insertEntry(lines, at, at == root, value)
+	}
+	replaces := len(rest) == 0 && at == entry
+	if replaces {
+		lines = replaceEntry(lines, key, entry, value)
+	}
+	if err := changeNode(parent, at, len(rest) > 0, value); err != nil {
+		return "", err
+	}
+	if reflect.DeepEqual(before, plainValue(root)) {
+		return text, nil
+	}
+	if !inserts && !replaces { // the value shares its lines with others
+		if entry == nil {
+			return "", errLayout
+		}
+		whole, err := yaml.Dump(entry, yaml.WithIndent(2), yaml.WithLineWidth(-1))
+		if err != nil {
+			return "", err
+		}
+		lines = replaceEntry(lines, key, &yaml.Node{}, strings.TrimSpace(string(whole)))
+	}
+	// The edited lines must say exactly what the edited tree says.
+	text = strings.Join(lines, "\n")
+	if after, err := parseNode(text); err != nil || !reflect.DeepEqual(plainValue(after), plainValue(root)) {
+		return "", errLayout
+	}
+	return text, nil
+}
+
+func parseNode(text string) (*yaml.Node, error) {
+	var doc yaml.Node
+	if err := yaml.Load([]byte(text), &doc); err != nil {
+		return nil, err
+	}
+	if len(doc.Content) != 1 {
+		return nil, errLayout
+	}
+	return doc.Content[0], nil
+}
+
+// plainValue returns what a node says, without comments, layout and the order of keys.
+func plainValue(n *yaml.Node) any {
+	switch n.Kind {
+	case yaml.MappingNode:
+		all := make(map[string]any)
+		for pair := range slices.Chunk(n.Content, 2) {
+			all[pair[0].Value] = plainValue(pair[1])
+		}
+		return all
+	case yaml.SequenceNode:
+		all := []any{}
+		for _, item := range n.Content {
+			all = append(all, plainValue(item))
+		}
+		return all
+	}
+	return n.Value
+}
+
+// indexOf returns where a node's content has the value of a key or index, or -1.
+func indexOf(n *yaml.Node, step any) int {
+	if i, ok := step.(int); ok && n.Kind == yaml.SequenceNode && i < len(n.Content) {
+		return i
+	}
+	for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
+		if n.Content[i].Value == step {
+			return i + 1
+		}
+	}
+	return -1
+}
+
+// changeNode extends a node by entries, replaces it by a value, or removes it from its parent.
+func changeNode(parent, n *yaml.Node, extend bool, value string) error {
+	i := slices.Index(parent.Content, n)
+	if value == "" {
+		first := i
+		if parent.Kind == yaml.MappingNode {
+			first--
+		}
+		parent.Content = slices.Delete(parent.Content, first, i+1)
+		return nil
+	}
+	given, err := parseNode(value)
+	switch {
+	case err != nil:
+		return err
+	case !extend:
+		*n = *given
+	case n.Kind != given.Kind:
+		return errLayout
+	default:
+		if len(n.Content) == 0 {
+			n.Style = given.Style
+		}
+		n.Content = append(n.Content, given.Content...)
+	}
+	return nil
+}
+
+var blockStart = regexp.MustCompile(`^(- |#|("[^"]*"|[\w.@-]+):(\s|$))`)
+
+// entryText returns an entry of a mapping, or an item of a list.
+func entryText(step any, value string) string {
+	key, isKey := step.(string)
+	switch {
+	case !isKey:
+		return "- " + indent(value, 2)[2:]
+	case blockStart.MatchString(value):
+		return yamlWord(key) + ":\n" + indent(value, 2)
+	}
+	return yamlWord(key) + ": " + indent(value, 2)[2:]
+}
+
+func indent(text string, by int) string {
+	space := strings.Repeat(" ", by)
+	return space + strings.ReplaceAll(text, "\n", "\n"+space)
+}
+
+func isComment(line string) bool {
+	line = strings.TrimSpace(line)
+	return line == "" || line[0] == '#'
+}
+
+// endOf returns the index after the last line of the entry or list that starts at a node.
+func endOf(lines []string, start *yaml.Node) int {
+	end := start.Line
+	for i := end; i < len(lines); i++ {
+		rest := strings.TrimLeft(lines[i], " ")
+		depth := len(lines[i]) - len(rest) + 1
+		switch {
+		case isComment(rest):
+		case depth > start.Column || depth == start.Column && (strings.HasPrefix(rest, "- ") || rest[0] == ']' || rest[0] == '}'):
+			end = i + 1
+		default:
+			return end
+		}
+	}
+	return end
+}
+
+// insertEntry adds an entry to a mapping or list.
+func insertEntry(lines []string, to *yaml.Node, top bool, entry string) []string {
+	if top {
+		// In place of a commented example of the key. People who later uncomment that would define the key twice.
+		key, _, _ := strings.Cut(entry, ":")
+		if i := slices.IndexFunc(lines, func(l string) bool { return strings.HasPrefix(l, "# "+key+":") || l == "#"+key+":" }); i >= 0 {
+			return slices.Replace(lines, i, i+1, entry)
+		}
+		return append(lines, entry, "")
+	}
+	last := to
+	if to.Kind == yaml.MappingNode {
+		last = to.Content[len(to.Content)-2]
+	}
+	return slices.Insert(lines, endOf(lines, last), indent(entry, last.Column-1))
+}
+
+// replaceEntry replaces the lines of an entry, or removes them.
+func replaceEntry(lines []string, key, old *yaml.Node, value string) []string {
+	first, end := key.Line-1, endOf(lines, key)
+	if value == "" {
+		return slices.Delete(lines, first, end)
+	}
+	entry := indent(entryText(key.Value, value), key.Column-1)[key.Column-1:]
+	if old.LineComment != "" && !strings.Contains(entry, "\n") {
+		entry += " " + old.LineComment
+	}
+	return slices.Replace(lines, first, end, lines[first][:key.Column-1]+entry)
+}
+
+var plainWord = regexp.MustCompile(`^[A-Za-z/][\w./@-]*$`)
+
+// yamlWord quotes a text, unless YAML reads it as that text anyway.
+func yamlWord(text string) string {
+	if plainWord.MatchString(text) && !slices.Contains([]string{"null", "true", "false"}, strings.ToLower(text)) {
+		return text
+	}
+	return strconv.Quote(text)
+}
+
+func yamlList[S ~string](items []S) string {
+	words := make([]string, len(items))
+	for i, item := range items {
+		words[i] = yamlWord(string(item))
+	}
+	return "[" + strings.Join(words, ", ") + "]"
+}

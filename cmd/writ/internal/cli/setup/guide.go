@@ -1,0 +1,342 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+)
+
+// A guide leads from an empty policy to the phone, or changes earlier answers. It collects all changes, shows them, and only
+// then writes.
+type guide struct {
+	*app
+
+	f       setupFlags
+	asks    bool // questions without a flag are asked; otherwise they change nothing
+	fresh   bool // the policy has neither people nor roles
+	systemd bool // it runs the service
+
+	conf   *config.Config // as on disk
+	config *draft
+	policy policyDraft
+
+	person       string
+	key          string            // the person's public SSH key, as a file or line; may be empty
+	needsPasskey bool              // without one the person has no key, so the policy is written with it
+	route        *pageRoute        // nil if the page stays as it is
+	secrets      map[string]string // by path
+	testsNotices bool
+
+	service  *apiclient.Client // nil unless setup has started it
+	warnings []string
+}
+
+func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags) (err error) {
+	g := &guide{app: a, f: f, conf: c, asks: f.asks(a.Console), systemd: runsInSystemd(ctx, f.config), secrets: make(map[string]string)}
+	if g.policy, err = readPolicyDraft(c.Policy.Path); err != nil {
+		return err
+	}
+	doc := g.policy.document()
+	g.fresh = len(doc.People) == 0 && len(doc.Roles) == 0
+	host, leave, err := a.signIn(ctx, c, f)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if err := a.setupNodes(ctx, f.config, c.Host.Proxmox, host); err != nil {
+		return err
+	}
+	return g.run(ctx, host, leave)
+}
+
+func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err error) {
+	if g.config, err = readDraft(g.f.config); err != nil { // with the addresses of the nodes
+		return err
+	}
+	if g.conf, err = config.Load(g.f.config, os.Environ()); err != nil {
+		return err
+	}
+	if err := g.ask(ctx, host); err != nil {
+		return err
+	}
+	r := setupResult{Config: g.f.config, Policy: g.policy.path, Next: []string{}}
+	changed, err := g.change(ctx, host, &r)
+	if err != nil {
+		return err
+	}
+	leave()
+	if changed {
+		if err := g.bringUp(ctx); err != nil {
+			return err
+		}
+	} else if err := g.diagnose(ctx); err != nil {
+		return err
+	}
+	if g.conf.Serve.ProxmoxListen != "" {
+		r.Gateway = g.conf.Host.Proxmox.WebURL
+	}
+	if changed && !g.systemd || !changed && !g.isRunning(ctx) {
+		r.Next = startCommands(g.f)
+	}
+	if r.Gateway == "" && r.Guest != 0 {
+		r.Next = append(r.Next, firstRequest(r.Guest, privateKey(g.key))...)
+	}
+	r.Page, r.Warnings = g.conf.Serve.LinkedPage(), g.warnings
+	if err := g.Show(r, func(w io.Writer) { g.lastWords(w, r, changed) }); err != nil || len(g.warnings) == 0 {
+		return err
+	}
+	return console.ExitWith(console.ExitFailed)
+}
+
+// ask collects the answers.
+func (g *guide) ask(ctx context.Context, host *setupSession) error {
+	storages, err := host.storages(ctx)
+	if err != nil {
+		return err
+	}
+	if err := g.findSelf(ctx, host); err != nil {
+		return err
+	}
+	questions := []func(context.Context) error{g.askPerson, g.askRecycleBin, g.askStop, func(ctx context.Context) error { return g.askGaps(ctx, storages) }}
+	if g.f.start == "" { // otherwise the service runs elsewhere, such as in a container
+		questions = append(questions, g.askPage, g.askNotices)
+	}
+	for _, ask := range append(questions, g.askKey) {
+		if err := ask(ctx); err != nil {
+			return err
+		}
+	}
+	if g.policy.changed() && !g.needsPasskey {
+		if err := g.policy.check(); err != nil {
+			return err
+		}
+	}
+	return errors.Join(g.policy.err, g.checkConfig())
+}
+
+func (s *setupSession) storages(ctx context.Context) ([]string, error) {
+	var rows []struct {
+		Name string `json:"storage"`
+	}
+	err := s.Do(ctx, http.MethodGet, "/storage", nil, &rows)
+	var names []string
+	for _, row := range rows {
+		names = append(names, row.Name)
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+// checkConfig loads the changed configuration from a file beside the real one, because its paths start there.
+func (g *guide) checkConfig() error {
+	if g.config.err != nil || !g.config.changed() {
+		return g.config.err
+	}
+	trial := fmt.Sprintf("%s.new-%d", g.f.config, os.Getpid())
+	if err := files.WriteNew(trial, []byte(g.config.text), 0o600); err != nil {
+		return err
+	}
+	_, err := config.Load(trial, os.Environ())
+	if err != nil {
+		err = fmt.Errorf("nothing was changed, because these answers don't fit the rest of the configuration: %w", err)
+	}
+	return errors.Join(err, os.Remove(trial))
+}
+
+// change shows everything that would change, and changes it if the user agrees.
+func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) (changed bool, err error) {
+	steps, err := g.hostSteps(ctx, g.conf, host, g.policy.document(), g.f.wipeRights)
+	if err != nil {
+		return false, err
+	}
+	if !g.config.changed() && !g.policy.changed() && len(steps)+len(g.secrets) == 0 && g.route == nil {
+		if g.testsNotices {
+			g.testNotices(ctx)
+		}
+		return false, nil
+	}
+	makesGuest := !g.f.noGuest && (g.fresh || g.route != nil && g.conf.Serve.ProxmoxListen == "")
+	g.showFiles()
+	if len(steps) > 0 || makesGuest {
+		g.say("\nThis will be changed on the host:\n")
+		for _, s := range steps {
+			g.say("  %s", s.Command)
+		}
+		if makesGuest {
+			g.say("  a test guest without a disk: %s", firstGuest)
+		}
+	}
+	if !g.f.yes {
+		if ok, err := g.Confirm(ctx, "\nChange it?"); err != nil {
+			return false, err
+		} else if !ok {
+			g.say("Nothing of this was changed.")
+			return false, console.ExitWith(console.ExitFailed)
+		}
+	}
+	// The host first: a policy that is in force before its rights would let people approve what can't run.
+	if err := host.takeAll(ctx, g.conf.Host.Proxmox, steps); err != nil {
+		return false, err
+	}
+	if makesGuest {
+		if r.Guest, err = g.makeFirstGuest(ctx, host); err != nil {
+			return false, err
+		}
+	}
+	return true, g.writeFiles()
+}
+
+func (g *guide) showFiles() {
+	for _, d := range []*draft{g.config, g.policy.draft} {
+		if d.changed() {
+			g.say("\nThis will be changed in %s:\n%s", d.path, d.difference())
+		}
+	}
+	if g.needsPasskey {
+		g.say("\nThe passkey of %s will be added once you have made it.", g.person)
+	}
+	for _, path := range slices.Sorted(maps.Keys(g.secrets)) {
+		g.say("\nThe secret for notices will be written to %s.", path)
+	}
+	if r := g.route; r != nil && r.source != nil {
+		g.say("\nThe certificate for %s will be copied to %s.", r.name, filepath.Join(filepath.Dir(g.f.config), copyName))
+	}
+	if g.systemd {
+		g.say("\nThe service will be enabled and restarted.")
+	}
+}
+
+// writeFiles writes the configuration after the files that it names.
+func (g *guide) writeFiles() (err error) {
+	folder := filepath.Dir(g.f.config)
+	for path, secret := range g.secrets {
+		if filepath.Base(filepath.Dir(path)) == credentialsFolder { // systemd passes these on
+			err = writeSecret(path, secret)
+		} else {
+			err = files.ReplaceForOwnerOf(g.conf.Store.HighWater, path, []byte(secret+"\n"))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if r := g.route; r != nil && r.source != nil {
+		if err := r.source.write(folder); err != nil { // first, because it marks the copy as setup's
+			return err
+		}
+		if _, err := writeCopy(g.conf, folder, r.pair); err != nil {
+			return err
+		}
+	}
+	if err := g.config.write(); err != nil {
+		return err
+	}
+	if r := g.route; r != nil && r.source == nil && !files.Missing(filepath.Join(folder, sourceName)) {
+		if err := errors.Join(os.Remove(filepath.Join(folder, sourceName)), os.Remove(filepath.Join(folder, copyName))); err != nil {
+			return err
+		}
+	}
+	if g.conf, err = config.Load(g.f.config, os.Environ()); err != nil || g.needsPasskey {
+		return err
+	}
+	return g.policy.write()
+}
+
+// bringUp starts the service, checks it, and enrols the person's passkey.
+func (g *guide) bringUp(ctx context.Context) error {
+	stop, err := g.start(ctx)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	if g.testsNotices {
+		g.testNotices(ctx)
+	}
+	page := g.conf.Serve.LinkedPage()
+	if g.service != nil && page != "" {
+		if err := g.checkPage(ctx); err != nil {
+			g.warn("the page doesn't answer at %s: %v\nCheck that the name leads to this machine, and that firewall and proxy let it through", page, err)
+		} else {
+			g.say("The page answers at %s.", page)
+		}
+	}
+	if err := g.enrol(ctx); err != nil {
+		return err
+	}
+	if g.service == nil && g.route != nil || len(g.warnings) > 0 { // doctor would miss the page, or repeat a warning
+		return nil
+	}
+	return g.diagnose(ctx)
+}
+
+// enrol gives the person a passkey for a new page.
+func (g *guide) enrol(ctx context.Context) error {
+	page := g.conf.Serve.LinkedPage()
+	offers := g.route != nil && hostOf(page) != "localhost" && g.person != "" && !hasPasskey(g.policy.document().People[g.person], page)
+	if !g.needsPasskey && !offers {
+		return nil
+	}
+	err := errLater
+	if g.service != nil && g.CanAsk() && (g.asks || g.needsPasskey) {
+		err = enrolment{g.app, g.conf, g.service, g.policy, g.person}.await(ctx)
+	}
+	switch {
+	case !errors.Is(err, errLater):
+		return err
+	case g.needsPasskey:
+		return errors.New("without a passkey no one can approve, so the policy is still empty: run writ setup again. To approve in the terminal instead, add --key FILE.pub")
+	}
+	g.say("To make a passkey once the service is running: writ invite %s", g.person)
+	return nil
+}
+
+// warn reports a problem that doesn't keep setup from going on.
+func (g *guide) warn(format string, args ...any) {
+	g.warnings = append(g.warnings, fmt.Sprintf(format, args...))
+	g.say("Warning: "+format+".", args...)
+}
+
+func (g *guide) lastWords(w io.Writer, r setupResult, changed bool) {
+	headline := "All is set up."
+	if len(r.Warnings) > 0 {
+		headline = "writ is set up, but read the warnings above."
+	} else if !changed {
+		headline = "Nothing needs to change."
+	}
+	if r := g.route; r != nil && r.source != nil && !g.systemd {
+		fmt.Fprintf(w, "\nTo renew the certificate's copy, run this daily:\n\n  writ setup --renew-certificate --config %s\n", files.ShellQuote(g.f.config))
+	}
+	if len(r.Next) == 0 {
+		fmt.Fprintf(w, "\n%s\n", headline)
+	} else {
+		fmt.Fprintf(w, "\n%s Next:\n\n  %s\n", headline, strings.Join(r.Next, "\n  "))
+	}
+	switch {
+	case r.Gateway != "" && r.Guest != 0:
+		fmt.Fprintf(w, "\nOpen %s and click Remove on the test guest, %d.\n", r.Gateway, r.Guest)
+	case r.Gateway != "" && changed:
+		fmt.Fprintf(w, "\nUse Proxmox VE at %s.\n", r.Gateway)
+	case r.Guest != 0:
+		fmt.Fprintf(w, firstGuestText, r.Guest)
+	}
+}
+
+// answerOr is answer for a question that takes its default if nothing is asked.
+func (g *guide) answerOr(ctx context.Context, flag, given, question, usual string, check func(string) (string, error)) (string, error) {
+	if !g.asks {
+		given = cmp.Or(given, usual)
+	}
+	return g.answer(ctx, flag, given, question, usual, check)
+}

@@ -1,0 +1,311 @@
+package setup
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/gate"
+)
+
+// A site is a folder for writ, and a simulated host.
+type site struct {
+	t     *testing.T
+	dir   string
+	flags []string // those that every version of setup has
+}
+
+func newSite(t *testing.T) site {
+	t.Helper()
+	ready, stop, err := simcluster.Options{Listen: "127.0.0.1:0", Nodes: []string{"pve1"}, Guests: 1}.Start(t.TempDir())
+	must(t, err)
+	t.Cleanup(func() { _ = stop() })
+	s := site{t: t, dir: t.TempDir()}
+	s.flags = []string{
+		"setup", "--config", s.path("writ.yaml"), "--url", ready.URL, "--fingerprint", ready.Fingerprints["pve1"], "--key", newAlice(t).line,
+		"--person", "alice", "--admin-password-file", ready.RootFile, "--no-guest",
+	}
+	return s
+}
+
+func (s site) path(name string) string { return filepath.Join(s.dir, name) }
+
+func (s site) run(flags ...string) (code int, said string) {
+	s.t.Helper()
+	return writtest.Run(s.t, Commands, append(s.flags, flags...)...)
+}
+
+// setup runs setup, and checks its exit code and output.
+func (s site) setup(wantCode int, wantText string, flags ...string) {
+	s.t.Helper()
+	if code, said := s.run(flags...); code != wantCode || !strings.Contains(said, wantText) {
+		s.t.Fatalf("%v: exit code %d, want %d and %q:\n%s", flags, code, wantCode, wantText, said)
+	}
+}
+
+func (s site) config() *config.Config {
+	s.t.Helper()
+	c, err := config.Load(s.path("writ.yaml"), nil)
+	must(s.t, err)
+	return c
+}
+
+func (s site) files() string {
+	return read(s.t, s.path("writ.yaml")) + read(s.t, s.path("policy.yaml"))
+}
+
+// newCertificate writes a certificate and its key to NAME.crt and NAME.key.
+func newCertificate(t *testing.T, stem string, until time.Time, names ...string) string {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	must(t, err)
+	template := &x509.Certificate{DNSNames: names, NotBefore: time.Now().Add(-48 * time.Hour), NotAfter: until}
+	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	must(t, err)
+	private, err := x509.MarshalECPrivateKey(key)
+	must(t, err)
+	must(t, os.WriteFile(stem+".crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o600))
+	must(t, os.WriteFile(stem+".key", pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: private}), 0o600))
+	return stem + ".crt"
+}
+
+func inDays(n int) time.Time {
+	return time.Now().Add(time.Duration(n) * 24 * time.Hour).Truncate(time.Second)
+}
+
+func (s site) copyExpires(want time.Time) {
+	s.t.Helper()
+	c := s.config()
+	pair, err := files.ReadKeyPair(c.TLS.CertFile, c.TLS.KeyFile)
+	must(s.t, err)
+	if mode := files.Stat(c.TLS.KeyFile).Mode(); !pair.Leaf.NotAfter.Equal(want) || mode.Perm() != 0o600 {
+		s.t.Errorf("the copy has mode %s and expires at %s, want 0600 and %s", mode, pair.Leaf.NotAfter, want)
+	}
+}
+
+func TestSetupRejectsAWrongRecycleBinBeforeItWrites(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	if s.setup(2, "--recycle-bin", "--yes", "--recycle-bin", "soon"); !files.Missing(s.path("writ.yaml")) {
+		t.Error("it has written a configuration")
+	}
+}
+
+func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.setup(0, "All is set up.", "--yes")
+	if c := s.config(); c.Listen != config.DefaultListen || c.Serve.ProxmoxListen != "" || config.PolicyInForce(c.Policy.Path).Document().HasUndo() {
+		t.Fatalf("with the flags of earlier versions:\n%s", s.files())
+	}
+	before := s.files()
+	s.setup(0, "All is set up.", "--yes")
+	s.setup(0, "Nothing needs to change.", "--yes", "--notices", "none")
+	s.setup(2, "+         undo: 30d", "--recycle-bin", "30 days") // it shows the change, and can't ask
+	if s.files() != before {
+		t.Fatalf("the files have changed:\n%s", s.files())
+	}
+	s.setup(0, "pveum role", "--yes", "--recycle-bin", "30 days")
+	if c, doc := s.config(), config.PolicyInForce(s.path("policy.yaml")).Document(); c.Serve.ProxmoxListen != "" || !doc.HasUndo() || len(doc.WithoutApproval) > 0 || len(doc.Roles[everydayRole].Allow) != 1 {
+		t.Fatalf("after --recycle-bin:\n%s", s.files())
+	}
+	s.setup(0, "guest-reboot", "--yes", "--complete-policy", "yes", "--approve-stop", "no")
+	s.setup(0, "- without_approval:", "--yes", "--approve-stop", "yes")
+}
+
+func TestSetupWithoutCertificateSaysWhatWorks(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.setup(0, "To add the phone later", "--yes", "--certificate", "none")
+	c := s.config()
+	doc := config.PolicyInForce(c.Policy.Path).Document()
+	if !strings.HasPrefix(c.Serve.URL, "http://localhost:") || !strings.HasPrefix(c.Serve.ProxmoxListen, "127.0.0.1:") || c.TokensFile == "" ||
+		doc.Roles[everydayRole].Allow[0].Undo != "14d" || len(doc.WithoutApproval) != 1 {
+		t.Errorf("got\n%s", s.files())
+	}
+}
+
+func TestSetupCopiesAndRenewsCertificate(t *testing.T) {
+	t.Parallel()
+	s, first, second := newSite(t), inDays(10), inDays(90)
+	stem := filepath.Join(t.TempDir(), "my certificate")
+	s.setup(2, "expired on", "--yes", "--certificate", newCertificate(t, stem, inDays(-1), "writ.example.org"))
+	s.setup(2, "--name is required", "--yes", "--certificate", newCertificate(t, stem, first, "*.example.org"))
+	s.setup(2, "not writ.example.com", "--yes", "--certificate", stem+".crt", "--name", "writ.example.com")
+	s.setup(0, "doesn't trust the certificate", "--yes", "--certificate", stem+".crt", "--name", "Writ.example.org")
+	if c := s.config(); !strings.HasPrefix(c.Serve.URL, "https://writ.example.org:") || !strings.HasPrefix(c.Host.Proxmox.WebURL, "https://writ.example.org:") {
+		t.Errorf("got\n%s", s.files())
+	}
+	s.copyExpires(first)
+	newCertificate(t, stem, second, "other.example.org")
+	s.setup(1, "not for writ.example.org", "--renew-certificate")
+	s.copyExpires(first)
+	newCertificate(t, stem, second, "writ.example.org")
+	s.setup(0, "was renewed", "--renew-certificate")
+	s.copyExpires(second)
+
+	s.setup(0, "https://writ.example.org:8443  to  http://127.0.0.1:", "--yes", "--certificate", "https://Writ.example.org:443/")
+	if c := s.config(); c.Serve.URL != "https://writ.example.org" || c.TLS.CertFile != "" || !strings.HasPrefix(c.Listen, "127.0.0.1:") || !files.Missing(s.path(copyName)) {
+		t.Errorf("behind a proxy:\n%s", s.files())
+	}
+}
+
+// The script answers as cmd/tailscale/cli does: both files on standard output, and no certificate for another name.
+func TestSetupWithTailscale(t *testing.T) {
+	s, dir, until := newSite(t), t.TempDir(), inDays(90)
+	newCertificate(t, filepath.Join(dir, "ts"), until, "pve1.tail1234.ts.net")
+	script := "#!/bin/sh\ncd " + files.ShellQuote(dir) + `
+case "$*" in
+'status --json') cat status ;;
+'cert --cert-file=- --key-file=- pve1.tail1234.ts.net') cat ts.crt ts.key ;;
+*) echo "invalid domain" >&2; exit 1 ;;
+esac
+`
+	must(t, os.WriteFile(filepath.Join(dir, "tailscale"), []byte(script), 0o700))
+	t.Setenv("PATH", dir+":/usr/bin:/bin")
+	status := func(state, domains string) {
+		must(t, os.WriteFile(filepath.Join(dir, "status"), fmt.Appendf(nil, `{"BackendState": %q, "TailscaleIPs": ["127.0.0.7"], "CertDomains": %s}`, state, domains), 0o600))
+	}
+	status("NeedsLogin", "null")
+	s.setup(2, "Tailscale is not running", "--yes", "--certificate", "tailscale")
+	status("Running", "null")
+	s.setup(2, "turn on MagicDNS and HTTPS", "--yes", "--certificate", "tailscale")
+	status("Running", `["pve1.tail1234.ts.net"]`)
+	if found := new(guide).findRoute(t.Context()); found != "tailscale" {
+		t.Errorf("the default is %s", found)
+	}
+	s.setup(0, "All is set up.", "--yes", "--certificate", "tailscale")
+	if c := s.config(); !strings.HasPrefix(c.Serve.URL, "https://pve1.tail1234.ts.net:") || !strings.HasPrefix(c.Serve.ProxmoxListen, "127.0.0.7:") {
+		t.Errorf("got\n%s", s.files())
+	}
+	newCertificate(t, filepath.Join(dir, "ts"), until.Add(time.Hour), "pve1.tail1234.ts.net")
+	s.setup(0, "was renewed", "--renew-certificate")
+	s.copyExpires(until.Add(time.Hour))
+}
+
+func TestSetupKeepsNameOfPasskeys(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.setup(0, "", "--yes", "--certificate", "https://writ.example.org")
+	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	must(t, err)
+	point, err := private.PublicKey.Bytes()
+	must(t, err)
+	blob := ssh.Marshal(struct{ Type, Curve, Point, Site string }{ssh.KeyAlgoSKECDSA256, "nistp256", string(point), "writ.example.org"})
+	p, err := readPolicyDraft(s.path("policy.yaml"))
+	must(t, err)
+	p.addKey("ben", gate.Key{Key: ssh.KeyAlgoSKECDSA256 + " " + base64.StdEncoding.EncodeToString(blob), Format: "webauthn"})
+	must(t, p.write())
+	before := s.files()
+	for _, other := range []string{"https://new.example.org", "https://writ.example.org:444", "none"} {
+		s.setup(2, "the passkeys of ben only work on https://writ.example.org,", "--yes", "--certificate", other)
+	}
+	if s.files() != before {
+		t.Errorf("got\n%s", s.files())
+	}
+	s.setup(0, "", "--yes", "--certificate", "https://writ.example.org")
+	s.setup(0, "https://new.example.org", "--yes", "--certificate", "https://new.example.org", "--change-name")
+}
+
+func TestSetupSendsTestNotice(t *testing.T) {
+	t.Parallel()
+	got := make(chan string, 3)
+	ntfy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if got <- string(body); r.Header.Get("Authorization") != "Bearer tk_1" {
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	defer ntfy.Close()
+	s := newSite(t)
+	s.setup(1, "the test notice was not sent", "--yes", "--notices", ntfy.URL+"/mine")
+	s.setup(0, "Sent a test notice.", "--yes", "--notices", ntfy.URL+"/mine", "--notices-secret-file", writtest.File(t, "token", "tk_1\n"))
+	if body := <-got; !strings.Contains(body, `"topic":"mine"`) || strings.Contains(s.files(), "/mine") || len(s.config().Notify) != 1 {
+		t.Errorf("got the notice %s, and\n%s", body, s.files())
+	}
+	ntfy.Close() // no mail server is there either
+	s.setup(1, "the test notice was not sent", "--yes", "--notices", "Ops <ops@example.org>", "--mail-server", ntfy.Listener.Addr().String(),
+		"--mail-user", "writ@example.org", "--notices-secret-file", writtest.File(t, "password", "a b\n"))
+	if n := s.config().Notify; len(n) != 1 || n[0].Mail.To[0] != "ops@example.org" || n[0].Mail.From != "writ@example.org" || read(t, n[0].SecretFile) != "a b\n" {
+		t.Errorf("got %+v", n)
+	}
+	s.setup(0, "", "--yes", "--notices", "none")
+	if n := s.config().Notify; len(n) != 0 {
+		t.Errorf("got %+v, want no recipient", n)
+	}
+}
+
+func TestChoosePortSkipsUsedOnes(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer l.Close()
+	used := l.Addr().(*net.TCPAddr).Port
+	if got, err := choosePort("page-port", 0, loopback, "", used, used+1); err != nil || got <= used+1 {
+		t.Errorf("got %d, %v, want a port after %d", got, err, used+1)
+	}
+	if _, err := choosePort("page-port", used, loopback, "", pagePort, 0); err == nil {
+		t.Error("a used port as a flag: got no error")
+	}
+	if got, err := choosePort("page-port", 0, loopback, ":"+strconv.Itoa(used), pagePort, 0); err != nil || got != used {
+		t.Errorf("got %d, %v, want the service's own port", got, err)
+	}
+}
+
+func TestSetupFindsGuestByMACAddress(t *testing.T) {
+	t.Parallel()
+	sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})
+	must(t, err)
+	defer sim.Close()
+	sim.SetPassword("root@pam", "secret")
+	for i, kind := range []pvesim.Guest{{Kind: pvesim.QEMU}, {Kind: pvesim.LXC}} {
+		kind.VMID, kind.Name, kind.Disks, kind.MACs = 100+i, "web", []string{"local-lvm:1"}, []string{"BC:24:11:00:0A:0" + strconv.Itoa(i)}
+		_, err := sim.AddGuest(kind)
+		must(t, err)
+	}
+	server, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
+	must(t, err)
+	defer server.Close()
+	root, err := access.AdministratorWithPassword(t.Context(), server.URL, nil, "root@pam", "secret")
+	must(t, err)
+	for last, want := range []string{"qemu/100", "lxc/101", ""} {
+		got, err := (&setupSession{Administrator: root}).guestsWith(t.Context(), []net.Interface{{}, {HardwareAddr: net.HardwareAddr{0xbc, 0x24, 0x11, 0, 10, byte(last)}}})
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("got %q, %v, want %q", got, err, want)
+		}
+	}
+}
+
+// People add the phone later by ordering a certificate on the node, which replaces the pinned one.
+func TestSetupFollowsNewCertificateOfHost(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.setup(0, "", "--yes")
+	pin := s.config().Host.Proxmox.Fingerprints[0]
+	must(t, os.WriteFile(s.path("writ.yaml"), []byte(strings.Replace(read(t, s.path("writ.yaml")), pin, strings.Repeat("AA:", 31)+"AA", 1)), 0o600))
+	s.setup(0, "another certificate", "--yes")
+	if got := s.config().Host.Proxmox.Fingerprints; len(got) != 1 || got[0] != pin {
+		t.Errorf("got %v, want %s", got, pin)
+	}
+}

@@ -1,0 +1,288 @@
+package setup
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox"
+	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A setupSession is an administrator's session at the host.
+type setupSession struct {
+	*access.Administrator
+	reader *proxmox.Host // reads users, tokens and rights
+	conf   proxmox.Config
+}
+
+// tokenLife limits the lifetime of setup's own token, in case setup is killed before removing it. People may
+// leave a question open for a while, to get a certificate.
+const tokenLife = time.Hour
+
+// signIn starts a session. leave ends it and removes its token.
+func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *setupSession, leave func(), err error) {
+	p := c.Host.Proxmox
+	ca, err := files.ReadCertificates(p.CAFile)
+	if err != nil {
+		return nil, nil, err
+	}
+	conf, err := api.TLSConfig(ca, p.Fingerprints)
+	if err != nil {
+		return nil, nil, err
+	}
+	signOut := func() {}
+	var secret api.Secret
+	id := f.adminToken
+	if id != "" {
+		text, err := files.ReadToken(f.adminSecret)
+		if err != nil {
+			return nil, nil, console.Usagef("--admin-token-secret-file: %w", err)
+		}
+		secret = api.Secret(text)
+	} else {
+		person, err := a.withPassword(ctx, p.URL, conf, f)
+		if err != nil {
+			return nil, nil, err
+		}
+		if id, secret, signOut, err = ownToken(ctx, person, f.admin, a.Now()); err != nil {
+			return nil, nil, err
+		}
+	}
+	as := proxmox.Config{BaseURL: p.URL, TokenID: id, Secret: secret, CAPEM: ca, Fingerprints: p.Fingerprints}
+	reader, err := proxmox.New(as, nil)
+	if err != nil {
+		signOut()
+		return nil, nil, err
+	}
+	return &setupSession{access.AdministratorWithToken(p.URL, conf, id, secret), reader, as}, func() { reader.Close(); signOut() }, nil
+}
+
+// withPassword signs the administrator in, and asks again after a wrong password.
+func (a *app) withPassword(ctx context.Context, url string, conf *tls.Config, f setupFlags) (*access.Administrator, error) {
+	for try := 1; ; try++ {
+		password, err := a.adminPassword(ctx, f)
+		if err != nil {
+			return nil, err
+		}
+		person, err := access.AdministratorWithPassword(ctx, url, conf, f.admin, password)
+		switch {
+		case errors.Is(err, access.ErrSecondFactor):
+			return nil, console.Usagef("%w: make an API token for it, without privilege separation, and give --admin-token and --admin-token-secret-file", err)
+		case errors.Is(err, access.ErrWrongPassword) && f.adminPassword == "" && try < tries:
+			a.say("%v", err)
+		case errors.Is(err, access.ErrWrongPassword) && f.adminPassword != "":
+			return nil, fmt.Errorf("--admin-password-file: %w", err)
+		default:
+			return person, err
+		}
+	}
+}
+
+func (a *app) adminPassword(ctx context.Context, f setupFlags) (api.Secret, error) {
+	if f.adminPassword != "" {
+		text, err := files.ReadSecret(f.adminPassword)
+		if err != nil {
+			return "", console.Usagef("--admin-password-file: %w", err)
+		}
+		return api.Secret(text), nil
+	}
+	if !a.CanAsk() {
+		return "", console.Usagef("the password of %s can't be typed without a terminal: give --admin-password-file or --admin-token", f.admin)
+	}
+	for try := 1; ; try++ {
+		text, err := a.AskSecret(ctx, "Password of "+f.admin+" on the host (used now, kept nowhere): ")
+		if err != nil || len(text) > 0 {
+			return api.Secret(text), err
+		}
+		if try == tries {
+			return "", console.Usagef("the password of %s is needed, or --admin-token", f.admin)
+		}
+	}
+}
+
+// ownToken creates a token for all changes, so that the host logs them under its name.
+func ownToken(ctx context.Context, person *access.Administrator, owner string, now time.Time) (id string, secret api.Secret, leave func(), err error) {
+	var random [4]byte
+	_, _ = rand.Read(random[:])
+	name := "writ-setup-" + hex.EncodeToString(random[:])
+	path := api.TokensPath(owner) + "/" + name
+	var made struct {
+		Value string `json:"value"`
+	}
+	err = person.Do(ctx, http.MethodPost, path, url.Values{"privsep": {"0"}, "expire": {strconv.FormatInt(now.Add(tokenLife).Unix(), 10)}}, &made)
+	if err != nil {
+		return "", "", nil, fmt.Errorf("make a token for this: %w", err)
+	}
+	done := false
+	return owner + "!" + name, api.Secret(made.Value), func() {
+		if done {
+			return
+		}
+		done = true
+		// Also after an interrupt. If this fails, the token expires.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+		defer cancel()
+		_ = person.Do(ctx, http.MethodDelete, path, nil, nil)
+	}, nil
+}
+
+// setupHost creates the users, roles and token that the service needs, and saves their secrets.
+func (a *app) setupHost(ctx context.Context, c *config.Config, host *setupSession, f setupFlags) error {
+	policy, err := config.ReadPolicy(c.Policy.Path)
+	if err != nil {
+		return err
+	}
+	steps, err := a.hostSteps(ctx, c, host, policy.Document, f.wipeRights)
+	if err != nil {
+		return err
+	}
+	if len(steps) == 0 {
+		a.say("The host has all users, roles and rights that the service needs.")
+		return nil
+	}
+	return a.changeHost(ctx, c.Host.Proxmox, host, steps, f.yes)
+}
+
+// hostSteps returns the changes that give the service exactly the rights that a policy needs. Only wipeRights changes
+// whether it may wipe pools.
+func (a *app) hostSteps(ctx context.Context, c *config.Config, host *setupSession, policy gate.PolicyDocument, wipeRights string) ([]access.Step, error) {
+	conf, _ := pvehost.Settings(c) // the steps create missing secrets
+	service, err := proxmox.New(conf, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer service.Close()
+	have, err := host.access(ctx)
+	if err != nil {
+		return nil, err
+	}
+	classes, had := reachOf(policy), service.Access.HasWipeRightsIn(have)
+	wipes, err := a.yesOrNo(ctx, false, "wipe-rights", wipeRights, "", had)
+	if err != nil {
+		return nil, err
+	}
+	if wipes && !grantWipe(classes) && wipeRights != "" {
+		return nil, console.Usagef("--wipe-rights: no role in %s allows %s: add --complete-policy yes", c.Policy.Path, op.StorageWipe)
+	}
+	if wipes && !had {
+		a.say("To wipe pools, writ gets nearly an administrator's rights. Take them away\nafterwards: writ setup --wipe-rights no")
+	}
+	steps, err := lostToken(c.Host.Proxmox, have)
+	if err != nil {
+		return nil, err
+	}
+	return append(steps, service.Access.Setup(classes).Steps(have)...), nil
+}
+
+// access reads the host's users, tokens and roles.
+func (s *setupSession) access(ctx context.Context) (*access.Access, error) {
+	have, unread, err := s.reader.Access.ReadAccess(ctx, func(string) {})
+	if err == nil && len(unread) > 0 {
+		err = fmt.Errorf("the administrator may not read %s", strings.Join(unread, ", "))
+	}
+	return have, err
+}
+
+// changeHost shows the steps, and executes them if the user agrees.
+func (a *app) changeHost(ctx context.Context, p config.Proxmox, host *setupSession, steps []access.Step, yes bool) error {
+	a.say("This will be changed on the host:\n")
+	for _, s := range steps {
+		a.say("  %s", s.Command)
+	}
+	if !yes {
+		ok, err := a.Confirm(ctx, "\nChange it?")
+		if err != nil {
+			return err
+		}
+		if !ok {
+			a.say("Nothing was changed on the host. The same by hand: run these commands as root on a node.")
+			return console.ExitWith(console.ExitFailed)
+		}
+	}
+	if err := host.takeAll(ctx, p, steps); err != nil {
+		return err
+	}
+	a.say("Changed.")
+	return nil
+}
+
+func (s *setupSession) takeAll(ctx context.Context, p config.Proxmox, steps []access.Step) error {
+	for i, step := range steps {
+		if i+1 < len(steps) && steps[i+1].Password != "" {
+			continue // it creates the user with the password
+		}
+		if err := s.take(ctx, p, step); err != nil {
+			return fmt.Errorf("%s: %w\nThe earlier changes stay: correct this, and run writ setup again", step.Command, err)
+		}
+	}
+	return nil
+}
+
+// take executes one step. A password is on disk before the host knows it, and a token's secret as
+// soon as the host has returned it.
+func (s *setupSession) take(ctx context.Context, p config.Proxmox, step access.Step) error {
+	switch {
+	case step.Password != "":
+		var random [18]byte
+		_, _ = rand.Read(random[:])
+		password := hex.EncodeToString(random[:])
+		if err := writeSecret(p.PasswordFile, password); err != nil {
+			return err
+		}
+		step.Params.Set("password", password)
+		return s.Do(ctx, step.Method, step.Path, step.Params, nil)
+	case step.Token != "":
+		var made struct {
+			Value string `json:"value"`
+		}
+		if err := s.Do(ctx, step.Method, step.Path, step.Params, &made); err != nil {
+			return err
+		}
+		return writeSecret(p.TokenSecretFile, made.Value)
+	}
+	return s.Do(ctx, step.Method, step.Path, step.Params, nil)
+}
+
+func writeSecret(path, secret string) error {
+	if path == "" {
+		return errors.New("the configuration names no file for the secret")
+	}
+	if err := files.MakeFolder(filepath.Dir(path)); err != nil {
+		return err
+	}
+	return files.Replace(path, []byte(secret+"\n"))
+}
+
+// lostToken returns the step that removes the service's API token if its secret is lost, and
+// removes the token from have. The service user must stay, because its tokens are the host's memory
+// of attempts.
+func lostToken(p config.Proxmox, have *access.Access) ([]access.Step, error) {
+	if _, there := have.Users[p.User]; there && p.User != "" && files.Missing(p.PasswordFile) {
+		return nil, fmt.Errorf("%s is on the host, and its password is not in %s: put it there. If it is lost, set a new one first: pveum passwd %s", p.User, p.PasswordFile, p.User)
+	}
+	owner, name, _ := strings.Cut(p.TokenID, "!")
+	if _, there := have.Users[owner].Tokens[name]; !there || !files.Missing(p.TokenSecretFile) {
+		return nil, nil
+	}
+	delete(have.Users[owner].Tokens, name)
+	have.ACL = slices.DeleteFunc(have.ACL, func(e access.Entry) bool { return e.Who == p.TokenID })
+	return []access.Step{access.RemoveToken(owner, name)}, nil
+}

@@ -1,0 +1,152 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+)
+
+// A clusterNode is a node as the cluster lists it.
+type clusterNode struct {
+	Type  string `json:"type"`
+	Name  string `json:"name"`
+	IP    string `json:"ip"`
+	Local int    `json:"local"` // 1 for the node that answers
+
+	fingerprint string // of its certificate
+}
+
+func (s *setupSession) nodes(ctx context.Context) ([]clusterNode, error) {
+	var rows []clusterNode
+	err := s.Do(ctx, http.MethodGet, "/cluster/status", nil, &rows)
+	return slices.DeleteFunc(rows, func(n clusterNode) bool { return n.Type != "node" }), err
+}
+
+// setupNodes puts the addresses of all nodes of a cluster into the configuration. Without its own, a
+// node can't confirm that a lost request is void.
+func (a *app) setupNodes(ctx context.Context, path string, p config.Proxmox, host *setupSession) error {
+	nodes, err := host.nodes(ctx)
+	if err != nil || len(nodes) < 2 {
+		return err
+	}
+	var certificates []struct {
+		Node        string `json:"node"`
+		Fingerprint string `json:"ssl_fingerprint"`
+	}
+	if err := host.Do(ctx, http.MethodGet, "/nodes", nil, &certificates); err != nil {
+		return err
+	}
+	for _, c := range certificates {
+		if i := slices.IndexFunc(nodes, func(n clusterNode) bool { return n.Name == c.Node }); i >= 0 {
+			nodes[i].fingerprint = c.Fingerprint
+		}
+	}
+	reached := config.Proxmox{CAFile: p.CAFile, Fingerprints: slices.Clone(p.Fingerprints), Nodes: maps.Clone(p.Nodes)}
+	if reached.Nodes == nil {
+		reached.Nodes = make(map[string]string)
+	}
+	var failed map[string]string
+	for _, addressOf := range []func(string, clusterNode) string{addressByName, addressByIP} {
+		if failed, err = host.reach(ctx, &reached, nodes, addressOf); err != nil {
+			return err
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(failed)) {
+		a.say("Node %s could not be reached: %s\nRun writ setup again once it can, or add its address below host.proxmox.nodes in %s.", node, failed[node], path)
+	}
+	if len(reached.Nodes) == len(p.Nodes) {
+		return nil
+	}
+	return a.writeNodes(path, p, reached)
+}
+
+// reach adds the nodes that answer at their addresses, and show their own certificates. It returns
+// why others don't.
+func (s *setupSession) reach(ctx context.Context, reached *config.Proxmox, nodes []clusterNode, addressOf func(string, clusterNode) string) (failed map[string]string, err error) {
+	conf := s.conf
+	conf.Nodes, failed = make(map[string]string), make(map[string]string)
+	fingerprints := make(map[string]string)
+	for _, n := range nodes {
+		if reached.Nodes[n.Name] != "" {
+			continue
+		}
+		conf.Nodes[n.Name] = addressOf(conf.BaseURL, n)
+		if len(conf.Fingerprints) > 0 && n.fingerprint != "" { // told by a node that is known
+			fingerprints[n.Name] = n.fingerprint
+		}
+	}
+	conf.Fingerprints = slices.AppendSeq(slices.Clone(conf.Fingerprints), maps.Values(fingerprints))
+	reader, err := proxmox.New(conf, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer reader.Close()
+	for _, e := range reader.CheckEndpoints(ctx)[1:] { // the first is the one that answers
+		switch {
+		case e.Err != nil:
+			failed[e.For] = fmt.Sprintf("%s: %v", e.URL, e.Err)
+		case e.Node != e.For:
+			failed[e.For] = fmt.Sprintf("at %s it is node %s that answers", e.URL, e.Node)
+		default:
+			reached.Nodes[e.For] = e.URL
+			if f := fingerprints[e.For]; f != "" && !slices.Contains(reached.Fingerprints, f) {
+				reached.Fingerprints = append(reached.Fingerprints, f)
+			}
+		}
+	}
+	return failed, nil
+}
+
+// addressByName returns the address of a node if nodes are called in the way of the one at a URL.
+func addressByName(base string, n clusterNode) string {
+	u, err := url.Parse(base)
+	if err != nil || n.Local == 1 || net.ParseIP(u.Hostname()) != nil {
+		return base
+	}
+	host := n.Name
+	if _, domain, found := strings.Cut(u.Hostname(), "."); found {
+		host += "." + domain
+	}
+	return u.Scheme + "://" + net.JoinHostPort(host, cmp.Or(u.Port(), "443"))
+}
+
+func addressByIP(base string, n clusterNode) string {
+	u, err := url.Parse(base)
+	if err != nil || n.Local == 1 || n.IP == "" {
+		return base
+	}
+	return u.Scheme + "://" + net.JoinHostPort(n.IP, cmp.Or(u.Port(), "443"))
+}
+
+// writeNodes changes what the configuration says of nodes and certificates, if it is as writ has
+// written it.
+func (a *app) writeNodes(path string, before, after config.Proxmox) error {
+	data, err := os.ReadFile(path) //nolint:gosec // the configuration
+	if err != nil {
+		return err
+	}
+	text := string(data)
+	for _, section := range []func(config.Proxmox) string{func(p config.Proxmox) string { return nodesSection(p.Nodes) }, certificateSection} {
+		if !strings.Contains(text, section(before)) {
+			a.say("The nodes have addresses of their own. Write below host.proxmox in %s:\n\n    %s\n    %s\n", path, nodesSection(after.Nodes), certificateSection(after))
+			return nil
+		}
+		text = strings.Replace(text, section(before), section(after), 1)
+	}
+	if err := files.Replace(path, []byte(text)); err != nil {
+		return err
+	}
+	a.say("Put the addresses of %s into %s.", strings.Join(slices.Sorted(maps.Keys(after.Nodes)), ", "), path)
+	return nil
+}

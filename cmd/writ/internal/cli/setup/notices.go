@@ -1,0 +1,171 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net"
+	"net/mail"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/notify"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/notice"
+)
+
+// recipientName names the recipient under notify that setup maintains. It leaves all others alone.
+const recipientName = "approvers"
+
+const noticesText = `
+writ can tell you when a request waits for your approval:
+
+  ntfy                   in the app ntfy, on a new topic at the public ntfy.sh
+  https://SERVER/TOPIC   in the app ntfy, on a topic of your own
+  NAME@DOMAIN            by mail
+  none                   no notices
+`
+
+// askNotices asks where notices go.
+func (g *guide) askNotices(ctx context.Context) error {
+	if g.f.notices == "" && !g.asks {
+		return nil
+	}
+	if g.f.notices == "" {
+		g.say("%s", noticesText)
+	}
+	usual := none
+	if len(g.conf.Notify) > 0 {
+		usual = unchanged
+	}
+	to, err := g.answer(ctx, "notices", g.f.notices, "Notices", usual, parseRecipient)
+	if err != nil || to == unchanged {
+		return err
+	}
+	entry := ""
+	if strings.Contains(to, "://") {
+		entry, err = g.ntfyEntry(to)
+	} else if to != none {
+		entry, err = g.mailEntry(ctx, to)
+	}
+	g.testsNotices = entry != ""
+	switch i := slices.IndexFunc(g.conf.Notify, func(n config.Notify) bool { return n.Name == recipientName }); {
+	case i < 0 && entry != "":
+		g.config.add(entry, "notify")
+	case i < 0:
+	case entry == "" && len(g.conf.Notify) == 1:
+		g.config.set("", "notify")
+	default:
+		g.config.set(entry, "notify", i)
+	}
+	return err
+}
+
+// parseRecipient returns none, unchanged, the address of a topic, or a mail address.
+func parseRecipient(typed string) (string, error) {
+	switch word := strings.ToLower(typed); {
+	case word == none || word == "no":
+		return none, nil
+	case word == unchanged:
+		return unchanged, nil
+	case word == "ntfy": // everyone who knows the topic can read it
+		return "https://ntfy.sh/writ-" + strings.ToLower(rand.Text()), nil
+	case strings.Contains(typed, "/"):
+		if !strings.Contains(typed, "://") {
+			typed = "https://" + typed
+		}
+		_, err := notify.Ntfy(typed, "", nil)
+		return typed, err
+	}
+	address, err := mail.ParseAddress(typed)
+	if err != nil {
+		return "", fmt.Errorf("%q is neither ntfy, nor the address of a topic, nor one mail address", typed)
+	}
+	return address.Address, nil
+}
+
+func (g *guide) ntfyEntry(topic string) (string, error) {
+	entry := fmt.Sprintf("name: %s\ntype: ntfy\nurl_file: %s", recipientName, g.secretFile("ntfy-address", topic))
+	g.say("Subscribe to this topic in the app ntfy now, to get the test:\n\n  %s\n", topic)
+	if g.f.noticesSecret == "" {
+		return entry, nil
+	}
+	token, err := files.ReadToken(g.f.noticesSecret)
+	if err != nil {
+		return "", console.Usagef("--notices-secret-file: %w", err)
+	}
+	return entry + "\nsecret_file: " + g.secretFile("ntfy-token", string(token)), nil
+}
+
+func (g *guide) mailEntry(ctx context.Context, to string) (string, error) {
+	server, err := g.answerOr(ctx, "mail-server", g.f.mailServer, "Mail server", "localhost:25", func(typed string) (string, error) {
+		if _, _, err := net.SplitHostPort(typed); err != nil {
+			typed = net.JoinHostPort(typed, "587")
+		}
+		if strings.ContainsAny(typed, "/ ") {
+			return "", fmt.Errorf("%q is not a host and port, such as mail.example.org:587", typed)
+		}
+		return typed, nil
+	})
+	if err != nil {
+		return "", err
+	}
+	user := g.f.mailUser
+	if user == "" && g.asks && !strings.HasPrefix(server, "localhost:") {
+		if user, err = g.Ask(ctx, "User name at that server", none); err != nil {
+			return "", err
+		}
+	}
+	from := to // servers mostly reject senders of other domains
+	if strings.Contains(user, "@") {
+		from = user
+	}
+	entry := fmt.Sprintf("name: %s\ntype: mail\nmail:\n  server: %q\n  from: %q\n  to: [%q]", recipientName, server, cmp.Or(g.f.mailFrom, from), to)
+	if user == "" || user == none {
+		return entry, nil
+	}
+	var password []byte
+	if g.f.noticesSecret == "" && g.asks {
+		password, err = g.AskSecret(ctx, "Password of "+user+" at that server: ")
+	} else if password, err = files.ReadSecret(g.f.noticesSecret); err != nil {
+		err = console.Usagef("--notices-secret-file must hold the password of %s: %w", user, err)
+	}
+	if err == nil && len(password) == 0 {
+		err = console.Usagef("the password of %s is needed", user)
+	}
+	return fmt.Sprintf("%s\n  user: %q\nsecret_file: %s", entry, user, g.secretFile("mail-password", string(password))), err
+}
+
+// secretFile plans a file with a secret, beside the host's, and returns its path for the configuration.
+func (g *guide) secretFile(name, secret string) string {
+	if filepath.Base(filepath.Dir(g.conf.Host.Proxmox.TokenSecretFile)) == credentialsFolder {
+		name = credentialsFolder + "/" + name
+	}
+	if path := filepath.Join(filepath.Dir(g.f.config), name); !files.Holds(path, secret) {
+		g.secrets[path] = secret
+	}
+	return name
+}
+
+// testNotices sends a test to the new recipient. If that fails, everything else still works.
+func (g *guide) testNotices(ctx context.Context) {
+	c, err := config.Load(g.f.config, os.Environ())
+	var recipients []notice.Recipient
+	if err == nil {
+		c.Notify = slices.DeleteFunc(c.Notify, func(n config.Notify) bool { return n.Name != recipientName })
+		recipients, err = c.Recipients(g.Now)
+	}
+	for _, r := range recipients {
+		err = r.Send(ctx, notice.OfTest(c.Agent, r.Name, g.Now()), c.Serve.LinkedPage())
+	}
+	if err != nil {
+		g.warn("the test notice was not sent: %v\nRun writ setup again to correct it. If the server demands a token, add --notices-secret-file", err)
+		return
+	}
+	g.say("Sent a test notice.")
+}

@@ -1,0 +1,126 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/skip2/go-qrcode"
+
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// An enrolment registers a person's passkey, and then writes the policy with it.
+type enrolment struct {
+	*app
+
+	conf    *config.Config
+	service *apiclient.Client
+	policy  policyDraft
+	person  string
+}
+
+// errLater means that the person has not confirmed a passkey.
+var errLater = errors.New("no passkey was confirmed")
+
+// newLink returns a link that signs the person in, and leads to their passkeys.
+func (e enrolment) newLink() (link string, err error) {
+	page, err := e.conf.PageURL()
+	if err != nil {
+		return "", err
+	}
+	_, err = e.conf.AddLink(page, config.TokenEntry{Name: e.person, Created: e.Now().UTC().Truncate(time.Second)}, func(made string) error {
+		link = made + "/you"
+		return nil
+	})
+	return link, err
+}
+
+// showLink shows a new link, for phones as a QR code.
+func (e enrolment) showLink() error {
+	link, err := e.newLink()
+	if err != nil {
+		return err
+	}
+	how := "Open this link in a browser on this machine."
+	if hostOf(link) != "localhost" {
+		how = "Scan the code with " + e.person + "'s phone, or open this link there."
+		code, err := qrText(link, console.IsColoured(e.Err))
+		if err != nil {
+			return err
+		}
+		fmt.Fprint(e.Err, "\n", code)
+	}
+	e.say("\n%s\nIt works once, for ten minutes:\n\n%s\n\nSign in there, and make a passkey. The page then shows a number.", how, link)
+	return nil
+}
+
+// qrText draws a QR code. Its light parts are the text, so without colours it needs a dark terminal.
+func qrText(link string, coloured bool) (string, error) {
+	code, err := qrcode.New(link, qrcode.Low)
+	if err != nil {
+		return "", err
+	}
+	text := code.ToSmallString(false)
+	if coloured {
+		text = "\x1b[97;40m" + strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\x1b[0m\n\x1b[97;40m") + "\x1b[0m\n"
+	}
+	return text, nil
+}
+
+// await shows a link, and waits until the number of the new passkey is typed.
+func (e enrolment) await(ctx context.Context) error {
+	if err := e.showLink(); err != nil {
+		return err
+	}
+	for range 10 {
+		typed, err := e.Ask(ctx, `Number on the page ("link" for a new link, "later" to stop)`, "")
+		switch word := strings.ToLower(typed); {
+		case err != nil:
+			return err
+		case word == "later":
+			return errLater
+		case word == "link":
+			if err := e.showLink(); err != nil {
+				return err
+			}
+		case word != "":
+			var wrong *console.UsageError
+			if err := e.confirm(ctx, typed); !errors.As(err, &wrong) {
+				return err
+			}
+			e.say("%v", wrong)
+		}
+	}
+	return errLater
+}
+
+var numberForm = regexp.MustCompile(`^(\d{4})[ -]?(\d{4})$`)
+
+// confirm adds the passkey with a number to the policy, and puts that in force. A wrong number is a UsageError.
+func (e enrolment) confirm(ctx context.Context, typed string) error {
+	parts := numberForm.FindStringSubmatch(strings.Join(strings.Fields(typed), " "))
+	if parts == nil {
+		return console.Usagef("%q is not the number on the page, which has eight digits", typed)
+	}
+	_, err := e.service.ConfirmPasskeyBy(ctx, e.policy.path, e.person, parts[1]+"-"+parts[2], func(key gate.Key) (op.Digest, error) {
+		e.policy.addKey(e.person, key)
+		return op.DigestOf([]byte(e.policy.text)), e.policy.write()
+	})
+	if p, ok := errors.AsType[*route.Problem](err); ok && p.Status == http.StatusNotFound {
+		return console.Usagef("%s has no new passkey with the number %s: compare it with the page", e.person, typed)
+	}
+	if err == nil {
+		e.say("Confirmed the passkey of %s.", e.person)
+	}
+	return err
+}

@@ -1,0 +1,127 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// allGuests is the range of VMIDs in Proxmox VE.
+const allGuests = "100-999999999"
+
+// A firstPerson is the first one in a policy.
+type firstPerson struct {
+	name  string
+	key   signedop.Key
+	line  string // the public key in its file
+	vmids string // of the guests that they may order operations on
+}
+
+// readFirstPerson reads a public key. The default name is that of the current user.
+func readFirstPerson(name, key, vmids string) (p firstPerson, err error) {
+	p = firstPerson{name: cmp.Or(name, whoSitsThere()), vmids: vmids}
+	if err := signedop.CheckName(p.name); err != nil {
+		return p, console.Usagef("--person: %w", err)
+	}
+	if err := checkVMIDs(vmids); err != nil {
+		return p, err
+	}
+	if p.line, p.key, err = readPublicKey(key); err != nil {
+		return p, console.Usagef("--key: %w", err)
+	}
+	return p, nil
+}
+
+var vmidsForm = regexp.MustCompile(`^[1-9][0-9]{2,8}(-[1-9][0-9]{2,8})?$`)
+
+func checkVMIDs(vmids string) error {
+	first, last, isRange := strings.Cut(vmids, "-")
+	if !vmidsForm.MatchString(vmids) || isRange && cmp.Or(cmp.Compare(len(first), len(last)), strings.Compare(first, last)) >= 0 {
+		return console.Usagef("--vmids: %q is neither a number nor a range, such as 100-199", vmids)
+	}
+	return nil
+}
+
+func whoSitsThere() string {
+	return cmp.Or(os.Getenv("SUDO_USER"), console.LoginName())
+}
+
+// readPublicKey parses a public key or reads its file.
+func readPublicKey(given string) (line string, key signedop.Key, err error) {
+	if line = strings.TrimSpace(given); !isKeyLine(line) {
+		text, err := files.ReadText(given, 1<<16)
+		if err != nil {
+			return "", key, err
+		}
+		line = strings.TrimSpace(string(text))
+	}
+	key, err = signedop.ParseKey(line, signedop.SSH)
+	return line, key, err
+}
+
+// isKeyLine reports whether the text is a public key instead of a file name.
+func isKeyLine(key string) bool {
+	kind, rest, _ := strings.Cut(key, " ")
+	return rest != "" && (strings.HasPrefix(kind, "ssh-") || strings.HasPrefix(kind, "sk-"))
+}
+
+// firstRoles let one person order alone, and settle unknown outcomes.
+const firstRoles = `roles:
+  operator:
+    holders: [@person@]
+    quorum: 1
+    requester_counts: true
+    # An order from the recycle bin stays valid this long after its day, at most a week.
+    max_lifetime: 7d
+    allow:
+      - classes: [guest-destroy, guest-stop, guest-shutdown, snapshot-rollback, snapshot-delete]
+        on: {vmids: ["@vmids@"]}
+        # Keep guests in a recycle bin before they are destroyed. Run writ doctor after this change.
+#        undo: 14d
+  resolver:
+    holders: [@person@]
+    quorum: 1
+    requester_counts: true
+    max_lifetime: 1h
+    resolve: true
+`
+
+var (
+	noPeople = regexp.MustCompile(`(?m)^people: \{\} *(#.*)?(\n|\z)`)
+	noRoles  = regexp.MustCompile(`(?m)^roles: \{\} *(#.*)?(\n|\z)`)
+)
+
+// enrol adds the person to the policy file, with roles that only need their signature.
+func (p firstPerson) enrol(policyPath string) error {
+	text, err := files.ReadText(policyPath, files.MaxYAMLBytes)
+	if err != nil {
+		return err
+	}
+	roles := strings.NewReplacer("@person@", p.name, "@vmids@", p.vmids).Replace(firstRoles)
+	enrolled := noPeople.ReplaceAllLiteralString(string(text), config.Enrolment(p.name, p.line, signedop.SSH))
+	enrolled = noRoles.ReplaceAllLiteralString(enrolled, roles)
+	// Check it before replacing the file: the VMIDs may be an invalid range.
+	policy, err := config.ParsePolicy(policyPath, []byte(enrolled))
+	if err != nil {
+		return err
+	}
+	if len(policy.Document.People) == 0 || len(policy.Document.Roles) == 0 {
+		return fmt.Errorf("%s: people and roles are written in a way that can't be filled in: enrol yourself as its comments say", policyPath)
+	}
+	if _, err := policy.Compile(1); err != nil {
+		return err
+	}
+	return files.Replace(policyPath, []byte(enrolled))
+}
+
+// ordersAlone describes the person's rights.
+func (p firstPerson) ordersAlone() string {
+	return p.name + " may order alone: one signature is enough (role operator, quorum 1)."
+}

@@ -1,0 +1,136 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strings"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// setupPolicy enrols the first person unless the policy has people or roles. It returns the quoted
+// path of their private key.
+func (a *app) setupPolicy(ctx context.Context, path string, f setupFlags) (private string, err error) {
+	policy, err := config.ReadPolicy(path)
+	if err != nil {
+		return "", err
+	}
+	if len(policy.Document.People) > 0 || len(policy.Document.Roles) > 0 {
+		a.say("The policy %s names people or roles already and stays as it is.", path)
+		return privateKey(f.key), nil
+	}
+	key, err := a.publicKey(ctx, f.key, false)
+	if err != nil {
+		return "", err
+	}
+	name := f.person
+	if name == "" && a.CanAsk() {
+		usual := whoSitsThere()
+		if usual == "root" || usual == "" { // sudo hides the person's name
+			usual = cmp.Or(nameInKey(key), usual)
+		}
+		name, err = a.answer(ctx, "person", "", "Your name, as it goes on record", usual, func(typed string) (string, error) {
+			return typed, signedop.CheckName(typed)
+		})
+		if err != nil {
+			return "", err
+		}
+	}
+	person, err := readFirstPerson(name, key, f.vmids)
+	if err != nil {
+		return "", err
+	}
+	if err := person.enrol(path); err != nil {
+		return "", err
+	}
+	a.say("Enrolled %s in %s, with the key %s.\n%s", person.name, path, person.key.Fingerprint, person.ordersAlone())
+	return privateKey(key), nil
+}
+
+// privateKey returns the path of a public key's private key.
+func privateKey(public string) string {
+	if public == "" || isKeyLine(public) {
+		return "KEY"
+	}
+	return files.ShellQuote(strings.TrimSuffix(public, ".pub"))
+}
+
+// passkeyInstead is the answer of a user who wants no SSH key.
+const passkeyInstead = "passkey"
+
+// usualKey returns the file of the user's public key, or "".
+func usualKey() string {
+	for _, name := range []string{"id_ed25519.pub", "id_ed25519_sk.pub", "id_rsa.pub"} {
+		if home := personalFolder(); home != "" && files.Stat(filepath.Join(home, ".ssh", name)) != nil {
+			return filepath.Join(home, ".ssh", name)
+		}
+	}
+	return ""
+}
+
+// publicKey asks for the user's public key.
+func (a *app) publicKey(ctx context.Context, given string, orPasskey bool) (string, error) {
+	home, usual, question := personalFolder(), usualKey(), "Your public SSH key: its file, or the line itself"
+	if given == "" && !a.CanAsk() {
+		given = usual
+	}
+	if orPasskey {
+		usual, question = cmp.Or(usual, passkeyInstead), "Your public SSH key, or passkey to make one in a browser on this machine"
+	}
+	return a.answer(ctx, "key", given, question, usual, func(typed string) (string, error) {
+		if orPasskey && typed == passkeyInstead {
+			return typed, nil
+		}
+		if typed == "" {
+			return "", errors.New("a key is needed to sign with; make one with writ keygen, best on another machine than the service's")
+		}
+		if given == "" {
+			typed = typedPath(typed, home)
+		}
+		_, _, err := readPublicKey(typed)
+		return typed, err
+	})
+}
+
+// nameInKey returns the user in a key's comment, such as alice@laptop, or "".
+func nameInKey(key string) string {
+	line, _, err := readPublicKey(key)
+	words := strings.Fields(line)
+	if err != nil || len(words) < 3 {
+		return ""
+	}
+	name, _, _ := strings.Cut(words[2], "@")
+	if signedop.CheckName(name) != nil {
+		return ""
+	}
+	return name
+}
+
+// typedPath resolves quotes and ~ in a typed or pasted path.
+func typedPath(typed, home string) string {
+	if quote := typed[:min(1, len(typed))]; len(typed) > 1 && strings.ContainsAny(quote, `'"`) && strings.HasSuffix(typed, quote) {
+		typed = typed[1 : len(typed)-1]
+	}
+	if rest, ok := strings.CutPrefix(typed, "~/"); ok && home != "" {
+		return filepath.Join(home, rest)
+	}
+	return typed
+}
+
+// personalFolder returns the home of the user, also behind sudo, or "" if there is none, as in a
+// container.
+func personalFolder() string {
+	if who := os.Getenv("SUDO_USER"); who != "" && who != "root" {
+		if u, err := user.Lookup(who); err == nil {
+			return u.HomeDir
+		}
+	}
+	home, _ := os.UserHomeDir()
+	return home
+}

@@ -1,0 +1,271 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/text"
+)
+
+// The roles that setup makes. Of two roles that fit equally well, a request gets the one whose name sorts first, which
+// must be the everyday role.
+const (
+	everydayRole = "operator"
+	ownerRole    = "owner"
+)
+
+// guidedRoles are the roles of a new policy. The answers add the other rules.
+const guidedRoles = `# Everyday work. writ invite adds people to this role.
+operator:
+  holders: [@person@]
+  quorum: 1
+  requester_counts: true
+  max_lifetime: 7d
+  allow:
+    - classes: [guest-destroy]
+      on: {vmids: ["@vmids@"]}
+# Empties the recycle bin: it destroys guests at once.
+owner:
+  holders: [@person@]
+  quorum: 1
+  requester_counts: true
+  max_lifetime: 24h
+  allow:
+    - classes: [guest-destroy]
+      on: {vmids: ["@vmids@"]}
+# Settles operations whose outcome is unknown.
+resolver:
+  holders: [@person@]
+  quorum: 1
+  requester_counts: true
+  max_lifetime: 1h
+  resolve: true`
+
+// A policyDraft is a policy file with changes that aren't written yet.
+type policyDraft struct{ *draft }
+
+func readPolicyDraft(path string) (policyDraft, error) {
+	if _, err := config.ReadPolicy(path); err != nil {
+		return policyDraft{}, err
+	}
+	d, err := readDraft(path)
+	return policyDraft{d}, err
+}
+
+// document returns what the draft says. It may still lack the first person's key.
+func (p policyDraft) document() gate.PolicyDocument {
+	file, err := config.ParsePolicy(p.path, []byte(p.text))
+	if err != nil && p.err == nil {
+		p.err = err
+	}
+	return file.Document
+}
+
+// check returns the problems of the changed policy.
+func (p policyDraft) check() error {
+	file, err := config.ParsePolicy(p.path, []byte(p.text))
+	if err == nil {
+		_, err = file.Compile(1)
+	}
+	return errors.Join(p.err, err)
+}
+
+// write never leaves an invalid policy, with which the service wouldn't start.
+func (p policyDraft) write() error {
+	if err := p.check(); err != nil && p.changed() {
+		return err
+	}
+	return p.draft.write()
+}
+
+func (p policyDraft) addRoles(person, vmids string) {
+	p.set(strings.NewReplacer("@person@", yamlWord(person), "@vmids@", vmids).Replace(guidedRoles), "roles")
+}
+
+func (p policyDraft) addKey(person string, key gate.Key) {
+	entry := fmt.Sprintf("{key: %q, format: %s}", key.Key, key.Format)
+	if len(key.Origins) > 0 {
+		entry = config.KeyLine(key)
+	}
+	if len(p.document().People) == 0 {
+		p.set(entryText(person, entryText("keys", entryText(listEnd, entry))), "people")
+		return
+	}
+	p.add(entry, "people", person, "keys")
+}
+
+func destroys(r gate.Rule) bool { return slices.Contains(r.Classes, op.GuestDestroy) }
+
+func destroysAtOnce(r gate.Role) bool {
+	return slices.ContainsFunc(r.Allow, func(rule gate.Rule) bool { return destroys(rule) && rule.Undo == "" })
+}
+
+// everydayRule returns the first rule by which the everyday role destroys guests. Rules that setup adds have the same scope.
+func (p policyDraft) everydayRule() (gate.Rule, bool) {
+	rules := p.document().Roles[everydayRole].Allow
+	if i := slices.IndexFunc(rules, destroys); i >= 0 {
+		return rules[i], true
+	}
+	return gate.Rule{}, false
+}
+
+// recycleBin returns how long the everyday role keeps guests in the recycle bin.
+func (p policyDraft) recycleBin() time.Duration {
+	rule, _ := p.everydayRule()
+	stay, _ := text.ParseDuration(rule.Undo) // without undo it is 0
+	return stay
+}
+
+// setRecycleBin changes the everyday role's recycle bin. If no role could empty it, one is added.
+func (p policyDraft) setRecycleBin(stay time.Duration) {
+	if stay == p.recycleBin() {
+		return
+	}
+	role := p.document().Roles[everydayRole]
+	for i, rule := range role.Allow {
+		if !destroys(rule) {
+			continue
+		}
+		if stay > 0 {
+			p.set(text.FormatDuration(stay), "roles", everydayRole, "allow", i, "undo")
+			continue
+		}
+		for _, key := range []string{"undo", "backup", "protect_backup"} { // each requires the one before
+			p.set("", "roles", everydayRole, "allow", i, key)
+		}
+	}
+	roles := p.document().Roles
+	if _, taken := roles[ownerRole]; stay == 0 || taken || slices.ContainsFunc(slices.Collect(maps.Values(roles)), destroysAtOnce) {
+		return
+	}
+	// The same people, with the same demands, could destroy these guests at once before.
+	owner := fmt.Sprintf("# Empties the recycle bin: it destroys guests at once.\nholders: %s\nquorum: %d\nrequester_counts: %t\nmax_lifetime: %s",
+		yamlList(role.Holders), role.Quorum, role.RequesterCounts, role.MaxLifetime)
+	if role.FIDO != (gate.FIDO{}) {
+		owner += fmt.Sprintf("\nfido: {touch: %t, pin: %t}", role.FIDO.Touch, role.FIDO.PIN)
+	}
+	if role.OffWeb > 0 {
+		owner += "\noff_web: " + strconv.Itoa(role.OffWeb)
+	}
+	p.set(owner, "roles", ownerRole)
+	for _, rule := range role.Allow {
+		if destroys(rule) {
+			p.add(ruleText([]op.Class{op.GuestDestroy}, rule), "roles", ownerRole, "allow")
+		}
+	}
+}
+
+// stopNeedsApproval reports whether people are asked before any guest is stopped.
+func (p policyDraft) stopNeedsApproval() bool { return len(p.document().WithoutApproval) == 0 }
+
+func (p policyDraft) setStopNeedsApproval(needs bool) {
+	switch rule, _ := p.everydayRule(); {
+	case needs:
+		p.set("", "without_approval")
+	case p.stopNeedsApproval():
+		p.add(ruleText(gate.PowerClasses(), rule), "without_approval")
+	}
+}
+
+// A gap is a rule that the policy lacks, without which buttons in Proxmox VE fail.
+type gap struct {
+	role string
+	rule gate.Rule
+}
+
+// gaps returns the rules that it takes to cover every class that needs approval. Storages and the cluster's settings
+// belong to no guest, so they are left out if the everyday role only has some guests.
+func (p policyDraft) gaps(storages []string) []gap {
+	like, found := p.everydayRule()
+	if !found {
+		return nil
+	}
+	doc := p.document()
+	covered := make(map[op.Class][]string) // with their storages
+	for _, role := range doc.Roles {
+		for _, rule := range role.Allow {
+			for _, c := range rule.Classes {
+				covered[c] = append(covered[c], rule.On.Storages...)
+			}
+		}
+	}
+	everywhere := slices.Equal(like.On.VMIDs, []string{allGuests}) && onlyText(like.Only) == "{}"
+	var gaps []gap
+	for _, c := range op.Classes() {
+		_, allowed := covered[c]
+		g := gap{everydayRole, gate.Rule{On: like.On, Only: like.Only}}
+		switch {
+		case c == op.HostCall:
+			if allowed || !everywhere {
+				continue
+			}
+			g.rule = gate.Rule{On: gate.On{Topics: class.Topics()}}
+		case c.Benign() || c.OrderedBy() != "":
+			continue
+		case c.ActsOnGuest():
+			if allowed {
+				continue
+			}
+		case !everywhere || !slices.ContainsFunc(storages, func(s string) bool { return !slices.Contains(covered[c], s) }):
+			continue
+		default:
+			// All storages, because a target with several of them needs them in one rule.
+			g.rule = gate.Rule{On: gate.On{Storages: storages}}
+			if _, there := doc.Roles[ownerRole]; there && c == op.StorageWipe {
+				g.role = ownerRole
+			}
+		}
+		i := slices.IndexFunc(gaps, func(o gap) bool { return o.role == g.role && onText(o.rule.On) == onText(g.rule.On) })
+		if i < 0 {
+			gaps, i = append(gaps, g), len(gaps)
+		}
+		gaps[i].rule.Classes = append(gaps[i].rule.Classes, c)
+	}
+	return gaps
+}
+
+func (p policyDraft) fill(gaps []gap) {
+	for _, g := range gaps {
+		p.add(ruleText(g.rule.Classes, g.rule), "roles", g.role, "allow")
+	}
+}
+
+// ruleText returns a rule for some classes, with the scope of another rule.
+func ruleText(classes []op.Class, like gate.Rule) string {
+	text := "classes: " + yamlList(classes) + "\non: " + onText(like.On)
+	if only := onlyText(like.Only); only != "{}" {
+		text += "\nonly: " + only
+	}
+	return text
+}
+
+func onText(on gate.On) string {
+	if len(on.Topics) > 0 {
+		return "{topics: " + yamlList(on.Topics) + "}"
+	}
+	return listsText([]string{"vmids", "pools", "storages"}, on.VMIDs, on.Pools, on.Storages)
+}
+
+func onlyText(only gate.Only) string {
+	return listsText([]string{"names", "tags", "nodes"}, only.Names, only.Tags, only.Nodes)
+}
+
+// listsText returns a mapping of the lists that aren't empty.
+func listsText(keys []string, lists ...[]string) string {
+	var members []string
+	for i, list := range lists {
+		if len(list) > 0 {
+			members = append(members, keys[i]+": "+yamlList(list))
+		}
+	}
+	return "{" + strings.Join(members, ", ") + "}"
+}

@@ -1,0 +1,154 @@
+package setup
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// defaultPolicy returns the policy of a person who accepts every default.
+func defaultPolicy(t *testing.T, vmids string) policyDraft {
+	t.Helper()
+	p, err := readPolicyDraft(writtest.File(t, "policy.yaml", initPolicy))
+	must(t, err)
+	p.addRoles("alice", vmids)
+	p.setRecycleBin(usualRecycleBin)
+	p.setStopNeedsApproval(false)
+	p.fill(p.gaps([]string{"local", "local-lvm"}))
+	p.addKey("alice", gate.Key{Key: newAlice(t).line, Format: "ssh"})
+	must(t, p.write())
+	return p
+}
+
+// gatewayClasses returns the classes that need approval and that the gateway's table of calls names.
+func gatewayClasses(t *testing.T) (classes []op.Class) {
+	t.Helper()
+	sources, err := filepath.Glob("../../../../../adapters/gateway/call/*.go")
+	must(t, err)
+	var code string
+	for _, path := range sources {
+		if !strings.HasSuffix(path, "_test.go") {
+			code += read(t, path)
+		}
+	}
+	for _, m := range regexp.MustCompile(`(\w+) +Class = "(.+)"`).FindAllStringSubmatch(read(t, "../../../../../domain/op/class.go"), -1) {
+		if c := op.Class(m[2]); !c.Benign() && regexp.MustCompile(`\bop\.`+m[1]+`\b`).MatchString(code) {
+			classes = append(classes, c)
+		}
+	}
+	if len(classes) < 13 {
+		t.Fatalf("got the classes %v, want all of the gateway's", classes)
+	}
+	return classes
+}
+
+func TestPolicyCoversEveryClassOfGateway(t *testing.T) {
+	p := defaultPolicy(t, allGuests)
+	for _, c := range gatewayClasses(t) {
+		if !allows(p.text, c) {
+			t.Errorf("no role allows %s", c)
+		}
+	}
+	if gaps := p.gaps([]string{"local", "local-lvm"}); len(gaps) > 0 {
+		t.Errorf("a second run would add %+v", gaps)
+	}
+	if gaps := p.gaps([]string{"local", "local-lvm", "new"}); len(gaps) != 2 {
+		t.Errorf("for a new storage: got %+v, want rules for deleting and wiping", gaps)
+	}
+}
+
+func TestPolicyForSomeGuestsGrantsNoStorage(t *testing.T) {
+	if p := defaultPolicy(t, "100-199"); allows(p.text, op.BackupDelete) || !allows(p.text, op.GuestReboot) || strings.Contains(p.text, allGuests) {
+		t.Errorf("got\n%s\nwant only these guests", p.text)
+	}
+}
+
+func TestRequestsGetEverydayRoleUnlessTheyEmptyBin(t *testing.T) {
+	p := defaultPolicy(t, allGuests)
+	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 100}}}
+	for _, stay := range []time.Duration{usualRecycleBin, 0, time.Hour} {
+		p.setRecycleBin(stay)
+		must(t, p.write())
+		policy := config.PolicyInForce(p.path)
+		if got, _ := gate.RoleFor(policy, gate.Site{}, in, op.Facts{}, "", "alice", false); got.Role != everydayRole || got.Undo != stay {
+			t.Errorf("recycle bin %s: a request gets %+v", stay, got)
+		}
+		if got, _ := gate.RoleFor(policy, gate.Site{}, in, op.Facts{}, "", "alice", true); stay > 0 && got.Role != ownerRole {
+			t.Errorf("recycle bin %s: emptying it gets %+v", stay, got)
+		}
+	}
+}
+
+func TestRecycleBinInOlderPolicyCanBeEmptied(t *testing.T) {
+	for how, text := range writtest.SavedAs(shippedPolicy) {
+		path := writtest.File(t, "policy.yaml", text)
+		must(t, newAlice(t).enrol(path))
+		p, err := readPolicyDraft(path)
+		must(t, err)
+		p.setRecycleBin(time.Hour)
+		must(t, p.write())
+		if doc := config.PolicyInForce(path).Document(); !doc.HasUndo() || !destroysAtOnce(doc.Roles[ownerRole]) {
+			t.Errorf("saved %s: got\n%s", how, p.text)
+		}
+	}
+}
+
+func TestParseStay(t *testing.T) {
+	const day, wrong = 24 * time.Hour, -1
+	for typed, want := range map[string]time.Duration{
+		"14": 14 * day, "14d": 14 * day, "2 Weeks": 14 * day, "1 day": day, "12h": 12 * time.Hour, "none": 0, "0": 0,
+		"1 month": wrong, "-1h": wrong, "400": wrong, "yes": wrong, "1ms": wrong,
+	} {
+		if got, err := parseStay(typed); (err != nil) != (want == wrong) || err == nil && got != want {
+			t.Errorf("%q: got %s, %v, want %s", typed, got, err, want)
+		}
+	}
+}
+
+func TestInviteNeverAddsToRoleThatEmptiesBin(t *testing.T) {
+	e := enrolment{app: &app{&console.Console{Err: new(strings.Builder)}}, policy: defaultPolicy(t, allGuests), person: "null"}
+	if _, err := e.addHolder(ownerRole); err == nil {
+		t.Error("--role owner: got no error")
+	}
+	role, err := e.addHolder("")
+	must(t, err)
+	_, err = e.askSecondPerson(t.Context(), "yes", role)
+	must(t, err)
+	e.policy.addKey(e.person, gate.Key{Key: newAlice(t).line, Format: "ssh"})
+	must(t, e.policy.check())
+	doc := e.policy.document()
+	if held := rolesOf(doc, e.person); !slices.Equal(held, []string{everydayRole}) {
+		t.Errorf("got the roles %v", held)
+	}
+	if doc.Roles[everydayRole].RequesterCounts || doc.Roles[ownerRole].RequesterCounts {
+		t.Errorf("a person can still destroy a guest alone:\n%s", e.policy.text)
+	}
+}
+
+// allows reports whether a role in a policy's text has a class.
+func allows(policy string, class op.Class) bool {
+	file, _ := config.ParsePolicy("", []byte(policy)) // an invalid one allows nothing
+	for _, role := range file.Document.Roles {
+		if slices.ContainsFunc(role.Allow, func(r gate.Rule) bool { return slices.Contains(r.Classes, class) }) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestInviteNamesRolesOfKnownPerson(t *testing.T) {
+	var said strings.Builder
+	e := enrolment{app: &app{&console.Console{Err: &said}}, policy: defaultPolicy(t, allGuests), person: "alice"}
+	if role, err := e.addHolder(""); err != nil || role != "" || !strings.Contains(said.String(), "can approve as operator, owner, resolver") {
+		t.Errorf("got %q, %v, and the output %q", role, err, said.String())
+	}
+}

@@ -1,0 +1,230 @@
+package setup
+
+import (
+	"crypto/tls"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/textproto"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+func (s site) edit(name, old, replacement string) {
+	s.t.Helper()
+	text := read(s.t, s.path(name))
+	if !strings.Contains(text, old) {
+		s.t.Fatalf("%s lacks %q", name, old)
+	}
+	must(s.t, os.WriteFile(s.path(name), []byte(strings.Replace(text, old, replacement, 1)), 0o600))
+}
+
+// mayWipe checks the rights on the host, and what doctor and a plan say about them.
+func (s site) mayWipe(want bool) {
+	s.t.Helper()
+	c := s.config()
+	settings, _ := pvehost.Settings(c)
+	host, err := pvehost.New(settings, nil)
+	must(s.t, err)
+	defer host.Close()
+	have, _, err := host.Access.ReadAccess(s.t.Context(), func(string) {})
+	must(s.t, err)
+	for _, privilege := range []string{"Sys.Modify", "Permissions.Modify"} {
+		if _, held := have.Privileges(c.Host.Proxmox.User, "/")[privilege]; held != want {
+			s.t.Errorf("the service user has %s on /: %t, want %t", privilege, held, want)
+		}
+	}
+	for _, e := range have.ACL {
+		if e.Who == c.Host.Proxmox.TokenID && slices.ContainsFunc(have.Roles[e.Role], func(p string) bool { return !strings.HasSuffix(p, ".Audit") }) {
+			s.t.Errorf("%s has %v on %s, want only audit rights", e.Who, have.Roles[e.Role], e.Path)
+		}
+	}
+	if user, token, _ := strings.Cut(c.Host.Proxmox.TokenID, "!"); !have.Users[user].Tokens[token].Separated {
+		s.t.Error("the token has all rights of its user")
+	}
+	const command = "writ setup --wipe-rights yes"
+	var out strings.Builder
+	err = runDoctor(s.t.Context(), &console.Console{Out: &out, Err: io.Discard, Now: time.Now, JSON: true}, doctorOptions{Config: s.path("writ.yaml")})
+	if said := out.String(); err != nil || strings.Contains(said, "pveum") || strings.Contains(said, command) == want {
+		s.t.Errorf("doctor: %v\n%s", err, said)
+	}
+	plan, err := host.Plan(s.t.Context(), op.Intent{Class: op.StorageWipe, Target: op.Target{Node: "pve1", Pool: &op.Pool{Kind: op.ZFS, Name: "tank"}}})
+	if err != nil || strings.Contains(strings.Join(plan.Obstacles, "\n"), command) == want {
+		s.t.Errorf("the plan has the obstacles %q, %v", plan.Obstacles, err)
+	}
+}
+
+func TestSetupGrantsWipeRightsOnlyWithFlag(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.setup(0, "", "--yes", "--recycle-bin", "14d")
+	if !allows(read(t, s.path("policy.yaml")), op.StorageWipe) {
+		t.Error("the policy doesn't cover storage-wipe")
+	}
+	s.mayWipe(false)
+	s.setup(0, "nearly an administrator's rights", "--yes", "--wipe-rights", "yes")
+	s.setup(0, "", "--yes", "--recycle-bin", "30d") // without the flag they stay
+	s.mayWipe(true)
+	s.setup(0, "", "--yes", "--wipe-rights", "no")
+	s.mayWipe(false)
+}
+
+func TestSetupRejectsUnconfirmedCertificateOfHost(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.setup(0, "", "--yes")
+	pin, other := s.config().Host.Proxmox.Fingerprints[0], strings.Repeat("AA:", 31)+"AA"
+	s.edit("writ.yaml", pin, other)
+	before := s.files()
+	s.setup(1, "shows another certificate", "--yes", "--fingerprint", other)
+	s.setup(2, "can't be confirmed", "--yes", "--fingerprint", "")
+	if s.files() != before {
+		t.Errorf("got\n%s", s.files())
+	}
+}
+
+func TestSetupKeepsHandEditedFiles(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.setup(0, "", "--yes", "--recycle-bin", "14d")
+	s.edit("policy.yaml", "undo: 14d", "undo: 14d # agreed in May\n        backup: exists\n        protect_backup: true")
+	for _, name := range []string{"writ.yaml", "policy.yaml"} {
+		must(t, os.WriteFile(s.path(name), []byte(writtest.SavedAs("# Zoë's notes\n" + read(t, s.path(name)))["by Windows"]), 0o600))
+	}
+	before := s.files()
+	if s.setup(0, "", "--yes", "--recycle-bin", "14d"); s.files() != before {
+		t.Errorf("the same answer has changed the files:\n%s", s.files())
+	}
+	s.setup(0, "", "--yes", "--recycle-bin", "30d", "--certificate", "none")
+	if got := s.files(); strings.Count(got, "# Zoë's notes") != 2 || !strings.Contains(got, "undo: 30d # agreed in May") {
+		t.Errorf("got\n%s", got)
+	}
+	s.setup(0, "protect_backup", "--yes", "--recycle-bin", "none")
+	if config.PolicyInForce(s.path("policy.yaml")).Document().HasUndo() {
+		t.Errorf("got\n%s", s.files())
+	}
+}
+
+// The copy would put the private key into a file that everyone can read, and a change of route would delete that file.
+func TestSetupKeepsOwnFileWithNameOfCopy(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	cert := newCertificate(t, s.path("mine"), inDays(90), "writ.example.org")
+	must(t, os.WriteFile(s.path(copyName), []byte(read(t, cert)), 0o644))
+	s.setup(2, "give it another name", "--yes", "--certificate", s.path(copyName), "--certificate-key", s.path("mine.key"))
+	s.setup(2, "give it another name", "--yes", "--certificate", cert)
+	if read(t, s.path(copyName)) != read(t, cert) {
+		t.Fatal("the file was overwritten")
+	}
+	must(t, os.Remove(s.path(copyName)))
+	s.setup(0, "", "--yes", "--certificate", cert)
+	s.setup(2, "name the original", "--yes", "--certificate", s.path(copyName))
+}
+
+const serviceUID = 64_900
+
+// Otherwise the service's user could name any key on the machine, and get a copy.
+func TestRenewalAsRootRejectsSourceOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root gives files to others")
+	}
+	s := newSite(t)
+	s.setup(0, "", "--yes", "--certificate", newCertificate(t, filepath.Join(t.TempDir(), "mine"), inDays(90), "writ.example.org"))
+	for _, path := range []string{s.path(sourceName), s.path("writ.yaml"), s.dir} {
+		must(t, os.Chown(path, serviceUID, serviceUID))
+		s.setup(1, "another user than root can change "+path+":", "--renew-certificate")
+		must(t, os.Chown(path, 0, 0))
+	}
+	must(t, os.Chmod(s.path(sourceName), 0o666))
+	s.setup(1, "another user than root", "--renew-certificate")
+}
+
+// Without a network device, this machine can't resolve its own name in the tailnet.
+func TestPageCheckWithTailscaleNeedsNoDNS(t *testing.T) {
+	t.Parallel()
+	stem := filepath.Join(t.TempDir(), "ts")
+	pair, err := files.ReadKeyPair(newCertificate(t, stem, inDays(90), "pve1.invalid"), stem+".key")
+	must(t, err)
+	page := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"checks": {"ledger": "ok"}}`) }))
+	page.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
+	page.StartTLS()
+	defer page.Close()
+	g := guide{app: &app{&console.Console{Now: time.Now}}, conf: &config.Config{Listen: page.Listener.Addr().String()}, route: &pageRoute{source: new(certificateSource), pair: pair}}
+	for name, valid := range map[string]bool{"pve1.invalid": true, "other.invalid": false} {
+		g.conf.Serve.URL = "https://" + name + ":7420"
+		if err := g.checkPage(t.Context()); (err == nil) != valid {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+// newMailServer accepts one mail, and returns its text.
+func newMailServer(t *testing.T) (address string, mail <-chan string) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	t.Cleanup(func() { _ = l.Close() })
+	got := make(chan string, 1)
+	go func() {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		c, envelope := textproto.NewConn(conn), ""
+		for reply := "220 ready"; c.PrintfLine("%s", reply) == nil; {
+			line, err := c.ReadLine()
+			if reply, envelope = "250 ok", envelope+line+"\n"; err != nil {
+				return
+			}
+			switch line {
+			case "DATA":
+				_ = c.PrintfLine("354 go on")
+				text, _ := c.ReadDotBytes()
+				got <- envelope + string(text)
+			case "QUIT":
+				reply = "221 bye"
+			}
+		}
+	}()
+	return l.Addr().String(), got
+}
+
+func TestSetupSendsTestMail(t *testing.T) {
+	t.Parallel()
+	server, mail := newMailServer(t)
+	newSite(t).setup(0, "Sent a test notice.", "--yes", "--notices", "ops@example.org", "--mail-server", server)
+	select {
+	case text := <-mail:
+		if !strings.Contains(text, "RCPT TO:<ops@example.org>") || !strings.Contains(text, "\nSubject: ") {
+			t.Errorf("got\n%s", text)
+		}
+	default:
+		t.Error("no mail has arrived")
+	}
+}
+
+// A link signs in as the caller of that name. With another owner, the person could approve their own requests.
+func TestInviteRejectsNameOfAnothersToken(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.setup(0, "", "--yes", "--certificate", "none")
+	tokens := "tokens:\n  - {name: ben, owner: alice, scopes: [read, request], sha256: " + strings.Repeat("ab", 32) + ", created: 2026-01-01T00:00:00Z}\n"
+	must(t, files.Replace(s.config().TokensFile, []byte(tokens)))
+	if code, said := writtest.Run(t, Commands, "invite", "ben", "--config", s.path("writ.yaml")); code != 2 || !strings.Contains(said, "belongs to alice") {
+		t.Errorf("exit code %d:\n%s", code, said)
+	}
+}

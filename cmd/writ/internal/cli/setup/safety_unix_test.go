@@ -1,0 +1,31 @@
+//go:build unix
+
+package setup
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"syscall"
+	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+)
+
+// Outside the folder of credentials, the service reads a secret under its own user.
+func TestServiceCanReadSecretOfNotices(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root gives files to others")
+	}
+	ntfy := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer ntfy.Close()
+	s := newSite(t)
+	s.setup(0, "", "--yes")
+	must(t, os.Chown(s.config().Store.HighWater, serviceUID, serviceUID))
+	_, said := s.run("--yes", "--notices", ntfy.URL+"/mine")
+	info := files.Stat(s.path("ntfy-address"))
+	if info == nil || info.Sys().(*syscall.Stat_t).Uid != serviceUID || info.Mode().Perm() != 0o600 {
+		t.Errorf("got %+v, want a file for the service alone:\n%s", info, said)
+	}
+}

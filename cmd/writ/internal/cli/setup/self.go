@@ -1,0 +1,81 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+)
+
+// askWithin asks for the guest in which the service runs. It returns "" if there is none.
+func (a *app) askWithin(ctx context.Context, given string) (string, error) {
+	return a.answer(ctx, "within", given, "If writ runs in a guest of that cluster, which one, such as qemu/100", none, func(typed string) (string, error) {
+		if typed == none {
+			return "", nil
+		}
+		return typed, new(config.GuestRef).UnmarshalText([]byte(typed))
+	})
+}
+
+// findSelf protects the guest in which the service runs. It only asks if it can't read every guest.
+func (g *guide) findSelf(ctx context.Context, host *setupSession) error {
+	if !g.fresh || !g.f.findsSelf(g.Console) || len(g.conf.Self.Guests) > 0 || files.Stat(nodeFolder) != nil {
+		return nil
+	}
+	g.say("Looking for this machine among the guests.")
+	var found []string
+	devices, err := net.Interfaces()
+	if err == nil {
+		found, err = host.guestsWith(ctx, devices)
+	}
+	if len(found) == 0 && err != nil {
+		g.say("Not every guest could be read: %v", err)
+		named, err := g.askWithin(ctx, "")
+		if err != nil || named == "" {
+			return err
+		}
+		found = []string{named}
+	}
+	if len(found) == 0 {
+		g.say("It is none of them.")
+		return nil
+	}
+	g.say("writ runs in %s, so no request can touch that guest.", strings.Join(found, " or "))
+	g.config.set(yamlList(found), "self", "guests")
+	return nil
+}
+
+// guestsWith returns the guests that have the MAC address of one of these devices, and the error of an unreadable guest.
+func (s *setupSession) guestsWith(ctx context.Context, devices []net.Interface) (found []string, unread error) {
+	var guests []struct {
+		ID   string `json:"id"` // such as qemu/100
+		Node string `json:"node"`
+	}
+	if err := s.Do(ctx, http.MethodGet, "/cluster/resources", url.Values{"type": {"vm"}}, &guests); err != nil {
+		return nil, err
+	}
+	for _, guest := range guests {
+		var settings map[string]any
+		if err := s.Do(ctx, http.MethodGet, "/nodes/"+guest.Node+"/"+guest.ID+"/config", nil, &settings); err != nil {
+			unread = err
+		}
+		var cards string
+		for key, value := range settings {
+			if strings.HasPrefix(key, "net") {
+				cards += strings.ToLower(fmt.Sprintln(value))
+			}
+		}
+		if slices.ContainsFunc(devices, func(d net.Interface) bool {
+			return len(d.HardwareAddr) == 6 && strings.Contains(cards, "="+d.HardwareAddr.String())
+		}) {
+			found = append(found, guest.ID)
+		}
+	}
+	return found, unread
+}

@@ -1,0 +1,300 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+)
+
+const setupLong = `Sets writ up for a Proxmox VE host, from nothing to an approval on your phone. It asks
+
+  1. for the host, unless this machine is a node, and for an administrator's password, which is
+     not stored. Nothing is sent before you have confirmed the host's certificate
+  2. for your name, the recycle bin, and whether stopping a guest needs approval
+  3. for a certificate that phones trust, and where notices go
+
+Then it shows what it will change in its files and on the host. Once you agree, it creates users,
+rights and a test guest, starts the service with page and gateway, and shows a QR code with which
+you make your passkey.
+
+Run it again to change an answer. The defaults are then what you have, and change nothing.
+
+Every question has a flag. With --yes or without a terminal, it asks nothing more, and opens no
+port without --certificate or --gateway-port. If you also leave out the flags for recycle bin,
+stopping and notices, a new policy has no recycle bin, and you start the service yourself.
+
+With --undo it removes what it created on the host, unless an operation or a fence still needs it:
+users, tokens, roles, and the virtual machine for the first order if it is unchanged. Stop the
+service first. The ledger stays.`
+
+type setupFlags struct {
+	config                  string
+	url, fingerprint        string
+	within                  string
+	person, key, vmids      string
+	admin, adminPassword    string
+	adminToken, adminSecret string
+	yes, noGuest, undo      bool
+	start                   string
+
+	recycleBin, approveStop, completePolicy string
+	wipeRights                              string
+	certificate, certificateKey, name       string
+	gatewayURL                              string
+	pagePort, gatewayPort                   int
+	changeName, renew                       bool
+	notices, noticesSecret                  string
+	mailServer, mailUser, mailFrom          string
+}
+
+// asks reports whether setup asks questions that scripts of earlier versions don't expect.
+func (f setupFlags) asks(c *console.Console) bool { return c.CanAsk() && !f.yes }
+
+// findsSelf reports whether setup looks for the guest that it runs in. With --start it runs in a container, whose network
+// devices aren't the guest's.
+func (f setupFlags) findsSelf(c *console.Console) bool {
+	return f.asks(c) && f.within == "" && f.start == ""
+}
+
+// guided reports whether setup goes beyond the host's rights and a first key.
+func (f setupFlags) guided(c *console.Console) bool {
+	return f.asks(c) || f.recycleBin+f.approveStop+f.completePolicy+f.certificate+f.notices != "" || f.pagePort != 0 || f.gatewayPort != 0
+}
+
+func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
+	fl.StringVar(&f.recycleBin, "recycle-bin", "", "how long removed guests can be kept, such as 14d, or none")
+	fl.StringVar(&f.approveStop, "approve-stop", "", "whether stopping or rebooting a guest needs approval: yes or no")
+	fl.StringVar(&f.completePolicy, "complete-policy", "", "whether to add the classes and storages that the policy lacks: yes or no")
+	fl.StringVar(&f.wipeRights, "wipe-rights", "", "whether writ gets the rights to wipe pools, which are nearly an administrator's: yes or no (default: unchanged, at first no)")
+	fl.StringVar(&f.certificate, "certificate", "", "turn on page and gateway, with a certificate from: tailscale, node, a file, a proxy's https:// address, or none")
+	fl.StringVar(&f.certificateKey, "certificate-key", "", "file with the certificate's private key (default: found beside it)")
+	fl.StringVar(&f.name, "name", "", "this machine's name in the certificate, if that has several or a wildcard")
+	fl.BoolVar(&f.changeName, "change-name", false, "move the page to another address, although people's passkeys stop working")
+	fl.StringVar(&f.gatewayURL, "gateway-url", "", "the proxy's address for the gateway (default: its name, with port 8443)")
+	fl.IntVar(&f.pagePort, "page-port", 0, "port of the page (default: the first free one from 7420)")
+	fl.IntVar(&f.gatewayPort, "gateway-port", 0, "port of the gateway (default: the first free one from 8006)")
+	fl.BoolVar(&f.renew, "renew-certificate", false, "only renew the service's copy of the certificate, as a package's timer does daily")
+	fl.StringVar(&f.notices, "notices", "", "where notices go: ntfy, the address of an ntfy topic, a mail address, or none")
+	fl.StringVar(&f.noticesSecret, "notices-secret-file", "", "file with the token of ntfy, or the password of --mail-user")
+	fl.StringVar(&f.mailServer, "mail-server", "", "host and port of the mail server (default: localhost:25)")
+	fl.StringVar(&f.mailUser, "mail-user", "", "user name at the mail server")
+	fl.StringVar(&f.mailFrom, "mail-from", "", "sender of the mail (default: --mail-user if that is an address, or else the recipient)")
+}
+
+// checkAnswerFlags rejects flags that would be ignored.
+func checkAnswerFlags(cmd *cobra.Command) error {
+	for main, others := range map[string][]string{
+		"certificate": {"certificate-key", "name", "change-name", "gateway-url"}, "notices": {"notices-secret-file", "mail-server", "mail-user", "mail-from"},
+	} {
+		if given := console.Given(cmd, others...); len(given) > 0 && !cmd.Flags().Changed(main) {
+			return console.Usagef("%s goes with --%s", given[0], main)
+		}
+	}
+	for _, flag := range []string{"certificate", "notices", "page-port", "gateway-port"} {
+		if err := console.OneOf(cmd, "start", flag); err != nil {
+			return err
+		}
+	}
+	if err := console.OneOf(cmd, "undo", "renew-certificate"); err != nil {
+		return err
+	}
+	if typed := cmd.Flag("recycle-bin").Value.String(); typed != "" && typed != unchanged {
+		if _, err := parseStay(typed); err != nil {
+			return console.Usagef("--recycle-bin: %v", err)
+		}
+	}
+	return console.NotEmpty(cmd, "recycle-bin", "approve-stop", "complete-policy", "wipe-rights", "certificate", "notices")
+}
+
+// A setupResult is the output of setup.
+type setupResult struct {
+	Config string   `json:"config"`
+	Policy string   `json:"policy"`
+	Guest  int      `json:"guest,omitempty"` // for the first order
+	Next   []string `json:"next"`            // commands
+
+	Page     string   `json:"page,omitempty"`
+	Gateway  string   `json:"gateway,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+func newSetupCmd(a *app) *cobra.Command {
+	var f setupFlags
+	cmd := &cobra.Command{
+		Use: "setup", Short: "Set writ up for a Proxmox VE host, step by step", Long: setupLong,
+		Example: `  sudo writ setup
+  sudo writ setup --recycle-bin 30d
+  writ setup --config writ.yaml --url https://pve1.example:8006 \
+      --admin-token root@pam!setup --admin-token-secret-file secret`,
+		Args: console.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := console.OneOf(cmd, "admin-password-file", "admin-token"); err != nil {
+				return err
+			}
+			if (f.adminToken == "") != (f.adminSecret == "") {
+				return console.Usagef("--admin-token and --admin-token-secret-file belong together")
+			}
+			if !strings.Contains(f.admin, "@") {
+				return console.Usagef("--admin: %q names no realm: write root@pam, or alice@pve", f.admin)
+			}
+			if owner, name, _ := strings.Cut(f.adminToken, "!"); f.adminToken != "" && (!strings.Contains(owner, "@") || name == "") {
+				return console.Usagef("--admin-token: %q is not user@realm!name, such as root@pam!setup", f.adminToken)
+			}
+			if err := checkAnswerFlags(cmd); err != nil {
+				return err
+			}
+			if _, err := a.yesOrNo(cmd.Context(), false, "wipe-rights", f.wipeRights, "", false); err != nil {
+				return err
+			}
+			if f.renew {
+				return a.renewCertificate(cmd.Context(), f.config)
+			}
+			if f.undo {
+				return a.undo(cmd.Context(), f)
+			}
+			return a.setup(cmd.Context(), f)
+		},
+	}
+	fl := cmd.Flags()
+	fl.StringVar(&f.config, "config", config.DefaultPath(), "configuration file, created if it doesn't exist; $"+config.PathVariable+" changes the default")
+	fl.StringVar(&f.url, "url", "", "address of one node's API, such as https://pve1.example:8006")
+	fl.StringVar(&f.fingerprint, "fingerprint", "", "SHA-256 fingerprint of its certificate, which is then not asked about")
+	fl.StringVar(&f.within, "within", "", "guest of the cluster in which the service runs, such as qemu/100: no order can touch it")
+	fl.StringVar(&f.person, "person", "", "who may order things, by the name in the policy (default: your login name)")
+	fl.StringVar(&f.key, "key", "", "their public key, as a file or as the line in it (default: ~/.ssh/id_ed25519.pub)")
+	fl.StringVar(&f.vmids, "vmids", allGuests, "guests that they may order things for, as a number or range")
+	fl.StringVar(&f.admin, "admin", "root@pam", "administrator of the host who signs in for this")
+	fl.StringVar(&f.adminPassword, "admin-password-file", "", "file with their password alone")
+	fl.StringVar(&f.adminToken, "admin-token", "", "API token of an administrator, in place of a password: user@realm!name, without privilege separation")
+	fl.StringVar(&f.adminSecret, "admin-token-secret-file", "", "file with its secret alone")
+	fl.BoolVar(&f.yes, "yes", false, "make the changes without asking")
+	fl.BoolVar(&f.undo, "undo", false, "remove what setup made on the host")
+	fl.BoolVar(&f.noGuest, "no-guest", false, "make no virtual machine to try the first order on")
+	fl.StringVar(&f.start, "start", "", "commands that start the service, one a line, where they are others than usual; they are shown at the end")
+	f.registerAnswers(fl)
+	return cmd
+}
+
+func (a *app) setup(ctx context.Context, f setupFlags) error {
+	err := a.setupAll(ctx, f)
+	if err != nil && ctx.Err() != nil {
+		if files.Stat(f.config) == nil {
+			a.say("Interrupted. Nothing was written.")
+		} else {
+			a.say("Interrupted. What is there stays, and writ setup goes on from there.")
+		}
+		return console.ExitWith(console.ExitFailed)
+	}
+	return err
+}
+
+func (a *app) setupAll(ctx context.Context, f setupFlags) error {
+	if err := a.setupFiles(ctx, f); err != nil {
+		return err
+	}
+	c, err := config.Load(f.config, os.Environ())
+	if err != nil {
+		return err
+	}
+	// A secret that this user may not read is not lost, and must not be replaced at the host.
+	_, unread := pvehost.Settings(c)
+	for _, e := range unread {
+		if errors.Is(e, fs.ErrPermission) {
+			return e
+		}
+	}
+	if f.guided(a.Console) {
+		return a.guideThrough(ctx, c, f)
+	}
+	key, err := a.setupPolicy(ctx, c.Policy.Path, f)
+	if err != nil {
+		return err
+	}
+	r := setupResult{Config: f.config, Policy: c.Policy.Path}
+	host, leave, err := a.signIn(ctx, c, f)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if err := a.setupNodes(ctx, f.config, c.Host.Proxmox, host); err != nil {
+		return err
+	}
+	if err := a.setupHost(ctx, c, host, f); err != nil {
+		return err
+	}
+	if !f.noGuest {
+		if r.Guest, err = a.makeFirstGuest(ctx, host); err != nil {
+			return err
+		}
+	}
+	leave()
+	if err := runDoctor(ctx, a.Console, doctorOptions{Config: f.config}); err != nil {
+		return err
+	}
+	r.Next = append(startCommands(f), firstRequest(r.Guest, key)...)
+	return a.Show(r, r.text)
+}
+
+// tries is how often a question is repeated after an invalid answer.
+const tries = 3
+
+// answer returns the value of a flag or asks for it, and checks it.
+func (a *app) answer(ctx context.Context, flag, given, question, usual string, check func(string) (string, error)) (string, error) {
+	if given == "" && !a.CanAsk() {
+		return "", console.Usagef("--%s is required without a terminal", flag)
+	}
+	for try := 1; ; try++ {
+		typed := given
+		if given == "" {
+			var err error
+			if typed, err = a.Ask(ctx, question, usual); err != nil {
+				return "", err
+			}
+		}
+		value, err := check(typed)
+		if err == nil {
+			return value, nil
+		}
+		if given != "" || try == tries || ctx.Err() != nil {
+			return "", console.Usagef("--%s: %w", flag, err)
+		}
+		a.say("%v", err)
+	}
+}
+
+// say prints progress to standard error.
+func (a *app) say(format string, args ...any) {
+	fmt.Fprintf(console.SafeWriter{W: a.Err}, format+"\n", args...)
+}
+
+// firstRequest returns the commands that destroy the test guest.
+func firstRequest(guest int, key string) []string {
+	if guest == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("writ request --qemu %d --reason 'my first order'", guest), "writ approve ID --key " + key}
+}
+
+const firstGuestText = "\nThe guest %d was made for this. writ request prints the ID.\n"
+
+func (r setupResult) text(w io.Writer) {
+	fmt.Fprintf(w, "\nAll is set up. Next:\n\n")
+	for _, command := range r.Next {
+		fmt.Fprintf(w, "  %s\n", command)
+	}
+	if r.Guest != 0 {
+		fmt.Fprintf(w, firstGuestText, r.Guest)
+	}
+}

@@ -1,0 +1,178 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+)
+
+// The package's units.
+const (
+	serviceUnit = "writ.service"
+	renewalUnit = "writ-certificate.timer"
+)
+
+// runsInSystemd reports whether systemd runs the service of a configuration.
+func runsInSystemd(ctx context.Context, configPath string) bool {
+	if configPath != config.PackagedPath {
+		return false
+	}
+	// The exit code is also 1 if any unit has failed.
+	state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output()
+	switch string(bytes.TrimSpace(state)) {
+	case "", "offline", "unknown":
+		return false
+	}
+	return true
+}
+
+func systemctl(ctx context.Context, args ...string) error {
+	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput() //nolint:gosec // constants
+	if err != nil {
+		return fmt.Errorf("systemctl %s: %w: %s\nThe log says why: journalctl -u writ -n 20", strings.Join(args, " "), err, bytes.TrimSpace(out))
+	}
+	return nil
+}
+
+// start makes the service run with the new files. Without systemd, it runs in this process until stop is called, if a
+// passkey needs it.
+func (g *guide) start(ctx context.Context) (stop func(), err error) {
+	stop = func() {}
+	switch {
+	case g.systemd:
+		g.say("Starting the service.")
+		commands := [][]string{{"enable", serviceUnit}, {"restart", serviceUnit}}
+		if g.route != nil && g.route.source != nil {
+			commands = append(commands, []string{"enable", "--now", renewalUnit})
+		} else if g.route != nil {
+			commands = append(commands, []string{"disable", "--now", renewalUnit})
+		}
+		for _, args := range commands {
+			if err := systemctl(ctx, args...); err != nil {
+				return nil, err
+			}
+		}
+	case g.needsPasskey:
+		s, err := service.Start(ctx, service.Options{Config: g.conf, Log: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			return nil, fmt.Errorf("start the service for your passkey: %w\nIf it is running, stop it, and run writ setup again", err)
+		}
+		stop = func() {
+			ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)
+			defer cancel()
+			_ = s.Stop(ending) // stopping is safe at any time
+		}
+	default:
+		return stop, nil
+	}
+	if g.service, err = apiclient.Local(g.conf); err == nil {
+		err = awaitReady(ctx, g.service)
+	}
+	if err != nil {
+		stop()
+	}
+	return stop, err
+}
+
+func (g *guide) isRunning(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	c, err := apiclient.Local(g.conf)
+	if err == nil {
+		_, err = c.Readiness(ctx)
+	}
+	return err == nil
+}
+
+// awaitReady waits until the service leads: only then does it put policies in force.
+func awaitReady(ctx context.Context, c *apiclient.Client) error {
+	late := time.After(time.Minute)
+	for {
+		ready, err := c.Readiness(ctx)
+		if err == nil && ready.Ready {
+			return nil
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-late:
+			return errors.Join(errors.New("the service is not ready after a minute: writ doctor says why"), err)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// checkPage opens the page under its public name, as a browser would.
+func (g *guide) checkPage(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	transport := &http.Transport{DisableKeepAlives: true}
+	if r := g.route; r != nil && r.source != nil && !trusted(r.pair, g.Now()) { // people were warned of that already
+		transport.TLSClientConfig = &tls.Config{RootCAs: chainOf(r.pair), MinVersion: tls.VersionTLS12}
+	}
+	if g.route.isTailscale() {
+		// Only the phone needs to resolve the name. This machine can't if Tailscale has no network device, or leaves DNS alone.
+		transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, g.conf.Listen)
+		}
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, g.conf.Serve.URL+"/readyz", nil)
+	if err != nil {
+		return err
+	}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	var ready httpapi.Readiness
+	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<16)).Decode(&ready); err != nil || len(ready.Checks) == 0 {
+		return fmt.Errorf("another program answers there (%s)", resp.Status)
+	}
+	return nil
+}
+
+// diagnose runs writ doctor, and only shows what fails.
+func (g *guide) diagnose(ctx context.Context) error {
+	var out bytes.Buffer
+	err := runDoctor(ctx, &console.Console{Out: &out, Err: io.Discard, Now: g.Now, JSON: true}, doctorOptions{Config: g.f.config})
+	var diagnosis Diagnosis
+	if json.Unmarshal(out.Bytes(), &diagnosis) != nil {
+		return err
+	}
+	for _, f := range diagnosis.Checks {
+		if f.State == Fail {
+			g.warn("%s: %s\nwrit doctor says what to do", f.Check, f.Found)
+		}
+	}
+	return nil
+}
+
+// startCommands returns the commands that start the service, for people to run.
+func startCommands(f setupFlags) []string {
+	switch {
+	case f.start != "":
+		return strings.Split(f.start, "\n")
+	case f.config == config.PackagedPath:
+		// enable --now wouldn't make a running service read what has changed.
+		return []string{"sudo systemctl enable writ", "sudo systemctl restart writ"}
+	}
+	return []string{"writ serve --config " + files.ShellQuote(f.config)}
+}

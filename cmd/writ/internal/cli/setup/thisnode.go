@@ -1,0 +1,63 @@
+package setup
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/pem"
+	"fmt"
+	"net"
+	"net/url"
+	"path/filepath"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+)
+
+// Where a node of Proxmox VE has its certificates and its API. Tests use other places.
+var (
+	nodeFolder = "/etc/pve/local"
+	nodeAPI    = "https://127.0.0.1:8006"
+)
+
+// nodeSource names the certificate that an administrator or ACME has given this node.
+func nodeSource() certificateSource {
+	return certificateSource{CertFile: filepath.Join(nodeFolder, "pveproxy-ssl.pem"), KeyFile: filepath.Join(nodeFolder, "pveproxy-ssl.key")}
+}
+
+// isThisNode reports whether a certificate is one of this machine's own as a node. That is the comparison that people would
+// otherwise make.
+func isThisNode(shown *api.Certificate) bool {
+	for _, path := range []string{nodeSource().CertFile, filepath.Join(nodeFolder, "pve-ssl.pem")} {
+		text, _ := files.ReadCertificates(path) // other machines have no such file
+		if block, _ := pem.Decode(text); block != nil && shown != nil {
+			sum := sha256.Sum256(block.Bytes)
+			if strings.ReplaceAll(fmt.Sprintf("% X", sum), " ", ":") == shown.Fingerprint {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// findThisNode returns the address of the API if this machine is a node, or "". It prefers a name that the node has a trusted
+// certificate for, because a pinned fingerprint would stop working when ACME renews that.
+func findThisNode(ctx context.Context) (string, *api.Certificate) {
+	if files.Stat(nodeFolder) == nil {
+		return "", nil
+	}
+	shown, err := api.ShownCertificate(ctx, nodeAPI)
+	if err != nil || !isThisNode(shown) {
+		return "", nil
+	}
+	pair, err := nodeSource().read(ctx)
+	if err != nil {
+		return nodeAPI, shown
+	}
+	local, _ := url.Parse(nodeAPI)
+	named := "https://" + net.JoinHostPort(nameIn(pair.Leaf), local.Port())
+	if again, err := api.ShownCertificate(ctx, named); err == nil && again.Trusted && again.Fingerprint == shown.Fingerprint {
+		return named, again
+	}
+	return nodeAPI, shown
+}

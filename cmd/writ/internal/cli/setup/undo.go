@@ -1,0 +1,115 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+)
+
+// undo removes what setup made on the host for this ledger: users, tokens, roles, and the guest for the first order. It
+// holds the ledger meanwhile, so that no service can start an operation that would need them.
+func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
+	c, err := config.Load(f.config, os.Environ())
+	if err != nil {
+		return err
+	}
+	store, err := ledger.Open(ctx, c, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return fmt.Errorf("%w\nIf the service is running, stop it first", err)
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	unfinished, err := service.UnfinishedOps(ctx, store, c.Store.Views)
+	if err != nil {
+		return fmt.Errorf("nothing was removed: the ledger doesn't show what is in flight: %w", err)
+	}
+	if len(unfinished) > 0 {
+		a.say("Operations still need the service's users on the host:\n")
+		for _, o := range unfinished {
+			a.say("  %s  %s of %s: %s", o.Nonce.Short(), o.Class, o.Target, o.Why)
+		}
+		return errors.New("nothing was removed: start the service, and settle these first (writ recovery ls)")
+	}
+
+	host, leave, err := a.signIn(ctx, c, f)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	have, err := host.access(ctx)
+	if err != nil {
+		return err
+	}
+	names := namesOnHost(string(store.LedgerID()))
+	steps := undoSteps(names, have)
+	hadGuest, err := a.removeFirstGuest(ctx, host, f.yes)
+	if err != nil {
+		return fmt.Errorf("remove %s: %w", firstGuest, err)
+	}
+	if len(steps) == 0 {
+		if hadGuest {
+			return nil
+		}
+		a.say("The host has nothing that writ setup made for this ledger.")
+		return nil
+	}
+	if err := a.changeHost(ctx, c.Host.Proxmox, host, steps, f.yes); err != nil {
+		return err
+	}
+	p := c.Host.Proxmox
+	for path, made := range map[string]bool{p.TokenSecretFile: p.TokenID == names.reader, p.PasswordFile: p.User == names.launcher} {
+		if made && !files.Missing(path) {
+			err = errors.Join(err, os.Remove(path)) // the host no longer accepts what it holds
+		}
+	}
+	a.say("The ledger, the configuration and the policy stay. To use them again, run writ setup.")
+	return err
+}
+
+// undoSteps returns the steps that remove users, tokens and roles with the names that setup uses, unless
+// others need them.
+func undoSteps(names hostNames, have *access.Access) []access.Step {
+	var steps []access.Step
+	reader, token, _ := strings.Cut(names.reader, "!")
+	ours := func(who string) bool {
+		return who == names.reader || who == reader || who == names.launcher || strings.HasPrefix(who, names.launcher+"!")
+	}
+	if _, there := have.Users[names.launcher]; there {
+		steps = append(steps, access.RemoveUser(names.launcher))
+	}
+	// Other ledgers have tokens of the same reader.
+	user, there := have.Users[reader]
+	_, hasToken := user.Tokens[token]
+	others := len(user.Tokens) > 1 || len(user.Tokens) == 1 && !hasToken || len(user.Groups) > 0 ||
+		slices.ContainsFunc(have.ACL, func(e access.Entry) bool { return e.Who == reader && !strings.HasPrefix(e.Role, names.roles) })
+	switch {
+	case there && !others:
+		steps = append(steps, access.RemoveUser(reader))
+	case there:
+		if hasToken {
+			steps = append(steps, access.RemoveToken(reader, token))
+		}
+		for _, e := range have.ACL {
+			if e.Kind == "user" && e.Who == reader && strings.HasPrefix(e.Role, names.roles) {
+				steps = append(steps, access.Revoke(e))
+			}
+		}
+	}
+	for _, role := range slices.Sorted(maps.Keys(have.Roles)) {
+		used := slices.ContainsFunc(have.ACL, func(e access.Entry) bool { return e.Role == role && (e.Kind == "group" || !ours(e.Who)) })
+		if strings.HasPrefix(role, names.roles) && !used {
+			steps = append(steps, access.RemoveRole(role))
+		}
+	}
+	return steps
+}

@@ -1,0 +1,124 @@
+package signing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// field and why split an error that begins with the name of a field.
+func field(err error) string { name, _, _ := strings.Cut(err.Error(), ": "); return name }
+
+func why(err error) string { _, text, _ := strings.Cut(err.Error(), ": "); return text }
+
+// policyOfHost returns the policy of the configuration, or nil if this user can't read it.
+func policyOfHost(f pvehost.Flags) *gate.Policy {
+	if f.Config == "" {
+		return nil
+	}
+	c, err := config.Load(f.Config, os.Environ())
+	if err != nil {
+		return nil
+	}
+	return config.PolicyInForce(c.Policy.Path)
+}
+
+// fillFromHost reads the target and adds its node and description to the document. It returns what
+// currently prevents the operation.
+func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Document) ([]string, error) {
+	pve, err := f.host.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer pve.Close()
+	if d.Target.Guest != nil {
+		if d.Target.Node, err = pvehost.FindNode(ctx, pve, *d.Target.Guest, f.what.Node); err != nil {
+			return nil, err
+		}
+	}
+	if err := d.Intent().Check(); err != nil {
+		return nil, a.explainMalformed(f, &signedop.MalformedError{Field: field(err), Why: why(err)})
+	}
+	seen, err := request.Look(ctx, pve, d.Intent())
+	var cannot *request.RefusedError
+	switch {
+	case errors.Is(err, host.ErrNoExecutor):
+		return nil, fmt.Errorf("%w. To sign it all the same leave --config and --url out, and say what to expect by flags", err)
+	case errors.As(err, &cannot) && strings.HasPrefix(cannot.Field, "params."):
+		return nil, fmt.Errorf("--%s %s", strings.TrimPrefix(cannot.Field, "params."), cannot.Why)
+	case err != nil:
+		return nil, err
+	case seen.Template:
+		fmt.Fprintf(a.Err, "Note: %s %d is a template.\n", seen.Type, seen.VMID)
+	}
+	d.Target.Node = seen.Node
+	d.Expect = signedop.ExpectSeen(d.Intent(), seen, f.strict)
+	if f.plan {
+		err = a.expectPlan(ctx, pve, d)
+		seen.Plan = d.Expect.Plan
+	} else {
+		a.showBackups(ctx, pve, d.Intent())
+		order.PlanGaps(console.SafeWriter{W: a.Err}, append(pve.Signer.Hidden(), proxmox.NotSeen(pve.Cluster, seen.NotSeen, seen.Unread)...))
+	}
+	return withBinAdvice(host.Unmet(d.Intent(), *d, seen), d.Intent(), seen), err
+}
+
+// withBinAdvice replaces the advice to remove a protection that belongs to the recycle bin.
+func withBinAdvice(obstacles []string, in op.Intent, seen op.Observed) []string {
+	i := slices.IndexFunc(obstacles, op.ObstacleOn(op.FieldProtection))
+	if i < 0 || seen.InBin == "" || in.Target.Guest == nil {
+		return obstacles
+	}
+	guest := fmt.Sprintf("--%s %d", seen.Type, seen.VMID)
+	advice := "keep it first (writ keep " + guest + ")"
+	if in.Class == op.GuestDestroy {
+		advice = "keep it (writ keep " + guest + "), or have it destroyed now (writ bin destroy " + guest + ")"
+	}
+	obstacles[i] = op.Obstacle(op.FieldProtection, "the guest is in the recycle bin: %s", advice)
+	return obstacles
+}
+
+// findGuest makes the guest that the argument names the target, if there is an argument.
+func findGuest(ctx context.Context, from pvehost.Flags, what *order.Flags, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	if !from.Given() {
+		return console.Usagef("%q can't be looked up without the host: name the guest with --qemu VMID or --lxc VMID", args[0])
+	}
+	pve, err := from.Open()
+	if err != nil {
+		return err
+	}
+	defer pve.Close()
+	listed, err := pve.NamedGuests(ctx)
+	if err != nil {
+		return from.Explain(err)
+	}
+	all := make([]order.NamedGuest, len(listed))
+	for i, g := range listed {
+		all[i] = order.NamedGuest{Guest: g.Guest, Name: g.Name}
+	}
+	g, err := order.FindGuestOnHost(all, args[0], func(vmid int) (string, error) {
+		now, _, err := pve.DescribeGuest(ctx, vmid)
+		return now.Seen.Name, err
+	})
+	if err == nil {
+		what.SetGuests(g)
+	}
+	return err
+}

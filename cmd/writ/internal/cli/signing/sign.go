@@ -1,0 +1,231 @@
+package signing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+type signFlags struct {
+	order.SignFlags
+
+	what                  order.Flags
+	audience, role, nonce string
+	strict, plan          bool
+	standing              string // file of terms
+	unfreeze              uint64
+
+	expect order.ExpectFlags
+	host   pvehost.Flags
+}
+
+// A signResult is the output for a writ.
+type signResult struct {
+	*order.SignedFile
+
+	Class     op.Class        `json:"class"`
+	Target    op.Target       `json:"target"`
+	Expect    signedop.Expect `json:"expect"`
+	Audience  string          `json:"audience"`
+	ExpiresAt time.Time       `json:"expires_at"`
+	Obstacles []string        `json:"obstacles,omitempty"`
+}
+
+const signLong = `Makes a writ: a signed order for one operation on one guest, volume, pool or disk, once. It is a
+file. Nothing happens until it is submitted, and everyone who has the file can do that.
+
+VMIDs and the names of volumes, snapshots and devices can be reused within seconds, so the writ
+also describes the target. The description is read from the host: that of --config (default:
+writ.yaml in this folder, or /etc/writ/writ.yaml), or of --url with a token. Offline, give --node
+and the --expect-... flags. docs/classes.md lists what each class must expect.
+
+To sign elsewhere, such as with a key on a FIDO token or on another machine:
+
+  writ sign --unsigned --out x.writ --pae x.pae ...
+  ssh-keygen -Y sign -n writ-op@v1 -f ~/.ssh/id_ed25519_sk x.pae
+  writ cosign x.writ --attach x.pae.sig --key-pub ~/.ssh/id_ed25519_sk.pub
+
+With --standing it makes a standing order: a client of the Proxmox VE gateway may then run certain
+operations without asking. The terms are in a file:
+
+  client: terraform                       # its name, or its user or token on the host
+  classes: [guest-destroy, guest-stop]
+  only: {own: true}                       # guests that it created through the gateway
+  on: {pools: [ci]}                       # optional with own
+  guests: [{type: qemu, vmid: 105}]       # older ones that count as its own; --config reads them
+  limits: [{ops: 10, per: 1h}, {ops: 100}]
+
+writ standing add puts it in force.`
+
+func newSignCmd(a *app) *cobra.Command {
+	var f signFlags
+	cmd := &cobra.Command{
+		Use:   "sign [--class CLASS] GUEST|--volume ID|--pool KIND/NAME|--disk DEVICE --reason TEXT --key FILE",
+		Short: "Sign a writ for one destructive operation",
+		Long:  signLong,
+		Example: `  writ sign --config writ.yaml --qemu 105 --requested-by alice \
+      --reason "OPS-123: retire web-3" --key ~/.ssh/writ_bob
+  writ sign --config writ.yaml --class snapshot-rollback --qemu 105 \
+      --snapshot before-upgrade --requested-by alice --reason "OPS-124: undo" --key ~/.ssh/writ_bob
+  writ sign --config writ.yaml --standing terms.yaml --valid-for 30d --requested-by alice \
+      --reason "nightly CI" --key ~/.ssh/writ_bob
+  writ sign --audience lab/3f9c2ab41d6e4a70 --node pve1 --qemu 105 --requested-by alice \
+      --expect-name web-3 --expect-smbios-uuid 5c6f2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42 \
+      --expect-volume local-lvm:vm-105-disk-0 --reason "OPS-123" --agent-key SHA256:...`,
+		Args: order.GuestArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.takeDefault(cmd)
+			if err := findGuest(cmd.Context(), f.host, &f.what, args); err != nil {
+				return err
+			}
+			check, sign := f.check, a.sign
+			if f.isOther() {
+				check, sign = f.checkOther, a.signOther
+			}
+			err := check(cmd)
+			if err == nil && f.audience == "" {
+				f.audience, err = apiclient.AudienceOf(cmd.Context(), a.Console, f.host.Config)
+			}
+			if err != nil {
+				return err
+			}
+			return f.host.Explain(sign(cmd.Context(), f))
+		},
+	}
+	f.register(cmd)
+	return cmd
+}
+
+func (f *signFlags) register(cmd *cobra.Command) {
+	fl := cmd.Flags()
+	f.what.Register(cmd, op.GuestDestroy)
+	fl.StringVar(&f.audience, "audience", "", "who may carry it out: agent/ledger, as writ serve prints it (default: the service of --config is asked)")
+	fl.StringVar(&f.role, "role", "operator", "the role in which you sign, as named in the policy")
+	fl.StringVar(&f.Reason, "reason", "", "why, in one line, for the record (required)")
+	fl.StringVar(&f.nonce, "nonce", "", "the op's identity, 32 to 128 hex digits (default: 128 random bits)")
+	fl.BoolVar(&f.strict, "strict", false, "expect every detail of a guest that was read, so that any change to it voids the order")
+	fl.BoolVar(&f.plan, "plan", false, "show what would be taken away, as writ plan does, and expect that nothing more, less or else is")
+	fl.StringVar(&f.standing, "standing", "", "sign a standing order with the terms in this file: what a program may order by itself")
+	fl.Uint64Var(&f.unfreeze, "unfreeze", 0, "sign the end of the freeze of this number, as writ standing ls shows it")
+	f.SignFlags.Register(cmd, "writ", "CLASS-TARGET-NONCE.writ")
+	f.host.Register(cmd)
+	new(apiclient.Flags).CompleteGuests(cmd)
+	f.expect.Register(cmd)
+}
+
+// takeDefault uses the installed configuration unless the command line names a host or node.
+func (f *signFlags) takeDefault(cmd *cobra.Command) {
+	// --node is only required offline.
+	if !f.isOther() && f.what.Node == "" && len(console.Given(cmd, order.ExpectFlagNames()...)) == 0 {
+		f.host.TakeDefault()
+	}
+}
+
+// checkAudience requires --audience without a configuration.
+func (f *signFlags) checkAudience(cmd *cobra.Command) error {
+	if f.audience == "" && (f.host.Config == "" || cmd.Flags().Changed("audience")) { // such as of a variable that is not set
+		return console.Usagef("--audience is required: agent/ledger, as writ serve prints it when it starts")
+	}
+	return nil
+}
+
+// check validates flags.
+func (f *signFlags) check(cmd *cobra.Command) error {
+	if expected := console.Given(cmd, order.ExpectFlagNames()...); len(expected) > 0 && f.host.Given() {
+		return console.Usagef("%s: what is expected is read from the host; leave it out, or sign offline without --config and --url", expected[0])
+	}
+	if _, err := f.what.Intent(); err != nil {
+		return err
+	}
+	if err := f.Check(cmd); err != nil {
+		return err
+	}
+	switch {
+	case f.expect.Plan == "" && len(console.Given(cmd, "expect-plan")) > 0: // such as of a variable that is not set
+		return console.Usagef("--expect-plan is empty, and nothing would be expected; give the digest that writ plan has shown")
+	case !f.host.Given() && f.what.Node == "":
+		return console.Usagef("--node is required when the host is not read; or give --config, or --url and a token")
+	case !f.host.Given() && f.strict:
+		return console.Usagef("--strict is about what is read from the host: give --config, or --url and a token")
+	case !f.host.Given() && f.plan:
+		return console.Usagef("--plan reads the host: give --config, or --url and a token; offline give what writ plan has shown by --expect-plan")
+	}
+	return cmp.Or(f.checkAudience(cmd), f.host.Check(cmd))
+}
+
+func (a *app) sign(ctx context.Context, f signFlags) error {
+	d, err := f.document(a.Now())
+	if err != nil {
+		return err
+	}
+	var obstacle []string
+	if f.host.Given() {
+		obstacle, err = a.fillFromHost(ctx, f, &d)
+	} else {
+		d.Expect, err = f.expect.Expect(d.Intent())
+	}
+	if err != nil {
+		return err
+	}
+	if err := d.Check(); err != nil {
+		return a.explainMalformed(f, err)
+	}
+	if f.Out == "" {
+		f.Out = fmt.Sprintf("%s-%s-%s.writ", d.Class, targetFileName(d.Target), string(d.Nonce)[:8])
+	}
+	if err := f.CheckNew(); err != nil {
+		return err
+	}
+	raw, err := signedop.Seal(d)
+	if err != nil {
+		return err
+	}
+	fmt.Fprint(a.Err, "\nRead this before you sign it. Once it has run, the losses can't be undone.\n\n")
+	order.Describe(a.Err, d, a.Now())
+	for _, o := range obstacle {
+		fmt.Fprintf(a.Err, "\n  Note: %s.\n", notice.Plain(o))
+	}
+	fmt.Fprintln(a.Err)
+	signed, err := a.signFile(ctx, f, raw)
+	if err != nil {
+		return err
+	}
+	return a.Show(signResult{
+		SignedFile: signed, Class: d.Class, Target: d.Target, Expect: d.Expect, Audience: d.Audience, ExpiresAt: d.ExpiresAt, Obstacles: obstacle,
+	}, signed.Text)
+}
+
+// signFile signs and writes a document, and adds the policy's warnings.
+func (a *app) signFile(ctx context.Context, f signFlags, raw []byte) (*order.SignedFile, error) {
+	signed, err := f.Sign(ctx, a.Console, raw)
+	if err != nil {
+		return nil, err
+	}
+	signed.Warnings = order.Warnings(policyOfHost(f.host), a.Now(), signed.Of)
+	return signed, nil
+}
+
+// targetFileName returns a target's part of a file name.
+func targetFileName(t op.Target) string {
+	switch {
+	case t.Guest != nil:
+		return strconv.Itoa(t.Guest.VMID)
+	case t.Pool != nil:
+		return t.Pool.Name
+	}
+	name := t.Volume + t.Disk // one of them
+	return name[strings.LastIndexAny(name, ":/")+1:]
+}

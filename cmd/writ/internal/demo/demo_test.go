@@ -1,0 +1,152 @@
+package demo
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+)
+
+// leavesNothing checks that the demos of this test and its subtests remove their temporary files.
+func leavesNothing(t *testing.T) {
+	t.Helper()
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	t.Cleanup(func() {
+		left, err := os.ReadDir(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(left) != 0 {
+			t.Errorf("the demo left %v behind, want nothing", left)
+		}
+	})
+}
+
+// Most people meet writ this way.
+func TestDemoStartsWithAClick(t *testing.T) {
+	if title := allScenes()[0].title; !strings.HasPrefix(title, "Click Remove in Proxmox VE") {
+		t.Errorf("the first scene is %q", title)
+	}
+}
+
+// Each case causes damage behind the service's back, and names the claim that must fail.
+func TestDemoClaimsCanFail(t *testing.T) {
+	leavesNothing(t)
+	last := len(allScenes()) - 1
+	cases := []struct {
+		name     string
+		scene    int // from 0; only this one is played
+		sabotage func(ctx context.Context, w *world) error
+		claim    string
+	}{
+		{"guest destroyed after an unsigned order", 1, destroyBehind(105), "VM 105 is there as before"},
+		{"unsigned order reaches the host", 1, deleteBehind("/nodes/pve2/qemu/105"), "the host was not asked to change anything"},
+		{"request sent twice", 2, deleteBehind("/nodes/pve2/qemu/105"), "the host was asked to destroy VM 105 once"},
+		{"repeated submission reaches the host", 3, deleteBehind("/nodes/pve1/qemu/106"), "the host was asked to destroy VM 106 once"},
+		{"guest destroyed by a forgery", 4, destroyBehind(108), "VM 108 is there as before"},
+		{"next machine destroyed by a retry", 5, destroyBehind(107), "THE NEXT MACHINE LIVES, and nothing ever touched it"},
+		{"next machine loses a disk", 5, editBehind(107), "THE NEXT MACHINE LIVES, and nothing ever touched it"},
+		{"late delete passes the gateway", 5, deleteBehind("/nodes/pve1/qemu/107"), "the host was asked to destroy VM 107 once"},
+		{"guest destroyed while it waited", 7, destroyBehind(201), "the machine is there, with all its disks"},
+		{"effect without an op", last, destroyBehind(104), "no effect on the host came from anything but an op on record"},
+	}
+	for _, tt := range cases {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			s := allScenes()[tt.scene]
+			play := s.play
+			s.play = func(ctx context.Context, w *world) error {
+				if err := play(ctx, w); err != nil {
+					return err
+				}
+				return tt.sabotage(ctx, w)
+			}
+			scenes := []scene{s}
+			if tt.scene == last { // needs scene 3
+				scenes = []scene{allScenes()[2], s}
+			}
+			var out, errs bytes.Buffer
+			c := &console.Console{In: strings.NewReader(""), Out: &out, Err: &errs, Now: time.Now}
+			err := playScenes(t.Context(), c, Options{Listen: "127.0.0.1:0"}, scenes)
+			var shown *console.ExitError
+			if !errors.As(err, &shown) || shown.Code != console.ExitFailed {
+				t.Errorf("the demo ended with %v, want exit code %d", err, console.ExitFailed)
+			}
+			if want := "NOT TRUE: " + tt.claim; !strings.Contains(out.String(), want) {
+				t.Errorf("got:\n%s\nwant it to hold %q", out.String(), want)
+			}
+			if !strings.Contains(out.String(), "DID NOT HOLD") {
+				t.Errorf("got:\n%s\nwant the end to say that claims did not hold", out.String())
+			}
+		})
+	}
+}
+
+// destroyBehind destroys a guest without the service.
+func destroyBehind(vmid int) func(context.Context, *world) error {
+	return func(_ context.Context, w *world) error {
+		if !w.sim.DestroyGuest(vmid) {
+			return errors.New("no such guest to sabotage")
+		}
+		return nil
+	}
+}
+
+// deleteBehind sends a destroy request without the service.
+func deleteBehind(path string) func(context.Context, *world) error {
+	return func(ctx context.Context, w *world) error {
+		secret, err := files.ReadSecret(w.path("pve-token-secret"))
+		if err != nil {
+			return err
+		}
+		w.sim.Do(ctx, pvesim.Request{
+			Method: http.MethodDelete, Path: "/api2/json" + path,
+			Header: http.Header{"Authorization": {"PVEAPIToken=" + simcluster.TokenID + "=" + string(secret)}},
+		})
+		return nil
+	}
+}
+
+// editBehind removes the disk from a guest's configuration.
+func editBehind(vmid int) func(context.Context, *world) error {
+	return func(_ context.Context, w *world) error {
+		if !w.sim.EditGuest(vmid, map[string]string{"scsi0": ""}) {
+			return errors.New("no such guest to sabotage")
+		}
+		return nil
+	}
+}
+
+func TestDemoFailsIfSceneCantBePlayed(t *testing.T) {
+	leavesNothing(t)
+	for name, s := range map[string]scene{
+		"play fails": {play: func(context.Context, *world) error { return errors.New("no stage") }},
+		"claims can't be checked": {
+			play:   func(context.Context, *world) error { return nil },
+			claims: func(context.Context, *world) ([]claim, error) { return nil, errors.New("no witness") },
+		},
+		"nothing is claimed": {
+			play:   func(context.Context, *world) error { return nil },
+			claims: func(context.Context, *world) ([]claim, error) { return nil, nil },
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := &console.Console{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard, Now: time.Now}
+			if err := playScenes(t.Context(), c, Options{Listen: "127.0.0.1:0"}, []scene{s}); err == nil {
+				t.Error("the demo ended well, want an error")
+			}
+		})
+	}
+}

@@ -1,0 +1,305 @@
+package demo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// lateDeletes is how often the controller repeats its delete, as in the incident.
+const lateDeletes = 11
+
+func sceneReused() scene {
+	const vmid = 107
+	var atHost, atGateway incident
+	var standing op.Nonce
+	var refused []*ops.ChangeItem
+	var late signedop.Document
+	return scene{
+		title: "The incident: another machine has the number now",
+		story: "In September 2026 a controller destroyed eleven healthy VMs: each delete was sent again\n" +
+			"after Proxmox had given the freed VMID 107 to the next machine. Here it is once more, the\n" +
+			"same controller at Proxmox VE itself and at writ's gateway, which speaks the same API.",
+		play: func(ctx context.Context, w *world) (err error) {
+			if atHost, err = w.withoutWrit(ctx, vmid); err != nil {
+				return err
+			}
+			w.show.say("at a host of its own, without writ: %d deletes, %d machines lost, %d of them other people's", atHost.deletes(), atHost.lost+1, atHost.lost)
+			w.row(fmt.Sprintf("without writ: DELETE %d, sent %d times", vmid, atHost.deletes()), "-", fmt.Sprintf("%d machines destroyed", atHost.lost+1))
+
+			if standing, err = w.letDestroyItsOwn(ctx); err != nil {
+				return err
+			}
+			w.show.say("bob and carol sign a standing order: the controller may destroy what it has made")
+			c, err := addController(w.sim, controllerID, w.service.GatewayURL, w.client, vmid)
+			if err != nil {
+				return err
+			}
+			if err := c.makeMachine(ctx); err != nil {
+				return err
+			}
+			if late, err = w.order(ctx, vmid, "OPS-126: scale down worker-1"); err != nil {
+				return err
+			}
+			if atGateway, err = playIncident(ctx, w.sim, c); err != nil {
+				return err
+			}
+			w.show.say("at the gateway: %d deletes, %d accepted, %d refused", atGateway.deletes(), atGateway.accepted, atGateway.refused)
+			w.show.answer("the last of them", atGateway.last)
+			if refused, err = w.refusedAttempts(ctx, vmid); err != nil {
+				return err
+			}
+			if len(refused) > 0 {
+				c := refused[0]
+				w.show.say("writ changes ls --outcome refused lists %d rows like this one:", len(refused))
+				w.show.say("%s!%s from %s, %s: %s %s", c.User, c.Token, c.Address, c.Outcome, c.Method, c.Path)
+			}
+			w.row(fmt.Sprintf("at the gateway: the same %d deletes", atGateway.deletes()),
+				fmt.Sprintf("%d accepted, %d refused", atGateway.accepted, atGateway.refused), w.effectsText())
+
+			// People can be late too.
+			writ, err := w.seal(late, "bob", "carol")
+			if err != nil {
+				return err
+			}
+			before := len(w.effects())
+			got, err := w.deliver(ctx, late.Intent(), writ)
+			if err != nil {
+				return err
+			}
+			w.show.answer("a late writ for worker-1", got)
+			w.row("a writ for \"worker-1\", too late", decisionText(got), w.effectsSince(before))
+			return nil
+		},
+		claims: func(ctx context.Context, w *world) ([]claim, error) {
+			o, err := w.onRecord(ctx, late.Nonce)
+			if err != nil {
+				return nil, err
+			}
+			ended := o.State.String()
+			if o.Failed != nil {
+				ended = fmt.Sprintf("%s, effect %s, sent: %t", o.Failed.Kind, o.Failed.Effect, o.Launching != nil)
+			}
+			ops, err := w.opsOnRecord(ctx)
+			if err != nil {
+				return nil, err
+			}
+			var ordered []string // under the standing order
+			for _, o := range ops {
+				if o.Started != nil && o.Started.Standing != nil && o.Started.Standing.Order == standing {
+					ordered = append(ordered, o.State.String())
+				}
+			}
+			return []claim{
+				claimEqual("at the host itself 11 machines of others were destroyed", atHost.lost, lateDeletes),
+				claimEqual("at the gateway the controller's own machine was destroyed, once", w.destroyed(atGateway.own), 1),
+				w.claimAlive("THE NEXT MACHINE LIVES, and nothing ever touched it", atGateway.next),
+				claimEqual("the host was asked to destroy VM 107 once", w.deleteRequests(vmid), 1),
+				claimEqual("the 11 refused deletes are on record, with user, address and reason", len(refused), lateDeletes),
+				claimEqual("the ledger holds one op under the standing order", fmt.Sprint(ordered), fmt.Sprint([]string{op.StateSucceeded.String()})),
+				claimEqual("the late writ: stopped right before launch, nothing sent", ended, "precondition, effect none, sent: false"),
+			}, nil
+		},
+	}
+}
+
+// refusedAttempts returns the recorded refusals for a guest that name user, address and reason.
+func (w *world) refusedAttempts(ctx context.Context, vmid int) (all []*ops.ChangeItem, _ error) {
+	var page ops.Activity
+	_, err := w.call(ctx, http.MethodGet, fmt.Sprintf("/v1/activity?outcome=refused&vmid=%d", vmid), w.token, nil, &page)
+	for _, item := range page.Items {
+		if c := item.Change; c != nil && c.User != "" && c.Address != "" && c.Reason != "" {
+			all = append(all, c)
+		}
+	}
+	return all, err
+}
+
+// An incident is what happened to a controller's machine, and to later ones with its VMID.
+type incident struct {
+	own, next         pvesim.Guest // the controller's machine, and the newest that got its number
+	accepted, refused int          // of the deletes
+	last              answer       // to a delete
+	lost              int          // machines of others that were destroyed
+}
+
+func (i incident) deletes() int { return i.accepted + i.refused }
+
+// playIncident lets a controller delete its machine repeatedly. When the VMID is free, the next machine gets
+// it, as Proxmox VE does by default.
+func playIncident(ctx context.Context, sim *pvesim.Sim, c controller) (i incident, err error) {
+	var made bool
+	if i.own, made = sim.Guest(c.vmid); !made {
+		return i, errors.New("the simulated host did not make the controller's machine")
+	}
+	for range 1 + lateDeletes {
+		if _, taken := sim.Guest(c.vmid); !taken {
+			i.next, err = sim.AddGuest(pvesim.Guest{VMID: c.vmid, Node: i.own.Node, Name: "payments-db", Disks: []string{"local-lvm:8"}, MACs: []string{""}})
+			if err != nil {
+				return i, err
+			}
+			if !slices.Equal(i.next.Disks, i.own.Disks) {
+				return i, errors.New("the simulated host gave the new disk another name than the old one had: the scene shows nothing")
+			}
+		}
+		got, err := c.remove(ctx)
+		if err != nil {
+			return i, err
+		}
+		if i.last = got.answer(); got.code == http.StatusOK {
+			i.accepted++
+		} else {
+			i.refused++
+		}
+		if err := c.await(ctx, got); err != nil {
+			return i, err
+		}
+	}
+	for _, e := range sim.Effects() {
+		if e.Kind == cluster.GuestDestroyed && e.VMID == c.vmid && e.Instance != i.own.Instance {
+			i.lost++
+		}
+	}
+	return i, nil
+}
+
+// withoutWrit plays the incident against a separate simulated host. This also shows that the host's account
+// would reveal a failure of writ.
+func (w *world) withoutWrit(ctx context.Context, vmid int) (i incident, err error) {
+	sim, err := pvesim.New(pvesim.Options{Seed: 2}) // tasks are over before they are answered
+	if err != nil {
+		return i, err
+	}
+	defer sim.Close()
+	server, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
+	if err != nil {
+		return i, err
+	}
+	defer func() { err = errors.Join(err, server.Close()) }()
+	c, err := addController(sim, controllerID, server.URL, w.client, vmid)
+	if err != nil {
+		return i, err
+	}
+	if err := c.makeMachine(ctx); err != nil {
+		return i, err
+	}
+	return playIncident(ctx, sim, c)
+}
+
+// letDestroyItsOwn adds a standing order for the controller's own machines.
+func (w *world) letDestroyItsOwn(ctx context.Context) (op.Nonce, error) {
+	return w.letDestroy(ctx, signedop.StandingOrder{Client: controllerID, Only: signedop.Only{Own: true}, Reason: "OPS-125: the controller scales down by itself"})
+}
+
+// letDestroy completes and adds a standing order to destroy guests.
+func (w *world) letDestroy(ctx context.Context, s signedop.StandingOrder) (op.Nonce, error) {
+	now := w.show.now().UTC().Truncate(time.Second)
+	s.Version, s.Nonce, s.Audience = signedop.StandingOrderVersion, order.NewNonce(), w.site.Audience()
+	s.Classes, s.Limits = []op.Class{op.GuestDestroy}, []signedop.Limit{{Ops: 20, Per: "1h"}}
+	s.Role, s.RequestedBy, s.NotBefore, s.ExpiresAt = "operator", "alice", now, now.Add(time.Hour)
+	signed, err := signedop.SealStandingOrder(s, w.signers("bob", "carol")...)
+	if err != nil {
+		return "", err
+	}
+	var got struct{ Nonce, Reason, Detail string }
+	if _, err := w.call(ctx, http.MethodPost, "/v1/standing", w.token, map[string][]byte{"envelope": signed}, &got); err != nil {
+		return "", err
+	}
+	if got.Nonce != string(s.Nonce) {
+		return "", fmt.Errorf("the standing order was refused: %s: %s", got.Reason, got.Detail)
+	}
+	return s.Nonce, nil
+}
+
+func countDestroyed(sim *pvesim.Sim) int {
+	n := 0
+	for _, e := range sim.Effects() {
+		if e.Kind == cluster.GuestDestroyed {
+			n++
+		}
+	}
+	return n
+}
+
+// effectsSince returns what happened on the host after the first n effects of the
+// scene.
+func (w *world) effectsSince(n int) string {
+	seen := w.seenEffects
+	w.seenEffects += n
+	defer func() { w.seenEffects = seen }()
+	return w.effectsText()
+}
+
+// sceneAccount compares the two witnesses as a whole, with the service stopped,
+// and then lets it start again.
+func sceneAccount() scene {
+	var ops []op.Op
+	var again answer
+	return scene{
+		title: "The account, and a restart",
+		story: "The service is stopped. Its ledger is read from disk and compared with what happened\n" +
+			"on the host, one by one. Then it starts again, and the writ of scene 3 comes once more.",
+		play: func(ctx context.Context, w *world) (err error) {
+			if err := w.stopService(ctx); err != nil {
+				return err
+			}
+			if err := w.onDisk(func() error { ops, err = w.opsOnRecord(ctx); return err }); err != nil {
+				return err
+			}
+			w.show.say("on disk: %d ops; on the host: %d machines destroyed", len(ops), countDestroyed(w.sim))
+			if err := w.startService(ctx); err != nil {
+				return err
+			}
+			if again, err = w.deliver(ctx, w.kept.intent, w.kept.writ); err != nil {
+				return err
+			}
+			w.show.answer("the writ of scene 3", again)
+			w.row("the writ of scene 3, after a restart", decisionText(again), w.effectsText())
+			return nil
+		},
+		claims: func(_ context.Context, w *world) ([]claim, error) {
+			var succeeded, destroyed []string // UPIDs
+			var tokens []string               // of changes without a task
+			unended, strangers := 0, 0
+			for _, o := range ops {
+				if o.Applied() {
+					succeeded = append(succeeded, o.Running.UPID)
+				} else if o.State == op.StateSucceeded {
+					tokens = append(tokens, o.Launching.Credential)
+				}
+				if o.State.InFlight() {
+					unended++
+				}
+			}
+			for _, e := range w.sim.Effects() {
+				if e.Kind == cluster.GuestDestroyed {
+					destroyed = append(destroyed, e.UPID)
+				}
+				if !slices.Contains(succeeded, e.UPID) && (e.UPID != "" || !slices.Contains(tokens, e.Auth)) {
+					strangers++
+				}
+			}
+			slices.Sort(succeeded)
+			slices.Sort(destroyed)
+			return []claim{
+				claimEqual("each machine destroyed has its succeeded op, and each of these its machine",
+					strings.Join(destroyed, ", "), strings.Join(succeeded, ", ")),
+				claimEqual("no effect on the host came from anything but an op on record", strangers, 0),
+				claimEqual("every op has ended", unended, 0),
+				claimEqual("after the restart: already applied", again.word(), "already-applied"),
+				w.claimUntouched(),
+			}, nil
+		},
+	}
+}

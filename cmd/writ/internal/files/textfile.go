@@ -1,0 +1,142 @@
+package files
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// This file decodes text files from any common editor, shell or spreadsheet.
+
+// An EncodingError means that the encoding of a file is unknown. Guessing could silently change
+// names and secrets.
+type EncodingError struct {
+	Line int // from 1
+	Byte byte
+}
+
+func (e *EncodingError) Error() string {
+	return fmt.Sprintf("line %d: %s; save it as UTF-8", e.Line, e.Why())
+}
+
+// Why returns the problem without the line.
+func (e *EncodingError) Why() string {
+	return fmt.Sprintf("byte %#02x is not UTF-8: the file seems to be saved as \"ANSI\", in a code page such as Windows-1252", e.Byte)
+}
+
+var (
+	errUTF32  = errors.New("the file is saved in UTF-32; save it as UTF-8")
+	errUTF16  = errors.New("the file is damaged: it is in UTF-16, and half a character is missing; save it again, as UTF-8")
+	errBinary = errors.New("this is no text file: it holds NUL bytes")
+)
+
+// DecodeText converts UTF-8 and UTF-16, with or without a byte-order mark, to UTF-8, and all line ends
+// to line feeds. It changes nothing else.
+func DecodeText(data []byte) ([]byte, error) {
+	text, err := inUTF8(data)
+	if err != nil {
+		return nil, err
+	}
+	if at := firstInvalid(text); at >= 0 {
+		return nil, &EncodingError{Line: 1 + bytes.Count(text[:at], []byte("\n")), Byte: text[at]}
+	}
+	if bytes.IndexByte(text, 0) >= 0 {
+		return nil, errBinary
+	}
+	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
+	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), nil
+}
+
+// FirstPEM returns the first PEM block, including its markers, without the indentation and quote marks
+// of mails and web pages. Text without a block is returned as a whole.
+func FirstPEM(text []byte) []byte {
+	lines := bytes.Split(text, []byte("\n"))
+	from, to := -1, len(lines)
+	for i, line := range lines {
+		lines[i] = bytes.Trim(line, " \t>\"'`") // none of these is part of such a line
+		switch {
+		case from < 0 && bytes.HasPrefix(lines[i], []byte("-----BEGIN ")):
+			from = i
+		case from >= 0 && bytes.HasPrefix(lines[i], []byte("-----END ")):
+			to = i + 1
+		}
+	}
+	return append(bytes.Join(lines[max(from, 0):to], []byte("\n")), '\n')
+}
+
+// inUTF8 removes a byte-order mark and converts UTF-16.
+func inUTF8(data []byte) ([]byte, error) {
+	switch {
+	case bytes.HasPrefix(data, []byte{0xff, 0xfe, 0, 0}), bytes.HasPrefix(data, []byte{0, 0, 0xfe, 0xff}):
+		return nil, errUTF32
+	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
+		return fromUTF16(data[2:], binary.LittleEndian)
+	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
+		return fromUTF16(data[2:], binary.BigEndian)
+	case len(data) >= 4 && data[0] != 0 && data[1] == 0 && data[2] != 0 && data[3] == 0:
+		return fromUTF16(data, binary.LittleEndian)
+	case len(data) >= 4 && data[0] == 0 && data[1] != 0 && data[2] == 0 && data[3] != 0:
+		return fromUTF16(data, binary.BigEndian)
+	}
+	return bytes.TrimPrefix(data, []byte("\ufeff")), nil
+}
+
+// plain replaces special spaces with normal ones and removes invisible characters, which come with
+// copied text.
+func plain(r rune) rune {
+	switch {
+	case unicode.Is(unicode.Zs, r):
+		return ' '
+	case strings.ContainsRune("\u00ad\u200b\u2060\ufeff", r), // soft hyphen, zero width space, word joiner, byte-order mark
+		strings.ContainsRune("\u200e\u200f\u202a\u202b\u202c\u2066\u2067\u2068\u2069", r): // which way text runs
+		return -1
+	}
+	return r
+}
+
+// DecodePlainText is Decode for configuration, keys and signed files. It also replaces special spaces and
+// removes invisible characters, so don't use it for passwords.
+func DecodePlainText(data []byte) ([]byte, error) {
+	text, err := DecodeText(data)
+	if err != nil {
+		return nil, err
+	}
+	return bytes.Map(plain, text), nil
+}
+
+func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
+	if len(data)%2 != 0 {
+		return nil, errUTF16
+	}
+	var text []byte
+	for at := 0; at < len(data); at += 2 {
+		r := rune(order.Uint16(data[at:]))
+		if utf16.IsSurrogate(r) { // the first half of a character
+			if at += 2; at == len(data) {
+				return nil, errUTF16
+			}
+			if r = utf16.DecodeRune(r, rune(order.Uint16(data[at:]))); r == utf8.RuneError {
+				return nil, errUTF16
+			}
+		}
+		text = utf8.AppendRune(text, r)
+	}
+	return text, nil
+}
+
+// firstInvalid returns the position of the first byte that isn't valid UTF-8, or -1.
+func firstInvalid(data []byte) int {
+	for at := 0; at < len(data); {
+		r, size := utf8.DecodeRune(data[at:])
+		if r == utf8.RuneError && size == 1 {
+			return at
+		}
+		at += size
+	}
+	return -1
+}

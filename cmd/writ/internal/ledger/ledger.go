@@ -1,0 +1,222 @@
+// Package ledger creates, opens, copies and backs up the configured ledger.
+package ledger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/esdb"
+	"github.com/writ-pve/writ/adapters/highwater"
+	"github.com/writ-pve/writ/adapters/pebblestore"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A Ledger is an open event store.
+type Ledger struct {
+	eventstore.Store
+	// StoreName identifies the store in cursors and checkpoints, which are invalid in other stores.
+	StoreName string
+	// Embedded is the store if it is in a local folder, or nil.
+	Embedded *pebblestore.Store
+	// Health returns an error if the store is unusable or damaged.
+	Health func(context.Context) error
+	close  func() error
+}
+
+// Step implements [eventstore.Stepper] if the store does.
+func (l *Ledger) Step(after eventstore.Cursor) (eventstore.Cursor, bool) {
+	if s, can := l.Store.(eventstore.Stepper); can {
+		return s.Step(after)
+	}
+	return after, false
+}
+
+// Close closes the store.
+func (l *Ledger) Close() error { return l.close() }
+
+// EmbeddedName is the StoreName of embedded ledgers.
+const EmbeddedName = "pebble"
+
+// OpenEmbedded opens a ledger in a folder. reserve is the disk space to keep free.
+func OpenEmbedded(dir string, reserve config.ByteSize, log *slog.Logger) (*Ledger, error) {
+	store, err := pebblestore.Open(dir, pebblestore.Options{Logger: log, Reserve: uint64(reserve)})
+	if err != nil {
+		return nil, err
+	}
+	return &Ledger{Store: store, StoreName: EmbeddedName, Embedded: store, close: store.Close, Health: func(context.Context) error { return store.Why() }}, nil
+}
+
+// Open opens the configured ledger.
+func Open(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, error) {
+	if !c.Store.Remote() {
+		return OpenEmbedded(c.Store.Embedded.Path, c.Limits.DiskReserve, log)
+	}
+	o, err := DatabaseOptions(c.Store.EventStoreDB, log)
+	if err != nil {
+		return nil, err
+	}
+	store, err := esdb.Open(ctx, o)
+	if err != nil {
+		return nil, fmt.Errorf("store.eventstoredb: %w", err)
+	}
+	return &Ledger{Store: store, StoreName: store.Name(), close: store.Close, Health: store.Health}, nil
+}
+
+// How long a service waits for a database that is started with it.
+const (
+	databaseTime  = time.Minute
+	databaseLooks = 2 * time.Second
+)
+
+// Await is Open for a service that may start before its database.
+func Await(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, error) {
+	if !c.Store.Remote() {
+		return Open(ctx, c, log)
+	}
+	for waited := time.Duration(0); ; waited += databaseLooks {
+		l, err := Open(ctx, c, log)
+		if err == nil || waited >= databaseTime {
+			return l, err
+		}
+		log.Warn("the database can't be used yet, trying again", "err", err)
+		if wait := (clock.System{}).Wait(ctx, databaseLooks); wait != nil {
+			return nil, errors.Join(err, wait)
+		}
+	}
+}
+
+// DatabaseOptions returns the connection settings of a database, including the password.
+func DatabaseOptions(e config.EventStoreDB, log *slog.Logger) (esdb.Options, error) {
+	o := esdb.Options{Connection: esdb.Secret(e.Connection), Username: e.Username, Logger: log}
+	if e.PasswordFile != "" {
+		password, err := files.ReadSecret(e.PasswordFile)
+		if err != nil {
+			return o, fmt.Errorf("store.eventstoredb.password_file: %w", err)
+		}
+		o.Password = esdb.Secret(password)
+	}
+	return o, nil
+}
+
+// wholeCache is the store's cache for reading a whole ledger. Events aren't stored in the order of
+// reading, so the index should fit in memory.
+const wholeCache = 64 << 20
+
+// OpenWhole opens the ledger in a folder for reading it completely.
+func OpenWhole(dir string) (*pebblestore.Store, error) {
+	s, err := pebblestore.Open(dir, pebblestore.Options{CacheBytes: wholeCache})
+	if errors.Is(err, syscall.EAGAIN) { // locked
+		return nil, fmt.Errorf("%w. While the service runs, leave --store out, or read a backup or an export of it", err)
+	}
+	if within := filepath.Join(dir, "ledger"); err != nil && files.Stat(within) != nil {
+		return nil, fmt.Errorf("%w. Or is %s meant?", err, within)
+	}
+	return s, err
+}
+
+// Create creates the ledger in a folder or database.
+func Create(ctx context.Context, dir string, id eventstore.LedgerID, db config.EventStoreDB) error {
+	if db.Connection == "" {
+		return CreateEmbedded(dir, config.DefaultHighWater(dir), id)
+	}
+	o, err := DatabaseOptions(db, nil)
+	if err != nil {
+		return err
+	}
+	if err := createWithin(ctx, createPatience, o, id); err != nil {
+		return fmt.Errorf("--eventstoredb: %w", err)
+	}
+	return highwater.At(config.DefaultHighWater(dir)).Keep(ctx, leader.Mark{Ledger: id, At: clock.System{}.Now()})
+}
+
+// createPatience is how long a database may take to create a ledger.
+const createPatience = 30 * time.Second
+
+func createWithin(ctx context.Context, patience time.Duration, o esdb.Options, id eventstore.LedgerID) error {
+	reach, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err := esdb.Create(reach, o, id)
+	if err != nil && reach.Err() != nil && ctx.Err() == nil {
+		return fmt.Errorf("the database did not answer within %s: check that it is running at this address. %w", patience, err)
+	}
+	return err
+}
+
+// CreateEmbedded creates an empty ledger and its high-water mark. The folder is private, because
+// the ledger contains complete writs.
+func CreateEmbedded(dir, highWater string, id eventstore.LedgerID) error {
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return files.Error("make", dir, err)
+	}
+	if err := pebblestore.Create(dir, id, pebblestore.Options{}); err != nil {
+		return err
+	}
+	return files.SameOwner(highWater, func() error {
+		return highwater.At(highWater).Keep(context.Background(), leader.Mark{Ledger: id, At: clock.System{}.Now()})
+	})
+}
+
+// UnknownAttempts returns the attempts that the host remembers and the ledger has never announced.
+// It adds the entries for events that the ledger lacks. It reads the whole ledger.
+func UnknownAttempts(ctx context.Context, store eventstore.Store, ask func(known func(string) bool) ([]string, error)) ([]string, error) {
+	strangers, err := ask(func(string) bool { return false })
+	if err == nil {
+		strangers, err = leader.Unwitnessed(ctx, store, strangers)
+	}
+	if err != nil || len(strangers) == 0 {
+		return nil, err
+	}
+	for rec, err := range store.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix}}) {
+		if err != nil {
+			return nil, err
+		}
+		if rec.Type != op.TypeLaunching {
+			continue
+		}
+		if e, err := op.Decode(rec.Type, rec.Data); err == nil {
+			if l, ok := e.(*op.Launching); ok {
+				strangers = slices.DeleteFunc(strangers, func(c string) bool { return c == l.Credential })
+			}
+		}
+	}
+	return strangers, nil
+}
+
+// A DiskSpace is the free and the reserved space on a ledger's disk.
+type DiskSpace struct {
+	Free    config.ByteSize
+	Merging config.ByteSize // for compactions; without it appends eventually block
+	Ends    config.ByteSize // for the last events of operations
+}
+
+// SpaceOf returns the disk space of a ledger, with a reserve for the last events of operations.
+func SpaceOf(store *pebblestore.Store, ends config.ByteSize) (DiskSpace, error) {
+	free, _, err := store.DiskSpace()
+	if err != nil {
+		return DiskSpace{}, err
+	}
+	merging, err := store.CompactionSpace()
+	return DiskSpace{Free: config.ByteSize(free), Merging: config.ByteSize(merging), Ends: ends}, err
+}
+
+// Kept is the free space that starting an operation requires.
+func (r DiskSpace) Kept() config.ByteSize { return r.Merging + r.Ends }
+
+// Enough reports whether operations may start.
+func (r DiskSpace) Enough() bool { return r.Free >= r.Kept() }
+
+func (r DiskSpace) String() string {
+	return fmt.Sprintf("%s free; %s must stay free to merge the ledger's tables, and %s to record how ops end (limits.disk_reserve)", r.Free, r.Merging, r.Ends)
+}

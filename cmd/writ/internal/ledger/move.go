@@ -1,0 +1,132 @@
+package ledger
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	"github.com/writ-pve/writ/adapters/esdb"
+	"github.com/writ-pve/writ/adapters/highwater"
+	"github.com/writ-pve/writ/adapters/httpapi/record"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Move copies the ledger, closes the source, and copies again what was written meanwhile.
+func Move(ctx context.Context, agent string, source, target *Ledger, progress func(eventstore.CopyProgress)) (eventstore.CopyReport, error) {
+	o := eventstore.CopyOptions{
+		Chain: func(s eventstore.StreamID) func(eventstore.Recorded) error { return CheckChain(source.LedgerID(), s) },
+		Leave: []eventstore.StreamID{op.StoreStream}, Progress: progress,
+	}
+	who := journal.Identity{Site: gate.Site{Agent: agent}, Instance: "store-copy"}
+	if _, err := leader.ReadProvenance(ctx, source); err == nil {
+		// The service that leads notices the loss, and then finds the store closed.
+		if _, err := leader.TakeOver(ctx, source, who, clock.System{}); err != nil {
+			return eventstore.CopyReport{}, err
+		}
+	} else if closed := new(leader.ClosedError); !errors.As(err, &closed) || closed.To != target.StoreName {
+		return eventstore.CopyReport{}, err
+	}
+	first, err := eventstore.Copy(ctx, source, target, o)
+	if err != nil {
+		return first, err
+	}
+	if _, err := leader.ReadProvenance(ctx, source); err == nil {
+		closing := op.StoreClosed{At: clock.System{}.Now(), By: console.UserName(), To: target.StoreName}
+		if err := leader.CloseStore(ctx, source, closing); err != nil {
+			return first, err
+		}
+	}
+	if err := notice.Continue(ctx, source, target, clock.System{}); err != nil {
+		return first, err
+	}
+	report, err := eventstore.Copy(ctx, source, target, o)
+	report.Copied += first.Copied
+	return report, err
+}
+
+// CheckChain returns a function that checks the hash chain of a stream, event by event.
+func CheckChain(id eventstore.LedgerID, stream eventstore.StreamID) func(eventstore.Recorded) error {
+	var tail op.Tail
+	return func(e eventstore.Recorded) error {
+		next, err := tail.Check(string(id), string(stream), journal.RecordOf(e))
+		tail = next
+		return err
+	}
+}
+
+// OpenTarget opens the configured store, and creates it for this ledger if necessary.
+func OpenTarget(ctx context.Context, c *config.Config, id eventstore.LedgerID, log *slog.Logger) (*Ledger, error) {
+	if c.Store.Remote() {
+		o, err := DatabaseOptions(c.Store.EventStoreDB, log)
+		if err != nil {
+			return nil, err
+		}
+		if err := esdb.Create(ctx, o, id); err != nil && !errors.Is(err, esdb.ErrExists) {
+			return nil, err
+		}
+		return Open(ctx, c, log)
+	}
+	if _, err := os.Stat(c.Store.Embedded.Path); errors.Is(err, os.ErrNotExist) {
+		if err := CreateEmbedded(c.Store.Embedded.Path, c.Store.HighWater, id); err != nil {
+			return nil, err
+		}
+		if err := files.GiveToOwnerOf(filepath.Dir(c.Store.Embedded.Path), filepath.Base(c.Store.Embedded.Path)); err != nil {
+			return nil, err
+		}
+	}
+	return Open(ctx, c, log)
+}
+
+// MarkEnd records the end of a ledger as its high-water mark.
+func MarkEnd(ctx context.Context, l *Ledger, path string) error {
+	mark := leader.Mark{Ledger: l.LedgerID(), At: clock.System{}.Now()}
+	for e, err := range l.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
+		if err != nil {
+			return err
+		}
+		mark.Position, mark.Event = e.Position, e.ID
+	}
+	return files.SameOwner(path, func() error { return highwater.At(path).Keep(ctx, mark) })
+}
+
+var backupName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]*$`)
+
+// IsBackupName reports whether name is valid for a backup. Then it stays inside the backups folder.
+func IsBackupName(name string) bool { return len(name) <= 64 && backupName.MatchString(name) }
+
+// Backup backs up a ledger into folder.
+func Backup(ctx context.Context, store *Ledger, folder, name string) (record.BackupMade, error) {
+	if store.Embedded == nil {
+		return record.BackupMade{}, errors.New("the ledger is in EventStoreDB: back it up as its documentation says")
+	}
+	now := clock.System{}.Now()
+	if name == "" {
+		name = fmt.Sprintf("%s-%s", store.LedgerID(), now.Format("20060102t150405z"))
+	}
+	if !IsBackupName(name) {
+		return record.BackupMade{}, fmt.Errorf("%q is not the name of a backup: lower-case letters, digits, dots and dashes", name)
+	}
+	// Private, because the ledger contains complete writs, and usable for the service if root creates it.
+	if err := files.MakeFolder(folder); err != nil {
+		return record.BackupMade{}, err
+	}
+	path := filepath.Join(folder, name)
+	end, err := store.Embedded.Backup(ctx, path)
+	if err != nil {
+		return record.BackupMade{}, err
+	}
+	return record.BackupMade{Path: path, Ledger: string(store.LedgerID()), Position: uint64(end), At: clock.System{}.Now()}, nil
+}

@@ -1,0 +1,107 @@
+package order
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// ShowPlan prints a plan.
+func ShowPlan(w io.Writer, p op.Plan) {
+	fmt.Fprintf(w, "Plan of %s: %s\n", p.Class, guestWords(p.Target, p.Name))
+	PlanList(w, "Taken away for good:", p.TakesAway, "nothing")
+	PlanList(w, "Stopped:", p.Stops, "")
+	PlanList(w, "Remains:", p.Remains, "")
+	PlanTexts(w, "Keeps it from running:", p.Obstacles)
+	PlanGaps(w, p.Unknown)
+	PlanBackups(w, p)
+	digest, err := p.Digest()
+	if err != nil {
+		fmt.Fprint(w, "\n  No digest, as not all that would be taken away could be read.\n")
+		return
+	}
+	fmt.Fprintf(w, "\n  Digest of what is taken away: %s\n", digest)
+}
+
+// PlanList prints a section of a plan. none replaces an empty list.
+func PlanList(w io.Writer, title string, items []op.PlanItem, none string) {
+	switch {
+	case len(items) > 0:
+		fmt.Fprintf(w, "\n  %s\n", title)
+	case none != "":
+		fmt.Fprintf(w, "\n  %s %s\n", title, none)
+	}
+	t := console.NewTable(w)
+	for _, i := range items {
+		var details []string
+		if i.Time != 0 {
+			at := time.Unix(i.Time, 0).UTC().Format(time.DateTime) + " UTC"
+			if i.Kind == op.PlanConfig || i.Kind == op.PlanContent {
+				at = "of " + at
+			} else {
+				at = "made " + at
+			}
+			details = append(details, at)
+		}
+		if i.Note != "" {
+			details = append(details, i.Note)
+		}
+		if len(i.Users) > 0 {
+			details = append(details, "USED BY "+strings.Join(i.Users, ", "))
+		}
+		size := ""
+		if i.Size != nil {
+			size = console.HumanBytes(*i.Size)
+		}
+		fmt.Fprintf(t, "    %s\t%s\t%s\t%s\n", i.Kind, i.Name, size, strings.Join(details, "; "))
+	}
+	_ = t.Flush()
+}
+
+// PlanTexts prints a section of notes, unless there are none.
+func PlanTexts(w io.Writer, title string, texts []string) {
+	if len(texts) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "\n  %s\n", title)
+	for _, text := range texts {
+		fmt.Fprintf(w, "    - %s\n", notice.Plain(text))
+	}
+}
+
+// PlanGaps prints what couldn't be read, if anything.
+func PlanGaps(w io.Writer, gaps []op.PlanGap) {
+	var texts []string
+	for _, g := range gaps {
+		texts = append(texts, g.What+": "+g.Why)
+	}
+	PlanTexts(w, "Could not be read:", texts)
+}
+
+// PlanBackups warns if no backup of a lost guest was found, or if it can't be known.
+func PlanBackups(w io.Writer, p op.Plan) {
+	if len(p.TakesAway) == 0 || p.Class != op.GuestDestroy && p.Class != op.RestoreOverwrite {
+		return
+	}
+	unknown := slices.ContainsFunc(p.Unknown, func(g op.PlanGap) bool { return strings.HasPrefix(g.What, "backups ") })
+	for _, i := range p.Remains {
+		switch {
+		case i.Kind != op.PlanBackup:
+		case strings.Contains(i.Note, "can't tell whose"), strings.Contains(i.Note, "not checked whose"):
+			unknown = true
+		default:
+			return
+		}
+	}
+	if unknown {
+		fmt.Fprint(w, "\n  It is unknown whether the guest has a backup.\n")
+		return
+	}
+	fmt.Fprint(w, "\n  No backup of the guest was seen.\n")
+}

@@ -1,0 +1,153 @@
+package service
+
+import (
+	"archive/zip"
+	"bytes"
+	"encoding/json"
+	"io"
+	"io/fs"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/seal"
+	"github.com/writ-pve/writ/projections/audit"
+)
+
+// hook adds a recipient, and returns a function that waits for a notice with a text and returns all of it.
+func (w *gatewayWorld) hook(n config.Notify) (await func(text string) string) {
+	got := make(chan string, 100)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		got <- string(body)
+	}))
+	w.t.Cleanup(server.Close)
+	n.Type, n.URLFile, n.SecretFile = "webhook", writtest.File(w.t, "hook", server.URL), writtest.File(w.t, "secret", "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw")
+	w.conf.Notify = append(w.conf.Notify, n)
+	return func(text string) string {
+		w.t.Helper()
+		for {
+			select {
+			case body := <-got:
+				if strings.Contains(body, text) {
+					return body
+				}
+			case <-time.After(time.Minute):
+				w.t.Fatalf("%s got no notice with %q", n.Name, text)
+			}
+		}
+	}
+}
+
+func TestBorrowedKeyIsAnnouncedAndSealed(t *testing.T) {
+	t.Parallel()
+	w := newGatewaySite(t)
+	upTo := w.collect()
+	carol := w.hook(config.Notify{Name: "carol", People: []string{"carol"}, Of: []notice.Kind{notice.OpFailed}})
+	mailbox := w.hook(config.Notify{Name: "compliance", Of: []notice.Kind{notice.Seal}})
+	w.start() // the recipients get what happens from here on
+	for _, name := range []string{"lake", "carol", "compliance"} {
+		for _, err := range w.service.Store.Subscribe(t.Context(), eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{notice.StreamPrefix + name}}) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := w.service.Store.Head(t.Context(), eventstore.StreamID(notice.StreamPrefix+name)); err == nil {
+				break
+			}
+		}
+	}
+	stopTest(t, w.service)
+
+	// The key comes with a restart, and goes with a reload.
+	honest, err := os.ReadFile(w.conf.Policy.Path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := config.ReadPolicy(w.conf.Policy.Path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	doc := file.Document
+	doc.People["bob"] = gate.Person{Keys: append(doc.People["bob"].Keys, gate.Key{
+		Key: "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl", Format: "ssh",
+	})}
+	forged, _ := op.Marshal(doc)
+	write := func(policy []byte) {
+		if err := os.WriteFile(w.conf.Policy.Path, policy, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(forged)
+	if w.service, err = Start(t.Context(), Options{Config: w.conf, Log: slog.New(slog.DiscardHandler), Pace: w.pace, SealEvery: 20 * time.Millisecond}); err != nil {
+		t.Fatal(err)
+	}
+	w.gateway = w.service.GatewayURL
+	<-w.service.Ready()
+	write(honest)
+	if _, err := w.service.ReloadPolicy(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"bob got a key", "was removed"} {
+		if all := upTo(gate.TypeLoaded); all[len(all)-1].Kind != notice.PolicyEvent || !strings.Contains(all[len(all)-1].Message, want) {
+			t.Errorf("the collector got %+v, want %q", all[len(all)-1], want)
+		}
+		if got := carol(want); !strings.Contains(got, `"policy.changed"`) {
+			t.Errorf("carol got %s", got)
+		}
+	}
+
+	w.destroy("105")
+	upTo(op.TypeSucceeded)
+	exported, _ := json.Marshal(upTo(seal.TypeSealed))
+	seals, _, err := seal.Find(strings.NewReader(string(exported) + mailbox("writ-seal")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := audit.Verify(t.Context(), audit.NewStoreReader(w.service.Store), audit.Options{Seals: seals})
+	if err != nil || !r.Sound || r.Seals == nil || r.Seals.Matched == 0 || r.Seals.Matched > int(r.Counts.Seals) {
+		t.Fatalf("got %v, %+v and findings %+v", err, r.Seals, r.Findings)
+	}
+	var newest seal.Sealed
+	if head, err := w.service.Store.Head(t.Context(), seal.Stream); err != nil || op.Unmarshal(head.Data, &newest) != nil || len(newest.Changes) != 64 {
+		t.Errorf("got %+v, %v; want the digest of the gateway's newest change", newest, err)
+	}
+
+	resp, err := http.Get(w.service.URL + "/v1/audit/period?from=2020-01-01&vmid=105") //nolint:noctx // a test
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	files, err := zip.NewReader(bytes.NewReader(body), int64(len(body)))
+	if err != nil {
+		t.Fatalf("%s: %v", body, err)
+	}
+	page, _ := fs.ReadFile(files, "report.html")
+	for _, want := range []string{"1 destructive operation, 1 approved by a second person", "bob got a key", "Record of guest 105", "data:font/woff2", "--ink:", "from=2020-01-01"} {
+		if !bytes.Contains(page, []byte(want)) || len(files.File) != 2 {
+			t.Errorf("the downloaded report lacks %q, or its CSV", want)
+		}
+	}
+}
+
+func TestAcceptedRollbackIsAnAlarm(t *testing.T) {
+	s := &Service{opts: Options{Config: new(config.Config)}}
+	data, _ := op.Marshal(op.RollbackAccepted{By: "root", Reason: "disk lost"})
+	rec := eventstore.Recorded{Stream: op.LedgerStream, Type: op.TypeRollbackAccepted, Data: data}
+	if e, err := s.collected(t.Context(), rec); err != nil || e == nil || e.Kind != notice.AlarmEvent || e.User != "root" || e.Reason != "disk lost" {
+		t.Errorf("collectors get %+v, %v", e, err)
+	}
+	if n, err := s.noticeOf(t.Context(), rec); err != nil || n == nil || n.Kind != notice.Alarm || !strings.Contains(n.Text, "disk lost") {
+		t.Errorf("people get %+v, %v", n, err)
+	}
+}

@@ -1,0 +1,113 @@
+package service
+
+import (
+	"context"
+	"crypto/rand"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/projections"
+	"github.com/writ-pve/writ/projections/recoveryqueue"
+)
+
+// newClaim returns 128 random bits. rand.Read never fails.
+func newClaim() op.Claim {
+	var c op.Claim
+	_, _ = rand.Read(c[:])
+	return c
+}
+
+func (s *Service) identity() journal.Identity {
+	c := s.opts.Config
+	site := gate.Site{Agent: c.Agent, Ledger: s.provenance.Audience, SelfStorages: c.Self.Storages}
+	for _, g := range c.Self.Guests {
+		site.Self = append(site.Self, op.Guest(g))
+	}
+	return journal.Identity{Site: site, Instance: c.Instance}
+}
+
+// leadPatience is how long a start waits for leadership.
+const leadPatience = 10 * time.Second
+
+func (s *Service) startEngine(ctx context.Context) error {
+	who := s.identity()
+	s.Audience = who.Site.Audience()
+	s.features = s.openFeatures(ctx, who)
+	s.policies = engine.NewPolicyBook(s.features, who, clock.System{})
+	// Only the leader may put a policy in force, and only once this copy of the ledger is known to
+	// be valid.
+	onLead := func(ctx context.Context) error { _, err := s.enforcePolicy(ctx, op.Digest{}); return err }
+	pace := s.opts.Pace
+	if pace == (journal.Intervals{}) {
+		pace = journal.DefaultIntervals()
+	}
+	pace.LiftFence = time.Duration(s.opts.Config.Host.Proxmox.LiftFenceAfter)
+	s.standingOrders = standing.NewBook(s.metrics.Store(s.Store), clock.System{})
+	store, tracer := s.traced(s.metrics.Store(s.features))
+	var err error
+	s.engine, err = engine.New(ctx, engine.Config{
+		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.host),
+		Executors: s.metrics.Executors(s.host.Executors()),
+		Clock:     clock.System{}, Draw: newClaim, Log: s.opts.Log, Pending: inFlightOf(s.Store, s.inFlightView), StandingOrders: s.standingOrders,
+		Waits: request.WaitsIn(store), ReadOwner: request.OwnerOn(s.host), Started: s.host.Started, FindBackup: s.host.FindBackup,
+		RollbackDetection: s.rollbackDetection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
+		Timing: pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
+	})
+	if err != nil {
+		return err
+	}
+	// Most services lead at once, and are then ready when they report that they answer. A standby
+	// starts anyway, and reports why it doesn't lead.
+	waiting, enough := context.WithTimeout(ctx, leadPatience)
+	defer enough()
+	if err := s.engine.AwaitLeadership(waiting); err != nil {
+		s.opts.Log.Warn("this instance does not lead yet", "err", err)
+	}
+	return nil
+}
+
+// inFlightOf returns at least every op that is in flight or whose fence stands: all in the
+// view, and all with events that the view does not have yet. Ops with a corrupt stream are
+// among them: they aren't recovered, but keep their targets.
+func inFlightOf(store eventstore.Reader, view *projections.Runner) func(context.Context) ([]op.Nonce, error) {
+	return func(ctx context.Context) ([]op.Nonce, error) {
+		var from eventstore.Cursor
+		var items []recoveryqueue.Item
+		// Items and position come from one snapshot, so an op is in the items or has events
+		// behind the position.
+		if err := view.ReadCaughtUp(ctx, func(now projections.ViewReader, applied eventstore.Cursor) (err error) {
+			from = applied
+			items, err = recoveryqueue.New(now).List(ctx)
+			return err
+		}); err != nil {
+			return nil, err
+		}
+		var nonces []op.Nonce
+		known := make(map[op.Nonce]bool)
+		add := func(n op.Nonce) {
+			if n != "" && !known[n] {
+				known[n] = true
+				nonces = append(nonces, n)
+			}
+		}
+		for _, it := range items {
+			add(it.Nonce)
+		}
+		for e, err := range store.ReadAll(ctx, from, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix}}) {
+			if err != nil {
+				return nil, err
+			}
+			if n, ok := op.NonceOfStream(string(e.Stream)); ok {
+				add(n)
+			}
+		}
+		return nonces, nil
+	}
+}

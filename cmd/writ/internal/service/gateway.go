@@ -1,0 +1,149 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/changefiles"
+	"github.com/writ-pve/writ/adapters/gateway"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/adapters/pebblestore"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+)
+
+// maxGatewayConnections leaves file handles for the ledger. Tests lower it.
+var maxGatewayConnections = 2048
+
+// A gatewayServer serves tools that only know the API of Proxmox VE.
+type gatewayServer struct {
+	server  *http.Server
+	relay   *gateway.Relay
+	callers *gateway.Callers
+	clients atomic.Pointer[gateway.Clients]
+	// end closes consoles, which may stay open indefinitely.
+	end context.CancelFunc
+}
+
+// startGateway serves the gateway, if configured, until the service stops.
+func (s *Service) startGateway(ctx context.Context) error {
+	c := s.opts.Config
+	if c.Serve.ProxmoxListen == "" {
+		return nil
+	}
+	g := &gatewayServer{}
+	seen := files.Stat(c.Serve.ProxmoxClientsFile)
+	named, err := c.ReadGatewayClients()
+	if err != nil {
+		return err
+	}
+	g.clients.Store(new(named.Callers()))
+	host, known, err := pvehost.Endpoint(c)
+	if err != nil {
+		return err
+	}
+	tlsConf, scheme, err := c.LoadGatewayTLS(s.opts.Log)
+	if err != nil {
+		return err
+	}
+	transport := gateway.NewTransport(known, nil)
+	g.callers = gateway.NewCallers(gateway.CallersConfig{
+		Host: host, Transport: transport, Now: clock.System{}.Now,
+		Clients: func() gateway.Clients { return *g.clients.Load() }, Accepted: markKnown,
+	})
+	g.relay = gateway.NewRelay(gateway.RelayConfig{
+		Host: host, Transport: transport, Credential: g.callers.Behind, Cookies: route.CookiePrefix, Accepted: markKnown, Observe: s.metrics.GatewayRequest, Log: s.opts.Log,
+	})
+	var lc net.ListenConfig
+	listener, err := lc.Listen(ctx, "tcp", c.Serve.ProxmoxListen)
+	if err != nil {
+		return fmt.Errorf("serve.proxmox_listen: %w", err)
+	}
+	s.recordChanges()
+	running, end := context.WithCancel(context.WithoutCancel(ctx))
+	g.end = end
+	g.server = gateway.NewServer(running, route.CountRequests(s.answering(running, g)), tlsConf, s.opts.Log)
+	g.server.ConnContext = route.WithConn
+	limited := route.LimitListener(listener, maxGatewayConnections)
+	limited.WriteTimeout = gateway.Stall
+	s.gateway, s.GatewayURL = g, scheme+"://"+listener.Addr().String()
+	s.running.Go(func() { s.watchGatewayClients(running, seen) })
+	s.running.Go(func() {
+		defer transport.Close()
+		if err := serveGateway(g.server, limited); !errors.Is(err, http.ErrServerClosed) {
+			s.reportFailure(fmt.Errorf("serve the Proxmox VE gateway: %w", err))
+		}
+	})
+	s.opts.Log.Info("the gateway provides the API of Proxmox VE for tools", "url", s.GatewayURL, "host", host.String())
+	return nil
+}
+
+// recordChanges begins to record the changes that pass the gateway.
+func (s *Service) recordChanges() {
+	c := s.opts.Config
+	folder, reserve := c.Serve.ProxmoxChanges, c.Limits.DiskReserve
+	s.changes = changefiles.Open(folder, changefiles.Options{
+		Instance: c.Instance, Keep: time.Duration(c.Serve.ProxmoxChangesKeep), Required: c.Serve.ProxmoxChangesRequired, Now: clock.System{}.Now, Log: s.opts.Log,
+		Lock: files.TryLock,
+		// Callers must not be able to fill the disk, on which the ledger may be.
+		Room: func(used uint64) error {
+			free, err := pebblestore.FreeSpace(folder)
+			if err == nil && free < used+uint64(reserve) {
+				err = fmt.Errorf("its disk has %s free, and the changes take %s: free or add space, or lower serve.proxmox_changes_keep", config.ByteSize(free), config.ByteSize(used))
+			}
+			return err
+		},
+	})
+	s.closers = append(s.closers, s.changes.Close)
+}
+
+// markKnown protects a caller's connection from eviction.
+func markKnown(ctx context.Context) { route.ConnOf(ctx).MarkKnown() }
+
+func serveGateway(srv *http.Server, l net.Listener) error {
+	if srv.TLSConfig != nil {
+		return srv.ServeTLS(l, "", "")
+	}
+	return srv.Serve(l)
+}
+
+// stop shuts the gateway down. Running requests may finish until ctx ends.
+func (g *gatewayServer) stop(ctx context.Context) error {
+	if g == nil {
+		return nil
+	}
+	defer g.end()
+	if err := g.server.Shutdown(ctx); err != nil {
+		return errors.Join(fmt.Errorf("end requests of the Proxmox VE gateway: %w", err), g.server.Close())
+	}
+	return nil
+}
+
+// watchGatewayClients reloads the clients when their file changes, until ctx ends. An unreadable
+// file changes nothing.
+func (s *Service) watchGatewayClients(ctx context.Context, seen fs.FileInfo) {
+	c := s.opts.Config
+	path := c.Serve.ProxmoxClientsFile
+	for (clock.System{}).Wait(ctx, tokensEvery) == nil {
+		now := files.Stat(path)
+		if files.Unchanged(seen, now) {
+			continue
+		}
+		seen = now
+		named, err := c.ReadGatewayClients()
+		if err != nil {
+			s.opts.Log.Error("can't reload the gateway's clients, keeping the old ones", "file", path, "err", err)
+			continue
+		}
+		s.gateway.clients.Store(new(named.Callers()))
+		s.opts.Log.Info("the gateway's clients were reloaded", "file", path, "clients", len(named.Clients))
+	}
+}

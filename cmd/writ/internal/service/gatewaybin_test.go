@@ -1,0 +1,206 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// newRecyclingWorld returns a world with a recycle bin. Roles are added to its policy.
+func newRecyclingWorld(t *testing.T, roles ...string) *gatewayWorld {
+	t.Helper()
+	w := newGatewaySite(t)
+	policy, err := os.ReadFile(w.conf.Policy.Path)
+	if err == nil {
+		wider := strings.NewReplacer("on: {vmids: [100-9999]}", "on: {vmids: [100-9999]}, undo: 14d", "tank]}", "tank]}, standing: true",
+			"roles: {", "roles: {"+strings.Join(roles, ""))
+		err = os.WriteFile(w.conf.Policy.Path, []byte(wider.Replace(string(policy))), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.conf.Host.Proxmox.User, w.conf.Host.Proxmox.PasswordFile = simcluster.ServiceUser, writtest.File(t, "password", simcluster.AddServiceUser(w.sim)+"\n")
+	w.start()
+	return w
+}
+
+// ended waits for the end of a task, and returns its exit status.
+func (w *gatewayWorld) ended(upid string) (exit string) {
+	w.t.Helper()
+	w.until("the end of "+upid, func() bool { exit = w.task(upid); return exit != "running" })
+	return exit
+}
+
+func (w *gatewayWorld) until(what string, happened func() bool) {
+	w.t.Helper()
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+	defer cancel()
+	for !happened() {
+		if (clock.System{}).Wait(ctx, 10*time.Millisecond) != nil {
+			w.t.Fatalf("still waiting for %s; open requests: %d", what, len(w.requests()))
+		}
+	}
+}
+
+// remove lets the tool put a machine into the recycle bin.
+func (w *gatewayWorld) remove(vmid int) (upid string) {
+	w.t.Helper()
+	path := fmt.Sprint("/nodes/pve1/qemu/", vmid)
+	w.call(w.gateway, "GET", path+"/config")
+	a := w.call(w.gateway, "DELETE", path+"?purge=1")
+	if a.text() == "" || w.ended(a.text()) != "OK" {
+		w.t.Fatalf("remove guest %d: got %+v", vmid, a)
+	}
+	return a.text()
+}
+
+func (w *gatewayWorld) keep(vmid int) {
+	w.t.Helper()
+	if _, err := w.service.desk.Keep(w.t.Context(), request.Caller{Name: "bob", Voids: true}, op.Guest{Type: op.QEMU, VMID: vmid}, "production"); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// sign approves a request, whose op may have to wait.
+func (w *gatewayWorld) sign(r request.Request) {
+	w.t.Helper()
+	sign(w.t, w.service, w.bob, r)
+}
+
+func (w *gatewayWorld) hasVolume(id string) bool {
+	return slices.ContainsFunc(w.sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == id })
+}
+
+func (w *gatewayWorld) addFile(id string) {
+	w.t.Helper()
+	v := pvesim.Volume{VolID: id, Node: "pve1", Size: 1 << 20, Content: "iso", Format: "iso"}
+	if strings.Contains(id, "snippets/") {
+		v.Content, v.Format = "snippets", "snippet"
+	}
+	if err := w.sim.AddVolume(v); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func TestGatewayDestroyEndsInRecycleBin(t *testing.T) {
+	t.Parallel()
+	w := newRecyclingWorld(t)
+	w.call(w.gateway, "GET", "/nodes/pve1/qemu/105/config")
+	upid := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105").text()
+	if got := w.ended(upid); got != "OK" {
+		t.Errorf("the task is %s: %s", got, w.log(upid))
+	}
+	if log := w.log(upid); !strings.Contains(log, `{"n":1,"t":"the guest is in the recycle bin, and can be destroyed from `) || !strings.Contains(log, "TASK OK") {
+		t.Errorf("log: %s", log)
+	}
+	if g, ok := w.sim.Guest(105); !ok || !g.Protection {
+		t.Errorf("got %+v, want it there, and protected", g)
+	}
+	if all := w.service.noticesNow(t.Context()); len(all) != 1 || all[0].Kind != notice.GuestRecycled {
+		t.Errorf("people are notified of %+v, want the guest in the recycle bin", all)
+	}
+	open := w.requests()
+	// The tool doesn't see the guest any more. Others do.
+	sees := func(at string) map[string]bool {
+		got := make(map[string]bool)
+		for _, list := range []string{"/cluster/resources", "/nodes/pve1/qemu"} {
+			a := w.call(at, "GET", list)
+			got[list] = strings.Contains(string(a.Data), `"web-3"`)
+			if !strings.Contains(string(a.Data), `"target"`) {
+				t.Errorf("%s lacks other guests: %+v", list, a)
+			}
+		}
+		got["config"] = !strings.Contains(w.call(at, "GET", "/nodes/pve1/qemu/105/config").Status, "500 Configuration file 'nodes/pve1/qemu-server/105.conf' does not exist")
+		got["nextid"] = w.call(at, "GET", "/cluster/nextid?vmid=105").text() != "105"
+		return got
+	}
+	if got := sees(w.gateway); slices.Contains(slices.Collect(maps.Values(got)), true) {
+		t.Errorf("the tool sees the guest: %v", got)
+	}
+	if got := sees(w.host); slices.Contains(slices.Collect(maps.Values(got)), false) {
+		t.Errorf("at the host: %v, want the guest", got)
+	}
+	if got := w.page("ui-alice").call("GET", "/nodes/pve1/qemu", ""); !strings.Contains(string(got.Data), `"web-3"`) {
+		t.Errorf("a person sees %s, want the guest", got.Data)
+	}
+	for _, write := range []string{"DELETE /nodes/pve1/qemu/105", "POST /nodes/pve1/qemu/105/status/start"} {
+		method, path, _ := strings.Cut(write, " ")
+		if again := w.call(w.gateway, method, path); !strings.Contains(again.Status, "does not exist") || len(open) != 1 || len(w.requests()) != 1 {
+			t.Errorf("%s: got %+v and %d requests, want none for a missing guest", write, again, len(w.requests()))
+		}
+	}
+	// Some tools take "already exists" for success, and would then use the old guest.
+	made := w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=105", "name=next")
+	if !strings.HasPrefix(made.Status, "400 number 105 isn't free") || strings.Contains(made.Status, "exists") ||
+		!strings.Contains(made.Status, open[0].RunsAt.Format(time.DateOnly)) || !strings.Contains(made.Status, "no role may destroy it at once") {
+		t.Errorf("next guest: got %+v, want a refusal with the day and the cause", made)
+	}
+
+	if _, err := w.service.desk.Withdraw(t.Context(), request.Caller{Name: "bob", Voids: true}, open[0].Nonce, "it is needed"); err != nil {
+		t.Fatal(err)
+	}
+	if got := w.task(upid); got != "OK" {
+		t.Errorf("after the guest was kept, the task is %s", got)
+	}
+	if got := sees(w.gateway); slices.Contains(slices.Collect(maps.Values(got)), false) || !strings.Contains(w.log(upid), "was kept by bob: it is needed") {
+		t.Errorf("after the guest was kept, the tool sees %v, and the log %s", got, w.log(upid))
+	}
+	if again := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105"); !strings.Contains(again.Status, "refused by bob: it is needed") {
+		t.Errorf("destroy after that: got %+v, want bob's reason", again)
+	}
+
+	// People still see guests that they have put there themselves.
+	carol := w.page("ui-carol")
+	upid = carol.call("DELETE", "/nodes/pve1/qemu/105", "").text()
+	w.ended(upid)
+	if g, _ := w.sim.Guest(105); !g.Protection || !strings.Contains(string(carol.call("GET", "/nodes/pve1/qemu", "").Data), `"web-3"`) {
+		t.Errorf("protected: %t; want carol to see the guest that she has removed", g.Protection)
+	}
+}
+
+// People destroy the guest in the recycle bin themselves, because the tool needs its number.
+func TestToolSeesSuccessorOfGuestInRecycleBin(t *testing.T) {
+	t.Parallel()
+	w := newRecyclingWorld(t)
+	w.call(w.gateway, "GET", "/nodes/pve1/qemu/105/config")
+	if got := w.ended(w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105").text()); got != "OK" {
+		t.Fatalf("the task is %s", got)
+	}
+	w.sim.DestroyGuest(105)
+	if made := w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=105", "name=next"); !strings.HasPrefix(made.Status, "200") {
+		t.Fatalf("create: got %+v", made)
+	}
+	if got := w.call(w.gateway, "GET", "/nodes/pve1/qemu/105/config"); !strings.HasPrefix(got.Status, "200") {
+		t.Errorf("got %s, want the new guest", got.Status)
+	}
+}
+
+// The Cluster API provider retries until the number of its machine is free.
+func TestClusterAPIFinishesWithMachineInRecycleBin(t *testing.T) {
+	t.Parallel()
+	w := newRecyclingWorld(t)
+	c, _ := newCapmox(w)
+	w.until("the provider", func() bool {
+		done, err := capmoxRound(t.Context(), c, 911)
+		if err != nil && !strings.Contains(err.Error(), "does not exist") { // a machine can go in the middle of a round
+			t.Fatal(err)
+		}
+		return done && err == nil
+	})
+	if g, there := w.sim.Guest(911); !there || !g.Protection || len(w.requests()) != 1 {
+		t.Errorf("got %+v and %d requests, want the machine in the recycle bin", g, len(w.requests()))
+	}
+}

@@ -1,0 +1,100 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	front "github.com/writ-pve/writ/adapters/gateway"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections/guests"
+	"github.com/writ-pve/writ/projections/status"
+)
+
+// answering returns the handler that answers in place of Proxmox VE.
+func (s *Service) answering(ctx context.Context, g *gatewayServer) *front.Gateway {
+	store := s.metrics.Store(s.Store)
+	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.engine.Leadership().Epoch })
+	makings := client.NewMakings(ctx, book, s.host, clock.System{}, s.opts.Log)
+	s.closers = append(s.closers, func() error { makings.Stop(); return nil })
+	var recycled func(ctx context.Context) (map[int]*bin.Guest, error)
+	if s.opts.Config.Host.Proxmox.User != "" {
+		recycled = guests.NewBin(s.guestsView, store, clock.System{}.Now).Guests
+	}
+	desk := orders.NewDesk(ctx, orders.Config{
+		Book: book, Store: store, Engine: s.engine, Host: s.host, Requests: s.desk, Standing: s.standingDesk, Clock: clock.System{}, Draw: newClaim,
+		Calls: s.host, Recycled: recycled,
+		UPID: taskOf, Link: s.whereToApprove, WithoutApproval: s.withoutApproval, Nonces: s.desk.Nonces, Log: s.opts.Log,
+	})
+	s.closers = append(s.closers, func() error { desk.Stop(); return nil })
+	var waiting func(ctx context.Context, vmid int) ([]string, error)
+	if s.opts.Config.Serve.ProxmoxNotes {
+		waiting = func(ctx context.Context, vmid int) ([]string, error) { return s.waitingOn(ctx, desk, vmid) }
+	}
+	inBin := func(ctx context.Context, vmid int) bool {
+		if recycled == nil {
+			return false
+		}
+		all, err := recycled(ctx)
+		return err != nil || all[vmid] != nil
+	}
+	return front.New(front.Config{
+		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, Makings: makings,
+		Harmless: &orders.ConditionChecker{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects, CheckFences: s.desk.CheckFences, InBin: inBin},
+		Engine:   s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, RunningContainers: s.host.RunningContainers, HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: recycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
+
+		Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
+	})
+}
+
+// movedBetween reports whether a move through the gateway proves that two storages hold different files.
+func (s *Service) movedBetween(ctx context.Context, vmid int, node, a, b string) (bool, error) {
+	return client.MovedBetween(ctx, s.Store, clock.System{}, vmid, node, a, b)
+}
+
+// taskOf names an operation's task as the host would.
+func taskOf(by orders.Caller, in op.Intent, at time.Time, unique [8]byte) string {
+	id := ""
+	if g := in.Target.Guest; g != nil {
+		id = strconv.Itoa(g.VMID)
+	}
+	task := cmp.Or(in.About().Requests[in.Target.Kind()].Task, string(in.Class)) // the task of a host-call isn't known in advance
+	if s := by.Shared; s != nil {
+		return front.NewSharedUPID(in.Target.Node, task, id, by.AuthID, s.ID, s.At, unique)
+	}
+	return front.NewUPID(in.Target.Node, task, id, by.AuthID, at, unique)
+}
+
+// waitingOn says what waits for approval on a guest.
+func (s *Service) waitingOn(ctx context.Context, desk *orders.Desk, vmid int) (texts []string, _ error) {
+	q := request.Query{State: request.StateOpen, Limit: request.MaxPage}
+	for {
+		page, err := s.desk.List(ctx, request.Caller{Name: "gateway", ReadsAll: true}, q)
+		if err != nil {
+			return texts, err
+		}
+		for _, r := range page.Requests {
+			if g := r.Plan.Target.Guest; g != nil && g.VMID == vmid && (r.SetAside == "" || r.Wait == nil) { // or else its own notes say so
+				texts = append(texts, desk.WaitsFor(r.Nonce))
+			}
+		}
+		if q.After = page.Next; q.After == "" {
+			return texts, nil
+		}
+	}
+}
+
+// whereToApprove returns the page or command for approving a request.
+func (s *Service) whereToApprove(n op.Nonce) string {
+	if at := s.opts.Config.Serve; at.Web && at.URL != "" {
+		return strings.TrimSuffix(at.URL, "/") + "/#/request/" + string(n)
+	}
+	return "writ approve " + n.Short()
+}

@@ -1,0 +1,161 @@
+package service
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// letStopsPass puts a policy in force under which these guests can be stopped without approval.
+func (w *gatewayWorld) letStopsPass(vmids string) {
+	w.t.Helper()
+	policy, err := os.ReadFile(w.conf.Policy.Path)
+	if err == nil {
+		rule := "\nwithout_approval: [{classes: [guest-stop, guest-shutdown, guest-reboot, guest-reset], on: {vmids: [" + vmids + "]}}]\n"
+		err = os.WriteFile(w.conf.Policy.Path, append(policy, rule...), 0o600)
+	}
+	if err == nil {
+		_, err = w.service.ReloadPolicy(w.t.Context())
+	}
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *gatewayWorld) isRunning(vmid int) bool {
+	g, _ := w.sim.Guest(vmid)
+	return g.Running
+}
+
+func (w *gatewayWorld) hasChange(text string) bool {
+	return slices.ContainsFunc(w.changes(), func(c string) bool { return strings.Contains(c, text) })
+}
+
+func TestPolicyLetsClicksOnPowerButtonsPass(t *testing.T) {
+	t.Parallel()
+	w := newGatewaySite(t)
+	w.conf.Self.Guests = []config.GuestRef{{Type: op.QEMU, VMID: 100}}
+	w.start()
+	w.letStopsPass("100-199")
+	alice := w.page("ui-alice")
+	for _, button := range []string{"reset", "reboot", "shutdown", "stop"} {
+		w.sim.PowerGuest(105, true)
+		a := alice.call("POST", "/nodes/pve1/qemu/105/status/"+button, "")
+		if a.Success != 1 || len(w.requests()) > 0 {
+			t.Fatalf("%s: got %+v and %d requests, want the host's task", button, a, len(w.requests()))
+		}
+		w.finished(w.host, a.text())
+	}
+	if all := w.changes(); w.isRunning(105) || len(all) != 4 || !strings.HasPrefix(all[3], "ui-alice@pve") || !strings.Contains(all[3], "stop") {
+		t.Errorf("running: %t, with the changes %q; want four on record", w.isRunning(105), all)
+	}
+	w.sim.PowerGuest(100, true)
+	w.sim.PowerGuest(911, true)
+	own := alice.call("POST", "/nodes/pve1/qemu/100/status/stop", "").text()
+	if got := w.ended(own); !strings.Contains(got, "writ itself runs in") || !w.isRunning(100) {
+		t.Errorf("writ's own guest: got %q, want a refusal", got)
+	}
+	if alice.call("POST", "/nodes/pve1/qemu/911/status/stop", ""); len(w.requests()) != 1 || !w.isRunning(911) {
+		t.Errorf("a guest that the rule doesn't list: got %d requests, want one", len(w.requests()))
+	}
+	w.wantSound()
+}
+
+func TestBulkShutdownAsksOnlyAboutGuestsThatNeedApproval(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	w.letStopsPass("100-199")
+	alice := w.page("ui-alice")
+	for _, vmid := range []int{100, 105, 911} {
+		w.sim.PowerGuest(vmid, true)
+	}
+	upid := alice.call("POST", "/nodes/pve1/stopall?vms=911&vms=105", "force-stop=1").text()
+	w.until("the shutdown of 105, and a request", func() bool { return !w.isRunning(105) && len(w.requests()) > 0 })
+	if open := w.requests(); len(open) != 1 || open[0].Plan.Target.Guest.VMID != 911 || !strings.Contains(fmt.Sprint(alice.row(upid)["status"]), "waiting for approval") {
+		t.Errorf("got the row %v and %d requests, want one for 911", alice.row(upid), len(open))
+	}
+	w.finished(w.host, alice.call("POST", "/nodes/pve1/stopall", "vms=100").text()) // the host's own task
+	w.until("the shutdown of 100", func() bool { return !w.isRunning(100) })
+	if !w.isRunning(911) || w.hasChange("911") {
+		t.Errorf("guest 911 was shut down without approval: %q", w.changes())
+	}
+}
+
+func TestClusterWideShutdownSparesGuestsThatNeedApproval(t *testing.T) {
+	t.Parallel()
+	w := newGatewaySite(t, "pve1", "pve2")
+	w.conf.Self.Guests = []config.GuestRef{{Type: op.QEMU, VMID: 100}}
+	w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 106, Node: "pve2", Name: "web", Disks: []string{"local-lvm:1"}})
+	w.start()
+	w.letStopsPass("100-199")
+	alice := w.page("ui-alice")
+	for _, vmid := range []int{100, 105, 106, 911} {
+		w.sim.PowerGuest(vmid, true)
+	}
+	const path = "/cluster/bulk-action/guest/shutdown"
+	alice.call("POST", path, "vms=100&vms=106&vms=911")
+	w.until("the shutdown of 106, and a request", func() bool { return !w.isRunning(106) && len(w.requests()) > 0 })
+	w.wantRefusal("ui-alice@pve", "writ itself runs in")
+	if open := w.requests(); len(open) != 1 || open[0].Plan.Target.Guest.VMID != 911 || !w.isRunning(100) || !w.isRunning(105) || !w.isRunning(911) {
+		t.Errorf("got %d requests and the changes %q, want only 106 shut down", len(open), w.changes())
+	}
+	w.pageWith("ui-dave", "PVEVMUser", "/vms/105").call("POST", path, "vms=105&vms=911")
+	w.until("the shutdown of 105", func() bool { return !w.isRunning(105) })
+	w.wantRefusal("ui-dave@pve", "guest 911: 403 Permission check failed")
+}
+
+func TestToolsStopPassesOnlyForTheGuestThatItMeans(t *testing.T) {
+	t.Parallel()
+	w := newRecyclingWorld(t)
+	w.addPastTask()
+	w.letStopsPass("100-9999")
+	if _, err := w.sim.AddToken("terraform@pve!script", pvesim.Token{Secret: "secret"}); err != nil {
+		t.Fatal(err)
+	}
+	const tool, script = "terraform@pve!tf", "terraform@pve!script"
+	create := func(vmid int) {
+		w.finished(w.gateway, w.call(w.gateway, "POST", "/nodes/pve1/qemu", fmt.Sprint("vmid=", vmid)).text())
+	}
+	read := func(vmid int) { w.call(w.gateway, "GET", fmt.Sprintf("/nodes/pve1/qemu/%d/config", vmid)) }
+	for i, c := range []struct {
+		name, by, want string
+		arrange        func(vmid int)
+	}{
+		{"its own guest", tool, "passes", create},
+		{"a guest that it has read", tool, "passes", func(vmid int) { w.addGuest(vmid, "old"); read(vmid) }},
+		{"a number that it has never read", script, "passes", func(vmid int) { w.addGuest(vmid, "old") }},
+		{"such a number with a new guest", script, "waits", create},
+		{"another guest than it has read", tool, "is refused", func(vmid int) { w.addGuest(vmid, "old"); read(vmid); w.sim.DestroyGuest(vmid); w.addGuest(vmid, "new") }},
+		{"a number that was taken", tool, "waits", func(vmid int) {
+			w.addGuest(vmid, "foreign")
+			w.call(w.gateway, "POST", "/nodes/pve1/qemu", fmt.Sprint("vmid=", vmid))
+		}},
+		{"a call that may be late", tool, "waits", func(vmid int) { create(vmid); w.sim.DestroyGuest(vmid); create(vmid) }},
+		{"a kept guest", tool, "waits", func(vmid int) { create(vmid); w.keptByPeople(vmid) }},
+	} {
+		vmid := 300 + i
+		c.arrange(vmid)
+		w.sim.PowerGuest(vmid, true)
+		open := len(w.requests())
+		a := w.callAs(c.by, w.gateway, "POST", fmt.Sprintf("/nodes/pve1/qemu/%d/status/stop", vmid))
+		got := "is refused"
+		switch {
+		case len(w.requests()) > open:
+			got = "waits"
+		case a.text() != "":
+			got = "passes"
+			w.finished(w.host, a.text())
+		}
+		if got != c.want || w.isRunning(vmid) == (c.want == "passes") {
+			t.Errorf("%s: the stop %s (%s), and the guest is running: %t; want that it %s", c.name, got, a.Status, w.isRunning(vmid), c.want)
+		}
+	}
+	// People see which guest they click on.
+	w.finished(w.host, w.page("ui-alice").call("POST", "/nodes/pve1/qemu/307/status/stop", "").text())
+}

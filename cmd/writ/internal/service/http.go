@@ -1,0 +1,176 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"syscall"
+
+	"github.com/writ-pve/writ/adapters/changefiles"
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/httpapi/record"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/adapters/tracing"
+	"github.com/writ-pve/writ/adapters/webpage"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/settlement"
+	"github.com/writ-pve/writ/domain/signin"
+	"github.com/writ-pve/writ/projections/appliedkeys"
+	"github.com/writ-pve/writ/projections/status"
+)
+
+// startHTTP serves the HTTP interface until the service stops.
+func (s *Service) startHTTP(ctx context.Context) error {
+	c := s.opts.Config
+	s.tokens.file = files.Stat(c.TokensFile)
+	tokens, err := c.AllTokens()
+	if err != nil {
+		return err
+	}
+	if files.Missing(c.TokensFile) {
+		s.opts.Log.Warn("tokens_file does not exist, so it lets no caller in; writ token create creates it", "file", c.TokensFile)
+	}
+	s.registerMetrics()
+	conf := s.apiConfig(tokens)
+	conf.Record.Origin.Version = "writ " + s.opts.Version
+	if conf.Record.Origin.Style, err = webpage.BaseStyle(); err != nil {
+		return err
+	}
+	if s.tracer != nil {
+		conf.Ops.ContinueTrace = tracing.ContinueFrom
+	}
+	if c.Serve.Web {
+		if conf.WebPage, err = webpage.Files(); err != nil {
+			return err
+		}
+		conf.Callers.SignIns = signin.NewBook(s.Store, clock.System{}, c.Instance)
+		if c.TokensFile != "" {
+			conf.Callers.ReadTokens = s.readTokensAgain
+		}
+	}
+	if s.api, err = httpapi.New(conf); err != nil {
+		return err
+	}
+	listener := s.opts.Listener
+	if listener == nil {
+		var lc net.ListenConfig
+		if listener, err = lc.Listen(ctx, "tcp", c.Listen); err != nil {
+			if errors.Is(err, syscall.EADDRINUSE) {
+				err = fmt.Errorf("%w. Another service may run there; for another port, in each shell: export %s=127.0.0.1:7421", err, config.ListenVariable)
+			}
+			return fmt.Errorf("listen: %w", err)
+		}
+	}
+	tlsConf, scheme, err := c.TLS.Load(s.opts.Log)
+	if err == nil {
+		err = c.Clients.RequestCertificates(tlsConf)
+	}
+	if err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	if tlsConf == nil && route.CheckListen(listener.Addr().String(), false) != nil {
+		s.opts.Log.Warn("tokens and writs are sent unencrypted: set tls.cert_file and tls.key_file, or use a TLS proxy", "listen", listener.Addr().String())
+	}
+	s.startSocket(ctx) // nothing can fail any more, so Stop will close it
+	s.server = s.api.Server(tlsConf)
+	s.URL = scheme + "://" + listener.Addr().String()
+	if c.TokensFile != "" {
+		watching, end := context.WithCancel(context.WithoutCancel(ctx))
+		s.server.RegisterOnShutdown(end)
+		s.running.Go(func() { s.watchTokens(watching) })
+	}
+	s.running.Go(func() {
+		if err := s.api.Serve(s.server, listener); err != nil {
+			s.reportFailure(err)
+		}
+	})
+	return nil
+}
+
+// apiConfig returns the configuration of the HTTP interface.
+func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
+	c := s.opts.Config
+	changes := ops.Changes(changefiles.At(c.Serve.ProxmoxChanges)) // from times when the gateway was on
+	if s.changes != nil {
+		changes = s.changes
+	}
+	return httpapi.Config{
+		Engine: keepingEngine{s.engine, s.desk}, Ledger: s.Store.Store, StoreName: s.Store.StoreName, Queue: s.opsInFlight, QueueLag: s.inFlightView.Lag,
+		Callers: route.AuthConfig{
+			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),
+			People: s.people, URL: c.Serve.URL, RequestsPerSecond: float64(c.Limits.RequestsPerSecond),
+		},
+		Ops: ops.Config{Status: status.New(s.statuses), Changes: changes, RecordsChanges: s.changes != nil, Applied: appliedkeys.New(s.appliedKeys), Plan: s.host.Plan, Guests: s.guests, DescribeGuest: s.describeGuest, ReadTaskLog: s.host.TaskLog, Doubts: s.requesterWarnings},
+		Record: record.Config{
+			MaxSubscribers: c.Limits.Subscribers,
+			Changes:        changefiles.At(c.Serve.ProxmoxChanges).Copy,
+			Rebuild:        func(view string) { s.views()[view].Rebuild() },
+			Backup: func(ctx context.Context, name string) (record.BackupMade, error) {
+				made, err := ledger.Backup(ctx, s.Store, c.Store.Backups, name)
+				return made, ExplainReadOnly(err)
+			},
+		},
+		Requests: s.desk, StandingOrders: s.standingDesk,
+		Settlements: settlement.NewBook(settlement.Config{
+			Identity: s.identity(), Store: s.Store, Clock: clock.System{}, Policy: s.policies.Current,
+		}),
+		Passkeys: requests.PasskeyConfig{Reload: s.ReloadPolicyFile},
+		Audience: s.Audience, Policy: s.policies.Current, AllowOrigins: c.Serve.AllowOrigins, ProxmoxURL: c.Host.Proxmox.PageURL(),
+		Metrics: s.metrics.Handler(), Observer: s.metrics, Log: s.opts.Log, Now: clock.System{}.Now, Version: s.opts.Version,
+		Ready: []httpapi.Check{
+			{Name: "ledger", Test: s.Store.Health, Public: s.Store.Embedded != nil},
+			{Name: "disk", Test: func(context.Context) error { return s.checkDiskSpace() }, Public: true},
+			{Name: "mark", Test: func(context.Context) error { return ExplainReadOnly(s.engine.MarkUnsaved()) }, Public: true},
+			{Name: "policy", Test: func(ctx context.Context) error { _, err := s.policies.Current(ctx); return err }},
+			{Name: "views", Test: func(context.Context) error {
+				return errors.Join(viewReady(s.appliedKeys), viewReady(s.attemptsView), viewReady(s.inFlightView))
+			}},
+			{Name: "host", Test: func(ctx context.Context) error { _, err := s.host.Version(ctx); return err }},
+		},
+	}
+}
+
+// guests lists the guests that people can choose.
+func (s *Service) guests(ctx context.Context) ([]ops.Guest, error) {
+	found, err := s.host.NamedGuests(ctx)
+	all := make([]ops.Guest, 0, len(found))
+	for _, g := range found {
+		shown := ops.Guest{
+			Type: string(g.Guest.Type), VMID: g.Guest.VMID, Name: g.Name, Node: g.Node, State: "unknown", Tags: append([]string{}, g.Tags...),
+		}
+		if g.Status == "running" || g.Status == "stopped" {
+			shown.State, shown.Uptime = g.Status, g.Uptime
+		}
+		all = append(all, shown)
+	}
+	return all, err
+}
+
+// describeGuest describes one of them, or returns nil if there is none with the number.
+func (s *Service) describeGuest(ctx context.Context, vmid int) (*ops.GuestDetail, error) {
+	d, found, err := s.host.DescribeGuest(ctx, vmid)
+	if err != nil || !found {
+		return nil, err
+	}
+	detail := &ops.GuestDetail{
+		Guest: ops.Guest{
+			Type: string(d.Seen.Type), VMID: d.Seen.VMID, Name: d.Seen.Name, Node: d.Seen.Node,
+			State: d.Seen.Status, Uptime: d.Seen.Uptime, Tags: append([]string{}, d.Tags...),
+		},
+		Identity: status.IdentityOf(d.Seen), Notes: d.Notes, Cores: d.Cores, Memory: d.Memory, Disks: d.Disks, Size: d.Size,
+		Created: d.Created, LastStart: d.LastStart,
+	}
+	if d.Traffic != nil {
+		detail.Traffic = make([]ops.GuestTraffic, 0, len(d.Traffic))
+	}
+	for _, t := range d.Traffic {
+		detail.Traffic = append(detail.Traffic, ops.GuestTraffic(t))
+	}
+	return detail, nil
+}

@@ -1,0 +1,59 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// ReloadPolicy reads the policy file and puts it in force. After an error the old policy stays in
+// force.
+func (s *Service) ReloadPolicy(ctx context.Context) (*gate.Policy, error) {
+	return s.ReloadPolicyFile(ctx, op.Digest{})
+}
+
+// ReloadPolicyFile is ReloadPolicy for a file whose bytes have this digest. Only callers who can read the file know it,
+// and editing the file changes it.
+func (s *Service) ReloadPolicyFile(ctx context.Context, source op.Digest) (*gate.Policy, error) {
+	if !s.engine.Leadership().Leads {
+		return nil, errors.New("this instance does not lead: it reloads its policy when it takes over")
+	}
+	return s.enforcePolicy(ctx, source)
+}
+
+// withoutApproval reports whether the policy in force lets a call pass the gateway.
+func (s *Service) withoutApproval(ctx context.Context, in op.Intent) (bool, error) {
+	policy, err := s.policies.Current(ctx)
+	if err != nil || !policy.MayPass(in.Class) {
+		return false, nil //nolint:nilerr // the order that follows reports what is wrong with the policy
+	}
+	facts, err := s.host.Facts(ctx, in.Target)
+	return err == nil && policy.Passes(s.identity().Site, in, facts), err
+}
+
+// enforcePolicy accepts any file if source is zero.
+func (s *Service) enforcePolicy(ctx context.Context, source op.Digest) (*gate.Policy, error) {
+	file, err := config.ReadPolicy(s.opts.Config.Policy.Path)
+	if err != nil {
+		return nil, fmt.Errorf("policy: %w", err)
+	}
+	if !source.IsZero() && file.Source != source {
+		return nil, fmt.Errorf("%s has changed, or is another file than the one with the passkey", file.Path)
+	}
+	if s.opts.Config.Host.Proxmox.User == "" && file.Document.HasUndo() {
+		return nil, errors.New("policy: undo needs a service user (host.proxmox.user): without one, a lost request could destroy a guest that was kept")
+	}
+	policy, err := s.policies.Enforce(ctx, file.Document, file.Source)
+	if err != nil {
+		return nil, fmt.Errorf("put policy in force: %w", file.Explain(err))
+	}
+	for _, w := range policy.Warnings() {
+		s.opts.Log.Warn("the policy may allow more than is meant", "file", file.Path, "warning", w)
+	}
+	s.opts.Log.Info("policy in force", "file", file.Path, "serial", policy.Serial())
+	return policy, nil
+}

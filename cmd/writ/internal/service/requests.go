@@ -1,0 +1,90 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections/guests"
+	"github.com/writ-pve/writ/projections/requests"
+	"github.com/writ-pve/writ/projections/status"
+)
+
+// startDesk accepts requests and maintains the open ones.
+func (s *Service) startDesk(ctx context.Context) error {
+	limits := s.opts.Config.Limits
+	alive := &signOfLife{path: filepath.Join(s.opts.Config.Store.Views, "last-worked")}
+	var err error
+	s.desk, err = request.NewDesk(request.Config{
+		Witness:  s.witness,
+		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: s.policies, Engine: s.engine, Host: s.host,
+		Requests: requests.New(s.requestsView, s.Store), OnGuest: s.opsOnGuest,
+		Guests: func(ctx context.Context) ([]string, error) {
+			return guests.New(s.guestsView, s.Store).Streams(ctx, clock.System{}.Now())
+		},
+		AliveAt: alive.last(), NoteAlive: alive.note, MaxPause: maxPause,
+		Bin:    s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
+		Frozen: s.frozen, Clock: clock.System{}, Draw: newClaim, Room: s.checkDiskSpace,
+		PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,
+	})
+	if err != nil {
+		return err
+	}
+	ctx = s.untilClosed(ctx)
+	s.running.Go(func() {
+		for (clock.System{}).Wait(ctx, request.TendEvery) == nil {
+			if err := s.desk.Tend(ctx); err != nil && ctx.Err() == nil {
+				s.opts.Log.Warn("can't update a request, retrying", "err", err)
+			}
+		}
+	})
+	return nil
+}
+
+// frozen returns why nothing may be destroyed unattended, or nil. A freeze of standing orders also stops the recycle bin.
+func (s *Service) frozen(ctx context.Context) error {
+	r, err := s.standingOrders.Registry(ctx)
+	if err == nil && r.IsFrozen() {
+		err = errors.New("standing orders are frozen, and so is the recycle bin (writ freeze)")
+	}
+	return err
+}
+
+// opsOnGuest returns the operations on a guest that are in flight, or have ended since a time.
+func (s *Service) opsOnGuest(ctx context.Context, vmid int, since time.Time) (nonces []op.Nonce, err error) {
+	if !s.statuses.Lag().CaughtUp {
+		return nil, errors.New("the list of operations is being updated")
+	}
+	q := status.Query{VMID: vmid, Limit: status.MaxLimit}
+	for {
+		page, err := status.New(s.statuses).List(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range page.Ops {
+			if o.Last.InFlight() || !o.Since.Before(since) {
+				nonces = append(nonces, o.Nonce)
+			}
+		}
+		if q.After = page.Next; q.After == nil {
+			return nonces, nil
+		}
+	}
+}
+
+// A keepingEngine voids through the request desk, so that voiding a request also keeps its guest.
+type keepingEngine struct {
+	*engine.Engine
+
+	desk *request.Desk
+}
+
+func (e keepingEngine) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
+	return e.desk.Void(ctx, n, by, reason)
+}

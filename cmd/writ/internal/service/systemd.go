@@ -1,0 +1,49 @@
+package service
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+)
+
+// This file reports the service's state to systemd, if that runs the service.
+
+// ReportReady reports that the service answers, so that dependent services can start.
+func ReportReady(log *slog.Logger) { notify(log, daemon.SdNotifyReady) }
+
+// ReportStopping reports that the service is shutting down.
+func ReportStopping(log *slog.Logger) { notify(log, daemon.SdNotifyStopping) }
+
+// RunWatchdog reports that the service is alive as long as answers returns in time. Otherwise systemd
+// restarts the service. Watch returns when ctx ends, or at once without a watchdog.
+func RunWatchdog(ctx context.Context, log *slog.Logger, answers func(context.Context)) {
+	limit, err := daemon.SdWatchdogEnabled(false)
+	if err != nil {
+		log.Warn("can't use systemd's watchdog", "err", err)
+	}
+	if limit <= 0 {
+		return
+	}
+	tick := time.NewTicker(limit / 3)
+	defer tick.Stop()
+	for {
+		answers(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		notify(log, daemon.SdNotifyWatchdog)
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func notify(log *slog.Logger, state string) {
+	if _, err := daemon.SdNotify(false, state); err != nil {
+		log.Warn("can't notify systemd", "err", err)
+	}
+}

@@ -1,0 +1,81 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/eventstore"
+)
+
+// userConfigWarned is the interval between warnings about the size of user.cfg.
+const userConfigWarned = time.Hour
+
+// userConfigRests is how long an idle service relies on a size that is far from the limit. Finding it takes ten requests.
+const userConfigRests = 15 * time.Minute
+
+// A userConfigState is the last known size of the host's user.cfg.
+type userConfigState struct {
+	mu     sync.Mutex
+	last   access.UserConfig // guarded by mu; zero if unknown
+	warned time.Time         // guarded by mu
+	readAt time.Time         // guarded by mu
+	ops    eventstore.Cursor // guarded by mu; how far the ops had got at the last check
+}
+
+// watchUserConfig is checkUserConfig for regular checks. Only ops add tokens, so it asks the host less often without them.
+func (s *Service) watchUserConfig(ctx context.Context, ops eventstore.Cursor) error {
+	r := &s.userConfig
+	r.mu.Lock()
+	if r.ops != ops {
+		r.ops, r.readAt = ops, time.Time{}
+	}
+	rests := r.last.Bytes < access.UserConfigWarn && clock.System{}.Now().Sub(r.readAt).Abs() < userConfigRests
+	r.mu.Unlock()
+	if rests {
+		return nil
+	}
+	return s.checkUserConfig(ctx)
+}
+
+// checkUserConfig returns an error if user.cfg is too full for more tokens. If the host doesn't
+// answer, it uses the last known size.
+func (s *Service) checkUserConfig(ctx context.Context) error {
+	if s.host.Mode() != access.ModeAttempt {
+		return nil // nothing is added to that file
+	}
+	now := clock.System{}.Now()
+	u, err := s.host.Access.UserConfig(ctx)
+	r := &s.userConfig
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err != nil {
+		if !errors.Is(ctx.Err(), context.Canceled) { // not while the service is stopping
+			s.opts.Log.Warn("can't determine the size of the host's user.cfg, retrying", "err", err)
+		}
+		u = r.last
+	} else {
+		r.readAt = now
+	}
+	r.last = u
+	switch {
+	case u.Bytes >= access.UserConfigStop:
+		return errors.New(pvehost.UserConfigSize(u) + ": " + pvehost.UserConfigRemedy(u))
+	case u.Bytes >= access.UserConfigWarn && now.Sub(r.warned) >= userConfigWarned:
+		r.warned = now
+		s.opts.Log.Warn("the host's user.cfg is filling up; launching stops before it is full",
+			"detail", pvehost.UserConfigSize(u)+": "+pvehost.UserConfigRemedy(u))
+	}
+	return nil
+}
+
+// figures returns the last known size, or false.
+func (r *userConfigState) figures() (size, most, attempts int, known bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.last.Bytes, access.UserConfigMax, r.last.Attempts, r.last.Bytes > 0
+}

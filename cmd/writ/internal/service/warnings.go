@@ -1,0 +1,24 @@
+package service
+
+import (
+	"context"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
+)
+
+// requesterWarnings warns if the policy doesn't know a writ's requester. The gate reports problems
+// with signatures.
+func (s *Service) requesterWarnings(ctx context.Context, envelope []byte) []string {
+	policy, err := s.policies.Current(ctx)
+	if err != nil {
+		return nil
+	}
+	file, err := order.ParseFile(envelope)
+	if err != nil {
+		return nil
+	}
+	if d := policy.Document().DoubtRequester(file.Terms().RequestedBy); d != "" {
+		return []string{d}
+	}
+	return nil
+}

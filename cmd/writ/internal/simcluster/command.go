@@ -1,0 +1,75 @@
+package simcluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+)
+
+// NewCommand returns the command pvesim.
+func NewCommand(c *console.Console) *cobra.Command {
+	var f Options
+	var dir string
+	cmd := &cobra.Command{
+		Use:   "pvesim",
+		Short: "Run a simulated Proxmox VE cluster, to try writ on",
+		Long: `Runs a Proxmox VE cluster that exists only in memory, until it is interrupted. Below /sim/ it has
+an interface for tests: GET /sim/guests, /sim/effects (what really happened), /sim/requests,
+POST /sim/faults. It has no authentication, so keep it on loopback.
+
+With --dir it writes the files that clients need to a folder, which writ init --pvesim reads.
+Started again with the same folder, it uses the same address, and all guests exist again.`,
+		Example: `  writ pvesim --dir sim --nodes pve1,pve2 --guests 5
+  curl -s http://127.0.0.1:PORT/sim/guests          # with --http`,
+		Args: console.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("listen") && !f.ListenEach && dir != "" {
+				f.Listen = cmp.Or(FormerAddress(dir), f.Listen)
+			}
+			err := f.run(cmd.Context(), c, dir)
+			if errors.Is(err, syscall.EADDRINUSE) {
+				return fmt.Errorf("%w. If a cluster runs there already, use that one or end it; --listen 127.0.0.1:0 takes another port", err)
+			}
+			return err
+		},
+	}
+	fl := cmd.Flags()
+	fl.StringVar(&f.Listen, "listen", "127.0.0.1:0", "address and port of the first node; port 0 takes a free one, or that of the last time in --dir. Addresses after it, as in 127.0.0.1:8006,127.0.0.2, are those of the next nodes")
+	fl.StringVar(&dir, "dir", "", "folder for a configuration, token secret, password and certificate authority (default: a new temporary one)")
+	fl.StringSliceVar(&f.Nodes, "nodes", []string{"pve1"}, "names of the nodes")
+	fl.BoolVar(&f.ListenEach, "listen-each", false, "let every node listen, on the ports after the first or on free ones")
+	fl.IntVar(&f.Guests, "guests", 3, "how many guests to begin with, from VMID 100 on, every third a container")
+	fl.Uint64Var(&f.Seed, "seed", 1, "what UUIDs and the like are made from: the same seed, the same cluster")
+	fl.BoolVar(&f.PlainHTTP, "http", false, "plain HTTP, without TLS")
+	fl.DurationVar(&f.TaskTime, "task-time", 200*time.Millisecond, "how long each stage of a task takes")
+	fl.DurationVar(&f.AuthDelay, "auth-delay", 3*time.Second, "delay before an answer with 401")
+	return cmd
+}
+
+func (f Options) run(ctx context.Context, c *console.Console, named string) (err error) {
+	dir, err := clusterFolder(named)
+	if err != nil {
+		return err
+	}
+	if named == "" {
+		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	}
+	ready, stop, err := f.Start(dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, stop()) }()
+	if err := c.Show(ready, ready.Text); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	return nil
+}

@@ -1,0 +1,341 @@
+package orders
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// This file decides which calls need no op, because they lose no data, or only what their client made.
+
+// A Condition is something about a guest that makes a call harmless.
+type Condition struct {
+	Fact  Fact
+	Node  string   // as the call names it
+	Guest op.Guest // its type is empty if the call names none
+	Disk  string   // the key of a disk in the guest's configuration, such as scsi0, or the ID of an image
+	// Why is the reason for a refusal if the fact isn't true.
+	Why string
+}
+
+// A Fact is what a condition is about.
+type Fact uint8
+
+// The facts. "Own" guests are those that the client made.
+const (
+	Stopped      Fact = iota + 1 // the guest isn't running
+	MayUnprotect                 // it has no protection, or only the client protected it: an own guest, or a person just now
+	SoleUser                     // nothing else uses the disk
+	NeverStarted                 // the same, and it is an own guest that has never run, so that its disks hold nothing new
+	OwnImage                     // the disk is a cloud-init image made for an own guest, and nothing else uses it
+	RemovedSeed                  // the disk is a cloud-init file, and only guests that the client has removed use it
+)
+
+func (f Fact) String() string {
+	return map[Fact]string{
+		Stopped: "is stopped", MayUnprotect: "is not protected, or only by the client itself", SoleUser: "is the only user of the disk",
+		NeverStarted: "is the client's own, the only user of the disk, and was never started", OwnImage: "is the client's own and the only user of the image",
+		RemovedSeed: "was removed by the client, and only such guests use the file",
+	}[f]
+}
+
+// A GuestReader shows guests and their disks as they are now.
+type GuestReader interface {
+	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
+	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
+	ReadDisk(ctx context.Context, target op.Target, key string) (op.Observed, error)
+	ReadVolumeUsers(ctx context.Context, node, volid string) (*op.VolumeSeen, error)
+	NeverStarted(ctx context.Context, seen op.Observed, madeBy string) (bool, error)
+}
+
+// A ConditionChecker checks conditions.
+type ConditionChecker struct {
+	Host   GuestReader
+	Book   *client.Book
+	Orders *Desk
+	// Protects returns why writ itself may be protecting a guest, and when to try again, or an empty string.
+	Protects func(t op.Target) string
+	// CheckFences returns an error while a lost request for a guest may still arrive, even if people have voided its op.
+	CheckFences func(ctx context.Context, vmid int) error
+	// InBin reports whether a guest is in the recycle bin, or may be.
+	InBin func(ctx context.Context, vmid int) bool
+}
+
+// A Evidence is what a call was judged by.
+type Evidence struct {
+	Client string
+	Seen   op.Observed  // the guest whose configuration the call changes; zero if it changes none
+	Own    *client.Made // nil unless the client made it
+	// Unprotects: the call takes off protection that is the client's own.
+	Unprotects bool
+	// Deletes are the disks that the call deletes and that were made for the guest.
+	Deletes []string
+
+	// undoUntil is set if the call undoes a protection that a person has just set.
+	undoUntil time.Time
+}
+
+// Removes reports whether the call removes something that the client owns.
+func (l Evidence) Removes() bool { return l.Unprotects || len(l.Deletes) > 0 }
+
+// Judge returns why a client's call isn't harmless, or "" if all its conditions are met. The error is
+// orders.ErrNoGuest if the host has no such guest.
+func (j *ConditionChecker) Judge(ctx context.Context, name string, conditions []Condition) (l Evidence, why string, err error) {
+	l.Client = name
+	for _, cond := range conditions {
+		if why, err = j.unmet(ctx, &l, cond); err != nil || why != "" {
+			break
+		}
+	}
+	return l, why, err
+}
+
+// Unprotected returns a look at an unprotected guest whose protection the client could later remove: its own guest, or any guest
+// for a person. Otherwise, or if that isn't known, it returns nil.
+func (j *ConditionChecker) Unprotected(ctx context.Context, name string, person bool, at op.Target) *Evidence {
+	seen, err := j.Host.ReadGuest(ctx, at)
+	if err != nil || !seen.Found || seen.Protection {
+		return nil
+	}
+	own, err := j.Book.Own(ctx, name, seen)
+	// While an op has the guest, its fence may come to rely on this protection.
+	if err != nil || own == nil && (!person || j.Protects(at) != "") {
+		return nil
+	}
+	return &Evidence{Client: name, Seen: seen, Own: own}
+}
+
+// Unchanged reports whether the guest's configuration is still the one that was looked at.
+func (j *ConditionChecker) Unchanged(ctx context.Context, l Evidence) bool {
+	seen, err := j.again(ctx, l)
+	return err == nil && seen.Found && seen.Digest == l.Seen.Digest
+}
+
+func (j *ConditionChecker) again(ctx context.Context, l Evidence) (op.Observed, error) {
+	return j.Host.ReadGuest(ctx, op.Target{Node: l.Seen.Node, Guest: &op.Guest{Type: l.Seen.Type, VMID: l.Seen.VMID}})
+}
+
+// Protected records that the client has protected a guest that Unprotected returned.
+func (j *ConditionChecker) Protected(ctx context.Context, l Evidence) error {
+	if l.Own != nil {
+		return j.protect(ctx, l, true)
+	}
+	seen, err := j.again(ctx, l)
+	if err != nil || !seen.Protection {
+		return err
+	}
+	return j.Book.Protected(ctx, l.Client, seen)
+}
+
+// protect records that the protection of an own guest is the client's, or isn't any more.
+func (j *ConditionChecker) protect(ctx context.Context, l Evidence, on bool) error {
+	return j.Book.ChangeOwns(ctx, l.Client, l.Seen.VMID, l.Own.Task(), func(o *client.Owns) { o.Protection = on })
+}
+
+// GiveUp records that what the call removes isn't the client's any more. People may protect the guest next, or make
+// another disk of that name.
+func (j *ConditionChecker) GiveUp(ctx context.Context, l Evidence) error {
+	if l.Own == nil {
+		return j.Book.MayUnprotectUntil(ctx, l.Client, l.Seen, time.Time{})
+	}
+	return j.Book.ChangeOwns(ctx, l.Client, l.Seen.VMID, l.Own.Task(), func(o *client.Owns) {
+		o.Protection = o.Protection && !l.Unprotects
+		o.Disks = slices.DeleteFunc(o.Disks, func(id string) bool { return slices.Contains(l.Deletes, id) })
+	})
+}
+
+// TakeBack undoes GiveUp, if the host has removed nothing.
+func (j *ConditionChecker) TakeBack(ctx context.Context, l Evidence) error {
+	if l.Own == nil {
+		return j.Book.MayUnprotectUntil(ctx, l.Client, l.Seen, l.undoUntil)
+	}
+	return j.Book.ChangeOwns(ctx, l.Client, l.Seen.VMID, l.Own.Task(), func(o *client.Owns) {
+		o.Protection = o.Protection || l.Unprotects
+		o.Disks = append(o.Disks, l.Deletes...)
+	})
+}
+
+// unmet returns why a condition isn't met, or "".
+func (j *ConditionChecker) unmet(ctx context.Context, l *Evidence, cond Condition) (string, error) {
+	switch cond.Fact {
+	case Stopped:
+		seen, err := j.find(ctx, cond.Guest)
+		if err != nil || !seen.Found || seen.Status == "stopped" {
+			return "", err // the host says that there is none
+		}
+		return cond.Why, nil
+	case OwnImage:
+		switch removed, err := j.Orders.HasRemoved(ctx, l.Client, cond.Guest.VMID); {
+		case err != nil:
+			return "", err
+		case !removed:
+			return j.usesImage(ctx, l.Client, cond)
+		}
+		return j.seedsRemoved(ctx, l.Client, cond)
+	case RemovedSeed:
+		return j.seedsRemoved(ctx, l.Client, cond)
+	case MayUnprotect, SoleUser, NeverStarted:
+	}
+	seen, err := j.Host.ReadDisk(ctx, op.Target{Node: cond.Node, Guest: &cond.Guest}, cond.Disk)
+	switch {
+	case err != nil:
+		return "", err
+	case !seen.Found:
+		return "", ErrNoGuest
+	case l.Seen.Found && l.Seen.Digest != seen.Digest:
+		return "", errors.New("its configuration is being changed")
+	}
+	l.Seen = seen
+	l.Own, err = j.Book.Own(ctx, l.Client, seen)
+	switch {
+	case cond.Fact == MayUnprotect:
+		return j.foreignProtection(ctx, l, cond, err)
+	case err != nil:
+		return "", err
+	}
+	return j.unsafeToDelete(ctx, l, cond)
+}
+
+// foreignProtection returns why a client may not take off a guest's protection, or "".
+func (j *ConditionChecker) foreignProtection(ctx context.Context, l *Evidence, cond Condition, err error) (string, error) {
+	protects := false
+	if err == nil && l.Own != nil {
+		var owns client.Owns
+		owns, err = j.Book.Owns(ctx, l.Client, l.Seen.VMID, l.Own.Task())
+		protects = owns.Protection
+	}
+	switch {
+	case !l.Seen.Protection && protects:
+		return "", j.protect(ctx, *l, false) // others have taken it off
+	case !l.Seen.Protection:
+		return "", nil
+	case err != nil:
+		return "", err
+	}
+	if why := j.Protects(op.Target{Node: cond.Node, Guest: &cond.Guest}); why != "" && !protects {
+		return "", &UnavailableError{Why: why}
+	}
+	// Others may have removed the client's protection, and a fence may have put the same one back.
+	if err := j.CheckFences(ctx, l.Seen.VMID); err != nil {
+		return "", &UnavailableError{Why: err.Error()}
+	}
+	if protects {
+		l.Unprotects = true
+		return "", nil
+	}
+	// The recycle bin can protect a guest without changing anything else, so the digest alone doesn't rule it out.
+	if l.Own != nil || j.InBin(ctx, l.Seen.VMID) {
+		return cond.Why, nil
+	}
+	if l.undoUntil, err = j.Book.JustProtected(ctx, l.Client, l.Seen); err != nil || l.undoUntil.IsZero() {
+		return cond.Why, err
+	}
+	l.Unprotects = true
+	return "", nil
+}
+
+// unsafeToDelete returns why a client may not delete a disk of a guest, with the disk's own name in the
+// advice, or "".
+func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond Condition) (string, error) {
+	disk := l.Seen.Volume
+	switch {
+	case disk == nil && cond.Fact == NeverStarted:
+		return "", nil // only its name is left
+	case disk == nil:
+		return cond.Why, nil
+	case len(disk.Users) > 0 && cond.Fact == NeverStarted:
+		return fmt.Sprintf("%s: the same disk is in use as %s: leave it", cond.Disk, strings.Join(disk.Users, ", ")), nil
+	case len(disk.Users) > 0:
+		return fmt.Sprintf("delete: the same disk is in use as %s: leave it out, and the source stays", strings.Join(disk.Users, ", ")), nil
+	case cond.Fact == SoleUser && (disk.VMID == 0 || disk.VMID == l.Seen.VMID && l.Own == nil):
+		return "", nil // the host deletes it only after it has made the copy
+	}
+	if l.Own != nil && disk.VMID == l.Seen.VMID {
+		owns, err := j.Book.Owns(ctx, l.Client, l.Seen.VMID, l.Own.Task())
+		if err != nil {
+			return "", err
+		}
+		made := slices.Contains(owns.Disks, disk.ID)
+		safe := cond.Fact == SoleUser
+		if made && !safe { // otherwise another guest may have left the disk behind, or people may have attached it
+			if safe, err = j.Host.NeverStarted(ctx, l.Seen, l.Own.Task()); err != nil {
+				return "", err
+			}
+		}
+		if safe && cond.Fact == NeverStarted { // unlike a move, it leaves no copy
+			if why, err := j.Orders.Kept(ctx, l.Seen); why != "" || err != nil {
+				return why, err
+			}
+		}
+		if made && safe {
+			l.Deletes = append(l.Deletes, disk.ID)
+		}
+		if safe {
+			return "", nil
+		}
+	}
+	return strings.Replace(cond.Why, "--volume ID", "--volume "+disk.ID, 1), nil
+}
+
+// usesImage reports, by "", that the guest an image was made for is the client's own, and that nothing else
+// uses the image.
+func (j *ConditionChecker) usesImage(ctx context.Context, name string, cond Condition) (string, error) {
+	const no = "it isn't made for a guest of the client's own"
+	seen, err := j.find(ctx, cond.Guest)
+	if err != nil || !seen.Found {
+		return no, err
+	}
+	if own, err := j.Book.Own(ctx, name, seen); err != nil || own == nil {
+		return no, err
+	}
+	image := op.Target{Node: cond.Node, Volume: cond.Disk}
+	if why, err := j.Orders.DoubtVolume(ctx, name, op.Intent{Class: op.VolumeDelete, Target: image}); err != nil || why != "" {
+		return why, err
+	}
+	volume, err := j.Host.ReadVolumeUsers(ctx, image.Node, image.Volume)
+	if err != nil || volume == nil || slices.ContainsFunc(volume.Users, func(user string) bool {
+		return !strings.HasPrefix(user, fmt.Sprintf("%s/%d ", cond.Guest.Type, cond.Guest.VMID))
+	}) {
+		return no, err
+	}
+	return "", nil
+}
+
+// seedsRemoved reports, by "", that a cloud-init file belongs to guests that the client has put into the recycle bin. Tools
+// delete such files next. An op would fail, because the guests still use them.
+func (j *ConditionChecker) seedsRemoved(ctx context.Context, name string, cond Condition) (string, error) {
+	const no = "it isn't a cloud-init file of a guest that the client has removed"
+	volume, err := j.Host.ReadVolumeUsers(ctx, cond.Node, cond.Disk)
+	if err != nil || volume == nil || len(volume.Users) == 0 && cond.Fact == RemovedSeed {
+		return no, err
+	}
+	// Hook scripts are snippets, too.
+	if volume.Content == "snippets" && !slices.ContainsFunc(volume.Users, func(user string) bool { return strings.Contains(user, " cicustom") }) {
+		return no, nil
+	}
+	for _, user := range volume.Users {
+		var vmid int
+		if n, _ := fmt.Sscanf(user, "qemu/%d ", &vmid); n != 1 {
+			return no, nil
+		}
+		if removed, err := j.Orders.HasRemoved(ctx, name, vmid); err != nil || !removed {
+			return no, err
+		}
+	}
+	return "", nil
+}
+
+// find reads a guest wherever it is. None is found if the number has a guest of another type.
+func (j *ConditionChecker) find(ctx context.Context, guest op.Guest) (op.Observed, error) {
+	at, found, err := j.Host.FindGuest(ctx, guest.VMID)
+	if err != nil || !found || guest.Type != "" && at.Guest.Type != guest.Type {
+		return op.Observed{}, err
+	}
+	return j.Host.ReadGuest(ctx, at)
+}

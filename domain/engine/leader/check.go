@@ -1,0 +1,82 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/writ-pve/writ/domain/journal"
+)
+
+// ReasonNotToSend returns why an announced request must not be sent; empty if it may be.
+//
+// Another instance may take over right after this check. It then finds the announced op and fences it. Either
+// the fence is first, and the host refuses the request, or the request is, and recovery finds its task.
+func (e *Elector) ReasonNotToSend(epoch uint64) string {
+	if e.stopping.Err() != nil {
+		return "the service is stopping"
+	}
+	if err := e.cfg.Suspension.Suspended(); err != nil {
+		return "launching is stopped: " + err.Error()
+	}
+	t := e.TermOf(epoch)
+	if t == nil {
+		return "another instance launches"
+	}
+	ctx, cancel := context.WithTimeout(e.running, e.cfg.AppendTimeout)
+	defer cancel()
+	err := t.Holds(ctx)
+	var superseded *SupersededError
+	switch {
+	case errors.As(err, &superseded):
+		t.end() // keepLeading finds out by itself, and now at once
+		return "another instance launches: " + err.Error()
+	case err != nil:
+		return "it isn't known whether this instance still leads: " + journal.FitText(err.Error())
+	}
+	return ""
+}
+
+// OtherCopy handles an attempt that the host knows and this ledger doesn't. Either a successor made or fenced
+// it, or another copy of the ledger is in use, which stops launching for good. Launching also stops until the
+// ledger shows which of them it was.
+func (e *Elector) OtherCopy(epoch uint64, why error) {
+	for pause := e.cfg.Intervals.AppendRetry; !e.judgeOtherCopy(epoch, why); pause = min(2*pause, e.cfg.Intervals.AppendRetryMax) {
+		if e.cfg.Clock.Wait(e.stopping, pause) != nil {
+			return
+		}
+	}
+}
+
+// judgeOtherCopy stops launching unless a successor made the attempt. It reports whether that is known.
+func (e *Elector) judgeOtherCopy(epoch uint64, why error) bool {
+	over, err := e.superseded(epoch)
+	switch {
+	case over:
+		e.cfg.Suspension.Resume(Disputed)
+	case err == nil:
+		// In this order, so that nothing is launched in between.
+		e.cfg.Suspension.Suspend(OtherCopy, why)
+		e.cfg.Suspension.Resume(Disputed)
+	default:
+		e.cfg.Suspension.Suspend(Disputed, fmt.Errorf("%w; unless it is an instance that has taken over, which can't be found out yet: %w", why, err))
+		return false
+	}
+	return true
+}
+
+// superseded reports whether another instance has taken over.
+func (e *Elector) superseded(epoch uint64) (bool, error) {
+	t := e.TermOf(epoch)
+	if t == nil {
+		return true, nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(e.running), e.cfg.AppendTimeout)
+	defer cancel()
+	holds := t.Holds(ctx)
+	var s *SupersededError
+	if errors.As(holds, &s) {
+		return true, nil
+	}
+	return false, holds
+}

@@ -1,0 +1,240 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
+)
+
+// A RollbackDetector detects old copies of the ledger, and wrong clocks. Both suspend launching.
+type RollbackDetector interface {
+	// Compare compares the ledger with its high-water mark. It fails if it can't compare them.
+	Compare(ctx context.Context) error
+	// CheckClock compares the clock with the host's.
+	CheckClock(ctx context.Context) error
+	SaveMark()
+	Now() time.Time
+}
+
+// ElectorConfig configures an Elector. Only OnLead is optional.
+type ElectorConfig struct {
+	Identity   journal.Identity
+	Store      eventstore.Store
+	Clock      journal.Clock
+	Intervals  journal.Intervals
+	Log        *slog.Logger
+	Suspension *Suspension
+	Detector   RollbackDetector
+
+	// Lease is how long the leader must be silent before this instance takes over. 0: no other
+	// instance can use the store.
+	Lease         time.Duration
+	AppendTimeout time.Duration
+	// CheckEvery is the time between two leadership checks without a lease, and between two tries of OnLead.
+	CheckEvery time.Duration
+	// CompareEvery is the time between two calls of Detector.Compare on a standby.
+	CompareEvery time.Duration
+	// OnLead is called after each takeover until it succeeds. Nothing is recovered or launched before.
+	OnLead func(context.Context) error
+	// BeforeTerm is called right before a new term becomes visible.
+	BeforeTerm func()
+}
+
+// An Elector takes over when no other instance leads, and leads until another one takes over. Its methods
+// may be called concurrently.
+type Elector struct {
+	cfg ElectorConfig
+	// stopping ends terms; running ends everything.
+	stopping, running context.Context //nolint:containedctx // the life of the engine
+
+	mu       sync.Mutex    // guards what follows
+	term     *Term         // nil while another instance leads
+	began    chan struct{} // closed when there is a term
+	ready    chan struct{} // of the present term, or else of the next one
+	standby  bool          // another instance leads
+	resigned bool
+}
+
+// NewElector returns an elector that stands by until Run is called. Terms end with stopping,
+// which ends with running at the latest.
+func NewElector(stopping, running context.Context, cfg ElectorConfig) *Elector {
+	return &Elector{
+		cfg: cfg, stopping: stopping, running: running,
+		began: make(chan struct{}), ready: make(chan struct{}), standby: cfg.Lease > 0,
+	}
+}
+
+var errOldLedger = errors.New("the ledger is an old copy")
+
+// Run takes over and steps down as often as needed, until the engine stops. The duties run during each term.
+func (e *Elector) Run(duties ...func(*Term)) {
+	for {
+		seen, failed := e.awaitLeaderFailure()
+		if !failed {
+			return
+		}
+		t := e.takeOver(seen)
+		if t == nil {
+			if e.stopping.Err() != nil || e.mustNotLead() || e.cfg.Lease == 0 {
+				return // until the service is started again
+			}
+			continue // another instance was faster
+		}
+		e.runTerm(t, duties)
+		if e.cfg.Lease == 0 {
+			return // no other instance should use the store
+		}
+	}
+}
+
+// takeOver tries to begin a term until the outcome is definite. It returns nil if the engine stops, the ledger
+// is an old copy, or another instance has taken over since the epoch last seen.
+//
+// An append of unknown outcome begins no term. If it is on record, the next try finds it and takes over from
+// there.
+func (e *Elector) takeOver(seen uint64) *Term {
+	for pause := e.cfg.Intervals.AppendRetry; ; pause = min(2*pause, e.cfg.Intervals.AppendRetryMax) {
+		lead, err := e.tryTakeOver(seen)
+		var overtaken *SupersededError
+		switch {
+		case err == nil:
+			return e.beginTerm(lead)
+		case errors.Is(err, errOldLedger):
+			return nil
+		case errors.As(err, &overtaken):
+			if overtaken.Instance != e.cfg.Identity.Instance {
+				return nil
+			}
+			// Our own append, whose outcome was unknown, is on record.
+			seen = overtaken.Epoch
+			continue
+		}
+		if e.stopping.Err() == nil {
+			e.cfg.Log.Error("this instance could not take over, trying again; nothing is launched until it can", "err", err)
+		}
+		if e.cfg.Clock.Wait(e.stopping, pause) != nil {
+			return nil
+		}
+	}
+}
+
+func (e *Elector) tryTakeOver(seen uint64) (*Lead, error) {
+	// Before our first append, which must not hide missing events, nor be dated by a wrong clock.
+	if err := e.cfg.Detector.Compare(e.stopping); err != nil {
+		return nil, err
+	}
+	if e.mustNotLead() {
+		return nil, errOldLedger
+	}
+	if err := e.clockIsRight(); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(e.stopping, e.cfg.AppendTimeout)
+	defer cancel()
+	if e.cfg.Lease == 0 {
+		return TakeOver(ctx, e.cfg.Store, e.cfg.Identity, e.cfg.Clock)
+	}
+	return TakeOverFrom(ctx, e.cfg.Store, e.cfg.Identity, e.cfg.Clock, seen)
+}
+
+// mustNotLead reports whether the ledger is an old copy, or its store was closed. It wakes those who wait for
+// a term.
+func (e *Elector) mustNotLead() bool {
+	if !e.cfg.Suspension.Any(OldLedger) {
+		return false
+	}
+	// This cause lasts until the service restarts, so the lock needn't cover the check.
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.standby {
+		e.standby = true
+		close(e.began)
+	}
+	return true
+}
+
+// clockPatience is how long a takeover waits for the host's time. Callers wait for the takeover.
+const clockPatience = 2 * time.Second
+
+// clockIsRight compares the clock with the host's, if the host answers. A takeover dated in the future would
+// stop launching until then.
+func (e *Elector) clockIsRight() error {
+	ctx, cancel := context.WithTimeout(e.stopping, clockPatience)
+	defer cancel()
+	if err := e.cfg.Detector.CheckClock(ctx); err != nil {
+		return nil // the host is asked again before anything is launched
+	}
+	return e.cfg.Suspension.For(ClockSkew)
+}
+
+// beginTerm calls OnLead until it succeeds, and begins the term. It returns nil if another instance has taken
+// over meanwhile, or the engine stops.
+func (e *Elector) beginTerm(lead *Lead) *Term {
+	t := &Term{Lead: lead, hostAsked: make(chan struct{})}
+	t.ctx, t.end = context.WithCancel(e.stopping)
+	for e.cfg.OnLead != nil {
+		var superseded *SupersededError
+		if errors.As(lead.Holds(t.ctx), &superseded) || t.ctx.Err() != nil {
+			t.end()
+			if superseded != nil && e.cfg.Lease == 0 {
+				e.suspendUsurped(superseded)
+			}
+			return nil
+		}
+		err := e.cfg.OnLead(t.ctx)
+		if err == nil {
+			break
+		}
+		e.cfg.Log.Error("this instance leads, but is not ready to; nothing is launched until it is", "err", err)
+		// No heartbeat meanwhile, so that another instance can take over.
+		_ = e.cfg.Clock.Wait(t.ctx, e.cfg.CheckEvery)
+	}
+	e.cfg.BeforeTerm()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	t.ready = e.ready
+	e.term, e.standby = t, false
+	close(e.began)
+	e.cfg.Log.Info("this instance leads", "epoch", lead.Epoch())
+	return t
+}
+
+// runTerm leads until the term is over.
+func (e *Elector) runTerm(t *Term, duties []func(*Term)) {
+	var running sync.WaitGroup
+	for _, duty := range duties {
+		running.Go(func() { duty(t) })
+	}
+	superseded := e.keepLeading(t)
+	t.end()
+	if superseded != nil {
+		e.mu.Lock()
+		e.term, e.standby = nil, true
+		e.ready, e.began = make(chan struct{}), make(chan struct{})
+		e.mu.Unlock()
+		if e.cfg.Lease == 0 {
+			e.suspendUsurped(superseded)
+		} else {
+			e.cfg.Log.Warn("this instance has stepped down and stands by", "err", superseded)
+		}
+	}
+	running.Wait()
+	if superseded != nil && e.cfg.Lease > 0 {
+		// The leader checks these. This instance does so again when it leads, before it launches anything.
+		for _, c := range []Cause{HostNotAsked, ClockSkew, HostFull} {
+			e.cfg.Suspension.Resume(c)
+		}
+	}
+}
+
+// suspendUsurped stops launching if another instance uses a store that should be ours alone. Taking over again
+// could go on for ever.
+func (e *Elector) suspendUsurped(by *SupersededError) {
+	e.cfg.Suspension.Suspend(Usurped, fmt.Errorf("%w, although no other instance should use this ledger; find out which one does", by))
+}

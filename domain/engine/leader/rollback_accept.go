@@ -1,0 +1,127 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A Provenance is what a ledger says about itself.
+type Provenance struct {
+	// Audience is the ledger's part of the audience of writs. It is the ledger's id until a rollback is
+	// accepted.
+	Audience string
+	// Accepted are credentials of attempts that this ledger lacks, which people accepted as lost. The value is
+	// the position where they did so.
+	Accepted map[string]eventstore.Position
+}
+
+// ReadProvenance reads a ledger's provenance. It fails with a *ClosedError if the ledger has moved to another
+// store.
+func ReadProvenance(ctx context.Context, store eventstore.Store) (Provenance, error) {
+	closed, err := readClosed(ctx, store)
+	if err != nil {
+		return Provenance{}, err
+	}
+	if closed != nil {
+		return Provenance{}, closed
+	}
+	p := Provenance{Audience: string(store.LedgerID()), Accepted: make(map[string]eventstore.Position)}
+	for rec, err := range store.ReadStream(ctx, op.LedgerStream, 0) {
+		if errors.Is(err, eventstore.ErrStreamNotFound) {
+			return p, nil
+		}
+		if err != nil {
+			return p, fmt.Errorf("read stream %s: %w", op.LedgerStream, err)
+		}
+		var accepted op.RollbackAccepted
+		if rec.Type != op.TypeRollbackAccepted {
+			return p, fmt.Errorf("stream %s at revision %d: unknown event %q", op.LedgerStream, rec.Revision, journal.FitText(rec.Type))
+		}
+		if err := op.Unmarshal(rec.Data, &accepted); err != nil {
+			return p, fmt.Errorf("stream %s at revision %d: %w", op.LedgerStream, rec.Revision, err)
+		}
+		p.Audience = accepted.Audience
+		for _, c := range accepted.Attempts {
+			p.Accepted[c] = rec.Position
+		}
+	}
+	return p, nil
+}
+
+// AcceptRollback records that people accept this copy of the ledger, and makes its end the high-water mark. The
+// ledger gets a new audience, which voids all earlier writs: they may have run without this copy's knowledge.
+// Accept may be repeated after an error.
+//
+// It first supersedes the leader, which uses the old audience.
+func AcceptRollback(ctx context.Context, store eventstore.Store, w MarkStore, agent string, accepted op.RollbackAccepted) error {
+	who := journal.Identity{Site: gate.Site{Agent: agent}, Instance: "accept-rollback"}
+	if _, err := TakeOver(ctx, store, who, at(accepted.At)); err != nil {
+		return err
+	}
+	j := journal.NewAppender(store, op.LedgerStream)
+	if _, err := j.Append(ctx, string(store.LedgerID()), op.TypeRollbackAccepted, func(uint64) ([]byte, error) {
+		return op.Marshal(accepted)
+	}); err != nil {
+		return fmt.Errorf("record the rollback: %w", err)
+	}
+	head, err := store.Head(ctx, op.LedgerStream)
+	if err != nil {
+		return fmt.Errorf("read stream %s: %w", op.LedgerStream, err)
+	}
+	// If this fails, the ledger still counts as an old copy.
+	if err := w.Keep(ctx, Mark{Ledger: store.LedgerID(), Position: head.Position, Event: head.ID, At: accepted.At}); err != nil {
+		return fmt.Errorf("keep the high-water mark: %w", err)
+	}
+	return nil
+}
+
+// at is a clock that has stopped.
+type at time.Time
+
+func (a at) Now() time.Time { return time.Time(a) }
+
+func (at) Wait(context.Context, time.Duration) error {
+	panic("rollback: internal error: a takeover doesn't wait")
+}
+
+// A ClosedError says that the ledger has moved to another store, and this one must not be used.
+type ClosedError struct{ op.StoreClosed }
+
+func (c *ClosedError) Error() string {
+	return fmt.Sprintf("this store was closed on %s: its ledger has moved to %s. Use that one", c.At.UTC().Format("2006-01-02 15:04"), c.To)
+}
+
+// CloseStore records in this store that the ledger has moved. Take over first: a leader only notices at its
+// next takeover.
+func CloseStore(ctx context.Context, store eventstore.Store, c op.StoreClosed) error {
+	_, err := journal.NewAppender(store, op.StoreStream).Append(ctx, string(store.LedgerID()), op.TypeStoreClosed, func(uint64) ([]byte, error) {
+		return op.Marshal(c)
+	})
+	if err != nil {
+		return fmt.Errorf("close the store: %w", err)
+	}
+	return nil
+}
+
+// readClosed returns nil if the store is open.
+func readClosed(ctx context.Context, store eventstore.Reader) (*ClosedError, error) {
+	head, err := store.Head(ctx, op.StoreStream)
+	if errors.Is(err, eventstore.ErrStreamNotFound) {
+		return nil, nil //nolint:nilnil // it is open
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read stream %s: %w", op.StoreStream, err)
+	}
+	var c op.StoreClosed
+	if err := op.Unmarshal(head.Data, &c); err != nil || head.Type != op.TypeStoreClosed {
+		return nil, fmt.Errorf("stream %s at revision %d: %q can't be read: %w", op.StoreStream, head.Revision, journal.FitText(head.Type), err)
+	}
+	return &ClosedError{c}, nil
+}

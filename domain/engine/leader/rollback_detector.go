@@ -1,0 +1,171 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// DetectorConfig configures a Detector. All fields are required.
+type DetectorConfig struct {
+	Detection
+	Store       eventstore.Store
+	Audience    string // when this process started
+	Clock       journal.Clock
+	Log         *slog.Logger
+	Suspension  *Suspension
+	SaveTimeout time.Duration // of a mark
+}
+
+// A Detector suspends launching if the ledger or the clock was set back. Its methods may be called
+// concurrently, except SaveMark.
+type Detector struct {
+	cfg     DetectorConfig
+	running context.Context //nolint:containedctx // the life of the engine
+
+	mu       sync.Mutex // guards what follows
+	earliest time.Time  // of the newest event: Now returns nothing earlier
+	newest   Mark       // of the newest event that this process knows
+	saved    Mark       // the newest one in the MarkStore
+	tried    Mark       // the last one that was to be saved
+	unsaved  error      // why the mark could not be saved the last time
+	compared bool       // the ledger was compared with its mark
+}
+
+// NewDetector returns a detector that works until running ends.
+func NewDetector(running context.Context, cfg DetectorConfig) *Detector {
+	return &Detector{cfg: cfg, running: running}
+}
+
+// Watch returns the store, with appends that advance the mark.
+func (d *Detector) Watch(s eventstore.Store) eventstore.Store { return watched{s, d} }
+
+type watched struct {
+	eventstore.Store
+	detector *Detector
+}
+
+// Append implements eventstore.Appender.
+func (w watched) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+	got, err := w.Store.Append(ctx, stream, expected, events...)
+	if err == nil && len(events) > 0 {
+		w.detector.noteAppend(got.Position, events[len(events)-1].ID)
+	}
+	return got, err
+}
+
+func (d *Detector) noteAppend(p eventstore.Position, id eventstore.EventID) {
+	now := d.cfg.Clock.Now().Round(0)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if p > d.newest.Position || d.newest.Ledger == "" {
+		d.newest = Mark{Ledger: d.cfg.Store.LedgerID(), Position: p, Event: id, At: now.UTC()}
+	}
+	if now.After(d.earliest) {
+		d.earliest = now
+	}
+}
+
+// A Detection configures how rollbacks are detected. Checks that are nil are skipped.
+type Detection struct {
+	// HighWater keeps the ledger's high-water mark.
+	HighWater MarkStore
+	// Foreign returns credentials of attempts that the host remembers and this ledger lacks.
+	Foreign func(context.Context) ([]string, error)
+	// Register is the host's memory of attempts, from which recovery removes what is no longer needed.
+	// Announced returns where this ledger announced a credential, if it did.
+	Register  host.Register
+	Announced func(ctx context.Context, credential string) (Announcement, bool, error)
+	// HostFull returns why the host has no room for more credentials.
+	HostFull func(context.Context) error
+	// HostTime returns the host's time.
+	HostTime func(context.Context) (time.Time, error)
+	// Shared: instances on other machines use this ledger, too, each with its own MarkStore. So an instance
+	// without a mark is new, and not over a copy.
+	Shared bool
+	// Room fails once the ledger only has room to finish running ops.
+	Room func() error
+
+	// Skew is the maximum clock skew between service and host; 0 means 30 s.
+	Skew time.Duration
+	// Every is the time between two checks; 0 means a minute.
+	Every time.Duration
+}
+
+// WithDefaults returns the detection with its times set.
+func (d Detection) WithDefaults() Detection {
+	if d.Skew == 0 {
+		d.Skew = 30 * time.Second
+	}
+	if d.Every == 0 {
+		d.Every = time.Minute
+	}
+	return d
+}
+
+// An Announcement is where the ledger announced a credential.
+type Announcement struct {
+	// Nonce is the op's; empty if people accepted the credential as lost.
+	Nonce op.Nonce
+	// Position orders announcements, which their times don't do reliably.
+	Position eventstore.Position
+}
+
+// clockSlack is how far the clock may be behind the newest event. Time synchronization makes small
+// corrections.
+const clockSlack = 2 * time.Second
+
+// Now returns the time, but never one earlier than the newest event. A clock that was set back must not make
+// an expired writ valid again.
+func (d *Detector) Now() time.Time {
+	now := d.cfg.Clock.Now()
+	d.mu.Lock()
+	earliest := d.earliest
+	d.mu.Unlock()
+	suspended := d.cfg.Suspension.Any(ClockBack)
+	if now.Round(0).Before(earliest) {
+		// Newer events may have been recorded since the clock was read, so read it again.
+		now = d.cfg.Clock.Now()
+	}
+	back := earliest.Sub(now.Round(0)) // without the monotonic clock, which begins with the process
+	switch {
+	case back > clockSlack:
+		d.cfg.Suspension.Suspend(ClockBack, fmt.Errorf("the clock says %s, but the newest event is of %s: set the clock right",
+			now.UTC().Format(time.RFC3339), earliest.UTC().Format(time.RFC3339)))
+	case suspended:
+		d.cfg.Suspension.Resume(ClockBack)
+	}
+	if back > 0 {
+		return earliest
+	}
+	return now
+}
+
+// CheckClock compares the clock with the host's. It fails if the host doesn't answer.
+func (d *Detector) CheckClock(ctx context.Context) error {
+	if d.cfg.HostTime == nil {
+		return nil
+	}
+	before := d.cfg.Clock.Now()
+	hosts, err := d.cfg.HostTime(ctx)
+	if err != nil {
+		return err
+	}
+	after := d.cfg.Clock.Now()
+	// The host read its clock somewhere in between.
+	switch off := max(hosts.Sub(after.Round(0)), before.Round(0).Sub(hosts)); {
+	case off > d.cfg.Skew:
+		d.cfg.Suspension.Suspend(ClockSkew, fmt.Errorf("the clock says %s, the host's %s; %s are allowed: set both by the same time server",
+			after.UTC().Format(time.RFC3339), hosts.UTC().Format(time.RFC3339), d.cfg.Skew))
+	default:
+		d.cfg.Suspension.Resume(ClockSkew)
+	}
+	return nil
+}

@@ -1,0 +1,207 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A MarkStore keeps a ledger's high-water mark elsewhere, so that both aren't lost or restored together. Its
+// methods aren't called concurrently.
+type MarkStore interface {
+	// Seen returns the last mark, if there is one.
+	Seen(ctx context.Context) (Mark, bool, error)
+	// Keep replaces the mark durably. After an error, either mark may be there.
+	Keep(ctx context.Context, m Mark) error
+}
+
+// A Mark is a high-water mark: this event was in the ledger.
+type Mark struct {
+	Ledger   eventstore.LedgerID
+	Position eventstore.Position
+	Event    eventstore.EventID
+	At       time.Time // by this machine's clock
+}
+
+// compareTimeout bounds reading from the mark to the ledger's end.
+const compareTimeout = 10 * time.Minute
+
+// Compare compares the ledger with its mark, and its audience with this process's. It fails if it can't.
+func (d *Detector) Compare(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+	about, err := ReadProvenance(ctx, d.cfg.Store)
+	var closed *ClosedError
+	switch {
+	case errors.As(err, &closed):
+		d.cfg.Suspension.Suspend(OldLedger, closed)
+		return nil
+	case err != nil:
+		return fmt.Errorf("find out what the ledger says about itself: %w", err)
+	case about.Audience != d.cfg.Audience:
+		d.cfg.Suspension.Suspend(OldLedger, fmt.Errorf("the ledger's audience is %s by now, this process was started for %s: a rollback was accepted. Start the service again",
+			about.Audience, d.cfg.Audience))
+		return nil
+	}
+	if d.cfg.HighWater == nil {
+		return nil
+	}
+	seen, ok, err := d.cfg.HighWater.Seen(ctx)
+	if err != nil {
+		return fmt.Errorf("read the high-water mark: %w", err)
+	}
+	found, err := d.compare(ctx, seen, ok)
+	var old *oldLedgerError
+	if errors.As(err, &old) {
+		d.cfg.Suspension.Suspend(OldLedger, old)
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("compare the ledger with its high-water mark: %w", err)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.saved, d.compared = seen, true
+	if found.mark.Position > d.newest.Position {
+		d.newest = found.mark
+	}
+	if found.at.After(d.earliest) {
+		d.earliest = found.at
+	}
+	return nil
+}
+
+// An oldLedgerError says why the ledger may be an old copy.
+type oldLedgerError struct{ why string }
+
+func (o *oldLedgerError) Error() string {
+	return o.why + ". Writs that were spent may be unknown to it. Put the newest copy back; or, if there is none, run writ store accept-rollback, which makes every writ void that was signed so far"
+}
+
+type extent struct {
+	mark Mark
+	at   time.Time // the latest of the engine's events from the marked one on
+}
+
+// engineStreams have the times that the clock is compared with. Other streams are also written while the engine has stopped for
+// a wrong clock. A notice dated in the future would otherwise stop launching until that time, even after a restart.
+var engineStreams = eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.GateStream(""), op.AgentStream(""), op.AliveStream("")}}
+
+func (x *extent) include(rec eventstore.Recorded) {
+	x.mark.Position, x.mark.Event = rec.Position, rec.ID
+	if at, ok := op.TimeOf(rec.Data); ok && at.After(x.at) && engineStreams.Passes(rec.Stream) {
+		x.at = at
+	}
+}
+
+// compare looks for the marked event, and reads the few events after it.
+func (d *Detector) compare(ctx context.Context, seen Mark, marked bool) (extent, error) {
+	ledger := d.cfg.Store.LedgerID()
+	found := extent{mark: seen}
+	var after eventstore.Cursor
+	if marked {
+		if seen.Ledger != ledger {
+			return found, &oldLedgerError{fmt.Sprintf("the high-water mark is that of ledger %s, this is ledger %s", seen.Ledger, ledger)}
+		}
+		// Position 0 marks an empty ledger.
+		if seen.Position > 0 {
+			rec, err := d.cfg.Store.EventFrom(ctx, seen.Position)
+			switch {
+			case errors.Is(err, eventstore.ErrNoEvent):
+				return found, behind(seen)
+			case err != nil:
+				return found, err
+			case rec.Position != seen.Position || rec.ID != seen.Event:
+				return found, behind(seen)
+			}
+			found.include(rec)
+			after = eventstore.After(seen.Position)
+		}
+	}
+	for rec, err := range d.cfg.Store.ReadAll(ctx, after, eventstore.Filter{}) {
+		if err != nil {
+			return found, err
+		}
+		if !marked && d.cfg.Shared {
+			d.cfg.Log.Warn("this instance has no high-water mark of the ledger yet, and begins one")
+			return found, nil
+		}
+		if !marked {
+			return found, &oldLedgerError{"the ledger has events, but no high-water mark of it is kept here: it may be a copy"}
+		}
+		found.include(rec)
+	}
+	return found, nil
+}
+
+func behind(seen Mark) error {
+	return &oldLedgerError{fmt.Sprintf("the ledger does not have the event that was on record at position %d on %s: it is an old copy, or another one",
+		seen.Position, seen.At.UTC().Format(time.RFC3339))}
+}
+
+// SaveMark saves the mark. A rollback could hide events since the last call, but the host's credentials reveal
+// attempts among them.
+func (d *Detector) SaveMark() {
+	d.mu.Lock()
+	m, saved, tried, compared, had := d.newest, d.saved, d.tried, d.compared, d.unsaved
+	d.mu.Unlock()
+	// Without a comparison, or in doubt, the mark must stay as a witness for the next process. Doubts are
+	// checked after the mark was read, so that none of that time is missed.
+	doubtful := !compared || d.cfg.Suspension.Any(OldLedger, OtherCopy, Usurped, Disputed, HostNotAsked)
+	if d.cfg.HighWater == nil || doubtful || m.Ledger == "" || m.Position == saved.Position && saved.Ledger != "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.running), d.cfg.SaveTimeout)
+	defer cancel()
+	now, err := d.replaceMark(ctx, m, saved, tried)
+	d.mu.Lock()
+	if d.unsaved = err; err == nil {
+		d.saved = now
+	}
+	d.mu.Unlock()
+	switch {
+	case err != nil && had == nil:
+		d.cfg.Log.Error("the high-water mark can't be saved; an old copy of the ledger may be noticed late", "err", err)
+	case err == nil && had != nil:
+		d.cfg.Log.Info("the high-water mark is saved again")
+	}
+}
+
+// Unsaved returns why the last attempt to save the mark failed, or nil.
+func (d *Detector) Unsaved() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.unsaved
+}
+
+// replaceMark replaces the saved mark by m, and returns the one that is there afterwards.
+func (d *Detector) replaceMark(ctx context.Context, m, saved, tried Mark) (Mark, error) {
+	same := func(a, b Mark) bool { return a.Ledger == b.Ledger && a.Position == b.Position && a.Event == b.Event }
+	seen, ok, err := d.cfg.HighWater.Seen(ctx)
+	if err != nil {
+		return Mark{}, err
+	}
+	if ok && !same(seen, saved) && !same(seen, tried) {
+		// Another process has written the mark. If it isn't from this ledger, this machine may have been
+		// rolled back while it ran.
+		_, err := d.compare(ctx, seen, true)
+		var old *oldLedgerError
+		if errors.As(err, &old) {
+			d.cfg.Suspension.Suspend(OldLedger, old)
+		}
+		if err != nil {
+			return Mark{}, fmt.Errorf("another process has written it, so it is left as it is: %w", err)
+		}
+		if seen.Position >= m.Position {
+			return seen, nil
+		}
+	}
+	d.mu.Lock()
+	d.tried = m
+	d.mu.Unlock()
+	return m, d.cfg.HighWater.Keep(ctx, m)
+}

@@ -1,0 +1,134 @@
+package leader
+
+import (
+	"log/slog"
+	"sync"
+)
+
+// A Cause is why launching is stopped. The gravest ones come first.
+type Cause uint8
+
+// The causes.
+const (
+	// These last until people restart the service:
+
+	OtherCopy Cause = iota + 1 // the host remembers an attempt that the ledger lacks
+	OldLedger                  // the ledger is an old copy, or was moved
+	Usurped                    // another instance uses a store that should be ours alone
+
+	// These can pass:
+
+	Disputed     // OtherCopy, unless it turns out to be a successor's attempt
+	HostNotAsked // the host's credentials could not be read
+	ClockBack    // the clock is behind the newest event
+	ClockSkew    // the clock disagrees with the host's
+	HostFull     // the host has no room for more credentials
+)
+
+// forGood reports whether a cause lasts until the service is restarted.
+func (c Cause) forGood() bool { return c <= Usurped }
+
+// A Suspension stops launching while there is a cause. Its methods may be called concurrently.
+type Suspension struct {
+	log *slog.Logger
+
+	mu      sync.Mutex // guards the two below
+	reasons map[Cause]error
+	changed chan struct{} // closed and replaced when a reason comes up
+}
+
+// NewSuspension returns a switch without a cause.
+func NewSuspension(log *slog.Logger) *Suspension {
+	return &Suspension{log: log, reasons: make(map[Cause]error), changed: make(chan struct{})}
+}
+
+// Suspend stops launching.
+func (s *Suspension) Suspend(c Cause, why error) {
+	s.mu.Lock()
+	_, had := s.reasons[c]
+	if !had || !c.forGood() {
+		s.reasons[c] = why
+	}
+	close(s.changed)
+	s.changed = make(chan struct{})
+	s.mu.Unlock()
+	switch {
+	case had:
+	case c.forGood():
+		s.log.Error("ALARM: launching is stopped until a person has looked and the service is started again", "err", why)
+	default:
+		s.log.Error("ALARM: launching is stopped for as long as this lasts", "err", why)
+	}
+}
+
+// Resume ends a cause.
+func (s *Suspension) Resume(c Cause) {
+	s.mu.Lock()
+	why, had := s.reasons[c]
+	delete(s.reasons, c)
+	s.mu.Unlock()
+	if had {
+		s.log.Info("launching is no longer stopped for this", "was", why)
+	}
+}
+
+// Suspended returns the gravest reason, or nil. If launching resumes by itself, it is a [PassingError].
+func (s *Suspension) Suspended() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := OtherCopy; c <= HostFull; c++ {
+		switch err := s.reasons[c]; {
+		case err == nil:
+		case c.forGood():
+			return err
+		default:
+			return &PassingError{err}
+		}
+	}
+	return nil
+}
+
+// A PassingError is a reason that needs no restart.
+type PassingError struct{ why error }
+
+func (e *PassingError) Error() string { return e.why.Error() }
+
+func (e *PassingError) Unwrap() error { return e.why }
+
+// For returns the reason for one cause, or nil.
+func (s *Suspension) For(c Cause) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reasons[c]
+}
+
+// Any reports whether any of these causes is present.
+func (s *Suspension) Any(causes ...Cause) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range causes {
+		if s.reasons[c] != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// Changed is closed when the next reason comes up. Call it before you check for one.
+func (s *Suspension) Changed() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.changed
+}
+
+// AnyBut reports whether any other cause is present.
+func (s *Suspension) AnyBut(c Cause) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for other := range s.reasons {
+		if other != c {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,271 @@
+package engine
+
+import (
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// Recovery settles ops that a crash left in flight. It launches nothing.
+//
+// This file is the main path, from the scan of the ledger to an op that has ended or is parked. The steps of a single
+// op are in job/recover.go: find its task and adopt it, or raise a fence and look again.
+//
+//   - recovery_parked.go: ops that could not be settled, and their backoff
+//   - recovery_holds.go: which job works on an op, and how people interrupt a recovery
+//   - recovery_tasks.go: a task belongs to one attempt; fences are only raised where needed
+//   - recovery_fences.go, recovery_release.go: the protection that a fence sets, and when it ends
+//   - recovery_tokens.go: removes credentials from the host that are no longer needed
+//   - recovery_resolve.go, recovery_mayact.go: people settle what evidence doesn't decide
+//   - recovery_reads.go: limits how many ops are read at a time
+
+// What happens after a crash, from top to bottom:
+//
+//	Run        scans again and again while this instance leads
+//	scan       lists the ops in flight, and takes up each one that is due
+//	takeUp     recovers an op in a goroutine of its own
+//	jobFor     reads the op, and decides whether there is anything to recover
+//
+// The engine runs the job (domain/engine/runner.go). Before it unlocks the target, it calls
+//
+//	NoteFence  if the op has ended: a fence may still protect its guest
+//	Park       if the op could not be settled: it is tried again later
+
+// Run recovers the ops in flight that no job works on, until the term ends.
+//
+// The term is ready after the first scan, when each op in flight is in the queue for its target. So no new op
+// gets there first.
+func (r *recovery) Run(t *leader.Term) {
+	if r.cfg.Pending == nil {
+		t.SetReady()
+		return
+	}
+	// An old copy of the ledger must not end its ops.
+	select {
+	case <-t.HostAsked():
+	case <-t.Context().Done():
+		return
+	}
+	var initial sync.WaitGroup
+	defer initial.Wait()
+	for first := true; ; {
+		if !first || !r.doubtful() {
+			if s := r.scan(t, first); s != nil && first {
+				first = false
+				// In the background: an op that can't be read delays launches, but not the next scan.
+				initial.Go(func() {
+					s.unqueued.Wait()
+					t.SetReady()
+				})
+			}
+		}
+		if r.cfg.Clock.Wait(t.Context(), r.cfg.Every) != nil {
+			return
+		}
+	}
+}
+
+// doubtful reports whether this may be an old copy of the ledger. An op that it knows as claimed may have been
+// launched since.
+func (r *recovery) doubtful() bool {
+	return r.cfg.Suspension.Any(leader.OtherCopy, leader.Usurped, leader.HostNotAsked)
+}
+
+// scan takes up every op in flight that is due. It returns nil if the ops can't be listed.
+func (r *recovery) scan(t *leader.Term, first bool) *scan {
+	known := r.knownFences()
+	pending, err := r.cfg.Pending(t.Context())
+	if err != nil {
+		if t.Context().Err() == nil {
+			r.cfg.Log.Error("the ops in flight could not be listed; nothing is launched until they can", "err", err)
+		}
+		return nil
+	}
+	r.unparkSettled(t.Context(), pending)
+	r.dropReleased(known, pending)
+	s := newScan()
+	for _, n := range pending {
+		r.takeUp(t, n, s, first)
+	}
+	if first {
+		// Wait until all ops have been read (see scan): this place is the last one in the queue.
+		last := r.reads.enqueue()
+		_ = last.wait(t.Context())
+		last.release()
+	}
+	s.proceed()
+	return s
+}
+
+// takeUp starts the recovery of an op, unless a job of this process holds the op, or the op is parked and not
+// due. The first scan takes up all ops: holds from earlier terms may be out of date, as another instance may
+// have gone on with an op. A job that still owns its op has locked the target before the recovery can.
+func (r *recovery) takeUp(t *leader.Term, n op.Nonce, s *scan, first bool) {
+	if !r.cfg.Jobs.Begin() {
+		return // the engine stops, and the term has ended
+	}
+	if !r.holdIfDue(n, first) {
+		r.cfg.Jobs.End()
+		return
+	}
+	s.unqueued.Add(1)
+	queued := sync.OnceFunc(s.unqueued.Done)
+	read := r.reads.enqueue() // not in the goroutine, to keep the order of the ops
+	go func() {
+		defer r.cfg.Jobs.End()
+		defer queued()
+		defer r.Release(n)
+		if j := r.jobFor(t, n, read, s, queued); j != nil {
+			defer r.makePreemptible(j, n)()
+			r.cfg.Jobs.Run(j)
+		}
+	}()
+}
+
+// jobFor reads an op and returns the job that recovers it; nil if there is nothing to recover for now. The
+// caller runs the job, so that thousands of waiting jobs don't keep the large stack that reading needs.
+func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *place, s *scan, queued func()) *recoveryJob {
+	o, err := r.readInFlight(t.Context(), n, read, s)
+	if err != nil {
+		if t.Context().Err() == nil {
+			r.parkUnreadable(&o, err)
+		}
+		return nil
+	}
+	if !o.State.InFlight() {
+		// The op has ended, but its fence may have to be lifted.
+		r.Unpark(&o)
+		if !r.mayRelease(t, &o) {
+			return nil
+		}
+	}
+	if r.liveElsewhere(t, &o) {
+		return nil
+	}
+	if t.Context().Err() != nil {
+		return nil
+	}
+	if o.Started.Agent == r.cfg.Identity.Site.Agent && o.Started.Epoch > t.Epoch() {
+		// Another instance leads now and has claimed the op. A fence would stop its launch.
+		t.End()
+		return nil
+	}
+	j := &recoveryJob{
+		Job: job.NewRecovery(r.cfg.Identity.In(t.Epoch()), r.cfg.Intervals, o),
+		Queued: func() {
+			queued()
+			s.awaitProceed(t.Context())
+		},
+	}
+	if o.State == op.StateStarted {
+		// Its target isn't in use and needs no lock, as no request will be sent: the claimant could still
+		// announce one, but then checks whether it leads, and this instance took over before it read the op.
+		queued()
+		s.awaitProceed(t.Context())
+		if t.Context().Err() != nil {
+			return nil
+		}
+	}
+	return j
+}
+
+// What the job does (job/recover.go) depends on how far the op had come:
+//
+//   - claimed: the op ends with effect none, as nothing was sent.
+//   - announced: the job looks for the task and adopts it. If there is none, a fence stops a late request,
+//     and the job looks again. If there is still none, and the target is untouched, the op ends as not
+//     executed.
+//   - with a task: the job follows it to its end, as after a launch.
+//
+// If nothing proves an end, the op stays in flight.
+
+// NoteFence records in memory whether an op's fence stands. Call it before the target is unlocked, so that
+// the next op knows that the guest is protected.
+func (r *recovery) NoteFence(o *op.Op) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.noteFence(o)
+}
+
+// Park notes that a job had to leave its op in flight. While its request may still act, the target is blocked
+// for other ops: one of them could free a VMID, and the late request would hit the next guest with that
+// number. So Park must be called before the target is unlocked.
+//
+// The alarm, if there is one, is raised once for each op.
+func (r *recovery) Park(o *op.Op, a job.Answer, mayStillAct bool, alarm string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.park(o, a, mayStillAct)
+	parked := r.parked[o.Nonce]
+	if alarm == "" || parked.alarmed {
+		return
+	}
+	parked.alarmed = true
+	r.parked[o.Nonce] = parked
+	r.cfg.Log.Error("ALARM: a task began so late that it may have acted on another target", "op_id", o.OpID, "nonce", o.Nonce.Short(), "upid", o.Running.UPID, "why", alarm)
+}
+
+// park is called with the lock held.
+func (r *recovery) park(o *op.Op, a job.Answer, mayStillAct bool) {
+	n := o.Nonce
+	parked := r.parked[n]
+	parked.answer, parked.attempt = a, o.Attempt
+	parked.tries++
+	backoff := backoffMin
+	for range min(parked.tries-1, 8) {
+		backoff = min(2*backoff, backoffMax)
+	}
+	parked.retryAt = r.cfg.Clock.Now().Add(backoff)
+	if o.Started != nil { // otherwise the op can't be read any more, and its target stays as it is
+		parked.target = o.Started.Target.Key()
+		if mayStillAct {
+			r.cfg.Targets.Block(parked.target, string(n), fmt.Sprintf("op %s on it is %s: its request or task may still act. Settle it first (writ recovery ls)", a.OpID, a.Outcome))
+		} else {
+			r.cfg.Targets.Unblock(parked.target, string(n))
+		}
+	}
+	r.parked[n] = parked
+}
+
+// Waiting tells people what ops wait for: those that recovery works on, those about which the host doesn't
+// answer, and those whose fence stands.
+func (r *recovery) Waiting() map[op.Nonce]string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := maps.Clone(r.progress)
+	for n, f := range r.fences {
+		all[n] = fmt.Sprintf("the guest stays protected until %s or a little later", f.since.Add(r.cfg.Intervals.LiftFence).UTC().Format(time.RFC3339))
+		if f.why != "" {
+			all[n] = "the guest stays protected; the last try to lift that came to nothing: " + journal.FitText(f.why)
+		}
+	}
+	return all
+}
+
+// NoteProgress notes what a recovery waits for next, or any job that the host doesn't answer. unanswered is
+// what the last call for this job returned: whether the host didn't answer.
+func (r *recovery) NoteProgress(j *job.Job, cmd job.Command, unanswered bool) bool {
+	was := unanswered
+	unanswered = j.Unanswered()
+	if !j.Recovering() && !unanswered && !was {
+		return false
+	}
+	what := j.WaitsFor(cmd)
+	n := j.Op().Nonce
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case what == "":
+	case !j.Recovering() && !unanswered:
+		delete(r.progress, n)
+	default:
+		r.progress[n] = what
+	}
+	return unanswered
+}

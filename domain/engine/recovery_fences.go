@@ -1,0 +1,160 @@
+package engine
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// An unreleasedFence belongs to an op that has failed without an effect. The leader knows all of them: those
+// on record when its term began, and those that it has raised since.
+type unreleasedFence struct {
+	opID, target string
+	voidAt       time.Time // by the clock of the guest's node
+	since        time.Time // when this process learned of it, in this term
+	own          *op.Protection
+	retryAt      time.Time
+	why          string // the last try to lift it failed
+}
+
+// noteFence is called with the lock held.
+//
+// A fence's time begins when this process learns of it, not at the time on record: the write by which a
+// predecessor lifts it may still be on its way.
+func (r *recovery) noteFence(o *op.Op) {
+	f, known := r.fences[o.Nonce]
+	switch {
+	case !o.FenceStands():
+		r.dropFence(o.Nonce)
+	case !known || f.opID != o.OpID:
+		r.fences[o.Nonce] = unreleasedFence{
+			opID: o.OpID, target: o.Started.Target.Key(), voidAt: o.Fenced.VoidAt, since: r.cfg.Clock.Now(), own: o.Fenced.Protection,
+		}
+	}
+}
+
+// RestartFenceTimes restarts the time of all fences. It is called before a term begins, as the previous
+// leader may have been about to lift them.
+func (r *recovery) RestartFenceTimes() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for n, f := range r.fences {
+		f.since = r.cfg.Clock.Now()
+		r.fences[n] = f
+	}
+}
+
+// dropFence forgets a fence. Its request may still act, so any other fence on the guest must stand long
+// enough for both. It is called with the lock held.
+func (r *recovery) dropFence(n op.Nonce) {
+	gone, known := r.fences[n]
+	delete(r.fences, n)
+	for other, f := range r.fences {
+		if known && f.target == gone.target {
+			f.since, f.voidAt = later(f.since, gone.since), later(f.voidAt, gone.voidAt)
+			r.fences[other] = f
+		}
+	}
+}
+
+// mayRelease notes whether an ended op's fence stands, and reports whether it can be released now. That has
+// to wait until the term is ready.
+func (r *recovery) mayRelease(t *leader.Term, o *op.Op) bool {
+	r.mu.Lock()
+	r.noteFence(o)
+	r.mu.Unlock()
+	return t.IsReady() && o.FenceStands()
+}
+
+// knownFences returns the ops whose fences are known, for dropReleased.
+func (r *recovery) knownFences() []op.Nonce {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	known := make([]op.Nonce, 0, len(r.fences))
+	for n := range r.fences {
+		known = append(known, n)
+	}
+	return known
+}
+
+// dropReleased forgets fences that were known before the ops in flight were listed, and aren't on that list:
+// another instance has released them.
+func (r *recovery) dropReleased(known, listed []op.Nonce) {
+	there := make(map[op.Nonce]bool, len(listed))
+	for _, n := range listed {
+		there[n] = true
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, n := range known {
+		if !there[n] {
+			r.dropFence(n)
+		}
+	}
+}
+
+// protectedBy returns the op whose fence had already protected a guest when another fence was raised; empty
+// if there is none.
+func (r *recovery) protectedBy(o op.Op, f host.Fence) string {
+	if f.Protection != nil || f.Digest == "" {
+		return ""
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for n, other := range r.fences {
+		if n != o.Nonce && other.target == o.Started.Target.Key() && other.own != nil && other.own.After == f.Digest {
+			return other.opID
+		}
+	}
+	return ""
+}
+
+// FencedOff returns why an op must wait until a fence on its target is released; empty if it needn't.
+func (r *recovery) FencedOff(in op.Intent) string {
+	if !in.About().ChangesConfig {
+		return ""
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last, stands := r.lastFence(in.Target.Key())
+	if !stands {
+		return ""
+	}
+	return job.FencedUntil(last.opID, last.since.Add(r.cfg.Intervals.LiftFence))
+}
+
+// Protects returns why writ keeps a target protected, and when to try again, in one sentence for people;
+// empty if it doesn't.
+func (r *recovery) Protects(target string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for n, p := range r.parked {
+		if p.target == target {
+			return fmt.Sprintf("writ can't tell yet what has become of operation %s on this guest, and protects it until that is settled (writ recovery show %s): try again after that",
+				p.answer.OpID, n.Short())
+		}
+	}
+	last, stands := r.lastFence(target)
+	due := last.since.Add(r.cfg.Intervals.LiftFence)
+	switch {
+	case !stands:
+		return ""
+	case r.cfg.Clock.Now().Before(due):
+		return fmt.Sprintf("writ protects the guest against a late request of operation %s until %s: try again after that", last.opID, due.UTC().Format(time.RFC3339))
+	}
+	return fmt.Sprintf("writ is about to remove its protection of the guest, which operation %s had needed: try again in a minute", last.opID)
+}
+
+// lastFence finds the newest fence on a target. Called with the lock held.
+func (r *recovery) lastFence(target string) (last unreleasedFence, stands bool) {
+	for _, f := range r.fences {
+		if f.target == target && f.since.After(last.since) {
+			last, stands = f, true
+		}
+	}
+	return last, stands
+}

@@ -1,0 +1,90 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// The backoff of an op that could not be settled.
+const (
+	backoffMin = 15 * time.Second
+	backoffMax = 5 * time.Minute
+)
+
+// A parkedOp is an op that a job of this process had to leave in flight.
+type parkedOp struct {
+	answer  job.Answer // what the job knew
+	attempt int
+	tries   int
+	retryAt time.Time
+	target  string // blocked while the op's request may still act
+	alarmed bool   // an alarm was raised
+}
+
+// parkUnreadable parks an op whose stream is corrupt. If it may have sent something, its target is blocked.
+func (r *recovery) parkUnreadable(o *op.Op, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, known := r.parked[o.Nonce]; !known {
+		r.cfg.Log.Error("ALARM: an op in flight can't be read as one; it is left as it is", "nonce", o.Nonce.Short(), "err", journal.Redacted(o.Nonce, err))
+	}
+	a := job.AnswerFor(o)
+	a.Outcome, a.Detail = job.Corrupt, journal.Redacted(o.Nonce, err)
+	r.park(o, a, true)
+}
+
+// Unpark forgets a parked op that has ended, unless a later attempt has been parked since the op was read.
+func (r *recovery) Unpark(o *op.Op) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if parked, ok := r.parked[o.Nonce]; ok && parked.attempt <= o.Attempt {
+		r.cfg.Targets.Unblock(parked.target, string(o.Nonce))
+		delete(r.parked, o.Nonce)
+	}
+}
+
+// unparkSettled unparks ops that others have ended. They are no longer pending.
+func (r *recovery) unparkSettled(ctx context.Context, pending []op.Nonce) {
+	listed := make(map[op.Nonce]bool, len(pending))
+	for _, n := range pending {
+		listed[n] = true
+	}
+	r.mu.Lock()
+	var gone []op.Nonce
+	for n := range r.parked {
+		if !listed[n] && r.holds[n] == 0 {
+			gone = append(gone, n)
+		}
+	}
+	r.mu.Unlock()
+	slices.Sort(gone) // for reproducible simulations
+	for _, n := range gone {
+		if o, err := r.load(ctx, n); err == nil && !o.State.InFlight() {
+			r.Unpark(&o)
+		}
+	}
+}
+
+// Parked returns what the last job knew about a parked op; the zero answer if it isn't parked.
+func (r *recovery) Parked(n op.Nonce) job.Answer {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.parked[n].answer
+}
+
+// Unresolved returns the parked ops, the oldest first.
+func (r *recovery) Unresolved() []job.Answer {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	answers := make([]job.Answer, 0, len(r.parked))
+	for _, p := range r.parked {
+		answers = append(answers, p.answer)
+	}
+	slices.SortFunc(answers, func(a, b job.Answer) int { return a.Since.Compare(b.Since) })
+	return answers
+}

@@ -1,0 +1,143 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// readInFlight retries until the store answers. Until the op's target is known, the term isn't ready and
+// nothing is launched.
+func (r *recovery) readInFlight(ctx context.Context, n op.Nonce, at *place, s *scan) (op.Op, error) {
+	for pause := r.cfg.Intervals.AppendRetry; ; pause = min(2*pause, r.cfg.Intervals.AppendRetryMax) {
+		o, err := r.readQueued(ctx, n, at)
+		var corrupt *op.CorruptStreamError
+		if err == nil || errors.As(err, &corrupt) || ctx.Err() != nil {
+			return o, err
+		}
+		s.proceed() // ops that were read don't wait for this one
+		r.cfg.Log.Warn("an op in flight could not be read, trying again", "nonce", n.Short(), "err", journal.Redacted(n, err))
+		if r.cfg.Clock.Wait(ctx, pause) != nil {
+			return o, err
+		}
+		at = r.reads.enqueue() // at the end, as the ops behind it may be readable
+	}
+}
+
+// readQueued reads an op when its place in the queue is let in.
+func (r *recovery) readQueued(ctx context.Context, n op.Nonce, at *place) (op.Op, error) {
+	defer at.release()
+	if err := at.wait(ctx); err != nil {
+		return op.New(string(r.cfg.Store.LedgerID()), n), err
+	}
+	return r.load(ctx, n)
+}
+
+// load reads an op with a timeout.
+func (r *recovery) load(ctx context.Context, n op.Nonce) (op.Op, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.AppendTimeout)
+	defer cancel()
+	return journal.LoadOp(ctx, r.cfg.Store, r.cfg.Store.LedgerID(), n)
+}
+
+// LimitHostQuestions limits how many recoveries wait for the host at a time. Call done afterwards. Jobs that
+// aren't recoveries (nil) aren't limited.
+func (r *recovery) LimitHostQuestions(j *recoveryJob) (done func()) {
+	return acquire(r.hostQuestions, j)
+}
+
+// LimitRereads does the same for recoveries that read their ops again.
+func (r *recovery) LimitRereads(j *recoveryJob) (done func()) { return acquire(r.rereads, j) }
+
+func acquire(semaphore chan struct{}, j *recoveryJob) (done func()) {
+	if j == nil {
+		return func() {}
+	}
+	select {
+	case semaphore <- struct{}{}:
+		return func() { <-semaphore }
+	case <-j.preempted.Done():
+		return func() {} // the question will be canceled
+	}
+}
+
+// A scan takes up the ops in flight. In the first scan of a term, all ops are read before any of them goes
+// on. Nothing is launched until then, and questions to the host would delay that.
+type scan struct {
+	unqueued sync.WaitGroup // ops that aren't in the queues for their targets yet
+	read     chan struct{}  // closed by proceed
+	proceed  func()         // lets ops go on
+}
+
+func newScan() *scan {
+	s := &scan{read: make(chan struct{})}
+	s.proceed = sync.OnceFunc(func() { close(s.read) })
+	return s
+}
+
+// awaitProceed waits until ops may go on, or ctx ends.
+func (s *scan) awaitProceed(ctx context.Context) {
+	select {
+	case <-s.read:
+	case <-ctx.Done():
+	}
+}
+
+// A fairSemaphore lets a few callers in at a time, in the order in which they were enqueued. So the order
+// doesn't depend on chance.
+type fairSemaphore struct {
+	mu    sync.Mutex // guards everything below
+	free  int
+	queue []*place
+}
+
+// A place is a place in the queue, and then one of the few.
+type place struct {
+	of      *fairSemaphore
+	granted chan struct{} // closed when the place is let in
+}
+
+func newFairSemaphore(atOnce int) *fairSemaphore { return &fairSemaphore{free: atOnce} }
+
+// enqueue returns a place at the end of the queue. It must be released.
+func (s *fairSemaphore) enqueue() *place {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p := &place{s, make(chan struct{})}
+	if s.free > 0 {
+		s.free--
+		close(p.granted)
+	} else {
+		s.queue = append(s.queue, p)
+	}
+	return p
+}
+
+// wait returns when the place is let in, or fails if ctx has ended.
+func (p *place) wait(ctx context.Context) error {
+	select {
+	case <-p.granted:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
+
+// release lets the next place in.
+func (p *place) release() {
+	p.of.mu.Lock()
+	defer p.of.mu.Unlock()
+	if i := slices.Index(p.of.queue, p); i >= 0 {
+		p.of.queue = slices.Delete(p.of.queue, i, i+1)
+		return
+	}
+	if len(p.of.queue) == 0 {
+		p.of.free++
+		return
+	}
+	close(p.of.queue[0].granted)
+	p.of.queue = p.of.queue[1:]
+}

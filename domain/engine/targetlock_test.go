@@ -1,0 +1,76 @@
+package engine_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/writ-pve/writ/domain/engine"
+)
+
+// A recovery that is canceled in the queue can still block the target before the next op gets it.
+func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const guest = "qemu/104"
+		locks := engine.newTargetLocks(2)
+		at := func() {}
+		first, _ := locks.Lock(t.Context(), guest)
+
+		wanted, letGo := context.WithCancel(t.Context())
+		recovery, came := make(chan *engine.targetLock), make(chan bool, 1)
+		go func() {
+			held, ok := locks.LockBlocked(wanted, guest, at)
+			came <- ok
+			recovery <- held
+		}()
+		synctest.Wait()
+		next := make(chan string)
+		go func() {
+			held, why := locks.Lock(t.Context(), guest)
+			if held != nil {
+				why = "nothing: it has the target"
+			}
+			next <- why
+		}()
+		synctest.Wait()
+
+		letGo()
+		if <-came {
+			t.Fatal("recovery got a target that another op has")
+		}
+		held := <-recovery
+		locks.Unlock(first)
+		synctest.Wait()
+		select {
+		case why := <-next:
+			t.Fatalf("the next op overtook the recovery; blocked by %s", why)
+		default:
+		}
+		locks.Block(guest, "op", "its request may still act")
+		locks.Unlock(held)
+		if why := <-next; why != "its request may still act" {
+			t.Errorf("next op: blocked by %q", why)
+		}
+	})
+}
+
+func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
+	const guest = "qemu/104"
+	locks := engine.newTargetLocks(1)
+	locks.Block(guest, "op", "the op is unsettled")
+	locks.Block(guest, "UPID:pve1", "its task is contested")
+	for _, step := range []struct{ ends, want string }{
+		{"another op", "its task is contested"},
+		{"op", "its task is contested"},
+		{"UPID:pve1", ""},
+	} {
+		locks.Unblock(guest, step.ends)
+		held, why := locks.Lock(t.Context(), guest)
+		if why != step.want {
+			t.Errorf("after %s: blocked by %q, want %q", step.ends, why, step.want)
+		}
+		if held != nil {
+			locks.Unlock(held)
+		}
+	}
+}

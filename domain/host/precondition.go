@@ -1,0 +1,205 @@
+package host
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// Unmet returns how the target differs from what the signers of a document expect and the class requires. If the
+// result is empty, the op may be launched. Benign ops have no document.
+func Unmet(in op.Intent, doc signedop.Document, seen op.Observed) []string {
+	var kept []string
+	if doc.SetAside != "" && seen.Found {
+		kept = keptInBin(doc, seen)
+		seen.Protection = false // which writ itself lifts, right before the launch
+	}
+	return slices.Concat(kept, unmet(in, doc.Expect, seen), disksLost(doc.Expect, seen), needsPeople(doc, seen))
+}
+
+// needsPeople reports guests that can't be read and may use the target's disks. People can accept that, but a standing order
+// can't.
+func needsPeople(doc signedop.Document, seen op.Observed) []string {
+	if doc.StandingOrder == "" || len(seen.Unread) == 0 {
+		return nil
+	}
+	return []string{op.Obstacle("users", "%s can't be read, and may use its disks; run writ doctor, or let people approve this", list(seen.Unread))}
+}
+
+// keptInBin returns why a guest is no longer in the recycle bin under this request. People who want to use a guest have to
+// remove its protection first. One that was put there again for another request waits anew.
+func keptInBin(doc signedop.Document, seen op.Observed) []string {
+	switch {
+	case !seen.Protection:
+		return []string{op.Obstacle(op.FieldProtection, "the guest is not protected any more, as guests in the recycle bin are, so it is kept")}
+	case !strings.HasPrefix(string(doc.SetAside), seen.InBin): // people may have edited the notes that say it
+		return []string{op.Obstacle("set_aside", "the guest was kept, and has been put into the recycle bin again since")}
+	case doc.Expect.Name == "" && seen.Name != "": // documents can't demand that a guest has no name
+		return []string{op.Obstacle(op.FieldExpect+".name", "the guest had none when it was requested, the host has %q", seen.Name)}
+	}
+	return nil
+}
+
+func unmet(in op.Intent, x signedop.Expect, seen op.Observed) []string {
+	if why := absent(in, seen); why != "" {
+		return []string{why}
+	}
+	var why []string
+	if in.Target.Guest != nil {
+		why = append(why, identityMismatch(in, x, seen)...)
+	}
+	why = append(why, subjectMismatch(in, x, seen)...)
+	if len(why) > 0 && !in.Class.Benign() {
+		why[len(why)-1] += "; it has changed, or it is another one: look at it before you order this again"
+	}
+	if x.Plan != "" && x.Plan != seen.Plan {
+		gone := missingVolumes(seen)
+		if gone != "" {
+			gone = fmt.Sprintf(" (%s)", gone)
+		}
+		why = append(why, op.Obstacle(op.FieldExpect+".plan", "signed for plan %s, what would be taken away now is plan %s%s; plan again (writ plan), and sign what it shows", x.Plan, seen.Plan, gone))
+	}
+	if other := otherRun(in, x, seen); other != "" {
+		why = append(why, other)
+	}
+	if !seen.NodeOnline {
+		why = append(why, op.Obstacle("node", "%s is not online", seen.Node))
+	}
+	if !seen.Quorate {
+		// Without quorum the host frees local disks and then can't write the
+		// config: data gone, guest still listed.
+		why = append(why, op.Obstacle("quorum", "the cluster is not quorate; nothing is launched until it is"))
+	}
+	return append(why, obstacles(in, seen)...)
+}
+
+// OtherGuest says that an order was for another guest, which had the VMID before. It returns "" if the guest is the
+// right one.
+func OtherGuest(x signedop.Expect, seen op.Observed) string {
+	other := func(want, got string) bool { return want != "" && want != got }
+	if !seen.Found || !other(x.SMBIOSUUID, seen.SMBIOSUUID) && !other(x.WritID, seen.WritID) {
+		return ""
+	}
+	now, before := cmp.Or(plain(seen.Name), "the guest"), plain(x.Name)
+	switch before {
+	case "":
+		before = "another guest"
+	case now:
+		before = "an earlier " + now
+	}
+	return fmt.Sprintf("%s was protected. The order was for %s, which had this number before", now, before)
+}
+
+// plain returns a name without quotes, but with control characters escaped.
+func plain(name string) string { return strings.Trim(strconv.Quote(name), `"`) }
+
+// Obstacles returns what would stop an op whose signers expect exactly what was observed.
+func Obstacles(in op.Intent, seen op.Observed) []string {
+	return unmet(in, asSeen(in, seen), seen)
+}
+
+// asSeen expects what was observed, and that the subject of the class exists.
+func asSeen(in op.Intent, seen op.Observed) signedop.Expect {
+	x := signedop.Expect{SMBIOSUUID: seen.SMBIOSUUID, VMGenID: seen.VMGenID, Volumes: seen.Volumes}
+	switch in.About().Expects {
+	case class.SnapshotThere:
+		x.Snapshot = &signedop.SnapshotExpect{}
+		if seen.Snapshot != nil {
+			x.Snapshot.Time = seen.Snapshot.Time
+		}
+	case class.ArchiveThere:
+		x.Archive = &signedop.VolumeExpect{}
+		if a := seen.Archive; a != nil {
+			x.Archive = &signedop.VolumeExpect{Size: a.Size, CTime: &a.CTime}
+		}
+	case class.NoSubject, class.VolumeThere, class.PoolThere, class.DiskThere:
+	}
+	return x
+}
+
+// absent reports that the target doesn't exist; empty if it does.
+func absent(in op.Intent, seen op.Observed) string {
+	t := in.Target
+	there := seen.Found
+	switch {
+	case t.Volume != "":
+		there = there && seen.Volume != nil && seen.Volume.ID == t.Volume
+	case t.Pool != nil:
+		there = there && seen.Pool != nil && seen.Pool.Pool == *t.Pool
+	case t.Disk != "":
+		there = there && seen.Disk != nil && seen.Disk.Path == t.Disk
+	case t.Guest == nil && in.Class != op.HostCall:
+		there = false
+	}
+	switch {
+	case there && (t.Guest == nil || in.Class == op.HostCall) && seen.Node != t.Node: // a call's path names the node
+		return op.Obstacle("target", "signed for node %s, it was seen on %s", t.Node, seen.Node)
+	case there:
+		return ""
+	case t.Guest != nil:
+		return op.Obstacle("target", "there is no %s", guestName(*t.Guest))
+	}
+	return op.Obstacle("target", "there is no %s", t)
+}
+
+// identityMismatch makes a signature for a VMID one for a particular guest. Of an unsigned op, it compares only
+// type and VMID.
+func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) []string {
+	var why []string
+	differs := func(field, want, got string) {
+		if want != got {
+			why = append(why, op.Obstacle(op.FieldExpect+"."+field, "signed for %q, the host has %q", want, got))
+		}
+	}
+	g := *in.Target.Guest
+	if seen.Type != g.Type || seen.VMID != g.VMID {
+		why = append(why, op.Obstacle("target", "signed for %s, the host has %s", guestName(g), guestName(op.Guest{Type: seen.Type, VMID: seen.VMID})))
+	}
+	if in.Class.Benign() {
+		return why
+	}
+	given := func(field, want, got string) {
+		if want != "" {
+			differs(field, want, got)
+		}
+	}
+	given("name", x.Name, seen.Name)
+	if g.Type == op.QEMU {
+		// Always compared: a guest that has gained or lost its UUID or its generation id is another one.
+		differs("smbios_uuid", x.SMBIOSUUID, seen.SMBIOSUUID)
+		differs("vmgenid", x.VMGenID, seen.VMGenID)
+	}
+	given("digest", x.Digest, seen.Digest)
+	given("writ_id", x.WritID, seen.WritID)
+	if !requestedStopped(in, x) { // otherRun says more
+		given("status", x.Status, seen.Status)
+	}
+	if x.CTime != nil && *x.CTime != seen.CTime {
+		why = append(why, op.Obstacle(op.FieldExpect+".ctime", "signed for %s, the host has %s", moment(*x.CTime), moment(seen.CTime)))
+	}
+	if x.MACs != nil && !sameSet(x.MACs, seen.MACs) {
+		differs("macs", list(x.MACs), list(seen.MACs))
+	}
+	if !sameSet(x.Volumes, seen.Volumes) {
+		differs("volumes", list(x.Volumes), list(seen.Volumes))
+	}
+	return why
+}
+
+func guestName(g op.Guest) string { return fmt.Sprintf("%s guest %d", g.Type, g.VMID) }
+
+func list(s []string) string { return strings.Join(s, ", ") }
+
+// sameSet ignores the order.
+func sameSet(a, b []string) bool {
+	a, b = slices.Clone(a), slices.Clone(b)
+	slices.Sort(a)
+	slices.Sort(b)
+	return slices.Equal(a, b)
+}

@@ -1,0 +1,190 @@
+package host
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// obstacles are the states in which the host would refuse an op, fail half-way, or not refuse it though it
+// should.
+func obstacles(in op.Intent, seen op.Observed) []string {
+	var why []string
+	for _, c := range in.About().Needs {
+		if text := obstacle(c, in, seen); text != "" {
+			why = append(why, text)
+		}
+	}
+	return why
+}
+
+// QuickObstacles returns the obstacles that a guest's configuration and status show: finding the others takes longer.
+func QuickObstacles(in op.Intent, seen op.Observed) []string {
+	var why []string
+	for _, c := range in.About().Needs {
+		switch c { //nolint:exhaustive // the others are about disks, snapshots and storages
+		case class.Unprotected, class.Unlocked, class.UnlockedOrAsleep, class.Stopped, class.Running, class.OutsideHA, class.NoTemplateToChange, class.NothingPending:
+			if text := obstacle(c, in, seen); text != "" {
+				why = append(why, text)
+			}
+		}
+	}
+	return why
+}
+
+// obstacle returns how the target fails a condition, and what to do; empty if it meets it.
+func obstacle(c class.Condition, in op.Intent, seen op.Observed) string {
+	textIf := func(broken bool, field, format string, args ...any) string {
+		if !broken {
+			return ""
+		}
+		return op.Obstacle(field, format, args...)
+	}
+	switch c {
+	case class.Unprotected:
+		return textIf(seen.Protection, op.FieldProtection, "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)")
+	case class.Unlocked:
+		return textIf(seen.Lock != "", op.FieldLock, "%s", locked(seen))
+	case class.UnlockedOrAsleep:
+		return textIf(seen.Lock != "" && !hibernated(seen), op.FieldLock, "%s", locked(seen))
+	case class.Stopped:
+		return textIf(seen.Status != "stopped" && !isSet(in.Params.Force), op.FieldStatus, "the guest is %s; stop it first", seen.Status)
+	case class.Running:
+		return textIf(seen.Status != "running", op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
+	case class.NotRunning:
+		return textIf(seen.Status != "stopped", op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
+	case class.Asleep:
+		return textIf(seen.Status != "paused" && !hibernated(seen), op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
+	case class.OutsideHA:
+		return textIf(seen.HAManaged, "ha", "the guest is managed by HA; take it out of HA first")
+	case class.NoTemplateToStart:
+		return textIf(seen.Template, "template", "the guest is a template; it can't be started")
+	case class.NoTemplateToChange:
+		return textIf(seen.Template, "template", "the guest is a template; its snapshots can't be changed")
+	case class.NoClones:
+		// The host would destroy a container up to the volume with linked clones.
+		return textIf(len(seen.Clones) > 0, op.FieldClones, "other guests have disks that stand on its own (%s); delete those guests, or move their disks, first", list(seen.Clones))
+	case class.DisksNotShared:
+		return textIf(len(seen.Users) > 0, op.FieldUsers, sharedDisks(in), list(seen.Users))
+	case class.StrayDisksBesideOwn:
+		apart := slices.DeleteFunc(slices.Clone(seen.Stray), func(volid string) bool { return besideOwn(volid, seen) })
+		return textIf(len(apart) > 0, "volumes", "disks with the guest's number that its configuration does not name are on storages where it has no others (%s); "+
+			"delete them by themselves first, or sign without destroy_unreferenced_disks", list(apart))
+	case class.DisksRemovable:
+		// The host stops at the first of them, with others gone and the container broken.
+		return textIf(len(seen.Stays) > 0 && seen.Type == op.LXC,
+			"storage", "the host can't remove all volumes of the container (%s); make those storages usable there first", list(seen.Stays))
+	case class.NotReplicated:
+		return textIf(len(seen.Replication) > 0 && !isSet(in.Params.Purge),
+			"replication", "the guest is replicated (%s); remove that first, or sign with purge", list(seen.Replication))
+	case class.DisksInPlace:
+		elsewhere := disksElsewhere(in, seen)
+		return textIf(elsewhere != "", "volumes", "%s", elsewhere)
+	case class.DisksComplete:
+		gone := missingVolumes(seen)
+		return textIf(gone != "", "volumes", "%s, so the host would fail half-way; restore the guest from a backup", gone)
+	case class.SnapshotNameFree:
+		return textIf(seen.Snapshot != nil, "params.snapshot", "the guest has a snapshot %s already; choose another name", in.Params.Snapshot)
+	case class.AsOrdered:
+		return textIf(seen.Digest != in.Params.Digest, "params.digest", "the guest's configuration has changed")
+	case class.NothingPending:
+		return textIf(len(seen.Config.Pending) > 0, op.FieldPending, "%s", op.PendingAdvice(seen.Node, seen.VMID, seen.Config.Pending))
+	case class.HoldsBackup:
+		return textIf(seen.Volume.Content != "backup", "target.volume", "it holds %s, which class %s is not for", seen.Volume.Content, in.Class)
+	case class.HoldsNoBackup:
+		return textIf(seen.Volume.Content == "backup", "target.volume", "it holds %s, which class %s is not for", seen.Volume.Content, in.Class)
+	case class.VolumeNotUsed:
+		return textIf(len(seen.Volume.Users) > 0, "target.volume", "it is in use by %s; take it away there first, but only if it is not needed there", list(seen.Volume.Users))
+	case class.BackupUnprotected:
+		return textIf(seen.Volume.Protected, op.FieldProtection, "the backup is protected; take the protection away first")
+	case class.PoolNotUsed:
+		return textIf(len(seen.Pool.Users) > 0, "target.pool", "it is in use by %s; take that away first", list(seen.Pool.Users))
+	case class.NoStorageOnPool:
+		return textIf(len(seen.Pool.Storages) > 0 && !isSet(in.Params.CleanupConfig),
+			"target.pool", "storages are defined on it (%s); remove them first, or sign with cleanup_config", list(seen.Pool.Storages))
+	case class.DiskNotUsed:
+		return textIf(seen.Disk.Used != "", "target.disk", "it is in use (%s); take that away first", seen.Disk.Used)
+	}
+	return fmt.Sprintf("condition %d of class %s is unknown: nothing is launched", c, in.Class)
+}
+
+// sharedDisks returns the format of the obstacle that names the other users of a guest's disks.
+func sharedDisks(in op.Intent) string {
+	switch in.About().Takes { //nolint:exhaustive // the others take the guest's own disks
+	case class.TakesSince:
+		return "other guests use disks that would be rolled back (%s); take them away there, or give those guests disks of their own, first"
+	case class.TakesSnapshot:
+		return "other guests use the same snapshot of a disk, or its memory (%s); they would lose it too, so delete it in Proxmox VE if none of them needs it"
+	}
+	return "other guests use disks that are its own (%s); take them away there, or give those guests disks of their own, first"
+}
+
+// besideOwn reports whether a stray disk is on a storage that the guest's configuration uses. The gate only
+// checked those storages.
+func besideOwn(stray string, seen op.Observed) bool {
+	storage, _, _ := strings.Cut(stray, ":")
+	return slices.ContainsFunc(seen.Volumes, func(volid string) bool {
+		return strings.HasPrefix(volid, storage+":") && !slices.Contains(seen.Stray, volid)
+	})
+}
+
+// hibernated reports whether a machine's memory is on disk. No task holds its lock then.
+func hibernated(seen op.Observed) bool { return seen.Type == op.QEMU && seen.Lock == "suspended" }
+
+// locked says what to do about a guest's lock. Most locks belong to a task, which leaves its lock behind if it
+// dies. Two are states of the guest.
+func locked(seen op.Observed) string {
+	switch {
+	case hibernated(seen):
+		return "the guest is hibernated (suspended); start it first, which wakes it up"
+	case seen.Type == op.LXC && seen.Lock == "mounted":
+		return fmt.Sprintf("the container's file system is mounted on node %s; run pct unmount %d there first", seen.Node, seen.VMID)
+	}
+	tool := "qm"
+	if seen.Type == op.LXC {
+		tool = "pct"
+	}
+	return fmt.Sprintf("the guest is locked (%s): wait until the task that holds the lock has ended; if none is running, one that died has left it: run %s unlock %d on node %s",
+		seen.Lock, tool, seen.VMID, seen.Node)
+}
+
+func isSet(b *bool) bool { return b != nil && *b }
+
+// disksElsewhere reports disks that may be another guest's, or on another node; empty if there are none. If
+// the guest has moved since signing, only its old node can tell whether the disks have moved too.
+func disksElsewhere(in op.Intent, seen op.Observed) string {
+	d := seen.Disks
+	switch {
+	case d == nil:
+		return ""
+	case len(d.Wrong) > 0:
+		return list(d.Wrong)
+	case in.Target.Node != seen.Node && slices.Contains(d.NotAsked, in.Target.Node):
+		return fmt.Sprintf("the guest has moved from node %s to node %s since this was signed, and node %s can't be asked whether its disks have moved too; "+
+			"turn that node on or make its storage usable, or sign again", in.Target.Node, seen.Node, in.Target.Node)
+	}
+	return ""
+}
+
+// disksLost reports missing volumes that may be on a node that can't be asked, unless the signed plan shows
+// them as missing. Volumes that no node has don't matter, so that an interrupted destroy can be repeated.
+func disksLost(x signedop.Expect, seen op.Observed) []string {
+	d := seen.Disks
+	if d == nil || len(d.Missing) == 0 || len(d.NotAsked) == 0 || x.Plan != "" {
+		return nil
+	}
+	return []string{op.Obstacle("volumes", "%s is missing, and node %s, which can't be asked, may have it; turn that node on or make its storage usable, or sign with a plan (writ sign --plan) that shows the volume as missing",
+		list(d.Missing), list(d.NotAsked))}
+}
+
+// missingVolumes says which volumes are missing, and where; empty if there are none.
+func missingVolumes(seen op.Observed) string {
+	if seen.Disks == nil || len(seen.Disks.Missing) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s is missing on node %s", list(seen.Disks.Missing), seen.Node)
+}

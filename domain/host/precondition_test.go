@@ -1,0 +1,115 @@
+package host_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+func TestProtectedNamesBothGuests(t *testing.T) {
+	for name, c := range map[string]struct {
+		expect signedop.Expect
+		seen   op.Observed
+		want   string
+	}{
+		"another guest": {
+			signedop.Expect{Name: "worker-1", SMBIOSUUID: "a"},
+			op.Observed{Found: true, Name: "payments-db", SMBIOSUUID: "b"},
+			"payments-db was protected. The order was for worker-1, which had this number before",
+		},
+		"another container": {
+			signedop.Expect{Name: "ct-1", WritID: "a"},
+			op.Observed{Found: true, Name: "ct-2"},
+			"ct-2 was protected. The order was for ct-1, which had this number before",
+		},
+		"the same name": {
+			signedop.Expect{Name: "web-3", SMBIOSUUID: "a"},
+			op.Observed{Found: true, Name: "web-3", SMBIOSUUID: "b"},
+			"web-3 was protected. The order was for an earlier web-3, which had this number before",
+		},
+		"an order without a name": {
+			signedop.Expect{SMBIOSUUID: "a"},
+			op.Observed{Found: true, Name: "x\ny", SMBIOSUUID: "b"},
+			`x\ny was protected. The order was for another guest, which had this number before`,
+		},
+		"the same guest, renamed": {signedop.Expect{Name: "old", SMBIOSUUID: "a"}, op.Observed{Found: true, Name: "new", SMBIOSUUID: "a"}, ""},
+		"no guest":                {signedop.Expect{Name: "old", SMBIOSUUID: "a"}, op.Observed{}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := host.OtherGuest(c.expect, c.seen); got != c.want {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+// The guest was kept and requested again. Signatures from before must not shorten its second wait.
+func TestGuestInRecycleBinForAnotherRequest(t *testing.T) {
+	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}}
+	doc := signedop.Document{SetAside: "1f2e3d4c5b6a79880716253443526170"}
+	for inBin, want := range map[string]int{"1f2e3d4c": 0, "": 0, "ff2e3d4c": 1} {
+		seen := op.Observed{Found: true, Node: "pve1", Type: op.QEMU, VMID: 105, Status: "stopped", NodeOnline: true, Quorate: true, Protection: true, InBin: inBin}
+		if got := host.Unmet(in, doc, seen); len(got) != want {
+			t.Errorf("marked %q: got %q, want %d", inBin, got, want)
+		}
+	}
+}
+
+func TestUnnamedGuestIsNamedInRecycleBin(t *testing.T) {
+	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}}
+	seen := op.Observed{Found: true, Node: "pve1", Type: op.QEMU, VMID: 105, Status: "stopped", NodeOnline: true, Quorate: true, Protection: true, Name: "shop"}
+	doc := signedop.Document{SetAside: "1f2e3d4c5b6a79880716253443526170"}
+	if got := host.Unmet(in, doc, seen); len(got) != 1 || !strings.HasPrefix(got[0], "expect.name: ") {
+		t.Errorf("got %q, want it to be spared", got)
+	}
+}
+
+// The service decides by the fields of these obstacles.
+func TestObstaclesNameFieldsForDecisions(t *testing.T) {
+	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 105}}}
+	for name, c := range map[string]struct {
+		change func(*op.Observed)
+		field  string
+		stored string // as in requests and ops on record
+	}{
+		"running":            {func(g *op.Observed) { g.Status = "running" }, op.FieldStatus, "status: the guest is running; stop it first"},
+		"protected":          {func(g *op.Observed) { g.Protection = true }, op.FieldProtection, "protection: the guest is protected"},
+		"renamed":            {func(g *op.Observed) { g.Name = "shop" }, op.FieldExpect, `expect.name: signed for "ci", the host has "shop"`},
+		"marked by a writ":   {func(g *op.Observed) { g.WritID = "b" }, op.FieldExpect + ".writ_id", `expect.writ_id: signed for "a"`},
+		"disks of its own":   {func(g *op.Observed) { g.Volumes = []string{"local:1"} }, op.FieldExpect, "expect.volumes: signed for"},
+		"another snapshot":   {func(g *op.Observed) { g.Plan = "new" }, op.FieldExpect, "expect.plan: signed for plan old"},
+		"created once again": {func(g *op.Observed) { g.CTime = 2 }, op.FieldExpect, "expect.ctime: signed for"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			seen := op.Observed{Found: true, Node: "pve1", Type: op.LXC, VMID: 105, Name: "ci", WritID: "a", Plan: "old", CTime: 1, Status: "stopped", NodeOnline: true, Quorate: true}
+			x := signedop.Expect{Name: "ci", WritID: "a", Plan: "old", CTime: new(int64(1))}
+			c.change(&seen)
+			got := host.Unmet(in, signedop.Document{Expect: x}, seen)
+			if len(got) != 1 || !op.ObstacleOn(c.field)(got[0]) || !op.ObstacleOn(c.field)(c.stored) || !strings.HasPrefix(got[0], c.stored) {
+				t.Errorf("got %q, want an obstacle on %s as on record: %s", got, c.field, c.stored)
+			}
+		})
+	}
+}
+
+func TestOnlyPeopleAcceptUnreadableGuests(t *testing.T) {
+	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 107}}}
+	seen := op.Observed{
+		Found: true, Node: "pve1", Type: op.QEMU, VMID: 107, Status: "stopped", NodeOnline: true, Quorate: true,
+		NotSeen: []string{"lxc/471 on node pve1"},
+	}
+	signed, standing := signedop.Document{}, signedop.Document{StandingOrder: "6f1c9a0e5d7b4c2f8a3e1d0c9b8a7f6e"}
+	if why := host.Unmet(in, standing, seen); len(why) > 0 {
+		t.Errorf("standing order, node off: got %q, want nothing", why)
+	}
+	seen.Unread = seen.NotSeen
+	if why := host.Unmet(in, signed, seen); len(why) > 0 {
+		t.Errorf("signed by people: got %q, want nothing", why)
+	}
+	if why := host.Unmet(in, standing, seen); len(why) != 1 || !strings.Contains(why[0], "lxc/471") {
+		t.Errorf("standing order: got %q, want it to name the container", why)
+	}
+}

@@ -1,0 +1,273 @@
+package audit
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"iter"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// maxExportLine is the maximum length of a line. The largest event in base64 is shorter.
+const maxExportLine = 2 << 20
+
+var (
+	// errLineTooLong replaces a skipped line.
+	errLineTooLong = fmt.Errorf("a line longer than %d bytes", maxExportLine)
+	// errLineCutOff replaces a last line without its end. A broken connection returns io.ErrUnexpectedEOF instead,
+	// which says nothing about the export.
+	errLineCutOff = errors.New("a line that was cut off")
+)
+
+// A lineReader reads the lines of an export in bounded memory, and computes their digest.
+type lineReader struct {
+	in     *bufio.Reader
+	sum    hash.Hash
+	read   int64 // bytes of the lines so far
+	number int
+	buf    []byte
+}
+
+func newLineReader(r io.Reader) *lineReader {
+	return &lineReader{in: bufio.NewReaderSize(r, 256<<10), sum: sha256.New()}
+}
+
+// next returns a line without its end. The next call overwrites it.
+func (l *lineReader) next() ([]byte, error) {
+	l.buf = l.buf[:0]
+	tooLong := false
+	for {
+		part, err := l.in.ReadSlice('\n')
+		l.sum.Write(part)
+		l.read += int64(len(part))
+		if tooLong = tooLong || len(l.buf)+len(part) > maxExportLine; !tooLong {
+			l.buf = append(l.buf, part...)
+		}
+		switch {
+		case err == nil && tooLong:
+			l.number++
+			return nil, errLineTooLong
+		case err == nil:
+			l.number++
+			return l.buf[:len(l.buf)-1], nil
+		case errors.Is(err, bufio.ErrBufferFull):
+		case errors.Is(err, io.EOF) && (len(l.buf) > 0 || tooLong):
+			return nil, errLineCutOff
+		default:
+			return nil, err
+		}
+	}
+}
+
+// An IncompleteError describes what an export lacks.
+type IncompleteError struct{ Expected, Found string }
+
+func (e *IncompleteError) Error() string { return "export: " + e.Found + ", expected " + e.Expected }
+
+// An Export reads what an Exporter wrote. Call Events only once.
+type Export struct {
+	lines  *lineReader
+	header exportHeader
+	size   uint64
+}
+
+// OpenExport reads the first line of an export. An unknown size is 0.
+func OpenExport(r io.Reader, size int64) (*Export, error) {
+	x := &Export{lines: newLineReader(r), size: uint64(max(size, 0))}
+	var err error
+	x.header, err = readHeader(x.lines)
+	return x, err
+}
+
+func readHeader(l *lineReader) (h exportHeader, err error) {
+	start, _ := l.in.Peek(4) // fewer, if there are no more
+	why := reencoded(start)
+	line, err := l.next()
+	if bytes.HasSuffix(line, []byte("\r")) {
+		why = "its line ends were changed to those of Windows" + copyAgain
+	}
+	switch {
+	case err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, errLineCutOff) && !errors.Is(err, errLineTooLong):
+		return h, fmt.Errorf("read an export: %w", err)
+	case why != "":
+		return h, errors.New("read an export: " + why)
+	case err != nil || !bytes.HasPrefix(line, []byte(`{"writ_export":`)):
+		return h, errors.New("read an export: the first line is not a header of writ audit export")
+	}
+	if err := op.Unmarshal(line, &h); err != nil {
+		return h, fmt.Errorf("read an export: header: %s", SafeLine(err.Error()))
+	}
+	if h.Version != ExportVersion {
+		return h, fmt.Errorf("read an export: version %d is unknown to this program, which reads %d", h.Version, ExportVersion)
+	}
+	return h, nil
+}
+
+const copyAgain = "; copy it again, as a binary file, or write it with --out FILE instead of >"
+
+// reencoded describes a change of encoding that an export's first bytes reveal. Digests are over bytes, so a sound ledger
+// would seem damaged.
+func reencoded(start []byte) string {
+	switch {
+	case bytes.HasPrefix(start, []byte("\xff\xfe")), bytes.HasPrefix(start, []byte("\xfe\xff")):
+		return "it was saved in UTF-16, as PowerShell does" + copyAgain
+	case bytes.HasPrefix(start, []byte("\ufeff")):
+		return "an editor has added a byte-order mark" + copyAgain
+	case bytes.HasPrefix(start, []byte("\x1f\x8b")), bytes.HasPrefix(start, []byte("\x28\xb5\x2f\xfd")):
+		return "it is compressed: unpack it first (gzip -dc FILE | writ audit verify --export -, or zstd -dc)"
+	}
+	return ""
+}
+
+// Name implements Reader.
+func (x *Export) Name() string { return "export" }
+
+// LedgerID implements Reader.
+func (x *Export) LedgerID() eventstore.LedgerID { return x.header.Ledger }
+
+// Progress implements Reader, in bytes.
+func (x *Export) Progress() (done, total uint64) { return uint64(x.lines.read), x.size }
+
+// Events implements Reader. An *IncompleteError describes what is missing, such as by the manifest. More elements may
+// follow it.
+func (x *Export) Events(ctx context.Context, filter eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
+	return func(yield func(eventstore.Recorded, error) bool) {
+		read := Manifest{Ledger: x.header.Ledger, After: x.header.After, Last: x.header.After}
+		if x.header.After > 0 && !yield(eventstore.Recorded{}, &IncompleteError{"an export from the ledger's beginning", fmt.Sprintf("one from behind position %d", x.header.After)}) {
+			return
+		}
+		for ctx.Err() == nil {
+			read.SHA256 = op.Digest{} // of all lines before the manifest
+			before := x.lines.sum
+			if next, err := x.lines.in.Peek(len(manifestStart)); err == nil && string(next) == manifestStart {
+				read.SHA256 = op.Digest(before.Sum(nil))
+			}
+			line, err := x.lines.next()
+			switch {
+			case errors.Is(err, errLineTooLong):
+				if !yield(eventstore.Recorded{}, &UnreadableError{Position: eventstore.Position(read.Last), Line: x.lines.number, Why: err.Error()}) {
+					return
+				}
+				continue
+			case errors.Is(err, io.EOF):
+				yield(eventstore.Recorded{}, &IncompleteError{"a manifest at the end", "an end without one: the export was cut off or is not finished"})
+				return
+			case errors.Is(err, errLineCutOff):
+				yield(eventstore.Recorded{}, &IncompleteError{"a manifest at the end", "a line that was cut off"})
+				return
+			case errors.Is(err, io.ErrUnexpectedEOF):
+				yield(eventstore.Recorded{}, fmt.Errorf("read an export: the connection broke, which says nothing about the ledger; try again: %w", err))
+				return
+			case err != nil:
+				yield(eventstore.Recorded{}, fmt.Errorf("read an export: %w", err))
+				return
+			}
+			e, gap, manifest, err := parseLine(line)
+			switch {
+			case err != nil:
+				err = &UnreadableError{Position: eventstore.Position(read.Last), Line: x.lines.number, Why: err.Error()}
+			case manifest != nil:
+				x.end(read, *manifest, yield)
+				return
+			case gap != nil:
+				read.Unreadable++
+				err = &UnreadableError{Position: eventstore.Position(gap.Position), Line: x.lines.number, Why: "the store couldn't read it either: " + SafeLine(gap.Why)}
+			default:
+				read.Events++
+				read.Last = uint64(e.Position)
+				if !filter.Passes(e.Stream) {
+					continue
+				}
+			}
+			if !yield(e, err) {
+				return
+			}
+		}
+		yield(eventstore.Recorded{}, ctx.Err())
+	}
+}
+
+const manifestStart = `{"manifest":`
+
+// end compares what was read with what the manifest says.
+func (x *Export) end(read, manifest Manifest, yield func(eventstore.Recorded, error) bool) {
+	if read != manifest {
+		expected, found := differences(manifest, read)
+		if !yield(eventstore.Recorded{}, &IncompleteError{"what the manifest says: " + expected, found}) {
+			return
+		}
+	}
+	if _, err := x.lines.next(); !errors.Is(err, io.EOF) {
+		yield(eventstore.Recorded{}, &IncompleteError{"nothing behind the manifest", "more lines"})
+	}
+}
+
+// differences lists the fields that differ between two manifests.
+func differences(a, b Manifest) (inA, inB string) {
+	var as, bs []string
+	for _, f := range []struct {
+		name string
+		a, b any
+	}{
+		{"ledger", a.Ledger, b.Ledger},
+		{"after", a.After, b.After},
+		{"events", a.Events, b.Events},
+		{"last_position", a.Last, b.Last},
+		{"unreadable", a.Unreadable, b.Unreadable},
+		{"sha256", a.SHA256, b.SHA256},
+	} {
+		if f.a != f.b {
+			as, bs = append(as, fmt.Sprintf("%s %v", f.name, f.a)), append(bs, fmt.Sprintf("%s %v", f.name, f.b))
+		}
+	}
+	return strings.Join(as, ", "), strings.Join(bs, ", ")
+}
+
+// parseLine parses any line but the first. The results share no memory with the line.
+func parseLine(line []byte) (e eventstore.Recorded, gap *exportGap, manifest *Manifest, err error) {
+	switch {
+	case bytes.HasPrefix(line, []byte(manifestStart)):
+		var m exportManifest
+		err = op.Unmarshal(line, &m)
+		manifest = &m.Manifest
+	case bytes.HasPrefix(line, []byte(`{"unreadable":`)):
+		gap = new(exportGap)
+		err = op.Unmarshal(line, gap)
+	default:
+		var w exportEvent
+		if err = op.Unmarshal(line, &w); err == nil {
+			e, err = w.recorded()
+		}
+	}
+	if err != nil {
+		return eventstore.Recorded{}, nil, nil, errors.New(SafeLine(err.Error()))
+	}
+	return e, gap, manifest, nil
+}
+
+func (w *exportEvent) recorded() (eventstore.Recorded, error) {
+	e := eventstore.Recorded{
+		Stream: eventstore.StreamID(w.Stream), Revision: eventstore.Revision(w.Revision), Position: eventstore.Position(w.Position),
+		Type: w.Type, Data: w.Data, Metadata: w.Metadata, RecordedAt: w.At,
+	}
+	id, err := hex.DecodeString(strings.ReplaceAll(w.ID, "-", ""))
+	switch {
+	case err != nil || len(id) != len(e.ID) || op.ID(id).String() != w.ID:
+		return eventstore.Recorded{}, fmt.Errorf("id: %q is not a UUID in lower case", SafeLine(w.ID))
+	case w.Stream == "":
+		return eventstore.Recorded{}, errors.New("stream: missing")
+	case w.Type == "":
+		return eventstore.Recorded{}, errors.New("type: missing")
+	}
+	e.ID = eventstore.EventID(id)
+	return e, nil
+}
