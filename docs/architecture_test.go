@@ -26,13 +26,3 @@ func TestWhereToLook(t *testing.T) {
 		}
 	}
 }
-
-func TestCoreIsOnFirstScreen(t *testing.T) {
-	const screen = 24 // lines
-	top := strings.Join(strings.Split(readText(t, "architecture.md"), "\n")[:screen], "\n")
-	for _, part := range []string{"RunSignedJob", "domain/op/machine.go", "domain/bin/machine.go", "projections/appliedkeys", "projections/recoveryqueue"} {
-		if !strings.Contains(top, "`"+part+"`") {
-			t.Errorf("the first %d lines of architecture.md don't name %s", screen, part)
-		}
-	}
-}

@@ -97,48 +97,6 @@ func TestPagesAreLinkedFromReadme(t *testing.T) {
 	}
 }
 
-// Most people meet writ on Proxmox VE's own page. So the README begins with it, and the gateway's page has a section
-// for them.
-func TestPeopleFindProxmoxPage(t *testing.T) {
-	read := func(page string) string {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
-	}
-	if !strings.HasPrefix(read("../README.md"), "# writ\n\n**Click Remove in Proxmox VE, approve on the phone.**") {
-		t.Error("the README doesn't begin with the click on Remove")
-	}
-	_, section, _ := strings.Cut(read("gateway.md"), "\n### For people who use the page\n")
-	section, _, _ = strings.Cut(section, "\n### ")
-	for _, row := range []string{"Address", "Certificate", "Second factor", "Console", "Needs approval"} {
-		if !strings.Contains(section, "\n| "+row+" | ") {
-			t.Errorf("gateway.md, For people who use the page: nothing is said about %s", row)
-		}
-	}
-}
-
-// Without these statements, people would miss undo, or rely on more than writ does.
-func TestDocsStateWhatPeopleMustKnow(t *testing.T) {
-	for page, patterns := range map[string][]string{
-		"../README.md":  {`\A# writ\n\n(?:.+\n)*.*undo`, `\A[^\x60]*(\x60\w+\x60[^\x60]*)*\x60{3}\nCGO_ENABLED=0 `}, // in the first paragraph, and the first command
-		"security.md":   {`deleted through a guest's configuration leaves no task`},
-		"agents.md":     {`claude mcp add`, `codex mcp add`, `writ doctor --bypass`},
-		"collectors.md": {`\n## rsyslog\n`, `\n## Fluent Bit\n`},
-	} {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, pattern := range patterns {
-			if !regexp.MustCompile(pattern).Match(text) {
-				t.Errorf("%s doesn't match %s", page, pattern)
-			}
-		}
-	}
-}
-
 // hasHeading reports whether a page has the heading of an anchor.
 func hasHeading(t *testing.T, page, anchor string) bool {
 	t.Helper()

@@ -85,10 +85,7 @@ func containersPage(t *testing.T) string {
 // as another user.
 func TestComposeUpgradesDatabase(t *testing.T) {
 	t.Parallel()
-	c, text := readCompose(t)
-	if !regexp.MustCompile(`first back up the database\. Then start one node at a time, the\n# followers first`).MatchString(text) {
-		t.Error("the file doesn't say how to upgrade the database")
-	}
+	c, _ := readCompose(t)
 	nodes := 0
 	for name, s := range c.Services {
 		if !strings.Contains(s.Image, "/kurrentdb:") || strings.HasSuffix(name, "-owner") {

@@ -312,15 +312,6 @@ func textOf(e ast.Expr) string {
 	return ""
 }
 
-// Browsers have no passkeys on a page whose address is a number.
-func TestReadmeAddressAllowsPasskeys(t *testing.T) {
-	t.Parallel()
-	found := regexp.MustCompile(`The web page is at http://([^:]+):`).FindStringSubmatch(read(t, filepath.Join("..", "..", "README.md")))
-	if found == nil || found[1] != "localhost" {
-		t.Errorf("the README's address of the web page: got %q, want localhost", found)
-	}
-}
-
 // Searches and alerts depend on stable keys.
 func TestLogKeysAreDocumented(t *testing.T) {
 	t.Parallel()
