@@ -25,7 +25,6 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
@@ -136,8 +135,8 @@ func (s *agentSite) connect(token string, version string, o *mcp.ClientOptions) 
 	in, toServer := io.Pipe()
 	fromServer, out := io.Pipe()
 	c := &console.Console{In: in, Out: out, Err: io.Discard, Now: time.Now}
-	cmd := requests.agentCommands(c, "test")[0]
-	cmd.SetArgs([]string{"--url", s.url, "--token-file", writtest.File(s.t, "token", token+"\n")})
+	cmd := newRootCmd(c)
+	cmd.SetArgs([]string{"mcp", "--url", s.url, "--token-file", writtest.File(s.t, "token", token+"\n")})
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.ExecuteContext(s.t.Context()) }()
 	session, err := mcp.NewClient(&mcp.Implementation{Name: "test", Version: "1"}, o).

@@ -20,7 +20,6 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -140,7 +139,7 @@ func TestApproveSubmitsShutdownLast(t *testing.T) {
 				say(w, status, answer)
 			}))
 			defer service.Close()
-			code, said := writtest.Run(t, requests.Commands, "approve", string(stop), string(destroy), "--url", service.URL, "--key", key, "--yes")
+			said, code := runs(t, "approve", string(stop), string(destroy), "--url", service.URL, "--key", key, "--yes")
 			if !slices.Equal(signed, tt.want) || (code == 0) != (tt.status == http.StatusOK) {
 				t.Errorf("got exit code %d and signatures on %v, want %v:\n%s", code, signed, tt.want, said)
 			}

@@ -28,7 +28,7 @@ func runNotifyTest(t *testing.T, keys string, files map[string]string) (code int
 			t.Fatal(err)
 		}
 	}
-	return writtest.Run(t, maintenanceCommands, "notify", "test", "--config", path)
+	return writtest.Run(t, Commands, "notify", "test", "--config", path)
 }
 
 func contentOf(t *testing.T, path string) string {
