@@ -5,6 +5,7 @@ package clocktest
 import (
 	"context"
 	"sync/atomic"
+	"testing/synctest"
 	"time"
 )
 
@@ -34,6 +35,13 @@ func (Clock) Wait(ctx context.Context, d time.Duration) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// Pass lets time pass in a synctest bubble, and then waits until all other goroutines are idle. After time.Sleep alone, a test
+// races with the timers that fire at the same instant. Only one goroutine may call it at a time.
+func Pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
 }
 
 // Ticking returns a clock that follows base, and gains a nanosecond after each read. It is safe for concurrent use if base is.

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/op/optest"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -21,8 +22,20 @@ import (
 
 // A stillHost has one target that never changes, and carries out every request.
 type stillHost struct {
-	*fakeHost
+	*hosttest.Host
 	seen op.Observed
+}
+
+func newStillHost(seen op.Observed) *stillHost {
+	h := &stillHost{Host: hosttest.New(), seen: seen}
+	h.Tasks["UPID"] = host.Task{Phase: host.TaskEnded, ExitStatus: "OK"}
+	h.Launcher = func(_ *hosttest.Host, l *op.Launching) (string, error) {
+		if l.Class.On(l.Target).AtOnce(l.Target.Kind()) {
+			return "", nil
+		}
+		return "UPID", nil
+	}
+	return h
 }
 
 func (h *stillHost) Facts(context.Context, op.Target) (op.Facts, error) {
@@ -39,18 +52,6 @@ func (h *stillHost) Observe(_ context.Context, a host.Attempt) (op.Observed, err
 
 func (h *stillHost) Request(host.Attempt, op.Observed) (op.Request, string, error) {
 	return op.Request{Method: "POST", Path: "/the/request"}, "writ@pve!launch", nil
-}
-
-func (h *stillHost) Launch(_ context.Context, a host.Attempt, l *op.Launching) (string, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.attempts = append(h.attempts, a)
-	h.launches = append(h.launches, l)
-	if l.Class.On(l.Target).AtOnce(l.Target.Kind()) {
-		return "", nil
-	}
-	h.tasks["UPID"] = host.Task{Phase: host.TaskEnded, ExitStatus: "OK"}
-	return "UPID", nil
 }
 
 func (h *stillHost) Probe(context.Context, *op.Launching, string, []string) (host.Finding, error) {
@@ -80,7 +81,7 @@ func wipeOf(u *undertaking) {
 
 func (u undertaking) run(t *testing.T) (job.Answer, *stillHost) {
 	t.Helper()
-	h := &stillHost{fakeHost: newFakeHost(), seen: u.seen}
+	h := newStillHost(u.seen)
 	executors := make(map[op.Class]host.Executor)
 	for _, c := range optest.Classes() {
 		executors[c] = h
@@ -114,8 +115,8 @@ func TestEveryClassRuns(t *testing.T) {
 		t.Run(string(c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				got, h := undertakingOf(c).run(t)
-				if got.Outcome != job.Succeeded || h.launched() != 1 {
-					t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.launched())
+				if got.Outcome != job.Succeeded || h.LaunchCount() != 1 {
+					t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.LaunchCount())
 				}
 			})
 		})
@@ -124,8 +125,8 @@ func TestEveryClassRuns(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			u := undertakingOf(op.StorageWipe)
 			wipeOf(&u)
-			if got, h := u.run(t); got.Outcome != job.Succeeded || h.launched() != 1 {
-				t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.launched())
+			if got, h := u.run(t); got.Outcome != job.Succeeded || h.LaunchCount() != 1 {
+				t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.LaunchCount())
 			}
 		})
 	})
@@ -138,8 +139,8 @@ func TestHibernatedGuestCanBeDestroyedOrStarted(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				u := undertakingOf(class)
 				u.seen.Lock = "suspended"
-				if got, h := u.run(t); got.Outcome != job.Succeeded || h.launched() != 1 {
-					t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.launched())
+				if got, h := u.run(t); got.Outcome != job.Succeeded || h.LaunchCount() != 1 {
+					t.Errorf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.LaunchCount())
 				}
 			})
 		})
@@ -219,8 +220,8 @@ func TestUnmetPreconditionIsNamed(t *testing.T) {
 				if got.Outcome != job.Failed || got.Failure.Kind != kind || got.Failure.Effect != op.EffectNone {
 					t.Fatalf("got %s (%s: %s), want %s, effect none", got.Outcome, got.Reason, got.Detail, kind)
 				}
-				if !strings.Contains(got.Failure.Message, tt.want) || h.launched() != 0 {
-					t.Errorf("got %q after %d requests, want %q after none", got.Failure.Message, h.launched(), tt.want)
+				if !strings.Contains(got.Failure.Message, tt.want) || h.LaunchCount() != 0 {
+					t.Errorf("got %q after %d requests, want %q after none", got.Failure.Message, h.LaunchCount(), tt.want)
 				}
 			})
 		})
@@ -230,7 +231,7 @@ func TestUnmetPreconditionIsNamed(t *testing.T) {
 func TestUnsignedOpsHaveStreamsOfTheirOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := undertakingOf(op.GuestStart)
-		h := &stillHost{fakeHost: newFakeHost(), seen: u.seen}
+		h := newStillHost(u.seen)
 		w := newWorld(t, func(c *engine.Config) {
 			c.Host, c.Executors = h, map[op.Class]host.Executor{op.GuestStart: h}
 		})
@@ -256,10 +257,11 @@ func TestUnsignedOpsHaveStreamsOfTheirOwn(t *testing.T) {
 			}
 			nonces[a.Nonce] = true
 		}
-		if len(nonces) != 2 || h.launched() != 2 {
-			t.Errorf("got %d ops and %d requests of two submissions, want two each", len(nonces), h.launched())
+		if len(nonces) != 2 || h.LaunchCount() != 2 {
+			t.Errorf("got %d ops and %d requests of two submissions, want two each", len(nonces), h.LaunchCount())
 		}
-		for _, a := range h.attempts {
+		for _, l := range h.Launches() {
+			a := l.Attempt
 			if a.ExpiresAt.IsZero() {
 				t.Error("an attempt without an end, want one by which the host can forget it")
 			}
@@ -270,14 +272,14 @@ func TestUnsignedOpsHaveStreamsOfTheirOwn(t *testing.T) {
 type slowHost struct{ *stillHost }
 
 func (h slowHost) Observe(ctx context.Context, a host.Attempt) (op.Observed, error) {
-	pass(30 * time.Second)
+	time.Sleep(30 * time.Second)
 	return h.stillHost.Observe(ctx, a)
 }
 
 func TestAnswersToUnsignedOpsDontMentionWrits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := undertakingOf(op.GuestStart)
-		h := slowHost{&stillHost{fakeHost: newFakeHost(), seen: u.seen}}
+		h := slowHost{newStillHost(u.seen)}
 		w := newWorld(t, func(c *engine.Config) {
 			c.Host, c.Executors = h, map[op.Class]host.Executor{op.GuestStart: h}
 		})
@@ -311,7 +313,7 @@ func (unequippedHost) Request(host.Attempt, op.Observed) (op.Request, string, er
 func TestAnswerNamesWhatHostLacks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := undertakingOf(op.GuestDestroy)
-		h := unequippedHost{&stillHost{fakeHost: newFakeHost(), seen: u.seen}}
+		h := unequippedHost{newStillHost(u.seen)}
 		w := newWorld(t, func(c *engine.Config) {
 			c.Host, c.Executors = h, map[op.Class]host.Executor{op.GuestDestroy: h}
 		})
@@ -322,8 +324,8 @@ func TestAnswerNamesWhatHostLacks(t *testing.T) {
 		if f.Kind != op.KindNoExecutor || f.Effect != op.EffectNone || !strings.Contains(f.Message, "the key of the cellar is missing; nothing was sent") {
 			t.Errorf("failure: got %+v, want %s, effect none, and what is missing", f, op.KindNoExecutor)
 		}
-		if h.launched() != 0 {
-			t.Errorf("launches: got %d, want none", h.launched())
+		if h.LaunchCount() != 0 {
+			t.Errorf("launches: got %d, want none", h.LaunchCount())
 		}
 	})
 }
@@ -343,11 +345,11 @@ func TestOpWithMatchingPlanRuns(t *testing.T) {
 				u := undertakingOf(c)
 				u.doc.Expect.Plan, u.seen.Plan = planSigned, planSigned
 				got, h := u.run(t)
-				if got.Outcome != job.Succeeded || h.launched() != 1 {
-					t.Fatalf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.launched())
+				if got.Outcome != job.Succeeded || h.LaunchCount() != 1 {
+					t.Fatalf("got %s (%s: %s) after %d requests, want succeeded after one", got.Outcome, got.Reason, got.Detail, h.LaunchCount())
 				}
-				if l := h.launches[0]; l.Observed.Plan != planSigned || !h.attempts[0].Planned {
-					t.Errorf("announced: plan %q, planned %t, want %s and true", l.Observed.Plan, h.attempts[0].Planned, planSigned)
+				if l := h.Launches()[0].Announced; l.Observed.Plan != planSigned || !h.Launches()[0].Attempt.Planned {
+					t.Errorf("announced: plan %q, planned %t, want %s and true", l.Observed.Plan, h.Launches()[0].Attempt.Planned, planSigned)
 				}
 			})
 		})
@@ -365,8 +367,8 @@ func TestOpWithOtherPlanIsNotLaunched(t *testing.T) {
 					u := undertakingOf(c)
 					u.doc.Expect.Plan, u.seen.Plan = planSigned, seen
 					got, h := u.run(t)
-					if got.Outcome != job.Failed || got.Failure.Kind != op.KindPrecondition || got.Failure.Effect != op.EffectNone || h.launched() != 0 {
-						t.Fatalf("got %s (%s: %s) after %d requests, want a precondition that is not met, effect none, after none", got.Outcome, got.Reason, got.Detail, h.launched())
+					if got.Outcome != job.Failed || got.Failure.Kind != op.KindPrecondition || got.Failure.Effect != op.EffectNone || h.LaunchCount() != 0 {
+						t.Fatalf("got %s (%s: %s) after %d requests, want a precondition that is not met, effect none, after none", got.Outcome, got.Reason, got.Detail, h.LaunchCount())
 					}
 					for _, want := range []string{"expect.plan: signed for plan " + planSigned, seen, "plan again"} {
 						if !strings.Contains(got.Failure.Message, want) {
@@ -384,8 +386,8 @@ func TestPlanIsOnlyReadIfExpected(t *testing.T) {
 		u := undertakingOf(op.GuestDestroy)
 		u.seen.Plan = planOther
 		got, h := u.run(t)
-		if got.Outcome != job.Succeeded || h.launched() != 1 || h.attempts[0].Planned || h.launches[0].Observed.Plan != "" {
-			t.Errorf("got %s, attempts %+v, want one that is not planned", got.Outcome, h.attempts)
+		if got.Outcome != job.Succeeded || h.LaunchCount() != 1 || h.Launches()[0].Attempt.Planned || h.Launches()[0].Announced.Observed.Plan != "" {
+			t.Errorf("got %s, attempts %+v, want one that is not planned", got.Outcome, h.Launches())
 		}
 	})
 }

@@ -76,8 +76,8 @@ func TestLookIsStaleAfterSleep(t *testing.T) {
 		}
 	}
 	w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Failed)
-	if w.host.launched() != 0 {
-		t.Errorf("launches: got %d, want 0", w.host.launched())
+	if w.host.LaunchCount() != 0 {
+		t.Errorf("launches: got %d, want 0", w.host.LaunchCount())
 	}
 }
 
@@ -134,12 +134,12 @@ func TestDelayedClockReadRaisesNoAlarm(t *testing.T) {
 		w := newWorld(t, func(cfg *engine.Config) { cfg.Clock = c })
 		other := web3()
 		other.VMID, other.SMBIOSUUID = 106, "6d7f0f0e-7a3b-4d1c-9e2f-0a1b2c3d4e5f"
-		w.host.add(other)
+		w.host.Put(other)
 		first, second := signed(t, another("held up")), signed(t, order(other))
 		synctest.Wait() // or the engine's background work may be the next to read the clock
 		c.mu.Lock()
 		c.then = func() {
-			pass(10 * time.Second)
+			time.Sleep(10 * time.Second)
 			w.wantOutcome(w.runToEnd(second), job.Succeeded)
 		}
 		c.mu.Unlock()
@@ -169,11 +169,11 @@ func TestSlowLooks(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				looks, asks := 0, 0
-				w.host.onFacts = func() { asks++ }
-				w.host.onObserve = func() {
+				w.host.OnFacts = func() { asks++ }
+				w.host.OnLook = func() {
 					takes := c.takes[min(looks, len(c.takes)-1)]
 					looks++
-					pass(takes)
+					time.Sleep(takes)
 				}
 				got := w.runToEnd(signed(t, order(web3())))
 				if got.Outcome != c.want || looks != c.looks || asks != c.asks {
@@ -207,9 +207,9 @@ func TestSharedReadsCountTowardsSurveyAge(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				var shared []time.Duration
-				w.host.onSurvey = func(ctx context.Context) {
+				w.host.OnSurvey = func(ctx context.Context) {
 					shared = append(shared, time.Since(host.SharedSince(ctx, time.Now())).Round(s))
-					pass(c.takes)
+					time.Sleep(c.takes)
 				}
 				sub := signed(t, order(web3()))
 				if c.batch != 0 {
@@ -227,11 +227,11 @@ func TestGuestChangedAfterSurveyIsSurveyedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		looks := 0
-		w.host.onObserve = func() {
+		w.host.OnLook = func() {
 			if looks++; looks == 2 {
 				g := web3()
 				g.Digest, g.Protection = "changed", true
-				w.host.add(g)
+				w.host.Put(g)
 			}
 		}
 		got := w.runToEnd(signed(t, order(web3())))

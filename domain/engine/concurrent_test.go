@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -37,8 +38,8 @@ func TestConcurrentSubmissionsRunOnce(t *testing.T) {
 				t.Errorf("delivery %d: got %s (%s)", i, a.Outcome, a.Detail)
 			}
 		}
-		if w.host.launched() != 1 || w.host.effects[d.Nonce] != 1 {
-			t.Errorf("got %d launches, %d effects; want one", w.host.launched(), w.host.effects[d.Nonce])
+		if w.host.LaunchCount() != 1 || w.host.Effects[d.Nonce] != 1 {
+			t.Errorf("got %d launches, %d effects; want one", w.host.LaunchCount(), w.host.Effects[d.Nonce])
 		}
 	})
 }
@@ -47,9 +48,9 @@ func TestOneOpAtATimePerTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		var order2 []op.Nonce
-		w.host.onLaunch = func(_ *fakeHost, l *op.Launching) (string, error) {
+		w.host.Launcher = func(_ *hosttest.Host, l *op.Launching) (string, error) {
 			order2 = append(order2, l.Nonce)
-			pass(time.Second)
+			time.Sleep(time.Second)
 			return "", host.Definite(errors.New("not now"))
 		}
 		var want []op.Nonce
@@ -62,7 +63,7 @@ func TestOneOpAtATimePerTarget(t *testing.T) {
 		for _, n := range want {
 			w.wantOutcome(w.engine.Wait(context.Background(), n), job.Failed)
 		}
-		if w.host.overlap {
+		if w.host.Overlap {
 			t.Error("two requests for one guest were under way at once")
 		}
 		if !slices.Equal(order2, want) {
@@ -77,16 +78,16 @@ func TestParallelLimitsRunningOps(t *testing.T) {
 		docs := manyOrders(t, w, 12)
 		var mu sync.Mutex
 		var now, most int
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 			mu.Lock()
 			now++
 			most = max(most, now)
 			mu.Unlock()
-			pass(time.Second)
+			time.Sleep(time.Second)
 			mu.Lock()
 			now--
 			mu.Unlock()
-			return h.carryOut(l, "OK"), nil
+			return h.CarryOut(l, "OK"), nil
 		}
 		var wg sync.WaitGroup
 		for _, d := range docs {
@@ -102,7 +103,7 @@ func TestParallelLimitsRunningOps(t *testing.T) {
 func TestFullQueueRejectsSubmission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, func(c *engine.Config) { c.Queue = 2 })
-		hold := w.host.holdLaunches()
+		hold := w.host.HoldLaunches()
 		docs := manyOrders(t, w, 3)
 		for _, d := range docs[:2] {
 			w.wantOutcome(w.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
@@ -123,7 +124,7 @@ func TestFullQueueRejectsSubmission(t *testing.T) {
 func TestOpGoesOnAfterCallerHangsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		hold := w.host.holdLaunches()
+		hold := w.host.HoldLaunches()
 		ctx, hangUp := context.WithCancel(context.Background())
 		d := order(web3())
 		w.wantOutcome(w.engine.RunSignedJob(ctx, signed(t, d)), job.InFlight)
@@ -137,7 +138,7 @@ func TestOpGoesOnAfterCallerHangsUp(t *testing.T) {
 func TestStopInterruptsWaitingOps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		hold := w.host.holdLaunches()
+		hold := w.host.HoldLaunches()
 		running := order(web3())
 		waiting := another("waiting")
 		for _, d := range []signedop.Document{running, waiting} {

@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -25,8 +26,8 @@ import (
 
 // guardLaunch checks at each launch that its announcement is the newest event on record.
 func guardLaunch(w *world) {
-	next := w.host.onLaunch
-	w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+	next := w.host.Launcher
+	w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 		o := w.op(l.Nonce)
 		if o.State != op.StateLaunching || o.Launching.Request != l.Request || o.OpID != l.OpID {
 			w.t.Errorf("launch of %+v while the record says %s", l.Request, o.State)
@@ -34,7 +35,7 @@ func guardLaunch(w *world) {
 		if next != nil {
 			return next(h, l)
 		}
-		return h.carryOut(l, "OK"), nil
+		return h.CarryOut(l, "OK"), nil
 	}
 }
 
@@ -72,8 +73,8 @@ func TestAppendFaults(t *testing.T) {
 						if got := volumes(); len(got) != 1 {
 							t.Errorf("records of volumes: got %v, want one", got)
 						}
-						if w.host.launched() != 1 || w.host.effects[d.Nonce] != 1 {
-							t.Errorf("got %d launches and %d effects, want one of each", w.host.launched(), w.host.effects[d.Nonce])
+						if w.host.LaunchCount() != 1 || w.host.Effects[d.Nonce] != 1 {
+							t.Errorf("got %d launches and %d effects, want one of each", w.host.LaunchCount(), w.host.Effects[d.Nonce])
 						}
 					})
 				})
@@ -108,8 +109,8 @@ func TestStaleAnnouncementIsNotLaunched(t *testing.T) {
 			t.Errorf("failure: got effect %s: %s", got.Failure.Effect, got.Detail)
 		}
 		w.wantTypes(d.Nonce, op.TypeStarted, op.TypeLaunching, op.TypeFailed)
-		if w.host.launched() != 0 {
-			t.Errorf("launches: got %d, want 0", w.host.launched())
+		if w.host.LaunchCount() != 0 {
+			t.Errorf("launches: got %d, want 0", w.host.LaunchCount())
 		}
 	})
 }
@@ -136,8 +137,8 @@ func TestJobStopsIfAnotherInstanceEndsOp(t *testing.T) {
 				if got := w.runToEnd(signed(t, d)); got.Outcome == job.Succeeded {
 					t.Errorf("outcome: got %s for an op that was taken over", got.Outcome)
 				}
-				if n == 1 && w.host.launched() != 0 {
-					t.Errorf("launches: got %d, want 0", w.host.launched())
+				if n == 1 && w.host.LaunchCount() != 0 {
+					t.Errorf("launches: got %d, want 0", w.host.LaunchCount())
 				}
 				if o := w.op(d.Nonce); o.Failed == nil || o.Failed.Instance != "node-b" {
 					t.Errorf("the record changed after the take-over: %s", o.State)
@@ -195,8 +196,8 @@ func TestClaimsHaveDistinctIDs(t *testing.T) {
 		if len(ids) != 2 {
 			t.Errorf("event ids of two claims: got %d, want 2", len(ids))
 		}
-		if w.host.launched() != 1 {
-			t.Errorf("launches: got %d, want 1", w.host.launched())
+		if w.host.LaunchCount() != 1 {
+			t.Errorf("launches: got %d, want 1", w.host.LaunchCount())
 		}
 	})
 }
@@ -209,7 +210,7 @@ func manyOrders(t *testing.T, w *world, n int) []signedop.Document {
 		g.VMID = 100 + i
 		g.SMBIOSUUID = fmt.Sprintf("5c6f0f0e-7a3b-4d1c-9e2f-%012d", i)
 		g.Volumes = []string{fmt.Sprintf("local-lvm:vm-%d-disk-0", g.VMID)}
-		w.host.add(g)
+		w.host.Put(g)
 		docs[i] = order(g)
 	}
 	return docs
@@ -248,7 +249,7 @@ func TestSuccessAtAnotherRevisionIsNotOurs(t *testing.T) {
 				guardLaunch(w)
 				d := order(web3())
 				w.wantOutcome(w.runToEnd(signed(t, d)), tt.outcome)
-				if n := w.host.launched(); n != tt.launches {
+				if n := w.host.LaunchCount(); n != tt.launches {
 					t.Errorf("launches: got %d, want %d", n, tt.launches)
 				}
 			})
@@ -261,7 +262,7 @@ func TestWritThatExpiresDuringAnnouncementIsNotLaunched(t *testing.T) {
 		w := newWorld(t)
 		w.store.Before = func(c storetest.AppendCall) {
 			if c.Events[0].Type == op.TypeLaunching {
-				pass(5500 * time.Millisecond)
+				time.Sleep(5500 * time.Millisecond)
 			}
 		}
 		d := order(web3(), func(d *signedop.Document) { d.ExpiresAt = d.NotBefore.Add(5 * time.Second) })
@@ -271,7 +272,7 @@ func TestWritThatExpiresDuringAnnouncementIsNotLaunched(t *testing.T) {
 			t.Errorf("failure: got %s, %s, effect %s; want it refused as expired, effect none", f.Kind, f.Reason, f.Effect)
 		}
 		w.wantTypes(d.Nonce, op.TypeStarted, op.TypeLaunching, op.TypeFailed)
-		if n := w.host.launched(); n != 0 {
+		if n := w.host.LaunchCount(); n != 0 {
 			t.Errorf("launches: got %d, want none", n)
 		}
 	})
@@ -280,8 +281,8 @@ func TestWritThatExpiresDuringAnnouncementIsNotLaunched(t *testing.T) {
 func TestTaskWithWarningsAndUntouchedTargetIsIndeterminate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-			return h.start(l, host.Task{Phase: host.TaskEnded, ExitStatus: "WARNINGS: 2"}), nil
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+			return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "WARNINGS: 2"}), nil
 		}
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
@@ -293,7 +294,7 @@ func TestAnswersNameVolumesLeftBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		left := []string{"shr:105/vm-105-disk-0.qcow2"}
-		w.host.finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, Residue: left}
+		w.host.Finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, Residue: left}
 		d := order(web3())
 		for name, got := range map[string]job.Answer{
 			"the first delivery": w.runToEnd(signed(t, d)),
@@ -402,7 +403,7 @@ func TestAppendToTruncatedStreamEndsJob(t *testing.T) {
 				if a.Outcome != job.Corrupt && a.Outcome != job.Indeterminate || ctx.Err() != nil {
 					t.Errorf("got %v (%s), want that the record is damaged", a.Outcome, a.Detail)
 				}
-				if sent := w.host.launched(); sent > 0 && (at == op.TypeStarted || at == op.TypeLaunching) {
+				if sent := w.host.LaunchCount(); sent > 0 && (at == op.TypeStarted || at == op.TypeLaunching) {
 					t.Errorf("%d requests were sent after an announcement that can't be read", sent)
 				}
 			})

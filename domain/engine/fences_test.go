@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -24,28 +25,28 @@ const hold = 5 * time.Minute // of DefaultTiming
 func lostLaunch(t *testing.T, opts ...option) (*world, signedop.Document) {
 	t.Helper()
 	w := newWorld(t)
-	w.host.protects()
-	w.host.onLaunch = timeout
+	w.host.ProtectWhenFenced()
+	w.host.Launcher = timeout
 	d := order(web3())
 	d.ExpiresAt = d.NotBefore.Add(12 * time.Hour)
 	w.engine.RunSignedJob(context.Background(), signed(t, d))
 	synctest.Wait()
 	w.stop()
-	w.host.change(func(h *fakeHost) { h.onLaunch = nil })
+	w.host.Do(func(h *hosttest.Host) { h.Launcher = nil })
 	w.start(append([]option{recovering(w)}, opts...)...)
 	return w, d
 }
 
 func (w *world) guest() op.Observed {
-	w.host.mu.Lock()
-	defer w.host.mu.Unlock()
-	return w.host.guests[105]
+	w.host.Lock()
+	defer w.host.Unlock()
+	return w.host.Guests[105]
 }
 
 func (w *world) lifted() int {
-	w.host.mu.Lock()
-	defer w.host.mu.Unlock()
-	return w.host.lifts
+	w.host.Lock()
+	defer w.host.Unlock()
+	return w.host.Lifts
 }
 
 // wantComeBack submits an order that must wait for a fence.
@@ -78,7 +79,7 @@ func TestFenceIsLiftedAndWritRunsAgain(t *testing.T) {
 		}
 		w.wantTypes(d.Nonce, op.TypeStarted, op.TypeLaunching, op.TypeFenced, op.TypeFailed, op.TypeFenceReleased)
 		pass(time.Hour)
-		if n := w.host.launched(); n != 1 {
+		if n := w.host.LaunchCount(); n != 1 {
 			t.Fatalf("launches: got %d, want the one before the crash", n)
 		}
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Succeeded)
@@ -130,7 +131,7 @@ func TestFenceIsLiftedAfterCrash(t *testing.T) {
 func TestLostReplyToLiftIsCheckedLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d := lostLaunch(t)
-		w.host.change(func(h *fakeHost) { h.failures["the answer to LiftFence"] = 1 })
+		w.host.Do(func(h *hosttest.Host) { h.Failures["the answer to LiftFence"] = 1 })
 		pass(hold + time.Minute)
 		if w.lifted() != 1 || w.op(d.Nonce).Released != nil {
 			t.Fatalf("got %d lifts, released %+v; want one whose reply was lost", w.lifted(), w.op(d.Nonce).Released)
@@ -146,7 +147,7 @@ func TestProtectionIsLeftToPeople(t *testing.T) {
 	noLift := func(c *engine.Config) { c.Timing = journal.DefaultIntervals(); c.Timing.LiftFence = 0 }
 	edit := func(f func(*op.Observed)) func(*world) {
 		return func(w *world) {
-			w.host.change(func(h *fakeHost) { g := h.guests[105]; f(&g); h.guests[105] = g })
+			w.host.Do(func(h *hosttest.Host) { g := h.Guests[105]; f(&g); h.Guests[105] = g })
 		}
 	}
 	for name, tt := range map[string]struct {
@@ -164,8 +165,8 @@ func TestProtectionIsLeftToPeople(t *testing.T) {
 				opt := tt.opt
 				if strings.HasPrefix(name, "others") {
 					opt = func(c *engine.Config) {
-						h := c.Host.(*fakeHost)
-						h.change(func(h *fakeHost) { g := h.guests[105]; g.Protection = true; h.guests[105] = g })
+						h := c.Host.(*hosttest.Host)
+						h.Do(func(h *hosttest.Host) { g := h.Guests[105]; g.Protection = true; h.Guests[105] = g })
 					}
 				}
 				w, d := lostLaunch(t, opt)
@@ -190,7 +191,7 @@ func TestProtectionIsLeftToPeople(t *testing.T) {
 func TestProtectionOfLockedGuestIsLeftToPeople(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d := lostLaunch(t)
-		w.host.change(func(h *fakeHost) { h.locked = true })
+		w.host.Do(func(h *hosttest.Host) { h.CannotLift = true })
 		pass(hold + 50*time.Minute)
 		if r := w.op(d.Nonce).Released; r != nil {
 			t.Fatalf("got %+v, want it tried for an hour", r)
@@ -229,18 +230,18 @@ func (w *world) beside(d signedop.Document) op.Nonce {
 func TestProtectionStaysWhileAnotherFenceNeedsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.protects()
-		w.host.onLaunch = timeout
+		w.host.ProtectWhenFenced()
+		w.host.Launcher = timeout
 		d := order(web3())
 		w.engine.RunSignedJob(context.Background(), signed(t, d))
 		synctest.Wait()
 		w.stop()
 		second := w.beside(d)
 		var late string // the op that can't be decided yet
-		w.host.change(func(h *fakeHost) {
-			h.search = func(h *fakeHost, l *op.Launching) host.TaskSearch {
+		w.host.Do(func(h *hosttest.Host) {
+			h.Searcher = func(h *hosttest.Host, l *op.Launching) host.TaskSearch {
 				// The task history of the second one can't be read for a while.
-				if late == "" && len(h.fenced) == 1 && !h.fenced[l.OpID] {
+				if late == "" && len(h.Fenced) == 1 && !h.Fenced[l.OpID] {
 					late = l.OpID
 				}
 				return host.TaskSearch{Exact: true, Complete: l.OpID != late}
@@ -251,8 +252,8 @@ func TestProtectionStaysWhileAnotherFenceNeedsIt(t *testing.T) {
 		if w.lifted() != 0 || late == "" {
 			t.Fatalf("lifted %d times while an op on the guest was in flight (%q)", w.lifted(), late)
 		}
-		w.host.change(func(h *fakeHost) {
-			h.search = finds(host.TaskSearch{Exact: true, Complete: true})
+		w.host.Do(func(h *hosttest.Host) {
+			h.Searcher = finds(host.TaskSearch{Exact: true, Complete: true})
 		})
 		ended := func(n op.Nonce) time.Time {
 			if o := w.op(n); o.Failed != nil {
@@ -296,8 +297,8 @@ func TestResolveLeavesProtectionToPeople(t *testing.T) {
 		w, d := lostLaunch(t)
 		pass(time.Minute)
 		second := w.beside(d)
-		w.host.change(func(h *fakeHost) {
-			h.fence = unfenced("node pve1 is cut off")
+		w.host.Do(func(h *hosttest.Host) {
+			h.Fencer = unfenced("node pve1 is cut off")
 		})
 		pass(2 * time.Minute)
 		a := w.engine.Resolve(context.Background(), settling(w, second, as("failed", op.EffectUnknown), person("alice")), "test")
@@ -313,8 +314,8 @@ func TestResolveLeavesProtectionToPeople(t *testing.T) {
 func TestResolveNamesRemainingProtection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d := lostLaunch(t)
-		w.host.change(func(h *fakeHost) {
-			h.search = finds(host.TaskSearch{Exact: true})
+		w.host.Do(func(h *hosttest.Host) {
+			h.Searcher = finds(host.TaskSearch{Exact: true})
 		})
 		pass(time.Minute)
 		a := w.engine.Resolve(context.Background(), settling(w, d.Nonce, as("failed", op.EffectUnknown), person("alice")), "test")
@@ -426,8 +427,8 @@ func TestFenceIsNotLiftedAfterVoid(t *testing.T) {
 func twoLost(t *testing.T) (w *world, first, second op.Nonce) {
 	t.Helper()
 	w = newWorld(t)
-	w.host.protects()
-	w.host.onLaunch = timeout
+	w.host.ProtectWhenFenced()
+	w.host.Launcher = timeout
 	d := order(web3())
 	w.engine.RunSignedJob(context.Background(), signed(t, d))
 	synctest.Wait()
@@ -441,10 +442,10 @@ func TestTwoFencesDoNotWaitForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, first, second := twoLost(t)
 		lifted := false
-		w.host.change(func(h *fakeHost) {
-			h.search = func(h *fakeHost, _ *op.Launching) host.TaskSearch {
-				if len(h.fenced) == 1 && !lifted {
-					lifted, h.guests[105] = true, web3()
+		w.host.Do(func(h *hosttest.Host) {
+			h.Searcher = func(h *hosttest.Host, _ *op.Launching) host.TaskSearch {
+				if len(h.Fenced) == 1 && !lifted {
+					lifted, h.Guests[105] = true, web3()
 				}
 				return host.TaskSearch{Exact: true, Complete: true}
 			}
@@ -456,7 +457,7 @@ func TestTwoFencesDoNotWaitForEachOther(t *testing.T) {
 				t.Fatalf("got %+v, want a protection of its own", o.Fenced)
 			}
 		}
-		w.host.change(func(h *fakeHost) { g := h.guests[105]; g.Digest = "changed"; h.guests[105] = g })
+		w.host.Do(func(h *hosttest.Host) { g := h.Guests[105]; g.Digest = "changed"; h.Guests[105] = g })
 		pass(3 * hold)
 		for _, n := range []op.Nonce{first, second} {
 			if o := w.op(n); o.Released == nil || o.Released.Lifted {
@@ -472,9 +473,9 @@ func TestProtectionStaysForVoidedWrit(t *testing.T) {
 		w, _, _ := twoLost(t)
 		var elder string
 		cutOff := true
-		w.host.change(func(h *fakeHost) {
-			whole := h.fence
-			h.fence = func(h *fakeHost, l *op.Launching) host.Fence {
+		w.host.Do(func(h *hosttest.Host) {
+			whole := h.Fencer
+			h.Fencer = func(h *hosttest.Host, l *op.Launching) host.Fence {
 				if elder == "" {
 					elder = l.OpID
 				}
@@ -486,7 +487,7 @@ func TestProtectionStaysForVoidedWrit(t *testing.T) {
 		})
 		w.start(recovering(w))
 		pass(hold - time.Minute)
-		w.host.change(func(*fakeHost) { cutOff = false })
+		w.host.Do(func(*hosttest.Host) { cutOff = false })
 		var late op.Op
 		for late.Failed == nil {
 			pass(time.Second)
@@ -561,7 +562,7 @@ func TestNextAttemptWaitsAlthoughPeopleLiftedProtection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, d := lostLaunch(t)
 		pass(30 * time.Second)
-		w.host.change(func(h *fakeHost) { h.guests[105] = web3() })
+		w.host.Do(func(h *hosttest.Host) { h.Guests[105] = web3() })
 		pass(time.Minute)
 		w.wantComeBack(d)
 		pass(hold)
@@ -575,15 +576,15 @@ func TestNextAttemptWaitsAlthoughPeopleLiftedProtection(t *testing.T) {
 func TestProtectionSetByResolveIsLifted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.onLaunch = timeout
-		w.host.fence = unfenced("node pve1 is cut off")
+		w.host.Launcher = timeout
+		w.host.Fencer = unfenced("node pve1 is cut off")
 		d := order(web3())
 		w.engine.RunSignedJob(context.Background(), signed(t, d))
 		synctest.Wait()
 		w.stop()
 		w.start(recovering(w))
 		pass(time.Minute)
-		w.host.protects()
+		w.host.ProtectWhenFenced()
 		a := w.engine.Resolve(context.Background(), settling(w, d.Nonce, as("failed", op.EffectNone), person("alice")), "test")
 		w.wantOutcome(a, job.Failed)
 		w.wantComeBack(d)
@@ -606,8 +607,8 @@ func TestProtectsSaysWhenToTryAgain(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w, d := lostLaunch(t)
 				if c.unsettled {
-					w.host.change(func(h *fakeHost) {
-						h.search = finds(host.TaskSearch{Exact: true})
+					w.host.Do(func(h *hosttest.Host) {
+						h.Searcher = finds(host.TaskSearch{Exact: true})
 					})
 				}
 				pass(time.Minute)

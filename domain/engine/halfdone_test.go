@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -21,16 +22,16 @@ func TestOpStaysInFlightWhileTargetIsInUse(t *testing.T) {
 				w.stop()
 				w.start(recovering(w))
 				task("unexpected status", false)(w)
-				w.host.finding = found(effect, "seen")
-				w.host.finding.MayStillAct = true
+				w.host.Finding = found(effect, "seen")
+				w.host.Finding.MayStillAct = true
 				d := order(web3())
 				w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
 				got := w.runToEnd(signed(t, another("rival")))
 				w.wantOutcome(got, job.Failed)
-				if !strings.Contains(got.Detail, "may still act") || w.host.launched() != 1 {
-					t.Errorf("another op: got %q and %d launches, want the target blocked", got.Detail, w.host.launched())
+				if !strings.Contains(got.Detail, "may still act") || w.host.LaunchCount() != 1 {
+					t.Errorf("another op: got %q and %d launches, want the target blocked", got.Detail, w.host.LaunchCount())
 				}
-				w.host.change(func(h *fakeHost) { h.finding = found(effect, "seen") })
+				w.host.Do(func(h *hosttest.Host) { h.Finding = found(effect, "seen") })
 				pass(10 * time.Minute)
 				ended := w.engine.Status(context.Background(), d.Nonce)
 				w.wantOutcome(ended, want)
@@ -46,14 +47,14 @@ func TestOpStaysInFlightWhileTargetIsInUse(t *testing.T) {
 func TestHalfDoneOpWithForgottenTaskStaysInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-			return h.start(l, host.Task{Phase: host.TaskForgotten}), nil
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+			return h.StartTask(l, host.Task{Phase: host.TaskForgotten}), nil
 		}
-		w.host.finding = found(op.EffectPartial, "a volume is gone")
+		w.host.Finding = found(op.EffectPartial, "a volume is gone")
 		w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Indeterminate)
 		w.wantOutcome(w.runToEnd(signed(t, another("rival"))), job.Failed)
-		if w.host.launched() != 1 {
-			t.Errorf("launches: got %d, want the rival kept away", w.host.launched())
+		if w.host.LaunchCount() != 1 {
+			t.Errorf("launches: got %d, want the rival kept away", w.host.LaunchCount())
 		}
 	})
 }
@@ -71,11 +72,11 @@ func TestProbeWaitsWhileTargetIsBeingChanged(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				looks := 0
-				w.host.onProbe = func(string) {
+				w.host.OnProbe = func(string) {
 					looks++
-					w.host.finding = &host.Finding{Passing: true, Evidence: op.Evidence{Effect: op.EffectUnknown, Reasons: []string{"no marks"}}}
+					w.host.Finding = &host.Finding{Passing: true, Evidence: op.Evidence{Effect: op.EffectUnknown, Reasons: []string{"no marks"}}}
 					if looks >= tt.looks {
-						w.host.finding = found(op.EffectDone, "another guest")
+						w.host.Finding = found(op.EffectDone, "another guest")
 					}
 				}
 				began := time.Now()
@@ -92,7 +93,7 @@ func TestTaskThatNeverStartedHasNoEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		task("unexpected status", false)(w)
-		w.host.finding = &host.Finding{NeverStarted: true, Evidence: op.Evidence{Effect: op.EffectNone, Reasons: []string{"its log is empty"}}}
+		w.host.Finding = &host.Finding{NeverStarted: true, Evidence: op.Evidence{Effect: op.EffectNone, Reasons: []string{"its log is empty"}}}
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Failed)
 		if f := w.op(d.Nonce).Failed; f.Kind != op.KindNotExecuted || f.Effect != op.EffectNone {

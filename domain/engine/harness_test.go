@@ -24,6 +24,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -39,7 +40,7 @@ type world struct {
 	t      *testing.T
 	memory *storetest.Memory // the truth
 	store  *storetest.Faulty // what the service sees
-	host   *fakeHost
+	host   *hosttest.Host
 	book   *engine.PolicyBook
 	engine *engine.Engine
 	log    *bytes.Buffer
@@ -55,10 +56,10 @@ func newWorld(t *testing.T, opts ...option) *world {
 	t.Helper()
 	m := storetest.NewMemory(ledgerID)
 	w := &world{
-		t: t, memory: m, store: storetest.NewFaulty(m), host: newFakeHost(), log: new(bytes.Buffer),
+		t: t, memory: m, store: storetest.NewFaulty(m), host: hosttest.New(), log: new(bytes.Buffer),
 		who: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "node-a"},
 	}
-	w.host.add(web3())
+	w.host.Put(web3())
 	w.book = engine.NewPolicyBook(m, w.who, systemClock{})
 	if _, err := w.book.Enforce(context.Background(), policy(), op.Digest{}); err != nil {
 		t.Fatalf("enforce policy: %v", err)
@@ -214,8 +215,8 @@ func (w *world) wantTypes(n op.Nonce, want ...string) {
 
 type systemClock = clocktest.Clock
 
-// pass lets time pass in a synctest bubble.
-func pass(d time.Duration) { _ = systemClock{}.Wait(context.Background(), d) }
+// pass is for the test's own goroutine. Hooks use time.Sleep.
+var pass = clocktest.Pass
 
 func person(name string) signedop.Signer {
 	seed := sha256.Sum256([]byte(name))

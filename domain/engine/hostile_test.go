@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -22,13 +23,13 @@ import (
 func TestWaitFollowsAnotherInstancesAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.onLaunch = timeout
+		w.host.Launcher = timeout
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
 		o := w.op(d.Nonce)
 		h := o.Launching.Header
 		appendEvent(w, &o, &op.Failed{Header: h, Kind: op.KindNotExecuted, Effect: op.EffectNone, Message: "fenced"})
-		hold := w.host.holdLaunches()
+		hold := w.host.HoldLaunches()
 		other := newWorldOver(w, "node-b")
 		w.wantOutcome(other.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
 		answer := make(chan job.Answer)
@@ -67,9 +68,9 @@ func TestOpEndsDespiteHugeHostOutput(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				w.host.finding = &f
-				w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-					return h.start(l, host.Task{Phase: host.TaskEnded, ExitStatus: long, Log: many}), nil
+				w.host.Finding = &f
+				w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+					return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: long, Log: many}), nil
 				}
 				d := order(web3())
 				w.runToEnd(signed(t, d))
@@ -90,15 +91,15 @@ func TestUnrecordableLookEndsAttempt(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				d := order(web3(), func(d *signedop.Document) { d.Expect.Name = "" })
-				w.host.onObserve = func() {
+				w.host.OnLook = func() {
 					g := web3()
 					guest(&g)
-					w.host.add(g)
+					w.host.Put(g)
 				}
 				got := w.runToEnd(signed(t, d))
 				w.wantOutcome(got, job.Failed)
-				if got.Failure.Effect != op.EffectNone || w.host.launched() != 0 {
-					t.Errorf("got effect %s and %d launches, want none and 0", got.Failure.Effect, w.host.launched())
+				if got.Failure.Effect != op.EffectNone || w.host.LaunchCount() != 0 {
+					t.Errorf("got effect %s and %d launches, want none and 0", got.Failure.Effect, w.host.LaunchCount())
 				}
 			})
 		})
@@ -108,15 +109,15 @@ func TestUnrecordableLookEndsAttempt(t *testing.T) {
 func TestUnknownTaskPhaseIsAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) { return h.start(l, host.Task{}), nil }
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) { return h.StartTask(l, host.Task{}), nil }
 		d := order(web3())
 		w.wantOutcome(w.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
 		pass(time.Minute)
 		if o := w.op(d.Nonce); o.State != op.StateTaskRunning {
 			t.Errorf("state: got %s, want %s", o.State, op.StateTaskRunning)
 		}
-		w.host.change(func(h *fakeHost) {
-			h.tasks[w.op(d.Nonce).Running.UPID] = host.Task{Phase: host.TaskEnded, ExitStatus: "boom"}
+		w.host.Do(func(h *hosttest.Host) {
+			h.Tasks[w.op(d.Nonce).Running.UPID] = host.Task{Phase: host.TaskEnded, ExitStatus: "boom"}
 		})
 		w.wantOutcome(w.engine.Wait(context.Background(), d.Nonce), job.Failed)
 	})
@@ -130,7 +131,7 @@ func TestCallerMayReuseSubmissionBuffers(t *testing.T) {
 		guest := *sub.Intent.Target.Guest
 		sub.Intent.Target.Guest = &guest
 		want := string(sub.Envelope)
-		w.host.onFacts = sync.OnceFunc(func() {
+		w.host.OnFacts = sync.OnceFunc(func() {
 			clear(sub.Envelope)
 			guest.VMID = 106
 		})
@@ -261,8 +262,8 @@ func TestNoLaunchIfAnotherInstanceEndedAnnouncedOp(t *testing.T) {
 		defer cancel()
 		w.engine.RunSignedJob(ctx, signed(t, d))
 		w.wantOutcome(w.engine.Wait(ctx, d.Nonce), job.Failed)
-		if w.host.launched() != 0 {
-			t.Errorf("launches: got %d, want 0", w.host.launched())
+		if w.host.LaunchCount() != 0 {
+			t.Errorf("launches: got %d, want 0", w.host.LaunchCount())
 		}
 	})
 }

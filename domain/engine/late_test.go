@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -43,16 +44,17 @@ func TestLateTaskIsIndeterminate(t *testing.T) {
 				if tt.dated {
 					g.NodeTime = looked.Unix()
 				}
-				w.host.add(g)
-				w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+				w.host.Put(g)
+				w.host.Undated = !tt.dated
+				w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 					if tt.dated {
 						time.Sleep(time.Until(looked.Add(tt.late)))
 					}
-					return h.start(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: looked.Add(tt.late)}), nil
+					return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: looked.Add(tt.late)}), nil
 				}
-				w.host.finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: tt.unseen}
+				w.host.Finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: tt.unseen}
 				if tt.looked > 0 {
-					w.host.finding.Looked = looked.Add(tt.looked)
+					w.host.Finding.Looked = looked.Add(tt.looked)
 				}
 				d := order(web3())
 				got := w.runToEnd(signed(t, d))
@@ -76,22 +78,22 @@ func TestTaskBeganInTimeThoughReplyWasLate(t *testing.T) {
 	for late, outcome := range map[time.Duration]job.Outcome{3 * time.Second: job.Succeeded, 11 * time.Second: job.Indeterminate} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t)
-			w.host.add(web3())
+			w.host.Put(web3())
 			var looked time.Time
-			w.host.onFacts = func() { time.Sleep(8 * time.Second) }
-			w.host.onObserve = func() {
+			w.host.OnFacts = func() { time.Sleep(8 * time.Second) }
+			w.host.OnLook = func() {
 				looked = time.Now()
-				w.host.change(func(h *fakeHost) {
+				w.host.Do(func(h *hosttest.Host) {
 					g := web3()
 					g.NodeTime = looked.Unix()
-					h.guests[g.VMID] = g
+					h.Guests[g.VMID] = g
 				})
 			}
-			w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+			w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 				time.Sleep(12 * time.Second)
-				return h.start(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: looked.Add(late)}), nil
+				return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: looked.Add(late)}), nil
 			}
-			w.host.finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: true}
+			w.host.Finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: true}
 			w.wantOutcome(w.runToEnd(signed(t, order(web3()))), outcome)
 		})
 	}
@@ -121,12 +123,12 @@ func TestRecoveryJudgesWhenTaskBegan(t *testing.T) {
 				looked := time.Now().Add(tt.ahead)
 				g := web3()
 				g.NodeTime = looked.Unix()
-				w.host.add(g)
-				w.host.onObserve = func() { time.Sleep(tt.takes) }
-				w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-					return h.start(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: looked.Add(tt.late)}), nil
+				w.host.Put(g)
+				w.host.OnLook = func() { time.Sleep(tt.takes) }
+				w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+					return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: looked.Add(tt.late)}), nil
 				}
-				w.host.finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: true}
+				w.host.Finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: true}
 				d := dieAt(w, op.TypeTaskRunning)
 				w.start(recovering(w))
 				<-w.engine.Ready()
@@ -143,11 +145,11 @@ func TestLateTaskRaisesOneAlarm(t *testing.T) {
 		w.start(func(c *engine.Config) { c.Pending = inFlight(w) })
 		g := web3()
 		g.NodeTime = time.Now().Unix()
-		w.host.add(g)
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-			return h.start(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: time.Now().Add(time.Minute)}), nil
+		w.host.Put(g)
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+			return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: time.Now().Add(time.Minute)}), nil
 		}
-		w.host.finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: true}
+		w.host.Finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: true}
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
 		pass(time.Hour)
@@ -176,10 +178,10 @@ func TestLateTaskIsNotHiddenByRecoverysClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		looked := time.Now()
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-			return h.start(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: looked.Add(18 * time.Second)}), nil
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+			return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "OK", Began: looked.Add(18 * time.Second)}), nil
 		}
-		w.host.finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: true}
+		w.host.Finding = &host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"gone"}}, IdentityUnproven: true}
 		d := dieAt(w, op.TypeTaskRunning)
 
 		behind := new(roundClock)

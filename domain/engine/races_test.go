@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -22,7 +23,7 @@ import (
 // leftLaunching stops the service after a request got no answer.
 func leftLaunching(w *world) signedop.Document {
 	w.t.Helper()
-	w.host.onLaunch = timeout
+	w.host.Launcher = timeout
 	d := order(web3())
 	w.wantOutcome(w.runToEnd(signed(w.t, d)), job.Indeterminate)
 	w.stop()
@@ -35,11 +36,11 @@ func TestOpCanBeResolvedWhileHostIsDown(t *testing.T) {
 		die  string // the append that the first process does not survive
 		meet func(w *world, c *engine.Config)
 	}{
-		"launching":              {"", func(w *world, _ *engine.Config) { w.host.failures["FindTasks"] = away }},
-		"launching, to fence":    {"", func(w *world, _ *engine.Config) { w.host.failures["Fence"] = away }},
-		"launching, to probe":    {"", func(w *world, _ *engine.Config) { w.host.failures["Probe"] = away }},
-		"task-running":           {op.TypeSucceeded, func(w *world, _ *engine.Config) { w.host.failures["Task"] = away }},
-		"task-running, to probe": {op.TypeSucceeded, func(w *world, _ *engine.Config) { w.host.failures["Probe"] = away }},
+		"launching":              {"", func(w *world, _ *engine.Config) { w.host.Failures["FindTasks"] = away }},
+		"launching, to fence":    {"", func(w *world, _ *engine.Config) { w.host.Failures["Fence"] = away }},
+		"launching, to probe":    {"", func(w *world, _ *engine.Config) { w.host.Failures["Probe"] = away }},
+		"task-running":           {op.TypeSucceeded, func(w *world, _ *engine.Config) { w.host.Failures["Task"] = away }},
+		"task-running, to probe": {op.TypeSucceeded, func(w *world, _ *engine.Config) { w.host.Failures["Probe"] = away }},
 		"launching, no executor": {"", func(_ *world, c *engine.Config) { c.Executors = nil }},
 	}
 	for name, tt := range tests {
@@ -47,7 +48,7 @@ func TestOpCanBeResolvedWhileHostIsDown(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				if tt.die == "" {
-					w.host.onLaunch = timeout
+					w.host.Launcher = timeout
 				}
 				d := dieAt(w, tt.die)
 				w.start(recovering(w), func(c *engine.Config) { tt.meet(w, c) })
@@ -70,10 +71,10 @@ func TestJobLetsGoWhileHostIsDown(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
 		w.start(recovering(w))
-		w.host.failures["Task"] = 1 << 30
+		w.host.Failures["Task"] = 1 << 30
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
-		w.host.change(func(h *fakeHost) { h.failures["Task"] = 0 })
+		w.host.Do(func(h *hosttest.Host) { h.Failures["Task"] = 0 })
 		pass(10 * time.Minute)
 		if o := w.op(d.Nonce); o.State != op.StateSucceeded {
 			t.Errorf("state: got %s, want succeeded", o.State)
@@ -85,7 +86,7 @@ func TestNothingIsLaunchedUntilAllOpsAreRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		d := leftLaunching(w)
-		w.host.fence = noQuorum
+		w.host.Fencer = noQuorum
 		w.store = storetest.NewFaulty(w.memory)
 		var reads atomic.Int32
 		w.store.OnRead = func(c storetest.ReadCall) (int, error) {
@@ -96,8 +97,8 @@ func TestNothingIsLaunchedUntilAllOpsAreRead(t *testing.T) {
 		}
 		w.start(recovering(w))
 		w.wantOutcome(w.runToEnd(signed(t, another("rival"))), job.Failed)
-		if w.host.launched() != 1 {
-			t.Errorf("launches: got %d, want the 1 of the op in flight", w.host.launched())
+		if w.host.LaunchCount() != 1 {
+			t.Errorf("launches: got %d, want the 1 of the op in flight", w.host.LaunchCount())
 		}
 	})
 }
@@ -109,11 +110,11 @@ func TestResolveDuringFirstScan(t *testing.T) {
 		raw := settling(w, d.Nonce, as("failed", op.EffectNone), person("alice"))
 		open := make(chan struct{})
 		var fencing atomic.Bool
-		w.host.fence = func(h *fakeHost, l *op.Launching) host.Fence {
+		w.host.Fencer = func(h *hosttest.Host, l *op.Launching) host.Fence {
 			if fencing.CompareAndSwap(false, true) {
-				h.mu.Unlock()
-				defer h.mu.Lock()
-				pass(time.Second) // other ops are submitted meanwhile
+				h.Unlock()
+				defer h.Lock()
+				time.Sleep(time.Second) // other ops are submitted meanwhile
 			}
 			return noQuorum(h, l)
 		}
@@ -130,8 +131,8 @@ func TestResolveDuringFirstScan(t *testing.T) {
 		synctest.Wait()
 		close(open)
 		wg.Wait()
-		if w.host.launched() != 1 {
-			t.Errorf("launches: got %d, want the 1 of the op in flight", w.host.launched())
+		if w.host.LaunchCount() != 1 {
+			t.Errorf("launches: got %d, want the 1 of the op in flight", w.host.LaunchCount())
 		}
 	})
 }
@@ -157,15 +158,15 @@ func TestRecoveryWithStaleListLeavesLiveOpAlone(t *testing.T) {
 				switch until {
 				case op.TypeStarted:
 					var looks atomic.Int32
-					w.host.onFacts = func() {
+					w.host.OnFacts = func() {
 						if looks.Add(1) == 2 {
 							wait()
 						}
 					}
 				case op.TypeLaunching:
-					w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+					w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 						wait()
-						return h.carryOut(l, "OK"), nil
+						return h.CarryOut(l, "OK"), nil
 					}
 				}
 				w.start(func(c *engine.Config) {
@@ -197,23 +198,23 @@ func TestRecoveryWithStaleListLeavesLiveOpAlone(t *testing.T) {
 func TestUnrecordableTaskBlocksTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.onLaunch = func(*fakeHost, *op.Launching) (string, error) { return "UPID:caf\xe9:", nil }
+		w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) { return "UPID:caf\xe9:", nil }
 		w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Indeterminate)
 		w.wantOutcome(w.runToEnd(signed(t, another("rival"))), job.Failed)
-		if w.host.launched() != 1 {
-			t.Errorf("launches: got %d, want 1", w.host.launched())
+		if w.host.LaunchCount() != 1 {
+			t.Errorf("launches: got %d, want 1", w.host.LaunchCount())
 		}
 	})
 }
 
 func TestPossiblyRunningTaskBlocksTarget(t *testing.T) {
-	for name, launch := range map[string]func(w *world) func(*fakeHost, *op.Launching) (string, error){
-		"forgotten": func(*world) func(*fakeHost, *op.Launching) (string, error) {
-			return func(*fakeHost, *op.Launching) (string, error) { return "UPID:gone:", nil }
+	for name, launch := range map[string]func(w *world) func(*hosttest.Host, *op.Launching) (string, error){
+		"forgotten": func(*world) func(*hosttest.Host, *op.Launching) (string, error) {
+			return func(*hosttest.Host, *op.Launching) (string, error) { return "UPID:gone:", nil }
 		},
-		"followed by another writer": func(w *world) func(*fakeHost, *op.Launching) (string, error) {
-			return func(h *fakeHost, l *op.Launching) (string, error) {
-				upid := h.start(l, host.Task{Phase: host.TaskActive})
+		"followed by another writer": func(w *world) func(*hosttest.Host, *op.Launching) (string, error) {
+			return func(h *hosttest.Host, l *op.Launching) (string, error) {
+				upid := h.StartTask(l, host.Task{Phase: host.TaskActive})
 				o := w.op(l.Nonce)
 				head := o.Started.Header
 				head.At = o.Since
@@ -225,12 +226,12 @@ func TestPossiblyRunningTaskBlocksTarget(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				w.host.onLaunch = launch(w)
+				w.host.Launcher = launch(w)
 				w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Indeterminate)
 				got := w.runToEnd(signed(t, another("rival")))
 				w.wantOutcome(got, job.Failed)
-				if w.host.launched() != 1 || !strings.Contains(got.Detail, "indeterminate") {
-					t.Errorf("got %d launches and %q, want 1 and that it is blocked", w.host.launched(), got.Detail)
+				if w.host.LaunchCount() != 1 || !strings.Contains(got.Detail, "indeterminate") {
+					t.Errorf("got %d launches and %q, want 1 and that it is blocked", w.host.LaunchCount(), got.Detail)
 				}
 			})
 		})
@@ -245,15 +246,15 @@ func TestRecoveryDoesNotAdoptRecordedTask(t *testing.T) {
 				w := newWorld(t)
 				next.NotBefore, next.ExpiresAt = order(web3()).NotBefore, order(web3()).ExpiresAt
 				var upid string
-				w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-					upid = h.start(l, host.Task{Phase: host.TaskEnded, ExitStatus: "VM is locked (backup)"})
+				w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+					upid = h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "VM is locked (backup)"})
 					return upid, nil
 				}
 				w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Failed)
-				w.host.onLaunch = timeout
+				w.host.Launcher = timeout
 				w.wantOutcome(w.runToEnd(signed(t, next)), job.Indeterminate)
 				w.stop()
-				w.host.search = func(*fakeHost, *op.Launching) host.TaskSearch {
+				w.host.Searcher = func(*hosttest.Host, *op.Launching) host.TaskSearch {
 					return host.TaskSearch{UPIDs: []string{upid}, Complete: true}
 				}
 				w.start(recovering(w))
@@ -310,12 +311,12 @@ func TestContestedTaskRaisesAlarm(t *testing.T) {
 			return 0
 		}
 		d := order(web3())
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 			o := w.op(d.Nonce)
 			head := o.Started.Header
 			head.At = o.Since
 			appendEvent(w, &o, &op.Failed{Header: head, Kind: op.KindNotExecuted, Effect: op.EffectNone, Message: "wrongly taken for dead"})
-			return h.start(l, host.Task{Phase: host.TaskActive}), nil
+			return h.StartTask(l, host.Task{Phase: host.TaskActive}), nil
 		}
 		w.wantOutcome(w.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
 		pass(time.Minute)
@@ -323,8 +324,8 @@ func TestContestedTaskRaisesAlarm(t *testing.T) {
 			t.Errorf("gate's stream: got %v, want one %s", got, op.TypeContested)
 		}
 		w.wantOutcome(w.runToEnd(signed(t, another("rival"))), job.Failed)
-		if w.host.launched() != 1 {
-			t.Errorf("launches: got %d, want 1: the task of the first may be at work", w.host.launched())
+		if w.host.LaunchCount() != 1 {
+			t.Errorf("launches: got %d, want 1: the task of the first may be at work", w.host.LaunchCount())
 		}
 	})
 }
@@ -333,12 +334,12 @@ func TestContestedTaskOfCorruptOpEndsJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		d := order(web3())
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 			junk := eventstore.Proposed{ID: eventstore.EventID{1}, Type: op.TypeFailed, Data: []byte("{}"), Metadata: []byte("{}")}
 			if _, err := w.memory.Append(context.Background(), eventstore.StreamID(d.Nonce.Stream()), eventstore.At(1), junk); err != nil {
 				t.Error(err)
 			}
-			return h.carryOut(l, "OK"), nil
+			return h.CarryOut(l, "OK"), nil
 		}
 		w.wantOutcome(w.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
 		pass(10 * time.Minute)

@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -67,11 +68,11 @@ func dieAt(w *world, typ string) signedop.Document {
 
 func TestRecovery(t *testing.T) {
 	lostBeforeEffect := func(w *world) {
-		w.host.onLaunch = timeout
+		w.host.Launcher = timeout
 	}
 	lostAfterEffect := func(w *world) {
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-			h.carryOut(l, "OK")
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+			h.CarryOut(l, "OK")
 			return "", errors.New("connection reset")
 		}
 	}
@@ -104,42 +105,42 @@ func TestRecovery(t *testing.T) {
 		},
 		"launching, others removed the guest": {
 			lostBeforeEffect, "",
-			func(w *world) { delete(w.host.guests, 105) },
+			func(w *world) { delete(w.host.Guests, 105) },
 			op.StateLaunching, "", "OpStarted OpLaunching", "removed outside writ after it was fenced", 0,
 		},
 		"launching, two tasks could be ours": {
 			lostBeforeEffect, "",
 			func(w *world) {
-				w.host.search = finds(host.TaskSearch{UPIDs: []string{"UPID:a", "UPID:b"}, Complete: true})
+				w.host.Searcher = finds(host.TaskSearch{UPIDs: []string{"UPID:a", "UPID:b"}, Complete: true})
 			},
 			op.StateLaunching, "", "OpStarted OpLaunching", "2 tasks of the host", 0,
 		},
 		"launching, the fence can't be had": {
 			lostBeforeEffect, "",
 			func(w *world) {
-				w.host.fence = unfenced("node pve1 is cut off")
+				w.host.Fencer = unfenced("node pve1 is cut off")
 			},
 			op.StateLaunching, "", "OpStarted OpLaunching", "node pve1 is cut off", 0,
 		},
 		"launching, the history is too short": {
 			lostBeforeEffect, "",
 			func(w *world) {
-				w.host.search = finds(host.TaskSearch{Exact: true, Reasons: []string{"the oldest task of pve1 is newer"}})
+				w.host.Searcher = finds(host.TaskSearch{Exact: true, Reasons: []string{"the oldest task of pve1 is newer"}})
 			},
 			op.StateLaunching, "", "OpStarted OpLaunching", "the oldest task of pve1 is newer", 0,
 		},
 		"launching, fenced, but the target has changed": {
 			lostBeforeEffect, "",
 			func(w *world) {
-				w.host.search = func(*fakeHost, *op.Launching) host.TaskSearch { return none }
-				w.host.finding = found(op.EffectPartial, "a disk is missing")
+				w.host.Searcher = func(*hosttest.Host, *op.Launching) host.TaskSearch { return none }
+				w.host.Finding = found(op.EffectPartial, "a disk is missing")
 			},
 			op.StateLaunching, "", "OpStarted OpLaunching", "a disk is missing", 0,
 		},
 		"launching, the host is away for long": {
 			lostBeforeEffect, "",
 			func(w *world) {
-				w.host.failures["FindTasks"], w.host.failures["Fence"], w.host.failures["Probe"] = 40, 5, 5
+				w.host.Failures["FindTasks"], w.host.Failures["Fence"], w.host.Failures["Probe"] = 40, 5, 5
 			},
 			op.StateFailedClean, op.KindNotExecuted, "OpStarted OpLaunching OpFailed", "", 0,
 		},
@@ -156,7 +157,7 @@ func TestRecovery(t *testing.T) {
 					tt.prepare(w)
 				}
 				d := dieAt(w, tt.die)
-				launched := w.host.launched()
+				launched := w.host.LaunchCount()
 				if tt.meet != nil {
 					tt.meet(w)
 				}
@@ -169,11 +170,11 @@ func TestRecovery(t *testing.T) {
 					t.Errorf("state: got %s (%s), want %s", o.State, failure(o), tt.state)
 				}
 				w.wantTypes(d.Nonce, strings.Fields(tt.events)...)
-				if w.host.launched() != launched {
-					t.Errorf("recovery launched: got %d launches, want the %d before it", w.host.launched(), launched)
+				if w.host.LaunchCount() != launched {
+					t.Errorf("recovery launched: got %d launches, want the %d before it", w.host.LaunchCount(), launched)
 				}
-				if w.host.effects[d.Nonce] != tt.effects {
-					t.Errorf("effects: got %d, want %d", w.host.effects[d.Nonce], tt.effects)
+				if w.host.Effects[d.Nonce] != tt.effects {
+					t.Errorf("effects: got %d, want %d", w.host.Effects[d.Nonce], tt.effects)
 				}
 				left := w.engine.Unresolved()
 				switch {
@@ -190,8 +191,8 @@ func TestRecovery(t *testing.T) {
 func TestRecoveryTriesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.onLaunch = timeout
-		w.host.fence = unfenced("no quorum")
+		w.host.Launcher = timeout
+		w.host.Fencer = unfenced("no quorum")
 		w.stop()
 		w.start(recovering(w))
 		d := order(web3())
@@ -200,17 +201,17 @@ func TestRecoveryTriesAgain(t *testing.T) {
 		if o := w.op(d.Nonce); o.State != op.StateLaunching {
 			t.Fatalf("state: got %s, want launching", o.State)
 		}
-		w.host.change(func(h *fakeHost) { h.fence = nil })
+		w.host.Do(func(h *hosttest.Host) { h.Fencer = nil })
 		pass(10 * time.Minute)
 		if o := w.op(d.Nonce); o.State != op.StateFailedClean || o.Failed.Kind != op.KindNotExecuted {
 			t.Errorf("state: got %s, want it settled", o.State)
 		}
 
 		t.Log("and the same writ may run again, as the next attempt of a known one")
-		w.host.change(func(h *fakeHost) { h.onLaunch = nil })
+		w.host.Do(func(h *hosttest.Host) { h.Launcher = nil })
 		got := w.runToEnd(signed(t, d))
 		w.wantOutcome(got, job.Succeeded)
-		if last := w.host.attempts[len(w.host.attempts)-1]; last.Number != 2 || !slices.Equal(last.Earlier, []int{1}) || last.ExpiresAt.IsZero() {
+		if last := w.host.Launches()[w.host.LaunchCount()-1].Attempt; last.Number != 2 || !slices.Equal(last.Earlier, []int{1}) || last.ExpiresAt.IsZero() {
 			t.Errorf("attempt: got %+v, want number 2 after 1", last)
 		}
 	})
@@ -221,7 +222,7 @@ func TestRecoveryLeavesLiveOpsAlone(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
 		w.start(recovering(w))
-		hold := w.host.holdLaunches()
+		hold := w.host.HoldLaunches()
 		running := order(web3())
 		waiting := another("waiting")
 		for _, d := range []signedop.Document{running, waiting} {
@@ -231,8 +232,8 @@ func TestRecoveryLeavesLiveOpsAlone(t *testing.T) {
 		pass(time.Hour - time.Minute)
 		w.wantTypes(running.Nonce, op.TypeStarted, op.TypeLaunching)
 		w.wantTypes(waiting.Nonce, op.TypeStarted)
-		if w.host.fences != 0 {
-			t.Errorf("fences: got %d, want none", w.host.fences)
+		if w.host.Fences != 0 {
+			t.Errorf("fences: got %d, want none", w.host.Fences)
 		}
 		close(hold)
 		w.wantOutcome(w.engine.Wait(context.Background(), running.Nonce), job.Succeeded)
@@ -243,23 +244,23 @@ func TestRecoveryLeavesLiveOpsAlone(t *testing.T) {
 func TestIndeterminateOpBlocksTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.onLaunch = timeout
+		w.host.Launcher = timeout
 		first := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, first)), job.Indeterminate)
 		second := another("second")
 		got := w.runToEnd(signed(t, second))
 		w.wantOutcome(got, job.Failed)
-		if got.Failure.Effect != op.EffectNone || !strings.Contains(got.Detail, "indeterminate") || w.host.launched() != 1 {
-			t.Errorf("got effect %s, %q, %d launches", got.Failure.Effect, got.Detail, w.host.launched())
+		if got.Failure.Effect != op.EffectNone || !strings.Contains(got.Detail, "indeterminate") || w.host.LaunchCount() != 1 {
+			t.Errorf("got effect %s, %q, %d launches", got.Failure.Effect, got.Detail, w.host.LaunchCount())
 		}
 
 		t.Log("after a restart too, from the first moment on")
 		w.stop()
-		w.host.fence = unfenced("no quorum")
+		w.host.Fencer = unfenced("no quorum")
 		w.start(recovering(w))
 		w.wantOutcome(w.runToEnd(signed(t, second)), job.Failed)
-		if w.host.launched() != 1 {
-			t.Errorf("launches: got %d, want 1", w.host.launched())
+		if w.host.LaunchCount() != 1 {
+			t.Errorf("launches: got %d, want 1", w.host.LaunchCount())
 		}
 	})
 }
@@ -269,13 +270,13 @@ func TestOneTaskIsAdoptedByOneOp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		var upid string
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 			if upid == "" {
-				upid = h.carryOut(l, "OK")
+				upid = h.CarryOut(l, "OK")
 			}
 			return "", errors.New("timeout")
 		}
-		w.host.search = func(*fakeHost, *op.Launching) host.TaskSearch {
+		w.host.Searcher = func(*hosttest.Host, *op.Launching) host.TaskSearch {
 			return host.TaskSearch{UPIDs: []string{upid}, Complete: true}
 		}
 		docs := manyOrders(t, w, 2)
@@ -302,7 +303,7 @@ func TestAnotherCopyOfTheLedgerStopsLaunching(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		docs := manyOrders(t, w, 2)
-		w.host.onLaunch = func(*fakeHost, *op.Launching) (string, error) {
+		w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) {
 			return "", &host.OtherCopyError{Why: "the host remembers attempt 2, this ledger does not"}
 		}
 		w.wantOutcome(w.runToEnd(signed(t, docs[0])), job.Indeterminate)
@@ -312,8 +313,8 @@ func TestAnotherCopyOfTheLedgerStopsLaunching(t *testing.T) {
 		got := w.runToEnd(signed(t, docs[1]))
 		w.wantOutcome(got, job.Unavailable)
 		w.wantTypes(docs[1].Nonce)
-		if !strings.Contains(got.Detail, "another copy") || w.host.launched() != 1 {
-			t.Errorf("got %q, %d launches", got.Detail, w.host.launched())
+		if !strings.Contains(got.Detail, "another copy") || w.host.LaunchCount() != 1 {
+			t.Errorf("got %q, %d launches", got.Detail, w.host.LaunchCount())
 		}
 	})
 }
@@ -352,14 +353,14 @@ func TestWaitingSaysWhatRecoveryWaitsFor(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				d := leftLaunching(w)
-				w.host.failures[question] = 1 << 30
+				w.host.Failures[question] = 1 << 30
 				w.start(recovering(w))
 				<-w.engine.Ready()
 				pass(12 * time.Second)
 				if got := w.engine.Waiting()[d.Nonce]; !strings.HasPrefix(got, want) {
 					t.Errorf("got %q, want %q…", got, want)
 				}
-				w.host.change(func(h *fakeHost) { h.failures[question] = 0 })
+				w.host.Do(func(h *hosttest.Host) { h.Failures[question] = 0 })
 				pass(10 * time.Minute)
 				if got := w.engine.Waiting(); len(got) != 0 {
 					t.Errorf("once it has ended: got %v, want nothing", got)
@@ -372,14 +373,14 @@ func TestWaitingSaysWhatRecoveryWaitsFor(t *testing.T) {
 func TestWaitingSaysThatHostDoesNotAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.failures["Task"] = 1 << 30
+		w.host.Failures["Task"] = 1 << 30
 		d := order(web3())
 		w.wantOutcome(w.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
 		pass(10 * time.Second)
 		if got := w.engine.Waiting()[d.Nonce]; !strings.HasPrefix(got, "the host could not be asked about the task, asked ") {
 			t.Errorf("got %q", got)
 		}
-		w.host.change(func(h *fakeHost) { h.failures["Task"] = 0 })
+		w.host.Do(func(h *hosttest.Host) { h.Failures["Task"] = 0 })
 		w.wantOutcome(w.engine.Wait(context.Background(), d.Nonce), job.Succeeded)
 		if got := w.engine.Waiting(); len(got) != 0 {
 			t.Errorf("once it has ended: got %v, want nothing", got)
@@ -395,11 +396,11 @@ func TestFailedTaskBlocksTargetUntilProbed(t *testing.T) {
 				w.stop()
 				w.start(recovering(w))
 				task(exit, false)(w)
-				w.host.failures["Probe"] = 1 << 30
+				w.host.Failures["Probe"] = 1 << 30
 				w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Indeterminate)
 				got := w.runToEnd(signed(t, another("rival")))
-				if w.host.launched() != want {
-					t.Errorf("a rival: got %d launches, want %d; %s", w.host.launched(), want, got.Detail)
+				if w.host.LaunchCount() != want {
+					t.Errorf("a rival: got %d launches, want %d; %s", w.host.LaunchCount(), want, got.Detail)
 				}
 			})
 		})
@@ -412,13 +413,13 @@ func TestKilledWorkerBlocksTargetWhileChildMayRun(t *testing.T) {
 		w.stop()
 		w.start(recovering(w))
 		task("unexpected status", false)(w)
-		w.host.finding = &host.Finding{MayStillAct: true, Evidence: op.Evidence{Effect: op.EffectUnknown, Reasons: []string{"a child may be at work"}}}
+		w.host.Finding = &host.Finding{MayStillAct: true, Evidence: op.Evidence{Effect: op.EffectUnknown, Reasons: []string{"a child may be at work"}}}
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
 		got := w.runToEnd(signed(t, another("rival")))
 		w.wantOutcome(got, job.Failed)
-		if !strings.Contains(got.Detail, "may still act") || w.host.launched() != 1 {
-			t.Errorf("a rival: got %q, %d launches; want it kept away", got.Detail, w.host.launched())
+		if !strings.Contains(got.Detail, "may still act") || w.host.LaunchCount() != 1 {
+			t.Errorf("a rival: got %q, %d launches; want it kept away", got.Detail, w.host.LaunchCount())
 		}
 		raw := settling(w, d.Nonce, as("failed", op.EffectNone), person("alice"))
 		got = w.engine.Resolve(context.Background(), raw, "test")
@@ -426,7 +427,7 @@ func TestKilledWorkerBlocksTargetWhileChildMayRun(t *testing.T) {
 		if !strings.Contains(got.Detail, "a child may be at work") {
 			t.Errorf("effect none: got %q", got.Detail)
 		}
-		w.host.change(func(h *fakeHost) { h.finding = found(op.EffectNone, "the node has restarted since") })
+		w.host.Do(func(h *hosttest.Host) { h.Finding = found(op.EffectNone, "the node has restarted since") })
 		pass(10 * time.Minute)
 		if o := w.op(d.Nonce); o.State != op.StateFailedClean {
 			t.Errorf("once it is ruled out: got %s, want failed without effect", o.State)
@@ -446,7 +447,7 @@ func (s *countingStore) ReadStream(ctx context.Context, stream eventstore.Stream
 		now := s.reading.Add(1)
 		for was := s.most.Load(); now > was && !s.most.CompareAndSwap(was, now); was = s.most.Load() {
 		}
-		pass(time.Second)
+		time.Sleep(time.Second)
 		s.reading.Add(-1)
 		s.read.Add(1)
 		for e, err := range s.Store.ReadStream(ctx, stream, from) {
@@ -491,14 +492,14 @@ func (h *countingHost) FindTasks(ctx context.Context, l *op.Launching) (host.Tas
 	defer h.asked.Add(-1)
 	for was := h.most.Load(); now > was && !h.most.CompareAndSwap(was, now); was = h.most.Load() {
 	}
-	pass(time.Second)
+	time.Sleep(time.Second)
 	return h.Executor.FindTasks(ctx, l)
 }
 
 // manyLeftLaunching stops the service after requests for many guests got no answer.
 func manyLeftLaunching(w *world, n int) []signedop.Document {
 	w.t.Helper()
-	w.host.onLaunch = timeout
+	w.host.Launcher = timeout
 	docs := manyOrders(w.t, w, n)
 	var running sync.WaitGroup
 	for _, d := range docs {
@@ -544,7 +545,7 @@ type halfDeadHost struct {
 
 func (h halfDeadHost) FindTasks(ctx context.Context, l *op.Launching) (host.TaskSearch, error) {
 	if h.dead(l) {
-		pass(45 * time.Second)
+		time.Sleep(45 * time.Second)
 		return host.TaskSearch{}, errors.New("timeout")
 	}
 	return h.Executor.FindTasks(ctx, l)
@@ -574,7 +575,7 @@ func TestRecoveryReadsAllOpsBeforeAskingHost(t *testing.T) {
 		d := leftLaunching(w)
 		store := &countingStore{}
 		const others = 100
-		w.host.search = func(_ *fakeHost, l *op.Launching) host.TaskSearch {
+		w.host.Searcher = func(_ *hosttest.Host, l *op.Launching) host.TaskSearch {
 			if read := store.read.Load(); read < others-16 { // a few are read at a time
 				t.Errorf("the host was asked when %d of %d ops were read", read, others+1)
 			}
@@ -607,7 +608,7 @@ func TestUnreadableOpsDelayLaunchesButNotRecovery(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				d := leftLaunching(w)
-				w.host.search = finds(host.TaskSearch{Complete: true})
+				w.host.Searcher = finds(host.TaskSearch{Complete: true})
 				store := unreadable{bad: make(map[eventstore.StreamID]bool), read: read}
 				var all []op.Nonce
 				for i := range 100 { // more than are read at a time
@@ -615,7 +616,7 @@ func TestUnreadableOpsDelayLaunchesButNotRecovery(t *testing.T) {
 					all, store.bad[eventstore.StreamID(n.Stream())] = append(all, n), true
 				}
 				all = slices.Insert(all, 50, d.Nonce)
-				w.host.failures["FindTasks"] = 10 // more than one try asks
+				w.host.Failures["FindTasks"] = 10 // more than one try asks
 				w.start(func(c *engine.Config) {
 					store.Store = c.Store
 					c.Store = store
@@ -661,19 +662,19 @@ func TestRecoveryAfterAgentWasRenamed(t *testing.T) {
 					<-w.engine.Ready()
 				}
 				d := leftLaunching(w)
-				w.host.search = finds(host.TaskSearch{Complete: true})
+				w.host.Searcher = finds(host.TaskSearch{Complete: true})
 				w.who.Site.Agent = "renamed"
 				w.start(recovering(w))
 				<-w.engine.Ready()
 				pass(journal.DefaultIntervals().HostRetry / 2)
-				if w.host.raised() != 1 {
-					t.Errorf("fences before anything that takes time: got %d, want 1", w.host.raised())
+				if w.host.FenceCount() != 1 {
+					t.Errorf("fences before anything that takes time: got %d, want 1", w.host.FenceCount())
 				}
 				pass(10 * time.Minute)
 				if o := w.op(d.Nonce); o.State.InFlight() {
 					t.Errorf("the op is %s", o.State)
 				}
-				w.host.onLaunch = nil
+				w.host.Launcher = nil
 				next := order(web3(), func(d *signedop.Document) {
 					d.Nonce, d.Audience = nonce("next"), "renamed/"+string(ledgerID)
 				})

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -42,14 +43,14 @@ func as(verdict signedop.Verdict, effect op.Effect) func(*signedop.Resolution) {
 func TestResolve(t *testing.T) {
 	alice := person("alice")
 	cutOff := func(w *world) {
-		w.host.onLaunch = timeout
-		w.host.fence = unfenced("node pve1 does not answer")
+		w.host.Launcher = timeout
+		w.host.Fencer = unfenced("node pve1 does not answer")
 	}
 	reachable := func(w *world) {
-		w.host.onLaunch = timeout
+		w.host.Launcher = timeout
 	}
 	forgotten := func(w *world) {
-		w.host.onLaunch = func(*fakeHost, *op.Launching) (string, error) { return "UPID:gone:", nil }
+		w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) { return "UPID:gone:", nil }
 	}
 	tests := map[string]struct {
 		host    func(w *world)
@@ -151,13 +152,13 @@ func TestResolvedOpCannotBeResolvedAgain(t *testing.T) {
 		t.Run(string(effect), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				w.host.onLaunch = timeout
+				w.host.Launcher = timeout
 				d := order(web3())
 				w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
 				raw := settling(w, d.Nonce, as("failed", effect), person("bob"))
 				w.wantOutcome(w.engine.Resolve(context.Background(), raw, "test"), job.Failed)
 				w.wantOutcome(w.engine.Resolve(context.Background(), raw, "test"), job.Conflict)
-				w.host.onLaunch = nil
+				w.host.Launcher = nil
 				w.wantOutcome(w.runToEnd(signed(t, d)), want)
 			})
 		})
@@ -168,18 +169,18 @@ func TestResolvedOpCannotBeResolvedAgain(t *testing.T) {
 func TestResolveAgainAfterHostFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.onLaunch = timeout
-		w.host.fence = unfenced("busy")
+		w.host.Launcher = timeout
+		w.host.Fencer = unfenced("busy")
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
 		raw := settling(w, d.Nonce, as("failed", op.EffectNone), person("alice"))
-		w.host.fence = func(h *fakeHost, _ *op.Launching) host.Fence {
-			h.fence = unfenced("busy")
+		w.host.Fencer = func(h *hosttest.Host, _ *op.Launching) host.Fence {
+			h.Fencer = unfenced("busy")
 			return host.Fence{Protection: op.PlanProtection("plain", "rest", "")}
 		}
 		w.wantOutcome(w.engine.Resolve(context.Background(), raw, "test"), job.Conflict)
 		w.wantTypes(d.Nonce, op.TypeStarted, op.TypeLaunching, op.TypeFenced)
-		w.host.fence = nil
+		w.host.Fencer = nil
 		w.wantOutcome(w.engine.Resolve(context.Background(), raw, "test"), job.Failed)
 	})
 }
@@ -187,7 +188,7 @@ func TestResolveAgainAfterHostFailure(t *testing.T) {
 func TestResolveConflictsWithConcurrentChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.onLaunch = timeout
+		w.host.Launcher = timeout
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
 		raw := settling(w, d.Nonce, as("failed", op.EffectUnknown), person("alice"))
@@ -209,11 +210,11 @@ func TestNoEffectNeedsCompleteTaskHistory(t *testing.T) {
 		t.Run(string(effect), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				w.host.onLaunch = timeout
-				w.host.search = finds(host.TaskSearch{Exact: true, Reasons: []string{"the list begins later"}})
+				w.host.Launcher = timeout
+				w.host.Searcher = finds(host.TaskSearch{Exact: true, Reasons: []string{"the list begins later"}})
 				d := order(web3())
 				w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
-				w.host.finding = found(effect, "as it is now")
+				w.host.Finding = found(effect, "as it is now")
 				got := w.engine.Resolve(context.Background(), settling(w, d.Nonce, as("failed", op.EffectNone), person("alice")), "test")
 				w.wantOutcome(got, job.Conflict)
 				if !strings.Contains(got.Detail, "the list begins later") {
@@ -229,15 +230,15 @@ func TestResolveKnowsExitOfForgottenTask(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		task("unexpected status", false)(w)
-		w.host.onProbe = func(exit string) {
-			w.host.finding = &host.Finding{
+		w.host.OnProbe = func(exit string) {
+			w.host.Finding = &host.Finding{
 				MayStillAct: exit == "unexpected status",
 				Evidence:    op.Evidence{Effect: op.EffectUnknown, Reasons: []string{"a child may be at work"}},
 			}
 		}
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
-		w.host.change(func(h *fakeHost) { h.forgets = true })
+		w.host.Do(func(h *hosttest.Host) { h.ForgetsTasks = true })
 		got := w.engine.Resolve(context.Background(), settling(w, d.Nonce, as("failed", op.EffectNone), person("alice")), "test")
 		w.wantOutcome(got, job.Conflict)
 		if !strings.Contains(got.Detail, "a child may be at work") {
@@ -254,10 +255,10 @@ func TestNoEffectNeedsFencedGuest(t *testing.T) {
 		t.Run("found "+string(effect), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				w.host.onLaunch = timeout
+				w.host.Launcher = timeout
 				d := order(web3())
 				w.wantOutcome(w.runToEnd(signed(t, d)), job.Indeterminate)
-				w.host.finding = found(effect, "as it is now")
+				w.host.Finding = found(effect, "as it is now")
 				got := w.engine.Resolve(context.Background(), settling(w, d.Nonce, as("failed", op.EffectNone), person("alice")), "test")
 				w.wantOutcome(got, want)
 				if want == job.Conflict && !strings.Contains(got.Detail, "removed outside writ after it was fenced: as it is now") {
@@ -273,8 +274,8 @@ func TestResolveConflictsWithRunningTask(t *testing.T) {
 		t.Run(string(effect), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-					h.start(l, host.Task{Phase: host.TaskActive})
+				w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+					h.StartTask(l, host.Task{Phase: host.TaskActive})
 					return "", errors.New("timeout")
 				}
 				d := order(web3())

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -113,7 +114,7 @@ func (w *world) runAndRestore(t *testing.T) (d signedop.Document, old *storetest
 	w.wantOutcome(w.runToEnd(signed(t, d)), job.Succeeded)
 	pass(time.Minute)
 	w.stop()
-	w.host.add(web3())
+	w.host.Put(web3())
 	return d, copyOf(t, w.memory, before)
 }
 
@@ -124,8 +125,8 @@ func TestOldCopyOfLedgerLaunchesNothing(t *testing.T) {
 		w.over(t, old, witnessedBy(f))
 		got := w.runToEnd(signed(t, d))
 		w.wantOutcome(got, job.Unavailable)
-		if !strings.Contains(got.Detail, "accept-rollback") || w.host.effects[d.Nonce] != 1 {
-			t.Errorf("got %q and %d effects, want the remedy and one", got.Detail, w.host.effects[d.Nonce])
+		if !strings.Contains(got.Detail, "accept-rollback") || w.host.Effects[d.Nonce] != 1 {
+			t.Errorf("got %q and %d effects, want the remedy and one", got.Detail, w.host.Effects[d.Nonce])
 		}
 
 		t.Log("events of its own, however many, do not make it the newest")
@@ -149,8 +150,8 @@ func TestOldCopyOfLedgerLaunchesNothing(t *testing.T) {
 		w.start(witnessedBy(f))
 		got = w.runToEnd(signed(t, d))
 		w.wantOutcome(got, job.RefusedByGate)
-		if got.Reason != "wrong-audience" || w.host.effects[d.Nonce] != 1 {
-			t.Errorf("got %s and %d effects", got.Reason, w.host.effects[d.Nonce])
+		if got.Reason != "wrong-audience" || w.host.Effects[d.Nonce] != 1 {
+			t.Errorf("got %s and %d effects", got.Reason, w.host.Effects[d.Nonce])
 		}
 		d.Audience = "lab/00112233445566ff"
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Succeeded)
@@ -378,9 +379,9 @@ func TestRunningOpEndsWhileDiskIsFull(t *testing.T) {
 		w.stop()
 		var full error
 		w.start(func(c *engine.Config) { c.RollbackDetection.Room = func() error { return full } })
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 			full = errors.New("12 MiB are free, 64 MiB are kept for endings")
-			return h.carryOut(l, "OK"), nil
+			return h.CarryOut(l, "OK"), nil
 		}
 		w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Succeeded)
 		w.wantOutcome(w.runToEnd(signed(t, another("rival"))), job.Unavailable)
@@ -403,7 +404,7 @@ func TestClockSetBackSuspendsLaunching(t *testing.T) {
 		}
 		clock.set(0)
 		pass(5 * time.Second)
-		w.host.add(web3())
+		w.host.Put(web3())
 		if got := w.runToEnd(signed(t, another("rival"))); got.Outcome == job.Unavailable {
 			t.Errorf("once it is set right: got %s (%s)", got.Outcome, got.Detail)
 		}
@@ -501,7 +502,7 @@ func TestMarkIsNotReplacedWithoutComparison(t *testing.T) {
 
 		w.start(witnessedBy(f))
 		w.runToEnd(signed(t, d))
-		if n := w.host.effects[d.Nonce]; n != 1 {
+		if n := w.host.Effects[d.Nonce]; n != 1 {
 			t.Errorf("effects of one nonce: got %d, want 1", n)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -35,7 +36,7 @@ func TestWritRunsOnce(t *testing.T) {
 
 		again := w.runToEnd(signed(t, d))
 		w.wantOutcome(again, job.AlreadyApplied)
-		if n := w.host.launched(); n != 1 {
+		if n := w.host.LaunchCount(); n != 1 {
 			t.Errorf("launches: got %d, want 1", n)
 		}
 	})
@@ -58,7 +59,7 @@ func TestAttemptEnds(t *testing.T) {
 		return func(w *world) {
 			g := web3()
 			change(&g)
-			w.host.add(g)
+			w.host.Put(g)
 		}
 	}
 	tests := map[string]struct {
@@ -83,17 +84,17 @@ func TestAttemptEnds(t *testing.T) {
 		"no quorum":                    {guest(func(g *op.Observed) { g.Quorate = false }), with(away, "quorate")},
 		"node offline":                 {guest(func(g *op.Observed) { g.NodeOnline = false }), with(away, "online")},
 		"node offline, and renamed":    {guest(func(g *op.Observed) { g.NodeOnline, g.Name = false, "db-1" }), with(refusedLate, "expect.name")},
-		"gone":                         {func(w *world) { delete(w.host.guests, 105) }, with(refusedLate, "there is no qemu guest 105")},
+		"gone":                         {func(w *world) { delete(w.host.Guests, 105) }, with(refusedLate, "there is no qemu guest 105")},
 		"the host can't be looked at": {
-			func(w *world) { w.host.failures["Observe"] = 99 }, with(away, "tried 4 times"),
+			func(w *world) { w.host.Failures["Observe"] = 99 }, with(away, "tried 4 times"),
 		},
 		"the host can be looked at again": {
-			func(w *world) { w.host.failures["Observe"] = 3 },
+			func(w *world) { w.host.Failures["Observe"] = 3 },
 			want{job.Succeeded, "", "", "OpStarted OpLaunching OpTaskRunning OpSucceeded", "", 1},
 		},
 		"the request does not get to the host": {
 			func(w *world) {
-				w.host.onLaunch = func(*fakeHost, *op.Launching) (string, error) {
+				w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) {
 					return "", host.Unreached(errors.New("595 Connection refused"))
 				}
 			},
@@ -101,7 +102,7 @@ func TestAttemptEnds(t *testing.T) {
 		},
 		"definite refusal": {
 			func(w *world) {
-				w.host.onLaunch = func(*fakeHost, *op.Launching) (string, error) {
+				w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) {
 					return "", host.Definite(errors.New("can't remove VM 105 - protection mode enabled"))
 				}
 			},
@@ -109,7 +110,7 @@ func TestAttemptEnds(t *testing.T) {
 		},
 		"the host's words are endless and not UTF-8": {
 			func(w *world) {
-				w.host.onLaunch = func(*fakeHost, *op.Launching) (string, error) {
+				w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) {
 					return "", host.Definite(errors.New("caf\xe9 " + strings.Repeat("no ", 1<<20)))
 				}
 			},
@@ -117,14 +118,14 @@ func TestAttemptEnds(t *testing.T) {
 		},
 		"ambiguous, nothing happened": {
 			func(w *world) {
-				w.host.onLaunch = timeout
+				w.host.Launcher = timeout
 			},
 			want{job.Indeterminate, "", "", "OpStarted OpLaunching", "timeout", 0},
 		},
 		"ambiguous, it happened": {
 			func(w *world) {
-				w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-					h.carryOut(l, "OK")
+				w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+					h.CarryOut(l, "OK")
 					return "", context.DeadlineExceeded
 				}
 			},
@@ -132,7 +133,7 @@ func TestAttemptEnds(t *testing.T) {
 		},
 		"warnings": {
 			func(w *world) {
-				w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) { return h.carryOut(l, "WARNINGS: 1"), nil }
+				w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) { return h.CarryOut(l, "WARNINGS: 1"), nil }
 			},
 			want{job.Succeeded, "", "", "OpStarted OpLaunching OpTaskRunning OpSucceeded", "", 1},
 		},
@@ -159,21 +160,21 @@ func TestAttemptEnds(t *testing.T) {
 		"task leaves the target half done": {
 			func(w *world) {
 				task("unexpected status", false)(w)
-				w.host.finding = found(op.EffectPartial, "lock: destroyed")
+				w.host.Finding = found(op.EffectPartial, "lock: destroyed")
 			},
 			want{job.Failed, op.KindTaskFailed, op.EffectPartial, "OpStarted OpLaunching OpTaskRunning OpFailed", "lock: destroyed", 0},
 		},
 		"the state does not decide": {
 			func(w *world) {
 				task("unexpected status", false)(w)
-				w.host.finding = found(op.EffectUnknown, "storage offline")
+				w.host.Finding = found(op.EffectUnknown, "storage offline")
 			},
 			want{job.Indeterminate, "", "", "OpStarted OpLaunching OpTaskRunning", "storage offline", 0},
 		},
 		"task forgotten, target gone": {
 			func(w *world) {
-				w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-					h.carryOut(l, "OK")
+				w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+					h.CarryOut(l, "OK")
 					return "UPID:pve1:0000BEEF:00000007:00000008:qmdestroy:105:writ@pve!launch:", nil
 				}
 			},
@@ -181,14 +182,14 @@ func TestAttemptEnds(t *testing.T) {
 		},
 		"task forgotten, target untouched": {
 			func(w *world) {
-				w.host.onLaunch = func(*fakeHost, *op.Launching) (string, error) {
+				w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) {
 					return "UPID:pve1:0000BEEF:00000007:00000008:qmdestroy:105:writ@pve!launch:", nil
 				}
 			},
 			want{job.Indeterminate, "", "", "OpStarted OpLaunching OpTaskRunning", "no longer knows", 0},
 		},
 		"questions fail for a while": {
-			func(w *world) { w.host.failures["Task"], w.host.failures["Probe"] = 30, 30 },
+			func(w *world) { w.host.Failures["Task"], w.host.Failures["Probe"] = 30, 30 },
 			want{job.Succeeded, "", "", "OpStarted OpLaunching OpTaskRunning OpSucceeded", "", 1},
 		},
 	}
@@ -209,7 +210,7 @@ func TestAttemptEnds(t *testing.T) {
 						t.Errorf("failure: got %s, effect %s; want %s, effect %s", got.Failure.Kind, got.Failure.Effect, tt.want.kind, tt.want.effect)
 					}
 				}
-				if n := w.host.effects[d.Nonce]; n != tt.want.effects {
+				if n := w.host.Effects[d.Nonce]; n != tt.want.effects {
 					t.Errorf("effects on the host: got %d, want %d", n, tt.want.effects)
 				}
 			})
@@ -220,11 +221,11 @@ func TestAttemptEnds(t *testing.T) {
 // task makes the host start a task that ends with a text, with or without an effect.
 func task(exit string, effect bool) func(*world) {
 	return func(w *world) {
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 			if effect {
-				return h.carryOut(l, exit), nil
+				return h.CarryOut(l, exit), nil
 			}
-			return h.start(l, host.Task{Phase: host.TaskEnded, ExitStatus: exit, Log: []string{"TASK ERROR: " + exit}}), nil
+			return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: exit, Log: []string{"TASK ERROR: " + exit}}), nil
 		}
 	}
 }
@@ -249,7 +250,7 @@ func TestLongListsKeepTheRemedy(t *testing.T) {
 				before, now := web3(), web3()
 				x.signed(&before)
 				x.seen(&now)
-				w.host.add(now)
+				w.host.Put(now)
 				d := order(before, func(d *signedop.Document) { d.Expect.MACs = before.MACs })
 				got := w.runToEnd(signed(t, d))
 				w.wantOutcome(got, job.Failed)
@@ -307,7 +308,7 @@ func TestReusedNonceIsRefused(t *testing.T) {
 				if got.Reason != tt.why {
 					t.Errorf("reason: got %q, want %q", got.Reason, tt.why)
 				}
-				if n := w.host.launched(); n != 1 {
+				if n := w.host.LaunchCount(); n != 1 {
 					t.Errorf("launches: got %d, want 1", n)
 				}
 			})
@@ -319,7 +320,7 @@ func TestWritIsSpentAfterPartialEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		task("unexpected status", false)(w)
-		w.host.finding = found(op.EffectPartial, "lock: destroyed")
+		w.host.Finding = found(op.EffectPartial, "lock: destroyed")
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Failed)
 		got := w.runToEnd(signed(t, d))
@@ -327,7 +328,7 @@ func TestWritIsSpentAfterPartialEffect(t *testing.T) {
 		if got.Reason != gate.NonceSpent {
 			t.Errorf("reason: got %s, want %s", got.Reason, gate.NonceSpent)
 		}
-		if n := w.host.launched(); n != 1 {
+		if n := w.host.LaunchCount(); n != 1 {
 			t.Errorf("launches: got %d, want 1", n)
 		}
 	})
@@ -338,10 +339,10 @@ func TestWritRunsAgainAfterFailureWithoutEffect(t *testing.T) {
 		w := newWorld(t)
 		g := web3()
 		g.Status = "running"
-		w.host.add(g)
+		w.host.Put(g)
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Failed)
-		w.host.add(web3())
+		w.host.Put(web3())
 		got := w.runToEnd(signed(t, d))
 		w.wantOutcome(got, job.Succeeded)
 		if got.Attempt != 2 {
@@ -399,8 +400,8 @@ func TestUnsignedOpNeedsRuleAndExecutor(t *testing.T) {
 				if tt.want == job.RefusedByGate && got.Reason != gate.NotPermitted {
 					t.Errorf("reason: got %s, want %s", got.Reason, gate.NotPermitted)
 				}
-				if w.host.launched() != 0 {
-					t.Errorf("launches: got %d, want none", w.host.launched())
+				if w.host.LaunchCount() != 0 {
+					t.Errorf("launches: got %d, want none", w.host.LaunchCount())
 				}
 			})
 		})
@@ -410,7 +411,7 @@ func TestUnsignedOpNeedsRuleAndExecutor(t *testing.T) {
 func TestNothingIsRecordedIfHostIsDownAtGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.failures["Facts"] = 1
+		w.host.Failures["Facts"] = 1
 		d := order(web3())
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Unavailable)
 		w.wantTypes(d.Nonce)
@@ -440,14 +441,14 @@ func TestSecondLook(t *testing.T) {
 				p.People["alice"].Keys[0].RevokedAt = time.Now().UTC().Truncate(time.Second).Format(time.RFC3339)
 			})
 		}, op.KindRefused, "key-revoked"},
-		"expired": {func(*world) { pass(2 * time.Hour) }, op.KindRefused, "expired"},
+		"expired": {func(*world) { time.Sleep(2 * time.Hour) }, op.KindRefused, "expired"},
 		"newer policy on record than this instance holds": {func(w *world) {
 			enforce(w, engine.NewPolicyBook(w.memory, w.who, systemClock{}), func(p *gate.PolicyDocument) { p.ClockSkew = "10s" })
 		}, op.KindInterrupted, "not the newest"},
 		"VMID reused": {func(w *world) {
 			g := web3()
 			g.SMBIOSUUID = "ffffffff-7a3b-4d1c-9e2f-0a1b2c3d4e5f"
-			w.host.add(g)
+			w.host.Put(g)
 		}, op.KindPrecondition, "expect.smbios_uuid"},
 	}
 	for name, tt := range tests {
@@ -456,7 +457,7 @@ func TestSecondLook(t *testing.T) {
 				w := newWorld(t)
 				// Another op has the target meanwhile.
 				hold := make(chan struct{})
-				w.host.onLaunch = func(*fakeHost, *op.Launching) (string, error) {
+				w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) {
 					<-hold
 					return "", host.Definite(errors.New("no"))
 				}
@@ -475,8 +476,8 @@ func TestSecondLook(t *testing.T) {
 					t.Errorf("failure: got %s (%s), effect %s: %s", got.Failure.Kind, got.Failure.Reason, got.Failure.Effect, got.Detail)
 				}
 				w.wantTypes(d.Nonce, op.TypeStarted, op.TypeFailed)
-				if w.host.launched() != 1 {
-					t.Errorf("launches: got %d, want only the one ahead", w.host.launched())
+				if w.host.LaunchCount() != 1 {
+					t.Errorf("launches: got %d, want only the one ahead", w.host.LaunchCount())
 				}
 			})
 		})
@@ -489,11 +490,11 @@ func TestSecondLookReadsPolicyAgainAfterHostFailure(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				looks := 0
-				w.host.onFacts = func() {
+				w.host.OnFacts = func() {
 					if looks++; looks != 2 { // the first is the gate's
 						return
 					}
-					w.host.change(func(h *fakeHost) { h.failures[silent] = 1 })
+					w.host.Do(func(h *hosttest.Host) { h.Failures[silent] = 1 })
 					p := policy()
 					p.People["alice"].Keys[0].RevokedAt = time.Now().UTC().Truncate(time.Second).Format(time.RFC3339)
 					if _, err := w.book.Enforce(context.Background(), p, op.Digest{}); err != nil {
@@ -507,8 +508,8 @@ func TestSecondLookReadsPolicyAgainAfterHostFailure(t *testing.T) {
 					t.Errorf("failure: got %+v, want %s with effect none", got.Failure, gate.KeyRevoked)
 				}
 				w.wantTypes(d.Nonce, op.TypeStarted, op.TypeFailed)
-				if w.host.launched() != 0 {
-					t.Errorf("launches: got %d, want 0", w.host.launched())
+				if w.host.LaunchCount() != 0 {
+					t.Errorf("launches: got %d, want 0", w.host.LaunchCount())
 				}
 			})
 		})
@@ -536,10 +537,10 @@ func TestResubmittedWritIsAlreadyApplied(t *testing.T) {
 				}
 				pass(later.wait)
 				if later.hostDown {
-					w.host.change(func(h *fakeHost) { h.failures["Facts"] = 1 << 30 })
+					w.host.Do(func(h *hosttest.Host) { h.Failures["Facts"] = 1 << 30 })
 				}
 				w.wantOutcome(w.engine.RunSignedJob(context.Background(), sub), job.AlreadyApplied)
-				if n := w.host.launched(); n != 1 {
+				if n := w.host.LaunchCount(); n != 1 {
 					t.Errorf("got %d requests, want 1", n)
 				}
 				if refusals := w.refusals(); len(refusals) > 0 {

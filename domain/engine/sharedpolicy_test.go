@@ -29,13 +29,13 @@ func stricter() gate.PolicyDocument {
 // wantNoLaunchOfAnother submits an order for another guest, which must not be launched.
 func (w *world) wantNoLaunchOfAnother() {
 	w.t.Helper()
-	before := w.host.launched()
+	before := w.host.LaunchCount()
 	seen := web3()
 	seen.VMID++
-	w.host.add(seen)
+	w.host.Put(seen)
 	a := w.runToEnd(signed(w.t, order(seen, func(d *signedop.Document) { d.Nonce = nonce("later") })))
-	if a.Outcome == job.Succeeded || w.host.launched() != before {
-		w.t.Errorf("got %v and %d more requests, want none under a policy that was replaced", a.Outcome, w.host.launched()-before)
+	if a.Outcome == job.Succeeded || w.host.LaunchCount() != before {
+		w.t.Errorf("got %v and %d more requests, want none under a policy that was replaced", a.Outcome, w.host.LaunchCount()-before)
 	}
 }
 
@@ -71,7 +71,7 @@ func (s *slowHeads) Head(ctx context.Context, stream eventstore.StreamID) (event
 	slow := stream == gate.PolicyStream && s.slow.Load()
 	e, err := s.Store.Head(ctx, stream)
 	if slow {
-		pass(30 * time.Millisecond)
+		time.Sleep(30 * time.Millisecond)
 	}
 	return e, err
 }

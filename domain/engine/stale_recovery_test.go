@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -35,24 +36,24 @@ func TestRecoveryDoesNotFenceEndedOp(t *testing.T) {
 		d := leftLaunching(w)
 		w.forgetLog()
 		answered := make(chan struct{})
-		w.host.search = finds(host.TaskSearch{Complete: true})
-		w.host.hang = answered
+		w.host.Searcher = finds(host.TaskSearch{Complete: true})
+		w.host.HoldSearches = answered
 		w.start(recovering(w))
 		<-w.engine.Ready()
 		pass(time.Second)
 		endedByOther(w, d.Nonce)
-		w.host.change(func(h *fakeHost) { h.hang = nil }) // for others
+		w.host.Do(func(h *hosttest.Host) { h.HoldSearches = nil }) // for others
 		close(answered)
 		pass(10 * time.Second)
-		if w.host.raised() != 0 {
-			t.Errorf("fences: got %d, want none", w.host.raised())
+		if w.host.FenceCount() != 0 {
+			t.Errorf("fences: got %d, want none", w.host.FenceCount())
 		}
 		w.logMu.Lock()
 		if log := w.log.String(); strings.Contains(log, `"ERROR"`) {
 			t.Errorf("an op that has ended well is no error: %s", log)
 		}
 		w.logMu.Unlock()
-		w.host.change(func(h *fakeHost) { h.onLaunch = nil })
+		w.host.Do(func(h *hosttest.Host) { h.Launcher = nil })
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Succeeded)
 	})
 }
@@ -61,13 +62,13 @@ func TestNextAttemptIsNotBlockedByEarlierOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		d := leftLaunching(w)
-		w.host.failures["FindTasks"] = 1 << 30
+		w.host.Failures["FindTasks"] = 1 << 30
 		w.start(recovering(w))
 		for len(w.engine.Unresolved()) == 0 {
 			pass(time.Second)
 		}
 		endedByOther(w, d.Nonce)
-		w.host.change(func(h *fakeHost) { h.onLaunch = nil })
+		w.host.Do(func(h *hosttest.Host) { h.Launcher = nil })
 		w.wantOutcome(w.runToEnd(signed(t, d)), job.Succeeded)
 	})
 }
@@ -95,7 +96,7 @@ func TestStaleRecoveryKeepsNextAttemptLive(t *testing.T) {
 		})
 		pass(time.Second)
 		endedByOther(w, d.Nonce)
-		w.host.change(func(h *fakeHost) { h.onLaunch = timeout })
+		w.host.Do(func(h *hosttest.Host) { h.Launcher = timeout })
 		w.wantOutcome(w.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
 		pass(time.Minute) // the recovery goes on
 		close(read)
@@ -103,8 +104,8 @@ func TestStaleRecoveryKeepsNextAttemptLive(t *testing.T) {
 		w.wantOutcome(w.engine.Wait(context.Background(), d.Nonce), job.Indeterminate)
 		second := another("second")
 		w.wantOutcome(w.runToEnd(signed(t, second)), job.Failed)
-		if w.host.launched() != 1 {
-			t.Errorf("launches: got %d, want 1", w.host.launched())
+		if w.host.LaunchCount() != 1 {
+			t.Errorf("launches: got %d, want 1", w.host.LaunchCount())
 		}
 	})
 }
@@ -170,9 +171,9 @@ func TestRecoveryWaitsForJobOfEarlierTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		answered, hang := make(chan struct{}), make(chan struct{})
 		a, d := leadsAgain(t, func(a *world) signedop.Document {
-			a.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+			a.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 				<-answered
-				return h.start(l, host.Task{Phase: host.TaskEnded, ExitStatus: "VM is locked (backup)"}), nil
+				return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "VM is locked (backup)"}), nil
 			}
 			d := order(web3())
 			a.wantOutcome(a.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
@@ -180,7 +181,7 @@ func TestRecoveryWaitsForJobOfEarlierTerm(t *testing.T) {
 			return d
 		})
 		a.forgetLog()
-		a.host.change(func(h *fakeHost) { h.onLaunch, h.hang = nil, hang })
+		a.host.Do(func(h *hosttest.Host) { h.Launcher, h.HoldSearches = nil, hang })
 		close(answered)
 		a.wantOutcome(a.engine.Wait(context.Background(), d.Nonce), job.Failed)
 		a.wantOutcome(a.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
@@ -200,14 +201,14 @@ func TestResolvePreemptsTwoRecoveries(t *testing.T) {
 			a.stop()
 			a.start(sharing(a))
 			pass(2 * lease)
-			a.host.onLaunch = timeout
-			a.host.hang = make(chan struct{})
+			a.host.Launcher = timeout
+			a.host.HoldSearches = make(chan struct{})
 			d := order(web3())
 			a.wantOutcome(a.runToEnd(signed(t, d)), job.Indeterminate)
 			pass(time.Minute)
 			return d
 		})
-		a.host.change(func(h *fakeHost) { h.hang = nil }) // for others
+		a.host.Do(func(h *hosttest.Host) { h.HoldSearches = nil }) // for others
 		raw := settling(a, d.Nonce, as("failed", op.EffectUnknown), person("alice"))
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
@@ -239,9 +240,9 @@ func claimedAnewElsewhere(t *testing.T) (a, b *world, d signedop.Document, lose 
 	lose(toAll)
 	b = newWorldOver(a, "node-b", sharing(a))
 	pass(3 * lease)
-	a.host.change(func(h *fakeHost) {
-		h.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-			return h.start(l, host.Task{Phase: host.TaskActive}), nil
+	a.host.Do(func(h *hosttest.Host) {
+		h.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+			return h.StartTask(l, host.Task{Phase: host.TaskActive}), nil
 		}
 	})
 	b.wantOutcome(b.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
@@ -271,12 +272,12 @@ func TestWaitReturnsEndOfAnotherInstancesAttempt(t *testing.T) {
 		lose(toNone)
 		pass(10 * time.Second)
 		go func() {
-			pass(time.Minute)
-			b.host.change(func(h *fakeHost) {
-				for upid := range h.tasks {
-					h.tasks[upid] = host.Task{Phase: host.TaskEnded, ExitStatus: "OK"}
+			time.Sleep(time.Minute)
+			b.host.Do(func(h *hosttest.Host) {
+				for upid := range h.Tasks {
+					h.Tasks[upid] = host.Task{Phase: host.TaskEnded, ExitStatus: "OK"}
 				}
-				delete(h.guests, web3().VMID)
+				delete(h.Guests, web3().VMID)
 			})
 		}()
 		a.wantOutcome(a.engine.Wait(context.Background(), d.Nonce), job.Succeeded)
@@ -295,9 +296,9 @@ func TestLiveOpDoesNotWaitForRecovery(t *testing.T) {
 				return list(ctx)
 			}
 		})
-		w.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 			<-done
-			return h.carryOut(l, "OK"), nil
+			return h.CarryOut(l, "OK"), nil
 		}
 		w.wantOutcome(w.engine.RunSignedJob(context.Background(), signed(t, order(web3()))), job.InFlight)
 		close(claimed)

@@ -17,13 +17,14 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 func TestNoLaunchAfterStop(t *testing.T) {
 	stopAt := map[string]func(w *world, stop func()){
-		"reading facts": func(w *world, stop func()) { w.host.onFacts = stop },
-		"looking":       func(w *world, stop func()) { w.host.onObserve = stop },
+		"reading facts": func(w *world, stop func()) { w.host.OnFacts = stop },
+		"looking":       func(w *world, stop func()) { w.host.OnLook = stop },
 		"claiming": func(w *world, stop func()) {
 			w.store.Before = func(c storetest.AppendCall) {
 				if c.Events[0].Type == op.TypeStarted {
@@ -48,14 +49,14 @@ func TestNoLaunchAfterStop(t *testing.T) {
 					at(w, func() {
 						once.Do(func() {
 							go w.stop()
-							pass(time.Millisecond)
+							time.Sleep(time.Millisecond)
 						})
 					})
 					d := order(web3())
 					w.engine.RunSignedJob(context.Background(), signed(t, d))
 					w.stop()
-					if w.host.launched() != 0 {
-						t.Fatalf("launches after the stop: got %d, want 0", w.host.launched())
+					if w.host.LaunchCount() != 0 {
+						t.Fatalf("launches after the stop: got %d, want 0", w.host.LaunchCount())
 					}
 					if o := w.op(d.Nonce); o.State != op.Absent && o.State != op.StateFailedClean {
 						t.Errorf("state: got %s, want absent or failed, effect none", o.State)
@@ -113,7 +114,7 @@ func TestRefusalsCountedDuringStopAreRecorded(t *testing.T) {
 		w := newWorld(t)
 		const knocks = 400
 		open := make(chan struct{})
-		w.host.onFacts = func() { <-open }
+		w.host.OnFacts = func() { <-open }
 		outOfScope := web3()
 		outOfScope.VMID = 300
 		d := order(outOfScope)
@@ -155,16 +156,16 @@ func (w *world) counted(reason gate.Reason) int {
 func TestStopDoesNotWaitForRecovery(t *testing.T) {
 	for name, meet := range map[string]func(w *world, hang chan struct{}) option{
 		"that pauses": func(w *world, _ chan struct{}) option {
-			w.host.failures["FindTasks"] = 1 << 30
+			w.host.Failures["FindTasks"] = 1 << 30
 			return recovering(w)
 		},
 		"that waits for a reply": func(w *world, hang chan struct{}) option {
-			w.host.hang = hang
+			w.host.HoldSearches = hang
 			return recovering(w)
 		},
 		"that looks at the record": func(w *world, _ chan struct{}) option {
 			var mute atomic.Bool
-			w.host.search = func(*fakeHost, *op.Launching) host.TaskSearch {
+			w.host.Searcher = func(*hosttest.Host, *op.Launching) host.TaskSearch {
 				mute.Store(true)
 				return host.TaskSearch{Complete: true}
 			}
@@ -231,7 +232,7 @@ func (s muteStore) Head(ctx context.Context, stream eventstore.StreamID) (events
 func TestWaitEndsWithEngine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.failures["Task"] = 1 << 30 // the task's end is not to be had
+		w.host.Failures["Task"] = 1 << 30 // the task's end is not to be had
 		d := order(web3())
 		w.wantOutcome(w.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
 		pass(time.Second)

@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -49,7 +50,7 @@ func TestMarkIsNotReplacedByStopRightAfterStart(t *testing.T) {
 		}
 		w.start(witnessedBy(f))
 		w.runToEnd(signed(t, d))
-		if n := w.host.effects[d.Nonce]; n != 1 {
+		if n := w.host.Effects[d.Nonce]; n != 1 {
 			t.Errorf("effects of one nonce: got %d, want 1", n)
 		}
 	})
@@ -153,7 +154,7 @@ func TestOldCopyOfLedgerEndsNoOps(t *testing.T) {
 		pass(time.Minute)
 		t.Logf("halted: %v", w.engine.Suspended())
 		if o := w.op(d.Nonce); o.State == op.StateFailedClean {
-			t.Errorf("on record: %s, effect %s, %q; the host had its effect %d times", o.State, o.Failed.Effect, o.Failed.Message, w.host.effects[d.Nonce])
+			t.Errorf("on record: %s, effect %s, %q; the host had its effect %d times", o.State, o.Failed.Effect, o.Failed.Message, w.host.Effects[d.Nonce])
 		}
 	})
 }
@@ -165,10 +166,10 @@ func TestFirstScanIgnoresBackoff(t *testing.T) {
 		a, b := pair(t)
 		h := a.host
 		d := order(web3(), func(d *signedop.Document) { d.ExpiresAt = d.NotBefore.Add(23 * time.Hour) })
-		h.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-			return h.start(l, host.Task{Phase: host.TaskEnded, ExitStatus: "unexpected status"}), nil
+		h.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+			return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "unexpected status"}), nil
 		}
-		h.finding = found(op.EffectUnknown, "one volume can't be looked at")
+		h.Finding = found(op.EffectUnknown, "one volume can't be looked at")
 		a.wantOutcome(a.runToEnd(signed(t, d)), job.Indeterminate)
 		pass(20 * time.Minute) // it rests for five minutes by now
 		a.store.Cut()
@@ -181,16 +182,16 @@ func TestFirstScanIgnoresBackoff(t *testing.T) {
 		if a.engine.Leadership().Leads {
 			t.Fatal("a still leads")
 		}
-		h.change(func(h *fakeHost) { h.finding = nil })
+		h.Do(func(h *hosttest.Host) { h.Finding = nil })
 		b.wantOutcome(b.engine.Resolve(context.Background(), settling(b, d.Nonce, as("failed", op.EffectNone), person("alice")), "test"), job.Failed)
-		h.change(func(h *fakeHost) {
-			h.onLaunch = timeout // on its way
+		h.Do(func(h *hosttest.Host) {
+			h.Launcher = timeout // on its way
 		})
 		b.wantOutcome(b.runToEnd(signed(t, d)), job.Indeterminate)
 		b.store.Cut()
 		a.store.Heal()
-		launched, fences := h.launched(), 0
-		h.change(func(h *fakeHost) { fences, h.onLaunch = h.fences, nil })
+		launched, fences := h.LaunchCount(), 0
+		h.Do(func(h *hosttest.Host) { fences, h.Launcher = h.Fences, nil })
 		for !a.engine.Leadership().Leads {
 			pass(100 * time.Millisecond)
 		}
@@ -198,13 +199,13 @@ func TestFirstScanIgnoresBackoff(t *testing.T) {
 		synctest.Wait() // by now it stands in line for its target; the fence is its next step, and no time passes before it
 		o := a.op(d.Nonce)
 		since := 0
-		h.change(func(h *fakeHost) { since = h.fences - fences })
+		h.Do(func(h *hosttest.Host) { since = h.Fences - fences })
 		if since == 0 && o.State == op.StateLaunching {
 			t.Errorf("surveyed, but attempt %d of the predecessor is %s and was never fenced", o.Attempt, o.State)
 		}
 		got := a.runToEnd(signed(t, another("another for the same guest")))
-		h.change(func(h *fakeHost) { since = h.fences - fences })
-		if h.launched() > launched && since == 0 {
+		h.Do(func(h *hosttest.Host) { since = h.Fences - fences })
+		if h.LaunchCount() > launched && since == 0 {
 			t.Errorf("another op on the target was launched (%s) while that request may still act", got.Outcome)
 		}
 	})
@@ -262,8 +263,8 @@ func TestTooShortLeaseIsRejected(t *testing.T) {
 func TestTaskAdoptedBySuccessorIsNotContested(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := pair(t)
-		a.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
-			upid := h.carryOut(l, "OK")
+		a.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+			upid := h.CarryOut(l, "OK")
 			a.store.Cut() // the answer comes, the ledger can't be reached any more
 			return upid, nil
 		}
@@ -280,8 +281,8 @@ func TestTaskAdoptedBySuccessorIsNotContested(t *testing.T) {
 		}
 		b.stop()
 		pass(3 * lease)
-		a.host.onLaunch = nil
-		a.host.add(web3())
+		a.host.Launcher = nil
+		a.host.Put(web3())
 		if got := a.runToEnd(signed(t, another("rival"))); got.Outcome != job.Succeeded {
 			t.Errorf("a new op on the target: %s %s", got.Outcome, got.Detail)
 		}
@@ -293,15 +294,15 @@ func TestSuccessorsTokenIsNotAnotherCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := pair(t)
 		goOn := make(chan struct{})
-		a.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+		a.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 			a.store.Cut()
 			<-goOn // the machine is paused right after the last check
 			return "", &host.OtherCopyError{Why: "the host has a token of attempt 1 of this op already"}
 		}
 		go a.engine.RunSignedJob(context.Background(), signed(t, order(web3())))
 		pass(3 * lease)
-		if !b.engine.Leadership().Leads || a.host.fences == 0 {
-			t.Fatalf("b: %+v, %d fences", b.engine.Leadership(), a.host.fences)
+		if !b.engine.Leadership().Leads || a.host.Fences == 0 {
+			t.Fatalf("b: %+v, %d fences", b.engine.Leadership(), a.host.Fences)
 		}
 		a.store.Heal()
 		close(goOn)
@@ -320,7 +321,7 @@ func TestUnknownTokenSuspendsUntilLedgerAnswers(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a, b := pair(t)
 				goOn := make(chan struct{})
-				a.host.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+				a.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 					a.store.Cut()
 					<-goOn
 					return "", &host.OtherCopyError{Why: "the host has a token of attempt 1 of this op already"}
@@ -333,7 +334,7 @@ func TestUnknownTokenSuspendsUntilLedgerAnswers(t *testing.T) {
 					pass(time.Second)
 				}
 				if b.engine.Leadership().Leads != taken {
-					t.Fatalf("b: %+v, %d fences", b.engine.Leadership(), a.host.fences)
+					t.Fatalf("b: %+v, %d fences", b.engine.Leadership(), a.host.Fences)
 				}
 				close(goOn)
 				pass(time.Second)
@@ -543,8 +544,8 @@ func TestClosedStoreIsNotRecovered(t *testing.T) {
 		w.start(recovering(w))
 		pass(time.Minute)
 		s := w.engine.Leadership()
-		if s.Leads || w.host.fences > 0 {
-			t.Errorf("over the closed store: leads %t, %d fences, op is %s (halted: %v)", s.Leads, w.host.fences, w.op(d.Nonce).State, s.Suspended)
+		if s.Leads || w.host.Fences > 0 {
+			t.Errorf("over the closed store: leads %t, %d fences, op is %s (halted: %v)", s.Leads, w.host.Fences, w.op(d.Nonce).State, s.Suspended)
 		}
 	})
 }
@@ -582,17 +583,17 @@ func TestAnnouncementOfEarlierTermIsNotSent(t *testing.T) {
 		}
 		close(goOn)
 		pass(lease)
-		if n := a.host.launched(); n != 0 {
+		if n := a.host.LaunchCount(); n != 0 {
 			t.Errorf("requests sent for an op that has ended: got %d, want none", n)
 		}
-		if n := a.host.effects[d.Nonce]; n != 0 {
+		if n := a.host.Effects[d.Nonce]; n != 0 {
 			t.Errorf("effects: got %d, want none", n)
 		}
 
 		t.Log("delivered again, it is another attempt, of this term")
 		a.wantOutcome(a.runToEnd(signed(t, d)), job.Succeeded)
-		if o := a.op(d.Nonce); o.Attempt != 2 || a.host.effects[d.Nonce] != 1 {
-			t.Errorf("got attempt %d and %d effects, want the second and one", o.Attempt, a.host.effects[d.Nonce])
+		if o := a.op(d.Nonce); o.Attempt != 2 || a.host.Effects[d.Nonce] != 1 {
+			t.Errorf("got attempt %d and %d effects, want the second and one", o.Attempt, a.host.Effects[d.Nonce])
 		}
 	})
 }
@@ -626,17 +627,17 @@ func TestSupersededInstanceLeavesSuccessorsOpsAlone(t *testing.T) {
 			t.Fatalf("b: %+v", b.engine.Leadership())
 		}
 		goOn := make(chan struct{})
-		a.host.change(func(h *fakeHost) {
-			h.onLaunch = func(h *fakeHost, l *op.Launching) (string, error) {
+		a.host.Do(func(h *hosttest.Host) {
+			h.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 				<-goOn
-				return h.carryOut(l, "OK"), nil
+				return h.CarryOut(l, "OK"), nil
 			}
 		})
 		d := order(web3())
 		b.wantOutcome(b.engine.RunSignedJob(context.Background(), signed(t, d)), job.InFlight)
 		pass(time.Minute)
-		if a.host.fences != 0 {
-			t.Errorf("fences raised by the superseded instance: got %d, want none", a.host.fences)
+		if a.host.Fences != 0 {
+			t.Errorf("fences raised by the superseded instance: got %d, want none", a.host.Fences)
 		}
 		close(goOn)
 		pass(time.Minute)
@@ -650,7 +651,7 @@ func TestSupersededInstanceDoesNotFenceAfterLateAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newWorld(t)
 		d := leftLaunching(a)
-		a.host.search = finds(host.TaskSearch{Complete: true})
+		a.host.Searcher = finds(host.TaskSearch{Complete: true})
 		var partitioned atomic.Bool
 		a.store.OnRead = func(storetest.ReadCall) (int, error) {
 			if partitioned.Load() {
@@ -665,24 +666,24 @@ func TestSupersededInstanceDoesNotFenceAfterLateAnswer(t *testing.T) {
 			return 0
 		}
 		answered := make(chan struct{})
-		a.host.hang = answered
+		a.host.HoldSearches = answered
 		a.start(sharing(a))
 		pass(2 * lease)
 		if !a.engine.Leadership().Leads || a.engine.Waiting()[d.Nonce] == "" {
 			t.Fatalf("a: %+v, at work on %v", a.engine.Leadership(), a.engine.Waiting())
 		}
-		a.host.change(func(h *fakeHost) { h.hang = nil }) // for others
+		a.host.Do(func(h *hosttest.Host) { h.HoldSearches = nil }) // for others
 		partitioned.Store(true)
 		b := newWorldOver(a, "node-b", sharing(a))
 		pass(10 * time.Minute)
 		if o := b.op(d.Nonce); !b.engine.Leadership().Leads || o.State.InFlight() {
 			t.Fatalf("b: %+v, the op is %s", b.engine.Leadership(), o.State)
 		}
-		before := a.host.raised()
+		before := a.host.FenceCount()
 		partitioned.Store(false)
 		close(answered)
 		pass(10 * time.Minute)
-		if late := a.host.raised() - before; late != 0 {
+		if late := a.host.FenceCount() - before; late != 0 {
 			t.Errorf("fences raised by the superseded instance: got %d, want none", late)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -185,11 +186,11 @@ func TestSuccessorFencesFirst(t *testing.T) {
 			}
 		}
 		var order1 []string
-		b.host.search = func(*fakeHost, *op.Launching) host.TaskSearch {
+		b.host.Searcher = func(*hosttest.Host, *op.Launching) host.TaskSearch {
 			order1 = append(order1, "find")
 			return host.TaskSearch{Exact: true, Complete: true}
 		}
-		b.host.fence = func(*fakeHost, *op.Launching) host.Fence {
+		b.host.Fencer = func(*hosttest.Host, *op.Launching) host.Fence {
 			order1 = append(order1, "fence")
 			return host.Fence{Confirmed: true, Digest: "fenced"}
 		}
@@ -207,7 +208,7 @@ func TestSuccessorFencesFirst(t *testing.T) {
 		}
 		close(heldUp)
 		pass(3 * lease)
-		if n := a.host.launched(); n != 0 {
+		if n := a.host.LaunchCount(); n != 0 {
 			t.Errorf("requests sent: got %d, want none", n)
 		}
 		if a.engine.Leadership().Leads || !b.engine.Leadership().Leads {
@@ -224,7 +225,7 @@ func TestOpsRunOnceWhileLeaderChanges(t *testing.T) {
 		for i, d := range docs {
 			for _, w := range []*world{a, b} {
 				wg.Go(func() {
-					pass(time.Duration(i) * time.Second)
+					time.Sleep(time.Duration(i) * time.Second)
 					for range 200 {
 						ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 						got := w.engine.RunSignedJob(ctx, signed(t, d))
@@ -232,7 +233,7 @@ func TestOpsRunOnceWhileLeaderChanges(t *testing.T) {
 						if got.Outcome == job.AlreadyApplied {
 							return
 						}
-						pass(5 * time.Second)
+						time.Sleep(5 * time.Second)
 					}
 					t.Errorf("%s: not applied in time", d.Nonce.Short())
 				})
@@ -251,7 +252,7 @@ func TestOpsRunOnceWhileLeaderChanges(t *testing.T) {
 		}
 		wg.Wait()
 		for _, d := range docs {
-			if n := a.host.effects[d.Nonce]; n != 1 {
+			if n := a.host.Effects[d.Nonce]; n != 1 {
 				t.Errorf("effects of %s: got %d, want 1", d.Nonce.Short(), n)
 			}
 		}
@@ -281,7 +282,7 @@ func TestTwoInstancesWithoutLease(t *testing.T) {
 			if got := other.runToEnd(signed(t, d)); got.Outcome != job.AlreadyApplied && got.Outcome != job.Succeeded {
 				t.Errorf("%s: got %s (%s), want it applied", d.Nonce.Short(), got.Outcome, got.Detail)
 			}
-			if n := w.host.effects[d.Nonce]; n != 1 {
+			if n := w.host.Effects[d.Nonce]; n != 1 {
 				t.Errorf("effects of %s: got %d, want 1", d.Nonce.Short(), n)
 			}
 		}

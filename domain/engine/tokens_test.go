@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -53,19 +54,19 @@ func (h *tokenHost) Observe(_ context.Context, a host.Attempt) (op.Observed, err
 }
 
 func (h *tokenHost) Probe(ctx context.Context, l *op.Launching, exit string, log []string) (host.Finding, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.finding != nil {
-		return *h.finding, nil
+	h.Lock()
+	defer h.Unlock()
+	if h.Finding != nil {
+		return *h.Finding, nil
 	}
 	return h.stillHost.Probe(ctx, l, exit, log)
 }
 
 func (h *tokenHost) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (string, error) {
-	h.mu.Lock()
+	h.Lock()
 	h.kept[l.Credential] = host.KeptCredential{ID: l.Credential, Ends: time.Now().Add(time.Minute), Expires: a.ExpiresAt}
 	launch := h.launch
-	h.mu.Unlock()
+	h.Unlock()
 	if launch != nil {
 		return launch(l)
 	}
@@ -73,36 +74,36 @@ func (h *tokenHost) Launch(ctx context.Context, a host.Attempt, l *op.Launching)
 }
 
 func (h *tokenHost) Kept(context.Context) ([]host.KeptCredential, time.Time, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	h.Lock()
+	defer h.Unlock()
 	return slices.Collect(maps.Values(h.kept)), time.Now(), h.broken
 }
 
 func (h *tokenHost) Forget(_ context.Context, id string) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	h.Lock()
+	defer h.Unlock()
 	delete(h.kept, id)
 	h.removed = append(h.removed, id)
 	return h.broken
 }
 
 func (h *tokenHost) Retire(_ context.Context, id string) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	h.Lock()
+	defer h.Unlock()
 	h.void[id] = true
 	return h.broken
 }
 
 func (h *tokenHost) has(credential string) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	h.Lock()
+	defer h.Unlock()
 	_, there := h.kept[credential]
 	return there
 }
 
 func (h *tokenHost) count() int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	h.Lock()
+	defer h.Unlock()
 	return len(h.kept)
 }
 
@@ -110,7 +111,7 @@ func (h *tokenHost) count() int {
 func registerWorld(t *testing.T, opts ...option) (*world, *tokenHost) {
 	t.Helper()
 	h := &tokenHost{
-		stillHost: &stillHost{fakeHost: newFakeHost(), seen: web3()}, kept: make(map[string]host.KeptCredential), void: make(map[string]bool),
+		stillHost: newStillHost(web3()), kept: make(map[string]host.KeptCredential), void: make(map[string]bool),
 	}
 	w := newWorld(t)
 	w.stop()
@@ -131,8 +132,8 @@ func registered(w *world, h *tokenHost) option {
 		c.RecoverEvery = 20 * time.Second
 		c.RollbackDetection.Register, c.RollbackDetection.Announced = h, announcedIn(w.memory)
 		c.RollbackDetection.HostFull = func(context.Context) error {
-			h.mu.Lock()
-			defer h.mu.Unlock()
+			h.Lock()
+			defer h.Unlock()
 			return h.full
 		}
 	}
@@ -208,8 +209,8 @@ func TestWhenCredentialsAreRemoved(t *testing.T) {
 		},
 		"ended by recovery": {
 			do: func(w *world, h *tokenHost) string {
-				h.search = finds(host.TaskSearch{Exact: true, Complete: true})
-				h.finding = found(op.EffectNone, "as it was")
+				h.Searcher = finds(host.TaskSearch{Exact: true, Complete: true})
+				h.Finding = found(op.EffectNone, "as it was")
 				h.launch = lost
 				credential := startGuest(w, 105)
 				h.launch = nil
@@ -223,7 +224,7 @@ func TestWhenCredentialsAreRemoved(t *testing.T) {
 		},
 		"op in flight": {
 			do: func(w *world, h *tokenHost) string {
-				h.search = finds(host.TaskSearch{Exact: true})
+				h.Searcher = finds(host.TaskSearch{Exact: true})
 				h.launch = lost
 				defer func() { h.launch = nil }()
 				return startGuest(w, 105)
@@ -270,15 +271,15 @@ func TestWhenCredentialsAreRemoved(t *testing.T) {
 func TestCredentialStaysWhileFenceStands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, h := registerWorld(t, func(c *engine.Config) { c.Timing = journal.DefaultIntervals(); c.Timing.LiftFence = 4 * time.Hour })
-		h.change(func(f *fakeHost) {
-			f.search = finds(host.TaskSearch{Exact: true, Complete: true})
-			f.finding = found(op.EffectNone, "as it was")
+		h.Do(func(f *hosttest.Host) {
+			f.Searcher = finds(host.TaskSearch{Exact: true, Complete: true})
+			f.Finding = found(op.EffectNone, "as it was")
 			h.launch = func(*op.Launching) (string, error) { return "", errors.New("connection reset") }
 		})
-		h.protects()
+		h.ProtectWhenFenced()
 		credential := destroyGuest(w, 105)
 		pass(5 * time.Minute)
-		h.change(func(f *fakeHost) { h.launch, f.finding = nil, nil })
+		h.Do(func(f *hosttest.Host) { h.launch, f.Finding = nil, nil })
 		destroyGuest(w, 106)
 		if o := w.op(order(pictureOf(105)).Nonce); !o.FenceStands() {
 			t.Fatalf("the op is %s, want its fence to stand", o.State)
@@ -299,12 +300,12 @@ func TestNoCredentialIsRemovedDuringDestroy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, h := registerWorld(t)
 		t.Log("an op waits for people")
-		h.change(func(f *fakeHost) {
-			f.search = finds(host.TaskSearch{Exact: true})
+		h.Do(func(f *hosttest.Host) {
+			f.Searcher = finds(host.TaskSearch{Exact: true})
 			h.launch = func(*op.Launching) (string, error) { return "", errors.New("connection reset") }
 		})
 		waits := destroyGuest(w, 101)
-		h.change(func(*fakeHost) { h.launch = nil })
+		h.Do(func(*hosttest.Host) { h.launch = nil })
 		for range 3 {
 			startGuest(w, 105)
 		}
@@ -317,15 +318,15 @@ func TestNoCredentialIsRemovedDuringDestroy(t *testing.T) {
 		}
 
 		t.Log("another guest is being destroyed, for an hour")
-		h.change(func(f *fakeHost) {
+		h.Do(func(f *hosttest.Host) {
 			h.launch = func(*op.Launching) (string, error) {
 				return "UPID-long", nil
 			}
-			f.tasks["UPID-long"] = host.Task{Phase: host.TaskActive}
+			f.Tasks["UPID-long"] = host.Task{Phase: host.TaskActive}
 		})
 		w.wantOutcome(w.engine.RunSignedJob(context.Background(), signed(t, order(pictureOf(106)))), job.InFlight)
 		pass(time.Minute)
-		h.change(func(*fakeHost) { h.launch = nil })
+		h.Do(func(*hosttest.Host) { h.launch = nil })
 		for range 3 {
 			startGuest(w, 105)
 		}
@@ -333,7 +334,7 @@ func TestNoCredentialIsRemovedDuringDestroy(t *testing.T) {
 		if got := h.count(); got != 6 {
 			t.Errorf("while it runs: got %d credentials, want all 6", got)
 		}
-		h.change(func(f *fakeHost) { f.tasks["UPID-long"] = host.Task{Phase: host.TaskEnded, ExitStatus: "OK"} })
+		h.Do(func(f *hosttest.Host) { f.Tasks["UPID-long"] = host.Task{Phase: host.TaskEnded, ExitStatus: "OK"} })
 		pass(10 * time.Minute)
 		if got := h.count(); got != 3 {
 			t.Errorf("after it: got %d credentials, want those of the two destroys and the newest", got)
@@ -403,7 +404,7 @@ func TestNewestCredentialIsLastOnRecord(t *testing.T) {
 		w.store.Before = func(c storetest.AppendCall) {
 			if c.Events[0].Type == op.TypeLaunching && met.CompareAndSwap(false, true) {
 				close(slow)
-				pass(5 * time.Second)
+				time.Sleep(5 * time.Second)
 			}
 		}
 		last := make(chan string)
@@ -436,7 +437,7 @@ func TestAcceptedCredentialsAreRemoved(t *testing.T) {
 				return known(ctx, id)
 			}
 		})
-		h.change(func(*fakeHost) {
+		h.Do(func(*hosttest.Host) {
 			for id := range accepted {
 				h.kept[id] = host.KeptCredential{ID: id, Ends: time.Unix(1, 0), Expires: time.Now().Add(time.Hour)}
 			}
@@ -466,14 +467,14 @@ func TestCredentialsWhileLaunchingIsSuspended(t *testing.T) {
 			}
 		}
 		fill()
-		h.change(func(*fakeHost) { h.full = errors.New("user.cfg is full: remove unneeded entries") })
+		h.Do(func(*hosttest.Host) { h.full = errors.New("user.cfg is full: remove unneeded entries") })
 		pass(2 * time.Minute)
 		a := w.runToEnd(signed(t, order(pictureOf(107))))
 		w.wantOutcome(a, job.Unavailable)
 		if !strings.Contains(a.Detail, "remove unneeded entries") || h.count() != 1 {
 			t.Errorf("full: got %q and %d credentials, want the remedy, and one left", a.Detail, h.count())
 		}
-		h.change(func(*fakeHost) { h.full = nil })
+		h.Do(func(*hosttest.Host) { h.full = nil })
 		pass(2 * time.Minute)
 		fill()
 		foreign = []string{"writ@pve!w-stranger-1"}
@@ -497,12 +498,12 @@ func TestRemovalOfCredentialsIsRetried(t *testing.T) {
 		for range 5 {
 			startGuest(w, 105)
 		}
-		h.change(func(*fakeHost) { h.broken = errors.New("596") })
+		h.Do(func(*hosttest.Host) { h.broken = errors.New("596") })
 		pass(2 * time.Minute)
 		if n := h.count(); n != 5 {
 			t.Errorf("while the host does not answer: got %d, want all", n)
 		}
-		h.change(func(*fakeHost) { h.broken = nil })
+		h.Do(func(*hosttest.Host) { h.broken = nil })
 		pass(31 * time.Second)
 		w.stop()
 		t.Log("another process goes on, and the one before wakes up once more")

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -25,7 +26,7 @@ func TestVoid(t *testing.T) {
 	}{
 		"never seen": {func(*world, job.Submission) {}, job.Voided, "OpVoided"},
 		"failed without effect": {func(w *world, sub job.Submission) {
-			w.host.onLaunch = func(*fakeHost, *op.Launching) (string, error) { return "", host.Definite(errors.New("no")) }
+			w.host.Launcher = func(*hosttest.Host, *op.Launching) (string, error) { return "", host.Definite(errors.New("no")) }
 			w.runToEnd(sub)
 		}, job.Voided, "OpStarted OpLaunching OpFailed OpVoided"},
 		"voided before": {func(w *world, sub job.Submission) {
@@ -33,7 +34,7 @@ func TestVoid(t *testing.T) {
 		}, job.Voided, "OpVoided"},
 		"applied": {succeed, job.Succeeded, "OpStarted OpLaunching OpTaskRunning OpSucceeded"},
 		"in flight": {func(w *world, sub job.Submission) {
-			w.host.onLaunch = timeout
+			w.host.Launcher = timeout
 			w.runToEnd(sub)
 		}, job.InFlight, "OpStarted OpLaunching"},
 	}
@@ -43,7 +44,7 @@ func TestVoid(t *testing.T) {
 				w := newWorld(t)
 				d := order(web3())
 				tt.before(w, signed(t, d))
-				launched := w.host.launched()
+				launched := w.host.LaunchCount()
 				w.wantOutcome(w.engine.Void(ctx, d.Nonce, "alice", "ticket closed"), tt.want)
 				w.wantTypes(d.Nonce, strings.Fields(tt.events)...)
 				if tt.want != job.Voided {
@@ -51,8 +52,8 @@ func TestVoid(t *testing.T) {
 				}
 				got := w.runToEnd(signed(t, d))
 				w.wantOutcome(got, job.RefusedByGate)
-				if got.Reason != gate.NonceSpent || w.host.launched() != launched {
-					t.Errorf("delivered after it was voided: got %s, %d launches", got.Reason, w.host.launched()-launched)
+				if got.Reason != gate.NonceSpent || w.host.LaunchCount() != launched {
+					t.Errorf("delivered after it was voided: got %s, %d launches", got.Reason, w.host.LaunchCount()-launched)
 				}
 			})
 		})
@@ -69,7 +70,7 @@ func TestVoidRacesWithSubmission(t *testing.T) {
 			wg.Go(func() { ran = w.runToEnd(signed(t, d)) })
 			wg.Go(func() { voided = w.engine.Void(context.Background(), d.Nonce, "alice", "changed my mind") })
 			wg.Wait()
-			effects := w.host.effects[d.Nonce]
+			effects := w.host.Effects[d.Nonce]
 			switch voided.Outcome { //nolint:exhaustive // voided or not
 			case job.Voided:
 				if effects != 0 || ran.Outcome != job.RefusedByGate {

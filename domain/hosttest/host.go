@@ -2,19 +2,12 @@
 package hosttest
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net/url"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/writ-pve/writ/domain/class"
-	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -23,71 +16,129 @@ import (
 type Host struct {
 	// Hold, if set, keeps tasks running until it is closed.
 	Hold chan struct{}
-	// Exit is the exit status of tasks; OK if it is empty.
+	// Exit, if set, replaces the exit status of tasks.
 	Exit string
 	// Lossy loses all requests on their way, and no fence is confirmed.
 	Lossy atomic.Bool
 
 	// OnLaunch, if set, runs before a request takes effect. After an error, the answer gets lost.
 	OnLaunch func(n op.Nonce) error
-	// OnLook, if set, runs before an op observes its guest.
-	OnLook func()
+	// OnFacts, if set, runs before the gate gets its facts.
+	OnFacts func()
+	// OnLook, if set, runs before an op observes its guest. OnSurvey does the same, except for last looks.
+	OnLook   func()
+	OnSurvey func(context.Context)
 
-	mu       sync.Mutex // guards what follows
-	guests   map[int]op.Observed
+	// The mutex guards what follows. While a service runs, change it with Do.
+	sync.Mutex
+	Guests  map[int]op.Observed
+	Tasks   map[string]host.Task // by UPID
+	Effects map[op.Nonce]int     // how many requests of an op took effect
+	Fenced  map[string]bool      // the op ids whose fence is confirmed
+	Fences  int                  // calls of Fence that the host answered
+	Lifts   int                  // protections that were lifted
+	Overlap bool                 // two requests for one guest were in flight at once
+
+	// Failures says how many more calls of a method fail.
+	Failures map[string]int
+	// Launcher, if set, handles requests in place of the host. It runs without the lock.
+	Launcher func(*Host, *op.Launching) (string, error)
+	// Searcher and Fencer, if set, answer FindTasks and Fence. They run under the lock, and so does OnProbe.
+	Searcher func(*Host, *op.Launching) host.TaskSearch
+	Fencer   func(*Host, *op.Launching) host.Fence
+	OnProbe  func(exit string)
+	// Finding, if set, is the result of every probe.
+	Finding *host.Finding
+	// HoldSearches, if set, keeps FindTasks from answering until it is closed.
+	HoldSearches chan struct{}
+	// ForgetsTasks makes the host forget each task after the first question about it.
+	ForgetsTasks bool
+	// Undated leaves the node's time out of observations, as older versions did.
+	Undated bool
+	// CannotLift keeps protections from being lifted, as a guest's lock does.
+	CannotLift bool
+
 	made     int
 	launches []Launch
+	owners   map[string]string // op ids by UPID
+	inFlight map[int]int       // requests by VMID
 }
 
 // A Launch is a request that reached the host.
 type Launch struct {
-	Nonce op.Nonce
-	At    time.Time
-	Guest op.Observed // as the request found it
+	Nonce     op.Nonce
+	At        time.Time
+	Guest     op.Observed // as the request found it
+	Attempt   host.Attempt
+	Announced *op.Launching
 }
 
 // New returns a host without guests.
-func New() *Host { return &Host{guests: make(map[int]op.Observed)} }
+func New() *Host {
+	return &Host{
+		Guests: make(map[int]op.Observed), Tasks: make(map[string]host.Task), Effects: make(map[op.Nonce]int),
+		Fenced: make(map[string]bool), Failures: make(map[string]int), owners: make(map[string]string), inFlight: make(map[int]int),
+	}
+}
+
+// Do calls f under the host's lock.
+func (h *Host) Do(f func(*Host)) {
+	h.Lock()
+	defer h.Unlock()
+	f(h)
+}
+
+// Put adds a guest, and replaces any other with its VMID.
+func (h *Host) Put(g op.Observed) {
+	h.Do(func(h *Host) { h.Guests[g.VMID] = g })
+}
+
+// fail uses up one of a method's failures. The caller holds the lock.
+func (h *Host) fail(method string) error {
+	if h.Failures[method] == 0 {
+		return nil
+	}
+	h.Failures[method]--
+	return fmt.Errorf("%s: connection refused", method)
+}
 
 // Make makes a new guest, and replaces any other with the VMID.
 func (h *Host) Make(vmid int) op.Observed {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	h.Lock()
+	defer h.Unlock()
 	h.made++
-	h.guests[vmid] = op.Observed{
+	h.Guests[vmid] = op.Observed{
 		Found: true, Node: "pve1", Type: op.QEMU, VMID: vmid, Name: "ci", SMBIOSUUID: fmt.Sprintf("00000000-0000-4000-8000-%012x", h.made),
 		Volumes: []string{fmt.Sprintf("local-lvm:vm-%d-disk-0", vmid)}, Digest: fmt.Sprintf("%040x", h.made), Status: "stopped", NodeOnline: true, Quorate: true,
 	}
-	return h.guests[vmid]
+	return h.Guests[vmid]
 }
 
 // Change changes a guest, or makes one.
 func (h *Host) Change(vmid int, change func(*op.Observed)) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	g := h.guests[vmid]
+	h.Lock()
+	defer h.Unlock()
+	g := h.Guests[vmid]
 	change(&g)
-	h.guests[vmid] = g
+	h.Guests[vmid] = g
 }
 
 // See returns a guest.
 func (h *Host) See(vmid int) op.Observed {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.guests[vmid]
-}
-
-// Launches returns the requests that reached the host, oldest first.
-func (h *Host) Launches() []Launch {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return append([]Launch(nil), h.launches...)
+	h.Lock()
+	defer h.Unlock()
+	return h.Guests[vmid]
 }
 
 // Facts implements host.Host.
 func (h *Host) Facts(_ context.Context, t op.Target) (op.Facts, error) {
-	g := h.See(t.Guest.VMID)
-	return op.Facts{Found: g.Found, Node: g.Node, Name: g.Name, Storages: []string{"local-lvm"}}, nil
+	if h.OnFacts != nil {
+		h.OnFacts()
+	}
+	h.Lock()
+	defer h.Unlock()
+	g := h.Guests[t.Guest.VMID]
+	return op.Facts{Found: g.Found, Node: g.Node, Name: g.Name, Storages: []string{"local-lvm"}}, h.fail("Facts")
 }
 
 // ReadGuest implements request.Host.
@@ -125,112 +176,4 @@ func (*Host) LacksIdentity(_ context.Context, _ op.Intent, seen op.Observed) str
 		return "it has no SMBIOS UUID"
 	}
 	return ""
-}
-
-// Task implements host.Host.
-func (h *Host) Task(context.Context, string) (host.Task, error) {
-	if h.Hold != nil {
-		select {
-		case <-h.Hold:
-		default:
-			return host.Task{Phase: host.TaskActive}, nil
-		}
-	}
-	return host.Task{Phase: host.TaskEnded, ExitStatus: cmp.Or(h.Exit, "OK")}, nil
-}
-
-// Observe implements host.Executor.
-func (h *Host) Observe(_ context.Context, a host.Attempt) (op.Observed, error) {
-	if h.OnLook != nil {
-		h.OnLook()
-	}
-	seen := h.See(a.Intent.Target.Guest.VMID)
-	seen.NodeTime = time.Now().Unix()
-	return seen, nil
-}
-
-// Request implements host.Executor.
-func (*Host) Request(a host.Attempt, seen op.Observed) (op.Request, string, error) {
-	r, p, query := a.Intent.About().Requests[class.VM], a.Intent.Params, make(url.Values)
-	names := strings.NewReplacer("{node}", seen.Node, "{vmid}", strconv.Itoa(a.Intent.Target.Guest.VMID), "{snapshot}", p.Snapshot, "{storage}", p.Storage)
-	for name, value := range r.Must {
-		query.Set(name, names.Replace(value))
-	}
-	return op.Request{Method: r.Method, Path: names.Replace(r.Path), Query: query.Encode()}, "writ@pve!launch", nil
-}
-
-var errLost = errors.New("the connection broke")
-
-func upid(l *op.Launching) string {
-	task := l.Class.On(l.Target).Requests[class.VM].Task
-	return fmt.Sprintf("UPID:pve1:%s:%s:%08X:%s:%d:writ@pve!launch:", strings.ToUpper(l.OpID[:8]), strings.ToUpper(l.OpID[8:16]), l.At.Unix(), task, l.Target.Guest.VMID)
-}
-
-// Launch implements host.Executor.
-func (h *Host) Launch(_ context.Context, _ host.Attempt, l *op.Launching) (string, error) {
-	if h.Lossy.Load() {
-		return "", errLost
-	}
-	lost := error(nil)
-	if h.OnLaunch != nil {
-		lost = h.OnLaunch(l.Nonce)
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.launches = append(h.launches, Launch{Nonce: l.Nonce, At: clocktest.Clock{}.Now(), Guest: h.guests[l.Target.Guest.VMID]})
-	switch {
-	case l.Class == op.GuestStop || l.Class == op.GuestShutdown:
-		g := h.guests[l.Target.Guest.VMID]
-		g.Status, g.PID, g.Uptime = "stopped", 0, 0
-		h.guests[l.Target.Guest.VMID] = g
-	case !l.Class.Benign():
-		delete(h.guests, l.Target.Guest.VMID)
-	}
-	if lost != nil {
-		return "", errors.Join(errLost, lost)
-	}
-	return upid(l), nil
-}
-
-// Launched returns how many requests of an op reached the host.
-func (h *Host) Launched(n op.Nonce) (times int) {
-	for _, l := range h.Launches() {
-		if l.Nonce == n {
-			times++
-		}
-	}
-	return times
-}
-
-// FindTasks implements host.Executor.
-func (h *Host) FindTasks(_ context.Context, l *op.Launching) (host.TaskSearch, error) {
-	s := host.TaskSearch{Exact: true, Complete: true}
-	if h.Launched(l.Nonce) > 0 {
-		s.UPIDs = []string{upid(l)}
-	}
-	return s, nil
-}
-
-// Fence implements host.Executor.
-func (h *Host) Fence(_ context.Context, l *op.Launching, _ *op.Fenced) (host.Fence, error) {
-	if h.Lossy.Load() {
-		return host.Fence{Reasons: []string{"node pve1 does not answer"}}, nil
-	}
-	return host.Fence{Confirmed: true, Digest: h.See(l.Target.Guest.VMID).Digest}, nil
-}
-
-// LiftFence implements host.Executor.
-func (*Host) LiftFence(context.Context, *op.Launching, *op.Fenced, time.Time) (host.Lifting, error) {
-	return host.Lifting{State: host.Lifted}, nil
-}
-
-// PrecedesEffect implements host.Executor.
-func (*Host) PrecedesEffect(exit string) bool { return strings.Contains(exit, "locked") }
-
-// Probe implements host.Executor.
-func (h *Host) Probe(_ context.Context, l *op.Launching, _ string, _ []string) (host.Finding, error) {
-	if h.Launched(l.Nonce) == 0 {
-		return host.Finding{Evidence: op.Evidence{Effect: op.EffectNone, Reasons: []string{"the guest is as it was"}}}, nil
-	}
-	return host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"no such guest any more"}}}, nil
 }
