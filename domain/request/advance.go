@@ -139,7 +139,8 @@ func (a *advance) gather(ctx context.Context) error {
 	if l.Op, err = a.loadOp(ctx, g.Request); err != nil {
 		return unavailable("its op can't be read: %s", journal.Redacted(g.Request, err))
 	}
-	if err := a.gatherApprovals(now); err != nil {
+	l.Approvals = len(h.Approvals)
+	if l.ApprovedAt, err = a.approvedSince(ctx, h, g, a.policy, now); err != nil {
 		return err
 	}
 	if g.State == bin.StateEntering {
@@ -167,28 +168,6 @@ func (a *advance) gather(ctx context.Context) error {
 	a.gatherService(ctx)
 	a.gatherTerms(now)
 	return nil
-}
-
-// gatherApprovals counts the order's approvals by the policy in force. A new policy can make them enough, too.
-func (a *advance) gatherApprovals(now time.Time) error {
-	h, l := a.request, &a.look
-	if l.Approvals, l.ApprovedAt = len(h.Approvals), (time.Time{}); l.Approvals == 0 {
-		return nil
-	}
-	count, err := h.count(now, a.policy)
-	a.follow(a.guest.Stream, func(f *follower) {
-		switch last := h.Approvals[l.Approvals-1].At; {
-		case !count.Enough:
-			f.tooFew = true
-		case f.tooFew:
-			f.tooFew, f.enoughAt, l.ApprovedAt = false, now, now
-		case f.enoughAt.After(last):
-			l.ApprovedAt = f.enoughAt
-		default:
-			l.ApprovedAt = last
-		}
-	})
-	return err
 }
 
 // gatherService adds what this process knows.

@@ -85,12 +85,21 @@ func (r *Recycled) measure() {
 	}
 }
 
-// UsesBin reports whether the policy puts guests into the recycle bin, or some are there. Only the leader knows the latter.
+// usesBinTimeout limits how long a page waits while the list of guests is being rebuilt.
+const usesBinTimeout = time.Second
+
+// UsesBin reports whether the policy puts guests into the recycle bin, or some are there.
 func (d *Desk) UsesBin(ctx context.Context) bool {
 	if p, err := d.policy(ctx); err == nil && p.Document().HasUndo() {
 		return true
 	}
-	return len(d.openWith(func(p *place) bool { return p.inBin })) > 0
+	ctx, cancel := context.WithTimeout(ctx, usesBinTimeout)
+	defer cancel()
+	streams, _ := d.cfg.Guests(ctx) // the page works without the recycle bin
+	return slices.ContainsFunc(streams, func(stream string) bool {
+		g, err := d.loadGuest(ctx, stream)
+		return err == nil && g.InBin()
+	})
 }
 
 // InBin returns the guests in the recycle bin that the caller may see, the next to be destroyed first.

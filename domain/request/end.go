@@ -138,7 +138,9 @@ func (d *Desk) judge(ctx context.Context, epoch uint64, h History) (op.Op, Event
 		if end := d.ending(h, epoch, &o); end != nil {
 			return o, end, nil
 		}
-		if why := d.stopFailed(ctx, h); why != "" {
+		why, unrecorded := d.stopFailed(ctx, h)
+		// The shutdown's record may still be delayed. A void nonce keeps it from stopping the guest for nothing.
+		if why != "" && (!unrecorded || d.void(ctx, h.Order.After, bin.ByStop, why) == nil) {
 			if err := d.void(ctx, n, bin.ByStop, why); err != nil {
 				return o, nil, err
 			}

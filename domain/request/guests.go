@@ -36,9 +36,6 @@ type follower struct {
 	keep   *bin.Kept // that may not be on record
 	keepOf op.Nonce  // the order that it ends
 
-	tooFew   bool      // the order had approvals, but not enough
-	enoughAt time.Time // when that ended
-
 	witnessed uint64 // the revision that the host's register has
 	witnessAt time.Time
 }

@@ -201,7 +201,10 @@ func (w *world) onGuest(ctx context.Context, vmid int, since time.Time) ([]op.No
 	all, err := w.ops(ctx)
 	return slices.DeleteFunc(all, func(n op.Nonce) bool {
 		o := w.op(n)
-		return o.Started == nil || o.Started.Target.Owner() != vmid || !o.State.InFlight() && o.Since.Before(since)
+		if o.Started == nil || o.Started.Target.Guest == nil { // the real list has no ops on volumes
+			return true
+		}
+		return o.Started.Target.Guest.VMID != vmid || !o.State.InFlight() && o.Since.Before(since)
 	}), err
 }
 

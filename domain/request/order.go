@@ -122,6 +122,13 @@ func (d *Desk) needsApproval(h History, g bin.Guest) bool {
 	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || kept && (asked == nil || asked.ByTool))
 }
 
+// mayBeRetryOfTool reports whether a tool may have requested a kept guest that has another identity by now. Only the call that
+// made the request said so (Asked.Kept). Without that call's draft, every keep under the VMID counts.
+func (d *Desk) mayBeRetryOfTool(h History, g bin.Guest) bool {
+	unapproved := h.inBin() && !h.Order.AtOnce && len(h.Approvals) == 0
+	return unapproved && len(g.Keeps) > 0 && isHostUser(h.Made.AskedBy) && d.remembered(h.Made.Nonce).order == nil
+}
+
 // enter makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.
 func (d *Desk) enter(ctx context.Context, epoch uint64, h History) (bin.Guest, error) {
 	for {
@@ -133,7 +140,11 @@ func (d *Desk) enter(ctx context.Context, epoch uint64, h History) (bin.Guest, e
 			d.follow(g.Stream, func(*follower) {})
 			return g, nil
 		}
-		if ready, err := d.mayEnter(ctx, h, g); !ready || err != nil {
+		switch ready, err := d.mayEnter(ctx, h, g); {
+		case errors.Is(err, errKeepPending):
+			d.wake(g.Stream)
+			return g, nil
+		case !ready || err != nil:
 			return g, err
 		}
 		order := d.orderOf(h)
@@ -154,6 +165,10 @@ func (d *Desk) enter(ctx context.Context, epoch uint64, h History) (bin.Guest, e
 	}
 }
 
+// errKeepPending means that a guest's keep has begun, and isn't on record yet.
+var errKeepPending = errors.New("the guest is being kept")
+
+// mayEnter reports whether a request is to become its guest's order now.
 func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, error) {
 	if g.State == bin.StateDestroying || g.State == bin.StateLeaving {
 		return false, nil
@@ -171,8 +186,7 @@ func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, erro
 			return false, unavailable("the op of the guest's order can't be read: %s", journal.Redacted(g.Request, err))
 		}
 		if bin.Keeps(&current) || d.following(g.Stream).keepOf == g.Request {
-			d.wake(g.Stream)
-			return false, nil
+			return false, errKeepPending
 		}
 	}
 	// The stream is read again here. If it has changed, the append fails.
@@ -185,6 +199,10 @@ func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, erro
 		return false, unavailable("its op can't be read: %s", journal.Redacted(h.Made.Nonce, err))
 	case o.State == op.StateSucceeded:
 		return false, nil
+	case o.State == op.Absent && d.mayBeRetryOfTool(h, g):
+		// Only an approval marks its guest, unless the guest has the marks already.
+		stay, err := d.loadStay(ctx, h)
+		return err == nil && stay.SetAside != nil, err
 	case !h.Order.AtOnce:
 		if o.State != op.StateVoided || bin.IsCaller(o.Voided.VoidedBy) {
 			return true, nil // a caller's void is a keep, which only the guest's stream records

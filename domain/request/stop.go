@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/journal"
@@ -59,38 +58,39 @@ func without(obstacles []string, fields ...string) []string {
 }
 
 // stopFailed returns why an op can't run any more because its guest's shutdown has ended without success; empty if it still
-// can.
-func (d *Desk) stopFailed(ctx context.Context, h History) string {
+// can, or if the shutdown can't be read. Unrecorded reports that the shutdown has no request on record.
+func (d *Desk) stopFailed(ctx context.Context, h History) (why string, unrecorded bool) {
 	if h.Order.After == "" {
-		return ""
+		return "", false
 	}
 	stop, err := d.loadOp(ctx, h.Order.After)
-	switch {
-	case err != nil || job.Stopped(&stop, h.Order.Target.Guest):
-		return ""
-	case interrupted(&stop): // it is retried while its request is open
-		if asked, err := Load(ctx, d.cfg.Store, h.Order.After); err == nil && asked.End != nil {
-			return "the guest's shutdown could not start in time: make a new request"
-		}
-	case stop.State == op.StateVoided:
-		return "the guest's shutdown was withdrawn: " + stop.Voided.Reason
-	case stop.State == op.StateFailed || stop.State == op.StateFailedClean:
-		return fmt.Sprintf("the guest's shutdown has failed: %s; if it ignores shutdowns, request this again with force_stop", stop.Failed.Message)
-	case stop.State == op.StateSucceeded:
-		return fmt.Sprintf("%s %s did not stop this guest", stop.Started.Class, h.Order.After.Short())
-	case stop.State == op.Absent:
-		switch asked, err := Load(ctx, d.cfg.Store, h.Order.After); {
-		case err != nil:
-		case asked.State == StateExpired:
-			return "the guest's shutdown was not approved in time"
-		case asked.State == "" && d.cfg.Clock.Now().Sub(h.Made.At) >= recordBoth:
-			// Its record may still be delayed. A void nonce keeps it from stopping the guest for nothing.
-			if d.void(ctx, h.Order.After, bin.ByStop, neverStops) == nil {
-				return neverStops
-			}
+	if err != nil || job.Stopped(&stop, h.Order.Target.Guest) {
+		return "", false
+	}
+	var itsRequest History
+	if interrupted(&stop) || stop.State == op.Absent {
+		if itsRequest, err = Load(ctx, d.cfg.Store, h.Order.After); err != nil {
+			return "", false
 		}
 	}
-	return ""
+	switch {
+	case interrupted(&stop): // it is retried while its request is open
+		if itsRequest.End != nil {
+			why = "the guest's shutdown could not start in time: make a new request"
+		}
+	case stop.State == op.StateVoided:
+		why = "the guest's shutdown was withdrawn: " + stop.Voided.Reason
+	case stop.State == op.StateFailed || stop.State == op.StateFailedClean:
+		why = fmt.Sprintf("the guest's shutdown has failed: %s; if it ignores shutdowns, request this again with force_stop", stop.Failed.Message)
+	case stop.State == op.StateSucceeded:
+		why = fmt.Sprintf("%s %s did not stop this guest", stop.Started.Class, h.Order.After.Short())
+	case stop.State != op.Absent:
+	case itsRequest.State == StateExpired:
+		why = "the guest's shutdown was not approved in time"
+	case itsRequest.State == "" && d.cfg.Clock.Now().Sub(h.Made.At) >= recordBoth:
+		return neverStops, true
+	}
+	return why, false
 }
 
 const waitsForStop = "it waits until the guest has been shut down"

@@ -148,7 +148,7 @@ func (d *Desk) tendWait(ctx context.Context, epoch uint64, h History) error {
 	return err
 }
 
-// expire ends a request whose document has expired. If enough people had signed, the op's claim may still be on its way
+// expire ends a request whose document has expired. If its approvals were ever enough, the op's claim may still be on its way
 // to the ledger. Then it voids the nonce first, which either precedes the claim or finds it. An op on record can't start
 // again after that time. It isn't voided, because that would leave its guest protected.
 func (d *Desk) expire(ctx context.Context, epoch uint64, h History) error {
@@ -156,22 +156,16 @@ func (d *Desk) expire(ctx context.Context, epoch uint64, h History) error {
 	if err != nil || closed.State != StateOpen {
 		return err
 	}
-	if len(h.Approvals) > 0 {
-		p, err := d.policy(ctx)
-		if err != nil {
+	submitted, err := d.mayHaveBeenSubmitted(ctx, h)
+	if err != nil {
+		return err
+	}
+	if submitted {
+		if err := d.void(ctx, h.Made.Nonce, byExpiry, "its request has expired"); err != nil {
 			return err
 		}
-		count, err := h.count(h.Order.ExpiresAt.Add(-time.Second), p)
-		if err != nil {
-			return err
-		}
-		if count.Enough || d.remembered(h.Made.Nonce).said != "" {
-			if err := d.void(ctx, h.Made.Nonce, byExpiry, "its request has expired"); err != nil {
-				return err
-			}
-			_, _, err := d.close(ctx, epoch, h.Made.Nonce)
-			return err
-		}
+		_, _, err := d.close(ctx, epoch, h.Made.Nonce)
+		return err
 	}
 	_, err = d.update(ctx, h.Made.Nonce, func(now History) (Event, error) {
 		if now.events() != h.events() {
