@@ -49,3 +49,24 @@ func TestClockSetBack(t *testing.T) {
 		s.want(s.guest(107), 0, "revoked")
 	})
 }
+
+func TestOrderCountsAgainAfterAWrongClockIsCorrected(t *testing.T) {
+	in(t, func(s *site) {
+		clock := &lateClock{by: -10 * 365 * 24 * time.Hour}
+		book := standing.NewBook(s.Store, clock)
+		if _, err := book.History(context.Background(), s.order.Nonce); err != nil {
+			t.Fatal(err)
+		}
+		clock.by = 0
+		desk, err := standing.NewDesk(standing.Config{
+			Identity: journal.Identity{Site: standingtest.Site(), Instance: "node-a"}, Store: s.Store, Book: book, Policies: s.Policies,
+			Engine: s.Engine, Host: s.Host, Clock: clock, Room: func() error { return nil },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := desk.Order(context.Background(), s.guest(105)); err != nil {
+			t.Errorf("got %v, want the op covered", err)
+		}
+	})
+}

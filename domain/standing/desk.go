@@ -128,14 +128,14 @@ type Book struct {
 
 	mu     sync.Mutex // guards what follows
 	orders map[op.Nonce]*journal.Journal[History]
-	over   map[op.Nonce]bool // these ended so long ago that no op depends on them any more
+	ends   map[op.Nonce]time.Time // as last read; a later void only makes an order end earlier
 }
 
 // NewBook returns the book of a ledger.
 func NewBook(store eventstore.Store, clock journal.Clock) *Book {
 	return &Book{
 		store: store, clock: clock, register: journal.New(store, clock, registerStream()),
-		orders: make(map[op.Nonce]*journal.Journal[History]), over: make(map[op.Nonce]bool),
+		orders: make(map[op.Nonce]*journal.Journal[History]), ends: make(map[op.Nonce]time.Time),
 	}
 }
 
@@ -172,10 +172,10 @@ func (b *Book) Registry(ctx context.Context) (Registry, error) { return b.regist
 // History returns the history of a listed standing order.
 func (b *Book) History(ctx context.Context, order op.Nonce) (History, error) {
 	h, err := b.order(order).Read(ctx)
-	if err == nil && h.endedBefore(b.clock.Now().Add(-gate.NumberRests-2*gate.LaunchWithin)) {
+	if end := h.end(); err == nil && !end.IsZero() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.over[order] = true
+		b.ends[order] = end
 	}
 	return h, err
 }
@@ -186,18 +186,27 @@ func (b *Book) of(ctx context.Context, client string) ([]op.Nonce, error) {
 	if err != nil {
 		return nil, err
 	}
+	// No op depends on an order that ended before then. Each call reads the clock, which may have been set back.
+	longAgo := b.clock.Now().Add(-gate.NumberRests - 2*gate.LaunchWithin)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var orders []op.Nonce
 	for i := len(r.Orders) - 1; i >= 0; i-- {
-		if l := r.Orders[i]; l.Client == client && !b.over[l.Order] {
+		l := r.Orders[i]
+		if end, known := b.ends[l.Order]; l.Client == client && (!known || !end.Before(longAgo)) {
 			orders = append(orders, l.Order)
 		}
 	}
 	return orders, nil
 }
 
-// endedBefore reports whether the order was void or expired before a time.
-func (h History) endedBefore(at time.Time) bool {
-	return h.Voided != nil && h.Voided.At.Before(at) || h.Order != nil && h.Order.Unverified().ExpiresAt.Before(at)
+// end returns when the order was voided or expires, whichever is earlier; zero if neither is on record.
+func (h History) end() (at time.Time) {
+	if h.Order != nil {
+		at = h.Order.Unverified().ExpiresAt
+	}
+	if h.Voided != nil && (at.IsZero() || h.Voided.At.Before(at)) {
+		at = h.Voided.At
+	}
+	return at
 }
