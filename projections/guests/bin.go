@@ -28,6 +28,7 @@ type Bin struct {
 	guests map[int]*bin.Guest // replaced, never changed; nil until the view was read
 	from   eventstore.Cursor
 	tryAt  time.Time
+	failed error // of the last update
 }
 
 // An update holds up all callers. So it has a timeout, and there is a pause after a failure.
@@ -44,21 +45,35 @@ func NewBin(view *projections.Runner, ledger journal.Ledger, now func() time.Tim
 // Guests returns the guests in the recycle bin by VMID, with those on their way in or out. Callers must not change them. If the
 // ledger can't be read, it returns the guests that it knew last, and reports the error once for each pause.
 func (b *Bin) Guests(ctx context.Context) (map[int]*bin.Guest, error) {
+	guests, updated, err := b.read(ctx)
+	if !updated {
+		return guests, nil
+	}
+	return guests, err
+}
+
+// Current is Guests for callers that allow or refuse a write. It returns an error whenever the guests may be outdated.
+func (b *Bin) Current(ctx context.Context) (map[int]*bin.Guest, error) {
+	guests, _, err := b.read(ctx)
+	return guests, err
+}
+
+// read returns the guests, whether this call ran the last update, and that update's error.
+func (b *Bin) read(ctx context.Context) (_ map[int]*bin.Guest, updated bool, _ error) {
 	begun := b.begun.Load()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	// An update that began while this call waited has read all that was recorded before the call.
 	if b.begun.Load() != begun || b.now().Before(b.tryAt) {
-		return b.guests, nil
+		return b.guests, false, b.failed
 	}
 	b.begun.Add(1)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), updateTime) // others share the result
 	defer cancel()
-	err := b.update(ctx)
-	if err != nil {
+	if b.failed = b.update(ctx); b.failed != nil {
 		b.tryAt = b.now().Add(updatePause)
 	}
-	return b.guests, err
+	return b.guests, true, b.failed
 }
 
 func (b *Bin) update(ctx context.Context) error {

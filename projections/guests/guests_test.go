@@ -193,6 +193,12 @@ func TestBinSurvivesOutageOfLedger(t *testing.T) {
 	if wantStates(t, b, map[int]bin.State{100: bin.StateWaiting}); l.reads != 1 {
 		t.Errorf("got %d reads, want a pause after the first", l.reads)
 	}
+	if _, err := b.Current(t.Context()); !errors.Is(err, l.down) {
+		t.Errorf("during the pause: got %v, want that no write is decided by the last guests", err)
+	}
 	l.down, ahead = nil, time.Minute
+	if _, err := b.Current(t.Context()); err != nil {
+		t.Errorf("after the outage: %v", err)
+	}
 	wantStates(t, b, map[int]bin.State{100: bin.StateLeaving})
 }

@@ -24,9 +24,10 @@ func (s *Service) answering(ctx context.Context, g *gatewayServer) *front.Gatewa
 	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.engine.Leadership().Epoch })
 	makings := client.NewMakings(ctx, book, s.host, clock.System{}, s.opts.Log)
 	s.closers = append(s.closers, func() error { makings.Stop(); return nil })
-	var recycled func(ctx context.Context) (map[int]*bin.Guest, error)
+	var recycled, lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	if s.opts.Config.Host.Proxmox.User != "" {
-		recycled = guests.NewBin(s.guestsView, store, clock.System{}.Now).Guests
+		all := guests.NewBin(s.guestsView, store, clock.System{}.Now)
+		recycled, lastRecycled = all.Current, all.Guests // reads must also pass while the ledger is unavailable
 	}
 	desk := orders.NewDesk(ctx, orders.Config{
 		Book: book, Store: store, Engine: s.engine, Host: s.host, Requests: s.desk, Standing: s.standingDesk, Clock: clock.System{}, Draw: newClaim,
@@ -48,7 +49,7 @@ func (s *Service) answering(ctx context.Context, g *gatewayServer) *front.Gatewa
 	return front.New(front.Config{
 		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, Makings: makings,
 		Harmless: &orders.ConditionChecker{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects, CheckFences: s.desk.CheckFences, InBin: inBin},
-		Engine:   s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, RunningContainers: s.host.RunningContainers, HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: recycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
+		Engine:   s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, RunningContainers: s.host.RunningContainers, HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: lastRecycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
 
 		Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 	})
