@@ -129,11 +129,10 @@ func began(b inventory.ListedBackup) int64 {
 	return int64(*b.CTime)
 }
 
-// isOf reports whether a backup was made of this very guest while it was in the recycle bin. Unlike a plan, it requires
-// all values to be equal: a copy that was restored in another cluster has the same UUID, but another generation ID. Only guests
-// in the recycle bin are protected, so a wrong clock can't make an older backup count.
+// isOf reports whether a backup was made of this very guest while it was in the recycle bin. Only guests in the recycle bin
+// are protected, so a wrong clock can't make an older backup count.
 func isOf(guest op.Observed, a inventory.Archive) bool {
-	return a.Guest.Type == guest.Type && a.Guest.Protection && inventory.MatchIdentity(guest, a.Guest).Verdict(false) == inventory.SameGuest
+	return a.Guest.Protection && op.CompareGuests(guest.Identity(), a.Guest.Identity()).BackupBeforeDestroy()
 }
 
 // restorable returns the guest's present volumes that a backup can restore. A resized disk isn't among them. The host

@@ -143,19 +143,19 @@ func (x *planner) tell(b *backup, guest op.Observed) bool {
 		return false
 	}
 	lacks := slices.Clone(a.Omits)
-	verdict, marks := inventory.MatchBackup(a.Guest, guest)
+	verdict, marks := op.CompareGuests(a.Guest.Identity(), guest.Identity()).BackupInPlan()
 	switch verdict {
-	case inventory.SameGuest:
+	case op.SameGuest:
 		which := "this guest"
 		if x.in.Class == op.BackupDelete {
 			which = "the same guest"
 		}
 		addNote(&b.PlanItem, "of "+which+" ("+marks+")")
 		lacks = append(lacks, x.drivesNotIn(a)...)
-	case inventory.OtherGuest:
+	case op.OtherGuest:
 		b.Kind = op.PlanOtherBackup
 		addNote(&b.PlanItem, "of another guest, "+nameOf(a.Guest))
-	case inventory.Undecided:
+	case op.Undecided:
 		addNote(&b.PlanItem, fmt.Sprintf("can't tell whose it is: of %s (%s)", nameOf(a.Guest), marks))
 		lacks = append(lacks, x.drivesNotIn(a)...)
 	}
@@ -163,7 +163,7 @@ func (x *planner) tell(b *backup, guest op.Observed) bool {
 		slices.Sort(lacks)
 		addNote(&b.PlanItem, "WITHOUT "+strings.Join(slices.Compact(lacks), ", "))
 	}
-	return verdict == inventory.SameGuest
+	return verdict == op.SameGuest
 }
 
 // whoseNow compares a backup with the guest that has its VMID now.
@@ -187,12 +187,12 @@ func (x *planner) whoseNow(ctx context.Context, b *backup) string {
 	if err != nil {
 		return fmt.Sprintf("%s; can't tell whether that is guest %d now: %s", of, vmid, api.Clip(err.Error()))
 	}
-	switch verdict, marks := inventory.MatchBackup(b.archive.Guest, now.Seen); verdict {
-	case inventory.SameGuest:
+	switch verdict, marks := op.CompareGuests(b.archive.Guest.Identity(), now.Seen.Identity()).BackupInPlan(); verdict {
+	case op.SameGuest:
 		return fmt.Sprintf("%s, which is guest %d now (%s)", of, vmid, marks)
-	case inventory.OtherGuest:
+	case op.OtherGuest:
 		return fmt.Sprintf("%s, and guest %d is another one now: %s", of, vmid, nameOf(now.Seen))
-	case inventory.Undecided:
+	case op.Undecided:
 		of += fmt.Sprintf("; can't tell whether that is guest %d now (%s)", vmid, marks)
 	}
 	return of

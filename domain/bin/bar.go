@@ -28,12 +28,7 @@ type Keep struct {
 }
 
 // Covers reports whether a keep may be about a guest. The identity of a missing guest is empty.
-func (k Keep) Covers(id Identity) bool {
-	if k.Gone && (id.Type == "" || k.Identity.otherMACs(id)) {
-		return false
-	}
-	return !k.Identity.Other(id)
-}
+func (k Keep) Covers(id Identity) bool { return k.Identity.compare(id).CoveredByKeep(k.Gone) }
 
 // Covering returns the newest of some keeps that may be about a guest, or nil.
 func Covering(keeps []Keep, id Identity) *Keep {

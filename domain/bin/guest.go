@@ -197,7 +197,7 @@ func (g *Guest) follow(e Event) error {
 }
 
 func (g *Guest) addKeep(k Keep) {
-	g.Keeps = slices.DeleteFunc(slices.Clone(g.Keeps), func(old Keep) bool { return old.Identity.equal(k.Identity) })
+	g.Keeps = slices.DeleteFunc(slices.Clone(g.Keeps), func(old Keep) bool { return old.Identity.compare(k.Identity).Identical() })
 	g.Keeps = append(g.Keeps, k)
 }
 

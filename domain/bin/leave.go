@@ -21,7 +21,7 @@ func (g Guest) leave(l Look, now time.Time) Step {
 		return Step{Do: Read}
 	case g.isGone(l.Guest.Observed) && !(l.Unmarked && l.Guest.Found): // it may have been known only by its line
 		return record(&Vanished{})
-	case IdentityOf(l.Guest.Observed).blank(): // its backup may bring the marks back
+	case l.Guest.Observed.Identity().Blank(): // its backup may bring the marks back
 		return Step{Do: Hold, Why: "it is being restored, or its restore has failed"}
 	}
 	if s, marked := g.unmark(l); marked {

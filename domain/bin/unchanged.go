@@ -116,47 +116,19 @@ func IdentityIn(doc signedop.Document) Identity {
 	if doc.Target.Guest == nil {
 		return Identity{}
 	}
-	x := doc.Expect
-	id := Identity{Type: doc.Target.Guest.Type, Name: x.Name, SMBIOSUUID: x.SMBIOSUUID, VMGenID: x.VMGenID, MACs: x.MACs}
-	if x.CTime != nil {
-		id.CTime = *x.CTime
+	id := doc.Expect.Identity(*doc.Target.Guest)
+	return Identity{id.Type, id.Name, id.SMBIOSUUID, id.VMGenID, id.CTime, id.MACs}
+}
+
+func (i Identity) compare(now Identity) op.GuestComparison {
+	full := func(i Identity) op.Identity {
+		return op.Identity{Guest: op.Guest{Type: i.Type}, Name: i.Name, SMBIOSUUID: i.SMBIOSUUID, VMGenID: i.VMGenID, CTime: i.CTime, MACs: i.MACs}
 	}
-	return id
+	return op.CompareGuests(full(i), full(now))
 }
 
-func (i Identity) equal(o Identity) bool {
-	return i.Type == o.Type && i.Name == o.Name && i.SMBIOSUUID == o.SMBIOSUUID && i.VMGenID == o.VMGenID && i.CTime == o.CTime && slices.Equal(i.MACs, o.MACs)
-}
-
-// Other reports whether o is proven to be another guest. People can edit a guest's UUID, name and addresses, and a rollback
-// changes its generation ID. So the proof is another time of creation, or a difference in all the rest that is known.
-func (i Identity) Other(o Identity) bool {
-	switch {
-	case i.Type == "" || o.Type == "":
-		return false
-	case i.Type != o.Type:
-		return true
-	case i.Type == op.LXC:
-		return i.Name != o.Name && i.otherMACs(o)
-	case o.blank():
-		return false
-	}
-	return i.CTime != 0 && o.CTime != 0 && i.CTime != o.CTime || // clones copy it
-		i.SMBIOSUUID != o.SMBIOSUUID && (i.VMGenID != o.VMGenID || i.VMGenID == "") && !i.sharesMAC(o)
-}
-
-// blank reports whether a virtual machine has nothing to identify it, as while it is being restored.
-func (i Identity) blank() bool {
-	return i.Type == op.QEMU && i.SMBIOSUUID == "" && i.VMGenID == "" && i.CTime == 0 && len(i.MACs) == 0
-}
-
-func (i Identity) sharesMAC(o Identity) bool {
-	return slices.ContainsFunc(i.MACs, func(mac string) bool { return slices.Contains(o.MACs, mac) })
-}
-
-func (i Identity) otherMACs(o Identity) bool {
-	return len(i.MACs) > 0 && len(o.MACs) > 0 && !i.sharesMAC(o)
-}
+// Other reports whether o is proven to be another guest.
+func (i Identity) Other(o Identity) bool { return i.compare(o).ProvenOther() }
 
 // hasLine reports whether a guest's notes say that it is in the recycle bin for this stay.
 func (g Guest) hasLine(seen op.Observed) bool {

@@ -29,7 +29,7 @@ func (m *Makings) Adds(ctx context.Context, client string, at op.Target, storage
 		older = append(older, disks...)
 	}
 	record := func(ctx context.Context, seen op.Observed, err error) error {
-		if err != nil || GuestOf(seen).Compare(GuestOf(before)) != Same {
+		if err != nil || GuestOf(seen).Compare(GuestOf(before)) != op.MatchSame {
 			return err
 		}
 		return m.book.ChangeOwns(ctx, client, seen.VMID, own.upid, func(o *Owns) {

@@ -56,7 +56,7 @@ type change struct {
 
 // harmless reports whether a guest that is not the client's own kept its identity.
 func (c change) harmless(now op.Observed) bool {
-	return c.own == nil && c.sameGeneration(now) && GuestOf(c.before).Compare(GuestOf(now)) == Same
+	return c.own == nil && c.sameGeneration(now) && GuestOf(c.before).Compare(GuestOf(now)) == op.MatchSame
 }
 
 // ofOwn reports whether the client's own guest was changed.
@@ -65,7 +65,7 @@ func (c change) ofOwn(now op.Observed) bool { return c.own != nil && c.sameGener
 // sameGeneration reports whether the change met the guest that was read before it. The host may have delayed it until
 // another guest had the number.
 func (c change) sameGeneration(now op.Observed) bool {
-	return c.before.Found && c.before.VMGenID == now.VMGenID
+	return c.before.Found && op.CompareGuests(c.before.Identity(), now.Identity()).SameGeneration()
 }
 
 // recordIdentity records the new identity of the client's own guest.

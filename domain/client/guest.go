@@ -37,61 +37,15 @@ func GuestOf(seen op.Observed) Guest {
 	return g
 }
 
-// A Match is the result of comparing two identities.
-type Match uint8
-
-// The matches, from proven difference to proven identity.
-const (
-	Another       Match = iota + 1 // proven: two guests
-	PerhapsOther                   // their names differ, and nothing else is known
-	PerhapsSame                    // their names are the same, and nothing else is known
-	Same                           // proven: one guest
-	nothingToTell Match = 0
-)
-
 // Compare reports whether two identities belong to the same guest.
-func (g Guest) Compare(o Guest) Match {
-	if g.VMID != o.VMID || g.Type != o.Type {
-		return Another // a guest never changes its type or number
-	}
-	byName := nothingToTell
-	if g.Name != "" && o.Name != "" {
-		byName = PerhapsOther
-		if g.Name == o.Name {
-			byName = PerhapsSame
-		}
-	}
-	switch {
-	case g.SMBIOSUUID != "" && o.SMBIOSUUID != "":
-		return sameOr(Another, g.SMBIOSUUID == o.SMBIOSUUID)
-	case g.VMGenID != "" && o.VMGenID != "":
-		// A rollback or restore makes a new generation id, so another one alone proves nothing.
-		if byName == PerhapsOther && !g.sharesMAC(o) {
-			return sameOr(Another, g.VMGenID == o.VMGenID)
-		}
-		return sameOr(PerhapsOther, g.VMGenID == o.VMGenID)
-	case g.WritID != "" && o.WritID != "":
-		return sameOr(Another, g.WritID == o.WritID)
-	case g.sharesMAC(o):
-		return Same
-	case len(g.MACs) > 0 && len(o.MACs) > 0 && byName != PerhapsSame:
-		return Another
-	case len(g.MACs) > 0 && len(o.MACs) > 0:
-		// The same name with other network cards: reconfigured, or a new guest.
-		return PerhapsOther
-	}
-	return byName
+func (g Guest) Compare(o Guest) op.Match {
+	return op.CompareGuests(g.identity(), o.identity()).ForClient()
 }
 
-func (g Guest) sharesMAC(o Guest) bool {
-	return slices.ContainsFunc(g.MACs, func(mac string) bool { return slices.Contains(o.MACs, mac) })
-}
-
-func sameOr(other Match, same bool) Match {
-	if same {
-		return Same
+func (g Guest) identity() op.Identity {
+	return op.Identity{
+		Guest: op.Guest{Type: g.Type, VMID: g.VMID}, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, WritID: g.WritID, MACs: g.MACs,
 	}
-	return other
 }
 
 // adds reports whether g has an identity that o lacks.

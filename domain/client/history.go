@@ -184,9 +184,7 @@ func (h *History) knows(g Guest) bool {
 	if n == nil || len(n.met) == 0 {
 		return false
 	}
-	last := n.met[len(n.met)-1].guest
-	return last.Type == g.Type && last.Name == g.Name && last.SMBIOSUUID == g.SMBIOSUUID && last.VMGenID == g.VMGenID &&
-		last.WritID == g.WritID && slices.Equal(last.MACs, g.MACs)
+	return op.CompareGuests(n.met[len(n.met)-1].guest.identity(), g.identity()).Identical()
 }
 
 // hadOther reports whether the client met a guest other than g there.
@@ -195,7 +193,7 @@ func (n *number) hadOther(g Guest) bool {
 		return false
 	}
 	last := n.met[len(n.met)-1]
-	return last.made != nil || last.guest.Compare(g) < PerhapsSame
+	return last.made != nil || last.guest.Compare(g) < op.MatchPerhapsSame
 }
 
 // Used reports whether the client has made or met a guest under a number, or wanted to make one.
@@ -244,13 +242,13 @@ func (h *History) news(guests []Guest) []Guest {
 // learns reports whether next adds something to g, the previous guest under the number.
 func (g Guest) learns(next Guest) bool {
 	switch g.Compare(next) {
-	case Same:
+	case op.MatchSame:
 		return false
-	case PerhapsSame:
+	case op.MatchPerhapsSame:
 		return next.adds(g)
-	case nothingToTell:
+	case op.MatchUnknown:
 		return next.adds(g) || g.Name == "" && next.Name != ""
-	case Another, PerhapsOther:
+	case op.MatchOther, op.MatchPerhapsOther:
 	}
 	return true
 }
@@ -262,7 +260,7 @@ func (n *number) see(g Guest, at time.Time) {
 		if !last.guest.learns(g) {
 			return
 		}
-		if last.made == nil && last.guest.Compare(g) == PerhapsSame {
+		if last.made == nil && last.guest.Compare(g) == op.MatchPerhapsSame {
 			last.guest = g
 			return
 		}

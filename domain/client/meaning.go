@@ -59,7 +59,7 @@ func (h *History) Judge(found Guest, now time.Time) Meaning {
 	}
 	var m met
 	var since []met
-	match := nothingToTell
+	match := op.MatchUnknown
 	if len(n.met) > 0 {
 		m, since = n.meant(now)
 		match = m.guest.Compare(found)
@@ -67,22 +67,22 @@ func (h *History) Judge(found Guest, now time.Time) Meaning {
 	// Clients can give any machine the MAC addresses of their own, and that isn't recorded.
 	onlyMACs := found.Type == op.QEMU && found.SMBIOSUUID == "" && (found.VMGenID == "" || m.guest.VMGenID == "")
 	switch {
-	case m.made != nil && match == Same && !onlyMACs:
+	case m.made != nil && match == op.MatchSame && !onlyMACs:
 		return Meaning{Verdict: Means, Own: m.made, Why: fmt.Sprintf("%s made it itself on %s", h.Client, day(m.made.At))}
 	case !n.taken.IsZero():
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf(
 			"%s did not make it: it wanted to make a guest there on %s, and this number was taken", h.Client, day(n.taken))}
-	case m.made != nil && match != Another:
+	case m.made != nil && match != op.MatchOther:
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("%s made a guest there on %s, and nothing proves that it is this one", h.Client, day(m.made.At))}
 	case m.made != nil:
 		return Meaning{Verdict: Wrong, Why: fmt.Sprintf("%s made %s there on %s, and this is %s", h.Client, m.guest, day(m.made.At), found)}
-	case match == Same, match == PerhapsSame:
+	case match == op.MatchSame, match == op.MatchPerhapsSame:
 		return Meaning{Verdict: Means, Shown: m.since, Why: fmt.Sprintf("%s did not make it, and was shown it first on %s", h.Client, day(m.since))}
 	case m.guest.unknown():
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("%s wanted to make a guest there on %s, and nothing proves that it is this one", h.Client, day(m.since))}
-	case match == nothingToTell:
+	case match == op.MatchUnknown:
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("it is unclear whether %s was shown this one or another", h.Client)}
-	case match != Another && slices.ContainsFunc(since, func(later met) bool { return later.guest.Compare(found) >= PerhapsSame }):
+	case match != op.MatchOther && slices.ContainsFunc(since, func(later met) bool { return later.guest.Compare(found) >= op.MatchPerhapsSame }):
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf(
 			"%s was first shown %s there: this one has another name, or is another one", h.Client, m.guest)}
 	}
@@ -123,7 +123,7 @@ func (h *History) OrdersOn(t op.Target) []*Order {
 func (h *History) Refuses(in op.Intent, found *Guest, now time.Time) bool {
 	return slices.ContainsFunc(h.refused, func(r *Refused) bool {
 		return now.Before(r.Until) && r.Nonce == "" && r.Intent.Class == in.Class && r.Intent.Target.Equal(in.Target) &&
-			(r.Guest == nil) == (found == nil) && (found == nil || r.Guest.Compare(*found) == Same)
+			(r.Guest == nil) == (found == nil) && (found == nil || r.Guest.Compare(*found) == op.MatchSame)
 	})
 }
 

@@ -82,8 +82,7 @@ func unmet(in op.Intent, x signedop.Expect, seen op.Observed) []string {
 // OtherGuest says that an order was for another guest, which had the VMID before. It returns "" if the guest is the
 // right one.
 func OtherGuest(x signedop.Expect, seen op.Observed) string {
-	other := func(want, got string) bool { return want != "" && want != got }
-	if !seen.Found || !other(x.SMBIOSUUID, seen.SMBIOSUUID) && !other(x.WritID, seen.WritID) {
+	if !seen.Found || !op.CompareGuests(x.Identity(op.Guest{}), seen.Identity()).Replaced() {
 		return ""
 	}
 	now, before := cmp.Or(plain(seen.Name), "the guest"), plain(x.Name)
@@ -152,43 +151,30 @@ func absent(in op.Intent, seen op.Observed) string {
 // type and VMID.
 func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) []string {
 	var why []string
-	differs := func(field, want, got string) {
-		if want != got {
+	differs := func(counts bool, field, want, got string) {
+		if counts && want != got {
 			why = append(why, op.Obstacle(op.FieldExpect+"."+field, "signed for %q, the host has %q", want, got))
 		}
 	}
 	g := *in.Target.Guest
-	if seen.Type != g.Type || seen.VMID != g.VMID {
+	changed := op.CompareGuests(x.Identity(g), seen.Identity()).SinceSigning()
+	if changed.Guest {
 		why = append(why, op.Obstacle("target", "signed for %s, the host has %s", guestName(g), guestName(op.Guest{Type: seen.Type, VMID: seen.VMID})))
 	}
 	if in.Class.Benign() {
 		return why
 	}
-	given := func(field, want, got string) {
-		if want != "" {
-			differs(field, want, got)
-		}
-	}
-	given("name", x.Name, seen.Name)
-	if g.Type == op.QEMU {
-		// Always compared: a guest that has gained or lost its UUID or its generation id is another one.
-		differs("smbios_uuid", x.SMBIOSUUID, seen.SMBIOSUUID)
-		differs("vmgenid", x.VMGenID, seen.VMGenID)
-	}
-	given("digest", x.Digest, seen.Digest)
-	given("writ_id", x.WritID, seen.WritID)
-	if !requestedStopped(in, x) { // otherRun says more
-		given("status", x.Status, seen.Status)
-	}
-	if x.CTime != nil && *x.CTime != seen.CTime {
+	differs(changed.Name, "name", x.Name, seen.Name)
+	differs(changed.SMBIOSUUID, "smbios_uuid", x.SMBIOSUUID, seen.SMBIOSUUID)
+	differs(changed.VMGenID, "vmgenid", x.VMGenID, seen.VMGenID)
+	differs(x.Digest != "", "digest", x.Digest, seen.Digest)
+	differs(changed.WritID, "writ_id", x.WritID, seen.WritID)
+	differs(x.Status != "" && !requestedStopped(in, x), "status", x.Status, seen.Status) // otherRun says more
+	if x.CTime != nil && changed.CTime {
 		why = append(why, op.Obstacle(op.FieldExpect+".ctime", "signed for %s, the host has %s", moment(*x.CTime), moment(seen.CTime)))
 	}
-	if x.MACs != nil && !sameSet(x.MACs, seen.MACs) {
-		differs("macs", list(x.MACs), list(seen.MACs))
-	}
-	if !sameSet(x.Volumes, seen.Volumes) {
-		differs("volumes", list(x.Volumes), list(seen.Volumes))
-	}
+	differs(x.MACs != nil && changed.MACs, "macs", list(x.MACs), list(seen.MACs))
+	differs(!sameSet(x.Volumes, seen.Volumes), "volumes", list(x.Volumes), list(seen.Volumes))
 	return why
 }
 

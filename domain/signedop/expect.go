@@ -37,6 +37,15 @@ type Expect struct {
 	Plan string `json:"plan,omitzero"`
 }
 
+// Identity returns the identity that is expected of a guest.
+func (e Expect) Identity(g op.Guest) op.Identity {
+	id := op.Identity{Guest: g, Name: e.Name, SMBIOSUUID: e.SMBIOSUUID, VMGenID: e.VMGenID, WritID: e.WritID, MACs: e.MACs}
+	if e.CTime != nil {
+		id.CTime = *e.CTime
+	}
+	return id
+}
+
 // SnapshotExpect distinguishes a snapshot from others with the same name.
 type SnapshotExpect struct {
 	Time int64 `json:"time"` // creation time, UNIX seconds (Proxmox VE: snaptime)

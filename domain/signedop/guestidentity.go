@@ -49,8 +49,11 @@ func identityOf(guest op.Guest, uuid, generation, name string, macs []string) (G
 
 // Same reports whether two identities belong to the same guest.
 func (g GuestIdentity) Same(o GuestIdentity) bool {
-	return g.Type == o.Type && g.VMID == o.VMID && g.SMBIOSUUID == o.SMBIOSUUID && g.VMGenID == o.VMGenID &&
-		g.Name == o.Name && slices.Equal(g.MACs, o.MACs)
+	return op.CompareGuests(g.identity(), o.identity()).Identical()
+}
+
+func (g GuestIdentity) identity() op.Identity {
+	return op.Identity{Guest: op.Guest{Type: g.Type, VMID: g.VMID}, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, MACs: g.MACs}
 }
 
 func (g GuestIdentity) check() error {

@@ -122,7 +122,7 @@ func (d *Desk) look(ctx context.Context, w *wish) error {
 		return fmt.Errorf("%w: %w", ErrNotCovered, err)
 	case err != nil:
 		return unavailable("the target can't be looked at: %v; nothing was done", err)
-	case w.Intent.Target.Guest != nil && client.GuestOf(seen).Compare(client.GuestOf(meant)) != client.Same:
+	case w.Intent.Target.Guest != nil && client.GuestOf(seen).Compare(client.GuestOf(meant)) != op.MatchSame:
 		return unavailable("guest %d was just replaced by another one; nothing was done", seen.VMID)
 	case len(seen.Stray) > 0:
 		// They may belong to an earlier guest of other people. The document doesn't expect any that

@@ -142,7 +142,7 @@ func asWritten(t Attempt, config inventory.GuestConfig) bool {
 	}
 	before.WritID = "" // it may have been in the line that this removes
 	switch {
-	case len(inventory.MatchIdentity(before, now).Unequal) > 0,
+	case len(op.CompareGuests(before.Identity(), now.Identity()).Evidence().Unequal) > 0,
 		notes.InBin != "" && !notes.Stuck(),
 		query.Has("onboot") && now.Config.Autostart != (query.Get("onboot") == "1"):
 		return false

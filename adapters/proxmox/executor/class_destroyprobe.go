@@ -83,22 +83,22 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 			"a destroy of %s %d on node %s ended between the removal of its volumes and that of its configuration; "+
 				"only root on the node can remove what is left", p.Guest.Type, p.Guest.VMID, now.Node)), nil
 	}
-	alike := inventory.MatchIdentity(p.Before, now)
-	switch alike.Verdict(p.SaysDone()) {
-	case inventory.OtherGuest:
-		reason := fmt.Sprintf("VMID %d is now another guest: %s", p.Guest.VMID, alike.String())
+	evidence := op.CompareGuests(p.Before.Identity(), now.Identity()).Evidence()
+	switch evidence.Verdict(p.SaysDone()) {
+	case op.OtherGuest:
+		reason := fmt.Sprintf("VMID %d is now another guest: %s", p.Guest.VMID, evidence.String())
 		if !quorate {
 			return newFinding(op.EffectUnknown, nil, reason+"; but the cluster is not quorate"), nil
 		}
 		return guestGone(ctx, p, now.Volumes, reason)
-	case inventory.Undecided:
+	case op.Undecided:
 		f := newFinding(op.EffectUnknown, nil, fmt.Sprintf(
-			"VMID %d is in use, and it can't be told whether by the same guest: %s", p.Guest.VMID, alike.String()))
-		f.Passing = len(alike.Equal)+len(alike.Unequal) == 0 // a guest that is being created has no identity yet
+			"VMID %d is in use, and it can't be told whether by the same guest: %s", p.Guest.VMID, evidence.String()))
+		f.Passing = len(evidence.Equal)+len(evidence.Unequal) == 0 // a guest that is being created has no identity yet
 		return f, nil
-	case inventory.SameGuest:
+	case op.SameGuest:
 	}
-	still := fmt.Sprintf("the guest is on node %s: %s", now.Node, alike.String())
+	still := fmt.Sprintf("the guest is on node %s: %s", now.Node, evidence.String())
 	if p.SaysDone() {
 		return newFinding(op.EffectUnknown, nil, still, fmt.Sprintf("yet the task ended with %q", api.Clip(p.ExitStatus))), nil
 	}

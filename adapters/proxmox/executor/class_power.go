@@ -138,17 +138,17 @@ func lookAtPower(ctx context.Context, p *Probe) (*powerResult, error) {
 		return w, nil
 	}
 	w.now = at.Config.Seen
-	alike := inventory.MatchIdentity(p.Before, w.now)
-	switch alike.Verdict(p.SaysDone()) {
-	case inventory.OtherGuest:
-		w.gone = fmt.Sprintf("VMID %d is now another guest: %s", p.Guest.VMID, alike.String())
+	evidence := op.CompareGuests(p.Before.Identity(), w.now.Identity()).Evidence()
+	switch evidence.Verdict(p.SaysDone()) {
+	case op.OtherGuest:
+		w.gone = fmt.Sprintf("VMID %d is now another guest: %s", p.Guest.VMID, evidence.String())
 		return w, nil
-	case inventory.Undecided:
+	case op.Undecided:
 		if w.now.Digest != p.Before.Digest {
-			w.doubt = fmt.Sprintf("it can't be told whether VMID %d is the same guest: %s", p.Guest.VMID, alike.String())
+			w.doubt = fmt.Sprintf("it can't be told whether VMID %d is the same guest: %s", p.Guest.VMID, evidence.String())
 			return w, nil
 		}
-	case inventory.SameGuest:
+	case op.SameGuest:
 	}
 	if err := p.Host.ReadStatus(ctx, p.Guest, &w.now, false); err != nil {
 		return nil, err

@@ -165,15 +165,15 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 		f.say("a destroy of the guest ended half-way (lock: destroyed), it can't be protected; only root on node %s can remove what is left", now.Node)
 		return inventory.GuestConfig{}, false
 	}
-	alike := inventory.MatchIdentity(f.attempt.Seen, now)
-	switch is := alike.Verdict(false); {
-	case is == inventory.SameGuest, is == inventory.Undecided && len(alike.Unequal) == 0 && (now.Digest == f.attempt.Seen.Digest || f.onlyProtected(&where.Config) || f.stayedInBin(ctx, now)):
+	evidence := op.CompareGuests(f.attempt.Seen.Identity(), now.Identity()).Evidence()
+	switch is := evidence.Verdict(false); {
+	case is == op.SameGuest, is == op.Undecided && len(evidence.Unequal) == 0 && (now.Digest == f.attempt.Seen.Digest || f.onlyProtected(&where.Config) || f.stayedInBin(ctx, now)):
 		return where.Config, true
-	case is == inventory.OtherGuest:
+	case is == op.OtherGuest:
 		f.gone = true
-		f.say("VMID %d is another guest by now, which is not writ's to protect: %s", f.attempt.Guest.VMID, alike.String())
+		f.say("VMID %d is another guest by now, which is not writ's to protect: %s", f.attempt.Guest.VMID, evidence.String())
 	default:
-		f.say("it can't be told whether the guest is the announced one, so it was not protected: %s", alike.String())
+		f.say("it can't be told whether the guest is the announced one, so it was not protected: %s", evidence.String())
 	}
 	return inventory.GuestConfig{}, false
 }

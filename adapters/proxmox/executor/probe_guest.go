@@ -67,12 +67,12 @@ func (p *Probe) LookAtSameGuest(ctx context.Context) (*GuestResult, error) {
 
 // OtherGuest returns why the guest is another one or may be, or "" if it seems to be the same.
 func (s *GuestResult) OtherGuest() string {
-	alike := inventory.MatchIdentity(s.Probe.Before, s.Now)
+	evidence := op.CompareGuests(s.Probe.Before.Identity(), s.Now.Identity()).Evidence()
 	switch {
-	case alike.Verdict(s.Probe.SaysDone()) == inventory.OtherGuest:
-		return fmt.Sprintf("VMID %d is now another guest: %s", s.Probe.Guest.VMID, alike.String())
-	case len(alike.Equal) == 0 && len(alike.Unequal) > 0:
-		return fmt.Sprintf("it can't be told whether VMID %d is the same guest: %s", s.Probe.Guest.VMID, alike.String())
+	case evidence.Verdict(s.Probe.SaysDone()) == op.OtherGuest:
+		return fmt.Sprintf("VMID %d is now another guest: %s", s.Probe.Guest.VMID, evidence.String())
+	case len(evidence.Equal) == 0 && len(evidence.Unequal) > 0:
+		return fmt.Sprintf("it can't be told whether VMID %d is the same guest: %s", s.Probe.Guest.VMID, evidence.String())
 	}
 	return ""
 }

@@ -14,8 +14,7 @@ func NewIdentity(vmid int) string { return fmt.Sprintf("qm set %d --vmgenid 1", 
 // LacksIdentity returns why a writ can't be bound to a virtual machine, and what to do; empty if it can, or needn't be.
 // A machine that is being restored has no lock and no identity, and an order for it would hit the restored one.
 func (*Cluster) LacksIdentity(_ context.Context, in op.Intent, seen op.Observed) string {
-	if !seen.Found || in.Class.Benign() || in.Target.Guest == nil || seen.Type != op.QEMU ||
-		seen.SMBIOSUUID != "" || seen.VMGenID != "" || len(seen.MACs) > 0 || seen.CTime != 0 {
+	if !seen.Found || in.Class.Benign() || in.Target.Guest == nil || !seen.Identity().Blank() {
 		return ""
 	}
 	return fmt.Sprintf("qemu %d has no UUID, generation id, MAC address or creation time that an order can be bound to. "+

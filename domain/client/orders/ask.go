@@ -20,7 +20,7 @@ func (d *Desk) askPeople(ctx context.Context, w wish, o *client.Order, m client.
 	_, err := d.cfg.Requests.Make(ctx, by, request.Asked{
 		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: w.kept != nil, Reason: reason(w, m, why),
 		Means: func(seen op.Observed) string {
-			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != client.Same && seen.Digest != w.seen.Digest {
+			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != op.MatchSame && seen.Digest != w.seen.Digest {
 				cant = fmt.Sprintf("guest %d has changed while it was looked at: try again", seen.VMID)
 			} else {
 				cant = d.cantRun(ctx, w, host.Obstacles(o.Intent, seen))

@@ -287,7 +287,7 @@ func (w wish) same(o *client.Order) bool {
 		return false
 	}
 	return w.guest == nil && o.Guest == nil && a.Target.Equal(b.Target) ||
-		w.guest != nil && o.Guest != nil && o.Guest.Compare(*w.guest) >= client.PerhapsSame
+		w.guest != nil && o.Guest != nil && o.Guest.Compare(*w.guest) >= op.MatchPerhapsSame
 }
 
 // intend returns the order that a wish joins, or records a new one. It notes earlier decisions.

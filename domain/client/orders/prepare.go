@@ -126,7 +126,7 @@ func (d *Desk) wishAgain(ctx context.Context, by Caller, o *client.Order) (w wis
 		begun, _ = h.Begun(o.Guest.VMID)
 	})
 	// The client's next guest can look just like the one that was meant.
-	if err == nil && (!w.seen.Found || client.GuestOf(w.seen).Compare(*o.Guest) != client.Same || begun.After(o.At)) {
+	if err == nil && (!w.seen.Found || client.GuestOf(w.seen).Compare(*o.Guest) != op.MatchSame || begun.After(o.At)) {
 		return w, m, refused("guest %d is not the one any more that this was ordered for", o.Guest.VMID)
 	}
 	return w, m, err

@@ -62,20 +62,20 @@ func (d *Desk) otherUse(ctx context.Context, w wish, now op.Nonce, guest client.
 		if takes != class.TakesGuest && takes != class.TakesGuestsStead || o.Nonce == now {
 			continue
 		}
-		op, err := journal.LoadOp(ctx, d.cfg.Store, d.cfg.Store.LedgerID(), o.Nonce)
+		earlier, err := journal.LoadOp(ctx, d.cfg.Store, d.cfg.Store.LedgerID(), o.Nonce)
 		if err != nil {
 			return nil, unavailable("an earlier order can't be read: %v; nothing was done", err)
 		}
 		// Tools can give the next guest the identity of the last one. Then it is another one if the
 		// last one is known to be gone.
-		if !op.Applied() && !olderThanGuest(o, m) && o.Guest.Compare(guest) == client.Same {
+		if !earlier.Applied() && !olderThanGuest(o, m) && o.Guest.Compare(guest) == op.MatchSame {
 			continue
 		}
-		restored = restored || takes == class.TakesGuest && op.Applied() && op.Launching.At.After(begun)
-		known = known || op.Applied() && !o.At.Before(before)
+		restored = restored || takes == class.TakesGuest && earlier.Applied() && earlier.Launching.At.After(begun)
+		known = known || earlier.Applied() && !o.At.Before(before)
 		at := o.At
-		if op.Launching != nil {
-			at = op.Since
+		if earlier.Launching != nil {
+			at = earlier.Since
 		}
 		ended(at, "destroyed another guest under number %d, or wanted to, %s ago, and may mean that one still", guest.VMID, d.ago(at))
 	}
@@ -97,7 +97,7 @@ func (d *Desk) otherUse(ctx context.Context, w wish, now op.Nonce, guest client.
 	last.restored = restored
 	stopped := func(o *client.Order) bool {
 		stops := o.Intent.Class == op.GuestStop || o.Intent.Class == op.GuestShutdown
-		return stops && !o.Needless && o.At.After(last.until) && o.Guest.Compare(guest) == client.Same && host.Succeeded(d.task(ctx, o).Exit)
+		return stops && !o.Needless && o.At.After(last.until) && o.Guest.Compare(guest) == op.MatchSame && host.Succeeded(d.task(ctx, o).Exit)
 	}
 	if w.guest == nil && slices.ContainsFunc(all, stopped) {
 		return nil, nil //nolint:nilnil // it was allowed to stop this very guest, so it means its volumes

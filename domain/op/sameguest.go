@@ -1,0 +1,258 @@
+package op
+
+import (
+	"slices"
+	"strings"
+)
+
+// Proxmox VE reuses a VMID within seconds, and no value of a guest is both unique and permanent. People can edit the name, the
+// UUID and the MAC addresses, a rollback or restore renews the generation id, and clones copy the creation time.
+//
+// So "is this the same guest?" has no single answer. CompareGuests finds the differences, and each rule below draws the
+// conclusion that is safe for its own question. testdata/sameguest.txt shows their answers side by side. The auditor has
+// its own copy of the rules for signatures and standing orders.
+
+// An Identity holds the values that can distinguish a guest from others. Empty values are missing or unknown.
+type Identity struct {
+	Guest
+
+	Name, SMBIOSUUID, VMGenID, WritID string
+	CTime                             int64
+	MACs                              []string
+}
+
+// Identity returns the identity of an observed guest.
+func (o Observed) Identity() Identity {
+	return Identity{Guest{Type: o.Type, VMID: o.VMID}, o.Name, o.SMBIOSUUID, o.VMGenID, o.WritID, o.CTime, o.MACs}
+}
+
+// Blank reports whether a virtual machine has nothing to identify it, as while it is being restored.
+func (i Identity) Blank() bool {
+	return i.Type == QEMU && i.SMBIOSUUID == "" && i.VMGenID == "" && i.CTime == 0 && len(i.MACs) == 0
+}
+
+// A relation says how one value of two identities compares.
+type relation uint8
+
+const (
+	absent relation = iota // from both
+	lost
+	gained
+	equal
+	different
+)
+
+func relate(before, now, same bool) relation {
+	switch {
+	case before && now && same:
+		return equal
+	case before && now:
+		return different
+	case before:
+		return lost
+	case now:
+		return gained
+	}
+	return absent
+}
+
+func (r relation) inBoth() bool          { return r == equal || r == different }
+func (r relation) lostOrDifferent() bool { return r == lost || r == different }
+func (r relation) changed() bool         { return r != absent && r != equal }
+
+// A GuestComparison holds the differences between two identities. Its methods are the rules.
+type GuestComparison struct {
+	before, now                                   Identity
+	name, uuid, generation, writID, created, macs relation // macs is equal if one address is shared
+}
+
+// CompareGuests compares a guest that was seen, signed for or backed up with the one that is there now.
+func CompareGuests(before, now Identity) GuestComparison {
+	text := func(before, now string) relation { return relate(before != "", now != "", before == now) }
+	sharesMAC := slices.ContainsFunc(before.MACs, func(mac string) bool { return slices.Contains(now.MACs, mac) })
+	return GuestComparison{
+		before: before, now: now,
+		name: text(before.Name, now.Name), uuid: text(before.SMBIOSUUID, now.SMBIOSUUID),
+		generation: text(before.VMGenID, now.VMGenID), writID: text(before.WritID, now.WritID),
+		created: relate(before.CTime != 0, now.CTime != 0, before.CTime == now.CTime),
+		macs:    relate(len(before.MACs) > 0, len(now.MACs) > 0, sharesMAC),
+	}
+}
+
+// A Mismatch marks the values that aren't as they were signed.
+type Mismatch struct{ Guest, Name, SMBIOSUUID, VMGenID, WritID, CTime, MACs bool }
+
+// SinceSigning answers: may a writ run on this guest? A wrong yes destroys the wrong guest, and a wrong no costs another
+// signature. So every signed value must be unchanged, and a virtual machine must not even have gained a UUID or generation id.
+// The caller ignores CTime and MACs if the document omits them.
+func (c GuestComparison) SinceSigning() Mismatch {
+	vm := c.before.Type == QEMU
+	return Mismatch{
+		Guest: c.before.Guest != c.now.Guest, Name: c.name.lostOrDifferent(), WritID: c.writID.lostOrDifferent(),
+		SMBIOSUUID: vm && c.uuid.changed(), VMGenID: vm && c.generation.changed(), CTime: c.created.changed(),
+		MACs: !slices.Equal(slices.Sorted(slices.Values(c.before.MACs)), slices.Sorted(slices.Values(c.now.MACs))),
+	}
+}
+
+// Replaced answers: can a refusal tell people that their order was for an earlier guest? That must not be said of a guest that
+// was only renamed or rolled back, so only the UUID and writ's marker count.
+func (c GuestComparison) Replaced() bool {
+	return c.uuid.lostOrDifferent() || c.writID.lostOrDifferent()
+}
+
+// Identical answers: does a standing order cover this guest? No person checks such an op, so nothing may differ. Standing
+// orders only keep the values that ordinary work leaves alone: see signedop.GuestIdentity. Identical also finds duplicate records.
+func (c GuestComparison) Identical() bool {
+	return c.before.Guest == c.now.Guest && slices.Equal(c.before.MACs, c.now.MACs) &&
+		!slices.ContainsFunc([]relation{c.name, c.uuid, c.generation, c.writID, c.created}, relation.changed)
+}
+
+// SameGeneration answers: did a client's change reach the guest that was read before it? The change may be to the UUID
+// itself, so only the generation id counts.
+func (c GuestComparison) SameGeneration() bool { return !c.generation.changed() }
+
+// A Match says how sure it is that a client means a guest. Greater is surer.
+type Match uint8
+
+const (
+	MatchUnknown      Match = iota // there is nothing to compare
+	MatchOther                     // proven
+	MatchPerhapsOther              // something differs that can change
+	MatchPerhapsSame               // only the names can be compared, and they are equal
+	MatchSame                      // proven
+)
+
+// ForClient answers: is this the guest that a tool made or saw? Tools rename and reconfigure their guests all the time, and may
+// only have seen a name in a list. So the strongest value that both sides have decides.
+func (c GuestComparison) ForClient() Match {
+	either := func(same bool, otherwise Match) Match {
+		if same {
+			return MatchSame
+		}
+		return otherwise
+	}
+	switch {
+	case c.before.Guest != c.now.Guest:
+		return MatchOther
+	case c.uuid.inBoth():
+		return either(c.uuid == equal, MatchOther)
+	case c.generation == different && c.name == different && c.macs != equal:
+		return MatchOther
+	case c.generation.inBoth(): // a new one alone may come from a rollback
+		return either(c.generation == equal, MatchPerhapsOther)
+	case c.writID.inBoth():
+		return either(c.writID == equal, MatchOther)
+	case c.macs == different && c.name == equal: // reconfigured, or a new guest
+		return MatchPerhapsOther
+	case c.macs.inBoth():
+		return either(c.macs == equal, MatchOther)
+	case c.name == equal:
+		return MatchPerhapsSame
+	case c.name == different:
+		return MatchPerhapsOther
+	}
+	return MatchUnknown
+}
+
+// ProvenOther answers: is the guest in the recycle bin gone, because another one has its VMID? A wrong yes ends its wait and
+// voids its keeps. So a machine needs another creation time, or another UUID and no equal random value. A container needs
+// another name and other MAC addresses.
+func (c GuestComparison) ProvenOther() bool {
+	switch {
+	case c.before.Type == "" || c.now.Type == "":
+		return false
+	case c.before.Type != c.now.Type:
+		return true
+	case c.before.Type == LXC:
+		return c.name.changed() && c.macs == different
+	case c.now.Blank():
+		return false
+	}
+	return c.created == different || c.uuid.changed() && c.generation != equal && c.macs != equal
+}
+
+// CoveredByKeep answers: does a keep bar older orders for this guest? A wrong no destroys a guest that people kept, so it does
+// unless the guest is proven to be another. If the kept guest was destroyed since, only a restored copy needs the bar.
+func (c GuestComparison) CoveredByKeep(destroyed bool) bool {
+	return !c.ProvenOther() && !(destroyed && (c.now.Type == "" || c.macs == different))
+}
+
+// GuestEvidence names the values that are equal and unequal, for people.
+type GuestEvidence struct{ Equal, Unequal []string }
+
+// A GuestVerdict is the conclusion from GuestEvidence.
+type GuestVerdict uint8
+
+const (
+	SameGuest GuestVerdict = iota + 1
+	OtherGuest
+	Undecided
+)
+
+// Evidence answers: after an attempt, is this still the guest that it was sent to? Either wrong answer would put a false outcome
+// on record, so the verdict may be Undecided. Names and creation times don't count, because a recreated guest has the same ones.
+func (c GuestComparison) Evidence() GuestEvidence {
+	var e GuestEvidence
+	add := func(what string, same, other bool) {
+		if same {
+			e.Equal = append(e.Equal, what)
+		} else if other {
+			e.Unequal = append(e.Unequal, what)
+		}
+	}
+	add("SMBIOS uuid", c.uuid == equal, c.uuid == different)
+	add("vmgenid", c.generation == equal, c.generation == different)
+	add("MAC addresses", c.macs == equal, c.macs == different)
+	add("writ id", c.writID == equal, c.writID.lostOrDifferent())
+	return e
+}
+
+// Verdict needs all values to agree. People may have changed one by hand, so another guest needs two unequal values, or one
+// if the attempt's task says that it destroyed the old guest.
+func (e GuestEvidence) Verdict(taskSaysDone bool) GuestVerdict {
+	switch {
+	case len(e.Equal) > 0 && len(e.Unequal) == 0:
+		return SameGuest
+	case len(e.Equal) == 0 && (len(e.Unequal) >= 2 || len(e.Unequal) == 1 && taskSaysDone):
+		return OtherGuest
+	}
+	return Undecided
+}
+
+// String lists what was compared.
+func (e GuestEvidence) String() string {
+	var parts []string
+	if len(e.Equal) > 0 {
+		parts = append(parts, "same "+strings.Join(e.Equal, ", "))
+	}
+	if len(e.Unequal) > 0 {
+		parts = append(parts, "other "+strings.Join(e.Unequal, ", "))
+	}
+	if parts == nil {
+		return "it has nothing to tell it by"
+	}
+	return strings.Join(parts, "; ")
+}
+
+// BackupInPlan answers: should a plan call a backup (before) one of this guest, and which values show it? A backup may be old,
+// so an equal UUID excuses another generation id. An equal name proves nothing. Another name counts if nothing else is equal,
+// and for unmarked containers, because tools recreate them with their reserved MAC addresses.
+func (c GuestComparison) BackupInPlan() (GuestVerdict, string) {
+	if c.before.Type != c.now.Type {
+		return OtherGuest, "other type"
+	}
+	if c.uuid == equal {
+		c.generation = absent
+	}
+	e := c.Evidence()
+	if c.name == different && (len(e.Equal) == 0 || c.before.Type == LXC && c.before.WritID == "") {
+		e.Unequal = append(e.Unequal, "name")
+	}
+	return e.Verdict(false), e.String()
+}
+
+// BackupBeforeDestroy answers: does a backup (now) allow the guest to be destroyed? Unlike a plan, it excuses nothing: a copy
+// that was restored in another cluster has the same UUID, but another generation id.
+func (c GuestComparison) BackupBeforeDestroy() bool {
+	return c.before.Type == c.now.Type && c.Evidence().Verdict(false) == SameGuest
+}
