@@ -1,23 +1,21 @@
-package engine_test
+package engine
 
 import (
 	"context"
 	"testing"
 	"testing/synctest"
-
-	"github.com/writ-pve/writ/domain/engine"
 )
 
 // A recovery that is canceled in the queue can still block the target before the next op gets it.
 func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const guest = "qemu/104"
-		locks := engine.newTargetLocks(2)
+		locks := newTargetLocks(2)
 		at := func() {}
 		first, _ := locks.Lock(t.Context(), guest)
 
 		wanted, letGo := context.WithCancel(t.Context())
-		recovery, came := make(chan *engine.targetLock), make(chan bool, 1)
+		recovery, came := make(chan *targetLock), make(chan bool, 1)
 		go func() {
 			held, ok := locks.LockBlocked(wanted, guest, at)
 			came <- ok
@@ -56,7 +54,7 @@ func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 
 func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 	const guest = "qemu/104"
-	locks := engine.newTargetLocks(1)
+	locks := newTargetLocks(1)
 	locks.Block(guest, "op", "the op is unsettled")
 	locks.Block(guest, "UPID:pve1", "its task is contested")
 	for _, step := range []struct{ ends, want string }{
