@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/domain/catalog"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/internal/golden"
 )
@@ -49,6 +50,17 @@ func TestEventMembers(t *testing.T) {
 		}
 	}
 	golden.CompareSection(t, "events.md", "members", table.String())
+}
+
+func TestEveryEventTypeIsDocumented(t *testing.T) {
+	page := readText(t, "events.md")
+	for _, typ := range catalog.Types() {
+		// The generated table of members explains nothing, so it doesn't count.
+		explained := regexp.MustCompile("(?m)^### " + typ + "$|^\\| (`\\w+`, )*`" + typ + "`(, `\\w+`)* \\|")
+		if _, rest, _ := strings.Cut(page, "<!-- end members -->"); !explained.MatchString(rest) {
+			t.Errorf("events.md doesn't explain %s: add a row to the table under Other events", typ)
+		}
+	}
 }
 
 // TestEventStreams compares the table of streams in events.md with the code that names them.

@@ -8,9 +8,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,10 +16,13 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/catalog"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
@@ -306,38 +306,34 @@ func TestUnreadableRecordEndsStream(t *testing.T) {
 	})
 }
 
-// For each new event type, decide here whether it may be shown. Otherwise subscribers never see it.
-func TestEveryEventTypeIsKnown(t *testing.T) {
-	declared := regexp.MustCompile(`\bType[A-Z][A-Za-z]* += "([A-Z][A-Za-z]+)"`)
-	n := 0
-	for _, dir := range []string{"op", "gate"} {
-		files, err := filepath.Glob(filepath.Join("..", "..", "domain", dir, "*.go"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, file := range files {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if strings.HasSuffix(file, "_test.go") {
-				continue
-			}
-			for _, m := range declared.FindAllSubmatch(text, -1) {
-				n++
-				// Only a type that is known may be filtered for.
-				s := newSite(t)
-				ctx, cancel := context.WithCancel(t.Context())
-				cancel()
-				r := newRequest(t, "GET", "/v1/events?types="+string(m[1])).WithContext(ctx)
-				if w := s.serve(r); w.Code != 200 {
-					t.Errorf("%s: %s is not known to those who follow the ledger: %d", file, m[1], w.Code)
-				}
-			}
+func TestEveryEventTypeCanBeFilteredFor(t *testing.T) {
+	s := newSite(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, typ := range catalog.Types() {
+		if w := s.serve(newRequest(t, "GET", "/v1/events?types="+typ).WithContext(ctx)); w.Code != 200 {
+			t.Errorf("%s: status %d, want 200", typ, w.Code)
 		}
 	}
-	if n < 14 {
-		t.Errorf("found %d types of events, want all there are", n)
+}
+
+// A server that rejects a notice may repeat the secret URL of the webhook.
+func TestAnswerOfNoticeRecipientIsWithheld(t *testing.T) {
+	s := newSite(t)
+	write(t, s.store, "notices-team", notice.TypeGivenUp, []byte(`{"recipient":"team","id":"a","why":"Cannot POST /hooks/s3cret"}`))
+	events, body := s.seen(t)
+	if e := events[0]; e.Withheld != "why" || !bytes.Contains(e.Data, []byte(`"recipient":"team"`)) || bytes.Contains(body, []byte("s3cret")) {
+		t.Errorf("got %s, want the event without the member why", body)
+	}
+}
+
+func TestMisplacedEventsAreWithheld(t *testing.T) {
+	for _, typ := range []string{op.TypeVoided, request.TypeMade, client.TypeOrdered} {
+		s := newSite(t)
+		write(t, s.store, "a-stream", typ, []byte(`{"nonce":"`+nonce+`"}`))
+		if events, body := s.seen(t); events[0].Withheld != "data" || bytes.Contains(body, []byte(nonce)) {
+			t.Errorf("%s: got %s, want no data", typ, body)
+		}
 	}
 }
 
@@ -355,6 +351,8 @@ func TestEventsOfAllKindsAreShownAsRecorded(t *testing.T) {
 		bin.TypeOrdered:         bin.Ordered{},
 		bin.TypeKept:            bin.Kept{By: "alice"},
 		outside.TypeDestroyed:   outside.Destroyed{User: "root@pam"},
+		notice.TypeSent:         notice.Handled{Recipient: "team", ID: "a"},
+		notice.TypeRead:         notice.Handled{Recipient: "team"},
 		outside.TypeTasksRead:   outside.TasksRead{},
 		op.TypeTookOver:         op.TookOver{Agent: "lab", Instance: "i-1", Epoch: 1, At: since},
 		op.TypeAlive:            op.Alive{},

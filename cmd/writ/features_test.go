@@ -10,33 +10,39 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/writ-pve/writ/adapters/httpapi/record"
-	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/catalog"
 	"github.com/writ-pve/writ/domain/feature"
-	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/outside"
-	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/domain/seal"
-	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/domain/signin"
-	"github.com/writ-pve/writ/domain/standing"
 )
 
-// firstEvents are the events that the first release knew, and the document in an OpStarted.
-// testdata/released/1/members.txt has all that they held there: members, over its own types.
-func firstEvents() map[string]any {
-	return map[string]any{
-		op.TypeStarted: op.Started{}, op.TypeLaunching: op.Launching{}, op.TypeTaskRunning: op.TaskRunning{},
-		op.TypeSucceeded: op.Succeeded{}, op.TypeFailed: op.Failed{}, op.TypeVoided: op.Voided{},
-		op.TypeRefused: op.Refused{}, op.TypeRefusalsCounted: op.RefusalsCounted{}, op.TypeContested: op.Contested{},
-		op.TypeUPIDAdopted: op.UPIDAdopted{}, op.TypeTookOver: op.TookOver{}, op.TypeAlive: op.Alive{},
-		op.TypeRollbackAccepted: op.RollbackAccepted{}, op.TypeStoreClosed: op.StoreClosed{}, gate.TypeLoaded: gate.Loaded{},
-		"document": signedop.Document{}, "resolution": signedop.Resolution{}, "metadata": op.Metadata{},
+// releasedMembers returns the members that these releases added to the ledger, such as OpStarted.nonce.
+func releasedMembers(t *testing.T, releases ...string) []string {
+	t.Helper()
+	var all []string
+	for _, release := range releases {
+		all = append(all, strings.Fields(read(t, filepath.Join("testdata", "released", release, "members.txt")))...)
 	}
+	return all
+}
+
+// currentMembers returns the members that the types of the released members have today.
+func currentMembers(released []string) map[string]bool {
+	types := map[string]any{"document": signedop.Document{}, "resolution": signedop.Resolution{}, "metadata": op.Metadata{}}
+	for _, row := range catalog.Rows() {
+		types[row.Type] = row.New()
+	}
+	now := make(map[string]bool)
+	for typ, event := range types {
+		if hasType(released, typ) {
+			members(now, typ, reflect.TypeOf(event), nil)
+		}
+	}
+	return now
+}
+
+func hasType(members []string, typ string) bool {
+	return slices.ContainsFunc(members, func(member string) bool { return strings.HasPrefix(member, typ+".") })
 }
 
 // members names the members of an event, with * for the elements of lists and maps.
@@ -68,13 +74,8 @@ func members(into map[string]bool, path string, t reflect.Type, within []reflect
 // member.
 func TestNewMembersHaveFeatures(t *testing.T) {
 	t.Parallel()
-	list, err := os.ReadFile(filepath.Join("testdata", "released", "1", "members.txt"))
-	must(t, err)
-	first := strings.Fields(string(list))
-	now := make(map[string]bool)
-	for typ, event := range firstEvents() {
-		members(now, typ, reflect.TypeOf(event), nil)
-	}
+	first := releasedMembers(t, "1")
+	now := currentMembers(first)
 	for _, member := range first {
 		if !now[member] {
 			t.Errorf("%s: the first release wrote it, and it can't be read any more", member)
@@ -129,51 +130,11 @@ func withMember(path string) []byte {
 	return []byte(data)
 }
 
-// laterEvents are those that came after the first release, in streams that it leaves alone.
-// testdata/released/2/members.txt has all that they held when the second one was released.
-func laterEvents(t *testing.T) map[string]any {
-	t.Helper()
-	all := map[string]any{
-		op.TypeFenced: op.Fenced{}, op.TypeFenceReleased: op.FenceReleased{}, feature.TypeUsed: feature.Used{},
-		signin.TypeSignedIn: signin.SignedIn{}, signin.TypeSignedOut: signin.SignedOut{},
-	}
-	for _, typ := range notice.Types() {
-		all[typ] = notice.Handled{}
-	}
-	add := func(typ string, event any, err error) {
-		if all[typ] = event; err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, typ := range request.EventTypes() {
-		e, err := request.Decode(typ, []byte("{}"))
-		add(typ, e, err)
-	}
-	for _, typ := range standing.EventTypes() {
-		e, err := standing.Decode(typ, []byte("{}"))
-		add(typ, e, err)
-	}
-	for _, typ := range client.EventTypes() {
-		e, err := client.Decode(typ, []byte("{}"))
-		add(typ, e, err)
-	}
-	return all
-}
-
 // The second release reads more streams as strictly.
 func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 	t.Parallel()
-	list, err := os.ReadFile(filepath.Join("testdata", "released", "2", "members.txt"))
-	must(t, err)
-	second := strings.Fields(string(list))
-	// New types whose streams are new as well: the second release leaves them alone.
-	apart := map[string]string{client.TypeOwns: client.OwnsPrefix, client.TypeProtected: client.ProtectedPrefix, client.TypeMoved: client.MovedPrefix}
-	now := make(map[string]bool)
-	for typ, event := range laterEvents(t) {
-		if apart[typ] == "" {
-			members(now, typ, reflect.TypeOf(event), nil)
-		}
-	}
+	second := releasedMembers(t, "2")
+	now := currentMembers(second)
 	for _, member := range second {
 		if !now[member] {
 			t.Errorf("%s: the second release wrote it, and it can't be read any more", member)
@@ -195,22 +156,8 @@ func TestNewMembersSinceSecondReleaseHaveFeatures(t *testing.T) {
 // added to the lists before.
 func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	t.Parallel()
-	var third []string
-	for _, release := range []string{"1", "2", "3"} {
-		third = append(third, strings.Fields(read(t, filepath.Join("testdata", "released", release, "members.txt")))...)
-	}
-	events := map[string]any{
-		op.TypeSetAside: op.SetAside{}, bin.TypeStayedOff: bin.StayedOff{}, op.TypeVolumesSeen: op.VolumesSeen{}, settlement.TypeSigned: settlement.Signed{},
-		notice.TypeAlarm: notice.RaisedAlarm{}, outside.TypeDestroyed: outside.Destroyed{}, outside.TypeTasksRead: outside.TasksRead{},
-	}
-	maps.Copy(events, firstEvents())
-	maps.Copy(events, laterEvents(t))
-	delete(events, client.TypeProtected) // these two have streams that it ignores
-	delete(events, client.TypeMoved)
-	now := make(map[string]bool)
-	for typ, event := range events {
-		members(now, typ, reflect.TypeOf(event), nil)
-	}
+	third := releasedMembers(t, "1", "2", "3")
+	now := currentMembers(third)
 	for _, member := range third {
 		if !now[member] {
 			t.Errorf("%s: the third release wrote it, and it can't be read any more", member)
@@ -233,10 +180,9 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	}
 }
 
-// The first release only ignores unknown streams.
+// Releases ignore unknown streams, but reject an unknown event in a stream that they know.
 func TestNewEventTypesHaveFeatures(t *testing.T) {
 	t.Parallel()
-	ownStreams := slices.Concat(request.EventTypes(), standing.EventTypes(), client.EventTypes(), signin.EventTypes(), bin.EventTypes(), bin.WaitEventTypes(), outside.EventTypes(), notice.Types(), []string{feature.TypeUsed, op.TypeVolumesSeen, settlement.TypeSigned, seal.TypeSealed, notice.TypeAlarm})
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "upgrade.md"))
 	must(t, err)
 	for _, f := range feature.All() {
@@ -244,10 +190,18 @@ func TestNewEventTypesHaveFeatures(t *testing.T) {
 			t.Errorf("docs/upgrade.md does not say when %s is on record", f.Name)
 		}
 	}
-	first := firstEvents()
-	for _, typ := range record.EventTypes() {
-		if first[typ] == nil && !slices.Contains(ownStreams, typ) && len(feature.Of(typ, []byte("{}"))) == 0 {
-			t.Errorf("%s: the first release can't read it, and domain/feature says nothing of it", typ)
+	var released []string
+	for _, release := range []string{"1", "2", "3"} {
+		released = append(released, releasedMembers(t, release)...)
+		streams := make(map[string]bool)
+		for _, row := range catalog.Rows() {
+			streams[row.Stream] = streams[row.Stream] || hasType(released, row.Type)
+		}
+		for _, row := range catalog.Rows() {
+			if streams[row.Stream] && !hasType(released, row.Type) && len(feature.Of(row.Type, []byte("{}"))) == 0 {
+				t.Errorf("%s: release %s rejects it in the stream %s; give it its own stream, or add a feature to domain/feature",
+					row.Type, release, row.Stream)
+			}
 		}
 	}
 }

@@ -30,9 +30,6 @@ type StayedOff struct {
 // Type implements journal.Event.
 func (*StayedOff) Type() string { return TypeStayedOff }
 
-// EventTypes returns the types of the events of a stay.
-func EventTypes() []string { return []string{op.TypeSetAside, TypeStayedOff} }
-
 // A Stay is a guest's time in the recycle bin, as recorded.
 type Stay struct {
 	SetAside *op.SetAside // nil: it was never put there. Guests can also wait elsewhere

@@ -19,11 +19,6 @@ const (
 	TypeRefused    = "ClientRefused"
 )
 
-// EventTypes returns all of them.
-func EventTypes() []string {
-	return []string{TypeMadeGuest, TypeSawGuests, TypeFoundTaken, TypeDisguised, TypeOwns, TypeProtected, TypeMoved, TypeOrdered, TypeRefused}
-}
-
 // Stream returns the name of a client's stream.
 func Stream(client string) string { return StreamPrefix + client }
 

@@ -23,9 +23,6 @@ const (
 	TypeTasksRead = "TasksRead"
 )
 
-// EventTypes returns the types of all events.
-func EventTypes() []string { return []string{TypeDestroyed, TypeTasksRead} }
-
 // Header is common to all events.
 type Header struct {
 	Agent    string    `json:"agent"`

@@ -15,11 +15,6 @@ const (
 	TypeExpired   = "RequestExpired"
 )
 
-// EventTypes returns all of them.
-func EventTypes() []string {
-	return []string{TypeMade, TypeApproved, TypeSubmitted, TypeWithdrawn, TypeExpired}
-}
-
 // StreamPrefix and the op's nonce make the name of a request's stream.
 const StreamPrefix = op.RequestPrefix
 

@@ -21,11 +21,6 @@ const (
 	TypeUnfrozen = "StandingUnfrozen"
 )
 
-// EventTypes returns all of them.
-func EventTypes() []string {
-	return []string{TypeMade, TypeUsed, TypeVoided, TypeListed, TypeFrozen, TypeUnfrozen}
-}
-
 const (
 	// Register is the stream that lists all standing orders, and holds their freezes.
 	Register = "standing"

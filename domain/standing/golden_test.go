@@ -2,7 +2,6 @@ package standing_test
 
 import (
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -19,7 +18,6 @@ func TestEventsAsStored(t *testing.T) {
 	const nonce, other = "6f1c9a0e5d7b4c2f8a3e1d0c9b8a7f6e", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 	signers := []op.Signer{{Person: "alice", Key: "SHA256:rYc8Cz1TZ4wMZnMZLT0mWjUq2t3w5u0pDd9yTg1O1jA"}}
 	guest := signedop.GuestIdentity{Type: op.QEMU, VMID: 105, SMBIOSUUID: "5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e"}
-	var types []string
 	for _, e := range []standing.Event{
 		&standing.Made{Header: h, Order: nonce, Envelope: []byte("{}"), Signers: signers, PolicySerial: 7, HandedInBy: "laptop"},
 		&standing.Used{
@@ -31,7 +29,6 @@ func TestEventsAsStored(t *testing.T) {
 		&standing.Frozen{Header: h, Freeze: 2, By: "desk", Reason: "an incident"},
 		&standing.Unfrozen{Header: h, Freeze: 2, Envelope: []byte("{}"), Signers: signers, PolicySerial: 7, HandedInBy: "laptop"},
 	} {
-		types = append(types, e.Type())
 		data, err := op.Marshal(e)
 		if err != nil {
 			t.Fatal(err)
@@ -44,8 +41,5 @@ func TestEventsAsStored(t *testing.T) {
 		if back, err := op.Marshal(again); err != nil || string(back) != string(data) {
 			t.Errorf("%s: read and written again it is %s, %v", e.Type(), back, err)
 		}
-	}
-	if !slices.Equal(types, standing.EventTypes()) {
-		t.Errorf("the types are %v, and %v were tried", standing.EventTypes(), types)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -204,12 +203,20 @@ func (a *auditor) route(e *eventstore.Recorded) {
 // ours reports whether only writ writes events of a type. In an unknown stream, such an event was moved there.
 func ours(typ string) bool {
 	switch typ {
-	case op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded, op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
-		op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver, op.TypeAlive,
-		op.TypeRollbackAccepted, op.TypeStoreClosed, gate.TypeLoaded, notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned, seal.TypeSealed:
+	case op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver,
+		op.TypeAlive, op.TypeRollbackAccepted, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
+		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
+		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut:
 		return true
 	}
-	return slices.Contains(slices.Concat(request.EventTypes(), signin.EventTypes(), client.EventTypes(), standing.EventTypes(), bin.EventTypes(), bin.WaitEventTypes(), outside.EventTypes()), typ)
+	return decodes(op.Decode, typ) || decodes(request.Decode, typ) || decodes(bin.Decode, typ) ||
+		decodes(standing.Decode, typ) || decodes(client.Decode, typ) || decodes(outside.Decode, typ)
+}
+
+// decodes reports whether a package's decoder knows a type.
+func decodes[E any](decode func(typ string, data []byte) (E, error), typ string) bool {
+	_, err := decode(typ, nil)
+	return !errors.Is(err, op.ErrUnknownEvent)
 }
 
 func recordOf(e *eventstore.Recorded) op.Record {

@@ -14,6 +14,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/catalog"
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
@@ -35,8 +36,7 @@ type LedgerEvent struct {
 	RecordedAt time.Time       `json:"recorded_at" doc:"When the store took it, by the store's clock; for people, never for decisions."`
 	Data       json.RawMessage `json:"data,omitempty" doc:"The event, byte for byte as recorded, unless withheld says otherwise."`
 	Metadata   json.RawMessage `json:"metadata,omitempty" doc:"Byte for byte as recorded. It holds the hash that chains the event to those before it."`
-	// Withheld says what is not shown; empty: all is shown.
-	Withheld string `json:"withheld,omitempty" enum:"envelope,signature,data" doc:"What is not shown. envelope: the writ could still be submitted, so data lacks it, and nothing else. signature: likewise, of a request for signatures. data: this version can't read the event."`
+	Withheld   string          `json:"withheld,omitempty" example:"envelope" doc:"The member that data lacks. envelope or signature: the writ could still be submitted. why: the answer of a notice's recipient may contain a secret. The value data means that all data is missing, because this version can't read the event."`
 }
 
 // A Place is what the server-sent event caught-up holds.
@@ -90,8 +90,8 @@ func (s *subscription) passes(typ string) bool {
 func (a *api) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse, error) {
 	s := subscription{caller: route.CallerFrom(ctx).Name, types: in.Types}
 	for i, t := range in.Types {
-		if !known(t) {
-			return nil, route.InvalidField(fmt.Sprintf("query.types[%d]", i), fmt.Errorf("%q is none of the types there are: %s", route.Clip(t), strings.Join(EventTypes(), ", ")))
+		if _, ok := catalog.Lookup(t); !ok {
+			return nil, route.InvalidField(fmt.Sprintf("query.types[%d]", i), fmt.Errorf("%q is not an event type; the types are %s", route.Clip(t), strings.Join(catalog.Types(), ", ")))
 		}
 	}
 	for i, prefix := range in.Streams {

@@ -12,93 +12,22 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
-	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/catalog"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
-	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
-	"github.com/writ-pve/writ/domain/seal"
-	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/domain/signin"
-	"github.com/writ-pve/writ/domain/standing"
 )
 
-// What is withheld of an event.
-const (
-	withheldEnvelope  = "envelope"
-	withheldSignature = "signature"
-	withheldData      = "data"
-)
+// withheldData means that all data of an event is withheld.
+const withheldData = "data"
 
-// clockMargin is for how long after its expiry an envelope is still kept back,
-// in case this machine's clock is ahead and is set back later. It is as much as
-// a policy may grant to other clocks.
+// clockMargin is how long an envelope stays withheld after it has expired, in case this machine's clock is ahead and is set
+// back later. It is the largest skew that a policy may allow.
 const clockMargin = gate.MaxClockSkew
-
-// EventTypes are the types of events whose data can be shown, and that can be asked
-// for.
-func EventTypes() []string {
-	return slices.Concat([]string{
-		op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded, op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
-		op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver, op.TypeAlive,
-		op.TypeRollbackAccepted, op.TypeStoreClosed, gate.TypeLoaded, feature.TypeUsed, settlement.TypeSigned, notice.TypeAlarm, seal.TypeSealed,
-	}, request.EventTypes(), client.EventTypes(), signin.EventTypes(), standing.EventTypes(), bin.EventTypes(), bin.WaitEventTypes(), outside.EventTypes())
-}
-
-func known(typ string) bool { return slices.Contains(EventTypes(), typ) }
-
-// other returns a value to decode an event into that isn't from an op's own stream, or nil for unknown types.
-func other(typ string) any {
-	switch typ {
-	case op.TypeRefused:
-		return new(op.Refused)
-	case op.TypeRefusalsCounted:
-		return new(op.RefusalsCounted)
-	case op.TypeContested:
-		return new(op.Contested)
-	case op.TypeVolumesSeen:
-		return new(op.VolumesSeen)
-	case op.TypeSetAside:
-		return new(op.SetAside)
-	case bin.TypeStayedOff:
-		return new(bin.StayedOff)
-	case op.TypeUPIDAdopted:
-		return new(op.UPIDAdopted)
-	case op.TypeTookOver:
-		return new(op.TookOver)
-	case op.TypeAlive:
-		return new(op.Alive)
-	case op.TypeRollbackAccepted:
-		return new(op.RollbackAccepted)
-	case op.TypeStoreClosed:
-		return new(op.StoreClosed)
-	case gate.TypeLoaded:
-		return new(gate.Loaded)
-	case feature.TypeUsed:
-		return new(feature.Used)
-	case settlement.TypeSigned:
-		return new(settlement.Signed)
-	case seal.TypeSealed:
-		return new(seal.Sealed)
-	case notice.TypeAlarm:
-		return new(notice.RaisedAlarm)
-	case outside.TypeDestroyed:
-		return new(outside.Destroyed)
-	case outside.TypeTasksRead:
-		return new(outside.TasksRead)
-	case signin.TypeSignedIn:
-		return new(signin.SignedIn)
-	case signin.TypeSignedOut:
-		return new(signin.SignedOut)
-	}
-	return nil
-}
 
 // ledgerEvent returns an event as a line of JSON. It fails if the ledger can't tell whether the envelope may
 // be shown.
@@ -131,69 +60,80 @@ func member(object []byte, name string, value []byte) []byte {
 	return append(append(object, value...), '}')
 }
 
-// redact returns what readers may see of an event's data, and what is withheld:
-//
-//   - OpStarted lacks its envelope while that can still be submitted: until it has expired by
-//     clockMargin, or its nonce is spent;
-//   - RequestApproved lacks its signature for as long, because enough of them make an envelope;
-//   - both are always withheld if one signature approves several ops, because it may still be valid
-//     for the others;
-//   - events that are unknown, can't be decoded, or claim to belong to another op have no data;
-//   - everything else is shown. People who may submit a resolution's envelope also see it in the
-//     recovery queue.
+// redact returns what readers may see of an event's data, and names what it withholds. Events that are unknown, malformed or
+// misplaced have no data at all. Other events lack the member that their row in the catalogue names, while that is secret.
 func (f *feed) redact(ctx context.Context, rec eventstore.Recorded) (data []byte, withheld string, err error) {
-	if !oneLine(rec.Data) {
-		return nil, withheldData, nil
+	e, err := catalog.Decode(rec.Type, rec.Data)
+	if err != nil || !oneLine(rec.Data) || misplaced(e, string(rec.Stream)) {
+		return nil, withheldData, nil //nolint:nilerr // an unreadable event doesn't end the stream
 	}
-	if slices.Contains(request.EventTypes(), rec.Type) {
-		return f.redactRequest(ctx, rec)
-	}
-	if slices.Contains(client.EventTypes(), rec.Type) {
-		if e, err := client.Decode(rec.Type, rec.Data); err != nil || client.StreamOf(e) != string(rec.Stream) {
-			return nil, withheldData, nil //nolint:nilerr // as above
-		}
+	if e.Withheld == "" {
 		return rec.Data, "", nil
 	}
-	if slices.Contains(standing.EventTypes(), rec.Type) {
-		// What people have signed is good for what it says alone, and that is on record by now.
-		if _, err := standing.Decode(rec.Type, rec.Data); err != nil {
-			return nil, withheldData, nil //nolint:nilerr // as above
-		}
+	secret, err := f.stillSecret(ctx, e)
+	if err != nil {
+		return nil, "", err
+	}
+	if !secret {
 		return rec.Data, "", nil
 	}
-	if slices.Contains(bin.WaitEventTypes(), rec.Type) {
-		// They name nonces, as the request's own events do. Only signatures make a nonce usable, and these hold none.
-		if _, err := bin.Decode(rec.Type, rec.Data); err != nil {
-			return nil, withheldData, nil //nolint:nilerr // as above
+	if data, err = e.Redacted(); err != nil {
+		return nil, "", fmt.Errorf("encode %s without its %s: %w", e.Type, e.Withheld, err)
+	}
+	return data, e.Withheld, nil
+}
+
+// misplaced reports whether an event names another op, request or client than its stream does.
+func misplaced(e catalog.Event, stream string) bool {
+	switch e := e.Value.(type) {
+	case op.Event:
+		n, ok := op.NonceOfStream(stream)
+		return !ok || op.HeaderOf(e).Nonce != n
+	case request.Event:
+		n, ok := request.NonceOfStream(stream)
+		return !ok || request.HeaderOf(e).Nonce != n
+	case client.Event:
+		return client.StreamOf(e) != stream
+	}
+	return false
+}
+
+// stillSecret reports whether an event's withheld member must stay hidden. Envelopes and signatures are shown once their writ
+// can't run any more, unless a signature approves several ops: it may still be valid for the others. All other withheld
+// members stay hidden forever.
+func (f *feed) stillSecret(ctx context.Context, e catalog.Event) (bool, error) {
+	switch e := e.Value.(type) {
+	case *op.Started:
+		if len(e.Envelope) == 0 {
+			return false, nil
 		}
-		return rec.Data, "", nil
-	}
-	if v := other(rec.Type); v != nil {
-		if op.Unmarshal(rec.Data, v) != nil {
-			return nil, withheldData, nil //nolint:nilerr // what can't be read is not shown, and no fault of the ledger's
+		if !signedTogether(e.Envelope) {
+			return f.mayStillRun(ctx, e.Nonce, e.Envelope)
 		}
-		return rec.Data, "", nil
-	}
-	e, err := op.Decode(rec.Type, rec.Data)
-	n, ofOp := op.NonceOfStream(string(rec.Stream))
-	if err != nil || !ofOp || op.HeaderOf(e).Nonce != n {
-		return nil, withheldData, nil //nolint:nilerr // as above
-	}
-	s, ok := e.(*op.Started)
-	if !ok || len(s.Envelope) == 0 {
-		return rec.Data, "", nil
-	}
-	if !signedTogether(s.Envelope) {
-		may, err := f.mayStillRun(ctx, n, s.Envelope)
-		if err != nil || !may {
-			return rec.Data, "", err
+	case *request.Approved:
+		if len(e.Signature) == 0 {
+			return false, nil
+		}
+		if e.Batch == nil {
+			return f.mayStillSign(ctx, e.Nonce)
 		}
 	}
-	s.Envelope = nil
-	if data, err = op.Marshal(s); err != nil {
-		return nil, "", fmt.Errorf("show %s without its envelope: %w", n.Short(), err) // it was decoded just now: can't be
+	return true, nil
+}
+
+// mayStillSign reports whether a signature could still make its writ run. An unreadable request has no known expiry.
+func (f *feed) mayStillSign(ctx context.Context, n op.Nonce) (bool, error) {
+	h, err := request.Load(ctx, f.api.Ledger, n)
+	if err != nil && route.Corruption(err) == "" {
+		return true, err
 	}
-	return data, withheldEnvelope, nil
+	var envelope []byte
+	if h.Made != nil {
+		if envelope, err = signedop.Assemble(h.Made.Document); err != nil {
+			return true, nil //nolint:nilerr // unreachable: Load has checked the document
+		}
+	}
+	return f.mayStillRun(ctx, n, envelope)
 }
 
 // maxKnown bounds the ops of which a feed remembers whether they are spent.

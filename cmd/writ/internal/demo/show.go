@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/describe"
+	"github.com/writ-pve/writ/domain/catalog"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -243,7 +243,8 @@ func eventWords(e op.Event) string {
 	case *op.Voided:
 		return "taken back: " + e.Reason
 	case *op.Fenced:
-		return describe.Fenced(e)
+		row, _ := catalog.Lookup(op.TypeFenced)
+		return catalog.Event{Row: row, Value: e}.Describe()
 	case *op.FenceReleased:
 		return "the fence is over: " + e.Reason
 	}

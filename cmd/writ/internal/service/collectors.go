@@ -4,21 +4,21 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/cmd/writ/internal/describe"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/catalog"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
@@ -46,9 +46,12 @@ func (s *Service) feed(ctx context.Context, c notice.Collector, leads bool, obse
 
 // forCollectors returns what happened after a position in the ledger.
 func (s *Service) forCollectors(ctx context.Context, after eventstore.Cursor) iter.Seq2[notice.Happened, error] {
-	streams := eventstore.Filter{StreamPrefixes: append([]string{
-		op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, settlement.StreamPrefix, standing.Register, op.GateStream(""), notice.AlarmStream, outside.Stream,
-	}, announcedStreams...)}
+	var streams eventstore.Filter
+	for _, row := range catalog.Rows() {
+		if row.Collected != "" && !slices.Contains(streams.StreamPrefixes, row.Stream) {
+			streams.StreamPrefixes = append(streams.StreamPrefixes, row.Stream)
+		}
+	}
 	return func(yield func(notice.Happened, error) bool) {
 		for n, err := range s.Store.Subscribe(ctx, after, streams) {
 			h := notice.Happened{At: n.At, CaughtUp: n.Kind == eventstore.CaughtUp}
@@ -70,60 +73,56 @@ const (
 
 // collected returns an event of the ledger for collectors, or nil if it isn't for them.
 func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*notice.Event, error) {
-	e := &notice.Event{ID: op.ID(rec.ID).String(), Type: rec.Type, Time: rec.RecordedAt, Agent: s.opts.Config.Agent}
 	stream := string(rec.Stream)
-	nonce, isOp := op.NonceOfStream(stream)
-	asked, isRequest := request.NonceOfStream(stream)
-	settled, isSettlement := settlement.NonceOf(stream)
-	var known bool
-	switch {
-	case isOp:
-		e.Nonce, known = nonce.Short(), ofOp(e, rec)
-	case isRequest:
-		e.Nonce, known = asked.Short(), ofRequest(e, rec)
-	case bin.IsStream(stream):
-		asked, known = ofGuest(e, rec)
-		e.Nonce, isRequest = asked.Short(), true
-	case isSettlement:
-		var signed settlement.Signed
-		known = op.Unmarshal(rec.Data, &signed) == nil
-		e.Kind, e.Nonce, e.User, e.Instance = notice.Approval, settled.Short(), signed.HandedInBy, signed.Instance
-		e.Message = signed.HandedInBy + " signed what became of the op; more people must sign"
-	case slices.Contains(announcedStreams, stream):
-		if _, err := s.announce(ctx, e, rec); err != nil {
+	event, err := catalog.Decode(rec.Type, rec.Data)
+	if err != nil || event.Collected == "" || !strings.HasPrefix(stream, event.Stream) {
+		return nil, nil //nolint:nilnil,nilerr // not for collectors; audits report unreadable events
+	}
+	e := &notice.Event{
+		ID: op.ID(rec.ID).String(), Type: rec.Type, Kind: event.Collected, Time: rec.RecordedAt, Agent: s.opts.Config.Agent,
+		Message: event.Describe(),
+	}
+	var requested op.Nonce // the request that names the event's target
+	switch v := event.Value.(type) {
+	case op.Event:
+		if ofOp(e, v); e.Target == "" { // the void of a writ that never ran
+			requested = op.HeaderOf(v).Nonce
+		}
+	case request.Event:
+		requested = ofRequest(e, v)
+	case bin.Event:
+		requested = ofGuest(e, v)
+	case standing.Event:
+		ofStanding(e, v)
+	case *settlement.Signed:
+		n, _ := settlement.NonceOf(stream)
+		e.Nonce, e.User, e.Instance = n.Short(), v.HandedInBy, v.Instance
+	case *op.Refused:
+		e.Outcome, e.Time, e.Instance, e.User, e.Nonce = notice.Failure, v.At, v.Instance, v.SubmittedBy, v.NonceShort
+		aim(e, v.Intent.Class, v.Intent.Target)
+	case *op.RefusalsCounted:
+		e.Outcome, e.Time, e.Instance = notice.Failure, v.To, v.Instance
+	case *notice.RaisedAlarm:
+		e.Time, e.Instance, e.Message = v.At, v.Instance, v.Message
+	case *outside.Destroyed:
+		if v.Expected {
+			e.Kind = notice.Operation
+		}
+		e.Time, e.Instance, e.User, e.Message = v.Time, v.Instance, v.User, v.String()
+		aim(e, "", v.Target)
+	case *outside.TasksRead:
+		if len(v.Missed) == 0 {
+			return nil, nil //nolint:nilnil // collectors only get the gaps
+		}
+		e.Time, e.Instance, e.Message = v.At, v.Instance, outside.Missed(v.Missed)
+	case *gate.Loaded, *op.RollbackAccepted, *seal.Sealed:
+		e.Kind = ""
+		if _, err := s.announce(ctx, e, rec); err != nil || e.Kind == "" {
 			return nil, err
 		}
-		known = e.Kind != ""
-	case rec.Type == notice.TypeAlarm:
-		var alarm notice.RaisedAlarm
-		known = op.Unmarshal(rec.Data, &alarm) == nil
-		e.Kind, e.Time, e.Instance, e.Message = notice.AlarmEvent, alarm.At, alarm.Instance, alarm.Message
-	case stream == outside.Stream:
-		known = ofOutside(e, rec)
-	case rec.Type == op.TypeRefused:
-		var refused op.Refused
-		known = op.Unmarshal(rec.Data, &refused) == nil
-		e.Kind, e.Outcome, e.Time, e.Instance = notice.Operation, notice.Failure, refused.At, refused.Instance
-		e.User, e.Nonce, e.Message = refused.SubmittedBy, refused.NonceShort, refused.Reason+": "+refused.Detail
-		aim(e, refused.Intent.Class, refused.Intent.Target)
-	case rec.Type == op.TypeRefusalsCounted:
-		var counted op.RefusalsCounted
-		known = op.Unmarshal(rec.Data, &counted) == nil
-		e.Kind, e.Outcome, e.Time, e.Instance = notice.Operation, notice.Failure, counted.To, counted.Instance
-		n := 0
-		for _, of := range counted.ByReason {
-			n += of
-		}
-		e.Message = fmt.Sprintf("%d more refusals", n)
-	default:
-		known = ofStanding(e, rec)
 	}
-	if !known {
-		return nil, nil //nolint:nilnil // not for collectors; audits report unreadable events
-	}
-	// The void of a writ that never ran has no target, unless a request names it.
-	if isRequest || isOp && e.Target == "" {
-		if err := s.describeRequest(ctx, e, cmp.Or(asked, nonce)); err != nil {
+	if requested != "" {
+		if err := s.describeRequest(ctx, e, requested); err != nil {
 			return nil, err
 		}
 	}
@@ -145,15 +144,10 @@ func (s *Service) describeRequest(ctx context.Context, e *notice.Event, n op.Non
 	return nil
 }
 
-// ofOp describes an event of an op. It returns false if it can't read the event.
-func ofOp(e *notice.Event, rec eventstore.Recorded) bool {
-	event, err := op.Decode(rec.Type, rec.Data)
-	if err != nil {
-		return false
-	}
+// ofOp adds the details of an op's event.
+func ofOp(e *notice.Event, event op.Event) {
 	h := op.HeaderOf(event)
-	e.Kind, e.Time, e.Instance, e.Op = notice.Operation, h.At, h.Instance, h.OpID
-	e.Message = describe.Of(ops.Event{Type: rec.Type, Data: rec.Data})
+	e.Time, e.Instance, e.Op, e.Nonce = h.At, h.Instance, h.OpID, h.Nonce.Short()
 	switch event := event.(type) {
 	case *op.Started:
 		e.User = event.SubmittedBy
@@ -169,17 +163,12 @@ func ofOp(e *notice.Event, rec eventstore.Recorded) bool {
 		e.User, e.Reason = event.VoidedBy, event.Reason
 	}
 	aim(e, h.Class, h.Target)
-	return true
 }
 
-// ofRequest describes an event of a request.
-func ofRequest(e *notice.Event, rec eventstore.Recorded) bool {
-	event, err := request.Decode(rec.Type, rec.Data)
-	if err != nil {
-		return false
-	}
+// ofRequest adds the details of a request's event, and returns the request's nonce.
+func ofRequest(e *notice.Event, event request.Event) op.Nonce {
 	h := request.HeaderOf(event)
-	e.Kind, e.Time, e.Instance, e.Message = notice.Approval, h.At, h.Instance, describe.OfRequest(event)
+	e.Time, e.Instance, e.Nonce = h.At, h.Instance, h.Nonce.Short()
 	switch event := event.(type) {
 	case *request.Made:
 		e.User, e.AskedBy, e.ByAgent = event.RequestedBy, event.AskedBy, event.ByAgent
@@ -190,17 +179,13 @@ func ofRequest(e *notice.Event, rec eventstore.Recorded) bool {
 	case *request.Submitted:
 		e.Op = event.OpID
 	}
-	return true
+	return h.Nonce
 }
 
-// ofGuest describes an event of a guest that waits, and returns the guest's order. It leaves out the daily checks.
-func ofGuest(e *notice.Event, rec eventstore.Recorded) (op.Nonce, bool) {
-	event, err := bin.Decode(rec.Type, rec.Data)
-	if err != nil || rec.Type == bin.TypeUnchanged {
-		return "", false
-	}
+// ofGuest adds the details of a waiting guest's event, and returns the nonce of the guest's request.
+func ofGuest(e *notice.Event, event bin.Event) op.Nonce {
 	h := event.Head()
-	e.Kind, e.Time, e.Instance, e.Message = notice.Operation, h.At, h.Instance, describe.OfGuest(event)
+	e.Time, e.Instance, e.Nonce = h.At, h.Instance, h.Request.Short()
 	switch event := event.(type) {
 	case *bin.Ordered:
 		e.User = event.AskedBy
@@ -211,35 +196,13 @@ func ofGuest(e *notice.Event, rec eventstore.Recorded) (op.Nonce, bool) {
 	case *bin.Destroyed:
 		e.Op = event.OpID
 	}
-	return h.Request, true
+	return h.Request
 }
 
-// ofOutside describes what was destroyed without an operation.
-func ofOutside(e *notice.Event, rec eventstore.Recorded) bool {
-	event, err := outside.Decode(rec.Type, rec.Data)
-	e.Kind = notice.AlarmEvent
-	switch event := event.(type) {
-	case *outside.Destroyed:
-		if event.Expected {
-			e.Kind = notice.Operation
-		}
-		e.Time, e.Instance, e.User, e.Message = event.Time, event.Instance, event.User, event.String()
-		aim(e, "", event.Target)
-	case *outside.TasksRead:
-		e.Time, e.Instance, e.Message = event.At, event.Instance, outside.Missed(event.Missed)
-		return err == nil && len(event.Missed) > 0
-	}
-	return err == nil
-}
-
-// ofStanding describes what people decided about standing orders.
-func ofStanding(e *notice.Event, rec eventstore.Recorded) bool {
-	event, err := standing.Decode(rec.Type, rec.Data)
-	if err != nil {
-		return false
-	}
+// ofStanding adds the details of a standing order's event.
+func ofStanding(e *notice.Event, event standing.Event) {
 	h := standing.HeaderOf(event)
-	e.Kind, e.Time, e.Instance, e.Message = notice.Approval, h.At, h.Instance, describe.OfStanding(event)
+	e.Time, e.Instance = h.At, h.Instance
 	switch event := event.(type) {
 	case *standing.Made:
 		e.User, e.Nonce = event.HandedInBy, event.Order.Short()
@@ -252,10 +215,7 @@ func ofStanding(e *notice.Event, rec eventstore.Recorded) bool {
 		e.User, e.Reason = event.By, event.Reason
 	case *standing.Unfrozen:
 		e.User = event.HandedInBy
-	default: // counts ops, which have events of their own
-		return false
 	}
-	return true
 }
 
 // describeDocument adds what a signed document says.

@@ -16,7 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/describe"
+	"github.com/writ-pve/writ/domain/catalog"
 )
 
 type tailFlags struct {
@@ -52,7 +52,7 @@ still be submitted.`,
 	fl.StringSliceVar(&f.types, "types", nil, "only events of these types")
 	fl.StringSliceVar(&f.streams, "streams", nil, "only events of streams whose names begin with one of these")
 	console.Complete(cmd, "from", []string{"start", "now"})
-	console.Complete(cmd, "types", record.EventTypes())
+	console.Complete(cmd, "types", catalog.Types())
 	return cmd
 }
 
@@ -142,7 +142,7 @@ func (t *tailer) take(m apiclient.Message) error {
 			if _, err := io.WriteString(t.Out, m.Data+"\n"); err != nil {
 				return err
 			}
-		} else if _, err := io.WriteString(console.SafeWriter{W: t.Out}, console.OneLine(describe.Line(e))+"\n"); err != nil {
+		} else if _, err := io.WriteString(console.SafeWriter{W: t.Out}, console.OneLine(eventLine(e))+"\n"); err != nil {
 			return err
 		}
 	case "caught-up":

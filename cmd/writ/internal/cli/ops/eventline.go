@@ -1,0 +1,47 @@
+package ops
+
+import (
+	"fmt"
+
+	"github.com/writ-pve/writ/adapters/httpapi/record"
+	"github.com/writ-pve/writ/domain/catalog"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	settling "github.com/writ-pve/writ/domain/settlement"
+	"github.com/writ-pve/writ/domain/signin"
+)
+
+// eventLine describes an event of the ledger, with its time and stream.
+func eventLine(e record.LedgerEvent) string {
+	text := describeEvent(e.Type, e.Data)
+	if e.Withheld == "data" {
+		text = "contents withheld: the service can't read this event"
+	}
+	at := e.RecordedAt.Format("2006-01-02T15:04:05.000Z07:00")
+	return fmt.Sprintf("%s  %-16s %-3d %-14s %s", at, shortStream(e.Stream), e.Revision, e.Type, text)
+}
+
+// describeEvent describes an event's data. The service may be newer than this program.
+func describeEvent(typ string, data []byte) string {
+	if len(data) == 0 {
+		return "unreadable"
+	}
+	e, err := catalog.Decode(typ, data)
+	if err != nil {
+		return "unknown to this program"
+	}
+	return e.Describe()
+}
+
+// shortStream shortens the nonce or digest in the name of a stream.
+func shortStream(stream string) string {
+	for _, prefix := range []string{op.StreamPrefix, request.StreamPrefix, settling.StreamPrefix, op.BinPrefix} {
+		if n, ok := op.NonceIn(stream, prefix); ok {
+			return prefix + n.Short()
+		}
+	}
+	if signin.IsStream(stream) {
+		return stream[:len(signin.StreamPrefix)+8] + "…"
+	}
+	return stream
+}
