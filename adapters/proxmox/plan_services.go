@@ -45,7 +45,7 @@ func (x *planner) memberships(ctx context.Context, put putItem, failed putGap) {
 
 // membership returns the guest's pool. The token must see all pools, because the host silently leaves out the others.
 func (x *planner) membership(ctx context.Context, entries []access.Entry) (string, error) {
-	held, err := x.host.Permissions(ctx, "")
+	held, err := x.host.Typed().Permissions(ctx, "")
 	if err != nil {
 		return "", err
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -51,14 +50,14 @@ func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingP
 		launch bool
 		object string
 	}
-	known := make(map[place]map[string]api.Flag)
+	known := make(map[place]api.Privileges)
 	var lacks []MissingPrivilege
 	for _, x := range list {
 		for _, k := range []place{{x.Launch, x.Object}, {x.Launch && !x.orToken, x.Object}} {
 			if _, asked := known[k]; asked {
 				continue
 			}
-			byPath, err := h.permissionsOf(ctx, k.launch, "?path="+url.QueryEscape(x.Object))
+			byPath, err := h.permissionsOf(ctx, k.launch, x.Object)
 			if err != nil {
 				return nil, err
 			}
@@ -72,7 +71,7 @@ func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingP
 }
 
 // unmetBy says why some privileges on the need's object don't meet it; empty if they do.
-func (x Need) unmetBy(privileges map[string]api.Flag) string {
+func (x Need) unmetBy(privileges api.Privileges) string {
 	passedOn, held := privileges[x.Privilege]
 	instead, other := privileges[x.Instead]
 	switch {
@@ -114,20 +113,11 @@ func (x Need) seenOn(object string) bool {
 }
 
 // permissionsOf returns the rights of the API token or the service user as the host computes them.
-func (h *Reader) permissionsOf(ctx context.Context, launch bool, query string) (map[string]map[string]api.Flag, error) {
-	if !launch {
-		return h.Permissions(ctx, query)
+func (h *Reader) permissionsOf(ctx context.Context, launch bool, object string) (api.Permissions, error) {
+	if launch {
+		return h.TypedAs(h.Service).Permissions(ctx, object)
 	}
-	path := "/access/permissions" + query
-	r, err := h.Service.GetAsUser(ctx, h.Front, path)
-	if err != nil {
-		return nil, err
-	}
-	var byPath map[string]map[string]api.Flag
-	if err := r.Decode(&byPath); err != nil {
-		return nil, fmt.Errorf("GET %s: %w", path, err)
-	}
-	return byPath, nil
+	return h.Typed().Permissions(ctx, object)
 }
 
 // ExcessPrivilege is a right of the API token or service user that it doesn't need.

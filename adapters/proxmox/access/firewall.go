@@ -42,19 +42,13 @@ func GainsRights(by []GrantedPowers) bool {
 
 // NodeAddresses returns the address at which the other nodes reach each node. It is zero if the host doesn't know it.
 func (h *Reader) NodeAddresses(ctx context.Context) (map[string]netip.Addr, error) {
-	var rows []struct {
-		Type string `json:"type"`
-		Name string `json:"name"`
-		IP   string `json:"ip"`
-	}
-	if err := h.Read(ctx, h.Front, "/cluster/status", &rows); err != nil {
+	nodes, err := h.Typed().Members(ctx)
+	if err != nil {
 		return nil, err
 	}
 	all := make(map[string]netip.Addr)
-	for _, row := range rows {
-		if row.Type == "node" {
-			all[row.Name], _ = netip.ParseAddr(row.IP)
-		}
+	for _, n := range nodes {
+		all[n.Name], _ = netip.ParseAddr(n.IP)
 	}
 	return all, nil
 }

@@ -100,15 +100,12 @@ func (h *Reader) ReadAccess(ctx context.Context, progress func(what string)) (*A
 }
 
 func (h *Reader) readRoles(ctx context.Context, a *Access) error {
-	var rows []struct {
-		Role       string `json:"roleid"`
-		Privileges string `json:"privs"`
-	}
-	if err := h.ReadCluster(ctx, "/access/roles", &rows); err != nil {
+	rows, err := h.Typed().Roles(ctx)
+	if err != nil {
 		return err
 	}
 	for _, row := range rows {
-		a.Roles[row.Role] = SplitNames(row.Privileges)
+		a.Roles[row.RoleID] = SplitNames(row.Privs)
 	}
 	if len(a.Roles[administrator]) == 0 {
 		return fmt.Errorf("the host lists no role %s", administrator)
@@ -180,10 +177,8 @@ func ReadACL(ctx context.Context, h *inventory.Cluster, a *Access) error {
 
 // readPools reads the members of all pools, and returns the objects on which the token lacks Pool.Audit.
 func (h *Reader) readPools(ctx context.Context, a *Access) (hidden []string, err error) {
-	var pools []struct {
-		ID string `json:"poolid"`
-	}
-	if err := h.ReadCluster(ctx, "/pools", &pools); err != nil {
+	pools, err := h.Typed().Pools(ctx)
+	if err != nil {
 		return nil, err
 	}
 	for _, p := range pools {
@@ -194,18 +189,18 @@ func (h *Reader) readPools(ctx context.Context, a *Access) (hidden []string, err
 				Storage string     `json:"storage"`
 			} `json:"members"`
 		}
-		if err := h.ReadCluster(ctx, "/pools?poolid="+url.QueryEscape(p.ID), &rows); err != nil {
+		if err := h.ReadCluster(ctx, "/pools?poolid="+url.QueryEscape(p.PoolID), &rows); err != nil {
 			return nil, err
 		}
-		a.Pools[p.ID] = []string{}
+		a.Pools[p.PoolID] = []string{}
 		for _, row := range rows {
 			for _, m := range row.Members {
 				object := "/vms/" + api.FormatVMID(int(m.VMID))
 				if m.Type == "storage" {
 					object = "/storage/" + m.Storage
 				}
-				if !slices.Contains(a.Pools[p.ID], object) {
-					a.Pools[p.ID] = append(a.Pools[p.ID], object)
+				if !slices.Contains(a.Pools[p.PoolID], object) {
+					a.Pools[p.PoolID] = append(a.Pools[p.PoolID], object)
 				}
 			}
 		}
@@ -217,7 +212,7 @@ func (h *Reader) readPools(ctx context.Context, a *Access) (hidden []string, err
 		}
 	}
 	for _, object := range objects {
-		byPath, err := h.Permissions(ctx, "?path="+url.QueryEscape(object))
+		byPath, err := h.Typed().Permissions(ctx, object)
 		if err != nil {
 			return nil, err
 		}
@@ -251,8 +246,8 @@ func (h *Reader) compareAccess(ctx context.Context, a *Access, progress func(str
 }
 
 func (h *Reader) compareOne(ctx context.Context, a *Access, who string) string {
-	var byPath map[string]map[string]api.Flag
-	if err := h.ReadCluster(ctx, "/access/permissions?userid="+url.QueryEscape(who), &byPath); err != nil {
+	byPath, err := h.Typed().PermissionsOf(ctx, who)
+	if err != nil {
 		return fmt.Sprintf("what the host lets %s do could not be read: %v", who, err)
 	}
 	objects := slices.Concat(slices.Collect(maps.Keys(byPath)), a.objects())

@@ -121,32 +121,24 @@ func (h *Reader) sizeOfUsers(ctx context.Context, u *UserConfig) error {
 }
 
 func (h *Reader) sizeOfGroups(ctx context.Context, u *UserConfig) error {
-	var rows []struct {
-		Group   string `json:"groupid"`
-		Users   string `json:"users"`
-		Comment string `json:"comment"`
-	}
-	if err := h.ReadCluster(ctx, "/access/groups", &rows); err != nil {
+	rows, err := h.Typed().Groups(ctx)
+	if err != nil {
 		return err
 	}
 	for _, row := range rows {
-		u.line("group", row.Group, row.Users, coded(row.Comment))
+		u.line("group", row.GroupID, row.Users, coded(row.Comment))
 	}
 	return nil
 }
 
 func (h *Reader) sizeOfRoles(ctx context.Context, u *UserConfig) error {
-	var rows []struct {
-		Role       string    `json:"roleid"`
-		Privileges string    `json:"privs"`
-		Special    *api.Flag `json:"special"`
-	}
-	if err := h.ReadCluster(ctx, "/access/roles", &rows); err != nil {
+	rows, err := h.Typed().Roles(ctx)
+	if err != nil {
 		return err
 	}
 	for _, row := range rows {
-		if row.Special == nil || !bool(*row.Special) { // the host's own are not in the file
-			u.line("role", row.Role, row.Privileges)
+		if !row.Special { // the host's own are not in the file
+			u.line("role", row.RoleID, row.Privs)
 		}
 	}
 	return nil
@@ -155,15 +147,12 @@ func (h *Reader) sizeOfRoles(ctx context.Context, u *UserConfig) error {
 // sizeOfPools takes the members of pools from the list of all that there is, in which one
 // that several nodes have stands several times.
 func (h *Reader) sizeOfPools(ctx context.Context, u *UserConfig) error {
-	var pools []struct {
-		Pool    string `json:"poolid"`
-		Comment string `json:"comment"`
-	}
-	if err := h.ReadCluster(ctx, "/pools", &pools); err != nil {
+	pools, err := h.Typed().Pools(ctx)
+	if err != nil {
 		return err
 	}
 	for _, row := range pools {
-		u.line("pool", row.Pool, coded(row.Comment), "", "")
+		u.line("pool", row.PoolID, coded(row.Comment), "", "")
 	}
 	if len(pools) == 0 {
 		return nil

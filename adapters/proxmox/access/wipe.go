@@ -10,7 +10,7 @@ const wipePrivilege = "Sys.Modify"
 
 // HasWipeRights asks the host whether the service has been granted the rights to wipe pools.
 func (h *Reader) HasWipeRights(ctx context.Context) (bool, error) {
-	byPath, err := h.permissionsOf(ctx, h.Service.Mode() == ModeAttempt, "?path=%2F")
+	byPath, err := h.permissionsOf(ctx, h.Service.Mode() == ModeAttempt, "/")
 	_, held := byPath["/"][wipePrivilege]
 	return held, err
 }

@@ -72,20 +72,14 @@ func NewClient(o Options) (*Client, error) {
 		if err != nil {
 			return Endpoint{}, err
 		}
-		client := func(t http.RoundTripper) *pve.Client {
-			return pve.NewClient(base.String(),
-				pve.WithHTTPClient(&http.Client{Transport: t, CheckRedirect: noRedirect}),
-				pve.WithUserAgent("writ"),
-				pve.WithLogger(noLog{}))
-		}
 		var reads, writes http.RoundTripper = c.reads, c.writes
 		if o.Carrier != nil {
 			reads, writes = o.Carrier, o.Carrier
 		}
 		return Endpoint{
 			URL:    base,
-			reads:  client(&guardedTransport{base: reads, limit: maxReply, observe: o.Observe}),
-			writes: client(&guardedTransport{base: writes, limit: maxLaunchReply, mutating: true, observe: o.Observe}),
+			reads:  libraryClient(base, &guardedTransport{base: reads, limit: maxReply, observe: o.Observe}),
+			writes: libraryClient(base, &guardedTransport{base: writes, limit: maxLaunchReply, mutating: true, observe: o.Observe}),
 		}, nil
 	}
 	var err error
@@ -98,6 +92,15 @@ func NewClient(o Options) (*Client, error) {
 		}
 	}
 	return c, nil
+}
+
+// libraryClient returns a client of go-proxmox that sends through t. It must get no credentials, retry policy or further
+// endpoints: with each of them, the library repeats requests.
+func libraryClient(base *url.URL, t http.RoundTripper) *pve.Client {
+	return pve.NewClient(base.String(),
+		pve.WithHTTPClient(&http.Client{Transport: t, CheckRedirect: noRedirect}),
+		pve.WithUserAgent("writ"),
+		pve.WithLogger(noLog{}))
 }
 
 // Close closes idle connections. Current requests continue.
@@ -201,7 +204,7 @@ func ownError(method, path string, err error) error {
 	return fmt.Errorf("%s %s: %w", method, path, err)
 }
 
-// noLog keeps the library from writing to standard error.
+// noLog discards the library's log, which can quote whole answers.
 type noLog struct{}
 
 func (noLog) Debugf(string, ...any) {}

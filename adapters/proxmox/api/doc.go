@@ -8,6 +8,8 @@
 //   - A request that changes something has its own connection and must be exactly the announced one. Right before it
 //     leaves, it is compared with the form of its kind (mutation.go), which is written independently of the code that
 //     composes it.
-//   - Every status except 200 becomes a *StatusError before it reaches the library go-proxmox, which loses most of them. A
-//     *RequestError says whether the request may have been sent.
+//   - Every status except 200 becomes a *StatusError before it reaches the library go-proxmox. A *RequestError says
+//     whether the request may have been sent.
+//
+// Simple reads use the library's typed calls (typed.go), under the same rules.
 package api

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/url"
 
+	pve "github.com/luthermonson/go-proxmox"
+
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -84,4 +86,10 @@ func CheckMutation(kind MutationKind, token string, req op.Request, body url.Val
 	s := destroying()
 	s.User, s.Token, s.Role, s.Rights = "writ@pve", token, "WritAttempt", []Right{{"/vms/105", "VM.Allocate"}}
 	return Mutation{Kind: kind, Request: req, Body: body, Scope: s}.Check()
+}
+
+// SmuggleTyped runs any call of the library as a typed read.
+func (c *Client) SmuggleTyped(call func(*pve.Client) error) error {
+	_, err := typedRead(c.Typed(), func(library *pve.Client) (bool, error) { return true, call(library) })
+	return err
 }

@@ -3,6 +3,7 @@ package api_test
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -93,5 +94,38 @@ func TestGuardKeepsRootsTicketForOneRequest(t *testing.T) {
 				t.Errorf("got %v, requests %q, want a refusal", err, r.Requests())
 			}
 		})
+	}
+}
+
+// The library can log in again after 401 and 403, retry, and fail over. net/http can follow redirects.
+func TestMutationsAreSentOnceWhateverTheAnswer(t *testing.T) {
+	const password = "correct-horse"
+	elsewhere := proxmoxtest.NewRawHost(t) // answers nothing: a request that comes here fails the test
+	answers := map[int]proxmoxtest.Answer{0: hangUp}
+	for _, status := range []int{301, 302, 303, 307, 308} {
+		answers[status] = redirect(status, elsewhere.URL()+"/api2/json/access/ticket")
+	}
+	for _, status := range []int{204, 401, 403, 429, 500, 502, 503, 504, 595} {
+		answers[status] = proxmoxtest.Bare(status, "No")
+	}
+	destroy := op.Request{Method: "DELETE", Path: "/nodes/pve1/qemu/105"}
+	for status, answer := range answers {
+		r := proxmoxtest.NewRawHost(t).On("DELETE "+destroy.Path, answer).On("POST /access/ticket", answer)
+		c := client(t, r)
+		scope := api.Scope{Form: &api.Form{Method: destroy.Method, Path: destroy.Path}}
+		_, sendErr := c.Send(t.Context(), c.Front, api.Mutation{Kind: api.ActOnTarget, Scope: scope, Request: destroy}, c.Token, time.Minute)
+		_, loginErr := c.LogIn(t.Context(), c.Front, "writ@pve", password)
+		for _, err := range []error{sendErr, loginErr} {
+			lost, _ := errors.AsType[*api.RequestError](err)
+			if e := api.AsStatus(err); (e == nil || e.Status != status) && (status != 0 || lost == nil || !lost.Written) {
+				t.Errorf("status %d: got %v", status, err)
+			}
+			if text := fmt.Sprintf("%+v", err); strings.Contains(text, password) || strings.Contains(text, "3b1f6c0a") {
+				t.Errorf("status %d: the error quotes a secret: %s", status, text)
+			}
+		}
+		if got := r.Requests(); len(got) != 2 {
+			t.Errorf("status %d: got the requests %q, want each once", status, got)
+		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"time"
 
@@ -100,17 +99,14 @@ func boolOrder(last bool) int {
 
 // NodeTime reads a node's clock, truncated to seconds.
 func (h *Cluster) NodeTime(ctx context.Context, node string) (time.Time, error) {
-	path := "/nodes/" + url.PathEscape(node) + "/time"
-	var answer struct {
-		Time api.Number `json:"time"` // UNIX seconds; localtime beside it is not
-	}
-	if err := h.ReadNode(api.ReadAgain(ctx), node, path, &answer); err != nil {
+	answer, err := h.TypedAt(h.At(node)).Time(api.ReadAgain(ctx), node)
+	if err != nil {
 		return time.Time{}, err
 	}
 	if answer.Time < 1e9 || answer.Time > 1e11 {
-		return time.Time{}, fmt.Errorf("GET %s: %d is not the time of a working clock", path, answer.Time)
+		return time.Time{}, fmt.Errorf("GET /nodes/%s/time: %d is not the time of a working clock", node, answer.Time)
 	}
-	return time.Unix(int64(answer.Time), 0).UTC(), nil
+	return time.Unix(answer.Time, 0).UTC(), nil
 }
 
 // TimeAt reads the clock of the node that answers at an endpoint.

@@ -3,7 +3,6 @@ package inventory
 import (
 	"context"
 	"fmt"
-	"net/url"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
@@ -12,7 +11,7 @@ import (
 // SeesAllGuests returns an error unless the token may see all guests. The host silently leaves the others out
 // of its lists.
 func (h *Cluster) SeesAllGuests(ctx context.Context) error {
-	byPath, err := h.Permissions(ctx, "?path="+url.QueryEscape("/vms"))
+	byPath, err := h.Typed().Permissions(ctx, "/vms")
 	if err != nil {
 		return err
 	}

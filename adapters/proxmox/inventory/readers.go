@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
@@ -51,8 +50,12 @@ func (r reader) read(ctx context.Context, at api.Endpoint, path string, into any
 
 // rights returns the reader's own privileges on one object.
 func (r reader) rights(ctx context.Context, object string) (map[string]bool, error) {
-	var byPath map[string]map[string]api.Flag
-	if err := r.read(ctx, r.h.Front, "/access/permissions?path="+url.QueryEscape(object), &byPath); err != nil {
+	typed := r.h.Typed()
+	if r.user != nil {
+		typed = r.h.TypedAs(r.user)
+	}
+	byPath, err := typed.Permissions(ctx, object)
+	if err != nil {
 		return nil, err
 	}
 	held := make(map[string]bool)

@@ -195,7 +195,7 @@ func (h *Cluster) EndedAfter(ctx context.Context, node, last string) (rows []Tas
 
 // SeesAllTasks returns an error unless the token may see all tasks. The host silently leaves the others out.
 func (h *Cluster) SeesAllTasks(ctx context.Context) error {
-	byPath, err := h.Permissions(ctx, "?path="+url.QueryEscape("/nodes"))
+	byPath, err := h.Typed().Permissions(ctx, "/nodes")
 	if err != nil {
 		return err
 	}

@@ -2,24 +2,16 @@ package inventory
 
 import (
 	"context"
-	"fmt"
+	"errors"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
 )
 
-// Version is the host's version.
-type Version struct {
-	Version string `json:"version"` // such as 9.2.11
-	Release string `json:"release"` // such as 9.2
-}
-
 // Version asks the front node for its version. It is the cheapest call that needs a valid token.
-func (h *Cluster) Version(ctx context.Context) (Version, error) {
-	const path = "/version"
-	var v Version
-	if err := h.ReadCluster(ctx, path, &v); err != nil {
-		return Version{}, err
+func (h *Cluster) Version(ctx context.Context) (*api.Version, error) {
+	v, err := h.Typed().Version(ctx)
+	if err == nil && v.Version == "" {
+		return nil, errors.New("GET /version: the answer holds no version, is this Proxmox VE?")
 	}
-	if v.Version == "" {
-		return Version{}, fmt.Errorf("GET %s: the answer holds no version, is this Proxmox VE?", path)
-	}
-	return v, nil
+	return v, err
 }

@@ -2,15 +2,15 @@ package setup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
 )
 
 const (
@@ -77,21 +77,17 @@ func (a *app) makeFirstGuest(ctx context.Context, host *setupSession) (int, erro
 	if vmid, _, err := findFirstGuest(ctx, host); err != nil || vmid != 0 {
 		return vmid, err
 	}
-	nodes, err := host.nodes(ctx)
+	nodes, err := host.reader.Typed().Members(ctx)
 	if err != nil {
 		return 0, err
 	}
-	at := slices.IndexFunc(nodes, func(n clusterNode) bool { return n.Local == 1 }) // whose address is known
+	at := slices.IndexFunc(nodes, func(n *api.NodeStatus) bool { return n.Local == 1 }) // whose address is known
 	if at < 0 {
 		return 0, errors.New("the host doesn't say which node it is")
 	}
-	var next json.RawMessage // a number, or one in quotes
-	if err := host.Do(ctx, http.MethodGet, "/cluster/nextid", nil, &next); err != nil {
-		return 0, err
-	}
-	vmid, err := strconv.Atoi(strings.Trim(string(next), `"`))
+	vmid, err := host.reader.Typed().NextID(ctx)
 	if err != nil {
-		return 0, fmt.Errorf("the host returned no VMID for a new guest: %s", next)
+		return 0, err
 	}
 	var task string
 	err = host.Do(ctx, http.MethodPost, "/nodes/"+nodes[at].Name+"/qemu", url.Values{"vmid": {strconv.Itoa(vmid)}, "name": {firstGuest}, "memory": {strconv.Itoa(firstMemory)}}, &task)

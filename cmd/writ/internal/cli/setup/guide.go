@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -128,13 +127,10 @@ func (g *guide) ask(ctx context.Context, host *setupSession) error {
 }
 
 func (s *setupSession) storages(ctx context.Context) ([]string, error) {
-	var rows []struct {
-		Name string `json:"storage"`
-	}
-	err := s.Do(ctx, http.MethodGet, "/storage", nil, &rows)
+	rows, err := s.reader.Typed().Storages(ctx)
 	var names []string
 	for _, row := range rows {
-		names = append(names, row.Name)
+		names = append(names, row.Storage)
 	}
 	slices.Sort(names)
 	return names, err

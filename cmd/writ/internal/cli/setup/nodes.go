@@ -6,50 +6,31 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/http"
 	"net/url"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox"
+	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
-// A clusterNode is a node as the cluster lists it.
-type clusterNode struct {
-	Type  string `json:"type"`
-	Name  string `json:"name"`
-	IP    string `json:"ip"`
-	Local int    `json:"local"` // 1 for the node that answers
-
-	fingerprint string // of its certificate
-}
-
-func (s *setupSession) nodes(ctx context.Context) ([]clusterNode, error) {
-	var rows []clusterNode
-	err := s.Do(ctx, http.MethodGet, "/cluster/status", nil, &rows)
-	return slices.DeleteFunc(rows, func(n clusterNode) bool { return n.Type != "node" }), err
-}
-
 // setupNodes puts the addresses of all nodes of a cluster into the configuration. Without its own, a
 // node can't confirm that a lost request is void.
 func (a *app) setupNodes(ctx context.Context, path string, p config.Proxmox, host *setupSession) error {
-	nodes, err := host.nodes(ctx)
+	nodes, err := host.reader.Typed().Members(ctx)
 	if err != nil || len(nodes) < 2 {
 		return err
 	}
-	var certificates []struct {
-		Node        string `json:"node"`
-		Fingerprint string `json:"ssl_fingerprint"`
-	}
-	if err := host.Do(ctx, http.MethodGet, "/nodes", nil, &certificates); err != nil {
+	certificates, err := host.reader.Typed().Nodes(ctx)
+	if err != nil {
 		return err
 	}
 	for _, c := range certificates {
-		if i := slices.IndexFunc(nodes, func(n clusterNode) bool { return n.Name == c.Node }); i >= 0 {
-			nodes[i].fingerprint = c.Fingerprint
+		if i := slices.IndexFunc(nodes, func(n *api.NodeStatus) bool { return n.Name == c.Node }); i >= 0 {
+			nodes[i].SSLFingerprint = c.SSLFingerprint
 		}
 	}
 	reached := config.Proxmox{CAFile: p.CAFile, Fingerprints: slices.Clone(p.Fingerprints), Nodes: maps.Clone(p.Nodes)}
@@ -57,7 +38,7 @@ func (a *app) setupNodes(ctx context.Context, path string, p config.Proxmox, hos
 		reached.Nodes = make(map[string]string)
 	}
 	var failed map[string]string
-	for _, addressOf := range []func(string, clusterNode) string{addressByName, addressByIP} {
+	for _, addressOf := range []func(string, *api.NodeStatus) string{addressByName, addressByIP} {
 		if failed, err = host.reach(ctx, &reached, nodes, addressOf); err != nil {
 			return err
 		}
@@ -73,7 +54,7 @@ func (a *app) setupNodes(ctx context.Context, path string, p config.Proxmox, hos
 
 // reach adds the nodes that answer at their addresses, and show their own certificates. It returns
 // why others don't.
-func (s *setupSession) reach(ctx context.Context, reached *config.Proxmox, nodes []clusterNode, addressOf func(string, clusterNode) string) (failed map[string]string, err error) {
+func (s *setupSession) reach(ctx context.Context, reached *config.Proxmox, nodes []*api.NodeStatus, addressOf func(string, *api.NodeStatus) string) (failed map[string]string, err error) {
 	conf := s.conf
 	conf.Nodes, failed = make(map[string]string), make(map[string]string)
 	fingerprints := make(map[string]string)
@@ -82,8 +63,8 @@ func (s *setupSession) reach(ctx context.Context, reached *config.Proxmox, nodes
 			continue
 		}
 		conf.Nodes[n.Name] = addressOf(conf.BaseURL, n)
-		if len(conf.Fingerprints) > 0 && n.fingerprint != "" { // told by a node that is known
-			fingerprints[n.Name] = n.fingerprint
+		if len(conf.Fingerprints) > 0 && n.SSLFingerprint != "" { // told by a node that is known
+			fingerprints[n.Name] = n.SSLFingerprint
 		}
 	}
 	conf.Fingerprints = slices.AppendSeq(slices.Clone(conf.Fingerprints), maps.Values(fingerprints))
@@ -109,7 +90,7 @@ func (s *setupSession) reach(ctx context.Context, reached *config.Proxmox, nodes
 }
 
 // addressByName returns the address of a node if nodes are called in the way of the one at a URL.
-func addressByName(base string, n clusterNode) string {
+func addressByName(base string, n *api.NodeStatus) string {
 	u, err := url.Parse(base)
 	if err != nil || n.Local == 1 || net.ParseIP(u.Hostname()) != nil {
 		return base
@@ -121,7 +102,7 @@ func addressByName(base string, n clusterNode) string {
 	return u.Scheme + "://" + net.JoinHostPort(host, cmp.Or(u.Port(), "443"))
 }
 
-func addressByIP(base string, n clusterNode) string {
+func addressByIP(base string, n *api.NodeStatus) string {
 	u, err := url.Parse(base)
 	if err != nil || n.Local == 1 || n.IP == "" {
 		return base

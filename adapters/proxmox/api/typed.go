@@ -1,0 +1,175 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/go-json-experiment/json/jsontext"
+	pve "github.com/luthermonson/go-proxmox"
+)
+
+// Typed offers the typed reads of go-proxmox that fit writ. docs/decisions.md explains why the others don't. Each sends one
+// request through Get, and returns the same errors.
+type Typed struct {
+	at  Endpoint
+	get func(ctx context.Context, at Endpoint, path string) (Reply, error)
+}
+
+// The library's types that callers need to name.
+type (
+	// Version is the version of Proxmox VE.
+	Version = pve.Version
+	// NodeStatus is a node in one of the cluster's two lists, each of which fills other fields.
+	NodeStatus = pve.NodeStatus
+	// Privileges maps each privilege on an object to whether it propagates.
+	Privileges = pve.Permission
+	// Permissions are privileges by object.
+	Permissions = pve.Permissions
+)
+
+// Typed reads from the front node with the API token.
+func (c *Client) Typed() Typed { return c.TypedAt(c.Front) }
+
+// TypedAt reads from an endpoint with the API token.
+func (c *Client) TypedAt(at Endpoint) Typed { return Typed{at, c.Get} }
+
+// TypedAs reads from the front node as a user.
+func (c *Client) TypedAs(user UserReader) Typed {
+	return Typed{c.Front, func(ctx context.Context, at Endpoint, path string) (Reply, error) {
+		return GetAsUser(ctx, user, at, path)
+	}}
+}
+
+// Version returns the host's version.
+func (t Typed) Version(ctx context.Context) (*Version, error) {
+	return typedRead(t, func(c *pve.Client) (*Version, error) { return c.Version(ctx) })
+}
+
+// Nodes lists the nodes with the fingerprints of their certificates. Their names are in the field Node.
+func (t Typed) Nodes(ctx context.Context) (pve.NodeStatuses, error) {
+	return typedRead(t, func(c *pve.Client) (pve.NodeStatuses, error) { return c.Nodes(ctx) })
+}
+
+// Members lists the nodes with their addresses. Their names are in the field Name.
+func (t Typed) Members(ctx context.Context) (pve.NodeStatuses, error) {
+	return typedRead(t, func(c *pve.Client) (pve.NodeStatuses, error) {
+		cluster, err := c.Cluster(ctx)
+		return cluster.Nodes, err
+	})
+}
+
+// NextID returns the next free VMID.
+func (t Typed) NextID(ctx context.Context) (int, error) {
+	return typedRead(t, func(c *pve.Client) (int, error) { return new(pve.Cluster).New(c).NextID(ctx) })
+}
+
+// Time reads a node's clock.
+func (t Typed) Time(ctx context.Context, node string) (*pve.NodeTime, error) {
+	node = url.PathEscape(node) // the library escapes nothing
+	return typedRead(t, func(c *pve.Client) (*pve.NodeTime, error) { return c.NodeRef(node).Time(ctx) })
+}
+
+// Roles lists the roles.
+func (t Typed) Roles(ctx context.Context) (pve.Roles, error) {
+	return typedRead(t, func(c *pve.Client) (pve.Roles, error) { return c.Roles(ctx) })
+}
+
+// Groups lists the groups of users.
+func (t Typed) Groups(ctx context.Context) (pve.Groups, error) {
+	return typedRead(t, func(c *pve.Client) (pve.Groups, error) { return c.Groups(ctx) })
+}
+
+// Pools lists the resource pools, without their members.
+func (t Typed) Pools(ctx context.Context) (pve.Pools, error) {
+	return typedRead(t, func(c *pve.Client) (pve.Pools, error) { return c.Pools(ctx) })
+}
+
+// Storages lists the storages, with only a few of their options.
+func (t Typed) Storages(ctx context.Context) (pve.ClusterStorages, error) {
+	return typedRead(t, func(c *pve.Client) (pve.ClusterStorages, error) { return c.ClusterStorages(ctx) })
+}
+
+// Permissions returns the reader's own privileges on an object, or on all objects if it is empty.
+func (t Typed) Permissions(ctx context.Context, object string) (Permissions, error) {
+	return t.permissions(ctx, pve.PermissionsOptions{Path: object})
+}
+
+// PermissionsOf returns all privileges of another user or token.
+func (t Typed) PermissionsOf(ctx context.Context, id string) (Permissions, error) {
+	return t.permissions(ctx, pve.PermissionsOptions{UserID: id})
+}
+
+func (t Typed) permissions(ctx context.Context, o pve.PermissionsOptions) (Permissions, error) {
+	return typedRead(t, func(c *pve.Client) (Permissions, error) { return c.Permissions(ctx, &o) })
+}
+
+// typedRead runs one call of the library. Each gets a new client, because a client stores answers without a lock.
+func typedRead[T any](t Typed, read func(*pve.Client) (T, error)) (result T, err error) {
+	through := &typedTransport{Typed: t}
+	defer func() {
+		if p := recover(); p != nil { // the library asserts the types of some fields without a check
+			err = fmt.Errorf("%v", p)
+		}
+		var none T
+		switch {
+		case through.err != nil: // the library wraps our errors, and drops some
+			result, err = none, through.err
+		case err != nil:
+			result, err = none, fmt.Errorf("GET %s: the answer's data can't be read: %s", through.path, Clip(err.Error()))
+		}
+	}()
+	return read(libraryClient(t.at.URL, through))
+}
+
+// typedTransport answers the library's one request with Get. It has no other way to the host, so the library sees no
+// credential, and can neither change anything nor add a request.
+type typedTransport struct {
+	Typed
+
+	path string // of the request; empty before it
+	err  error
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t *typedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	var data []byte
+	if data, t.err = t.read(req); t.err != nil {
+		return nil, t.err
+	}
+	body := slices.Concat([]byte(`{"data":`), data, []byte(`}`))
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, nil
+}
+
+func (t *typedTransport) read(req *http.Request) ([]byte, error) {
+	path := pathBelowRoot(req)
+	if req.Method != http.MethodGet || t.path != "" {
+		return nil, &RequestError{Method: req.Method, Path: path, Err: errors.New("refused: a typed call may send only one GET")}
+	}
+	if t.path = path; req.URL.RawQuery != "" {
+		t.path += "?" + req.URL.RawQuery
+	}
+	r, err := t.get(req.Context(), t.at, t.path)
+	if err != nil {
+		return nil, err
+	}
+	if r.hasNull() {
+		return nil, fmt.Errorf("GET %s: the answer's data, or one of its rows, is null", t.path)
+	}
+	return r.data, nil
+}
+
+// hasNull reports whether the data or one of its rows is null. The library would return an empty list or a nil row.
+func (r Reply) hasNull() bool {
+	isNull := func(v jsontext.Value) bool { return v.Kind() == jsontext.KindNull }
+	var rows []jsontext.Value
+	if r.data.Kind() == jsontext.KindBeginArray && unmarshal(r.data, &rows) == nil {
+		return slices.ContainsFunc(rows, isNull)
+	}
+	return isNull(r.data)
+}
