@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -128,7 +129,9 @@ func (h *Cluster) FindVMID(ctx context.Context, vmid int) (Placement, bool, erro
 func (h *Cluster) VMIDFree(ctx context.Context, at api.Endpoint, vmid int) (bool, error) {
 	path := "/cluster/nextid?vmid=" + api.FormatVMID(vmid)
 	r, err := h.Get(ctx, at, path)
-	if e := api.AsStatus(err); e != nil && e.Status == http.StatusBadRequest && e.ParamError("vmid") == fmt.Sprintf("VM %d already exists", vmid) {
+	// The second wording is that of pve-manager 9.2.31 and later, according to go-proxmox (cluster.go#vmidInUse).
+	taken := []string{fmt.Sprintf("VM %d already exists", vmid), fmt.Sprintf("guest ID %d is already in use", vmid)}
+	if e := api.AsStatus(err); e != nil && e.Status == http.StatusBadRequest && slices.Contains(taken, e.ParamError("vmid")) {
 		return false, nil
 	}
 	if err != nil {

@@ -51,3 +51,19 @@ func TestVMIDStatusAsksQuorateNode(t *testing.T) {
 		})
 	}
 }
+
+func TestVMIDFreeKnowsBothWordings(t *testing.T) {
+	for text, taken := range map[string]bool{
+		"VM 300 already exists":                  true,
+		"guest ID 300 is already in use":         true,
+		"guest ID 3000 is already in use":        false,
+		"value must have a minimum value of 100": false,
+	} {
+		body := `{"data":null,"message":"Parameter verification failed.\n","errors":{"vmid":"` + text + `"}}`
+		answer := proxmoxtest.Body(400, "Parameter verification failed.", "application/json", body)
+		h := proxmoxtest.NewRawHost(t).On("GET /cluster/nextid?vmid=300", answer).Host()
+		if free, err := h.VMIDFree(t.Context(), h.Front, 300); free || (err == nil) != taken {
+			t.Errorf("%s: got %v, %v, want taken: %v, and otherwise an error", text, free, err, taken)
+		}
+	}
+}
