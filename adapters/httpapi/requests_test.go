@@ -28,7 +28,7 @@ type fakeDesk struct {
 
 	calls     []string
 	by        request.Caller
-	asked     request.Asked
+	asked     request.Spec
 	signature request.Signature
 	reason    string
 	query     request.Query
@@ -39,7 +39,7 @@ func (d *fakeDesk) called(what string, by request.Caller) (request.Request, erro
 	return d.answer, d.err
 }
 
-func (d *fakeDesk) Make(_ context.Context, by request.Caller, a request.Asked) (request.Request, error) {
+func (d *fakeDesk) Make(_ context.Context, by request.Caller, a request.Spec) (request.Request, error) {
 	d.asked = a
 	return d.called("make", by)
 }
@@ -165,7 +165,7 @@ func TestARequestOverHTTP(t *testing.T) {
 	w := s.do(calls["make"])
 	wantStatus(t, w, 201)
 	yes := true
-	want := request.Asked{
+	want := request.Spec{
 		Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Purge: &yes}},
 		Reason: "OPS-1", Role: "operator", ValidFor: 48 * time.Hour, Strict: true, AtOnce: true,
 	}
@@ -211,7 +211,7 @@ func TestIdempotencyKey(t *testing.T) {
 		c.Callers.Tokens = append(c.Callers.Tokens, route.Token{Name: "other", SHA256: op.DigestOf([]byte("other")), Scopes: []route.Scope{route.ScopeRequest}})
 	})
 	s.desk.answer = openRequest(t)
-	asked := func(secret, key, body string) request.Asked {
+	asked := func(secret, key, body string) request.Spec {
 		t.Helper()
 		wantStatus(t, s.do(call{method: "POST", path: "/v1/requests", body: body, header: map[string]string{"Authorization": "Bearer " + secret, "Idempotency-Key": key}}), 201)
 		return s.desk.asked
@@ -222,7 +222,7 @@ func TestIdempotencyKey(t *testing.T) {
 		t.Fatalf("got nonce %q and digest %s", first.Nonce, first.Call)
 	}
 	for name, x := range map[string]struct {
-		got                 request.Asked
+		got                 request.Spec
 		sameNonce, sameCall bool
 	}{
 		"the same":                  {asked(token, key, asking), true, true},

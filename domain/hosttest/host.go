@@ -165,12 +165,12 @@ func (*Host) FollowStarts(context.Context) (map[int]time.Time, error) {
 // ReadOnce implements request.Host.
 func (h *Host) ReadOnce(ctx context.Context) context.Context { return ctx }
 
-// Executors implements request.Looker.
+// Executors implements request.TargetReader.
 func (h *Host) Executors() map[op.Class]host.Executor {
 	return map[op.Class]host.Executor{op.GuestDestroy: h, op.GuestStop: h, op.GuestShutdown: h}
 }
 
-// LacksIdentity implements request.Looker.
+// LacksIdentity implements request.TargetReader.
 func (*Host) LacksIdentity(_ context.Context, _ op.Intent, seen op.Observed) string {
 	if seen.Type == op.QEMU && seen.SMBIOSUUID == "" && seen.VMGenID == "" && len(seen.MACs) == 0 {
 		return "it has no SMBIOS UUID"

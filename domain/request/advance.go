@@ -17,7 +17,7 @@ import (
 type urgency uint8
 
 const (
-	onTime  urgency = iota // by Tend, which spreads routine reads, and pauses after failures
+	onTime  urgency = iota // by Reconcile, which spreads routine reads, and pauses after failures
 	atOnce                 // a person has acted on it
 	refresh                // a person is about to give it another order: it is looked at, but its present order isn't released
 )
@@ -41,13 +41,13 @@ type advance struct {
 // advance moves a guest on as far as possible, and returns its state.
 func (d *Desk) advance(ctx context.Context, epoch uint64, stream string, u urgency) (g bin.Guest, err error) {
 	var turn chan struct{}
-	d.follow(stream, func(f *follower) {
-		turn = f.turn
-		if f.wanted = f.wanted || u == refresh; u == atOnce {
-			f.failures, f.retryAt = 0, time.Time{}
+	d.editGuestEntry(stream, func(entry *guestEntry) {
+		turn = entry.lock
+		if entry.readWanted = entry.readWanted || u == refresh; u == atOnce {
+			entry.failures, entry.retryAt = 0, time.Time{}
 		}
 	})
-	// Tend and callers often take up the same guest at once. The second op on it would fail, as the first changes its digest.
+	// Reconcile and callers often take up the same guest at once. The second op on it would fail, as the first changes its digest.
 	select {
 	case turn <- struct{}{}:
 		defer func() { <-turn }()
@@ -64,7 +64,7 @@ func (d *Desk) advance(ctx context.Context, epoch uint64, stream string, u urgen
 
 func (a *advance) run(ctx context.Context) error {
 	stream := a.guest.Stream
-	a.follow(stream, func(f *follower) { f.woken = false }) // before the ledger is read, so that no wake is lost
+	a.editGuestEntry(stream, func(entry *guestEntry) { entry.woken = false }) // before the ledger is read, so that no wake is lost
 	for range maxSteps {
 		if err := a.gather(ctx); err != nil {
 			return err
@@ -72,9 +72,9 @@ func (a *advance) run(ctx context.Context) error {
 		step := bin.Next(a.guest, a.look, a.terms, a.cfg.Clock.Now())
 		switch {
 		case step.Do == bin.Rest:
-			a.follow(stream, func(f *follower) { f.rest(a.guest, step) })
+			a.editGuestEntry(stream, func(entry *guestEntry) { entry.schedule(a.guest, step) })
 			return nil
-		case a.postponed(step):
+		case a.postpone(step):
 			return nil
 		case step.Do == bin.Hold:
 			a.backOff(step.Why, step.At)
@@ -91,20 +91,20 @@ func (a *advance) run(ctx context.Context) error {
 	return errors.New("its state keeps changing")
 }
 
-// postponed reports whether a step has to wait, and then says when the guest is taken up again.
-func (a *advance) postponed(step bin.Step) bool {
+// postpone reschedules the guest if a step has to wait, and reports whether it did.
+func (a *advance) postpone(step bin.Step) bool {
 	stream, now := a.guest.Stream, a.cfg.Clock.Now()
 	_, releases := step.Event.(*bin.Released)
 	var until time.Time
-	switch f := a.following(stream); {
+	switch entry := a.cachedGuest(stream); {
 	case a.urgency == refresh && (releases || step.Do == bin.Survey || step.Do == bin.FindBackup || step.Do == bin.Protect):
-		until = now.Add(lookTime) // the new order replaces this one by then
+		until = now.Add(hostTimeout) // the new order replaces this one by then
 	case a.urgency != onTime || step.Do == bin.Record && !needsClock(step.Event):
 		return false
-	case now.Before(f.retryAt):
-		until = f.retryAt
+	case now.Before(entry.retryAt):
+		until = entry.retryAt
 	case step.Routine:
-		if until = a.nextRoutineRead(now); until.IsZero() {
+		if until = a.reserveRoutineRead(now); until.IsZero() {
 			return false
 		}
 	default:
@@ -113,7 +113,7 @@ func (a *advance) postponed(step bin.Step) bool {
 	if step.At.After(now) && step.At.Before(until) {
 		until = step.At
 	}
-	a.follow(stream, func(f *follower) { f.next = until })
+	a.editGuestEntry(stream, func(entry *guestEntry) { entry.next = until })
 	return true
 }
 
@@ -144,7 +144,7 @@ func (a *advance) gather(ctx context.Context) error {
 		return err
 	}
 	if g.State == bin.StateEntering {
-		if l.AwaitsStop, err = a.awaitsStop(ctx, h); err != nil {
+		if l.AwaitsStop, err = a.awaitsShutdown(ctx, h); err != nil {
 			return err
 		}
 	}
@@ -172,12 +172,12 @@ func (a *advance) gather(ctx context.Context) error {
 
 // gatherService adds what this process knows.
 func (a *advance) gatherService(ctx context.Context) {
-	l, f := &a.look, a.following(a.guest.Stream)
-	l.Wanted, l.SeenAt, l.Backup, l.Outage, l.Halted, l.Frozen = f.wanted, f.seenAt, f.backup, a.lastOutage(), "", ""
-	if l.Keep = nil; f.keepOf == a.guest.Request {
-		l.Keep = op.CloneOf(f.keep)
+	l, entry := &a.look, a.cachedGuest(a.guest.Stream)
+	l.Wanted, l.SeenAt, l.Backup, l.Outage, l.Halted, l.Frozen = entry.readWanted, entry.seenAt, entry.backup, a.heartbeat(), "", ""
+	if l.Keep = nil; entry.pendingKeepOf == a.guest.Request {
+		l.Keep = op.CloneOf(entry.pendingKeep)
 	}
-	if _, err := a.takes(); err != nil {
+	if _, err := a.acceptingEpoch(); err != nil {
 		l.Halted = err.Error()
 	} else if a.request.inBin() && !a.cfg.Bin {
 		l.Halted = noBin
@@ -234,7 +234,7 @@ func (a *advance) carryOut(ctx context.Context, step bin.Step) error {
 	return err
 }
 
-// needsClock reports whether an event rests on the time.
+// needsClock reports whether an event depends on the time.
 func needsClock(e bin.Event) bool {
 	switch e := e.(type) {
 	case *bin.Began, *bin.Unchanged, *bin.DayCame, *bin.DayMoved, *bin.Released:
@@ -281,7 +281,7 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 		return err
 	}
 	if g.State != a.guest.State {
-		a.doubt(g.Request) // it may end now
+		a.markDirty(g.Request) // it may end now
 	}
 	if e.Type() == bin.TypeMarksRemoved {
 		a.look = bin.Look{}
@@ -305,20 +305,20 @@ func (a *advance) launch(ctx context.Context) error {
 // knows that it is an old copy. Without the host, the order is taken back all the same, and this is retried.
 func (a *advance) witness(ctx context.Context) {
 	g, now := a.guest, a.cfg.Clock.Now()
-	f := a.following(g.Stream)
-	if a.cfg.Witness == nil || g.Revoked == f.witnessed || g.State == bin.StateNone {
+	entry := a.cachedGuest(g.Stream)
+	if a.cfg.Witness == nil || g.Revoked == entry.witnessed || g.State == bin.StateNone {
 		return
 	}
-	if !now.Before(f.witnessAt) {
-		ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+	if !now.Before(entry.witnessAt) {
+		ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 		defer cancel()
 		if a.cfg.Witness(ctx, g.Stream, g.Revoked) == nil {
-			a.follow(g.Stream, func(f *follower) { f.witnessed, f.witnessAt = g.Revoked, time.Time{} })
+			a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.witnessed, entry.witnessAt = g.Revoked, time.Time{} })
 			return
 		}
-		f.witnessAt = now.Add(witnessPause)
+		entry.witnessAt = now.Add(witnessPause)
 	}
-	a.follow(g.Stream, func(now *follower) { now.witnessAt = f.witnessAt })
+	a.editGuestEntry(g.Stream, func(cached *guestEntry) { cached.witnessAt = entry.witnessAt })
 }
 
 const witnessPause = 5 * time.Minute

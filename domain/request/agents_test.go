@@ -19,10 +19,10 @@ func TestAgentsRequestChangesNothingBeforeItIsApproved(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				w.dies()
-				w.hours(max(approved, 0))
+				w.restart()
+				w.passHours(max(approved, 0))
 				if approved < 0 {
-					w.hours(21)
+					w.passHours(21)
 				}
 				if got, err := w.desk.Get(t.Context(), desk, r.Nonce); err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "with the first approval") {
 					t.Errorf("got %s (%s), %v", got.State, got.Why, err)
@@ -31,7 +31,7 @@ func TestAgentsRequestChangesNothingBeforeItIsApproved(t *testing.T) {
 					t.Errorf("before an approval: got %+v, listed as %+v; want it unchanged: %+v", now, w.inBin(), before)
 				}
 				if approved < 0 {
-					w.hours(6)
+					w.passHours(6)
 					w.wantKept(r.Nonce, "no one approved it within a day")
 					if now := w.host.See(105); !reflect.DeepEqual(now, before) {
 						t.Errorf("without an approval: got %+v; want it unchanged: %+v", now, before)
@@ -44,15 +44,15 @@ func TestAgentsRequestChangesNothingBeforeItIsApproved(t *testing.T) {
 				if got := w.inBin(); got == nil || got.Since.IsZero() || !w.host.See(105).Protection {
 					t.Errorf("after the first approval: got %+v, want it in the recycle bin", got)
 				}
-				w.hours(45)
+				w.passHours(45)
 				if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob"))); err != nil {
 					t.Fatal(err)
 				}
-				w.calm()
+				w.reconcileUntilIdle()
 				if w.host.Launched(r.Nonce) != 0 {
 					t.Error("it was destroyed before it had spent two days in the recycle bin")
 				}
-				w.hours(27)
+				w.passHours(27)
 				if w.host.Launched(r.Nonce) != 1 {
 					t.Errorf("it was not destroyed: %+v", w.inBin())
 				}

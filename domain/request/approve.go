@@ -28,17 +28,17 @@ func (d *Desk) Approve(ctx context.Context, by Caller, n op.Nonce, s Signature) 
 	if len(s.Batch) > maxBatchBytes {
 		return Request{}, refused(reasonMalformed, "batch", "%d bytes, at most %d are allowed", len(s.Batch), maxBatchBytes)
 	}
-	epoch, err := d.takes()
+	epoch, err := d.acceptingEpoch()
 	if err != nil {
 		return Request{}, err
 	}
 	// The op may have been voided, or run with signatures that were collected elsewhere.
-	closed, _, err := d.close(ctx, epoch, n)
+	closed, _, err := d.endIfDue(ctx, epoch, n)
 	if err != nil {
 		return Request{}, err
 	}
 	h, err := d.update(ctx, n, func(h History) (Event, error) {
-		now, err := d.takes()
+		now, err := d.acceptingEpoch()
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +71,7 @@ func (d *Desk) approve(ctx context.Context, epoch uint64, h History, by Caller, 
 		// Most security keys never produce the same signature twice. But any caller can name a key, so the
 		// signature must be valid.
 		h.Approvals = nil
-		_, err := d.worth(ctx, h, s)
+		_, err := d.verifyApproval(ctx, h, s)
 		return nil, err
 	}
 	if h.State != StateOpen {
@@ -83,7 +83,7 @@ func (d *Desk) approve(ctx context.Context, epoch uint64, h History, by Caller, 
 	if err := d.canStillRun(ctx, h); err != nil {
 		return nil, err
 	}
-	approved, err := d.worth(ctx, h, s)
+	approved, err := d.verifyApproval(ctx, h, s)
 	if err != nil {
 		return nil, err
 	}
@@ -108,24 +108,24 @@ func (d *Desk) canStillRun(ctx context.Context, h History) error {
 }
 
 // advanceFor moves the guest of a request on, after a person has made or approved that. If a step fails, the request shows why,
-// and Tend tries again.
+// and Reconcile tries again.
 func (d *Desk) advanceFor(ctx context.Context, epoch uint64, h History) {
 	n := h.Made.Nonce
-	g, err := d.enter(ctx, epoch, h)
+	g, err := d.assignOrder(ctx, epoch, h)
 	if err != nil {
-		d.note(n, err.Error())
+		d.setProblem(n, err.Error())
 	} else if g.Request == n {
 		_, _ = d.advance(ctx, epoch, g.Stream, atOnce)
 	}
 	for _, n := range []op.Nonce{n, g.Replaces()} {
 		if n != "" {
-			_, _, _ = d.close(ctx, epoch, n)
+			_, _, _ = d.endIfDue(ctx, epoch, n)
 		}
 	}
 }
 
-// worth returns the approval that a signature adds to those on record, or why it doesn't count.
-func (d *Desk) worth(ctx context.Context, h History, s Signature) (*Approved, error) {
+// verifyApproval returns the approval that a signature adds to those on record, or why it doesn't count.
+func (d *Desk) verifyApproval(ctx context.Context, h History, s Signature) (*Approved, error) {
 	p, err := d.policy(ctx)
 	if err != nil {
 		return nil, err

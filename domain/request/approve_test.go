@@ -15,7 +15,7 @@ import (
 func TestApproveChecksSignaturesOfKeysThatHaveSigned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r, other := w.ask(), w.ask()
+		r, other := w.request(), w.request()
 		good := sign(t, r, signer("bob"))
 		if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, good); err != nil {
 			t.Fatal(err)
@@ -60,7 +60,7 @@ func TestApproveRejectsRequester(t *testing.T) {
 func TestOpFailsIfMoreWouldBeLostThanSigned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := w.ask()
+		r := w.request()
 		w.host.mu.Lock()
 		w.host.plan.TakesAway = append(w.host.plan.TakesAway, op.PlanItem{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-1"})
 		w.host.mu.Unlock()

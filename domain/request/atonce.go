@@ -13,9 +13,9 @@ import (
 )
 
 // howToDestroyAtOnce explains the refusal of a request that only fails because of undo; empty for other refusals.
-func (d *Desk) howToDestroyAtOnce(p *gate.Policy, in op.Intent, facts op.Facts, by Caller, a Asked) string {
-	waits, _ := gate.RoleFor(p, d.cfg.Identity.Site, in, facts, a.Role, by.Requester(), false)
-	if !a.AtOnce || waits.Undo == 0 {
+func (d *Desk) howToDestroyAtOnce(p *gate.Policy, in op.Intent, facts op.Facts, by Caller, spec Spec) string {
+	waits, _ := gate.RoleFor(p, d.cfg.Identity.Site, in, facts, spec.Role, by.Requester(), false)
+	if !spec.AtOnce || waits.Undo == 0 {
 		return ""
 	}
 	why := fmt.Sprintf("role %s destroys this guest only after %s in the recycle bin (undo)", waits.Role, text.DurationInWords(waits.Undo))

@@ -17,7 +17,7 @@ import (
 // Those without one are often left out on purpose, or their backups fail. A backup by writ could fill the storage, and
 // prune older backups that people need. A guest that stays in the recycle bin loses nothing.
 func (a *advance) findBackup(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 	g, doc := a.guest, a.request.Order
 	demand := g.Terms.AtLeast(a.terms.BackupDemand)
@@ -34,14 +34,14 @@ func (a *advance) findBackup(ctx context.Context) {
 	default:
 		b.Target, b.Protected = op.Target{Node: found.Node, Volume: found.Seen.ID}, found.Seen.Protected
 	}
-	a.follow(g.Stream, func(f *follower) { f.backup = b })
+	a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.backup = b })
 }
 
 // protectBackup protects the backup that was just found. The engine looks at it again before the destroy.
 func (a *advance) protectBackup(ctx context.Context) {
 	g, b := a.guest, *a.look.Backup
 	// No fence stops a lost request of this class, so people settle it. Each further try could give them one more to settle.
-	if last := a.following(g.Stream).protecting; last != "" {
+	if last := a.cachedGuest(g.Stream).protectOp; last != "" {
 		if o, err := a.loadOp(ctx, last); err != nil || o.State.InFlight() {
 			a.look.Failure = fmt.Sprintf("the outcome of operation %s is unknown: protect the backup in Proxmox VE, or settle the operation", last.Short())
 			return
@@ -49,5 +49,5 @@ func (a *advance) protectBackup(ctx context.Context) {
 	}
 	answer := a.runForGuest(ctx, op.Intent{Class: op.BackupProtect, Target: b.Target}, a.request.Made.AskedBy)
 	b.Protected = answer.Outcome == job.Succeeded
-	a.follow(g.Stream, func(f *follower) { f.backup, f.protecting = &b, answer.Nonce })
+	a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.backup, entry.protectOp = &b, answer.Nonce })
 }

@@ -55,8 +55,8 @@ func (fakeVolumes) Probe(context.Context, *op.Launching, string, []string) (host
 	return host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"the volume is gone"}}}, nil
 }
 
-func deleteVolume(id string) request.Asked {
-	return request.Asked{Intent: op.Intent{Class: op.VolumeDelete, Target: op.Target{Node: "pve1", Volume: id}}, Reason: "no longer needed"}
+func deleteVolume(id string) request.Spec {
+	return request.Spec{Intent: op.Intent{Class: op.VolumeDelete, Target: op.Target{Node: "pve1", Volume: id}}, Reason: "no longer needed"}
 }
 
 // allowAtOnce adds the role urgent, which destroys guests without the recycle bin, and deletes their snapshots and volumes.
@@ -68,7 +68,7 @@ func (w *world) allowAtOnce() {
 	w.enforce(w.service)
 }
 
-func (w *world) make(by request.Caller, a request.Asked) request.Request {
+func (w *world) make(by request.Caller, a request.Spec) request.Request {
 	w.t.Helper()
 	r, err := w.desk.Make(w.t.Context(), by, a)
 	if err != nil {
@@ -130,9 +130,9 @@ func TestKeepBarsEarlierFiles(t *testing.T) {
 		"delete a disk whose name doesn't show whose": {in: deleteVolume("local-lvm:pm-3fa9c2").Intent},
 	}
 	keeps := map[string]func(*world, request.Request){
-		"withdrawn": func(w *world, r request.Request) { w.keep(r.Nonce) },
+		"withdrawn": func(w *world, r request.Request) { w.withdrawToKeep(r.Nonce) },
 		"voided":    func(w *world, r request.Request) { w.engine.Void(w.t.Context(), r.Nonce, "desk", "we need it") },
-		"started":   func(w *world, _ request.Request) { w.use() },
+		"started":   func(w *world, _ request.Request) { w.startAndStop() },
 	}
 	for order, o := range orders {
 		for how, keep := range keeps {
@@ -145,11 +145,11 @@ func TestKeepBarsEarlierFiles(t *testing.T) {
 					}
 					file := w.signFile(o.in, o.from)
 					w.host.Change(105, func(g *op.Observed) { g.Snapshot = nil })
-					r := w.ask()
+					r := w.request()
 					time.Sleep(time.Minute)
 					keep(w, r)
-					w.hours(3)
-					w.dies()
+					w.passHours(3)
+					w.restart()
 					if o.in.Class == op.SnapshotDelete {
 						w.host.Change(105, func(g *op.Observed) { g.Snapshot = &op.SnapshotSeen{Name: "daily", Time: 1} })
 					}
@@ -176,7 +176,7 @@ func TestKeepBarsEveryEarlierWipe(t *testing.T) {
 		"it still waits":           nil,
 		"kept":                     (*world).keepGuest,
 		"unprotected, not noticed": func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Protection = false }) },
-		"started, not noticed":     (*world).use,
+		"started, not noticed":     (*world).startAndStop,
 		"running, without a task":  func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Status = "running" }) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -216,12 +216,12 @@ func TestKeepFailsWhileAWipeIsAboutToLaunch(t *testing.T) {
 func TestKeepBarsOpThatWasSubmittedBefore(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.allowAtOnce()
-		r := w.ask()
+		r := w.request()
 		file := w.signFile(destroy(105).Intent, 0)
 		if got := w.run(file); got.Outcome != job.Failed {
 			t.Fatalf("in the recycle bin: got %s", got.Outcome)
 		}
-		w.keep(r.Nonce)
+		w.withdrawToKeep(r.Nonce)
 		u, _ := signedop.Parse(file.Envelope)
 		doc := u.UnverifiedDocument()
 		doc.NotBefore = time.Now().Add(time.Hour)
@@ -235,10 +235,10 @@ func TestKeepBarsOpThatWasSubmittedBefore(t *testing.T) {
 func TestKeepBarsEarlierRequestWithoutTheDesk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLaterWorld(t)
-		other, r := w.askTwice()
-		w.dies()
+		other, r := w.requestTwice()
+		w.restart()
 		w.building = true
-		w.keep(r.Nonce)
+		w.withdrawToKeep(r.Nonce)
 		var sigs []signedop.GivenSignature
 		for _, who := range []string{"alice", "bob"} {
 			s := sign(t, other, signer(who))
@@ -257,9 +257,9 @@ func TestBarSurvivesLaterWaitsButSparesOtherGuests(t *testing.T) {
 		w.allowAtOnce()
 		kept := w.host.See(105)
 		file := w.signFile(destroy(105).Intent, 0)
-		w.keep(w.ask().Nonce)
+		w.withdrawToKeep(w.request().Nonce)
 		w.recycle()
-		w.hours(51)
+		w.passHours(51)
 		w.wantState(bin.StateGone, "")
 		if next := w.host.Make(105); bin.Covering(w.guest().Keeps, bin.IdentityOf(next)) != nil {
 			t.Error("the keep covers the next guest with the number")
@@ -275,7 +275,7 @@ func TestKeepFailsWhileAVolumeOfTheGuestIsDeleted(t *testing.T) {
 	for _, volume := range []string{spareDisk, "local-lvm:pm-3fa9c2"} {
 		inBinWorld(t, func(t *testing.T, w *world) {
 			w.allowAtOnce()
-			r := w.ask()
+			r := w.request()
 			w.host.Hold = make(chan struct{})
 			a := w.engine.RunSignedJob(t.Context(), w.signFile(deleteVolume(volume).Intent, 0))
 			synctest.Wait()
@@ -285,7 +285,7 @@ func TestKeepFailsWhileAVolumeOfTheGuestIsDeleted(t *testing.T) {
 			}
 			close(w.host.Hold)
 			w.engine.Wait(t.Context(), a.Nonce)
-			w.calm()
+			w.reconcileUntilIdle()
 			w.wantKept(r.Nonce, "we need it")
 		})
 	}
@@ -297,13 +297,13 @@ func TestKeepDuringALostRequestStopsTheNextAttempt(t *testing.T) {
 		r := w.recycle()
 		w.host.fences = true
 		w.host.Lossy.Store(true)
-		w.hours(48)
+		w.passHours(48)
 		w.wantState(bin.StateDestroying, "")
 		if _, err := w.desk.Keep(t.Context(), desk, guest105, "we need it"); err == nil {
 			t.Error("it counts as kept while its request may still arrive")
 		}
 		w.host.Lossy.Store(false)
-		w.hours(6)
+		w.passHours(6)
 		w.wantKept(r.Nonce, "we need it")
 	})
 }
@@ -318,9 +318,9 @@ func TestToolsRetryChangesNothingUntilPeopleApprove(t *testing.T) {
 				}
 				again := w.make(tool, destroy(105))
 				if crash {
-					w.dies()
+					w.restart()
 				}
-				w.hours(3)
+				w.passHours(3)
 				if w.wantState(bin.StateKept, "production"); w.host.See(105).Protection || again.KeptAt.IsZero() {
 					t.Errorf("got %+v, and approvers read that it was kept at %s", w.host.See(105), again.KeptAt)
 				}
@@ -339,16 +339,16 @@ func TestWithdrawingAnyRequestOfAWaitKeepsTheGuest(t *testing.T) {
 					w := newWorld(t)
 					var all []request.Request
 					for days := range 3 {
-						asked := destroy(105)
-						asked.In = time.Duration(days+2) * aDay
-						all = append(all, w.approveBoth(w.make(agent, asked)))
+						spec := destroy(105)
+						spec.In = time.Duration(days+2) * aDay
+						all = append(all, w.approveBoth(w.make(agent, spec)))
 					}
 					if all[2].Replaces != all[1].Nonce || w.history(all[1].Nonce).State != request.StateWithdrawn {
 						t.Errorf("the last request replaces %q, and the one before is %s", all[2].Replaces, w.history(all[1].Nonce).State)
 					}
-					w.hours(51) // the first day has passed
-					w.keep(all[i].Nonce)
-					w.hours(54)
+					w.passHours(51) // the first day has passed
+					w.withdrawToKeep(all[i].Nonce)
+					w.passHours(54)
 					w.wantKept(all[2].Nonce, "we need it")
 					w.wantState(bin.StateKept, "we need it")
 				})
@@ -361,18 +361,18 @@ func TestWithdrawingAnyRequestOfAWaitKeepsTheGuest(t *testing.T) {
 func TestOrdersThatAreTakenBackLeaveAnEntryOnTheHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLaterWorld(t)
-		w.askIn(aDay)
-		r := w.askIn(2 * aDay)
+		w.requestIn(aDay)
+		r := w.requestIn(2 * aDay)
 		if want := []string{"guest-105@3"}; !slices.Equal(w.witnessed, want) {
 			t.Errorf("postponed: got %q, want %q", w.witnessed, want)
 		}
 		w.host.lose(errors.New("the host is away"))
-		w.keep(r.Nonce)
+		w.withdrawToKeep(r.Nonce)
 		w.wantState(bin.StateKept, "we need it")
-		w.dies()
-		w.calm()
+		w.restart()
+		w.reconcileUntilIdle()
 		w.host.lose(nil)
-		w.hours(3)
+		w.passHours(3)
 		if want := []string{"guest-105@3", "guest-105@5"}; !slices.Equal(w.witnessed, want) {
 			t.Errorf("withdrawn: got %q, want %q", w.witnessed, want)
 		}
@@ -386,20 +386,20 @@ func TestVolumeThatWaitsStaysIfItsOwnerIsUsed(t *testing.T) {
 	}{
 		"left alone":        {func(*world) {}, ""},
 		"running all along": {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Status = "running" }) }, ""},
-		"started":           {(*world).use, "the owner of " + spareDisk + " was started"},
+		"started":           {(*world).startAndStop, "the owner of " + spareDisk + " was started"},
 		"changed":           {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Config.Fingerprint = "scsi1" }) }, "its configuration has changed"},
 		"replaced":          {func(w *world) { w.host.Make(105) }, "its configuration has changed"},
-		"kept":              {func(w *world) { w.keep(w.ask().Nonce) }, "was kept after this was requested"},
+		"kept":              {func(w *world) { w.withdrawToKeep(w.request().Nonce) }, "was kept after this was requested"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.allowAtOnce()
-				asked := deleteVolume(spareDisk)
-				asked.In = aDay
-				r := w.approveBoth(w.make(agent, asked))
-				w.hours(3)
+				spec := deleteVolume(spareDisk)
+				spec.In = aDay
+				r := w.approveBoth(w.make(agent, spec))
+				w.passHours(3)
 				c.use(w)
-				w.hours(24)
+				w.passHours(24)
 				got, err := w.desk.Get(t.Context(), desk, r.Nonce)
 				if deleted := w.op(r.Nonce).State == op.StateSucceeded; err != nil || deleted != (c.why == "") || !strings.Contains(got.Why, c.why) {
 					t.Errorf("got %s (%s), deleted: %t, %v", got.State, got.Why, deleted, err)
@@ -419,15 +419,15 @@ func TestKeepOnTheHostBarsOrdersBeforeItIsOnRecord(t *testing.T) {
 	}{
 		"unprotected":               {"2d", unprotect, destroy(105).Intent},
 		"unprotected, and its disk": {"2d", unprotect, deleteVolume(spareDisk).Intent},
-		"started outside the bin":   {"", (*world).use, destroy(105).Intent},
+		"started outside the bin":   {"", (*world).startAndStop, destroy(105).Intent},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
-				w.undo(c.undo)
+				w.setUndo(c.undo)
 				w.allowAtOnce()
-				file, asked := w.signFile(c.order, 0), destroy(105)
-				asked.In = aDay
-				w.make(agent, asked)
+				file, spec := w.signFile(c.order, 0), destroy(105)
+				spec.In = aDay
+				w.make(agent, spec)
 				time.Sleep(time.Hour)
 				c.keep(w)
 				if got := w.run(file); !strings.Contains(got.Detail, "run writ keep --qemu 105") {
@@ -444,24 +444,24 @@ func TestKeepOnTheHostBarsOrdersBeforeItIsOnRecord(t *testing.T) {
 }
 
 func TestStartBarsOrdersOnVolumesAndOnGuestsThatStillRun(t *testing.T) {
-	for name, asked := range map[string]request.Asked{"a volume": deleteVolume(spareDisk), "a running guest": destroy(105)} {
+	for name, spec := range map[string]request.Spec{"a volume": deleteVolume(spareDisk), "a running guest": destroy(105)} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
-				w.undo("")
+				w.setUndo("")
 				w.allowAtOnce()
-				file := w.signFile(asked.Intent, 0)
+				file := w.signFile(spec.Intent, 0)
 				w.host.Change(105, func(g *op.Observed) { g.Status = "running" })
 				w.host.plan.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
-				asked.In = 5 * aDay
-				r := w.make(agent, asked)
-				w.hours(30)
-				w.use()
+				spec.In = 5 * aDay
+				r := w.make(agent, spec)
+				w.passHours(30)
+				w.startAndStop()
 				w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })
 				if got := w.run(file); !strings.Contains(got.Detail, "which keeps it") {
 					t.Errorf("got %s: %s", got.Outcome, got.Detail)
 				}
-				w.calm()
-				w.calm()
+				w.reconcileUntilIdle()
+				w.reconcileUntilIdle()
 				w.wantKept(r.Nonce, "was started")
 			})
 		})
@@ -471,13 +471,13 @@ func TestStartBarsOrdersOnVolumesAndOnGuestsThatStillRun(t *testing.T) {
 func TestWithdrawingARequestOfAnEarlierWaitBarsFiles(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.allowAtOnce()
-		first := w.ask()
-		w.use()
-		w.hours(3)
-		w.ask()
+		first := w.request()
+		w.startAndStop()
+		w.passHours(3)
+		w.request()
 		time.Sleep(time.Minute)
-		w.use()
-		w.hours(3)
+		w.startAndStop()
+		w.passHours(3)
 		w.wantState(bin.StateKept, "")
 		file := w.signFile(destroy(105).Intent, 0)
 		time.Sleep(time.Minute)
@@ -491,25 +491,25 @@ func TestWithdrawingARequestOfAnEarlierWaitBarsFiles(t *testing.T) {
 }
 
 func TestAVoidKeepsAGuestWhoseStreamLacksTheRequest(t *testing.T) {
-	for name, prepare := range map[string]func(*world) request.Asked{
-		"a delay": func(w *world) request.Asked {
-			w.undo("")
+	for name, prepare := range map[string]func(*world) request.Spec{
+		"a delay": func(w *world) request.Spec {
+			w.setUndo("")
 			w.allowAtOnce()
-			asked := destroy(105)
-			asked.In = aDay
-			return asked
+			spec := destroy(105)
+			spec.In = aDay
+			return spec
 		},
-		"the recycle bin, after a keep": func(w *world) request.Asked {
+		"the recycle bin, after a keep": func(w *world) request.Spec {
 			w.allowAtOnce()
-			w.keep(w.ask().Nonce)
-			w.hours(3)
+			w.withdrawToKeep(w.request().Nonce)
+			w.passHours(3)
 			return destroy(105)
 		},
 	} {
 		play := func(t *testing.T, void func(*world, request.Request) job.Answer) {
 			t.Helper()
 			inBinWorld(t, func(t *testing.T, w *world) {
-				asked := prepare(w)
+				spec := prepare(w)
 				file := w.signFile(destroy(105).Intent, 0)
 				time.Sleep(time.Minute)
 				appends := 0
@@ -521,7 +521,7 @@ func TestAVoidKeepsAGuestWhoseStreamLacksTheRequest(t *testing.T) {
 						return none
 					}
 				})
-				r := w.make(agent, asked)
+				r := w.make(agent, spec)
 				w.store.Change(func(f *storetest.Faulty) { f.OnAppend = nil })
 				if w.guest().Request == r.Nonce {
 					t.Fatal("the guest's stream already has the request")
@@ -529,7 +529,7 @@ func TestAVoidKeepsAGuestWhoseStreamLacksTheRequest(t *testing.T) {
 				if got := void(w, r); got.Outcome != job.Voided {
 					t.Fatalf("the void's outcome is %s: %s", got.Outcome, got.Detail)
 				}
-				w.hours(3)
+				w.passHours(3)
 				if got := w.run(file); !strings.Contains(got.Detail, "it was kept at") || !w.host.See(105).Found {
 					t.Errorf("got %s: %s", got.Outcome, got.Detail)
 				}

@@ -12,13 +12,13 @@ import (
 
 // A survey reads every guest that may use a target's disks. Without sharing, the host's load would grow with targets times guests.
 
-// adviceAge is how old the reads of other guests may be in what people are shown when they request or approve. No launch rests
+// maxAdvisoryAge is how old the reads of other guests may be in what people are shown when they request or approve. No launch rests
 // on those: the engine surveys again after the approval.
-const adviceAge = time.Minute
+const maxAdvisoryAge = time.Minute
 
 // advisory returns a context for a look whose result is only shown to people.
 func (d *Desk) advisory(ctx context.Context) context.Context {
-	return host.ShareSurveys(d.cfg.Host.ReadOnce(ctx), d.cfg.Clock.Now().Add(-adviceAge))
+	return host.ShareSurveys(d.cfg.Host.ReadOnce(ctx), d.cfg.Clock.Now().Add(-maxAdvisoryAge))
 }
 
 // A review is a series of looks at the requests for different targets, as when a person approves several. It asks each question
@@ -32,9 +32,9 @@ type review struct {
 // reviewTime is how long a review lasts.
 const reviewTime = 5 * time.Second
 
-// reviewing returns an advisory context for the look at a request. The answers are newer than the request, and a second look at
+// joinReview returns an advisory context for the look at a request. The answers are newer than the request, and a second look at
 // a target gets new ones.
-func (d *Desk) reviewing(ctx context.Context, r Request) (_ context.Context, done func()) {
+func (d *Desk) joinReview(ctx context.Context, r Request) (_ context.Context, done func()) {
 	now, target := d.cfg.Clock.Now(), r.Plan.Target.Key()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -48,16 +48,16 @@ func (d *Desk) reviewing(ctx context.Context, r Request) (_ context.Context, don
 }
 
 // A batch is a set of ops that are submitted together, and share a survey: those that one signature approves, or those that one
-// call of Tend finds ready.
+// call of Reconcile finds ready.
 type batch struct {
 	began     time.Time
-	signature []byte // nil for Tend
+	signature []byte // nil for Reconcile
 }
 
 type batchKey struct{}
 
-// batchMemory is how long a signature's first arrival is remembered.
-const batchMemory = 10 * time.Minute
+// batchCacheTime is how long a signature's first arrival is remembered.
+const batchCacheTime = 10 * time.Minute
 
 // signedBatch returns a context for submitting the op that a valid signature has approved. Clients send a batch's signature once
 // for each request, so the batch began when the signature first arrived.
@@ -69,25 +69,25 @@ func (d *Desk) signedBatch(ctx context.Context, s Signature) context.Context {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, known := d.batches[id]; !known {
-		maps.DeleteFunc(d.batches, func(_ op.Digest, began time.Time) bool { return now.Sub(began).Abs() > batchMemory })
+		maps.DeleteFunc(d.batches, func(_ op.Digest, began time.Time) bool { return now.Sub(began).Abs() > batchCacheTime })
 		d.batches[id] = now
 	}
 	return context.WithValue(ctx, batchKey{}, batch{d.batches[id], s.Signature})
 }
 
-// tendedBatch returns a context for one call of Tend.
-func (d *Desk) tendedBatch(ctx context.Context) context.Context {
+// reconcileBatch returns a context for one call of Reconcile.
+func (d *Desk) reconcileBatch(ctx context.Context) context.Context {
 	return context.WithValue(ctx, batchKey{}, batch{began: d.cfg.Clock.Now()})
 }
 
-// approvedBatch keeps an op in the batch of the signature that has just approved it. Tend can overtake Approve, and the op would
+// approvedBatch keeps an op in the batch of the signature that has just approved it. Reconcile can overtake Approve, and the op would
 // then read all guests again.
 func (d *Desk) approvedBatch(ctx context.Context, h History) context.Context {
 	if len(h.Approvals) == 0 {
 		return ctx
 	}
 	last := h.Approvals[len(h.Approvals)-1]
-	if d.cfg.Clock.Now().Sub(last.At).Abs() > TendEvery {
+	if d.cfg.Clock.Now().Sub(last.At).Abs() > ReconcileEvery {
 		return ctx
 	}
 	return d.signedBatch(ctx, Signature{Signature: last.Signature, Batch: last.Batch})

@@ -32,13 +32,13 @@ func TestOpApprovedAfterBatchBeganSharesNoEarlierReads(t *testing.T) {
 	}
 }
 
-func TestTendKeepsJustApprovedOpInItsBatch(t *testing.T) {
+func TestReconcileKeepsJustApprovedOpInItsBatch(t *testing.T) {
 	clock, signature := clocktest.Clock{}, []byte("alice")
 	for age, stays := range map[time.Duration]bool{0: true, time.Minute: false} {
 		arrived := clock.Now().Add(-age - time.Second)
 		d := &Desk{cfg: Config{Clock: clock}, batches: map[op.Digest]time.Time{op.DigestOf(signature): arrived}}
 		h := History{Approvals: []*Approved{{Header: Header{At: clock.Now().Add(-age)}, Signature: signature, Batch: []byte("batch")}}}
-		if got := batchBegan(d.approvedBatch(d.tendedBatch(t.Context()), h), h); got.Equal(arrived) != stays {
+		if got := batchBegan(d.approvedBatch(d.reconcileBatch(t.Context()), h), h); got.Equal(arrived) != stays {
 			t.Errorf("approved %s ago: the batch began at %s, and its signature arrived at %s", age, got, arrived)
 		}
 	}

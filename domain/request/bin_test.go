@@ -103,7 +103,7 @@ func newBinWorld(t *testing.T) *world {
 	w := &world{t: t, memory: storetest.NewMemory(ledgerID), host: h, policy: policy(), recoverEvery: 10 * time.Minute}
 	w.bin = &fakeBin{Executor: h, tasks: &h.tasks, host: h, acted: make(map[op.Nonce]bool)}
 	h.bin = w.bin
-	w.undo("2d")
+	w.setUndo("2d")
 	role := w.policy.Roles["operator"]
 	role.MaxLifetime = "24h"
 	w.policy.Roles["operator"] = role
@@ -116,12 +116,12 @@ func inBinWorld(t *testing.T, do func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) { do(t, newBinWorld(t)) })
 }
 
-func (w *world) undo(days string) { w.policy.Roles["operator"].Allow[0].Undo = days }
+func (w *world) setUndo(days string) { w.policy.Roles["operator"].Allow[0].Undo = days }
 
 // recycle requests the destruction of guest 105, and has it approved.
 func (w *world) recycle() request.Request {
 	w.t.Helper()
-	return w.approveBoth(w.ask())
+	return w.approveBoth(w.request())
 }
 
 func (w *world) approveBoth(r request.Request) request.Request {
@@ -138,16 +138,18 @@ func (w *world) approveAs(who string, r request.Request) request.Request {
 	return r
 }
 
-// keep withdraws a request for guest 105.
-func (w *world) keep(n op.Nonce) {
+// withdrawToKeep withdraws a request for guest 105.
+func (w *world) withdrawToKeep(n op.Nonce) {
 	w.t.Helper()
 	if _, err := w.desk.Withdraw(w.t.Context(), agent, n, "we need it"); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-// use starts guest 105, and stops it again.
-func (w *world) use() { w.bin.change(func(b *fakeBin) { b.starts[105] = clocktest.Clock{}.Now() }) }
+// startAndStop starts guest 105, and stops it again.
+func (w *world) startAndStop() {
+	w.bin.change(func(b *fakeBin) { b.starts[105] = clocktest.Clock{}.Now() })
+}
 
 func (w *world) wantNoRefusals() {
 	w.t.Helper()
@@ -156,20 +158,20 @@ func (w *world) wantNoRefusals() {
 	}
 }
 
-// hours passes some hours, and tends the requests now and then.
-func (w *world) hours(n int) {
+// passHours passes some hours, and tends the requests now and then.
+func (w *world) passHours(n int) {
 	w.t.Helper()
 	for range n / 3 {
 		time.Sleep(3 * time.Hour)
-		w.calm()
+		w.reconcileUntilIdle()
 	}
 }
 
-// calm tends the requests until there is nothing more to do.
-func (w *world) calm() {
+// reconcileUntilIdle tends the requests until there is nothing more to do.
+func (w *world) reconcileUntilIdle() {
 	w.t.Helper()
 	for range 4 {
-		_ = w.desk.Tend(w.t.Context())
+		_ = w.desk.Reconcile(w.t.Context())
 		synctest.Wait()
 		time.Sleep(15 * time.Second)
 	}
@@ -236,16 +238,16 @@ func TestGuestIsDestroyedAfterItsDaysInTheRecycleBin(t *testing.T) {
 					t.Errorf("got %+v, to be destroyed at %s", g, r.NotBefore)
 				}
 				for range 5 {
-					w.hours(9)
+					w.passHours(9)
 					if crash {
-						w.dies()
+						w.restart()
 					}
 				}
 				if got := w.inBin(); got == nil || got.Since.IsZero() || got.Missing != "" || w.host.Launched(r.Nonce) != 0 {
 					t.Fatalf("before its day: got %+v, destroyed %d times", got, w.host.Launched(r.Nonce))
 				}
-				if w.hours(6); crash {
-					w.hours(21) // people get a day after the last outage
+				if w.passHours(6); crash {
+					w.passHours(21) // people get a day after the last outage
 				}
 				if got := w.history(r.Nonce).State; got != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 || w.inBin() != nil {
 					t.Errorf("after its day: %s, destroyed %d times, listed %v", got, w.host.Launched(r.Nonce), w.inBin())
@@ -272,7 +274,7 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 		"started":            {change: edit(func(g *op.Observed) { g.Status = "running" }), kept: "ci is in use again, so it was kept"},
 		"protection removed": {change: edit(func(g *op.Observed) { g.Protection = false }), kept: "ci is in use again, so it was kept"},
 		"started, and stopped again": {change: func(w *world) {
-			w.use()
+			w.startAndStop()
 		}, kept: "ci was started or replaced since, so it was kept"},
 		"started, and the tasks forgotten": {change: func(w *world) { w.bin.change(func(b *fakeBin) { b.lost = true }) }, stays: "can't check whether ci was used"},
 		"renamed":                          {change: edit(func(g *op.Observed) { g.Name = "shop" }), stays: changed + `it was renamed to "shop"`},
@@ -300,17 +302,17 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 			t.Run(name+map[bool]string{false: "", true: " while writ was down"}[down], func(t *testing.T) {
 				inBinWorld(t, func(t *testing.T, w *world) {
 					r := w.recycle()
-					w.hours(3)
+					w.passHours(3)
 					if down {
 						w.store.Cut()
 						time.Sleep(3 * time.Hour)
 						c.change(w)
 						time.Sleep(30 * time.Hour)
-						w.dies()
+						w.restart()
 					} else {
 						c.change(w)
 					}
-					w.hours(54)
+					w.passHours(54)
 					switch died := w.host.Launched(r.Nonce); {
 					case c.kept != "":
 						w.wantKept(r.Nonce, c.kept)
@@ -330,10 +332,10 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 func TestStartedGuestLeavesTheRecycleBinWithinMinutes(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
 		r := w.recycle()
-		w.hours(3)
+		w.passHours(3)
 		w.host.Change(105, func(g *op.Observed) { g.Status = "running" })
-		w.calm()
-		w.calm()
+		w.reconcileUntilIdle()
+		w.reconcileUntilIdle()
 		w.wantKept(r.Nonce, "ci is in use again")
 	})
 }
@@ -342,12 +344,12 @@ func TestNothingInTheRecycleBinIsDestroyedWhileFrozen(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
 		w.frozen = errors.New("an incident")
-		w.hours(54)
+		w.passHours(54)
 		if got := w.inBin(); got == nil || !strings.Contains(got.Why, "an incident") || w.host.Launched(r.Nonce) != 0 {
 			t.Errorf("on its day: got %+v, destroyed %d times; want it to wait", got, w.host.Launched(r.Nonce))
 		}
 		w.frozen = nil
-		w.hours(3)
+		w.passHours(3)
 		if w.host.Launched(r.Nonce) != 1 {
 			t.Errorf("not destroyed afterwards: %+v", w.inBin())
 		}
@@ -362,9 +364,9 @@ func TestGuestDestroyedOutsideWritLeavesTheRecycleBin(t *testing.T) {
 				w.host.Change(105, func(g *op.Observed) { g.InBin = "" })
 				if w.host.Change(105, func(g *op.Observed) { *g = op.Observed{NodeOnline: true, Quorate: true} }); again {
 					w.host.Make(105)
-					w.hours(24) // the list of guests doesn't show that
+					w.passHours(24) // the list of guests doesn't show that
 				}
-				w.hours(3)
+				w.passHours(3)
 				w.wantKept(r.Nonce, "ci was destroyed outside writ")
 				if w.inBin() != nil {
 					t.Error("it is still listed")
@@ -388,21 +390,21 @@ func TestKeep(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
-				r := w.ask()
+				r := w.request()
 				if c.after < 48 {
 					w.approveBoth(r)
 				} else {
 					w.approveAs("alice", r)
 				}
-				w.hours(c.after)
+				w.passHours(c.after)
 				c.crash(w)
 				got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
 				if err != nil || got.State != request.StateWithdrawn {
 					t.Errorf("got %s, %v", got.State, err)
 				}
-				w.dies() // between the void and the removal of the marks
+				w.restart() // between the void and the removal of the marks
 				w.bin.answers()
-				w.hours(51)
+				w.passHours(51)
 				w.wantKept(r.Nonce, "we need it")
 			})
 		})
@@ -424,10 +426,10 @@ func TestKeepWithdrawsOtherRequestsToDestroyTheGuest(t *testing.T) {
 			}
 			earlier = append(earlier, made)
 		}
-		w.undo("2d")
+		w.setUndo("2d")
 		w.enforce(w.service)
-		r := w.ask()
-		w.keep(r.Nonce)
+		r := w.request()
+		w.withdrawToKeep(r.Nonce)
 		w.wantKept(r.Nonce, "we need it")
 		for i, want := range []request.State{request.StateWithdrawn, request.StateOpen, request.StateWithdrawn} {
 			if got := w.history(earlier[i].Nonce).State; got != want {
@@ -437,14 +439,14 @@ func TestKeepWithdrawsOtherRequestsToDestroyTheGuest(t *testing.T) {
 	})
 }
 
-// askTwice returns a request that destroys guest 105 at once, and a later one that has put it into the recycle bin.
-func (w *world) askTwice() (atOnce, recycled request.Request) {
+// requestTwice returns a request that destroys guest 105 at once, and a later one that has put it into the recycle bin.
+func (w *world) requestTwice() (atOnce, recycled request.Request) {
 	w.t.Helper()
-	atOnce = w.ask()
-	w.undo("2d")
+	atOnce = w.request()
+	w.setUndo("2d")
 	w.enforce(w.service)
-	recycled = w.ask()
-	w.undo("")
+	recycled = w.request()
+	w.setUndo("")
 	w.enforce(w.service)
 	return atOnce, recycled
 }
@@ -460,10 +462,10 @@ func TestKeepRightAfterARestart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newLaterWorld(t)
-				other, r := w.askTwice()
-				w.dies()
+				other, r := w.requestTwice()
+				w.restart()
 				w.building = c.building
-				w.keep(r.Nonce)
+				w.withdrawToKeep(r.Nonce)
 				w.wantKept(r.Nonce, "we need it")
 				if got := w.history(other.Nonce).State; got != c.other {
 					t.Errorf("the other request is %s, want %s", got, c.other)
@@ -477,7 +479,7 @@ func TestKeepRightAfterARestart(t *testing.T) {
 func TestKeepIsRefusedWhileAnotherDestroyIsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLaterWorld(t)
-		other, r := w.askTwice()
+		other, r := w.requestTwice()
 		w.host.busy(errors.New("the host is busy"))
 		w.approveBoth(other)
 		_, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
@@ -486,10 +488,10 @@ func TestKeepIsRefusedWhileAnotherDestroyIsInFlight(t *testing.T) {
 		}
 		w.engine.Wait(t.Context(), other.Nonce)
 		if err != nil {
-			w.keep(r.Nonce)
+			w.withdrawToKeep(r.Nonce)
 		}
 		w.host.busy(nil)
-		w.hours(3)
+		w.passHours(3)
 		w.wantKept(r.Nonce, "we need it")
 		if w.host.Launched(other.Nonce) != 0 {
 			t.Error("the guest was destroyed after it was kept")
@@ -502,9 +504,9 @@ func TestKeepDuringABackup(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
 		w.host.Change(105, func(g *op.Observed) { g.Lock = "backup" })
-		w.keep(r.Nonce)
+		w.withdrawToKeep(r.Nonce)
 		for range 5 {
-			w.calm()
+			w.reconcileUntilIdle()
 		}
 		if all, err := w.ops(t.Context()); err != nil || len(all) > 2 {
 			t.Errorf("got %d ops within five minutes, %v; want no flood of failures", len(all), err)
@@ -513,15 +515,15 @@ func TestKeepDuringABackup(t *testing.T) {
 			t.Errorf("got %+v, want a reason why it is still protected", got)
 		}
 		w.host.Change(105, func(g *op.Observed) { g.Lock = "" })
-		w.hours(3)
+		w.passHours(3)
 		w.wantKept(r.Nonce, "we need it")
 	})
 }
 
 func TestKeepListsMissingDisks(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
-		r := w.ask()
-		w.hours(3)
+		r := w.request()
+		w.passHours(3)
 		w.host.Change(105, func(g *op.Observed) { g.Disks = &op.DisksSeen{Missing: []string{"local-lvm:vm-105-disk-0"}} })
 		got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
 		if want := "we need it; its storage has lost local-lvm:vm-105-disk-0"; err != nil || got.Why != want {
@@ -535,7 +537,7 @@ func TestStartedGuestWithoutItsLineStaysProtected(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.recycle()
 		w.host.Change(105, func(g *op.Observed) { g.InBin, g.Status = "", "running" }) // with the guest's notes
-		w.hours(3)
+		w.passHours(3)
 		if w.wantState(bin.StateKept, "it is still protected"); !w.host.See(105).Protection {
 			t.Error("its protection is gone")
 		}
@@ -553,16 +555,16 @@ func TestNextLeaderPutsGuestIntoTheRecycleBin(t *testing.T) {
 				if got := w.inBin(); got == nil || !got.Since.IsZero() || got.Wait.State != bin.StateEntering || got.Why == "" {
 					t.Errorf("got %+v, want it on its way", got)
 				}
-				w.hours(12)
-				w.dies()
+				w.passHours(12)
+				w.restart()
 				w.bin.answers()
-				w.calm()
+				w.reconcileUntilIdle()
 				if got := w.inBin(); got == nil || got.Since.IsZero() || !w.host.See(105).Protection {
 					t.Errorf("got %+v, want it in the recycle bin", got)
 				}
 				// Its days begin only then.
 				since := w.inBin().Since
-				w.hours(60)
+				w.passHours(60)
 				if l := w.host.Launches(); len(l) != 1 || l[0].Nonce != r.Nonce || l[0].At.Sub(since) < 48*time.Hour {
 					t.Errorf("got %+v, want it destroyed two days after %s", l, since)
 				}
@@ -575,14 +577,14 @@ func TestNextLeaderPutsGuestIntoTheRecycleBin(t *testing.T) {
 func TestKeptGuestWaitsAnew(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		first := w.recycle()
-		w.hours(24)
+		w.passHours(24)
 		w.host.Change(105, func(g *op.Observed) { g.Protection = false })
 		second := w.recycle()
-		w.hours(36)
+		w.passHours(36)
 		if w.host.Launched(first.Nonce)+w.host.Launched(second.Nonce) != 0 || !w.host.See(105).Protection {
 			t.Error("it was destroyed on the day of the first request")
 		}
-		w.hours(18)
+		w.passHours(18)
 		if w.host.Launched(second.Nonce) != 1 {
 			t.Error("it was not destroyed on its day")
 		}
@@ -600,7 +602,7 @@ func TestRecycleBinIsInUse(t *testing.T) {
 		}
 		want("with undo", true)
 		r := w.recycle()
-		w.undo("")
+		w.setUndo("")
 		w.enforce(w.service)
 		want("with a guest, and without undo", true)
 		if _, err := w.desk.Withdraw(t.Context(), desk, r.Nonce, "it is needed"); err != nil {
@@ -614,10 +616,10 @@ func TestStartOnAnotherNodeCounts(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
 		r := w.recycle()
 		w.host.Change(105, func(g *op.Observed) { g.Node = "pve2" })
-		w.hours(27)
+		w.passHours(27)
 		w.bin.change(func(b *fakeBin) { b.starts[105], b.on = clocktest.Clock{}.Now(), "pve2" })
 		w.host.Change(105, func(g *op.Observed) { g.Node = "pve1" })
-		w.hours(30)
+		w.passHours(30)
 		w.wantKept(r.Nonce, "ci was started")
 	})
 }
@@ -633,11 +635,11 @@ func TestStartOnTheWayIntoTheRecycleBinCounts(t *testing.T) {
 				w.bin.change(fault)
 				r := w.recycle()
 				time.Sleep(time.Hour)
-				w.use()
+				w.startAndStop()
 				time.Sleep(time.Hour)
-				w.dies()
+				w.restart()
 				w.bin.answers()
-				w.hours(54)
+				w.passHours(54)
 				w.wantKept(r.Nonce, "ci was started")
 			})
 		})
@@ -652,8 +654,8 @@ func TestProtectionRemovedOnTheWayIntoTheRecycleBinCounts(t *testing.T) {
 		w.store.Cut()
 		w.host.Change(105, func(g *op.Observed) { g.Protection = false })
 		w.bin.answers()
-		w.dies()
-		w.hours(54)
+		w.restart()
+		w.passHours(54)
 		w.wantKept(r.Nonce, "ci is in use again")
 	})
 }
@@ -662,8 +664,8 @@ func TestProtectionRemovedOnTheWayIntoTheRecycleBinCounts(t *testing.T) {
 func TestStartWhileGuestIsMarkedCounts(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
 		w.bin.slow = 25 * time.Second
-		time.AfterFunc(10*time.Second, w.use)
-		r := w.ask()
+		time.AfterFunc(10*time.Second, w.startAndStop)
+		r := w.request()
 		w.wantKept(r.Nonce, "ci was started")
 	})
 }
@@ -672,14 +674,14 @@ func TestStartWhileGuestIsMarkedCounts(t *testing.T) {
 func TestNewRequestDoesNotHideAStart(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
 		w.recycle()
-		w.hours(30)
-		w.use()
+		w.passHours(30)
+		w.startAndStop()
 		time.Sleep(time.Hour)
 		w.bin.change(func(b *fakeBin) { b.tasks.slow = true })
-		r := w.ask()
-		w.calm()
+		r := w.request()
+		w.reconcileUntilIdle()
 		w.bin.change(func(b *fakeBin) { b.tasks.slow = false })
-		w.hours(3)
+		w.passHours(3)
 		w.wantKept(r.Nonce, "ci was started")
 	})
 }
@@ -689,13 +691,13 @@ func TestNewRequestReplacesLostTasks(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.recycle()
 		w.bin.change(func(b *fakeBin) { b.kept = 12 * time.Hour })
-		w.hours(54)
+		w.passHours(54)
 		w.wantState(bin.StateStranded, "can't check whether ci was used")
 		r := w.recycle()
 		w.bin.change(func(b *fakeBin) { b.kept = 2 * aDay })
-		w.hours(45)
+		w.passHours(45)
 		w.wantState(bin.StateWaiting, "") // it may have been used, so its days have started again
-		w.hours(6)
+		w.passHours(6)
 		if w.host.Launched(r.Nonce) != 1 {
 			t.Errorf("it wasn't destroyed: %+v", w.inBin())
 		}
@@ -706,8 +708,8 @@ func TestNewRequestReplacesLostTasks(t *testing.T) {
 func TestWritForGuestInTheRecycleBinNeedsTheDesk(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
-		w.hours(45)
-		w.use()
+		w.passHours(45)
+		w.startAndStop()
 		time.Sleep(4 * time.Hour)
 		h := w.history(r.Nonce)
 		raw, err := h.Envelope()
@@ -718,7 +720,7 @@ func TestWritForGuestInTheRecycleBinNeedsTheDesk(t *testing.T) {
 		if got.Outcome != job.Unavailable || !strings.Contains(got.Detail, "was not checked") || w.host.Launched(r.Nonce) != 0 {
 			t.Errorf("got %+v, want it left to the desk", got)
 		}
-		w.hours(6)
+		w.passHours(6)
 		w.wantKept(r.Nonce, "ci was started")
 	})
 }
@@ -728,15 +730,15 @@ func TestRenamedContainerStaysInTheRecycleBin(t *testing.T) {
 		w.host.Change(105, func(g *op.Observed) {
 			g.Type, g.SMBIOSUUID, g.VMGenID, g.MACs = op.LXC, "", "", []string{"BC:24:11:00:00:05"}
 		})
-		asked := destroy(105)
-		asked.Intent.Target.Guest.Type = op.LXC
-		r, err := w.desk.Make(t.Context(), agent, asked)
+		spec := destroy(105)
+		spec.Intent.Target.Guest.Type = op.LXC
+		r, err := w.desk.Make(t.Context(), agent, spec)
 		if err != nil {
 			t.Fatal(err)
 		}
 		w.approveBoth(r)
 		w.host.Change(105, func(g *op.Observed) { g.Name = "shop" })
-		w.hours(60)
+		w.passHours(60)
 		if got := w.inBin(); got == nil || !strings.Contains(got.Why, "renamed") || w.host.Launched(r.Nonce) != 0 {
 			t.Errorf("got %+v, want it still there", got)
 		}
@@ -746,18 +748,18 @@ func TestRenamedContainerStaysInTheRecycleBin(t *testing.T) {
 func TestChangedUndoCounts(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
-		w.undo("47h")
+		w.setUndo("47h")
 		w.enforce(w.service)
-		w.hours(45)
-		w.undo("49h")
+		w.passHours(45)
+		w.setUndo("49h")
 		w.enforce(w.service)
 		time.Sleep(time.Until(r.NotBefore.Add(30 * time.Minute)))
-		w.calm()
+		w.reconcileUntilIdle()
 		if w.host.Launched(r.Nonce) != 0 {
 			t.Error("the later day doesn't count")
 		}
 		time.Sleep(time.Hour)
-		w.calm()
+		w.reconcileUntilIdle()
 		if w.host.Launched(r.Nonce) != 1 {
 			t.Errorf("it was not destroyed on the later day: %+v", w.inBin())
 		}
@@ -793,14 +795,14 @@ func TestServiceWithoutRecycleBinLeavesGuestsThere(t *testing.T) {
 		r := w.recycle()
 		recycleBin := w.bin
 		w.bin = nil
-		w.dies()
-		w.hours(60)
+		w.restart()
+		w.passHours(60)
 		if got := w.inBin(); got == nil || !w.host.See(105).Protection || w.host.Launched(r.Nonce) != 0 {
 			t.Errorf("got %+v, want it still there", got)
 		}
 		w.bin = recycleBin
-		w.dies()
-		w.keep(r.Nonce)
+		w.restart()
+		w.withdrawToKeep(r.Nonce)
 		w.wantKept(r.Nonce, "we need it")
 	})
 }
@@ -825,7 +827,7 @@ func TestRandomDaysInTheRecycleBin(t *testing.T) {
 				time.Sleep(time.Duration(rng.IntN(5)) * time.Hour)
 				switch rng.IntN(30) {
 				case 0, 1, 2, 3:
-					w.dies()
+					w.restart()
 				case 4, 5:
 					w.bin.change(func(b *fakeBin) { b.after = errAway })
 				case 6, 7:
@@ -833,7 +835,7 @@ func TestRandomDaysInTheRecycleBin(t *testing.T) {
 				case 8, 9, 10, 11:
 					w.bin.answers()
 				case 12:
-					w.use()
+					w.startAndStop()
 					wants()
 				case 13:
 					w.host.Change(105, func(g *op.Observed) { g.Protection = false })
@@ -843,10 +845,10 @@ func TestRandomDaysInTheRecycleBin(t *testing.T) {
 						wants()
 					}
 				}
-				w.calm()
+				w.reconcileUntilIdle()
 			}
 			w.bin.answers()
-			w.hours(30)
+			w.passHours(30)
 			for _, l := range w.host.Launches() {
 				if l.At.Before(r.NotBefore) || !wanted.IsZero() {
 					t.Errorf("seed %d: destroyed at %s, its day is %s, and it was wanted since %s", seed, l.At, r.NotBefore, wanted)
@@ -881,7 +883,7 @@ func TestOthersDoNotReplaceAnOrder(t *testing.T) {
 		if _, err := w.desk.Keep(t.Context(), claude, op.Guest{Type: op.QEMU, VMID: 105}, ""); !errors.Is(err, request.ErrNotFound) {
 			t.Errorf("keep: got %v", err)
 		}
-		if w.hours(54); w.host.Launched(r.Nonce) != 1 {
+		if w.passHours(54); w.host.Launched(r.Nonce) != 1 {
 			t.Errorf("not destroyed on its day: %s", w.history(r.Nonce).State)
 		}
 	})
@@ -890,24 +892,24 @@ func TestOthersDoNotReplaceAnOrder(t *testing.T) {
 // A destroy that was to run at once got lost before the guest was put into the recycle bin.
 func TestGuestComesIntoTheRecycleBinAfterLostOp(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
-		w.undo("")
+		w.setUndo("")
 		w.enforce(w.service)
 		w.host.Lossy.Store(true)
 		lost := w.recycle()
-		w.calm()
-		w.undo("2d")
+		w.reconcileUntilIdle()
+		w.setUndo("2d")
 		w.enforce(w.service)
-		r := w.ask()
-		w.hours(3)
+		r := w.request()
+		w.passHours(3)
 		if got := w.inBin(); w.op(lost.Nonce).State != op.StateLaunching || got == nil || !got.Since.IsZero() || got.Why == "" {
 			t.Errorf("the lost op is %s, and the guest %+v; want it on its way", w.op(lost.Nonce).State, got)
 		}
 		w.host.Lossy.Store(false)
-		w.hours(6)
+		w.passHours(6)
 		if got := w.inBin(); got == nil || got.Since.IsZero() {
 			t.Errorf("got %+v, want it in the recycle bin", got)
 		}
-		w.keep(r.Nonce)
+		w.withdrawToKeep(r.Nonce)
 		w.wantKept(r.Nonce, "we need it")
 	})
 }
@@ -916,7 +918,7 @@ func TestGuestComesIntoTheRecycleBinAfterLostOp(t *testing.T) {
 func TestStartBetweenClaimAndLaunchCounts(t *testing.T) {
 	for name, ask := range map[string]func(*testing.T) (*world, request.Request){
 		"in the recycle bin": func(t *testing.T) (*world, request.Request) { w := newBinWorld(t); return w, w.recycle() },
-		"outside":            func(t *testing.T) (*world, request.Request) { w := newLaterWorld(t); return w, w.askIn(2 * aDay) },
+		"outside":            func(t *testing.T) (*world, request.Request) { w := newLaterWorld(t); return w, w.requestIn(2 * aDay) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -924,12 +926,12 @@ func TestStartBetweenClaimAndLaunchCounts(t *testing.T) {
 				w.store.Change(func(f *storetest.Faulty) {
 					f.OnAppend = func(c storetest.AppendCall) storetest.Fault {
 						if c.Events[0].Type == op.TypeStarted {
-							w.use()
+							w.startAndStop()
 						}
 						return 0
 					}
 				})
-				w.hours(54)
+				w.passHours(54)
 				w.wantKept(r.Nonce, "ci was started")
 			})
 		})
@@ -947,16 +949,16 @@ func TestGuestRequestedTwiceAtOnceCanBeKept(t *testing.T) {
 			}
 		})
 		var first sync.WaitGroup
-		first.Go(func() { w.ask() })
+		first.Go(func() { w.request() })
 		time.Sleep(500 * time.Millisecond)
-		second := w.ask()
+		second := w.request()
 		first.Wait()
-		w.hours(3)
+		w.passHours(3)
 		w.wantState(bin.StateWaiting, "")
 		if second.State != request.StateWithdrawn || !strings.Contains(second.Why, "at the same time") {
 			t.Errorf("the second request is %s (%s)", second.State, second.Why)
 		}
-		w.keep(second.Nonce)
+		w.withdrawToKeep(second.Nonce)
 		w.wantKept(w.guest().Request, "we need it")
 	})
 }
@@ -971,17 +973,17 @@ func TestGuestThatCouldNotBeDestroyedStaysInTheRecycleBin(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
 		w.destroyFails(op.EffectPartial, true)
-		w.hours(54)
+		w.passHours(54)
 		if got := w.inBin(); w.op(r.Nonce).State != op.StateFailed || got == nil || !strings.Contains(got.Why, "its operation has failed") {
 			t.Fatalf("the op is %s, and the recycle bin lists %+v", w.op(r.Nonce).State, got)
 		}
-		w.dies()
-		w.hours(51)
+		w.restart()
+		w.passHours(51)
 		if w.inBin() == nil {
 			t.Error("it isn't listed any more")
 		}
-		w.keep(r.Nonce)
-		w.hours(6)
+		w.withdrawToKeep(r.Nonce)
+		w.passHours(6)
 		if g := w.host.See(105); w.inBin() != nil || g.Protection || w.history(r.Nonce).State != request.StateSubmitted {
 			t.Errorf("after it was kept: %+v; listed %v, first request %s", g, w.inBin(), w.history(r.Nonce).State)
 		}
@@ -992,13 +994,13 @@ func TestGuestThatCouldNotBeDestroyedStaysInTheRecycleBin(t *testing.T) {
 func TestFailedDestroyOfSecondRequestIsNoProblem(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.recycle()
-		w.hours(6)
+		w.passHours(6)
 		r := w.recycle()
-		w.calm()
+		w.reconcileUntilIdle()
 		w.destroyFails(op.EffectNone, true)
 		time.Sleep(time.Until(r.RunsAt) + time.Minute)
 		for range 3 {
-			if err := w.desk.Tend(t.Context()); err != nil {
+			if err := w.desk.Reconcile(t.Context()); err != nil {
 				t.Error(err)
 			}
 			time.Sleep(time.Minute)
@@ -1016,16 +1018,16 @@ func TestGuestKeptAfterFailedDestroyIsNotMarkedAgain(t *testing.T) {
 		w.destroyFails(op.EffectPartial, false)
 		time.Sleep(time.Until(r.NotBefore) + time.Minute)
 		w.host.Hold = make(chan struct{})
-		_ = w.desk.Tend(t.Context())
+		_ = w.desk.Reconcile(t.Context())
 		close(w.host.Hold)
 		time.Sleep(time.Minute)
 		if got := w.op(r.Nonce).State; got != op.StateFailed || w.host.See(105).Protection {
 			t.Fatalf("the op is %s, and the guest %+v; want it failed and unprotected", got, w.host.See(105))
 		}
 		w.bin.slow = 5 * time.Second
-		time.AfterFunc(time.Second, func() { _ = w.desk.Tend(t.Context()) })
-		w.keep(r.Nonce)
-		w.hours(6)
+		time.AfterFunc(time.Second, func() { _ = w.desk.Reconcile(t.Context()) })
+		w.withdrawToKeep(r.Nonce)
+		w.passHours(6)
 		if g := w.host.See(105); g.Protection || g.InBin != "" {
 			t.Errorf("got %+v, want it kept", g)
 		}
@@ -1036,14 +1038,14 @@ func TestGuestKeptAfterFailedDestroyIsNotMarkedAgain(t *testing.T) {
 func TestKeepLeavesProtectionThatPeopleSet(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
-		w.hours(3)
+		w.passHours(3)
 		w.host.Change(105, func(g *op.Observed) { g.Protection = false })
 		w.bin.change(func(b *fakeBin) { b.away = errors.New("the host is busy") })
-		w.hours(27)
+		w.passHours(27)
 		w.host.Change(105, func(g *op.Observed) { g.Protection = true })
-		w.dies()
+		w.restart()
 		w.bin.change(func(b *fakeBin) { b.away = nil })
-		w.hours(6)
+		w.passHours(6)
 		if g := w.host.See(105); !g.Protection || w.inBin() != nil || w.history(r.Nonce).State != request.StateWithdrawn {
 			t.Errorf("got %+v, %s; want it kept, and protected by people", g, w.history(r.Nonce).State)
 		}
@@ -1053,13 +1055,13 @@ func TestKeepLeavesProtectionThatPeopleSet(t *testing.T) {
 // People void a lost destroy that was to run at once, while only the guest's protection holds it back.
 func TestKeepWaitsForFenceOfVoidedOp(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
-		w.undo("")
+		w.setUndo("")
 		w.enforce(w.service)
 		w.host.fences = true
 		w.host.OnLaunch = func(op.Nonce) error { w.host.Lossy.Store(true); return nil }
 		w.host.Lossy.Store(true)
 		lost := w.recycle()
-		w.calm()
+		w.reconcileUntilIdle()
 		w.host.Lossy.Store(false)
 		for w.op(lost.Nonce).State.InFlight() {
 			time.Sleep(time.Second)
@@ -1070,24 +1072,24 @@ func TestKeepWaitsForFenceOfVoidedOp(t *testing.T) {
 		if a := w.engine.Void(t.Context(), lost.Nonce, "desk", "not any more"); a.Outcome != job.Voided {
 			t.Fatalf("void: got %+v", a)
 		}
-		w.undo("2d")
+		w.setUndo("2d")
 		w.enforce(w.service)
-		r := w.ask()
-		w.keep(r.Nonce)
-		w.calm()
+		r := w.request()
+		w.withdrawToKeep(r.Nonce)
+		w.reconcileUntilIdle()
 		if got := w.inBin(); got == nil || !strings.Contains(got.Why, "we need it; it stays protected until") || got.Wait.ProtectedUntil.IsZero() {
 			t.Errorf("got %+v, want a reason why it is still protected", got)
 		}
 		if !w.host.See(105).Protection {
 			t.Error("the protection is gone while the lost request can still arrive")
 		}
-		w.hours(3)
+		w.passHours(3)
 		w.wantKept(r.Nonce, "we need it")
 	})
 }
 
 // The host takes long to change a guest, and the desk tends all requests meanwhile.
-func TestGuestIsMarkedAndKeptOnceWhileRequestsAreTended(t *testing.T) {
+func TestGuestIsMarkedAndKeptOnceWhileRequestsAreReconciled(t *testing.T) {
 	for name, c := range map[string]struct{ slow, patience time.Duration }{
 		"the callers wait": {5 * time.Second, time.Minute}, "the callers give up": {25 * time.Second, time.Second},
 	} {
@@ -1097,8 +1099,8 @@ func TestGuestIsMarkedAndKeptOnceWhileRequestsAreTended(t *testing.T) {
 				tended, stop := context.WithCancel(t.Context())
 				defer stop()
 				go func() {
-					for (clocktest.Clock{}).Wait(tended, request.TendEvery) == nil {
-						_ = w.desk.Tend(tended)
+					for (clocktest.Clock{}).Wait(tended, request.ReconcileEvery) == nil {
+						_ = w.desk.Reconcile(tended)
 					}
 				}()
 				call, end := context.WithTimeout(t.Context(), c.patience)
@@ -1129,21 +1131,21 @@ func TestGuestIsMarkedAndKeptOnceWhileRequestsAreTended(t *testing.T) {
 // People keep the guest while another request for it is being made, and then protect it themselves.
 func TestGuestKeptDuringANewRequest(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
-		first := w.ask()
-		w.hours(12)
+		first := w.request()
+		w.passHours(12)
 		w.host.planned = func() {
 			if _, err := w.desk.Withdraw(t.Context(), desk, first.Nonce, "we need it"); err != nil {
 				t.Errorf("keep: %v", err)
 			}
 		}
-		second := w.ask()
+		second := w.request()
 		time.Sleep(time.Minute)
 		w.host.Change(105, func(g *op.Observed) { g.Protection = true })
 		if got, err := w.desk.Get(t.Context(), desk, second.Nonce); err != nil || got.State != request.StateWithdrawn {
 			t.Errorf("the second request: got %s, %v; want it withdrawn", got.State, err)
 			w.approveBoth(second)
 		}
-		w.hours(60)
+		w.passHours(60)
 		if !w.host.See(105).Found || w.inBin() != nil {
 			t.Errorf("got %+v, listed: %v; want it kept", w.host.See(105), w.inBin())
 		}
@@ -1154,7 +1156,7 @@ func TestGuestKeptDuringANewRequest(t *testing.T) {
 func TestClockSetForwardDoesNotBringTheDayForward(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
-		w.hours(45)
+		w.passHours(45)
 		time.Sleep(time.Until(r.NotBefore) + time.Minute)
 		behind := func(d time.Duration) {
 			w.host.mu.Lock()
@@ -1162,13 +1164,13 @@ func TestClockSetForwardDoesNotBringTheDayForward(t *testing.T) {
 			w.host.behind = d
 		}
 		behind(36 * time.Hour)
-		_ = w.desk.Tend(t.Context())
+		_ = w.desk.Reconcile(t.Context())
 		synctest.Wait()
 		if w.host.Launched(r.Nonce) != 0 {
 			t.Fatal("it was destroyed before its day")
 		}
 		behind(0)
-		w.hours(3)
+		w.passHours(3)
 		if w.host.Launched(r.Nonce) != 1 {
 			t.Error("it was not destroyed once the clock was right again")
 		}
@@ -1184,7 +1186,7 @@ func TestClockSetForwardDoesNotRecordThatGuestStayedOff(t *testing.T) {
 		w.host.mu.Lock()
 		w.host.behind = 25 * time.Hour
 		w.host.mu.Unlock()
-		_ = w.desk.Tend(t.Context())
+		_ = w.desk.Reconcile(t.Context())
 		now, _ := w.host.Time(t.Context())
 		if off := w.guest().Check.OffAt; off.After(now.Add(time.Minute)) {
 			t.Errorf("it is %s, and the record says that the guest was off until %s", now, off)

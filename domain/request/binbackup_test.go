@@ -62,7 +62,7 @@ func newBackupWorld(t *testing.T, demand gate.Backup) *world {
 	t.Helper()
 	w := newBinWorld(t)
 	w.policy.Roles["operator"].Allow[0].Backup = demand
-	w.dies() // the next service reads the new policy
+	w.restart() // the next service reads the new policy
 	return w
 }
 
@@ -94,7 +94,7 @@ func TestDestroyWaitsForABackup(t *testing.T) {
 				r := w.recycle()
 				time.Sleep(time.Minute)
 				c.before(w)
-				w.hours(27)
+				w.passHours(27)
 				want := func(when string) {
 					t.Helper()
 					got := w.inBin()
@@ -103,21 +103,21 @@ func TestDestroyWaitsForABackup(t *testing.T) {
 					}
 				}
 				want("a day before")
-				w.dies()
-				w.calm()
+				w.restart()
+				w.reconcileUntilIdle()
 				want("after a restart")
-				w.hours(27)
+				w.passHours(27)
 				want("on its day")
 				looks := w.host.backups.looks
 				for range 300 { // ten minutes
-					_ = w.desk.Tend(t.Context())
-					time.Sleep(request.TendEvery)
+					_ = w.desk.Reconcile(t.Context())
+					time.Sleep(request.ReconcileEvery)
 				}
 				if more := w.host.backups.looks - looks; more > 2 {
 					t.Errorf("the host was asked %d times within ten minutes", more)
 				}
 				c.then(w)
-				w.hours(3)
+				w.passHours(3)
 				if w.host.Launched(r.Nonce) != 1 || w.inBin() != nil {
 					t.Errorf("backed up: destroyed %d times, listed %+v", w.host.Launched(r.Nonce), w.inBin())
 				}
@@ -132,12 +132,12 @@ func TestMissingBackupIsShownOnceTheHostAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBackupWorld(t, gate.BackupExists)
 		w.recycle()
-		w.hours(27)
+		w.passHours(27)
 		w.host.lose(errors.New("the host is away"))
-		w.dies()
-		w.calm()
+		w.restart()
+		w.reconcileUntilIdle()
 		w.host.lose(nil)
-		w.hours(3)
+		w.passHours(3)
 		if got := w.inBin(); got == nil || !got.NoBackup {
 			t.Errorf("got %+v, want a warning about its backup", got)
 		}
@@ -152,11 +152,11 @@ func TestBackupDeletedAtTheLastMoment(t *testing.T) {
 				w := newBackupWorld(t, gate.BackupExists)
 				r := w.recycle()
 				time.Sleep(time.Minute)
-				w.hours(45)
+				w.passHours(45)
 				w.backUp(false)
 				w.host.backups.change(func(b *backups) { b.looks, b.gone = 0, look })
 				time.Sleep(3*time.Hour + time.Minute)
-				w.calm()
+				w.reconcileUntilIdle()
 				if got := w.inBin(); got == nil || w.host.backups.looks < look || w.host.Launched(r.Nonce) != 0 || !w.host.See(105).Protection {
 					t.Errorf("got %+v after %d looks, destroyed %d times; want it still there", got, w.host.backups.looks, w.host.Launched(r.Nonce))
 				}
@@ -171,14 +171,14 @@ func TestGuestWithoutBackupStaysInTheRecycleBin(t *testing.T) {
 		w.backUp(true) // before it is put there
 		time.Sleep(time.Minute)
 		r := w.recycle()
-		w.hours(96)
+		w.passHours(96)
 		got := w.inBin()
 		if got == nil || got.State != request.StateExpired || !strings.Contains(got.Why, "none was made since") || !w.host.See(105).Protection || w.host.Launched(r.Nonce) != 0 {
 			t.Fatalf("got %+v, want it still there", got)
 		}
 		w.backUp(false)
 		again := w.recycle()
-		w.hours(27)
+		w.passHours(27)
 		if w.host.Launched(again.Nonce) != 1 {
 			t.Errorf("requested again: got %+v, want it destroyed", w.inBin())
 		}
@@ -233,16 +233,16 @@ func TestGuestStaysUntilItsBackupIsProtected(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newBinWorld(t)
 				w.policy.Roles["operator"].Allow[0].Backup, w.policy.Roles["operator"].Allow[0].ProtectBackup = gate.BackupExists, true
-				w.dies()
+				w.restart()
 				r := w.recycle()
 				time.Sleep(time.Minute)
 				w.backUp(false)
 				w.host.backups.change(func(b *backups) { b.answer = c.answer })
-				w.hours(27)
+				w.passHours(27)
 				if n := w.host.backups.protects; n != 0 {
 					t.Fatalf("before its day: got %d requests to protect the backup", n)
 				}
-				w.hours(27)
+				w.passHours(27)
 				got := w.inBin()
 				if got == nil || !strings.Contains(got.Why, "its backup can't be protected") || !strings.Contains(got.Why, c.why) || w.host.Launched(r.Nonce) != 0 {
 					t.Fatalf("got %+v, destroyed %d times; want it to stay: %s", got, w.host.Launched(r.Nonce), c.why)
@@ -251,7 +251,7 @@ func TestGuestStaysUntilItsBackupIsProtected(t *testing.T) {
 					t.Errorf("got %d requests to protect the backup", n)
 				}
 				w.host.backups.change(c.then)
-				w.hours(4)
+				w.passHours(4)
 				if w.host.Launched(r.Nonce) != 1 || !w.host.backups.seen.Protected {
 					t.Errorf("destroyed %d times, with backup %+v; want once, and protected", w.host.Launched(r.Nonce), w.host.backups.seen)
 				}

@@ -28,19 +28,19 @@ type Wait struct {
 
 // waitOf returns the wait of a guest.
 func (d *Desk) waitOf(g bin.Guest) *Wait {
-	f := d.following(g.Stream)
+	entry := d.cachedGuest(g.Stream)
 	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause}
 	says := []string{g.Reason}
 	switch g.State { //nolint:exhaustive // the others have nothing to add
 	case bin.StateEntering, bin.StateWaiting, bin.StateDue:
-		if says = append(says, f.why); f.why == "" && f.backup != nil {
-			says = append(says, f.backup.Lacks)
+		if says = append(says, entry.why); entry.why == "" && entry.backup != nil {
+			says = append(says, entry.backup.Lacks)
 		}
 	case bin.StateStranded:
 		says[0] += ". It stays until you request it again, or keep it"
 	case bin.StateLeaving:
-		if says = append(says, f.why); f.failures == 0 && !f.woken {
-			w.ProtectedUntil = f.next
+		if says = append(says, entry.why); entry.failures == 0 && !entry.woken {
+			w.ProtectedUntil = entry.next
 		}
 	case bin.StateKept:
 		if w.Missing = g.Left.Missing; g.Left.Protected {
@@ -104,8 +104,8 @@ func (d *Desk) UsesBin(ctx context.Context) bool {
 
 // InBin returns the guests in the recycle bin that the caller may see, the next to be destroyed first.
 func (d *Desk) InBin(ctx context.Context, by Caller) ([]Recycled, error) {
-	if epoch, err := d.leads(); err == nil {
-		if err := d.knowSoon(ctx, epoch); err != nil { // after an upgrade, the streams lack the guests
+	if epoch, err := d.leaderEpoch(); err == nil {
+		if err := d.initTermBriefly(ctx, epoch); err != nil { // after an upgrade, the streams lack the guests
 			return nil, err
 		}
 	}
@@ -125,7 +125,7 @@ func (d *Desk) InBin(ctx context.Context, by Caller) ([]Recycled, error) {
 		}
 		switch {
 		case isCorrupt(err):
-			continue // Tend and the audit report it
+			continue // Reconcile and the audit report it
 		case err != nil:
 			return nil, unavailable("the recycle bin can't be read: %v", err)
 		case h.State == "" || !by.mayRead(h):
@@ -159,7 +159,7 @@ func KeepFirst(obstacles []string, t op.Target) []string {
 
 // recordSuccess moves a guest on whose op has just succeeded. Callers that have seen that success expect the guest to be gone.
 func (d *Desk) recordSuccess(ctx context.Context, g bin.Guest) bin.Guest {
-	epoch, standby := d.leads()
+	epoch, standby := d.leaderEpoch()
 	if o, err := d.loadOp(ctx, g.Request); standby != nil || err != nil || o.State != op.StateSucceeded {
 		return g
 	}

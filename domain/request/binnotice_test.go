@@ -25,14 +25,14 @@ func (w *world) stays() string {
 func TestNoNoticeThatGuestStaysRightBeforeItIsDestroyed(t *testing.T) {
 	inWeekWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
-		w.hours(45)
+		w.passHours(45)
 		time.Sleep(time.Until(r.NotBefore.Add(-time.Minute)))
-		w.dies()
+		w.restart()
 		if got := w.stays(); got != "" {
 			t.Errorf("people are notified that it stays: %s", got)
 		}
-		w.calm()
-		w.hours(24) // people get a day after an outage
+		w.reconcileUntilIdle()
+		w.passHours(24) // people get a day after an outage
 		if w.host.Launched(r.Nonce) != 1 {
 			t.Errorf("got %+v, want it destroyed", w.inBin())
 		}
@@ -46,18 +46,18 @@ func TestNoticeSaysWhyGuestStays(t *testing.T) {
 			w.enforce(w.service)
 		},
 		"its order expires before that": func(w *world) {
-			w.undo("14d")
+			w.setUndo("14d")
 			w.enforce(w.service)
 		},
 	} {
 		t.Run(why, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.recycle()
-				w.hours(3)
+				w.passHours(3)
 				change(w)
 				first := ""
 				for range 32 { // only the first notice is sent
-					if w.hours(3); first == "" {
+					if w.passHours(3); first == "" {
 						first = w.stays()
 					}
 				}

@@ -11,7 +11,7 @@ import (
 )
 
 // The desk must decide alike whether its cache is filled, or empty after a restart.
-var withAndWithoutCache = map[string]func(*world){"served": func(*world) {}, "restarted": (*world).dies}
+var withAndWithoutCache = map[string]func(*world){"served": func(*world) {}, "restarted": (*world).restart}
 
 // setQuorum changes the policy's file. It comes into force with a reload or a restart.
 func (w *world) setQuorum(n int) {
@@ -26,15 +26,15 @@ func TestExpiryVoidsRequestThatWasApprovedUnderAnEarlierPolicy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				approved, unapproved := w.ask(), w.approveAs("alice", w.ask())
+				approved, unapproved := w.request(), w.approveAs("alice", w.request())
 				w.host.lose(errors.New("connection refused"))
 				w.approveBoth(approved)
 				w.setQuorum(3)
 				w.enforce(w.service)
 				meanwhile(w)
-				w.tend(t)
+				w.reconcile(t)
 				time.Sleep(time.Until(unapproved.ExpiresAt) + time.Second)
-				w.tend(t)
+				w.reconcile(t)
 				for n, want := range map[op.Nonce]op.State{approved.Nonce: op.StateVoided, unapproved.Nonce: op.Absent} {
 					if h, o := w.history(n), w.op(n); h.State != "expired" || o.State != want {
 						t.Errorf("got a request that is %s, and op %q; want it expired, and op %q", h.State, o.State, want)
@@ -58,13 +58,13 @@ func TestPolicyThatCompletesTheApprovalsLateMovesTheDay(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWeekWorld(t, func(_ *testing.T, w *world) {
-				w.approveAs("alice", w.ask())
-				w.hours(c.after)
+				w.approveAs("alice", w.request())
+				w.passHours(c.after)
 				for _, quorum := range c.quorums {
 					w.setQuorum(quorum)
-					w.dies()
+					w.restart()
 				}
-				w.calm()
+				w.reconcileUntilIdle()
 				w.wantState(bin.StateWaiting, c.why)
 				w.wantDestroyedIn(c.left)
 			})
@@ -77,8 +77,8 @@ func TestKeyThatBecomesValidLateMovesTheDay(t *testing.T) {
 		w.recycle()
 		w.policy.People["bob"].Keys[0].NotBefore = time.Now().Add(45 * time.Hour).UTC().Format(time.RFC3339)
 		w.enforce(w.service)
-		w.hours(45)
-		w.dies()
+		w.passHours(45)
+		w.restart()
 		w.wantDestroyedIn(24)
 	})
 }
@@ -86,9 +86,9 @@ func TestKeyThatBecomesValidLateMovesTheDay(t *testing.T) {
 func TestPolicyUnderWhichTheApprovalsStayEnoughLeavesTheDay(t *testing.T) {
 	inWeekWorld(t, func(_ *testing.T, w *world) {
 		w.recycle()
-		w.hours(42)
+		w.passHours(42)
 		w.setQuorum(1)
-		w.dies()
+		w.restart()
 		w.wantDestroyedIn(6)
 	})
 }
@@ -101,11 +101,11 @@ func TestToolDoesNotMarkKeptGuestWithNewIdentity(t *testing.T) {
 				w.make(tool, destroy(105))
 				w.keepGuest()
 				w.host.Make(105)
-				asked := destroy(105)
-				asked.Kept = true
-				again := w.make(tool, asked)
+				spec := destroy(105)
+				spec.Kept = true
+				again := w.make(tool, spec)
 				meanwhile(w)
-				w.hours(3)
+				w.passHours(3)
 				if w.wantState(bin.StateKept, ""); w.host.See(105).Protection {
 					t.Error("the guest was marked without an approval")
 				}
@@ -119,8 +119,8 @@ func TestToolDoesNotMarkKeptGuestWithNewIdentity(t *testing.T) {
 func TestRecycleBinIsInUseRightAfterARestart(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.recycle()
-		w.undo("")
-		w.dies()
+		w.setUndo("")
+		w.restart()
 		if !w.desk.UsesBin(t.Context()) {
 			t.Error("clients hide the recycle bin, although a guest is there")
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// dieAt cuts the process off at its n-th append from now on, which may still be recorded. Appends returns how many
+// crashAtAppend cuts the process off at its n-th append from now on, which may still be recorded. Appends returns how many
 // there were.
-func (w *world) dieAt(n int, fault storetest.Fault) (appends func() int) {
+func (w *world) crashAtAppend(n int, fault storetest.Fault) (appends func() int) {
 	base, count, store := 0, 0, w.store
 	store.Change(func(f *storetest.Faulty) {
 		f.OnAppend = func(c storetest.AppendCall) storetest.Fault {
@@ -86,16 +86,16 @@ func TestCrashAtEveryAppend(t *testing.T) {
 				t.Run(fmt.Sprintf("%s, append %d, fault %d", name, n, fault), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						w := newWorld(t)
-						r := w.ask()
-						appends := w.dieAt(n, fault)
+						r := w.request()
+						appends := w.crashAtAppend(n, fault)
 						ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 						defer cancel()
 						first := scenario.run(ctx, t, w, r)
 						synctest.Wait()
 						reached = appends()
-						w.dies()
-						// Tend alone ends what can be ended without people.
-						w.tend(t)
+						w.restart()
+						// Reconcile alone ends what can be ended without people.
+						w.reconcile(t)
 						if first != nil {
 							// Callers without an answer try again.
 							if err := scenario.run(t.Context(), t, w, r); err != nil && !strings.Contains(err.Error(), "withdrawn") {
@@ -104,7 +104,7 @@ func TestCrashAtEveryAppend(t *testing.T) {
 						}
 						for range 2 { // an interrupted op is tried again, and the request ends once it has started
 							time.Sleep(time.Minute)
-							w.tend(t)
+							w.reconcile(t)
 						}
 						scenario.end(t, w, r)
 					})
@@ -117,9 +117,9 @@ func TestCrashAtEveryAppend(t *testing.T) {
 	}
 }
 
-func (w *world) tend(t *testing.T) {
+func (w *world) reconcile(t *testing.T) {
 	t.Helper()
-	if err := w.desk.Tend(t.Context()); err != nil {
+	if err := w.desk.Reconcile(t.Context()); err != nil {
 		t.Errorf("tend: %v", err)
 	}
 	synctest.Wait()

@@ -31,13 +31,13 @@ func inWeekWorld(t *testing.T, do func(*testing.T, *world)) {
 func (w *world) wantDestroyedIn(hours int) {
 	w.t.Helper()
 	day := time.Now().Add(time.Duration(hours) * time.Hour)
-	w.calm()
+	w.reconcileUntilIdle()
 	if got := w.inBin(); got == nil || got.RunsAt.Sub(day).Abs() > 30*time.Minute {
 		w.t.Fatalf("got %+v, want it listed for %s", got.Wait, day)
 	}
-	w.until(day.Add(-time.Hour))
+	w.passUntil(day.Add(-time.Hour))
 	w.wantState(bin.StateWaiting, "")
-	w.hours(3)
+	w.passHours(3)
 	w.wantState(bin.StateGone, "")
 }
 
@@ -45,15 +45,15 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 	down := func(from, until time.Duration) func(*world, request.Request) {
 		return func(w *world, r request.Request) {
 			w.approveBoth(r)
-			w.until(r.NotBefore.Add(from))
+			w.passUntil(r.NotBefore.Add(from))
 			time.Sleep(until - from)
-			w.dies()
+			w.restart()
 		}
 	}
 	stranded := func(change func(*op.Observed)) func(*world, request.Request) {
 		return func(w *world, r request.Request) {
 			w.approveAs("alice", r)
-			w.hours(45)
+			w.passHours(45)
 			w.host.Change(105, change)
 			w.recycle()
 		}
@@ -63,9 +63,9 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 		hours   int
 		why     string
 	}{
-		"approved early":        {func(w *world, r request.Request) { w.hours(12); w.approveBoth(r) }, 36, ""},
-		"approved late":         {func(w *world, r request.Request) { w.hours(45); w.approveBoth(r) }, 24, "it was approved late"},
-		"approved after it":     {func(w *world, r request.Request) { w.hours(60); w.approveBoth(r) }, 24, "it was approved late"},
+		"approved early":        {func(w *world, r request.Request) { w.passHours(12); w.approveBoth(r) }, 36, ""},
+		"approved late":         {func(w *world, r request.Request) { w.passHours(45); w.approveBoth(r) }, 24, "it was approved late"},
+		"approved after it":     {func(w *world, r request.Request) { w.passHours(60); w.approveBoth(r) }, 24, "it was approved late"},
 		"down until the day":    {down(-40*time.Hour, time.Hour), 24, "writ was down"},
 		"back right before it":  {down(-40*time.Hour, -time.Minute), 24, "writ was down"},
 		"restarted at its hour": {down(-time.Minute, time.Minute), 24, "writ was down"},
@@ -76,31 +76,31 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 		"new notes":             {stranded(func(g *op.Observed) { g.Config.Fingerprint = "notes" }), 48, ""},
 		"a smaller quorum": {func(w *world, r request.Request) {
 			w.approveAs("alice", r)
-			w.hours(60)
+			w.passHours(60)
 			role := w.policy.Roles["operator"]
 			role.Quorum = 1
 			w.policy.Roles["operator"] = role
 			w.enforce(w.service)
 		}, 24, "it was approved late"},
-		"a longer undo":  {func(w *world, r request.Request) { w.approveBoth(r); w.undo("3d"); w.enforce(w.service) }, 72, "the policy now demands 3 days"},
-		"a shorter undo": {func(w *world, r request.Request) { w.approveBoth(r); w.undo("1h"); w.enforce(w.service) }, 48, ""},
+		"a longer undo":  {func(w *world, r request.Request) { w.approveBoth(r); w.setUndo("3d"); w.enforce(w.service) }, 72, "the policy now demands 3 days"},
+		"a shorter undo": {func(w *world, r request.Request) { w.approveBoth(r); w.setUndo("1h"); w.enforce(w.service) }, 48, ""},
 		"a longer undo, taken back": {func(w *world, r request.Request) {
 			w.approveBoth(r)
 			for _, undo := range []string{"3d", "2d"} {
-				w.undo(undo)
+				w.setUndo(undo)
 				w.enforce(w.service)
-				w.tend(w.t)
+				w.reconcile(w.t)
 			}
 		}, 72, "the policy now demands 3 days"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWeekWorld(t, func(t *testing.T, w *world) {
-				r := w.ask()
+				r := w.request()
 				if valid := r.ExpiresAt.Sub(r.NotBefore); valid != 7*aDay {
 					t.Errorf("it is valid for %s after its day, want a week", valid)
 				}
 				c.happens(w, r)
-				w.tend(t)
+				w.reconcile(t)
 				w.wantState(bin.StateWaiting, c.why)
 				w.wantDestroyedIn(c.hours)
 			})
@@ -110,8 +110,8 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 
 func TestApproverReadsTheRealDay(t *testing.T) {
 	inWeekWorld(t, func(t *testing.T, w *world) {
-		r := w.ask()
-		w.hours(60)
+		r := w.request()
+		w.passHours(60)
 		r, err := w.desk.Get(t.Context(), desk, r.Nonce)
 		if left := time.Until(r.RunsAt).Round(time.Minute); err != nil || left != aDay {
 			t.Errorf("people read that it runs in %s, %v; want a day", left, err)
@@ -124,14 +124,14 @@ func TestApproverReadsTheRealDay(t *testing.T) {
 
 func TestDayThatMovesPastTheExpiryStrandsTheGuest(t *testing.T) {
 	for name, happens := range map[string]func(*world, request.Request){
-		"a longer undo": func(w *world, _ request.Request) { w.undo("30d"); w.enforce(w.service) },
-		"an outage":     func(w *world, r request.Request) { time.Sleep(time.Until(r.NotBefore) + time.Hour); w.dies() },
+		"a longer undo": func(w *world, _ request.Request) { w.setUndo("30d"); w.enforce(w.service) },
+		"an outage":     func(w *world, r request.Request) { time.Sleep(time.Until(r.NotBefore) + time.Hour); w.restart() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				r := w.recycle()
 				happens(w, r)
-				w.calm()
+				w.reconcileUntilIdle()
 				w.wantState(bin.StateStranded, "its order expires before that. It stays until you request it again, or keep it")
 				if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("carol"))); err == nil {
 					t.Error("it was approved, although it can never run")
@@ -158,8 +158,8 @@ func TestRequestThatExpires(t *testing.T) {
 				for _, who := range c.approvals {
 					w.approveAs(who, r)
 				}
-				w.dies()
-				w.hours(75)
+				w.restart()
+				w.passHours(75)
 				w.wantState(c.want, "")
 				if g, kept := w.host.See(105), c.want == bin.StateKept; g.Config.Autostart != kept || g.Protection == kept {
 					t.Errorf("got %+v", g)
@@ -179,17 +179,17 @@ func TestPeopleEmptyTheRecycleBin(t *testing.T) {
 		"approved": {want: bin.StateGone},
 		"a stranded guest": {before: func(w *world, _ request.Request) {
 			w.host.Change(105, func(g *op.Observed) { g.Name = "shop" })
-			w.hours(27)
+			w.passHours(27)
 		}, want: bin.StateGone},
 		"frozen, and without a backup": {before: func(w *world, _ request.Request) {
 			w.frozen, w.policy.Roles["operator"].Allow[0].Backup = errors.New("an incident"), gate.BackupExists
 			w.enforce(w.service)
 		}, want: bin.StateGone},
-		"declined": {then: func(w *world, r request.Request) { w.keep(r.Nonce) }, want: bin.StateWaiting},
+		"declined": {then: func(w *world, r request.Request) { w.withdrawToKeep(r.Nonce) }, want: bin.StateWaiting},
 		"kept meanwhile": {then: func(w *world, _ request.Request) {
 			_, _ = w.desk.Keep(w.t.Context(), desk, guest105, "")
 		}, want: bin.StateKept},
-		"started meanwhile": {then: func(w *world, _ request.Request) { w.use() }, want: bin.StateKept},
+		"started meanwhile": {then: func(w *world, _ request.Request) { w.startAndStop() }, want: bin.StateKept},
 		"changed meanwhile": {then: func(w *world, _ request.Request) {
 			w.host.Change(105, func(g *op.Observed) { g.Config.Fingerprint = "tags" })
 		}, want: bin.StateStranded},
@@ -202,7 +202,7 @@ func TestPeopleEmptyTheRecycleBin(t *testing.T) {
 					c.before(w, first)
 				}
 				r := w.make(agent, now)
-				if w.calm(); !r.AtOnce || !r.GuestInBin || w.guest().Request != first.Nonce {
+				if w.reconcileUntilIdle(); !r.AtOnce || !r.GuestInBin || w.guest().Request != first.Nonce {
 					t.Fatalf("before its approval: got %+v, and the guest's order is %s", r, w.guest().Request)
 				}
 				if c.then != nil {
@@ -211,7 +211,7 @@ func TestPeopleEmptyTheRecycleBin(t *testing.T) {
 				for _, who := range []string{"alice", "bob"} {
 					_, _ = w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer(who)))
 				}
-				w.calm()
+				w.reconcileUntilIdle()
 				if w.wantState(c.want, ""); (w.host.Launched(r.Nonce) == 1) != (c.want == bin.StateGone) {
 					t.Errorf("destroyed %d times", w.host.Launched(r.Nonce))
 				}
@@ -233,18 +233,18 @@ func TestKeptGuestHasItsOldConfiguration(t *testing.T) {
 			t.Run(name+how, func(t *testing.T) {
 				inBinWorld(t, func(t *testing.T, w *world) {
 					w.host.Change(105, prepare)
-					before, asked := w.host.See(105), destroy(105)
-					asked.Intent.Target.Guest.Type = before.Type
+					before, spec := w.host.See(105), destroy(105)
+					spec.Intent.Target.Guest.Type = before.Type
 					w.bin.change(func(b *fakeBin) { b.after = lost })
-					r := w.make(agent, asked)
-					w.dies()
-					w.hours(3)
+					r := w.make(agent, spec)
+					w.restart()
+					w.passHours(3)
 					if w.wantState(bin.StateWaiting, ""); w.guest().Began.Fingerprint.Line == before.Config.NotesFull {
 						t.Errorf("the record says %+v", w.guest().Began.Fingerprint)
 					}
-					w.keep(r.Nonce)
-					w.dies()
-					w.hours(3)
+					w.withdrawToKeep(r.Nonce)
+					w.restart()
+					w.passHours(3)
 					w.wantState(bin.StateKept, "we need it")
 					got := w.host.See(105)
 					if got.Digest = before.Digest; !reflect.DeepEqual(got, before) {
@@ -258,15 +258,15 @@ func TestKeptGuestHasItsOldConfiguration(t *testing.T) {
 
 // The kept guest has its old digest again, so a late copy of the first write succeeds.
 func TestLateMarksAreRemovedFromAKeptGuest(t *testing.T) {
-	for name, meanwhile := range map[string]func(*world){"served": func(*world) {}, "killed": (*world).dies} {
+	for name, meanwhile := range map[string]func(*world){"served": func(*world) {}, "killed": (*world).restart} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
-				r := w.ask()
+				r := w.request()
 				marked := w.host.See(105)
-				w.keep(r.Nonce)
+				w.withdrawToKeep(r.Nonce)
 				w.host.Change(105, func(g *op.Observed) { *g = marked })
 				meanwhile(w)
-				w.hours(3)
+				w.passHours(3)
 				w.wantKept(r.Nonce, "we need it")
 			})
 		})
@@ -275,7 +275,7 @@ func TestLateMarksAreRemovedFromAKeptGuest(t *testing.T) {
 
 func TestProtectionThatPeopleSetAfterAKeepStays(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
-		r := w.ask()
+		r := w.request()
 		w.store.Change(func(f *storetest.Faulty) {
 			f.Before = func(c storetest.AppendCall) {
 				if c.Events[0].Type == bin.TypeMarksRemoved {
@@ -285,8 +285,8 @@ func TestProtectionThatPeopleSetAfterAKeepStays(t *testing.T) {
 		})
 		_, _ = w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
 		w.host.Change(105, func(g *op.Observed) { g.Protection = true })
-		w.dies()
-		w.hours(3)
+		w.restart()
+		w.passHours(3)
 		if w.wantState(bin.StateKept, ""); !w.host.See(105).Protection {
 			t.Error("writ has removed their protection")
 		}
@@ -316,7 +316,7 @@ func TestBackupConditionCanOnlyBeTightened(t *testing.T) {
 		w.recycle()
 		w.policy.Roles["operator"].Allow[0].Backup = gate.BackupNone
 		w.enforce(w.service)
-		w.hours(51)
+		w.passHours(51)
 		w.wantState(bin.StateDue, "none was made since")
 	})
 }
@@ -326,7 +326,7 @@ func TestGuestRequestedRightAfterItsCreationWaits(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
 		w.bin.change(func(b *fakeBin) { b.starts[105] = time.Now().Add(time.Second) })
 		w.recycle()
-		w.hours(27)
+		w.passHours(27)
 		w.wantState(bin.StateWaiting, "")
 	})
 }
@@ -345,11 +345,11 @@ func TestGuestsThatCannotGoAreNotPolled(t *testing.T) {
 			inWeekWorld(t, func(t *testing.T, w *world) {
 				w.recycle()
 				w.host.Change(105, c.change)
-				w.hours(54)
+				w.passHours(54)
 				reads, surveys := w.host.reads, w.host.surveys
 				for range 6 * 24 {
 					time.Sleep(10 * time.Minute)
-					_ = w.desk.Tend(t.Context())
+					_ = w.desk.Reconcile(t.Context())
 				}
 				if reads, surveys = w.host.reads-reads, w.host.surveys-surveys; reads > c.reads || reads == 0 || surveys > 0 {
 					t.Errorf("got %d reads and %d surveys in a day, want 1 to %d reads", reads, surveys, c.reads)
@@ -378,7 +378,7 @@ func TestEngineRefusesAGuestThatHasJustChanged(t *testing.T) {
 						}
 					}
 				})
-				w.hours(51)
+				w.passHours(51)
 				w.wantState(bin.StateStranded, "not as it was when its wait began")
 			})
 		})
@@ -390,11 +390,11 @@ func TestKeepCleansUpAfterALostWrite(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.host.fences = true
 		w.bin.change(func(b *fakeBin) { b.lossy = true })
-		r := w.ask()
+		r := w.request()
 		time.Sleep(time.Hour)
 		w.bin.change(func(b *fakeBin) { b.lossy = false })
-		w.keep(r.Nonce)
-		w.hours(3)
+		w.withdrawToKeep(r.Nonce)
+		w.passHours(3)
 		if w.wantKept(r.Nonce, "we need it"); len(w.bin.acted) != 1 {
 			t.Errorf("got %d writes, want the one that removes writ's lines", len(w.bin.acted))
 		}
@@ -403,16 +403,16 @@ func TestKeepCleansUpAfterALostWrite(t *testing.T) {
 
 func TestGuestThatRunsOnItsDayGetsAnotherDay(t *testing.T) {
 	inWeekWorld(t, func(_ *testing.T, w *world) {
-		w.undo("")
+		w.setUndo("")
 		w.enforce(w.service)
 		w.host.Change(105, func(g *op.Observed) { g.Status = "running" })
 		w.host.plan.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
-		w.askIn(aDay)
-		w.hours(48)
+		w.requestIn(aDay)
+		w.passHours(48)
 		w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })
-		w.hours(21)
+		w.passHours(21)
 		w.wantState(bin.StateWaiting, "")
-		w.hours(9)
+		w.passHours(9)
 		w.wantState(bin.StateGone, "")
 	})
 }
@@ -421,13 +421,13 @@ func TestGuestThatRunsOnItsDayGetsAnotherDay(t *testing.T) {
 func TestChangeBeforeAnAgentsLaterOpIsApprovedCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLaterWorld(t)
-		asked := destroy(105)
-		asked.In = aDay
-		r := w.make(claude, asked)
-		w.dies()
+		spec := destroy(105)
+		spec.In = aDay
+		r := w.make(claude, spec)
+		w.restart()
 		w.host.Change(105, func(g *op.Observed) { g.Config.Fingerprint = "tags" })
 		w.approveBoth(r)
-		w.hours(51)
+		w.passHours(51)
 		w.wantState(bin.StateStranded, "its configuration has changed")
 	})
 }

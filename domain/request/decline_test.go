@@ -10,7 +10,7 @@ import (
 func TestPeopleWhoMayApproveMayDecline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := w.ask()
+		r := w.request()
 		for _, by := range []request.Caller{
 			{Name: "mallory", Approves: true, ReadsAll: true},
 			{Name: "bob", ReadsAll: true},

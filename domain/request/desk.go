@@ -33,7 +33,7 @@ type Engine interface {
 
 // A Host shows targets.
 type Host interface {
-	Looker
+	TargetReader
 	// FindGuest returns the target with a VMID; false if there is none.
 	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
 	// ReadGuest reads a guest's configuration and status.
@@ -80,10 +80,10 @@ type Config struct {
 	Guests func(ctx context.Context) ([]string, error)
 	// Witness leaves an entry for an event in the host's register. It may be repeated. Optional.
 	Witness func(ctx context.Context, stream string, revision uint64) error
-	// AliveAt is when the service last worked before this process, and NoteAlive remembers that for the next one. Optional: without
+	// AliveAt is when the service last worked before this process, and SaveAliveAt saves that for the next one. Optional: without
 	// them, every restart counts as a long outage.
-	AliveAt   time.Time
-	NoteAlive func(now time.Time)
+	AliveAt     time.Time
+	SaveAliveAt func(now time.Time)
 	// MaxPause is the longest time without work that is no outage, such as that of a machine that was suspended. Optional.
 	MaxPause time.Duration
 	// Bin: this service has a recycle bin, which needs a service user.
@@ -106,34 +106,34 @@ type Config struct {
 }
 
 // A Desk accepts requests and signatures, and submits approved ops. It changes nothing while another instance leads. Its
-// methods may be called concurrently. Call [Desk.Tend] every [TendEvery].
+// methods may be called concurrently. Call [Desk.Reconcile] every [ReconcileEvery].
 type Desk struct {
-	cfg    Config
-	looks  chan struct{} // one element for each look at the host, which is expensive
-	newest atomic.Uint64 // position of the newest event that this process has appended
+	cfg       Config
+	hostSlots chan struct{} // one element for each survey of the host, which is expensive
+	newest    atomic.Uint64 // position of the newest event that this process has appended
 
-	counting chan struct{} // holds one element while know reads the open requests
+	initLock chan struct{} // holds one element while initTerm runs
 
-	mu     sync.Mutex // guards what follows
-	epoch  uint64     // of the term to which places belong; 0: none
-	places map[op.Nonce]*place
-	queues map[string]chan struct{} // like looks, for each caller
-	// entered is the term in which all open requests were compared with the streams of their guests.
-	entered   uint64
-	followers map[string]*follower // by stream
-	watch     watch
-	// lookedNow remembers the obstacles that were found for readers.
-	lookedNow map[op.Nonce]lookNow
-	review    review
-	batches   map[op.Digest]time.Time // when each signature of a batch first arrived
+	mu          sync.Mutex // guards what follows
+	epoch       uint64     // of the term to which the cache belongs; 0: none
+	cache       map[op.Nonce]*cacheEntry
+	callerSlots map[string]chan struct{} // like hostSlots, for each caller
+	// assignedEpoch is the term in which all open requests were compared with the streams of their guests.
+	assignedEpoch uint64
+	guestCache    map[string]*guestEntry // by stream
+	watch         watch
+	// obstacleCache holds the obstacles that were found for readers.
+	obstacleCache map[op.Nonce]cachedObstacles
+	review        review
+	batches       map[op.Digest]time.Time // when each signature of a batch first arrived
 }
 
 // How many requests are made at a time, and how long the host may take.
 const (
-	maxLooks      = 4
-	maxLooksOfOne = 2 // of one caller
-	lookTime      = time.Minute
-	clocksApart   = time.Minute // of instances, at most
+	maxHostReads          = 4
+	maxHostReadsPerCaller = 2
+	hostTimeout           = time.Minute
+	maxClockSkew          = time.Minute // of instances, at most
 )
 
 // NewDesk returns a desk.
@@ -154,29 +154,29 @@ func NewDesk(cfg Config) (*Desk, error) {
 		cfg.WaitingPerCaller = 1000
 	}
 	return &Desk{
-		cfg: cfg, looks: make(chan struct{}, maxLooks), counting: make(chan struct{}, 1), queues: make(map[string]chan struct{}),
-		followers: make(map[string]*follower), watch: watch{aliveAt: cfg.AliveAt}, lookedNow: make(map[op.Nonce]lookNow),
+		cfg: cfg, hostSlots: make(chan struct{}, maxHostReads), initLock: make(chan struct{}, 1), callerSlots: make(map[string]chan struct{}),
+		guestCache: make(map[string]*guestEntry), watch: watch{aliveAt: cfg.AliveAt}, obstacleCache: make(map[op.Nonce]cachedObstacles),
 		batches: make(map[op.Digest]time.Time),
 	}, nil
 }
 
-// looksOf returns the queue of a caller.
-func (d *Desk) looksOf(caller string) chan struct{} {
+// hostSlotsOf returns a caller's share of hostSlots.
+func (d *Desk) hostSlotsOf(caller string) chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.queues[caller] == nil {
-		d.queues[caller] = make(chan struct{}, maxLooksOfOne)
+	if d.callerSlots[caller] == nil {
+		d.callerSlots[caller] = make(chan struct{}, maxHostReadsPerCaller)
 	}
-	return d.queues[caller]
+	return d.callerSlots[caller]
 }
 
 // opsSince returns the ops on a request's guest that may have ended since the request was being made.
 func (d *Desk) opsSince(ctx context.Context, h History) ([]op.Nonce, error) {
-	return d.cfg.OnGuest(ctx, h.Order.Target.Guest.VMID, h.Made.At.Add(-lookTime-clocksApart))
+	return d.cfg.OnGuest(ctx, h.Order.Target.Guest.VMID, h.Made.At.Add(-hostTimeout-maxClockSkew))
 }
 
-// leads returns the epoch in which this instance leads, or an error if it doesn't.
-func (d *Desk) leads() (uint64, error) {
+// leaderEpoch returns the epoch in which this instance leads, or an error if it doesn't.
+func (d *Desk) leaderEpoch() (uint64, error) {
 	s := d.cfg.Engine.Leadership()
 	if !s.Leads {
 		return 0, unavailable("this instance does not lead, and only the leader accepts requests and signatures; nothing was done")
@@ -184,9 +184,9 @@ func (d *Desk) leads() (uint64, error) {
 	return s.Epoch, nil
 }
 
-// takes is leads for calls that can start an op. They also need launching not to be stopped, and room in the ledger.
-func (d *Desk) takes() (uint64, error) {
-	epoch, err := d.leads()
+// acceptingEpoch is leaderEpoch for calls that can start an op. They also need launching not to be stopped, and room in the ledger.
+func (d *Desk) acceptingEpoch() (uint64, error) {
+	epoch, err := d.leaderEpoch()
 	if err != nil {
 		return 0, err
 	}

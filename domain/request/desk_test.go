@@ -16,7 +16,7 @@ import (
 func TestApprovedRequestRunsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := w.ask()
+		r := w.request()
 		if r.State != request.StateOpen || r.RequestedBy != "agent" || r.Needed != 2 || !slices.Equal(r.MaySign, []string{"alice", "bob", "carol"}) {
 			t.Errorf("got %+v", r)
 		}
@@ -47,7 +47,7 @@ func TestApproveRejectsBadSignatures(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		other := w.ask()
+		other := w.request()
 		if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob"))); err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func TestApproveRejectsBadSignatures(t *testing.T) {
 func TestWithdrawnRequestsNeverRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := w.ask()
+		r := w.request()
 		if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("alice"))); err != nil {
 			t.Fatal(err)
 		}
@@ -111,7 +111,7 @@ func TestWithdrawnRequestsNeverRun(t *testing.T) {
 func TestVoidNonceWithdrawsRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := w.ask()
+		r := w.request()
 		w.engine.Void(t.Context(), r.Nonce, "carol", "found it")
 		_, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob")))
 		var no *request.RefusedError
@@ -127,7 +127,7 @@ func TestVoidNonceWithdrawsRequest(t *testing.T) {
 func TestRequestsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := w.ask()
+		r := w.request()
 		if got := r.ExpiresAt.Sub(r.MadeAt.Truncate(time.Second)); got != 2*time.Hour {
 			t.Errorf("it is valid for %s, want what the role allows", got)
 		}
@@ -138,7 +138,7 @@ func TestRequestsExpire(t *testing.T) {
 		if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob"))); err == nil {
 			t.Error("a signature counted after the document had expired")
 		}
-		if err := w.desk.Tend(t.Context()); err != nil {
+		if err := w.desk.Reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := w.desk.Get(t.Context(), agent, r.Nonce); err != nil || got.State != request.StateExpired {
@@ -159,7 +159,7 @@ func TestRefusalByTheGateWithdrawsRequest(t *testing.T) {
 		}
 		w.enforce(w.service)
 		w.host.pool = "test"
-		r := w.ask()
+		r := w.request()
 		w.host.pool = "production"
 		r, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob")))
 		if err != nil || r.State != request.StateWithdrawn || r.EndedBy != "" || !strings.Contains(r.Why, "out-of-scope") {
@@ -171,10 +171,10 @@ func TestRefusalByTheGateWithdrawsRequest(t *testing.T) {
 	})
 }
 
-func TestTendCountsSignaturesByNewPolicy(t *testing.T) {
+func TestReconcileCountsSignaturesByNewPolicy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := w.ask()
+		r := w.request()
 		if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob"))); err != nil {
 			t.Fatal(err)
 		}
@@ -182,11 +182,11 @@ func TestTendCountsSignaturesByNewPolicy(t *testing.T) {
 		operator.Quorum = 1
 		w.policy.Roles["operator"] = operator
 		w.enforce(w.service)
-		if err := w.desk.Tend(t.Context()); err != nil {
+		if err := w.desk.Reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if w.agree(t, r.Nonce) != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 {
+		if w.wantSameEnd(t, r.Nonce) != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 {
 			t.Errorf("its op has run %d times", w.host.Launched(r.Nonce))
 		}
 	})
@@ -197,20 +197,20 @@ func TestMakeRejectsInvalidRequests(t *testing.T) {
 		w := newWorld(t)
 		w.host.Change(106, func(g *op.Observed) { g.SMBIOSUUID = "" })
 		for name, x := range map[string]struct {
-			spoil func(*request.Caller, *request.Asked)
+			spoil func(*request.Caller, *request.Spec)
 			want  string
 		}{
-			"no such guest":        {func(_ *request.Caller, a *request.Asked) { a.Intent.Target.Guest.VMID = 300 }, "not-found"},
-			"another node":         {func(_ *request.Caller, a *request.Asked) { a.Intent.Target.Node = "pve9" }, "not-found"},
-			"without an identity":  {func(_ *request.Caller, a *request.Asked) { a.Intent.Target.Guest.VMID = 106 }, "no-identity"},
-			"a benign class":       {func(_ *request.Caller, a *request.Asked) { a.Intent.Class = op.GuestStart }, "not-permitted"},
-			"no class":             {func(_ *request.Caller, a *request.Asked) { a.Intent.Class = "x" }, "unknown-class"},
-			"a class of no role":   {func(_ *request.Caller, a *request.Asked) { a.Intent.Class = op.GuestStop }, "role-not-permitted"},
-			"no reason":            {func(_ *request.Caller, a *request.Asked) { a.Reason = "" }, "malformed"},
-			"a reason that steers": {func(_ *request.Caller, a *request.Asked) { a.Reason = "a\x1b[2Jb" }, "malformed"},
-			"valid for too long":   {func(_ *request.Caller, a *request.Asked) { a.ValidFor = 3 * time.Hour }, "lifetime-too-long"},
-			"of no name":           {func(c *request.Caller, _ *request.Asked) { c.Name = "CN=alice, O=lab" }, "malformed"},
-			"no such role":         {func(_ *request.Caller, a *request.Asked) { a.Role = "root" }, "role-not-permitted"},
+			"no such guest":        {func(_ *request.Caller, a *request.Spec) { a.Intent.Target.Guest.VMID = 300 }, "not-found"},
+			"another node":         {func(_ *request.Caller, a *request.Spec) { a.Intent.Target.Node = "pve9" }, "not-found"},
+			"without an identity":  {func(_ *request.Caller, a *request.Spec) { a.Intent.Target.Guest.VMID = 106 }, "no-identity"},
+			"a benign class":       {func(_ *request.Caller, a *request.Spec) { a.Intent.Class = op.GuestStart }, "not-permitted"},
+			"no class":             {func(_ *request.Caller, a *request.Spec) { a.Intent.Class = "x" }, "unknown-class"},
+			"a class of no role":   {func(_ *request.Caller, a *request.Spec) { a.Intent.Class = op.GuestStop }, "role-not-permitted"},
+			"no reason":            {func(_ *request.Caller, a *request.Spec) { a.Reason = "" }, "malformed"},
+			"a reason that steers": {func(_ *request.Caller, a *request.Spec) { a.Reason = "a\x1b[2Jb" }, "malformed"},
+			"valid for too long":   {func(_ *request.Caller, a *request.Spec) { a.ValidFor = 3 * time.Hour }, "lifetime-too-long"},
+			"of no name":           {func(c *request.Caller, _ *request.Spec) { c.Name = "CN=alice, O=lab" }, "malformed"},
+			"no such role":         {func(_ *request.Caller, a *request.Spec) { a.Role = "root" }, "role-not-permitted"},
 		} {
 			by, a := agent, destroy(105)
 			x.spoil(&by, &a)
@@ -242,7 +242,7 @@ func TestCallersSeeTheirRequests(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		other := w.ask()
+		other := w.request()
 		for name, x := range map[string]struct {
 			by   request.Caller
 			sees []op.Nonce
@@ -275,7 +275,7 @@ func TestMakeLimitsRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.limits = [2]int{2, 3}
-		w.dies()
+		w.restart()
 		makes := func(by request.Caller, want string) (r request.Request) {
 			t.Helper()
 			r, err := w.desk.Make(t.Context(), by, destroy(105))
@@ -333,7 +333,7 @@ func TestAgentsHaveFewOpenRequests(t *testing.T) {
 		w.service.stop()
 		w.service = w.start("node-b", 0) // counts what is on record
 		tooMany()
-		if r := w.ask(); r.ByAgent {
+		if r := w.request(); r.ByAgent {
 			t.Error("another caller counts as an agent")
 		}
 		if _, err := w.desk.Withdraw(t.Context(), claude, last.Nonce, ""); err != nil {
@@ -382,7 +382,7 @@ func TestMakeShortensLongPlans(t *testing.T) {
 		for i := range 5000 {
 			w.host.plan.Remains = append(w.host.plan.Remains, op.PlanItem{Kind: op.PlanBackup, Name: "backup", Time: int64(i + 1), Note: strings.Repeat("x", 50)})
 		}
-		r := w.ask()
+		r := w.request()
 		h := w.history(r.Nonce)
 		data, err := op.Marshal(h.Made)
 		if err != nil || len(data) > 200<<10 || len(r.Plan.TakesAway) != 1 || len(r.Plan.Unknown) != 1 || len(r.Plan.Remains) == 0 || r.Plan.Remains[0].Time != 5000 {
@@ -401,8 +401,8 @@ func TestMakeShortensLongPlans(t *testing.T) {
 func TestApproveAndWithdrawWhileOpenRequestsAreUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r, other := w.ask(), w.ask()
-		w.dies()
+		r, other := w.request(), w.request()
+		w.restart()
 		w.building = true
 		var away *request.UnavailableError
 		if _, err := w.desk.Make(t.Context(), agent, destroy(105)); !errors.As(err, &away) {
@@ -415,7 +415,7 @@ func TestApproveAndWithdrawWhileOpenRequestsAreUnknown(t *testing.T) {
 			t.Errorf("withdraw: %v", err)
 		}
 		w.building = false
-		w.tend(t)
+		w.reconcile(t)
 		if r, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("carol"))); err != nil || r.State != request.StateSubmitted {
 			t.Errorf("got %+v, %v", r, err)
 		}

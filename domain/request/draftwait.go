@@ -27,9 +27,9 @@ type draftWait struct {
 }
 
 // draftWait decides how the guest of a new request waits, or refuses the request. Terms are those of the request's role.
-func (d *Desk) draftWait(ctx context.Context, by Caller, a Asked, in op.Intent, seen op.Observed, terms bin.Terms) (draftWait, error) {
-	w, undo := draftWait{wait: a.In}, terms.Undo()
-	waits := undo > 0 || a.In > 0 && canWait(in)
+func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent, seen op.Observed, terms bin.Terms) (draftWait, error) {
+	w, undo := draftWait{wait: spec.In}, terms.Undo()
+	waits := undo > 0 || spec.In > 0 && canWait(in)
 	if !waits && in.Class != op.GuestDestroy {
 		return w, nil
 	}
@@ -40,7 +40,7 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, a Asked, in op.Intent, 
 	if mayBeMarked(g) {
 		w.setAside, w.marked = g.Order.SetAside, !g.MarkedAt.IsZero()
 	}
-	if a.SetAside != "" && (a.SetAside != w.setAside || !w.marked) {
+	if spec.SetAside != "" && (spec.SetAside != w.setAside || !w.marked) {
 		return w, refused(reasonNotNow, "set_aside", "%s has left the recycle bin meanwhile: see writ bin ls", in.Target)
 	}
 	if w.atOnce = !waits && w.marked; !waits && !w.atOnce {
@@ -59,20 +59,20 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, a Asked, in op.Intent, 
 		return w, refused(reasonNoExecutor, "", "the policy puts this guest into the recycle bin (undo), which needs a service user (host.proxmox.user)")
 	case w.atOnce:
 		return w, nil
-	case a.Strict:
+	case spec.Strict:
 		return w, refused(reasonMalformed, "strict", "the guest's configuration changes when it is put into the recycle bin: leave this out")
 	}
-	if err := d.fitsBin(ctx, a, seen, w.marked, terms.Backup); err != nil {
+	if err := d.fitsBin(ctx, spec, seen, w.marked, terms.Backup); err != nil {
 		return w, err
 	}
 	// The day isn't moved into working hours: people are notified a day before, and the policy says exactly how long it takes.
 	if since, ok := g.Continues(seen); ok && w.marked {
 		now := d.cfg.Clock.Now()
 		undo = bin.DayInBin(since, undo, now).Sub(now)
-	} else if !w.marked && (by.Agent || by.Tool && (a.Kept || bin.Covering(g.Keeps, bin.IdentityOf(seen)) != nil)) {
-		undo += firstApproval // so that its document doesn't expire too early
+	} else if !w.marked && (by.Agent || by.Tool && (spec.Kept || bin.Covering(g.Keeps, bin.IdentityOf(seen)) != nil)) {
+		undo += firstApprovalTimeout // so that its document doesn't expire too early
 	}
-	if w.wait = max(a.In, undo); w.setAside == "" {
+	if w.wait = max(spec.In, undo); w.setAside == "" {
 		w.setAside = op.NonceOf(d.cfg.Draw())
 	}
 	return w, nil
@@ -98,16 +98,16 @@ func (d *Desk) mayReplace(ctx context.Context, by Caller, g bin.Guest, atOnce bo
 
 // fitsBin returns why a guest can't wait in the recycle bin. It names all that before anything is written, because the guest's
 // protection would prevent some of the fixes.
-func (d *Desk) fitsBin(ctx context.Context, a Asked, seen op.Observed, marked bool, backup gate.Backup) error {
+func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked bool, backup gate.Backup) error {
 	guest := op.Guest{Type: seen.Type, VMID: seen.VMID}
 	var why []string
 	if !marked {
 		in := markIntent(op.Target{Node: seen.Node, Guest: &guest})
 		fresh, err := observe(ctx, d.cfg.Host, in) // with its pending changes
 		if err != nil {
-			return awayOr(err)
+			return refusedOrUnavailable(err)
 		}
-		if seen.Config.Pending = fresh.Config.Pending; a.after != "" {
+		if seen.Config.Pending = fresh.Config.Pending; spec.after != "" {
 			seen.Status = "stopped" // it will be, or never be put into the recycle bin
 		}
 		if why = host.QuickObstacles(in, seen); seen.Status == "running" {
@@ -137,9 +137,9 @@ func (w draftWait) expect(x signedop.Expect, seen op.Observed) signedop.Expect {
 	return x
 }
 
-// outwaitStarts waits until a guest's last start lies clearly in the past. The host dates its tasks in whole seconds, by its own
+// waitPastLastStart waits until a guest's last start lies clearly in the past. The host dates its tasks in whole seconds, by its own
 // clock. So the task that has just made the guest would look like a later one, and keep it.
-func (d *Desk) outwaitStarts(ctx context.Context, target op.Target) {
+func (d *Desk) waitPastLastStart(ctx context.Context, target op.Target) {
 	if target.Guest == nil {
 		owner, err := OwnerOn(d.cfg.Host)(ctx, target.Owner())
 		if err != nil || !owner.Found {

@@ -17,8 +17,8 @@ import (
 // The record of its op alone decides how a request ends: the op has begun, its nonce is void, or the document
 // has expired with neither. So every instance records the same end, also after a crash.
 
-// ending returns the end that an op's record demands; nil: none yet.
-func (d *Desk) ending(h History, epoch uint64, o *op.Op) Event {
+// endFor returns the end that an op's record demands; nil: none yet.
+func (d *Desk) endFor(h History, epoch uint64, o *op.Op) Event {
 	if o.State == op.Absent {
 		return nil
 	}
@@ -58,8 +58,8 @@ func mayBeInterrupted(o *op.Op) bool {
 	return o.State == op.StateStarted || o.State == op.StateLaunching
 }
 
-// endingAs returns the history with an end that is not recorded yet; nil is none.
-func (h History) endingAs(e Event) History {
+// withEnd returns the history with an end that is not recorded yet; nil is none.
+func (h History) withEnd(e Event) History {
 	if e == nil {
 		return h
 	}
@@ -91,9 +91,9 @@ const (
 	byRun    = "(run)"
 )
 
-// close ends a request if the record of its op demands that, and returns both. While the op can still be
+// endIfDue ends a request if the record of its op demands that, and returns both. While the op can still be
 // interrupted, or its guest is in the recycle bin, the returned request has an end that isn't recorded yet.
-func (d *Desk) close(ctx context.Context, epoch uint64, n op.Nonce) (History, *op.Op, error) {
+func (d *Desk) endIfDue(ctx context.Context, epoch uint64, n op.Nonce) (History, *op.Op, error) {
 	var o op.Op
 	var end Event
 	var listed bool // its guest is still in the recycle bin
@@ -101,7 +101,7 @@ func (d *Desk) close(ctx context.Context, epoch uint64, n op.Nonce) (History, *o
 		if end = nil; h.State != StateOpen {
 			return nil, nil
 		}
-		if o, end, err = d.judge(ctx, epoch, h); err != nil {
+		if o, end, err = d.voidIfRuledOut(ctx, epoch, h); err != nil {
 			return nil, err
 		}
 		if _, ok := end.(*Submitted); ok && mayBeInterrupted(&o) {
@@ -109,7 +109,7 @@ func (d *Desk) close(ctx context.Context, epoch uint64, n op.Nonce) (History, *o
 		}
 		if end != nil && (h.inBin() || h.hasWait() && bin.Keeps(&o)) {
 			// It enters the stream before it can end: an older version's request may have left marks, and a void may be a keep.
-			g, err := d.enter(ctx, epoch, h)
+			g, err := d.assignOrder(ctx, epoch, h)
 			if listed = h.inBin() && g.Request == n && g.State.Active(); listed || err != nil {
 				return nil, err
 			}
@@ -118,27 +118,27 @@ func (d *Desk) close(ctx context.Context, epoch uint64, n op.Nonce) (History, *o
 	})
 	if err == nil && end != nil && h.State == StateOpen {
 		if !listed {
-			d.doubt(n)
+			d.markDirty(n)
 		}
-		h = h.endingAs(end)
+		h = h.withEnd(end)
 	}
 	return h, &o, err
 }
 
-// judge returns the op of an open request, and the end that the op's record demands, if any. It voids the nonce first
+// voidIfRuledOut returns the op of an open request, and the end that the op's record demands, if any. It voids the nonce first
 // if another op has ended the run of the guest for which the request was made, if the guest's shutdown has failed, or if the
 // guest was kept or has another order.
-func (d *Desk) judge(ctx context.Context, epoch uint64, h History) (op.Op, Event, error) {
+func (d *Desk) voidIfRuledOut(ctx context.Context, epoch uint64, h History) (op.Op, Event, error) {
 	n := h.Made.Nonce
 	for {
 		o, err := d.loadOp(ctx, n)
 		if err != nil {
 			return o, nil, unavailable("its op can't be read: %s", journal.Redacted(n, err))
 		}
-		if end := d.ending(h, epoch, &o); end != nil {
+		if end := d.endFor(h, epoch, &o); end != nil {
 			return o, end, nil
 		}
-		why, unrecorded := d.stopFailed(ctx, h)
+		why, unrecorded := d.whyShutdownFailed(ctx, h)
 		// The shutdown's record may still be delayed. A void nonce keeps it from stopping the guest for nothing.
 		if why != "" && (!unrecorded || d.void(ctx, h.Order.After, bin.ByStop, why) == nil) {
 			if err := d.void(ctx, n, bin.ByStop, why); err != nil {
@@ -146,7 +146,7 @@ func (d *Desk) judge(ctx context.Context, epoch uint64, h History) (op.Op, Event
 			}
 			continue
 		}
-		if no, err := d.isObsolete(ctx, h); no != nil || err != nil {
+		if no, err := d.whyObsolete(ctx, h); no != nil || err != nil {
 			if err == nil {
 				err = d.void(ctx, n, no.by, no.why)
 			}
@@ -155,7 +155,7 @@ func (d *Desk) judge(ctx context.Context, epoch uint64, h History) (op.Op, Event
 			}
 			continue
 		}
-		by := d.runEnded(ctx, h)
+		by := d.opThatEndedRun(ctx, h)
 		if by == "" {
 			return o, nil, nil
 		}
@@ -168,7 +168,7 @@ func (d *Desk) judge(ctx context.Context, epoch uint64, h History) (op.Op, Event
 }
 
 // submit hands the writ to the engine if enough people have signed it, and ends the request as the op's record then
-// demands. If the engine can't take it now, the request stays open, and Tend submits the same writ again: it runs
+// demands. If the engine can't take it now, the request stays open, and Reconcile submits the same writ again: it runs
 // once at most, because of its nonce.
 func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, error) {
 	n := h.Made.Nonce
@@ -185,30 +185,30 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 		return h, err
 	}
 	if !count.Enough || h.Order.Class == op.HostCall { // which only RunCall submits
-		d.tooFew(h, p.Serial())
+		d.markTooFewApprovals(h, p.Serial())
 		return h, nil
 	}
 	// Only an interrupted op is tried again. After any other failure people have to ask for a new one, even if it
 	// had no effect.
-	h, o, err := d.close(ctx, epoch, n)
+	h, o, err := d.endIfDue(ctx, epoch, n)
 	if err != nil || h.State != StateOpen {
 		return h, err
 	}
 	if interrupted(o) && d.cfg.Clock.Now().Before(retryAt(o)) {
 		return h, nil
 	}
-	if awaits, err := d.awaitsStop(ctx, h); awaits || err != nil {
-		d.later(n, d.cfg.Clock.Now().Add(stopPause))
-		d.note(n, waitsForStop)
+	if awaits, err := d.awaitsShutdown(ctx, h); awaits || err != nil {
+		d.deferSubmit(n, d.cfg.Clock.Now().Add(shutdownPollInterval))
+		d.setProblem(n, waitsForShutdown)
 		return h, err
 	}
 	if h.waits() {
 		// The people who approved it aren't watching any more. So the request stays open until the target allows the
 		// op, instead of ending with a failure. Each look can read every guest, so the pauses grow.
-		if found := d.lookNow(ctx, h.Made.Document); len(found) > 0 {
+		if found := d.findObstacles(ctx, h.Made.Document); len(found) > 0 {
 			now := d.cfg.Clock.Now()
-			d.later(n, now.Add(min(lastPause, max(time.Minute, now.Sub(h.Order.NotBefore)))))
-			d.note(n, "its day has come, but it can't run: "+strings.Join(found, "; "))
+			d.deferSubmit(n, now.Add(min(lastPause, max(time.Minute, now.Sub(h.Order.NotBefore)))))
+			d.setProblem(n, "its day has come, but it can't run: "+strings.Join(found, "; "))
 			return h, nil
 		}
 	}
@@ -217,14 +217,14 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	case err != nil:
 		return h, err
 	case a.Outcome == job.QueueFull, a.Outcome == job.Unavailable, a.Outcome == job.Corrupt:
-		d.note(n, fmt.Sprintf("enough people have signed, but the op could not be submitted yet: %s", a.Detail))
+		d.setProblem(n, fmt.Sprintf("enough people have signed, but the op could not be submitted yet: %s", a.Detail))
 		return h, nil
 	}
-	d.note(n, "") // from now on, the op's record shows any problem
+	d.setProblem(n, "") // from now on, the op's record shows any problem
 	if h.Order.Expect.Run != nil {
-		d.lookAtAll() // other requests may be for the same run
+		d.recheckAll() // other requests may be for the same run
 	}
-	h, _, err = d.close(ctx, epoch, n)
+	h, _, err = d.endIfDue(ctx, epoch, n)
 	return h, err
 }
 
@@ -237,7 +237,7 @@ func (d *Desk) runOp(ctx context.Context, h History) (job.Answer, error) {
 	a := d.cfg.Engine.RunSignedJob(ctx, job.Submission{
 		Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: h.Approvals[len(h.Approvals)-1].HandedInBy, BatchBegan: batchBegan(ctx, h),
 	})
-	if a.Outcome == job.RefusedByGate && !passes(a.Reason) {
+	if a.Outcome == job.RefusedByGate && !isTemporary(a.Reason) {
 		err = d.void(ctx, h.Made.Nonce, byGate, fmt.Sprintf("enough people had signed, but the gate refuses it (%s): %s", a.Reason, a.Detail))
 	}
 	return a, err
@@ -246,7 +246,7 @@ func (d *Desk) runOp(ctx context.Context, h History) (job.Answer, error) {
 // Again submits the writ of a request once more, after its op has failed without an effect. A valid writ may be
 // delivered again. The gate decides again, and the nonce prevents a second run.
 func (d *Desk) Again(ctx context.Context, by Caller, n op.Nonce) error {
-	if _, err := d.takes(); err != nil {
+	if _, err := d.acceptingEpoch(); err != nil {
 		return err
 	}
 	h, err := d.load(ctx, n)
@@ -274,8 +274,8 @@ func (d *Desk) Again(ctx context.Context, by Caller, n op.Nonce) error {
 	return nil
 }
 
-// passes reports whether more signatures, or time, can change a refusal.
-func passes(r gate.Reason) bool {
+// isTemporary reports whether more signatures, or time, can change a refusal.
+func isTemporary(r gate.Reason) bool {
 	switch r { //nolint:exhaustive // the others are final
 	case gate.QuorumNotMet, gate.KeyRevoked, gate.KeyExpired, gate.UnknownKey, gate.BadSignature, gate.NotYetValid, gate.Expired, gate.TooEarly:
 		return true
@@ -285,8 +285,8 @@ func passes(r gate.Reason) bool {
 
 // How voiding a nonce is repeated.
 const (
-	voidPause    = 50 * time.Millisecond // doubles
-	voidPatience = 5 * time.Second
+	voidPause   = 50 * time.Millisecond // doubles
+	voidTimeout = 5 * time.Second
 )
 
 // void makes sure that an op never runs, unless it is on record already.
@@ -299,7 +299,7 @@ func (d *Desk) void(ctx context.Context, n op.Nonce, by, reason string) error {
 			return unavailable("%s", a.Detail)
 		case a.Outcome != job.Unavailable:
 			return nil // void, or on record
-		case d.cfg.Clock.Now().Sub(began) > voidPatience || d.cfg.Clock.Wait(ctx, pause) != nil:
+		case d.cfg.Clock.Now().Sub(began) > voidTimeout || d.cfg.Clock.Wait(ctx, pause) != nil:
 			return unavailable("%s", a.Detail)
 		}
 	}
@@ -318,7 +318,7 @@ func (d *Desk) mayDecline(ctx context.Context, by Caller, h History) bool {
 // Withdraw ends a request. It voids the nonce first, so no signature can run the op any more. If the op is on record
 // by then, Withdraw returns an error. If the request has made a guest wait, the guest is kept: see [Desk.Keep].
 func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason string) (Request, error) {
-	epoch, err := d.leads()
+	epoch, err := d.leaderEpoch()
 	if err != nil {
 		return Request{}, err
 	}
@@ -333,7 +333,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	if reason == "" {
 		reason = NoReason
 	}
-	g, keeps, err := d.keptByWithdrawing(ctx, epoch, h)
+	g, keeps, err := d.prepareKeep(ctx, epoch, h)
 	if err == nil && keeps {
 		if err = d.keepGuest(ctx, epoch, g, by, reason); err == nil {
 			return d.reloadKept(ctx, n, g.Stream)
@@ -344,15 +344,15 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	}
 	// An attempt in flight can't be voided. If it has failed without effect by the end, another would follow.
 	for again := wasOpen; again; {
-		if err = d.withdrawStop(ctx, epoch, h, by.Name, reason); err == nil {
+		if err = d.withdrawShutdown(ctx, epoch, h, by.Name, reason); err == nil {
 			err = d.void(ctx, n, by.Name, reason)
 		}
 		var o *op.Op
 		if err == nil {
-			h, o, err = d.close(ctx, epoch, n)
+			h, o, err = d.endIfDue(ctx, epoch, n)
 		}
 		if err != nil {
-			d.doubt(n)
+			d.markDirty(n)
 			return Request{}, err
 		}
 		again = h.State == StateOpen && o.State != op.StateVoided
@@ -365,7 +365,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	case StateOpen, StateWithdrawn:
 	}
 	// An approval may have made it the guest's order before it was void.
-	if g, keeps, err = d.keptByWithdrawing(ctx, epoch, h); keeps && err == nil {
+	if g, keeps, err = d.prepareKeep(ctx, epoch, h); keeps && err == nil {
 		err = d.keepGuest(ctx, epoch, g, by, reason)
 	}
 	if err != nil {

@@ -49,8 +49,8 @@ type world struct {
 	// building: the list of open requests isn't complete yet.
 	building bool
 	frozen   error // why nothing is destroyed unattended
-	// asked runs after each read of the policy.
-	asked func()
+	// onPolicyRead runs after each read of the policy.
+	onPolicyRead func()
 
 	mu        sync.Mutex // guards what follows
 	aliveAt   time.Time
@@ -97,7 +97,7 @@ func (w *world) start(instance string, lease time.Duration) *service {
 		w.t.Fatalf("start the engine: %v", err)
 	}
 	s.desk, err = request.NewDesk(request.Config{
-		Bin: w.bin != nil, Guests: w.guests, Witness: w.witness, AliveAt: w.aliveAt, NoteAlive: w.noteAlive,
+		Bin: w.bin != nil, Guests: w.guests, Witness: w.witness, AliveAt: w.aliveAt, SaveAliveAt: w.saveAliveAt,
 		Identity: who, Store: s.store, Policies: policies{s.book, w, s.store}, Engine: s.engine, Host: w.host, Requests: lister{w}, OnGuest: w.onGuest, Clock: clocktest.Clock{}, Draw: w.draw,
 		Room: func() error { return s.full }, Frozen: func(context.Context) error { return w.frozen }, PerCaller: w.limits[0], InAll: w.limits[1],
 	})
@@ -121,7 +121,7 @@ func (c idleClock) Wait(ctx context.Context, d time.Duration) error {
 	return c.Clock.Wait(ctx, d)
 }
 
-// policies are those of a book. They call world.asked.
+// policies are those of a book. They call world.onPolicyRead.
 type policies struct {
 	*engine.PolicyBook
 
@@ -134,8 +134,8 @@ func (p policies) Current(ctx context.Context) (*gate.Policy, error) {
 		return nil, err
 	}
 	current, err := p.PolicyBook.Current(ctx)
-	if p.w.asked != nil {
-		p.w.asked()
+	if p.w.onPolicyRead != nil {
+		p.w.onPolicyRead()
 	}
 	return current, err
 }
@@ -146,8 +146,8 @@ func (s *service) stop() {
 	_ = s.engine.Stop(ctx)
 }
 
-// dies crashes the service, and starts its successor.
-func (w *world) dies() {
+// restart crashes the service, and starts its successor.
+func (w *world) restart() {
 	w.t.Helper()
 	w.store.Cut()
 	go w.stop() // what it does from now on reaches nothing
@@ -170,7 +170,7 @@ func (w *world) draw() op.Claim {
 	return op.Claim(sum[:16])
 }
 
-func (w *world) noteAlive(now time.Time) {
+func (w *world) saveAliveAt(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.aliveAt = now
@@ -273,14 +273,14 @@ var (
 	desk  = request.Caller{Name: "desk", ReadsAll: true, Voids: true}
 )
 
-func destroy(vmid int) request.Asked {
-	return request.Asked{
+func destroy(vmid int) request.Spec {
+	return request.Spec{
 		Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: vmid}}}, Reason: "no longer needed",
 	}
 }
 
-// ask requests the destruction of guest 105, as the agent.
-func (w *world) ask() request.Request {
+// request requests the destruction of guest 105, as the agent.
+func (w *world) request() request.Request {
 	w.t.Helper()
 	r, err := w.desk.Make(w.t.Context(), agent, destroy(105))
 	if err != nil {

@@ -155,3 +155,8 @@ func (h History) Envelope(more ...signedop.GivenSignature) ([]byte, error) {
 	}
 	return signedop.Assemble(h.Made.Document, append(sigs, more...)...)
 }
+
+func isCorrupt(err error) bool {
+	var corrupt *op.CorruptStreamError
+	return errors.As(err, &corrupt)
+}

@@ -22,11 +22,11 @@ func awaitsCall(h History) string {
 // RunCall submits an approved host-call with the credential of its repeated call. The gate compares the intent of that call with
 // what people have signed, and the nonce prevents a second run.
 func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Caller) error {
-	epoch, err := d.takes()
+	epoch, err := d.acceptingEpoch()
 	if err != nil {
 		return err
 	}
-	h, _, err := d.close(ctx, epoch, n)
+	h, _, err := d.endIfDue(ctx, epoch, n)
 	switch {
 	case err != nil:
 		return err
@@ -49,14 +49,14 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 	case job.QueueFull, job.Unavailable, job.Corrupt:
 		return unavailable("%s", a.Detail)
 	case job.RefusedByGate:
-		if !passes(a.Reason) {
+		if !isTemporary(a.Reason) {
 			if err := d.void(ctx, n, byGate, fmt.Sprintf("enough people had signed, but the gate refuses it (%s): %s", a.Reason, a.Detail)); err != nil {
 				return err
 			}
 		}
 		return refused(string(a.Reason), "", "%s", a.Detail)
 	}
-	d.doubt(n) // Tend records its end
+	d.markDirty(n) // Reconcile records its end
 	return nil
 }
 

@@ -13,16 +13,17 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Keep ends a guest's wait, and bars every order that is older. It returns the request that was the guest's order. While its
-// Wait is leaving, the guest can't be destroyed any more, but still has the marks of the recycle bin. A repeated Keep bars the orders since.
+// Keep ends a guest's wait, and bars every order that is older. It returns the request that was the guest's order. While its Wait
+// is leaving, the guest can't be destroyed any more, but still has the marks of the recycle bin. A repeated Keep bars the orders
+// since.
 func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason string) (Request, error) {
-	epoch, err := d.leads()
+	epoch, err := d.leaderEpoch()
 	if err != nil {
 		return Request{}, err
 	}
 	g, err := d.loadGuest(ctx, bin.GuestStream(guest.VMID))
 	if err == nil && !g.State.Active() {
-		unknown := d.knowSoon(ctx, epoch) // after an upgrade, the stream may lack the guest's request
+		unknown := d.initTermBriefly(ctx, epoch) // after an upgrade, the stream may lack the guest's request
 		if g, err = d.loadGuest(ctx, g.Stream); err == nil && g.State == bin.StateNone {
 			err = unknown
 		}
@@ -33,7 +34,7 @@ func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	case g.State == bin.StateNone || *g.Order.Target.Guest != guest:
 		return Request{}, ErrNotFound
 	case g.State == bin.StateGone:
-		if seen, _ := d.readBriefly(ctx, g.Order.Target); seen.Found {
+		if seen, _ := d.readGuestBriefly(ctx, g.Order.Target); seen.Found {
 			return Request{}, ErrNotFound // the guest that has the VMID now doesn't wait
 		}
 	}
@@ -62,7 +63,7 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 	}
 	var g bin.Guest
 	if err == nil {
-		g, err = d.guestOf(ctx, h)
+		g, err = d.initAndLoadGuest(ctx, h)
 	}
 	keeps := false
 	if err == nil {
@@ -108,7 +109,7 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 			return tooLate(g)
 		case g.Order.Target.Guest != nil && (g.State == bin.StateKept || !g.NeedsCare(d.cfg.Clock.Now())):
 			// writ no longer watches it, and people mean the guest that has the VMID now.
-			seen, err := d.readBriefly(ctx, g.Order.Target)
+			seen, err := d.readGuestBriefly(ctx, g.Order.Target)
 			if err != nil {
 				return unavailable("%s no longer waits, and writ can't check whether it still has its VMID: %v; try again", g.Name(), err)
 			}
@@ -123,7 +124,7 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 		}
 		now, unread := d.loadGuest(ctx, g.Stream)
 		if unread == nil && now.Revoked >= g.Events && (now.State == bin.StateLeaving || now.State == bin.StateKept) {
-			break // Tend has found the void, and was faster
+			break // Reconcile has found the void, and was faster
 		}
 		if !errors.Is(err, bin.ErrOutdated) {
 			return err
@@ -132,16 +133,16 @@ func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Call
 			return unread
 		}
 	}
-	// The keep is on record. If a step fails from here on, the request shows why, and Tend tries again.
-	d.follow(g.Stream, func(f *follower) { f.wanted = true })
+	// The keep is on record. If a step fails from here on, the request shows why, and Reconcile tries again.
+	d.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = true })
 	if now, _ := d.advance(ctx, epoch, g.Stream, atOnce); now.State == bin.StateGone {
 		return isGone(g)
 	}
 	// This only tidies up. The bar holds without it.
-	_ = d.knowSoon(ctx, epoch)
-	for _, n := range append(d.openWith(func(p *place) bool { return p.owner == g.Order.Target.Owner() }), g.Request) {
-		if _, _, err := d.close(ctx, epoch, n); err != nil {
-			d.doubt(n)
+	_ = d.initTermBriefly(ctx, epoch)
+	for _, n := range append(d.cachedOpenRequests(func(entry *cacheEntry) bool { return entry.owner == g.Order.Target.Owner() }), g.Request) {
+		if _, _, err := d.endIfDue(ctx, epoch, n); err != nil {
+			d.markDirty(n)
 		}
 	}
 	return nil
@@ -155,8 +156,8 @@ func tooLate(g bin.Guest) error {
 	return refused(reasonRunning, "", "too late: %s no longer waits, because its operation has run, or it was destroyed", g.Name())
 }
 
-// attemptTime is how long a keep waits for the end of an attempt.
-const attemptTime = 5 * time.Second
+// attemptTimeout is how long a keep waits for the end of an attempt.
+const attemptTimeout = 5 * time.Second
 
 // recordKeep voids a guest's order, and appends the keep.
 //
@@ -164,10 +165,12 @@ const attemptTime = 5 * time.Second
 // service dies in between, the next leader finds the void, and appends the keep.
 func (d *Desk) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin.Kept) (bin.Guest, error) {
 	// If this fails because the ledger is away, or an attempt is in flight that turns out to have no effect, none must follow.
-	d.follow(g.Stream, func(f *follower) { f.keep, f.keepOf, f.woken = op.CloneOf(e), g.Request, true })
+	d.editGuestEntry(g.Stream, func(entry *guestEntry) {
+		entry.pendingKeep, entry.pendingKeepOf, entry.woken = op.CloneOf(e), g.Request, true
+	})
 	h, err := d.load(ctx, g.Request)
 	if err == nil {
-		err = d.withdrawStop(ctx, epoch, h, e.By, e.Reason)
+		err = d.withdrawShutdown(ctx, epoch, h, e.By, e.Reason)
 	}
 	if err == nil {
 		err = d.void(ctx, g.Request, e.By, e.Reason)
@@ -182,7 +185,7 @@ func (d *Desk) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin
 	case o.State == op.StateFailedClean:
 		return g, bin.ErrOutdated // its attempt has just ended, so it isn't void yet
 	case o.State.InFlight():
-		brief, cancel := context.WithTimeout(ctx, attemptTime)
+		brief, cancel := context.WithTimeout(ctx, attemptTimeout)
 		defer cancel()
 		if a := d.cfg.Engine.Wait(brief, g.Request); a.Outcome == job.Failed {
 			return g, bin.ErrOutdated
@@ -202,7 +205,7 @@ func (d *Desk) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin
 
 // whileKeeping calls do while no op has a target, or one of its volumes.
 func (d *Desk) whileKeeping(ctx context.Context, t op.Target, do func() error) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	if busy := d.cfg.Engine.WhileKeeping(ctx, t, func() { err = do() }); busy != nil {
 		return unavailable("its own request can't run any more, but the guest isn't kept yet: %v; see writ ops ls, and try again", busy)
@@ -210,16 +213,17 @@ func (d *Desk) whileKeeping(ctx context.Context, t op.Target, do func() error) (
 	return err
 }
 
-// keptByWithdrawing returns the guest that is kept if a request is withdrawn; false if there is none. That is the guest of any
+// prepareKeep adds an open request to its guest's stream if that lacks it. It returns the guest that is kept if the request is
+// withdrawn; false if there is none. That is the guest of any
 // request that has made it wait, even if a newer one has replaced it.
-func (d *Desk) keptByWithdrawing(ctx context.Context, epoch uint64, h History) (g bin.Guest, keeps bool, err error) {
+func (d *Desk) prepareKeep(ctx context.Context, epoch uint64, h History) (g bin.Guest, keeps bool, err error) {
 	if !h.hasWait() {
 		return g, false, nil
 	}
 	if h.State == StateOpen {
-		g, err = d.enter(ctx, epoch, h)
+		g, err = d.assignOrder(ctx, epoch, h)
 	} else {
-		g, err = d.guestOf(ctx, h)
+		g, err = d.initAndLoadGuest(ctx, h)
 	}
 	if err == nil {
 		keeps, err = d.endsWait(h, g)
@@ -249,12 +253,12 @@ func (d *Desk) endsWait(h History, g bin.Guest) (bool, error) {
 	return false, nil
 }
 
-// guestOf reads the stream of a request's guest. After an upgrade, that lacks the guest's order until the leader has read the open
-// requests.
-func (d *Desk) guestOf(ctx context.Context, h History) (bin.Guest, error) {
+// initAndLoadGuest reads the stream of a request's guest. After an upgrade, that lacks the guest's order until the leader has
+// read the open requests.
+func (d *Desk) initAndLoadGuest(ctx context.Context, h History) (bin.Guest, error) {
 	g, err := d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
-	if epoch, standby := d.leads(); err == nil && g.State == bin.StateNone && standby == nil {
-		if err := d.knowSoon(ctx, epoch); err != nil {
+	if epoch, standby := d.leaderEpoch(); err == nil && g.State == bin.StateNone && standby == nil {
+		if err := d.initTermBriefly(ctx, epoch); err != nil {
 			return g, err
 		}
 		return d.loadGuest(ctx, g.Stream)

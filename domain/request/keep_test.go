@@ -26,7 +26,7 @@ func TestRepeatedKeepBarsTheOrdersSince(t *testing.T) {
 		"kept":                         func(w *world) { w.keepGuest() },
 		"still leaving":                func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Lock = "backup" }); w.keepGuest() },
 		"another guest has the number": func(w *world) { w.keepGuest(); w.host.Make(105) },
-		"started, and so kept by writ": func(w *world) { w.use(); w.hours(3) },
+		"started, and so kept by writ": func(w *world) { w.startAndStop(); w.passHours(3) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
@@ -39,7 +39,7 @@ func TestRepeatedKeepBarsTheOrdersSince(t *testing.T) {
 				time.Sleep(time.Minute)
 				w.keepGuest()
 				w.host.Change(105, func(g *op.Observed) { g.Lock = "" })
-				w.hours(3)
+				w.passHours(3)
 				if got := w.run(file); !strings.Contains(got.Detail, "ordered before that") {
 					t.Errorf("the file: got %s: %s", got.Outcome, got.Detail)
 				}
@@ -55,9 +55,9 @@ func TestRepeatedKeepBarsTheOrdersSince(t *testing.T) {
 func TestKeepCoversAContainerWithAnotherNameAndAddress(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.host.Change(105, func(g *op.Observed) { g.Type, g.SMBIOSUUID, g.MACs = op.LXC, "", []string{"BC:24:11:00:00:01"} })
-		asked := destroy(105)
-		asked.Intent.Target.Guest.Type = op.LXC
-		w.make(agent, asked)
+		spec := destroy(105)
+		spec.Intent.Target.Guest.Type = op.LXC
+		w.make(agent, spec)
 		w.host.Change(105, func(g *op.Observed) { g.Name, g.MACs = "rescued", []string{"BC:24:11:00:00:02"} })
 		w.keepGuest()
 		if w.wantState(bin.StateKept, ""); bin.Covering(w.guest().Keeps, bin.IdentityOf(w.host.See(105))) == nil {
@@ -68,17 +68,17 @@ func TestKeepCoversAContainerWithAnotherNameAndAddress(t *testing.T) {
 
 // The void is on record, but not the keep.
 func TestNoOrderReplacesOneThatIsBeingKept(t *testing.T) {
-	for name, meanwhile := range map[string]func(*world){"served": func(*world) {}, "killed": (*world).dies} {
+	for name, meanwhile := range map[string]func(*world){"served": func(*world) {}, "killed": (*world).restart} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.allowAtOnce()
-				r, asked := w.recycle(), destroy(105)
-				asked.AtOnce = true
-				now := w.approveAs("alice", w.make(agent, asked))
+				r, spec := w.recycle(), destroy(105)
+				spec.AtOnce = true
+				now := w.approveAs("alice", w.make(agent, spec))
 				w.engine.Void(t.Context(), r.Nonce, "desk", "we need it")
 				meanwhile(w)
 				w.approveAs("bob", now)
-				w.hours(3)
+				w.passHours(3)
 				w.wantKept(r.Nonce, "we need it")
 				w.wantKept(now.Nonce, "left the recycle bin")
 			})
@@ -96,7 +96,7 @@ func TestVoidOfAReplacedRequest(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				first := w.recycle()
 				w.recycle()
-				w.hours(c.hours)
+				w.passHours(c.hours)
 				if got := w.desk.Void(t.Context(), first.Nonce, "desk", "we need it"); got.Outcome != c.want {
 					t.Errorf("got %s: %s", got.Outcome, got.Detail)
 				}
@@ -113,11 +113,11 @@ func TestAutostartReturnsWithoutALineAfterARestart(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.host.Change(105, func(g *op.Observed) { g.Config.NotesFull, g.Config.Autostart = true, true })
 				r := w.make(claude, destroy(105))
-				w.dies()
+				w.restart()
 				w.bin.change(func(b *fakeBin) { b.after = lost })
 				w.approveAs("alice", r)
 				w.bin.answers()
-				w.hours(3)
+				w.passHours(3)
 				if w.keepGuest(); !w.host.See(105).Config.Autostart {
 					t.Error("its autostart is still off")
 				}
@@ -129,9 +129,9 @@ func TestAutostartReturnsWithoutALineAfterARestart(t *testing.T) {
 func TestOutageOfTheLedgerMovesTheDay(t *testing.T) {
 	inWeekWorld(t, func(_ *testing.T, w *world) {
 		w.recycle()
-		w.hours(21)
+		w.passHours(21)
 		w.store.Cut()
-		w.hours(30)
+		w.passHours(30)
 		w.store.Heal()
 		w.wantDestroyedIn(24)
 	})
@@ -147,14 +147,14 @@ func TestKeepThatTheLedgerRefusedIsRecordedLater(t *testing.T) {
 			t.Error("it counts as kept")
 		}
 		w.store.Change(func(f *storetest.Faulty) { f.OnAppend = nil })
-		w.hours(51)
+		w.passHours(51)
 		w.wantKept(r.Nonce, "we need it")
 	})
 }
 
 func TestRepeatedKeepNeedsTheHost(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
-		w.keep(w.ask().Nonce)
+		w.withdrawToKeep(w.request().Nonce)
 		w.host.Make(105)
 		w.host.lose(errors.New("the host is away"))
 		if _, err := w.desk.Keep(t.Context(), desk, guest105, "we need it"); err == nil {
@@ -167,19 +167,19 @@ func TestRepeatedKeepNeedsTheHost(t *testing.T) {
 func TestVoidOnAStandbyBarsOrdersAndSaysThatTheKeepIsMissing(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.stop()
-		w.undo("")
+		w.setUndo("")
 		w.service = w.start("node-b", time.Hour)
 		<-w.engine.Ready()
 		w.allowAtOnce()
 		file := w.signFile(destroy(105).Intent, 0)
-		r := w.askIn(aDay)
+		r := w.requestIn(aDay)
 		if got := w.start("node-c", time.Hour).desk.Void(t.Context(), r.Nonce, "desk", "we need it"); got.Outcome != job.Unavailable {
 			t.Errorf("got %s: %s", got.Outcome, got.Detail)
 		}
 		if got := w.run(file); !strings.Contains(got.Detail, "which keeps it") {
 			t.Errorf("the earlier file: got %s: %s", got.Outcome, got.Detail)
 		}
-		w.calm()
+		w.reconcileUntilIdle()
 		w.wantState(bin.StateKept, "we need it")
 	})
 }
@@ -188,12 +188,12 @@ func TestKeepCoversTheGuestThatHasTheNumberNow(t *testing.T) {
 	for name, hours := range map[string]int{"while the first one waits": 0, "long after its request has expired": 78} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
-				w.undo("")
+				w.setUndo("")
 				w.allowAtOnce()
-				asked := destroy(105)
-				asked.In = aDay
-				w.approveAs("alice", w.make(agent, asked))
-				w.hours(hours)
+				spec := destroy(105)
+				spec.In = aDay
+				w.approveAs("alice", w.make(agent, spec))
+				w.passHours(hours)
 				w.host.Make(105)
 				file := w.signFile(destroy(105).Intent, 0)
 				w.keepGuest()
@@ -222,10 +222,10 @@ func TestKeepOfAGuestThatAnotherOrderHasDestroyedFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
-				w.undo("")
+				w.setUndo("")
 				w.allowAtOnce()
 				file := w.signFile(destroy(105).Intent, 0)
-				w.askIn(5 * aDay)
+				w.requestIn(5 * aDay)
 				destroyed(w, file)
 				_, err := w.desk.Keep(t.Context(), desk, guest105, "we need it")
 				if _, refused := errors.AsType[*request.RefusedError](err); !refused || w.host.See(105).Found {
@@ -250,9 +250,9 @@ func TestWithdrawalAfterTheWaitHasEnded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.allowAtOnce()
-				r := w.ask()
-				w.use()
-				w.hours(3)
+				r := w.request()
+				w.startAndStop()
+				w.passHours(3)
 				file := w.signFile(destroy(105).Intent, 0)
 				if !withdraw(w, r.Nonce) || !strings.Contains(w.run(file).Detail, "ordered before that") {
 					t.Fatal("it doesn't bar the file that was signed since")
@@ -262,7 +262,7 @@ func TestWithdrawalAfterTheWaitHasEnded(t *testing.T) {
 					t.Error("it succeeds although the guest waits again")
 				}
 				w.wantState(bin.StateWaiting, "")
-				w.hours(51)
+				w.passHours(51)
 				if w.wantState(bin.StateGone, ""); withdraw(w, r.Nonce) {
 					t.Error("it succeeds although the later wait has destroyed the guest")
 				}
@@ -275,11 +275,11 @@ func TestDecliningToEmptyTheBinFailsOnceTheGuestIsGone(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.allowAtOnce()
 		w.recycle()
-		w.hours(40)
-		asked := destroy(105)
-		asked.AtOnce, asked.ValidFor = true, aDay
-		now := w.make(agent, asked)
-		w.hours(12)
+		w.passHours(40)
+		spec := destroy(105)
+		spec.AtOnce, spec.ValidFor = true, aDay
+		now := w.make(agent, spec)
+		w.passHours(12)
 		if _, err := w.desk.Withdraw(t.Context(), agent, now.Nonce, "we need it"); w.host.See(105).Found || err == nil {
 			t.Errorf("got %v, want the guest gone, and an error", err)
 		}
@@ -296,12 +296,12 @@ func TestEmptyingTheBinRequestsNothingForAGuestThatHasLeft(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.allowAtOnce()
-				asked := destroy(105)
-				asked.AtOnce, asked.SetAside = true, w.recycle().SetAside
+				spec := destroy(105)
+				spec.AtOnce, spec.SetAside = true, w.recycle().SetAside
 				if change != nil {
 					change(w)
 				}
-				if _, err := w.desk.Make(t.Context(), agent, asked); (err != nil) != (change != nil) {
+				if _, err := w.desk.Make(t.Context(), agent, spec); (err != nil) != (change != nil) {
 					t.Errorf("got %v", err)
 				}
 			})
@@ -318,13 +318,13 @@ func TestGuestThatIsSeenDuringItsRestoreIsKept(t *testing.T) {
 				before, file := w.host.See(105), w.signFile(destroy(105).Intent, 0)
 				w.recycle()
 				first(w)
-				w.use()
+				w.startAndStop()
 				w.host.Change(105, func(g *op.Observed) {
 					*g = op.Observed{Found: true, Node: g.Node, Type: op.QEMU, VMID: 105, Status: "stopped", Digest: strings.Repeat("9", 40), NodeOnline: true, Quorate: true}
 				})
-				w.hours(3)
+				w.passHours(3)
 				w.host.Change(105, func(g *op.Observed) { *g = before })
-				w.hours(6)
+				w.passHours(6)
 				if w.wantState(bin.StateKept, ""); !strings.Contains(w.run(file).Detail, "ordered before that") {
 					t.Error("the earlier file isn't barred")
 				}
@@ -336,10 +336,10 @@ func TestGuestThatIsSeenDuringItsRestoreIsKept(t *testing.T) {
 func TestWithdrawalDoesNotCallADeletedVolumeKept(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.allowAtOnce()
-		asked := deleteVolume(spareDisk)
-		asked.In = aDay
-		r := w.approveBoth(w.make(agent, asked))
-		w.hours(3)
+		spec := deleteVolume(spareDisk)
+		spec.In = aDay
+		r := w.approveBoth(w.make(agent, spec))
+		w.passHours(3)
 		w.host.noVolumes.Store(true)
 		if _, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it"); err == nil || !strings.Contains(err.Error(), "can't be kept") {
 			t.Errorf("got %v, want to hear that it is gone", err)
@@ -350,7 +350,7 @@ func TestWithdrawalDoesNotCallADeletedVolumeKept(t *testing.T) {
 func TestKeepDoesNotCallTheNextGuestDestroyed(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.recycle()
-		w.hours(51)
+		w.passHours(51)
 		w.host.Make(105)
 		if _, err := w.desk.Keep(t.Context(), desk, guest105, ""); !errors.Is(err, request.ErrNotFound) {
 			t.Errorf("got %v, want it not found", err)

@@ -22,8 +22,8 @@ const (
 	// maxDocumentBytes leaves room for signatures in an envelope.
 	maxDocumentBytes = signedop.MaxEnvelopeBytes / 2
 	maxPlanBytes     = 128 << 10
-	// countTime limits how long a new request waits until the open ones are counted.
-	countTime = 10 * time.Second
+	// listTimeout limits how long a new request waits until the open ones are counted.
+	listTimeout = 10 * time.Second
 	// MaxOpenOfAgent is how many open requests an AI agent may have, so that people can read them all.
 	MaxOpenOfAgent = 5
 	// maxValid limits the default validity of a document. That of a guest which waits is longer, because its day can move.
@@ -33,53 +33,53 @@ const (
 
 // Make reads the target from the host, and records the document that orders the op, for people to sign. After an
 // *UnavailableError that says so, the request may be recorded.
-func (d *Desk) Make(ctx context.Context, by Caller, a Asked) (Request, error) {
-	epoch, err := d.takes()
+func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) {
+	epoch, err := d.acceptingEpoch()
 	if err != nil {
 		return Request{}, err
 	}
 	// The view that lists the open requests may still be rebuilding.
-	counting, enough := context.WithTimeout(ctx, countTime)
-	err = d.know(counting, epoch)
+	counting, enough := context.WithTimeout(ctx, listTimeout)
+	err = d.initTerm(counting, epoch)
 	if enough(); err != nil {
 		return Request{}, err
 	}
-	n := a.Nonce
+	n := spec.Nonce
 	if n == "" {
 		n = op.NonceOf(d.cfg.Draw())
 	} else if h, err := d.load(ctx, n); !errors.Is(err, ErrNotFound) {
 		if err != nil {
 			return Request{}, err
 		}
-		return d.answer(ctx, h, a)
+		return d.showIfSameCall(ctx, h, spec)
 	}
-	if err := d.take(n, by, a.In > 0, d.cfg.Clock.Now()); err != nil {
+	if err := d.reserveQuota(n, by, spec.In > 0, d.cfg.Clock.Now()); err != nil {
 		return Request{}, err
 	}
 	var made, stop *Made
-	if a.ShutDown {
-		made, stop, err = d.makeWithStop(ctx, epoch, n, by, a)
+	if spec.ShutDown {
+		made, stop, err = d.buildWithShutdown(ctx, epoch, n, by, spec)
 	} else {
-		made, _, err = d.make(ctx, epoch, n, by, a)
+		made, _, err = d.buildRequest(ctx, epoch, n, by, spec)
 	}
 	if stop != nil && err == nil {
-		err = d.take(stop.Nonce, by, false, d.cfg.Clock.Now())
+		err = d.reserveQuota(stop.Nonce, by, false, d.cfg.Clock.Now())
 	}
 	if err != nil {
-		d.free(n)
+		d.releaseQuota(n)
 		return Request{}, err
 	}
 	h, err := d.record(ctx, made)
 	if err != nil {
 		if stop != nil {
-			d.free(stop.Nonce)
+			d.releaseQuota(stop.Nonce)
 		}
 		return Request{}, err
 	}
 	// The shutdown comes second. Without it, the other op can't run and is withdrawn; on its own, it would stop a guest that
 	// nobody removes.
 	if stop != nil && h.Order.After != stop.Nonce { // another call with this nonce was faster, and has its own shutdown
-		d.free(stop.Nonce)
+		d.releaseQuota(stop.Nonce)
 	} else if stop != nil {
 		if _, err := d.record(ctx, stop); err != nil {
 			return Request{}, err
@@ -91,18 +91,18 @@ func (d *Desk) Make(ctx context.Context, by Caller, a Asked) (Request, error) {
 			h = now
 		}
 	}
-	return d.answer(ctx, h, a)
+	return d.showIfSameCall(ctx, h, spec)
 }
 
-// answer returns the request with the nonce of a call, which an earlier call may have made.
-func (d *Desk) answer(ctx context.Context, h History, a Asked) (Request, error) {
-	if h.Made.Call != a.Call {
+// showIfSameCall returns the request with the nonce of a call, which an earlier call may have made.
+func (d *Desk) showIfSameCall(ctx context.Context, h History, spec Spec) (Request, error) {
+	if h.Made.Call != spec.Call {
 		return Request{}, refused(reasonKeyUsed, "", "the key was used for another request, %s; nothing was asked for. A new request needs a new key", h.Made.Nonce.Short())
 	}
 	return d.show(ctx, h), nil
 }
 
-// record appends the first event of a request that has a place.
+// record appends the first event of a request whose quota is reserved.
 func (d *Desk) record(ctx context.Context, made *Made) (History, error) {
 	n := made.Nonce
 	h, err := d.journal(n).Update(ctx, func(h History) (journal.Event, error) {
@@ -113,27 +113,27 @@ func (d *Desk) record(ctx context.Context, made *Made) (History, error) {
 	})
 	var unclear *journal.UnclearError
 	switch {
-	case errors.As(err, &unclear): // its place stays taken
+	case errors.As(err, &unclear): // it still counts for the quota
 		return h, unavailable("it is unclear whether the request was made: %v; look at the list before you ask again", err)
 	case err != nil:
-		d.free(n)
+		d.releaseQuota(n)
 		return h, unavailable("the request can't be recorded: %v; look at the list before you ask again", err)
 	}
-	d.keep(h)
+	d.updateCache(h)
 	return h, nil
 }
 
-// make returns the first event of a request. Stopped reports whether the op is to stop a guest that is stopped already.
-func (d *Desk) make(ctx context.Context, epoch uint64, n op.Nonce, by Caller, a Asked) (made *Made, stopped bool, err error) {
+// buildRequest returns the first event of a request. Stopped reports whether the op is to stop a guest that is stopped already.
+func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Caller, spec Spec) (made *Made, stopped bool, err error) {
 	p, err := d.policy(ctx)
 	if err != nil {
 		return nil, false, err
 	}
-	d.lastOutage() // which has ended before this request
+	d.heartbeat() // which has ended before this request
 	if by.HostUser != "" {
 		by.Owner = ownerOf(by.HostUser, p.Document().People)
 	}
-	if t := a.Intent.Target; a.Intent.About().Takes != class.TakesNothing && t.Owner() != 0 {
+	if t := spec.Intent.Target; spec.Intent.About().Takes != class.TakesNothing && t.Owner() != 0 {
 		// The new order depends on whether the guest has changed, and must not be older than a keep that isn't on record yet.
 		for _, stream := range slices.Compact([]string{bin.GuestStream(t.Owner()), bin.StreamOf(t)}) {
 			if g, err := d.loadGuest(ctx, stream); err == nil && g.State.Active() {
@@ -141,11 +141,11 @@ func (d *Desk) make(ctx context.Context, epoch uint64, n op.Nonce, by Caller, a 
 			}
 		}
 	}
-	doc, plan, err := d.draft(ctx, p, n, by, a)
+	doc, plan, err := d.draft(ctx, p, n, by, spec)
 	if err != nil {
 		return nil, false, err
 	}
-	if doc.After = a.after; a.after != "" {
+	if doc.After = spec.after; spec.after != "" {
 		plan.Obstacles = without(plan.Obstacles, op.FieldStatus)
 	}
 	if doc.SetAside != "" {
@@ -164,11 +164,11 @@ func (d *Desk) make(ctx context.Context, epoch uint64, n op.Nonce, by Caller, a 
 		return nil, false, refused(reasonTooLarge, "", "the order would have %d bytes, at most %d are allowed: sign it on your own (writ sign)", len(payload), maxDocumentBytes)
 	}
 	// Reading the host took time.
-	if now, err := d.takes(); err != nil || now != epoch {
+	if now, err := d.acceptingEpoch(); err != nil || now != epoch {
 		return nil, false, unavailable("another instance leads by now, or launching is stopped; nothing was asked for")
 	}
 	head := d.header(History{}, n, epoch)
-	if a.In > 0 || doc.SetAside != "" {
+	if spec.In > 0 || doc.SetAside != "" {
 		// The check for starts begins at the request's time. If the clock has just been set forward, it would miss all starts
 		// until then.
 		if err := d.cfg.Engine.CheckClock(ctx); err != nil {
@@ -178,32 +178,32 @@ func (d *Desk) make(ctx context.Context, epoch uint64, n op.Nonce, by Caller, a 
 	return &Made{
 		Header: head, AskedBy: by.Name, RequestedBy: by.Requester(),
 		Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: p.Serial(),
-		ByAgent: by.Agent, Call: a.Call,
+		ByAgent: by.Agent, Call: spec.Call,
 	}, doc.Expect.Status == "stopped" && doc.Intent().About().Requires(class.Running), nil
 }
 
 // draft reads the target, and writes the document.
-func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller, a Asked) (signedop.Document, op.Plan, error) {
+func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller, spec Spec) (signedop.Document, op.Plan, error) {
 	none := func(err error) (signedop.Document, op.Plan, error) { return signedop.Document{}, op.Plan{}, err }
-	in := a.Intent.Clone()
+	in := spec.Intent.Clone()
 	switch {
 	case !in.Class.Known():
 		return none(refused(string(gate.UnknownClass), "class", "%.64q is none of %v", string(in.Class), op.Orderable()))
 	case in.Class.Benign():
 		return none(refused(string(gate.NotPermitted), "class", "%s is benign and takes no signatures: submit it as it is", in.Class))
-	case in.Class == op.HostCall && !a.AtGateway:
+	case in.Class == op.HostCall && !spec.AtGateway:
 		return none(refused(string(gate.NotPermitted), "class", "%s can't be requested like this: send the call to the gateway", in.Class))
-	case a.Reason == "":
+	case spec.Reason == "":
 		return none(refused(reasonMalformed, "reason", "missing: people will read it before they sign"))
-	case a.ValidFor < 0 || a.ValidFor%time.Second != 0:
-		return none(refused(reasonMalformed, "valid_for", "%s is not a time in whole seconds", a.ValidFor))
-	case a.In < 0 || a.In%time.Second != 0:
-		return none(refused(reasonMalformed, "in", "%s is not a time in whole seconds", a.In))
+	case spec.ValidFor < 0 || spec.ValidFor%time.Second != 0:
+		return none(refused(reasonMalformed, "valid_for", "%s is not a time in whole seconds", spec.ValidFor))
+	case spec.In < 0 || spec.In%time.Second != 0:
+		return none(refused(reasonMalformed, "in", "%s is not a time in whole seconds", spec.In))
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 	// The caller's own queue comes first, so that a caller with many requests doesn't delay others.
-	for _, queue := range []chan struct{}{d.looksOf(by.Name), d.looks} {
+	for _, queue := range []chan struct{}{d.hostSlotsOf(by.Name), d.hostSlots} {
 		select {
 		case queue <- struct{}{}:
 			defer func() { <-queue }()
@@ -215,7 +215,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	if g := in.Target.Guest; g != nil {
 		var err error
 		if in.Target.Node, err = findNode(ctx, d.cfg.Host, *g, in.Target.Node); err != nil {
-			return none(awayOr(err))
+			return none(refusedOrUnavailable(err))
 		}
 	}
 	if err := in.Check(); err != nil {
@@ -223,40 +223,40 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	}
 	facts, err := d.cfg.Host.Facts(ctx, in.Target)
 	if err != nil {
-		return none(awayOr(err))
+		return none(refusedOrUnavailable(err))
 	}
-	terms, no := gate.RoleFor(p, d.cfg.Identity.Site, in, facts, a.Role, by.Requester(), a.AtOnce)
+	terms, no := gate.RoleFor(p, d.cfg.Identity.Site, in, facts, spec.Role, by.Requester(), spec.AtOnce)
 	if terms.Role == "" {
-		return none(refused(string(no.Reason), "", "%s", cmp.Or(d.howToDestroyAtOnce(p, in, facts, by, a), no.Detail)))
+		return none(refused(string(no.Reason), "", "%s", cmp.Or(d.howToDestroyAtOnce(p, in, facts, by, spec), no.Detail)))
 	}
-	if a.ValidFor > terms.MaxLifetime {
-		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s", text.FormatDuration(a.ValidFor), terms.Role, text.FormatDuration(terms.MaxLifetime)))
+	if spec.ValidFor > terms.MaxLifetime {
+		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s", text.FormatDuration(spec.ValidFor), terms.Role, text.FormatDuration(terms.MaxLifetime)))
 	}
-	seen, err := Look(ctx, d.cfg.Host, in)
+	seen, err := ReadTarget(ctx, d.cfg.Host, in)
 	if err != nil {
-		return none(awayOr(err))
+		return none(refusedOrUnavailable(err))
 	}
-	if a.Means != nil {
-		if other := a.Means(seen); other != "" {
+	if spec.Means != nil {
+		if other := spec.Means(seen); other != "" {
 			return none(refused(reasonOther, "target", "%s", other))
 		}
 	}
-	if force := in.Params.Force; force != nil && *force && a.In > 0 && a.after == "" && seen.Status == "running" {
+	if force := in.Params.Force; force != nil && *force && spec.In > 0 && spec.after == "" && seen.Status == "running" {
 		// The desk would see it running, assume that people have started it again, and withdraw the request.
 		return none(refused(reasonNotNow, "", "a running container can't wait to be destroyed with force: stop it first, or add --shut-down"))
 	}
 	in.Target.Node = seen.Node
 	var inBin bin.Terms
 	if terms.Undo > 0 {
-		inBin = termsOf(p, signedop.Document{Class: in.Class, Target: in.Target, Role: terms.Role, Expect: signedop.Expect{Volumes: seen.Volumes}, SetAside: n}, facts, a.In)
+		inBin = termsOf(p, signedop.Document{Class: in.Class, Target: in.Target, Role: terms.Role, Expect: signedop.Expect{Volumes: seen.Volumes}, SetAside: n}, facts, spec.In)
 	}
-	w, err := d.draftWait(ctx, by, a, in, seen, inBin)
+	w, err := d.draftWait(ctx, by, spec, in, seen, inBin)
 	if err != nil {
 		return none(err)
 	}
 	plan, err := d.cfg.Host.Plan(ctx, in)
 	if err != nil {
-		return none(awayOr(err))
+		return none(refusedOrUnavailable(err))
 	}
 	digest, err := plan.Digest()
 	if err != nil {
@@ -267,20 +267,20 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	}
 	valid := maxValid
 	if w.order != nil {
-		d.remember(n, func(p *place) { p.order, p.kept = w.order, a.Kept })
+		d.editCacheEntry(n, func(p *cacheEntry) { p.draftOrder, p.wasKept = w.order, spec.Kept })
 		if !w.marked {
-			d.outwaitStarts(ctx, in.Target)
+			d.waitPastLastStart(ctx, in.Target)
 		}
 		if !w.atOnce {
 			valid = maxValidWaiting
 		}
 	}
-	valid = cmp.Or(a.ValidFor, min(terms.MaxLifetime, valid))
+	valid = cmp.Or(spec.ValidFor, min(terms.MaxLifetime, valid))
 	from := d.cfg.Clock.Now().UTC().Add(w.wait).Truncate(time.Second) // round once: the wait may end at a fixed time
 	doc := signedop.Document{
 		Version: signedop.Version, Nonce: n, Audience: d.cfg.Identity.Site.Audience(),
-		Class: in.Class, Target: in.Target, Params: in.Params, Expect: signedop.ExpectSeen(in, seen, a.Strict),
-		Role: terms.Role, RequestedBy: by.Requester(), NotBefore: from, ExpiresAt: from.Add(valid), Reason: a.Reason,
+		Class: in.Class, Target: in.Target, Params: in.Params, Expect: signedop.ExpectSeen(in, seen, spec.Strict),
+		Role: terms.Role, RequestedBy: by.Requester(), NotBefore: from, ExpiresAt: from.Add(valid), Reason: spec.Reason,
 	}
 	if doc.SetAside, doc.AtOnce = w.setAside, w.atOnce; w.setAside == "" {
 		doc.Expect.Plan = digest.String()

@@ -16,9 +16,9 @@ import (
 // A guest goes into the recycle bin without an approval, because that only marks a stopped guest, and one click reverts it.
 // Both are ops, bound to the digest of the configuration that the desk has just read.
 
-// fenceRests is how long a guest stays protected after the request to destroy it got lost. The host starts accepted
+// fenceDuration is how long a guest stays protected after the request to destroy it got lost. The host starts accepted
 // requests sooner, even if a clock is set in between.
-const fenceRests = 15 * time.Minute
+const fenceDuration = 15 * time.Minute
 
 // markIntent returns an intent to mark a guest, with placeholders for the parameters. It only serves to look at the guest.
 func markIntent(t op.Target) op.Intent {
@@ -57,7 +57,7 @@ func (a *advance) changeMarks(ctx context.Context, class op.Class, p op.Params, 
 
 // runForGuest runs an op that only the desk can order, waits for its end, and adds a failure to the look.
 func (a *advance) runForGuest(ctx context.Context, in op.Intent, by string) job.Answer {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 	in.Params.SetAside = string(a.guest.Order.SetAside)
 	answer := a.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: in, SubmittedBy: by, Recycling: &a.request.Order})
@@ -92,7 +92,7 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 	if !seen.Found || l.Unmarked || !unexplained && (g.State != bin.StateLeaving || seen.InBin != "") {
 		return nil
 	}
-	nonces, err := a.cfg.OnGuest(ctx, seen.VMID, g.OrderedAt.Add(-clocksApart))
+	nonces, err := a.cfg.OnGuest(ctx, seen.VMID, g.OrderedAt.Add(-maxClockSkew))
 	for _, n := range nonces {
 		o, err := a.loadOp(ctx, n)
 		switch {
@@ -117,23 +117,23 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 
 // fencedUntil returns until when a lost request to destroy a guest may still arrive, even one that people have voided since.
 func (d *Desk) fencedUntil(ctx context.Context, vmid int, own *op.Op) (time.Time, error) {
-	nonces, err := d.cfg.OnGuest(ctx, vmid, d.cfg.Clock.Now().Add(-fenceRests))
+	nonces, err := d.cfg.OnGuest(ctx, vmid, d.cfg.Clock.Now().Add(-fenceDuration))
 	if err != nil {
 		return time.Time{}, unavailable("can't check for lost requests: %v", err)
 	}
 	fences := []time.Time{{}}
-	note := func(o *op.Op) {
+	addFence := func(o *op.Op) {
 		if o.Fenced != nil {
-			fences = append(fences, o.Fenced.At.Add(fenceRests))
+			fences = append(fences, o.Fenced.At.Add(fenceDuration))
 		}
 	}
-	note(own) // the list may lag behind
+	addFence(own) // the list may lag behind
 	for _, n := range nonces {
 		o, err := d.loadOp(ctx, n)
 		if err != nil && !isCorrupt(err) {
 			return time.Time{}, unavailable("can't check for lost requests: an op can't be read")
 		}
-		note(&o)
+		addFence(&o)
 	}
 	return slices.MaxFunc(fences, time.Time.Compare), nil
 }

@@ -17,8 +17,8 @@ import (
 //
 // The request stays open on record while its guest is in the recycle bin, so that an older version still lists the guest.
 
-// firstApproval is how long people have for the first approval of a request that changes nothing before.
-const firstApproval = 24 * time.Hour
+// firstApprovalTimeout is how long people have for the first approval of a request that changes nothing before.
+const firstApprovalTimeout = 24 * time.Hour
 
 const (
 	untilApproved = "the guest goes into the recycle bin with the first approval. Without one, this request ends after a day"
@@ -58,9 +58,9 @@ func (d *Desk) loadGuest(ctx context.Context, stream string) (bin.Guest, error) 
 // An obsolete says why a request can never run, and under which name its nonce is voided.
 type obsolete struct{ by, why string }
 
-// isObsolete returns why its guest's stream rules a request out; nil if it doesn't. The engine would refuse it anyway, but people
+// whyObsolete returns why its guest's stream rules a request out; nil if it doesn't. The engine would refuse it anyway, but people
 // shouldn't be asked to approve it.
-func (d *Desk) isObsolete(ctx context.Context, h History) (*obsolete, error) {
+func (d *Desk) whyObsolete(ctx context.Context, h History) (*obsolete, error) {
 	target := h.Order.Target
 	if target.Owner() == 0 || !h.hasWait() && !bin.CanBeBarred(h.Order) {
 		return nil, nil //nolint:nilnil // it isn't
@@ -116,31 +116,31 @@ func mayBeMarked(g bin.Guest) bool {
 // needsApproval reports whether a request must not mark its guest before people have approved it. Agents can be misled, and a
 // tool that removes a kept guest repeats the mistake for which it was kept.
 func (d *Desk) needsApproval(h History, g bin.Guest) bool {
-	known := d.remembered(h.Made.Nonce)
-	asked := known.order // nil after a crash, and then it may have been a tool
-	kept := known.kept || bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil
-	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || kept && (asked == nil || asked.ByTool))
+	entry := d.cachedRequest(h.Made.Nonce)
+	draft := entry.draftOrder // nil after a crash, and then it may have been a tool
+	kept := entry.wasKept || bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil
+	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || kept && (draft == nil || draft.ByTool))
 }
 
 // mayBeRetryOfTool reports whether a tool may have requested a kept guest that has another identity by now. Only the call that
-// made the request said so (Asked.Kept). Without that call's draft, every keep under the VMID counts.
+// made the request said so (Spec.Kept). Without that call's draft, every keep under the VMID counts.
 func (d *Desk) mayBeRetryOfTool(h History, g bin.Guest) bool {
 	unapproved := h.inBin() && !h.Order.AtOnce && len(h.Approvals) == 0
-	return unapproved && len(g.Keeps) > 0 && isHostUser(h.Made.AskedBy) && d.remembered(h.Made.Nonce).order == nil
+	return unapproved && len(g.Keeps) > 0 && isHostUser(h.Made.AskedBy) && d.cachedRequest(h.Made.Nonce).draftOrder == nil
 }
 
-// enter makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.
-func (d *Desk) enter(ctx context.Context, epoch uint64, h History) (bin.Guest, error) {
+// assignOrder makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.
+func (d *Desk) assignOrder(ctx context.Context, epoch uint64, h History) (bin.Guest, error) {
 	for {
 		g, err := d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
 		if err != nil {
 			return g, err
 		}
 		if g.Request == h.Made.Nonce {
-			d.follow(g.Stream, func(*follower) {})
+			d.editGuestEntry(g.Stream, func(*guestEntry) {})
 			return g, nil
 		}
-		switch ready, err := d.mayEnter(ctx, h, g); {
+		switch ready, err := d.mayAssign(ctx, h, g); {
 		case errors.Is(err, errKeepPending):
 			d.wake(g.Stream)
 			return g, nil
@@ -159,7 +159,7 @@ func (d *Desk) enter(ctx context.Context, epoch uint64, h History) (bin.Guest, e
 		}
 		if err == nil {
 			d.wake(g.Stream)
-			d.doubt(g.Request) // which is obsolete now
+			d.markDirty(g.Request) // which is obsolete now
 		}
 		return next, err
 	}
@@ -168,8 +168,8 @@ func (d *Desk) enter(ctx context.Context, epoch uint64, h History) (bin.Guest, e
 // errKeepPending means that a guest's keep has begun, and isn't on record yet.
 var errKeepPending = errors.New("the guest is being kept")
 
-// mayEnter reports whether a request is to become its guest's order now.
-func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, error) {
+// mayAssign reports whether a request is to become its guest's order now.
+func (d *Desk) mayAssign(ctx context.Context, h History, g bin.Guest) (bool, error) {
 	if g.State == bin.StateDestroying || g.State == bin.StateLeaving {
 		return false, nil
 	}
@@ -185,12 +185,12 @@ func (d *Desk) mayEnter(ctx context.Context, h History, g bin.Guest) (bool, erro
 		if err != nil {
 			return false, unavailable("the op of the guest's order can't be read: %s", journal.Redacted(g.Request, err))
 		}
-		if bin.Keeps(&current) || d.following(g.Stream).keepOf == g.Request {
+		if bin.Keeps(&current) || d.cachedGuest(g.Stream).pendingKeepOf == g.Request {
 			return false, errKeepPending
 		}
 	}
 	// The stream is read again here. If it has changed, the append fails.
-	if no, err := d.isObsolete(ctx, h); no != nil || err != nil {
+	if no, err := d.whyObsolete(ctx, h); no != nil || err != nil {
 		return false, err
 	}
 	o, err := d.loadOp(ctx, h.Made.Nonce)
@@ -225,8 +225,8 @@ func (d *Desk) orderOf(h History) bin.Order {
 	// Without the process that made the request, a client of the gateway counts as a tool. Its guest is then never given back
 	// unasked.
 	o := bin.Order{ByTool: isHostUser(h.Made.AskedBy)}
-	if asked := d.remembered(h.Made.Nonce).order; asked != nil {
-		o = *asked
+	if draft := d.cachedRequest(h.Made.Nonce).draftOrder; draft != nil {
+		o = *draft
 	}
 	doc := h.Order
 	if o.Identity.Type == "" {

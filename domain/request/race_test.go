@@ -16,12 +16,12 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// agree checks that the request and its op have ended in the same way.
-func (w *world) agree(t *testing.T, n op.Nonce) request.State {
+// wantSameEnd checks that the request and its op have ended in the same way.
+func (w *world) wantSameEnd(t *testing.T, n op.Nonce) request.State {
 	t.Helper()
 	for range 2 { // an interrupted op is tried again, and the request ends once it has started
 		time.Sleep(time.Minute)
-		w.tend(t)
+		w.reconcile(t)
 	}
 	h, o := w.history(n), w.op(n)
 	ran := o.Started != nil
@@ -35,8 +35,8 @@ func (w *world) agree(t *testing.T, n op.Nonce) request.State {
 	return h.State
 }
 
-// slow makes appends take random times, and loses some answers.
-func (w *world) slow(s *service, rng *rand.Rand) {
+// delayAppends makes appends take random times, and loses some answers.
+func (w *world) delayAppends(s *service, rng *rand.Rand) {
 	var mu sync.Mutex
 	rng = rand.New(rand.NewPCG(rng.Uint64(), 1)) // the caller keeps using its own
 	s.store.Change(func(f *storetest.Faulty) {
@@ -59,11 +59,11 @@ func TestApprovalDuringWithdrawal(t *testing.T) {
 	for seed := range uint64(60) {
 		synctest.Test(t, func(t *testing.T) {
 			w, rng := newWorld(t), rand.New(rand.NewPCG(seed, 1))
-			r := w.ask()
+			r := w.request()
 			if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("alice"))); err != nil {
 				t.Fatal(err)
 			}
-			w.slow(w.service, rng)
+			w.delayAppends(w.service, rng)
 			var both sync.WaitGroup
 			both.Go(func() {
 				got, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob")))
@@ -85,8 +85,8 @@ func TestApprovalDuringWithdrawal(t *testing.T) {
 			})
 			both.Wait()
 			time.Sleep(time.Minute)
-			w.tend(t)
-			ends[w.agree(t, r.Nonce)]++
+			w.reconcile(t)
+			ends[w.wantSameEnd(t, r.Nonce)]++
 		})
 	}
 	if ends[request.StateSubmitted] < 5 || ends[request.StateWithdrawn] < 5 {
@@ -94,8 +94,8 @@ func TestApprovalDuringWithdrawal(t *testing.T) {
 	}
 }
 
-// People withdraw a request while an attempt is in flight, so its nonce can't be voided yet. The attempt fails without effect before they
-// get their answer, and no other follows.
+// People withdraw a request while an attempt is in flight, so its nonce can't be voided yet. The attempt fails without effect
+// before they get their answer, and no other follows.
 func TestWithdrawalWhileAttemptFails(t *testing.T) {
 	for name, c := range map[string]struct {
 		undo  string
@@ -106,9 +106,9 @@ func TestWithdrawalWhileAttemptFails(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
-				w.undo(c.undo)
+				w.setUndo(c.undo)
 				w.enforce(w.service)
-				r, fail := w.ask(), make(chan struct{})
+				r, fail := w.request(), make(chan struct{})
 				w.store.Change(func(f *storetest.Faulty) {
 					f.After = func(c storetest.AppendCall, _ eventstore.Appended, _ error) {
 						if c.Events[0].Type == op.TypeStarted {
@@ -126,7 +126,7 @@ func TestWithdrawalWhileAttemptFails(t *testing.T) {
 						_, _ = w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer(who)))
 					}
 					for (clocktest.Clock{}).Wait(t.Context(), time.Hour) == nil {
-						_ = w.desk.Tend(t.Context())
+						_ = w.desk.Reconcile(t.Context())
 					}
 				}()
 				for w.op(r.Nonce).State != op.StateStarted {
@@ -166,9 +166,9 @@ func TestApprovalDuringExpiry(t *testing.T) {
 	for seed := range uint64(60) {
 		synctest.Test(t, func(t *testing.T) {
 			w, rng := newWorld(t), rand.New(rand.NewPCG(seed, 2))
-			asked := destroy(105)
-			asked.ValidFor = 10 * time.Second
-			r, err := w.desk.Make(t.Context(), agent, asked)
+			spec := destroy(105)
+			spec.ValidFor = 10 * time.Second
+			r, err := w.desk.Make(t.Context(), agent, spec)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -176,7 +176,7 @@ func TestApprovalDuringExpiry(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Until(r.ExpiresAt) - 10*time.Millisecond)
-			w.slow(w.service, rng)
+			w.delayAppends(w.service, rng)
 			var both sync.WaitGroup
 			both.Go(func() {
 				time.Sleep(time.Duration(rng.IntN(20)) * time.Millisecond)
@@ -184,14 +184,14 @@ func TestApprovalDuringExpiry(t *testing.T) {
 			})
 			both.Go(func() {
 				for range 20 {
-					_ = w.desk.Tend(t.Context())
+					_ = w.desk.Reconcile(t.Context())
 					time.Sleep(time.Millisecond)
 				}
 			})
 			both.Wait()
 			time.Sleep(time.Minute)
-			w.tend(t)
-			ends[w.agree(t, r.Nonce)]++
+			w.reconcile(t)
+			ends[w.wantSameEnd(t, r.Nonce)]++
 		})
 	}
 	if ends[request.StateSubmitted] < 5 || ends[request.StateExpired] < 5 {
@@ -202,8 +202,8 @@ func TestApprovalDuringExpiry(t *testing.T) {
 func TestConcurrentApprovalsSubmitOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := w.ask()
-		w.slow(w.service, rand.New(rand.NewPCG(3, 3)))
+		r := w.request()
+		w.delayAppends(w.service, rand.New(rand.NewPCG(3, 3)))
 		var all sync.WaitGroup
 		for _, who := range []string{"alice", "bob", "carol", "alice", "bob", "carol", "alice", "alice"} {
 			all.Go(func() {
@@ -216,7 +216,7 @@ func TestConcurrentApprovalsSubmitOnce(t *testing.T) {
 		}
 		all.Wait()
 		synctest.Wait()
-		if w.agree(t, r.Nonce) != request.StateSubmitted || w.op(r.Nonce).Attempt != 1 {
+		if w.wantSameEnd(t, r.Nonce) != request.StateSubmitted || w.op(r.Nonce).Attempt != 1 {
 			t.Errorf("the op has had %d attempts", w.op(r.Nonce).Attempt)
 		}
 	})
@@ -227,41 +227,41 @@ func TestTwoLeaders(t *testing.T) {
 	for seed := range uint64(30) {
 		synctest.Test(t, func(t *testing.T) {
 			w, rng := newWorld(t), rand.New(rand.NewPCG(seed, 4))
-			r := w.ask()
+			r := w.request()
 			if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("alice"))); err != nil {
 				t.Fatal(err)
 			}
 			old := w.service
 			w.service = w.start("node-b", 0)
-			w.slow(old, rng)
-			w.slow(w.service, rng)
+			w.delayAppends(old, rng)
+			w.delayAppends(w.service, rng)
 			var both sync.WaitGroup
 			both.Go(func() { _, _ = old.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob"))) })
 			both.Go(func() {
 				time.Sleep(time.Duration(rng.IntN(20)) * time.Millisecond)
 				_, _ = w.desk.Withdraw(t.Context(), agent, r.Nonce, "stop")
 			})
-			both.Go(func() { _ = old.desk.Tend(t.Context()) })
+			both.Go(func() { _ = old.desk.Reconcile(t.Context()) })
 			both.Wait()
 			time.Sleep(10 * time.Minute)
-			w.tend(t)
-			w.agree(t, r.Nonce)
+			w.reconcile(t)
+			w.wantSameEnd(t, r.Nonce)
 		})
 	}
 }
 
 // A successor has taken over, and the requests are its own to end.
-func TestDeposedLeaderTendsNoRequests(t *testing.T) {
+func TestDeposedLeaderReconcilesNoRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r, old := w.ask(), w.service
-		w.tend(t)
+		r, old := w.request(), w.service
+		w.reconcile(t)
 		w.service = w.start("node-b", 0)
 		time.Sleep(time.Until(r.ExpiresAt))
-		if err := old.desk.Tend(t.Context()); err != nil || old.engine.Leadership().Leads || w.history(r.Nonce).State != request.StateOpen {
+		if err := old.desk.Reconcile(t.Context()); err != nil || old.engine.Leadership().Leads || w.history(r.Nonce).State != request.StateOpen {
 			t.Errorf("it leads: %t; the request is %s, %v", old.engine.Leadership().Leads, w.history(r.Nonce).State, err)
 		}
-		if w.tend(t); w.history(r.Nonce).State != request.StateExpired {
+		if w.reconcile(t); w.history(r.Nonce).State != request.StateExpired {
 			t.Errorf("the new leader leaves the request %s", w.history(r.Nonce).State)
 		}
 	})
@@ -270,7 +270,7 @@ func TestDeposedLeaderTendsNoRequests(t *testing.T) {
 func TestStandbyRejectsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := w.ask()
+		r := w.request()
 		w.service.stop()
 		var away *request.UnavailableError
 		events := w.events(r.Nonce)

@@ -77,8 +77,8 @@ func (c Caller) Requester() string {
 	return c.Name
 }
 
-// An Asked describes a new request. The service reads the rest from the host.
-type Asked struct {
+// A Spec describes a new request. The service reads the rest from the host.
+type Spec struct {
 	Intent   op.Intent
 	Reason   string
 	Role     string        // that people sign for; empty: the one that may order the op

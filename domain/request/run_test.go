@@ -32,7 +32,7 @@ func (w *world) runs(vmid int, pid int64) {
 	})
 }
 
-func (w *world) askFor(c op.Class, vmid int) request.Request {
+func (w *world) requestClass(c op.Class, vmid int) request.Request {
 	w.t.Helper()
 	a := destroy(vmid)
 	a.Intent.Class = c
@@ -58,12 +58,12 @@ func TestStopWithdrawsShutdownOfTheSameRun(t *testing.T) {
 		w := newPowerWorld(t)
 		w.runs(105, 4711)
 		w.runs(106, 4712)
-		shutdown, other, stop := w.askFor(op.GuestShutdown, 105), w.askFor(op.GuestShutdown, 106), w.askFor(op.GuestStop, 105)
+		shutdown, other, stop := w.requestClass(op.GuestShutdown, 105), w.requestClass(op.GuestShutdown, 106), w.requestClass(op.GuestStop, 105)
 		w.approve(stop)
 		w.runs(105, 4800)
-		next := w.askFor(op.GuestShutdown, 105)
-		time.Sleep(request.TendEvery)
-		if err := w.desk.Tend(t.Context()); err != nil {
+		next := w.requestClass(op.GuestShutdown, 105)
+		time.Sleep(request.ReconcileEvery)
+		if err := w.desk.Reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		got, err := w.desk.Get(t.Context(), desk, shutdown.Nonce)
@@ -83,11 +83,11 @@ func TestResetSparesShutdownOfTheSameRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newPowerWorld(t)
 		w.runs(105, 4711)
-		shutdown, reset := w.askFor(op.GuestShutdown, 105), w.askFor(op.GuestReset, 105)
+		shutdown, reset := w.requestClass(op.GuestShutdown, 105), w.requestClass(op.GuestReset, 105)
 		w.approve(reset)
 		w.runs(105, 4711)
-		time.Sleep(request.TendEvery)
-		if err := w.desk.Tend(t.Context()); err != nil {
+		time.Sleep(request.ReconcileEvery)
+		if err := w.desk.Reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got, err := w.desk.Get(t.Context(), desk, shutdown.Nonce); err != nil || got.State != request.StateOpen {
@@ -100,7 +100,7 @@ func TestStopWithdrawsShutdownOfItsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newPowerWorld(t)
 		w.runs(105, 4711)
-		shutdown, stop := w.askFor(op.GuestShutdown, 105), w.askFor(op.GuestStop, 105)
+		shutdown, stop := w.requestClass(op.GuestShutdown, 105), w.requestClass(op.GuestStop, 105)
 		w.approve(stop)
 		w.runs(105, 4800)
 		_, err := w.desk.Approve(t.Context(), desk, shutdown.Nonce, sign(t, shutdown, signer("carol")))
@@ -114,7 +114,7 @@ func TestStopWithdrawsShutdownOfItsRun(t *testing.T) {
 func TestShutdownOfAStoppedGuestSparesItsNextRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newPowerWorld(t)
-		r := w.askFor(op.GuestShutdown, 105)
+		r := w.requestClass(op.GuestShutdown, 105)
 		w.runs(105, 4711)
 		const why = "run: the guest wasn't running when this was requested. It was started"
 		if got := w.desk.Obstacles(t.Context(), r); len(got) != 1 || !strings.HasPrefix(got[0], why) {
@@ -137,7 +137,7 @@ func TestObstaclesIncludeMissingRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newPowerWorld(t)
 		w.runs(105, 4711)
-		r := w.askFor(op.GuestShutdown, 105)
+		r := w.requestClass(op.GuestShutdown, 105)
 		w.host.mu.Lock()
 		w.host.unable = []string{"rights: grant them"}
 		w.host.mu.Unlock()
@@ -151,12 +151,12 @@ func TestObstaclesAreCurrent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newPowerWorld(t)
 		w.runs(105, 4711)
-		r := w.askFor(op.GuestShutdown, 105)
+		r := w.requestClass(op.GuestShutdown, 105)
 		if got := w.desk.Obstacles(t.Context(), r); len(got) > 0 {
 			t.Errorf("nothing has changed: got %q", got)
 		}
 		w.runs(105, 4800)
-		w.tendFor(time.Second) // the last look is reused for ten times as long as it took
+		w.reconcileFor(time.Second) // the last look is reused for ten times as long as it took
 		if got := w.desk.Obstacles(t.Context(), r); len(got) != 1 || !strings.HasPrefix(got[0], "run: the guest was restarted since") {
 			t.Errorf("restarted: got %q", got)
 		}
@@ -165,7 +165,7 @@ func TestObstaclesAreCurrent(t *testing.T) {
 			t.Errorf("approved all the same: got %s, %+v", o.State, o.Failed)
 		}
 		w.host.lose(errors.New("no route to host"))
-		w.tendFor(time.Second)
+		w.reconcileFor(time.Second)
 		if got := w.desk.Obstacles(t.Context(), r); !slices.Equal(got, []string{"unknown: the target can't be looked at: no route to host"}) {
 			t.Errorf("the host is away: got %q", got)
 		}

@@ -70,7 +70,7 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 		h, err := Load(ctx, d.cfg.Store, n)
 		switch {
 		case isCorrupt(err):
-			continue // Tend and the audit report it
+			continue // Reconcile and the audit report it
 		case err != nil:
 			return Page{}, unavailable("the requests can't be read: %v", err)
 		case h.State == "" || !by.mayRead(h):
@@ -83,6 +83,11 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 	}
 	slices.SortStableFunc(page.Requests, func(a, b Request) int { return closed(a) - closed(b) })
 	return page, nil
+}
+
+// Nonces is List for a caller that may see all requests, and needn't read them. The list lags behind their ops.
+func (d *Desk) Nonces(ctx context.Context, q Query) (page []op.Nonce, next string, err error) {
+	return d.cfg.Requests.List(ctx, "", q, d.position())
 }
 
 // closed sorts open requests before all others.
@@ -134,7 +139,7 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 	}
 	if g.Request != r.Nonce {
 		if r.State == StateOpen && h.inBin() && !r.AtOnce && len(h.Approvals) == 0 {
-			if ends := r.MadeAt.Add(firstApproval); ends.Before(r.ExpiresAt) {
+			if ends := r.MadeAt.Add(firstApprovalTimeout); ends.Before(r.ExpiresAt) {
 				r.ExpiresAt = ends
 			}
 			if r.Why == "" && !r.GuestInBin {
@@ -147,7 +152,7 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 	if r.Missing != "" {
 		r.RunsAt = g.DayIfApproved(d.cfg.Clock.Now())
 	}
-	if b := d.following(g.Stream).backup; b != nil && g.State.Active() {
+	if b := d.cachedGuest(g.Stream).backup; b != nil && g.State.Active() {
 		r.NoBackup = b.None
 	}
 	switch {
@@ -161,21 +166,21 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 
 // showRequest returns what a request's own stream and its op say.
 func (d *Desk) showRequest(ctx context.Context, h History) Request {
-	d.meet(h)
-	known := d.remembered(h.Made.Nonce)
-	why := known.said
+	d.cacheIfMissing(h)
+	entry := d.cachedRequest(h.Made.Nonce)
+	why := entry.problem
 	if h.State == StateOpen && (h.inBin() || len(h.Approvals) > 0) {
 		// Its end isn't recorded while its op can still be interrupted, or its guest is in the recycle bin.
 		if o, err := d.loadOp(ctx, h.Made.Nonce); err == nil {
-			if interrupted(&o) && known.said == "" {
+			if interrupted(&o) && entry.problem == "" {
 				cause, _, _ := strings.Cut(o.Failed.Message, "; nothing was sent")
 				why = "enough people have signed. The op could not start yet and is tried again: " + cause
 			}
-			end := d.ending(h, 0, &o)
+			end := d.endFor(h, 0, &o)
 			if end == nil && h.inBin() && !d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
 				end = &Expired{Header: d.header(h, h.Made.Nonce, 0)}
 			}
-			h = h.endingAs(end)
+			h = h.withEnd(end)
 		}
 	}
 	r := Request{

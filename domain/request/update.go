@@ -11,7 +11,7 @@ import (
 )
 
 func (d *Desk) journal(n op.Nonce) *journal.Journal[History] {
-	return journal.New(noted{d.cfg.Store, &d.newest}, d.cfg.Clock, streamOf(n))
+	return journal.New(positionTracker{d.cfg.Store, &d.newest}, d.cfg.Clock, streamOf(n))
 }
 
 // update appends the event that decide returns for an existing request, if any. It calls decide again if
@@ -32,14 +32,14 @@ func (d *Desk) update(ctx context.Context, n op.Nonce, decide func(History) (Eve
 	var unclear *journal.UnclearError
 	switch {
 	case errors.As(err, &unclear):
-		d.doubt(n)
+		d.markDirty(n)
 		return h, unavailable("the ledger did not confirm the change: %v; try again", err)
 	case refused != nil:
 		return h, refused
 	case err != nil:
 		return h, unavailable("the request can't be read or changed: %v; try again", err)
 	}
-	d.keep(h)
+	d.updateCache(h)
 	return h, nil
 }
 
@@ -52,17 +52,19 @@ func (d *Desk) header(h History, n op.Nonce, epoch uint64) Header {
 	return Header{Nonce: n, Agent: d.cfg.Identity.Site.Agent, Instance: d.cfg.Identity.Instance, Epoch: epoch, At: at}
 }
 
-// noted remembers the position of the newest event that was appended through it.
-type noted struct {
+// A positionTracker holds the position of the newest event that was appended through it.
+type positionTracker struct {
 	eventstore.Store
 
 	newest *atomic.Uint64
 }
 
-func (n noted) Append(ctx context.Context, stream eventstore.StreamID, at eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
-	got, err := n.Store.Append(ctx, stream, at, events...)
-	for seen := n.newest.Load(); err == nil && uint64(got.Position) > seen && !n.newest.CompareAndSwap(seen, uint64(got.Position)); {
-		seen = n.newest.Load()
+func (t positionTracker) Append(ctx context.Context, stream eventstore.StreamID, at eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+	got, err := t.Store.Append(ctx, stream, at, events...)
+	for seen := t.newest.Load(); err == nil && uint64(got.Position) > seen && !t.newest.CompareAndSwap(seen, uint64(got.Position)); {
+		seen = t.newest.Load()
 	}
 	return got, err
 }
+
+func (d *Desk) position() eventstore.Position { return eventstore.Position(d.newest.Load()) }

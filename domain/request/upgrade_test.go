@@ -42,7 +42,7 @@ func (w *world) upgrade(unapproved op.Nonce) {
 func TestGuestGoesOnWaitingAfterAnUpgrade(t *testing.T) {
 	inWeekWorld(t, func(_ *testing.T, w *world) {
 		w.recycle()
-		w.hours(12)
+		w.passHours(12)
 		w.upgrade("")
 		w.wantDestroyedIn(36)
 	})
@@ -50,7 +50,7 @@ func TestGuestGoesOnWaitingAfterAnUpgrade(t *testing.T) {
 
 func TestRequestThatWasReplacedBeforeAnUpgradeKeepsTheGuest(t *testing.T) {
 	for name, keep := range map[string]func(*world, op.Nonce){
-		"withdrawn": (*world).keep,
+		"withdrawn": (*world).withdrawToKeep,
 		"voided":    func(w *world, n op.Nonce) { w.desk.Void(w.t.Context(), n, "desk", "we need it") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -87,7 +87,7 @@ func TestGuestOfAnUnapprovedAgentIsListedAfterAnUpgrade(t *testing.T) {
 		time.Sleep(time.Minute)
 		second := w.approveAs("alice", w.make(claude, destroy(105)))
 		w.upgrade(second.Nonce)
-		w.calm()
+		w.reconcileUntilIdle()
 		w.wantState(bin.StateWaiting, "")
 		w.keepGuest()
 		w.wantKept(second.Nonce, "we need it")

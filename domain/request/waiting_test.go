@@ -17,47 +17,47 @@ import (
 
 const aDay = 24 * time.Hour
 
-// askIn requests the destruction of guest 105 in some time, outside the recycle bin, and has it approved.
-func (w *world) askIn(d time.Duration) request.Request {
+// requestIn requests the destruction of guest 105 in some time, outside the recycle bin, and has it approved.
+func (w *world) requestIn(d time.Duration) request.Request {
 	w.t.Helper()
-	asked := destroy(105)
-	asked.In = d
-	r, err := w.desk.Make(w.t.Context(), agent, asked)
+	spec := destroy(105)
+	spec.In = d
+	r, err := w.desk.Make(w.t.Context(), agent, spec)
 	if err != nil || r.SetAside != "" {
 		w.t.Fatalf("make a request: got %+v, %v", r, err)
 	}
 	return w.approveBoth(r)
 }
 
-// until waits for a time, and tends the requests before and then.
-func (w *world) until(at time.Time) {
+// passUntil waits for a time, and tends the requests before and then.
+func (w *world) passUntil(at time.Time) {
 	w.t.Helper()
-	w.tend(w.t)
+	w.reconcile(w.t)
 	time.Sleep(time.Until(at.Add(-time.Second)))
-	w.tend(w.t)
+	w.reconcile(w.t)
 	time.Sleep(time.Until(at))
-	w.tend(w.t)
+	w.reconcile(w.t)
 	synctest.Wait()
 }
 
 func TestApprovedOpWaitsForItsDay(t *testing.T) {
-	for name, meanwhile := range map[string]func(*world){"served": func(*world) {}, "restarted": (*world).dies} {
+	for name, meanwhile := range map[string]func(*world){"served": func(*world) {}, "restarted": (*world).restart} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newLaterWorld(t)
-				r := w.askIn(aDay)
+				r := w.requestIn(aDay)
 				if r.State != request.StateOpen || !strings.Contains(r.Why, "runs on its day") || r.NotBefore.Sub(r.MadeAt.Truncate(time.Second)) != aDay || !r.RunsAt.Equal(r.NotBefore) {
 					t.Errorf("got %+v", r)
 				}
-				w.until(r.NotBefore.Add(-time.Second))
+				w.passUntil(r.NotBefore.Add(-time.Second))
 				meanwhile(w)
-				w.tend(t)
+				w.reconcile(t)
 				if ops, err := w.ops(t.Context()); err != nil || len(ops) > 0 {
 					t.Errorf("before its day: ops %v on record, %v", ops, err)
 				}
 				w.wantNoRefusals()
-				w.until(r.NotBefore)
-				if got := w.agree(t, r.Nonce); got != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 {
+				w.passUntil(r.NotBefore)
+				if got := w.wantSameEnd(t, r.Nonce); got != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 {
 					t.Errorf("on its day: the request is %s, and the guest died %d times", got, w.host.Launched(r.Nonce))
 				}
 			})
@@ -68,12 +68,12 @@ func TestApprovedOpWaitsForItsDay(t *testing.T) {
 func TestWithdrawingAWaitingRequestKeepsTheGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLaterWorld(t)
-		r := w.askIn(aDay)
+		r := w.requestIn(aDay)
 		time.Sleep(aDay / 2)
-		w.keep(r.Nonce)
-		w.until(r.NotBefore)
-		w.until(r.ExpiresAt)
-		if got := w.agree(t, r.Nonce); got != request.StateWithdrawn || w.host.Launched(r.Nonce) != 0 {
+		w.withdrawToKeep(r.Nonce)
+		w.passUntil(r.NotBefore)
+		w.passUntil(r.ExpiresAt)
+		if got := w.wantSameEnd(t, r.Nonce); got != request.StateWithdrawn || w.host.Launched(r.Nonce) != 0 {
 			t.Errorf("the request is %s, and the guest died %d times", got, w.host.Launched(r.Nonce))
 		}
 	})
@@ -94,15 +94,15 @@ func TestTargetIsCheckedOnTheDay(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newLaterWorld(t)
-				r := w.askIn(aDay)
+				r := w.requestIn(aDay)
 				plan, guest := w.host.plan, w.host.See(105)
 				c.change(w)
-				w.until(r.NotBefore)
+				w.passUntil(r.NotBefore)
 				w.wantState(c.state, c.why)
 				w.host.plan = plan
 				w.host.Change(105, func(g *op.Observed) { *g = guest })
-				w.hours(27)
-				if got := w.agree(t, r.Nonce); (got == request.StateSubmitted) != (c.state == bin.StateDue) || got == request.StateOpen {
+				w.passHours(27)
+				if got := w.wantSameEnd(t, r.Nonce); (got == request.StateSubmitted) != (c.state == bin.StateDue) || got == request.StateOpen {
 					t.Errorf("in the end, the request is %s", got)
 				}
 			})
@@ -114,7 +114,7 @@ func TestTargetIsCheckedOnTheDay(t *testing.T) {
 func TestTargetIsCheckedBeforeEachAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLaterWorld(t)
-		r := w.askIn(aDay)
+		r := w.requestIn(aDay)
 		w.store.Change(func(f *storetest.Faulty) {
 			f.OnAppend = func(c storetest.AppendCall) storetest.Fault {
 				if c.Events[0].Type == op.TypeStarted {
@@ -123,17 +123,17 @@ func TestTargetIsCheckedBeforeEachAttempt(t *testing.T) {
 				return 0
 			}
 		})
-		w.until(r.NotBefore)
+		w.passUntil(r.NotBefore)
 		w.engine.Wait(t.Context(), r.Nonce)
 		w.store.Change(func(f *storetest.Faulty) { f.OnAppend = nil })
 		w.host.busy(nil)
 		w.host.Change(105, func(g *op.Observed) { g.Lock = "backup" })
-		w.hours(3)
+		w.passHours(3)
 		if got, err := w.desk.Get(t.Context(), agent, r.Nonce); err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "locked (backup)") {
 			t.Errorf("during the backup: got %s (%s), %v", got.State, got.Why, err)
 		}
 		w.host.Change(105, func(g *op.Observed) { g.Lock = "" })
-		w.hours(3)
+		w.passHours(3)
 		if w.host.Launched(r.Nonce) != 1 {
 			t.Error("it was not destroyed after the backup")
 		}
@@ -149,25 +149,25 @@ func TestGuestInUseOnItsDayIsKept(t *testing.T) {
 				if !shutDown {
 					w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })
 				}
-				asked := destroyRunning()
-				asked.In = aDay
-				r, err := w.desk.Make(t.Context(), agent, asked)
+				spec := destroyRunning()
+				spec.In = aDay
+				r, err := w.desk.Make(t.Context(), agent, spec)
 				if err != nil || (r.After != "") != shutDown {
 					t.Fatalf("got %+v, %v", r, err)
 				}
 				rs := []request.Request{r}
 				if shutDown {
-					rs = w.both(r)
+					rs = w.withShutdown(r)
 				}
 				if err := w.approveTogether(t.Context(), rs...); err != nil {
 					t.Fatal(err)
 				}
-				w.tendFor(time.Minute)
+				w.reconcileFor(time.Minute)
 				w.runs(105, 4712)
-				w.until(r.NotBefore)
+				w.passUntil(r.NotBefore)
 				w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })
-				w.until(r.NotBefore.Add(time.Hour))
-				if got := w.agree(t, r.Nonce); got != request.StateWithdrawn || w.host.Launched(r.Nonce) != 0 {
+				w.passUntil(r.NotBefore.Add(time.Hour))
+				if got := w.wantSameEnd(t, r.Nonce); got != request.StateWithdrawn || w.host.Launched(r.Nonce) != 0 {
 					t.Errorf("the request is %s, and the guest died %d times", got, w.host.Launched(r.Nonce))
 				}
 			})
@@ -182,13 +182,13 @@ func TestRunningContainerCannotWaitWithForce(t *testing.T) {
 		w.host.Change(105, func(g *op.Observed) {
 			g.Type, g.SMBIOSUUID, g.MACs, g.Status = op.LXC, "", []string{"BC:24:11:00:00:05"}, "running"
 		})
-		asked := destroy(105)
-		asked.Intent.Target.Guest.Type, asked.Intent.Params.Force = op.LXC, new(true)
-		if _, err := w.desk.Make(t.Context(), agent, asked); err != nil {
+		spec := destroy(105)
+		spec.Intent.Target.Guest.Type, spec.Intent.Params.Force = op.LXC, new(true)
+		if _, err := w.desk.Make(t.Context(), agent, spec); err != nil {
 			t.Errorf("at once: %v", err)
 		}
-		asked.In = aDay
-		_, err := w.desk.Make(t.Context(), agent, asked)
+		spec.In = aDay
+		_, err := w.desk.Make(t.Context(), agent, spec)
 		if no, ok := errors.AsType[*request.RefusedError](err); !ok || !strings.Contains(no.Why, "--shut-down") {
 			t.Errorf("got %v, want a refusal with advice", err)
 		}
@@ -199,7 +199,7 @@ func TestRunningContainerCannotWaitWithForce(t *testing.T) {
 func newLaterWorld(t *testing.T) *world {
 	t.Helper()
 	w := newBinWorld(t)
-	w.undo("")
+	w.setUndo("")
 	w.enforce(w.service)
 	w.bin.change(func(b *fakeBin) { b.kept = 2 * aDay })
 	return w
@@ -216,9 +216,9 @@ func TestGuestUsedBeforeItsDayIsKept(t *testing.T) {
 	}{
 		"never":                      {func(*world) {}, 0, request.StateSubmitted, ""},
 		"never, and writ was down":   {func(*world) {}, aDay / 2, request.StateSubmitted, ""},
-		"used":                       {(*world).use, 0, request.StateWithdrawn, "ci was started or replaced since, so it was kept"},
-		"used while writ was down":   {(*world).use, aDay / 2, request.StateWithdrawn, "ci was started or replaced since, so it was kept"},
-		"writ was down for too long": {(*world).use, 3 * aDay, request.StateOpen, unknown},
+		"used":                       {(*world).startAndStop, 0, request.StateWithdrawn, "ci was started or replaced since, so it was kept"},
+		"used while writ was down":   {(*world).startAndStop, aDay / 2, request.StateWithdrawn, "ci was started or replaced since, so it was kept"},
+		"writ was down for too long": {(*world).startAndStop, 3 * aDay, request.StateOpen, unknown},
 		"the task history is lost":   {func(w *world) { w.bin.change(func(b *fakeBin) { b.lost = true }) }, 0, request.StateOpen, unknown},
 		"renamed":                    {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Name = "shop" }) }, 0, request.StateOpen, "renamed"},
 		"migrated":                   {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Node = "pve2" }) }, 0, request.StateSubmitted, ""},
@@ -230,8 +230,8 @@ func TestGuestUsedBeforeItsDayIsKept(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newLaterWorld(t)
-				r := w.askIn(5 * aDay)
-				w.hours(30)
+				r := w.requestIn(5 * aDay)
+				w.passHours(30)
 				if c.down > 0 {
 					w.store.Cut()
 				}
@@ -239,11 +239,11 @@ func TestGuestUsedBeforeItsDayIsKept(t *testing.T) {
 				c.change(w)
 				time.Sleep(c.down)
 				if c.down > 0 {
-					w.dies()
+					w.restart()
 				}
-				w.hours(6)
+				w.passHours(6)
 				w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })
-				w.hours(int(time.Until(r.NotBefore).Hours()) + 6)
+				w.passHours(int(time.Until(r.NotBefore).Hours()) + 6)
 				got, err := w.desk.Get(t.Context(), agent, r.Nonce)
 				if destroyed := w.host.Launched(r.Nonce) == 1; err != nil || got.State != c.state || !strings.Contains(got.Why, c.why) || destroyed != (c.state == request.StateSubmitted) {
 					t.Errorf("got %s (%s), destroyed: %t, %v; want %s (%s)", got.State, got.Why, destroyed, err, c.state, c.why)
@@ -264,7 +264,7 @@ func TestGuestThatWasRunningAtTheRequest(t *testing.T) {
 	}{
 		"never stopped":             {nil, request.StateOpen},
 		"stopped":                   {[]func(*world){set("stopped")}, request.StateSubmitted},
-		"stopped, and used briefly": {[]func(*world){set("stopped"), (*world).use}, request.StateWithdrawn},
+		"stopped, and used briefly": {[]func(*world){set("stopped"), (*world).startAndStop}, request.StateWithdrawn},
 		"stopped, and in use again": {[]func(*world){set("stopped"), set("running")}, request.StateWithdrawn},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -272,13 +272,13 @@ func TestGuestThatWasRunningAtTheRequest(t *testing.T) {
 				w := newLaterWorld(t)
 				set("running")(w)
 				w.host.plan.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
-				r := w.askIn(2 * aDay)
+				r := w.requestIn(2 * aDay)
 				for _, step := range c.steps {
-					w.hours(3)
+					w.passHours(3)
 					step(w)
-					w.hours(21)
+					w.passHours(21)
 				}
-				w.hours(int(time.Until(r.NotBefore).Hours()) + 6)
+				w.passHours(int(time.Until(r.NotBefore).Hours()) + 6)
 				if got := w.history(r.Nonce).State; got != c.want || (w.host.Launched(r.Nonce) == 1) != (c.want == request.StateSubmitted) {
 					t.Errorf("got %s, destroyed %d times; want %s", got, w.host.Launched(r.Nonce), c.want)
 				}
@@ -292,9 +292,9 @@ func TestWaitingGuestThatGotANameIsNotDestroyed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLaterWorld(t)
 		w.host.Change(105, func(g *op.Observed) { g.Name = "" })
-		r := w.askIn(aDay)
+		r := w.requestIn(aDay)
 		w.host.Change(105, func(g *op.Observed) { g.Name = "shop" })
-		w.hours(27)
+		w.passHours(27)
 		got, err := w.desk.Get(t.Context(), agent, r.Nonce)
 		if err != nil || !strings.Contains(got.Why, `"shop"`) || w.host.Launched(r.Nonce) != 0 {
 			t.Errorf("got %s (%s), destroyed %d times, %v", got.State, got.Why, w.host.Launched(r.Nonce), err)
@@ -305,21 +305,21 @@ func TestWaitingGuestThatGotANameIsNotDestroyed(t *testing.T) {
 func TestRevokedApprovalIsReplacedOnTheDay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLaterWorld(t)
-		r := w.askIn(time.Hour)
+		r := w.requestIn(time.Hour)
 		delete(w.policy.People, "bob")
 		role := w.policy.Roles["operator"]
 		role.Holders = []string{"alice", "carol"}
 		w.policy.Roles["operator"] = role
 		w.enforce(w.service)
-		w.until(r.NotBefore)
+		w.passUntil(r.NotBefore)
 		if got := w.history(r.Nonce).State; got != request.StateOpen || w.host.Launched(r.Nonce) != 0 {
 			t.Fatalf("without bob: the request is %s, and the guest died %d times", got, w.host.Launched(r.Nonce))
 		}
 		time.Sleep(time.Minute)
 		w.approveAs("carol", r)
 		w.wantState(bin.StateWaiting, "it was approved late")
-		w.hours(3)
-		if got := w.agree(t, r.Nonce); got != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 {
+		w.passHours(3)
+		if got := w.wantSameEnd(t, r.Nonce); got != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 {
 			t.Errorf("with carol: the request is %s, and the guest died %d times", got, w.host.Launched(r.Nonce))
 		}
 	})
@@ -348,7 +348,7 @@ func TestWaitingRequestsHaveTheirOwnLimits(t *testing.T) {
 		if n, err := w.nonces(t.Context(), request.StreamPrefix); err != nil || len(n) != 10 {
 			t.Errorf("%d requests wait, %v", len(n), err)
 		}
-		w.ask()
+		w.request()
 		_, err := w.desk.Make(t.Context(), agent, destroy(106))
 		refused(err, "too-many-requests")
 	})
@@ -361,9 +361,9 @@ func TestRolesLifetimeBeginsOnTheDay(t *testing.T) {
 			in, valid time.Duration
 			want      string
 		}{{aDay, 2 * time.Hour, ""}, {aDay, 3 * time.Hour, string(gate.LifetimeTooLong)}, {-time.Second, 0, string(gate.Malformed)}} {
-			asked := destroy(105)
-			asked.In, asked.ValidFor = tt.in, tt.valid
-			_, err := w.desk.Make(t.Context(), agent, asked)
+			spec := destroy(105)
+			spec.In, spec.ValidFor = tt.in, tt.valid
+			_, err := w.desk.Make(t.Context(), agent, spec)
 			var no *request.RefusedError
 			if errors.As(err, &no); no == nil && (err != nil || tt.want != "") || no != nil && no.Reason != tt.want {
 				t.Errorf("in %s, valid for %s: got %v, want %q", tt.in, tt.valid, err, tt.want)
@@ -378,10 +378,10 @@ func TestWritOfWaitingRequestNeedsTheDesk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newLaterWorld(t)
-				r := w.askIn(30 * time.Hour)
-				w.hours(tended)
+				r := w.requestIn(30 * time.Hour)
+				w.passHours(tended)
 				time.Sleep(time.Until(r.NotBefore) - time.Minute)
-				w.use()
+				w.startAndStop()
 				time.Sleep(time.Hour)
 				h := w.history(r.Nonce)
 				raw, err := h.Envelope()
@@ -392,7 +392,7 @@ func TestWritOfWaitingRequestNeedsTheDesk(t *testing.T) {
 				if got := w.engine.Wait(t.Context(), r.Nonce); !strings.Contains(got.Detail, "was not checked") || w.host.Launched(r.Nonce) != 0 {
 					t.Fatalf("got %+v, want it left to the desk", got)
 				}
-				w.hours(3)
+				w.passHours(3)
 				w.wantKept(r.Nonce, "ci was started")
 			})
 		})
@@ -409,9 +409,9 @@ func TestClockSetForwardMakesNoWaitingRequest(t *testing.T) {
 				w.host.mu.Lock()
 				w.host.behind = aDay
 				w.host.mu.Unlock()
-				asked := destroy(105)
-				asked.In = 3 * aDay
-				_, err := w.desk.Make(t.Context(), agent, asked)
+				spec := destroy(105)
+				spec.In = 3 * aDay
+				_, err := w.desk.Make(t.Context(), agent, spec)
 				if no, ok := errors.AsType[*request.UnavailableError](err); !ok || !strings.Contains(no.Why, "time server") {
 					t.Errorf("got %v, want advice about the clock", err)
 				}

@@ -27,7 +27,7 @@ type Engine interface {
 
 // A Host shows targets.
 type Host interface {
-	request.Looker
+	request.TargetReader
 	Facts(ctx context.Context, target op.Target) (op.Facts, error)
 }
 

@@ -113,7 +113,7 @@ func (d *Desk) wish(ctx context.Context, epoch uint64, a Asked) (wish, error) {
 // look reads what the op's document has to expect of the target.
 func (d *Desk) look(ctx context.Context, w *wish) error {
 	meant := w.Seen
-	seen, err := request.Look(ctx, d.cfg.Host, w.Intent)
+	seen, err := request.ReadTarget(ctx, d.cfg.Host, w.Intent)
 	var no *request.RefusedError
 	switch {
 	case errors.As(err, &no):

@@ -16,7 +16,7 @@ import (
 // request.ErrNotFound, a *request.RefusedError or a *request.UnavailableError; any other is the
 // service's fault.
 type Desk interface {
-	Make(ctx context.Context, by request.Caller, a request.Asked) (request.Request, error)
+	Make(ctx context.Context, by request.Caller, a request.Spec) (request.Request, error)
 	Approve(ctx context.Context, by request.Caller, n op.Nonce, s request.Signature) (request.Request, error)
 	Withdraw(ctx context.Context, by request.Caller, n op.Nonce, reason string) (request.Request, error)
 	Keep(ctx context.Context, by request.Caller, guest op.Guest, reason string) (request.Request, error)

@@ -169,7 +169,7 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 	if p := route.CallerFrom(ctx).CheckRequester(); p != nil {
 		return nil, p
 	}
-	asked := request.Asked{
+	asked := request.Spec{
 		Intent: ops.IntentBody{Class: in.Body.Intent.Class, Target: ops.TargetBody(in.Body.Intent.Target), Params: in.Body.Intent.Params}.Op(),
 		Reason: in.Body.Reason, Role: in.Body.Role, Strict: in.Body.Strict, ShutDown: in.Body.ShutDown, AtOnce: in.Body.AtOnce,
 		SetAside: op.Nonce(in.Body.SetAside),

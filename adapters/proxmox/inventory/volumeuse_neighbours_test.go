@@ -42,7 +42,7 @@ func TestRequestsIgnoreChangesToOtherGuests(t *testing.T) {
 			if _, err := r.Host.Facts(ctx, in.Target); err != nil {
 				return op.Digest{}, err
 			}
-			if _, err := request.Look(ctx, r.Host, in); err != nil {
+			if _, err := request.ReadTarget(ctx, r.Host, in); err != nil {
 				return op.Digest{}, err
 			}
 			plan, err := r.Host.Plan(ctx, in)
@@ -82,7 +82,7 @@ func TestRequestsSkipNodesThatGoOffline(t *testing.T) {
 	}
 	r.Node("pve2", pvesim.NodeControl{Up: new(false)})
 	r.Node("pve1", pvesim.NodeControl{Quorate: new(true)})
-	seen, err := request.Look(ctx, r.Host, proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU))
+	seen, err := request.ReadTarget(ctx, r.Host, proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU))
 	if err != nil || !slices.Equal(seen.NotSeen, []string{"qemu/106 on node pve2"}) {
 		t.Errorf("got %q, %v; want guest 106 reported as not seen", seen.NotSeen, err)
 	}
@@ -99,7 +99,7 @@ func TestOwnerThatIsBeingCreatedAgainBlocksTheSearch(t *testing.T) {
 	}
 	r.Sim.DestroyGuest(106)
 	r.Neighbour(106, "pve1", pvesim.LXC, map[string]string{"lock": "create"})
-	if seen, err := request.Look(ctx, r.Host, proxmoxtest.DeletionOf("local-lvm:vm-106-disk-5")); err == nil || !strings.Contains(err.Error(), "locked (create)") {
+	if seen, err := request.ReadTarget(ctx, r.Host, proxmoxtest.DeletionOf("local-lvm:vm-106-disk-5")); err == nil || !strings.Contains(err.Error(), "locked (create)") {
 		t.Errorf("got users %q, %v; want an error about the lock", seen.Users, err)
 	}
 }

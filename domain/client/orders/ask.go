@@ -17,7 +17,7 @@ import (
 func (d *Desk) askPeople(ctx context.Context, w wish, o *client.Order, m client.Meaning, why string) error {
 	by := request.Caller{Name: w.by.Client, HostUser: w.by.user(), Tool: !w.by.Page}
 	cant := ""
-	_, err := d.cfg.Requests.Make(ctx, by, request.Asked{
+	_, err := d.cfg.Requests.Make(ctx, by, request.Spec{
 		Intent: o.Intent, Nonce: o.Nonce, AtGateway: true, Kept: w.kept != nil, Reason: reason(w, m, why),
 		Means: func(seen op.Observed) string {
 			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != op.MatchSame && seen.Digest != w.seen.Digest {

@@ -72,7 +72,7 @@ func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen
 	}
 	switch o := t.Order; {
 	case t.untried:
-		_, err = d.cfg.Requests.Make(ctx, request.Caller{Name: by.Client, HostUser: by.user(), Tool: true}, request.Asked{
+		_, err = d.cfg.Requests.Make(ctx, request.Caller{Name: by.Client, HostUser: by.user(), Tool: true}, request.Spec{
 			Intent: o.Intent, Nonce: o.Nonce, AtOnce: true,
 			Reason: fmt.Sprintf("%s removed this guest on %s, and needs its number for a new one", by.Client, date(g.MarkedAt)),
 			Means: func(now op.Observed) string {

@@ -67,7 +67,7 @@ type Host interface {
 
 // Requests ask people; a *request.Desk does.
 type Requests interface {
-	Make(ctx context.Context, by request.Caller, a request.Asked) (request.Request, error)
+	Make(ctx context.Context, by request.Caller, a request.Spec) (request.Request, error)
 	Get(ctx context.Context, by request.Caller, n op.Nonce) (request.Request, error)
 	RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Caller) error
 	Again(ctx context.Context, by request.Caller, n op.Nonce) error

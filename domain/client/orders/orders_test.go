@@ -42,7 +42,7 @@ type world struct {
 	protects string
 	takes    time.Duration // a look at the target
 	forbids  string
-	asked    map[op.Nonce]request.Asked
+	asked    map[op.Nonce]request.Spec
 	covers   error // nil: a standing order covers it
 	ordered  []standing.Asked
 	applied  map[op.Nonce]bool
@@ -53,7 +53,7 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	t.Helper()
 	w := &world{
-		t: t, store: storetest.NewFaulty(storetest.NewMemory(ledgerID)), asked: make(map[op.Nonce]request.Asked), applied: make(map[op.Nonce]bool),
+		t: t, store: storetest.NewFaulty(storetest.NewMemory(ledgerID)), asked: make(map[op.Nonce]request.Spec), applied: make(map[op.Nonce]bool),
 		covers: fmt.Errorf("%w: there is none", standing.ErrNotCovered),
 		guest:  op.Observed{Found: true, Node: "pve1", Type: op.QEMU, VMID: 911, Name: "web", SMBIOSUUID: "aaaa", Status: "stopped", NodeOnline: true, Quorate: true},
 	}
@@ -111,7 +111,7 @@ func (w *world) Order(_ context.Context, a standing.Asked) (job.Answer, error) {
 	return job.Answer{Outcome: job.InFlight, Nonce: a.Nonce}, nil
 }
 
-func (w *world) Make(_ context.Context, _ request.Caller, a request.Asked) (request.Request, error) {
+func (w *world) Make(_ context.Context, _ request.Caller, a request.Spec) (request.Request, error) {
 	time.Sleep(w.takes)
 	w.mu.Lock()
 	defer w.mu.Unlock()

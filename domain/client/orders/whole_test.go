@@ -452,7 +452,7 @@ func TestACrashRunsNoIntentionTwice(t *testing.T) {
 						s.approves(asked)
 						for range 10 {
 							_, _ = s.call(op.GuestDestroy)
-							_ = s.requests.Tend(t.Context())
+							_ = s.requests.Reconcile(t.Context())
 							time.Sleep(time.Minute)
 						}
 						if ran := len(s.Host.Launches()); ran != 1 {
@@ -501,7 +501,7 @@ func TestTaskLogOnlyGrows(t *testing.T) {
 		grows("approved by bob at ", "TASK ERROR: lock: the guest is locked (backup)")
 		s.Host.Change(105, func(g *op.Observed) { g.Lock = "" })
 		time.Sleep(time.Minute)
-		if err := s.requests.Tend(t.Context()); err != nil {
+		if err := s.requests.Reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := s.call(op.GuestDestroy); err != nil {

@@ -201,7 +201,7 @@ var mistakes = []mistake{
 	{
 		is:   "withdrawing a request does not keep its guest",
 		cost: "the command reports success, and a newer request destroys the guest",
-		in:   "request.keptByWithdrawing", change: alwaysTrue("hasWait"),
+		in:   "request.prepareKeep", change: alwaysTrue("hasWait"),
 		test: "TestWithdrawingAnyRequestOfAWaitKeepsTheGuest",
 	},
 

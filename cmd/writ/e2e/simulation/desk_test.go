@@ -18,7 +18,7 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 	s := p.sim
 	p.desk = must(request.NewDesk(request.Config{
 		Identity: cfg.Identity, Store: cfg.Store, Policies: p.book, Engine: p.engine, Host: h, Bin: true, Requests: openRequests{p},
-		Guests: p.guestsInCare, AliveAt: p.of.aliveAt, NoteAlive: func(now time.Time) { p.of.aliveAt = now },
+		Guests: p.guestsInCare, AliveAt: p.of.aliveAt, SaveAliveAt: func(now time.Time) { p.of.aliveAt = now },
 		Witness: func(ctx context.Context, stream string, revision uint64) error {
 			if s.requests.old {
 				return nil
@@ -37,8 +37,8 @@ func (p *process) serveRequests(ctx context.Context, cfg *engine.Config, h asked
 	}))
 	ctx = context.WithValue(ctx, callerKey{}, " to tend requests")
 	s.calls.Go(func() {
-		for p.Wait(ctx, request.TendEvery) == nil {
-			_ = p.desk.Tend(ctx)
+		for p.Wait(ctx, request.ReconcileEvery) == nil {
+			_ = p.desk.Reconcile(ctx)
 		}
 	})
 }

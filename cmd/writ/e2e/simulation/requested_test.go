@@ -253,7 +253,7 @@ func (r *requests) await(f func(context.Context)) {
 // ask requests the destruction of some guests, one after another.
 func (r *requests) ask(p *process) {
 	s, d := r.sim, &r.sim.rng
-	var all []request.Asked
+	var all []request.Spec
 	for _, vmid := range s.vmids {
 		if !d.per1000(350) {
 			continue
@@ -268,7 +268,7 @@ func (r *requests) ask(p *process) {
 		if !g.Protection && d.per1000(500) {
 			r.signFile(vmid)
 		}
-		a := request.Asked{Intent: destroyOf(g), Reason: "it is time", ValidFor: 4 * r.undo, ShutDown: g.Running && d.per1000(800), Nonce: op.NonceOf(p.draw())}
+		a := request.Spec{Intent: destroyOf(g), Reason: "it is time", ValidFor: 4 * r.undo, ShutDown: g.Running && d.per1000(800), Nonce: op.NonceOf(p.draw())}
 		if a.Intent.Target.Node = ""; d.per1000(150) {
 			a.ValidFor = r.undo / 4
 		}
@@ -286,7 +286,7 @@ func (r *requests) ask(p *process) {
 }
 
 // make makes a request, and repeats the call once if that fails.
-func (r *requests) make(ctx context.Context, p *process, by request.Caller, a request.Asked) {
+func (r *requests) make(ctx context.Context, p *process, by request.Caller, a request.Spec) {
 	began := r.sim.step
 	got, err := p.desk.Make(ctx, by, a)
 	if err != nil {
@@ -309,7 +309,7 @@ func (r *requests) empty(p *process) {
 	}
 	g := all[r.sim.rng.upTo(len(all))]
 	r.sim.tell("guest", g.Name, "is to be destroyed at once")
-	a := request.Asked{Intent: destroyOf(g), Reason: "the storage is full", AtOnce: true, Nonce: op.NonceOf(p.draw())}
+	a := request.Spec{Intent: destroyOf(g), Reason: "the storage is full", AtOnce: true, Nonce: op.NonceOf(p.draw())}
 	r.call(func(ctx context.Context) { r.make(ctx, p, boss, a) })
 }
 

@@ -32,7 +32,7 @@ func (r *requests) remove(p *process, vmid int) {
 		return
 	}
 	in := destroyOf(g)
-	asked := request.Asked{Intent: in, Reason: "the plan says so", ValidFor: 4 * r.undo, Nonce: op.NonceOf(p.draw())}
+	asked := request.Spec{Intent: in, Reason: "the plan says so", ValidFor: 4 * r.undo, Nonce: op.NonceOf(p.draw())}
 	s.tell("the tool removes guest", g.Name)
 	if s.rng.per1000(600) {
 		r.call(func(ctx context.Context) { r.make(ctx, p, tool, asked) })

@@ -171,7 +171,7 @@ func TestOnlyItsCallerRunsAnApprovedCall(t *testing.T) {
 	if a := w.service.engine.RunSignedJob(t.Context(), job.Submission{Intent: h.Order.Intent(), Envelope: writ, SubmittedBy: "alice@pve"}); a.Reason != gate.NotPermitted {
 		t.Errorf("the writ submitted as a file: got %+v", a)
 	}
-	if _, err := w.service.desk.Make(t.Context(), request.Caller{Name: "ci"}, request.Asked{Intent: h.Order.Intent(), Reason: "test"}); err == nil || !strings.Contains(err.Error(), "gateway") {
+	if _, err := w.service.desk.Make(t.Context(), request.Caller{Name: "ci"}, request.Spec{Intent: h.Order.Intent(), Reason: "test"}); err == nil || !strings.Contains(err.Error(), "gateway") {
 		t.Errorf("a request without the gateway: got %v", err)
 	}
 	w.sim.Revoke("/", "carol@pve")

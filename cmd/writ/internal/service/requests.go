@@ -28,7 +28,7 @@ func (s *Service) startDesk(ctx context.Context) error {
 		Guests: func(ctx context.Context) ([]string, error) {
 			return guests.New(s.guestsView, s.Store).Streams(ctx, clock.System{}.Now())
 		},
-		AliveAt: alive.last(), NoteAlive: alive.note, MaxPause: maxPause,
+		AliveAt: alive.last(), SaveAliveAt: alive.note, MaxPause: maxPause,
 		Bin:    s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
 		Frozen: s.frozen, Clock: clock.System{}, Draw: newClaim, Room: s.checkDiskSpace,
 		PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,
@@ -38,8 +38,8 @@ func (s *Service) startDesk(ctx context.Context) error {
 	}
 	ctx = s.untilClosed(ctx)
 	s.running.Go(func() {
-		for (clock.System{}).Wait(ctx, request.TendEvery) == nil {
-			if err := s.desk.Tend(ctx); err != nil && ctx.Err() == nil {
+		for (clock.System{}).Wait(ctx, request.ReconcileEvery) == nil {
+			if err := s.desk.Reconcile(ctx); err != nil && ctx.Err() == nil {
 				s.opts.Log.Warn("can't update a request, retrying", "err", err)
 			}
 		}

@@ -71,8 +71,8 @@ func oneSignerSimulated(t *testing.T, o pvesim.Options, environ ...string) (c *c
 	return c, bob, sim
 }
 
-func destroy105() request.Asked {
-	return request.Asked{
+func destroy105() request.Spec {
+	return request.Spec{
 		Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}}, Reason: "no longer needed",
 	}
 }

@@ -36,7 +36,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 			in.Target.Node = found.Node // the operation follows a guest that migrates
 		}
 	}
-	seen, err := request.Look(ctx, onHost, in)
+	seen, err := request.ReadTarget(ctx, onHost, in)
 	var no *request.RefusedError
 	switch {
 	case errors.As(err, &no):

@@ -53,7 +53,7 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 	if err := d.Intent().Check(); err != nil {
 		return nil, a.explainMalformed(f, &signedop.MalformedError{Field: field(err), Why: why(err)})
 	}
-	seen, err := request.Look(ctx, pve, d.Intent())
+	seen, err := request.ReadTarget(ctx, pve, d.Intent())
 	var cannot *request.RefusedError
 	switch {
 	case errors.Is(err, host.ErrNoExecutor):

@@ -86,7 +86,7 @@ func (a *app) plan(ctx context.Context, from pvehost.Flags, in op.Intent) error 
 		return err
 	}
 	if slices.ContainsFunc(p.Obstacles, op.ObstacleOn(op.FieldProtection)) {
-		seen, err := request.Look(ctx, host, in)
+		seen, err := request.ReadTarget(ctx, host, in)
 		if err != nil {
 			return err
 		}

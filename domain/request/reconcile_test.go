@@ -43,14 +43,14 @@ func TestRequestEndsWithItsOp(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				r := w.ask()
-				w.tend(t)
+				r := w.request()
+				w.reconcile(t)
 				x.do(t, w, r)
 				for range 10 {
-					time.Sleep(request.TendEvery)
-					w.tend(t)
+					time.Sleep(request.ReconcileEvery)
+					w.reconcile(t)
 				}
-				if got := w.agree(t, r.Nonce); got != x.want {
+				if got := w.wantSameEnd(t, r.Nonce); got != x.want {
 					t.Errorf("the request is %s", got)
 				}
 			})
@@ -68,7 +68,7 @@ func TestApprovedOpIsRetriedAfterTemporaryFailure(t *testing.T) {
 		{"the host answers again", func(_ *testing.T, w *world, _ request.Request) { w.host.busy(nil) }, request.StateSubmitted, 1},
 		{"the service restarts", func(_ *testing.T, w *world, _ request.Request) {
 			w.host.busy(nil)
-			w.dies()
+			w.restart()
 		}, request.StateSubmitted, 1},
 		{"it is withdrawn", func(t *testing.T, w *world, r request.Request) {
 			if _, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "too late for me"); err != nil {
@@ -81,7 +81,7 @@ func TestApprovedOpIsRetriedAfterTemporaryFailure(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				r := w.ask()
+				r := w.request()
 				w.host.busy(errors.New("596 Connection timed out"))
 				for _, who := range []string{"alice", "bob"} {
 					if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer(who))); err != nil {
@@ -89,7 +89,7 @@ func TestApprovedOpIsRetriedAfterTemporaryFailure(t *testing.T) {
 					}
 				}
 				time.Sleep(time.Minute)
-				w.tend(t)
+				w.reconcile(t)
 				time.Sleep(time.Minute)
 				got, err := w.desk.Get(t.Context(), desk, r.Nonce)
 				if err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "tried again") || !strings.Contains(got.Why, "596") {
@@ -99,7 +99,7 @@ func TestApprovedOpIsRetriedAfterTemporaryFailure(t *testing.T) {
 					t.Errorf("got %d attempts, want 2", n)
 				}
 				c.meanwhile(t, w, r)
-				if got := w.agree(t, r.Nonce); got != c.want || w.host.Launched(r.Nonce) != c.died {
+				if got := w.wantSameEnd(t, r.Nonce); got != c.want || w.host.Launched(r.Nonce) != c.died {
 					t.Errorf("got %s, and the guest died %d times, want %s and %d", got, w.host.Launched(r.Nonce), c.want, c.died)
 				}
 			})
@@ -111,7 +111,7 @@ func TestApprovedOpIsRetriedAfterTemporaryFailure(t *testing.T) {
 func TestRequestOfAStartedOpDoesNotExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := w.ask()
+		r := w.request()
 		if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("alice"))); err != nil {
 			t.Fatal(err)
 		}
@@ -127,14 +127,14 @@ func TestRequestOfAStartedOpDoesNotExpire(t *testing.T) {
 		if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob"))); err == nil {
 			t.Fatal("it was cut off, and says nothing of it")
 		}
-		w.dies()
+		w.restart()
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if o := w.op(r.Nonce); o.State != op.StateFailedClean {
 			t.Fatalf("the op is %s", o.State)
 		}
 		time.Sleep(time.Until(r.ExpiresAt))
-		w.tend(t)
+		w.reconcile(t)
 		if h := w.history(r.Nonce); h.State != request.StateSubmitted {
 			t.Errorf("the request is %s, though an attempt of it is on record", h.State)
 		}
@@ -149,7 +149,7 @@ func TestRequestEndsWhileAFenceStands(t *testing.T) {
 				w := newWorld(t)
 				w.host.fences = true
 				w.host.Lossy.Store(true)
-				r := w.approveBoth(w.ask())
+				r := w.approveBoth(w.request())
 				time.Sleep(time.Minute)
 				if !withdrawn {
 					time.Sleep(time.Until(r.ExpiresAt))
@@ -168,7 +168,7 @@ func TestRequestEndsWhileAFenceStands(t *testing.T) {
 					}
 					return
 				}
-				w.tend(t)
+				w.reconcile(t)
 				time.Sleep(time.Hour)
 				if o, h := w.op(r.Nonce), w.history(r.Nonce); h.State != request.StateSubmitted || o.Released == nil || !o.Released.Lifted {
 					t.Errorf("the request is %s, and its op is %s with the fence released as %+v; want it lifted", h.State, o.State, o.Released)
@@ -182,10 +182,10 @@ func TestRequestEndsWhileAFenceStands(t *testing.T) {
 func TestLastTwoApprovalsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r := w.ask()
-		w.tend(t)
+		r := w.request()
+		w.reconcile(t)
 		hold, calls := make(chan struct{}), 0
-		w.asked = func() {
+		w.onPolicyRead = func() {
 			if calls++; calls == 2 { // to count what is on record with hers
 				<-hold
 			}
@@ -199,8 +199,8 @@ func TestLastTwoApprovalsAtOnce(t *testing.T) {
 		close(hold)
 		synctest.Wait()
 		w.host.lose(nil)
-		w.tend(t)
-		if got := w.agree(t, r.Nonce); got != request.StateSubmitted {
+		w.reconcile(t)
+		if got := w.wantSameEnd(t, r.Nonce); got != request.StateSubmitted {
 			t.Errorf("enough have signed, and the request is %s", got)
 		}
 	})
@@ -210,14 +210,14 @@ func TestLastTwoApprovalsAtOnce(t *testing.T) {
 func TestRequestOfADelayedLeaderExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.tend(t)
+		w.reconcile(t)
 		late := requesttest.NewStory(t, w.memory, op.NonceOf(w.draw())).At(time.Now())
 		late.Made("agent", "agent")
 		if page, err := w.desk.List(t.Context(), agent, request.Query{}); err != nil || len(page.Requests) != 1 {
 			t.Fatalf("got %+v, %v", page, err)
 		}
 		time.Sleep(2 * time.Hour)
-		w.tend(t)
+		w.reconcile(t)
 		if got := w.history(late.Nonce).State; got != request.StateExpired {
 			t.Errorf("the request is %s", got)
 		}

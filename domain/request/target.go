@@ -9,16 +9,16 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Looker reads targets.
-type Looker interface {
+// A TargetReader reads targets.
+type TargetReader interface {
 	Executors() map[op.Class]host.Executor
 	// LacksIdentity returns why an order can't be bound to this very target, and what to do; empty if it can.
 	LacksIdentity(ctx context.Context, in op.Intent, seen op.Observed) string
 }
 
-// Look reads the target of a new order on the node that the intent names. It returns a *RefusedError if this can't be
+// ReadTarget reads the target of a new order on the node that the intent names. It returns a *RefusedError if this can't be
 // ordered, and host.ErrNoExecutor if the host can't do it. After any other error, the target is unknown.
-func Look(ctx context.Context, at Looker, in op.Intent) (op.Observed, error) {
+func ReadTarget(ctx context.Context, at TargetReader, in op.Intent) (op.Observed, error) {
 	seen, err := observe(ctx, at, in)
 	switch {
 	case err != nil:
@@ -38,7 +38,7 @@ func Look(ctx context.Context, at Looker, in op.Intent) (op.Observed, error) {
 	return seen, nil
 }
 
-func observe(ctx context.Context, at Looker, in op.Intent) (op.Observed, error) {
+func observe(ctx context.Context, at TargetReader, in op.Intent) (op.Observed, error) {
 	x := at.Executors()[in.Class]
 	if x == nil {
 		return op.Observed{}, refused(reasonNoExecutor, "", "class %s: nothing here carries it out", in.Class)
@@ -62,8 +62,9 @@ func findNode(ctx context.Context, host Host, g op.Guest, named string) (string,
 	return found.Node, nil
 }
 
-// awayOr returns the error for the caller after the host was read: refusals are permanent, everything else is temporary.
-func awayOr(err error) error {
+// refusedOrUnavailable returns the error for the caller after the host was read: refusals are permanent, everything else is
+// temporary.
+func refusedOrUnavailable(err error) error {
 	var no *RefusedError
 	switch {
 	case errors.As(err, &no):

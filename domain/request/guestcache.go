@@ -13,10 +13,9 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A follower is what a desk remembers of a guest that waits, to know when to take it up. The guest's stream decides what happens
-// then.
-type follower struct {
-	turn chan struct{} // holds one element while the guest is advanced
+// A guestEntry tells the desk when to advance a guest that waits. The guest's stream decides what happens then.
+type guestEntry struct {
+	lock chan struct{} // holds one element while the guest is advanced
 
 	next   time.Time // when it is taken up; zero: only if it is woken
 	woken  bool
@@ -25,66 +24,69 @@ type follower struct {
 	vmid   int    // 0 while it needn't be watched
 	volume bool
 
-	wanted   bool // see bin.Look
-	seenAt   time.Time
-	backup   *bin.Backup
-	failures int
-	retryAt  time.Time // the host isn't asked earlier
+	readWanted bool // see bin.Look
+	seenAt     time.Time
+	backup     *bin.Backup
+	failures   int
+	retryAt    time.Time // the host isn't asked earlier
 
-	protecting op.Nonce // the last op that was to protect its backup
+	protectOp op.Nonce // the last op that was to protect its backup
 
-	keep   *bin.Kept // that may not be on record
-	keepOf op.Nonce  // the order that it ends
+	// pendingKeep is a keep that has failed, or may not be on record. It can only prevent a destroy.
+	pendingKeep   *bin.Kept
+	pendingKeepOf op.Nonce // the order that it ends
 
 	witnessed uint64 // the revision that the host's register has
 	witnessAt time.Time
 }
 
-// rest notes a step that waits.
-func (f *follower) rest(g bin.Guest, s bin.Step) {
-	f.next, f.why = s.At, s.Why
-	f.watch(g)
+// schedule sets when a guest is advanced after a step that waits.
+func (entry *guestEntry) schedule(g bin.Guest, s bin.Step) {
+	entry.next, entry.why = s.At, s.Why
+	entry.updateWatch(g)
 	if g.State != bin.StateDue && g.State != bin.StateDestroying {
-		f.failures, f.retryAt = 0, time.Time{}
+		entry.failures, entry.retryAt = 0, time.Time{}
 	}
 	if !g.State.Active() || g.State == bin.StateEntering {
-		f.backup = nil
+		entry.backup = nil
 	}
 }
 
-// watch notes whether the host's lists matter for a guest.
-func (f *follower) watch(g bin.Guest) {
-	if f.vmid = 0; g.State.Active() && !f.next.IsZero() {
-		f.vmid, f.volume = g.Order.Target.Owner(), g.Order.Target.Guest == nil
+// updateWatch sets whether the host's lists matter for a guest.
+func (entry *guestEntry) updateWatch(g bin.Guest) {
+	if entry.vmid = 0; g.State.Active() && !entry.next.IsZero() {
+		entry.vmid, entry.volume = g.Order.Target.Owner(), g.Order.Target.Guest == nil
 	}
 }
 
-// follow changes what the desk remembers of a guest. It takes a new guest up with the next Tend.
-func (d *Desk) follow(stream string, change func(*follower)) {
+// editGuestEntry changes a guest's cache entry. It takes a new guest up with the next Reconcile.
+func (d *Desk) editGuestEntry(stream string, change func(*guestEntry)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.followers[stream] == nil {
-		d.followers[stream] = &follower{turn: make(chan struct{}, 1), woken: true}
+	if d.guestCache[stream] == nil {
+		d.guestCache[stream] = &guestEntry{lock: make(chan struct{}, 1), woken: true}
 	}
-	change(d.followers[stream])
+	change(d.guestCache[stream])
 }
 
-// following returns what the desk remembers of a guest; zero if there is nothing.
-func (d *Desk) following(stream string) follower {
+// cachedGuest returns a guest's cache entry; zero if there is none.
+func (d *Desk) cachedGuest(stream string) guestEntry {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if f := d.followers[stream]; f != nil {
-		return *f
+	if entry := d.guestCache[stream]; entry != nil {
+		return *entry
 	}
-	return follower{}
+	return guestEntry{}
 }
 
-// wake makes the next Tend take a guest up.
-func (d *Desk) wake(stream string) { d.follow(stream, func(f *follower) { f.woken = true }) }
+// wake makes the next Reconcile take a guest up.
+func (d *Desk) wake(stream string) {
+	d.editGuestEntry(stream, func(entry *guestEntry) { entry.woken = true })
+}
 
 // Refresh looks at a guest that waits, and records what has become of it. It doesn't release the guest's order.
 func (d *Desk) Refresh(ctx context.Context, vmid int) error {
-	epoch, err := d.leads()
+	epoch, err := d.leaderEpoch()
 	if err == nil {
 		_, err = d.advance(ctx, epoch, bin.GuestStream(vmid), refresh)
 	}
@@ -103,32 +105,32 @@ const (
 // backOff pauses a guest that can't move on, but not beyond a time, if that is still ahead.
 func (a *advance) backOff(why string, by time.Time) {
 	now := a.cfg.Clock.Now()
-	a.follow(a.guest.Stream, func(f *follower) {
+	a.editGuestEntry(a.guest.Stream, func(entry *guestEntry) {
 		longest := lastPause
 		if a.look.Survey != nil && len(a.look.Survey.Obstacles) > 0 {
-			longest, f.failures = lastSurveyPause, max(f.failures+1, surveyPauses)
+			longest, entry.failures = lastSurveyPause, max(entry.failures+1, surveyPauses)
 		}
-		if f.retryAt = now.Add(min(longest, firstPause<<min(f.failures, 16))); by.After(now) && by.Before(f.retryAt) {
-			f.retryAt = by
+		if entry.retryAt = now.Add(min(longest, firstPause<<min(entry.failures, 16))); by.After(now) && by.Before(entry.retryAt) {
+			entry.retryAt = by
 		}
-		f.failures, f.next, f.why = f.failures+1, f.retryAt, why
-		f.watch(a.guest)
+		entry.failures, entry.next, entry.why = entry.failures+1, entry.retryAt, why
+		entry.updateWatch(a.guest)
 	})
 }
 
-// nextRoutineRead returns when a routine read may be made. If that is now, it returns zero, and counts the read. Guests that were
+// reserveRoutineRead returns when a routine read may be made. If that is now, it returns zero, and counts the read. Guests that were
 // removed together would otherwise be checked in one burst every day.
-func (d *Desk) nextRoutineRead(now time.Time) time.Time {
+func (d *Desk) reserveRoutineRead(now time.Time) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if now.Before(d.watch.routineAt) {
 		return d.watch.routineAt
 	}
-	d.watch.routineAt = now.Add(min(10*time.Minute, 20*time.Hour/time.Duration(max(1, len(d.followers)))))
+	d.watch.routineAt = now.Add(min(10*time.Minute, 20*time.Hour/time.Duration(max(1, len(d.guestCache)))))
 	return time.Time{}
 }
 
-// A watch is what a desk remembers of all guests in one term.
+// A watch is the cached state of all guests in one term.
 type watch struct {
 	epoch     uint64 // of the term whose guests were listed
 	routineAt time.Time
@@ -141,16 +143,16 @@ type watch struct {
 	outage  bin.Outage
 }
 
-// tendGuests takes up the guests whose time has come.
-func (d *Desk) tendGuests(ctx context.Context, epoch, policy uint64) error {
+// reconcileGuests takes up the guests whose time has come.
+func (d *Desk) reconcileGuests(ctx context.Context, epoch, policy uint64) error {
 	errs := []error{d.listGuests(ctx, epoch)}
 	d.watchHost(ctx)
-	for _, stream := range d.dueGuests(policy) {
+	for _, stream := range d.takeDueGuests(policy) {
 		if ctx.Err() != nil {
 			break
 		}
-		said := d.following(stream).why
-		if _, err := d.advance(ctx, epoch, stream, onTime); err != nil && err.Error() != said {
+		reported := d.cachedGuest(stream).why
+		if _, err := d.advance(ctx, epoch, stream, onTime); err != nil && err.Error() != reported {
 			errs = append(errs, fmt.Errorf("%s: %w", stream, err))
 		}
 	}
@@ -165,7 +167,7 @@ func (d *Desk) listGuests(ctx context.Context, epoch uint64) error {
 	if listed {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, countTime)
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	streams, err := d.cfg.Guests(ctx)
 	if err != nil {
@@ -180,22 +182,22 @@ func (d *Desk) listGuests(ctx context.Context, epoch uint64) error {
 	return nil
 }
 
-// dueGuests returns the guests to take up now. A new policy can move every day.
-func (d *Desk) dueGuests(policy uint64) []string {
+// takeDueGuests returns the guests to advance now, and marks them as seen under the policy. A new policy can move every day.
+func (d *Desk) takeDueGuests(policy uint64) []string {
 	now := d.cfg.Clock.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	reached := func(t time.Time) bool { return !t.IsZero() && !now.Before(t) }
 	var due []string
-	for stream, f := range d.followers {
-		if f.woken || reached(f.next) || reached(f.witnessAt) || f.policy != policy && !f.next.IsZero() {
-			f.policy = policy
+	for stream, entry := range d.guestCache {
+		if entry.woken || reached(entry.next) || reached(entry.witnessAt) || entry.policy != policy && !entry.next.IsZero() {
+			entry.policy = policy
 			due = append(due, stream)
 		}
 	}
 	// The longest wait comes first, so that each guest gets its turn for a routine read.
 	slices.SortFunc(due, func(a, b string) int {
-		return cmp.Or(d.followers[a].seenAt.Compare(d.followers[b].seenAt), cmp.Compare(a, b))
+		return cmp.Or(d.guestCache[a].seenAt.Compare(d.guestCache[b].seenAt), cmp.Compare(a, b))
 	})
 	return due
 }
@@ -208,7 +210,7 @@ const watchEvery = time.Minute
 func (d *Desk) watchHost(ctx context.Context) {
 	now := d.cfg.Clock.Now()
 	d.mu.Lock()
-	due := now.Sub(d.watch.listedAt).Abs() >= watchEvery && slices.ContainsFunc(slices.Collect(maps.Values(d.followers)), func(f *follower) bool { return f.vmid != 0 })
+	due := now.Sub(d.watch.listedAt).Abs() >= watchEvery && slices.ContainsFunc(slices.Collect(maps.Values(d.guestCache)), func(entry *guestEntry) bool { return entry.vmid != 0 })
 	if due {
 		d.watch.listedAt = now
 	}
@@ -216,22 +218,22 @@ func (d *Desk) watchHost(ctx context.Context) {
 	if !due {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	starts, _ := d.cfg.Host.FollowStarts(ctx) // of the nodes that have answered
 	running, err := d.cfg.Host.Running(ctx)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, f := range d.followers {
-		if f.vmid == 0 {
+	for _, entry := range d.guestCache {
+		if entry.vmid == 0 {
 			continue
 		}
 		// Only news counts. Otherwise a guest that the list lacks would be read every minute.
-		is, there := running[f.vmid]
-		was, known := d.watch.running[f.vmid]
+		is, there := running[entry.vmid]
+		was, known := d.watch.running[entry.vmid]
 		changed := is != was || !there && (known || d.watch.running == nil)
-		if starts[f.vmid].After(d.watch.starts[f.vmid]) || err == nil && changed && !f.volume {
-			f.wanted, f.woken, f.retryAt = true, true, time.Time{}
+		if starts[entry.vmid].After(d.watch.starts[entry.vmid]) || err == nil && changed && !entry.volume {
+			entry.readWanted, entry.woken, entry.retryAt = true, true, time.Time{}
 		}
 	}
 	if d.watch.starts == nil {
@@ -242,18 +244,18 @@ func (d *Desk) watchHost(ctx context.Context) {
 	}
 }
 
-// settled is how long after an outage the service counts as back. A crash before that makes it one long outage.
-const settled = 10 * time.Minute
+// stableAfter is how long after an outage the service counts as back. A crash before that makes it one long outage.
+const stableAfter = 10 * time.Minute
 
-// noteDown notes that people can't keep guests now, although this process leads.
-func (d *Desk) noteDown() {
+// markDown starts an outage: people can't keep guests now, although this process leads.
+func (d *Desk) markDown() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.watch.term = 0
 }
 
-// lastOutage notes that this process works, and returns the last time in which it didn't. The caller has just read the ledger.
-func (d *Desk) lastOutage() bin.Outage {
+// heartbeat saves that this process works, and returns the last time in which it didn't. The caller has just read the ledger.
+func (d *Desk) heartbeat() bin.Outage {
 	now, term := d.cfg.Clock.Now().Round(0), d.cfg.Engine.Leadership() // the wall clock also counts while the machine sleeps
 	d.mu.Lock()
 	w := &d.watch
@@ -262,16 +264,16 @@ func (d *Desk) lastOutage() bin.Outage {
 	} else {
 		if w.term != term.Epoch || d.cfg.MaxPause > 0 && now.Sub(w.aliveAt) > d.cfg.MaxPause {
 			w.outage = bin.Outage{From: w.aliveAt, Until: now}
-			for _, f := range d.followers {
-				f.woken = f.woken || !f.next.IsZero()
+			for _, entry := range d.guestCache {
+				entry.woken = entry.woken || !entry.next.IsZero()
 			}
 		}
 		w.term, w.aliveAt = term.Epoch, now
 	}
 	outage, works := w.outage, w.term != 0
 	d.mu.Unlock()
-	if works && d.cfg.NoteAlive != nil && now.Sub(outage.Until) > settled {
-		d.cfg.NoteAlive(now)
+	if works && d.cfg.SaveAliveAt != nil && now.Sub(outage.Until) > stableAfter {
+		d.cfg.SaveAliveAt(now)
 	}
 	return outage
 }

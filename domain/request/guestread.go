@@ -50,14 +50,14 @@ func termsOf(p *gate.Policy, doc signedop.Document, facts op.Facts, left time.Du
 // read looks at the guest. That takes a few requests, however large the cluster is.
 func (a *advance) read(ctx context.Context) (err error) {
 	g := a.guest
-	a.follow(g.Stream, func(f *follower) { f.wanted = false }) // before the look, so that no later wish is lost
+	a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = false }) // before the read, so that a later call for one isn't lost
 	defer func() {
 		if err != nil {
-			a.follow(g.Stream, func(f *follower) { f.wanted = f.wanted || a.look.Wanted })
+			a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = entry.readWanted || a.look.Wanted })
 			err = unavailable("can't look at %s: %v", g.Name(), err)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 	seen := &bin.Seen{At: a.cfg.Clock.Now().UTC()}
 	ctx = a.cfg.Host.ReadOnce(ctx) // after seen.At: the next check for starts begins there, so no answer may be older
@@ -77,7 +77,7 @@ func (a *advance) read(ctx context.Context) (err error) {
 		}
 	}
 	a.look.Guest, a.look.Survey = seen, nil
-	a.follow(g.Stream, func(f *follower) { f.seenAt = seen.At })
+	a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.seenAt = seen.At })
 	return nil
 }
 
@@ -92,7 +92,7 @@ func (a *advance) readGuest(ctx context.Context) (seen op.Observed, err error) {
 		return a.cfg.Host.ReadGuest(ctx, target)
 	}
 	// An op that marks or unmarks the guest outlives its caller's timeout, and a crash of the leader.
-	idle, cancel := context.WithTimeout(ctx, lookNowTime)
+	idle, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	if busy := a.cfg.Engine.WhileIdle(idle, op.Intent{Target: target}, func() { seen, err = a.cfg.Host.ReadGuest(idle, target) }); busy != nil || err != nil {
 		return seen, cmp.Or(busy, err)
@@ -183,7 +183,7 @@ func (d *Desk) loadStay(ctx context.Context, h History) (bin.Stay, error) {
 // survey looks at the order's target as the engine will.
 func (a *advance) survey(ctx context.Context) error {
 	ctx = host.ShareSurveys(ctx, batchBegan(ctx, a.request))
-	seen, obstacles, err := a.observeFor(ctx, a.request.Order, lookTime)
+	seen, obstacles, err := a.observeFor(ctx, a.request.Order, hostTimeout)
 	if err != nil {
 		return unavailable("its day has come, but %s can't be looked at: %v", a.guest.Name(), err)
 	}
@@ -197,27 +197,27 @@ func (a *advance) missingFiles(ctx context.Context) []string {
 	if a.look.Guest == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	missing, _ := a.cfg.Host.MissingFiles(ctx, targetOf(a.look.Guest.Observed)) // the guest is kept all the same
 	return journal.FitLines(missing)
 }
 
-// readBriefly reads the guest that has the VMID of a target now, for a person who is waiting.
-func (d *Desk) readBriefly(ctx context.Context, t op.Target) (op.Observed, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+// readGuestBriefly reads the guest that has the VMID of a target now, for a person who is waiting.
+func (d *Desk) readGuestBriefly(ctx context.Context, t op.Target) (op.Observed, error) {
+	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	return d.cfg.Host.ReadGuest(ctx, t)
 }
 
-// isGoneAtKeep looks at a kept guest or volume that has no marks, and notes a guest's identity. It is also kept while the host is
+// isGoneAtKeep looks at a kept guest or volume that has no marks, and sets a guest's identity. It is also kept while the host is
 // away, so [bin.Next] doesn't depend on this look.
 func (a *advance) isGoneAtKeep(ctx context.Context, e *bin.MarksRemoved) bool {
 	if a.guest.Order.Target.Guest == nil {
-		seen, _, err := a.observeFor(ctx, a.request.Order, lookNowTime)
+		seen, _, err := a.observeFor(ctx, a.request.Order, shortHostTimeout)
 		return err == nil && !seen.Found && seen.NodeOnline
 	}
-	seen, err := a.readBriefly(ctx, a.guest.Order.Target)
+	seen, err := a.readGuestBriefly(ctx, a.guest.Order.Target)
 	e.Identity = bin.IdentityOf(seen)
 	return err == nil && !seen.Found
 }

@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	// lookNowTime limits how long a reader waits for the host.
-	lookNowTime = 10 * time.Second
-	// lookRest is how long obstacles are reused, as a multiple of the time that it took to find them. Pages poll, and
+	// shortHostTimeout limits how long a reader waits for the host.
+	shortHostTimeout = 10 * time.Second
+	// obstacleCacheFactor is how long obstacles are reused, as a multiple of the time that it took to find them. Pages poll, and
 	// a look can read every guest of a cluster.
-	lookRest = 10
-	// maxLooked limits the remembered looks.
-	maxLooked = 1000
+	obstacleCacheFactor = 10
+	// maxCachedObstacles limits the size of the cache.
+	maxCachedObstacles = 1000
 )
 
-// A lookNow holds the obstacles that were found last.
-type lookNow struct {
+// A cachedObstacles holds the obstacles that were found last.
+type cachedObstacles struct {
 	until time.Time
 	found []string
 }
@@ -32,14 +32,14 @@ type lookNow struct {
 func (d *Desk) Obstacles(ctx context.Context, r Request) []string {
 	began := d.cfg.Clock.Now()
 	d.mu.Lock()
-	last, known := d.lookedNow[r.Nonce]
+	last, known := d.obstacleCache[r.Nonce]
 	d.mu.Unlock()
 	if known && began.Before(last.until) {
 		return last.found
 	}
-	look, done := d.reviewing(ctx, r)
+	look, done := d.joinReview(ctx, r)
 	defer done()
-	found := d.lookNow(look, r.Document)
+	found := d.findObstacles(look, r.Document)
 	if r.After != "" {
 		found = without(found, op.FieldStatus)
 	}
@@ -56,14 +56,14 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) []string {
 	ended := d.cfg.Clock.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.lookedNow) >= maxLooked {
-		clear(d.lookedNow)
+	if len(d.obstacleCache) >= maxCachedObstacles {
+		clear(d.obstacleCache)
 	}
-	d.lookedNow[r.Nonce] = lookNow{ended.Add(lookRest * ended.Sub(began)), found}
+	d.obstacleCache[r.Nonce] = cachedObstacles{ended.Add(obstacleCacheFactor * ended.Sub(began)), found}
 	return found
 }
 
-func (d *Desk) lookNow(ctx context.Context, document []byte) []string {
+func (d *Desk) findObstacles(ctx context.Context, document []byte) []string {
 	raw, err := signedop.Assemble(document)
 	if err != nil {
 		return nil // impossible: the history was checked
@@ -72,10 +72,10 @@ func (d *Desk) lookNow(ctx context.Context, document []byte) []string {
 	if err != nil {
 		return nil // as above
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookNowTime)
+	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	doc := u.UnverifiedDocument()
-	_, found, err := d.observeFor(ctx, doc, lookNowTime)
+	_, found, err := d.observeFor(ctx, doc, shortHostTimeout)
 	if err != nil {
 		return []string{fmt.Sprintf("unknown: the target can't be looked at: %v", err)}
 	}
@@ -91,8 +91,8 @@ func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience t
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	select {
-	case d.looks <- struct{}{}:
-		defer func() { <-d.looks }()
+	case d.hostSlots <- struct{}{}:
+		defer func() { <-d.hostSlots }()
 	case <-ctx.Done():
 		return op.Observed{}, nil, errors.New("the service is busy with other looks at the host; ask again")
 	}
@@ -103,9 +103,9 @@ func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience t
 	return seen, host.Unmet(doc.Intent(), doc, seen), nil
 }
 
-// runEnded returns the op that ended the run of the guest for which a request was made; empty if there is none. It can
+// opThatEndedRun returns the op that ended the run of the guest for which a request was made; empty if there is none. It can
 // miss a very recent one, unlike the check right before the launch.
-func (d *Desk) runEnded(ctx context.Context, h History) string {
+func (d *Desk) opThatEndedRun(ctx context.Context, h History) string {
 	run := h.Order.Expect.Run
 	if run == nil {
 		return ""

@@ -17,38 +17,38 @@ import (
 // of the first (After). Each has its own document, approvals and op.
 
 const (
-	// stopPause is how often an approved op looks whether its guest has been stopped.
-	stopPause = 5 * time.Second
-	// recordBoth is how long the shutdown may be missing on record. If the service crashes before it records that, the other
-	// request can't run, and is withdrawn.
-	recordBoth = time.Minute
-	neverStops = "writ was interrupted before it could request the guest's shutdown: make a new request"
+	// shutdownPollInterval is how often an approved op looks whether its guest has been stopped.
+	shutdownPollInterval = 5 * time.Second
+	// shutdownRecordTimeout is how long the shutdown may be missing on record. If the service crashes before it records that, the
+	// other request can't run, and is withdrawn.
+	shutdownRecordTimeout = time.Minute
+	shutdownNotRecorded   = "writ was interrupted before it could request the guest's shutdown: make a new request"
 )
 
-// makeWithStop makes a request for an op, and one for the shutdown that it needs. If the guest is stopped already, it only
+// buildWithShutdown makes a request for an op, and one for the shutdown that it needs. If the guest is stopped already, it only
 // makes the first.
-func (d *Desk) makeWithStop(ctx context.Context, epoch uint64, n op.Nonce, by Caller, a Asked) (*Made, *Made, error) {
-	if a.Intent.Class.Known() && !a.Intent.About().Requires(class.Stopped) {
-		return nil, nil, refused(reasonMalformed, "shut_down", "%s needs no stopped guest: leave it out", a.Intent.Class)
+func (d *Desk) buildWithShutdown(ctx context.Context, epoch uint64, n op.Nonce, by Caller, spec Spec) (*Made, *Made, error) {
+	if spec.Intent.Class.Known() && !spec.Intent.About().Requires(class.Stopped) {
+		return nil, nil, refused(reasonMalformed, "shut_down", "%s needs no stopped guest: leave it out", spec.Intent.Class)
 	}
-	stop := Asked{
+	stop := Spec{
 		Intent: op.Intent{
-			Class: op.GuestShutdown, Target: a.Intent.Target.Clone(),
-			Params: op.Params{ForceStop: a.Intent.Params.ForceStop, Timeout: a.Intent.Params.Timeout},
+			Class: op.GuestShutdown, Target: spec.Intent.Target.Clone(),
+			Params: op.Params{ForceStop: spec.Intent.Params.ForceStop, Timeout: spec.Intent.Params.Timeout},
 		},
-		Reason: a.Reason, ValidFor: a.ValidFor, Strict: a.Strict, Means: a.Means,
+		Reason: spec.Reason, ValidFor: spec.ValidFor, Strict: spec.Strict, Means: spec.Means,
 	}
-	a.Intent.Params.ForceStop, a.Intent.Params.Timeout = nil, nil
-	first, stopped, err := d.make(ctx, epoch, op.NonceOf(d.cfg.Draw()), by, stop)
+	spec.Intent.Params.ForceStop, spec.Intent.Params.Timeout = nil, nil
+	first, stopped, err := d.buildRequest(ctx, epoch, op.NonceOf(d.cfg.Draw()), by, stop)
 	if err != nil {
 		return nil, nil, err
 	}
 	if stopped {
-		made, _, err := d.make(ctx, epoch, n, by, a)
+		made, _, err := d.buildRequest(ctx, epoch, n, by, spec)
 		return made, nil, err
 	}
-	a.after = first.Nonce
-	made, _, err := d.make(ctx, epoch, n, by, a)
+	spec.after = first.Nonce
+	made, _, err := d.buildRequest(ctx, epoch, n, by, spec)
 	return made, first, err
 }
 
@@ -57,9 +57,9 @@ func without(obstacles []string, fields ...string) []string {
 	return slices.DeleteFunc(slices.Clone(obstacles), op.ObstacleOn(fields...))
 }
 
-// stopFailed returns why an op can't run any more because its guest's shutdown has ended without success; empty if it still
+// whyShutdownFailed returns why an op can't run any more because its guest's shutdown has ended without success; empty if it still
 // can, or if the shutdown can't be read. Unrecorded reports that the shutdown has no request on record.
-func (d *Desk) stopFailed(ctx context.Context, h History) (why string, unrecorded bool) {
+func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why string, unrecorded bool) {
 	if h.Order.After == "" {
 		return "", false
 	}
@@ -87,16 +87,16 @@ func (d *Desk) stopFailed(ctx context.Context, h History) (why string, unrecorde
 	case stop.State != op.Absent:
 	case itsRequest.State == StateExpired:
 		why = "the guest's shutdown was not approved in time"
-	case itsRequest.State == "" && d.cfg.Clock.Now().Sub(h.Made.At) >= recordBoth:
-		return neverStops, true
+	case itsRequest.State == "" && d.cfg.Clock.Now().Sub(h.Made.At) >= shutdownRecordTimeout:
+		return shutdownNotRecorded, true
 	}
 	return why, false
 }
 
-const waitsForStop = "it waits until the guest has been shut down"
+const waitsForShutdown = "it waits until the guest has been shut down"
 
-// awaitsStop reports whether an op still has to wait for its guest's shutdown.
-func (d *Desk) awaitsStop(ctx context.Context, h History) (bool, error) {
+// awaitsShutdown reports whether an op still has to wait for its guest's shutdown.
+func (d *Desk) awaitsShutdown(ctx context.Context, h History) (bool, error) {
 	if h.Order.After == "" {
 		return false, nil
 	}
@@ -107,9 +107,9 @@ func (d *Desk) awaitsStop(ctx context.Context, h History) (bool, error) {
 	return !job.Stopped(&stop, h.Order.Target.Guest), nil
 }
 
-// withdrawStop voids the shutdown that belongs to a request, unless it has begun. This comes first: without it, the other op
+// withdrawShutdown voids the shutdown that belongs to a request, unless it has begun. This comes first: without it, the other op
 // can't run either, even if the service crashes in between.
-func (d *Desk) withdrawStop(ctx context.Context, epoch uint64, h History, by, reason string) error {
+func (d *Desk) withdrawShutdown(ctx context.Context, epoch uint64, h History, by, reason string) error {
 	stop := h.Order.After
 	if stop == "" || h.State != StateOpen {
 		return nil
@@ -118,7 +118,7 @@ func (d *Desk) withdrawStop(ctx context.Context, epoch uint64, h History, by, re
 		return err
 	}
 	// If the service crashed between recording both, there is no such request.
-	if _, _, err := d.close(ctx, epoch, stop); err != nil && !errors.Is(err, ErrNotFound) {
+	if _, _, err := d.endIfDue(ctx, epoch, stop); err != nil && !errors.Is(err, ErrNotFound) {
 		return err
 	}
 	return nil

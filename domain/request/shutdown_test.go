@@ -27,14 +27,14 @@ func newStopWorld(t *testing.T) *world {
 	return w
 }
 
-func destroyRunning() request.Asked {
+func destroyRunning() request.Spec {
 	a := destroy(105)
 	a.ShutDown = true
 	return a
 }
 
-// both returns the requests for an op and for the shutdown that it follows.
-func (w *world) both(r request.Request) []request.Request {
+// withShutdown returns the requests for an op and for the shutdown that it follows.
+func (w *world) withShutdown(r request.Request) []request.Request {
 	w.t.Helper()
 	stop, err := w.desk.Get(w.t.Context(), desk, r.After)
 	if err != nil {
@@ -87,11 +87,11 @@ func (w *world) approveTogether(ctx context.Context, rs ...request.Request) erro
 	return nil
 }
 
-// tendFor tends the requests for a while.
-func (w *world) tendFor(d time.Duration) {
+// reconcileFor tends the requests for a while.
+func (w *world) reconcileFor(d time.Duration) {
 	w.t.Helper()
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(request.TendEvery) {
-		w.tend(w.t)
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(request.ReconcileEvery) {
+		w.reconcile(w.t)
 	}
 }
 
@@ -100,22 +100,22 @@ func TestRunningGuestIsShutDownThenDestroyed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newStopWorld(t)
-				asked := destroyRunning()
-				asked.In = in
-				r, err := w.desk.Make(t.Context(), agent, asked)
+				spec := destroyRunning()
+				spec.In = in
+				r, err := w.desk.Make(t.Context(), agent, spec)
 				if err != nil || r.After == "" || len(w.desk.Obstacles(t.Context(), r)) > 0 {
 					t.Fatalf("got %+v with obstacles %v, %v", r, w.desk.Obstacles(t.Context(), r), err)
 				}
-				rs := w.both(r)
+				rs := w.withShutdown(r)
 				if err := w.approveTogether(t.Context(), rs...); err != nil {
 					t.Fatal(err)
 				}
-				w.tendFor(time.Minute)
+				w.reconcileFor(time.Minute)
 				if w.host.Launched(r.After) != 1 || w.host.Launched(r.Nonce) != map[bool]int{true: 1}[in == 0] {
 					t.Errorf("within a minute: shut down %d times, destroyed %d times", w.host.Launched(r.After), w.host.Launched(r.Nonce))
 				}
-				w.until(r.NotBefore)
-				if got := w.agree(t, r.Nonce); got != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 {
+				w.passUntil(r.NotBefore)
+				if got := w.wantSameEnd(t, r.Nonce); got != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 {
 					t.Errorf("the request is %s, and the guest died %d times", got, w.host.Launched(r.Nonce))
 				}
 				if all := w.host.Launches(); len(all) != 2 || all[0].Nonce != r.After {
@@ -143,14 +143,14 @@ func TestRunningGuestIsShutDownThenRecycled(t *testing.T) {
 				if err != nil || r.After == "" || r.NotBefore.Sub(r.MadeAt.Truncate(time.Second)) != 48*time.Hour {
 					t.Fatalf("got %+v, %v", r, err)
 				}
-				rs := w.both(r)
+				rs := w.withShutdown(r)
 				if !approved {
 					rs = rs[:1]
 				}
 				if err := w.approveTogether(t.Context(), rs...); err != nil {
 					t.Fatal(err)
 				}
-				w.hours(30)
+				w.passHours(30)
 				if g := w.host.See(105); g.Protection != approved || (g.Status == "stopped") != approved {
 					t.Errorf("a day later: got %+v", g)
 				}
@@ -158,7 +158,7 @@ func TestRunningGuestIsShutDownThenRecycled(t *testing.T) {
 					w.wantKept(r.Nonce, "shutdown was not approved in time")
 					return
 				}
-				w.hours(48)
+				w.passHours(48)
 				if got := w.history(r.Nonce).State; got != request.StateSubmitted || w.host.Launched(r.Nonce) != 1 {
 					t.Errorf("after its days: %s, destroyed %d times", got, w.host.Launched(r.Nonce))
 				}
@@ -173,17 +173,17 @@ func TestStartBeforeTheShutdownIsOnRecordCounts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.policy.Roles["operator"].Allow[0].Classes = []op.Class{op.GuestShutdown, op.GuestDestroy}
-				w.undo(undo)
+				w.setUndo(undo)
 				w.enforce(w.service)
 				w.runs(105, 4711)
-				asked := destroyRunning()
-				asked.In = aDay
-				r, err := w.desk.Make(t.Context(), agent, asked)
+				spec := destroyRunning()
+				spec.In = aDay
+				r, err := w.desk.Make(t.Context(), agent, spec)
 				if err != nil {
 					t.Fatal(err)
 				}
 				w.host.Hold = make(chan struct{})
-				if err := w.approveTogether(t.Context(), w.both(r)...); err != nil {
+				if err := w.approveTogether(t.Context(), w.withShutdown(r)...); err != nil {
 					t.Fatal(err)
 				}
 				synctest.Wait()
@@ -191,10 +191,10 @@ func TestStartBeforeTheShutdownIsOnRecordCounts(t *testing.T) {
 				w.stop()
 				close(w.host.Hold)
 				time.Sleep(time.Hour)
-				w.use()
+				w.startAndStop()
 				time.Sleep(time.Hour)
-				w.dies()
-				w.hours(75)
+				w.restart()
+				w.passHours(75)
 				w.wantKept(r.Nonce, "ci was started")
 			})
 		})
@@ -212,14 +212,14 @@ func TestShutdownThatNeverStartedWithdrawsItsOp(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.host.busy(errors.New("596 Connection timed out"))
-		if err := w.approveTogether(t.Context(), w.both(r)...); err != nil {
+		if err := w.approveTogether(t.Context(), w.withShutdown(r)...); err != nil {
 			t.Fatal(err)
 		}
-		w.hours(21)
+		w.passHours(21)
 		if got := w.inBin(); got == nil || got.State != request.StateOpen {
 			t.Errorf("while the shutdown is retried: got %+v, want the request open", got)
 		}
-		w.hours(6)
+		w.passHours(6)
 		w.wantKept(r.Nonce, "the guest's shutdown could not start in time")
 	})
 }
@@ -227,9 +227,9 @@ func TestShutdownThatNeverStartedWithdrawsItsOp(t *testing.T) {
 func TestStoppedGuestNeedsNoShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newStopWorld(t)
-		asked := destroyRunning()
-		asked.Intent.Target.Guest.VMID = 106
-		if r, err := w.desk.Make(t.Context(), agent, asked); err != nil || r.After != "" {
+		spec := destroyRunning()
+		spec.Intent.Target.Guest.VMID = 106
+		if r, err := w.desk.Make(t.Context(), agent, spec); err != nil || r.After != "" {
 			t.Errorf("got %+v, %v", r, err)
 		}
 		if n, err := w.nonces(t.Context(), request.StreamPrefix); err != nil || len(n) != 1 {
@@ -263,7 +263,7 @@ func TestOpRunsOnlyAfterItsShutdown(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				rs := w.both(r)
+				rs := w.withShutdown(r)
 				w.approve(r)
 				tt.meanwhile(t, w, rs[1])
 				w.host.Change(105, func(g *op.Observed) { g.Status, g.PID = "stopped", 0 }) // outside writ
@@ -277,9 +277,9 @@ func TestOpRunsOnlyAfterItsShutdown(t *testing.T) {
 						t.Errorf("submitted by hand: got %+v", a)
 					}
 				}
-				w.tendFor(time.Minute)
-				w.until(r.ExpiresAt)
-				if got := w.agree(t, r.Nonce); got != tt.want || w.host.Launched(r.Nonce) != 0 {
+				w.reconcileFor(time.Minute)
+				w.passUntil(r.ExpiresAt)
+				if got := w.wantSameEnd(t, r.Nonce); got != tt.want || w.host.Launched(r.Nonce) != 0 {
 					t.Errorf("the request is %s, and the guest died %d times", got, w.host.Launched(r.Nonce))
 				}
 			})
@@ -294,13 +294,13 @@ func TestWithdrawingAnOpWithdrawsItsShutdown(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		rs := w.both(r)
-		w.keep(r.Nonce)
+		rs := w.withShutdown(r)
+		w.withdrawToKeep(r.Nonce)
 		if err := w.approveTogether(t.Context(), rs...); err == nil {
 			t.Error("a withdrawn request was approved")
 		}
 		for _, r := range rs {
-			if got := w.agree(t, r.Nonce); got != request.StateWithdrawn {
+			if got := w.wantSameEnd(t, r.Nonce); got != request.StateWithdrawn {
 				t.Errorf("the request for %s is %s", w.history(r.Nonce).Order.Class, got)
 			}
 		}
@@ -314,13 +314,13 @@ func TestCrashBetweenAnOpAndItsShutdown(t *testing.T) {
 			t.Run(fmt.Sprintf("append %d, fault %d", n, fault), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					w := newStopWorld(t)
-					w.dieAt(n, fault)
+					w.crashAtAppend(n, fault)
 					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 					defer cancel()
 					if _, err := w.desk.Make(ctx, agent, destroyRunning()); err == nil {
 						t.Error("the service died, and the caller heard of success")
 					}
-					w.dies()
+					w.restart()
 					made, err := w.nonces(t.Context(), request.StreamPrefix)
 					if err != nil {
 						t.Fatal(err)
@@ -340,7 +340,7 @@ func TestCrashBetweenAnOpAndItsShutdown(t *testing.T) {
 						if err := w.approveTogether(t.Context(), rs...); err != nil {
 							t.Fatal(err)
 						}
-						w.tendFor(2 * time.Minute)
+						w.reconcileFor(2 * time.Minute)
 						r, err := w.desk.Get(t.Context(), desk, rs[0].Nonce)
 						if lost := r.State == request.StateWithdrawn && strings.Contains(r.Why, "make a new request"); err != nil || lost != (len(rs) < 2) {
 							t.Errorf("with %d requests on record: got %s (%s), %v", len(rs), r.State, r.Why, err)
@@ -371,21 +371,21 @@ func TestCrashWhileABatchIsApproved(t *testing.T) {
 						}
 						rs = append(rs, r)
 					}
-					appends := w.dieAt(n, fault)
+					appends := w.crashAtAppend(n, fault)
 					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 					defer cancel()
 					first := w.approveTogether(ctx, rs...)
 					synctest.Wait()
 					reached = appends()
-					w.dies()
-					w.tend(t)
+					w.restart()
+					w.reconcile(t)
 					if first != nil {
 						if err := w.approveTogether(t.Context(), rs...); err != nil {
 							t.Errorf("again: %v", err)
 						}
 					}
 					for _, r := range rs {
-						if got := w.agree(t, r.Nonce); got != request.StateSubmitted {
+						if got := w.wantSameEnd(t, r.Nonce); got != request.StateSubmitted {
 							t.Errorf("the request is %s", got)
 						}
 					}
@@ -401,7 +401,7 @@ func TestCrashWhileABatchIsApproved(t *testing.T) {
 func TestBatchApprovesOnlyListedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		r, other := w.ask(), w.ask()
+		r, other := w.request(), w.request()
 		s := signTogether(t, signer("alice"), r)
 		for name, tt := range map[string]struct {
 			r    request.Request

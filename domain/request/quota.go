@@ -1,0 +1,65 @@
+package request
+
+import (
+	"time"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// The quota is a rate limit, so it counts cache entries: a caller that floods the desk must not cause a read of every stream with
+// each call. A new term counts the open requests from their streams, and Reconcile corrects an outdated entry.
+
+// minQuotaTime is how long a request counts at least, even if it ends earlier.
+const minQuotaTime = time.Hour
+
+// reserveQuota counts a new request, or returns an error if that exceeds a limit.
+func (d *Desk) reserveQuota(n op.Nonce, by Caller, waits bool, now time.Time) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if entry := d.cache[n]; entry != nil { // the call is repeated
+		entry.reservations++
+		return nil
+	}
+	mine, all, open := 0, 0, 0
+	for n, entry := range d.cache {
+		if entry.caller == by.Name && !entry.ended && !(entry.inBin && entry.hasApprovals) { // people have read those
+			open++
+		}
+		if entry.ended && !now.Before(entry.countsUntil) {
+			delete(d.cache, n)
+		} else if entry.waits == waits {
+			all++
+			if entry.caller == by.Name {
+				mine++
+			}
+		}
+	}
+	most, key, what := d.cfg.PerCaller, "open_requests_per_caller", "requests"
+	if waits {
+		most, key, what = d.cfg.WaitingPerCaller, "waiting_requests_per_caller", "requests for a later day"
+	}
+	const how = "withdraw some, or let them end: a place is free an hour after its request was made, if that has ended"
+	switch {
+	case by.Agent && open >= MaxOpenOfAgent:
+		return refused(reasonTooMany, "", "%s has %d open requests, and an agent may have no more: withdraw one, or wait for people to decide", by.Name, open)
+	case mine >= most:
+		return refused(reasonTooMany, "", "%s has %d %s, no more are allowed (limits.%s): %s", by.Name, mine, what, key, how)
+	case all >= d.cfg.InAll:
+		return refused(reasonTooMany, "", "there are %d %s, no more are allowed (limits.open_requests): %s", all, what, how)
+	}
+	d.cache[n] = &cacheEntry{caller: by.Name, reservations: 1, countsUntil: now.Add(minQuotaTime), waits: waits, expiresAt: now.Add(minQuotaTime)}
+	return nil
+}
+
+// releaseQuota stops counting a request that was not made, unless another call may have made it.
+func (d *Desk) releaseQuota(n op.Nonce) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	entry := d.cache[n]
+	if entry == nil || entry.events > 0 {
+		return
+	}
+	if entry.reservations--; entry.reservations <= 0 {
+		delete(d.cache, n)
+	}
+}
