@@ -52,7 +52,11 @@ func (h *Host) Fence(_ context.Context, l *op.Launching, _ *op.Fenced) (host.Fen
 		return host.Fence{Reasons: []string{"node pve1 does not answer"}}, nil
 	}
 	h.Fenced[l.OpID] = true
-	return host.Fence{Confirmed: true, Digest: h.Guests[l.Target.Guest.VMID].Digest, Gone: h.gone(l)}, nil
+	f := host.Fence{Confirmed: true, Digest: h.Guests[l.Target.Guest.VMID].Digest, Gone: h.gone(l)}
+	if h.DatedFences {
+		f.VoidAt = time.Now().UTC()
+	}
+	return f, nil
 }
 
 // FenceCount returns how many calls of Fence the host has answered.

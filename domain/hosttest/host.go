@@ -2,6 +2,7 @@
 package hosttest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -28,6 +29,14 @@ type Host struct {
 	// OnLook, if set, runs before an op observes its guest. OnSurvey does the same, except for last looks.
 	OnLook   func()
 	OnSurvey func(context.Context)
+
+	// OnNextPlan, if set, runs once before a plan. A request has read its guest by then.
+	OnNextPlan func()
+	// Detailed adds the plan's digest and the configuration's fingerprint to observations, as requests need them.
+	Detailed bool
+	// AllClasses adds executors for resets, snapshots, volumes and the recycle bin.
+	AllClasses bool
+	FindDelay  time.Duration // of FindGuest
 
 	// The mutex guards what follows. While a service runs, change it with Do.
 	sync.Mutex
@@ -58,6 +67,21 @@ type Host struct {
 	// CannotLift keeps protections from being lifted, as a guest's lock does.
 	CannotLift bool
 
+	// DatedFences adds the time to confirmed fences, so that they are recorded.
+	DatedFences bool
+
+	Unreachable    error // fails reads
+	Busy           error // fails Observe
+	ClockBehind    time.Duration
+	Pool           string   // of all guests
+	Losses         op.Plan  // the plan of every op
+	SetupObstacles []string // see Unable
+	VolumesGone    bool     // they were deleted outside writ
+	Reads, Surveys int      // calls of ReadGuest and Observe
+	History        TaskHistory
+	Marks          MarkWrites
+	Backups        Backups
+
 	made     int
 	launches []Launch
 	owners   map[string]string // op ids by UPID
@@ -78,6 +102,7 @@ func New() *Host {
 	return &Host{
 		Guests: make(map[int]op.Observed), Tasks: make(map[string]host.Task), Effects: make(map[op.Nonce]int),
 		Fenced: make(map[string]bool), Failures: make(map[string]int), owners: make(map[string]string), inFlight: make(map[int]int),
+		History: TaskHistory{Starts: make(map[int]time.Time)}, Marks: MarkWrites{Applied: make(map[op.Nonce]bool)},
 	}
 }
 
@@ -137,17 +162,20 @@ func (h *Host) Facts(_ context.Context, t op.Target) (op.Facts, error) {
 	}
 	h.Lock()
 	defer h.Unlock()
-	g := h.Guests[t.Guest.VMID]
-	return op.Facts{Found: g.Found, Node: g.Node, Name: g.Name, Storages: []string{"local-lvm"}}, h.fail("Facts")
-}
-
-// ReadGuest implements request.Host.
-func (h *Host) ReadGuest(_ context.Context, t op.Target) (op.Observed, error) {
-	return h.See(t.Guest.VMID), nil
+	facts := op.Facts{Found: true, Node: t.Node, Storages: []string{"local-lvm"}}
+	if t.Guest != nil {
+		g := h.Guests[t.Guest.VMID]
+		facts.Found, facts.Node, facts.Name, facts.Pool = g.Found, g.Node, g.Name, h.Pool
+	}
+	return facts, cmp.Or(h.Unreachable, h.fail("Facts"))
 }
 
 // Unable implements request.Host.
-func (*Host) Unable(context.Context, op.Intent) []string { return nil }
+func (h *Host) Unable(context.Context, op.Intent) []string {
+	h.Lock()
+	defer h.Unlock()
+	return h.SetupObstacles
+}
 
 // MissingFiles implements request.Host.
 func (h *Host) MissingFiles(_ context.Context, t op.Target) ([]string, error) {
@@ -157,17 +185,18 @@ func (h *Host) MissingFiles(_ context.Context, t op.Target) ([]string, error) {
 	return nil, nil
 }
 
-// FollowStarts implements request.Host. It has no hints.
-func (*Host) FollowStarts(context.Context) (map[int]time.Time, error) {
-	return map[int]time.Time{}, nil
-}
-
 // ReadOnce implements request.Host.
 func (h *Host) ReadOnce(ctx context.Context) context.Context { return ctx }
 
 // Executors implements request.TargetReader.
 func (h *Host) Executors() map[op.Class]host.Executor {
-	return map[op.Class]host.Executor{op.GuestDestroy: h, op.GuestStop: h, op.GuestShutdown: h}
+	all := map[op.Class]host.Executor{op.GuestDestroy: h, op.GuestStop: h, op.GuestShutdown: h}
+	if h.AllClasses {
+		all[op.GuestReset], all[op.SnapshotDelete] = h, h
+		all[op.VolumeDelete], all[op.StorageWipe] = volumeDeleter{h}, volumeDeleter{h}
+		all[op.GuestSetAside], all[op.GuestKeep], all[op.BackupProtect] = marker{h}, marker{h}, backupProtector{h}
+	}
+	return all
 }
 
 // LacksIdentity implements request.TargetReader.

@@ -27,7 +27,14 @@ func (h *Host) Observe(ctx context.Context, a host.Attempt) (op.Observed, error)
 	}
 	h.Lock()
 	defer h.Unlock()
-	seen := h.Guests[a.Intent.Target.Guest.VMID]
+	if err := cmp.Or(h.Unreachable, h.Busy); err != nil {
+		return op.Observed{}, err
+	}
+	h.Surveys++
+	seen := h.withFingerprint(h.Guests[a.Intent.Target.Guest.VMID])
+	if h.Detailed {
+		seen.Plan = h.planDigest(a.Intent)
+	}
 	if a.Survey != nil && a.Survey.Digest != seen.Digest {
 		return op.Observed{}, errors.New("the guest has changed")
 	}

@@ -61,9 +61,9 @@ func TestOpFailsIfMoreWouldBeLostThanSigned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		r := w.request()
-		w.host.mu.Lock()
-		w.host.plan.TakesAway = append(w.host.plan.TakesAway, op.PlanItem{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-1"})
-		w.host.mu.Unlock()
+		w.host.Lock()
+		w.host.Losses.TakesAway = append(w.host.Losses.TakesAway, op.PlanItem{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-1"})
+		w.host.Unlock()
 		for _, who := range []string{"alice", "bob"} {
 			if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer(who))); err != nil {
 				t.Fatal(err)

@@ -1,7 +1,6 @@
 package request_test
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -25,35 +24,6 @@ var (
 )
 
 const spareDisk = "local-lvm:vm-105-disk-1"
-
-// fakeVolumes deletes volumes of a fake host. Its guests don't notice.
-type fakeVolumes struct{ *fakeHost }
-
-func (v fakeVolumes) Observe(ctx context.Context, a host.Attempt) (op.Observed, error) {
-	t := a.Intent.Target
-	if t.Pool != nil {
-		time.Sleep(time.Second) // its survey
-		pool := &op.PoolSeen{Pool: *t.Pool, Size: 1 << 40, Members: []string{"/dev/sdb"}}
-		return op.Observed{Found: true, Node: t.Node, Pool: pool, NodeOnline: true, Quorate: true}, nil
-	}
-	p, err := v.planOf(ctx, a.Intent)
-	digest, _ := p.Digest()
-	return op.Observed{
-		Found: !v.noVolumes.Load(), Node: t.Node, Volume: &op.VolumeSeen{ID: t.Volume, Size: 1 << 30, Content: "images", VMID: 105}, Plan: digest.String(), NodeOnline: true, Quorate: true,
-	}, err
-}
-
-func (fakeVolumes) Request(host.Attempt, op.Observed) (op.Request, string, error) {
-	return op.Request{Method: "DELETE", Path: "/content"}, "writ@pve!launch", nil
-}
-
-func (fakeVolumes) Launch(context.Context, host.Attempt, *op.Launching) (string, error) {
-	return "UPID:pve1:00000001:00000001:386D4380:imgdel:105@local-lvm:writ@pve!launch:", nil
-}
-
-func (fakeVolumes) Probe(context.Context, *op.Launching, string, []string) (host.Finding, error) {
-	return host.Finding{Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"the volume is gone"}}}, nil
-}
 
 func deleteVolume(id string) request.Spec {
 	return request.Spec{Intent: op.Intent{Class: op.VolumeDelete, Target: op.Target{Node: "pve1", Volume: id}}, Reason: "no longer needed"}
@@ -295,7 +265,7 @@ func TestKeepFailsWhileAVolumeOfTheGuestIsDeleted(t *testing.T) {
 func TestKeepDuringALostRequestStopsTheNextAttempt(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
-		w.host.fences = true
+		w.host.DatedFences = true
 		w.host.Lossy.Store(true)
 		w.passHours(48)
 		w.wantState(bin.StateDestroying, "")
@@ -366,12 +336,12 @@ func TestOrdersThatAreTakenBackLeaveAnEntryOnTheHost(t *testing.T) {
 		if want := []string{"guest-105@3"}; !slices.Equal(w.witnessed, want) {
 			t.Errorf("postponed: got %q, want %q", w.witnessed, want)
 		}
-		w.host.lose(errors.New("the host is away"))
+		w.host.SetUnreachable(errors.New("the host is away"))
 		w.withdrawToKeep(r.Nonce)
 		w.wantState(bin.StateKept, "we need it")
 		w.restart()
 		w.reconcileUntilIdle()
-		w.host.lose(nil)
+		w.host.SetUnreachable(nil)
 		w.passHours(3)
 		if want := []string{"guest-105@3", "guest-105@5"}; !slices.Equal(w.witnessed, want) {
 			t.Errorf("withdrawn: got %q, want %q", w.witnessed, want)
@@ -451,7 +421,7 @@ func TestStartBarsOrdersOnVolumesAndOnGuestsThatStillRun(t *testing.T) {
 				w.allowAtOnce()
 				file := w.signFile(spec.Intent, 0)
 				w.host.Change(105, func(g *op.Observed) { g.Status = "running" })
-				w.host.plan.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
+				w.host.Losses.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
 				spec.In = 5 * aDay
 				r := w.make(agent, spec)
 				w.passHours(30)

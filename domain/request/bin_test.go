@@ -2,9 +2,7 @@ package request_test
 
 import (
 	"context"
-	"crypto/sha1"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -18,91 +16,15 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// A fakeBin carries out the ops that put the guests of a fake host into the recycle bin, and keep them.
-type fakeBin struct {
-	host.Executor // of the host
-	*tasks
-
-	host  *fakeHost
-	acted map[op.Nonce]bool
-	away  error // of every question
-	after error // the answer to each write
-	lossy bool  // writes never arrive
-	slow  time.Duration
-}
-
-func (b *fakeBin) Observe(_ context.Context, a host.Attempt) (op.Observed, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return fingerprinted(b.host.See(a.Intent.Target.Guest.VMID)), nil
-}
-
-func (*fakeBin) Request(a host.Attempt, seen op.Observed) (op.Request, string, error) {
-	r := op.Request{Method: "PUT", Path: "/config"}
-	if a.Intent.Class == op.GuestSetAside && seen.Config.NotesFull && seen.Config.Autostart {
-		r.Query = "onboot=0"
-	}
-	return r, "writ@pve!launch", nil
-}
-
-func (b *fakeBin) Launch(_ context.Context, a host.Attempt, l *op.Launching) (string, error) {
-	time.Sleep(b.slow)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.away != nil {
-		return "", host.Definite(b.away)
-	}
-	if b.lossy {
-		return "", errors.New("the connection broke")
-	}
-	p, vmid := a.Intent.Params, l.Target.Guest.VMID
-	b.acted[l.Nonce] = true
-	b.host.Change(vmid, func(g *op.Observed) {
-		switch g.Digest = fmt.Sprintf("%x", sha1.Sum([]byte(g.Digest))); {
-		case l.Class == op.GuestKeep:
-			g.Config.Autostart = g.Config.Autostart || g.Config.StartedAtBoot || p.Autostart != nil
-			g.Protection, g.InBin, g.WritID, g.Config.StartedAtBoot = g.Protection && p.LeaveProtected != nil, "", "", false
-			return
-		case !g.Config.NotesFull:
-			if g.InBin, g.Config.StartedAtBoot = p.SetAside[:8], g.Config.StartedAtBoot || g.Config.Autostart; g.Type == op.LXC {
-				g.WritID = p.SetAside
-			}
-		}
-		g.Protection, g.Config.Autostart = true, false
-	})
-	return "", b.after
-}
-
-func (b *fakeBin) Probe(_ context.Context, l *op.Launching, _ string, _ []string) (host.Finding, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	effect := op.EffectNone
-	if b.acted[l.Nonce] {
-		effect = op.EffectDone
-	}
-	return host.Finding{Evidence: op.Evidence{Effect: effect, Reasons: []string{"looked at"}}}, b.away
-}
-
-func (b *fakeBin) change(f func(*fakeBin)) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	f(b)
-}
-
-// answers ends the faults.
-func (b *fakeBin) answers() { b.change(func(b *fakeBin) { b.away, b.after = nil, nil }) }
-
 // newBinWorld has a recycle bin, in which guests stay for two days.
 func newBinWorld(t *testing.T) *world {
 	t.Helper()
-	h := newFakeHost()
-	w := &world{t: t, memory: storetest.NewMemory(ledgerID), host: h, policy: policy(), recoverEvery: 10 * time.Minute}
-	w.bin = &fakeBin{Executor: h, tasks: &h.tasks, host: h, acted: make(map[op.Nonce]bool)}
-	h.bin = w.bin
+	w := &world{t: t, memory: storetest.NewMemory(ledgerID), host: newHost(), hasBin: true, policy: policy(), recoverEvery: 10 * time.Minute}
 	w.setUndo("2d")
 	role := w.policy.Roles["operator"]
 	role.MaxLifetime = "24h"
@@ -148,7 +70,7 @@ func (w *world) withdrawToKeep(n op.Nonce) {
 
 // startAndStop starts guest 105, and stops it again.
 func (w *world) startAndStop() {
-	w.bin.change(func(b *fakeBin) { b.starts[105] = clocktest.Clock{}.Now() })
+	w.host.Do(func(h *hosttest.Host) { h.History.Starts[105] = clocktest.Clock{}.Now() })
 }
 
 func (w *world) wantNoRefusals() {
@@ -276,7 +198,7 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 		"started, and stopped again": {change: func(w *world) {
 			w.startAndStop()
 		}, kept: "ci was started or replaced since, so it was kept"},
-		"started, and the tasks forgotten": {change: func(w *world) { w.bin.change(func(b *fakeBin) { b.lost = true }) }, stays: "can't check whether ci was used"},
+		"started, and the tasks forgotten": {change: func(w *world) { w.host.Do(func(h *hosttest.Host) { h.History.Lost = true }) }, stays: "can't check whether ci was used"},
 		"renamed":                          {change: edit(func(g *op.Observed) { g.Name = "shop" }), stays: changed + `it was renamed to "shop"`},
 		"rolled back":                      {change: edit(func(g *op.Observed) { g.VMGenID = "other" }), stays: changed},
 		"a disk added":                     {change: edit(func(g *op.Observed) { g.Volumes = append(g.Volumes, "local-lvm:vm-105-disk-1") }), stays: changed},
@@ -289,9 +211,9 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 		}), stays: changed + "its disk local-lvm:vm-105-disk-0 has another size"},
 		"a linked clone made": {change: edit(func(g *op.Observed) { g.Clones = []string{"local-lvm:vm-106-disk-0"} }), stays: changed + "clones"},
 		"a snapshot added": {change: func(w *world) {
-			w.host.plan.TakesAway = append(w.host.plan.TakesAway, op.PlanItem{Kind: op.PlanVolume, Name: "snap"})
+			w.host.Losses.TakesAway = append(w.host.Losses.TakesAway, op.PlanItem{Kind: op.PlanVolume, Name: "snap"})
 		}, destroyed: true},
-		"a snapshot removed": {change: func(w *world) { w.host.plan.TakesAway = nil }, destroyed: true},
+		"a snapshot removed": {change: func(w *world) { w.host.Losses.TakesAway = nil }, destroyed: true},
 		"migrated":           {change: edit(func(g *op.Observed) { g.Node = "pve2" }), destroyed: true},
 		"being backed up":    {change: edit(func(g *op.Observed) { g.Status, g.Lock = "running", "backup" }), stays: "lock"},
 		"migrated, with renamed disks": {change: edit(func(g *op.Observed) {
@@ -385,8 +307,8 @@ func TestKeep(t *testing.T) {
 		"at once":            {0, func(*world) {}},
 		"on the last day":    {45, func(*world) {}},
 		"after it expired":   {78, func(w *world) { w.wantState(bin.StateStranded, "expired") }},
-		"the host is away":   {6, func(w *world) { w.bin.change(func(b *fakeBin) { b.away = errAway }) }},
-		"the answer is lost": {6, func(w *world) { w.bin.change(func(b *fakeBin) { b.after = errAway }) }},
+		"the host is away":   {6, func(w *world) { w.host.Do(func(h *hosttest.Host) { h.Marks.Rejected = errAway }) }},
+		"the answer is lost": {6, func(w *world) { w.host.Do(func(h *hosttest.Host) { h.Marks.Answer = errAway }) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
@@ -403,7 +325,7 @@ func TestKeep(t *testing.T) {
 					t.Errorf("got %s, %v", got.State, err)
 				}
 				w.restart() // between the void and the removal of the marks
-				w.bin.answers()
+				w.host.HealMarks()
 				w.passHours(51)
 				w.wantKept(r.Nonce, "we need it")
 			})
@@ -480,7 +402,7 @@ func TestKeepIsRefusedWhileAnotherDestroyIsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLaterWorld(t)
 		other, r := w.requestTwice()
-		w.host.busy(errors.New("the host is busy"))
+		w.host.SetBusy(errors.New("the host is busy"))
 		w.approveBoth(other)
 		_, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")
 		if no, ok := errors.AsType[*request.UnavailableError](err); !ok || !strings.Contains(no.Why, "isn't kept yet") {
@@ -490,7 +412,7 @@ func TestKeepIsRefusedWhileAnotherDestroyIsInFlight(t *testing.T) {
 		if err != nil {
 			w.withdrawToKeep(r.Nonce)
 		}
-		w.host.busy(nil)
+		w.host.SetBusy(nil)
 		w.passHours(3)
 		w.wantKept(r.Nonce, "we need it")
 		if w.host.Launched(other.Nonce) != 0 {
@@ -547,17 +469,17 @@ func TestStartedGuestWithoutItsLineStaysProtected(t *testing.T) {
 // The service dies between the request and the write that marks the guest, or before it hears of that.
 func TestNextLeaderPutsGuestIntoTheRecycleBin(t *testing.T) {
 	errAway := errors.New("the host is away")
-	for name, fault := range map[string]func(*fakeBin){"not marked": func(b *fakeBin) { b.away = errAway }, "marked": func(b *fakeBin) { b.after = errAway }} {
+	for name, fault := range map[string]func(*hosttest.Host){"not marked": func(h *hosttest.Host) { h.Marks.Rejected = errAway }, "marked": func(h *hosttest.Host) { h.Marks.Answer = errAway }} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
-				w.bin.change(fault)
+				w.host.Do(fault)
 				r := w.recycle()
 				if got := w.inBin(); got == nil || !got.Since.IsZero() || got.Wait.State != bin.StateEntering || got.Why == "" {
 					t.Errorf("got %+v, want it on its way", got)
 				}
 				w.passHours(12)
 				w.restart()
-				w.bin.answers()
+				w.host.HealMarks()
 				w.reconcileUntilIdle()
 				if got := w.inBin(); got == nil || got.Since.IsZero() || !w.host.See(105).Protection {
 					t.Errorf("got %+v, want it in the recycle bin", got)
@@ -617,7 +539,7 @@ func TestStartOnAnotherNodeCounts(t *testing.T) {
 		r := w.recycle()
 		w.host.Change(105, func(g *op.Observed) { g.Node = "pve2" })
 		w.passHours(27)
-		w.bin.change(func(b *fakeBin) { b.starts[105], b.on = clocktest.Clock{}.Now(), "pve2" })
+		w.host.Do(func(h *hosttest.Host) { h.History.Starts[105], h.History.OnOtherNode = clocktest.Clock{}.Now(), true })
 		w.host.Change(105, func(g *op.Observed) { g.Node = "pve1" })
 		w.passHours(30)
 		w.wantKept(r.Nonce, "ci was started")
@@ -626,19 +548,19 @@ func TestStartOnAnotherNodeCounts(t *testing.T) {
 
 // The service dies after it has marked the guest, and before that is on record.
 func TestStartOnTheWayIntoTheRecycleBinCounts(t *testing.T) {
-	for name, fault := range map[string]func(*fakeBin){
-		"not marked": func(b *fakeBin) { b.away = errors.New("the host is away") },
-		"marked":     func(b *fakeBin) { b.after = errors.New("the host is away") },
+	for name, fault := range map[string]func(*hosttest.Host){
+		"not marked": func(h *hosttest.Host) { h.Marks.Rejected = errors.New("the host is away") },
+		"marked":     func(h *hosttest.Host) { h.Marks.Answer = errors.New("the host is away") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(_ *testing.T, w *world) {
-				w.bin.change(fault)
+				w.host.Do(fault)
 				r := w.recycle()
 				time.Sleep(time.Hour)
 				w.startAndStop()
 				time.Sleep(time.Hour)
 				w.restart()
-				w.bin.answers()
+				w.host.HealMarks()
 				w.passHours(54)
 				w.wantKept(r.Nonce, "ci was started")
 			})
@@ -649,11 +571,11 @@ func TestStartOnTheWayIntoTheRecycleBinCounts(t *testing.T) {
 // The service dies after it has marked the guest. People keep the guest before that is on record.
 func TestProtectionRemovedOnTheWayIntoTheRecycleBinCounts(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
-		w.bin.change(func(b *fakeBin) { b.after = errors.New("the host is away") })
+		w.host.Do(func(h *hosttest.Host) { h.Marks.Answer = errors.New("the host is away") })
 		r := w.recycle()
 		w.store.Cut()
 		w.host.Change(105, func(g *op.Observed) { g.Protection = false })
-		w.bin.answers()
+		w.host.HealMarks()
 		w.restart()
 		w.passHours(54)
 		w.wantKept(r.Nonce, "ci is in use again")
@@ -663,7 +585,7 @@ func TestProtectionRemovedOnTheWayIntoTheRecycleBinCounts(t *testing.T) {
 // The guest is started and stopped again while the host takes long to mark it.
 func TestStartWhileGuestIsMarkedCounts(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
-		w.bin.slow = 25 * time.Second
+		w.host.Marks.Delay = 25 * time.Second
 		time.AfterFunc(10*time.Second, w.startAndStop)
 		r := w.request()
 		w.wantKept(r.Nonce, "ci was started")
@@ -677,10 +599,10 @@ func TestNewRequestDoesNotHideAStart(t *testing.T) {
 		w.passHours(30)
 		w.startAndStop()
 		time.Sleep(time.Hour)
-		w.bin.change(func(b *fakeBin) { b.tasks.slow = true })
+		w.host.Do(func(h *hosttest.Host) { h.History.Slow = true })
 		r := w.request()
 		w.reconcileUntilIdle()
-		w.bin.change(func(b *fakeBin) { b.tasks.slow = false })
+		w.host.Do(func(h *hosttest.Host) { h.History.Slow = false })
 		w.passHours(3)
 		w.wantKept(r.Nonce, "ci was started")
 	})
@@ -690,11 +612,11 @@ func TestNewRequestDoesNotHideAStart(t *testing.T) {
 func TestNewRequestReplacesLostTasks(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.recycle()
-		w.bin.change(func(b *fakeBin) { b.kept = 12 * time.Hour })
+		w.host.Do(func(h *hosttest.Host) { h.History.Retention = 12 * time.Hour })
 		w.passHours(54)
 		w.wantState(bin.StateStranded, "can't check whether ci was used")
 		r := w.recycle()
-		w.bin.change(func(b *fakeBin) { b.kept = 2 * aDay })
+		w.host.Do(func(h *hosttest.Host) { h.History.Retention = 2 * aDay })
 		w.passHours(45)
 		w.wantState(bin.StateWaiting, "") // it may have been used, so its days have started again
 		w.passHours(6)
@@ -793,14 +715,13 @@ func TestGuestsThatCannotGoIntoTheRecycleBin(t *testing.T) {
 func TestServiceWithoutRecycleBinLeavesGuestsThere(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
-		recycleBin := w.bin
-		w.bin = nil
+		w.hasBin = false
 		w.restart()
 		w.passHours(60)
 		if got := w.inBin(); got == nil || !w.host.See(105).Protection || w.host.Launched(r.Nonce) != 0 {
 			t.Errorf("got %+v, want it still there", got)
 		}
-		w.bin = recycleBin
+		w.hasBin = true
 		w.restart()
 		w.withdrawToKeep(r.Nonce)
 		w.wantKept(r.Nonce, "we need it")
@@ -829,11 +750,11 @@ func TestRandomDaysInTheRecycleBin(t *testing.T) {
 				case 0, 1, 2, 3:
 					w.restart()
 				case 4, 5:
-					w.bin.change(func(b *fakeBin) { b.after = errAway })
+					w.host.Do(func(h *hosttest.Host) { h.Marks.Answer = errAway })
 				case 6, 7:
-					w.bin.change(func(b *fakeBin) { b.away = errAway })
+					w.host.Do(func(h *hosttest.Host) { h.Marks.Rejected = errAway })
 				case 8, 9, 10, 11:
-					w.bin.answers()
+					w.host.HealMarks()
 				case 12:
 					w.startAndStop()
 					wants()
@@ -847,7 +768,7 @@ func TestRandomDaysInTheRecycleBin(t *testing.T) {
 				}
 				w.reconcileUntilIdle()
 			}
-			w.bin.answers()
+			w.host.HealMarks()
 			w.passHours(30)
 			for _, l := range w.host.Launches() {
 				if l.At.Before(r.NotBefore) || !wanted.IsZero() {
@@ -965,8 +886,13 @@ func TestGuestRequestedTwiceAtOnceCanBeKept(t *testing.T) {
 
 // destroyFails lets the task that destroys guest 105 fail, and leave the guest there.
 func (w *world) destroyFails(effect op.Effect, protected bool) {
-	w.host.Exit, w.host.failedWith = "command 'lvremove' failed", effect
-	w.host.leftProtected = protected
+	w.host.Do(func(h *hosttest.Host) {
+		h.Finding = &host.Finding{Evidence: op.Evidence{Effect: effect, Reasons: []string{"looked at"}}}
+		h.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
+			h.Change(105, func(g *op.Observed) { g.Protection = protected })
+			return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "command 'lvremove' failed"}), nil
+		}
+	})
 }
 
 func TestGuestThatCouldNotBeDestroyedStaysInTheRecycleBin(t *testing.T) {
@@ -1024,7 +950,7 @@ func TestGuestKeptAfterFailedDestroyIsNotMarkedAgain(t *testing.T) {
 		if got := w.op(r.Nonce).State; got != op.StateFailed || w.host.See(105).Protection {
 			t.Fatalf("the op is %s, and the guest %+v; want it failed and unprotected", got, w.host.See(105))
 		}
-		w.bin.slow = 5 * time.Second
+		w.host.Marks.Delay = 5 * time.Second
 		time.AfterFunc(time.Second, func() { _ = w.desk.Reconcile(t.Context()) })
 		w.withdrawToKeep(r.Nonce)
 		w.passHours(6)
@@ -1040,11 +966,11 @@ func TestKeepLeavesProtectionThatPeopleSet(t *testing.T) {
 		r := w.recycle()
 		w.passHours(3)
 		w.host.Change(105, func(g *op.Observed) { g.Protection = false })
-		w.bin.change(func(b *fakeBin) { b.away = errors.New("the host is busy") })
+		w.host.Do(func(h *hosttest.Host) { h.Marks.Rejected = errors.New("the host is busy") })
 		w.passHours(27)
 		w.host.Change(105, func(g *op.Observed) { g.Protection = true })
 		w.restart()
-		w.bin.change(func(b *fakeBin) { b.away = nil })
+		w.host.Do(func(h *hosttest.Host) { h.Marks.Rejected = nil })
 		w.passHours(6)
 		if g := w.host.See(105); !g.Protection || w.inBin() != nil || w.history(r.Nonce).State != request.StateWithdrawn {
 			t.Errorf("got %+v, %s; want it kept, and protected by people", g, w.history(r.Nonce).State)
@@ -1057,7 +983,7 @@ func TestKeepWaitsForFenceOfVoidedOp(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.setUndo("")
 		w.enforce(w.service)
-		w.host.fences = true
+		w.host.DatedFences = true
 		w.host.OnLaunch = func(op.Nonce) error { w.host.Lossy.Store(true); return nil }
 		w.host.Lossy.Store(true)
 		lost := w.recycle()
@@ -1095,7 +1021,7 @@ func TestGuestIsMarkedAndKeptOnceWhileRequestsAreReconciled(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
-				w.bin.slow = c.slow
+				w.host.Marks.Delay = c.slow
 				tended, stop := context.WithCancel(t.Context())
 				defer stop()
 				go func() {
@@ -1133,7 +1059,7 @@ func TestGuestKeptDuringANewRequest(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		first := w.request()
 		w.passHours(12)
-		w.host.planned = func() {
+		w.host.OnNextPlan = func() {
 			if _, err := w.desk.Withdraw(t.Context(), desk, first.Nonce, "we need it"); err != nil {
 				t.Errorf("keep: %v", err)
 			}
@@ -1159,9 +1085,9 @@ func TestClockSetForwardDoesNotBringTheDayForward(t *testing.T) {
 		w.passHours(45)
 		time.Sleep(time.Until(r.NotBefore) + time.Minute)
 		behind := func(d time.Duration) {
-			w.host.mu.Lock()
-			defer w.host.mu.Unlock()
-			w.host.behind = d
+			w.host.Lock()
+			defer w.host.Unlock()
+			w.host.ClockBehind = d
 		}
 		behind(36 * time.Hour)
 		_ = w.desk.Reconcile(t.Context())
@@ -1183,9 +1109,9 @@ func TestClockSetForwardDoesNotRecordThatGuestStayedOff(t *testing.T) {
 		w.recycle()
 		time.Sleep(25 * time.Hour)
 		synctest.Wait()
-		w.host.mu.Lock()
-		w.host.behind = 25 * time.Hour
-		w.host.mu.Unlock()
+		w.host.Lock()
+		w.host.ClockBehind = 25 * time.Hour
+		w.host.Unlock()
 		_ = w.desk.Reconcile(t.Context())
 		now, _ := w.host.Time(t.Context())
 		if off := w.guest().Check.OffAt; off.After(now.Add(time.Minute)) {

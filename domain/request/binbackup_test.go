@@ -1,61 +1,23 @@
 package request_test
 
 import (
-	"context"
 	"errors"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// backups is what a fake host knows of a guest's newest backup.
-type backups struct {
-	mu    sync.Mutex // guards what follows
-	seen  *op.BackupSeen
-	away  error // why they can't be listed
-	looks int
-	gone  int // the look from which on the backup is deleted; 0: none
-
-	protects int   // requests to protect it
-	answer   error // to them, without an effect
-}
-
-func (b *backups) change(f func(*backups)) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	f(b)
-}
-
-func (h *fakeHost) FindBackup(_ context.Context, q host.BackupQuery) (host.Backup, error) {
-	b := &h.backups
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.looks++
-	if b.looks == b.gone {
-		b.seen = nil
-	}
-	switch {
-	case b.away != nil:
-		return host.Backup{}, b.away
-	case b.seen == nil || !time.Unix(b.seen.Began, 0).After(q.Since):
-		return host.Backup{Lacks: "none was made since"}, nil
-	case q.Verified && !b.seen.Verified:
-		return host.Backup{Lacks: "it is not verified yet"}, nil
-	}
-	return host.Backup{Seen: op.CloneOf(b.seen), Node: "pve1"}, nil
-}
-
 // backUp backs up guest 105.
 func (w *world) backUp(verified bool) {
 	seen := &op.BackupSeen{ID: "pbs:backup/vm/105/2000-01-03T00:00:00Z", Began: time.Now().Unix(), Verified: verified, Volumes: w.host.See(105).Volumes}
-	w.host.backups.change(func(b *backups) { b.seen = seen })
+	w.host.Do(func(h *hosttest.Host) { h.Backups.Newest = seen })
 }
 
 func newBackupWorld(t *testing.T, demand gate.Backup) *world {
@@ -80,11 +42,11 @@ func TestDestroyWaitsForABackup(t *testing.T) {
 		},
 		"an outage": {
 			demand: gate.BackupExists, before: func(w *world) {
-				w.host.backups.change(func(b *backups) { b.away = errors.New("storage pbs is not online") })
+				w.host.Do(func(h *hosttest.Host) { h.Backups.ListError = errors.New("storage pbs is not online") })
 			},
 			why: "can't be checked: storage pbs is not online", then: func(w *world) {
 				w.backUp(false)
-				w.host.backups.change(func(b *backups) { b.away = nil })
+				w.host.Do(func(h *hosttest.Host) { h.Backups.ListError = nil })
 			},
 		},
 	} {
@@ -108,12 +70,12 @@ func TestDestroyWaitsForABackup(t *testing.T) {
 				want("after a restart")
 				w.passHours(27)
 				want("on its day")
-				looks := w.host.backups.looks
+				looks := w.host.Backups.Searches
 				for range 300 { // ten minutes
 					_ = w.desk.Reconcile(t.Context())
 					time.Sleep(request.ReconcileEvery)
 				}
-				if more := w.host.backups.looks - looks; more > 2 {
+				if more := w.host.Backups.Searches - looks; more > 2 {
 					t.Errorf("the host was asked %d times within ten minutes", more)
 				}
 				c.then(w)
@@ -133,10 +95,10 @@ func TestMissingBackupIsShownOnceTheHostAnswers(t *testing.T) {
 		w := newBackupWorld(t, gate.BackupExists)
 		w.recycle()
 		w.passHours(27)
-		w.host.lose(errors.New("the host is away"))
+		w.host.SetUnreachable(errors.New("the host is away"))
 		w.restart()
 		w.reconcileUntilIdle()
-		w.host.lose(nil)
+		w.host.SetUnreachable(nil)
 		w.passHours(3)
 		if got := w.inBin(); got == nil || !got.NoBackup {
 			t.Errorf("got %+v, want a warning about its backup", got)
@@ -154,11 +116,11 @@ func TestBackupDeletedAtTheLastMoment(t *testing.T) {
 				time.Sleep(time.Minute)
 				w.passHours(45)
 				w.backUp(false)
-				w.host.backups.change(func(b *backups) { b.looks, b.gone = 0, look })
+				w.host.Do(func(h *hosttest.Host) { h.Backups.Searches, h.Backups.DeletedAt = 0, look })
 				time.Sleep(3*time.Hour + time.Minute)
 				w.reconcileUntilIdle()
-				if got := w.inBin(); got == nil || w.host.backups.looks < look || w.host.Launched(r.Nonce) != 0 || !w.host.See(105).Protection {
-					t.Errorf("got %+v after %d looks, destroyed %d times; want it still there", got, w.host.backups.looks, w.host.Launched(r.Nonce))
+				if got := w.inBin(); got == nil || w.host.Backups.Searches < look || w.host.Launched(r.Nonce) != 0 || !w.host.See(105).Protection {
+					t.Errorf("got %+v after %d looks, destroyed %d times; want it still there", got, w.host.Backups.Searches, w.host.Launched(r.Nonce))
 				}
 			})
 		})
@@ -185,49 +147,15 @@ func TestGuestWithoutBackupStaysInTheRecycleBin(t *testing.T) {
 	})
 }
 
-// A fakeProtector protects the backup of a fake host.
-type fakeProtector struct {
-	host.Executor
-
-	backups *backups
-}
-
-func (fakeProtector) Observe(_ context.Context, a host.Attempt) (op.Observed, error) {
-	v := &op.VolumeSeen{ID: a.Intent.Target.Volume, Size: 9, Content: "backup", VMID: 105}
-	return op.Observed{Found: true, Node: "pve1", NodeOnline: true, Quorate: true, Volume: v}, nil
-}
-
-func (fakeProtector) Request(host.Attempt, op.Observed) (op.Request, string, error) {
-	return op.Request{Method: "PUT", Path: "/content"}, "writ@pve!launch", nil
-}
-
-func (p fakeProtector) Launch(context.Context, host.Attempt, *op.Launching) (_ string, err error) {
-	p.backups.change(func(b *backups) { b.protects, b.seen.Protected, err = b.protects+1, b.answer == nil, b.answer })
-	return "", err
-}
-
-func (p fakeProtector) Probe(context.Context, *op.Launching, string, []string) (f host.Finding, _ error) {
-	p.backups.change(func(b *backups) {
-		if f.Evidence = (op.Evidence{Effect: op.EffectNone, Reasons: []string{"listed"}}); b.seen.Protected {
-			f.Evidence.Effect = op.EffectDone
-		}
-	})
-	return f, nil
-}
-
-func (fakeProtector) Fence(context.Context, *op.Launching, *op.Fenced) (host.Fence, error) {
-	return host.Fence{Reasons: []string{"nothing holds it back"}}, nil
-}
-
 func TestGuestStaysUntilItsBackupIsProtected(t *testing.T) {
 	for name, c := range map[string]struct {
 		answer error
 		why    string
 		once   bool
-		then   func(*backups)
+		then   func(*hosttest.Host)
 	}{
-		"refused": {host.Definite(errors.New("limited to 5")), "limited to 5", false, func(b *backups) { b.answer = nil }},
-		"lost":    {errors.New("the connection broke"), "is unknown: protect the backup", true, func(b *backups) { b.seen.Protected = true }},
+		"refused": {host.Definite(errors.New("limited to 5")), "limited to 5", false, func(h *hosttest.Host) { h.Backups.ProtectError = nil }},
+		"lost":    {errors.New("the connection broke"), "is unknown: protect the backup", true, func(h *hosttest.Host) { h.Backups.Newest.Protected = true }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -237,9 +165,9 @@ func TestGuestStaysUntilItsBackupIsProtected(t *testing.T) {
 				r := w.recycle()
 				time.Sleep(time.Minute)
 				w.backUp(false)
-				w.host.backups.change(func(b *backups) { b.answer = c.answer })
+				w.host.Do(func(h *hosttest.Host) { h.Backups.ProtectError = c.answer })
 				w.passHours(27)
-				if n := w.host.backups.protects; n != 0 {
+				if n := w.host.Backups.Protects; n != 0 {
 					t.Fatalf("before its day: got %d requests to protect the backup", n)
 				}
 				w.passHours(27)
@@ -247,13 +175,13 @@ func TestGuestStaysUntilItsBackupIsProtected(t *testing.T) {
 				if got == nil || !strings.Contains(got.Why, "its backup can't be protected") || !strings.Contains(got.Why, c.why) || w.host.Launched(r.Nonce) != 0 {
 					t.Fatalf("got %+v, destroyed %d times; want it to stay: %s", got, w.host.Launched(r.Nonce), c.why)
 				}
-				if n := w.host.backups.protects; c.once != (n == 1) {
+				if n := w.host.Backups.Protects; c.once != (n == 1) {
 					t.Errorf("got %d requests to protect the backup", n)
 				}
-				w.host.backups.change(c.then)
+				w.host.Do(c.then)
 				w.passHours(4)
-				if w.host.Launched(r.Nonce) != 1 || !w.host.backups.seen.Protected {
-					t.Errorf("destroyed %d times, with backup %+v; want once, and protected", w.host.Launched(r.Nonce), w.host.backups.seen)
+				if w.host.Launched(r.Nonce) != 1 || !w.host.Backups.Newest.Protected {
+					t.Errorf("destroyed %d times, with backup %+v; want once, and protected", w.host.Launched(r.Nonce), w.host.Backups.Newest)
 				}
 			})
 		})

@@ -27,7 +27,7 @@ func TestExpiryVoidsRequestThatWasApprovedUnderAnEarlierPolicy(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				approved, unapproved := w.request(), w.approveAs("alice", w.request())
-				w.host.lose(errors.New("connection refused"))
+				w.host.SetUnreachable(errors.New("connection refused"))
 				w.approveBoth(approved)
 				w.setQuorum(3)
 				w.enforce(w.service)

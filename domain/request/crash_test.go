@@ -20,8 +20,8 @@ func (w *world) crashAtAppend(n int, fault storetest.Fault) (appends func() int)
 	base, count, store := 0, 0, w.store
 	store.Change(func(f *storetest.Faulty) {
 		f.OnAppend = func(c storetest.AppendCall) storetest.Fault {
-			w.host.mu.Lock()
-			defer w.host.mu.Unlock()
+			w.host.Lock()
+			defer w.host.Unlock()
 			if base == 0 {
 				base = c.N
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -235,7 +236,7 @@ func TestKeptGuestHasItsOldConfiguration(t *testing.T) {
 					w.host.Change(105, prepare)
 					before, spec := w.host.See(105), destroy(105)
 					spec.Intent.Target.Guest.Type = before.Type
-					w.bin.change(func(b *fakeBin) { b.after = lost })
+					w.host.Do(func(h *hosttest.Host) { h.Marks.Answer = lost })
 					r := w.make(agent, spec)
 					w.restart()
 					w.passHours(3)
@@ -324,7 +325,7 @@ func TestBackupConditionCanOnlyBeTightened(t *testing.T) {
 // The host dates tasks in whole seconds, so the guest's creation can seem to follow the request.
 func TestGuestRequestedRightAfterItsCreationWaits(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
-		w.bin.change(func(b *fakeBin) { b.starts[105] = time.Now().Add(time.Second) })
+		w.host.Do(func(h *hosttest.Host) { h.History.Starts[105] = time.Now().Add(time.Second) })
 		w.recycle()
 		w.passHours(27)
 		w.wantState(bin.StateWaiting, "")
@@ -346,12 +347,12 @@ func TestGuestsThatCannotGoAreNotPolled(t *testing.T) {
 				w.recycle()
 				w.host.Change(105, c.change)
 				w.passHours(54)
-				reads, surveys := w.host.reads, w.host.surveys
+				reads, surveys := w.host.Reads, w.host.Surveys
 				for range 6 * 24 {
 					time.Sleep(10 * time.Minute)
 					_ = w.desk.Reconcile(t.Context())
 				}
-				if reads, surveys = w.host.reads-reads, w.host.surveys-surveys; reads > c.reads || reads == 0 || surveys > 0 {
+				if reads, surveys = w.host.Reads-reads, w.host.Surveys-surveys; reads > c.reads || reads == 0 || surveys > 0 {
 					t.Errorf("got %d reads and %d surveys in a day, want 1 to %d reads", reads, surveys, c.reads)
 				}
 			})
@@ -388,15 +389,15 @@ func TestEngineRefusesAGuestThatHasJustChanged(t *testing.T) {
 // The fence against the lost write adds a line to the guest's notes.
 func TestKeepCleansUpAfterALostWrite(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
-		w.host.fences = true
-		w.bin.change(func(b *fakeBin) { b.lossy = true })
+		w.host.DatedFences = true
+		w.host.Do(func(h *hosttest.Host) { h.Marks.Lossy = true })
 		r := w.request()
 		time.Sleep(time.Hour)
-		w.bin.change(func(b *fakeBin) { b.lossy = false })
+		w.host.Do(func(h *hosttest.Host) { h.Marks.Lossy = false })
 		w.withdrawToKeep(r.Nonce)
 		w.passHours(3)
-		if w.wantKept(r.Nonce, "we need it"); len(w.bin.acted) != 1 {
-			t.Errorf("got %d writes, want the one that removes writ's lines", len(w.bin.acted))
+		if w.wantKept(r.Nonce, "we need it"); len(w.host.Marks.Applied) != 1 {
+			t.Errorf("got %d writes, want the one that removes writ's lines", len(w.host.Marks.Applied))
 		}
 	})
 }
@@ -406,7 +407,7 @@ func TestGuestThatRunsOnItsDayGetsAnotherDay(t *testing.T) {
 		w.setUndo("")
 		w.enforce(w.service)
 		w.host.Change(105, func(g *op.Observed) { g.Status = "running" })
-		w.host.plan.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
+		w.host.Losses.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
 		w.requestIn(aDay)
 		w.passHours(48)
 		w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })

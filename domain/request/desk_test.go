@@ -158,9 +158,9 @@ func TestRefusalByTheGateWithdrawsRequest(t *testing.T) {
 			Allow: []gate.Rule{{Classes: []op.Class{op.GuestDestroy}, On: gate.On{Pools: []string{"test"}}}},
 		}
 		w.enforce(w.service)
-		w.host.pool = "test"
+		w.host.Pool = "test"
 		r := w.request()
-		w.host.pool = "production"
+		w.host.Pool = "production"
 		r, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob")))
 		if err != nil || r.State != request.StateWithdrawn || r.EndedBy != "" || !strings.Contains(r.Why, "out-of-scope") {
 			t.Errorf("got %+v, %v", r, err)
@@ -220,11 +220,11 @@ func TestMakeRejectsInvalidRequests(t *testing.T) {
 				t.Errorf("%s: got %v, want it refused as %s", name, err, x.want)
 			}
 		}
-		w.host.plan.Unknown = []op.PlanGap{{What: "snapshots", Why: "VM.Audit is missing", TakenAway: true}}
+		w.host.Losses.Unknown = []op.PlanGap{{What: "snapshots", Why: "VM.Audit is missing", TakenAway: true}}
 		if _, err := w.desk.Make(t.Context(), agent, destroy(105)); err == nil || !strings.Contains(err.Error(), "VM.Audit") {
 			t.Errorf("a plan that is not whole: got %v", err)
 		}
-		w.host.away = errors.New("connection refused")
+		w.host.Unreachable = errors.New("connection refused")
 		var away *request.UnavailableError
 		if _, err := w.desk.Make(t.Context(), agent, destroy(105)); !errors.As(err, &away) {
 			t.Errorf("a host that is away: got %v", err)
@@ -380,7 +380,7 @@ func TestMakeShortensLongPlans(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		for i := range 5000 {
-			w.host.plan.Remains = append(w.host.plan.Remains, op.PlanItem{Kind: op.PlanBackup, Name: "backup", Time: int64(i + 1), Note: strings.Repeat("x", 50)})
+			w.host.Losses.Remains = append(w.host.Losses.Remains, op.PlanItem{Kind: op.PlanBackup, Name: "backup", Time: int64(i + 1), Note: strings.Repeat("x", 50)})
 		}
 		r := w.request()
 		h := w.history(r.Nonce)
@@ -389,7 +389,7 @@ func TestMakeShortensLongPlans(t *testing.T) {
 			t.Errorf("the event has %d bytes; %d taken away, %d remain, unknown %v", len(data), len(r.Plan.TakesAway), len(r.Plan.Remains), r.Plan.Unknown)
 		}
 		for i := range 5000 {
-			w.host.plan.TakesAway = append(w.host.plan.TakesAway, op.PlanItem{Kind: op.PlanSnapshot, Name: "snapshot", Time: int64(i + 1), Note: strings.Repeat("x", 50)})
+			w.host.Losses.TakesAway = append(w.host.Losses.TakesAway, op.PlanItem{Kind: op.PlanSnapshot, Name: "snapshot", Time: int64(i + 1), Note: strings.Repeat("x", 50)})
 		}
 		var no *request.RefusedError
 		if _, err := w.desk.Make(t.Context(), agent, destroy(105)); !errors.As(err, &no) || no.Reason != "too-large" {

@@ -8,11 +8,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,7 +23,6 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -39,12 +36,12 @@ const ledgerID = eventstore.LedgerID("3f9c2ab41d6e4a70")
 type world struct {
 	t      *testing.T
 	memory *storetest.Memory // the truth
-	host   *fakeHost
-	bin    *fakeBin // nil: the service has no recycle bin
+	host   *hosttest.Host
+	hasBin bool // the service has a recycle bin
 	policy gate.PolicyDocument
 	limits [2]int // of requests: for each caller, and in all
 	drawn  uint64
-	// recoverEvery is how often the engine looks for ops; 0: as usual. Weeks pass faster if that is seldom.
+	// recoverEvery is how often the engine looks for ops, and checks the clock; 0: as usual. Weeks pass faster if that is seldom.
 	recoverEvery time.Duration
 	// building: the list of open requests isn't complete yet.
 	building bool
@@ -70,7 +67,7 @@ type service struct {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	w := &world{t: t, memory: storetest.NewMemory(ledgerID), host: newFakeHost(), policy: policy()}
+	w := &world{t: t, memory: storetest.NewMemory(ledgerID), host: newHost(), policy: policy()}
 	w.service = w.start("node-a", 0)
 	return w
 }
@@ -83,7 +80,7 @@ func (w *world) start(instance string, lease time.Duration) *service {
 	s.book = engine.NewPolicyBook(w.memory, who, clocktest.Clock{})
 	w.enforce(s)
 	var engineClock journal.Clock = clocktest.Clock{}
-	if w.bin != nil {
+	if w.hasBin {
 		engineClock = idleClock{}
 	}
 	var err error
@@ -91,13 +88,13 @@ func (w *world) start(instance string, lease time.Duration) *service {
 		Identity: who, Store: s.store, Policies: s.book, Host: w.host, Executors: w.host.Executors(), Clock: engineClock, Draw: w.draw,
 		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.memory) }, Lease: lease, RecoverEvery: w.recoverEvery,
 		Waits: request.WaitsIn(s.store), ReadOwner: request.OwnerOn(w.host), Started: w.host.Started, FindBackup: w.host.FindBackup,
-		RollbackDetection: leader.Detection{HostTime: w.host.Time},
+		RollbackDetection: leader.Detection{HostTime: w.host.Time, Every: w.recoverEvery},
 	})
 	if err != nil {
 		w.t.Fatalf("start the engine: %v", err)
 	}
 	s.desk, err = request.NewDesk(request.Config{
-		Bin: w.bin != nil, Guests: w.guests, Witness: w.witness, AliveAt: w.aliveAt, SaveAliveAt: w.saveAliveAt,
+		Bin: w.hasBin, Guests: w.guests, Witness: w.witness, AliveAt: w.aliveAt, SaveAliveAt: w.saveAliveAt,
 		Identity: who, Store: s.store, Policies: policies{s.book, w, s.store}, Engine: s.engine, Host: w.host, Requests: lister{w}, OnGuest: w.onGuest, Clock: clocktest.Clock{}, Draw: w.draw,
 		Room: func() error { return s.full }, Frozen: func(context.Context) error { return w.frozen }, PerCaller: w.limits[0], InAll: w.limits[1],
 	})
@@ -163,8 +160,8 @@ func (w *world) enforce(s *service) {
 }
 
 func (w *world) draw() op.Claim {
-	w.host.mu.Lock()
-	defer w.host.mu.Unlock()
+	w.host.Lock()
+	defer w.host.Unlock()
 	w.drawn++
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, w.drawn))
 	return op.Claim(sum[:16])
@@ -332,212 +329,13 @@ func policy() gate.PolicyDocument {
 	return doc
 }
 
-// A fakeHost also shows what would be lost, and can fail to answer.
-type fakeHost struct {
-	*hosttest.Host
-
-	bin            *fakeBin // optional
-	fences         bool     // fences are on record
-	tasks          tasks
-	backups        backups
-	noVolumes      atomic.Bool // they were deleted outside writ
-	mu             sync.Mutex  // guards what follows
-	pool           string      // of all guests
-	plan           op.Plan
-	unable         []string
-	away           error         // of every call
-	failedWith     op.Effect     // of a destroy; empty if it succeeds
-	leftProtected  bool          // by such a destroy
-	timeout        error         // of Observe
-	slow           time.Duration // of FindGuest
-	behind         time.Duration // its clock
-	reads, surveys int
-	planned        func() // runs before the next plan. The request has looked at its guest by then
-}
-
-func newFakeHost() *fakeHost {
-	size := int64(1 << 30)
-	h := &fakeHost{Host: hosttest.New(), tasks: tasks{starts: make(map[int]time.Time)}, plan: op.Plan{
-		Class: op.GuestDestroy, TakesAway: []op.PlanItem{{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-0", Size: &size}},
-	}}
+// newHost returns a host with the guests 105 to 199.
+func newHost() *hosttest.Host {
+	h := hosttest.New()
+	h.Detailed, h.AllClasses = true, true
+	h.Losses.TakesAway = []op.PlanItem{{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-0", Size: new(int64(1 << 30))}}
 	for vmid := 105; vmid < 200; vmid++ {
 		h.Make(vmid)
 	}
 	return h
-}
-
-// tasks are those that have started guests.
-type tasks struct {
-	mu     sync.Mutex // guards what follows, and what a fakeBin has
-	starts map[int]time.Time
-	on     string // the node of those starts; empty: the guest's own
-	lost   bool   // the history
-	slow   bool   // older tasks can't be read in time
-	// kept is how far the history goes back; 0: to the beginning.
-	kept time.Duration
-}
-
-func (h *fakeHost) Time(context.Context) (time.Time, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return time.Now().Add(-h.behind), nil
-}
-
-func (h *fakeHost) Running(context.Context) (map[int]bool, error) {
-	running := make(map[int]bool)
-	for vmid := range 200 {
-		if g := h.See(vmid); g.Found {
-			running[vmid] = g.Status == "running"
-		}
-	}
-	return running, nil
-}
-
-func (h *fakeHost) Started(_ context.Context, t op.Target, since time.Time) (string, error) {
-	h.tasks.mu.Lock()
-	defer h.tasks.mu.Unlock()
-	switch at, started := h.tasks.starts[t.Guest.VMID]; {
-	case h.tasks.lost, h.tasks.kept > 0 && time.Since(since) > h.tasks.kept:
-		return "", host.ErrTasksMissing
-	case h.tasks.slow && time.Since(since) > time.Hour:
-		return "", context.DeadlineExceeded
-	case h.tasks.on != "" && h.See(t.Guest.VMID).Node == t.Node:
-		return "", nil // only that node was asked
-	case started && !at.Before(since):
-		return "UPID:qmstart", nil
-	}
-	return "", nil
-}
-
-// busy makes the host fail to answer the longer questions; nil: it answers again.
-func (h *fakeHost) busy(err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.timeout = err
-}
-
-// lose makes the host unreachable; nil: reachable again.
-func (h *fakeHost) lose(err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.away = err
-}
-
-func (h *fakeHost) Executors() map[op.Class]host.Executor {
-	all := map[op.Class]host.Executor{op.GuestDestroy: h, op.GuestStop: h, op.GuestShutdown: h, op.GuestReset: h, op.SnapshotDelete: h, op.VolumeDelete: fakeVolumes{h}}
-	all[op.StorageWipe] = fakeVolumes{h}
-	if h.bin != nil {
-		all[op.GuestSetAside], all[op.GuestKeep] = h.bin, h.bin
-		all[op.BackupProtect] = fakeProtector{h, &h.backups}
-	}
-	return all
-}
-
-func (h *fakeHost) Fence(ctx context.Context, l *op.Launching, recorded *op.Fenced) (host.Fence, error) {
-	f, err := h.Host.Fence(ctx, l, recorded)
-	if h.fences && f.Confirmed {
-		f.VoidAt = time.Now().UTC()
-	}
-	return f, err
-}
-
-func (h *fakeHost) FindGuest(ctx context.Context, vmid int) (op.Target, bool, error) {
-	if h.slow > 0 {
-		if err := (clocktest.Clock{}).Wait(ctx, h.slow); err != nil {
-			return op.Target{}, false, err
-		}
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	g := h.See(vmid)
-	return op.Target{Node: g.Node, Guest: &op.Guest{Type: g.Type, VMID: vmid}}, g.Found, h.away
-}
-
-func (h *fakeHost) ReadGuest(_ context.Context, t op.Target) (op.Observed, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.reads++
-	seen := fingerprinted(h.See(t.Guest.VMID))
-	seen.Disks = nil
-	return seen, h.away
-}
-
-// fingerprinted adds the fingerprint to a guest. Tests change its other options by setting the fingerprint.
-func fingerprinted(g op.Observed) op.Observed {
-	if g.Found {
-		g.Config.Fingerprint = op.DigestOf(fmt.Append(nil, g.Name, g.SMBIOSUUID, g.VMGenID, g.MACs, g.Volumes, g.Config.Fingerprint)).String()
-	}
-	return g
-}
-
-func (h *fakeHost) FollowStarts(context.Context) (map[int]time.Time, error) {
-	h.tasks.mu.Lock()
-	defer h.tasks.mu.Unlock()
-	if h.tasks.slow {
-		return nil, context.DeadlineExceeded
-	}
-	return maps.Clone(h.tasks.starts), nil
-}
-
-func (h *fakeHost) Facts(ctx context.Context, t op.Target) (op.Facts, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if t.Guest == nil {
-		return op.Facts{Found: true, Node: t.Node, Storages: []string{"local-lvm"}}, h.away
-	}
-	f, _ := h.Host.Facts(ctx, t)
-	f.Pool = h.pool
-	return f, h.away
-}
-
-func (h *fakeHost) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
-	if f := h.planned; f != nil {
-		h.planned = nil
-		f()
-	}
-	return h.planOf(ctx, in)
-}
-
-func (h *fakeHost) planOf(_ context.Context, in op.Intent) (op.Plan, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	p := h.plan
-	p.Target = in.Target
-	return p, h.away
-}
-
-func (h *fakeHost) Observe(ctx context.Context, a host.Attempt) (op.Observed, error) {
-	p, err := h.planOf(ctx, a.Intent)
-	if err != nil {
-		return op.Observed{}, err
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.timeout != nil {
-		return op.Observed{}, h.timeout
-	}
-	h.surveys++
-	seen, err := h.Host.Observe(ctx, a)
-	seen = fingerprinted(seen)
-	if digest, digestErr := p.Digest(); digestErr == nil {
-		seen.Plan = digest.String()
-	}
-	return seen, err
-}
-
-func (h *fakeHost) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (string, error) {
-	before := h.See(l.Target.Guest.VMID)
-	upid, err := h.Host.Launch(ctx, a, l)
-	if h.failedWith != "" {
-		before.Protection = h.leftProtected
-		h.Change(before.VMID, func(g *op.Observed) { *g = before })
-	}
-	return upid, err
-}
-
-func (h *fakeHost) Probe(ctx context.Context, l *op.Launching, exit string, log []string) (host.Finding, error) {
-	if h.failedWith != "" {
-		return host.Finding{Evidence: op.Evidence{Effect: h.failedWith, Reasons: []string{"looked at"}}}, nil
-	}
-	return h.Host.Probe(ctx, l, exit, log)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -114,9 +115,9 @@ func TestAutostartReturnsWithoutALineAfterARestart(t *testing.T) {
 				w.host.Change(105, func(g *op.Observed) { g.Config.NotesFull, g.Config.Autostart = true, true })
 				r := w.make(claude, destroy(105))
 				w.restart()
-				w.bin.change(func(b *fakeBin) { b.after = lost })
+				w.host.Do(func(h *hosttest.Host) { h.Marks.Answer = lost })
 				w.approveAs("alice", r)
-				w.bin.answers()
+				w.host.HealMarks()
 				w.passHours(3)
 				if w.keepGuest(); !w.host.See(105).Config.Autostart {
 					t.Error("its autostart is still off")
@@ -156,7 +157,7 @@ func TestRepeatedKeepNeedsTheHost(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.withdrawToKeep(w.request().Nonce)
 		w.host.Make(105)
-		w.host.lose(errors.New("the host is away"))
+		w.host.SetUnreachable(errors.New("the host is away"))
 		if _, err := w.desk.Keep(t.Context(), desk, guest105, "we need it"); err == nil {
 			t.Error("the next guest with the number counts as kept")
 		}
@@ -340,7 +341,7 @@ func TestWithdrawalDoesNotCallADeletedVolumeKept(t *testing.T) {
 		spec.In = aDay
 		r := w.approveBoth(w.make(agent, spec))
 		w.passHours(3)
-		w.host.noVolumes.Store(true)
+		w.host.Do(func(h *hosttest.Host) { h.VolumesGone = true })
 		if _, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it"); err == nil || !strings.Contains(err.Error(), "can't be kept") {
 			t.Errorf("got %v, want to hear that it is gone", err)
 		}

@@ -9,7 +9,7 @@ import (
 func TestManyRequestsOfACallerDontDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.host.slow = 20 * time.Second
+		w.host.FindDelay = 20 * time.Second
 		for range 30 {
 			go func() { _, _ = w.desk.Make(t.Context(), agent, destroy(105)) }()
 		}

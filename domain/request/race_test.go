@@ -112,7 +112,7 @@ func TestWithdrawalWhileAttemptFails(t *testing.T) {
 				w.store.Change(func(f *storetest.Faulty) {
 					f.After = func(c storetest.AppendCall, _ eventstore.Appended, _ error) {
 						if c.Events[0].Type == op.TypeStarted {
-							w.host.busy(errors.New("596 Connection timed out"))
+							w.host.SetBusy(errors.New("596 Connection timed out"))
 						}
 					}
 					f.Before = func(c storetest.AppendCall) {
@@ -144,7 +144,7 @@ func TestWithdrawalWhileAttemptFails(t *testing.T) {
 							for w.op(r.Nonce).State == op.StateStarted {
 								time.Sleep(time.Second)
 							}
-							w.host.busy(nil)
+							w.host.SetBusy(nil)
 						}
 						return 0, nil
 					}

@@ -65,16 +65,16 @@ func TestApprovedOpIsRetriedAfterTemporaryFailure(t *testing.T) {
 		want      request.State
 		died      int
 	}{
-		{"the host answers again", func(_ *testing.T, w *world, _ request.Request) { w.host.busy(nil) }, request.StateSubmitted, 1},
+		{"the host answers again", func(_ *testing.T, w *world, _ request.Request) { w.host.SetBusy(nil) }, request.StateSubmitted, 1},
 		{"the service restarts", func(_ *testing.T, w *world, _ request.Request) {
-			w.host.busy(nil)
+			w.host.SetBusy(nil)
 			w.restart()
 		}, request.StateSubmitted, 1},
 		{"it is withdrawn", func(t *testing.T, w *world, r request.Request) {
 			if _, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "too late for me"); err != nil {
 				t.Errorf("withdraw: %v", err)
 			}
-			w.host.busy(nil)
+			w.host.SetBusy(nil)
 		}, request.StateWithdrawn, 0},
 		{"the document expires", func(_ *testing.T, _ *world, r request.Request) { time.Sleep(time.Until(r.ExpiresAt)) }, request.StateSubmitted, 0},
 	} {
@@ -82,7 +82,7 @@ func TestApprovedOpIsRetriedAfterTemporaryFailure(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				r := w.request()
-				w.host.busy(errors.New("596 Connection timed out"))
+				w.host.SetBusy(errors.New("596 Connection timed out"))
 				for _, who := range []string{"alice", "bob"} {
 					if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer(who))); err != nil {
 						t.Fatal(err)
@@ -147,7 +147,7 @@ func TestRequestEndsWhileAFenceStands(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				w.host.fences = true
+				w.host.DatedFences = true
 				w.host.Lossy.Store(true)
 				r := w.approveBoth(w.request())
 				time.Sleep(time.Minute)
@@ -192,13 +192,13 @@ func TestLastTwoApprovalsAtOnce(t *testing.T) {
 		}
 		go func() { _, _ = w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("alice"))) }()
 		synctest.Wait()
-		w.host.lose(errors.New("connection refused"))
+		w.host.SetUnreachable(errors.New("connection refused"))
 		if got, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob"))); err != nil || got.State != request.StateOpen || got.Why == "" {
 			t.Errorf("with a host that is away: got %s, %q, %v", got.State, got.Why, err)
 		}
 		close(hold)
 		synctest.Wait()
-		w.host.lose(nil)
+		w.host.SetUnreachable(nil)
 		w.reconcile(t)
 		if got := w.wantSameEnd(t, r.Nonce); got != request.StateSubmitted {
 			t.Errorf("enough have signed, and the request is %s", got)

@@ -1,7 +1,6 @@
 package request_test
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -127,20 +126,14 @@ func TestShutdownOfAStoppedGuestSparesItsNextRun(t *testing.T) {
 	})
 }
 
-func (h *fakeHost) Unable(context.Context, op.Intent) []string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.unable
-}
-
 func TestObstaclesIncludeMissingRights(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newPowerWorld(t)
 		w.runs(105, 4711)
 		r := w.requestClass(op.GuestShutdown, 105)
-		w.host.mu.Lock()
-		w.host.unable = []string{"rights: grant them"}
-		w.host.mu.Unlock()
+		w.host.Lock()
+		w.host.SetupObstacles = []string{"rights: grant them"}
+		w.host.Unlock()
 		if got := w.desk.Obstacles(t.Context(), r); len(got) != 1 || got[0] != "rights: grant them" {
 			t.Errorf("got %q", got)
 		}
@@ -164,7 +157,7 @@ func TestObstaclesAreCurrent(t *testing.T) {
 		if o := w.op(r.Nonce); o.Failed == nil || o.Failed.Kind != op.KindPrecondition || w.host.Launched(r.Nonce) != 0 {
 			t.Errorf("approved all the same: got %s, %+v", o.State, o.Failed)
 		}
-		w.host.lose(errors.New("no route to host"))
+		w.host.SetUnreachable(errors.New("no route to host"))
 		w.reconcileFor(time.Second)
 		if got := w.desk.Obstacles(t.Context(), r); !slices.Equal(got, []string{"unknown: the target can't be looked at: no route to host"}) {
 			t.Errorf("the host is away: got %q", got)

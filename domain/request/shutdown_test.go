@@ -211,7 +211,7 @@ func TestShutdownThatNeverStartedWithdrawsItsOp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.host.busy(errors.New("596 Connection timed out"))
+		w.host.SetBusy(errors.New("596 Connection timed out"))
 		if err := w.approveTogether(t.Context(), w.withShutdown(r)...); err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -88,18 +89,18 @@ func TestTargetIsCheckedOnTheDay(t *testing.T) {
 	}{
 		"it is managed by HA": {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.HAManaged = true }) }, bin.StateDue, "can't run: ha"},
 		"it has another snapshot": {func(w *world) {
-			w.host.plan.TakesAway = append([]op.PlanItem{{Kind: op.PlanSnapshot, Name: "new"}}, w.host.plan.TakesAway...)
+			w.host.Losses.TakesAway = append([]op.PlanItem{{Kind: op.PlanSnapshot, Name: "new"}}, w.host.Losses.TakesAway...)
 		}, bin.StateStranded, "expect.plan"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newLaterWorld(t)
 				r := w.requestIn(aDay)
-				plan, guest := w.host.plan, w.host.See(105)
+				plan, guest := w.host.Losses, w.host.See(105)
 				c.change(w)
 				w.passUntil(r.NotBefore)
 				w.wantState(c.state, c.why)
-				w.host.plan = plan
+				w.host.Losses = plan
 				w.host.Change(105, func(g *op.Observed) { *g = guest })
 				w.passHours(27)
 				if got := w.wantSameEnd(t, r.Nonce); (got == request.StateSubmitted) != (c.state == bin.StateDue) || got == request.StateOpen {
@@ -118,7 +119,7 @@ func TestTargetIsCheckedBeforeEachAttempt(t *testing.T) {
 		w.store.Change(func(f *storetest.Faulty) {
 			f.OnAppend = func(c storetest.AppendCall) storetest.Fault {
 				if c.Events[0].Type == op.TypeStarted {
-					w.host.busy(errors.New("the host is busy"))
+					w.host.SetBusy(errors.New("the host is busy"))
 				}
 				return 0
 			}
@@ -126,7 +127,7 @@ func TestTargetIsCheckedBeforeEachAttempt(t *testing.T) {
 		w.passUntil(r.NotBefore)
 		w.engine.Wait(t.Context(), r.Nonce)
 		w.store.Change(func(f *storetest.Faulty) { f.OnAppend = nil })
-		w.host.busy(nil)
+		w.host.SetBusy(nil)
 		w.host.Change(105, func(g *op.Observed) { g.Lock = "backup" })
 		w.passHours(3)
 		if got, err := w.desk.Get(t.Context(), agent, r.Nonce); err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "locked (backup)") {
@@ -201,7 +202,7 @@ func newLaterWorld(t *testing.T) *world {
 	w := newBinWorld(t)
 	w.setUndo("")
 	w.enforce(w.service)
-	w.bin.change(func(b *fakeBin) { b.kept = 2 * aDay })
+	w.host.Do(func(h *hosttest.Host) { h.History.Retention = 2 * aDay })
 	return w
 }
 
@@ -219,7 +220,7 @@ func TestGuestUsedBeforeItsDayIsKept(t *testing.T) {
 		"used":                       {(*world).startAndStop, 0, request.StateWithdrawn, "ci was started or replaced since, so it was kept"},
 		"used while writ was down":   {(*world).startAndStop, aDay / 2, request.StateWithdrawn, "ci was started or replaced since, so it was kept"},
 		"writ was down for too long": {(*world).startAndStop, 3 * aDay, request.StateOpen, unknown},
-		"the task history is lost":   {func(w *world) { w.bin.change(func(b *fakeBin) { b.lost = true }) }, 0, request.StateOpen, unknown},
+		"the task history is lost":   {func(w *world) { w.host.Do(func(h *hosttest.Host) { h.History.Lost = true }) }, 0, request.StateOpen, unknown},
 		"renamed":                    {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Name = "shop" }) }, 0, request.StateOpen, "renamed"},
 		"migrated":                   {func(w *world) { w.host.Change(105, func(g *op.Observed) { g.Node = "pve2" }) }, 0, request.StateSubmitted, ""},
 		"its disks were exchanged": {func(w *world) {
@@ -271,7 +272,7 @@ func TestGuestThatWasRunningAtTheRequest(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newLaterWorld(t)
 				set("running")(w)
-				w.host.plan.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
+				w.host.Losses.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
 				r := w.requestIn(2 * aDay)
 				for _, step := range c.steps {
 					w.passHours(3)
@@ -406,9 +407,9 @@ func TestClockSetForwardMakesNoWaitingRequest(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
 				synctest.Wait()
-				w.host.mu.Lock()
-				w.host.behind = aDay
-				w.host.mu.Unlock()
+				w.host.Lock()
+				w.host.ClockBehind = aDay
+				w.host.Unlock()
 				spec := destroy(105)
 				spec.In = 3 * aDay
 				_, err := w.desk.Make(t.Context(), agent, spec)

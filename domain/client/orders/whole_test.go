@@ -16,7 +16,6 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
-	enginehost "github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
@@ -81,34 +80,9 @@ func (s *service) dies() {
 // A host has the plans that people approve, too.
 type host struct{ *hosttest.Host }
 
-func (h host) ReadGuest(_ context.Context, t op.Target) (op.Observed, error) {
-	return h.See(t.Guest.VMID), nil
-}
-
-func (h host) FindGuest(_ context.Context, vmid int) (op.Target, bool, error) {
-	g := h.See(vmid)
-	return op.Target{Node: g.Node, Guest: &op.Guest{Type: g.Type, VMID: vmid}}, g.Found, nil
-}
-
 func (host) TaskLog(context.Context, string) ([]string, error) {
 	return []string{"removing the first disk", "removing the second disk"}, nil
 }
-
-func (host) Plan(_ context.Context, in op.Intent) (op.Plan, error) {
-	return op.Plan{Class: in.Class, Target: in.Target}, nil
-}
-
-func (h host) Running(context.Context) (map[int]bool, error) {
-	return map[int]bool{105: h.See(105).Status == "running"}, nil
-}
-
-// FindBackup finds none, as no policy here demands one.
-func (host) FindBackup(context.Context, enginehost.BackupQuery) (enginehost.Backup, error) {
-	return enginehost.Backup{Lacks: "none was made"}, nil
-}
-
-// Started finds no task, as no test starts a guest.
-func (host) Started(context.Context, op.Target, time.Time) (string, error) { return "", nil }
 
 type lister struct{ s *service }
 
@@ -152,7 +126,7 @@ func (s *service) makes() {
 		s.t.Fatal(err)
 	}
 	s.Host.Change(105, func(g *op.Observed) {
-		plan, _ := host{}.Plan(s.t.Context(), op.Intent{Class: op.GuestDestroy, Target: at105})
+		plan, _ := s.Host.Plan(s.t.Context(), op.Intent{Class: op.GuestDestroy, Target: at105})
 		digest, err := plan.Digest()
 		if err != nil {
 			s.t.Fatal(err)

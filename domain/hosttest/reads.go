@@ -1,0 +1,135 @@
+package hosttest
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// The reads that precede an op: those for a request, and for a guest that waits.
+
+// A TaskHistory holds the tasks that have started guests.
+type TaskHistory struct {
+	Starts      map[int]time.Time // the last one, by VMID
+	OnOtherNode bool              // they ran on another node than the guest's
+	Lost        bool
+	Slow        bool          // older tasks can't be read in time
+	Retention   time.Duration // how far it goes back; 0: to the beginning
+}
+
+// SetUnreachable makes reads fail with an error; nil ends that.
+func (h *Host) SetUnreachable(err error) { h.Do(func(h *Host) { h.Unreachable = err }) }
+
+// SetBusy makes Observe fail with an error; nil ends that.
+func (h *Host) SetBusy(err error) { h.Do(func(h *Host) { h.Busy = err }) }
+
+// Time returns the host's time.
+func (h *Host) Time(context.Context) (time.Time, error) {
+	h.Lock()
+	defer h.Unlock()
+	return time.Now().Add(-h.ClockBehind), nil
+}
+
+// FindGuest implements request.Host.
+func (h *Host) FindGuest(ctx context.Context, vmid int) (op.Target, bool, error) {
+	if h.FindDelay > 0 {
+		if err := (clocktest.Clock{}).Wait(ctx, h.FindDelay); err != nil {
+			return op.Target{}, false, err
+		}
+	}
+	h.Lock()
+	defer h.Unlock()
+	g := h.Guests[vmid]
+	return op.Target{Node: g.Node, Guest: &op.Guest{Type: g.Type, VMID: vmid}}, g.Found, h.Unreachable
+}
+
+// ReadGuest implements request.Host.
+func (h *Host) ReadGuest(_ context.Context, t op.Target) (op.Observed, error) {
+	h.Lock()
+	defer h.Unlock()
+	h.Reads++
+	seen := h.withFingerprint(h.Guests[t.Guest.VMID])
+	seen.Disks = nil // only a survey reads them
+	return seen, h.Unreachable
+}
+
+// withFingerprint adds the fingerprint to a guest. Tests change its other options by setting the fingerprint.
+func (h *Host) withFingerprint(g op.Observed) op.Observed {
+	if g.Found && h.Detailed {
+		g.Config.Fingerprint = op.DigestOf(fmt.Append(nil, g.Name, g.SMBIOSUUID, g.VMGenID, g.MACs, g.Volumes, g.Config.Fingerprint)).String()
+	}
+	return g
+}
+
+// Running implements request.Host.
+func (h *Host) Running(context.Context) (map[int]bool, error) {
+	h.Lock()
+	defer h.Unlock()
+	running := make(map[int]bool, len(h.Guests))
+	for vmid, g := range h.Guests {
+		if g.Found {
+			running[vmid] = g.Status == "running"
+		}
+	}
+	return running, nil
+}
+
+// Started implements request.Host.
+func (h *Host) Started(_ context.Context, t op.Target, since time.Time) (string, error) {
+	h.Lock()
+	defer h.Unlock()
+	tasks := h.History
+	switch at, started := tasks.Starts[t.Guest.VMID]; {
+	case tasks.Lost, tasks.Retention > 0 && time.Since(since) > tasks.Retention:
+		return "", host.ErrTasksMissing
+	case tasks.Slow && time.Since(since) > time.Hour:
+		return "", context.DeadlineExceeded
+	case tasks.OnOtherNode && h.Guests[t.Guest.VMID].Node == t.Node:
+		return "", nil // only that node was asked
+	case started && !at.Before(since):
+		return "UPID:qmstart", nil
+	}
+	return "", nil
+}
+
+// FollowStarts implements request.Host.
+func (h *Host) FollowStarts(context.Context) (map[int]time.Time, error) {
+	h.Lock()
+	defer h.Unlock()
+	if h.History.Slow {
+		return nil, context.DeadlineExceeded
+	}
+	return maps.Clone(h.History.Starts), nil
+}
+
+// Plan implements request.Host.
+func (h *Host) Plan(_ context.Context, in op.Intent) (op.Plan, error) {
+	if f := h.OnNextPlan; f != nil {
+		h.OnNextPlan = nil
+		f()
+	}
+	h.Lock()
+	defer h.Unlock()
+	return h.planOf(in), h.Unreachable
+}
+
+// planOf returns the plan of an intent. The caller holds the lock.
+func (h *Host) planOf(in op.Intent) op.Plan {
+	p := h.Losses
+	p.Class, p.Target = in.Class, in.Target
+	return p
+}
+
+// planDigest is empty if the plan is incomplete. The caller holds the lock.
+func (h *Host) planDigest(in op.Intent) string {
+	digest, err := h.planOf(in).Digest()
+	if err != nil {
+		return ""
+	}
+	return digest.String()
+}
