@@ -41,7 +41,7 @@ type world struct {
 	policy gate.PolicyDocument
 	limits [2]int // of requests: for each caller, and in all
 	drawn  uint64
-	// recoverEvery is how often the engine looks for ops, and checks the clock; 0: as usual. Weeks pass faster if that is seldom.
+	// recoverEvery is how often the engine looks for ops; 0: as usual. Weeks pass faster if that is seldom.
 	recoverEvery time.Duration
 	// building: the list of open requests isn't complete yet.
 	building bool
@@ -88,7 +88,7 @@ func (w *world) start(instance string, lease time.Duration) *service {
 		Identity: who, Store: s.store, Policies: s.book, Host: w.host, Executors: w.host.Executors(), Clock: engineClock, Draw: w.draw,
 		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.memory) }, Lease: lease, RecoverEvery: w.recoverEvery,
 		Waits: request.WaitsIn(s.store), ReadOwner: request.OwnerOn(w.host), Started: w.host.Started, FindBackup: w.host.FindBackup,
-		RollbackDetection: leader.Detection{HostTime: w.host.Time, Every: w.recoverEvery},
+		RollbackDetection: leader.Detection{HostTime: w.host.Time},
 	})
 	if err != nil {
 		w.t.Fatalf("start the engine: %v", err)

@@ -225,6 +225,12 @@ var mistakes = []mistake{
 		test: "TestNoDestroyComesAsASurprise",
 	},
 	{
+		is:   "policy that completes the approvals late leaves the day",
+		cost: "a guest that people thought unapproved is destroyed within the hour",
+		in:   "request.approvedSince", change: alwaysTrue("Serial", "PolicySerial"),
+		test: "TestPolicyThatCompletesTheApprovalsLateMovesTheDay",
+	},
+	{
 		is:   "request does not show the recorded state",
 		cost: "people believe that a stranded guest will be destroyed, or miss that its day has moved",
 		in:   "request.showWith", change: alwaysTrue("Request", "Nonce"),
