@@ -23,7 +23,7 @@ func (e *Engine) admit(ctx context.Context, l *liveJob) job.Reserved {
 		why = suspended
 	}
 	if why == "" {
-		why = e.recovery.FencedOff(l.job.Intent())
+		why = e.recovery.whyFenced(l.job.Intent())
 	}
 	if why != "" {
 		return job.Reserved{Closed: why}
@@ -62,9 +62,9 @@ func (e *Engine) enqueue(l *liveJob) bool {
 // lockTarget waits until no other op has the target, and this instance may launch.
 func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	if c.Recovering {
-		lock, came := e.targets.LockBlocked(l.recovery.Preempted(), c.Key, l.recovery.Queued)
+		lock, locked := e.targets.LockBlocked(l.recovery.preempted, c.Key, l.recovery.onQueued)
 		l.target = lock
-		return job.TargetLocked{Stopping: !came}
+		return job.TargetLocked{Stopping: !locked}
 	}
 	t := e.elector.TermOf(c.Epoch)
 	if t == nil {
@@ -74,12 +74,12 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 		select {
 		case <-begun:
 		case <-t.Context().Done():
-			return e.termOver()
+			return e.termEnded()
 		}
 	}
 	// Again, as select picks any ready case, and the recorded reason must not depend on chance.
 	if t.Context().Err() != nil {
-		return e.termOver()
+		return e.termEnded()
 	}
 	if err := e.suspension.Suspended(); err != nil {
 		return job.TargetLocked{NotNow: "launching is stopped: " + err.Error()}
@@ -90,9 +90,9 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 		return job.TargetLocked{NotNow: "launching is stopped: " + err.Error()}
 	}
 	if lock == nil && blocked == "" {
-		return e.termOver()
+		return e.termEnded()
 	}
-	if why := e.recovery.FencedOff(l.job.Intent()); why != "" && lock != nil {
+	if why := e.recovery.whyFenced(l.job.Intent()); why != "" && lock != nil {
 		// The op that had the target before has raised a fence.
 		e.targets.Unlock(lock)
 		return job.TargetLocked{NotNow: why}
@@ -101,8 +101,8 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	return job.TargetLocked{Blocked: blocked}
 }
 
-// termOver returns why a job need not wait any more.
-func (e *Engine) termOver() job.TargetLocked {
+// termEnded returns why a job need not wait any more.
+func (e *Engine) termEnded() job.TargetLocked {
 	if e.stopping.Err() != nil {
 		return job.TargetLocked{Stopping: true}
 	}
@@ -111,15 +111,15 @@ func (e *Engine) termOver() job.TargetLocked {
 
 // Beyond these rates, refusals are only counted, so that callers can't fill the disk.
 const (
-	refusalBurst    = 200
-	refusalsPerSec  = 20
-	refusalsCounted = 10 * time.Second // until counts are recorded
+	refusalBurst       = 200
+	refusalsPerSec     = 20
+	flushRefusalsAfter = 10 * time.Second // until counts are recorded
 )
 
 // refusals records what the gate refused, in the stream of this instance.
 type refusals struct {
-	journal *journal.Appender
-	who     journal.Identity
+	journal  *journal.Appender
+	identity journal.Identity
 	// flushing makes a flush wait for the one before it, so that Stop leaves all counts on record.
 	flushing sync.Mutex
 	counting chan struct{} // has an element if there are counts to record
@@ -131,10 +131,10 @@ type refusals struct {
 	from   time.Time
 }
 
-func newRefusals(store eventstore.Store, who journal.Identity) *refusals {
+func newRefusals(store eventstore.Store, identity journal.Identity) *refusals {
 	return &refusals{
-		journal: journal.NewAppender(store, op.GateStream(who.Instance)),
-		who:     who, tokens: refusalBurst, counting: make(chan struct{}, 1),
+		journal:  journal.NewAppender(store, op.GateStream(identity.Instance)),
+		identity: identity, tokens: refusalBurst, counting: make(chan struct{}, 1),
 	}
 }
 
@@ -191,7 +191,7 @@ func (r *refusals) flush(ctx context.Context, now time.Time) error {
 	}
 	_, err := r.journal.Append(ctx, "refusals", op.TypeRefusalsCounted, func(uint64) ([]byte, error) {
 		return op.Marshal(op.RefusalsCounted{
-			Agent: r.who.Site.Agent, Instance: r.who.Instance, From: from.UTC(), To: now.UTC(), ByReason: counts,
+			Agent: r.identity.Site.Agent, Instance: r.identity.Instance, From: from.UTC(), To: now.UTC(), ByReason: counts,
 		})
 	})
 	if err != nil {
@@ -236,7 +236,7 @@ func (e *Engine) flushRefusals() {
 		case <-e.refusals.counting:
 		case <-e.stopping.Done():
 		}
-		if e.cfg.Clock.Wait(e.stopping, refusalsCounted) != nil {
+		if e.cfg.Clock.Wait(e.stopping, flushRefusalsAfter) != nil {
 			return // Stop flushes last
 		}
 		e.flushCounts()

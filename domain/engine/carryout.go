@@ -22,22 +22,22 @@ func (e *Engine) carryOut(ctx context.Context, l *liveJob, cmd job.Command) (res
 	case job.Pause:
 		return e.pause(ctx, l, c)
 	}
-	return e.work(ctx, l, cmd), false
+	return e.perform(ctx, l, cmd), false
 }
 
 //nolint:contextcheck // appends and launches don't end with the caller
-func (e *Engine) work(ctx context.Context, l *liveJob, cmd job.Command) job.Result {
+func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.Result {
 	switch c := cmd.(type) {
 	case job.ReadOp:
-		defer e.recovery.LimitRereads(l.recovery)()
+		defer e.recovery.limitRereads(l.recovery)()
 		o, err := journal.LoadOp(ctx, e.cfg.Store, e.cfg.Store.LedgerID(), c.Nonce)
 		return job.OpRead{Op: o, Err: err}
 	case job.ReadPolicy:
 		return e.readPolicy(ctx)
 	case job.ReadStanding:
 		return e.readStanding(ctx, c)
-	case job.ReadStay:
-		return e.readStay(ctx, c)
+	case job.ReadGuestRecord:
+		return e.readGuestRecord(ctx, c)
 	case job.ReadFacts:
 		f, err := e.cfg.Host.Facts(ctx, c.Target)
 		return job.FactsRead{Facts: f, Err: err}
@@ -58,7 +58,7 @@ func (e *Engine) work(ctx context.Context, l *liveJob, cmd job.Command) job.Resu
 	case job.Launch:
 		return e.launch(l, c)
 	case job.AskTask:
-		defer e.recovery.LimitHostQuestions(l.recovery)()
+		defer e.recovery.limitHostQuestions(l.recovery)()
 		t, err := e.cfg.Host.Task(ctx, c.UPID)
 		res := job.TaskAsked{Task: t, Err: err}
 		if x := e.cfg.Executors[c.Class]; x != nil && err == nil {
@@ -66,19 +66,19 @@ func (e *Engine) work(ctx context.Context, l *liveJob, cmd job.Command) job.Resu
 		}
 		return res
 	case job.ProbeHost:
-		defer e.recovery.LimitHostQuestions(l.recovery)()
-		return e.recovery.Probe(ctx, c)
+		defer e.recovery.limitHostQuestions(l.recovery)()
+		return e.recovery.probe(ctx, c)
 	case job.FindTasks:
-		defer e.recovery.LimitHostQuestions(l.recovery)()
-		return e.recovery.FindTasks(ctx, c)
+		defer e.recovery.limitHostQuestions(l.recovery)()
+		return e.recovery.findTasks(ctx, c)
 	case job.TakeTask:
-		return e.recovery.TakeTask(ctx, c)
+		return e.recovery.takeTask(ctx, c)
 	case job.RaiseFence:
-		defer e.recovery.LimitHostQuestions(l.recovery)()
-		return e.recovery.RaiseFence(ctx, l.job.Op(), c)
+		defer e.recovery.limitHostQuestions(l.recovery)()
+		return e.recovery.raiseFence(ctx, l.job.Op(), c)
 	case job.LiftFence:
-		defer e.recovery.LimitHostQuestions(l.recovery)()
-		return e.recovery.LiftFence(ctx, l.recovery, c)
+		defer e.recovery.limitHostQuestions(l.recovery)()
+		return e.recovery.liftFence(ctx, l.recovery, c)
 	case job.RecordContested:
 		return job.RefusalRecorded{Err: e.recordContested(c.Contested)}
 	}
@@ -92,7 +92,7 @@ func (e *Engine) pause(ctx context.Context, l *liveJob, c job.Pause) (job.Result
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(l.recovery.Preempted(), cancel)() //nolint:contextcheck // beside the caller's
+		defer context.AfterFunc(l.recovery.preempted, cancel)() //nolint:contextcheck // beside the caller's
 	}
 	if e.cfg.Clock.Wait(ctx, c.For) != nil && e.running.Err() != nil {
 		return nil, true
@@ -100,7 +100,7 @@ func (e *Engine) pause(ctx context.Context, l *liveJob, c job.Pause) (job.Result
 	switch {
 	case preemptible && e.stopping.Err() != nil:
 		return job.Paused{Preempted: "the service is stopping"}, false
-	case preemptible && l.recovery.Preempted().Err() != nil:
+	case preemptible && l.recovery.preempted.Err() != nil:
 		return job.Paused{Preempted: "a person is settling it"}, false
 	}
 	return job.Paused{}, false
@@ -125,7 +125,7 @@ func (e *Engine) readStanding(ctx context.Context, c job.ReadStanding) job.Stand
 
 // append makes one attempt at an append. It doesn't end with the caller, as its outcome must become known.
 func (e *Engine) append(l *liveJob, c job.Append) job.AppendDone {
-	ctx, cancel := context.WithTimeout(l.within(e.running), e.cfg.AppendTimeout)
+	ctx, cancel := context.WithTimeout(l.traceContext(e.running), e.cfg.AppendTimeout)
 	defer cancel()
 	if c.Volumes != nil {
 		// If the process dies after this, nothing was sent. Recovery ends the op with effect none, and the
@@ -181,9 +181,9 @@ func (e *Engine) launch(l *liveJob, c job.Launch) job.LaunchDone {
 	if x == nil {
 		return job.LaunchDone{Err: host.Definite(host.ErrClassNotSupported)}
 	}
-	upid, err := x.Launch(context.WithoutCancel(l.within(e.running)), c.Attempt, c.Announced)
+	upid, err := x.Launch(context.WithoutCancel(l.traceContext(e.running)), c.Attempt, c.Announced)
 	if host.IsOtherCopy(err) {
-		e.elector.OtherCopy(c.Epoch, err)
+		e.elector.ReportOtherCopy(c.Epoch, err)
 	}
 	return job.LaunchDone{UPID: upid, Err: err}
 }

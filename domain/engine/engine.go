@@ -64,23 +64,17 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 	e.elector = leader.NewElector(e.stopping, e.running, leader.ElectorConfig{
 		Identity: cfg.Identity, Store: cfg.Store, Clock: cfg.Clock, Intervals: cfg.Timing, Log: cfg.Log,
 		Suspension: e.suspension, Detector: e.detector,
-		Lease: cfg.Lease, AppendTimeout: cfg.AppendTimeout, CheckEvery: cfg.RecoverEvery, CompareEvery: cfg.RollbackDetection.Every,
-		OnLead: cfg.OnLead, BeforeTerm: func() { e.recovery.RestartFenceTimes() },
+		Lease: cfg.Lease, AppendTimeout: cfg.AppendTimeout, CheckEvery: cfg.RecoverEvery,
+		OnLead: cfg.OnLead, BeforeTerm: func() { e.recovery.restartFenceTimes() },
 	})
-	e.recovery = newRecovery(e.stopping, recoveryConfig{
-		Identity: cfg.Identity, Store: cfg.Store, Executors: cfg.Executors, Host: cfg.Host,
-		Clock: cfg.Clock, Intervals: cfg.Timing, Log: cfg.Log, Now: e.detector.Now,
-		Suspension: e.suspension, Targets: e.targets, Leader: e.elector, Jobs: recoveries{e},
-		Pending: cfg.Pending, Register: cfg.RollbackDetection.Register, Announced: cfg.RollbackDetection.Announced,
-		Every: cfg.RecoverEvery, AppendTimeout: cfg.AppendTimeout, Parallel: cfg.Parallel,
-	})
+	e.recovery = newRecovery(e)
 	e.refusals = newRefusals(cfg.Store, cfg.Identity)
 	e.jobs.Go(e.flushRefusals)
 	e.jobs.Go(func() {
 		e.elector.Run(
-			e.recovery.Run,
+			e.recovery.run,
 			func(t *leader.Term) { e.detector.CheckHost(t.Context(), t.SetHostAsked) },
-			e.recovery.SweepTokens,
+			e.recovery.sweepTokens,
 		)
 	})
 	return e, nil
@@ -94,7 +88,7 @@ func New(ctx context.Context, cfg Config) (*Engine, error) {
 func (e *Engine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answer {
 	l := newLiveJob(job.New(e.cfg.Identity, e.cfg.Timing, e.cfg.Draw, sub))
 	l.job.Resumable, l.job.MayWait = e.cfg.Pending != nil, e.cfg.Waits != nil
-	if !e.begin() {
+	if !e.beginJob() {
 		return job.Answer{Outcome: job.Unavailable, Detail: "the service is stopping; nothing was done, " + sub.WhatNext()}
 	}
 	go func() {
@@ -122,8 +116,8 @@ func (e *Engine) RunSignedJob(ctx context.Context, sub job.Submission) job.Answe
 	}
 }
 
-// begin makes Stop wait for a job, unless the engine is stopping.
-func (e *Engine) begin() bool {
+// beginJob makes Stop wait for a job, unless the engine is stopping.
+func (e *Engine) beginJob() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.closed {
@@ -142,10 +136,10 @@ func (e *Engine) Wait(ctx context.Context, n op.Nonce) job.Answer {
 	for {
 		e.mu.Lock()
 		l := e.live[n]
-		parked := e.recovery.Parked(n) // under the same lock, as ops move from live to parked in one step
+		parked := e.recovery.parkedAnswer(n) // under the same lock, as ops move from live to parked in one step
 		e.mu.Unlock()
 		if l == nil {
-			a := e.lastLook(ctx, n)
+			a := e.finalStatus(ctx, n)
 			if a.Outcome == job.InFlight && a.OpID == parked.OpID {
 				return parked
 			}
@@ -161,13 +155,13 @@ func (e *Engine) Wait(ctx context.Context, n op.Nonce) job.Answer {
 			}
 			// Read it again: another writer may have ended it.
 		case <-ctx.Done():
-			return e.lastLook(ctx, n)
+			return e.finalStatus(ctx, n)
 		}
 	}
 }
 
-// lastLook returns an op's status even if ctx has ended.
-func (e *Engine) lastLook(ctx context.Context, n op.Nonce) job.Answer {
+// finalStatus returns an op's status even if ctx has ended.
+func (e *Engine) finalStatus(ctx context.Context, n op.Nonce) job.Answer {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), e.cfg.AppendTimeout)
 	defer cancel()
 	return e.Status(ctx, n)
@@ -215,7 +209,7 @@ func (e *Engine) Stop(ctx context.Context) error {
 // Protects returns why writ itself may be protecting a target, and when to try again, in one sentence for
 // people; empty if it isn't.
 func (e *Engine) Protects(t op.Target) string {
-	if why := e.recovery.Protects(t.Key()); why != "" {
+	if why := e.recovery.whyProtected(t.Key()); why != "" {
 		return why
 	}
 	if e.targets.Held(t.Key()) {
@@ -241,7 +235,7 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 		return errors.New(cmp.Or(blocked, "an op is at work on the guest"))
 	}
 	defer e.targets.Unlock(lock)
-	if why := e.recovery.FencedOff(in); why != "" {
+	if why := e.recovery.whyFenced(in); why != "" {
 		return errors.New(why)
 	}
 	if t.Context().Err() != nil {

@@ -16,9 +16,9 @@ import (
 // A PolicyBook holds the policy in force. A policy is recorded in the stream "policy" before it comes into
 // force. Its serial is its place there.
 type PolicyBook struct {
-	journal *journal.Appender
-	who     journal.Identity
-	clock   journal.Clock
+	journal  *journal.Appender
+	identity journal.Identity
+	clock    journal.Clock
 
 	enforcing sync.Mutex // held by Enforce, so that the last policy on record is the last one applied
 	current   atomic.Pointer[gate.Policy]
@@ -33,8 +33,8 @@ var (
 )
 
 // NewPolicyBook returns a book without a policy.
-func NewPolicyBook(store eventstore.Store, who journal.Identity, clock journal.Clock) *PolicyBook {
-	return &PolicyBook{journal: journal.NewAppender(store, gate.PolicyStream), who: who, clock: clock}
+func NewPolicyBook(store eventstore.Store, identity journal.Identity, clock journal.Clock) *PolicyBook {
+	return &PolicyBook{journal: journal.NewAppender(store, gate.PolicyStream), identity: identity, clock: clock}
 }
 
 // Enforce puts a policy in force after recording it, unless it equals the newest one on record. source is the
@@ -52,7 +52,7 @@ func (b *PolicyBook) Enforce(ctx context.Context, doc gate.PolicyDocument, sourc
 	}
 	revision, err := b.journal.Append(ctx, gate.PolicyStream, gate.TypeLoaded, func(revision uint64) ([]byte, error) {
 		return op.Marshal(gate.Loaded{
-			Serial: revision + 1, Agent: b.who.Site.Agent, Instance: b.who.Instance, At: b.clock.Now().UTC(),
+			Serial: revision + 1, Agent: b.identity.Site.Agent, Instance: b.identity.Instance, At: b.clock.Now().UTC(),
 			SourceSHA256: source, Policy: doc,
 		})
 	})

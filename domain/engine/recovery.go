@@ -15,33 +15,76 @@ import (
 // Recovery settles ops that a crash left in flight. It launches nothing.
 //
 // This file is the main path, from the scan of the ledger to an op that has ended or is parked. The steps of a single
-// op are in job/recover.go: find its task and adopt it, or raise a fence and look again.
+// op are in job/recovery.go: find its task and adopt it, or raise a fence and look again.
 //
 //   - recovery_parked.go: ops that could not be settled, and their backoff
 //   - recovery_holds.go: which job works on an op, and how people interrupt a recovery
 //   - recovery_tasks.go: a task belongs to one attempt; fences are only raised where needed
-//   - recovery_fences.go, recovery_release.go: the protection that a fence sets, and when it ends
+//   - recovery_fences.go, recovery_lift.go: the protection that a fence sets, and when it ends
 //   - recovery_tokens.go: removes credentials from the host that are no longer needed
-//   - recovery_resolve.go, recovery_mayact.go: people settle what evidence doesn't decide
+//   - recovery_settle.go, recovery_mayact.go: people settle what evidence doesn't decide
 //   - recovery_reads.go: limits how many ops are read at a time
+
+// A recovery settles ops in flight. Its methods may be called concurrently.
+type recovery struct {
+	engine *Engine
+	cfg    *Config // the engine's
+
+	reads         *fairSemaphore // of ops that are taken up
+	hostQuestions chan struct{}  // one for each recovery that waits for the host
+	rereads       chan struct{}  // one for each recovery that reads its op again
+
+	// mu guards what follows. Lock order: Engine.mu, this one, targetLocks.
+	mu          sync.Mutex
+	parked      map[op.Nonce]parkedOp
+	fences      map[op.Nonce]standingFence
+	holds       map[op.Nonce]int    // jobs that hold an op
+	progress    map[op.Nonce]string // what ops wait for
+	preempting  map[op.Nonce]int    // resolutions that wait for an op
+	preemptible map[op.Nonce][]*recoveryJob
+}
+
+const (
+	// readsAtOnce limits how many ops are read at a time. More would need more memory and not be faster.
+	readsAtOnce = 8
+	// rereadsAtOnce limits how many recoveries read their ops again after they have locked their targets.
+	// After a crash, there can be thousands, and the service must still answer callers.
+	rereadsAtOnce = 16
+)
+
+// newRecovery returns a recovery that does nothing until run is called. Its jobs let go of their ops when the engine stops.
+func newRecovery(e *Engine) *recovery {
+	return &recovery{
+		engine: e, cfg: &e.cfg,
+		reads:         newFairSemaphore(readsAtOnce),
+		hostQuestions: make(chan struct{}, 2*e.cfg.Parallel), // so that a host that hangs doesn't stop all recoveries
+		rereads:       make(chan struct{}, rereadsAtOnce),
+		parked:        make(map[op.Nonce]parkedOp),
+		fences:        make(map[op.Nonce]standingFence),
+		holds:         make(map[op.Nonce]int),
+		progress:      make(map[op.Nonce]string),
+		preempting:    make(map[op.Nonce]int),
+		preemptible:   make(map[op.Nonce][]*recoveryJob),
+	}
+}
 
 // What happens after a crash, from top to bottom:
 //
-//	Run        scans again and again while this instance leads
-//	scan       lists the ops in flight, and takes up each one that is due
-//	takeUp     recovers an op in a goroutine of its own
-//	jobFor     reads the op, and decides whether there is anything to recover
+//	run            scans again and again while this instance leads
+//	scan           lists the ops in flight, and takes up each one that is due
+//	startRecovery  recovers an op in a goroutine of its own
+//	jobFor         reads the op, and decides whether there is anything to recover
 //
-// The engine runs the job (domain/engine/runner.go). Before it unlocks the target, it calls
+// The engine runs the job (runner.go). Before it unlocks the target, it calls
 //
-//	NoteFence  if the op has ended: a fence may still protect its guest
-//	Park       if the op could not be settled: it is tried again later
+//	noteFence      if the op has ended: a fence may still protect its guest
+//	park           if the op could not be settled: it is tried again later
 
-// Run recovers the ops in flight that no job works on, until the term ends.
+// run recovers the ops in flight that no job works on, until the term ends.
 //
 // The term is ready after the first scan, when each op in flight is in the queue for its target. So no new op
 // gets there first.
-func (r *recovery) Run(t *leader.Term) {
+func (r *recovery) run(t *leader.Term) {
 	if r.cfg.Pending == nil {
 		t.SetReady()
 		return
@@ -55,7 +98,7 @@ func (r *recovery) Run(t *leader.Term) {
 	var initial sync.WaitGroup
 	defer initial.Wait()
 	for first := true; ; {
-		if !first || !r.doubtful() {
+		if !first || !r.mayBeOldCopy() {
 			if s := r.scan(t, first); s != nil && first {
 				first = false
 				// In the background: an op that can't be read delays launches, but not the next scan.
@@ -65,16 +108,16 @@ func (r *recovery) Run(t *leader.Term) {
 				})
 			}
 		}
-		if r.cfg.Clock.Wait(t.Context(), r.cfg.Every) != nil {
+		if r.cfg.Clock.Wait(t.Context(), r.cfg.RecoverEvery) != nil {
 			return
 		}
 	}
 }
 
-// doubtful reports whether this may be an old copy of the ledger. An op that it knows as claimed may have been
+// mayBeOldCopy reports whether this may be an old copy of the ledger. An op that it knows as claimed may have been
 // launched since.
-func (r *recovery) doubtful() bool {
-	return r.cfg.Suspension.Any(leader.OtherCopy, leader.Usurped, leader.HostNotAsked)
+func (r *recovery) mayBeOldCopy() bool {
+	return r.engine.suspension.Any(leader.OtherCopy, leader.Usurped, leader.HostNotAsked)
 }
 
 // scan takes up every op in flight that is due. It returns nil if the ops can't be listed.
@@ -91,10 +134,10 @@ func (r *recovery) scan(t *leader.Term, first bool) *scan {
 	r.dropReleased(known, pending)
 	s := newScan()
 	for _, n := range pending {
-		r.takeUp(t, n, s, first)
+		r.startRecovery(t, n, s, first)
 	}
 	if first {
-		// Wait until all ops have been read (see scan): this place is the last one in the queue.
+		// Wait until all ops have been read (see scan): this permit is the last one in the queue.
 		last := r.reads.enqueue()
 		_ = last.wait(t.Context())
 		last.release()
@@ -103,34 +146,36 @@ func (r *recovery) scan(t *leader.Term, first bool) *scan {
 	return s
 }
 
-// takeUp starts the recovery of an op, unless a job of this process holds the op, or the op is parked and not
+// startRecovery starts the recovery of an op, unless a job of this process holds the op, or the op is parked and not
 // due. The first scan takes up all ops: holds from earlier terms may be out of date, as another instance may
 // have gone on with an op. A job that still owns its op has locked the target before the recovery can.
-func (r *recovery) takeUp(t *leader.Term, n op.Nonce, s *scan, first bool) {
-	if !r.cfg.Jobs.Begin() {
+func (r *recovery) startRecovery(t *leader.Term, n op.Nonce, s *scan, first bool) {
+	if !r.engine.beginJob() {
 		return // the engine stops, and the term has ended
 	}
 	if !r.holdIfDue(n, first) {
-		r.cfg.Jobs.End()
+		r.engine.jobs.Done()
 		return
 	}
 	s.unqueued.Add(1)
 	queued := sync.OnceFunc(s.unqueued.Done)
 	read := r.reads.enqueue() // not in the goroutine, to keep the order of the ops
 	go func() {
-		defer r.cfg.Jobs.End()
+		defer r.engine.jobs.Done()
 		defer queued()
-		defer r.Release(n)
+		defer r.release(n)
 		if j := r.jobFor(t, n, read, s, queued); j != nil {
 			defer r.makePreemptible(j, n)()
-			r.cfg.Jobs.Run(j)
+			l := newLiveJob(j.Job)
+			l.recovery = j
+			r.engine.run(r.engine.running, l)
 		}
 	}()
 }
 
 // jobFor reads an op and returns the job that recovers it; nil if there is nothing to recover for now. The
 // caller runs the job, so that thousands of waiting jobs don't keep the large stack that reading needs.
-func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *place, s *scan, queued func()) *recoveryJob {
+func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *permit, s *scan, queued func()) *recoveryJob {
 	o, err := r.readInFlight(t.Context(), n, read, s)
 	if err != nil {
 		if t.Context().Err() == nil {
@@ -140,12 +185,12 @@ func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *place, s *scan, queu
 	}
 	if !o.State.InFlight() {
 		// The op has ended, but its fence may have to be lifted.
-		r.Unpark(&o)
-		if !r.mayRelease(t, &o) {
+		r.unpark(&o)
+		if !r.mayLift(t, &o) {
 			return nil
 		}
 	}
-	if r.liveElsewhere(t, &o) {
+	if r.isHeldByRun(t, &o) {
 		return nil
 	}
 	if t.Context().Err() != nil {
@@ -157,8 +202,8 @@ func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *place, s *scan, queu
 		return nil
 	}
 	j := &recoveryJob{
-		Job: job.NewRecovery(r.cfg.Identity.In(t.Epoch()), r.cfg.Intervals, o),
-		Queued: func() {
+		Job: job.NewRecovery(r.cfg.Identity.In(t.Epoch()), r.cfg.Timing, o),
+		onQueued: func() {
 			queued()
 			s.awaitProceed(t.Context())
 		},
@@ -175,7 +220,7 @@ func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *place, s *scan, queu
 	return j
 }
 
-// What the job does (job/recover.go) depends on how far the op had come:
+// What the job does (job/recovery.go) depends on how far the op had come:
 //
 //   - claimed: the op ends with effect none, as nothing was sent.
 //   - announced: the job looks for the task and adopts it. If there is none, a fence stops a late request,
@@ -185,23 +230,23 @@ func (r *recovery) jobFor(t *leader.Term, n op.Nonce, read *place, s *scan, queu
 //
 // If nothing proves an end, the op stays in flight.
 
-// NoteFence records in memory whether an op's fence stands. Call it before the target is unlocked, so that
+// noteFence records in memory whether an op's fence stands. Call it before the target is unlocked, so that
 // the next op knows that the guest is protected.
-func (r *recovery) NoteFence(o *op.Op) {
+func (r *recovery) noteFence(o *op.Op) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.noteFence(o)
+	r.noteFenceLocked(o)
 }
 
-// Park notes that a job had to leave its op in flight. While its request may still act, the target is blocked
+// park notes that a job had to leave its op in flight. While its request may still act, the target is blocked
 // for other ops: one of them could free a VMID, and the late request would hit the next guest with that
-// number. So Park must be called before the target is unlocked.
+// number. So park must be called before the target is unlocked.
 //
 // The alarm, if there is one, is raised once for each op.
-func (r *recovery) Park(o *op.Op, a job.Answer, mayStillAct bool, alarm string) {
+func (r *recovery) park(o *op.Op, a job.Answer, mayStillAct bool, alarm string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.park(o, a, mayStillAct)
+	r.parkLocked(o, a, mayStillAct)
 	parked := r.parked[o.Nonce]
 	if alarm == "" || parked.alarmed {
 		return
@@ -211,8 +256,8 @@ func (r *recovery) Park(o *op.Op, a job.Answer, mayStillAct bool, alarm string) 
 	r.cfg.Log.Error("ALARM: a task began so late that it may have acted on another target", "op_id", o.OpID, "nonce", o.Nonce.Short(), "upid", o.Running.UPID, "why", alarm)
 }
 
-// park is called with the lock held.
-func (r *recovery) park(o *op.Op, a job.Answer, mayStillAct bool) {
+// parkLocked is called with the lock held.
+func (r *recovery) parkLocked(o *op.Op, a job.Answer, mayStillAct bool) {
 	n := o.Nonce
 	parked := r.parked[n]
 	parked.answer, parked.attempt = a, o.Attempt
@@ -225,22 +270,22 @@ func (r *recovery) park(o *op.Op, a job.Answer, mayStillAct bool) {
 	if o.Started != nil { // otherwise the op can't be read any more, and its target stays as it is
 		parked.target = o.Started.Target.Key()
 		if mayStillAct {
-			r.cfg.Targets.Block(parked.target, string(n), fmt.Sprintf("op %s on it is %s: its request or task may still act. Settle it first (writ recovery ls)", a.OpID, a.Outcome))
+			r.engine.targets.Block(parked.target, string(n), fmt.Sprintf("op %s on it is %s: its request or task may still act. Settle it first (writ recovery ls)", a.OpID, a.Outcome))
 		} else {
-			r.cfg.Targets.Unblock(parked.target, string(n))
+			r.engine.targets.Unblock(parked.target, string(n))
 		}
 	}
 	r.parked[n] = parked
 }
 
-// Waiting tells people what ops wait for: those that recovery works on, those about which the host doesn't
+// waiting tells people what ops wait for: those that recovery works on, those about which the host doesn't
 // answer, and those whose fence stands.
-func (r *recovery) Waiting() map[op.Nonce]string {
+func (r *recovery) waiting() map[op.Nonce]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := maps.Clone(r.progress)
 	for n, f := range r.fences {
-		all[n] = fmt.Sprintf("the guest stays protected until %s or a little later", f.since.Add(r.cfg.Intervals.LiftFence).UTC().Format(time.RFC3339))
+		all[n] = fmt.Sprintf("the guest stays protected until %s or a little later", f.since.Add(r.cfg.Timing.LiftFence).UTC().Format(time.RFC3339))
 		if f.why != "" {
 			all[n] = "the guest stays protected; the last try to lift that came to nothing: " + journal.FitText(f.why)
 		}
@@ -248,9 +293,9 @@ func (r *recovery) Waiting() map[op.Nonce]string {
 	return all
 }
 
-// NoteProgress notes what a recovery waits for next, or any job that the host doesn't answer. unanswered is
+// noteProgress notes what a recovery waits for next, or any job that the host doesn't answer. unanswered is
 // what the last call for this job returned: whether the host didn't answer.
-func (r *recovery) NoteProgress(j *job.Job, cmd job.Command, unanswered bool) bool {
+func (r *recovery) noteProgress(j *job.Job, cmd job.Command, unanswered bool) bool {
 	was := unanswered
 	unanswered = j.Unanswered()
 	if !j.Recovering() && !unanswered && !was {

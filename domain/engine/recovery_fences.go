@@ -10,36 +10,36 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// An unreleasedFence belongs to an op that has failed without an effect. The leader knows all of them: those
+// A standingFence belongs to an op that has failed without an effect. The leader knows all of them: those
 // on record when its term began, and those that it has raised since.
-type unreleasedFence struct {
+type standingFence struct {
 	opID, target string
 	voidAt       time.Time // by the clock of the guest's node
 	since        time.Time // when this process learned of it, in this term
-	own          *op.Protection
+	protection   *op.Protection
 	retryAt      time.Time
 	why          string // the last try to lift it failed
 }
 
-// noteFence is called with the lock held.
+// noteFenceLocked is called with the lock held.
 //
 // A fence's time begins when this process learns of it, not at the time on record: the write by which a
 // predecessor lifts it may still be on its way.
-func (r *recovery) noteFence(o *op.Op) {
+func (r *recovery) noteFenceLocked(o *op.Op) {
 	f, known := r.fences[o.Nonce]
 	switch {
 	case !o.FenceStands():
-		r.dropFence(o.Nonce)
+		r.dropFenceLocked(o.Nonce)
 	case !known || f.opID != o.OpID:
-		r.fences[o.Nonce] = unreleasedFence{
-			opID: o.OpID, target: o.Started.Target.Key(), voidAt: o.Fenced.VoidAt, since: r.cfg.Clock.Now(), own: o.Fenced.Protection,
+		r.fences[o.Nonce] = standingFence{
+			opID: o.OpID, target: o.Started.Target.Key(), voidAt: o.Fenced.VoidAt, since: r.cfg.Clock.Now(), protection: o.Fenced.Protection,
 		}
 	}
 }
 
-// RestartFenceTimes restarts the time of all fences. It is called before a term begins, as the previous
+// restartFenceTimes restarts the time of all fences. It is called before a term begins, as the previous
 // leader may have been about to lift them.
-func (r *recovery) RestartFenceTimes() {
+func (r *recovery) restartFenceTimes() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for n, f := range r.fences {
@@ -48,9 +48,9 @@ func (r *recovery) RestartFenceTimes() {
 	}
 }
 
-// dropFence forgets a fence. Its request may still act, so any other fence on the guest must stand long
+// dropFenceLocked forgets a fence. Its request may still act, so any other fence on the guest must stand long
 // enough for both. It is called with the lock held.
-func (r *recovery) dropFence(n op.Nonce) {
+func (r *recovery) dropFenceLocked(n op.Nonce) {
 	gone, known := r.fences[n]
 	delete(r.fences, n)
 	for other, f := range r.fences {
@@ -61,11 +61,11 @@ func (r *recovery) dropFence(n op.Nonce) {
 	}
 }
 
-// mayRelease notes whether an ended op's fence stands, and reports whether it can be released now. That has
+// mayLift notes whether an ended op's fence stands, and reports whether it can be released now. That has
 // to wait until the term is ready.
-func (r *recovery) mayRelease(t *leader.Term, o *op.Op) bool {
+func (r *recovery) mayLift(t *leader.Term, o *op.Op) bool {
 	r.mu.Lock()
-	r.noteFence(o)
+	r.noteFenceLocked(o)
 	r.mu.Unlock()
 	return t.IsReady() && o.FenceStands()
 }
@@ -84,15 +84,15 @@ func (r *recovery) knownFences() []op.Nonce {
 // dropReleased forgets fences that were known before the ops in flight were listed, and aren't on that list:
 // another instance has released them.
 func (r *recovery) dropReleased(known, listed []op.Nonce) {
-	there := make(map[op.Nonce]bool, len(listed))
+	isListed := make(map[op.Nonce]bool, len(listed))
 	for _, n := range listed {
-		there[n] = true
+		isListed[n] = true
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, n := range known {
-		if !there[n] {
-			r.dropFence(n)
+		if !isListed[n] {
+			r.dropFenceLocked(n)
 		}
 	}
 }
@@ -106,30 +106,30 @@ func (r *recovery) protectedBy(o op.Op, f host.Fence) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for n, other := range r.fences {
-		if n != o.Nonce && other.target == o.Started.Target.Key() && other.own != nil && other.own.After == f.Digest {
+		if n != o.Nonce && other.target == o.Started.Target.Key() && other.protection != nil && other.protection.After == f.Digest {
 			return other.opID
 		}
 	}
 	return ""
 }
 
-// FencedOff returns why an op must wait until a fence on its target is released; empty if it needn't.
-func (r *recovery) FencedOff(in op.Intent) string {
+// whyFenced returns why an op must wait until a fence on its target is released; empty if it needn't.
+func (r *recovery) whyFenced(in op.Intent) string {
 	if !in.About().ChangesConfig {
 		return ""
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	last, stands := r.lastFence(in.Target.Key())
+	last, stands := r.newestFenceLocked(in.Target.Key())
 	if !stands {
 		return ""
 	}
-	return job.FencedUntil(last.opID, last.since.Add(r.cfg.Intervals.LiftFence))
+	return job.FencedUntil(last.opID, last.since.Add(r.cfg.Timing.LiftFence))
 }
 
-// Protects returns why writ keeps a target protected, and when to try again, in one sentence for people;
+// whyProtected returns why writ keeps a target protected, and when to try again, in one sentence for people;
 // empty if it doesn't.
-func (r *recovery) Protects(target string) string {
+func (r *recovery) whyProtected(target string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for n, p := range r.parked {
@@ -138,8 +138,8 @@ func (r *recovery) Protects(target string) string {
 				p.answer.OpID, n.Short())
 		}
 	}
-	last, stands := r.lastFence(target)
-	due := last.since.Add(r.cfg.Intervals.LiftFence)
+	last, stands := r.newestFenceLocked(target)
+	due := last.since.Add(r.cfg.Timing.LiftFence)
 	switch {
 	case !stands:
 		return ""
@@ -149,8 +149,8 @@ func (r *recovery) Protects(target string) string {
 	return fmt.Sprintf("writ is about to remove its protection of the guest, which operation %s had needed: try again in a minute", last.opID)
 }
 
-// lastFence finds the newest fence on a target. Called with the lock held.
-func (r *recovery) lastFence(target string) (last unreleasedFence, stands bool) {
+// newestFenceLocked finds the newest fence on a target. Called with the lock held.
+func (r *recovery) newestFenceLocked(target string) (last standingFence, stands bool) {
 	for _, f := range r.fences {
 		if f.target == target && f.since.After(last.since) {
 			last, stands = f, true

@@ -24,25 +24,22 @@ const (
 // A recoveryJob recovers one op.
 type recoveryJob struct {
 	*job.Job
-	// Queued is called once the job is in the queue for its target.
-	Queued func()
+	// onQueued is called once the job is in the queue for its target.
+	onQueued func()
 
-	preempted context.Context //nolint:containedctx // ends when the job must let go of its op
+	preempted context.Context //nolint:containedctx // ends when people want to settle the op, or the engine stops
 	preempt   func()
 }
 
-// Preempted ends when people want to settle the op, or the engine stops.
-func (j *recoveryJob) Preempted() context.Context { return j.preempted }
-
-// Hold keeps recovery from taking up an op, until Release.
-func (r *recovery) Hold(n op.Nonce) {
+// hold keeps recovery from taking up an op, until release.
+func (r *recovery) hold(n op.Nonce) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.holds[n]++
 }
 
-// Release ends a Hold.
-func (r *recovery) Release(n op.Nonce) {
+// release ends a hold.
+func (r *recovery) release(n op.Nonce) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.holds[n]--; r.holds[n] <= 0 {
@@ -68,12 +65,12 @@ func (r *recovery) holdIfDue(n op.Nonce, first bool) bool {
 	return true
 }
 
-// liveElsewhere reports whether an op that recovery holds and has read was claimed in the meantime by a job
+// isHeldByRun reports whether an op that recovery holds and has read was claimed in the meantime by a job
 // of this process. A job holds its op before it claims it, so if the claim is visible, the hold is, too.
 //
 // Before the term is ready, no job can be past its claim. One that holds an op which is further has lost its
 // own claim.
-func (r *recovery) liveElsewhere(t *leader.Term, o *op.Op) bool {
+func (r *recovery) isHeldByRun(t *leader.Term, o *op.Op) bool {
 	ready := t.IsReady()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,7 +120,7 @@ func (r *recovery) endPreempt(n op.Nonce) {
 func (r *recovery) makePreemptible(j *recoveryJob, n op.Nonce) (over func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	j.preempted, j.preempt = context.WithCancel(r.stopping)
+	j.preempted, j.preempt = context.WithCancel(r.engine.stopping)
 	r.preemptible[n] = append(r.preemptible[n], j)
 	if r.preempting[n] > 0 {
 		j.preempt()

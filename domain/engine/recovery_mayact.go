@@ -13,31 +13,31 @@ import (
 )
 
 // mayStillAct raises a fence if needed, and returns what of the attempt can still have an effect; empty if
-// certainly nothing can. patient gives the host time to list a new task. active means that the attempt's task
+// certainly nothing can. awaitListing gives the host time to list a new task. active means that the attempt's task
 // is running.
-func (r *recovery) mayStillAct(ctx context.Context, h op.Header, o *op.Op, patient bool) (why string, active bool, raised job.Fenced) {
+func (r *recovery) mayStillAct(ctx context.Context, h op.Header, o *op.Op, awaitListing bool) (why string, active bool, raised job.Fenced) {
 	if o.State == op.StateTaskRunning && o.Running.UPID != "" {
-		t, why, active := r.endOf(ctx, o.Running.UPID)
+		t, why, active := r.checkTaskEnded(ctx, o.Running.UPID)
 		if why != "" {
 			return why, active, raised
 		}
-		return r.orphanMayAct(ctx, o, t), false, raised
+		return r.childMayAct(ctx, o, t), false, raised
 	}
-	f := r.fenceForPeople(ctx, h, o)
-	why, active = r.mayActBehind(ctx, o, f, patient)
+	f := r.fenceBeforeSettling(ctx, h, o)
+	why, active = r.mayActDespiteFence(ctx, o, f, awaitListing)
 	return why, active, f
 }
 
-// fenceForPeople raises a fence before people settle an op. As in a recovery, the plan is recorded first,
+// fenceBeforeSettling raises a fence before people settle an op. As in a recovery, the plan is recorded first,
 // which updates o.
-func (r *recovery) fenceForPeople(ctx context.Context, h op.Header, o *op.Op) job.Fenced {
-	for range job.PlansMost {
-		f := r.raiseFence(ctx, job.RaiseFence{Announced: o.Launching, Recorded: o.Fenced})
+func (r *recovery) fenceBeforeSettling(ctx context.Context, h op.Header, o *op.Op) job.Fenced {
+	for range job.MaxFencePlans {
+		f := r.raiseFenceOnHost(ctx, job.RaiseFence{Announced: o.Launching, Recorded: o.Fenced})
 		if _, planned := f.Fence.Protection.Planned(); !planned || f.Err != nil {
 			f.RestsOn = r.protectedBy(*o, f.Fence)
 			return f
 		}
-		rec, after, err := o.Propose(job.FenceNews(h, o, f))
+		rec, after, err := o.Propose(job.UnrecordedFence(h, o, f))
 		if err != nil {
 			return job.Fenced{Err: err}
 		}
@@ -49,20 +49,20 @@ func (r *recovery) fenceForPeople(ctx context.Context, h op.Header, o *op.Op) jo
 	return job.Fenced{Err: errors.New("the guest's configuration changes all the time")}
 }
 
-// mayActBehind is mayStillAct for an attempt behind a fence.
-func (r *recovery) mayActBehind(ctx context.Context, o *op.Op, f job.Fenced, patient bool) (why string, active bool) {
-	s := r.FindTasks(ctx, job.FindTasks{Announced: o.Launching})
-	pause := r.cfg.Intervals.HostRetry
-	for try := 1; patient && f.Err == nil && f.Fence.Confirmed && s.Err == nil && len(s.Search.UPIDs) == 0 && try < r.cfg.Intervals.FindTries; try++ {
+// mayActDespiteFence is mayStillAct for an attempt behind a fence.
+func (r *recovery) mayActDespiteFence(ctx context.Context, o *op.Op, f job.Fenced, awaitListing bool) (why string, active bool) {
+	s := r.findTasks(ctx, job.FindTasks{Announced: o.Launching})
+	pause := r.cfg.Timing.HostRetry
+	for try := 1; awaitListing && f.Err == nil && f.Fence.Confirmed && s.Err == nil && len(s.Search.UPIDs) == 0 && try < r.cfg.Timing.FindTries; try++ {
 		if err := r.cfg.Clock.Wait(ctx, pause); err != nil {
 			return "the host had no time to list a task: " + journal.FitText(err.Error()), false
 		}
-		pause = min(2*pause, r.cfg.Intervals.HostRetryMax)
-		s = r.FindTasks(ctx, job.FindTasks{Announced: o.Launching})
+		pause = min(2*pause, r.cfg.Timing.HostRetryMax)
+		s = r.findTasks(ctx, job.FindTasks{Announced: o.Launching})
 	}
 	if s.Err == nil && s.Search.Exact {
 		for _, upid := range s.Search.UPIDs {
-			if _, why, active := r.endOf(ctx, upid); active {
+			if _, why, active := r.checkTaskEnded(ctx, upid); active {
 				return why, true
 			}
 		}
@@ -81,13 +81,13 @@ func (r *recovery) mayActBehind(ctx context.Context, o *op.Op, f job.Fenced, pat
 		// still be at work.
 		return "the host's history of tasks does not reach far enough to say that none ran: " + strings.Join(journal.FitLines(s.Search.Reasons), "; "), false
 	}
-	return r.fencedStill(ctx, o, f.Fence), false
+	return r.whyFenceFailed(ctx, o, f.Fence), false
 }
 
-// fencedStill returns why a confirmed fence no longer holds; empty if it does. The protection goes with the
+// whyFenceFailed returns why a confirmed fence no longer holds; empty if it does. The protection goes with the
 // guest, and a request that the host had accepted would act on the next guest with that number.
-func (r *recovery) fencedStill(ctx context.Context, o *op.Op, f host.Fence) string {
-	p := r.Probe(ctx, job.ProbeHost{Announced: job.AsFenced(o.Launching, &f)})
+func (r *recovery) whyFenceFailed(ctx context.Context, o *op.Op, f host.Fence) string {
+	p := r.probe(ctx, job.ProbeHost{Announced: job.AsFenced(o.Launching, &f)})
 	switch {
 	case p.Err != nil:
 		return "the target could not be read since it was fenced: " + journal.FitText(p.Err.Error())
@@ -97,8 +97,8 @@ func (r *recovery) fencedStill(ctx context.Context, o *op.Op, f host.Fence) stri
 	return ""
 }
 
-// endOf returns a task, and why it isn't known to have ended.
-func (r *recovery) endOf(ctx context.Context, upid string) (t host.Task, why string, active bool) {
+// checkTaskEnded returns a task, and why it isn't known to have ended.
+func (r *recovery) checkTaskEnded(ctx context.Context, upid string) (t host.Task, why string, active bool) {
 	t, err := r.cfg.Host.Task(ctx, upid)
 	switch {
 	case err != nil:
@@ -111,9 +111,9 @@ func (r *recovery) endOf(ctx context.Context, upid string) (t host.Task, why str
 	return t, "", false
 }
 
-// orphanMayAct returns what an ended task may have left running.
-func (r *recovery) orphanMayAct(ctx context.Context, o *op.Op, t host.Task) string {
-	p := r.Probe(ctx, job.ProbeHost{Announced: o.Launching, ExitStatus: journal.FitText(t.ExitStatus), Log: journal.FitLines(t.Log)})
+// childMayAct returns what an ended task may have left running.
+func (r *recovery) childMayAct(ctx context.Context, o *op.Op, t host.Task) string {
+	p := r.probe(ctx, job.ProbeHost{Announced: o.Launching, ExitStatus: journal.FitText(t.ExitStatus), Log: journal.FitLines(t.Log)})
 	switch {
 	case p.Err != nil:
 		return "the target could not be read: " + journal.FitText(p.Err.Error())

@@ -35,15 +35,15 @@ func (r *recovery) parkUnreadable(o *op.Op, err error) {
 	}
 	a := job.AnswerFor(o)
 	a.Outcome, a.Detail = job.Corrupt, journal.Redacted(o.Nonce, err)
-	r.park(o, a, true)
+	r.parkLocked(o, a, true)
 }
 
-// Unpark forgets a parked op that has ended, unless a later attempt has been parked since the op was read.
-func (r *recovery) Unpark(o *op.Op) {
+// unpark forgets a parked op that has ended, unless a later attempt has been parked since the op was read.
+func (r *recovery) unpark(o *op.Op) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if parked, ok := r.parked[o.Nonce]; ok && parked.attempt <= o.Attempt {
-		r.cfg.Targets.Unblock(parked.target, string(o.Nonce))
+		r.engine.targets.Unblock(parked.target, string(o.Nonce))
 		delete(r.parked, o.Nonce)
 	}
 }
@@ -65,20 +65,20 @@ func (r *recovery) unparkSettled(ctx context.Context, pending []op.Nonce) {
 	slices.Sort(gone) // for reproducible simulations
 	for _, n := range gone {
 		if o, err := r.load(ctx, n); err == nil && !o.State.InFlight() {
-			r.Unpark(&o)
+			r.unpark(&o)
 		}
 	}
 }
 
-// Parked returns what the last job knew about a parked op; the zero answer if it isn't parked.
-func (r *recovery) Parked(n op.Nonce) job.Answer {
+// parkedAnswer returns what the last job knew about a parked op; the zero answer if it isn't parked.
+func (r *recovery) parkedAnswer(n op.Nonce) job.Answer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.parked[n].answer
 }
 
-// Unresolved returns the parked ops, the oldest first.
-func (r *recovery) Unresolved() []job.Answer {
+// unresolved returns the parked ops, the oldest first.
+func (r *recovery) unresolved() []job.Answer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	answers := make([]job.Answer, 0, len(r.parked))

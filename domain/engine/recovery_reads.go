@@ -12,9 +12,9 @@ import (
 
 // readInFlight retries until the store answers. Until the op's target is known, the term isn't ready and
 // nothing is launched.
-func (r *recovery) readInFlight(ctx context.Context, n op.Nonce, at *place, s *scan) (op.Op, error) {
-	for pause := r.cfg.Intervals.AppendRetry; ; pause = min(2*pause, r.cfg.Intervals.AppendRetryMax) {
-		o, err := r.readQueued(ctx, n, at)
+func (r *recovery) readInFlight(ctx context.Context, n op.Nonce, p *permit, s *scan) (op.Op, error) {
+	for pause := r.cfg.Timing.AppendRetry; ; pause = min(2*pause, r.cfg.Timing.AppendRetryMax) {
+		o, err := r.readQueued(ctx, n, p)
 		var corrupt *op.CorruptStreamError
 		if err == nil || errors.As(err, &corrupt) || ctx.Err() != nil {
 			return o, err
@@ -24,14 +24,14 @@ func (r *recovery) readInFlight(ctx context.Context, n op.Nonce, at *place, s *s
 		if r.cfg.Clock.Wait(ctx, pause) != nil {
 			return o, err
 		}
-		at = r.reads.enqueue() // at the end, as the ops behind it may be readable
+		p = r.reads.enqueue() // at the end, as the ops behind it may be readable
 	}
 }
 
-// readQueued reads an op when its place in the queue is let in.
-func (r *recovery) readQueued(ctx context.Context, n op.Nonce, at *place) (op.Op, error) {
-	defer at.release()
-	if err := at.wait(ctx); err != nil {
+// readQueued reads an op once its permit is granted.
+func (r *recovery) readQueued(ctx context.Context, n op.Nonce, p *permit) (op.Op, error) {
+	defer p.release()
+	if err := p.wait(ctx); err != nil {
 		return op.New(string(r.cfg.Store.LedgerID()), n), err
 	}
 	return r.load(ctx, n)
@@ -44,14 +44,14 @@ func (r *recovery) load(ctx context.Context, n op.Nonce) (op.Op, error) {
 	return journal.LoadOp(ctx, r.cfg.Store, r.cfg.Store.LedgerID(), n)
 }
 
-// LimitHostQuestions limits how many recoveries wait for the host at a time. Call done afterwards. Jobs that
+// limitHostQuestions limits how many recoveries wait for the host at a time. Call done afterwards. Jobs that
 // aren't recoveries (nil) aren't limited.
-func (r *recovery) LimitHostQuestions(j *recoveryJob) (done func()) {
+func (r *recovery) limitHostQuestions(j *recoveryJob) (done func()) {
 	return acquire(r.hostQuestions, j)
 }
 
-// LimitRereads does the same for recoveries that read their ops again.
-func (r *recovery) LimitRereads(j *recoveryJob) (done func()) { return acquire(r.rereads, j) }
+// limitRereads does the same for recoveries that read their ops again.
+func (r *recovery) limitRereads(j *recoveryJob) (done func()) { return acquire(r.rereads, j) }
 
 func acquire(semaphore chan struct{}, j *recoveryJob) (done func()) {
 	if j == nil {
@@ -92,22 +92,22 @@ func (s *scan) awaitProceed(ctx context.Context) {
 type fairSemaphore struct {
 	mu    sync.Mutex // guards everything below
 	free  int
-	queue []*place
+	queue []*permit
 }
 
-// A place is a place in the queue, and then one of the few.
-type place struct {
-	of      *fairSemaphore
-	granted chan struct{} // closed when the place is let in
+// A permit waits in the queue until it is granted.
+type permit struct {
+	semaphore *fairSemaphore
+	granted   chan struct{} // closed when the permit is granted
 }
 
 func newFairSemaphore(atOnce int) *fairSemaphore { return &fairSemaphore{free: atOnce} }
 
-// enqueue returns a place at the end of the queue. It must be released.
-func (s *fairSemaphore) enqueue() *place {
+// enqueue returns a permit at the end of the queue. It must be released.
+func (s *fairSemaphore) enqueue() *permit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := &place{s, make(chan struct{})}
+	p := &permit{s, make(chan struct{})}
 	if s.free > 0 {
 		s.free--
 		close(p.granted)
@@ -117,8 +117,8 @@ func (s *fairSemaphore) enqueue() *place {
 	return p
 }
 
-// wait returns when the place is let in, or fails if ctx has ended.
-func (p *place) wait(ctx context.Context) error {
+// wait returns when the permit is granted, or fails if ctx has ended.
+func (p *permit) wait(ctx context.Context) error {
 	select {
 	case <-p.granted:
 	case <-ctx.Done():
@@ -126,18 +126,18 @@ func (p *place) wait(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// release lets the next place in.
-func (p *place) release() {
-	p.of.mu.Lock()
-	defer p.of.mu.Unlock()
-	if i := slices.Index(p.of.queue, p); i >= 0 {
-		p.of.queue = slices.Delete(p.of.queue, i, i+1)
+// release grants the next permit.
+func (p *permit) release() {
+	p.semaphore.mu.Lock()
+	defer p.semaphore.mu.Unlock()
+	if i := slices.Index(p.semaphore.queue, p); i >= 0 {
+		p.semaphore.queue = slices.Delete(p.semaphore.queue, i, i+1)
 		return
 	}
-	if len(p.of.queue) == 0 {
-		p.of.free++
+	if len(p.semaphore.queue) == 0 {
+		p.semaphore.free++
 		return
 	}
-	close(p.of.queue[0].granted)
-	p.of.queue = p.of.queue[1:]
+	close(p.semaphore.queue[0].granted)
+	p.semaphore.queue = p.semaphore.queue[1:]
 }

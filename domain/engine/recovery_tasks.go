@@ -11,8 +11,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// FindTasks carries out a job's command.
-func (r *recovery) FindTasks(ctx context.Context, c job.FindTasks) job.TasksFound {
+// findTasks carries out a job's command.
+func (r *recovery) findTasks(ctx context.Context, c job.FindTasks) job.TasksFound {
 	x := r.cfg.Executors[c.Announced.Class]
 	if x == nil {
 		return job.TasksFound{Err: host.ErrClassNotSupported}
@@ -21,9 +21,9 @@ func (r *recovery) FindTasks(ctx context.Context, c job.FindTasks) job.TasksFoun
 	return job.TasksFound{Search: s, Err: err}
 }
 
-// RaiseFence raises a fence, unless another writer has moved the op on while the host was answering
+// raiseFence raises a fence, unless another writer has moved the op on while the host was answering
 // questions. The op may have ended, and a fence would only delay the next one on the target.
-func (r *recovery) RaiseFence(ctx context.Context, o op.Op, c job.RaiseFence) job.Fenced {
+func (r *recovery) raiseFence(ctx context.Context, o op.Op, c job.RaiseFence) job.Fenced {
 	moved, err := r.movedOn(ctx, o)
 	switch {
 	case err != nil:
@@ -31,7 +31,7 @@ func (r *recovery) RaiseFence(ctx context.Context, o op.Op, c job.RaiseFence) jo
 	case moved:
 		return job.Fenced{MovedOn: true}
 	}
-	f := r.raiseFence(ctx, c)
+	f := r.raiseFenceOnHost(ctx, c)
 	f.RestsOn = r.protectedBy(o, f.Fence)
 	return f
 }
@@ -44,7 +44,7 @@ func (r *recovery) movedOn(ctx context.Context, o op.Op) (bool, error) {
 	return rec.Revision+1 != o.Tail.Next, err
 }
 
-func (r *recovery) raiseFence(ctx context.Context, c job.RaiseFence) job.Fenced {
+func (r *recovery) raiseFenceOnHost(ctx context.Context, c job.RaiseFence) job.Fenced {
 	x := r.cfg.Executors[c.Announced.Class]
 	if x == nil {
 		return job.Fenced{Err: host.ErrClassNotSupported}
@@ -53,10 +53,10 @@ func (r *recovery) raiseFence(ctx context.Context, c job.RaiseFence) job.Fenced 
 	return job.Fenced{Fence: f, Err: err}
 }
 
-// TakeTask records that a task belongs to an attempt, as the first event of the task's own stream. It may be
+// takeTask records that a task belongs to an attempt, as the first event of the task's own stream. It may be
 // repeated after an error.
-func (r *recovery) TakeTask(ctx context.Context, c job.TakeTask) job.TaskTaken {
-	if other, err := r.hasTask(ctx, c); other || err != nil {
+func (r *recovery) takeTask(ctx context.Context, c job.TakeTask) job.TaskTaken {
+	if other, err := r.isOtherAttemptsTask(ctx, c); other || err != nil {
 		return job.TaskTaken{Err: err}
 	}
 	stream := op.UPIDStream(c.UPID)
@@ -89,10 +89,10 @@ func (r *recovery) TakeTask(ctx context.Context, c job.TakeTask) job.TaskTaken {
 	return job.TaskTaken{Ours: taken.OpID == c.OpID}
 }
 
-// hasTask reports whether a task is on record as another attempt's, or can belong to one on the same target
+// isOtherAttemptsTask reports whether a task is on record as another attempt's, or can belong to one on the same target
 // that people settled before its task was known. The times of attempts don't tell, as a late request starts
 // its task late. This reads the whole ledger, but is rarely needed.
-func (r *recovery) hasTask(ctx context.Context, c job.TakeTask) (bool, error) {
+func (r *recovery) isOtherAttemptsTask(ctx context.Context, c job.TakeTask) (bool, error) {
 	known := make(map[string]bool) // ids of attempts whose task is on record
 	for rec, err := range r.cfg.Store.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix}}) {
 		if err != nil {
@@ -125,8 +125,8 @@ func (r *recovery) hasTask(ctx context.Context, c job.TakeTask) (bool, error) {
 	return false, nil
 }
 
-// Probe carries out a job's command.
-func (r *recovery) Probe(ctx context.Context, c job.ProbeHost) job.Probed {
+// probe carries out a job's command.
+func (r *recovery) probe(ctx context.Context, c job.ProbeHost) job.Probed {
 	x := r.cfg.Executors[c.Announced.Class]
 	if x == nil {
 		return job.Probed{Err: host.ErrClassNotSupported}

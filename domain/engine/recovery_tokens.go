@@ -37,16 +37,16 @@ const (
 // Only the leader removes credentials, and only those that its ledger knows: others reveal another copy.
 // These conditions stay true once they are, so an instance that was paused meanwhile may go on.
 
-// spentFrom returns when the credentials of an op's attempts are no longer needed; false if that isn't known
+// removableFrom returns when the credentials of an op's attempts are no longer needed; false if that isn't known
 // yet.
-func spentFrom(o *op.Op) (time.Time, bool) {
+func unneededFrom(o *op.Op) (time.Time, bool) {
 	switch s := o.Started; {
 	case s == nil || o.State.InFlight() || o.FenceStands():
 		return time.Time{}, false
-	case s.Keyless && launcherIsThrough(o):
+	case s.Keyless && launchIsOver(o):
 		return o.Since, true
 	case s.Keyless:
-		return later(s.At.Add(job.KeylessLife), o.Since).Add(tokenGrace), true
+		return later(s.At.Add(job.KeylessLifetime), o.Since).Add(tokenGrace), true
 	default:
 		u, err := signedop.Parse(s.Envelope)
 		if err != nil {
@@ -56,9 +56,9 @@ func spentFrom(o *op.Op) (time.Time, bool) {
 	}
 }
 
-// launcherIsThrough reports whether the launcher of the newest attempt will not send its request any more:
+// launchIsOver reports whether the launcher of the newest attempt will not send its request any more:
 // there is a task, or the launcher itself has recorded that the host refused.
-func launcherIsThrough(o *op.Op) bool {
+func launchIsOver(o *op.Op) bool {
 	return o.Running != nil || o.Failed != nil && o.Failed.Kind == op.KindRejected
 }
 
@@ -71,15 +71,15 @@ func later(a, b time.Time) time.Time {
 
 // A tokenSweep removes credentials that are no longer needed.
 type tokenSweep struct {
-	of     *recovery
-	term   *leader.Term
-	keep   map[string]time.Time // when to look again at a credential's op
-	untidy bool                 // credentials were removed since the last Retire
+	recovery    *recovery
+	term        *leader.Term
+	recheckAt   map[string]time.Time // when to look again at a credential's op
+	needsRetire bool                 // credentials were removed since the last Retire
 }
 
-// SweepTokens removes credentials from the host's register that are no longer needed, until the term ends.
-func (r *recovery) SweepTokens(t *leader.Term) {
-	if r.cfg.Register == nil || r.cfg.Announced == nil {
+// sweepTokens removes credentials from the host's register that are no longer needed, until the term ends.
+func (r *recovery) sweepTokens(t *leader.Term) {
+	if r.cfg.RollbackDetection.Register == nil || r.cfg.RollbackDetection.Announced == nil {
 		return
 	}
 	for _, begun := range []<-chan struct{}{t.HostAsked(), t.Ready()} {
@@ -89,9 +89,9 @@ func (r *recovery) SweepTokens(t *leader.Term) {
 			return
 		}
 	}
-	s := &tokenSweep{of: r, term: t, keep: make(map[string]time.Time)}
+	s := &tokenSweep{recovery: r, term: t, recheckAt: make(map[string]time.Time)}
 	for r.cfg.Clock.Wait(t.Context(), sweepEvery) == nil {
-		if !s.may() {
+		if !s.mayRemove() {
 			continue
 		}
 		if err := s.run(); err != nil && t.Context().Err() == nil {
@@ -100,65 +100,65 @@ func (r *recovery) SweepTokens(t *leader.Term) {
 	}
 }
 
-// may reports whether credentials can be removed now: not in doubt about this ledger, and not while a guest
+// mayRemove reports whether credentials can be removed now: not in doubt about this ledger, and not while a guest
 // is being destroyed. A destroy needs the lock of the same file near its end. If it doesn't get the lock in
 // time, the disks are gone and the guest is left half destroyed.
-func (s *tokenSweep) may() bool {
-	if s.of.cfg.Suspension.AnyBut(leader.HostFull) { // which removals fix
+func (s *tokenSweep) mayRemove() bool {
+	if s.recovery.engine.suspension.AnyBut(leader.HostFull) { // which removals fix
 		return false
 	}
-	return !s.of.cfg.Jobs.DestroysGuest() && s.term.Context().Err() == nil
+	return !s.recovery.engine.destroysGuest() && s.term.Context().Err() == nil
 }
 
 func (s *tokenSweep) run() error {
-	r, ctx := s.of, s.term.Context()
-	kept, there, err := r.cfg.Register.Kept(ctx)
+	r, ctx := s.recovery, s.term.Context()
+	kept, hostNow, err := r.cfg.RollbackDetection.Register.Kept(ctx)
 	if err != nil {
 		return err
 	}
 	// The earlier clock counts, as it removes less.
-	now := r.cfg.Now()
-	if there.Before(now) {
-		now = there
+	now := r.engine.detector.Now()
+	if hostNow.Before(now) {
+		now = hostNow
 	}
-	spent, newest, err := s.sort(ctx, kept, now)
+	removable, newest, err := s.selectRemovable(ctx, kept, now)
 	if err != nil {
 		return err
 	}
-	for _, id := range spent {
-		if !s.may() {
+	for _, id := range removable {
+		if !s.mayRemove() {
 			return nil
 		}
-		if err := r.cfg.Register.Forget(ctx, id); err != nil {
+		if err := r.cfg.RollbackDetection.Register.Forget(ctx, id); err != nil {
 			return err
 		}
-		s.untidy = true
+		s.needsRetire = true
 		r.cfg.Log.Info("an unneeded credential was removed from the host", "token", id)
 		if err := r.cfg.Clock.Wait(ctx, sweepPause); err != nil {
 			return err
 		}
 	}
-	if !s.untidy || newest == "" || !s.may() {
+	if !s.needsRetire || newest == "" || !s.mayRemove() {
 		return nil
 	}
 	// It stays for good, but void.
-	if err := r.cfg.Register.Retire(ctx, newest); err != nil {
+	if err := r.cfg.RollbackDetection.Register.Retire(ctx, newest); err != nil {
 		return err
 	}
-	s.untidy = false
+	s.needsRetire = false
 	return nil
 }
 
-// sort returns the credentials that can be removed, the oldest first, and the newest of all if its op has
+// selectRemovable returns the credentials that can be removed, the oldest first, and the newest of all if its op has
 // ended.
-func (s *tokenSweep) sort(ctx context.Context, kept []host.KeptCredential, now time.Time) (spent []string, newest string, err error) {
+func (s *tokenSweep) selectRemovable(ctx context.Context, kept []host.KeptCredential, now time.Time) (removable []string, newest string, err error) {
 	type known struct {
 		host.KeptCredential
 		leader.Announcement
 	}
 	var ours []known
 	for _, k := range kept {
-		a, found, err := s.of.cfg.Announced(ctx, k.ID)
+		a, found, err := s.recovery.cfg.RollbackDetection.Announced(ctx, k.ID)
 		if err != nil {
 			return nil, "", err
 		}
@@ -169,12 +169,12 @@ func (s *tokenSweep) sort(ctx context.Context, kept []host.KeptCredential, now t
 	slices.SortStableFunc(ours, func(a, b known) int { return cmp.Compare(a.Position, b.Position) })
 	keep := make(map[string]time.Time, len(ours))
 	for _, k := range ours {
-		until := s.keep[k.ID]
+		until := s.recheckAt[k.ID]
 		if !now.After(until) {
 			keep[k.ID] = until
 			continue
 		}
-		from, ended, err := s.spentFrom(ctx, k.KeptCredential, k.Announcement)
+		from, ended, err := s.removableFrom(ctx, k.KeptCredential, k.Announcement)
 		switch {
 		case err != nil:
 			return nil, "", err
@@ -186,17 +186,17 @@ func (s *tokenSweep) sort(ctx context.Context, kept []host.KeptCredential, now t
 				newest = k.ID
 			}
 		case now.After(from):
-			spent = append(spent, k.ID)
+			removable = append(removable, k.ID)
 		default:
 			keep[k.ID] = from
 		}
 	}
-	s.keep = keep
-	return spent, newest, nil
+	s.recheckAt = keep
+	return removable, newest, nil
 }
 
-// spentFrom returns when a credential can be removed; false if that isn't known yet.
-func (s *tokenSweep) spentFrom(ctx context.Context, k host.KeptCredential, a leader.Announcement) (time.Time, bool, error) {
+// removableFrom returns when a credential can be removed; false if that isn't known yet.
+func (s *tokenSweep) removableFrom(ctx context.Context, k host.KeptCredential, a leader.Announcement) (time.Time, bool, error) {
 	noted := time.Time{}
 	if !k.Expires.IsZero() {
 		noted = k.Expires.Add(tokenGrace)
@@ -204,7 +204,7 @@ func (s *tokenSweep) spentFrom(ctx context.Context, k host.KeptCredential, a lea
 	if a.Nonce == "" {
 		return noted, !noted.IsZero(), nil
 	}
-	o, err := s.of.load(ctx, a.Nonce)
+	o, err := s.recovery.load(ctx, a.Nonce)
 	var corrupt *op.CorruptStreamError
 	if errors.As(err, &corrupt) {
 		return time.Time{}, false, nil // people may need the credential to investigate
@@ -212,13 +212,13 @@ func (s *tokenSweep) spentFrom(ctx context.Context, k host.KeptCredential, a lea
 	if err != nil {
 		return time.Time{}, false, err
 	}
-	from, told := spentFrom(&o)
-	if told && !(o.Started.Keyless && launcherIsThrough(&o)) {
+	from, known := unneededFrom(&o)
+	if known && !(o.Started.Keyless && launchIsOver(&o)) {
 		from = later(from, noted)
 		if k.Ends.IsZero() {
 			return time.Time{}, false, nil // people have removed its expiry
 		}
 		from = later(from, k.Ends.Add(tokenGrace))
 	}
-	return from, told, nil
+	return from, known, nil
 }

@@ -24,7 +24,7 @@ import (
 //
 // In all these cases, the op doesn't change.
 func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Answer {
-	if !e.begin() {
+	if !e.beginJob() {
 		return job.Answer{Outcome: job.Unavailable, Detail: "the service is stopping; nothing was settled"}
 	}
 	defer e.jobs.Done()
@@ -46,7 +46,7 @@ func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Ans
 		return e.refuseResolution(now, d, raw, caller) //nolint:contextcheck // recorded whether the caller stays or not
 	}
 	doc := d.Verified.Resolution()
-	return e.recovery.Settle(ctx, t, now, doc, &op.Resolved{
+	return e.recovery.settle(ctx, t, now, doc, &op.Resolved{
 		Envelope: raw, PayloadSHA256: d.Verified.Digest(), Signers: d.Signers, Role: d.Role, PolicySerial: d.PolicySerial, Reason: doc.Reason,
 	})
 }
@@ -78,7 +78,7 @@ func (e *Engine) whileRunning(ctx context.Context) (context.Context, context.Can
 // submitted. If the op is in flight or has ended, Void changes nothing and returns its status. It may be
 // repeated.
 func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {
-	if !e.begin() {
+	if !e.beginJob() {
 		return job.Answer{Outcome: job.Unavailable, Nonce: n, Detail: "the service is stopping; the writ may still run"}
 	}
 	defer e.jobs.Done()
@@ -111,7 +111,7 @@ func (e *Engine) Void(ctx context.Context, n op.Nonce, by, reason string) job.An
 		case journal.AppendOK:
 			e.cfg.Log.Info("writ voided", "nonce", n.Short(), "by", journal.FitName(by))
 			a := job.AnswerFor(&after)
-			e.recovery.NoteFence(&after)
+			e.recovery.noteFence(&after)
 			if left != "" {
 				a.Detail += ". " + left
 			}

@@ -21,7 +21,7 @@ type liveJob struct {
 
 	queued     bool        // has a place in the queue of claimed ops
 	target     *targetLock // or a place in the queue for it
-	holds      op.Nonce    // see recovery.Hold
+	heldOp     op.Nonce    // see recovery.hold
 	unanswered bool        // the host didn't answer the last question
 
 	trace Trace     // nil unless the job is traced
@@ -37,7 +37,7 @@ func newLiveJob(j *job.Job) *liveJob {
 //
 //nolint:contextcheck // from the claim on, the job is independent of the caller
 func (e *Engine) run(caller context.Context, l *liveJob) {
-	defer e.end(l)
+	defer e.endJob(l)
 	e.beginTrace(caller, l)
 	defer l.endTrace()
 	asking, cancel := context.WithCancel(caller)
@@ -54,16 +54,16 @@ func (e *Engine) run(caller context.Context, l *liveJob) {
 		ctx := e.contextFor(l, cmd)
 		if !l.job.Committed() {
 			ctx = asking
-		} else if l.holds == "" {
+		} else if l.heldOp == "" {
 			// Before the claim can be on record, so that recovery never takes up a live op.
-			l.holds = l.job.Op().Nonce
-			e.recovery.Hold(l.holds)
+			l.heldOp = l.job.Op().Nonce
+			e.recovery.hold(l.heldOp)
 		}
-		l.unanswered = e.recovery.NoteProgress(l.job, cmd, l.unanswered)
+		l.unanswered = e.recovery.noteProgress(l.job, cmd, l.unanswered)
 		l.traceStage()
-		res, killed := e.carryOut(l.within(ctx), l, cmd)
+		res, killed := e.carryOut(l.traceContext(ctx), l, cmd)
 		if killed {
-			l.answer = stopped(l.job)
+			l.answer = killedAnswer(l.job)
 			return
 		}
 		cmd = l.job.Step(e.detector.Now(), res)
@@ -79,18 +79,18 @@ func (e *Engine) contextFor(l *liveJob, cmd job.Command) context.Context {
 	if l.recovery != nil {
 		switch cmd.(type) {
 		case job.AskTask, job.ProbeHost, job.FindTasks, job.TakeTask, job.RaiseFence, job.LiftFence:
-			return l.recovery.Preempted()
+			return l.recovery.preempted
 		case job.ReadOp:
 			if l.job.Preemptible() {
-				return l.recovery.Preempted()
+				return l.recovery.preempted
 			}
 		}
 	}
 	return e.running
 }
 
-// stopped returns the answer for a job that was killed.
-func stopped(j *job.Job) job.Answer {
+// killedAnswer returns the answer for a job that was killed.
+func killedAnswer(j *job.Job) job.Answer {
 	o := j.Op()
 	a := job.AnswerFor(&o)
 	a.Detail += "; the service stopped while it was under way"
@@ -119,31 +119,31 @@ func (e *Engine) accept(l *liveJob) {
 	e.mu.Unlock()
 	if l.recovery == nil {
 		// The claim shows that the attempt before has ended without effect, so it no longer blocks the target.
-		e.recovery.Unpark(&op.Op{Nonce: o.Nonce, Attempt: o.Attempt - 1})
+		e.recovery.unpark(&op.Op{Nonce: o.Nonce, Attempt: o.Attempt - 1})
 	}
 	close(l.accepted)
 }
 
-// end releases everything that a job held, and wakes the waiters.
-func (e *Engine) end(l *liveJob) {
+// endJob releases everything that a job held, and wakes the waiters.
+func (e *Engine) endJob(l *liveJob) {
 	o := l.job.Op()
 	e.mu.Lock()
 	if l.queued {
 		e.queued--
 	}
 	if l.recovery != nil {
-		e.recovery.NoteFence(&o) // before the target is unlocked
+		e.recovery.noteFence(&o) // before the target is unlocked
 	}
 	if e.live[o.Nonce] == l {
 		delete(e.live, o.Nonce)
 		if l.answer.Outcome == job.Indeterminate && o.Started != nil {
 			// Under the lock, so that Wait finds the op live or parked, and before the target is unlocked.
-			e.recovery.Park(&o, l.answer, l.job.MayStillAct(), l.job.Alarm())
+			e.recovery.park(&o, l.answer, l.job.MayStillAct(), l.job.Alarm())
 		}
 	}
 	e.mu.Unlock()
 	if l.job.Claimed() && !o.State.InFlight() {
-		e.recovery.Unpark(&o)
+		e.recovery.unpark(&o)
 	}
 	if c := l.job.Contested(); c != nil {
 		// Until the service restarts, as no job follows that task.
@@ -153,29 +153,17 @@ func (e *Engine) end(l *liveJob) {
 	if l.target != nil {
 		e.targets.Unlock(l.target)
 	}
-	if l.holds != "" {
-		e.recovery.Release(l.holds)
+	if l.heldOp != "" {
+		e.recovery.release(l.heldOp)
 	}
 	close(l.done)
 }
 
-// recoveries runs the jobs that recovery prepares.
-type recoveries struct{ engine *Engine }
-
-func (r recoveries) Begin() bool { return r.engine.begin() }
-
-func (r recoveries) End() { r.engine.jobs.Done() }
-
-func (r recoveries) Run(j *recoveryJob) {
-	l := newLiveJob(j.Job)
-	l.recovery = j
-	r.engine.run(r.engine.running, l)
-}
-
-func (r recoveries) DestroysGuest() bool {
-	r.engine.mu.Lock()
-	defer r.engine.mu.Unlock()
-	for _, l := range r.engine.live {
+// destroysGuest reports whether a job of this process may be destroying a guest.
+func (e *Engine) destroysGuest() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, l := range e.live {
 		if l.job.Intent().About().Takes == class.TakesGuest {
 			return true
 		}

@@ -51,15 +51,15 @@ func (e *Engine) CheckClock(ctx context.Context) error {
 func (e *Engine) MarkUnsaved() error { return e.detector.Unsaved() }
 
 // Unresolved returns the ops that jobs of this process had to leave in flight, the oldest first.
-func (e *Engine) Unresolved() []job.Answer { return e.recovery.Unresolved() }
+func (e *Engine) Unresolved() []job.Answer { return e.recovery.unresolved() }
 
-// Waiting tells people what ops wait for. See recovery.Waiting.
-func (e *Engine) Waiting() map[op.Nonce]string { return e.recovery.Waiting() }
+// Waiting tells people what ops wait for. See recovery.waiting.
+func (e *Engine) Waiting() map[op.Nonce]string { return e.recovery.waiting() }
 
 // logEnd logs the end of a job.
 func (e *Engine) logEnd(l *liveJob) {
 	a := l.answer
-	if l.job.Releasing() {
+	if l.job.LiftsFence() {
 		o := l.job.Op()
 		switch r := o.Released; {
 		case r == nil:

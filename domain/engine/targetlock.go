@@ -26,16 +26,16 @@ func newTargetLocks(parallel int) *targetLocks {
 
 // A targetLock is a locked target, or a place in the queue for it.
 type targetLock struct {
-	key  string
-	mine chan struct{} // closed when the target is locked
-	slot bool
+	key     string
+	granted chan struct{} // closed when the target is locked
+	hasSlot bool
 }
 
 // Lock waits for the target and a slot. It returns nil if ctx ends first, or if the target is blocked, with
 // the reason.
 func (l *targetLocks) Lock(ctx context.Context, key string) (lock *targetLock, whyBlocked string) {
-	lock, came := l.LockBlocked(ctx, key, func() {})
-	if !came {
+	lock, locked := l.LockBlocked(ctx, key, func() {})
+	if !locked {
 		l.Unlock(lock)
 		return nil, ""
 	}
@@ -45,7 +45,7 @@ func (l *targetLocks) Lock(ctx context.Context, key string) (lock *targetLock, w
 	}
 	select {
 	case l.slots <- struct{}{}:
-		lock.slot = true
+		lock.hasSlot = true
 	case <-ctx.Done():
 		l.Unlock(lock)
 		return nil, ""
@@ -65,45 +65,45 @@ func (l *targetLocks) Lock(ctx context.Context, key string) (lock *targetLock, w
 // LockBlocked waits for the target even if it is blocked, so that recovery can settle what blocks it. queued
 // is called as soon as the caller is in the queue. If ctx ends first, the caller keeps its place there until
 // Unlock, so that no other op gets the target before it is blocked.
-func (l *targetLocks) LockBlocked(ctx context.Context, key string, queued func()) (lock *targetLock, came bool) {
+func (l *targetLocks) LockBlocked(ctx context.Context, key string, queued func()) (lock *targetLock, locked bool) {
 	l.mu.Lock()
-	mine := make(chan struct{})
+	granted := make(chan struct{})
 	if len(l.queues[key]) == 0 {
-		close(mine)
+		close(granted)
 	}
-	l.queues[key] = append(l.queues[key], mine)
+	l.queues[key] = append(l.queues[key], granted)
 	l.mu.Unlock()
 	queued()
 	select {
-	case <-mine:
+	case <-granted:
 	case <-ctx.Done():
 	}
-	return &targetLock{key: key, mine: mine}, ctx.Err() == nil // again, as select picks any ready case
+	return &targetLock{key: key, granted: granted}, ctx.Err() == nil // again, as select picks any ready case
 }
 
 // Unlock releases a target, or a place in the queue for it.
 func (l *targetLocks) Unlock(lock *targetLock) {
-	if lock.slot {
+	if lock.hasSlot {
 		<-l.slots
 	}
-	l.leaveQueue(lock.key, lock.mine)
+	l.leaveQueue(lock.key, lock.granted)
 }
 
 // Block makes Lock refuse a target because of an op or a task.
-func (l *targetLocks) Block(key, sake, why string) {
+func (l *targetLocks) Block(key, blocker, why string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.blocked[key] == nil {
 		l.blocked[key] = make(map[string]string)
 	}
-	l.blocked[key][sake] = why
+	l.blocked[key][blocker] = why
 }
 
 // Unblock removes what an op or a task blocks.
-func (l *targetLocks) Unblock(key, sake string) {
+func (l *targetLocks) Unblock(key, blocker string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if delete(l.blocked[key], sake); len(l.blocked[key]) == 0 {
+	if delete(l.blocked[key], blocker); len(l.blocked[key]) == 0 {
 		delete(l.blocked, key)
 	}
 }
@@ -137,12 +137,12 @@ func (l *targetLocks) Busy() []string {
 }
 
 // leaveQueue removes an op from the queue. If it had the target, the next op gets it.
-func (l *targetLocks) leaveQueue(key string, mine chan struct{}) {
+func (l *targetLocks) leaveQueue(key string, granted chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	queue := l.queues[key]
 	for i, c := range queue {
-		if c != mine {
+		if c != granted {
 			continue
 		}
 		queue = append(queue[:i:i], queue[i+1:]...)

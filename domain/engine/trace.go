@@ -56,8 +56,8 @@ func (l *liveJob) endTrace() {
 	}
 }
 
-// within returns the context for the job's present command.
-func (l *liveJob) within(ctx context.Context) context.Context {
+// traceContext returns the context for the job's present command.
+func (l *liveJob) traceContext(ctx context.Context) context.Context {
 	if l.trace == nil {
 		return ctx
 	}

@@ -9,80 +9,80 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Appender appends to a stream that is not an op's, such as the gate's refusals or the policies. Its events
+// An Appender appends to a stream that is not an op's, such as the gate's refusals or the policies. Its events
 // are sealed and chained like those of an op.
 type Appender struct {
 	store  eventstore.Store
 	Stream string
 
-	one   chan struct{} // a lock: a mutex would block synctest's clock
-	tail  op.Tail
-	known bool // tail was the stream's after the last append
+	lock      chan struct{} // a mutex would block synctest's clock
+	tail      op.Tail
+	tailKnown bool // tail was the stream's after the last append
 }
 
-// NewAppender returns the journal of a stream, which need not exist yet.
+// NewAppender returns the appender of a stream, which need not exist yet.
 func NewAppender(store eventstore.Store, stream string) *Appender {
-	return &Appender{store: store, Stream: stream, one: make(chan struct{}, 1)}
+	return &Appender{store: store, Stream: stream, lock: make(chan struct{}, 1)}
 }
 
 // Head returns the newest record of the stream, if it has any.
-func (j *Appender) Head(ctx context.Context) (op.Record, bool, error) {
-	e, err := j.store.Head(ctx, eventstore.StreamID(j.Stream))
+func (a *Appender) Head(ctx context.Context) (op.Record, bool, error) {
+	e, err := a.store.Head(ctx, eventstore.StreamID(a.Stream))
 	if errors.Is(err, eventstore.ErrStreamNotFound) {
 		return op.Record{}, false, nil
 	}
 	return RecordOf(e), err == nil, err
 }
 
-// locate finds the end of the stream. Call it while holding the lock.
-func (j *Appender) locate(ctx context.Context) error {
-	if j.known {
+// findTail finds the end of the stream. Call it while holding the lock.
+func (a *Appender) findTail(ctx context.Context) error {
+	if a.tailKnown {
 		return nil
 	}
-	rec, ok, err := j.Head(ctx)
+	rec, ok, err := a.Head(ctx)
 	if err != nil {
 		return err
 	}
-	j.tail = op.Tail{}
+	a.tail = op.Tail{}
 	if ok {
-		if j.tail, err = op.TailAfter(rec); err != nil {
-			return fmt.Errorf("stream %s: %w", j.Stream, err)
+		if a.tail, err = op.TailAfter(rec); err != nil {
+			return fmt.Errorf("stream %s: %w", a.Stream, err)
 		}
 	}
-	j.known = true
+	a.tailKnown = true
 	return nil
 }
 
 // Append appends an event at the end of the stream and returns its revision, for which build makes the event's
 // data. After an error, the event may be on record.
-func (j *Appender) Append(ctx context.Context, correlation, typ string, build func(revision uint64) ([]byte, error)) (uint64, error) {
-	j.one <- struct{}{}
-	defer func() { <-j.one }()
+func (a *Appender) Append(ctx context.Context, correlation, typ string, build func(revision uint64) ([]byte, error)) (uint64, error) {
+	a.lock <- struct{}{}
+	defer func() { <-a.lock }()
 	for {
-		if err := j.locate(ctx); err != nil {
+		if err := a.findTail(ctx); err != nil {
 			return 0, err
 		}
-		data, err := build(j.tail.Next)
+		data, err := build(a.tail.Next)
 		if err != nil {
 			return 0, err
 		}
-		rec, tail, err := j.tail.Seal(string(j.store.LedgerID()), j.Stream, correlation, typ, data)
+		rec, tail, err := a.tail.Seal(string(a.store.LedgerID()), a.Stream, correlation, typ, data)
 		if err != nil {
 			return 0, err
 		}
-		done := AppendRecord(ctx, j.store, j.Stream, rec)
+		done := AppendRecord(ctx, a.store, a.Stream, rec)
 		switch done.Outcome {
 		case AppendOK:
-			j.tail = tail
+			a.tail = tail
 			return rec.Revision, nil
 		case AppendLost:
 			// Another writer was faster.
-			j.known = false
+			a.tailKnown = false
 			if ctx.Err() != nil {
 				return 0, ctx.Err()
 			}
 		case AppendRefused, AppendUnknown:
-			j.known = false
+			a.tailKnown = false
 			return 0, done.Err
 		}
 	}

@@ -28,13 +28,13 @@ type Journal[S any] struct {
 	clock  Clock
 	stream Stream[S]
 
-	busy chan struct{} // holds one element while a method runs; unlike a mutex, a context can end the wait
-	now  folded[S]
+	lock    chan struct{} // holds one element while a method runs; unlike a mutex, a context can end the wait
+	current folded[S]
 }
 
 // New returns the journal of a stream, which need not exist yet.
 func New[S any](store eventstore.Store, clock Clock, s Stream[S]) *Journal[S] {
-	return &Journal[S]{store: store, clock: clock, stream: s, busy: make(chan struct{}, 1), now: folded[S]{state: s.Empty}}
+	return &Journal[S]{store: store, clock: clock, stream: s, lock: make(chan struct{}, 1), current: folded[S]{state: s.Empty}}
 }
 
 // Read returns the present state.
@@ -56,34 +56,34 @@ func (j *Journal[S]) Update(ctx context.Context, decide func(S) (Event, error)) 
 		return j.stream.Empty, err
 	}
 	select {
-	case j.busy <- struct{}{}:
-		defer func() { <-j.busy }()
+	case j.lock <- struct{}{}:
+		defer func() { <-j.lock }()
 	case <-ctx.Done():
 		return j.stream.Empty, ctx.Err()
 	}
 	for {
-		if err := j.stream.follow(ctx, j.store, &j.now); err != nil {
-			return j.now.state, err
+		if err := j.stream.catchUp(ctx, j.store, &j.current); err != nil {
+			return j.current.state, err
 		}
-		e, err := decide(j.now.state)
+		e, err := decide(j.current.state)
 		if e == nil || err != nil {
-			return j.now.state, err
+			return j.current.state, err
 		}
 		if lost, err := j.append(ctx, e); !lost {
-			return j.now.state, err
+			return j.current.state, err
 		}
 		if ctx.Err() != nil {
-			return j.now.state, ctx.Err()
+			return j.current.state, ctx.Err()
 		}
 	}
 }
 
 // How an append without a clear answer is repeated.
 const (
-	tryTime    = 10 * time.Second // for one answer
-	patience   = 20 * time.Second
-	firstPause = 20 * time.Millisecond
-	maxPause   = time.Second
+	appendTimeout = 10 * time.Second // for one answer
+	giveUpAfter   = 20 * time.Second
+	firstPause    = 20 * time.Millisecond
+	maxPause      = time.Second
 )
 
 // append appends an event directly after the known ones. Lost means that another event is in its place.
@@ -92,27 +92,27 @@ func (j *Journal[S]) append(ctx context.Context, e Event) (lost bool, err error)
 	if err != nil {
 		return false, err
 	}
-	rec, tail, err := j.now.tail.Seal(string(j.store.LedgerID()), j.stream.Name, j.stream.Correlation, e.Type(), data)
+	rec, tail, err := j.current.tail.Seal(string(j.store.LedgerID()), j.stream.Name, j.stream.Correlation, e.Type(), data)
 	if err != nil {
 		return false, err
 	}
 	// An event that can't be folded would make the stream unreadable.
 	if j.stream.Check != nil {
-		err = j.stream.Check(j.now.state, rec)
+		err = j.stream.Check(j.current.state, rec)
 	} else {
-		_, err = j.stream.Fold(j.now.state, rec)
+		_, err = j.stream.Fold(j.current.state, rec)
 	}
 	if err != nil {
 		return false, fmt.Errorf("%s can't be recorded: %w", e.Type(), err)
 	}
 	began := j.clock.Now()
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
-		trying, cancel := context.WithTimeout(ctx, tryTime)
+		trying, cancel := context.WithTimeout(ctx, appendTimeout)
 		done := AppendRecord(trying, j.store, j.stream.Name, rec)
 		cancel()
 		switch done.Outcome {
 		case AppendOK:
-			return false, j.stream.take(&j.now, rec, tail)
+			return false, j.stream.apply(&j.current, rec, tail)
 		case AppendLost:
 			return true, nil
 		case AppendRefused:
@@ -122,7 +122,7 @@ func (j *Journal[S]) append(ctx context.Context, e Event) (lost bool, err error)
 		// The event may be on record, or still on its way there. A new decision now could record it twice. So
 		// exactly the same append is repeated: the store recognizes it, and either confirms it or reports
 		// another event in its place. Then the first try can't succeed any more either.
-		if j.clock.Now().Sub(began) > patience || j.clock.Wait(ctx, pause) != nil {
+		if j.clock.Now().Sub(began) > giveUpAfter || j.clock.Wait(ctx, pause) != nil {
 			return false, &UnclearError{j.stream.redact(done.Err)}
 		}
 	}
@@ -157,7 +157,7 @@ type Ledger interface {
 // an *op.CorruptStreamError.
 func (s Stream[S]) Load(ctx context.Context, from Ledger) (S, error) {
 	f := folded[S]{state: s.Empty}
-	err := s.follow(ctx, from, &f)
+	err := s.catchUp(ctx, from, &f)
 	return f.state, err
 }
 
@@ -167,8 +167,8 @@ type folded[S any] struct {
 	tail  op.Tail
 }
 
-// follow folds the events that were appended since.
-func (s Stream[S]) follow(ctx context.Context, from Ledger, f *folded[S]) error {
+// catchUp folds the events that were appended since.
+func (s Stream[S]) catchUp(ctx context.Context, from Ledger, f *folded[S]) error {
 	next := f.tail.Next
 	if next == 0 && s.Newest > 0 {
 		switch head, err := from.Head(ctx, eventstore.StreamID(s.Name)); {
@@ -196,7 +196,7 @@ func (s Stream[S]) follow(ctx context.Context, from Ledger, f *folded[S]) error 
 			tail, err = f.tail.Check(string(from.LedgerID()), s.Name, rec)
 		}
 		if err == nil {
-			err = s.take(f, rec, tail)
+			err = s.apply(f, rec, tail)
 		}
 		if err != nil {
 			return s.redact(err)
@@ -205,8 +205,8 @@ func (s Stream[S]) follow(ctx context.Context, from Ledger, f *folded[S]) error 
 	return nil
 }
 
-// take folds the next record, which ends at tail.
-func (s Stream[S]) take(f *folded[S], rec op.Record, tail op.Tail) error {
+// apply folds the next record, which ends at tail.
+func (s Stream[S]) apply(f *folded[S], rec op.Record, tail op.Tail) error {
 	state, err := s.Fold(f.state, rec)
 	if err != nil {
 		return &op.CorruptStreamError{Stream: s.Name, Revision: rec.Revision, Why: fmt.Sprintf("%s: %v", rec.Type, err)}

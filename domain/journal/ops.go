@@ -155,12 +155,12 @@ const (
 )
 
 // FitText returns text that can be recorded.
-func FitText(s string) string { return fit(s, maxTextBytes) }
+func FitText(s string) string { return fitToBytes(s, maxTextBytes) }
 
 // FitName returns a name that can be recorded.
-func FitName(s string) string { return fit(s, maxNameBytes) }
+func FitName(s string) string { return fitToBytes(s, maxNameBytes) }
 
-func fit(s string, most int) string {
+func fitToBytes(s string, most int) string {
 	s = text.Shorten(s, 4*most) // the host may send megabytes
 	// In JSON, a control character takes six bytes.
 	s = strings.Map(func(r rune) rune {

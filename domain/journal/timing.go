@@ -39,7 +39,7 @@ type Intervals struct {
 	// Poll is the first pause between two polls of a running task; it doubles up to PollMax.
 	Poll, PollMax time.Duration
 	// StaleLook is how old the last look at the target may be at launch. Together with the time for a
-	// connection, it must be shorter than promptTask in package job.
+	// connection, it must be shorter than maxTaskDelay in package job.
 	StaleLook time.Duration
 	// StaleSurvey is how old the survey may be when the last look begins. In a large cluster, it takes many
 	// seconds to find out who else uses the target's disks.

@@ -97,7 +97,7 @@ func (a *recoveryAPI) listRecovery(ctx context.Context, _ *struct{}) (*recoveryO
 	}}
 	if err := a.RecoveryEngine.Suspended(); err != nil {
 		out.Body.Halted, out.Body.Remedy = err.Error(), "Look into it, then start the service again."
-		if passing := new(leader.PassingError); errors.As(err, &passing) {
+		if passing := new(leader.TemporaryError); errors.As(err, &passing) {
 			out.Body.Remedy = "It goes on automatically once this is over. If it does not end soon, writ doctor says what to do."
 		}
 	}

@@ -13,8 +13,20 @@ import (
 // Each step is recorded by one append. Its outcome decides how the job goes on: with the next step, with
 // the same append if the outcome is unknown, or not at all if another writer has the op.
 
-// put returns the command that appends an event, if the state machine allows it.
-func (j *Job) put(p phase, e op.Event) Command {
+// pendingAppend is the append that is under way.
+type pendingAppend struct {
+	record  *op.Record
+	volumes *op.VolumesSeen // to be on record before the announcement
+	after   op.Op           // the op once the record is durable
+}
+
+// recorded tells the steps of a kind that the event of their phase is durable.
+type recorded struct{}
+
+func (recorded) result() {}
+
+// record returns the command that appends an event, if the state machine allows it.
+func (j *Job) record(p phase, e op.Event) Command {
 	rec, after, err := j.op.Propose(e)
 	if err != nil && p == phaseAnnounce {
 		// What was observed can't be encoded.
@@ -29,18 +41,18 @@ func (j *Job) put(p phase, e op.Event) Command {
 		// Nothing was appended; the op stays as it is on record.
 		return j.finish(Answer{Outcome: Corrupt, Detail: err.Error(), Nonce: j.op.Nonce, OpID: j.op.OpID, State: j.op.State})
 	}
-	j.pending, j.after = &rec, after
+	j.pending.record, j.pending.after = &rec, after
 	if p != phaseAnnounce {
-		j.volumes = nil
+		j.pending.volumes = nil
 	}
-	return j.to(p, Append{Nonce: j.op.Nonce, Record: rec, Volumes: j.volumes})
+	return j.enter(p, Append{Nonce: j.op.Nonce, Record: rec, Volumes: j.pending.volumes})
 }
 
 func (j *Job) onAppend(now time.Time, in AppendDone) Command {
 	switch in.Outcome {
 	case journal.AppendOK:
-		j.op, j.pending = j.after, nil
-		return j.onRecord(now)
+		j.op, j.pending.record = j.pending.after, nil
+		return j.onRecorded(now)
 	case journal.AppendUnknown:
 		if corrupt := (*eventstore.CorruptError)(nil); errors.As(in.Err, &corrupt) {
 			// The stream was deleted or truncated, so the same append would fail forever. Read the record.
@@ -49,46 +61,31 @@ func (j *Job) onAppend(now time.Time, in AppendDone) Command {
 		}
 		// The record may be there, or may still get there. Only the same append, with the same bytes and id at
 		// the same revision, can find out. Any other event written now could end up beside it.
-		return j.pause(j.timing.AppendRetry, j.timing.AppendRetryMax, Append{Nonce: j.op.Nonce, Record: *j.pending, Volumes: j.volumes})
+		return j.pause(j.timing.AppendRetry, j.timing.AppendRetryMax,
+			Append{Nonce: j.op.Nonce, Record: *j.pending.record, Volumes: j.pending.volumes})
 	case journal.AppendLost, journal.AppendRefused:
 	}
 	if j.phase == phaseClaim && in.Outcome == journal.AppendLost {
-		// Another writer moved the op on. Nothing of ours is on record.
-		if j.unverified == nil {
-			j.claimed = false
-			return j.unavailable("no claim is taken: %v", errors.New("the stream drawn for this op is in use"))
-		}
-		return j.readOp()
+		return j.onClaimLost()
 	}
 	if j.phase == phaseAnnounce && in.Outcome == journal.AppendRefused {
 		return j.failUnannounced(now, in.Err)
 	}
-	if j.phase == phaseRunning && in.Outcome == journal.AppendLost && j.found != "" {
+	if j.phase == phaseRunning && in.Outcome == journal.AppendLost && j.task.upid != "" {
 		return j.rereadContested()
 	}
 	return j.onAppendFailed(in)
 }
 
-// onRecord continues once the phase's event is durable.
-func (j *Job) onRecord(now time.Time) Command {
-	switch j.phase { //nolint:exhaustive // only these phases append
-	case phaseClaim:
-		// From here on the op is in flight, whatever happens.
-		j.claimed = true
-		return j.to(phaseLock, LockTarget{Key: j.sub.Intent.Target.Key(), Epoch: j.who.Epoch})
-	case phaseAnnounce:
-		if j.tries > 0 {
-			return j.to(phaseReread, ReadOp{Nonce: j.op.Nonce})
-		}
-		return j.announced(now)
+// onRecorded continues once the phase's event is durable.
+func (j *Job) onRecorded(now time.Time) Command {
+	switch j.phase { //nolint:exhaustive // of the shared phases, only these append
 	case phaseRunning:
 		return j.follow()
-	case phaseEnd, phaseReleased:
+	case phaseEnd:
 		return j.finish(AnswerFor(&j.op))
-	case phaseFenced:
-		return j.behindFence()
 	default:
-		panic(fmt.Sprintf("job: internal error: append answered in phase %d", j.phase))
+		return j.stepByKind(now, recorded{})
 	}
 }
 
@@ -102,21 +99,21 @@ func (j *Job) onAppendFailed(in AppendDone) Command {
 	if j.claimed {
 		a.Outcome = Indeterminate
 	}
-	a.Detail = fmt.Sprintf("%s could not be put on record: %s", j.pending.Type, journal.Redacted(j.op.Nonce, in.Err))
+	a.Detail = fmt.Sprintf("%s could not be put on record: %s", j.pending.record.Type, journal.Redacted(j.op.Nonce, in.Err))
 	return j.finish(a)
 }
 
 // overtaken ends the job with the op's recorded state, because another writer has taken the op over. At
 // the announcement, that means that nothing was sent, and nothing will be.
 func (j *Job) overtaken() Command {
-	return j.to(phaseOvertaken, ReadOp{Nonce: j.op.Nonce})
+	return j.enter(phaseOvertaken, ReadOp{Nonce: j.op.Nonce})
 }
 
 func (j *Job) onOvertaken(in OpRead) Command {
 	if in.Err != nil {
 		return j.rereadFailed(in.Err, "another writer has the op by now, and its stream can't be read")
 	}
-	return j.yieldTo(in.Op)
+	return j.finishAsRecorded(in.Op)
 }
 
 // rereadFailed retries a failed read, unless the stream is corrupt.
@@ -128,9 +125,9 @@ func (j *Job) rereadFailed(err error, what string) Command {
 	return j.pause(j.timing.AppendRetry, j.timing.AppendRetryMax, ReadOp{Nonce: j.op.Nonce})
 }
 
-// yieldTo ends the job with the op's recorded state. If the op may still act, its target stays locked until
+// finishAsRecorded ends the job with the op's recorded state. If the op may still act, its target stays locked until
 // recovery takes it up.
-func (j *Job) yieldTo(now op.Op) Command {
+func (j *Job) finishAsRecorded(now op.Op) Command {
 	a, newer := AnswerFor(&now), now.OpID != j.op.OpID
 	if now.State.InFlight() && !(newer && now.State == op.StateStarted) {
 		// The answer is about our attempt. Another writer takes care of the present one.
@@ -138,15 +135,44 @@ func (j *Job) yieldTo(now op.Op) Command {
 		a.Outcome, a.Detail = Indeterminate, "another writer has the op by now"
 	}
 	if newer {
-		j.ended, j.orphan = false, false // of our attempt's task
+		j.task.ended, j.task.childMayRun = false, false // of our attempt's task
 	}
 	j.op = now
 	return j.finish(a)
 }
 
-// failUnannounced ends an attempt whose announcement can't be recorded because of its form or size. Without
-// an announcement, nothing is sent.
-func (j *Job) failUnannounced(now time.Time, err error) Command {
-	return j.fail(now, op.KindPrecondition, op.EffectNone,
-		"what was seen of the target can't be put on record, so nothing was sent: "+journal.Redacted(j.op.Nonce, err), nil)
+// rereadContested reads an op whose record moved on while its request was on the way. A task of an ended op
+// must never go unnoticed.
+func (j *Job) rereadContested() Command {
+	return j.enter(phaseReadContested, ReadOp{Nonce: j.op.Nonce})
+}
+
+func (j *Job) onContestRead(now time.Time, in OpRead) Command {
+	upid := j.task.upid
+	if in.Err != nil {
+		return j.rereadFailed(in.Err, fmt.Sprintf("the host started %s, which can't be put on record", journal.FitText(upid)))
+	}
+	lost, newer := j.op, in.Op
+	if newer.OpID == lost.OpID && (newer.State.InFlight() && newer.Running == nil || newer.Running != nil && newer.Running.UPID == upid) {
+		// Another writer follows this attempt, and knows or will find the task.
+		return j.finishAsRecorded(newer)
+	}
+	j.op = newer
+	j.answer = AnswerFor(&j.op)
+	j.answer.Outcome = Indeterminate
+	j.answer.Detail = fmt.Sprintf("the host started %s for attempt %d, but the record says otherwise by now (%s). It is on record as contested; a person must look",
+		upid, lost.Attempt, j.op.State)
+	j.task.contested = &op.Contested{
+		Agent: j.identity.Site.Agent, Instance: j.identity.Instance, At: now.UTC(),
+		NonceShort: lost.Nonce.Short(), OpID: lost.OpID, Attempt: lost.Attempt, UPID: journal.FitText(upid), State: j.op.State.String(),
+	}
+	return j.enter(phaseRefusal, RecordContested{Contested: *j.task.contested})
+}
+
+func (j *Job) onRefusalRecorded(in RefusalRecorded) Command {
+	if in.Err != nil && j.task.contested != nil {
+		// The log alone is not enough, because it can be lost.
+		return j.pause(j.timing.AppendRetry, j.timing.AppendRetryMax, RecordContested{Contested: *j.task.contested})
+	}
+	return j.finish(j.answer)
 }

@@ -25,9 +25,9 @@ type (
 	// ReadStanding reads the record of a standing order. Answer: StandingRead.
 	ReadStanding struct{ Order op.Nonce }
 
-	// ReadStay reads what the ledger says about an op's guest: whether it was kept, and how it has waited. It also checks
-	// that a guest which has waited has not run. Answer: StayRead.
-	ReadStay struct {
+	// ReadGuestRecord reads what the ledger says about an op's guest: whether it was kept, and how it has waited. It also checks
+	// that a guest which has waited has not run. Answer: GuestRecordRead.
+	ReadGuestRecord struct {
 		Document signedop.Document // the op's; for an op that marks or unmarks a guest, that of the destroy
 		Owner    int               // the VMID of the guest that the target is, or belongs to; 0 for a wipe
 		Marking  bool              // the op marks or unmarks the guest
@@ -126,7 +126,7 @@ type (
 func (ReadOp) command()          {}
 func (ReadPolicy) command()      {}
 func (ReadStanding) command()    {}
-func (ReadStay) command()        {}
+func (ReadGuestRecord) command() {}
 func (ReadFacts) command()       {}
 func (FindBackup) command()      {}
 func (RecordRefusal) command()   {}
@@ -165,8 +165,8 @@ type (
 		Record gate.StandingRecord
 		Err    error
 	}
-	// StayRead has Err set if the op must not run now, or that isn't known.
-	StayRead struct {
+	// GuestRecordRead has Err set if the op must not run now, or that isn't known.
+	GuestRecordRead struct {
 		Record *op.SetAside // that the document names, if there is one
 		Wait   *bin.Guest   // nil unless the op has waited, or marks or unmarks a guest
 		Keeps  []bin.Keep   // that bar the op if they are about its guest
@@ -264,7 +264,7 @@ type (
 func (OpRead) result()          {}
 func (PolicyRead) result()      {}
 func (StandingRead) result()    {}
-func (StayRead) result()        {}
+func (GuestRecordRead) result() {}
 func (FactsRead) result()       {}
 func (BackupFound) result()     {}
 func (RefusalRecorded) result() {}

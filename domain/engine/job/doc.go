@@ -4,7 +4,14 @@
 // (commands.go). It does no I/O, reads no clock and draws no random numbers. So tests can play every
 // order of events, every fault and every crash against the production code.
 //
-// A submission goes through admission (admit.go), a second look and the launch (launch.go),
-// and is followed until the host proves an effect (follow.go). A recovery joins this path
-// at the step that the record shows, and launches nothing (recover.go).
+// There are three kinds of jobs. Each has a file with its phases, its fields and its steps:
+//
+//   - A run (run.go) takes a submission through dedupe, gate and claim, and then through a second look to the launch
+//     (run_launch.go). The other files run_*.go have the steps that only some ops need.
+//   - A recovery (recovery.go) continues an op that was left in flight. It finds the op's task or raises a fence, and
+//     launches nothing.
+//   - A lift (lift.go) removes the protection that a fence has left on a guest.
+//
+// The other files are shared. job.go has the Job and passes each result on, append.go records a step, and follow.go follows a
+// task until the host proves its effect.
 package job

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -10,18 +11,37 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
+// Runs and recoveries both follow a task to its end, and then probe its effect.
+
+// taskState is what a job knows about the attempt's task.
+type taskState struct {
+	upid        string    // from the answer to the launch, or found by recovery
+	beganAt     time.Time // by its node's clock
+	ended       bool
+	forgotten   bool // the host no longer knows it
+	childMayRun bool // a process that it started may still be running
+	exitStatus  string
+	log         []string
+
+	unanswered    int    // questions in a row that the host did not answer
+	notResponding string // which question the host doesn't answer, and why
+
+	alarm     string        // what people must know at once
+	contested *op.Contested // set if the task contradicts the record
+}
+
 // follow polls the task until it ends. A synchronous op has no task, so its effect is probed at once.
 func (j *Job) follow() Command {
 	if j.op.Running.UPID == "" {
 		if !j.op.Running.Adopted {
-			j.exitStatus = "OK" // the host has answered so
+			j.task.exitStatus = "OK" // the host has answered so
 		}
 		return j.probe()
 	}
-	return j.to(phaseFollow, j.ask())
+	return j.enter(phaseFollow, j.askTask())
 }
 
-func (j *Job) ask() Command {
+func (j *Job) askTask() Command {
 	return AskTask{Class: j.op.Started.Class, UPID: j.op.Running.UPID}
 }
 
@@ -32,16 +52,32 @@ const (
 	recoverAskTries = 8
 )
 
+// hostAnswered reports whether a result is an answer of the host about an op in flight.
+func (j *Job) hostAnswered(in Result) bool {
+	switch in := in.(type) {
+	case TaskAsked:
+		return in.Err == nil && in.Task.Phase >= host.TaskActive && in.Task.Phase <= host.TaskForgotten
+	case Probed:
+		return in.Err == nil
+	case TasksFound:
+		// On the way to a probe the search is only repeated. The probe is what went unanswered.
+		return in.Err == nil && j.phase != phaseProbeFenced
+	case Fenced:
+		return in.Err == nil
+	}
+	return false
+}
+
 // askAgain retries a question that the host did not answer.
 func (j *Job) askAgain(what string, err error, again Command) Command {
-	j.unanswered++
-	j.notResponding = fmt.Sprintf("%s, asked %d times: %s", what, j.unanswered, journal.FitText(err.Error()))
+	j.task.unanswered++
+	j.task.notResponding = fmt.Sprintf("%s, asked %d times: %s", what, j.task.unanswered, journal.FitText(err.Error()))
 	most := askTries
-	if j.recovering {
+	if j.Recovering() {
 		most = recoverAskTries
 	}
-	if j.Resumable && j.unanswered >= most {
-		return j.indeterminate(j.notResponding)
+	if j.Resumable && j.task.unanswered >= most {
+		return j.indeterminate(j.task.notResponding)
 	}
 	return j.pause(j.timing.HostRetry, j.timing.HostRetryMax, again)
 }
@@ -52,45 +88,45 @@ func (j *Job) MayStillAct() bool {
 	case op.StateLaunching:
 		return true
 	case op.StateTaskRunning:
-		return j.op.Running.UPID != "" && !j.ended || j.orphan
+		return j.op.Running.UPID != "" && !j.task.ended || j.task.childMayRun
 	}
 	return false
 }
 
 func (j *Job) onTask(now time.Time, in TaskAsked) Command {
 	if in.Err != nil {
-		return j.askAgain("the host could not be asked about the task", in.Err, j.ask())
+		return j.askAgain("the host could not be asked about the task", in.Err, j.askTask())
 	}
-	j.began = in.Task.Began
+	j.task.beganAt = in.Task.Began
 	switch in.Task.Phase {
 	case host.TaskActive:
-		return j.pause(j.timing.Poll, j.timing.PollMax, j.ask())
+		return j.pause(j.timing.Poll, j.timing.PollMax, j.askTask())
 	case host.TaskForgotten:
 		// The host's history is limited, so this proves nothing. The target's state may.
-		j.forgotten = true
+		j.task.forgotten = true
 		return j.probe()
 	case host.TaskEnded:
 	default:
 		// The task may be running.
-		return j.askAgain("the host could not be asked about the task", fmt.Errorf("phase %d is none", in.Task.Phase), j.ask())
+		return j.askAgain("the host could not be asked about the task", fmt.Errorf("phase %d is none", in.Task.Phase), j.askTask())
 	}
-	j.ended = true
-	j.exitStatus, j.log = journal.FitText(in.Task.ExitStatus), journal.FitLines(in.Task.Log)
+	j.task.ended = true
+	j.task.exitStatus, j.task.log = journal.FitText(in.Task.ExitStatus), journal.FitLines(in.Task.Log)
 	// If the job lets go before the target is probed, the target stays locked.
-	j.orphan = !host.Succeeded(j.exitStatus)
-	if !host.Succeeded(j.exitStatus) && in.PrecedesEffect {
-		return j.fail(now, op.KindTaskFailed, op.EffectNone, "the task failed before it changed anything: "+j.exitStatus,
-			&op.Evidence{Effect: op.EffectNone, Reasons: []string{fmt.Sprintf("the host raises %q before any effect", j.exitStatus)}})
+	j.task.childMayRun = !host.Succeeded(j.task.exitStatus)
+	if !host.Succeeded(j.task.exitStatus) && in.PrecedesEffect {
+		return j.fail(now, op.KindTaskFailed, op.EffectNone, "the task failed before it changed anything: "+j.task.exitStatus,
+			&op.Evidence{Effect: op.EffectNone, Reasons: []string{fmt.Sprintf("the host raises %q before any effect", j.task.exitStatus)}})
 	}
 	return j.probe()
 }
 
-// passingTries is how often a target that is just changing is probed again: for 16 seconds by default. If a
+// transientProbeTries is how often a target that is just changing is probed again: for 16 seconds by default. If a
 // VMID is reused at once, the new guest has no identity for a moment.
-const passingTries = 6
+const transientProbeTries = 6
 
 func (j *Job) probe() Command {
-	return j.to(phaseProbe, ProbeHost{Announced: j.op.Launching, ExitStatus: j.exitStatus, Log: j.log})
+	return j.enter(phaseProbe, ProbeHost{Announced: j.op.Launching, ExitStatus: j.task.exitStatus, Log: j.task.log})
 }
 
 // onProbe ends the op by what the host's state proves. The task's exit status alone proves neither success
@@ -100,27 +136,27 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 		return j.endCall(now)
 	}
 	if in.Err != nil {
-		return j.askAgain(j.taskSaid()+", and the target could not be read", in.Err,
-			ProbeHost{Announced: j.op.Launching, ExitStatus: j.exitStatus, Log: j.log})
+		return j.askAgain(j.taskOutcome()+", and the target could not be read", in.Err,
+			ProbeHost{Announced: j.op.Launching, ExitStatus: j.task.exitStatus, Log: j.task.log})
 	}
-	ev := evidence(in.Finding.Evidence)
-	j.orphan = in.Finding.MayStillAct
-	said := j.taskSaid()
+	ev := boundedEvidence(in.Finding.Evidence)
+	j.task.childMayRun = in.Finding.MayStillAct
+	said := j.taskOutcome()
 	switch ev.Effect {
 	case op.EffectDone:
-		if j.orphan {
+		if j.task.childMayRun {
 			// The guest is gone, and another one may have its names. Ending the op would unlock the target for
 			// an op on that one.
 			break
 		}
-		if j.alarm = j.beganTooLate(in.Finding); j.alarm != "" {
-			return j.indeterminate(said + ", but " + j.alarm)
+		if j.task.alarm = j.beganTooLate(in.Finding); j.task.alarm != "" {
+			return j.indeterminate(said + ", but " + j.task.alarm)
 		}
-		return j.put(phaseEnd, &op.Succeeded{
-			Header: j.header(now), ExitStatus: j.exitStatus, Evidence: ev, Residue: journal.FitLines(in.Finding.Residue),
+		return j.record(phaseEnd, &op.Succeeded{
+			Header: j.header(now), ExitStatus: j.task.exitStatus, Evidence: ev, Residue: journal.FitLines(in.Finding.Residue),
 		})
 	case op.EffectPartial:
-		if j.orphan || j.forgotten {
+		if j.task.childMayRun || j.task.forgotten {
 			// Ending the op would unlock the target while something may still be at work. A forgotten task may
 			// still be running.
 			break
@@ -128,28 +164,75 @@ func (j *Job) onProbe(now time.Time, in Probed) Command {
 		return j.fail(now, op.KindTaskFailed, op.EffectPartial, said+", and the target is half done: "+strings.Join(ev.Reasons, "; "), &ev)
 	case op.EffectNone:
 		if in.Finding.NeverStarted {
-			return j.fail(now, op.KindNotExecuted, op.EffectNone, "the host could not start the task, and the target is untouched. "+j.again(), &ev)
+			return j.fail(now, op.KindNotExecuted, op.EffectNone, "the host could not start the task, and the target is untouched. "+j.retryAdvice(), &ev)
 		}
 		// The task has ended and the target is untouched, so nothing of ours can act any more. But if the task
 		// claims success, the two disagree, and a forgotten task may still be running.
-		if !host.Succeeded(j.exitStatus) && !j.forgotten && !j.orphan && j.op.Running.UPID != "" {
+		if !host.Succeeded(j.task.exitStatus) && !j.task.forgotten && !j.task.childMayRun && j.op.Running.UPID != "" {
 			return j.fail(now, op.KindTaskFailed, op.EffectNone, said+", and the target is untouched", &ev)
 		}
 	case op.EffectUnknown:
-		if in.Finding.Passing && j.tries < passingTries {
+		if in.Finding.Passing && j.tries < transientProbeTries {
 			return j.pause(j.timing.HostRetry, j.timing.HostRetryMax, j.probe())
 		}
 	}
 	return j.indeterminate(said + ", and the host's state does not decide: " + strings.Join(ev.Reasons, "; "))
 }
 
-func (j *Job) taskSaid() string {
+func (j *Job) taskOutcome() string {
 	switch {
 	case j.op.Running.UPID == "":
 		return "the host answered at once"
-	case j.forgotten:
+	case j.task.forgotten:
 		return "the host no longer knows the task"
 	default:
-		return fmt.Sprintf("the task ended with %q", j.exitStatus)
+		return fmt.Sprintf("the task ended with %q", j.task.exitStatus)
 	}
+}
+
+const (
+	// maxTaskDelay is how long after the last look a task may begin and still count as acting on that target.
+	// Within seconds, a VMID or volume name can be reused, and a delayed request acts on the new one.
+	maxTaskDelay = 10 * time.Second
+	// maxOldClockSkew is the maximum clock skew in records of versions that didn't compare clocks at each look.
+	// They launched nothing with more.
+	maxOldClockSkew = 30 * time.Second
+)
+
+// beganTooLate returns why the task may have acted on another target than the announced one; empty if it
+// can't have, or if its start is unknown.
+func (j *Job) beganTooLate(f host.Finding) string {
+	if !f.IdentityUnproven || j.task.beganAt.IsZero() {
+		return ""
+	}
+	looked, most := j.lastLook()
+	if f.Looked.After(looked) {
+		looked, most = f.Looked, maxTaskDelay
+	}
+	late := j.task.beganAt.Sub(looked)
+	if late <= most {
+		return ""
+	}
+	return fmt.Sprintf("it began %s after the last look at the target, so the request was held up on its way: what it found there may have been another one by then, "+
+		"which is lost. Compare the task's log, and who had the name at %s, with what was announced", late.Round(time.Second), j.task.beganAt.UTC().Format(time.RFC3339))
+}
+
+// lastLook returns when the last look at the target began, at the earliest, and how long after that the
+// task may have begun, by its node's clock.
+func (j *Job) lastLook() (looked time.Time, most time.Duration) {
+	l, running := j.op.Launching, j.op.Running
+	// A recovery has only the record, which omits the node's time if the clocks agreed.
+	if seen := cmp.Or(j.run.nodeTime, l.Observed.NodeTime); seen != 0 {
+		return time.Unix(seen, 0), maxTaskDelay
+	}
+	earliest := l.At.Add(-j.timing.StaleLook) // of an older one nothing is launched
+	if claimed := j.op.Started.At; earliest.Before(claimed) {
+		earliest = claimed
+	}
+	if running != nil && !running.Adopted && running.At.Sub(earliest) <= maxTaskDelay {
+		// The host only returns a task once it has begun. So the service's clock alone shows that it began in
+		// time.
+		return l.At, maxTaskDelay + maxOldClockSkew
+	}
+	return earliest, maxTaskDelay - op.ClocksAgree
 }

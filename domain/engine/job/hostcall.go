@@ -22,7 +22,7 @@ func (j *Job) unmetByCall(seen op.Observed) (why []string) {
 	if seen.Found && seen.Old != j.sub.Intent.Params.Old {
 		why = append(why, op.Obstacle(op.FieldExpect+".old", "the values that the call replaces have changed since people signed it"))
 	}
-	for _, other := range j.stay.Others {
+	for _, other := range j.run.guestRecord.Others {
 		if other.InBin() {
 			why = append(why, op.Obstacle("set_aside", "%s is in the recycle bin: keep it first", other.Name()))
 		}
@@ -32,17 +32,18 @@ func (j *Job) unmetByCall(seen op.Observed) (why []string) {
 
 // endCall ends a host-call by what the host has said about it.
 func (j *Job) endCall(now time.Time) Command {
-	said := j.taskSaid()
+	said := j.taskOutcome()
 	switch {
-	case host.Succeeded(j.exitStatus):
-		return j.put(phaseEnd, &op.Succeeded{
-			Header: j.header(now), ExitStatus: j.exitStatus, Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{said, op.NotVerified}},
+	case host.Succeeded(j.task.exitStatus):
+		return j.record(phaseEnd, &op.Succeeded{
+			Header: j.header(now), ExitStatus: j.task.exitStatus,
+			Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{said, op.NotVerified}},
 		})
-	case j.ended:
+	case j.task.ended:
 		return j.fail(now, op.KindTaskFailed, op.EffectUnknown, fmt.Sprintf("%s; %s", said, op.NotVerified), nil)
 	}
 	return j.indeterminate(said + ", so people must settle it")
 }
 
-// lostCall is why recovery leaves an announced host-call to people.
-const lostCall = "the host's answer to the call is lost, and writ can neither fence the call nor verify its effect: look at the host, and settle it"
+// lostCallReason is why recovery leaves an announced host-call to people.
+const lostCallReason = "the host's answer to the call is lost, and writ can neither fence the call nor verify its effect: look at the host, and settle it"

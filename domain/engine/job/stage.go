@@ -9,15 +9,15 @@ type Stage string
 // Stage returns the job's present stage.
 func (j *Job) Stage() Stage {
 	switch j.phase {
-	case phaseDedupe, phaseFresh:
+	case phaseDedupe, phaseNewNonce:
 		return "dedupe"
-	case phaseGatePolicy, phaseGateStanding, phaseGateStay, phaseGateBefore, phaseGateFacts:
+	case phaseGatePolicy, phaseGateStanding, phaseGateGuestRecord, phaseGateStopOp, phaseGateFacts:
 		return "gate"
 	case phaseReserve, phaseClaim:
 		return "claim"
 	case phaseLock, phaseReadAfterLock:
 		return "target lock"
-	case phaseLookPolicy, phaseLookStanding, phaseLookStay, phaseLookFacts, phaseLookTarget:
+	case phaseLookPolicy, phaseLookStanding, phaseLookGuestRecord, phaseLookFacts, phaseLookTarget:
 		return "second look"
 	case phaseAnnounce, phaseReread, phaseLastStanding:
 		return "announce"
@@ -35,7 +35,7 @@ func (j *Job) Stage() Stage {
 		return "fence"
 	case phaseLift, phaseReleased:
 		return "lift fence"
-	case phaseRefusal, phaseContest, phaseOvertaken, phaseEnd, phaseOver:
+	case phaseRefusal, phaseReadContested, phaseOvertaken, phaseEnd, phaseDone:
 		return "end"
 	}
 	return ""
@@ -43,8 +43,8 @@ func (j *Job) Stage() Stage {
 
 // Nonce returns the op's nonce; empty if it has none yet. Until the op is claimed, it is unverified.
 func (j *Job) Nonce() op.Nonce {
-	if j.op.Nonce == "" && j.unverified != nil {
-		return j.unverified.Nonce()
+	if j.op.Nonce == "" && j.run.unverified != nil {
+		return j.run.unverified.Nonce()
 	}
 	return j.op.Nonce
 }

@@ -8,17 +8,17 @@ import (
 )
 
 // Claimed reports whether this job's OpStarted is on record. From then on, the submission counts as accepted.
-func (j *Job) Claimed() bool { return j.claimed && !j.releasing }
+func (j *Job) Claimed() bool { return j.claimed && !j.LiftsFence() }
 
 // Committed reports whether a claim of this job may be on record. From then on, the job must go on even if
 // the caller hangs up.
 func (j *Job) Committed() bool { return j.claimed || j.phase == phaseClaim }
 
-// Recovering reports whether the job is a recovery.
-func (j *Job) Recovering() bool { return j.recovering }
+// Recovering reports whether the job is a recovery or a lift.
+func (j *Job) Recovering() bool { return j.kind != kindRun }
 
-// Releasing reports whether the job is a recovery that only lifts a fence.
-func (j *Job) Releasing() bool { return j.releasing }
+// LiftsFence reports whether the job only lifts a fence.
+func (j *Job) LiftsFence() bool { return j.kind == kindLift }
 
 // Op returns the op as the job knows it.
 func (j *Job) Op() op.Op { return j.op }
@@ -30,28 +30,28 @@ func (j *Job) Intent() op.Intent { return j.sub.Intent }
 func (j *Job) WhatNext() string { return j.sub.WhatNext() }
 
 // Alarm returns what people must know at once; empty if there is nothing.
-func (j *Job) Alarm() string { return j.alarm }
+func (j *Job) Alarm() string { return j.task.alarm }
 
 // Contested returns a task that contradicts the record; nil if there is none.
-func (j *Job) Contested() *op.Contested { return j.contest }
+func (j *Job) Contested() *op.Contested { return j.task.contested }
 
 // Preemptible reports whether the job may let go of the op between two questions, so that people can settle
 // it or the service can stop. Only a recovery may, because its successor continues from the record, and not
 // while it knows something that isn't recorded yet.
 func (j *Job) Preemptible() bool {
-	return j.recovering && j.contest == nil && j.phase != phaseContest
+	return j.Recovering() && j.task.contested == nil && j.phase != phaseReadContested
 }
 
 // Unanswered reports whether the host did not answer the last question about an op in flight.
-func (j *Job) Unanswered() bool { return j.notResponding != "" }
+func (j *Job) Unanswered() bool { return j.task.notResponding != "" }
 
 // WaitsFor tells people what the job's present command waits for; empty if that isn't worth reporting.
 func (j *Job) WaitsFor(cmd Command) string {
-	if j.notResponding != "" {
-		return fmt.Sprintf("%s. It is asked again", j.notResponding)
+	if j.task.notResponding != "" {
+		return fmt.Sprintf("%s. It is asked again", j.task.notResponding)
 	}
 	if p, ok := cmd.(Pause); ok {
-		return fmt.Sprintf("%s, again in %s", waitsFor(j.resume), p.For)
+		return fmt.Sprintf("%s, again in %s", waitsFor(j.afterPause), p.For)
 	}
 	return waitsFor(cmd)
 }

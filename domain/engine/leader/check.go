@@ -37,29 +37,29 @@ func (e *Elector) ReasonNotToSend(epoch uint64) string {
 	return ""
 }
 
-// OtherCopy handles an attempt that the host knows and this ledger doesn't. Either a successor made or fenced
+// ReportOtherCopy handles an attempt that the host knows and this ledger doesn't. Either a successor made or fenced
 // it, or another copy of the ledger is in use, which stops launching for good. Launching also stops until the
 // ledger shows which of them it was.
-func (e *Elector) OtherCopy(epoch uint64, why error) {
-	for pause := e.cfg.Intervals.AppendRetry; !e.judgeOtherCopy(epoch, why); pause = min(2*pause, e.cfg.Intervals.AppendRetryMax) {
+func (e *Elector) ReportOtherCopy(epoch uint64, why error) {
+	for pause := e.cfg.Intervals.AppendRetry; !e.suspendUnlessSuperseded(epoch, why); pause = min(2*pause, e.cfg.Intervals.AppendRetryMax) {
 		if e.cfg.Clock.Wait(e.stopping, pause) != nil {
 			return
 		}
 	}
 }
 
-// judgeOtherCopy stops launching unless a successor made the attempt. It reports whether that is known.
-func (e *Elector) judgeOtherCopy(epoch uint64, why error) bool {
+// suspendUnlessSuperseded stops launching unless a successor made the attempt. It reports whether that is known.
+func (e *Elector) suspendUnlessSuperseded(epoch uint64, why error) bool {
 	over, err := e.superseded(epoch)
 	switch {
 	case over:
-		e.cfg.Suspension.Resume(Disputed)
+		e.cfg.Suspension.resume(MaybeOtherCopy)
 	case err == nil:
 		// In this order, so that nothing is launched in between.
 		e.cfg.Suspension.Suspend(OtherCopy, why)
-		e.cfg.Suspension.Resume(Disputed)
+		e.cfg.Suspension.resume(MaybeOtherCopy)
 	default:
-		e.cfg.Suspension.Suspend(Disputed, fmt.Errorf("%w; unless it is an instance that has taken over, which can't be found out yet: %w", why, err))
+		e.cfg.Suspension.Suspend(MaybeOtherCopy, fmt.Errorf("%w; unless it is an instance that has taken over, which can't be found out yet: %w", why, err))
 		return false
 	}
 	return true

@@ -12,16 +12,6 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 )
 
-// A RollbackDetector detects old copies of the ledger, and wrong clocks. Both suspend launching.
-type RollbackDetector interface {
-	// Compare compares the ledger with its high-water mark. It fails if it can't compare them.
-	Compare(ctx context.Context) error
-	// CheckClock compares the clock with the host's.
-	CheckClock(ctx context.Context) error
-	SaveMark()
-	Now() time.Time
-}
-
 // ElectorConfig configures an Elector. Only OnLead is optional.
 type ElectorConfig struct {
 	Identity   journal.Identity
@@ -30,7 +20,7 @@ type ElectorConfig struct {
 	Intervals  journal.Intervals
 	Log        *slog.Logger
 	Suspension *Suspension
-	Detector   RollbackDetector
+	Detector   *Detector
 
 	// Lease is how long the leader must be silent before this instance takes over. 0: no other
 	// instance can use the store.
@@ -38,8 +28,6 @@ type ElectorConfig struct {
 	AppendTimeout time.Duration
 	// CheckEvery is the time between two leadership checks without a lease, and between two tries of OnLead.
 	CheckEvery time.Duration
-	// CompareEvery is the time between two calls of Detector.Compare on a standby.
-	CompareEvery time.Duration
 	// OnLead is called after each takeover until it succeeds. Nothing is recovered or launched before.
 	OnLead func(context.Context) error
 	// BeforeTerm is called right before a new term becomes visible.
@@ -126,13 +114,13 @@ func (e *Elector) takeOver(seen uint64) *Term {
 
 func (e *Elector) tryTakeOver(seen uint64) (*Lead, error) {
 	// Before our first append, which must not hide missing events, nor be dated by a wrong clock.
-	if err := e.cfg.Detector.Compare(e.stopping); err != nil {
+	if err := e.cfg.Detector.compareWithMark(e.stopping); err != nil {
 		return nil, err
 	}
 	if e.mustNotLead() {
 		return nil, errOldLedger
 	}
-	if err := e.clockIsRight(); err != nil {
+	if err := e.checkClock(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(e.stopping, e.cfg.AppendTimeout)
@@ -140,7 +128,7 @@ func (e *Elector) tryTakeOver(seen uint64) (*Lead, error) {
 	if e.cfg.Lease == 0 {
 		return TakeOver(ctx, e.cfg.Store, e.cfg.Identity, e.cfg.Clock)
 	}
-	return TakeOverFrom(ctx, e.cfg.Store, e.cfg.Identity, e.cfg.Clock, seen)
+	return takeOverFrom(ctx, e.cfg.Store, e.cfg.Identity, e.cfg.Clock, seen)
 }
 
 // mustNotLead reports whether the ledger is an old copy, or its store was closed. It wakes those who wait for
@@ -159,18 +147,18 @@ func (e *Elector) mustNotLead() bool {
 	return true
 }
 
-// clockPatience is how long a takeover waits for the host's time. Callers wait for the takeover.
-const clockPatience = 2 * time.Second
+// hostTimeTimeout is how long a takeover waits for the host's time. Callers wait for the takeover.
+const hostTimeTimeout = 2 * time.Second
 
-// clockIsRight compares the clock with the host's, if the host answers. A takeover dated in the future would
+// checkClock compares the clock with the host's, if the host answers. A takeover dated in the future would
 // stop launching until then.
-func (e *Elector) clockIsRight() error {
-	ctx, cancel := context.WithTimeout(e.stopping, clockPatience)
+func (e *Elector) checkClock() error {
+	ctx, cancel := context.WithTimeout(e.stopping, hostTimeTimeout)
 	defer cancel()
 	if err := e.cfg.Detector.CheckClock(ctx); err != nil {
 		return nil // the host is asked again before anything is launched
 	}
-	return e.cfg.Suspension.For(ClockSkew)
+	return e.cfg.Suspension.reasonFor(ClockSkew)
 }
 
 // beginTerm calls OnLead until it succeeds, and begins the term. It returns nil if another instance has taken
@@ -228,7 +216,7 @@ func (e *Elector) runTerm(t *Term, duties []func(*Term)) {
 	if superseded != nil && e.cfg.Lease > 0 {
 		// The leader checks these. This instance does so again when it leads, before it launches anything.
 		for _, c := range []Cause{HostNotAsked, ClockSkew, HostFull} {
-			e.cfg.Suspension.Resume(c)
+			e.cfg.Suspension.resume(c)
 		}
 	}
 }

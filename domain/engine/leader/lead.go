@@ -17,19 +17,19 @@ import (
 type Lead struct {
 	journal *journal.Appender
 	epoch   uint64
-	// lost is the newest successor that this instance knows of, if any.
-	lost atomic.Pointer[SupersededError]
+	// successor is the newest successor that this instance knows of, if any.
+	successor atomic.Pointer[SupersededError]
 }
 
 // TakeOver makes this instance the leader, whichever led before. After an error it may be called again.
-func TakeOver(ctx context.Context, store eventstore.Store, who journal.Identity, clock journal.Clock) (*Lead, error) {
-	return takeOver(ctx, store, who, clock, func(uint64) error { return nil })
+func TakeOver(ctx context.Context, store eventstore.Store, identity journal.Identity, clock journal.Clock) (*Lead, error) {
+	return takeOver(ctx, store, identity, clock, func(uint64) error { return nil })
 }
 
-// TakeOverFrom is TakeOver, but fails with a *SupersededError unless the newest epoch is the given one; 0
+// takeOverFrom is TakeOver, but fails with a *SupersededError unless the newest epoch is the given one; 0
 // means that no instance ever led.
-func TakeOverFrom(ctx context.Context, store eventstore.Store, who journal.Identity, clock journal.Clock, epoch uint64) (*Lead, error) {
-	lead, err := takeOver(ctx, store, who, clock, func(newest uint64) error {
+func takeOverFrom(ctx context.Context, store eventstore.Store, identity journal.Identity, clock journal.Clock, epoch uint64) (*Lead, error) {
+	lead, err := takeOver(ctx, store, identity, clock, func(newest uint64) error {
 		if newest != epoch {
 			return &SupersededError{Epoch: newest, Held: epoch}
 		}
@@ -37,23 +37,23 @@ func TakeOverFrom(ctx context.Context, store eventstore.Store, who journal.Ident
 	})
 	var overtaken *SupersededError
 	if errors.As(err, &overtaken) {
-		if rec, ok, headErr := journal.NewAppender(store, op.AgentStream(who.Site.Agent)).Head(ctx); headErr == nil && ok && rec.Revision+1 == overtaken.Epoch {
+		if rec, ok, headErr := journal.NewAppender(store, op.AgentStream(identity.Site.Agent)).Head(ctx); headErr == nil && ok && rec.Revision+1 == overtaken.Epoch {
 			overtaken.Instance = instanceOf(rec)
 		}
 	}
 	return lead, err
 }
 
-func takeOver(ctx context.Context, store eventstore.Store, who journal.Identity, clock journal.Clock, may func(newest uint64) error) (*Lead, error) {
-	j := journal.NewAppender(store, op.AgentStream(who.Site.Agent))
-	revision, err := j.Append(ctx, who.Site.Agent, op.TypeTookOver, func(revision uint64) ([]byte, error) {
-		if err := may(revision); err != nil {
+func takeOver(ctx context.Context, store eventstore.Store, identity journal.Identity, clock journal.Clock, checkEpoch func(newest uint64) error) (*Lead, error) {
+	j := journal.NewAppender(store, op.AgentStream(identity.Site.Agent))
+	revision, err := j.Append(ctx, identity.Site.Agent, op.TypeTookOver, func(revision uint64) ([]byte, error) {
+		if err := checkEpoch(revision); err != nil {
 			return nil, err
 		}
-		return op.Marshal(op.TookOver{Agent: who.Site.Agent, Instance: who.Instance, Epoch: revision + 1, At: clock.Now().UTC()})
+		return op.Marshal(op.TookOver{Agent: identity.Site.Agent, Instance: identity.Instance, Epoch: revision + 1, At: clock.Now().UTC()})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("take over as %s: %w", who.Instance, err)
+		return nil, fmt.Errorf("take over as %s: %w", identity.Instance, err)
 	}
 	return &Lead{journal: j, epoch: revision + 1}, nil
 }
@@ -68,10 +68,10 @@ func (l *Lead) Holds(ctx context.Context) error {
 	rec, ok, err := l.journal.Head(ctx)
 	newest := rec.Revision + 1
 	if ok && newest > l.epoch {
-		l.lost.Store(&SupersededError{Epoch: newest, Held: l.epoch, Instance: instanceOf(rec)})
+		l.successor.Store(&SupersededError{Epoch: newest, Held: l.epoch, Instance: instanceOf(rec)})
 	}
 	// A delayed answer may be older than a successor that another call has found.
-	lost := l.lost.Load()
+	lost := l.successor.Load()
 	switch {
 	case lost != nil:
 		return lost

@@ -57,12 +57,12 @@ func ReadProvenance(ctx context.Context, store eventstore.Store) (Provenance, er
 
 // AcceptRollback records that people accept this copy of the ledger, and makes its end the high-water mark. The
 // ledger gets a new audience, which voids all earlier writs: they may have run without this copy's knowledge.
-// Accept may be repeated after an error.
+// It may be repeated after an error.
 //
 // It first supersedes the leader, which uses the old audience.
 func AcceptRollback(ctx context.Context, store eventstore.Store, w MarkStore, agent string, accepted op.RollbackAccepted) error {
-	who := journal.Identity{Site: gate.Site{Agent: agent}, Instance: "accept-rollback"}
-	if _, err := TakeOver(ctx, store, who, at(accepted.At)); err != nil {
+	identity := journal.Identity{Site: gate.Site{Agent: agent}, Instance: "accept-rollback"}
+	if _, err := TakeOver(ctx, store, identity, fixedClock(accepted.At)); err != nil {
 		return err
 	}
 	j := journal.NewAppender(store, op.LedgerStream)
@@ -82,13 +82,13 @@ func AcceptRollback(ctx context.Context, store eventstore.Store, w MarkStore, ag
 	return nil
 }
 
-// at is a clock that has stopped.
-type at time.Time
+// fixedClock is a clock that has stopped.
+type fixedClock time.Time
 
-func (a at) Now() time.Time { return time.Time(a) }
+func (c fixedClock) Now() time.Time { return time.Time(c) }
 
-func (at) Wait(context.Context, time.Duration) error {
-	panic("rollback: internal error: a takeover doesn't wait")
+func (fixedClock) Wait(context.Context, time.Duration) error {
+	panic("leader: internal error: a takeover doesn't wait")
 }
 
 // A ClosedError says that the ledger has moved to another store, and this one must not be used.

@@ -45,15 +45,15 @@ func NewDetector(running context.Context, cfg DetectorConfig) *Detector {
 }
 
 // Watch returns the store, with appends that advance the mark.
-func (d *Detector) Watch(s eventstore.Store) eventstore.Store { return watched{s, d} }
+func (d *Detector) Watch(s eventstore.Store) eventstore.Store { return watchedStore{s, d} }
 
-type watched struct {
+type watchedStore struct {
 	eventstore.Store
 	detector *Detector
 }
 
 // Append implements eventstore.Appender.
-func (w watched) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (w watchedStore) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
 	got, err := w.Store.Append(ctx, stream, expected, events...)
 	if err == nil && len(events) > 0 {
 		w.detector.noteAppend(got.Position, events[len(events)-1].ID)
@@ -129,7 +129,7 @@ func (d *Detector) Now() time.Time {
 	d.mu.Lock()
 	earliest := d.earliest
 	d.mu.Unlock()
-	suspended := d.cfg.Suspension.Any(ClockBack)
+	suspended := d.cfg.Suspension.Any(ClockBehind)
 	if now.Round(0).Before(earliest) {
 		// Newer events may have been recorded since the clock was read, so read it again.
 		now = d.cfg.Clock.Now()
@@ -137,10 +137,10 @@ func (d *Detector) Now() time.Time {
 	back := earliest.Sub(now.Round(0)) // without the monotonic clock, which begins with the process
 	switch {
 	case back > clockSlack:
-		d.cfg.Suspension.Suspend(ClockBack, fmt.Errorf("the clock says %s, but the newest event is of %s: set the clock right",
+		d.cfg.Suspension.Suspend(ClockBehind, fmt.Errorf("the clock says %s, but the newest event is of %s: set the clock right",
 			now.UTC().Format(time.RFC3339), earliest.UTC().Format(time.RFC3339)))
 	case suspended:
-		d.cfg.Suspension.Resume(ClockBack)
+		d.cfg.Suspension.resume(ClockBehind)
 	}
 	if back > 0 {
 		return earliest
@@ -165,7 +165,7 @@ func (d *Detector) CheckClock(ctx context.Context) error {
 		d.cfg.Suspension.Suspend(ClockSkew, fmt.Errorf("the clock says %s, the host's %s; %s are allowed: set both by the same time server",
 			after.UTC().Format(time.RFC3339), hosts.UTC().Format(time.RFC3339), d.cfg.Skew))
 	default:
-		d.cfg.Suspension.Resume(ClockSkew)
+		d.cfg.Suspension.resume(ClockSkew)
 	}
 	return nil
 }

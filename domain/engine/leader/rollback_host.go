@@ -24,7 +24,7 @@ func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 	for first := true; ; {
 		if now := d.cfg.Clock.Now(); !now.Before(due) {
 			due = now.Add(d.cfg.Every)
-			err := d.look(ctx)
+			err := d.checkHostOnce(ctx)
 			if err != nil && ctx.Err() != nil {
 				// A canceled check is no reason for an alarm. But if it was the first, this may still be an old
 				// copy: SaveMark must keep the mark, and recovery must not begin, so asked isn't called.
@@ -41,7 +41,7 @@ func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 				}
 			} else if first {
 				first = false
-				d.cfg.Suspension.Resume(HostNotAsked)
+				d.cfg.Suspension.resume(HostNotAsked)
 			}
 			asked()
 		}
@@ -53,7 +53,7 @@ func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 	}
 }
 
-func (d *Detector) look(ctx context.Context) error {
+func (d *Detector) checkHostOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	err := errors.Join(d.checkForCopies(ctx), d.CheckClock(ctx))
@@ -71,7 +71,7 @@ func (d *Detector) checkRoom(ctx context.Context) {
 		d.cfg.Suspension.Suspend(HostFull, err)
 		return
 	}
-	d.cfg.Suspension.Resume(HostFull)
+	d.cfg.Suspension.resume(HostFull)
 }
 
 func (d *Detector) checkForCopies(ctx context.Context) error {

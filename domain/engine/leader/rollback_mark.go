@@ -30,11 +30,11 @@ type Mark struct {
 // compareTimeout bounds reading from the mark to the ledger's end.
 const compareTimeout = 10 * time.Minute
 
-// Compare compares the ledger with its mark, and its audience with this process's. It fails if it can't.
-func (d *Detector) Compare(ctx context.Context) error {
+// compareWithMark compares the ledger with its mark, and its audience with this process's. It fails if it can't.
+func (d *Detector) compareWithMark(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	about, err := ReadProvenance(ctx, d.cfg.Store)
+	provenance, err := ReadProvenance(ctx, d.cfg.Store)
 	var closed *ClosedError
 	switch {
 	case errors.As(err, &closed):
@@ -42,9 +42,9 @@ func (d *Detector) Compare(ctx context.Context) error {
 		return nil
 	case err != nil:
 		return fmt.Errorf("find out what the ledger says about itself: %w", err)
-	case about.Audience != d.cfg.Audience:
+	case provenance.Audience != d.cfg.Audience:
 		d.cfg.Suspension.Suspend(OldLedger, fmt.Errorf("the ledger's audience is %s by now, this process was started for %s: a rollback was accepted. Start the service again",
-			about.Audience, d.cfg.Audience))
+			provenance.Audience, d.cfg.Audience))
 		return nil
 	}
 	if d.cfg.HighWater == nil {
@@ -54,7 +54,7 @@ func (d *Detector) Compare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the high-water mark: %w", err)
 	}
-	found, err := d.compare(ctx, seen, ok)
+	found, err := d.readFromMark(ctx, seen, ok)
 	var old *oldLedgerError
 	if errors.As(err, &old) {
 		d.cfg.Suspension.Suspend(OldLedger, old)
@@ -82,7 +82,7 @@ func (o *oldLedgerError) Error() string {
 	return o.why + ". Writs that were spent may be unknown to it. Put the newest copy back; or, if there is none, run writ store accept-rollback, which makes every writ void that was signed so far"
 }
 
-type extent struct {
+type ledgerEnd struct {
 	mark Mark
 	at   time.Time // the latest of the engine's events from the marked one on
 }
@@ -91,17 +91,17 @@ type extent struct {
 // a wrong clock. A notice dated in the future would otherwise stop launching until that time, even after a restart.
 var engineStreams = eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, op.GateStream(""), op.AgentStream(""), op.AliveStream("")}}
 
-func (x *extent) include(rec eventstore.Recorded) {
+func (x *ledgerEnd) include(rec eventstore.Recorded) {
 	x.mark.Position, x.mark.Event = rec.Position, rec.ID
 	if at, ok := op.TimeOf(rec.Data); ok && at.After(x.at) && engineStreams.Passes(rec.Stream) {
 		x.at = at
 	}
 }
 
-// compare looks for the marked event, and reads the few events after it.
-func (d *Detector) compare(ctx context.Context, seen Mark, marked bool) (extent, error) {
+// readFromMark looks for the marked event, and reads the few events after it.
+func (d *Detector) readFromMark(ctx context.Context, seen Mark, marked bool) (ledgerEnd, error) {
 	ledger := d.cfg.Store.LedgerID()
-	found := extent{mark: seen}
+	found := ledgerEnd{mark: seen}
 	var after eventstore.Cursor
 	if marked {
 		if seen.Ledger != ledger {
@@ -112,11 +112,11 @@ func (d *Detector) compare(ctx context.Context, seen Mark, marked bool) (extent,
 			rec, err := d.cfg.Store.EventFrom(ctx, seen.Position)
 			switch {
 			case errors.Is(err, eventstore.ErrNoEvent):
-				return found, behind(seen)
+				return found, missingEventError(seen)
 			case err != nil:
 				return found, err
 			case rec.Position != seen.Position || rec.ID != seen.Event:
-				return found, behind(seen)
+				return found, missingEventError(seen)
 			}
 			found.include(rec)
 			after = eventstore.After(seen.Position)
@@ -138,7 +138,7 @@ func (d *Detector) compare(ctx context.Context, seen Mark, marked bool) (extent,
 	return found, nil
 }
 
-func behind(seen Mark) error {
+func missingEventError(seen Mark) error {
 	return &oldLedgerError{fmt.Sprintf("the ledger does not have the event that was on record at position %d on %s: it is an old copy, or another one",
 		seen.Position, seen.At.UTC().Format(time.RFC3339))}
 }
@@ -151,8 +151,8 @@ func (d *Detector) SaveMark() {
 	d.mu.Unlock()
 	// Without a comparison, or in doubt, the mark must stay as a witness for the next process. Doubts are
 	// checked after the mark was read, so that none of that time is missed.
-	doubtful := !compared || d.cfg.Suspension.Any(OldLedger, OtherCopy, Usurped, Disputed, HostNotAsked)
-	if d.cfg.HighWater == nil || doubtful || m.Ledger == "" || m.Position == saved.Position && saved.Ledger != "" {
+	mayBeOldCopy := !compared || d.cfg.Suspension.Any(OldLedger, OtherCopy, Usurped, MaybeOtherCopy, HostNotAsked)
+	if d.cfg.HighWater == nil || mayBeOldCopy || m.Ledger == "" || m.Position == saved.Position && saved.Ledger != "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.running), d.cfg.SaveTimeout)
@@ -188,7 +188,7 @@ func (d *Detector) replaceMark(ctx context.Context, m, saved, tried Mark) (Mark,
 	if ok && !same(seen, saved) && !same(seen, tried) {
 		// Another process has written the mark. If it isn't from this ledger, this machine may have been
 		// rolled back while it ran.
-		_, err := d.compare(ctx, seen, true)
+		_, err := d.readFromMark(ctx, seen, true)
 		var old *oldLedgerError
 		if errors.As(err, &old) {
 			d.cfg.Suspension.Suspend(OldLedger, old)

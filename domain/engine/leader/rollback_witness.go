@@ -62,7 +62,7 @@ func knownEntries(ctx context.Context, store eventstore.Reader, register host.En
 	}
 	known = make(map[string]eventstore.Position)
 	for _, credential := range all {
-		at, found, err := Witnessed(ctx, store, credential)
+		at, found, err := entryPosition(ctx, store, credential)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -79,9 +79,9 @@ func knownEntries(ctx context.Context, store eventstore.Reader, register host.En
 	return known, newest, nil
 }
 
-// Witnessed returns the position of the event that an entry on the host stands for. It returns false if the ledger lacks that
+// entryPosition returns the position of the event that an entry on the host stands for. It returns false if the ledger lacks that
 // very event, or if the credential is no entry.
-func Witnessed(ctx context.Context, store eventstore.Reader, credential string) (eventstore.Position, bool, error) {
+func entryPosition(ctx context.Context, store eventstore.Reader, credential string) (eventstore.Position, bool, error) {
 	m := entryForm.FindStringSubmatch(credential)
 	if m == nil {
 		return 0, false, nil
@@ -105,7 +105,7 @@ func eventAt(ctx context.Context, store eventstore.Reader, stream string, revisi
 func Unwitnessed(ctx context.Context, store eventstore.Reader, credentials []string) ([]string, error) {
 	var rest []string
 	for _, credential := range credentials {
-		_, found, err := Witnessed(ctx, store, credential)
+		_, found, err := entryPosition(ctx, store, credential)
 		if err != nil {
 			return nil, err
 		}

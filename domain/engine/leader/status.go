@@ -10,7 +10,7 @@ const NotLeading = "another instance leads: only that one claims and launches"
 func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
 	for {
 		// Before the checks, so that a reason that comes up after them wakes us.
-		changed := e.cfg.Suspension.Changed()
+		changed := e.cfg.Suspension.changed()
 		e.mu.Lock()
 		t, began, standby := e.term, e.began, e.standby
 		e.mu.Unlock()

@@ -18,15 +18,15 @@ const (
 
 	// These can pass:
 
-	Disputed     // OtherCopy, unless it turns out to be a successor's attempt
-	HostNotAsked // the host's credentials could not be read
-	ClockBack    // the clock is behind the newest event
-	ClockSkew    // the clock disagrees with the host's
-	HostFull     // the host has no room for more credentials
+	MaybeOtherCopy // ReportOtherCopy, unless it turns out to be a successor's attempt
+	HostNotAsked   // the host's credentials could not be read
+	ClockBehind    // the clock is behind the newest event
+	ClockSkew      // the clock disagrees with the host's
+	HostFull       // the host has no room for more credentials
 )
 
-// forGood reports whether a cause lasts until the service is restarted.
-func (c Cause) forGood() bool { return c <= Usurped }
+// needsRestart reports whether a cause lasts until the service is restarted.
+func (c Cause) needsRestart() bool { return c <= Usurped }
 
 // A Suspension stops launching while there is a cause. Its methods may be called concurrently.
 type Suspension struct {
@@ -34,35 +34,35 @@ type Suspension struct {
 
 	mu      sync.Mutex // guards the two below
 	reasons map[Cause]error
-	changed chan struct{} // closed and replaced when a reason comes up
+	wake    chan struct{} // closed and replaced when a reason comes up
 }
 
-// NewSuspension returns a switch without a cause.
+// NewSuspension returns a suspension without a cause.
 func NewSuspension(log *slog.Logger) *Suspension {
-	return &Suspension{log: log, reasons: make(map[Cause]error), changed: make(chan struct{})}
+	return &Suspension{log: log, reasons: make(map[Cause]error), wake: make(chan struct{})}
 }
 
 // Suspend stops launching.
 func (s *Suspension) Suspend(c Cause, why error) {
 	s.mu.Lock()
 	_, had := s.reasons[c]
-	if !had || !c.forGood() {
+	if !had || !c.needsRestart() {
 		s.reasons[c] = why
 	}
-	close(s.changed)
-	s.changed = make(chan struct{})
+	close(s.wake)
+	s.wake = make(chan struct{})
 	s.mu.Unlock()
 	switch {
 	case had:
-	case c.forGood():
+	case c.needsRestart():
 		s.log.Error("ALARM: launching is stopped until a person has looked and the service is started again", "err", why)
 	default:
 		s.log.Error("ALARM: launching is stopped for as long as this lasts", "err", why)
 	}
 }
 
-// Resume ends a cause.
-func (s *Suspension) Resume(c Cause) {
+// resume ends a cause.
+func (s *Suspension) resume(c Cause) {
 	s.mu.Lock()
 	why, had := s.reasons[c]
 	delete(s.reasons, c)
@@ -72,31 +72,31 @@ func (s *Suspension) Resume(c Cause) {
 	}
 }
 
-// Suspended returns the gravest reason, or nil. If launching resumes by itself, it is a [PassingError].
+// Suspended returns the gravest reason, or nil. If launching resumes by itself, it is a [TemporaryError].
 func (s *Suspension) Suspended() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := OtherCopy; c <= HostFull; c++ {
 		switch err := s.reasons[c]; {
 		case err == nil:
-		case c.forGood():
+		case c.needsRestart():
 			return err
 		default:
-			return &PassingError{err}
+			return &TemporaryError{err}
 		}
 	}
 	return nil
 }
 
-// A PassingError is a reason that needs no restart.
-type PassingError struct{ why error }
+// A TemporaryError is a reason that needs no restart.
+type TemporaryError struct{ why error }
 
-func (e *PassingError) Error() string { return e.why.Error() }
+func (e *TemporaryError) Error() string { return e.why.Error() }
 
-func (e *PassingError) Unwrap() error { return e.why }
+func (e *TemporaryError) Unwrap() error { return e.why }
 
-// For returns the reason for one cause, or nil.
-func (s *Suspension) For(c Cause) error {
+// reasonFor returns the reason for one cause, or nil.
+func (s *Suspension) reasonFor(c Cause) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.reasons[c]
@@ -114,11 +114,11 @@ func (s *Suspension) Any(causes ...Cause) bool {
 	return false
 }
 
-// Changed is closed when the next reason comes up. Call it before you check for one.
-func (s *Suspension) Changed() <-chan struct{} {
+// changed is closed when the next reason comes up. Call it before you check for one.
+func (s *Suspension) changed() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.changed
+	return s.wake
 }
 
 // AnyBut reports whether any other cause is present.

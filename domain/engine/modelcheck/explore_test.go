@@ -53,7 +53,7 @@ func (e *explorer) from(s *state) {
 	}
 	branches, underWay := e.branches(s)
 	if !underWay {
-		end, wrong := e.judgeRest(s)
+		end, wrong := e.judgeEnd(s)
 		e.ends[end] = true
 		if wrong != "" {
 			e.found, e.wrong = true, wrong
@@ -81,7 +81,7 @@ func (w *world) shortest() (wrong string, history []move) {
 		s := all[i].state
 		branches, underWay := w.branches(s)
 		if !underWay && s.wrong == "" {
-			_, s.wrong = w.judgeRest(s)
+			_, s.wrong = w.judgeEnd(s)
 		}
 		if s.wrong != "" {
 			for at := i; all[at].from >= 0; at = all[at].from {

@@ -40,17 +40,17 @@ const (
 type request struct {
 	number    uint8 // from 1
 	attempt   uint8
-	at        place
+	at        stage
 	exit      exit
 	forgotten bool  // the host no longer lists its task
 	adoptedBy uint8 // attempt, if tokens are shared
 }
 
-// A place is how far a request has come.
-type place uint8
+// A stage is how far a request has come.
+type stage uint8
 
 const (
-	sent       place = iota + 1
+	sent       stage = iota + 1
 	lost             // it never arrives
 	accepted         // its token was valid; its task hasn't begun
 	refused          // it never becomes a task

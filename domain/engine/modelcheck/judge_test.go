@@ -107,9 +107,9 @@ func (w *world) judgeAnswer(s *state, outcome string) string {
 	return ""
 }
 
-// judgeRest looks at a state in which nothing is under way. It returns how the op ends there, as worlds
+// judgeEnd looks at a state in which nothing is under way. It returns how the op ends there, as worlds
 // lists it.
-func (w *world) judgeRest(s *state) (end, wrong string) {
+func (w *world) judgeEnd(s *state) (end, wrong string) {
 	if len(s.log) == 0 {
 		return "nothing on record", ""
 	}

@@ -19,8 +19,8 @@ import (
 // now is when every job begins.
 var now = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 
-// pace gives up early, because one more retry of the same question shows nothing new.
-var pace = journal.Intervals{
+// timing gives up early, because one more retry of the same question shows nothing new.
+var timing = journal.Intervals{
 	AppendRetry: time.Millisecond, AppendRetryMax: time.Millisecond, HostRetry: time.Millisecond, HostRetryMax: time.Millisecond,
 	FindTries: 2, LookTries: 2, Poll: time.Millisecond, PollMax: time.Millisecond, StaleLook: time.Second, StaleSurvey: time.Second,
 }
@@ -33,10 +33,10 @@ type memo struct {
 	order  enginetest.Order
 	nonce  op.Nonce
 
-	jobs       []jobState
-	byPortrait map[string]uint32
-	next       map[input]uint32
-	begun      map[string]uint32
+	jobs          []jobState
+	byFingerprint map[string]uint32
+	next          map[input]uint32
+	begun         map[string]uint32
 
 	records  []op.Record
 	facts    []fact // how the judge reads them
@@ -55,7 +55,7 @@ type jobState struct {
 	cmd   job.Command
 	seed  uint8 // of its claims: no two jobs of a history have the same
 	draws uint8
-	reads time.Duration // of its clock; not in its portrait
+	reads time.Duration // of its clock; not in its fingerprint
 }
 
 // now reads the job's clock, which gains a nanosecond on each read.
@@ -76,7 +76,7 @@ func newMemo(tb testing.TB, class op.Class) *memo {
 	tb.Helper()
 	m := &memo{
 		policy: enginetest.Policy(tb), order: enginetest.NewOrder(tb, enginetest.Of(class), now),
-		jobs: make([]jobState, 1), byPortrait: make(map[string]uint32), next: make(map[input]uint32), begun: make(map[string]uint32),
+		jobs: make([]jobState, 1), byFingerprint: make(map[string]uint32), next: make(map[input]uint32), begun: make(map[string]uint32),
 		byRecord: make(map[string]uint16), appends: make(map[uint32]uint16), ops: make(map[string]op.Op),
 	}
 	if m.nonce = m.order.Nonce; m.nonce == "" {
@@ -101,13 +101,13 @@ func (m *memo) draw() op.Claim {
 func (m *memo) submit(instance int, seed uint8) uint32 {
 	return m.begin(string([]byte{seed}), seed, func() *job.Job {
 		sub := job.Submission{Intent: m.order.Intent, Envelope: m.order.Envelope, SubmittedBy: m.order.Caller, Recycling: enginetest.RecyclingFor(m.order.Intent)}
-		return job.New(identity(instance, 0), pace, m.draw, sub)
+		return job.New(identity(instance, 0), timing, m.draw, sub)
 	})
 }
 
 func (m *memo) recover(instance int, epoch uint8, stream []uint16) uint32 {
 	return m.begin(string([]byte{0, byte(instance), epoch})+keyOf(stream), 0, func() *job.Job {
-		return job.NewRecovery(identity(instance, epoch), pace, m.fold(stream))
+		return job.NewRecovery(identity(instance, epoch), timing, m.fold(stream))
 	})
 }
 
@@ -136,12 +136,12 @@ func (m *memo) step(id uint32, what string, result job.Result) uint32 {
 }
 
 func (m *memo) keep(s jobState) uint32 {
-	key := portrait(&s)
-	id, ok := m.byPortrait[key]
+	key := fingerprint(&s)
+	id, ok := m.byFingerprint[key]
 	if !ok {
 		m.jobs = append(m.jobs, s)
 		id = uint32(len(m.jobs) - 1)
-		m.byPortrait[key] = id
+		m.byFingerprint[key] = id
 	}
 	return id
 }
@@ -189,22 +189,22 @@ func keyOf(stream []uint16) string {
 	return string(b)
 }
 
-// portrait is equal for two jobs if and only if they behave alike from now on. It covers every
+// fingerprint is equal for two jobs if and only if they behave alike from now on. It covers every
 // field of the job and its command, except times and those that are equal in all jobs of a memo.
-func portrait(s *jobState) string {
+func fingerprint(s *jobState) string {
 	b := append(make([]byte, 0, 1024), s.seed, s.draws)
-	b = draw(b, reflect.ValueOf(&s.job).Elem())
-	return string(draw(b, reflect.ValueOf(&s.cmd).Elem()))
+	b = encode(b, reflect.ValueOf(&s.job).Elem())
+	return string(encode(b, reflect.ValueOf(&s.cmd).Elem()))
 }
 
-// A manner is how draw treats a type: by default it draws everything in it.
-type manner struct {
+// An encoding is how encode treats a type: by default it encodes everything in it.
+type encoding struct {
 	same   bool     // equal in all jobs of a memo
-	isSet  bool     // draw only whether it is nil
+	isSet  bool     // encode only whether it is nil
 	fields []string // they determine the rest
 }
 
-var manners = map[reflect.Type]manner{
+var encodings = map[reflect.Type]encoding{
 	reflect.TypeFor[time.Time]():            {same: true},
 	reflect.TypeFor[job.Submission]():       {same: true},
 	reflect.TypeFor[journal.Intervals]():    {same: true},
@@ -217,7 +217,7 @@ var manners = map[reflect.Type]manner{
 	reflect.TypeFor[op.Record]():            {fields: []string{"ID", "Data"}},
 }
 
-func draw(b []byte, v reflect.Value) []byte {
+func encode(b []byte, v reflect.Value) []byte {
 	switch v.Kind() {
 	case reflect.Func:
 	case reflect.Bool:
@@ -234,34 +234,34 @@ func draw(b []byte, v reflect.Value) []byte {
 		if v.IsNil() {
 			return append(b, 0)
 		}
-		if manners[v.Type()].isSet {
+		if encodings[v.Type()].isSet {
 			return append(b, 1)
 		}
 		name := v.Elem().Type().Name()
-		return draw(append(append(b, byte(len(name))), name...), v.Elem())
+		return encode(append(append(b, byte(len(name))), name...), v.Elem())
 	case reflect.Array, reflect.Slice:
 		b = binary.AppendUvarint(b, uint64(v.Len()))
 		if v.Type().Elem().Kind() == reflect.Uint8 && (v.Kind() == reflect.Slice || v.CanAddr()) {
 			return append(b, v.Bytes()...)
 		}
 		for i := range v.Len() {
-			b = draw(b, v.Index(i))
+			b = encode(b, v.Index(i))
 		}
 	case reflect.Struct:
-		m := manners[v.Type()]
+		m := encodings[v.Type()]
 		switch {
 		case m.same:
 		case m.fields != nil:
 			for _, f := range m.fields {
-				b = draw(b, v.FieldByName(f))
+				b = encode(b, v.FieldByName(f))
 			}
 		default:
 			for i := range v.NumField() {
-				b = draw(b, v.Field(i))
+				b = encode(b, v.Field(i))
 			}
 		}
 	default:
-		panic("modelcheck: add " + v.Type().String() + " to draw")
+		panic("modelcheck: add " + v.Type().String() + " to encode")
 	}
 	return b
 }

@@ -71,7 +71,7 @@ var mistakes = []mistake{
 	{
 		is:   "missing task proves that none ran",
 		cost: "the host has forgotten the task, and its operation ends with effect none",
-		in:   "job.afterFence", change: alwaysFalse("Complete"),
+		in:   "job.onNoTaskBehindFence", change: alwaysFalse("Complete"),
 		test: "TestRecovery",
 	},
 	{
@@ -85,7 +85,7 @@ var mistakes = []mistake{
 	{
 		is:   "unconfirmed fence counts",
 		cost: "the operation ends with effect none, but its request still takes effect",
-		in:   "job.behindFence", change: alwaysFalse("Confirmed"),
+		in:   "job.onFenceRecorded", change: alwaysFalse("Confirmed"),
 		test: "TestRecovery",
 	},
 	{
@@ -121,7 +121,7 @@ var mistakes = []mistake{
 	{
 		is:   "old copy of the ledger is not detected",
 		cost: "a restored backup repeats operations that it doesn't know",
-		in:   "leader.compare", change: alwaysFalse("Position", "0"),
+		in:   "leader.readFromMark", change: alwaysFalse("Position", "0"),
 		test: "TestLedgerAgainstItsMark",
 	},
 	{
@@ -291,7 +291,7 @@ var mistakes = []mistake{
 	{
 		is:   "freeze is not checked again",
 		cost: "guests are destroyed after people have stopped all standing orders",
-		in:   "job.announced", change: alwaysFalse("standing"),
+		in:   "job.announced", change: alwaysFalse("underStandingOrder"),
 		test: "TestVoidBeforeTheLaunch",
 	},
 }

@@ -20,19 +20,19 @@ const (
 	// liftTimeout bounds the time from the leadership check to the write that lifts a protection. A successor
 	// takes longer to raise a fence of its own.
 	liftTimeout = 15 * time.Second
-	// liftPatience is how long lifting is tried before it is left to people.
-	liftPatience = time.Hour
+	// giveUpLiftAfter is how long lifting is tried before it is left to people.
+	giveUpLiftAfter = time.Hour
 )
 
-// LiftFence lifts the protection of a guest if it is due. Its job has locked the guest, so nothing is
+// liftFence lifts the protection of a guest if it is due. Its job has locked the guest, so nothing is
 // launched and no other fence is raised meanwhile.
-func (r *recovery) LiftFence(ctx context.Context, j *recoveryJob, c job.LiftFence) job.FenceLifted {
+func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFence) job.FenceLifted {
 	n := j.Op().Nonce
-	if why := r.cfg.Targets.WhyBlocked(j.Intent().Target.Key()); why != "" {
+	if why := r.engine.targets.WhyBlocked(j.Intent().Target.Key()); why != "" {
 		r.retryLiftAfter(n, liftRetry, why)
 		return job.FenceLifted{Err: errors.New(why)}
 	}
-	if r.cfg.Intervals.LiftFence == 0 {
+	if r.cfg.Timing.LiftFence == 0 {
 		return job.FenceLifted{Lifting: host.Lifting{State: host.LeftToPeople, Reason: "this service lifts no protection, as it is configured. If the guest is to go: " + unprotectCommand(c.Announced)}}
 	}
 	x := r.cfg.Executors[c.Announced.Class]
@@ -43,12 +43,12 @@ func (r *recovery) LiftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 	// Another instance may take over right after this check. This one's write still only lifts a protection
 	// that is due, and only if the configuration is the one on record. But the successor may lift it first,
 	// launch, and fence again, with the same configuration. So the write must leave soon or never.
-	if why := r.cfg.Leader.ReasonNotToSend(c.Epoch); why != "" {
+	if why := r.engine.elector.ReasonNotToSend(c.Epoch); why != "" {
 		r.retryLiftAfter(n, liftRetry, why)
 		return job.FenceLifted{Err: errors.New(why)}
 	}
-	ours, hosts, alone := r.liftDue(n)
-	if wait := ours.Sub(r.cfg.Clock.Now()); wait > 0 {
+	dueHere, dueOnHost, alone := r.liftDue(n)
+	if wait := dueHere.Sub(r.cfg.Clock.Now()); wait > 0 {
 		// Even if people have lifted the protection: the next attempt would free the VMID, and the late
 		// request could hit the next guest with that number.
 		r.retryLiftAfter(n, wait, "")
@@ -57,20 +57,20 @@ func (r *recovery) LiftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 	}
 	ctx, cancel := context.WithTimeout(ctx, liftTimeout)
 	defer cancel()
-	got, err := x.LiftFence(ctx, c.Announced, c.Fenced, hosts)
+	got, err := x.LiftFence(ctx, c.Announced, c.Fenced, dueOnHost)
 	switch {
 	case err != nil && !host.IsDefinite(err):
 		// The write may still be on its way in the host, for at most as long as any request.
-		r.retryLiftAfter(n, r.cfg.Intervals.LiftFence, err.Error())
+		r.retryLiftAfter(n, r.cfg.Timing.LiftFence, err.Error())
 		r.cfg.Log.Warn("a fence's protection may not have been lifted, checking again", "op_id", j.Op().OpID, "err", err)
 	case err != nil:
 		r.retryLiftAfter(n, liftRetry, err.Error())
 	case got.State == host.LeftToPeople && !alone:
 		got.State = host.NotYet // the other op lifts it, whose fence has set it
 		r.retryLiftAfter(n, liftRetry, "")
-	case got.State == host.NotYet && r.cfg.Clock.Now().Sub(ours) >= liftPatience:
+	case got.State == host.NotYet && r.cfg.Clock.Now().Sub(dueHere) >= giveUpLiftAfter:
 		// For example a stale lock, which people must remove.
-		got.State, got.Reason = host.LeftToPeople, fmt.Sprintf("it could not be lifted for %s: %s. If the guest is to go: %s", liftPatience, got.Reason, unprotectCommand(c.Announced))
+		got.State, got.Reason = host.LeftToPeople, fmt.Sprintf("it could not be lifted for %s: %s. If the guest is to go: %s", giveUpLiftAfter, got.Reason, unprotectCommand(c.Announced))
 	case got.State == host.NotYet:
 		r.retryLiftAfter(n, liftRetry, got.Reason)
 	}
@@ -81,22 +81,22 @@ func (r *recovery) LiftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 // guest's node: once all requests have been void for long enough that any fence on the guest holds back.
 // alone means that no other op's fence set the protection. A fence that is no longer known, for example
 // because its op was voided, is never due.
-func (r *recovery) liftDue(n op.Nonce) (ours, hosts time.Time, alone bool) {
+func (r *recovery) liftDue(n op.Nonce) (dueHere, dueOnHost time.Time, alone bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	mine, known := r.fences[n]
+	own, known := r.fences[n]
 	if !known {
 		return never, never, false
 	}
 	alone = true
 	for _, f := range r.fences {
-		if f.target != mine.target {
+		if f.target != own.target {
 			continue
 		}
-		ours, hosts = later(ours, f.since), later(hosts, f.voidAt)
-		alone = alone && (mine.own != nil || f.own == nil)
+		dueHere, dueOnHost = later(dueHere, f.since), later(dueOnHost, f.voidAt)
+		alone = alone && (own.protection != nil || f.protection == nil)
 	}
-	return ours.Add(r.cfg.Intervals.LiftFence), hosts.Add(r.cfg.Intervals.LiftFence), alone
+	return dueHere.Add(r.cfg.Timing.LiftFence), dueOnHost.Add(r.cfg.Timing.LiftFence), alone
 }
 
 // never is later than any clock of a host.
@@ -112,9 +112,9 @@ func (r *recovery) retryLiftAfter(n op.Nonce, d time.Duration, why string) {
 	}
 }
 
-// leaveFences leaves the protection of a guest to people, because they settle an op on it whose request may
+// handOverFences leaves the protection of a guest to people, because they settle an op on it whose request may
 // still act.
-func (r *recovery) leaveFences(ctx context.Context, t *leader.Term, settled *op.Op) error {
+func (r *recovery) handOverFences(ctx context.Context, t *leader.Term, settled *op.Op) error {
 	target := settled.Started.Target.Key()
 	r.mu.Lock()
 	var on []op.Nonce
@@ -130,7 +130,7 @@ func (r *recovery) leaveFences(ctx context.Context, t *leader.Term, settled *op.
 			return err
 		}
 		if o.FenceStands() {
-			rec, after, err := o.Propose(&op.FenceReleased{Header: r.resolutionHeader(t, r.cfg.Now(), o), Reason: fmt.Sprintf(
+			rec, after, err := o.Propose(&op.FenceReleased{Header: r.resolutionHeader(t, r.engine.detector.Now(), o), Reason: fmt.Sprintf(
 				"people settle op %s on the same guest, whose request may still act, and then remove the protection: %s", settled.OpID, unprotectCommand(o.Launching))})
 			if err != nil {
 				return err
@@ -141,7 +141,7 @@ func (r *recovery) leaveFences(ctx context.Context, t *leader.Term, settled *op.
 			o = after
 		}
 		r.mu.Lock()
-		r.noteFence(&o)
+		r.noteFenceLocked(&o)
 		r.mu.Unlock()
 	}
 	return nil

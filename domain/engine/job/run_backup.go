@@ -11,25 +11,25 @@ import (
 // findBackup adds the backup that the gate demands to the facts. If the host hasn't been asked for it yet, it returns the
 // command for that.
 func (j *Job) findBackup(now time.Time, facts *op.Facts) Command {
-	if j.setAside == nil {
+	if j.run.setAside == nil {
 		return nil
 	}
 	doc := j.document()
-	demand, since := j.policy.LacksBackup(now, doc, *facts, j.setAside), j.setAside.At
-	if g := j.stay.Wait; g != nil && g.Began.Since.After(since) {
+	demand, since := j.run.policy.LacksBackup(now, doc, *facts, j.run.setAside), j.run.setAside.At
+	if g := j.run.guestRecord.Wait; g != nil && g.Began.Since.After(since) {
 		since = g.Began.Since // it was changed in the recycle bin
 	}
 	switch {
 	case demand.Backup == gate.BackupNone:
 		return nil
-	case j.backup == nil || j.backup.demand != demand:
-		j.backup = &backupFound{demand: demand}
+	case j.run.backup == nil || j.run.backup.demand != demand:
+		j.run.backup = &backupFound{demand: demand}
 		return FindBackup{Query: host.BackupQuery{
 			Target: j.sub.Intent.Target, Since: since, Volumes: doc.Expect.Volumes,
 			Verified: demand.Backup == gate.BackupVerified, Protect: demand.ProtectBackup,
 		}}
 	}
-	facts.Backup = j.backup.found
+	facts.Backup = j.run.backup.found
 	return nil
 }
 
@@ -43,7 +43,7 @@ type backupFound struct {
 func (j *Job) onBackupFound(now time.Time, in BackupFound) Command {
 	const unknown = "the guest's backups can't be checked"
 	if in.Err != nil {
-		j.backup = nil
+		j.run.backup = nil
 	}
 	switch {
 	case in.Err != nil && j.phase == phaseLookFacts:
@@ -51,6 +51,6 @@ func (j *Job) onBackupFound(now time.Time, in BackupFound) Command {
 	case in.Err != nil:
 		return j.unavailable(unknown+": %v", in.Err)
 	}
-	j.backup.found = in.Backup
+	j.run.backup.found = in.Backup
 	return ReadFacts{Target: j.sub.Intent.Target}
 }

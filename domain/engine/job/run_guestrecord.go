@@ -13,25 +13,27 @@ import (
 // The second look reads the guest's stream while the job holds its target. A keep is only recorded while no op has the guest or
 // one of its volumes. So it never lands between this read and the launch.
 
-func (j *Job) ownerOfTarget() int { return cmp.Or(j.owner, j.sub.Intent.Target.Owner()) }
+func (j *Job) ownerOfTarget() int { return cmp.Or(j.run.owner, j.sub.Intent.Target.Owner()) }
 
-// readStay continues the second look with the guest's stream, if that can matter.
-func (j *Job) readStay(now time.Time) Command {
-	j.stay, j.offSince = StayRead{}, time.Time{}
+// readGuestRecord continues the second look with the guest's stream, if that can matter.
+func (j *Job) readGuestRecord(now time.Time) Command {
+	j.run.guestRecord, j.run.offSince = GuestRecordRead{}, time.Time{}
 	switch doc, owner := j.document(), j.ownerOfTarget(); {
 	case j.MayWait && j.sub.Recycling != nil:
-		return j.to(phaseLookStay, ReadStay{Document: *j.sub.Recycling, Owner: j.sub.Recycling.Target.Owner(), Marking: true})
+		return j.enter(phaseLookGuestRecord, ReadGuestRecord{
+			Document: *j.sub.Recycling, Owner: j.sub.Recycling.Target.Owner(), Marking: true,
+		})
 	case j.MayWait && doc.Class == op.StorageWipe:
-		return j.to(phaseLookStay, ReadStay{Document: doc})
+		return j.enter(phaseLookGuestRecord, ReadGuestRecord{Document: doc})
 	case doc.SetAside != "", j.MayWait && owner != 0 && (bin.CanBeBarred(doc) || doc.Intent().NeedsStoppedGuest()):
 		// The guest may have been used, and switched off again, while the op waited for it.
-		j.offSince = now
-		return j.to(phaseLookStay, ReadStay{Document: doc, Owner: owner})
+		j.run.offSince = now
+		return j.enter(phaseLookGuestRecord, ReadGuestRecord{Document: doc, Owner: owner})
 	}
-	return j.to(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})
+	return j.enter(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})
 }
 
-func (j *Job) onLookStay(now time.Time, in StayRead) Command {
+func (j *Job) onLookGuestRecord(now time.Time, in GuestRecordRead) Command {
 	intent := j.sub.Intent
 	switch {
 	case in.Err != nil:
@@ -40,31 +42,31 @@ func (j *Job) onLookStay(now time.Time, in StayRead) Command {
 		// So no guest gets into the recycle bin after people have kept it.
 		return j.fail(now, op.KindPrecondition, op.EffectNone, "set_aside: the guest's state is "+string(in.Wait.State)+" by now; nothing was sent", nil)
 	case j.sub.Recycling == nil:
-		j.stay = in
+		j.run.guestRecord = in
 	}
 	if in.Wait == nil || intent.Target.Guest == nil {
-		j.offSince = time.Time{}
+		j.run.offSince = time.Time{}
 	}
-	return j.to(phaseLookFacts, ReadFacts{Target: intent.Target})
+	return j.enter(phaseLookFacts, ReadFacts{Target: intent.Target})
 }
 
 // unmet returns why the op must not be launched on the target as it was observed.
 func (j *Job) unmet(seen op.Observed) []string {
 	why := append(host.Unmet(j.sub.Intent, j.document(), seen), j.unmetByCall(seen)...)
-	if j.stay.Kept != "" {
+	if j.run.guestRecord.Kept != "" {
 		why = append(why, op.Obstacle("kept", "%s was kept after this was ordered, and writ can't rule out that it has data there: "+
-			"if you still want this, run writ keep for it, and order this again", j.stay.Kept))
+			"if you still want this, run writ keep for it, and order this again", j.run.guestRecord.Kept))
 	}
 	guest := seen
 	if j.sub.Intent.Target.Guest == nil {
-		guest = j.stay.Owner
+		guest = j.run.guestRecord.Owner
 	} else if !seen.Found {
 		return why
 	}
-	if k := bin.Covering(j.stay.Keeps, bin.IdentityOf(guest)); k != nil {
+	if k := bin.Covering(j.run.guestRecord.Keeps, bin.IdentityOf(guest)); k != nil {
 		return append([]string{op.Obstacle("kept", "%s", k.Refusal(j.document()))}, why...)
 	}
-	for _, other := range j.stay.Others {
+	for _, other := range j.run.guestRecord.Others {
 		if other.KeepPending(guest, other.Wanted) {
 			keep := "withdraw request " + other.Request.Short()
 			if g := other.Order.Target.Guest; g != nil {
@@ -73,7 +75,7 @@ func (j *Job) unmet(seen op.Observed) []string {
 			why = append(why, op.Obstacle("kept", "it was unprotected, started or withdrawn while it waited, which keeps it. If you still want this, %s, and order it again", keep))
 		}
 	}
-	if g := j.stay.Wait; g != nil {
+	if g := j.run.guestRecord.Wait; g != nil {
 		if change := g.Changed(guest); change != "" {
 			why = append(why, op.Obstacle("changed", "the guest is not as it was when its wait began: %s", change))
 		}

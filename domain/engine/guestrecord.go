@@ -15,28 +15,28 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// readStay reads what the ledger says about an op's guest.
-func (e *Engine) readStay(ctx context.Context, c job.ReadStay) job.StayRead {
+// readGuestRecord reads what the ledger says about an op's guest.
+func (e *Engine) readGuestRecord(ctx context.Context, c job.ReadGuestRecord) job.GuestRecordRead {
 	if c.Document.Class == op.StorageWipe {
 		name, err := e.keptBeforeWipe(ctx, c.Document)
 		if err != nil {
-			return job.StayRead{Err: errors.New(journal.Redacted(c.Document.Nonce, err))}
+			return job.GuestRecordRead{Err: errors.New(journal.Redacted(c.Document.Nonce, err))}
 		}
-		return job.StayRead{Kept: name}
+		return job.GuestRecordRead{Kept: name}
 	}
 	g, err := e.loadGuest(ctx, c.Owner, c.Document.Target)
 	if err != nil || c.Marking {
-		return job.StayRead{Wait: &g, Err: err}
+		return job.GuestRecordRead{Wait: &g, Err: err}
 	}
-	var r job.StayRead
+	var r job.GuestRecordRead
 	if err := e.readStreams(ctx, c, g, &r); err != nil {
-		return job.StayRead{Record: r.Record, Err: errors.New(journal.Redacted(c.Document.Nonce, err))}
+		return job.GuestRecordRead{Record: r.Record, Err: errors.New(journal.Redacted(c.Document.Nonce, err))}
 	}
 	return r
 }
 
 // readStreams fills in what follows from the stream of an op's guest and, for a volume, from its own.
-func (e *Engine) readStreams(ctx context.Context, c job.ReadStay, owner bin.Guest, r *job.StayRead) (err error) {
+func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner bin.Guest, r *job.GuestRecordRead) (err error) {
 	doc, own, streams := c.Document, owner, []bin.Guest{owner}
 	waits := doc.SetAside != ""
 	if waits {
@@ -100,15 +100,15 @@ func (e *Engine) isWanted(ctx context.Context, g bin.Guest, owner op.Observed) (
 	case bin.Keeps(&o) || !g.NeedsCare(e.cfg.Clock.Now()): // then its request has ended long ago
 		return bin.Keeps(&o), nil
 	}
-	task, err := e.started(ctx, g, owner)
+	task, err := e.findStartTask(ctx, g, owner)
 	if errors.Is(err, host.ErrTasksMissing) {
 		return false, nil // that strands the guest, and doesn't keep it
 	}
 	return task != "", err
 }
 
-// started returns a task that has started a guest that waits, or the owner of a volume, since its last check.
-func (e *Engine) started(ctx context.Context, g bin.Guest, owner op.Observed) (string, error) {
+// findStartTask returns a task that has started a guest that waits, or the owner of a volume, since its last check.
+func (e *Engine) findStartTask(ctx context.Context, g bin.Guest, owner op.Observed) (string, error) {
 	at := op.Target{Node: cmp.Or(g.Check.Node, owner.Node, g.Order.Target.Node), Guest: g.Order.Target.Guest}
 	if at.Guest == nil && owner.Found {
 		at.Guest = &op.Guest{Type: owner.Type, VMID: owner.VMID}
@@ -127,7 +127,7 @@ func (e *Engine) checkReleased(ctx context.Context, g bin.Guest, n op.Nonce, own
 	if !g.HasReleased(n, e.cfg.Clock.Now()) {
 		return fmt.Errorf("the guest was not checked and released for this order (its state is %s): approve its request, which runs the op on its day", g.State)
 	}
-	switch task, err := e.started(ctx, g, owner); {
+	switch task, err := e.findStartTask(ctx, g, owner); {
 	case err != nil:
 		return err
 	case task != "":

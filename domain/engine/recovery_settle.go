@@ -13,24 +13,24 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// Settle records people's verdict about an op that evidence doesn't decide. The gate has allowed the
-// resolution. If a job works on the op, or the op has changed since the resolution was signed, Settle returns
+// settle records people's verdict about an op that evidence doesn't decide. The gate has allowed the
+// resolution. If a job works on the op, or the op has changed since the resolution was signed, settle returns
 // Conflict and changes nothing.
-func (r *recovery) Settle(ctx context.Context, t *leader.Term, now time.Time, doc signedop.Resolution, word *op.Resolved) job.Answer {
+func (r *recovery) settle(ctx context.Context, t *leader.Term, now time.Time, doc signedop.Resolution, resolved *op.Resolved) job.Answer {
 	if !r.holdExclusively(ctx, doc.Nonce) {
 		return job.Answer{Outcome: job.Conflict, Nonce: doc.Nonce, Detail: "the op is being worked on right now; look at it again and settle it then"}
 	}
-	defer r.Release(doc.Nonce)
-	a := r.settle(ctx, t, now, doc, word)
+	defer r.release(doc.Nonce)
+	a := r.settleHeld(ctx, t, now, doc, resolved)
 	if a.Outcome == job.Succeeded || a.Outcome == job.Failed {
-		r.Unpark(&op.Op{Nonce: doc.Nonce, Attempt: a.Attempt})
+		r.unpark(&op.Op{Nonce: doc.Nonce, Attempt: a.Attempt})
 		r.cfg.Log.Info("op settled by a signed resolution", "op_id", a.OpID, "nonce", doc.Nonce.Short(), "verdict", string(doc.Verdict), "effect", string(doc.Effect))
 	}
 	return a
 }
 
-// settle is Settle while the op is held.
-func (r *recovery) settle(ctx context.Context, t *leader.Term, now time.Time, doc signedop.Resolution, word *op.Resolved) job.Answer {
+// settleHeld is settle while the op is held.
+func (r *recovery) settleHeld(ctx context.Context, t *leader.Term, now time.Time, doc signedop.Resolution, resolved *op.Resolved) job.Answer {
 	o, err := journal.LoadOp(ctx, r.cfg.Store, r.cfg.Store.LedgerID(), doc.Nonce)
 	var corrupt *op.CorruptStreamError
 	switch {
@@ -64,17 +64,17 @@ func (r *recovery) settle(ctx context.Context, t *leader.Term, now time.Time, do
 		// People decide. What may still act is fenced as far as possible.
 		r.cfg.Log.Warn("an op is being settled although its request or task may still act", "op_id", o.OpID, "why", why)
 	}
-	events, fenced := verdict(h, &o, doc, word), o.Fenced
+	events, fenced := verdictEvents(h, &o, doc, resolved), o.Fenced
 	if doc.Effect == op.EffectNone && o.State == op.StateLaunching {
-		if news := job.FenceNews(h, &o, raised); news != nil {
+		if unrecorded := job.UnrecordedFence(h, &o, raised); unrecorded != nil {
 			// Together with the verdict, so that the guest's protection is lifted like any other.
-			events, fenced = append([]op.Event{news}, events...), news
+			events, fenced = append([]op.Event{unrecorded}, events...), unrecorded
 		}
 	}
 	if doc.Effect != op.EffectNone || fenced == nil || fenced.VoidAt.IsZero() {
 		// The op's request may still act, so the release of another op's fence must not end the guest's
 		// protection.
-		if err := r.leaveFences(ctx, t, &o); err != nil {
+		if err := r.handOverFences(ctx, t, &o); err != nil {
 			return job.Answer{
 				Outcome: job.Unavailable, Nonce: o.Nonce, OpID: o.OpID, State: o.State,
 				Detail: "nothing was settled: the fence of another op on the same target could not be left to people: " + journal.Redacted(o.Nonce, err) + "; hand the resolution in again",
@@ -98,15 +98,15 @@ func (r *recovery) resolutionHeader(t *leader.Term, now time.Time, o op.Op) op.H
 	return h
 }
 
-// verdict returns the events that record a resolution.
-func verdict(h op.Header, o *op.Op, doc signedop.Resolution, word *op.Resolved) []op.Event {
+// verdictEvents returns the events that record a resolution.
+func verdictEvents(h op.Header, o *op.Op, doc signedop.Resolution, resolved *op.Resolved) []op.Event {
 	if doc.Verdict != signedop.VerdictSucceeded {
 		return []op.Event{&op.Failed{
-			Header: h, Kind: op.KindResolved, Effect: doc.Effect, Message: "settled by a signed resolution: " + doc.Reason, Resolution: word,
+			Header: h, Kind: op.KindResolved, Effect: doc.Effect, Message: "settled by a signed resolution: " + doc.Reason, Resolution: resolved,
 		}}
 	}
 	succeeded := &op.Succeeded{
-		Header: h, ExitStatus: op.ExitResolved, Resolution: word,
+		Header: h, ExitStatus: op.ExitResolved, Resolution: resolved,
 		Evidence: op.Evidence{Effect: op.EffectDone, Reasons: []string{"on the word of the people who signed the resolution: " + doc.Reason}},
 	}
 	if o.State == op.StateLaunching {
@@ -125,7 +125,7 @@ func (r *recovery) appendVerdict(ctx context.Context, o op.Op, events []op.Event
 	switch done := journal.AppendRecord(ctx, r.cfg.Store, o.Nonce.Stream(), recs...); done.Outcome {
 	case journal.AppendOK:
 		r.mu.Lock()
-		r.noteFence(&after) // before its target is free
+		r.noteFenceLocked(&after) // before its target is free
 		r.mu.Unlock()
 		return job.AnswerFor(&after)
 	case journal.AppendLost:
@@ -138,5 +138,5 @@ func (r *recovery) appendVerdict(ctx context.Context, o op.Op, events []op.Event
 			Detail: "it is not certain that the resolution is on record: " + journal.Redacted(o.Nonce, done.Err) + "; hand it in again",
 		}
 	}
-	panic("recovery: internal error: an append without outcome")
+	panic("engine: internal error: an append without outcome")
 }

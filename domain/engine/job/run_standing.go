@@ -9,12 +9,12 @@ import (
 // People can end a standing order at any time, and its limits can be reached. So its record is read again
 // before each decision about its ops.
 
-// standing reports whether the op is under a standing order.
-func (j *Job) standing() bool {
-	return j.sub.Standing && j.unverified != nil && j.unverified.StandingOrder() != ""
+// underStandingOrder reports whether the op is under a standing order.
+func (j *Job) underStandingOrder() bool {
+	return j.sub.Standing && j.run.unverified != nil && j.run.unverified.StandingOrder() != ""
 }
 
-func (j *Job) readStanding() Command { return ReadStanding{Order: j.unverified.StandingOrder()} }
+func (j *Job) readStanding() Command { return ReadStanding{Order: j.run.unverified.StandingOrder()} }
 
 func (j *Job) onStanding(now time.Time, in StandingRead) Command {
 	switch j.phase { //nolint:exhaustive // only these phases read it
@@ -27,8 +27,8 @@ func (j *Job) onStanding(now time.Time, in StandingRead) Command {
 		if in.Err != nil {
 			return j.lookAgain(now, "the standing order could not be read", in.Err)
 		}
-		j.authentic = j.authentic.Again(in.Record)
-		return j.readStay(now)
+		j.run.authenticated = j.run.authenticated.Again(in.Record)
+		return j.readGuestRecord(now)
 	default:
 		return j.onLastStanding(now, in)
 	}
@@ -39,8 +39,8 @@ func (j *Job) onStanding(now time.Time, in StandingRead) Command {
 // can tell that by the positions of the events. If the op is refused here, its effect is certainly none:
 // only this job can send the request, and it hasn't.
 func (j *Job) announced(now time.Time) Command {
-	if j.standing() {
-		return j.to(phaseLastStanding, j.readStanding())
+	if j.underStandingOrder() {
+		return j.enter(phaseLastStanding, j.readStanding())
 	}
 	return j.launch(now)
 }
@@ -49,7 +49,7 @@ func (j *Job) onLastStanding(now time.Time, in StandingRead) Command {
 	if in.Err != nil {
 		return j.interrupted(now, "the standing order could not be read right before launch: "+in.Err.Error())
 	}
-	if d := gate.Permit(now, j.policy, j.who.Site, j.authentic.Again(in.Record), j.facts); !d.Allowed() {
+	if d := gate.Permit(now, j.run.policy, j.identity.Site, j.run.authenticated.Again(in.Record), j.run.facts); !d.Allowed() {
 		return j.refuseLate(now, d)
 	}
 	return j.launch(now)

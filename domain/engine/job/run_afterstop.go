@@ -18,16 +18,16 @@ func Stopped(o *op.Op, g *op.Guest) bool {
 		o.Started.Target.Guest != nil && g != nil && *o.Started.Target.Guest == *g
 }
 
-func (j *Job) onBeforeRead(now time.Time, in OpRead) Command {
+func (j *Job) onStopOpRead(now time.Time, in OpRead) Command {
 	after := j.document().After
 	switch {
 	case in.Err != nil:
 		return j.finish(Answer{
-			Outcome: Unavailable, Nonce: j.unverified.Nonce(),
+			Outcome: Unavailable, Nonce: j.run.unverified.Nonce(),
 			Detail: fmt.Sprintf("the operation that this one follows could not be read: %s; nothing was done, %s", journal.Redacted(after, in.Err), j.sub.WhatNext()),
 		})
 	case !Stopped(&in.Op, j.sub.Intent.Target.Guest):
 		return j.refuse(now, gate.Refuse(gate.TooEarly, fmt.Sprintf("after: %s has not stopped the guest: submit this once it has succeeded", after.Short())))
 	}
-	return j.to(phaseGateFacts, ReadFacts{Target: j.sub.Intent.Target})
+	return j.enter(phaseGateFacts, ReadFacts{Target: j.sub.Intent.Target})
 }

@@ -1,0 +1,65 @@
+package job
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// If an op fails without an effect behind a fence, its guest stays protected. A lift removes that protection. The engine
+// decides when (domain/engine/recovery_lift.go). A lift needs no fields of its own: the op's record has all of them.
+
+// The phases of a lift.
+const (
+	phaseLift     phase = liftPhases + iota // removes the protection
+	phaseReleased                           // appends OpFenceReleased
+)
+
+// beginLift returns the first command for an op whose fence stands.
+func (j *Job) beginLift() Command {
+	// A fence of another op on this guest may rely on the protection. It holds the target's lock until that
+	// is on record.
+	return j.enter(phaseLock, LockTarget{Key: j.sub.Intent.Target.Key(), Recovering: true})
+}
+
+func (j *Job) stepLift(now time.Time, in Result) Command {
+	switch in := in.(type) {
+	case TargetLocked:
+		return j.readAfterLock(in)
+	case OpRead:
+		return j.onReadBeforeLift(in)
+	case FenceLifted:
+		return j.onFenceLifted(now, in)
+	case recorded:
+		return j.finish(AnswerFor(&j.op))
+	}
+	return nil
+}
+
+// onReadBeforeLift checks that the fence still stands, now that its target is locked.
+func (j *Job) onReadBeforeLift(in OpRead) Command {
+	if in.Err != nil || in.Op.OpID != j.op.OpID || !in.Op.FenceStands() {
+		return j.onOvertaken(in)
+	}
+	j.op = in.Op
+	return j.enter(phaseLift, LiftFence{Announced: j.op.Launching, Fenced: j.op.Fenced, Epoch: j.identity.Epoch})
+}
+
+// onFenceLifted records the end of the protection. If the process dies before that, the next one finds the
+// guest unprotected, and records it.
+func (j *Job) onFenceLifted(now time.Time, in FenceLifted) Command {
+	if in.Err != nil || in.Lifting.State != host.Lifted && in.Lifting.State != host.LeftToPeople {
+		return j.finish(AnswerFor(&j.op)) // later, by another job
+	}
+	return j.record(phaseReleased, &op.FenceReleased{
+		Header: j.header(now), Lifted: in.Lifting.State == host.Lifted, Reason: journal.FitText(in.Lifting.Reason),
+	})
+}
+
+// FencedUntil tells people how long an op has to wait for a fence.
+func FencedUntil(opID string, due time.Time) string {
+	return fmt.Sprintf("the guest is protected against a late request of op %s, until %s or a little later (writ recovery ls tells more)", opID, due.UTC().Format(time.RFC3339))
+}
