@@ -157,7 +157,7 @@ linters:
         projections:
           list-mode: strict
           files: ["**/projections/**", "!**/projections/audit/**", "!$test"]
-          allow: [$gostd, github.com/writ-pve/writ/domain/, github.com/writ-pve/writ/projections$]
+          allow: [$gostd, github.com/writ-pve/writ/domain/, github.com/writ-pve/writ/projections$, github.com/writ-pve/writ/internal/text$]
           deny: *pure
         # The auditor has its own description of the classes. Otherwise it would share the service's mistakes.
         auditor:

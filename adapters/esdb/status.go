@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // errTimeout means that a call exceeded Options.CallTimeout.
@@ -68,12 +69,7 @@ func callErrorOf(err error) error {
 // maxMessageText limits the server's text in errors and logs.
 const maxMessageText = 300
 
-func clip(s string) string {
-	if len(s) > maxMessageText {
-		return s[:maxMessageText] + "…"
-	}
-	return s
-}
+func clip(s string) string { return text.Clip(s, maxMessageText) }
 
 // errDeleted means that the stream has a tombstone.
 var errDeleted = errors.New("deleted permanently")

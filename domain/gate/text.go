@@ -2,9 +2,10 @@ package gate
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // stampLayout is the format of all times: UTC, whole seconds.
@@ -13,13 +14,7 @@ const stampLayout = "2006-01-02T15:04:05Z"
 func stamp(t time.Time) string { return t.UTC().Format(stampLayout) }
 
 // quote quotes untrusted text, shortened and without control characters.
-func quote(s string) string {
-	const limit = 64
-	if len(s) > limit {
-		return strconv.QuoteToASCII(s[:limit]) + "…"
-	}
-	return strconv.QuoteToASCII(s)
-}
+func quote(s string) string { return text.Quote(s, 64) }
 
 // quoteAll quotes the first items of a list.
 func quoteAll(list []string) string {

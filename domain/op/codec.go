@@ -3,10 +3,11 @@ package op
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // Marshal returns the stored form of a value, which is deterministic.
@@ -68,11 +69,4 @@ func DecodeAs[E interface{ Type() string }](typ string, data []byte, events ...E
 }
 
 // clipError limits the length of an error, which may quote a member's name as long as the event.
-func clipError(err error) string {
-	const limit = 200
-	s := err.Error()
-	if len(s) <= limit {
-		return s
-	}
-	return strings.ToValidUTF8(s[:limit], "") + "…"
-}
+func clipError(err error) string { return text.Clip(err.Error(), 200) }

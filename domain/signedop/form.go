@@ -3,9 +3,10 @@ package signedop
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // Limits of a document's members, in bytes or items.
@@ -168,9 +169,4 @@ const maxInteger = 1<<53 - 1
 const clipBytes = 48
 
 // quote clips untrusted text, and escapes control characters.
-func quote(s string) string {
-	if len(s) > clipBytes {
-		return strconv.QuoteToASCII(s[:clipBytes]) + "…"
-	}
-	return strconv.QuoteToASCII(s)
-}
+func quote(s string) string { return text.Quote(s, clipBytes) }

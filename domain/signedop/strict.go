@@ -10,6 +10,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/writ-pve/writ/internal/text"
 )
 
 // maxDepth limits the nesting of documents and envelopes, which need three levels.
@@ -241,13 +243,10 @@ func memberName(s string) string {
 		c := s[i]
 		plain = plain && (c == '_' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9')
 	}
-	switch {
-	case len(s) > limit:
-		return strconv.QuoteToASCII(s[:limit]) + "…"
-	case plain:
+	if plain && len(s) <= limit {
 		return s
 	}
-	return strconv.QuoteToASCII(s)
+	return text.Quote(s, limit)
 }
 
 // printable clips a library's message, and escapes control characters.

@@ -2,6 +2,7 @@
 package text
 
 import (
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -44,4 +45,20 @@ func tail(s string, n int) string {
 		from += i + 1
 	}
 	return s[from:]
+}
+
+// Clip returns the first most bytes of a longer text, without broken characters, and an ellipsis.
+func Clip(s string, most int) string {
+	if len(s) <= most {
+		return s
+	}
+	return strings.ToValidUTF8(s[:most], "") + "…"
+}
+
+// Quote quotes the first most bytes of untrusted text in ASCII. An ellipsis follows if the text is longer.
+func Quote(s string, most int) string {
+	if len(s) <= most {
+		return strconv.QuoteToASCII(s)
+	}
+	return strconv.QuoteToASCII(s[:most]) + "…"
 }

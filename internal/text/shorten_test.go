@@ -39,3 +39,17 @@ func TestTextKeepsWholeCharacters(t *testing.T) {
 		}
 	}
 }
+
+func TestClipAndQuoteKeepTheBeginning(t *testing.T) {
+	for _, c := range []struct{ in, clipped, quoted string }{
+		{"", "", `""`},
+		{"ab\nd", "ab\nd", `"ab\nd"`},
+		{"abcde", "abcd…", `"abcd"…`},
+		{"abcü", "abc…", `"abc\xc3"…`},
+		{"üü", "üü", `"\u00fc\u00fc"`},
+	} {
+		if clipped, quoted := text.Clip(c.in, 4), text.Quote(c.in, 4); clipped != c.clipped || quoted != c.quoted {
+			t.Errorf("%q: got %q and %s, want %q and %s", c.in, clipped, quoted, c.clipped, c.quoted)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/text"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -112,11 +113,11 @@ func (r *row) follow(rec eventstore.Recorded) {
 	case *op.Succeeded:
 		r.Effect = e.Evidence.Effect
 	case *op.Failed:
-		r.Effect, r.Kind, r.Message = e.Effect, e.Kind, cut(e.Message)
+		r.Effect, r.Kind, r.Message = e.Effect, e.Kind, text.Clip(e.Message, maxMessage)
 		r.Blocked = e.Kind == op.KindPrecondition && e.Evidence != nil && slices.ContainsFunc(e.Evidence.Reasons, op.ObstacleOn(op.FieldExpect))
 		r.Recalled = e.Class == op.GuestSetAside && e.Reason == string(gate.NotPermitted)
 	case *op.Voided:
-		r.Message, r.VoidedBy = cut(e.Reason), callerOf(e.VoidedBy)
+		r.Message, r.VoidedBy = text.Clip(e.Reason, maxMessage), callerOf(e.VoidedBy)
 	}
 }
 
@@ -160,13 +161,6 @@ func callerOf(name string) string {
 // IdentityOf returns what tells a guest from others that had its number: the SMBIOS UUID of a
 // virtual machine, or the writ-id in a guest's notes. Empty if it has neither.
 func IdentityOf(seen op.Observed) string { return cmp.Or(seen.SMBIOSUUID, seen.WritID) }
-
-func cut(s string) string {
-	if len(s) <= maxMessage {
-		return s
-	}
-	return strings.ToValidUTF8(s[:maxMessage], "") + "…"
-}
 
 // state is the op's state in lists.
 func (r *row) state() State {
