@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/journal"
 )
 
 // Options configure a Recorder.
@@ -183,9 +184,9 @@ func (r *Recorder) alarm(err error) {
 	switch {
 	case !first:
 	case r.opts.Required:
-		r.opts.Log.Error("ALARM: the gateway refuses all changes, because it can't record them", "file", r.dir, "err", err)
+		journal.Alarm(r.opts.Log, "the gateway refuses all changes, because it can't record them", "file", r.dir, "err", err)
 	default:
-		r.opts.Log.Error("ALARM: changes pass the gateway without being recorded", "file", r.dir, "err", err)
+		journal.Alarm(r.opts.Log, "changes pass the gateway without being recorded", "file", r.dir, "err", err)
 	}
 }
 

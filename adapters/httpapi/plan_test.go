@@ -129,7 +129,7 @@ func TestPlanIsShownWhole(t *testing.T) {
 			Class: in.Class, Target: op.Target{Node: "pve1", Guest: in.Target.Guest},
 			Stops:     []op.PlanItem{{Kind: op.PlanGuest, Name: "qemu/105"}},
 			Remains:   []op.PlanItem{{Kind: op.PlanBackup, Name: "local:backup/a", Size: &size, Time: 1763888400, Note: "protected"}},
-			Obstacles: []string{"lock: …"},
+			Obstacles: op.Obstacles{{Field: "lock", Text: "…"}},
 			Unknown:   []op.PlanGap{{What: "backups on storage tank", Why: "403"}},
 		}
 		for _, k := range kinds { // each is one that the document announces

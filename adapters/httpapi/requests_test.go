@@ -85,8 +85,8 @@ func (d *fakeDesk) InBin(_ context.Context, by request.Caller) ([]request.Recycl
 
 func (d *fakeDesk) UsesBin(context.Context) bool { return d.answer.SetAside != "" }
 
-func (d *fakeDesk) Obstacles(context.Context, request.Request) []string {
-	return []string{"run: the guest was restarted since"}
+func (d *fakeDesk) Obstacles(context.Context, request.Request) op.Obstacles {
+	return op.DecodeObstacles([]string{"run: the guest was restarted since"})
 }
 
 // lostPlan has an item of each form.
@@ -95,7 +95,7 @@ func lostPlan() op.Plan {
 	return op.Plan{
 		Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
 		TakesAway: []op.PlanItem{{Kind: op.PlanVolume, Name: "local-lvm:vm-105-disk-0", Size: &size, Users: []string{"qemu/106 scsi1"}}, {Kind: op.PlanSnapshot, Name: "before", Time: 1_700_000_000, Note: "with memory"}},
-		Remains:   []op.PlanItem{{Kind: op.PlanBackup, Name: "backups:105"}}, Obstacles: []string{"it runs"}, Unknown: []op.PlanGap{{What: "a", Why: "b"}},
+		Remains:   []op.PlanItem{{Kind: op.PlanBackup, Name: "backups:105"}}, Obstacles: op.Obstacles{{Text: "it runs"}}, Unknown: []op.PlanGap{{What: "a", Why: "b"}},
 	}
 }
 

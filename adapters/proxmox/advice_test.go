@@ -98,7 +98,7 @@ func TestAdviceHelpsAndNothingLessDoes(t *testing.T) {
 		if err != nil {
 			return err.Error()
 		}
-		text := strings.Join(p.Obstacles, "\n")
+		text := p.Obstacles.String()
 		for _, g := range p.Unknown {
 			text += "\n" + g.What + ": " + g.Why
 		}

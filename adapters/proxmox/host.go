@@ -107,16 +107,16 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 
 // Unable returns the obstacles that come from how this service is set up. They only inform people: the op fails without
 // an effect anyway.
-func (h *Host) Unable(ctx context.Context, in op.Intent) []string {
+func (h *Host) Unable(ctx context.Context, in op.Intent) op.Obstacles {
 	switch {
 	case in.Class != op.StorageWipe:
 	case in.Target.Disk != "":
 		if err := h.launcher.NoDiskWipe(); err != nil {
-			return []string{err.Error()}
+			return op.Obstacles{{Text: err.Error()}}
 		}
 	case h.Signer == nil || h.service != nil: // a signer's own token says nothing about the service
 		if has, err := h.Access.HasWipeRights(ctx); err == nil && !has {
-			return []string{op.Obstacle("rights", "an administrator must first run %s, which gives writ the rights to wipe pools", access.GrantWipeCommand)}
+			return op.Obstacles{op.Obstaclef("rights", "an administrator must first run %s, which gives writ the rights to wipe pools", access.GrantWipeCommand)}
 		}
 	}
 	return nil

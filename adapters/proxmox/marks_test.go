@@ -91,7 +91,7 @@ func TestPendingChangesAreAnObstacle(t *testing.T) {
 		r.Guest(pvesim.QEMU)
 		leavePending(r)
 		o := order(r, class, pvesim.QEMU, op.Params{})
-		why := host.QuickObstacles(o.a.Intent, o.l.Observed)
+		why := host.QuickObstacles(o.a.Intent, o.l.Observed).Strings()
 		if len(why) != 1 || !strings.HasPrefix(why[0], op.FieldPending+":") {
 			t.Fatalf("%s: got %q", class, why)
 		}

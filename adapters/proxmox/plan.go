@@ -20,7 +20,7 @@ type Planner struct {
 	// Observe reads a target as the class's executor does.
 	Observe func(ctx context.Context, a host.Attempt) (op.Observed, error)
 	// Unable returns the obstacles that come from how this service is set up.
-	Unable func(ctx context.Context, in op.Intent) []string
+	Unable func(ctx context.Context, in op.Intent) op.Obstacles
 }
 
 // Plan finds out what an op would do now. It changes nothing. The cluster may change before the op runs: only the
@@ -38,7 +38,7 @@ func (x Planner) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 			return op.Plan{}, fmt.Errorf("plan: %w", err)
 		}
 		if !ok || found.Guest.Type != in.Target.Guest.Type {
-			p.Obstacles = []string{op.Obstacle("target", "no %s guest %d is listed, or token %s does not see it (VM.Audit on /vms/%d)",
+			p.Obstacles = op.Obstacles{op.Obstaclef("target", "no %s guest %d is listed, or token %s does not see it (VM.Audit on /vms/%d)",
 				in.Target.Guest.Type, in.Target.Guest.VMID, h.TokenID, in.Target.Guest.VMID)}
 			p.Unknown = []op.PlanGap{nothingThere}
 			return p, nil
@@ -58,11 +58,11 @@ func (x Planner) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	p.Target = in.Target.Clone()
 	p.Obstacles = host.Obstacles(in, seen)
 	if half {
-		p.Obstacles = append(p.Obstacles, unsettled.Error())
+		p.Obstacles = append(p.Obstacles, op.Obstacle{Text: unsettled.Error()})
 	}
 	p.Obstacles = append(p.Obstacles, x.Unable(ctx, in)...)
 	if lacks := h.LacksIdentity(ctx, in, seen); lacks != "" {
-		p.Obstacles = append(p.Obstacles, op.Obstacle("identity", "%s", lacks))
+		p.Obstacles = append(p.Obstacles, op.Obstaclef("identity", "%s", lacks))
 	}
 	if !seen.Found {
 		p.Unknown = []op.PlanGap{nothingThere}

@@ -76,7 +76,7 @@ func (x *planner) tellBackups(ctx context.Context) {
 		if b.read {
 			known = x.tell(b, guest) || known
 		} else {
-			addNote(&b.PlanItem, "not checked whose it is, as newer ones were")
+			addNote(&b.PlanItem, op.NoteOwnerUnchecked+", as newer ones were")
 		}
 		x.leaves(b.PlanItem)
 	}
@@ -131,7 +131,7 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 // tell notes whose backup it is and what it lacks. It reports whether it is the guest's.
 func (x *planner) tell(b *backup, guest op.Observed) bool {
 	if b.err != nil {
-		addNote(&b.PlanItem, "can't tell whose it is: "+api.Clip(b.err.Error()))
+		addNote(&b.PlanItem, op.NoteOwnerUnknown+": "+api.Clip(b.err.Error()))
 		return false
 	}
 	a := b.archive
@@ -156,12 +156,12 @@ func (x *planner) tell(b *backup, guest op.Observed) bool {
 		b.Kind = op.PlanOtherBackup
 		addNote(&b.PlanItem, "of another guest, "+nameOf(a.Guest))
 	case op.Undecided:
-		addNote(&b.PlanItem, fmt.Sprintf("can't tell whose it is: of %s (%s)", nameOf(a.Guest), marks))
+		addNote(&b.PlanItem, fmt.Sprintf("%s: of %s (%s)", op.NoteOwnerUnknown, nameOf(a.Guest), marks))
 		lacks = append(lacks, x.drivesNotIn(a)...)
 	}
 	if len(lacks) > 0 {
 		slices.Sort(lacks)
-		addNote(&b.PlanItem, "WITHOUT "+strings.Join(slices.Compact(lacks), ", "))
+		addNote(&b.PlanItem, op.NoteWithout+strings.Join(slices.Compact(lacks), ", "))
 	}
 	return verdict == op.SameGuest
 }
@@ -169,7 +169,7 @@ func (x *planner) tell(b *backup, guest op.Observed) bool {
 // whoseNow compares a backup with the guest that has its VMID now.
 func (x *planner) whoseNow(ctx context.Context, b *backup) string {
 	if b.err != nil {
-		return "can't tell whose it is: " + api.Clip(b.err.Error())
+		return op.NoteOwnerUnknown + ": " + api.Clip(b.err.Error())
 	}
 	of := "of " + nameOf(b.archive.Guest)
 	vmid := x.seen.Volume.VMID

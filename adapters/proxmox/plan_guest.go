@@ -86,7 +86,7 @@ func (x *planner) guestItself(ctx context.Context) {
 	x.drives, x.sizes = map[string]string{}, sizes
 	add := func(s section, volids []string, what string) {
 		for _, volid := range volids {
-			if err := s.doubts[volid]; err != nil && x.stays(volid) == "" {
+			if err := s.doubts[volid]; err != nil && x.seen.WhyStays(volid) == "" {
 				x.lost("whose "+volid+" is", err)
 			}
 			where := strings.TrimSpace(what + " " + strings.Join(s.where[volid], ", "))
@@ -164,7 +164,7 @@ func snapshotItem(row inventory.Snapshot) op.PlanItem {
 func (x *planner) takeVolumes(ctx context.Context, owned map[string]string, sizes map[string]int64) {
 	for _, volid := range slices.Sorted(maps.Keys(owned)) {
 		item := op.PlanItem{Kind: op.PlanVolume, Name: volid, Note: owned[volid]}
-		if why := x.stays(volid); why != "" {
+		if why := x.seen.WhyStays(volid); why != "" {
 			item.Note += "; left behind: " + why
 			x.leaves(item)
 			continue
@@ -182,16 +182,6 @@ func (x *planner) takeVolumes(ctx context.Context, owned map[string]string, size
 		}
 		x.takes(item)
 	}
-}
-
-// stays returns why the host can't remove one of the guest's own volumes; empty if it can.
-func (x *planner) stays(volid string) string {
-	for _, text := range x.seen.Stays {
-		if why, ok := strings.CutPrefix(text, volid+": "); ok {
-			return why
-		}
-	}
-	return ""
 }
 
 func (x *planner) sizeOnStorage(ctx context.Context, item *op.PlanItem) {

@@ -183,7 +183,7 @@ func TestNodeMustBeUp(t *testing.T) {
 		if err != nil {
 			return
 		}
-		got := host.Obstacles(in, seen)
+		got := host.Obstacles(in, seen).Strings()
 		if !slices.Contains(got, "node: pve1 is not online") {
 			t.Errorf("%s on %s: got %q, want an error, or that the node is not online", in.Class, in.Target, got)
 		}

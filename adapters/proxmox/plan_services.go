@@ -114,7 +114,7 @@ func (x *planner) passesOn(i op.PlanItem) {
 func (x *planner) replication(ctx context.Context, put putItem) error {
 	jobs, err := x.host.ReplicationJobs(ctx, x.vmid())
 	for _, job := range jobs {
-		put(op.PlanItem{Kind: op.PlanReplication, Name: job})
+		put(op.PlanItem{Kind: op.PlanReplication, Name: job.String()})
 	}
 	return err
 }

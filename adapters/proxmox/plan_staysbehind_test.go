@@ -45,7 +45,7 @@ func TestDisksOnUnusableStorage(t *testing.T) {
 					t.Error("digest: got that of the plan in which the disk is taken away")
 				}
 				if kind == pvesim.LXC {
-					if !strings.Contains(strings.Join(p.Obstacles, "; "), c.says) {
+					if !strings.Contains(p.Obstacles.String(), c.says) {
 						t.Errorf("obstacles: got %q, want the storage of the container", p.Obstacles)
 					}
 					return

@@ -151,7 +151,7 @@ func (x *planner) storages(ctx context.Context) ([]inventory.Storage, error) {
 
 // backups finds the backups of a guest, except for the taken one, on all storages and nodes.
 func (x *planner) backups(ctx context.Context, vmid int, taken string) {
-	what := fmt.Sprintf("backups of guest %d", vmid)
+	what := fmt.Sprintf("%sof guest %d", op.GapBackups, vmid)
 	rows, err := x.storages(ctx)
 	if err != nil {
 		x.unread(what, err)

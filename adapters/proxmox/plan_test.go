@@ -106,7 +106,7 @@ func TestPlanNamesLinkedClones(t *testing.T) {
 	if !slices.ContainsFunc(p.Remains, func(i op.PlanItem) bool { return i.Kind == op.PlanClone && i.Name == clone }) {
 		t.Errorf("remains: got %+v, want the clone %s", p.Remains, clone)
 	}
-	if len(p.Obstacles) != 1 || !strings.Contains(p.Obstacles[0], clone) {
+	if len(p.Obstacles) != 1 || !strings.Contains(p.Obstacles[0].Text, clone) {
 		t.Errorf("obstacles: got %q, want the clone alone", p.Obstacles)
 	}
 }
@@ -184,7 +184,7 @@ func TestPlanFindsTheGuest(t *testing.T) {
 	for _, g := range []op.Guest{{Type: op.QEMU, VMID: 999}, {Type: op.LXC, VMID: 107}} {
 		for _, node := range []string{"", "pve1"} {
 			in.Target = op.Target{Node: node, Guest: &g}
-			if p := r.Plan(in); len(p.Obstacles) != 1 || !strings.Contains(p.Obstacles[0], "guest "+fmt.Sprint(g.VMID)) || len(p.TakesAway) > 0 {
+			if p := r.Plan(in); len(p.Obstacles) != 1 || !strings.Contains(p.Obstacles[0].Text, "guest "+fmt.Sprint(g.VMID)) || len(p.TakesAway) > 0 {
 				t.Errorf("%v on %q: got %+v, want one obstacle and nothing taken", g, node, p)
 			}
 		}

@@ -152,7 +152,7 @@ func TestExpectedPlan(t *testing.T) {
 					t.Fatal(err)
 				}
 				x := signedop.Expect{SMBIOSUUID: seen.SMBIOSUUID, VMGenID: seen.VMGenID, Volumes: seen.Volumes, Plan: want}
-				unmet := host.Unmet(in, signedop.Document{Expect: x}, seen)
+				unmet := host.Unmet(in, signedop.Document{Expect: x}, seen).Strings()
 				if c.holds {
 					if len(unmet) > 0 {
 						t.Fatalf("unmet: got %q, want nothing", unmet)

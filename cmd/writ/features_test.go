@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding"
 	"fmt"
 	"maps"
 	"os"
@@ -53,7 +54,7 @@ func members(into map[string]bool, path string, t reflect.Type, within []reflect
 		}
 		t = t.Elem()
 	}
-	if t.Kind() != reflect.Struct || t.Name() == "Time" || slices.Contains(within, t) {
+	if t.Kind() != reflect.Struct || t.Implements(reflect.TypeFor[encoding.TextMarshaler]()) || slices.Contains(within, t) {
 		return
 	}
 	for f := range t.Fields() {

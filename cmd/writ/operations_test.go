@@ -270,7 +270,7 @@ func TestShowPlan(t *testing.T) {
 		},
 		Stops:     []op.PlanItem{{Kind: op.PlanGuest, Name: "qemu/105", Note: "as by pulling the plug"}},
 		Remains:   []op.PlanItem{{Kind: op.PlanReplication, Name: "105-0 to pve2"}},
-		Obstacles: []string{"protection: the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)"},
+		Obstacles: op.Obstacles{{Field: op.FieldProtection, Text: "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)"}},
 		Unknown:   []op.PlanGap{{What: "backups of guest 105 on storage attic", Why: "the storage is disabled"}},
 	}
 	var b strings.Builder

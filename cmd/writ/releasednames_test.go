@@ -163,9 +163,9 @@ func simulatorServes(t *testing.T, method, path string) bool {
 // alarmNames returns the lines of the log for which people are woken, with _ for each space.
 func alarmNames(t *testing.T) []string {
 	t.Helper()
-	names := inSource(t, regexp.MustCompile(`\.Error\("(ALARM: [^"]*)"`), "cmd/writ", "domain")
+	names := inSource(t, regexp.MustCompile(`journal\.Alarm\([\w.]+, "([^"]*)"`), "cmd/writ", "domain")
 	for i := range names {
-		names[i] = strings.ReplaceAll(names[i], " ", "_")
+		names[i] = strings.ReplaceAll("ALARM: "+names[i], " ", "_")
 	}
 	return names
 }

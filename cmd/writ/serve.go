@@ -82,7 +82,8 @@ func startService(ctx context.Context, c *console.Console, f serveFlags) (*servi
 	s, err := service.Start(ctx, service.Options{Config: conf, Log: log, Version: readVersion().Version})
 	if console.FileForbidden(err) {
 		// Such as after root has restored a backup.
-		err = fmt.Errorf("%w\nThe service's user must be able to read its files. With a package: sudo chown writ FILE. With Docker Compose: chmod a+r FILE", err)
+		err = console.Advised(fmt.Errorf("%w\nThe service's user must be able to read its files. "+
+			"With a package: sudo chown writ FILE. With Docker Compose: chmod a+r FILE", err))
 	}
 	return s, conf, log, err
 }

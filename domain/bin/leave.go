@@ -2,7 +2,6 @@ package bin
 
 import (
 	"cmp"
-	"strings"
 	"time"
 )
 
@@ -49,7 +48,7 @@ func (g Guest) unmark(l Look) (s Step, marked bool) {
 		}
 		leaveProtected, autostart = true, false // only that line goes
 	}
-	if why := cmp.Or(l.Failure, l.Halted, strings.Join(l.Guest.Obstacles, "; ")); why != "" {
+	if why := cmp.Or(l.Failure, l.Halted, l.Guest.Obstacles.String()); why != "" {
 		s = Step{Do: Hold, Why: "it still has the marks of the recycle bin, which can't be removed yet: " + why}
 		if l.Failure == "" { // each failure is recorded, but a look is cheap, and people are waiting
 			s.At = l.Guest.At.Add(5 * time.Minute)

@@ -46,7 +46,7 @@ type Seen struct {
 	At    time.Time // when the look began
 	Facts op.Facts  // only read before the wait begins, and on the day
 	// Obstacles are what would stop the next op: the one that marks the guest, or the order's.
-	Obstacles []string
+	Obstacles op.Obstacles
 	// Started is a task that has started or replaced the guest since its last check.
 	Started string
 	// HistoryLost is why the host can't show whether there is one. With Gap, it can only show the time since the newest order.
@@ -102,8 +102,11 @@ const (
 	ByStop  = "(shutdown)"
 )
 
-// IsCaller reports whether a caller voided an order, not the service.
-func IsCaller(voidedBy string) bool { return !strings.HasPrefix(voidedBy, "(") }
+// IsCaller reports whether a caller voided an order, not the service. The parentheses are part of the recorded format. A
+// user of the host may begin with one, but ends with a realm.
+func IsCaller(voidedBy string) bool {
+	return !strings.HasPrefix(voidedBy, "(") || !strings.HasSuffix(voidedBy, ")")
+}
 
 // Keeps reports whether the guest is to be kept, because of how its order was voided.
 func Keeps(o *op.Op) bool { return o.State == op.StateVoided && keptBy(o.Voided) != nil }

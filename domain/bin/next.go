@@ -3,8 +3,6 @@ package bin
 import (
 	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
@@ -138,11 +136,11 @@ func (g Guest) judge(l Look) Event {
 	case l.AwaitsStop:
 		return nil
 	case (!l.MarkedAt.IsZero() || g.hasLine(seen.Observed)) && !seen.Protection:
-		return &Kept{By: ByHand, Cause: KeptUnprotected, Reason: g.Name() + " is in use again, so it was kept"}
+		return &Kept{By: ByHand, Cause: KeptUnprotected, Reason: g.Name() + " is in use again, " + op.SoItWasKept}
 	case g.runs(seen.Observed) && !neverOff:
-		return &Kept{By: ByBin, Cause: KeptStarted, Reason: g.Name() + " is in use again, so it was kept"}
+		return &Kept{By: ByBin, Cause: KeptStarted, Reason: g.Name() + " is in use again, " + op.SoItWasKept}
 	case seen.Started != "":
-		return &Kept{By: ByBin, Cause: KeptStarted, Reason: fmt.Sprintf("%s was started or replaced since, so it was kept (%s)", g.subject(), seen.Started)}
+		return &Kept{By: ByBin, Cause: KeptStarted, Reason: fmt.Sprintf("%s was started or replaced since, %s (%s)", g.subject(), op.SoItWasKept, seen.Started)}
 	case g.State == StateStranded:
 		return nil
 	case seen.HistoryLost != "":
@@ -194,7 +192,7 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 	case seen == nil:
 		return Step{Do: Read}
 	case !g.InBin() && len(seen.Obstacles) > 0:
-		return Step{Do: Hold, Why: strings.Join(seen.Obstacles, "; "), At: g.Day}
+		return Step{Do: Hold, Why: seen.Obstacles.String(), At: g.Day}
 	case g.InBin() && l.MarkedAt.IsZero():
 		return g.mark(l, now)
 	}
@@ -221,9 +219,9 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 // mark puts the guest into the recycle bin.
 func (g Guest) mark(l Look, now time.Time) Step {
 	obstacles := l.Guest.Obstacles
-	why := cmp.Or(strings.Join(obstacles, "; "), l.Failure)
+	why := cmp.Or(obstacles.String(), l.Failure)
 	// Most locks go soon, and so do most failures. With the line, the op that wrote it isn't settled yet.
-	passes := len(obstacles) == 0 || slices.ContainsFunc(obstacles, op.ObstacleOn(op.FieldLock)) || g.hasLine(l.Guest.Observed)
+	passes := len(obstacles) == 0 || obstacles.Has(op.FieldLock) || g.hasLine(l.Guest.Observed)
 	switch {
 	case why == "":
 		return Step{Do: Mark}
@@ -271,8 +269,8 @@ func (g Guest) lookDaily(l Look, now time.Time) Step {
 // release lets the order of a due guest run. The people who approved it aren't watching any more. So the guest is held until
 // the op can succeed, instead of letting it fail. The cheap checks come first.
 func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
-	held := func(obstacles []string) Step {
-		return Step{Do: Hold, Why: "its day has come, but it can't run: " + strings.Join(obstacles, "; ")}
+	held := func(obstacles op.Obstacles) Step {
+		return Step{Do: Hold, Why: "its day has come, but it can't run: " + obstacles.String()}
 	}
 	switch seen := l.Guest; {
 	case l.Frozen != "" && g.InBin() && !g.Order.AtOnce:
@@ -296,18 +294,18 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 	}
 	obstacles := l.Survey.Obstacles
 	if g.Order.Target.Guest != nil && l.Survey.Found {
-		if change := g.Changed(l.Survey.Observed); change != "" && !slices.ContainsFunc(obstacles, op.ObstacleOn(op.FieldProtection)) {
+		if change := g.Changed(l.Survey.Observed); change != "" && !obstacles.Has(op.FieldProtection) {
 			return record(g.strand(l, StrandedChanged, "%s is not as it was: %s", g.Name(), change))
 		}
 	}
 	switch {
-	case slices.ContainsFunc(obstacles, op.ObstacleOn(op.FieldExpect, op.FieldClones, op.FieldUsers)): // people use it
-		return record(g.strand(l, StrandedChanged, "%s is not as it was: %s", g.Name(), strings.Join(obstacles, "; ")))
+	case obstacles.Has(op.FieldExpect, op.FieldClones, op.FieldUsers): // people use it
+		return record(g.strand(l, StrandedChanged, "%s is not as it was: %s", g.Name(), obstacles.String()))
 	case len(obstacles) > 0:
 		return held(obstacles)
 	case !demand.ProtectBackup || l.Backup.Protected:
 	case l.Failure != "":
-		return held([]string{"its backup can't be protected: " + l.Failure})
+		return held(op.Obstacles{{Text: "its backup can't be protected: " + l.Failure}})
 	default:
 		// This comes last. A guest that is held for days gets a new backup every night, and only a few can be protected.
 		return Step{Do: Protect}

@@ -112,11 +112,11 @@ func dimensions() [][]variant {
 		guest("autostart", func(g *bin.Seen) { g.Config.Autostart = true }),
 		guest("line removed", func(g *bin.Seen) { g.InBin = "" }),
 		guest("without marks", func(g *bin.Seen) { g.InBin, g.Protection = "", false }),
-		guest("locked", func(g *bin.Seen) { g.Obstacles = []string{"lock: backup"} }),
+		guest("locked", func(g *bin.Seen) { g.Obstacles = op.Obstacles{{Field: "lock", Text: "backup"}} }),
 	}, {
 		same("surveyed"),
 		{"not surveyed", false, func(s *situation) { s.look.Survey = nil }},
-		{"a disk in use", false, func(s *situation) { s.look.Survey.Obstacles = []string{"users: qemu/106"} }},
+		{"a disk in use", false, func(s *situation) { s.look.Survey.Obstacles = op.Obstacles{{Field: "users", Text: "qemu/106"}} }},
 		{"changed during the survey", false, func(s *situation) { s.look.Survey.Config.Fingerprint = "g" }},
 	}, {
 		withOp("no op", true, op.Op{State: op.Absent}),

@@ -253,7 +253,7 @@ func (r *recovery) park(o *op.Op, a job.Answer, mayStillAct bool, alarm string) 
 	}
 	parked.alarmed = true
 	r.parked[o.Nonce] = parked
-	r.cfg.Log.Error("ALARM: a task began so late that it may have acted on another target", "op_id", o.OpID, "nonce", o.Nonce.Short(), "upid", o.Running.UPID, "why", alarm)
+	journal.Alarm(r.cfg.Log, "a task began so late that it may have acted on another target", "op_id", o.OpID, "nonce", o.Nonce.Short(), "upid", o.Running.UPID, "why", alarm)
 }
 
 // parkLocked is called with the lock held.

@@ -226,7 +226,7 @@ func (c *compiler) key(path, person string, k Key) {
 		return
 	}
 	if e.key, err = signedop.ParseKey(k.Key, format); err != nil {
-		c.problem(path+".key", "%s", strings.TrimPrefix(err.Error(), "key: "))
+		c.problem(path+".key", "%s", op.WithoutField(err))
 		return
 	}
 	if k.Origins != nil {
@@ -234,7 +234,7 @@ func (c *compiler) key(path, person string, k Key) {
 			return
 		}
 		if e.key, err = e.key.WithOrigins(k.Origins); err != nil {
-			c.problem(path+".origins", "%s", strings.TrimPrefix(err.Error(), "origins: "))
+			c.problem(path+".origins", "%s", op.WithoutField(err))
 			return
 		}
 	}

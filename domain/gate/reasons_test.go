@@ -443,8 +443,8 @@ func TestRefusalSuggestsRequesterCounts(t *testing.T) {
 func TestDoubtRequester(t *testing.T) {
 	doc := allowed().policy
 	for name, known := range map[string]bool{"alice": true, "Alice": true, "alcie": false, "": false, "mallory\x1b[2J": false} {
-		if got := doc.DoubtRequester(name); (got == "") != known || strings.Contains(got, "\x1b") {
-			t.Errorf("%q: got %q, want it doubted: %t", name, got, !known)
+		if got := doc.DoubtRequester(name); (got == nil) != known || !known && strings.Contains(got.Error(), "\x1b") {
+			t.Errorf("%q: got %v, want it doubted: %t", name, got, !known)
 		}
 	}
 }

@@ -1,19 +1,20 @@
 package gate
 
 import (
-	"fmt"
 	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // DoubtRequester returns a warning if the policy does not know the requester of a
-// document, and "" otherwise. This is not an error: people who may not sign may still
+// document, and nil otherwise. It is no reason to refuse: people who may not sign may still
 // request.
-func (d PolicyDocument) DoubtRequester(name string) string {
+func (d PolicyDocument) DoubtRequester(name string) error {
 	for person := range d.People {
 		if strings.EqualFold(person, name) {
-			return ""
+			return nil
 		}
 	}
-	return fmt.Sprintf("requested_by: %s is not among the policy's people. If one of them is meant, sign again with the name in the policy "+
+	return op.FieldErrorf("requested_by", "%s is not among the policy's people. If one of them is meant, sign again with the name in the policy "+
 		"(--requested-by): otherwise that person's own signature counts as another person's", quote(name))
 }

@@ -14,8 +14,8 @@ import (
 
 // Unmet returns how the target differs from what the signers of a document expect and the class requires. If the
 // result is empty, the op may be launched. Benign ops have no document.
-func Unmet(in op.Intent, doc signedop.Document, seen op.Observed) []string {
-	var kept []string
+func Unmet(in op.Intent, doc signedop.Document, seen op.Observed) op.Obstacles {
+	var kept op.Obstacles
 	if doc.SetAside != "" && seen.Found {
 		kept = keptInBin(doc, seen)
 		seen.Protection = false // which writ itself lifts, right before the launch
@@ -25,56 +25,54 @@ func Unmet(in op.Intent, doc signedop.Document, seen op.Observed) []string {
 
 // needsPeople reports guests that can't be read and may use the target's disks. People can accept that, but a standing order
 // can't.
-func needsPeople(doc signedop.Document, seen op.Observed) []string {
+func needsPeople(doc signedop.Document, seen op.Observed) op.Obstacles {
 	if doc.StandingOrder == "" || len(seen.Unread) == 0 {
 		return nil
 	}
-	return []string{op.Obstacle("users", "%s can't be read, and may use its disks; run writ doctor, or let people approve this", list(seen.Unread))}
+	return op.Obstacles{op.Obstaclef("users", "%s can't be read, and may use its disks; run writ doctor, or let people approve this", list(seen.Unread))}
 }
 
 // keptInBin returns why a guest is no longer in the recycle bin under this request. People who want to use a guest have to
 // remove its protection first. One that was put there again for another request waits anew.
-func keptInBin(doc signedop.Document, seen op.Observed) []string {
+func keptInBin(doc signedop.Document, seen op.Observed) op.Obstacles {
 	switch {
 	case !seen.Protection:
-		return []string{op.Obstacle(op.FieldProtection, "the guest is not protected any more, as guests in the recycle bin are, so it is kept")}
+		return op.Obstacles{op.Obstaclef(op.FieldProtection, "the guest is not protected any more, as guests in the recycle bin are, so it is kept")}
 	case !strings.HasPrefix(string(doc.SetAside), seen.InBin): // people may have edited the notes that say it
-		return []string{op.Obstacle("set_aside", "the guest was kept, and has been put into the recycle bin again since")}
+		return op.Obstacles{op.Obstaclef("set_aside", "the guest was kept, and has been put into the recycle bin again since")}
 	case doc.Expect.Name == "" && seen.Name != "": // documents can't demand that a guest has no name
-		return []string{op.Obstacle(op.FieldExpect+".name", "the guest had none when it was requested, the host has %q", seen.Name)}
+		return op.Obstacles{op.Obstaclef(op.FieldExpect+".name", "the guest had none when it was requested, the host has %q", seen.Name)}
 	}
 	return nil
 }
 
-func unmet(in op.Intent, x signedop.Expect, seen op.Observed) []string {
-	if why := absent(in, seen); why != "" {
-		return []string{why}
+func unmet(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
+	if why := absent(in, seen); why != nil {
+		return why
 	}
-	var why []string
+	var why op.Obstacles
 	if in.Target.Guest != nil {
 		why = append(why, identityMismatch(in, x, seen)...)
 	}
 	why = append(why, subjectMismatch(in, x, seen)...)
 	if len(why) > 0 && !in.Class.Benign() {
-		why[len(why)-1] += "; it has changed, or it is another one: look at it before you order this again"
+		why[len(why)-1].Text += "; it has changed, or it is another one: look at it before you order this again"
 	}
 	if x.Plan != "" && x.Plan != seen.Plan {
 		gone := missingVolumes(seen)
 		if gone != "" {
 			gone = fmt.Sprintf(" (%s)", gone)
 		}
-		why = append(why, op.Obstacle(op.FieldExpect+".plan", "signed for plan %s, what would be taken away now is plan %s%s; plan again (writ plan), and sign what it shows", x.Plan, seen.Plan, gone))
+		why = append(why, op.Obstaclef(op.FieldExpect+".plan", "signed for plan %s, what would be taken away now is plan %s%s; plan again (writ plan), and sign what it shows", x.Plan, seen.Plan, gone))
 	}
-	if other := otherRun(in, x, seen); other != "" {
-		why = append(why, other)
-	}
+	why = append(why, otherRun(in, x, seen)...)
 	if !seen.NodeOnline {
-		why = append(why, op.Obstacle("node", "%s is not online", seen.Node))
+		why = append(why, op.Obstaclef("node", "%s is not online", seen.Node))
 	}
 	if !seen.Quorate {
 		// Without quorum the host frees local disks and then can't write the
 		// config: data gone, guest still listed.
-		why = append(why, op.Obstacle("quorum", "the cluster is not quorate; nothing is launched until it is"))
+		why = append(why, op.Obstaclef("quorum", "the cluster is not quorate; nothing is launched until it is"))
 	}
 	return append(why, obstacles(in, seen)...)
 }
@@ -99,7 +97,7 @@ func OtherGuest(x signedop.Expect, seen op.Observed) string {
 func plain(name string) string { return strings.Trim(strconv.Quote(name), `"`) }
 
 // Obstacles returns what would stop an op whose signers expect exactly what was observed.
-func Obstacles(in op.Intent, seen op.Observed) []string {
+func Obstacles(in op.Intent, seen op.Observed) op.Obstacles {
 	return unmet(in, asSeen(in, seen), seen)
 }
 
@@ -123,7 +121,7 @@ func asSeen(in op.Intent, seen op.Observed) signedop.Expect {
 }
 
 // absent reports that the target doesn't exist; empty if it does.
-func absent(in op.Intent, seen op.Observed) string {
+func absent(in op.Intent, seen op.Observed) op.Obstacles {
 	t := in.Target
 	there := seen.Found
 	switch {
@@ -138,28 +136,28 @@ func absent(in op.Intent, seen op.Observed) string {
 	}
 	switch {
 	case there && (t.Guest == nil || in.Class == op.HostCall) && seen.Node != t.Node: // a call's path names the node
-		return op.Obstacle("target", "signed for node %s, it was seen on %s", t.Node, seen.Node)
+		return op.Obstacles{op.Obstaclef("target", "signed for node %s, it was seen on %s", t.Node, seen.Node)}
 	case there:
-		return ""
+		return nil
 	case t.Guest != nil:
-		return op.Obstacle("target", "there is no %s", guestName(*t.Guest))
+		return op.Obstacles{op.Obstaclef("target", "there is no %s", guestName(*t.Guest))}
 	}
-	return op.Obstacle("target", "there is no %s", t)
+	return op.Obstacles{op.Obstaclef("target", "there is no %s", t)}
 }
 
 // identityMismatch makes a signature for a VMID one for a particular guest. Of an unsigned op, it compares only
 // type and VMID.
-func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) []string {
-	var why []string
+func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
+	var why op.Obstacles
 	differs := func(counts bool, field, want, got string) {
 		if counts && want != got {
-			why = append(why, op.Obstacle(op.FieldExpect+"."+field, "signed for %q, the host has %q", want, got))
+			why = append(why, op.Obstaclef(op.FieldExpect+"."+field, "signed for %q, the host has %q", want, got))
 		}
 	}
 	g := *in.Target.Guest
 	changed := op.CompareGuests(x.Identity(g), seen.Identity()).SinceSigning()
 	if changed.Guest {
-		why = append(why, op.Obstacle("target", "signed for %s, the host has %s", guestName(g), guestName(op.Guest{Type: seen.Type, VMID: seen.VMID})))
+		why = append(why, op.Obstaclef("target", "signed for %s, the host has %s", guestName(g), guestName(op.Guest{Type: seen.Type, VMID: seen.VMID})))
 	}
 	if in.Class.Benign() {
 		return why
@@ -171,7 +169,7 @@ func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) []strin
 	differs(changed.WritID, "writ_id", x.WritID, seen.WritID)
 	differs(x.Status != "" && !requestedStopped(in, x), "status", x.Status, seen.Status) // otherRun says more
 	if x.CTime != nil && changed.CTime {
-		why = append(why, op.Obstacle(op.FieldExpect+".ctime", "signed for %s, the host has %s", moment(*x.CTime), moment(seen.CTime)))
+		why = append(why, op.Obstaclef(op.FieldExpect+".ctime", "signed for %s, the host has %s", moment(*x.CTime), moment(seen.CTime)))
 	}
 	differs(x.MACs != nil && changed.MACs, "macs", list(x.MACs), list(seen.MACs))
 	differs(!sameSet(x.Volumes, seen.Volumes), "volumes", list(x.Volumes), list(seen.Volumes))

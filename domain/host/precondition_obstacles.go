@@ -12,104 +12,100 @@ import (
 
 // obstacles are the states in which the host would refuse an op, fail half-way, or not refuse it though it
 // should.
-func obstacles(in op.Intent, seen op.Observed) []string {
-	var why []string
+func obstacles(in op.Intent, seen op.Observed) op.Obstacles {
+	var why op.Obstacles
 	for _, c := range in.About().Needs {
-		if text := obstacle(c, in, seen); text != "" {
-			why = append(why, text)
-		}
+		why = append(why, obstacle(c, in, seen)...)
 	}
 	return why
 }
 
 // QuickObstacles returns the obstacles that a guest's configuration and status show: finding the others takes longer.
-func QuickObstacles(in op.Intent, seen op.Observed) []string {
-	var why []string
+func QuickObstacles(in op.Intent, seen op.Observed) op.Obstacles {
+	var why op.Obstacles
 	for _, c := range in.About().Needs {
 		switch c { //nolint:exhaustive // the others are about disks, snapshots and storages
 		case class.Unprotected, class.Unlocked, class.UnlockedOrAsleep, class.Stopped, class.Running, class.OutsideHA, class.NoTemplateToChange, class.NothingPending:
-			if text := obstacle(c, in, seen); text != "" {
-				why = append(why, text)
-			}
+			why = append(why, obstacle(c, in, seen)...)
 		}
 	}
 	return why
 }
 
 // obstacle returns how the target fails a condition, and what to do; empty if it meets it.
-func obstacle(c class.Condition, in op.Intent, seen op.Observed) string {
-	textIf := func(broken bool, field, format string, args ...any) string {
+func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
+	failIf := func(broken bool, field, format string, args ...any) op.Obstacles {
 		if !broken {
-			return ""
+			return nil
 		}
-		return op.Obstacle(field, format, args...)
+		return op.Obstacles{op.Obstaclef(field, format, args...)}
 	}
 	switch c {
 	case class.Unprotected:
-		return textIf(seen.Protection, op.FieldProtection, "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)")
+		return failIf(seen.Protection, op.FieldProtection, "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)")
 	case class.Unlocked:
-		return textIf(seen.Lock != "", op.FieldLock, "%s", locked(seen))
+		return failIf(seen.Lock != "", op.FieldLock, "%s", locked(seen))
 	case class.UnlockedOrAsleep:
-		return textIf(seen.Lock != "" && !hibernated(seen), op.FieldLock, "%s", locked(seen))
+		return failIf(seen.Lock != "" && !hibernated(seen), op.FieldLock, "%s", locked(seen))
 	case class.Stopped:
-		return textIf(seen.Status != "stopped" && !isSet(in.Params.Force), op.FieldStatus, "the guest is %s; stop it first", seen.Status)
+		return failIf(seen.Status != "stopped" && !isSet(in.Params.Force), op.FieldStatus, "the guest is %s; stop it first", seen.Status)
 	case class.Running:
-		return textIf(seen.Status != "running", op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
+		return failIf(seen.Status != "running", op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
 	case class.NotRunning:
-		return textIf(seen.Status != "stopped", op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
+		return failIf(seen.Status != "stopped", op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
 	case class.Asleep:
-		return textIf(seen.Status != "paused" && !hibernated(seen), op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
+		return failIf(seen.Status != "paused" && !hibernated(seen), op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
 	case class.OutsideHA:
-		return textIf(seen.HAManaged, "ha", "the guest is managed by HA; take it out of HA first")
+		return failIf(seen.HAManaged, "ha", "the guest is managed by HA; take it out of HA first")
 	case class.NoTemplateToStart:
-		return textIf(seen.Template, "template", "the guest is a template; it can't be started")
+		return failIf(seen.Template, "template", "the guest is a template; it can't be started")
 	case class.NoTemplateToChange:
-		return textIf(seen.Template, "template", "the guest is a template; its snapshots can't be changed")
+		return failIf(seen.Template, "template", "the guest is a template; its snapshots can't be changed")
 	case class.NoClones:
 		// The host would destroy a container up to the volume with linked clones.
-		return textIf(len(seen.Clones) > 0, op.FieldClones, "other guests have disks that stand on its own (%s); delete those guests, or move their disks, first", list(seen.Clones))
+		return failIf(len(seen.Clones) > 0, op.FieldClones, "other guests have disks that stand on its own (%s); delete those guests, or move their disks, first", list(seen.Clones))
 	case class.DisksNotShared:
-		return textIf(len(seen.Users) > 0, op.FieldUsers, sharedDisks(in), list(seen.Users))
+		return failIf(len(seen.Users) > 0, op.FieldUsers, sharedDisks(in), list(seen.Users))
 	case class.StrayDisksBesideOwn:
 		apart := slices.DeleteFunc(slices.Clone(seen.Stray), func(volid string) bool { return besideOwn(volid, seen) })
-		return textIf(len(apart) > 0, "volumes", "disks with the guest's number that its configuration does not name are on storages where it has no others (%s); "+
+		return failIf(len(apart) > 0, "volumes", "disks with the guest's number that its configuration does not name are on storages where it has no others (%s); "+
 			"delete them by themselves first, or sign without destroy_unreferenced_disks", list(apart))
 	case class.DisksRemovable:
 		// The host stops at the first of them, with others gone and the container broken.
-		return textIf(len(seen.Stays) > 0 && seen.Type == op.LXC,
+		return failIf(len(seen.Stays) > 0 && seen.Type == op.LXC,
 			"storage", "the host can't remove all volumes of the container (%s); make those storages usable there first", list(seen.Stays))
 	case class.NotReplicated:
-		return textIf(len(seen.Replication) > 0 && !isSet(in.Params.Purge),
+		return failIf(len(seen.Replication) > 0 && !isSet(in.Params.Purge),
 			"replication", "the guest is replicated (%s); remove that first, or sign with purge", list(seen.Replication))
 	case class.DisksInPlace:
 		elsewhere := disksElsewhere(in, seen)
-		return textIf(elsewhere != "", "volumes", "%s", elsewhere)
+		return failIf(elsewhere != "", "volumes", "%s", elsewhere)
 	case class.DisksComplete:
 		gone := missingVolumes(seen)
-		return textIf(gone != "", "volumes", "%s, so the host would fail half-way; restore the guest from a backup", gone)
+		return failIf(gone != "", "volumes", "%s, so the host would fail half-way; restore the guest from a backup", gone)
 	case class.SnapshotNameFree:
-		return textIf(seen.Snapshot != nil, "params.snapshot", "the guest has a snapshot %s already; choose another name", in.Params.Snapshot)
+		return failIf(seen.Snapshot != nil, "params.snapshot", "the guest has a snapshot %s already; choose another name", in.Params.Snapshot)
 	case class.AsOrdered:
-		return textIf(seen.Digest != in.Params.Digest, "params.digest", "the guest's configuration has changed")
+		return failIf(seen.Digest != in.Params.Digest, "params.digest", "the guest's configuration has changed")
 	case class.NothingPending:
-		return textIf(len(seen.Config.Pending) > 0, op.FieldPending, "%s", op.PendingAdvice(seen.Node, seen.VMID, seen.Config.Pending))
+		return failIf(len(seen.Config.Pending) > 0, op.FieldPending, "%s", op.PendingAdvice(seen.Node, seen.VMID, seen.Config.Pending))
 	case class.HoldsBackup:
-		return textIf(seen.Volume.Content != "backup", "target.volume", "it holds %s, which class %s is not for", seen.Volume.Content, in.Class)
+		return failIf(seen.Volume.Content != "backup", "target.volume", "it holds %s, which class %s is not for", seen.Volume.Content, in.Class)
 	case class.HoldsNoBackup:
-		return textIf(seen.Volume.Content == "backup", "target.volume", "it holds %s, which class %s is not for", seen.Volume.Content, in.Class)
+		return failIf(seen.Volume.Content == "backup", "target.volume", "it holds %s, which class %s is not for", seen.Volume.Content, in.Class)
 	case class.VolumeNotUsed:
-		return textIf(len(seen.Volume.Users) > 0, "target.volume", "it is in use by %s; take it away there first, but only if it is not needed there", list(seen.Volume.Users))
+		return failIf(len(seen.Volume.Users) > 0, "target.volume", "it is in use by %s; take it away there first, but only if it is not needed there", list(seen.Volume.Users))
 	case class.BackupUnprotected:
-		return textIf(seen.Volume.Protected, op.FieldProtection, "the backup is protected; take the protection away first")
+		return failIf(seen.Volume.Protected, op.FieldProtection, "the backup is protected; take the protection away first")
 	case class.PoolNotUsed:
-		return textIf(len(seen.Pool.Users) > 0, "target.pool", "it is in use by %s; take that away first", list(seen.Pool.Users))
+		return failIf(len(seen.Pool.Users) > 0, "target.pool", "it is in use by %s; take that away first", list(seen.Pool.Users))
 	case class.NoStorageOnPool:
-		return textIf(len(seen.Pool.Storages) > 0 && !isSet(in.Params.CleanupConfig),
+		return failIf(len(seen.Pool.Storages) > 0 && !isSet(in.Params.CleanupConfig),
 			"target.pool", "storages are defined on it (%s); remove them first, or sign with cleanup_config", list(seen.Pool.Storages))
 	case class.DiskNotUsed:
-		return textIf(seen.Disk.Used != "", "target.disk", "it is in use (%s); take that away first", seen.Disk.Used)
+		return failIf(seen.Disk.Used != "", "target.disk", "it is in use (%s); take that away first", seen.Disk.Used)
 	}
-	return fmt.Sprintf("condition %d of class %s is unknown: nothing is launched", c, in.Class)
+	return failIf(true, "", "condition %d of class %s is unknown: nothing is launched", c, in.Class)
 }
 
 // sharedDisks returns the format of the obstacle that names the other users of a guest's disks.
@@ -172,12 +168,12 @@ func disksElsewhere(in op.Intent, seen op.Observed) string {
 
 // disksLost reports missing volumes that may be on a node that can't be asked, unless the signed plan shows
 // them as missing. Volumes that no node has don't matter, so that an interrupted destroy can be repeated.
-func disksLost(x signedop.Expect, seen op.Observed) []string {
+func disksLost(x signedop.Expect, seen op.Observed) op.Obstacles {
 	d := seen.Disks
 	if d == nil || len(d.Missing) == 0 || len(d.NotAsked) == 0 || x.Plan != "" {
 		return nil
 	}
-	return []string{op.Obstacle("volumes", "%s is missing, and node %s, which can't be asked, may have it; turn that node on or make its storage usable, or sign with a plan (writ sign --plan) that shows the volume as missing",
+	return op.Obstacles{op.Obstaclef("volumes", "%s is missing, and node %s, which can't be asked, may have it; turn that node on or make its storage usable, or sign with a plan (writ sign --plan) that shows the volume as missing",
 		list(d.Missing), list(d.NotAsked))}
 }
 

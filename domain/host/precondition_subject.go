@@ -9,7 +9,7 @@ import (
 )
 
 // subjectMismatch compares the snapshot, archive, volume, pool or disk of an op, whose names can be reused.
-func subjectMismatch(in op.Intent, x signedop.Expect, seen op.Observed) []string {
+func subjectMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 	var c comparison
 	if x.Snapshot != nil {
 		c.snapshot(in.Params.Snapshot, *x.Snapshot, seen.Snapshot)
@@ -31,19 +31,19 @@ func subjectMismatch(in op.Intent, x signedop.Expect, seen op.Observed) []string
 
 // otherRun returns why an op must not end the guest's present run; empty if it may. A guest that isn't
 // running is an obstacle of its own.
-func otherRun(in op.Intent, x signedop.Expect, seen op.Observed) string {
+func otherRun(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 	now := signedop.RunOf(seen)
 	switch {
 	case now == nil || x.Run != nil && x.Run.Same(*now):
-		return ""
+		return nil
 	case x.Run != nil:
-		return op.Obstacle("run", "the guest was restarted since this was requested (or migrated live, or woken from hibernation), "+
-			"and has been running since %s; to end this run, too, request it again", moment(now.Started))
+		return op.Obstacles{op.Obstaclef("run", "the guest was restarted since this was requested (or migrated live, or woken from hibernation), "+
+			"and has been running since %s; to end this run, too, request it again", moment(now.Started))}
 	case requestedStopped(in, x):
-		return op.Obstacle("run", "the guest wasn't running when this was requested. It was started (or woken from hibernation) since, "+
-			"and has been running since %s; to end this run, request it again", moment(now.Started))
+		return op.Obstacles{op.Obstaclef("run", "the guest wasn't running when this was requested. It was started (or woken from hibernation) since, "+
+			"and has been running since %s; to end this run, request it again", moment(now.Started))}
 	}
-	return ""
+	return nil
 }
 
 // requestedStopped reports whether an op that ends a run was requested while there was none.
@@ -51,11 +51,11 @@ func requestedStopped(in op.Intent, x signedop.Expect) bool {
 	return x.Status == "stopped" && in.About().Requires(class.Running)
 }
 
-type comparison struct{ why []string }
+type comparison struct{ why op.Obstacles }
 
 func (c *comparison) differs(field string, want, got any) {
 	if want != got {
-		c.why = append(c.why, op.Obstacle(op.FieldExpect+"."+field, "signed for %v, the host has %v", want, got))
+		c.why = append(c.why, op.Obstaclef(op.FieldExpect+"."+field, "signed for %v, the host has %v", want, got))
 	}
 }
 
@@ -71,18 +71,18 @@ func (m moment) String() string {
 
 func (c *comparison) snapshot(name string, x signedop.SnapshotExpect, seen *op.SnapshotSeen) {
 	if seen == nil || seen.Name != name {
-		c.why = append(c.why, op.Obstacle("params.snapshot", "the guest has no snapshot %s", name))
+		c.why = append(c.why, op.Obstaclef("params.snapshot", "the guest has no snapshot %s", name))
 		return
 	}
 	c.differs("snapshot.time", moment(x.Time), moment(seen.Time))
 	if seen.State != "" {
-		c.why = append(c.why, op.Obstacle("snapshot", "%s is incomplete (%s): something was begun with it and not ended", name, seen.State))
+		c.why = append(c.why, op.Obstaclef("snapshot", "%s is incomplete (%s): something was begun with it and not ended", name, seen.State))
 	}
 }
 
 func (c *comparison) volume(what, id string, x signedop.VolumeExpect, seen *op.VolumeSeen) {
 	if seen == nil || seen.ID != id {
-		c.why = append(c.why, op.Obstacle(what, "the host has no %s", id))
+		c.why = append(c.why, op.Obstaclef(what, "the host has no %s", id))
 		return
 	}
 	c.differs(what+".size", x.Size, seen.Size)

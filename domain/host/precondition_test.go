@@ -62,7 +62,7 @@ func TestUnnamedGuestIsNamedInRecycleBin(t *testing.T) {
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}}
 	seen := op.Observed{Found: true, Node: "pve1", Type: op.QEMU, VMID: 105, Status: "stopped", NodeOnline: true, Quorate: true, Protection: true, Name: "shop"}
 	doc := signedop.Document{SetAside: "1f2e3d4c5b6a79880716253443526170"}
-	if got := host.Unmet(in, doc, seen); len(got) != 1 || !strings.HasPrefix(got[0], "expect.name: ") {
+	if got := host.Unmet(in, doc, seen); len(got) != 1 || got[0].Field != "expect.name" {
 		t.Errorf("got %q, want it to be spared", got)
 	}
 }
@@ -88,7 +88,7 @@ func TestObstaclesNameFieldsForDecisions(t *testing.T) {
 			x := signedop.Expect{Name: "ci", WritID: "a", Plan: "old", CTime: new(int64(1))}
 			c.change(&seen)
 			got := host.Unmet(in, signedop.Document{Expect: x}, seen)
-			if len(got) != 1 || !op.ObstacleOn(c.field)(got[0]) || !op.ObstacleOn(c.field)(c.stored) || !strings.HasPrefix(got[0], c.stored) {
+			if len(got) != 1 || !got.Has(c.field) || !op.DecodeObstacles([]string{c.stored}).Has(c.field) || !strings.HasPrefix(got.String(), c.stored) {
 				t.Errorf("got %q, want an obstacle on %s as on record: %s", got, c.field, c.stored)
 			}
 		})
@@ -109,7 +109,7 @@ func TestOnlyPeopleAcceptUnreadableGuests(t *testing.T) {
 	if why := host.Unmet(in, signed, seen); len(why) > 0 {
 		t.Errorf("signed by people: got %q, want nothing", why)
 	}
-	if why := host.Unmet(in, standing, seen); len(why) != 1 || !strings.Contains(why[0], "lxc/471") {
+	if why := host.Unmet(in, standing, seen); len(why) != 1 || !strings.Contains(why[0].Text, "lxc/471") {
 		t.Errorf("standing order: got %q, want it to name the container", why)
 	}
 }

@@ -73,11 +73,11 @@ type Host struct {
 	Unreachable    error // fails reads
 	Busy           error // fails Observe
 	ClockBehind    time.Duration
-	Pool           string   // of all guests
-	Losses         op.Plan  // the plan of every op
-	SetupObstacles []string // see Unable
-	VolumesGone    bool     // they were deleted outside writ
-	Reads, Surveys int      // calls of ReadGuest and Observe
+	Pool           string       // of all guests
+	Losses         op.Plan      // the plan of every op
+	SetupObstacles op.Obstacles // see Unable
+	VolumesGone    bool         // they were deleted outside writ
+	Reads, Surveys int          // calls of ReadGuest and Observe
 	History        TaskHistory
 	Marks          MarkWrites
 	Backups        Backups
@@ -171,7 +171,7 @@ func (h *Host) Facts(_ context.Context, t op.Target) (op.Facts, error) {
 }
 
 // Unable implements request.Host.
-func (h *Host) Unable(context.Context, op.Intent) []string {
+func (h *Host) Unable(context.Context, op.Intent) op.Obstacles {
 	h.Lock()
 	defer h.Unlock()
 	return h.SetupObstacles

@@ -25,7 +25,7 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	}
 	lines := []string{m.why}
 	if len(r.Plan.Obstacles) > 0 {
-		lines = append(lines, "It can't run yet: "+Plain(strings.Join(r.Plan.Obstacles, "; ")))
+		lines = append(lines, "It can't run yet: "+Plain(r.Plan.Obstacles.String()))
 	}
 	if r.AtOnce {
 		lines = append(lines, "It destroys a guest in the recycle bin as soon as it is approved.")

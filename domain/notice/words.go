@@ -75,11 +75,11 @@ func backupWarning(c op.Class, p op.Plan) string {
 		return ""
 	}
 	var newest *op.PlanItem
-	unsure := slices.ContainsFunc(p.Unknown, func(g op.PlanGap) bool { return strings.HasPrefix(g.What, "backups") })
+	unsure := slices.ContainsFunc(p.Unknown, op.PlanGap.AboutBackups)
 	for _, item := range p.Remains {
 		switch {
 		case item.Kind != op.PlanBackup:
-		case strings.Contains(item.Note, "whose it is"): // it may be of an earlier guest with the number
+		case item.OwnerUnknown():
 			unsure = true
 		case newest == nil || item.Time > newest.Time:
 			newest = &item
@@ -90,7 +90,7 @@ func backupWarning(c op.Class, p op.Plan) string {
 		return "There may be no backup."
 	case newest == nil:
 		return "No backup."
-	case strings.Contains(newest.Note, "WITHOUT "):
+	case newest.Incomplete():
 		return "The backup is incomplete."
 	}
 	return ""

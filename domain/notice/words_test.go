@@ -73,7 +73,7 @@ var jargon = regexp.MustCompile(`(?i)\b(nonces?|quorate|fenc(e|es|ed)|epoch)\b`)
 func TestNoticesUseEverydayWords(t *testing.T) {
 	const recorded = "the cluster is not quorate; the fence could not be raised"
 	r, d := requestFor(1, "old")
-	r.Plan.Obstacles, r.Wait = []string{recorded}, &request.Wait{State: bin.StateStranded, Why: recorded}
+	r.Plan.Obstacles, r.Wait = op.Obstacles{{Text: recorded}}, &request.Wait{State: bin.StateStranded, Why: recorded}
 	all := append(notice.OfRecycled(request.Recycled{Request: r}, time.Now()), *notice.OfWait(r, d, time.Now()), notice.OfSuspension(errors.New(recorded), time.Now()))
 	for _, about := range class.All() {
 		if d.Class = op.Class(about.Name); !about.Benign {

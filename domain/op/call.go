@@ -44,17 +44,17 @@ func (p Params) ParseCall() (Call, error) {
 		}
 	}
 	if c.Topic == "" {
-		return Call{}, fmt.Errorf("params.call: %q is not a call that people can approve", clip(p.Call))
+		return Call{}, FieldErrorf("params.call", "%q is not a call that people can approve", clip(p.Call))
 	}
 	var err error
 	if c.Form, err = parseForm(p.Form); err != nil {
-		return Call{}, fmt.Errorf("params.form: %w", err)
+		return Call{}, FieldErrorf("params.form", "%w", err)
 	}
 	if c.Old, err = parseForm(p.Old); err != nil {
-		return Call{}, fmt.Errorf("params.old: %w", err)
+		return Call{}, FieldErrorf("params.old", "%w", err)
 	}
 	if err := c.checkForm(); err != nil {
-		return Call{}, fmt.Errorf("params.form: %w", err)
+		return Call{}, FieldErrorf("params.form", "%w", err)
 	}
 	return c, nil
 }
@@ -223,7 +223,7 @@ func (i Intent) checkCall() error {
 	}
 	want := c.Target()
 	if want.Node = cmp.Or(want.Node, i.Target.Node); !want.Equal(i.Target) {
-		return fmt.Errorf("target.node: the call is about %s, not %s", want, i.Target)
+		return FieldErrorf("target.node", "the call is about %s, not %s", want, i.Target)
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package op
 
 import (
 	"cmp"
-	"fmt"
 
 	"github.com/writ-pve/writ/domain/class"
 )
@@ -28,10 +27,10 @@ func (i Intent) NeedsStoppedGuest() bool {
 	return i.Target.Guest != nil && i.About().Requires(class.Stopped)
 }
 
-// Check validates an intent. Its errors name the field.
+// Check validates an intent. Its errors are *FieldError.
 func (i Intent) Check() error {
 	if !i.Class.Known() {
-		return fmt.Errorf("class: %q is none of %v", clip(string(i.Class)), Orderable())
+		return FieldErrorf("class", "%q is none of %v", clip(string(i.Class)), Orderable())
 	}
 	if err := i.Target.check(); err != nil {
 		return err
@@ -64,13 +63,13 @@ func (i Intent) checkTarget() error {
 		}
 		switch {
 		case must && !x.given:
-			return fmt.Errorf("target.%s: missing, class %s requires it", x.name, i.Class)
+			return FieldErrorf("target."+x.name, "missing, class %s requires it", i.Class)
 		case x.given && !must:
-			return fmt.Errorf("target.%s: class %s does not accept it with this target: remove it", x.name, i.Class)
+			return FieldErrorf("target."+x.name, "class %s does not accept it with this target: remove it", i.Class)
 		}
 	}
 	if !d.ActsOn(on) {
-		return fmt.Errorf("target.guest.type: class %s does not act on a %s", i.Class, on)
+		return FieldErrorf("target.guest.type", "class %s does not act on a %s", i.Class, on)
 	}
 	return nil
 }

@@ -17,19 +17,84 @@ const (
 	FieldUsers      = "users"      // other guests that use the guest's disks
 )
 
-// Obstacle returns what stops an op: the field that is wrong, and an explanation for people. Only the field may decide
-// anything: see [ObstacleOn].
-func Obstacle(field, format string, args ...any) string {
-	return field + ": " + fmt.Sprintf(format, args...)
+// An Obstacle is something that stops an op. Only its field may decide anything. Records and the API hold it as one string,
+// "field: text".
+type Obstacle struct {
+	Field string // what is wrong, such as lock or expect.name; empty if it is about no field
+	Text  string // for people: how it is wrong, and what to do
 }
 
-// ObstacleOn returns a function that reports whether an obstacle is about one of these fields, or a member of one.
-func ObstacleOn(fields ...string) func(obstacle string) bool {
-	return func(obstacle string) bool {
-		wrong, _, _ := strings.Cut(obstacle, ": ")
-		return slices.ContainsFunc(fields, func(f string) bool { return wrong == f || strings.HasPrefix(wrong, f+".") })
-	}
+// Obstaclef returns an obstacle with a formatted text.
+func Obstaclef(field, format string, args ...any) Obstacle {
+	return Obstacle{Field: field, Text: fmt.Sprintf(format, args...)}
 }
+
+// On reports whether the obstacle is about one of these fields, or about a member of one.
+func (o Obstacle) On(fields ...string) bool {
+	return slices.ContainsFunc(fields, func(f string) bool { return o.Field == f || strings.HasPrefix(o.Field, f+".") })
+}
+
+// String returns the obstacle as it is recorded.
+func (o Obstacle) String() string {
+	if o.Field == "" {
+		return o.Text
+	}
+	return o.Field + ": " + o.Text
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (o Obstacle) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (o *Obstacle) UnmarshalText(text []byte) error {
+	*o = decodeObstacle(string(text))
+	return nil
+}
+
+// decodeObstacle reverses String. It accepts any text, and String returns that text again.
+func decodeObstacle(recorded string) Obstacle {
+	if field, text, ok := strings.Cut(recorded, ": "); ok && field != "" {
+		return Obstacle{Field: field, Text: text}
+	}
+	return Obstacle{Text: recorded}
+}
+
+// Obstacles is all that stops an op.
+type Obstacles []Obstacle
+
+// DecodeObstacles reverses Strings, for the API's answers and the evidence of an op whose precondition failed.
+func DecodeObstacles(recorded []string) Obstacles {
+	var all Obstacles
+	for _, text := range recorded {
+		all = append(all, decodeObstacle(text))
+	}
+	return all
+}
+
+// Index returns the position of the first obstacle about one of these fields, or -1.
+func (all Obstacles) Index(fields ...string) int {
+	return slices.IndexFunc(all, func(o Obstacle) bool { return o.On(fields...) })
+}
+
+// Has reports whether an obstacle is about one of these fields.
+func (all Obstacles) Has(fields ...string) bool { return all.Index(fields...) >= 0 }
+
+// Without returns a copy without the obstacles about these fields.
+func (all Obstacles) Without(fields ...string) Obstacles {
+	return slices.DeleteFunc(slices.Clone(all), func(o Obstacle) bool { return o.On(fields...) })
+}
+
+// Strings returns each obstacle as it is recorded.
+func (all Obstacles) Strings() []string {
+	var texts []string
+	for _, o := range all {
+		texts = append(texts, o.String())
+	}
+	return texts
+}
+
+// String returns the obstacles in one line.
+func (all Obstacles) String() string { return strings.Join(all.Strings(), "; ") }
 
 // PendingAdvice says what to do about the pending changes of a stopped virtual machine.
 func PendingAdvice(node string, vmid int, options []string) string {

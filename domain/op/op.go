@@ -27,15 +27,15 @@ type Nonce string
 func ParseNonce(s string) (Nonce, error) {
 	switch {
 	case len(s) < MinNonceDigits:
-		return "", fmt.Errorf("nonce: got %d hex digits, want at least %d (128 random bits)", len(s), MinNonceDigits)
+		return "", FieldErrorf("nonce", "got %d hex digits, want at least %d (128 random bits)", len(s), MinNonceDigits)
 	case len(s) > MaxNonceDigits:
-		return "", fmt.Errorf("nonce: got %d hex digits, want at most %d", len(s), MaxNonceDigits)
+		return "", FieldErrorf("nonce", "got %d hex digits, want at most %d", len(s), MaxNonceDigits)
 	case len(s)%2 != 0:
-		return "", fmt.Errorf("nonce: got %d hex digits, want an even number", len(s))
+		return "", FieldErrorf("nonce", "got %d hex digits, want an even number", len(s))
 	}
 	for i := range len(s) {
 		if !isHexDigit(s[i]) {
-			return "", fmt.Errorf("nonce: byte %d is not a lower-case hex digit", i)
+			return "", FieldErrorf("nonce", "byte %d is not a lower-case hex digit", i)
 		}
 	}
 	return Nonce(s), nil

@@ -158,11 +158,11 @@ func (p Params) check(c Class, t Target) error {
 		case f.given() && !taken:
 			return notTaken(f.Name, c)
 		case taken && param.Required && !f.given():
-			return fmt.Errorf("params.%s: missing, class %s requires it on this target", f.Name, c)
+			return FieldErrorf("params."+f.Name, "missing, class %s requires it on this target", c)
 		}
 	}
 	if p.Timeout != nil && (*p.Timeout < 1 || *p.Timeout > maxTimeout) {
-		return fmt.Errorf("params.timeout: got %d seconds, want 1 to %d", *p.Timeout, maxTimeout)
+		return FieldErrorf("params.timeout", "got %d seconds, want 1 to %d", *p.Timeout, maxTimeout)
 	}
 	for i := range paramTags {
 		f := p.field(i)
@@ -172,10 +172,10 @@ func (p Params) check(c Class, t Target) error {
 		}
 		form := paramForms[f.Name]
 		if form == nil {
-			return fmt.Errorf("params.%s: can't be validated, as paramForms lacks it", f.Name)
+			return FieldErrorf("params."+f.Name, "can't be validated, as paramForms lacks it")
 		}
 		if err := form(*text); err != nil {
-			return fmt.Errorf("params.%s: %w", f.Name, err)
+			return FieldErrorf("params."+f.Name, "%w", err)
 		}
 	}
 	return nil
@@ -201,7 +201,7 @@ func notTaken(name string, c Class) error {
 		}
 	}
 	if len(only) == 1 {
-		return fmt.Errorf("params.%s: only %s has this parameter", name, only[0])
+		return FieldErrorf("params."+name, "only %s has this parameter", only[0])
 	}
-	return fmt.Errorf("params.%s: class %s has no such parameter on this target", name, c)
+	return FieldErrorf("params."+name, "class %s has no such parameter on this target", c)
 }

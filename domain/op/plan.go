@@ -52,7 +52,7 @@ type Plan struct {
 	// Remains lists related things that the operation leaves, such as backups.
 	Remains []PlanItem `json:"remains,omitempty"`
 	// Obstacles lists what would make the operation fail, and how to fix it.
-	Obstacles []string `json:"obstacles,omitempty"`
+	Obstacles Obstacles `json:"obstacles,omitempty"`
 	// Unknown lists what could not be read, and is missing in the other lists.
 	Unknown []PlanGap `json:"unknown,omitempty"`
 }
@@ -76,7 +76,7 @@ type PlanItem struct {
 
 // A PlanGap is information that could not be read.
 type PlanGap struct {
-	What string `json:"what"` // such as "backups on storage tank"
+	What string `json:"what"` // such as "backups of guest 105"
 	Why  string `json:"why"`  // and how to fix it
 	// TakenAway marks a gap in Plan.TakesAway. The plan then has no digest.
 	TakenAway bool `json:"taken_away,omitzero"`

@@ -26,7 +26,7 @@ func aPlan() op.Plan {
 		},
 		Stops:     []op.PlanItem{{Kind: op.PlanGuest, Name: "qemu/105"}},
 		Remains:   []op.PlanItem{{Kind: op.PlanBackup, Name: "local:backup/a"}, {Kind: op.PlanBackup, Name: "local:backup/b"}},
-		Obstacles: []string{"lock: the guest is locked (backup)"},
+		Obstacles: op.Obstacles{{Field: "lock", Text: "the guest is locked (backup)"}},
 		Unknown:   []op.PlanGap{{What: "backups on storage tank", Why: "403"}, {What: "backups on storage attic", Why: "403"}},
 	}
 }

@@ -1,7 +1,6 @@
 package op
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -175,26 +174,26 @@ func (t Target) Storage() string {
 
 func (t Target) check() error {
 	if err := CheckNodeName(t.Node); err != nil {
-		return fmt.Errorf("target.node: %w", err)
+		return FieldErrorf("target.node", "%w", err)
 	}
 	if t.Guest != nil {
 		if err := t.Guest.check(); err != nil {
-			return fmt.Errorf("target.guest.%w", err)
+			return err
 		}
 	}
 	if t.Volume != "" {
 		if err := CheckVolumeID(t.Volume); err != nil {
-			return fmt.Errorf("target.volume: %w", err)
+			return FieldErrorf("target.volume", "%w", err)
 		}
 	}
 	if t.Pool != nil {
 		if err := t.Pool.check(); err != nil {
-			return fmt.Errorf("target.pool.%w", err)
+			return err
 		}
 	}
 	if t.Disk != "" {
 		if err := checkDisk(t.Disk); err != nil {
-			return fmt.Errorf("target.disk: %w", err)
+			return FieldErrorf("target.disk", "%w", err)
 		}
 	}
 	return nil
@@ -204,10 +203,10 @@ func (g Guest) check() error {
 	switch g.Type {
 	case QEMU, LXC:
 	default:
-		return fmt.Errorf("type: %q is neither qemu nor lxc", clip(string(g.Type)))
+		return FieldErrorf("target.guest.type", "%q is neither qemu nor lxc", clip(string(g.Type)))
 	}
 	if g.VMID < MinVMID || g.VMID > MaxVMID {
-		return fmt.Errorf("vmid: %d is not within %d to %d", g.VMID, MinVMID, MaxVMID)
+		return FieldErrorf("target.guest.vmid", "%d is not within %d to %d", g.VMID, MinVMID, MaxVMID)
 	}
 	return nil
 }
@@ -216,19 +215,19 @@ func (p Pool) check() error {
 	switch p.Kind {
 	case ZFS, LVM, LVMThin, Directory:
 	default:
-		return fmt.Errorf("kind: %q is none of zfs, lvm, lvmthin and directory", clip(string(p.Kind)))
+		return FieldErrorf("target.pool.kind", "%q is none of zfs, lvm, lvmthin and directory", clip(string(p.Kind)))
 	}
 	if err := CheckStorageName(p.Name); err != nil {
-		return fmt.Errorf("name: %w", err)
+		return FieldErrorf("target.pool.name", "%w", err)
 	}
 	if (p.Kind == LVMThin) != (p.VolumeGroup != "") {
-		return errors.New("volume_group: required for thin pools, and not allowed for other kinds")
+		return FieldErrorf("target.pool.volume_group", "required for thin pools, and not allowed for other kinds")
 	}
 	if p.VolumeGroup == "" {
 		return nil
 	}
 	if err := CheckStorageName(p.VolumeGroup); err != nil {
-		return fmt.Errorf("volume_group: %w", err)
+		return FieldErrorf("target.pool.volume_group", "%w", err)
 	}
 	return nil
 }

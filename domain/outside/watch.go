@@ -342,7 +342,7 @@ func (w *Watcher) report(ctx context.Context, t Task, name string) error {
 	w.reports++
 	w.due = w.due || w.reports >= maxReports
 	if !e.Expected {
-		w.cfg.Log.Error("ALARM: something was destroyed without an order", "detail", e.String(), "upid", e.UPID)
+		journal.Alarm(w.cfg.Log, "something was destroyed without an order", "detail", e.String(), "upid", e.UPID)
 	}
 	return nil
 }
@@ -365,7 +365,7 @@ func (w *Watcher) save(ctx context.Context) error {
 		return err
 	}
 	if len(w.missed) > 0 {
-		w.cfg.Log.Error("ALARM: some tasks of the host were never read", "detail", Missed(w.missed))
+		journal.Alarm(w.cfg.Log, "some tasks of the host were never read", "detail", Missed(w.missed))
 	}
 	w.missed, w.reports, w.due = nil, 0, false
 	clear(w.tasks)

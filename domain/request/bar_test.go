@@ -421,7 +421,7 @@ func TestStartBarsOrdersOnVolumesAndOnGuestsThatStillRun(t *testing.T) {
 				w.allowAtOnce()
 				file := w.signFile(spec.Intent, 0)
 				w.host.Change(105, func(g *op.Observed) { g.Status = "running" })
-				w.host.Losses.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
+				w.host.Losses.Obstacles = op.Obstacles{op.Obstaclef(op.FieldStatus, "the guest is running")}
 				spec.In = 5 * aDay
 				r := w.make(agent, spec)
 				w.passHours(30)

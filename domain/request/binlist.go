@@ -20,6 +20,8 @@ type Wait struct {
 	Cause bin.Cause // why it was stranded or kept, or why its day has moved
 	// Why says that for people, or why the guest isn't moving on; empty if all is well.
 	Why string
+	// Remark is the part of Why that follows the recorded reason.
+	Remark string
 	// ProtectedUntil is set while a kept guest stays protected against a lost request.
 	ProtectedUntil time.Time
 	// Missing is what a kept guest's configuration names, and its storages have lost.
@@ -50,7 +52,11 @@ func (d *Desk) waitOf(g bin.Guest) *Wait {
 			says = append(says, "its storage has lost "+strings.Join(w.Missing, ", "))
 		}
 	}
-	w.Why = strings.Join(slices.DeleteFunc(says, func(s string) bool { return s == "" }), "; ")
+	join := func(texts ...string) string {
+		return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), "; ")
+	}
+	w.Remark = join(says[1:]...)
+	w.Why = join(says[0], w.Remark)
 	return w
 }
 
@@ -147,13 +153,13 @@ func (d *Desk) InBin(ctx context.Context, by Caller) ([]Recycled, error) {
 
 // KeepFirst rewords the obstacles of an op on a guest in the recycle bin. Its protection is writ's own, and people who removed
 // that would keep the guest without knowing it.
-func KeepFirst(obstacles []string, t op.Target) []string {
-	i := slices.IndexFunc(obstacles, op.ObstacleOn(op.FieldProtection))
+func KeepFirst(obstacles op.Obstacles, t op.Target) op.Obstacles {
+	i := obstacles.Index(op.FieldProtection)
 	if i < 0 || t.Guest == nil {
 		return obstacles
 	}
 	obstacles = slices.Clone(obstacles)
-	obstacles[i] = op.Obstacle("set_aside", "the guest is in the recycle bin: keep it first (writ keep --%s %d)", t.Guest.Type, t.Guest.VMID)
+	obstacles[i] = op.Obstaclef("set_aside", "the guest is in the recycle bin: keep it first (writ keep --%s %d)", t.Guest.Type, t.Guest.VMID)
 	return obstacles
 }
 

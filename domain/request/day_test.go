@@ -407,7 +407,7 @@ func TestGuestThatRunsOnItsDayGetsAnotherDay(t *testing.T) {
 		w.setUndo("")
 		w.enforce(w.service)
 		w.host.Change(105, func(g *op.Observed) { g.Status = "running" })
-		w.host.Losses.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
+		w.host.Losses.Obstacles = op.Obstacles{op.Obstaclef(op.FieldStatus, "the guest is running")}
 		w.requestIn(aDay)
 		w.passHours(48)
 		w.host.Change(105, func(g *op.Observed) { g.Status = "stopped" })

@@ -45,7 +45,7 @@ type Host interface {
 	Facts(ctx context.Context, target op.Target) (op.Facts, error)
 	Plan(ctx context.Context, in op.Intent) (op.Plan, error)
 	// Unable returns the obstacles that come from how the service is set up, such as missing rights.
-	Unable(ctx context.Context, in op.Intent) []string
+	Unable(ctx context.Context, in op.Intent) op.Obstacles
 	// Running maps the VMID of each guest to whether it is running.
 	Running(ctx context.Context) (map[int]bool, error)
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. The target

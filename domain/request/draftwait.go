@@ -100,7 +100,7 @@ func (d *Desk) mayReplace(ctx context.Context, by Caller, g bin.Guest, atOnce bo
 // protection would prevent some of the fixes.
 func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked bool, backup gate.Backup) error {
 	guest := op.Guest{Type: seen.Type, VMID: seen.VMID}
-	var why []string
+	var why op.Obstacles
 	if !marked {
 		in := markIntent(op.Target{Node: seen.Node, Guest: &guest})
 		fresh, err := observe(ctx, d.cfg.Host, in) // with its pending changes
@@ -111,18 +111,18 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 			seen.Status = "stopped" // it will be, or never be put into the recycle bin
 		}
 		if why = host.QuickObstacles(in, seen); seen.Status == "running" {
-			why[len(why)-1] += ". With --shut-down, writ shuts it down first"
+			why[len(why)-1].Text += ". With --shut-down, writ shuts it down first"
 		}
 	}
 	if lacks := seen.Config.NotBackedUp; backup != gate.BackupNone && len(lacks) > 0 {
-		why = append(why, fmt.Sprintf("the policy demands a backup of all its disks (backup: %s), and no backup will hold %s: "+
+		why = append(why, op.Obstaclef("", "the policy demands a backup of all its disks (backup: %s), and no backup will hold %s: "+
 			"include that in backups (backup=1), or delete it, first", backup, strings.Join(lacks, ", ")))
 	}
 	if len(why) == 0 {
 		return nil
 	}
 	name := cmp.Or(seen.Name, fmt.Sprintf("%s %d", guest.Type, guest.VMID))
-	return refused(reasonNotNow, "", "%s can't be put into the recycle bin: %s", name, strings.Join(why, "; "))
+	return refused(reasonNotNow, "", "%s can't be put into the recycle bin: %s", name, why)
 }
 
 // expect returns what the document for a guest in the recycle bin expects. The marks change the configuration, so the digest of

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -208,7 +207,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 		if found := d.findObstacles(ctx, h.Made.Document); len(found) > 0 {
 			now := d.cfg.Clock.Now()
 			d.deferSubmit(n, now.Add(min(lastPause, max(time.Minute, now.Sub(h.Order.NotBefore)))))
-			d.setProblem(n, "its day has come, but it can't run: "+strings.Join(found, "; "))
+			d.setProblem(n, "its day has come, but it can't run: "+found.String())
 			return h, nil
 		}
 	}

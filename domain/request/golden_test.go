@@ -27,7 +27,7 @@ func TestEventsAsStored(t *testing.T) {
 		Class: made.Plan.Class, Target: made.Plan.Target,
 		TakesAway: []op.PlanItem{{Kind: op.PlanSnapshot, Name: "before", Size: &size, Time: 1795426571, Note: "with memory", Users: []string{"qemu/106"}}},
 		Stops:     []op.PlanItem{{Kind: op.PlanGuest, Name: "web-3"}}, Remains: []op.PlanItem{{Kind: op.PlanBackup, Name: "b"}},
-		Obstacles: []string{"it runs"}, Unknown: []op.PlanGap{{What: "w", Why: "y", TakenAway: true}},
+		Obstacles: op.Obstacles{{Text: "it runs"}}, Unknown: []op.PlanGap{{What: "w", Why: "y", TakenAway: true}},
 	}
 	together := *s.History.Approvals[0]
 	together.Batch = []byte(`{"documents":["9ef7c023369d07aec7aacf00e8c87947d55f0fde40210d8d52bc0e9135f87da5"],"version":1}`)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -33,7 +32,7 @@ func targetOf(seen op.Observed) op.Target {
 
 // wasRunning reports whether the guest was running at the request, perhaps only for a backup, and writ doesn't shut it down.
 func (h History) wasRunning() bool {
-	return slices.ContainsFunc(h.Made.Plan.Obstacles, op.ObstacleOn(op.FieldStatus))
+	return h.Made.Plan.Obstacles.Has(op.FieldStatus)
 }
 
 // termsOf returns what a policy demands of a guest in the recycle bin whose day is some time away.
@@ -101,7 +100,7 @@ func (a *advance) readGuest(ctx context.Context) (seen op.Observed, err error) {
 }
 
 // obstacles returns what would stop the guest's next op, as far as its configuration and status show that.
-func (a *advance) obstacles(seen op.Observed) []string {
+func (a *advance) obstacles(seen op.Observed) op.Obstacles {
 	g := a.guest
 	switch {
 	case g.Order.Target.Guest == nil:
@@ -114,7 +113,7 @@ func (a *advance) obstacles(seen op.Observed) []string {
 	seen.Protection = seen.Protection && !g.InBin() // which writ itself lifts
 	why := host.QuickObstacles(a.request.Order.Intent(), seen)
 	if !seen.Quorate || !seen.NodeOnline {
-		why = append(why, op.Obstacle("node", "%s is not online, or not quorate", seen.Node))
+		why = append(why, op.Obstaclef("node", "%s is not online, or not quorate", seen.Node))
 	}
 	return why
 }

@@ -146,10 +146,10 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 		return nil, false, err
 	}
 	if doc.After = spec.after; spec.after != "" {
-		plan.Obstacles = without(plan.Obstacles, op.FieldStatus)
+		plan.Obstacles = plan.Obstacles.Without(op.FieldStatus)
 	}
 	if doc.SetAside != "" {
-		plan.Obstacles = without(plan.Obstacles, op.FieldProtection) // an earlier request has put it into the recycle bin
+		plan.Obstacles = plan.Obstacles.Without(op.FieldProtection) // an earlier request has put it into the recycle bin
 	}
 	payload, err := doc.Encode()
 	var bad *signedop.MalformedError

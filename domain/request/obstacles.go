@@ -24,12 +24,12 @@ const (
 // A cachedObstacles holds the obstacles that were found last.
 type cachedObstacles struct {
 	until time.Time
-	found []string
+	found op.Obstacles
 }
 
 // Obstacles returns what would prevent the op of a request if it were launched now, and what to do. Most obstacles are
 // temporary.
-func (d *Desk) Obstacles(ctx context.Context, r Request) []string {
+func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	began := d.cfg.Clock.Now()
 	d.mu.Lock()
 	last, known := d.obstacleCache[r.Nonce]
@@ -41,11 +41,11 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) []string {
 	defer done()
 	found := d.findObstacles(look, r.Document)
 	if r.After != "" {
-		found = without(found, op.FieldStatus)
+		found = found.Without(op.FieldStatus)
 	}
 	if r.SetAside != "" && r.Since.IsZero() {
 		// Until the guest is there, it lacks the marks that the order expects.
-		found = without(found, op.FieldProtection, op.FieldExpect+".writ_id")
+		found = found.Without(op.FieldProtection, op.FieldExpect+".writ_id")
 	}
 	if r.GuestInBin && r.SetAside == "" {
 		found = KeepFirst(found, r.Plan.Target)
@@ -63,7 +63,7 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) []string {
 	return found
 }
 
-func (d *Desk) findObstacles(ctx context.Context, document []byte) []string {
+func (d *Desk) findObstacles(ctx context.Context, document []byte) op.Obstacles {
 	raw, err := signedop.Assemble(document)
 	if err != nil {
 		return nil // impossible: the history was checked
@@ -77,16 +77,16 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte) []string {
 	doc := u.UnverifiedDocument()
 	_, found, err := d.observeFor(ctx, doc, shortHostTimeout)
 	if err != nil {
-		return []string{fmt.Sprintf("unknown: the target can't be looked at: %v", err)}
+		return op.Obstacles{op.Obstaclef("unknown", "the target can't be looked at: %v", err)}
 	}
 	return append(found, d.cfg.Host.Unable(ctx, doc.Intent())...)
 }
 
 // observeFor surveys the target of a document, and returns what would prevent its op.
-func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience time.Duration) (op.Observed, []string, error) {
+func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience time.Duration) (op.Observed, op.Obstacles, error) {
 	x := d.cfg.Host.Executors()[doc.Class]
 	if x == nil {
-		return op.Observed{}, []string{fmt.Sprintf("class %s: nothing here carries it out", doc.Class)}, nil
+		return op.Observed{}, op.Obstacles{op.Obstaclef("class "+string(doc.Class), "nothing here carries it out")}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

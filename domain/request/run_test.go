@@ -116,7 +116,7 @@ func TestShutdownOfAStoppedGuestSparesItsNextRun(t *testing.T) {
 		r := w.requestClass(op.GuestShutdown, 105)
 		w.runs(105, 4711)
 		const why = "run: the guest wasn't running when this was requested. It was started"
-		if got := w.desk.Obstacles(t.Context(), r); len(got) != 1 || !strings.HasPrefix(got[0], why) {
+		if got := w.desk.Obstacles(t.Context(), r).Strings(); len(got) != 1 || !strings.HasPrefix(got[0], why) {
 			t.Errorf("started since: got %q", got)
 		}
 		w.approve(r)
@@ -132,9 +132,9 @@ func TestObstaclesIncludeMissingRights(t *testing.T) {
 		w.runs(105, 4711)
 		r := w.requestClass(op.GuestShutdown, 105)
 		w.host.Lock()
-		w.host.SetupObstacles = []string{"rights: grant them"}
+		w.host.SetupObstacles = op.Obstacles{{Field: "rights", Text: "grant them"}}
 		w.host.Unlock()
-		if got := w.desk.Obstacles(t.Context(), r); len(got) != 1 || got[0] != "rights: grant them" {
+		if got := w.desk.Obstacles(t.Context(), r).Strings(); len(got) != 1 || got[0] != "rights: grant them" {
 			t.Errorf("got %q", got)
 		}
 	})
@@ -150,7 +150,7 @@ func TestObstaclesAreCurrent(t *testing.T) {
 		}
 		w.runs(105, 4800)
 		w.reconcileFor(time.Second) // the last look is reused for ten times as long as it took
-		if got := w.desk.Obstacles(t.Context(), r); len(got) != 1 || !strings.HasPrefix(got[0], "run: the guest was restarted since") {
+		if got := w.desk.Obstacles(t.Context(), r).Strings(); len(got) != 1 || !strings.HasPrefix(got[0], "run: the guest was restarted since") {
 			t.Errorf("restarted: got %q", got)
 		}
 		w.approve(r)
@@ -159,7 +159,7 @@ func TestObstaclesAreCurrent(t *testing.T) {
 		}
 		w.host.SetUnreachable(errors.New("no route to host"))
 		w.reconcileFor(time.Second)
-		if got := w.desk.Obstacles(t.Context(), r); !slices.Equal(got, []string{"unknown: the target can't be looked at: no route to host"}) {
+		if got := w.desk.Obstacles(t.Context(), r).Strings(); !slices.Equal(got, []string{"unknown: the target can't be looked at: no route to host"}) {
 			t.Errorf("the host is away: got %q", got)
 		}
 	})

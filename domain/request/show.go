@@ -3,7 +3,6 @@ package request
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -173,8 +172,7 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 		// Its end isn't recorded while its op can still be interrupted, or its guest is in the recycle bin.
 		if o, err := d.loadOp(ctx, h.Made.Nonce); err == nil {
 			if interrupted(&o) && entry.problem == "" {
-				cause, _, _ := strings.Cut(o.Failed.Message, "; nothing was sent")
-				why = "enough people have signed. The op could not start yet and is tried again: " + cause
+				why = "enough people have signed. The op could not start yet and is tried again: " + o.Failed.Cause()
 			}
 			end := d.endFor(h, 0, &o)
 			if end == nil && h.inBin() && !d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/class"
@@ -50,11 +49,6 @@ func (d *Desk) buildWithShutdown(ctx context.Context, epoch uint64, n op.Nonce, 
 	spec.after = first.Nonce
 	made, _, err := d.buildRequest(ctx, epoch, n, by, spec)
 	return made, first, err
-}
-
-// without returns the obstacles about other fields than these, which writ changes before the op.
-func without(obstacles []string, fields ...string) []string {
-	return slices.DeleteFunc(slices.Clone(obstacles), op.ObstacleOn(fields...))
 }
 
 // whyShutdownFailed returns why an op can't run any more because its guest's shutdown has ended without success; empty if it still

@@ -272,7 +272,7 @@ func TestGuestThatWasRunningAtTheRequest(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newLaterWorld(t)
 				set("running")(w)
-				w.host.Losses.Obstacles = []string{op.Obstacle(op.FieldStatus, "the guest is running")}
+				w.host.Losses.Obstacles = op.Obstacles{op.Obstaclef(op.FieldStatus, "the guest is running")}
 				r := w.requestIn(2 * aDay)
 				for _, step := range c.steps {
 					w.passHours(3)

@@ -93,7 +93,7 @@ func (d Document) Check() error {
 	}
 	if d.StandingOrder != "" {
 		if _, err := op.ParseNonce(string(d.StandingOrder)); err != nil {
-			return malformed("standing_order", "%s", strings.TrimPrefix(err.Error(), "nonce: "))
+			return malformed("standing_order", "%s", op.WithoutField(err))
 		}
 	}
 	if err := cmp.Or(d.checkAfter(), d.checkSetAside(), d.checkSignedAt()); err != nil {
@@ -125,7 +125,7 @@ func (d Document) checkSetAside() error {
 	}
 	switch _, err := op.ParseNonce(string(d.SetAside)); {
 	case err != nil:
-		return malformed("set_aside", "%s", strings.TrimPrefix(err.Error(), "nonce: "))
+		return malformed("set_aside", "%s", op.WithoutField(err))
 	case len(d.SetAside) != writIDDigits:
 		return malformed("set_aside", "%d digits, want %d: it can mark a guest", len(d.SetAside), writIDDigits)
 	case d.SetAside == d.Nonce:
@@ -147,7 +147,7 @@ func (d Document) checkAfter() error {
 	_, err := op.ParseNonce(string(d.After))
 	switch {
 	case err != nil:
-		return malformed("after", "%s", strings.TrimPrefix(err.Error(), "nonce: "))
+		return malformed("after", "%s", op.WithoutField(err))
 	case d.After == d.Nonce:
 		return malformed("after", "an operation can't follow itself")
 	case d.StandingOrder != "":
@@ -158,17 +158,10 @@ func (d Document) checkAfter() error {
 	return nil
 }
 
-// inField returns a *MalformedError for an error about a field. Errors of package op start with the field's name and a
-// colon.
+// inField returns a *MalformedError for an error about a field. An *op.FieldError knows its field more exactly.
 func inField(field string, err error) error {
-	if name, why, ok := strings.Cut(err.Error(), ": "); ok && isFieldName(name) {
-		return &MalformedError{Field: name, Why: why}
-	}
-	return &MalformedError{Field: field, Why: err.Error()}
-}
-
-func isFieldName(s string) bool {
-	return s == "nonce" || s == "class" || strings.HasPrefix(s, "target.") || strings.HasPrefix(s, "params.")
+	exact, cause := op.FieldOf(err)
+	return &MalformedError{Field: cmp.Or(exact, field), Why: cause.Error()}
 }
 
 // ledgerIDDigits is the length of a ledger id in hex digits.

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // Format is the signature format of an enrolled key. The policy defines it, never a message.
@@ -70,13 +72,13 @@ func ParseKey(line string, format Format) (Key, error) {
 	pub, _, options, rest, err := ssh.ParseAuthorizedKey([]byte(line))
 	switch {
 	case strings.Contains(line, "PRIVATE KEY-----"):
-		return Key{}, errors.New("key: this is a private key, which its owner alone may have: give the line of its .pub file")
+		return Key{}, op.FieldErrorf("key", "this is a private key, which its owner alone may have: give the line of its .pub file")
 	case err != nil:
-		return Key{}, errors.New("key: not a line of type, base64 and comment as in a .pub file: copy it whole, on one line")
+		return Key{}, op.FieldErrorf("key", "not a line of type, base64 and comment as in a .pub file: copy it whole, on one line")
 	case len(options) > 0:
-		return Key{}, fmt.Errorf("key: options before the type (%s) are not allowed", quote(options[0]))
+		return Key{}, op.FieldErrorf("key", "options before the type (%s) are not allowed", quote(options[0]))
 	case len(bytes.TrimSpace(rest)) > 0 || strings.HasPrefix(strings.TrimSpace(line), "#"):
-		return Key{}, errors.New("key: exactly one line with one key is required")
+		return Key{}, op.FieldErrorf("key", "exactly one line with one key is required")
 	}
 	return newKey(pub, format)
 }
@@ -85,7 +87,7 @@ func ParseKey(line string, format Format) (Key, error) {
 func newKey(public ssh.PublicKey, format Format) (Key, error) {
 	pub, err := ssh.ParsePublicKey(public.Marshal())
 	if err != nil {
-		return Key{}, fmt.Errorf("key: %s", printable(err.Error()))
+		return Key{}, op.FieldErrorf("key", "%s", printable(err.Error()))
 	}
 	k := Key{Fingerprint: ssh.FingerprintSHA256(pub), Format: format, Public: pub}
 	if app, _ := k.application(); format == WebAuthn {

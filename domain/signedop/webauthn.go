@@ -16,6 +16,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // webAuthnSignature is the type of signatures that an sk-ecdsa-sha2-nistp256@openssh.com key makes in a browser (OpenSSH:
@@ -32,12 +34,12 @@ const (
 // https://APPLICATION.
 func (k Key) WithOrigins(origins []string) (Key, error) {
 	if k.Format != WebAuthn {
-		return Key{}, fmt.Errorf("origins: a key of format %s signs on no page: leave them out", k.Format)
+		return Key{}, op.FieldErrorf("origins", "a key of format %s signs on no page: leave them out", k.Format)
 	}
 	app, _ := k.application()
 	for _, o := range origins {
 		if err := checkOrigin(o, app); err != nil {
-			return Key{}, fmt.Errorf("origins: %w", err)
+			return Key{}, op.FieldErrorf("origins", "%w", err)
 		}
 	}
 	if len(origins) > 0 {

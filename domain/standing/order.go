@@ -262,7 +262,7 @@ func (d *Desk) used(w wish, doc signedop.Document, h History, r Registry) (journ
 	}
 	// Otherwise the op would fail, and stay counted.
 	if why := host.Unmet(doc.Intent(), doc, w.Seen); len(why) > 0 {
-		return nil, &NotReadyError{Why: why}
+		return nil, &NotReadyError{Why: why.Strings()}
 	}
 	return e, nil
 }

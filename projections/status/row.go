@@ -7,9 +7,9 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -114,7 +114,7 @@ func (r *row) follow(rec eventstore.Recorded) {
 		r.Effect = e.Evidence.Effect
 	case *op.Failed:
 		r.Effect, r.Kind, r.Message = e.Effect, e.Kind, text.Clip(e.Message, maxMessage)
-		r.Blocked = e.Kind == op.KindPrecondition && e.Evidence != nil && slices.ContainsFunc(e.Evidence.Reasons, op.ObstacleOn(op.FieldExpect))
+		r.Blocked = e.Kind == op.KindPrecondition && e.Evidence != nil && op.DecodeObstacles(e.Evidence.Reasons).Has(op.FieldExpect)
 		r.Recalled = e.Class == op.GuestSetAside && e.Reason == string(gate.NotPermitted)
 	case *op.Voided:
 		r.Message, r.VoidedBy = text.Clip(e.Reason, maxMessage), callerOf(e.VoidedBy)
@@ -150,9 +150,9 @@ func (r *row) readDocument(envelope []byte) {
 	r.Identity = cmp.Or(d.Expect.SMBIOSUUID, d.Expect.WritID)
 }
 
-// callerOf returns a recorded caller, or nothing for the service itself: its names are in brackets.
+// callerOf returns a recorded caller, or nothing for the service itself.
 func callerOf(name string) string {
-	if strings.HasPrefix(name, "(") {
+	if !bin.IsCaller(name) {
 		return ""
 	}
 	return name

@@ -45,8 +45,7 @@ func (m matched) hostCall(restarted ...int) Verdict {
 	}
 	c, err := in.Params.ParseCall()
 	if err != nil {
-		_, why, _ := strings.Cut(err.Error(), ": ")
-		return refuse("%s", why)
+		return refuse("%s", op.WithoutField(err))
 	}
 	in.Target = c.Target()
 	return Verdict{Kind: Orders, Intent: in}

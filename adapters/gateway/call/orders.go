@@ -13,8 +13,10 @@ import (
 func asOp(c op.Class) rule {
 	return func(m matched) Verdict {
 		in, err := m.intent(c)
-		if err != nil {
-			return refuse("%s", strings.TrimPrefix(err.Error(), "params."))
+		if field, cause := op.FieldOf(err); field != "" {
+			return refuse("%s: %s", strings.TrimPrefix(field, "params."), cause) // the caller knows it by the host's name
+		} else if err != nil {
+			return refuse("%s", err)
 		}
 		return Verdict{Kind: Orders, Intent: in}
 	}

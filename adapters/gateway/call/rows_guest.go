@@ -221,7 +221,7 @@ func (m matched) passesIf(all ...orders.Condition) Verdict {
 }
 
 func destroysDisk(m matched, name string) string {
-	return name + ": the disk would be destroyed. To order that: writ request --class volume-delete --node " + m.named["node"] + " --volume ID"
+	return name + ": the disk would be destroyed. To order that: writ request --class volume-delete --node " + m.named["node"] + " " + orders.VolumePlaceholder
 }
 
 // deletesDisk returns an objection to deleting a disk. Detaching one is allowed. The same call deletes a detached disk,

@@ -82,8 +82,8 @@ func (in *planInput) intent() (op.Intent, *route.Problem) {
 		checked.Target.Node = "any" // the host knows where it is
 	}
 	if err := checked.Check(); err != nil {
-		field, why, _ := strings.Cut(err.Error(), ": ")
-		return i, route.InvalidField(queryOf(field), errors.New(why))
+		field, cause := op.FieldOf(err)
+		return i, route.InvalidField(queryOf(field), cause)
 	}
 	return i, nil
 }
@@ -137,7 +137,7 @@ type PlanGap struct {
 func PlanOf(p op.Plan) Plan {
 	v := Plan{
 		Class: string(p.Class), Target: TargetOf(p.Target), TakesAway: planItems(p.TakesAway), Stops: planItems(p.Stops), Remains: planItems(p.Remains),
-		Obstacles: append([]string{}, p.Obstacles...), Unknown: make([]PlanGap, 0, len(p.Unknown)),
+		Obstacles: append([]string{}, p.Obstacles.Strings()...), Unknown: make([]PlanGap, 0, len(p.Unknown)),
 	}
 	for _, g := range p.Unknown {
 		v.Unknown = append(v.Unknown, PlanGap(g))
@@ -213,7 +213,8 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 func (p Plan) Op() op.Plan {
 	in := IntentBody{Class: p.Class, Target: TargetBody(p.Target)}.Op()
 	out := op.Plan{
-		Class: in.Class, Target: in.Target, TakesAway: opItems(p.TakesAway), Stops: opItems(p.Stops), Remains: opItems(p.Remains), Obstacles: p.Obstacles,
+		Class: in.Class, Target: in.Target, TakesAway: opItems(p.TakesAway), Stops: opItems(p.Stops), Remains: opItems(p.Remains),
+		Obstacles: op.DecodeObstacles(p.Obstacles),
 	}
 	for _, g := range p.Unknown {
 		out.Unknown = append(out.Unknown, op.PlanGap(g))

@@ -16,7 +16,7 @@ func TestWipeCanBeRequestedBeforeItsRightsAreGranted(t *testing.T) {
 	r.SetUp(classes)
 	in := r.OneOf(op.StorageWipe)
 	p := r.Plan(in)
-	if _, err := p.Digest(); err != nil || len(p.Obstacles) != 1 || !strings.Contains(p.Obstacles[0], access.GrantWipeCommand) {
+	if _, err := p.Digest(); err != nil || len(p.Obstacles) != 1 || !strings.Contains(p.Obstacles[0].Text, access.GrantWipeCommand) {
 		t.Errorf("without the rights: got %q, %v", p.Obstacles, err)
 	}
 	r.SetUp(allClasses())

@@ -39,8 +39,12 @@ func observeDestroy(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 	if err != nil || !seen.Found || (a.Intent.Params.Purge != nil && *a.Intent.Params.Purge) {
 		return seen, err
 	}
-	if seen.Replication, err = h.ReplicationJobs(ctx, seen.VMID); err != nil {
+	jobs, err := h.ReplicationJobs(ctx, seen.VMID)
+	if err != nil {
 		return op.Observed{}, fmt.Errorf("look for replication jobs of %s: %w", a.Intent.Target, err)
+	}
+	for _, job := range jobs {
+		seen.Replication = append(seen.Replication, job.String())
 	}
 	return seen, nil
 }

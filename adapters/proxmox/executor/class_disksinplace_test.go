@@ -160,7 +160,7 @@ func TestDestroyWithMissingDisks(t *testing.T) {
 				r.Add(err)
 				expect := signedop.ExpectSeen(in, seen, false)
 				expect.Plan = plan
-				got := strings.Join(host.Unmet(in, signedop.Document{Expect: expect}, seen), "; ")
+				got := host.Unmet(in, signedop.Document{Expect: expect}, seen).String()
 				if (got == "") != (want == "") || !strings.Contains(got, want) {
 					t.Errorf("signed with plan %q: got %q, want %q", plan, got, want)
 				}

@@ -26,9 +26,13 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 		}
 	}
 	m, err := inventory.ReadStorages(ctx, p.Host.Cluster)
+	var listed []inventory.VolumeOnNode
 	var off []string
 	if err == nil {
-		left, off, err = m.StillOn(ctx, p.Before.Node, p.Guest, volids)
+		listed, off, err = m.StillOn(ctx, p.Before.Node, p.Guest, volids)
+	}
+	for _, v := range listed {
+		left = append(left, v.String())
 	}
 	if len(off) > 0 {
 		reasons = append(reasons, "these nodes are off, and may have volumes of these names: "+strings.Join(off, ", "))
@@ -39,11 +43,11 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 	if len(left) > 0 && !replaced {
 		if why := whoseVolumes(ctx, p); why != "" {
 			reasons = append(reasons, fmt.Sprintf("listed are %s, but %s", strings.Join(left, ", "), why))
-			left = nil
+			left, listed = nil, nil
 		}
 	}
 	for _, volid := range volids {
-		found := slices.ContainsFunc(left, func(text string) bool { return strings.HasPrefix(text, volid+" ") })
+		found := slices.ContainsFunc(listed, func(v inventory.VolumeOnNode) bool { return v.VolID == volid })
 		if !found && !p.Before.IsMissing(volid) && saysNotThere(p.Log, volid) {
 			left = append(left, volid)
 			reasons = append(reasons, volid+": by the task's log it did not exist, though it did right before the launch; look for it on the other nodes")

@@ -62,7 +62,7 @@ func TestMachineInRestoreIsNotSettled(t *testing.T) {
 			if vmid == "108" {
 				destroy.Target = proxmoxtest.Target(op.QEMU, 108)
 			}
-			if got := strings.Join(r.Plan(destroy).Obstacles, "; "); !strings.Contains(got, "If it is being restored") {
+			if got := r.Plan(destroy).Obstacles.String(); !strings.Contains(got, "If it is being restored") {
 				t.Errorf("destroying it: got %q, want an obstacle", got)
 			}
 			held.Release()

@@ -101,8 +101,8 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 		return op.Observed{}, fmt.Errorf("look for replication jobs of guest %d: %w", v.VMID, err)
 	}
 	for _, job := range jobs {
-		if strings.HasSuffix(job, " to "+t.Node) {
-			v.Users = append(v.Users, "replication "+job)
+		if job.Target == t.Node {
+			v.Users = append(v.Users, "replication "+job.String())
 		}
 	}
 	return seen, nil

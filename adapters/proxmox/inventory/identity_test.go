@@ -35,7 +35,7 @@ func TestPlanTellsHowToAddIdentity(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			told := strings.Join(p.Obstacles, "\n")
+			told := p.Obstacles.String()
 			if strings.Contains(told, ": qm set 107 --vmgenid 1") != tt.lacks || strings.Contains(told, "c2VjcmV0") {
 				t.Errorf("got %q, want the command: %t, and no serial number", told, tt.lacks)
 			}

@@ -1,15 +1,21 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 )
 
-// ReplicationJobs returns the replication jobs of a guest, such as "105-0 to pve2".
-func (h *Cluster) ReplicationJobs(ctx context.Context, vmid int) ([]string, error) {
+// A ReplicationJob copies a guest's volumes to another node.
+type ReplicationJob struct{ ID, Target string }
+
+// String returns a text such as "105-0 to pve2".
+func (j ReplicationJob) String() string { return api.Clip(j.ID) + " to " + api.Clip(j.Target) }
+
+// ReplicationJobs returns the replication jobs of a guest.
+func (h *Cluster) ReplicationJobs(ctx context.Context, vmid int) ([]ReplicationJob, error) {
 	var rows []struct {
 		ID     string     `json:"id"`
 		Guest  api.Number `json:"guest"`
@@ -18,12 +24,12 @@ func (h *Cluster) ReplicationJobs(ctx context.Context, vmid int) ([]string, erro
 	if err := h.ReadCluster(ctx, "/cluster/replication", &rows); err != nil {
 		return nil, err
 	}
-	var jobs []string
+	var jobs []ReplicationJob
 	for _, row := range rows {
 		if int(row.Guest) == vmid {
-			jobs = append(jobs, fmt.Sprintf("%s to %s", api.Clip(row.ID), api.Clip(row.Target)))
+			jobs = append(jobs, ReplicationJob{ID: row.ID, Target: row.Target})
 		}
 	}
-	slices.Sort(jobs)
+	slices.SortFunc(jobs, func(a, b ReplicationJob) int { return cmp.Compare(a.String(), b.String()) })
 	return jobs, nil
 }

@@ -54,7 +54,7 @@ type diskLook struct {
 	node  string
 	guest op.Guest
 	lists map[diskPlace]*listing // nil where the node is off
-	jobs  []string               // replication jobs of the guest
+	jobs  []ReplicationJob       // replication jobs of the guest
 	off   []string               // other nodes that may have the guest's volumes
 	seen  op.DisksSeen
 }
@@ -155,8 +155,8 @@ func (l *diskLook) isReplicable(storage string) bool { return l.byName(storage).
 // volumes to its target, which keeps them when a destroy of the guest is interrupted. After a failure
 // the guest may run on the target, but then the target has the copy.
 func (l *diskLook) isReplica(p diskPlace, copied bool) bool {
-	return l.isReplicable(p.storage) && slices.ContainsFunc(l.jobs, func(job string) bool {
-		return strings.HasSuffix(job, " to "+p.node) || copied && strings.HasSuffix(job, " to "+l.node)
+	return l.isReplicable(p.storage) && slices.ContainsFunc(l.jobs, func(job ReplicationJob) bool {
+		return job.Target == p.node || copied && job.Target == l.node
 	})
 }
 

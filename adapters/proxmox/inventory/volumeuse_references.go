@@ -27,7 +27,9 @@ type Reference struct {
 	Value string // empty if the guest as a whole may use it
 }
 
-func (r Reference) String() string { return r.Guest.String() + " " + r.where }
+func (r Reference) String() string {
+	return op.VolumeUser{Guest: r.Guest.Guest, Where: r.where}.String()
+}
 
 // IsDetached reports whether the guest only lists the disk as unused.
 func (r Reference) IsDetached() bool { return detachedKey.MatchString(r.where) }

@@ -68,7 +68,7 @@ func TestDestroySparesUnreferencedDisksInUse(t *testing.T) {
 			r.Guest(pvesim.QEMU)
 			r.Volume(pvesim.Volume{VolID: "local-lvm:vm-107-disk-7", VMID: 107, Size: 1 << 30})
 			c.do(r)
-			if got := strings.Join(r.Plan(destroyWithStray(pvesim.QEMU)).Obstacles, "; "); !strings.Contains(got, c.says) {
+			if got := r.Plan(destroyWithStray(pvesim.QEMU)).Obstacles.String(); !strings.Contains(got, c.says) {
 				t.Errorf("got obstacles %q, want %q", got, c.says)
 			}
 		})

@@ -149,7 +149,7 @@ func (r *ClassRig) Look(in op.Intent) (op.Observed, string) {
 	if err != nil {
 		return seen, err.Error()
 	}
-	return seen, strings.Join(host.Obstacles(in, seen), "; ")
+	return seen, host.Obstacles(in, seen).String()
 }
 
 const shared = "nfs"
@@ -185,7 +185,7 @@ func (r *ClassRig) Obstacles(in op.Intent) []string {
 	if err != nil {
 		r.T.Fatal(err)
 	}
-	return host.Obstacles(in, seen)
+	return host.Obstacles(in, seen).Strings()
 }
 
 // Others makes targets that aren't guests and returns an intent for each.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -108,8 +107,7 @@ func (d *Desk) Keep(ctx context.Context, name string, guest op.Guest, did string
 	if err != nil || r.Wait == nil || g.State == bin.StateKept && !g.Left.Protected {
 		return "", nil //nolint:nilerr // it is kept, and the page shows whether it is protected
 	}
-	_, why, _ := strings.Cut(r.Wait.Why, "; ")
-	return cmp.Or(why, "writ is removing the protection"), nil
+	return cmp.Or(r.Wait.Remark, "writ is removing the protection"), nil
 }
 
 // shown returns an order's task as its client sees it. It needs no read if the order has put its guest into the recycle bin.

@@ -24,6 +24,9 @@ type Condition struct {
 	Why string
 }
 
+// VolumePlaceholder stands in Condition.Why for the flag that names the disk's volume, whose id the call doesn't have.
+const VolumePlaceholder = "--volume ID"
+
 // A Fact is what a condition is about.
 type Fact uint8
 
@@ -280,7 +283,7 @@ func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond
 			return "", nil
 		}
 	}
-	return strings.Replace(cond.Why, "--volume ID", "--volume "+disk.ID, 1), nil
+	return strings.Replace(cond.Why, VolumePlaceholder, "--volume "+disk.ID, 1), nil
 }
 
 // usesImage reports, by "", that the guest an image was made for is the client's own, and that nothing else
@@ -299,10 +302,11 @@ func (j *ConditionChecker) usesImage(ctx context.Context, name string, cond Cond
 		return why, err
 	}
 	volume, err := j.Host.ReadVolumeUsers(ctx, image.Node, image.Volume)
-	if err != nil || volume == nil || slices.ContainsFunc(volume.Users, func(user string) bool {
-		return !strings.HasPrefix(user, fmt.Sprintf("%s/%d ", cond.Guest.Type, cond.Guest.VMID))
-	}) {
+	if err != nil || volume == nil {
 		return no, err
+	}
+	if users, others := volume.GuestUsers(); others || slices.ContainsFunc(users, func(u op.VolumeUser) bool { return u.Guest != cond.Guest }) {
+		return no, nil
 	}
 	return "", nil
 }
@@ -315,16 +319,16 @@ func (j *ConditionChecker) seedsRemoved(ctx context.Context, name string, cond C
 	if err != nil || volume == nil || len(volume.Users) == 0 && cond.Fact == RemovedSeed {
 		return no, err
 	}
+	users, others := volume.GuestUsers()
 	// Hook scripts are snippets, too.
-	if volume.Content == "snippets" && !slices.ContainsFunc(volume.Users, func(user string) bool { return strings.Contains(user, " cicustom") }) {
+	if others || volume.Content == "snippets" && !slices.ContainsFunc(users, op.VolumeUser.IsCloudInit) {
 		return no, nil
 	}
-	for _, user := range volume.Users {
-		var vmid int
-		if n, _ := fmt.Sscanf(user, "qemu/%d ", &vmid); n != 1 {
+	for _, user := range users {
+		if user.Guest.Type != op.QEMU {
 			return no, nil
 		}
-		if removed, err := j.Orders.HasRemoved(ctx, name, vmid); err != nil || !removed {
+		if removed, err := j.Orders.HasRemoved(ctx, name, user.Guest.VMID); err != nil || !removed {
 			return no, err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/client"
@@ -169,13 +168,12 @@ func (d *Desk) recordRefusal(ctx context.Context, o *client.Order, no *RefusedEr
 
 // cantRun returns why an op can't run, in plain words, or "". Such an op is not put up for
 // approval.
-func (d *Desk) cantRun(ctx context.Context, w wish, obstacles []string) string {
+func (d *Desk) cantRun(ctx context.Context, w wish, obstacles op.Obstacles) string {
 	for _, why := range obstacles {
-		if op.ObstacleOn(op.FieldStatus)(why) && d.stops(ctx, w) {
+		if why.On(op.FieldStatus) && d.stops(ctx, w) {
 			continue // it can run once the guest is stopped
 		}
-		_, text, _ := strings.Cut(why, ": ")
-		return text
+		return why.Text
 	}
 	return ""
 }
@@ -194,7 +192,7 @@ func (d *Desk) stops(ctx context.Context, w wish) (stops bool) {
 // atAGlance returns what keeps an op from running, as far as a guest's configuration and status show it.
 func (d *Desk) atAGlance(ctx context.Context, w wish) error {
 	obstacles := host.QuickObstacles(w.in, w.seen)
-	if len(obstacles) > 0 && op.ObstacleOn(op.FieldProtection)(obstacles[0]) {
+	if len(obstacles) > 0 && obstacles[0].On(op.FieldProtection) {
 		if err := d.inBin(ctx, w); err != nil {
 			return err
 		}

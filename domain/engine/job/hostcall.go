@@ -15,16 +15,16 @@ import (
 func (j *Job) isHostCall() bool { return j.sub.Intent.Class == op.HostCall }
 
 // unmetByCall returns why a host-call must not be sent, beyond the preconditions of its target.
-func (j *Job) unmetByCall(seen op.Observed) (why []string) {
+func (j *Job) unmetByCall(seen op.Observed) (why op.Obstacles) {
 	if !j.isHostCall() {
 		return nil
 	}
 	if seen.Found && seen.Old != j.sub.Intent.Params.Old {
-		why = append(why, op.Obstacle(op.FieldExpect+".old", "the values that the call replaces have changed since people signed it"))
+		why = append(why, op.Obstaclef(op.FieldExpect+".old", "the values that the call replaces have changed since people signed it"))
 	}
 	for _, other := range j.run.guestRecord.Others {
 		if other.InBin() {
-			why = append(why, op.Obstacle("set_aside", "%s is in the recycle bin: keep it first", other.Name()))
+			why = append(why, op.Obstaclef("set_aside", "%s is in the recycle bin: keep it first", other.Name()))
 		}
 	}
 	return why

@@ -51,10 +51,10 @@ func (j *Job) onLookGuestRecord(now time.Time, in GuestRecordRead) Command {
 }
 
 // unmet returns why the op must not be launched on the target as it was observed.
-func (j *Job) unmet(seen op.Observed) []string {
+func (j *Job) unmet(seen op.Observed) op.Obstacles {
 	why := append(host.Unmet(j.sub.Intent, j.document(), seen), j.unmetByCall(seen)...)
 	if j.run.guestRecord.Kept != "" {
-		why = append(why, op.Obstacle("kept", "%s was kept after this was ordered, and writ can't rule out that it has data there: "+
+		why = append(why, op.Obstaclef("kept", "%s was kept after this was ordered, and writ can't rule out that it has data there: "+
 			"if you still want this, run writ keep for it, and order this again", j.run.guestRecord.Kept))
 	}
 	guest := seen
@@ -64,7 +64,7 @@ func (j *Job) unmet(seen op.Observed) []string {
 		return why
 	}
 	if k := bin.Covering(j.run.guestRecord.Keeps, bin.IdentityOf(guest)); k != nil {
-		return append([]string{op.Obstacle("kept", "%s", k.Refusal(j.document()))}, why...)
+		return append(op.Obstacles{op.Obstaclef("kept", "%s", k.Refusal(j.document()))}, why...)
 	}
 	for _, other := range j.run.guestRecord.Others {
 		if other.KeepPending(guest, other.Wanted) {
@@ -72,12 +72,12 @@ func (j *Job) unmet(seen op.Observed) []string {
 			if g := other.Order.Target.Guest; g != nil {
 				keep = fmt.Sprintf("run writ keep --%s %d", g.Type, g.VMID)
 			}
-			why = append(why, op.Obstacle("kept", "it was unprotected, started or withdrawn while it waited, which keeps it. If you still want this, %s, and order it again", keep))
+			why = append(why, op.Obstaclef("kept", "it was unprotected, started or withdrawn while it waited, which keeps it. If you still want this, %s, and order it again", keep))
 		}
 	}
 	if g := j.run.guestRecord.Wait; g != nil {
 		if change := g.Changed(guest); change != "" {
-			why = append(why, op.Obstacle("changed", "the guest is not as it was when its wait began: %s", change))
+			why = append(why, op.Obstaclef("changed", "the guest is not as it was when its wait began: %s", change))
 		}
 	}
 	return why

@@ -2,7 +2,6 @@ package job
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
@@ -31,7 +30,7 @@ func (j *Job) onTargetLocked(now time.Time, in TargetLocked) Command {
 // interrupted ends an attempt for a temporary reason, such as a host that does not answer. The same writ may
 // run later.
 func (j *Job) interrupted(now time.Time, why string) Command {
-	return j.fail(now, op.KindInterrupted, op.EffectNone, why+"; nothing was sent. "+j.retryAdvice(), nil)
+	return j.fail(now, op.KindInterrupted, op.EffectNone, why+op.NothingSent+". "+j.retryAdvice(), nil)
 }
 
 // onLookPolicy takes the newest policy. Once the facts are read, Permit repeats every check with it.
@@ -128,13 +127,13 @@ func (j *Job) onObserved(now time.Time, in HostObserved) Command {
 	}
 	if why := j.unmet(in.Seen); len(why) > 0 {
 		if len(j.unmet(asIfOnline(in.Seen))) == 0 {
-			return j.interrupted(now, strings.Join(why, "; "))
+			return j.interrupted(now, why.String())
 		}
-		text := strings.Join(why, "; ")
+		text := why.String()
 		if news := host.OtherGuest(j.document().Expect, in.Seen); news != "" {
 			text = news + "; " + text
 		}
-		return j.fail(now, op.KindPrecondition, op.EffectNone, text, &op.Evidence{Effect: op.EffectNone, Reasons: why})
+		return j.fail(now, op.KindPrecondition, op.EffectNone, text, &op.Evidence{Effect: op.EffectNone, Reasons: why.Strings()})
 	}
 	if j.run.survey == nil {
 		j.run.survey = &in.Seen

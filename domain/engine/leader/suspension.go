@@ -3,6 +3,8 @@ package leader
 import (
 	"log/slog"
 	"sync"
+
+	"github.com/writ-pve/writ/domain/journal"
 )
 
 // A Cause is why launching is stopped. The gravest ones come first.
@@ -55,9 +57,9 @@ func (s *Suspension) Suspend(c Cause, why error) {
 	switch {
 	case had:
 	case c.needsRestart():
-		s.log.Error("ALARM: launching is stopped until a person has looked and the service is started again", "err", why)
+		journal.Alarm(s.log, "launching is stopped until a person has looked and the service is started again", "err", why)
 	default:
-		s.log.Error("ALARM: launching is stopped for as long as this lasts", "err", why)
+		journal.Alarm(s.log, "launching is stopped for as long as this lasts", "err", why)
 	}
 }
 

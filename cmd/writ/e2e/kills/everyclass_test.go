@@ -3,7 +3,6 @@ package kills_test
 import (
 	"math/rand/v2"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/domain/host"
@@ -25,7 +24,7 @@ func TestEveryClassCanBeOrdered(t *testing.T) {
 			continue
 		}
 		if why := host.Obstacles(made.intent, seen); len(why) > 0 || !seen.Found {
-			t.Errorf("%s of a %s: make its target in target_test.go as it must be: found %t, %s", turn.about.Name, turn.on, seen.Found, strings.Join(why, "; "))
+			t.Errorf("%s of a %s: make its target in target_test.go as it must be: found %t, %s", turn.about.Name, turn.on, seen.Found, why)
 		}
 	}
 }

@@ -70,9 +70,17 @@ func (c *Console) PrintError(err error) {
 	fmt.Fprintf(SafeWriter{W: c.Err}, "writ: %s\n", notice.Plain(err.Error())) // it may quote the service or the host
 }
 
+// advised marks an error for [Advised].
+type advised struct{ error }
+
+func (e advised) Unwrap() error { return e.error }
+
+// Advised marks an error that already says what to do about a missing permission. PrintError adds no advice to it.
+func Advised(err error) error { return advised{err} }
+
 // permissionAdvice returns what to do about files of another user, such as a packaged service.
 func permissionAdvice(err error) string {
-	if !FileForbidden(err) || strings.Contains(err.Error(), "sudo") {
+	if _, has := errors.AsType[advised](err); has || !FileForbidden(err) {
 		return ""
 	}
 	return "this user has no permission: run the command with sudo, or as the owner"

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -139,11 +139,11 @@ func (f *SignatureFlags) attachTo(envelopes [][]byte) ([][]byte, error) {
 	}
 	key, err := signedop.ParseKey(string(line), format)
 	if err != nil {
-		return nil, fmt.Errorf("public key file %s: %s", f.keyPub, strings.TrimPrefix(err.Error(), "key: "))
+		return nil, fmt.Errorf("public key file %s: %s", f.keyPub, op.WithoutField(err))
 	}
 	if f.origin != "" {
 		if key, err = key.WithOrigins([]string{f.origin}); err != nil {
-			return nil, console.Usagef("--origin: %s", strings.TrimPrefix(err.Error(), "origins: "))
+			return nil, console.Usagef("--origin: %s", op.WithoutField(err))
 		}
 	}
 	sig, err := readSignature(f.attach)

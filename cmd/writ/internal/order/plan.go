@@ -18,7 +18,7 @@ func ShowPlan(w io.Writer, p op.Plan) {
 	PlanList(w, "Taken away for good:", p.TakesAway, "nothing")
 	PlanList(w, "Stopped:", p.Stops, "")
 	PlanList(w, "Remains:", p.Remains, "")
-	PlanTexts(w, "Keeps it from running:", p.Obstacles)
+	PlanTexts(w, "Keeps it from running:", p.Obstacles.Strings())
 	PlanGaps(w, p.Unknown)
 	PlanBackups(w, p)
 	digest, err := p.Digest()
@@ -89,11 +89,11 @@ func PlanBackups(w io.Writer, p op.Plan) {
 	if len(p.TakesAway) == 0 || p.Class != op.GuestDestroy && p.Class != op.RestoreOverwrite {
 		return
 	}
-	unknown := slices.ContainsFunc(p.Unknown, func(g op.PlanGap) bool { return strings.HasPrefix(g.What, "backups ") })
+	unknown := slices.ContainsFunc(p.Unknown, op.PlanGap.AboutBackups)
 	for _, i := range p.Remains {
 		switch {
 		case i.Kind != op.PlanBackup:
-		case strings.Contains(i.Note, "can't tell whose"), strings.Contains(i.Note, "not checked whose"):
+		case i.OwnerUnknown():
 			unknown = true
 		default:
 			return

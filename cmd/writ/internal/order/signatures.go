@@ -15,8 +15,8 @@ func Warnings(policy *gate.Policy, now time.Time, file *File) []string {
 		return nil
 	}
 	var doubts []string
-	if d := policy.Document().DoubtRequester(file.Terms().RequestedBy); d != "" {
-		doubts = append(doubts, d)
+	if d := policy.Document().DoubtRequester(file.Terms().RequestedBy); d != nil {
+		doubts = append(doubts, d.Error())
 	}
 	for _, s := range CheckSignatures(now, policy, file) {
 		if !*s.Counts {

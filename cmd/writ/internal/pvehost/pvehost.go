@@ -125,7 +125,7 @@ func Settings(c *config.Config) (proxmox.Config, []*FileError) {
 // host knows its contents.
 func fileError(key string, err error, remedy string) *FileError {
 	if errors.Is(err, fs.ErrPermission) {
-		remedy = "this user may not read it: run the command with sudo, or as the owner"
+		err, remedy = console.Advised(err), "this user may not read it: run the command with sudo, or as the owner"
 	}
 	return &FileError{key, err, remedy}
 }

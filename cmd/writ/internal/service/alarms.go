@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
@@ -49,7 +48,7 @@ func (h *alarmHandler) WithGroup(name string) slog.Handler {
 
 // Handle implements slog.Handler.
 func (h *alarmHandler) Handle(ctx context.Context, r slog.Record) error {
-	if alarm, ok := strings.CutPrefix(r.Message, "ALARM: "); ok {
+	if alarm, ok := journal.AlarmOf(ctx); ok {
 		add := func(a slog.Attr) bool {
 			alarm += "; " + shortenNonces(nil, a).String()
 			return true

@@ -27,6 +27,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -107,7 +108,7 @@ func TestCollectorsGetOperationsApprovalsAndAlarms(t *testing.T) {
 		t.Errorf("got %+v", started)
 	}
 
-	w.service.opts.Log.With("op_id", "4f1c").Error("ALARM: the host started a task", "stream", "op-00112233445566778899aabbccddeeff")
+	journal.Alarm(w.service.opts.Log.With("op_id", "4f1c"), "the host started a task", "stream", "op-00112233445566778899aabbccddeeff")
 	all = upTo(notice.TypeAlarm)
 	if e := all[len(all)-1]; e.Kind != notice.AlarmEvent || !strings.HasPrefix(e.Message, "the host started a task; op_id=4f1c") || strings.Contains(e.Message, "8899aabb") {
 		t.Errorf("got %+v", e)
@@ -151,7 +152,7 @@ func TestCollectorGetsEverythingInOrderAfterAnOutage(t *testing.T) {
 	w.away.Store(true)
 	for range 5 {
 		put()
-		w.service.opts.Log.Error("ALARM: a test")
+		journal.Alarm(w.service.opts.Log, "a test")
 	}
 	w.destroy("105")
 	stopTest(t, w.service)

@@ -264,7 +264,7 @@ func TestApproversSeeDetachedDiskAtOnceAndAttachedDiskWithinAMinute(t *testing.T
 		r := s.request(1)[0]
 		s.attach(r)
 		sleep(time.Minute)
-		if found := s.service.desk.Obstacles(t.Context(), r); len(found) != 1 || !strings.Contains(found[0], "qemu/100 scsi5") {
+		if found := s.service.desk.Obstacles(t.Context(), r).Strings(); len(found) != 1 || !strings.Contains(found[0], "qemu/100 scsi5") {
 			t.Errorf("attached: got %q", found)
 		}
 		s.sim.EditGuest(100, map[string]string{"scsi5": "none"})

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
 )
 
@@ -82,7 +83,7 @@ func TestNextLeaderSendsCollectorsWhatIsMissing(t *testing.T) {
 	w.conf = &first
 	w.start()
 	leader := w.service
-	leader.opts.Log.Error("ALARM: from the first leader")
+	journal.Alarm(leader.opts.Log, "from the first leader")
 	upTo(notice.TypeAlarm)
 
 	follower, err := startTest(t, &second)
@@ -91,7 +92,7 @@ func TestNextLeaderSendsCollectorsWhatIsMissing(t *testing.T) {
 	}
 	defer stopTest(t, follower)
 	w.away.Store(true)
-	leader.opts.Log.Error("ALARM: from the first leader, unsent")
+	journal.Alarm(leader.opts.Log, "from the first leader, unsent")
 	w.call(follower.GatewayURL, "PUT", "/nodes/pve1/qemu/911/config", "memory=2048")
 	for err == nil { // until both alarms are on record
 		if head, _ := follower.Store.Head(t.Context(), notice.AlarmStream); head.Revision == 1 {

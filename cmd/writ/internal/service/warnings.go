@@ -17,8 +17,8 @@ func (s *Service) requesterWarnings(ctx context.Context, envelope []byte) []stri
 	if err != nil {
 		return nil
 	}
-	if d := policy.Document().DoubtRequester(file.Terms().RequestedBy); d != "" {
-		return []string{d}
+	if d := policy.Document().DoubtRequester(file.Terms().RequestedBy); d != nil {
+		return []string{d.Error()}
 	}
 	return nil
 }

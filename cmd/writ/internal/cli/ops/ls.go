@@ -214,7 +214,7 @@ func listTable(w io.Writer, ops []ops.OpItem, inFlight bool, now time.Time) {
 // voidedWord returns what people did to an op that can't run any more, as the page and notices call it.
 func voidedWord(o *ops.OpItem) string {
 	switch {
-	case o.SetAside != "" && (o.EndedBy != "" || strings.Contains(o.Detail, "so it was kept")): // only the wording depends on it
+	case o.SetAside != "" && (o.EndedBy != "" || op.SaysKept(o.Detail)):
 		return "kept"
 	case o.EndedBy == "":
 		return "ended" // by the service

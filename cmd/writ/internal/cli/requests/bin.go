@@ -58,7 +58,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 		if g.Size > 0 {
 			size = console.HumanBytes(g.Size)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", apiclient.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g), size, console.OneLine(g.RequestedBy), console.OneLine(g.Reason))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", apiclient.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g, ": see below"), size, console.OneLine(g.RequestedBy), console.OneLine(g.Reason))
 	}
 	_ = t.Flush()
 	for i := range list.Guests {
@@ -79,8 +79,8 @@ func binText(w io.Writer, list requests.RecycledList) {
 	fmt.Fprintln(w, "To free space now: writ bin destroy GUEST")
 }
 
-// destroyed says when a guest is destroyed, and what is missing for that.
-func destroyed(g *requests.RecycledGuest) string {
+// destroyed says when a guest is destroyed, and what is missing for that. If it is held back, whereWhy points to the reason.
+func destroyed(g *requests.RecycledGuest, whereWhy string) string {
 	day := g.DestroyedAt.Format("2006-01-02 15:04")
 	switch state := bin.State(g.Wait.State); {
 	case state == bin.StateLeaving:
@@ -96,7 +96,7 @@ func destroyed(g *requests.RecycledGuest) string {
 	case g.NoBackup:
 		return day + ", if backed up"
 	case state == bin.StateDue && g.Why != "":
-		return "not yet: see below"
+		return "not yet" + whereWhy
 	case state == bin.StateDue:
 		return "as soon as possible"
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
@@ -55,9 +54,9 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 		}
 		expected.SetAside = ""
 	}
-	other := slices.DeleteFunc(host.Unmet(in, expected, seen), func(why string) bool { return slices.Contains(passing, why) })
+	other := slices.DeleteFunc(host.Unmet(in, expected, seen), func(why op.Obstacle) bool { return slices.Contains(passing, why) })
 	if len(other) > 0 {
-		return fmt.Errorf("nothing is signed: the host shows something else than the order: %s", strings.Join(other, "; "))
+		return fmt.Errorf("nothing is signed: the host shows something else than the order: %s", other)
 	}
 	plan, err := onHost.Plan(ctx, in)
 	if err != nil {
@@ -76,13 +75,13 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 	}
 	switch {
 	case v.order.SetAside != "" && (seen.InBin != "" || !v.said.SetAsideAt.IsZero()): // writ lifts its own protection
-		passing = slices.DeleteFunc(passing, op.ObstacleOn(op.FieldProtection))
+		passing = passing.Without(op.FieldProtection)
 	case v.said.GuestInBin:
 		passing = request.KeepFirst(passing, in.Target)
 	}
 	order.PlanList(w, "Backups that remain:", slices.DeleteFunc(plan.Remains, func(i op.PlanItem) bool { return i.Kind != op.PlanBackup }), "")
 	order.PlanGaps(w, plan.Unknown)
-	order.PlanTexts(w, "Would keep it from running now:", passing)
+	order.PlanTexts(w, "Would keep it from running now:", passing.Strings())
 	return nil
 }
 

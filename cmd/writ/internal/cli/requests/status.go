@@ -231,7 +231,7 @@ func (s *status) binText(w io.Writer) {
 		case bin.StateStranded:
 			fate = "is stuck"
 		default:
-			fate = "is destroyed " + strings.TrimSuffix(destroyed(g), ": see below")
+			fate = "is destroyed " + destroyed(g, "")
 		}
 		printRow(w, shortTarget(g.Target, g.Name)+" "+fate)
 	}

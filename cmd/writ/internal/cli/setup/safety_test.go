@@ -61,7 +61,7 @@ func (s site) mayWipe(want bool) {
 		s.t.Errorf("doctor: %v\n%s", err, said)
 	}
 	plan, err := host.Plan(s.t.Context(), op.Intent{Class: op.StorageWipe, Target: op.Target{Node: "pve1", Pool: &op.Pool{Kind: op.ZFS, Name: "tank"}}})
-	if err != nil || strings.Contains(strings.Join(plan.Obstacles, "\n"), command) == want {
+	if err != nil || strings.Contains(plan.Obstacles.String(), command) == want {
 		s.t.Errorf("the plan has the obstacles %q, %v", plan.Obstacles, err)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox"
@@ -19,11 +18,6 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 )
-
-// field and why split an error that begins with the name of a field.
-func field(err error) string { name, _, _ := strings.Cut(err.Error(), ": "); return name }
-
-func why(err error) string { _, text, _ := strings.Cut(err.Error(), ": "); return text }
 
 // policyOfHost returns the policy of the configuration, or nil if this user can't read it.
 func policyOfHost(f pvehost.Flags) *gate.Policy {
@@ -51,7 +45,8 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 		}
 	}
 	if err := d.Intent().Check(); err != nil {
-		return nil, a.explainMalformed(f, &signedop.MalformedError{Field: field(err), Why: why(err)})
+		field, cause := op.FieldOf(err)
+		return nil, a.explainMalformed(f, &signedop.MalformedError{Field: field, Why: cause.Error()})
 	}
 	seen, err := request.ReadTarget(ctx, pve, d.Intent())
 	var cannot *request.RefusedError
@@ -74,12 +69,12 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 		a.showBackups(ctx, pve, d.Intent())
 		order.PlanGaps(console.SafeWriter{W: a.Err}, append(pve.Signer.Hidden(), proxmox.NotSeen(pve.Cluster, seen.NotSeen, seen.Unread)...))
 	}
-	return withBinAdvice(host.Unmet(d.Intent(), *d, seen), d.Intent(), seen), err
+	return withBinAdvice(host.Unmet(d.Intent(), *d, seen), d.Intent(), seen).Strings(), err
 }
 
 // withBinAdvice replaces the advice to remove a protection that belongs to the recycle bin.
-func withBinAdvice(obstacles []string, in op.Intent, seen op.Observed) []string {
-	i := slices.IndexFunc(obstacles, op.ObstacleOn(op.FieldProtection))
+func withBinAdvice(obstacles op.Obstacles, in op.Intent, seen op.Observed) op.Obstacles {
+	i := obstacles.Index(op.FieldProtection)
 	if i < 0 || seen.InBin == "" || in.Target.Guest == nil {
 		return obstacles
 	}
@@ -88,7 +83,7 @@ func withBinAdvice(obstacles []string, in op.Intent, seen op.Observed) []string 
 	if in.Class == op.GuestDestroy {
 		advice = "keep it (writ keep " + guest + "), or have it destroyed now (writ bin destroy " + guest + ")"
 	}
-	obstacles[i] = op.Obstacle(op.FieldProtection, "the guest is in the recycle bin: %s", advice)
+	obstacles[i] = op.Obstaclef(op.FieldProtection, "the guest is in the recycle bin: %s", advice)
 	return obstacles
 }
 

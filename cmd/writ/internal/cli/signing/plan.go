@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -85,7 +84,7 @@ func (a *app) plan(ctx context.Context, from pvehost.Flags, in op.Intent) error 
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(p.Obstacles, op.ObstacleOn(op.FieldProtection)) {
+	if p.Obstacles.Has(op.FieldProtection) {
 		seen, err := request.ReadTarget(ctx, host, in)
 		if err != nil {
 			return err
@@ -129,7 +128,7 @@ func (a *app) showBackups(ctx context.Context, host *proxmox.Host, in op.Intent)
 	order.PlanList(w, "Deleted:", slices.DeleteFunc(slices.Clone(p.TakesAway), other), "")
 	order.PlanList(w, "Backups that remain:", slices.DeleteFunc(slices.Clone(p.Remains), other), "")
 	for _, g := range p.Unknown {
-		if strings.HasPrefix(g.What, "backups ") {
+		if g.AboutBackups() {
 			fmt.Fprintf(w, "\n  Could not read %s: %s\n", g.What, g.Why)
 		}
 	}

@@ -1,0 +1,20 @@
+package journal
+
+import (
+	"context"
+	"log/slog"
+)
+
+type alarmKey struct{}
+
+// Alarm logs an error for which people are woken. The service also records it in the ledger: its log handler recognises
+// alarms with [AlarmOf]. People's alerting rules match the line, so don't reword a released text.
+func Alarm(log *slog.Logger, text string, args ...any) {
+	log.ErrorContext(context.WithValue(context.Background(), alarmKey{}, text), "ALARM: "+text, args...)
+}
+
+// AlarmOf returns the text of the alarm that a log handler is called for; false if the record is no alarm.
+func AlarmOf(ctx context.Context) (text string, ok bool) {
+	text, ok = ctx.Value(alarmKey{}).(string)
+	return text, ok
+}
