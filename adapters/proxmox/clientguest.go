@@ -72,15 +72,15 @@ func (h *Host) ArchiveStorages(ctx context.Context, node, archive string) (all, 
 	return all, lacking, err
 }
 
-// idleTasks are tasks of a guest that don't start it. Restores aren't included: they may start the guest, and they
+// nonStartingTasks are tasks of a guest that don't start it. Restores aren't included: they may start the guest, and they
 // restore data.
-var idleTasks = []string{"qmcreate", "qmclone", "qmconfig", "qmmove", "resize", "vzclone", "vzcreate", "move_volume"}
+var nonStartingTasks = []string{"qmcreate", "qmclone", "qmconfig", "qmmove", "resize", "vzclone", "vzcreate", "move_volume"}
 
 // NeverStarted reports whether a guest that a task made has never run since and got no disk from another guest. It
 // returns false if it can't tell, for example because the node's task list doesn't go back far enough.
 func (h *Host) NeverStarted(ctx context.Context, seen op.Observed, madeBy string) (bool, error) {
 	made, err := api.ParseUPID(madeBy)
-	if err != nil || made.Node != seen.Node || !slices.Contains(idleTasks, made.Type) || seen.Status != "stopped" ||
+	if err != nil || made.Node != seen.Node || !slices.Contains(nonStartingTasks, made.Type) || seen.Status != "stopped" ||
 		seen.Volume == nil || seen.Volume.CTime != 0 && seen.Volume.CTime < int64(made.Start) {
 		return false, err
 	}
@@ -90,7 +90,7 @@ func (h *Host) NeverStarted(ctx context.Context, seen op.Observed, madeBy string
 			return
 		}
 		// A disk that another guest hands over has the id "107-scsi1>114-unused0".
-		if u.ID == id && !slices.Contains(idleTasks, u.Type) || strings.Contains(u.ID, ">"+id+"-") {
+		if u.ID == id && !slices.Contains(nonStartingTasks, u.Type) || strings.Contains(u.ID, ">"+id+"-") {
 			never = false
 		}
 	})

@@ -12,10 +12,10 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Facts implements engine.Host.
+// Facts implements host.Host.
 func (h *Host) Facts(ctx context.Context, target op.Target) (op.Facts, error) {
 	if target.Guest == nil {
-		f, err := h.notGuestFacts(ctx, target)
+		f, err := h.nonGuestFacts(ctx, target)
 		if err != nil {
 			return op.Facts{}, fmt.Errorf("read %s: %w", target, err)
 		}
@@ -49,13 +49,13 @@ func (h *Host) Facts(ctx context.Context, target op.Target) (op.Facts, error) {
 // error, as only rules by storage need this.
 func (h *Host) storageFacts(ctx context.Context, g op.Guest, c inventory.GuestConfig, f *op.Facts) error {
 	f.Storages = c.Storages
-	all, doubts, err := h.OwnVolumes(ctx, g, c)
+	all, unknownOwners, err := h.OwnVolumes(ctx, g, c)
 	if err == nil && len(all) > 0 {
-		f.Storages, err = h.groundOf(ctx, c.Seen.Node, all)
+		f.Storages, err = h.storageNames(ctx, c.Seen.Node, all)
 	}
-	for _, volid := range slices.Sorted(maps.Keys(doubts)) {
-		if err == nil && inventory.IsPrivilegeError(doubts[volid]) {
-			err = doubts[volid]
+	for _, volid := range slices.Sorted(maps.Keys(unknownOwners)) {
+		if err == nil && inventory.IsPrivilegeError(unknownOwners[volid]) {
+			err = unknownOwners[volid]
 		}
 	}
 	if inventory.IsPrivilegeError(err) {
@@ -64,8 +64,8 @@ func (h *Host) storageFacts(ctx context.Context, g op.Guest, c inventory.GuestCo
 	return err
 }
 
-// groundOf returns the volumes' storages under all their names.
-func (h *Host) groundOf(ctx context.Context, node string, volids []string) ([]string, error) {
+// storageNames returns the volumes' storages under all their names.
+func (h *Host) storageNames(ctx context.Context, node string, volids []string) ([]string, error) {
 	m, err := inventory.ReadStorages(ctx, h.Cluster)
 	if err != nil {
 		return nil, err
@@ -82,9 +82,9 @@ func (h *Host) groundOf(ctx context.Context, node string, volids []string) ([]st
 	return slices.Compact(all), nil
 }
 
-// notGuestFacts returns the node of a target that isn't a guest, and the storage names that can grant it. They come
+// nonGuestFacts returns the node of a target that isn't a guest, and the storage names that can grant it. They come
 // from the target's name and the cluster's configuration, which a guest's administrator can't change.
-func (h *Host) notGuestFacts(ctx context.Context, t op.Target) (op.Facts, error) {
+func (h *Host) nonGuestFacts(ctx context.Context, t op.Target) (op.Facts, error) {
 	state, err := h.State(ctx, h.Front)
 	if err != nil {
 		return op.Facts{}, err

@@ -49,11 +49,11 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup,
 			doubts = append(doubts, api.Clip(b.VolID)+" can't be read: "+api.Clip(err.Error()))
 			continue
 		}
-		if !isOf(seen, archive) {
+		if !isBackupOf(seen, archive) {
 			continue
 		}
 		found := &op.BackupSeen{
-			ID: b.VolID, Began: began(b), Verified: b.Verification.State == "ok", Protected: q.Protect && bool(b.Protected),
+			ID: b.VolID, Began: startTimeOf(b), Verified: b.Verification.State == "ok", Protected: q.Protect && bool(b.Protected),
 			Volumes: restorable(config, archive),
 		}
 		var fault string
@@ -83,10 +83,10 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup,
 func candidates(all []inventory.ListedBackup, q host.BackupQuery) []inventory.ListedBackup {
 	var first, rest []inventory.ListedBackup
 	for _, b := range slices.SortedFunc(slices.Values(all), func(a, b inventory.ListedBackup) int {
-		return cmp.Or(cmp.Compare(began(b), began(a)), strings.Compare(a.VolID, b.VolID))
+		return cmp.Or(cmp.Compare(startTimeOf(b), startTimeOf(a)), strings.Compare(a.VolID, b.VolID))
 	}) {
 		switch {
-		case !time.Unix(began(b), 0).After(q.Since):
+		case !time.Unix(startTimeOf(b), 0).After(q.Since):
 		case q.Protect && bool(b.Protected):
 			first = append(first, b)
 		default:
@@ -122,16 +122,16 @@ func noRoomToProtect(b inventory.ListedBackup, all []inventory.ListedBackup, sto
 		"Remove the protection of one, or raise the storage's max-protected-backups", name, limit, protected)
 }
 
-func began(b inventory.ListedBackup) int64 {
+func startTimeOf(b inventory.ListedBackup) int64 {
 	if b.CTime == nil {
 		return 0
 	}
 	return int64(*b.CTime)
 }
 
-// isOf reports whether a backup was made of this very guest while it was in the recycle bin. Only guests in the recycle bin
+// isBackupOf reports whether a backup was made of this very guest while it was in the recycle bin. Only guests in the recycle bin
 // are protected, so a wrong clock can't make an older backup count.
-func isOf(guest op.Observed, a inventory.Archive) bool {
+func isBackupOf(guest op.Observed, a inventory.Archive) bool {
 	return a.Guest.Protection && op.CompareGuests(guest.Identity(), a.Guest.Identity()).BackupBeforeDestroy()
 }
 

@@ -93,16 +93,13 @@ func (h *Host) ForeignAttempts(ctx context.Context, known func(credential string
 // Mode returns which credentials destructive requests use.
 func (h *Host) Mode() access.TokenMode { return h.service.Mode() }
 
-// Plan returns what an op would do at present; see Planner.
-func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
-	p := Planner{Cluster: h.Cluster, Unable: h.Unable, Observe: func(ctx context.Context, a host.Attempt) (op.Observed, error) {
-		x := h.Executors()[a.Intent.Class]
-		if x == nil {
-			return op.Observed{}, fmt.Errorf("%w: class %s is not carried out here", host.ErrNoExecutor, a.Intent.Class)
-		}
-		return x.Observe(ctx, a)
-	}}
-	return p.Plan(ctx, in)
+// observe reads a target as the class's executor does.
+func (h *Host) observe(ctx context.Context, in op.Intent) (op.Observed, error) {
+	x := h.Executors()[in.Class]
+	if x == nil {
+		return op.Observed{}, fmt.Errorf("%w: class %s is not carried out here", host.ErrNoExecutor, in.Class)
+	}
+	return x.Observe(ctx, host.Attempt{Intent: in})
 }
 
 // Unable returns the obstacles that come from how this service is set up. They only inform people: the op fails without

@@ -63,8 +63,8 @@ func (h *Host) foundNothing(ctx context.Context, storage string, log []string) b
 	return err == nil && slices.ContainsFunc(all, func(s inventory.Storage) bool { return s.Name == storage && s.Type == "lvmthin" })
 }
 
-// nodesApart is how many seconds the clocks of two nodes may differ.
-const nodesApart = 60
+// maxNodeClockSkew is how many seconds the clocks of two nodes may differ.
+const maxNodeClockSkew = 60
 
 // abortedCopy reports whether a deletion was the clean-up of a virtual machine's migration, which runs pvesm free as root on
 // its target (qemu-server QemuMigrate.pm#cleanup_remotedisks). The migration may still be running.
@@ -84,7 +84,7 @@ func (h *Host) abortedCopy(ctx context.Context, deletion api.UPID, vmid, volid s
 		rows, _ := h.ListTasks(ctx, node, url.Values{"typefilter": {"qmigrate"}, "vmid": {vmid}, "source": {"all"}})
 		for _, row := range rows {
 			u, err := api.ParseUPID(row.UPID)
-			if err != nil || u.StartTime().Unix() > at+nodesApart || row.End != nil && int64(*row.End) < at-nodesApart {
+			if err != nil || u.StartTime().Unix() > at+maxNodeClockSkew || row.End != nil && int64(*row.End) < at-maxNodeClockSkew {
 				continue
 			}
 			lines, _ := h.TaskLog(ctx, row.UPID)

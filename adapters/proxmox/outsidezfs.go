@@ -78,7 +78,7 @@ func (h *Host) wasNoDataset(ctx context.Context, deletion api.UPID, volid string
 			return false
 		}
 		age := deletion.StartTime().Sub(list.at)
-		listed = listed || known && age > nodesApart*time.Second && age < maxZFSListAge
+		listed = listed || known && age > maxNodeClockSkew*time.Second && age < maxZFSListAge
 	}
 	if !listed || h.WouldList(ctx, deletion.Node, storage, name) != nil {
 		return false

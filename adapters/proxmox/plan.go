@@ -14,23 +14,13 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Planner finds out what an op would do.
-type Planner struct {
-	Cluster *inventory.Cluster
-	// Observe reads a target as the class's executor does.
-	Observe func(ctx context.Context, a host.Attempt) (op.Observed, error)
-	// Unable returns the obstacles that come from how this service is set up.
-	Unable func(ctx context.Context, in op.Intent) op.Obstacles
-}
-
 // Plan finds out what an op would do now. It changes nothing. The cluster may change before the op runs: only the
 // plan's digest in a signed document stops the op then. The node of a guest may be left out. A missing target is an
 // obstacle, not an error.
 //
 // The plan lists as unknown what couldn't be read, and which privilege is missing. An error means that the target
 // itself couldn't be read.
-func (x Planner) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
-	h := x.Cluster
+func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	p := op.Plan{Class: in.Class, Target: in.Target.Clone()}
 	if in.Target.Guest != nil && in.Target.Node == "" {
 		found, ok, err := h.FindGuest(ctx, in.Target.Guest.VMID)
@@ -40,7 +30,7 @@ func (x Planner) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 		if !ok || found.Guest.Type != in.Target.Guest.Type {
 			p.Obstacles = op.Obstacles{op.Obstaclef("target", "no %s guest %d is listed, or token %s does not see it (VM.Audit on /vms/%d)",
 				in.Target.Guest.Type, in.Target.Guest.VMID, h.TokenID, in.Target.Guest.VMID)}
-			p.Unknown = []op.PlanGap{nothingThere}
+			p.Unknown = []op.PlanGap{noTargetGap}
 			return p, nil
 		}
 		in.Target.Node = found.Node
@@ -48,7 +38,7 @@ func (x Planner) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	if err := in.Check(); err != nil {
 		return op.Plan{}, fmt.Errorf("plan: %w", err)
 	}
-	seen, err := x.Observe(ctx, host.Attempt{Intent: in})
+	seen, err := h.observe(ctx, in)
 	unsettled, half := errors.AsType[*inventory.UnsettledError](err)
 	if half {
 		seen = unsettled.Seen
@@ -60,44 +50,44 @@ func (x Planner) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	if half {
 		p.Obstacles = append(p.Obstacles, op.Obstacle{Text: unsettled.Error()})
 	}
-	p.Obstacles = append(p.Obstacles, x.Unable(ctx, in)...)
+	p.Obstacles = append(p.Obstacles, h.Unable(ctx, in)...)
 	if lacks := h.LacksIdentity(ctx, in, seen); lacks != "" {
 		p.Obstacles = append(p.Obstacles, op.Obstaclef("identity", "%s", lacks))
 	}
 	if !seen.Found {
-		p.Unknown = []op.PlanGap{nothingThere}
+		p.Unknown = []op.PlanGap{noTargetGap}
 		return p, nil
 	}
 	p.Target.Node, p.Name = seen.Node, seen.Name
-	l := &planner{host: h, in: in, seen: seen, plan: &p}
+	l := &planner{host: h.Cluster, in: in, seen: seen, plan: &p}
 	if half {
 		l.unsettled = unsettled.Err
 	}
 	if in.Class == op.HostCall {
 		l.hostCall(ctx)
 	} else {
-		l.losses(ctx)
-		l.stops()
-		l.remains(ctx)
+		l.readLosses(ctx)
+		l.noteStop()
+		l.readRemaining(ctx)
 	}
 	if in.About().Expects == class.SnapshotThere && seen.Snapshot == nil {
-		p.Unknown = append(p.Unknown, nothingThere)
+		p.Unknown = append(p.Unknown, noTargetGap)
 	}
 	p.Unknown = append(p.Unknown, h.Signer.Hidden()...)
 	p.Sort()
 	return p, nil
 }
 
-// nothingThere keeps plans for missing or hidden targets from having a digest. Otherwise they would seem to take
+// noTargetGap keeps plans for missing or hidden targets from having a digest. Otherwise they would seem to take
 // nothing away.
-var nothingThere = op.PlanGap{What: "what would be taken away", Why: "there is nothing that the op could act on: see what keeps it from running", TakenAway: true}
+var noTargetGap = op.PlanGap{What: "what would be taken away", Why: "there is nothing that the op could act on: see what keeps it from running", TakenAway: true}
 
 // planDigest returns the digest of what an op would take away from an observed target. It doesn't read the rest of the
 // plan.
 func planDigest(ctx context.Context, h *inventory.Cluster, in op.Intent, seen op.Observed) (string, error) {
 	p := op.Plan{Class: in.Class, Target: in.Target.Clone()}
 	x := &planner{host: h, in: in, seen: seen, plan: &p}
-	x.losses(ctx)
+	x.readLosses(ctx)
 	d, err := p.Digest()
 	if err != nil {
 		return "", fmt.Errorf("read what %s of %s would take away: %w", in.Class, in.Target, err)
@@ -123,12 +113,12 @@ type planner struct {
 	found  []*backup         // that remain
 }
 
-func (x *planner) takes(i op.PlanItem)  { x.plan.TakesAway = append(x.plan.TakesAway, i) }
-func (x *planner) leaves(i op.PlanItem) { x.plan.Remains = append(x.plan.Remains, i) }
+func (x *planner) addLoss(i op.PlanItem)      { x.plan.TakesAway = append(x.plan.TakesAway, i) }
+func (x *planner) addRemaining(i op.PlanItem) { x.plan.Remains = append(x.plan.Remains, i) }
 
-// unread notes what could not be read. Lost is for what is taken away.
-func (x *planner) unread(what string, err error) { x.gap(what, err.Error(), false) }
-func (x *planner) lost(what string, err error)   { x.gap(what, err.Error(), true) }
+// unread notes what could not be read. unreadLoss does the same for what is taken away.
+func (x *planner) unread(what string, err error)     { x.addGap(what, err.Error(), false) }
+func (x *planner) unreadLoss(what string, err error) { x.addGap(what, err.Error(), true) }
 
 func (x *planner) vmid() int         { return x.in.Target.Guest.VMID }
 func (x *planner) guestName() string { return string(x.seen.Type) + "/" + api.FormatVMID(x.vmid()) }
@@ -136,38 +126,38 @@ func (x *planner) purges() bool      { return isSet(x.in.Params.Purge) }
 
 func isSet(b *bool) bool { return b != nil && *b }
 
-func (x *planner) gap(what, why string, takenAway bool) {
+func (x *planner) addGap(what, why string, takenAway bool) {
 	g := op.PlanGap{What: what, Why: api.ClipTo(why, api.MaxReason), TakenAway: takenAway}
 	if !slices.Contains(x.plan.Unknown, g) {
 		x.plan.Unknown = append(x.plan.Unknown, g)
 	}
 }
 
-// losses reads what is taken away, which is what the digest covers.
-func (x *planner) losses(ctx context.Context) {
+// readLosses reads what is taken away, which is what the digest covers.
+func (x *planner) readLosses(ctx context.Context) {
 	switch x.in.About().Takes {
 	case class.TakesGuest:
-		x.guestItself(ctx)
+		x.loseGuest(ctx)
 		x.access(ctx)
 		if x.purges() {
-			x.services(ctx, x.takes, x.lost)
+			x.services(ctx, x.addLoss, x.unreadLoss)
 		}
 	case class.TakesGuestsStead:
-		x.guestItself(ctx)
+		x.loseGuest(ctx)
 	case class.TakesSince:
-		x.rolledBack(ctx)
+		x.loseChanges(ctx)
 	case class.TakesSnapshot:
-		x.snapshotItself(ctx)
+		x.loseSnapshot(ctx)
 	case class.TakesVolume:
-		x.volumeItself()
+		x.loseVolume()
 	case class.TakesPool, class.TakesContent:
-		x.poolItself(ctx)
+		x.losePool(ctx)
 	case class.TakesNothing:
 	}
 }
 
-// stops notes whether the op would stop a running guest. If the class requires a stopped guest, only force does.
-func (x *planner) stops() {
+// noteStop notes whether the op would stop a running guest. If the class requires a stopped guest, only force does.
+func (x *planner) noteStop() {
 	about := x.in.About()
 	if x.seen.Status != "running" || about.Stops == "" || about.Requires(class.Stopped) && !isSet(x.in.Params.Force) {
 		return
@@ -179,21 +169,21 @@ func (x *planner) stops() {
 	x.plan.Stops = append(x.plan.Stops, op.PlanItem{Kind: op.PlanGuest, Name: x.guestName(), Note: note})
 }
 
-// remains reads what the op leaves, which the digest doesn't cover.
-func (x *planner) remains(ctx context.Context) {
+// readRemaining reads what the op leaves, which the digest doesn't cover.
+func (x *planner) readRemaining(ctx context.Context) {
 	switch x.in.About().Takes {
 	case class.TakesGuest:
 		if !x.purges() {
-			x.services(ctx, x.leavesService, x.unread)
+			x.services(ctx, x.addRemainingService, x.unread)
 		}
 	case class.TakesGuestsStead:
-		x.services(ctx, x.passesOn, x.unread)
-		x.memberships(ctx, x.passesOn, x.unread)
+		x.services(ctx, x.addInherited, x.unread)
+		x.memberships(ctx, x.addInherited, x.unread)
 	case class.TakesVolume:
 		if v := x.seen.Volume; v.VMID != 0 {
 			x.backups(ctx, v.VMID, v.ID)
 		}
-		x.tellBackups(ctx)
+		x.describeBackups(ctx)
 		return
 	case class.TakesPool, class.TakesContent:
 		return
@@ -204,18 +194,18 @@ func (x *planner) remains(ctx context.Context) {
 		x.otherSnapshots(ctx)
 	}
 	for volid, where := range x.others {
-		x.leaves(op.PlanItem{Kind: op.PlanVolume, Name: volid, Note: where})
+		x.addRemaining(op.PlanItem{Kind: op.PlanVolume, Name: volid, Note: where})
 	}
 	for _, volid := range x.seen.Clones {
-		x.leaves(op.PlanItem{Kind: op.PlanClone, Name: volid, Note: "stands on a volume of the guest"})
+		x.addRemaining(op.PlanItem{Kind: op.PlanClone, Name: volid, Note: "stands on a volume of the guest"})
 	}
-	x.sharers(ctx)
+	x.findSharers(ctx)
 	x.backups(ctx, x.vmid(), "")
-	x.tellBackups(ctx)
+	x.describeBackups(ctx)
 }
 
-// sharers finds other guests that refer to the guest's volumes.
-func (x *planner) sharers(ctx context.Context) {
+// findSharers finds other guests that refer to the guest's volumes.
+func (x *planner) findSharers(ctx context.Context) {
 	x.notSeen(x.seen.NotSeen, x.seen.Unread)
 	if x.unsettled != nil {
 		x.unread("other guests that refer to its disks", x.unsettled)

@@ -38,16 +38,16 @@ type backup struct {
 
 var errHidden = errors.New("its content is hidden")
 
-// tellBackups lists the backups, newest first, and checks whose they are until one is the guest's.
-func (x *planner) tellBackups(ctx context.Context) {
+// describeBackups lists the backups, newest first, and checks whose they are until one is the guest's.
+func (x *planner) describeBackups(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, archivesTime)
 	defer cancel()
-	guest, subject := x.seen, x.backupInQuestion()
+	guest, subject := x.seen, x.targetBackup()
 	switch {
 	case subject == nil:
 	case x.in.Class == op.BackupDelete:
 		x.readArchives(ctx, []*backup{subject})
-		addNote(&x.plan.TakesAway[0], x.whoseNow(ctx, subject))
+		addNote(&x.plan.TakesAway[0], x.compareWithGuest(ctx, subject))
 		guest = subject.archive.Guest
 	default:
 		x.readArchives(ctx, []*backup{subject})
@@ -59,12 +59,12 @@ func (x *planner) tellBackups(ctx context.Context) {
 			}
 			addNote(&subject.PlanItem, "makes "+strings.Join(disks, ", "))
 		}
-		x.tell(subject, guest)
+		x.describeBackup(subject, guest)
 		if a := subject.archive; a.Guest.Type == op.LXC && len(a.Omits) > 0 {
 			// pve-container API2/LXC.pm#create_vm makes new volumes for all of them.
 			addNote(&subject.PlanItem, "comes back EMPTY: "+strings.Join(a.Omits, ", "))
 		}
-		x.leaves(subject.PlanItem)
+		x.addRemaining(subject.PlanItem)
 	}
 	rest := slices.DeleteFunc(x.found, func(b *backup) bool { return b == subject })
 	slices.SortFunc(rest, func(a, b *backup) int { return cmp.Or(cmp.Compare(b.Time, a.Time), strings.Compare(a.Name, b.Name)) })
@@ -74,16 +74,16 @@ func (x *planner) tellBackups(ctx context.Context) {
 			x.readArchives(ctx, rest[i:min(len(rest), i+archivesInARow)])
 		}
 		if b.read {
-			known = x.tell(b, guest) || known
+			known = x.describeBackup(b, guest) || known
 		} else {
 			addNote(&b.PlanItem, op.NoteOwnerUnchecked+", as newer ones were")
 		}
-		x.leaves(b.PlanItem)
+		x.addRemaining(b.PlanItem)
 	}
 }
 
-// backupInQuestion returns the backup that is restored or deleted; nil if there is none.
-func (x *planner) backupInQuestion() *backup {
+// targetBackup returns the backup that is restored or deleted; nil if there is none.
+func (x *planner) targetBackup() *backup {
 	v := x.seen.Archive
 	if x.in.Class == op.BackupDelete {
 		v = x.seen.Volume
@@ -128,15 +128,15 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 	wg.Wait()
 }
 
-// tell notes whose backup it is and what it lacks. It reports whether it is the guest's.
-func (x *planner) tell(b *backup, guest op.Observed) bool {
+// describeBackup notes whose backup it is and what it lacks. It reports whether it is the guest's.
+func (x *planner) describeBackup(b *backup, guest op.Observed) bool {
 	if b.err != nil {
 		addNote(&b.PlanItem, op.NoteOwnerUnknown+": "+api.Clip(b.err.Error()))
 		return false
 	}
 	a := b.archive
 	if guest.Type == "" { // the op is about a volume
-		addNote(&b.PlanItem, "of "+nameOf(a.Guest))
+		addNote(&b.PlanItem, "of "+describeGuest(a.Guest))
 		if x.in.Class == op.VolumeDelete {
 			addNote(&b.PlanItem, holdsVolume(a, x.in.Target.Volume))
 		}
@@ -154,9 +154,9 @@ func (x *planner) tell(b *backup, guest op.Observed) bool {
 		lacks = append(lacks, x.drivesNotIn(a)...)
 	case op.OtherGuest:
 		b.Kind = op.PlanOtherBackup
-		addNote(&b.PlanItem, "of another guest, "+nameOf(a.Guest))
+		addNote(&b.PlanItem, "of another guest, "+describeGuest(a.Guest))
 	case op.Undecided:
-		addNote(&b.PlanItem, fmt.Sprintf("%s: of %s (%s)", op.NoteOwnerUnknown, nameOf(a.Guest), marks))
+		addNote(&b.PlanItem, fmt.Sprintf("%s: of %s (%s)", op.NoteOwnerUnknown, describeGuest(a.Guest), marks))
 		lacks = append(lacks, x.drivesNotIn(a)...)
 	}
 	if len(lacks) > 0 {
@@ -166,12 +166,12 @@ func (x *planner) tell(b *backup, guest op.Observed) bool {
 	return verdict == op.SameGuest
 }
 
-// whoseNow compares a backup with the guest that has its VMID now.
-func (x *planner) whoseNow(ctx context.Context, b *backup) string {
+// compareWithGuest compares a backup with the guest that has its VMID now.
+func (x *planner) compareWithGuest(ctx context.Context, b *backup) string {
 	if b.err != nil {
 		return op.NoteOwnerUnknown + ": " + api.Clip(b.err.Error())
 	}
-	of := "of " + nameOf(b.archive.Guest)
+	of := "of " + describeGuest(b.archive.Guest)
 	vmid := x.seen.Volume.VMID
 	if vmid == 0 {
 		return of
@@ -191,7 +191,7 @@ func (x *planner) whoseNow(ctx context.Context, b *backup) string {
 	case op.SameGuest:
 		return fmt.Sprintf("%s, which is guest %d now (%s)", of, vmid, marks)
 	case op.OtherGuest:
-		return fmt.Sprintf("%s, and guest %d is another one now: %s", of, vmid, nameOf(now.Seen))
+		return fmt.Sprintf("%s, and guest %d is another one now: %s", of, vmid, describeGuest(now.Seen))
 	case op.Undecided:
 		of += fmt.Sprintf("; can't tell whether that is guest %d now (%s)", vmid, marks)
 	}
@@ -227,7 +227,7 @@ func holdsVolume(a inventory.Archive, volid string) string {
 	return "holds no volume of this name"
 }
 
-func nameOf(g op.Observed) string {
+func describeGuest(g op.Observed) string {
 	kind := map[op.GuestType]string{op.QEMU: "virtual machine", op.LXC: "container"}[g.Type]
 	if g.Name == "" {
 		return "a " + kind + " without a name"

@@ -67,18 +67,18 @@ func sectionOf(c inventory.GuestConfig) section {
 
 var errChanged = errors.New("the guest's configuration was changed while it was being read, ask again")
 
-// guestItself takes away a guest's configuration, volumes and snapshots. A destroy removes the guest's own volumes
+// loseGuest takes away a guest's configuration, volumes and snapshots. A destroy removes the guest's own volumes
 // in its configuration, before and after pending changes, and the memory of snapshots (qemu-server
 // QemuServer.pm#destroy_vm, pve-container LXC.pm#destroy_lxc_container).
-func (x *planner) guestItself(ctx context.Context) {
+func (x *planner) loseGuest(ctx context.Context) {
 	with := "with notes, tags and firewall rules"
 	if x.in.About().Takes == class.TakesGuestsStead {
 		with = "with notes and tags; firewall rules stay, and apply to what is restored, unless the backup has its own"
 	}
-	x.takes(op.PlanItem{Kind: op.PlanConfig, Name: x.guestName(), Note: with})
+	x.addLoss(op.PlanItem{Kind: op.PlanConfig, Name: x.guestName(), Note: with})
 	next, err := x.section(ctx, "")
 	if err != nil {
-		x.lost("the guest's volumes", err)
+		x.unreadLoss("the guest's volumes", err)
 		return
 	}
 	owned := map[string]string{} // volume -> where
@@ -87,7 +87,7 @@ func (x *planner) guestItself(ctx context.Context) {
 	add := func(s section, volids []string, what string) {
 		for _, volid := range volids {
 			if err := s.doubts[volid]; err != nil && x.seen.WhyStays(volid) == "" {
-				x.lost("whose "+volid+" is", err)
+				x.unreadLoss("whose "+volid+" is", err)
 			}
 			where := strings.TrimSpace(what + " " + strings.Join(s.where[volid], ", "))
 			if s.unsaved[volid] {
@@ -118,15 +118,15 @@ func (x *planner) guestItself(ctx context.Context) {
 	now, err := x.section(api.ReadAgain(ctx), "?current=1")
 	switch {
 	case err != nil:
-		x.lost("the guest's volumes", err)
+		x.unreadLoss("the guest's volumes", err)
 	case now.digest != x.seen.Digest || next.digest != x.seen.Digest:
-		x.lost("the guest's volumes", errChanged)
+		x.unreadLoss("the guest's volumes", errChanged)
 	}
 	add(now, now.volumes, "until a restart:")
 	for _, volid := range x.seen.Stray {
 		owned[volid] = "has the guest's number, and no configuration names it: it may be an earlier guest's"
 	}
-	x.takeVolumes(ctx, owned, sizes)
+	x.loseVolumes(ctx, owned, sizes)
 	x.noteOthers(next, owned)
 }
 
@@ -134,14 +134,14 @@ func (x *planner) guestItself(ctx context.Context) {
 func (x *planner) addSnapshots(ctx context.Context, show func(name string, s section)) {
 	rows, _, err := x.host.Snapshots(ctx, x.seen.Node, *x.in.Target.Guest)
 	if err != nil {
-		x.lost("the guest's snapshots", err)
+		x.unreadLoss("the guest's snapshots", err)
 		return
 	}
 	for _, row := range rows {
-		x.takes(snapshotItem(row))
+		x.addLoss(snapshotItem(row))
 		s, err := x.section(ctx, "?snapshot="+url.QueryEscape(row.Name))
 		if err != nil {
-			x.lost("volumes of snapshot "+api.Clip(row.Name), err)
+			x.unreadLoss("volumes of snapshot "+api.Clip(row.Name), err)
 			continue
 		}
 		show(row.Name, s)
@@ -159,14 +159,14 @@ func snapshotItem(row inventory.Snapshot) op.PlanItem {
 	return i
 }
 
-// takeVolumes takes away volumes. Their sizes come from the configuration, which needs no further privileges, or else
+// loseVolumes takes away volumes. Their sizes come from the configuration, which needs no further privileges, or else
 // from the storage. A missing volume has no size, so it changes the plan's digest.
-func (x *planner) takeVolumes(ctx context.Context, owned map[string]string, sizes map[string]int64) {
+func (x *planner) loseVolumes(ctx context.Context, owned map[string]string, sizes map[string]int64) {
 	for _, volid := range slices.Sorted(maps.Keys(owned)) {
 		item := op.PlanItem{Kind: op.PlanVolume, Name: volid, Note: owned[volid]}
 		if why := x.seen.WhyStays(volid); why != "" {
 			item.Note += "; left behind: " + why
-			x.leaves(item)
+			x.addRemaining(item)
 			continue
 		}
 		x.disks = append(x.disks, volid)
@@ -180,7 +180,7 @@ func (x *planner) takeVolumes(ctx context.Context, owned map[string]string, size
 		} else {
 			x.sizeOnStorage(ctx, &item)
 		}
-		x.takes(item)
+		x.addLoss(item)
 	}
 }
 
@@ -188,7 +188,7 @@ func (x *planner) sizeOnStorage(ctx context.Context, item *op.PlanItem) {
 	v, _, err := x.host.ReadVolume(ctx, x.seen.Node, item.Name)
 	switch {
 	case err != nil:
-		x.lost("size of "+item.Name, err)
+		x.unreadLoss("size of "+item.Name, err)
 	case v == nil:
 		item.Note += "; its storage does not list it"
 	default:
@@ -212,28 +212,28 @@ func (x *planner) noteOthers(s section, owned map[string]string) {
 	}
 }
 
-// rolledBack takes away all changes since a snapshot: to the configuration, and to the volumes in the snapshot. The
+// loseChanges takes away all changes since a snapshot: to the configuration, and to the volumes in the snapshot. The
 // host also rolls back volumes of other owners, but nothing in CD drives (qemu-server
 // QemuConfig.pm#__snapshot_rollback_vol_rollback).
-func (x *planner) rolledBack(ctx context.Context) {
+func (x *planner) loseChanges(ctx context.Context) {
 	s := x.seen.Snapshot
 	if s == nil {
 		return // which is an obstacle
 	}
 	since := "everything since snapshot " + s.Name
-	x.takes(op.PlanItem{Kind: op.PlanConfig, Name: x.guestName(), Time: s.Time, Note: since})
+	x.addLoss(op.PlanItem{Kind: op.PlanConfig, Name: x.guestName(), Time: s.Time, Note: since})
 	then, err := x.section(ctx, "?snapshot="+url.QueryEscape(s.Name))
 	if err != nil {
-		x.lost("volumes of snapshot "+s.Name, err)
+		x.unreadLoss("volumes of snapshot "+s.Name, err)
 		return
 	}
 	now, err := x.section(api.ReadAgain(ctx), "")
 	switch {
 	case err != nil:
-		x.lost("the guest's volumes", err)
+		x.unreadLoss("the guest's volumes", err)
 		return
 	case now.digest != x.seen.Digest:
-		x.lost("the guest's volumes", errChanged)
+		x.unreadLoss("the guest's volumes", errChanged)
 	}
 	x.others = make(map[string]string)
 	foreign := slices.DeleteFunc(slices.Clone(then.others), func(volid string) bool {
@@ -255,7 +255,7 @@ func (x *planner) rolledBack(ctx context.Context) {
 		} else {
 			x.sizeOnStorage(ctx, &item)
 		}
-		x.takes(item)
+		x.addLoss(item)
 	}
 	for _, volid := range now.volumes {
 		if !slices.Contains(then.volumes, volid) {
@@ -264,20 +264,20 @@ func (x *planner) rolledBack(ctx context.Context) {
 	}
 }
 
-// snapshotItself takes away one snapshot with its memory.
-func (x *planner) snapshotItself(ctx context.Context) {
+// loseSnapshot takes away one snapshot with its memory.
+func (x *planner) loseSnapshot(ctx context.Context) {
 	s := x.seen.Snapshot
 	if s == nil {
 		return // which is an obstacle
 	}
-	x.takes(op.PlanItem{Kind: op.PlanSnapshot, Name: s.Name, Time: s.Time})
+	x.addLoss(op.PlanItem{Kind: op.PlanSnapshot, Name: s.Name, Time: s.Time})
 	then, err := x.section(ctx, "?snapshot="+url.QueryEscape(s.Name))
 	if err != nil {
-		x.lost("volumes of snapshot "+s.Name, err)
+		x.unreadLoss("volumes of snapshot "+s.Name, err)
 		return
 	}
 	if then.memory != "" && slices.Contains(then.volumes, then.memory) {
-		x.takeVolumes(ctx, map[string]string{then.memory: "memory of the snapshot"}, then.sizes)
+		x.loseVolumes(ctx, map[string]string{then.memory: "memory of the snapshot"}, then.sizes)
 	}
 }
 
@@ -290,7 +290,7 @@ func (x *planner) otherSnapshots(ctx context.Context) {
 	}
 	for _, row := range rows {
 		if x.in.About().Takes != class.TakesSnapshot || row.Name != x.in.Params.Snapshot {
-			x.leaves(snapshotItem(row))
+			x.addRemaining(snapshotItem(row))
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (x *planner) hostCall(ctx context.Context) {
 			x.unread("what is on storage "+c.Storage(), err)
 		}
 		for _, v := range volumes {
-			x.leaves(op.PlanItem{Kind: op.PlanVolume, Name: v.VolID, Note: "stays, but is out of reach"})
+			x.addRemaining(op.PlanItem{Kind: op.PlanVolume, Name: v.VolID, Note: "stays, but is out of reach"})
 		}
 	}
 }

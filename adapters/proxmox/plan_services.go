@@ -21,7 +21,7 @@ type (
 )
 
 // access takes away the guest's membership in a pool, and the ACL entries on its path.
-func (x *planner) access(ctx context.Context) { x.memberships(ctx, x.takes, x.lost) }
+func (x *planner) access(ctx context.Context) { x.memberships(ctx, x.addLoss, x.unreadLoss) }
 
 func (x *planner) memberships(ctx context.Context, put putItem, failed putGap) {
 	entries, err := x.acl(ctx)
@@ -94,21 +94,21 @@ func (x *planner) services(ctx context.Context, put putItem, failed putGap) {
 	}
 }
 
-// leavesService is leaves, for a destroy without purge.
-func (x *planner) leavesService(i op.PlanItem) {
+// addRemainingService is addRemaining, for a destroy without purge.
+func (x *planner) addRemainingService(i op.PlanItem) {
 	switch i.Kind { //nolint:exhaustive // HA is an obstacle anyway
 	case op.PlanReplication:
 		i.Note = "the host refuses the destroy while there is one: sign with purge, or remove it first"
 	case op.PlanBackupJob:
 		i.Note = cmp.Or(i.Note, "names the number, and so backs up the next guest that gets it")
 	}
-	x.leaves(i)
+	x.addRemaining(i)
 }
 
-// passesOn is leaves, for a restore: the VMID's entries then apply to the restored guest.
-func (x *planner) passesOn(i op.PlanItem) {
+// addInherited is addRemaining, for a restore: the VMID's entries then apply to the restored guest.
+func (x *planner) addInherited(i op.PlanItem) {
 	addNote(&i, "goes by the number, and so applies to what is restored")
-	x.leaves(i)
+	x.addRemaining(i)
 }
 
 func (x *planner) replication(ctx context.Context, put putItem) error {

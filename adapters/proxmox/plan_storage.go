@@ -11,22 +11,22 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-func (x *planner) volumeItself() {
+func (x *planner) loseVolume() {
 	v := x.seen.Volume
 	item := op.PlanItem{Kind: op.PlanVolume, Name: v.ID, Size: &v.Size, Note: v.Content, Users: slices.Clone(v.Users)}
 	if v.Content == "backup" {
 		item.Kind, item.Time, item.Note = op.PlanBackup, v.CTime, "with its notes and log"
 	}
-	x.takes(item)
+	x.addLoss(item)
 }
 
-// poolItself takes away a disk with its content, or a pool with everything on its storages. Disks of guests are an
+// losePool takes away a disk with its content, or a pool with everything on its storages. Disks of guests are an
 // obstacle, but backups and other files aren't.
-func (x *planner) poolItself(ctx context.Context) {
+func (x *planner) losePool(ctx context.Context) {
 	if d := x.seen.Disk; d != nil {
-		x.takes(op.PlanItem{Kind: op.PlanDevice, Name: d.Path, Size: &d.Size, Note: "wiped whole"})
+		x.addLoss(op.PlanItem{Kind: op.PlanDevice, Name: d.Path, Size: &d.Size, Note: "wiped whole"})
 		for _, held := range d.Holds {
-			x.takes(op.PlanItem{Kind: op.PlanContent, Name: held})
+			x.addLoss(op.PlanItem{Kind: op.PlanContent, Name: held})
 		}
 		return
 	}
@@ -35,7 +35,7 @@ func (x *planner) poolItself(ctx context.Context) {
 	if p.Size > 0 { // unknown for directories
 		pool.Size = &p.Size
 	}
-	x.takes(pool)
+	x.addLoss(pool)
 	for _, storage := range p.Storages {
 		x.contentOf(ctx, storage)
 	}
@@ -44,11 +44,11 @@ func (x *planner) poolItself(ctx context.Context) {
 	}
 	if isSet(x.in.Params.CleanupDisks) {
 		for _, member := range p.Members {
-			x.takes(op.PlanItem{Kind: op.PlanDevice, Name: member, Note: "wiped whole, as far as the pool has been on it"})
+			x.addLoss(op.PlanItem{Kind: op.PlanDevice, Name: member, Note: "wiped whole, as far as the pool has been on it"})
 		}
 	}
 	if p.Kind == op.ZFS || p.Kind == op.Directory {
-		x.gap("what lies on "+p.Pool.String()+" and is on no storage", "the host's API does not list it: look on the node ("+lookInto(p.Pool)+")", false)
+		x.addGap("what lies on "+p.Pool.String()+" and is on no storage", "the host's API does not list it: look on the node ("+listCommand(p.Pool)+")", false)
 	}
 	if p.Kind == op.ZFS || p.Kind == op.LVMThin { // a volume group with a file system is an obstacle
 		x.unplacedStorages(ctx, p)
@@ -65,12 +65,12 @@ func (x *planner) unplacedStorages(ctx context.Context, p *op.PoolSeen) {
 	}
 	for _, s := range rows {
 		if s.Type == "dir" && s.On(x.seen.Node) && !slices.Contains(p.Storages, s.Name) {
-			x.gap("whether storage "+s.Name+" lies on "+p.Pool.String(), "the host's API doesn't show mount points: look on the node (findmnt -T "+s.Path+")", false)
+			x.addGap("whether storage "+s.Name+" lies on "+p.Pool.String(), "the host's API doesn't show mount points: look on the node (findmnt -T "+s.Path+")", false)
 		}
 	}
 }
 
-func lookInto(p op.Pool) string {
+func listCommand(p op.Pool) string {
 	if p.Kind == op.ZFS {
 		return "zfs list -r " + p.Name
 	}
@@ -82,23 +82,23 @@ func (x *planner) contentOf(ctx context.Context, storage string) {
 	held, err := x.host.ListerRights(ctx, "/storage/"+storage)
 	switch {
 	case err != nil:
-		x.lost(what, err)
+		x.unreadLoss(what, err)
 		return
 	case !held["Datastore.Allocate"]:
 		// The host silently leaves out what the reader may not see.
-		x.gap(what, "not all of it is listed: "+x.host.Grant(fmt.Sprintf("Datastore.Allocate on /storage/%s", storage)), true)
+		x.addGap(what, "not all of it is listed: "+x.host.Grant(fmt.Sprintf("Datastore.Allocate on /storage/%s", storage)), true)
 	}
 	rows, err := x.host.ListVolumes(ctx, x.seen.Node, storage)
 	if err != nil {
-		x.lost(what, err)
+		x.unreadLoss(what, err)
 		return
 	}
 	for _, row := range rows {
 		i := contentItem(row)
 		if i.Size == nil {
-			x.lost("size of "+api.Clip(row.VolID), fmt.Errorf("storage %s of node %s doesn't report it", storage, x.seen.Node))
+			x.unreadLoss("size of "+api.Clip(row.VolID), fmt.Errorf("storage %s of node %s doesn't report it", storage, x.seen.Node))
 		}
-		x.takes(i)
+		x.addLoss(i)
 	}
 }
 
@@ -125,7 +125,7 @@ func contentItem(row inventory.Volume) op.PlanItem {
 func (x *planner) definitions(ctx context.Context, storages []string) {
 	rows, err := x.storages(ctx)
 	if err != nil {
-		x.lost("the storages on it", err)
+		x.unreadLoss("the storages on it", err)
 		return
 	}
 	for _, s := range rows {
@@ -136,7 +136,7 @@ func (x *planner) definitions(ctx context.Context, storages []string) {
 		if s.Nodes != x.seen.Node {
 			i.Name, i.Note = s.Name+" on node "+x.seen.Node, "is taken off this node, and stays defined if another has it"
 		}
-		x.takes(i)
+		x.addLoss(i)
 	}
 }
 
@@ -163,7 +163,7 @@ func (x *planner) backups(ctx context.Context, vmid int, taken string) {
 		return
 	}
 	for _, u := range unseen {
-		x.gap(what+" "+u.Where, u.Why, false)
+		x.addGap(what+" "+u.Where, u.Why, false)
 	}
 	for _, b := range found {
 		if b.VolID == taken && b.Node == x.seen.Node {
@@ -177,7 +177,7 @@ func (x *planner) backups(ctx context.Context, vmid int, taken string) {
 		listed := &backup{PlanItem: i, node: b.Node}
 		if b.NameOnly != "" {
 			storage, _, _ := strings.Cut(b.VolID, ":")
-			x.gap(what+" on storage "+storage, "only names and times are shown, not sizes, verification or content: "+b.NameOnly, false)
+			x.addGap(what+" on storage "+storage, "only names and times are shown, not sizes, verification or content: "+b.NameOnly, false)
 			listed.read, listed.err = true, errHidden
 		}
 		x.found = append(x.found, listed)

@@ -25,7 +25,7 @@ type Bypass struct {
 	// Attempts are the valid tokens of attempts. Spent counts the others.
 	Attempts []Holder `json:"attempts"`
 	Spent    int      `json:"spent_attempts"`
-	// FirewallEditors are the users and tokens that can change the nodes' firewall.
+	// firewallEditors are the users and tokens that can change the nodes' firewall.
 	FirewallEditors []string `json:"firewall_editors"`
 }
 
@@ -44,8 +44,8 @@ type Holder struct {
 	Gateway string `json:"gateway,omitempty"`
 }
 
-// closing returns the commands that remove a holder's rights. They remove whole roles with all their privileges.
-func (h *Holder) closing() []string {
+// removalCommands returns the commands that remove a holder's rights. They remove whole roles with all their privileges.
+func (h *Holder) removalCommands() []string {
 	if h.As != "" {
 		_, name, _ := strings.Cut(h.Who, "!")
 		return []string{fmt.Sprintf("pveum user token modify %s %s --privsep 1", api.ShellQuote(h.As), name)}
@@ -62,7 +62,7 @@ func (h *Holder) closing() []string {
 		case strings.Contains(h.Who, "!"):
 			e.Kind = "token"
 		}
-		commands = append(commands, fmt.Sprintf("pveum acl delete %s %s --roles %s", e.Path, e.whom(), e.Role))
+		commands = append(commands, fmt.Sprintf("pveum acl delete %s %s --roles %s", e.Path, e.subjectArgument(), e.Role))
 	}
 	return commands
 }
@@ -78,7 +78,7 @@ const (
 
 // Bypass finds who can destroy something without writ. own are the service's users.
 func (a *Access) Bypass(own []string, now time.Time) Bypass {
-	b := Bypass{Complete: true, Unread: []string{}, Holders: []Holder{}, Own: []Holder{}, Attempts: []Holder{}, FirewallEditors: a.FirewallEditors(own, now)}
+	b := Bypass{Complete: true, Unread: []string{}, Holders: []Holder{}, Own: []Holder{}, Attempts: []Holder{}, FirewallEditors: a.firewallEditors(own, now)}
 	for _, user := range slices.SortedFunc(maps.Keys(a.Users), rootFirst) {
 		mine := slices.Contains(own, user)
 		u := a.Users[user]
@@ -86,7 +86,7 @@ func (a *Access) Bypass(own []string, now time.Time) Bypass {
 			if mine {
 				b.Own = append(b.Own, h)
 			} else {
-				h.Close = h.closing()
+				h.Close = h.removalCommands()
 				b.Holders = append(b.Holders, h)
 			}
 		}
@@ -275,11 +275,11 @@ func (p Power) sameAs(q Power) bool {
 func (a *Access) powersOf(who string) []GrantedPowers {
 	by := make(map[Grant][]Power)
 	for _, k := range powerKinds() {
-		if k.also != "" && len(a.reach(who, k.also, k.alsoOn)) == 0 {
+		if k.also != "" && len(a.objectsWith(who, k.also, k.alsoOn)) == 0 {
 			continue
 		}
 		for _, privilege := range k.privileges {
-			for g, p := range a.reach(who, privilege, k.area) {
+			for g, p := range a.objectsWith(who, privilege, k.area) {
 				p.Name, p.Privileges, p.What = k.name, []string{privilege}, k.what
 				if last := len(by[g]) - 1; last >= 0 && by[g][last].sameAs(p) {
 					by[g][last].Privileges = append(by[g][last].Privileges, privilege)
@@ -296,8 +296,8 @@ func (a *Access) powersOf(who string) []GrantedPowers {
 	return all
 }
 
-// reach returns the objects on which who has a privilege, by the entries that grant it.
-func (a *Access) reach(who, privilege string, in subtree) map[Grant]Power {
+// objectsWith returns the objects on which who has a privilege, by the entries that grant it.
+func (a *Access) objectsWith(who, privilege string, in subtree) map[Grant]Power {
 	powers := make(map[Grant]Power)
 	wide := a.Privileges(who, in.broad)[privilege].By
 	for _, g := range wide {

@@ -95,7 +95,7 @@ func (h *Reader) Exceptions(a *Access, list []Need) []string {
 			continue
 		}
 		for _, object := range a.objects() {
-			if !isBelow(object, x.Object) || !matters(x.Privilege, object) {
+			if !isBelow(object, x.Object) || !isCheckedOn(x.Privilege, object) {
 				continue
 			}
 			if _, held := a.Privileges(who, object)[x.Privilege]; !held && x.seenOn(object) {
@@ -143,7 +143,7 @@ func (h *Reader) ExcessPrivileges(ctx context.Context, list []Need) ([]ExcessPri
 			s := ExcessPrivilege{Launch: launch, Object: object}
 			for _, p := range slices.Sorted(maps.Keys(byPath[object])) {
 				above := slices.ContainsFunc(told[p], func(o string) bool { return isBelow(object, o) })
-				if harmless(p) || !matters(p, object) || above || slices.ContainsFunc(list, func(x Need) bool {
+				if isReadOnly(p) || !isCheckedOn(p, object) || above || slices.ContainsFunc(list, func(x Need) bool {
 					return x.Launch == launch && x.Privilege == p && x.covers(object)
 				}) {
 					continue
@@ -168,12 +168,12 @@ func (x Need) covers(object string) bool {
 	return strings.HasPrefix(x.Object, "/pool/") && (strings.HasPrefix(object, "/vms/") || strings.HasPrefix(object, "/storage/"))
 }
 
-func harmless(privilege string) bool {
+func isReadOnly(privilege string) bool {
 	return strings.HasSuffix(privilege, ".Audit") || privilege == "Sys.Syslog"
 }
 
-// matters reports whether the host ever checks the privilege on such an object. Elsewhere it can only propagate.
-func matters(privilege, object string) bool {
+// isCheckedOn reports whether the host ever checks the privilege on such an object. Elsewhere it can only propagate.
+func isCheckedOn(privilege, object string) bool {
 	top, _, _ := strings.Cut(strings.TrimPrefix(object, "/"), "/")
 	switch {
 	case strings.HasPrefix(privilege, "VM."):

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// FirewallEditors returns the valid users and tokens that can change the firewall of a node, or get the right to. That takes
+// firewallEditors returns the valid users and tokens that can change the firewall of a node, or get the right to. That takes
 // Sys.Modify on / for the cluster's rules, or on a node for its own, which come first (pve-firewall
 // Firewall.pm#rules_modify_permissions). own are the service's users, which are left out.
-func (a *Access) FirewallEditors(own []string, now time.Time) []string {
+func (a *Access) firewallEditors(own []string, now time.Time) []string {
 	edits := func(who string) bool {
-		return who == superuser || len(a.reach(who, "Sys.Modify", theRoot))+len(a.reach(who, "Sys.Modify", theNodes)) > 0 || GainsRights(a.powersOf(who))
+		return who == superuser || len(a.objectsWith(who, "Sys.Modify", theRoot))+len(a.objectsWith(who, "Sys.Modify", theNodes)) > 0 || GainsRights(a.powersOf(who))
 	}
 	all := []string{}
 	for _, user := range slices.SortedFunc(maps.Keys(a.Users), rootFirst) {

@@ -68,10 +68,10 @@ func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 		if !allowed {
 			continue
 		}
-		n.see(d, false)
-		n.seeContainers(d, reach)
+		n.addReads(d, false)
+		n.addContainerReads(d, reach)
 		if !reach.Withheld {
-			n.act(d, reach)
+			n.addActions(d, reach)
 		}
 		if len(reach.Pools) > 0 {
 			n.add(pools, c)
@@ -83,15 +83,7 @@ func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 	return n.list
 }
 
-func compareBool(x, y bool) int {
-	switch {
-	case x == y:
-		return 0
-	case y:
-		return -1
-	}
-	return 1
-}
+func compareBool(x, y bool) int { return boolToInt(x) - boolToInt(y) }
 
 // PlanNeeds returns what the service needs in addition for complete plans. Without it plans are incomplete, and some
 // orders that expect a plan don't run. It is optional because it also allows deleting.
@@ -99,14 +91,14 @@ func PlanNeeds(mode TokenMode, classes map[op.Class]Reach) []Need {
 	n := &needs{own: mode == ModeAttempt}
 	for _, d := range class.All() {
 		if _, allowed := classes[op.Class(d.Name)]; allowed {
-			n.see(d, true)
+			n.addReads(d, true)
 		}
 	}
 	return n.list
 }
 
-// see adds what a class needs to read, either for its operations or only for plans.
-func (n *needs) see(d *class.Description, forPlans bool) {
+// addReads adds what a class needs to read, either for its operations or only for plans.
+func (n *needs) addReads(d *class.Description, forPlans bool) {
 	if n.own && !forPlans && len(d.Looks) > 0 {
 		x := need("/storage", "Datastore.Audit", true, "list disks and backups")
 		x.Launch, x.orToken = true, true
@@ -122,9 +114,9 @@ func (n *needs) see(d *class.Description, forPlans bool) {
 	}
 }
 
-// seeContainers adds what it takes to read containers with environment variables: those in reach, or all if the class looks
+// addContainerReads adds what it takes to read containers with environment variables: those in reach, or all if the class looks
 // for other users of a disk.
-func (n *needs) seeContainers(d *class.Description, reach Reach) {
+func (n *needs) addContainerReads(d *class.Description, reach Reach) {
 	const why = "read containers with environment variables"
 	c := op.Class(d.Name)
 	if slices.ContainsFunc([]class.Condition{class.DisksNotShared, class.HoldsNoBackup, class.PoolNotUsed, class.DiskNotUsed}, d.Requires) {
@@ -133,23 +125,23 @@ func (n *needs) seeContainers(d *class.Description, reach Reach) {
 		return
 	}
 	for object, passedOn := range reach.guestObjects() {
-		n.may(need(object, "VM.Config.Options", passedOn, why), c)
+		n.addOptional(need(object, "VM.Config.Options", passedOn, why), c)
 		if n.own {
-			n.may(need(object, "VM.Audit", passedOn, why), c)
+			n.addOptional(need(object, "VM.Audit", passedOn, why), c)
 		}
 	}
 }
 
-// act adds what requests of a class need on all targets in reach.
-func (n *needs) act(d *class.Description, reach Reach) {
+// addActions adds what requests of a class need on all targets in reach.
+func (n *needs) addActions(d *class.Description, reach Reach) {
 	c := op.Class(d.Name)
 	if !d.Benign && c.ActsOnGuest() {
 		for object, passedOn := range reach.guestObjects() {
-			n.may(need(object, "VM.Config.Options", passedOn, "mark guests (writ enrol)"), c)
+			n.addOptional(need(object, "VM.Config.Options", passedOn, "mark guests (writ enrol)"), c)
 		}
 	}
 	for _, r := range d.Rights {
-		n.right(c, r, reach)
+		n.addRight(c, r, reach)
 	}
 	for _, r := range d.Requests {
 		if r.Protection != class.Ignored {
@@ -159,8 +151,8 @@ func (n *needs) act(d *class.Description, reach Reach) {
 	}
 }
 
-// right adds a request's privilege. One with a reason isn't always needed.
-func (n *needs) right(c op.Class, r class.Right, reach Reach) {
+// addRight adds a request's privilege. One with a reason isn't always needed.
+func (n *needs) addRight(c op.Class, r class.Right, reach Reach) {
 	switch r.On {
 	case class.OnGuest:
 		if r.Why == "" {
@@ -168,21 +160,21 @@ func (n *needs) right(c op.Class, r class.Right, reach Reach) {
 			return
 		}
 		for object, passedOn := range reach.guestObjects() {
-			n.may(asked(object, r.Privilege, passedOn, r.Why), c)
+			n.addOptional(requestNeed(object, r.Privilege, passedOn, r.Why), c)
 		}
 	case class.OnBackedUp:
 		if r.Why == "" {
 			n.onGuests(c, Reach{Guests: true}, r.Privilege)
 			return
 		}
-		n.may(asked("/vms", r.Privilege, true, r.Why), c)
+		n.addOptional(requestNeed("/vms", r.Privilege, true, r.Why), c)
 	case class.OnStorage:
 		if r.Why == "" {
 			n.onStorages(c, reach.Storages, r.Privilege)
 			return
 		}
 		for _, object := range storageObjects(reach.Storages) {
-			n.may(asked(object, r.Privilege, len(reach.Storages) == 0, r.Why), c)
+			n.addOptional(requestNeed(object, r.Privilege, len(reach.Storages) == 0, r.Why), c)
 		}
 	case class.OnGivenStorage:
 		n.onStorages(c, nil, r.Privilege)
@@ -191,21 +183,21 @@ func (n *needs) right(c op.Class, r class.Right, reach Reach) {
 		// empty a storage.
 	case class.OnRoot, class.OnStorages:
 		object := map[class.Object]string{class.OnRoot: "/", class.OnStorages: "/storage"}[r.On]
-		all := []Need{asked(object, r.Privilege, false, cmp.Or(r.Why, "the request"))}
+		all := []Need{requestNeed(object, r.Privilege, false, cmp.Or(r.Why, "the request"))}
 		if n.own {
 			all = append(all, need(object, "Permissions.Modify", false, "hand rights on, which takes this on "+object))
 		}
 		for _, x := range all {
 			if r.Why == "" {
-				n.must(x, c)
+				n.addRequired(x, c)
 			} else {
-				n.may(x, c)
+				n.addOptional(x, c)
 			}
 		}
 	case class.OnBridges:
-		n.handedOn("/sdn", r.Privilege, r.Why, c)
+		n.addDelegation("/sdn", r.Privilege, r.Why, c)
 	case class.OnMappings:
-		n.handedOn("/mapping", r.Privilege, r.Why, c)
+		n.addDelegation("/mapping", r.Privilege, r.Why, c)
 	}
 }
 
@@ -213,8 +205,8 @@ func need(object, privilege string, passedOn bool, why string) Need {
 	return Need{Object: object, Privilege: privilege, PassedOn: passedOn, Why: why}
 }
 
-// asked is a need of the request itself.
-func asked(object, privilege string, passedOn bool, why string) Need {
+// requestNeed is a need of the request itself.
+func requestNeed(object, privilege string, passedOn bool, why string) Need {
 	x := need(object, privilege, passedOn, why)
 	x.request = true
 	return x
@@ -224,11 +216,11 @@ func asked(object, privilege string, passedOn bool, why string) Need {
 // RPCEnvironment.pm#check_perm_modify).
 func (n *needs) onGuests(c op.Class, reach Reach, privilege string) {
 	for object, passedOn := range reach.guestObjects() {
-		n.must(asked(object, privilege, passedOn, "the request"), c)
+		n.addRequired(requestNeed(object, privilege, passedOn, "the request"), c)
 		if n.own {
 			x := need(object, "VM.Allocate", passedOn, "hand rights on guests on")
 			x.Instead = "Permissions.Modify"
-			n.must(x, c)
+			n.addRequired(x, c)
 		}
 	}
 }
@@ -236,7 +228,7 @@ func (n *needs) onGuests(c op.Class, reach Reach, privilege string) {
 // protect is for classes whose requests a fence can stop.
 func (n *needs) protect(c op.Class, reach Reach) {
 	for object, passedOn := range reach.guestObjects() {
-		n.must(need(object, "VM.Config.Options", passedOn, "protect a guest against a late request"), c)
+		n.addRequired(need(object, "VM.Config.Options", passedOn, "protect a guest against a late request"), c)
 	}
 }
 
@@ -255,11 +247,11 @@ func (r Reach) guestObjects() map[string]bool {
 func (n *needs) onStorages(class op.Class, storages []string, privilege string) {
 	passedOn := len(storages) == 0
 	for _, object := range storageObjects(storages) {
-		n.must(asked(object, privilege, passedOn, "the request"), class)
+		n.addRequired(requestNeed(object, privilege, passedOn, "the request"), class)
 		if n.own {
 			x := need(object, "Datastore.Allocate", passedOn, "hand rights on storages on")
 			x.Instead = "Permissions.Modify"
-			n.must(x, class)
+			n.addRequired(x, class)
 		}
 	}
 }
@@ -276,20 +268,20 @@ func storageObjects(storages []string) []string {
 	return objects
 }
 
-// handedOn is for objects where only Permissions.Modify allows granting rights.
-func (n *needs) handedOn(object, privilege, why string, class op.Class) {
-	n.may(asked(object, privilege, true, why), class)
+// addDelegation is for objects where only Permissions.Modify allows granting rights.
+func (n *needs) addDelegation(object, privilege, why string, class op.Class) {
+	n.addOptional(requestNeed(object, privilege, true, why), class)
 	if n.own {
-		n.may(need(object, "Permissions.Modify", true, why+": hand the right on"), class)
+		n.addOptional(need(object, "Permissions.Modify", true, why+": hand the right on"), class)
 	}
 }
 
-func (n *needs) must(x Need, class op.Class) {
+func (n *needs) addRequired(x Need, class op.Class) {
 	x.Must, x.Launch = true, n.own
 	n.add(x, class)
 }
 
-func (n *needs) may(x Need, class op.Class) {
+func (n *needs) addOptional(x Need, class op.Class) {
 	x.Launch = n.own
 	n.add(x, class)
 }

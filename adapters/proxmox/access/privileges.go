@@ -179,7 +179,7 @@ func (a *Access) listed(who, object string) []givenRole {
 		own = "token"
 	}
 	var roles []givenRole
-	for at, last := range places(object) {
+	for at, last := range prefixes(object) {
 		var direct, grouped []givenRole
 		for _, e := range a.byPath[at] {
 			if !last && !e.Propagate {
@@ -217,8 +217,8 @@ func compareGrants(x, y Grant) int {
 	return cmp.Or(strings.Compare(x.Path, y.Path), strings.Compare(x.Role, y.Role), strings.Compare(x.Group, y.Group))
 }
 
-// places returns the root and each longer prefix of a path, and whether it is the path itself.
-func places(path string) iter.Seq2[string, bool] {
+// prefixes returns the root and each longer prefix of a path, and whether it is the path itself.
+func prefixes(path string) iter.Seq2[string, bool] {
 	return func(yield func(string, bool) bool) {
 		if !yield("/", path == "/") || path == "/" {
 			return

@@ -41,7 +41,7 @@ func (h *Reader) Setup(classes map[op.Class]Reach) Setup {
 	}
 	all := Needs(h.Service.Mode(), classes)
 	for _, launch := range []bool{false, true} {
-		s.give(launch, slices.DeleteFunc(slices.Clone(all), func(x Need) bool { return x.Launch != launch }))
+		s.addRoles(launch, slices.DeleteFunc(slices.Clone(all), func(x Need) bool { return x.Launch != launch }))
 	}
 	return s
 }
@@ -52,8 +52,8 @@ type aclPath struct {
 	passedOn bool
 }
 
-// give makes a role for each path with a need. Entries on an object hide those above, so it repeats these.
-func (s *Setup) give(launch bool, list []Need) {
+// addRoles makes a role for each path with a need. Entries on an object hide those above, so it repeats these.
+func (s *Setup) addRoles(launch bool, list []Need) {
 	at := make(map[aclPath]map[string]bool)
 	for _, x := range list {
 		k := aclPath{x.Object, x.PassedOn}
@@ -280,17 +280,17 @@ func separateToken(user, name string) Step {
 
 func grant(e Entry) Step {
 	s := Step{
-		Command: fmt.Sprintf("pveum acl modify %s %s --roles %s --propagate %d", e.Path, e.whom(), e.Role, bit01(e.Propagate)),
+		Command: fmt.Sprintf("pveum acl modify %s %s --roles %s --propagate %d", e.Path, e.subjectArgument(), e.Role, boolToInt(e.Propagate)),
 		Method:  http.MethodPut, Path: "/access/acl", Params: e.params(),
 	}
-	s.Params.Set("propagate", fmt.Sprint(bit01(e.Propagate)))
+	s.Params.Set("propagate", fmt.Sprint(boolToInt(e.Propagate)))
 	return s
 }
 
 // Revoke removes an entry of the access control list.
 func Revoke(e Entry) Step {
 	s := Step{
-		Command: fmt.Sprintf("pveum acl delete %s %s --roles %s", e.Path, e.whom(), e.Role),
+		Command: fmt.Sprintf("pveum acl delete %s %s --roles %s", e.Path, e.subjectArgument(), e.Role),
 		Method:  http.MethodPut, Path: "/access/acl", Params: e.params(),
 	}
 	s.Params.Set("delete", "1")
@@ -301,10 +301,10 @@ func (e Entry) params() url.Values {
 	return url.Values{"path": {e.Path}, "roles": {e.Role}, e.Kind + "s": {e.Who}}
 }
 
-// whom returns the entry's user or token as a command argument.
-func (e Entry) whom() string { return "--" + e.Kind + "s " + api.ShellQuote(e.Who) }
+// subjectArgument returns the entry's user or token as a command argument.
+func (e Entry) subjectArgument() string { return "--" + e.Kind + "s " + api.ShellQuote(e.Who) }
 
-func bit01(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}

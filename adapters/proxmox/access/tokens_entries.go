@@ -20,7 +20,7 @@ func (s *ServiceUser) Entries(ctx context.Context) ([]string, error) {
 
 // Enter implements host.Entries with a token that has expired and has no rights.
 func (s *ServiceUser) Enter(ctx context.Context, name string) error {
-	at, by, err := s.writeAbout(ctx, s.User+"!"+name)
+	at, by, err := s.nodeForWrite(ctx, s.User+"!"+name)
 	if err == nil {
 		_, err = s.Make(ctx, at, by, VoidExpiry, "writ: an order was taken back; this reveals older copies of the ledger")
 	}

@@ -75,7 +75,7 @@ func (s *ServiceUser) Kept(ctx context.Context) ([]host.KeptCredential, time.Tim
 // Forget implements host.Register with one write. The host drops a token's rights with it, as it ignores entries of
 // unknown tokens. Their text stays in the file until the next write.
 func (s *ServiceUser) Forget(ctx context.Context, credential string) error {
-	at, by, err := s.writeAbout(ctx, credential)
+	at, by, err := s.nodeForWrite(ctx, credential)
 	if err != nil {
 		return fmt.Errorf("remove token %s: %w", credential, err)
 	}
@@ -94,7 +94,7 @@ func (s *ServiceUser) Forget(ctx context.Context, credential string) error {
 // Retire implements host.Register. It writes even if the token is revoked already: any write removes the entries of
 // deleted tokens, about which the host's processes log warnings until then.
 func (s *ServiceUser) Retire(ctx context.Context, credential string) error {
-	at, by, err := s.writeAbout(ctx, credential)
+	at, by, err := s.nodeForWrite(ctx, credential)
 	if err == nil {
 		err = s.expireToken(ctx, at, by)
 	}
@@ -104,8 +104,8 @@ func (s *ServiceUser) Retire(ctx context.Context, credential string) error {
 	return nil
 }
 
-// writeAbout returns a node for a write, and refuses tokens that aren't in the register.
-func (s *ServiceUser) writeAbout(ctx context.Context, credential string) (api.Endpoint, api.Scope, error) {
+// nodeForWrite returns a node for a write, and refuses tokens that aren't in the register.
+func (s *ServiceUser) nodeForWrite(ctx context.Context, credential string) (api.Endpoint, api.Scope, error) {
 	user, name, _ := strings.Cut(credential, "!")
 	if user != s.User || !api.InRegister(name) {
 		return api.Endpoint{}, api.Scope{}, fmt.Errorf("it is not the token of an attempt by %s", s.User)

@@ -58,7 +58,7 @@ func (s *ServiceUser) Name() string { return s.User }
 
 // Ticket returns the service user's ticket, which is valid at every node. It replaces an old one.
 func (s *ServiceUser) Ticket(ctx context.Context, at api.Endpoint) (*api.Credential, error) {
-	if held := s.fresh(); held != nil {
+	if held := s.validTicket(); held != nil {
 		return held, nil
 	}
 	// Concurrent reads share one login. A node that hangs doesn't hold up logins at the others.
@@ -69,7 +69,7 @@ func (s *ServiceUser) Ticket(ctx context.Context, at api.Endpoint) (*api.Credent
 	case <-ctx.Done():
 		return nil, fmt.Errorf("log in as %s: %w", s.User, ctx.Err())
 	}
-	if held := s.fresh(); held != nil {
+	if held := s.validTicket(); held != nil {
 		return held, nil
 	}
 	asked := time.Now()
@@ -84,10 +84,10 @@ func (s *ServiceUser) Ticket(ctx context.Context, at api.Endpoint) (*api.Credent
 }
 
 // HasTicket implements api.UserReader.
-func (s *ServiceUser) HasTicket() bool { return s.fresh() != nil }
+func (s *ServiceUser) HasTicket() bool { return s.validTicket() != nil }
 
-// fresh returns the ticket; nil if there is none, or if it is old.
-func (s *ServiceUser) fresh() *api.Credential {
+// validTicket returns the ticket; nil if there is none, or if it is old.
+func (s *ServiceUser) validTicket() *api.Credential {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if time.Since(s.got) >= ticketAge {

@@ -66,8 +66,8 @@ func (u *UserConfig) line(fields ...string) int {
 	return n
 }
 
-// coded returns a text as long as the file has it: other than plain characters take three bytes.
-func coded(text string) string {
+// asEncoded returns a text as long as the file has it: other than plain characters take three bytes.
+func asEncoded(text string) string {
 	var b strings.Builder
 	for i := range len(text) {
 		if c := text[i]; c < ' ' || c > '~' || c == ':' || c == '%' {
@@ -80,7 +80,7 @@ func coded(text string) string {
 }
 
 func (u *UserConfig) token(full string, t TokenInfo, own bool) {
-	n := u.line("token", full, fmt.Sprint(int64(t.Expire)), "1", coded(t.Comment))
+	n := u.line("token", full, fmt.Sprint(int64(t.Expire)), "1", asEncoded(t.Comment))
 	if own && api.AttemptTokenForm.MatchString(t.Name) {
 		u.Attempts++
 		u.AttemptBytes += n
@@ -103,7 +103,7 @@ func (h *Reader) sizeOfUsers(ctx context.Context, u *UserConfig) error {
 	}
 	counted := h.Service == nil
 	for _, row := range rows {
-		u.line("user", row.User, "1", fmt.Sprint(int64(row.Expire)), coded(row.First), coded(row.Last), row.Email, coded(row.Comment), row.Keys)
+		u.line("user", row.User, "1", fmt.Sprint(int64(row.Expire)), asEncoded(row.First), asEncoded(row.Last), row.Email, asEncoded(row.Comment), row.Keys)
 		own := h.Service != nil && row.User == h.Service.User
 		counted = counted || own
 		for _, t := range row.Tokens {
@@ -126,7 +126,7 @@ func (h *Reader) sizeOfGroups(ctx context.Context, u *UserConfig) error {
 		return err
 	}
 	for _, row := range rows {
-		u.line("group", row.GroupID, row.Users, coded(row.Comment))
+		u.line("group", row.GroupID, row.Users, asEncoded(row.Comment))
 	}
 	return nil
 }
@@ -152,7 +152,7 @@ func (h *Reader) sizeOfPools(ctx context.Context, u *UserConfig) error {
 		return err
 	}
 	for _, row := range pools {
-		u.line("pool", row.PoolID, coded(row.Comment), "", "")
+		u.line("pool", row.PoolID, asEncoded(row.Comment), "", "")
 	}
 	if len(pools) == 0 {
 		return nil

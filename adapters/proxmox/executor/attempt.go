@@ -28,16 +28,16 @@ type Attempt struct {
 	Token attemptToken
 }
 
-// Note describes the attempt in a token's comment.
-func (t Attempt) Note() string {
+// tokenComment describes the attempt in a token's comment.
+func (t Attempt) tokenComment() string {
 	if t.Target.Guest != nil {
 		return fmt.Sprintf("target=%s/%d", t.Guest.Type, t.Guest.VMID)
 	}
 	return "target=" + strings.ReplaceAll(t.Target.Key(), " ", "_")
 }
 
-// Query returns the announced query, or an empty one if it is invalid.
-func (t Attempt) Query() url.Values {
+// query returns the announced query, or an empty one if it is invalid.
+func (t Attempt) query() url.Values {
 	q, err := url.ParseQuery(t.Request.Query)
 	if err != nil {
 		return nil
@@ -45,16 +45,16 @@ func (t Attempt) Query() url.Values {
 	return q
 }
 
-// Archive returns the id of the observed backup.
-func (t Attempt) Archive() string {
+// archive returns the id of the observed backup.
+func (t Attempt) archive() string {
 	if t.Seen.Archive == nil {
 		return ""
 	}
 	return t.Seen.Archive.ID
 }
 
-// Snapshot returns the name of the observed snapshot.
-func (t Attempt) Snapshot() string {
+// snapshot returns the name of the observed snapshot.
+func (t Attempt) snapshot() string {
 	if t.Seen.Snapshot == nil {
 		return ""
 	}
@@ -69,8 +69,8 @@ type attemptToken struct {
 	Untouchable string
 }
 
-// TokenOf reads an announcement's credential. It doesn't depend on the present configuration.
-func (h *TaskFinder) TokenOf(l *op.Launching) (attemptToken, error) {
+// tokenOf reads an announcement's credential. It doesn't depend on the present configuration.
+func (h *TaskFinder) tokenOf(l *op.Launching) (attemptToken, error) {
 	user, name, _ := strings.Cut(l.Credential, "!")
 	if !api.AttemptTokenForm.MatchString(name) {
 		return attemptToken{}, nil

@@ -12,16 +12,16 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Described returns the description of the attempt's request. If the class doesn't act on such a target, it is the
+// requestDescription returns the description of the attempt's request. If the class doesn't act on such a target, it is the
 // zero value, which fits no request.
-func (t Attempt) Described() class.Request {
+func (t Attempt) requestDescription() class.Request {
 	return t.Class.On(t.Target).Requests[t.Target.Kind()]
 }
 
 // requestForm returns what an attempt's request must look like. It uses the class's description and not the driver
 // that composes requests, so that each reveals mistakes in the other.
 func requestForm(t Attempt) api.Form {
-	r, known := t.Described(), t.known()
+	r, known := t.requestDescription(), t.placeholders()
 	f := api.Form{Method: r.Method, Must: make(api.Params), May: make(api.Params)}
 	for name, value := range known {
 		if name != "volume" { // already checked, and its slashes belong to the path
@@ -43,8 +43,8 @@ func requestForm(t Attempt) api.Form {
 	return f
 }
 
-// known returns the values of the names in a request's description.
-func (t Attempt) known() map[string]string {
+// placeholders returns the values of the names in a request's description.
+func (t Attempt) placeholders() map[string]string {
 	all := map[string]string{"node": t.Node}
 	if t.Target.Guest != nil {
 		all["vmid"] = api.FormatVMID(t.Guest.VMID)
@@ -58,7 +58,7 @@ func (t Attempt) known() map[string]string {
 	if t.Target.Disk != "" {
 		all["disk"] = t.Target.Disk
 	}
-	if t.Described().Must["digest"] != "" {
+	if t.requestDescription().Must["digest"] != "" {
 		all["digest"] = t.Seen.Digest
 	}
 	if t.Seen.Archive != nil {
@@ -103,7 +103,7 @@ var (
 
 // taskOf returns the type and id of the task that an attempt's request starts.
 func taskOf(t Attempt) (typ, id string) {
-	typ = t.Described().Task
+	typ = t.requestDescription().Task
 	switch target := t.Target; {
 	case target.Guest != nil:
 		return typ, api.FormatVMID(t.Guest.VMID)

@@ -13,7 +13,7 @@ import (
 func rightsOf(t Attempt) []api.Right {
 	var rights []api.Right
 	for _, r := range t.Class.On(t.Target).Rights {
-		if !t.takes(r.When) || r.On == class.OnGivenStorage && t.givenStorage() == "" {
+		if !t.appliesTo(r.When) || r.On == class.OnGivenStorage && t.orderedStorage() == "" {
 			continue
 		}
 		if x := (api.Right{Object: t.object(r.On), Privilege: r.Privilege}); !slices.Contains(rights, x) {
@@ -23,8 +23,8 @@ func rightsOf(t Attempt) []api.Right {
 	return rights
 }
 
-// takes reports whether the case applies to the attempt.
-func (t Attempt) takes(c class.Case) bool {
+// appliesTo reports whether the case applies to the attempt.
+func (t Attempt) appliesTo(c class.Case) bool {
 	archive, volume := t.Seen.Archive, t.Seen.Volume
 	switch c {
 	case class.Always:
@@ -38,9 +38,9 @@ func (t Attempt) takes(c class.Case) bool {
 	case class.StrayArchive:
 		return archive != nil && archive.VMID == 0
 	case class.RemovingStorages:
-		return t.Query().Get("cleanup-config") == "1"
+		return t.query().Get("cleanup-config") == "1"
 	case class.Starting:
-		return t.Query().Get("start") == "1"
+		return t.query().Get("start") == "1"
 	case class.InArchive:
 	}
 	return false
@@ -59,9 +59,9 @@ func (t Attempt) object(on class.Object) string {
 	case class.OnStorage:
 		return "/storage/" + t.Target.Storage()
 	case class.OnGivenStorage:
-		return "/storage/" + t.givenStorage()
+		return "/storage/" + t.orderedStorage()
 	case class.OnArchiveStorage:
-		storage, _, _ := strings.Cut(t.Archive(), ":")
+		storage, _, _ := strings.Cut(t.archive(), ":")
 		return "/storage/" + storage
 	case class.OnRoot:
 		return "/"
@@ -72,5 +72,5 @@ func (t Attempt) object(on class.Object) string {
 	panic("proxmox: internal error: a right on an object that only an archive names")
 }
 
-// givenStorage returns the storage in the order; empty if it names none.
-func (t Attempt) givenStorage() string { return t.Query().Get("storage") }
+// orderedStorage returns the storage in the order; empty if it names none.
+func (t Attempt) orderedStorage() string { return t.query().Get("storage") }

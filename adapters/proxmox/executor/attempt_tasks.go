@@ -18,8 +18,8 @@ import (
 
 // Limits of the search for tasks.
 const (
-	// clockDoubt is how much a clock's present offset may differ from that at the announcement.
-	clockDoubt = 10 * time.Second
+	// clockTolerance is how much a clock's present offset may differ from that at the announcement.
+	clockTolerance = 10 * time.Second
 	// asideTimeout limits optional reads.
 	asideTimeout = 5 * time.Second
 )
@@ -31,10 +31,10 @@ type TaskFinder struct {
 	Service *access.ServiceUser // nil if there is none
 }
 
-// FilterFor returns the filter for an attempt's tasks. Its start time comes from the announced node's present clock
+// filterFor returns the filter for an attempt's tasks. Its start time comes from the announced node's present clock
 // and, with the attempt's own token, also from its clock before the token was made. The earlier one counts, in case
 // the clock was changed.
-func (h *TaskFinder) FilterFor(ctx context.Context, t Attempt) (inventory.TaskFilter, error) {
+func (h *TaskFinder) filterFor(ctx context.Context, t Attempt) (inventory.TaskFilter, error) {
 	there, err := h.NodeTime(ctx, t.Node)
 	if err != nil {
 		return inventory.TaskFilter{}, err
@@ -42,20 +42,20 @@ func (h *TaskFinder) FilterFor(ctx context.Context, t Attempt) (inventory.TaskFi
 	ahead := time.Until(there) // of our clock, minus the time that the answer took
 	tr := inventory.TaskFilter{
 		Node: t.Node, Type: t.TaskType, ID: t.TaskID, User: t.Announced.Credential, Own: t.Token.Name != "",
-		From: t.Announced.At.Add(ahead - clockDoubt).Unix(),
+		From: t.Announced.At.Add(ahead - clockTolerance).Unix(),
 	}
-	switch then, known, err := h.ClockBefore(ctx, t); {
+	switch then, known, err := h.clockBefore(ctx, t); {
 	case err != nil:
 		tr.Unsure = err.Error()
 	case known:
-		tr.From = min(tr.From, then.Add(-clockDoubt).Unix())
+		tr.From = min(tr.From, then.Add(-clockTolerance).Unix())
 	}
 	return tr, nil
 }
 
-// ClockBefore returns the node's clock from before the attempt's token was made, which the token's comment has. known
+// clockBefore returns the node's clock from before the attempt's token was made, which the token's comment has. known
 // is false for a shared token, and for a tombstone made without a token, with which nothing was ever sent.
-func (h *TaskFinder) ClockBefore(ctx context.Context, t Attempt) (then time.Time, known bool, err error) {
+func (h *TaskFinder) clockBefore(ctx context.Context, t Attempt) (then time.Time, known bool, err error) {
 	switch {
 	case t.Token.Name == "":
 		return time.Time{}, false, nil
@@ -74,9 +74,9 @@ func (h *TaskFinder) ClockBefore(ctx context.Context, t Attempt) (then time.Time
 	return then, known, nil
 }
 
-// SearchNode searches the announced node. Its clock could only be read with Sys.Audit there, which also shows all
+// searchNode searches the announced node. Its clock could only be read with Sys.Audit there, which also shows all
 // tasks.
-func (h *TaskFinder) SearchNode(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) error {
+func (h *TaskFinder) searchNode(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) error {
 	found, reaches, err := h.MatchingTasks(ctx, t)
 	addTasks(s, found...)
 	if err != nil {
@@ -95,8 +95,8 @@ func (h *TaskFinder) SearchNode(ctx context.Context, t inventory.TaskFilter, s *
 	return nil
 }
 
-// SearchLog searches the cluster's log, the only place with tasks that never got into a node's list.
-func (h *TaskFinder) SearchLog(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
+// searchLog searches the cluster's log, the only place with tasks that never got into a node's list.
+func (h *TaskFinder) searchLog(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
 	if t.User != h.TokenID && !h.SeesLog(ctx) {
 		who := h.TokenID
 		if h.Service != nil {
@@ -119,8 +119,8 @@ func (h *TaskFinder) SearchLog(ctx context.Context, t inventory.TaskFilter, s *h
 	}
 }
 
-// SearchOtherNodes searches the other nodes that are online.
-func (h *TaskFinder) SearchOtherNodes(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
+// searchOtherNodes searches the other nodes that are online.
+func (h *TaskFinder) searchOtherNodes(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
 	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
 	defer cancel()
 	state, err := h.State(ctx, h.Front)

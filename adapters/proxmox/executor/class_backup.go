@@ -54,11 +54,11 @@ func probeOffline(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil || f.Evidence.Effect != op.EffectDone && f.Evidence.Effect != op.EffectNone {
 		return f, err
 	}
-	w, err := lookAtPower(ctx, p)
+	w, err := readPowerState(ctx, p)
 	if err != nil {
 		return host.Finding{}, err
 	}
-	untouched := w.stayed || w.gone != "" || w.doubt != ""
+	untouched := w.stayed || w.gone != "" || w.unknown != ""
 	told := slices.ContainsFunc(p.Log, func(line string) bool { return strings.Contains(line, "stopping virtual guest") })
 	switch {
 	case f.Evidence.Effect == op.EffectDone && w.now.Status == "stopped":
@@ -66,7 +66,7 @@ func probeOffline(ctx context.Context, p *Probe) (host.Finding, error) {
 	case f.Evidence.Effect == op.EffectDone:
 	case told:
 		f = newFinding(op.EffectPartial, nil, append(f.Evidence.Reasons, "but the guest was told to shut down, and by now "+w.state())...)
-	case !w.began() && !untouched:
+	case !w.taskRan() && !untouched:
 		f = newFinding(op.EffectUnknown, nil, append(f.Evidence.Reasons, "but the guest was stopped since, and it can't be told by whom: "+w.state())...)
 	}
 	return f, nil
@@ -82,7 +82,7 @@ var backupTaskTexts = api.WholeTexts(
 // probeBackup finds out whether a backup was made. The task locks the guest, writes the archive under a temporary name,
 // renames it, and unlocks. It removes incomplete archives.
 func probeBackup(ctx context.Context, p *Probe) (host.Finding, error) {
-	s, err := p.LookAtGuest(ctx)
+	s, err := p.readGuest(ctx)
 	if err != nil {
 		return host.Finding{}, err
 	}
@@ -94,35 +94,35 @@ func probeBackup(ctx context.Context, p *Probe) (host.Finding, error) {
 	listed := "backups of the guest that were made since: " + strings.Join(made, ", ")
 	locked := s.Gone == "" && s.Now.Lock == "backup"
 	switch {
-	case p.SaysDone() && len(made) > 0:
-		return newFinding(op.EffectDone, nil, s.Said, "the storage lists "+listed), nil
-	case p.SaysDone():
-		return newFinding(op.EffectDone, nil, s.Said, strings.TrimSpace("by now the storage shows no backup of the guest that was made since "+blind)), nil
+	case p.taskSucceeded() && len(made) > 0:
+		return newFinding(op.EffectDone, nil, s.taskOutcome, "the storage lists "+listed), nil
+	case p.taskSucceeded():
+		return newFinding(op.EffectDone, nil, s.taskOutcome, strings.TrimSpace("by now the storage shows no backup of the guest that was made since "+blind)), nil
 	case own != "" && locked:
-		return s.Unclear(op.EffectPartial, "the backup was made: "+own, s.Said, "the guest is still locked (backup): "+unlockAfterBackup(p, s.Now.Node)), nil
+		return s.unclear(op.EffectPartial, "the backup was made: "+own, s.taskOutcome, "the guest is still locked (backup): "+unlockAfterBackup(p, s.Now.Node)), nil
 	case own != "":
-		return newFinding(op.EffectDone, nil, "the backup was made: "+own+", as the task's log names it", s.Said), nil
-	case archived(p.Log) != "" && len(made) == 0 && blind == "" && !locked:
-		return newFinding(op.EffectDone, nil, s.Said, "a backup was made, says the task's log ("+archived(p.Log)+"); by now the storage shows no backup of the guest that was made since"), nil
+		return newFinding(op.EffectDone, nil, "the backup was made: "+own+", as the task's log names it", s.taskOutcome), nil
+	case backupCompleteLine(p.Log) != "" && len(made) == 0 && blind == "" && !locked:
+		return newFinding(op.EffectDone, nil, s.taskOutcome, "a backup was made, says the task's log ("+backupCompleteLine(p.Log)+"); by now the storage shows no backup of the guest that was made since"), nil
 	case len(made) > 0:
-		return s.Unclear(op.EffectUnknown, "the storage lists "+listed+"; whether one of them is the attempt's can't be told", s.Said), nil
+		return s.unclear(op.EffectUnknown, "the storage lists "+listed+"; whether one of them is the attempt's can't be told", s.taskOutcome), nil
 	case blind != "":
-		return s.Unclear(op.EffectUnknown, "whether a backup was made can't be told "+blind, s.Said), nil
-	case locked && s.Began():
-		return s.Unclear(op.EffectPartial, "no backup was made, and the guest is locked (backup): "+unlockAfterBackup(p, s.Now.Node), s.Said), nil
+		return s.unclear(op.EffectUnknown, "whether a backup was made can't be told "+blind, s.taskOutcome), nil
+	case locked && s.taskRan():
+		return s.unclear(op.EffectPartial, "no backup was made, and the guest is locked (backup): "+unlockAfterBackup(p, s.Now.Node), s.taskOutcome), nil
 	case locked:
-		return s.Unclear(op.EffectUnknown, "no backup was made, and the guest is locked (backup), it can't be told for whom: "+unlockAfterBackup(p, s.Now.Node)), nil
+		return s.unclear(op.EffectUnknown, "no backup was made, and the guest is locked (backup), it can't be told for whom: "+unlockAfterBackup(p, s.Now.Node)), nil
 	case s.Gone != "":
-		return s.Vanished(), nil
+		return s.vanished(), nil
 	case p.ExitStatus != "" && !inventory.HasLog(p.Log):
 		// Only the log would show a backup that was made and deleted since.
-		return s.Unclear(op.EffectUnknown, "no backup is listed that was made since, and whether the task made one can't be told: its log can't be read", s.Said), nil
+		return s.unclear(op.EffectUnknown, "no backup is listed that was made since, and whether the task made one can't be told: its log can't be read", s.taskOutcome), nil
 	}
-	return s.Unchanged("the guest is not locked by a backup, and its storage lists no backup of it that was made since"), nil
+	return s.unchanged("the guest is not locked by a backup, and its storage lists no backup of it that was made since"), nil
 }
 
 func unlockAfterBackup(p *Probe, node string) string {
-	text := "if no backup of it is running, " + unlockBy(p.Guest, node) + ", and remove what is half written from the storage's folder dump"
+	text := "if no backup of it is running, " + unlockAdvice(p.Guest, node) + ", and remove what is half written from the storage's folder dump"
 	if p.Guest.Type == op.LXC {
 		text += ", and the container's snapshot vzdump if there is one"
 	}
@@ -131,7 +131,7 @@ func unlockAfterBackup(p *Probe, node string) string {
 
 // backupsSince returns the guest's backups that began after the announcement. Blind is why there may be more.
 func backupsSince(ctx context.Context, p *Probe) (made []string, blind string, err error) {
-	storage := p.Attempt.Query().Get("storage")
+	storage := p.Attempt.query().Get("storage")
 	rows, err := p.Host.Backups(ctx, p.Attempt.Node, storage)
 	switch e := api.AsStatus(err); {
 	case inventory.IsNoStorage(err, storage):
@@ -141,7 +141,7 @@ func backupsSince(ctx context.Context, p *Probe) (made []string, blind string, e
 	case err != nil:
 		return nil, "", err
 	}
-	tr, err := p.Host.FilterFor(ctx, p.Attempt)
+	tr, err := p.Host.filterFor(ctx, p.Attempt)
 	if err != nil {
 		return nil, "", err
 	}
@@ -161,9 +161,9 @@ func backupsSince(ctx context.Context, p *Probe) (made []string, blind string, e
 	return made, blind, err
 }
 
-// archived returns the line of a task's log that shows that the backup is complete. Later errors leave it in place
+// backupCompleteLine returns the line of a task's log that shows that the backup is complete. Later errors leave it in place
 // (pve-manager VZDump.pm#exec_backup_task).
-func archived(log []string) string {
+func backupCompleteLine(log []string) string {
 	for _, line := range log {
 		if strings.HasPrefix(line, "INFO: archive file size: ") || strings.HasPrefix(line, "INFO: Finished Backup of VM ") {
 			return line

@@ -45,7 +45,7 @@ func addBackupNotes(ctx context.Context, h *inventory.Cluster, t Attempt) (op.Re
 	if err != nil {
 		return op.Request{}, err
 	}
-	query, r := t.Query(), t.Request
+	query, r := t.query(), t.Request
 	if line := query.Get("notes"); !strings.Contains(notes, line) {
 		notes = strings.TrimLeft(strings.TrimRight(notes, "\n")+"\n"+line, "\n")
 	}
@@ -64,7 +64,7 @@ func probeProtection(ctx context.Context, p *Probe) (host.Finding, error) {
 		return newFinding(op.EffectUnknown, nil, "the storage does not list the backup any more"), nil
 	case now.Protected:
 		return newFinding(op.EffectDone, nil, "the storage lists the backup as protected"), nil
-	case p.SaysDone():
+	case p.taskSucceeded():
 		return newFinding(op.EffectUnknown, nil, "the host has confirmed the change, yet the backup is not protected"), nil
 	}
 	return newFinding(op.EffectNone, nil, "the backup is not protected"), nil

@@ -98,7 +98,7 @@ func addNotes(ctx context.Context, h *inventory.Cluster, t Attempt) (op.Request,
 	case len(pending) > 0:
 		return op.Request{}, errors.New(op.PendingAdvice(t.Node, t.Guest.VMID, pending))
 	}
-	query, now := t.Query(), config.Option("description")
+	query, now := t.query(), config.Option("description")
 	notes := inventory.ReadNotes(now)
 	switch {
 	case query.Has("description"):
@@ -114,7 +114,7 @@ func addNotes(ctx context.Context, h *inventory.Cluster, t Attempt) (op.Request,
 
 // probeMarks decides by the guest's configuration.
 func probeMarks(ctx context.Context, p *Probe) (host.Finding, error) {
-	if p.SaysDone() {
+	if p.taskSucceeded() {
 		return newFinding(op.EffectDone, nil, "the host has confirmed the change"), nil
 	}
 	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
@@ -122,7 +122,7 @@ func probeMarks(ctx context.Context, p *Probe) (host.Finding, error) {
 		return host.Finding{}, err
 	}
 	switch {
-	case at.Found && asWritten(p.Attempt, at.Config):
+	case at.Found && hasWrittenValues(p.Attempt, at.Config):
 		return newFinding(op.EffectDone, nil, "the guest's configuration is as this write leaves it"), nil
 	case at.Found && at.Config.Seen.Digest == p.Before.Digest:
 		return newFinding(op.EffectNone, nil, "the guest's configuration is as it was"), nil
@@ -130,9 +130,9 @@ func probeMarks(ctx context.Context, p *Probe) (host.Finding, error) {
 	return newFinding(op.EffectUnknown, nil, "the guest's configuration was changed by others since, or the guest is gone"), nil
 }
 
-// asWritten reports whether a configuration has what an announced write sets.
-func asWritten(t Attempt, config inventory.GuestConfig) bool {
-	query, now, before := t.Query(), config.Seen, t.Seen
+// hasWrittenValues reports whether a configuration has what an announced write sets.
+func hasWrittenValues(t Attempt, config inventory.GuestConfig) bool {
+	query, now, before := t.query(), config.Seen, t.Seen
 	line, notes := inventory.ReadNotes(query.Get("description")), inventory.ReadNotes(config.Option("description"))
 	switch {
 	case line.InBin != "":

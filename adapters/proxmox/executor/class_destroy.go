@@ -28,14 +28,14 @@ func destroyDriver() *Driver {
 		Refusals: beforeDestroyFork,
 		NoEffect: destroyTaskTexts,
 		Recheck:  sameConfig,
-		Probe:    withNotSeen(probeDestroy),
+		Probe:    withUnreadGuests(probeDestroy),
 	}
 }
 
-// observeDestroy is observeEnd. Without purge it also reads the replication jobs, with which the host refuses to destroy
+// observeDestroy is observeRemoval. Without purge it also reads the replication jobs, with which the host refuses to destroy
 // the guest (qemu-server API2/Qemu.pm#destroy_vm, pve-container API2/LXC.pm#destroy_vm).
 func observeDestroy(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
-	seen, err := observeEnd(ctx, h, a)
+	seen, err := observeRemoval(ctx, h, a)
 	if err != nil || !seen.Found || (a.Intent.Params.Purge != nil && *a.Intent.Params.Purge) {
 		return seen, err
 	}

@@ -32,7 +32,7 @@ func probeDestroy(ctx context.Context, p *Probe) (host.Finding, error) {
 	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
 	if err != nil {
 		// The token's right on a guest is removed with it.
-		if inventory.IsHidden(err) && p.SaysDone() {
+		if inventory.IsHidden(err) && p.taskSucceeded() {
 			return newFinding(op.EffectUnknown, nil, fmt.Sprintf(
 				"the task ended with %q, yet VMID %d is in use and the token may not see by whom: "+
 					"it is either the same guest or one that was made since", api.Clip(p.ExitStatus), p.Guest.VMID)), nil
@@ -65,13 +65,13 @@ func withOrphans(ctx context.Context, p *Probe, f host.Finding, now op.Observed)
 	if f.MayStillAct || now.Lock == "destroyed" || f.Evidence.Effect == op.EffectNone {
 		return f, nil
 	}
-	doubt, _, err := p.OrphanProcesses(ctx)
+	whyMayRun, _, err := p.orphanProcesses(ctx)
 	if err != nil {
 		return host.Finding{}, err
 	}
-	if doubt != "" {
+	if whyMayRun != "" {
 		f.MayStillAct = true
-		f.Evidence.Reasons = append(f.Evidence.Reasons, doubt)
+		f.Evidence.Reasons = append(f.Evidence.Reasons, whyMayRun)
 	}
 	return f, nil
 }
@@ -84,7 +84,7 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 				"only root on the node can remove what is left", p.Guest.Type, p.Guest.VMID, now.Node)), nil
 	}
 	evidence := op.CompareGuests(p.Before.Identity(), now.Identity()).Evidence()
-	switch evidence.Verdict(p.SaysDone()) {
+	switch evidence.Verdict(p.taskSucceeded()) {
 	case op.OtherGuest:
 		reason := fmt.Sprintf("VMID %d is now another guest: %s", p.Guest.VMID, evidence.String())
 		if !quorate {
@@ -99,7 +99,7 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 	case op.SameGuest:
 	}
 	still := fmt.Sprintf("the guest is on node %s: %s", now.Node, evidence.String())
-	if p.SaysDone() {
+	if p.taskSucceeded() {
 		return newFinding(op.EffectUnknown, nil, still, fmt.Sprintf("yet the task ended with %q", api.Clip(p.ExitStatus))), nil
 	}
 	vols := p.Host.CheckVolumes(ctx, now.Node, p.Guest.VMID, p.Before.Volumes)
@@ -120,7 +120,7 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 	if vols.Failed != nil {
 		return host.Finding{}, vols.Failed
 	}
-	reasons := append([]string{still}, guestDoubts(p, now, quorate)...)
+	reasons := append([]string{still}, possibleChanges(p, now, quorate)...)
 	if left != "" {
 		reasons = append(reasons, left)
 	}
@@ -139,12 +139,12 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 	if len(reasons) > 1 {
 		return newFinding(op.EffectUnknown, nil, reasons...), nil
 	}
-	doubt, proof, err := p.OrphanProcesses(ctx)
+	whyMayRun, proof, err := p.orphanProcesses(ctx)
 	switch {
 	case err != nil:
 		return host.Finding{}, err
-	case doubt != "":
-		f := newFinding(op.EffectUnknown, nil, still, doubt)
+	case whyMayRun != "":
+		f := newFinding(op.EffectUnknown, nil, still, whyMayRun)
 		f.MayStillAct = true
 		return f, nil
 	}
@@ -159,7 +159,7 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 
 // forcedStop returns why a destroy with force may have stopped the container; empty if it hasn't.
 func forcedStop(ctx context.Context, p *Probe, now op.Observed) (string, error) {
-	if p.Attempt.Query().Get("force") != "1" {
+	if p.Attempt.query().Get("force") != "1" {
 		return "", nil
 	}
 	if p.Before.Status != "running" {
@@ -183,8 +183,8 @@ func forcedStop(ctx context.Context, p *Probe, now op.Observed) (string, error) 
 	return "", nil
 }
 
-// guestDoubts returns why a guest that still exists may not be untouched.
-func guestDoubts(p *Probe, now op.Observed, quorate bool) []string {
+// possibleChanges returns why a guest that still exists may not be untouched.
+func possibleChanges(p *Probe, now op.Observed, quorate bool) []string {
 	var out []string
 	if now.Digest != p.Before.Digest {
 		out = append(out, fmt.Sprintf("its configuration was changed: digest %s, it was %s", now.Digest, p.Before.Digest))
@@ -206,8 +206,8 @@ var (
 // guestGone returns the finding for a guest that no longer exists, with the volumes that it left behind. Taken are volumes of
 // the VMID's next guest.
 func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (host.Finding, error) {
-	if !p.SaysDone() {
-		switch migration, err := p.Migrated(ctx); {
+	if !p.taskSucceeded() {
+		switch migration, err := p.findMigration(ctx); {
 		case err != nil:
 			return host.Finding{}, err
 		case migration != "":
@@ -220,7 +220,7 @@ func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (ho
 	residue := vols.Present
 	reasons := append([]string{reason}, vols.Reasons...)
 	if len(residue) > 0 && taken == nil {
-		if why := whoseVolumes(ctx, p); why != "" {
+		if why := whyVolumesMayBeReused(ctx, p); why != "" {
 			reasons = append(reasons, "listed are "+strings.Join(residue, ", ")+", but "+why)
 			residue = nil
 		}
@@ -249,7 +249,7 @@ func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (ho
 func freedVolumes(p *Probe) []string {
 	all := slices.Clone(p.Before.Volumes)
 	for _, line := range p.Log {
-		volid := unremoved(line)
+		volid := unremovedVolume(line)
 		_, name, _ := strings.Cut(volid, ":")
 		owner := inventory.VolumeOwner(name) // 0 if unknown
 		if volid != "" && (owner == p.Guest.VMID || owner == 0) && !slices.Contains(all, volid) {
@@ -259,8 +259,8 @@ func freedVolumes(p *Probe) []string {
 	return all
 }
 
-// unremoved returns the volume that a line of a task's log reports as not removed; empty if there is none.
-func unremoved(line string) string {
+// unremovedVolume returns the volume that a line of a task's log reports as not removed; empty if there is none.
+func unremovedVolume(line string) string {
 	for _, form := range []*regexp.Regexp{unremovedForm, unknownForm} {
 		if m := form.FindStringSubmatch(line); m != nil {
 			return m[1]
@@ -271,7 +271,7 @@ func unremoved(line string) string {
 
 // notRemovedText returns the task's warning that it could not remove a volume; empty if there is none.
 func notRemovedText(p *Probe, volid string) string {
-	i := slices.IndexFunc(p.Log, func(line string) bool { return unremoved(line) == volid })
+	i := slices.IndexFunc(p.Log, func(line string) bool { return unremovedVolume(line) == volid })
 	if i < 0 {
 		return ""
 	}
@@ -294,9 +294,9 @@ func warnedOfAll(p *Probe) bool {
 	return ok && err == nil && warned >= n
 }
 
-// whoseVolumes returns why the VMID's remaining volumes may belong to its next guest; empty if they don't. People may delete
+// whyVolumesMayBeReused returns why the VMID's remaining volumes may belong to its next guest; empty if they don't. People may delete
 // whatever is reported as left behind.
-func whoseVolumes(ctx context.Context, p *Probe) string {
+func whyVolumesMayBeReused(ctx context.Context, p *Probe) string {
 	free, err := p.Host.VMIDFree(ctx, p.Host.Front, p.Guest.VMID)
 	switch {
 	case err != nil:

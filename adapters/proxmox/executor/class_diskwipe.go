@@ -82,7 +82,7 @@ func passedTo(d *inventory.Disk, device string) bool {
 	if device = path.Clean(device); !strings.HasPrefix(device, "/dev/") {
 		return false
 	}
-	for _, folder := range blindLinks {
+	for _, folder := range anonymousLinks {
 		if strings.HasPrefix(device, folder) {
 			return true
 		}
@@ -101,8 +101,8 @@ func passedTo(d *inventory.Disk, device string) bool {
 	return false
 }
 
-// blindLinks are prefixes of links that show neither serial number nor WWN.
-var blindLinks = []string{
+// anonymousLinks are prefixes of links that show neither serial number nor WWN.
+var anonymousLinks = []string{
 	"/dev/block/", "/dev/disk/by-diskseq/", "/dev/disk/by-label/", "/dev/disk/by-partlabel/", "/dev/disk/by-partuuid/",
 	"/dev/disk/by-path/", "/dev/disk/by-uuid/", "/dev/disk/by-id/lvm-pv-uuid-",
 }
@@ -119,7 +119,7 @@ func sameDisk(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 	case now == nil:
 		return fmt.Errorf("there is no %s any more", t.Target)
 	case !isDisk(now.Seen, *t.Seen.Disk):
-		return fmt.Errorf("at %s there is another disk than before: %s, it was %s", t.Target, diskWords(now.Seen), diskWords(*t.Seen.Disk))
+		return fmt.Errorf("at %s there is another disk than before: %s, it was %s", t.Target, describeDisk(now.Seen), describeDisk(*t.Seen.Disk))
 	case now.Seen.Used != "":
 		return fmt.Errorf("%s is in use by now: %s", t.Target, now.Seen.Used)
 	case !slices.Equal(now.Seen.Holds, t.Seen.Disk.Holds):
@@ -133,8 +133,8 @@ func isDisk(a, b op.DiskSeen) bool {
 	return a.Serial == b.Serial && a.WWN == b.WWN && a.Model == b.Model && a.Size == b.Size
 }
 
-// diskWords describes a disk.
-func diskWords(d op.DiskSeen) string {
+// describeDisk describes a disk.
+func describeDisk(d op.DiskSeen) string {
 	var parts []string
 	for _, x := range []struct{ name, value string }{{"model", d.Model}, {"serial", d.Serial}, {"wwn", d.WWN}} {
 		if x.value != "" {
@@ -151,81 +151,81 @@ var busyDisk = api.WholeTexts(`error wiping '[^'\n]+': wipefs: error: [^\n]+: pr
 // and then overwrites its beginning. It only succeeds after all of that. The API doesn't show how much was overwritten.
 func probeDisk(ctx context.Context, p *Probe) (host.Finding, error) {
 	before := *p.Before.Disk
-	now, err := lookAtDisk(ctx, p)
+	now, err := readWipedDisk(ctx, p)
 	if err != nil {
 		return host.Finding{}, err
 	}
 	said := fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
 	switch {
 	case now == nil:
-		return doubtful(ctx, p, fmt.Sprintf("node %s lists no disk at %s any more: it was %s, look at that one", p.Attempt.Node, before.Path, diskWords(before)))
+		return unknownEffect(ctx, p, fmt.Sprintf("node %s lists no disk at %s any more: it was %s, look at that one", p.Attempt.Node, before.Path, describeDisk(before)))
 	case !isDisk(*now, before):
 		// Another disk may have got the path.
-		return doubtful(ctx, p, fmt.Sprintf("at %s there is another disk now: %s; it was %s. Which of them a wipe of %s found there can't be told: look at both",
-			before.Path, diskWords(*now), diskWords(before), before.Path))
+		return unknownEffect(ctx, p, fmt.Sprintf("at %s there is another disk now: %s; it was %s. Which of them a wipe of %s found there can't be told: look at both",
+			before.Path, describeDisk(*now), describeDisk(before), before.Path))
 	}
-	held := fmt.Sprintf("%s (%s) holds %s", before.Path, diskWords(*now), holdsWords(now.Holds))
+	held := fmt.Sprintf("%s (%s) holds %s", before.Path, describeDisk(*now), describeContent(now.Holds))
 	same := slices.Equal(now.Holds, before.Holds)
 	switch {
-	case p.SaysDone() && same && len(before.Holds) > 0:
+	case p.taskSucceeded() && same && len(before.Holds) > 0:
 		return newFinding(op.EffectUnknown, nil, held+", as it did before", "yet "+said), nil
-	case p.SaysDone() && len(now.Holds) > 0:
+	case p.taskSucceeded() && len(now.Holds) > 0:
 		return newFinding(op.EffectDone, nil, said, "and since: "+held), nil
-	case p.SaysDone():
+	case p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, said, held), nil
 	case p.ExitStatus == "" && same && len(before.Holds) > 0:
 		return newFinding(op.EffectNone, nil, held+", as it did before", "no task of the attempt is known to have begun"), nil
 	case p.ExitStatus == "" && same:
 		return newFinding(op.EffectUnknown, nil, held+", as it did before: whether it was wiped can't be told"), nil
 	case p.ExitStatus == "":
-		return newFinding(op.EffectUnknown, nil, held+", it held "+holdsWords(before.Holds)+", and it can't be told who has changed that"), nil
+		return newFinding(op.EffectUnknown, nil, held+", it held "+describeContent(before.Holds)+", and it can't be told who has changed that"), nil
 	case same && api.MatchAny(busyDisk, p.ExitStatus) && !hasPartitions(before):
 		return newFinding(op.EffectNone, nil, held+", as it did before", said+": nothing was written to it"), nil
 	case same:
-		return doubtful(ctx, p, held+", as it did before, which says nothing of what was overwritten")
+		return unknownEffect(ctx, p, held+", as it did before, which says nothing of what was overwritten")
 	case slices.ContainsFunc(now.Holds, func(text string) bool { return !slices.Contains(before.Holds, text) }):
-		return doubtful(ctx, p, held+", it held "+holdsWords(before.Holds)+": someone has used it since")
+		return unknownEffect(ctx, p, held+", it held "+describeContent(before.Holds)+": someone has used it since")
 	}
 	return halfWiped(ctx, p, held, before)
 }
 
 // halfWiped decides about a disk that lost its content to a failed task.
 func halfWiped(ctx context.Context, p *Probe, held string, before op.DiskSeen) (host.Finding, error) {
-	f, err := doubtful(ctx, p, held+", it held "+holdsWords(before.Holds),
+	f, err := unknownEffect(ctx, p, held+", it held "+describeContent(before.Holds),
 		fmt.Sprintf("its wipe was begun and not ended: what was on it is out of reach, but its beginning may not be overwritten; sign another wipe of %s", before.Path))
 	f.Evidence.Effect = op.EffectPartial
 	return f, err
 }
 
-// doubtful returns an unknown effect. A child process of a killed task may still write.
-func doubtful(ctx context.Context, p *Probe, reasons ...string) (host.Finding, error) {
-	doubt, proof, err := p.OrphanProcesses(ctx)
+// unknownEffect returns an unknown effect. A child process of a killed task may still write.
+func unknownEffect(ctx context.Context, p *Probe, reasons ...string) (host.Finding, error) {
+	whyMayRun, proof, err := p.orphanProcesses(ctx)
 	if err != nil {
 		return host.Finding{}, err
 	}
 	if p.ExitStatus != "" {
 		reasons = append(reasons, fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus)))
 	}
-	for _, more := range []string{doubt, proof} {
+	for _, more := range []string{whyMayRun, proof} {
 		if more != "" {
 			reasons = append(reasons, more)
 		}
 	}
 	f := newFinding(op.EffectUnknown, nil, reasons...)
-	f.MayStillAct = doubt != ""
+	f.MayStillAct = whyMayRun != ""
 	return f, nil
 }
 
-// lookAtDisk reads the disk; nil if there is none at its path. After a successful task, it waits until the node has noticed
+// readWipedDisk reads the disk; nil if there is none at its path. After a successful task, it waits until the node has noticed
 // the changes (udev).
-func lookAtDisk(ctx context.Context, p *Probe) (*op.DiskSeen, error) {
+func readWipedDisk(ctx context.Context, p *Probe) (*op.DiskSeen, error) {
 	limit := time.Now().Add(p.Host.SyncTimeout)
 	for pause := inventory.FirstPause; ; pause = min(2*pause, inventory.LastPause) {
 		disk, err := p.Host.ReadDisk(ctx, p.Attempt.Node, p.Before.Disk.Path)
 		if err != nil || disk == nil {
 			return nil, err
 		}
-		stale := p.SaysDone() && isDisk(disk.Seen, *p.Before.Disk) && len(disk.Seen.Holds) > 0 && slices.Equal(disk.Seen.Holds, p.Before.Disk.Holds)
+		stale := p.taskSucceeded() && isDisk(disk.Seen, *p.Before.Disk) && len(disk.Seen.Holds) > 0 && slices.Equal(disk.Seen.Holds, p.Before.Disk.Holds)
 		if !stale || time.Now().After(limit) {
 			return &disk.Seen, nil
 		}
@@ -243,7 +243,7 @@ func hasPartitions(d op.DiskSeen) bool {
 	})
 }
 
-func holdsWords(holds []string) string {
+func describeContent(holds []string) string {
 	if len(holds) == 0 {
 		return "nothing that the node knows"
 	}

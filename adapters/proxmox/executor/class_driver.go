@@ -25,7 +25,7 @@ type Driver struct {
 	// Observe surveys the target and everything else that the intent is about.
 	Observe func(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error)
 
-	// Compose returns the request. Node and ids are already checked, and the request is compared with RequestForm before it
+	// Compose returns the request. Node and ids are already checked, and the request is compared with requestForm before it
 	// is sent.
 	Compose func(in op.Intent, seen op.Observed) op.Request
 
@@ -88,9 +88,9 @@ func (c *Driver) Mutation(t Attempt) api.Mutation {
 	return api.Mutation{Kind: api.ActOnTarget, Scope: api.Scope{Form: &f, ByRoot: c.ByRoot}, Request: t.Request}
 }
 
-// LastLook reads the target itself again, after a survey that may have taken long. It takes as long as a few calls,
+// lastLook reads the target itself again, after a survey that may have taken long. It takes as long as a few calls,
 // because it lists the target's volumes meanwhile.
-func (c *Driver) LastLook(ctx context.Context, h *inventory.Cluster, in op.Intent, survey op.Observed) (op.Observed, error) {
+func (c *Driver) lastLook(ctx context.Context, h *inventory.Cluster, in op.Intent, survey op.Observed) (op.Observed, error) {
 	var changed []string
 	var unread error
 	var lists sync.WaitGroup
@@ -148,8 +148,8 @@ func (c *Driver) On(t op.Target) *Driver {
 	return c
 }
 
-// boolean formats a query parameter. The host only accepts 1 and 0.
-func boolean(b bool) string {
+// formatBool formats a query parameter. The host only accepts 1 and 0.
+func formatBool(b bool) string {
 	if b {
 		return "1"
 	}
@@ -159,7 +159,7 @@ func boolean(b bool) string {
 // setBool sets a parameter unless it is nil.
 func setBool(q url.Values, name string, value *bool) {
 	if value != nil {
-		q.Set(name, boolean(*value))
+		q.Set(name, formatBool(*value))
 	}
 }
 

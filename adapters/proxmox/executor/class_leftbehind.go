@@ -10,7 +10,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 )
 
-var notThereForm = regexp.MustCompile(`^disk image '([^']+)' does not exist$`)
+var notFoundPattern = regexp.MustCompile(`^disk image '([^']+)' does not exist$`)
 
 // notRemoved returns the volumes of a destroyed guest that are still on another node, or that the task didn't find though
 // they were there before. A guest's configuration can move without its disks at the last moment. Replaced means that the
@@ -41,14 +41,14 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 		reasons = append(reasons, "whether another node has volumes of the guest can't be told: "+err.Error())
 	}
 	if len(left) > 0 && !replaced {
-		if why := whoseVolumes(ctx, p); why != "" {
+		if why := whyVolumesMayBeReused(ctx, p); why != "" {
 			reasons = append(reasons, fmt.Sprintf("listed are %s, but %s", strings.Join(left, ", "), why))
 			left, listed = nil, nil
 		}
 	}
 	for _, volid := range volids {
 		found := slices.ContainsFunc(listed, func(v inventory.VolumeOnNode) bool { return v.VolID == volid })
-		if !found && !p.Before.IsMissing(volid) && saysNotThere(p.Log, volid) {
+		if !found && !p.Before.IsMissing(volid) && logSaysNotFound(p.Log, volid) {
 			left = append(left, volid)
 			reasons = append(reasons, volid+": by the task's log it did not exist, though it did right before the launch; look for it on the other nodes")
 		}
@@ -56,13 +56,13 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 	return left, reasons
 }
 
-// saysNotThere reports whether a task's log says that a volume didn't exist.
-func saysNotThere(log []string, volid string) bool {
+// logSaysNotFound reports whether a task's log says that a volume didn't exist.
+func logSaysNotFound(log []string, volid string) bool {
 	_, name, _ := strings.Cut(volid, ":")
 	parts := strings.Split(name, "/")
 	file := "/" + strings.Join(parts[max(0, len(parts)-2):], "/") // without the base of a linked clone
 	return slices.ContainsFunc(log, func(line string) bool {
-		m := notThereForm.FindStringSubmatch(line)
+		m := notFoundPattern.FindStringSubmatch(line)
 		return m != nil && strings.HasSuffix(m[1], file)
 	})
 }

@@ -33,7 +33,7 @@ func pauseDriver(class op.Class, call string, decide func(*powerResult) host.Fin
 		return seen, err
 	}
 	d.Probe = func(ctx context.Context, p *Probe) (host.Finding, error) {
-		w, err := lookAtPower(ctx, p)
+		w, err := readPowerState(ctx, p)
 		if err == nil && w.now.Status == "running" {
 			err = p.Host.ReadStatus(ctx, p.Guest, &w.now, true)
 		}
@@ -54,14 +54,14 @@ func probeResume(w *powerResult) host.Finding {
 		return f
 	}
 	switch running, same := w.now.Status == "running", w.now.Status == w.p.Before.Status && w.now.Lock == w.p.Before.Lock; {
-	case w.p.SaysDone() && running:
-		return newFinding(op.EffectDone, nil, w.state(), w.said())
-	case w.p.SaysDone():
-		return newFinding(op.EffectDone, nil, w.state(), w.said()+"; it has been paused or stopped again since")
+	case w.p.taskSucceeded() && running:
+		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome())
+	case w.p.taskSucceeded():
+		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome()+"; it has been paused or stopped again since")
 	case !same:
-		return w.byWhom(": it was resumed or stopped since, and it can't be told by whom")
-	case w.began():
-		return newFinding(op.EffectNone, nil, w.state()+", as it was before", w.said())
+		return w.causedByOthers(": it was resumed or stopped since, and it can't be told by whom")
+	case w.taskRan():
+		return newFinding(op.EffectNone, nil, w.state()+", as it was before", w.taskOutcome())
 	}
 	return newFinding(op.EffectNone, nil, w.state()+", as it was before")
 }

@@ -144,24 +144,24 @@ func probeWipe(ctx context.Context, p *Probe) (host.Finding, error) {
 	switch {
 	case now == nil:
 		return poolGone(ctx, p, said)
-	case !same && p.SaysDone():
+	case !same && p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, said, fmt.Sprintf("another %s was made since", pool)), nil
 	case !same:
 		return newFinding(op.EffectUnknown, nil, fmt.Sprintf("%s is not as it was announced: %d bytes on %v, it was %d on %v", pool,
 			now.Size, now.Members, p.Before.Pool.Size, p.Before.Pool.Members), said), nil
-	case p.SaysDone():
+	case p.taskSucceeded():
 		return newFinding(op.EffectUnknown, nil, fmt.Sprintf("%s is there, with the same members", pool), "yet "+said), nil
 	}
-	return poolThere(ctx, p, said)
+	return poolRemains(ctx, p, said)
 }
 
 // poolGone decides about a pool that the node no longer lists.
 func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) {
 	pool := *p.Attempt.Target.Pool
 	gone := fmt.Sprintf("node %s has no %s any more", p.Attempt.Node, pool)
-	config, disks := p.Attempt.Query().Get("cleanup-config") == "1", p.Attempt.Query().Get("cleanup-disks") == "1"
+	config, disks := p.Attempt.query().Get("cleanup-config") == "1", p.Attempt.query().Get("cleanup-disks") == "1"
 	switch {
-	case p.SaysDone():
+	case p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, gone, said), nil
 	case p.ExitStatus == "":
 		return newFinding(op.EffectUnknown, nil, gone+", and it can't be told who took it down"), nil
@@ -171,7 +171,7 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 	// After a reboot, a node doesn't list pools that it hasn't imported, or whose disks are missing. The mount unit of a
 	// directory stays until it is removed.
 	if pool.Kind != op.Directory {
-		switch restarted, err := p.MayHaveRestarted(ctx); {
+		switch restarted, err := p.mayHaveRestarted(ctx); {
 		case err != nil:
 			return host.Finding{}, err
 		case restarted:
@@ -201,11 +201,11 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 	return newFinding(op.EffectPartial, nil, reasons...), nil
 }
 
-// poolThere decides about an unchanged pool whose task isn't known to have succeeded.
-func poolThere(ctx context.Context, p *Probe, said string) (host.Finding, error) {
+// poolRemains decides about an unchanged pool whose task isn't known to have succeeded.
+func poolRemains(ctx context.Context, p *Probe, said string) (host.Finding, error) {
 	pool := *p.Attempt.Target.Pool
 	still := fmt.Sprintf("%s is there, with the same size and members", pool)
-	doubt, proof, err := p.OrphanProcesses(ctx)
+	whyMayRun, proof, err := p.orphanProcesses(ctx)
 	switch {
 	case err != nil:
 		return host.Finding{}, err
@@ -216,18 +216,18 @@ func poolThere(ctx context.Context, p *Probe, said string) (host.Finding, error)
 			fmt.Sprintf("its import at the start of node %s may be disabled: systemctl enable zfs-import@%s.service", p.Attempt.Node, pool.Name)), nil
 	}
 	reasons := []string{still, said}
-	for _, more := range []string{doubt, proof} {
+	for _, more := range []string{whyMayRun, proof} {
 		if more != "" {
 			reasons = append(reasons, more)
 		}
 	}
-	f := newFinding(op.EffectUnknown, nil, append(reasons, whatToLookAt(ctx, p))...)
-	f.MayStillAct = doubt != ""
+	f := newFinding(op.EffectUnknown, nil, append(reasons, poolCheckAdvice(ctx, p))...)
+	f.MayStillAct = whyMayRun != ""
 	return f, nil
 }
 
-// whatToLookAt tells people what to check if a pool's removal has begun and the pool is still listed.
-func whatToLookAt(ctx context.Context, p *Probe) string {
+// poolCheckAdvice tells people what to check if a pool's removal has begun and the pool is still listed.
+func poolCheckAdvice(ctx context.Context, p *Probe) string {
 	pool, node := *p.Attempt.Target.Pool, p.Attempt.Node
 	switch pool.Kind {
 	case op.ZFS:

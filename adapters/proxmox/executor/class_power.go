@@ -47,7 +47,7 @@ func powerDriver(class op.Class, call string, decide func(*powerResult) host.Fin
 		NoEffect: powerTaskTexts,
 		Recheck:  sameConfig,
 		Probe: func(ctx context.Context, p *Probe) (host.Finding, error) {
-			now, err := lookAtPower(ctx, p)
+			now, err := readPowerState(ctx, p)
 			if class == op.GuestReboot && err == nil {
 				now, err = awaitRestart(ctx, p, now)
 			}
@@ -104,10 +104,10 @@ var shutdownTimeoutTexts = api.WholeTexts(
 
 // A powerResult is what a probe of a power class has read.
 type powerResult struct {
-	p     *Probe
-	gone  string // why the guest no longer exists; empty if it does
-	doubt string // why nothing can be concluded
-	now   op.Observed
+	p       *Probe
+	gone    string // why the guest no longer exists; empty if it does
+	unknown string // why nothing can be concluded
+	now     op.Observed
 	// The guest was running at the announcement and is running now. Restarted means that it was stopped in between, and
 	// stayed that it wasn't. Neither is set if that is unknown.
 	restarted, stayed bool
@@ -118,10 +118,10 @@ type powerResult struct {
 	elapsed   time.Duration // since the announcement
 }
 
-// powerDoubt is the maximum error of a guest's uptime compared with this program's clock.
-const powerDoubt = 5 * time.Second
+// uptimeTolerance is the maximum error of a guest's uptime compared with this program's clock.
+const uptimeTolerance = 5 * time.Second
 
-func lookAtPower(ctx context.Context, p *Probe) (*powerResult, error) {
+func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 	w := &powerResult{
 		p: p, elapsed: time.Since(p.Attempt.Announced.At),
 		killed: api.MatchAny(killedTexts, p.ExitStatus) && !api.MatchAny(shutdownTimeoutTexts, p.ExitStatus),
@@ -129,7 +129,7 @@ func lookAtPower(ctx context.Context, p *Probe) (*powerResult, error) {
 	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
 	switch {
 	case err != nil && inventory.IsHidden(err):
-		w.doubt = err.Error()
+		w.unknown = err.Error()
 		return w, nil
 	case err != nil:
 		return nil, err
@@ -139,13 +139,13 @@ func lookAtPower(ctx context.Context, p *Probe) (*powerResult, error) {
 	}
 	w.now = at.Config.Seen
 	evidence := op.CompareGuests(p.Before.Identity(), w.now.Identity()).Evidence()
-	switch evidence.Verdict(p.SaysDone()) {
+	switch evidence.Verdict(p.taskSucceeded()) {
 	case op.OtherGuest:
 		w.gone = fmt.Sprintf("VMID %d is now another guest: %s", p.Guest.VMID, evidence.String())
 		return w, nil
 	case op.Undecided:
 		if w.now.Digest != p.Before.Digest {
-			w.doubt = fmt.Sprintf("it can't be told whether VMID %d is the same guest: %s", p.Guest.VMID, evidence.String())
+			w.unknown = fmt.Sprintf("it can't be told whether VMID %d is the same guest: %s", p.Guest.VMID, evidence.String())
 			return w, nil
 		}
 	case op.SameGuest:
@@ -155,13 +155,13 @@ func lookAtPower(ctx context.Context, p *Probe) (*powerResult, error) {
 	}
 	if w.now.HAManaged && !p.Before.HAManaged && p.ExitStatus == "" {
 		// The request then went to the HA stack, which acts later and with another type of task.
-		w.doubt = "the guest has been put under HA since, which may yet act on the request: look at its HA state and its tasks"
+		w.unknown = "the guest has been put under HA since, which may yet act on the request: look at its HA state and its tasks"
 	}
 	if w.restarted, w.stayed, err = sameRun(ctx, p, w.now); err != nil {
 		return nil, err
 	}
 	if w.killed {
-		_, w.noOrphans, err = p.OrphanProcesses(ctx)
+		_, w.noOrphans, err = p.orphanProcesses(ctx)
 	}
 	return w, err
 }
@@ -171,9 +171,9 @@ func lookAtPower(ctx context.Context, p *Probe) (*powerResult, error) {
 func awaitRestart(ctx context.Context, p *Probe, w *powerResult) (*powerResult, error) {
 	limit := time.Now().Add(p.Host.SyncTimeout)
 	var err error
-	for pause := inventory.FirstPause; err == nil && p.SaysDone() && w.now.Status == "stopped" && time.Now().Before(limit); pause = min(2*pause, inventory.LastPause) {
+	for pause := inventory.FirstPause; err == nil && p.taskSucceeded() && w.now.Status == "stopped" && time.Now().Before(limit); pause = min(2*pause, inventory.LastPause) {
 		if err = inventory.Wait(ctx, pause); err == nil {
-			w, err = lookAtPower(ctx, p)
+			w, err = readPowerState(ctx, p)
 		}
 	}
 	return w, err
@@ -194,8 +194,8 @@ func sameRun(ctx context.Context, p *Probe, now op.Observed) (restarted, stayed 
 		}
 	}
 	was, is := time.Duration(before.Uptime)*time.Second, time.Duration(now.Uptime)*time.Second
-	restarted = known && !same || is+powerDoubt < was+elapsed
-	return restarted, !restarted && (known || was > powerDoubt), nil
+	restarted = known && !same || is+uptimeTolerance < was+elapsed
+	return restarted, !restarted && (known || was > uptimeTolerance), nil
 }
 
 // clockAgrees reports whether this machine's clock agrees with the node's. After a crash it may be off by an hour. The tolerance
@@ -223,13 +223,13 @@ func (w *powerResult) state() string {
 	return text
 }
 
-// said describes how the task ended.
-func (w *powerResult) said() string {
+// taskOutcome describes how the task ended.
+func (w *powerResult) taskOutcome() string {
 	return fmt.Sprintf("the task ended with %q", api.Clip(w.p.ExitStatus))
 }
 
-// began reports whether the attempt is known to have had a task.
-func (w *powerResult) began() bool { return w.p.ExitStatus != "" }
+// taskRan reports whether the attempt is known to have had a task.
+func (w *powerResult) taskRan() bool { return w.p.ExitStatus != "" }
 
 // unfinished is the finding after the task's worker was killed. The guest may still be starting or stopping, and its present
 // state may have another cause.
@@ -246,12 +246,12 @@ func (w *powerResult) unfinished() host.Finding {
 // unclear returns a finding if the guest's status doesn't matter.
 func (w *powerResult) unclear() (host.Finding, bool) {
 	switch {
-	case w.doubt != "" && w.p.SaysDone():
-		return w.p.DoneBefore(w.doubt), true
-	case w.doubt != "":
-		return newFinding(op.EffectUnknown, nil, w.doubt), true
-	case w.gone != "" && w.p.SaysDone():
-		return w.p.DoneBefore(w.gone), true
+	case w.unknown != "" && w.p.taskSucceeded():
+		return w.p.doneBefore(w.unknown), true
+	case w.unknown != "":
+		return newFinding(op.EffectUnknown, nil, w.unknown), true
+	case w.gone != "" && w.p.taskSucceeded():
+		return w.p.doneBefore(w.gone), true
 	case w.gone != "":
 		return newFinding(op.EffectUnknown, nil, w.gone), true
 	case w.killed:
@@ -267,24 +267,24 @@ func probeStop(w *powerResult) host.Finding {
 	}
 	stopped := w.now.Status == "stopped"
 	switch {
-	case w.p.SaysDone() && stopped:
-		return newFinding(op.EffectDone, nil, w.state(), w.said())
-	case w.p.SaysDone() && w.stayed:
-		return newFinding(op.EffectUnknown, nil, w.state()+": it was not stopped", "yet "+w.said())
-	case w.p.SaysDone():
-		return newFinding(op.EffectDone, nil, w.state(), w.said()+"; someone has started it again since")
+	case w.p.taskSucceeded() && stopped:
+		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome())
+	case w.p.taskSucceeded() && w.stayed:
+		return newFinding(op.EffectUnknown, nil, w.state()+": it was not stopped", "yet "+w.taskOutcome())
+	case w.p.taskSucceeded():
+		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome()+"; someone has started it again since")
 	case stopped || w.restarted:
-		return w.byWhom(": it was stopped since, and it can't be told by whom")
+		return w.causedByOthers(": it was stopped since, and it can't be told by whom")
 	}
 	return w.neverStopped()
 }
 
-// byWhom is the finding if the guest has the intended state, but no task of the attempt caused it. Guests also stop by
+// causedByOthers is the finding if the guest has the intended state, but no task of the attempt caused it. Guests also stop by
 // themselves, or others stop them.
-func (w *powerResult) byWhom(what string) host.Finding {
+func (w *powerResult) causedByOthers(what string) host.Finding {
 	reasons := []string{w.state() + what}
-	if w.began() {
-		reasons = append(reasons, w.said())
+	if w.taskRan() {
+		reasons = append(reasons, w.taskOutcome())
 	}
 	return newFinding(op.EffectUnknown, nil, reasons...)
 }
@@ -294,7 +294,7 @@ func (w *powerResult) neverStopped() host.Finding {
 	switch {
 	case !w.stayed:
 		return newFinding(op.EffectUnknown, nil, w.state()+": whether it was stopped between can't be told by that")
-	case !w.began():
+	case !w.taskRan():
 		return newFinding(op.EffectNone, nil, w.state()+": it was not stopped since")
 	case w.p.Attempt.Class == op.GuestStop:
 		// A process that hangs in the kernel may still die of the signal later.
@@ -313,14 +313,14 @@ func probeReboot(w *powerResult) host.Finding {
 	}
 	stopped := w.now.Status == "stopped"
 	switch {
-	case w.p.SaysDone() && w.stayed:
-		return newFinding(op.EffectUnknown, nil, w.state()+": it was not restarted", "yet "+w.said())
-	case w.p.SaysDone() && !stopped:
-		return newFinding(op.EffectDone, nil, w.state(), w.said())
-	case stopped && w.began() && !api.MatchAny(shutdownTimeoutTexts, w.p.ExitStatus):
-		return newFinding(op.EffectPartial, nil, w.state(), w.said(), "it was shut down and not started again; start it")
+	case w.p.taskSucceeded() && w.stayed:
+		return newFinding(op.EffectUnknown, nil, w.state()+": it was not restarted", "yet "+w.taskOutcome())
+	case w.p.taskSucceeded() && !stopped:
+		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome())
+	case stopped && w.taskRan() && !api.MatchAny(shutdownTimeoutTexts, w.p.ExitStatus):
+		return newFinding(op.EffectPartial, nil, w.state(), w.taskOutcome(), "it was shut down and not started again; start it")
 	case stopped || w.restarted:
-		return w.byWhom(": it was stopped since, and it can't be told by whom")
+		return w.causedByOthers(": it was stopped since, and it can't be told by whom")
 	}
 	return w.neverStopped()
 }
@@ -331,12 +331,12 @@ func probeReset(w *powerResult) host.Finding {
 		return f
 	}
 	switch {
-	case w.p.SaysDone():
-		return newFinding(op.EffectDone, nil, w.state(), w.said())
-	case w.began():
-		return newFinding(op.EffectPartial, nil, w.state(), w.said(), "it may have been reset all the same; look at it")
+	case w.p.taskSucceeded():
+		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome())
+	case w.taskRan():
+		return newFinding(op.EffectPartial, nil, w.state(), w.taskOutcome(), "it may have been reset all the same; look at it")
 	}
-	return w.byWhom(": whether it was reset can't be told by that")
+	return w.causedByOthers(": whether it was reset can't be told by that")
 }
 
 // probeStart decides about a guest that should be started.
@@ -345,14 +345,14 @@ func probeStart(w *powerResult) host.Finding {
 		return f
 	}
 	switch running := w.now.Status == "running"; {
-	case w.p.SaysDone() && running:
-		return newFinding(op.EffectDone, nil, w.state(), w.said())
-	case w.p.SaysDone():
-		return newFinding(op.EffectDone, nil, w.state(), w.said()+"; it has stopped again since")
+	case w.p.taskSucceeded() && running:
+		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome())
+	case w.p.taskSucceeded():
+		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome()+"; it has stopped again since")
 	case running:
-		return w.byWhom(": it can't be told who started it")
-	case w.began():
-		return newFinding(op.EffectNone, nil, w.state()+", as it was before", w.said())
+		return w.causedByOthers(": it can't be told who started it")
+	case w.taskRan():
+		return newFinding(op.EffectNone, nil, w.state()+", as it was before", w.taskOutcome())
 	}
 	return newFinding(op.EffectNone, nil, w.state()+", as it was before")
 }

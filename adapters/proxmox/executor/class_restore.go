@@ -46,7 +46,7 @@ func restoreDriver() *Driver {
 			}
 			return err
 		},
-		Probe: withNotSeen(probeRestore),
+		Probe: withUnreadGuests(probeRestore),
 	}
 }
 
@@ -57,7 +57,7 @@ func guestsPath(node string, typ op.GuestType) string {
 
 // observeRestore reads the guest and the backup that replaces it.
 func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
-	seen, err := observeEnd(ctx, h, a)
+	seen, err := observeRemoval(ctx, h, a)
 	if err != nil || !seen.Found {
 		return seen, err
 	}
@@ -73,7 +73,7 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 		return op.Observed{}, fmt.Errorf("read the archive: %s is not finished: wait for the end of its backup, or choose another one", seen.Archive.ID)
 	}
 	err = inventory.ObserveForeignMemory(ctx, h, *a.Intent.Target.Guest, &seen)
-	return settled(a.Intent.Target, seen, err)
+	return unlessSearchFailed(a.Intent.Target, seen, err)
 }
 
 // beforeRestoreFork are the refusals before the guest is locked and a task starts (qemu-server API2/Qemu.pm#create_vm,

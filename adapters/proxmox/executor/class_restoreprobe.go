@@ -39,11 +39,11 @@ var lateRestoreTexts = api.WholeTexts(
 // old ones. If the restore fails after that, the container is gone. In the end, the configuration is that of the backup, with
 // new volumes and, for a machine, a new generation id.
 func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
-	f, decided, err := p.EndedEarly(ctx, restoreTaskTexts)
+	f, decided, err := p.endedEarly(ctx, restoreTaskTexts)
 	if err != nil {
 		return host.Finding{}, err
 	}
-	s, err := p.LookAtGuest(ctx)
+	s, err := p.readGuest(ctx)
 	if err != nil {
 		return host.Finding{}, err
 	}
@@ -52,62 +52,58 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 	}
 	switch {
 	case decided && s.Gone == "" && s.Now.Lock == "create":
-		return newFinding(op.EffectPartial, nil, append(f.Evidence.Reasons, lockedWhole(p, s.Now))...), nil
+		return newFinding(op.EffectPartial, nil, append(f.Evidence.Reasons, lockedButIntactText(p, s.Now))...), nil
 	case decided:
 		return f, nil
-	case s.Gone != "" && p.SaysDone():
-		return s.Vanished(), nil
+	case s.Gone != "" && p.taskSucceeded():
+		return s.vanished(), nil
 	case s.Gone != "":
 		return goneInRestore(ctx, s)
-	case p.SaysDone():
-		return withOldVolumes(ctx, s, saidToBeRestored(s)), nil
-	case emptied(p.Before, s.Now) && s.Began():
+	case p.taskSucceeded():
+		return withOldVolumes(ctx, s, reportedRestored(s)), nil
+	case emptied(p.Before, s.Now) && s.taskRan():
 		return stubOfRestore(ctx, s), nil
 	case emptied(p.Before, s.Now):
-		return s.Unclear(op.EffectUnknown, "what is left of the guest is a stub, without disks, and it can't be told by whose doing"), nil
+		return s.unclear(op.EffectUnknown, "what is left of the guest is a stub, without disks, and it can't be told by whose doing"), nil
 	}
 	return halfRestored(ctx, s)
 }
 
-// lost tells people that the guest can't be saved.
-func lost(p *Probe) string {
-	return fmt.Sprintf("the guest that was there is lost, and %s is not restored; the backup is untouched: restore it once more by hand", p.Attempt.Archive())
+// lostGuestText tells people that the guest can't be saved.
+func lostGuestText(p *Probe) string {
+	return fmt.Sprintf("the guest that was there is lost, and %s is not restored; the backup is untouched: restore it once more by hand", p.Attempt.archive())
 }
 
-func unlockBy(g op.Guest, node string) string {
-	tool := "qm"
-	if g.Type == op.LXC {
-		tool = "pct"
-	}
-	return fmt.Sprintf("unlock it on node %s (%s unlock %d)", node, tool, g.VMID)
+func unlockAdvice(g op.Guest, node string) string {
+	return fmt.Sprintf("unlock it on node %s (%s unlock %d)", node, toolFor(g.Type), g.VMID)
 }
 
-// lockedWhole tells people how to unlock a guest that has lost nothing.
-func lockedWhole(p *Probe, now op.Observed) string {
-	return fmt.Sprintf("the guest is locked (create), which its restore writes first, and all its volumes are there: nothing is lost; %s", unlockBy(p.Guest, now.Node))
+// lockedButIntactText tells people how to unlock a guest that has lost nothing.
+func lockedButIntactText(p *Probe, now op.Observed) string {
+	return fmt.Sprintf("the guest is locked (create), which its restore writes first, and all its volumes are there: nothing is lost; %s", unlockAdvice(p.Guest, now.Node))
 }
 
-// saidToBeRestored decides about a guest whose task reports success.
-func saidToBeRestored(s *GuestResult) host.Finding {
+// reportedRestored decides about a guest whose task reports success.
+func reportedRestored(s *guestResult) host.Finding {
 	now, before := s.Now, s.Probe.Before
 	switch {
 	case now.Lock == "create":
-		return s.Unclear(op.EffectUnknown, "the guest is locked (create)", "yet "+s.Said)
+		return s.unclear(op.EffectUnknown, "the guest is locked (create)", "yet "+s.taskOutcome)
 	case now.Digest == before.Digest && before.VMGenID != "":
-		return s.Unclear(op.EffectUnknown, fmt.Sprintf("the guest is as it was, to the byte (digest %s), with the generation id that a restore renews", now.Digest), "yet "+s.Said)
+		return s.unclear(op.EffectUnknown, fmt.Sprintf("the guest is as it was, to the byte (digest %s), with the generation id that a restore renews", now.Digest), "yet "+s.taskOutcome)
 	case now.Digest == before.Digest && s.Probe.Guest.Type == op.LXC:
-		return s.Unclear(op.EffectUnknown, fmt.Sprintf("the container is as it was, to the byte (digest %s), with the volumes in whose place a restore makes others", now.Digest), "yet "+s.Said)
+		return s.unclear(op.EffectUnknown, fmt.Sprintf("the container is as it was, to the byte (digest %s), with the volumes in whose place a restore makes others", now.Digest), "yet "+s.taskOutcome)
 	case now.Digest == before.Digest:
 		// New disks have the names of those that were removed before.
-		return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("the machine's configuration is as it was, to the byte (digest %s): it has no generation id, and a restore of its own backup gives it that", now.Digest))
+		return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("the machine's configuration is as it was, to the byte (digest %s): it has no generation id, and a restore of its own backup gives it that", now.Digest))
 	}
-	return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("the guest's configuration is another one: digest %s, it was %s", now.Digest, before.Digest))
+	return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("the guest's configuration is another one: digest %s, it was %s", now.Digest, before.Digest))
 }
 
 // withOldVolumes adds the old guest's remaining volumes to a finding. If the host can't remove a machine's disk, it only logs
 // that, and the task ends with OK (qemu-server QemuServer.pm#restore_cleanup_oldconf). Volumes in the new configuration, even as
 // unused disks, don't count.
-func withOldVolumes(ctx context.Context, s *GuestResult, f host.Finding) host.Finding {
+func withOldVolumes(ctx context.Context, s *guestResult, f host.Finding) host.Finding {
 	if f.Evidence.Effect != op.EffectDone {
 		return f
 	}
@@ -126,23 +122,23 @@ func withOldVolumes(ctx context.Context, s *GuestResult, f host.Finding) host.Fi
 }
 
 // goneInRestore decides about a missing guest whose restore isn't known to have succeeded.
-func goneInRestore(ctx context.Context, s *GuestResult) (host.Finding, error) {
+func goneInRestore(ctx context.Context, s *guestResult) (host.Finding, error) {
 	p := s.Probe
 	v, err := p.Host.VMIDStatus(ctx, p.Guest.VMID)
 	switch {
 	case err != nil:
 		return host.Finding{}, err
-	case p.Guest.Type != op.LXC || !s.Began() || !v.Free || !v.Quorate:
-		return s.Unclear(op.EffectUnknown, s.Gone, s.Said), nil
+	case p.Guest.Type != op.LXC || !s.taskRan() || !v.Free || !v.Quorate:
+		return s.unclear(op.EffectUnknown, s.Gone, s.taskOutcome), nil
 	}
-	switch migration, err := p.Migrated(ctx); {
+	switch migration, err := p.findMigration(ctx); {
 	case err != nil:
 		return host.Finding{}, err
 	case migration != "":
-		return s.Unclear(op.EffectUnknown, s.Gone, s.Said, "task "+migration+" has migrated the guest since: look at its log whether to another cluster, where it lives on"), nil
+		return s.unclear(op.EffectUnknown, s.Gone, s.taskOutcome, "task "+migration+" has migrated the guest since: look at its log whether to another cluster, where it lives on"), nil
 	}
 	residue, reasons := remainingVolumes(ctx, p, p.Before.Node, nil, true)
-	return partlyRestored(s, residue, append([]string{s.Gone, s.Said, lost(p)}, reasons...)...), nil
+	return partlyRestored(s, residue, append([]string{s.Gone, s.taskOutcome, lostGuestText(p)}, reasons...)...), nil
 }
 
 // sameDisks reports whether a guest still has its volumes and, if it is a machine, its generation id.
@@ -152,25 +148,25 @@ func sameDisks(before, now op.Observed) bool {
 
 // emptied reports whether the configuration has lost the guest's identity and disks. A restore replaces it by such a stub.
 func emptied(before, now op.Observed) bool {
-	return bare(now) && !bare(before)
+	return isEmptyConfig(now) && !isEmptyConfig(before)
 }
 
-func bare(o op.Observed) bool {
+func isEmptyConfig(o op.Observed) bool {
 	return o.Name == "" && o.SMBIOSUUID == "" && o.VMGenID == "" && len(o.MACs) == 0 && len(o.Volumes) == 0
 }
 
-func stubOfRestore(ctx context.Context, s *GuestResult) host.Finding {
+func stubOfRestore(ctx context.Context, s *guestResult) host.Finding {
 	p := s.Probe
-	reasons := []string{fmt.Sprintf("what is left of %s %d on node %s is a stub, without disks", p.Guest.Type, p.Guest.VMID, s.Now.Node), s.Said, lost(p)}
+	reasons := []string{fmt.Sprintf("what is left of %s %d on node %s is a stub, without disks", p.Guest.Type, p.Guest.VMID, s.Now.Node), s.taskOutcome, lostGuestText(p)}
 	if s.Now.Lock != "" {
-		reasons = append(reasons, fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(s.Now.Lock), unlockBy(p.Guest, s.Now.Node)))
+		reasons = append(reasons, fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(s.Now.Lock), unlockAdvice(p.Guest, s.Now.Node)))
 	}
 	residue, more := remainingVolumes(ctx, p, s.Now.Node, nil, true)
 	return partlyRestored(s, residue, append(reasons, more...)...)
 }
 
 // halfRestored decides about a guest with a complete configuration whose restore isn't known to have succeeded.
-func halfRestored(ctx context.Context, s *GuestResult) (host.Finding, error) {
+func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 	p, now, before := s.Probe, s.Now, s.Probe.Before
 	var referred []string // old volumes in the present configuration
 	for _, volid := range before.Volumes {
@@ -182,37 +178,37 @@ func halfRestored(ctx context.Context, s *GuestResult) (host.Finding, error) {
 	vols := p.Host.CheckVolumes(ctx, now.Node, p.Guest.VMID, referred)
 	lostOnes, left := lostVolumes(ctx, p, now.Node, vols.Missing)
 	if !renewed && left != "" {
-		return s.Unclear(op.EffectUnknown, left, s.Said), nil
+		return s.unclear(op.EffectUnknown, left, s.taskOutcome), nil
 	}
 	vols.Missing = lostOnes
 	switch {
-	case !renewed && len(vols.Missing) > 0 && !s.Began():
-		return s.Unclear(op.EffectUnknown, "its configuration refers to volumes that are gone, and it can't be told by whose doing: "+strings.Join(vols.Missing, ", ")), nil
+	case !renewed && len(vols.Missing) > 0 && !s.taskRan():
+		return s.unclear(op.EffectUnknown, "its configuration refers to volumes that are gone, and it can't be told by whose doing: "+strings.Join(vols.Missing, ", ")), nil
 	case !renewed && len(vols.Missing) > 0:
 		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
-		reasons := []string{"its configuration refers to volumes that are gone: " + strings.Join(vols.Missing, ", "), s.Said, lost(p)}
+		reasons := []string{"its configuration refers to volumes that are gone: " + strings.Join(vols.Missing, ", "), s.taskOutcome, lostGuestText(p)}
 		if now.Lock != "" {
-			reasons = append(reasons, fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(now.Lock), unlockBy(p.Guest, now.Node)))
+			reasons = append(reasons, fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(now.Lock), unlockAdvice(p.Guest, now.Node)))
 		}
 		return partlyRestored(s, residue, append(reasons, more...)...), nil
 	case renewed || !slices.Equal(now.Volumes, before.Volumes):
-		return s.Unclear(op.EffectUnknown, "the guest has other volumes, or another generation id, than when the request was announced, but no task says that the restore was finished: "+
-			"look whether it is the guest of the backup, and whole", s.Said), nil
+		return s.unclear(op.EffectUnknown, "the guest has other volumes, or another generation id, than when the request was announced, but no task says that the restore was finished: "+
+			"look whether it is the guest of the backup, and whole", s.taskOutcome), nil
 	case vols.Failed != nil:
 		return host.Finding{}, vols.Failed
-	case now.Lock == "create" && len(vols.Unclear) == 0 && s.Began():
+	case now.Lock == "create" && len(vols.Unclear) == 0 && s.taskRan():
 		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
-		return partlyRestored(s, residue, append([]string{lockedWhole(p, now), s.Said}, more...)...), nil
+		return partlyRestored(s, residue, append([]string{lockedButIntactText(p, now), s.taskOutcome}, more...)...), nil
 	case len(vols.Unclear) > 0 || now.Lock != "" || now.Digest != before.Digest:
 		reason := fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q", now.Digest, before.Digest, api.Clip(now.Lock))
-		return s.Unclear(op.EffectUnknown, append([]string{reason, s.Said}, vols.Reasons...)...), nil
+		return s.unclear(op.EffectUnknown, append([]string{reason, s.taskOutcome}, vols.Reasons...)...), nil
 	}
-	return s.Unchanged(fmt.Sprintf("the guest is as it was, to the byte (digest %s), and all %d volumes that it had are there", now.Digest, len(before.Volumes))), nil
+	return s.unchanged(fmt.Sprintf("the guest is as it was, to the byte (digest %s), and all %d volumes that it had are there", now.Digest, len(before.Volumes))), nil
 }
 
 // partlyRestored returns a partial effect with the volumes that were left behind.
-func partlyRestored(s *GuestResult, residue []string, reasons ...string) host.Finding {
-	f := s.Unclear(op.EffectPartial, reasons...)
+func partlyRestored(s *guestResult, residue []string, reasons ...string) host.Finding {
+	f := s.unclear(op.EffectPartial, reasons...)
 	f.Residue = residue
 	return f
 }
@@ -220,9 +216,9 @@ func partlyRestored(s *GuestResult, residue []string, reasons ...string) host.Fi
 // remainingVolumes returns the guest's volumes that no configuration refers to. Kept are those that one does. The memory of
 // snapshots only counts if the snapshots are lost.
 func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string, snapshotsLost bool) (residue, reasons []string) {
-	storages := []string{p.Attempt.Query().Get("storage")}
+	storages := []string{p.Attempt.query().Get("storage")}
 	if storages[0] == "" {
-		archive, err := p.Host.ReadArchive(ctx, node, p.Attempt.Archive())
+		archive, err := p.Host.ReadArchive(ctx, node, p.Attempt.archive())
 		if err != nil {
 			reasons = append(reasons, fmt.Sprintf("on which storages the restore makes disks could not be read: %v", err))
 		}

@@ -27,12 +27,12 @@ var (
 // Only the nodes' own bridges are supported. If an interface is on a virtual network of another zone, or has a list of
 // VLANs, the task refuses, and people have to restore the backup.
 func archivedRights(ctx context.Context, h *inventory.Cluster, t Attempt) ([]api.Right, error) {
-	text, err := h.ReadArchivedConfig(ctx, t.Node, t.Archive())
+	text, err := h.ReadArchivedConfig(ctx, t.Node, t.archive())
 	if err != nil {
 		return nil, err
 	}
 	var rights []api.Right
-	if t.Query().Get("storage") == "" {
+	if t.query().Get("storage") == "" {
 		archive, err := inventory.ParseArchive(text)
 		if err != nil {
 			return nil, err
@@ -99,5 +99,5 @@ func noteLeftLocked(ctx context.Context, h *inventory.Cluster, t Attempt, refusa
 	if err != nil || config.Seen.Lock != "create" || t.Seen.Lock == "create" {
 		return refusal // the next attempt reports a lock, too
 	}
-	return fmt.Errorf("%w; the guest is whole, and the restore has left it locked (create): %s", refusal, unlockBy(t.Guest, t.Node))
+	return fmt.Errorf("%w; the guest is whole, and the restore has left it locked (create): %s", refusal, unlockAdvice(t.Guest, t.Node))
 }

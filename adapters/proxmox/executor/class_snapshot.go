@@ -19,7 +19,7 @@ import (
 func snapshotDrivers() []*Driver {
 	return []*Driver{
 		{
-			Class: op.SnapshotRollback, Observe: observeInSnapshot, NoEffect: rollbackTexts, Recheck: sameConfig, Probe: withNotSeen(probeRollback),
+			Class: op.SnapshotRollback, Observe: observeInSnapshot, NoEffect: rollbackTexts, Recheck: sameConfig, Probe: withUnreadGuests(probeRollback),
 			SideEffects: replicationLines,
 			Compose: func(in op.Intent, seen op.Observed) op.Request {
 				query := url.Values{}
@@ -28,7 +28,7 @@ func snapshotDrivers() []*Driver {
 			},
 		},
 		{
-			Class: op.SnapshotDelete, Observe: observeInSnapshot, NoEffect: snapshotDeleteTexts, Recheck: sameConfig, Probe: withNotSeen(probeSnapshotDelete),
+			Class: op.SnapshotDelete, Observe: observeInSnapshot, NoEffect: snapshotDeleteTexts, Recheck: sameConfig, Probe: withUnreadGuests(probeSnapshotDelete),
 			Compose: func(in op.Intent, seen op.Observed) op.Request {
 				return op.Request{Method: http.MethodDelete, Path: snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot)}
 			},
@@ -119,7 +119,7 @@ func observeInSnapshot(ctx context.Context, h *inventory.Cluster, a host.Attempt
 	default:
 		err = m.ObserveSnapshotDelete(ctx, g, &seen, volids, memory)
 	}
-	return settled(a.Intent.Target, seen, err)
+	return unlessSearchFailed(a.Intent.Target, seen, err)
 }
 
 // volumesInSnapshot returns the volumes in a snapshot, without those in CD drives, the one among them that holds its memory,
@@ -142,8 +142,8 @@ func volumesInSnapshot(ctx context.Context, h *inventory.Cluster, node string, g
 	return slices.Compact(volids), then.Drives["vmstate"], now.ExpectedSizes(), nil
 }
 
-// lookAtSnapshot reads the guest and one of its snapshots; nil if there is none of that name.
-func lookAtSnapshot(ctx context.Context, p *Probe, atGuest func(context.Context) (*GuestResult, error), name string) (*GuestResult, *op.SnapshotSeen, error) {
+// readSnapshot reads the guest and one of its snapshots; nil if there is none of that name.
+func readSnapshot(ctx context.Context, p *Probe, atGuest func(context.Context) (*guestResult, error), name string) (*guestResult, *op.SnapshotSeen, error) {
 	s, err := atGuest(ctx)
 	if err != nil || s.Gone != "" {
 		return s, nil, err
@@ -152,148 +152,148 @@ func lookAtSnapshot(ctx context.Context, p *Probe, atGuest func(context.Context)
 	return s, snap, err
 }
 
-// lookDecides returns the result if the guest is gone or could not be read.
-func lookDecides(s *GuestResult, err error) (host.Finding, error) {
+// goneOrUnreadable returns the result if the guest is gone or could not be read.
+func goneOrUnreadable(s *guestResult, err error) (host.Finding, error) {
 	if err != nil {
 		return host.Finding{}, err
 	}
-	return s.Vanished(), nil
+	return s.vanished(), nil
 }
 
 // probeRollback finds out what a rollback did. The host stops a running guest, writes "lock: rollback", rolls the volumes
 // back one by one, and restores the snapshot's configuration, with the snapshot as its parent. Machines get a new
 // generation id. A container's configuration can be identical afterwards.
 func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
-	name := p.Attempt.Snapshot()
-	s, snap, err := lookAtSnapshot(ctx, p, p.LookAtGuest, name)
+	name := p.Attempt.snapshot()
+	s, snap, err := readSnapshot(ctx, p, p.readGuest, name)
 	if err != nil || s.Gone != "" {
-		return lookDecides(s, err)
+		return goneOrUnreadable(s, err)
 	}
 	if is := snap != nil && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time; !is {
 		// A rollback also restores the guest's identity at the snapshot's time. If the guest still has that snapshot, it is
 		// the same one.
-		if s.Gone = s.OtherGuest(); s.Gone != "" {
-			return s.Vanished(), nil
+		if s.Gone = s.otherGuest(); s.Gone != "" {
+			return s.vanished(), nil
 		}
 	}
 	current := snap != nil && snap.Current && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time
 	renewed := p.Before.VMGenID != "" && s.Now.VMGenID != "" && s.Now.VMGenID != p.Before.VMGenID
 	switch {
-	case p.SaysDone() && current:
-		return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("the guest's present state comes from snapshot %s", name)), nil
-	case p.SaysDone():
+	case p.taskSucceeded() && current:
+		return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("the guest's present state comes from snapshot %s", name)), nil
+	case p.taskSucceeded():
 		// The guest may have changed since. For containers, the task's success is the only proof.
-		return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("by now the guest's present state no longer comes from snapshot %s", name)), nil
-	case s.Now.Lock == "rollback" && s.Began():
-		return s.Unclear(op.EffectPartial, fmt.Sprintf("the guest is locked (rollback): some of its volumes may be of the time of %s and some not. "+
-			"Unlock it on node %s (qm unlock or pct unlock %d), and sign another rollback", name, s.Now.Node, p.Guest.VMID), s.Said), nil
+		return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("by now the guest's present state no longer comes from snapshot %s", name)), nil
+	case s.Now.Lock == "rollback" && s.taskRan():
+		return s.unclear(op.EffectPartial, fmt.Sprintf("the guest is locked (rollback): some of its volumes may be of the time of %s and some not. "+
+			"Unlock it on node %s (qm unlock or pct unlock %d), and sign another rollback", name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
 	case s.Now.Lock == "rollback":
-		return s.Unclear(op.EffectUnknown, "the guest is locked (rollback), and it can't be told by whom: look for the task that has begun it"), nil
-	case current && renewed && s.Began():
-		return s.Reached(ctx, fmt.Sprintf("the guest's present state comes from snapshot %s, and its generation id is a new one", name), nil)
+		return s.unclear(op.EffectUnknown, "the guest is locked (rollback), and it can't be told by whom: look for the task that has begun it"), nil
+	case current && renewed && s.taskRan():
+		return s.reached(ctx, fmt.Sprintf("the guest's present state comes from snapshot %s, and its generation id is a new one", name), nil)
 	}
 	restarted, stayed, err := sameRun(ctx, p, s.Now)
 	if err != nil {
 		return host.Finding{}, err
 	}
 	f := notRolledBack(s, restarted, stayed)
-	if f.Evidence.Effect != op.EffectNone || !s.Began() || p.Before.Status == "running" {
+	if f.Evidence.Effect != op.EffectNone || !s.taskRan() || p.Before.Status == "running" {
 		return f, nil
 	}
 	// Only the lock shows that the rollback of a stopped guest ended half-way, and people may have unlocked the guest since.
-	now, err := p.EndedJustNow(ctx)
+	now, err := p.endedJustNow(ctx)
 	if err != nil || now {
 		return f, err
 	}
-	return s.Unclear(op.EffectUnknown, append(f.Evidence.Reasons, s.Said+" a while ago: had it locked the guest and rolled back some of its volumes, "+
+	return s.unclear(op.EffectUnknown, append(f.Evidence.Reasons, s.taskOutcome+" a while ago: had it locked the guest and rolled back some of its volumes, "+
 		"someone may have unlocked it since. Look at the data, or sign another rollback")...), nil
 }
 
 // notRolledBack decides if neither the guest's state nor a task shows a rollback.
-func notRolledBack(s *GuestResult, restarted, stayed bool) host.Finding {
+func notRolledBack(s *guestResult, restarted, stayed bool) host.Finding {
 	now, before := s.Now, s.Probe.Before
 	same := "the guest is as it was, to the byte (digest " + now.Digest + ")"
 	switch {
-	case before.Status == "running" && now.Status == "stopped" && s.Began():
-		return s.Unclear(op.EffectPartial, "the guest was running and is stopped, as a rollback does first", s.Said+"; start it, or sign another rollback")
-	case stayed && s.Began() && !s.Killed && now.Digest != before.Digest:
-		return s.Unchanged("others have changed the guest, but it has kept running, and a rollback stops it first; " + s.Said)
+	case before.Status == "running" && now.Status == "stopped" && s.taskRan():
+		return s.unclear(op.EffectPartial, "the guest was running and is stopped, as a rollback does first", s.taskOutcome+"; start it, or sign another rollback")
+	case stayed && s.taskRan() && !s.Killed && now.Digest != before.Digest:
+		return s.unchanged("others have changed the guest, but it has kept running, and a rollback stops it first; " + s.taskOutcome)
 	case now.Digest != before.Digest || now.Lock != "" || before.Status != now.Status:
-		return s.Unclear(op.EffectUnknown, fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q; %s, it was %s",
+		return s.unclear(op.EffectUnknown, fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q; %s, it was %s",
 			now.Digest, before.Digest, api.Clip(now.Lock), now.Status, before.Status))
-	case restarted && s.Began():
-		return s.Unclear(op.EffectPartial, same+", but was stopped since, as a rollback does first, and started again", s.Said)
+	case restarted && s.taskRan():
+		return s.unclear(op.EffectPartial, same+", but was stopped since, as a rollback does first, and started again", s.taskOutcome)
 	case before.Status == "running" && !stayed:
-		return s.Unclear(op.EffectUnknown, same+", but whether it was stopped since, as a rollback does first, can't be told, or not by whom")
+		return s.unclear(op.EffectUnknown, same+", but whether it was stopped since, as a rollback does first, can't be told, or not by whom")
 	case s.Probe.Guest.Type == op.QEMU && before.VMGenID != "":
-		return s.Unchanged(same + ", with the same generation id, which a rollback renews")
-	case !s.Began():
-		return s.Unchanged(same + ", and no task of the attempt is known")
+		return s.unchanged(same + ", with the same generation id, which a rollback renews")
+	case !s.taskRan():
+		return s.unchanged(same + ", and no task of the attempt is known")
 	case !s.Killed:
 		// An error after the guest was locked leaves the lock. Before that, the task only stops a running guest.
-		return s.Unchanged(same + " and not locked, as a rollback that fails half-way leaves it; " + s.Said)
+		return s.unchanged(same + " and not locked, as a rollback that fails half-way leaves it; " + s.taskOutcome)
 	}
-	return s.Unclear(op.EffectUnknown, same+", which it can be after a rollback too: only the task's end tells, and that is not known", s.Said)
+	return s.unclear(op.EffectUnknown, same+", which it can be after a rollback too: only the task's end tells, and that is not known", s.taskOutcome)
 }
 
 // probeSnapshotDelete finds out whether a snapshot was deleted. The task locks the guest, marks the snapshot, and deletes it
 // from one volume after the other. Last, it removes the entry and the lock.
 func probeSnapshotDelete(ctx context.Context, p *Probe) (host.Finding, error) {
-	name := p.Attempt.Snapshot()
-	s, snap, err := lookAtSnapshot(ctx, p, p.LookAtSameGuest, name)
+	name := p.Attempt.snapshot()
+	s, snap, err := readSnapshot(ctx, p, p.readSameGuest, name)
 	if err != nil || s.Gone != "" {
-		return lookDecides(s, err)
+		return goneOrUnreadable(s, err)
 	}
 	is := snap != nil && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time
 	gone := fmt.Sprintf("the guest has no such snapshot %s any more", name)
 	switch {
-	case p.SaysDone() && is:
-		return s.Unclear(op.EffectUnknown, fmt.Sprintf("snapshot %s is still there", name), "yet "+s.Said), nil
-	case p.SaysDone():
-		return newFinding(op.EffectDone, nil, s.Said, gone), nil
-	case s.Began() && (is && snap.State != "" || s.Now.Lock == "snapshot-delete"):
-		return s.Unclear(op.EffectPartial, fmt.Sprintf("the deletion of snapshot %s was begun and not ended: some volumes may have lost it, and it can't be rolled back to. "+
-			"Unlock the guest on node %s (qm unlock or pct unlock %d) and delete it there with force", name, s.Now.Node, p.Guest.VMID), s.Said), nil
+	case p.taskSucceeded() && is:
+		return s.unclear(op.EffectUnknown, fmt.Sprintf("snapshot %s is still there", name), "yet "+s.taskOutcome), nil
+	case p.taskSucceeded():
+		return newFinding(op.EffectDone, nil, s.taskOutcome, gone), nil
+	case s.taskRan() && (is && snap.State != "" || s.Now.Lock == "snapshot-delete"):
+		return s.unclear(op.EffectPartial, fmt.Sprintf("the deletion of snapshot %s was begun and not ended: some volumes may have lost it, and it can't be rolled back to. "+
+			"Unlock the guest on node %s (qm unlock or pct unlock %d) and delete it there with force", name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
 	case is && snap.State != "" || s.Now.Lock == "snapshot-delete":
-		return s.Unclear(op.EffectUnknown, fmt.Sprintf("a snapshot of the guest is being deleted, or was and the deletion has not ended (lock %q, snapshot %s), and it can't be told by whom",
+		return s.unclear(op.EffectUnknown, fmt.Sprintf("a snapshot of the guest is being deleted, or was and the deletion has not ended (lock %q, snapshot %s), and it can't be told by whom",
 			api.Clip(s.Now.Lock), name)), nil
 	case !is && p.ExitStatus == fmt.Sprintf("snapshot '%s' does not exist", name):
 		// In a later stage, this error leaves the guest locked.
-		return s.Unchanged(gone + ", and the task didn't find it: " + s.Said), nil
-	case !is && s.Began():
-		return s.Reached(ctx, gone, nil)
+		return s.unchanged(gone + ", and the task didn't find it: " + s.taskOutcome), nil
+	case !is && s.taskRan():
+		return s.reached(ctx, gone, nil)
 	case !is:
-		return s.Unclear(op.EffectUnknown, gone+", and it can't be told who deleted it"), nil
+		return s.unclear(op.EffectUnknown, gone+", and it can't be told who deleted it"), nil
 	}
-	return s.Unchanged(fmt.Sprintf("snapshot %s of the same time is there, and whole", name)), nil
+	return s.unchanged(fmt.Sprintf("snapshot %s of the same time is there, and whole", name)), nil
 }
 
 // probeSnapshotCreate finds out whether a snapshot was created. The task locks the guest, writes a marked entry, snapshots
 // the volumes, and last removes mark and lock. It undoes a failed snapshot.
 func probeSnapshotCreate(ctx context.Context, p *Probe) (host.Finding, error) {
-	name := p.Attempt.Query().Get("snapname")
-	s, snap, err := lookAtSnapshot(ctx, p, p.LookAtSameGuest, name)
+	name := p.Attempt.query().Get("snapname")
+	s, snap, err := readSnapshot(ctx, p, p.readSameGuest, name)
 	if err != nil || s.Gone != "" {
-		return lookDecides(s, err)
+		return goneOrUnreadable(s, err)
 	}
 	switch {
-	case p.SaysDone() && snap != nil && snap.State == "":
-		return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("the guest has snapshot %s", name)), nil
-	case p.SaysDone():
-		return newFinding(op.EffectDone, nil, s.Said, fmt.Sprintf("since then snapshot %s was deleted, or is being", name)), nil
-	case s.Began() && (snap != nil && snap.State != "" || s.Now.Lock == "snapshot"):
-		return s.Unclear(op.EffectPartial, fmt.Sprintf("snapshot %s was begun and not ended; unlock the guest on node %s (qm unlock or pct unlock %d) and delete it",
-			name, s.Now.Node, p.Guest.VMID), s.Said), nil
+	case p.taskSucceeded() && snap != nil && snap.State == "":
+		return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("the guest has snapshot %s", name)), nil
+	case p.taskSucceeded():
+		return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("since then snapshot %s was deleted, or is being", name)), nil
+	case s.taskRan() && (snap != nil && snap.State != "" || s.Now.Lock == "snapshot"):
+		return s.unclear(op.EffectPartial, fmt.Sprintf("snapshot %s was begun and not ended; unlock the guest on node %s (qm unlock or pct unlock %d) and delete it",
+			name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
 	case snap != nil && snap.State != "" || s.Now.Lock == "snapshot":
-		return s.Unclear(op.EffectUnknown, fmt.Sprintf("a snapshot of the guest is being made, or was begun and not ended (lock %q), and it can't be told by whom", api.Clip(s.Now.Lock))), nil
-	case snap != nil && s.Began():
-		return s.Reached(ctx, fmt.Sprintf("the guest has snapshot %s", name), snap)
+		return s.unclear(op.EffectUnknown, fmt.Sprintf("a snapshot of the guest is being made, or was begun and not ended (lock %q), and it can't be told by whom", api.Clip(s.Now.Lock))), nil
+	case snap != nil && s.taskRan():
+		return s.reached(ctx, fmt.Sprintf("the guest has snapshot %s", name), snap)
 	case snap != nil:
-		return s.Unclear(op.EffectUnknown, fmt.Sprintf("the guest has snapshot %s, and it can't be told who made it", name)), nil
+		return s.unclear(op.EffectUnknown, fmt.Sprintf("the guest has snapshot %s, and it can't be told who made it", name)), nil
 	}
 	reason := fmt.Sprintf("the guest has no snapshot %s", name)
-	if s.Began() {
-		reason += "; " + s.Said + ": what it had made it takes away again, and its log says what it could not"
+	if s.taskRan() {
+		reason += "; " + s.taskOutcome + ": what it had made it takes away again, and its log says what it could not"
 	}
-	return s.Unchanged(reason), nil
+	return s.unchanged(reason), nil
 }

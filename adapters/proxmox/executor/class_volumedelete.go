@@ -136,7 +136,7 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	said := fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
 	now, rows, err := p.Host.ReadVolume(ctx, p.Attempt.Node, p.Attempt.Target.Volume)
 	switch {
-	case inventory.IsNoStorage(err, storage) && p.SaysDone():
+	case inventory.IsNoStorage(err, storage) && p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, said, fmt.Sprintf("storage %s has been taken out of the configuration since", storage)), nil
 	case inventory.IsNoStorage(err, storage):
 		return newFinding(op.EffectUnknown, nil, fmt.Sprintf("storage %s has been taken out of the configuration, so whether the volume is on it can't be told: "+
@@ -149,14 +149,14 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 		return newFinding(op.EffectUnknown, nil, fmt.Sprintf("storage %s does not list it any more, and it can't be told who removed it", storage)), nil
 	case !sameAs(now, p.Before.Volume):
 		return otherVolume(p, *now, said), nil
-	case p.SaysDone():
+	case p.taskSucceeded():
 		f := newFinding(op.EffectUnknown, []string{now.ID}, fmt.Sprintf("storage %s still lists it", storage), "yet "+said)
 		if now.CTime == 0 {
 			f.Evidence.Reasons = append(f.Evidence.Reasons, "the storage does not tell when a volume was made: it may be another one of the same size")
 		}
 		return f, nil
 	}
-	doubt, proof, err := p.OrphanProcesses(ctx)
+	whyMayRun, proof, err := p.orphanProcesses(ctx)
 	if err != nil {
 		return host.Finding{}, err
 	}
@@ -164,8 +164,8 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	if now.CTime == 0 {
 		still = fmt.Sprintf("storage %s lists it, with the same size", storage)
 	}
-	if doubt != "" {
-		f := newFinding(op.EffectUnknown, nil, still, doubt)
+	if whyMayRun != "" {
+		f := newFinding(op.EffectUnknown, nil, still, whyMayRun)
 		f.MayStillAct = true
 		return f, nil
 	}
@@ -185,7 +185,7 @@ func otherVolume(p *Probe, now op.VolumeSeen, said string) host.Finding {
 	before := p.Before.Volume
 	other := fmt.Sprintf("storage %s lists a volume of that id with another size or time: %d bytes of %d, they were %d of %d",
 		p.Attempt.Target.Storage(), now.Size, now.CTime, before.Size, before.CTime)
-	if p.SaysDone() {
+	if p.taskSucceeded() {
 		return newFinding(op.EffectDone, nil, said, other+"; it was made since")
 	}
 	return newFinding(op.EffectUnknown, nil, other+": it was changed or recreated", said)
@@ -197,7 +197,7 @@ func volumeGone(ctx context.Context, p *Probe, rows []inventory.Volume, said str
 	before := p.Before.Volume
 	storage := p.Attempt.Target.Storage()
 	gone := fmt.Sprintf("storage %s does not list it any more", storage)
-	removed := p.SaysDone() || slices.Contains(p.Log, "Removed volume '"+before.ID+"'")
+	removed := p.taskSucceeded() || slices.Contains(p.Log, "Removed volume '"+before.ID+"'")
 	if _, name, _ := strings.Cut(before.ID, ":"); !removed && len(rows) == 0 && strings.Contains(name, "/") {
 		// The rows only cover this guest, which may have had no other volume.
 		all, err := p.Host.ListVolumes(ctx, p.Attempt.Node, storage)
@@ -216,7 +216,7 @@ func volumeGone(ctx context.Context, p *Probe, rows []inventory.Volume, said str
 	if err != nil {
 		return host.Finding{}, err
 	}
-	move, err := p.TakenElsewhere(ctx, before.VMID, removed, m.Everywhere(storage))
+	move, err := p.findVolumeMove(ctx, before.VMID, removed, m.Everywhere(storage))
 	if err != nil {
 		return host.Finding{}, err
 	}

@@ -52,7 +52,7 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	}
 	d := x.driver.On(a.Intent.Target)
 	if a.Survey != nil {
-		return d.LastLook(ctx, x.host.Cluster, a.Intent, *a.Survey)
+		return d.lastLook(ctx, x.host.Cluster, a.Intent, *a.Survey)
 	}
 	if a.Intent.About().Takes == class.TakesGuest {
 		// This survey and its plan ask for several things more than once. Every answer is newer than the survey's start, from which
@@ -211,7 +211,7 @@ func (x *executor) send(ctx context.Context, t Attempt, as *api.Credential, p *t
 			p.discard(ctx) // it is unused but still valid
 		}
 		if (p != nil || t.ByRoot) && host.IsDefinite(err) {
-			err = x.onlyAnswer(ctx, announced, err)
+			err = x.checkRefusal(ctx, announced, err)
 		}
 		if host.IsDefinite(err) {
 			err = noteLeftLocked(ctx, h.Cluster, t, err)
@@ -224,7 +224,7 @@ func (x *executor) send(ctx context.Context, t Attempt, as *api.Credential, p *t
 		return "", nil
 	}
 	upid, err := readUPID(body, d.NothingToDo, t)
-	if errors.Is(err, errIdle) {
+	if errors.Is(err, errNothingStarted) {
 		log.Warn("the host found nothing to do")
 		if p != nil {
 			p.discard(ctx)
@@ -239,10 +239,10 @@ func (x *executor) send(ctx context.Context, t Attempt, as *api.Credential, p *t
 	return upid, nil
 }
 
-// onlyAnswer doubts a refusal from the host if the host has a task of the attempt: then something in between has
+// checkRefusal makes a refusal ambiguous if the host has a task of the attempt: then something in between has
 // delivered the request twice, and this is the answer to the other one. A task of root@pam may be a person's, so a
 // person must decide.
-func (x *executor) onlyAnswer(ctx context.Context, announced *op.Launching, refusal error) error {
+func (x *executor) checkRefusal(ctx context.Context, announced *op.Launching, refusal error) error {
 	if api.AsStatus(refusal) == nil {
 		return refusal
 	}
@@ -344,8 +344,8 @@ func announcedAttempt(l *op.Launching) (*Driver, Attempt, error) {
 	return d, t, nil
 }
 
-// errIdle means that the host has answered a launch and started nothing.
-var errIdle = errors.New("the host found nothing to do")
+// errNothingStarted means that the host has answered a launch and started nothing.
+var errNothingStarted = errors.New("the host found nothing to do")
 
 // readUPID reads the answer to a launch and refuses any other task than this launch's.
 func readUPID(body []byte, idle string, a Attempt) (string, error) {
@@ -358,7 +358,7 @@ func readUPID(body []byte, idle string, a Attempt) (string, error) {
 		return "", err
 	}
 	if idle != "" && text == idle {
-		return "", errIdle
+		return "", errNothingStarted
 	}
 	u, err := api.ParseUPID(text)
 	if err != nil {
@@ -383,7 +383,7 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 	if err != nil {
 		return host.Finding{}, fmt.Errorf("probe: %w", err)
 	}
-	if a.Token, err = x.host.TokenOf(announced); err != nil {
+	if a.Token, err = x.host.tokenOf(announced); err != nil {
 		return host.Finding{}, fmt.Errorf("probe %s: %w", announced.Target, err)
 	}
 	d := x.driver.On(a.Target)
@@ -391,7 +391,7 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 		Host: x.host.TaskFinder, Guest: a.Guest, Before: announced.Observed, ExitStatus: exitStatus, Log: log,
 		Attempt: a, NoEffect: d.NoEffect, Decide: d.Probe,
 	}
-	decide := p.Run
+	decide := p.run
 	if a.TaskType == "" {
 		decide = func(ctx context.Context) (host.Finding, error) { return d.Probe(ctx, &p) }
 	}
@@ -423,11 +423,11 @@ func (x *executor) Fence(ctx context.Context, announced *op.Launching, recorded 
 	if err != nil {
 		return host.Fence{}, fmt.Errorf("fence: %w", err)
 	}
-	if t.Token, err = x.host.TokenOf(announced); err != nil {
+	if t.Token, err = x.host.tokenOf(announced); err != nil {
 		return host.Fence{}, fmt.Errorf("fence: %w", err)
 	}
-	if t.Described().Must["digest"] != "" {
-		return outdate(ctx, x.host.TaskFinder, t)
+	if t.requestDescription().Must["digest"] != "" {
+		return invalidateDigest(ctx, x.host.TaskFinder, t)
 	}
 	return raiseFence(ctx, x.host.TaskFinder, t, recorded)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// protectAgain is for a guest in the recycle bin whose destroy was not carried out after OpenBin.
+// protectAgain is for a guest in the recycle bin whose destroy was not carried out after openBin.
 func protectAgain(ctx context.Context, h *TaskFinder, t Attempt) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), protectAgainTime)
 	defer cancel()

@@ -22,7 +22,7 @@ func liftFence(ctx context.Context, h *TaskFinder, t Attempt, own *op.Protection
 	}
 	written := false
 	for range protectTries {
-		now, l, err := protected(ctx, h, t, own)
+		now, l, err := checkOwnProtection(ctx, h, t, own)
 		switch {
 		case err != nil:
 			return l, host.Definite(err) // an earlier write was refused or confirmed
@@ -47,7 +47,7 @@ func liftFence(ctx context.Context, h *TaskFinder, t Attempt, own *op.Protection
 		if written || inventory.IsConfigConflict(err) || inventory.IsNoGuest(err, now.Node, t.Guest) {
 			continue // read it again
 		}
-		if _, l, readErr := protected(ctx, h, t, own); readErr == nil && l.State == host.Lifted {
+		if _, l, readErr := checkOwnProtection(ctx, h, t, own); readErr == nil && l.State == host.Lifted {
 			return l, nil // only the answer was lost
 		}
 		if re, ok := errors.AsType[*api.RequestError](err); ok && !re.Written {
@@ -58,9 +58,9 @@ func liftFence(ctx context.Context, h *TaskFinder, t Attempt, own *op.Protection
 	return host.Lifting{}, host.Definite(errors.New("the guest's configuration changes all the time"))
 }
 
-// protected checks whether the guest is as the fence has left it, with the fence's own protection. If not, it returns
+// checkOwnProtection checks whether the guest is as the fence has left it, with the fence's own protection. If not, it returns
 // the reason.
-func protected(ctx context.Context, h *TaskFinder, t Attempt, own *op.Protection) (op.Observed, host.Lifting, error) {
+func checkOwnProtection(ctx context.Context, h *TaskFinder, t Attempt, own *op.Protection) (op.Observed, host.Lifting, error) {
 	says := func(s host.LiftState, format string, args ...any) (op.Observed, host.Lifting, error) {
 		return op.Observed{}, host.Lifting{State: s, Reason: fmt.Sprintf(format, args...)}, nil
 	}
@@ -95,10 +95,18 @@ func protected(ctx context.Context, h *TaskFinder, t Attempt, own *op.Protection
 	return now, host.Lifting{}, nil
 }
 
+// toolFor returns the host's command for guests of a type.
+func toolFor(t op.GuestType) string {
+	if t == op.LXC {
+		return "pct"
+	}
+	return "qm"
+}
+
 // unprotectCommand returns the command for a person on the guest's node. It deletes a line that wasn't there instead
 // of setting it to 0, which would change a container's digest.
 func unprotectCommand(now op.Observed, own *op.Protection) string {
-	tool := map[op.GuestType]string{op.QEMU: "qm", op.LXC: "pct"}[now.Type]
+	tool := toolFor(now.Type)
 	if own != nil && own.Line != "" {
 		return fmt.Sprintf("%s set %d --protection %s (on node %s)", tool, now.VMID, own.Line, now.Node)
 	}

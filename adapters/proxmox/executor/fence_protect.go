@@ -29,14 +29,14 @@ func (f *fencing) protect(ctx context.Context) bool {
 		now := config.Seen
 		_, planned := f.recorded.Planned()
 		if now.Protection && planned && now.Lock != "" {
-			f.say("the guest is locked (%s), so it can't be told yet by whose hand it is protected", now.Lock)
+			f.addReason("the guest is locked (%s), so it can't be told yet by whose hand it is protected", now.Lock)
 			return false
 		}
 		if now.Protection {
 			// That write took the same lock, so every earlier destroy has ended or will fail, see fencing.
 			return f.isProtected(ctx, &config)
 		}
-		if f.lifted && (!planned || f.recorded.Before != now.Digest) {
+		if f.willLift && (!planned || f.recorded.Before != now.Digest) {
 			f.protection = planFor(&config)
 			return false
 		}
@@ -44,7 +44,7 @@ func (f *fencing) protect(ctx context.Context) bool {
 		refused := inventory.IsConfigConflict(err) || inventory.IsNoGuest(err, now.Node, f.attempt.Guest) // it has changed since the read
 		f.written = !refused && !errors.Is(err, errPending)
 		if err == nil {
-			f.say("protection was set on the guest (protection=1, digest %s before)", now.Digest)
+			f.addReason("protection was set on the guest (protection=1, digest %s before)", now.Digest)
 		}
 		if err == nil || refused {
 			continue
@@ -54,13 +54,13 @@ func (f *fencing) protect(ctx context.Context) bool {
 			return f.isProtected(ctx, &again)
 		}
 		if e := api.AsStatus(err); e != nil && e.Status == http.StatusForbidden {
-			f.say("the guest could not be protected: %v: give VM.Config.Options on /vms/%d", err, f.attempt.Guest.VMID)
+			f.addReason("the guest could not be protected: %v: give VM.Config.Options on /vms/%d", err, f.attempt.Guest.VMID)
 		} else {
-			f.say("the guest could not be protected: %v", err)
+			f.addReason("the guest could not be protected: %v", err)
 		}
 		return false
 	}
-	f.say("the guest could not be protected: its configuration changes all the time")
+	f.addReason("the guest could not be protected: its configuration changes all the time")
 	return false
 }
 
@@ -72,8 +72,8 @@ func (f *fencing) isProtected(ctx context.Context, config *inventory.GuestConfig
 		return false
 	}
 	f.digest = config.Seen.Digest
-	f.say("the guest is protected (protection=1); the fence stands while it stays so")
-	if rest, planned := f.recorded.Planned(); planned && f.written && rest == restOf(config) {
+	f.addReason("the guest is protected (protection=1); the fence stands while it stays so")
+	if rest, planned := f.recorded.Planned(); planned && f.written && rest == digestWithoutProtection(config) {
 		f.protection = &op.Protection{Before: f.recorded.Before, After: f.digest, Line: f.recorded.Line}
 	}
 	return true
@@ -90,9 +90,9 @@ func (f *fencing) inForce(ctx context.Context, node string) bool {
 	current, err := f.host.ReadConfigOf(ctx, node, g, "?current=1", f.host.ListOnce())
 	switch {
 	case err != nil:
-		f.say("the guest's protection could not be checked: %v", err)
+		f.addReason("the guest's protection could not be checked: %v", err)
 	case !current.Seen.Protection:
-		f.say("the guest's protection is only pending, so it doesn't stop a destroy. To apply it: qm set %d --protection 1 (on node %s)", g.VMID, node)
+		f.addReason("the guest's protection is only pending, so it doesn't stop a destroy. To apply it: qm set %d --protection 1 (on node %s)", g.VMID, node)
 	}
 	return err == nil && current.Seen.Protection
 }
@@ -104,10 +104,10 @@ func (f *fencing) onlyProtected(config *inventory.GuestConfig) bool {
 		return false
 	}
 	rest, planned := f.recorded.Planned()
-	return planned && rest == restOf(config) || f.recorded.After == config.Seen.Digest
+	return planned && rest == digestWithoutProtection(config) || f.recorded.After == config.Seen.Digest
 }
 
-// stayedInBin reports whether a guest without an identity is the one that OpenBin has unprotected: no task has made another
+// stayedInBin reports whether a guest without an identity is the one that openBin has unprotected: no task has made another
 // one since. A container has no identity if it has no network, and no room for writ's line.
 func (f *fencing) stayedInBin(ctx context.Context, now op.Observed) bool {
 	before := f.attempt.Seen
@@ -126,11 +126,11 @@ func planFor(config *inventory.GuestConfig) *op.Protection {
 	if _, there := config.Raw[protectionLine]; there {
 		line = "0"
 	}
-	return op.PlanProtection(config.Seen.Digest, restOf(config), line)
+	return op.PlanProtection(config.Seen.Digest, digestWithoutProtection(config), line)
 }
 
-// restOf returns a digest of a configuration without its protection.
-func restOf(config *inventory.GuestConfig) string {
+// digestWithoutProtection returns a digest of a configuration without its protection.
+func digestWithoutProtection(config *inventory.GuestConfig) string {
 	h := sha256.New()
 	for _, key := range slices.Sorted(maps.Keys(config.Raw)) {
 		if key != protectionLine && key != "digest" {
@@ -145,24 +145,24 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 	where, err := f.host.Locate(ctx, f.attempt.Seen.Node, f.attempt.Guest)
 	switch {
 	case err != nil:
-		f.say("the guest could not be read, so it was not protected: %v", err)
+		f.addReason("the guest could not be read, so it was not protected: %v", err)
 		return inventory.GuestConfig{}, false
 	case !where.Found:
 		f.gone = true
-		f.say("there is no guest to protect: a request already past the check of its token could hit the next guest with VMID %d", f.attempt.Guest.VMID)
+		f.addReason("there is no guest to protect: a request already past the check of its token could hit the next guest with VMID %d", f.attempt.Guest.VMID)
 		return inventory.GuestConfig{}, false
 	}
 	now := where.Config.Seen
 	state, err := f.host.Identify(ctx, f.host.At(now.Node))
 	switch {
 	case err != nil:
-		f.say("whether node %s is part of the quorum could not be asked, so the guest was not protected: %v", now.Node, err)
+		f.addReason("whether node %s is part of the quorum could not be asked, so the guest was not protected: %v", now.Node, err)
 		return inventory.GuestConfig{}, false
 	case !state.Quorate || !state.Online[now.Node]:
-		f.say("node %s is not part of a quorate cluster: nothing can be written there and nothing is proven; ask again when it is back", now.Node)
+		f.addReason("node %s is not part of a quorate cluster: nothing can be written there and nothing is proven; ask again when it is back", now.Node)
 		return inventory.GuestConfig{}, false
 	case now.Lock == "destroyed":
-		f.say("a destroy of the guest ended half-way (lock: destroyed), it can't be protected; only root on node %s can remove what is left", now.Node)
+		f.addReason("a destroy of the guest ended half-way (lock: destroyed), it can't be protected; only root on node %s can remove what is left", now.Node)
 		return inventory.GuestConfig{}, false
 	}
 	evidence := op.CompareGuests(f.attempt.Seen.Identity(), now.Identity()).Evidence()
@@ -171,9 +171,9 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 		return where.Config, true
 	case is == op.OtherGuest:
 		f.gone = true
-		f.say("VMID %d is another guest by now, which is not writ's to protect: %s", f.attempt.Guest.VMID, evidence.String())
+		f.addReason("VMID %d is another guest by now, which is not writ's to protect: %s", f.attempt.Guest.VMID, evidence.String())
 	default:
-		f.say("it can't be told whether the guest is the announced one, so it was not protected: %s", evidence.String())
+		f.addReason("it can't be told whether the guest is the announced one, so it was not protected: %s", evidence.String())
 	}
 	return inventory.GuestConfig{}, false
 }

@@ -33,25 +33,25 @@ type fencing struct {
 	digest  string
 	// voidAt is when the guest's node refused the token.
 	voidAt time.Time
-	// lifted means that writ removes the protection later and so must recognise its own. recorded is what the ledger
+	// willLift means that writ removes the protection later and so must recognise its own. recorded is what the ledger
 	// has of that write, and protection what it will have.
-	lifted               bool
+	willLift             bool
 	recorded, protection *op.Protection
 	// written means that the recorded write may have been sent and so may be what protects the guest.
 	written bool
 }
 
-// planLife is how long after its planning a dead process's write counts as possibly sent. It is enough for a restart
+// planLifetime is how long after its planning a dead process's write counts as possibly sent. It is enough for a restart
 // or take-over. A person who protects the guest of an op that hangs takes longer, and that protection must not be
 // removed.
-const planLife = 2 * time.Minute
+const planLifetime = 2 * time.Minute
 
-func (f *fencing) say(format string, args ...any) {
+func (f *fencing) addReason(format string, args ...any) {
 	f.reasons = append(f.reasons, fmt.Sprintf(format, args...))
 }
 
 // raiseFence raises the fence against an attempt's request. It may be repeated and only makes a token's expiry and a
-// guest's protection stricter. Lift removes the protection.
+// guest's protection stricter. liftFence removes the protection.
 //
 // With the attempt's own token, the fence is confirmed if the guest's node says that the token is dead, the guest is
 // the announced one and protected, and the node's tasks were read once more. With a shared token it is never
@@ -61,17 +61,17 @@ func (f *fencing) say(format string, args ...any) {
 // the guest is protected nevertheless. Nor is it confirmed if the guest is gone: it can't be protected, and a request
 // after the check could destroy a later guest with the VMID.
 //
-// recorded is the ledger's record of the fence, or nil. If it has no plan for the present configuration, Raise returns
+// recorded is the ledger's record of the fence, or nil. If it has no plan for the present configuration, raiseFence returns
 // one and stops there.
 //
 // A fence doesn't stop the attempt's tasks that have begun. The reasons name them, and FindTasks finds them. An error
 // means that ctx has ended.
 func raiseFence(ctx context.Context, h *TaskFinder, t Attempt, recorded *op.Fenced) (host.Fence, error) {
-	held := t.Described().Protection
+	held := t.requestDescription().Protection
 	// If the fence can never be complete, a person removes the protection. In the recycle bin, it stays.
-	f := &fencing{host: h, attempt: t, lifted: t.Token.Name != "" && held == class.Respected && !t.Seen.Protection}
+	f := &fencing{host: h, attempt: t, willLift: t.Token.Name != "" && held == class.Respected && !t.Seen.Protection}
 	if recorded != nil {
-		f.recorded, f.written = recorded.Protection, time.Since(recorded.At).Abs() < planLife
+		f.recorded, f.written = recorded.Protection, time.Since(recorded.At).Abs() < planLifetime
 	}
 	guest := false
 	switch {
@@ -81,18 +81,18 @@ func raiseFence(ctx context.Context, h *TaskFinder, t Attempt, recorded *op.Fenc
 		// Never confirmed: the request may wait for the guest's lock after it has checked the old protection,
 		// and effect none must not be recorded then.
 		f.protect(ctx)
-		f.say("the host reads the protection of a container before it takes the lock of its configuration, and not again: a %s that waits in between is not held back. "+
+		f.addReason("the host reads the protection of a container before it takes the lock of its configuration, and not again: a %s that waits in between is not held back. "+
 			"Look whether one is still waiting on node %s, or restart pvedaemon and pveproxy there, before it is settled", t.Class, t.Node)
 	case !t.ByRoot:
-		f.say("nothing at the host holds back a request of class %s that had passed the check of its token: look whether one is still waiting on node %s, "+
+		f.addReason("nothing at the host holds back a request of class %s that had passed the check of its token: look whether one is still waiting on node %s, "+
 			"or restart pvedaemon and pveproxy there, before it is settled", t.Class, t.Node)
 	}
 	if _, planned := f.protection.Planned(); planned {
 		return host.Fence{Protection: f.protection, Reasons: f.reasons}, nil
 	}
 	// This comes after the write of the protection, as a node that is behind can take long to confirm it.
-	token := f.killToken(ctx)
-	tasks := f.look(ctx)
+	token := f.revokeToken(ctx)
+	tasks := f.rereadTasks(ctx)
 	if err := ctx.Err(); err != nil {
 		return host.Fence{}, fmt.Errorf("fence %s: %w", t.Target, err)
 	}
@@ -103,51 +103,51 @@ func raiseFence(ctx context.Context, h *TaskFinder, t Attempt, recorded *op.Fenc
 	return fence, nil
 }
 
-// killToken returns true if the guest's node refuses the token from now on.
-func (f *fencing) killToken(ctx context.Context) bool {
+// revokeToken returns true if the guest's node refuses the token from now on.
+func (f *fencing) revokeToken(ctx context.Context) bool {
 	switch {
 	case f.attempt.ByRoot:
-		f.say("the request was sent with a ticket of %s, which can't be made void: one still waiting in the host would wipe whatever disk is at %s then; "+
+		f.addReason("the request was sent with a ticket of %s, which can't be made void: one still waiting in the host would wipe whatever disk is at %s then; "+
 			"restart pvedaemon and pveproxy on node %s before it is settled", api.RootUser, f.attempt.Target.Disk, f.attempt.Node)
 		return false
 	case f.attempt.Token.Name == "":
-		f.say("the request was sent with a token that others use too, so it can't be made void: once the guest's protection is lifted, "+
+		f.addReason("the request was sent with a token that others use too, so it can't be made void: once the guest's protection is lifted, "+
 			"a request still waiting in the host would destroy the guest; restart pvedaemon and pveproxy on node %s before", f.attempt.Node)
 		return false
 	case f.attempt.Token.Untouchable != "":
-		f.say("the attempt's token can't be made void: %s", f.attempt.Token.Untouchable)
+		f.addReason("the attempt's token can't be made void: %s", f.attempt.Token.Untouchable)
 		return false
 	}
 	by := api.Scope{User: f.host.Service.User, Token: f.attempt.Token.Name}
 	at, other, err := f.host.QuorateEndpoint(ctx, f.attempt.Node)
 	if err == nil {
-		_, err = f.host.Service.Revoke(ctx, at, by, fmt.Sprintf("writ tombstone op=%s attempt=%d %s", f.attempt.Announced.OpID, f.attempt.Announced.Attempt, f.attempt.Note()))
+		_, err = f.host.Service.Revoke(ctx, at, by, fmt.Sprintf("writ tombstone op=%s attempt=%d %s", f.attempt.Announced.OpID, f.attempt.Announced.Attempt, f.attempt.tokenComment()))
 	}
 	switch {
 	case err != nil:
-		f.say("the attempt's token could not be made void: %v", err)
+		f.addReason("the attempt's token could not be made void: %v", err)
 	case other:
-		f.say("the attempt's token was made void through another node (%s)", at.URL.Host)
+		f.addReason("the attempt's token was made void through another node (%s)", at.URL.Host)
 	default:
-		f.say("the attempt's token was made void through the guest's own node, there was no other to ask")
+		f.addReason("the attempt's token was made void through the guest's own node, there was no other to ask")
 	}
 	// Read even after an error, as the write may have succeeded or the token may have been revoked before.
-	if err := f.readBack(ctx, by); err != nil {
-		f.say("node %s is not known to refuse the attempt's token: %v. If it can't be asked, its own clock ends the token at the end of its lease, "+
+	if err := f.awaitRevocation(ctx, by); err != nil {
+		f.addReason("node %s is not known to refuse the attempt's token: %v. If it can't be asked, its own clock ends the token at the end of its lease, "+
 			"after which it starts nothing new; ask again, and look at its tasks, when it is back", f.attempt.Node, err)
 		return false
 	}
-	f.say("node %s itself shows the token as void", f.attempt.Node)
+	f.addReason("node %s itself shows the token as void", f.attempt.Node)
 	if f.voidAt, err = f.host.NodeTime(ctx, f.attempt.Node); err != nil {
 		// Without the time, it isn't known when the guest's protection may be removed.
-		f.say("what time it is there could not be asked: %v", err)
+		f.addReason("what time it is there could not be asked: %v", err)
 		return false
 	}
 	return true
 }
 
-// readBack waits until the guest's node shows the token as dead.
-func (f *fencing) readBack(ctx context.Context, by api.Scope) error {
+// awaitRevocation waits until the guest's node shows the token as dead.
+func (f *fencing) awaitRevocation(ctx context.Context, by api.Scope) error {
 	ctx, cancel := context.WithTimeout(ctx, f.host.SyncTimeout)
 	defer cancel()
 	at, err := f.host.DirectEndpoint(ctx, f.attempt.Node)
@@ -177,23 +177,23 @@ func (f *fencing) readBack(ctx context.Context, by api.Scope) error {
 	}
 }
 
-// look reads the node's tasks once more.
-func (f *fencing) look(ctx context.Context) bool {
+// rereadTasks reads the node's tasks once more.
+func (f *fencing) rereadTasks(ctx context.Context) bool {
 	var s host.TaskSearch
 	s.Exact = f.attempt.Token.Name != ""
-	tr, err := f.host.FilterFor(ctx, f.attempt)
+	tr, err := f.host.filterFor(ctx, f.attempt)
 	if err == nil {
-		err = f.host.SearchNode(ctx, tr, &s)
+		err = f.host.searchNode(ctx, tr, &s)
 	}
 	if err != nil {
-		f.say("the tasks of node %s could not be looked through: %v", f.attempt.Node, err)
+		f.addReason("the tasks of node %s could not be looked through: %v", f.attempt.Node, err)
 		return false
 	}
 	for _, upid := range s.UPIDs {
-		f.say("a task that can be this attempt's has begun, follow it: %s", upid)
+		f.addReason("a task that can be this attempt's has begun, follow it: %s", upid)
 	}
 	if len(s.UPIDs) == 0 {
-		f.say("no task of the attempt was found on node %s", f.attempt.Node)
+		f.addReason("no task of the attempt was found on node %s", f.attempt.Node)
 	}
 	f.reasons = append(f.reasons, s.Reasons...)
 	return true

@@ -35,7 +35,7 @@ func (x *executor) findTasks(ctx context.Context, announced *op.Launching) (host
 	if err != nil {
 		return host.TaskSearch{}, fmt.Errorf("look for the tasks of an attempt: %w", err)
 	}
-	if t.Token, err = h.TokenOf(announced); err != nil {
+	if t.Token, err = h.tokenOf(announced); err != nil {
 		return host.TaskSearch{}, fmt.Errorf("look for the tasks of an attempt: %w", err)
 	}
 	s := host.TaskSearch{Exact: t.Token.Name != ""}
@@ -43,18 +43,18 @@ func (x *executor) findTasks(ctx context.Context, announced *op.Launching) (host
 		s.Complete = true
 		return s, nil
 	}
-	tr, err := h.FilterFor(ctx, t)
+	tr, err := h.filterFor(ctx, t)
 	if err == nil {
-		err = h.SearchNode(ctx, tr, &s)
+		err = h.searchNode(ctx, tr, &s)
 	}
 	if err != nil {
 		tr = inventory.TaskFilter{Node: t.Node, Type: t.TaskType, ID: t.TaskID, User: announced.Credential, Own: s.Exact, From: announced.At.Unix()}
 		s.Complete = false
 		s.Reasons = append(s.Reasons, fmt.Sprintf("node %s, which alone can have run the request, could not be asked: %v", t.Node, err))
 	}
-	h.SearchLog(ctx, tr, &s)
+	h.searchLog(ctx, tr, &s)
 	if s.Exact {
-		h.SearchOtherNodes(ctx, tr, &s)
+		h.searchOtherNodes(ctx, tr, &s)
 	}
 	if err != nil && len(s.UPIDs) == 0 {
 		return host.TaskSearch{}, fmt.Errorf("look for the tasks of %s: %w", announced.Target, err)

@@ -30,20 +30,20 @@ type Probe struct {
 	replaced     bool   // the target is gone or replaced although the op should keep it
 }
 
-// SaysDone reports whether the attempt's own task was successful.
-func (p *Probe) SaysDone() bool { return host.Succeeded(p.ExitStatus) }
+// taskSucceeded reports whether the attempt's own task was successful.
+func (p *Probe) taskSucceeded() bool { return host.Succeeded(p.ExitStatus) }
 
 // newFinding returns an effect with what is left and the reasons.
 func newFinding(effect op.Effect, residue []string, reasons ...string) host.Finding {
 	return host.Finding{Evidence: op.Evidence{Effect: effect, Reasons: reasons}, Residue: residue}
 }
 
-// Run finds out what the attempt did. It did nothing only if the host has no other task of it.
-func (p *Probe) Run(ctx context.Context) (host.Finding, error) {
-	if f, decided, err := p.EndedEarly(ctx, p.NoEffect); decided || err != nil {
+// run finds out what the attempt did. It did nothing only if the host has no other task of it.
+func (p *Probe) run(ctx context.Context) (host.Finding, error) {
+	if f, decided, err := p.endedEarly(ctx, p.NoEffect); decided || err != nil {
 		return f, err
 	}
-	p.neverStarted = p.lacksStart(ctx)
+	p.neverStarted = p.proofNeverStarted(ctx)
 	f, err := p.Decide(ctx, p)
 	if p.neverStarted != "" && (err != nil || f.Evidence.Effect != op.EffectNone) {
 		// This is proof only for an unchanged target.
@@ -54,8 +54,8 @@ func (p *Probe) Run(ctx context.Context) (host.Finding, error) {
 		f, err = p.checkDuplicates(ctx, f)
 		f.NeverStarted = p.neverStarted != "" && f.Evidence.Effect == op.EffectNone
 	}
-	if err == nil && f.Evidence.Effect == op.EffectDone && !p.outlived() {
-		err = p.byTime(ctx, &f)
+	if err == nil && f.Evidence.Effect == op.EffectDone && !p.identitySurvives() {
+		err = p.noteProvenByTime(ctx, &f)
 	}
 	return f, err
 }
@@ -63,14 +63,14 @@ func (p *Probe) Run(ctx context.Context) (host.Finding, error) {
 // emptyLog is the line that the host shows for a task's empty log.
 const emptyLog = "no content"
 
-// lacksStart returns the proof that the attempt's task never started, or "".
+// proofNeverStarted returns the proof that the attempt's task never started, or "".
 //
 // A host that can't start a forked worker kills it and still lists it as a task. It also answers "got no worker upid",
 // but that answer can be lost. The daemon logs a worker's start right when it starts it, and later its end (pve-common
 // RESTEnvironment.pm#fork_worker, #log_task_result). So a worker with a logged end and no logged start never began, if
 // the cluster's log reaches back far enough. Logging can fail, so the task's own log must be empty too, and the target
-// untouched (see Run).
-func (p *Probe) lacksStart(ctx context.Context) string {
+// untouched (see run).
+func (p *Probe) proofNeverStarted(ctx context.Context) string {
 	if !api.MatchAny(killedTexts, p.ExitStatus) || !slices.Equal(p.Log, []string{emptyLog}) {
 		return ""
 	}

@@ -11,18 +11,18 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// EndedEarly decides about a task whose error comes before any effect. That is proof for this task, but for the
+// endedEarly decides about a task whose error comes before any effect. That is proof for this task, but for the
 // attempt only if it has no other task: the request may have been delivered twice, and one of two tasks on a guest
 // finds it locked or gone.
 //
 // decided is false if another task got further. The probe then uses that task's end and the host's state.
-func (p *Probe) EndedEarly(ctx context.Context, texts []api.Pattern) (f host.Finding, decided bool, err error) {
+func (p *Probe) endedEarly(ctx context.Context, texts []api.Pattern) (f host.Finding, decided bool, err error) {
 	if !api.MatchAny(texts, p.ExitStatus) {
 		return host.Finding{}, false, nil
 	}
 	raised := fmt.Sprintf("the host raises %q before any effect", api.Clip(p.ExitStatus))
 	if p.Attempt.ByRoot {
-		f, err := p.onlyOfRoot(ctx, newFinding(op.EffectNone, nil, raised))
+		f, err := p.checkRootTasks(ctx, newFinding(op.EffectNone, nil, raised))
 		return f, err == nil, err
 	}
 	if p.Attempt.Token.Name == "" {
@@ -48,7 +48,7 @@ func (p *Probe) EndedEarly(ctx context.Context, texts []api.Pattern) (f host.Fin
 // target's state counts only if it was read after all of them had ended.
 func (p *Probe) checkDuplicates(ctx context.Context, untouched host.Finding) (host.Finding, error) {
 	if p.Attempt.ByRoot && p.ExitStatus != "" {
-		return p.onlyOfRoot(ctx, untouched)
+		return p.checkRootTasks(ctx, untouched)
 	}
 	if p.ExitStatus == "" || p.Attempt.Token.Name == "" {
 		// No task ever ran, or tasks of other ops look like duplicates.
@@ -67,10 +67,10 @@ func (p *Probe) checkDuplicates(ctx context.Context, untouched host.Finding) (ho
 	return p.Decide(ctx, p)
 }
 
-// onlyOfRoot doubts that a target is untouched if root@pam has several such tasks since the announcement. They may be
+// checkRootTasks makes the effect on an untouched target unknown if root@pam has several such tasks since the announcement. They may be
 // a person's, or the request was delivered twice and one found busy what the other was changing. It isn't known whose
 // they are.
-func (p *Probe) onlyOfRoot(ctx context.Context, untouched host.Finding) (host.Finding, error) {
+func (p *Probe) checkRootTasks(ctx context.Context, untouched host.Finding) (host.Finding, error) {
 	found, err := p.tasks(ctx)
 	if err != nil || len(found) < 2 {
 		return untouched, err

@@ -17,8 +17,8 @@ import (
 // with the guest's VMID.
 var movingTasks = []string{"qmigrate", "vzmigrate", "qmmove", "move_volume", "qmtemplate", "vztemplate"}
 
-// nodeClocksApart is how much the clocks of two nodes may differ, in seconds.
-const nodeClocksApart = 10
+// maxNodeClockSkew is how much the clocks of two nodes may differ, in seconds.
+const maxNodeClockSkew = 10
 
 // volumeMove is what may have moved a guest's volumes since the announcement.
 type volumeMove struct {
@@ -27,12 +27,12 @@ type volumeMove struct {
 	Owners []int
 }
 
-// TakenElsewhere looks for what may have moved a guest's volumes before the attempt's task could remove them.
+// findVolumeMove looks for what may have moved a guest's volumes before the attempt's task could remove them.
 //
 // removed means that the attempt's task reports that it removed everything, so what began later found nothing.
 // everywhere means that all nodes have access to the volumes, so that any of them may have moved them.
-func (p *Probe) TakenElsewhere(ctx context.Context, vmid int, removed, everywhere bool) (volumeMove, error) {
-	tr, err := p.Host.FilterFor(ctx, p.Attempt)
+func (p *Probe) findVolumeMove(ctx context.Context, vmid int, removed, everywhere bool) (volumeMove, error) {
+	tr, err := p.Host.filterFor(ctx, p.Attempt)
 	if err != nil {
 		return volumeMove{}, err
 	}
@@ -65,7 +65,7 @@ func (p *Probe) TakenElsewhere(ctx context.Context, vmid int, removed, everywher
 			switch {
 			case node == tr.Node:
 			case state.Online[node]:
-				if _, err := p.Host.EachTask(ctx, node, tr.From-nodeClocksApart, look); err != nil {
+				if _, err := p.Host.EachTask(ctx, node, tr.From-maxNodeClockSkew, look); err != nil {
 					return volumeMove{}, err
 				}
 			case !removed:
@@ -83,7 +83,7 @@ func (p *Probe) TakenElsewhere(ctx context.Context, vmid int, removed, everywher
 		}
 		latest := ended
 		if u.Node != tr.Node {
-			latest += nodeClocksApart
+			latest += maxNodeClockSkew
 		}
 		if removed && ended != 0 && int64(u.Start) > latest {
 			continue
@@ -98,10 +98,10 @@ func (p *Probe) TakenElsewhere(ctx context.Context, vmid int, removed, everywher
 	return m, nil
 }
 
-// Migrated returns a migration of the guest from its node since the announcement, or "". It may have gone to another
+// findMigration returns a migration of the guest from its node since the announcement, or "". It may have gone to another
 // cluster, where it still exists.
-func (p *Probe) Migrated(ctx context.Context) (upid string, err error) {
-	tr, err := p.Host.FilterFor(ctx, p.Attempt)
+func (p *Probe) findMigration(ctx context.Context) (upid string, err error) {
+	tr, err := p.Host.filterFor(ctx, p.Attempt)
 	if err != nil {
 		return "", err
 	}

@@ -11,12 +11,12 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// GuestResult is the state of a guest that its op should keep.
-type GuestResult struct {
-	Probe *Probe
-	Now   op.Observed
-	Gone  string // why the guest is gone, or ""
-	Said  string // the task's end, for people
+// guestResult is the state of a guest that its op should keep.
+type guestResult struct {
+	Probe       *Probe
+	Now         op.Observed
+	Gone        string // why the guest is gone, or ""
+	taskOutcome string // the task's end, for people
 	// Killed: the task's worker was killed or interrupted, so its exit status doesn't show how far it got.
 	Killed bool
 	// leftover is why a killed worker may have left a running process.
@@ -30,9 +30,9 @@ var flockTexts = api.WholeTexts(
 	`can't lock file '/var/lock/pve-manager/pve-migrate-[0-9]+' - got timeout`,
 )
 
-// LookAtGuest reads a guest that the op should keep or replace. It doesn't compare identities.
-func (p *Probe) LookAtGuest(ctx context.Context) (*GuestResult, error) {
-	s := &GuestResult{Probe: p, Said: fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))}
+// readGuest reads a guest that the op should keep or replace. It doesn't compare identities.
+func (p *Probe) readGuest(ctx context.Context) (*guestResult, error) {
+	s := &guestResult{Probe: p, taskOutcome: fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))}
 	s.Killed = api.MatchAny(killedTexts, p.ExitStatus) && !api.MatchAny(flockTexts, p.ExitStatus)
 	at, err := p.Host.Locate(ctx, p.Before.Node, p.Guest)
 	switch {
@@ -50,26 +50,26 @@ func (p *Probe) LookAtGuest(ctx context.Context) (*GuestResult, error) {
 		return nil, err
 	}
 	if s.Killed {
-		s.leftover, _, err = p.OrphanProcesses(ctx)
+		s.leftover, _, err = p.orphanProcesses(ctx)
 	}
 	return s, err
 }
 
-// LookAtSameGuest is LookAtGuest for an op that keeps the guest's identity: another guest with the VMID means that it
+// readSameGuest is readGuest for an op that keeps the guest's identity: another guest with the VMID means that it
 // is gone.
-func (p *Probe) LookAtSameGuest(ctx context.Context) (*GuestResult, error) {
-	s, err := p.LookAtGuest(ctx)
+func (p *Probe) readSameGuest(ctx context.Context) (*guestResult, error) {
+	s, err := p.readGuest(ctx)
 	if err == nil && s.Gone == "" {
-		s.Gone = s.OtherGuest()
+		s.Gone = s.otherGuest()
 	}
 	return s, err
 }
 
-// OtherGuest returns why the guest is another one or may be, or "" if it seems to be the same.
-func (s *GuestResult) OtherGuest() string {
+// otherGuest returns why the guest is another one or may be, or "" if it seems to be the same.
+func (s *guestResult) otherGuest() string {
 	evidence := op.CompareGuests(s.Probe.Before.Identity(), s.Now.Identity()).Evidence()
 	switch {
-	case evidence.Verdict(s.Probe.SaysDone()) == op.OtherGuest:
+	case evidence.Verdict(s.Probe.taskSucceeded()) == op.OtherGuest:
 		return fmt.Sprintf("VMID %d is now another guest: %s", s.Probe.Guest.VMID, evidence.String())
 	case len(evidence.Equal) == 0 && len(evidence.Unequal) > 0:
 		return fmt.Sprintf("it can't be told whether VMID %d is the same guest: %s", s.Probe.Guest.VMID, evidence.String())
@@ -77,11 +77,11 @@ func (s *GuestResult) OtherGuest() string {
 	return ""
 }
 
-// Began reports whether a task of the attempt is known to have run.
-func (s *GuestResult) Began() bool { return s.Probe.ExitStatus != "" }
+// taskRan reports whether a task of the attempt is known to have run.
+func (s *guestResult) taskRan() bool { return s.Probe.ExitStatus != "" }
 
-// Unclear returns a finding that leaves something undecided.
-func (s *GuestResult) Unclear(effect op.Effect, reasons ...string) host.Finding {
+// unclear returns a finding that leaves something undecided.
+func (s *guestResult) unclear(effect op.Effect, reasons ...string) host.Finding {
 	if s.leftover != "" {
 		reasons = append(reasons, s.leftover)
 	}
@@ -90,18 +90,18 @@ func (s *GuestResult) Unclear(effect op.Effect, reasons ...string) host.Finding 
 	return f
 }
 
-// Vanished decides about a guest that is gone.
-func (s *GuestResult) Vanished() host.Finding {
-	if !s.Probe.SaysDone() {
-		return s.Unclear(op.EffectUnknown, s.Gone)
+// vanished decides about a guest that is gone.
+func (s *guestResult) vanished() host.Finding {
+	if !s.Probe.taskSucceeded() {
+		return s.unclear(op.EffectUnknown, s.Gone)
 	}
-	return s.Probe.DoneBefore(s.Gone)
+	return s.Probe.doneBefore(s.Gone)
 }
 
-// DoneBefore decides about a successful task on a VMID whose guest is gone or unknown. An attempt's own token lost its
+// doneBefore decides about a successful task on a VMID whose guest is gone or unknown. An attempt's own token lost its
 // right with the announced guest, so the task was on that guest. With a shared token, it may have been on a later
 // guest.
-func (p *Probe) DoneBefore(gone string) host.Finding {
+func (p *Probe) doneBefore(gone string) host.Finding {
 	said := fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
 	if p.Attempt.Token.Name == "" {
 		return newFinding(op.EffectUnknown, nil, said, "and by now: "+gone, "whether the guest was still the announced one when the task began can't be told with a token "+
@@ -111,38 +111,38 @@ func (p *Probe) DoneBefore(gone string) host.Finding {
 	return newFinding(op.EffectDone, nil, said, "and since: "+gone)
 }
 
-// Unchanged decides about a guest without a trace of the op.
-func (s *GuestResult) Unchanged(reason string) host.Finding {
+// unchanged decides about a guest without a trace of the op.
+func (s *guestResult) unchanged(reason string) host.Finding {
 	if s.leftover != "" {
-		return s.Unclear(op.EffectUnknown, reason)
+		return s.unclear(op.EffectUnknown, reason)
 	}
 	return newFinding(op.EffectNone, nil, reason)
 }
 
-// Reached decides about a guest that is as intended although the task doesn't report success, as another task may have
+// reached decides about a guest that is as intended although the task doesn't report success, as another task may have
 // done it. made is the snapshot that the op should make, or nil.
-func (s *GuestResult) Reached(ctx context.Context, reason string, made *op.SnapshotSeen) (host.Finding, error) {
+func (s *guestResult) reached(ctx context.Context, reason string, made *op.SnapshotSeen) (host.Finding, error) {
 	if s.Now.Node != s.Probe.Attempt.Node {
 		// One node's tasks don't show what happened to the guest on others.
-		return s.Unclear(op.EffectUnknown, reason, fmt.Sprintf("%s, and the guest is on node %s by now: it can have been a task there, look at its tasks", s.Said, s.Now.Node)), nil
+		return s.unclear(op.EffectUnknown, reason, fmt.Sprintf("%s, and the guest is on node %s by now: it can have been a task there, look at its tasks", s.taskOutcome, s.Now.Node)), nil
 	}
-	own, rival, err := s.Probe.rival(ctx)
+	own, rival, err := s.Probe.competingTask(ctx)
 	if err == nil && rival == "" && made != nil {
-		rival = madeNot(own, made)
+		rival = whyNotMadeByTask(own, made)
 	}
 	switch {
 	case err != nil:
 		return host.Finding{}, err
 	case rival != "":
-		return s.Unclear(op.EffectUnknown, reason, s.Said+", and "+rival), nil
+		return s.unclear(op.EffectUnknown, reason, s.taskOutcome+", and "+rival), nil
 	}
-	return newFinding(op.EffectDone, nil, reason, s.Said, fmt.Sprintf("node %s lists no other task that can have done it, nor does the cluster's log", s.Probe.Attempt.Node)), nil
+	return newFinding(op.EffectDone, nil, reason, s.taskOutcome, fmt.Sprintf("node %s lists no other task that can have done it, nor does the cluster's log", s.Probe.Attempt.Node)), nil
 }
 
-// madeNot returns why a snapshot may not be from a task that has ended, or "" if it was made while the task ran. A
+// whyNotMadeByTask returns why a snapshot may not be from a task that has ended, or "" if it was made while the task ran. A
 // snapshot's time is when its task wrote it into the configuration, by the same clock as the task's times
 // (pve-guest-common AbstractConfig.pm#__snapshot_prepare).
-func madeNot(r inventory.TaskRow, made *op.SnapshotSeen) string {
+func whyNotMadeByTask(r inventory.TaskRow, made *op.SnapshotSeen) string {
 	u, err := api.ParseUPID(r.UPID)
 	switch {
 	case err != nil:
@@ -156,10 +156,10 @@ func madeNot(r inventory.TaskRow, made *op.SnapshotSeen) string {
 	return ""
 }
 
-// rival returns the attempt's task as its node lists it, and another task since the announcement that may have done
+// competingTask returns the attempt's task as its node lists it, and another task since the announcement that may have done
 // the same, or "". A task may be only in the cluster's log, where Sys.Syslog on / shows all.
-func (p *Probe) rival(ctx context.Context) (own inventory.TaskRow, rival string, err error) {
-	tr, err := p.Host.FilterFor(ctx, p.Attempt)
+func (p *Probe) competingTask(ctx context.Context) (own inventory.TaskRow, rival string, err error) {
+	tr, err := p.Host.filterFor(ctx, p.Attempt)
 	if err != nil {
 		return own, "", err
 	}

@@ -19,15 +19,15 @@ var killedTexts = api.WholeTexts(
 	`[^\n]*got timeout`,
 )
 
-// OrphanProcesses reports whether a child of the task's worker may still be running. A worker removes volumes with
+// orphanProcesses reports whether a child of the task's worker may still be running. A worker removes volumes with
 // programs such as lvremove, zfs or rbd. One that ran when the worker was killed continues, and a volume that is
 // listed now may soon be gone.
 //
 // The host can't list its processes. Only a restart of the node proves that none is left: its uptime was longer when
 // the task began than it is now. The kernel counts both from its start, so changed clocks don't matter.
 //
-// doubt is empty if none can be running, and proof then says why.
-func (p *Probe) OrphanProcesses(ctx context.Context) (doubt, proof string, err error) {
+// whyMayRun is empty if none can be running, and proof then says why.
+func (p *Probe) orphanProcesses(ctx context.Context) (whyMayRun, proof string, err error) {
 	if !api.MatchAny(killedTexts, p.ExitStatus) {
 		return "", "", nil
 	}
@@ -67,7 +67,7 @@ func (p *Probe) OrphanProcesses(ctx context.Context) (doubt, proof string, err e
 
 // tasks returns the tasks that may be the attempt's.
 func (p *Probe) tasks(ctx context.Context) ([]string, error) {
-	filter, err := p.Host.FilterFor(ctx, p.Attempt)
+	filter, err := p.Host.filterFor(ctx, p.Attempt)
 	if err != nil {
 		return nil, err
 	}
@@ -75,9 +75,9 @@ func (p *Probe) tasks(ctx context.Context) ([]string, error) {
 	return found, err
 }
 
-// MayHaveRestarted reports whether the attempt's node may have restarted since its task began. It is false if no such
+// mayHaveRestarted reports whether the attempt's node may have restarted since its task began. It is false if no such
 // task is listed any more.
-func (p *Probe) MayHaveRestarted(ctx context.Context) (bool, error) {
+func (p *Probe) mayHaveRestarted(ctx context.Context) (bool, error) {
 	found, err := p.tasks(ctx)
 	if err != nil || len(found) == 0 {
 		return true, err

@@ -14,17 +14,17 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// soonEnough is how soon after its announcement an attempt must end to rule out that its task began late.
-const soonEnough = 4 * time.Second
+// promptEnd is how soon after its announcement an attempt must end to rule out that its task began late.
+const promptEnd = 4 * time.Second
 
-// betweenLooks is more than the time between the recorded observation and the last one before the request, while the
+// maxTimeBetweenLooks is more than the time between the recorded observation and the last one before the request, while the
 // attempt's token is made.
-const betweenLooks = 10 * time.Second
+const maxTimeBetweenLooks = 10 * time.Second
 
-// EndedJustNow reports whether the attempt's task ended so recently that no one can have cleaned up after it, for
+// endedJustNow reports whether the attempt's task ended so recently that no one can have cleaned up after it, for
 // example removed a guest's lock.
-func (p *Probe) EndedJustNow(ctx context.Context) (bool, error) {
-	tr, err := p.Host.FilterFor(ctx, p.Attempt)
+func (p *Probe) endedJustNow(ctx context.Context) (bool, error) {
+	tr, err := p.Host.filterFor(ctx, p.Attempt)
 	if err != nil {
 		return false, err
 	}
@@ -37,12 +37,12 @@ func (p *Probe) EndedJustNow(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	now, err := p.Host.NodeTime(ctx, tr.Node)
-	return err == nil && now.Unix()-ended < int64(soonEnough/time.Second), err
+	return err == nil && now.Unix()-ended < int64(promptEnd/time.Second), err
 }
 
-// outlived reports whether something still identifies the target after the op's success. A wiped disk still has its
+// identitySurvives reports whether something still identifies the target after the op's success. A wiped disk still has its
 // serial number.
-func (p *Probe) outlived() bool {
+func (p *Probe) identitySurvives() bool {
 	switch takes := p.Attempt.Class.On(p.Attempt.Target).Takes; {
 	case takes.Whole():
 		return false
@@ -52,18 +52,18 @@ func (p *Probe) outlived() bool {
 	return !p.replaced
 }
 
-// byTime adds a reason to a success if only the start time of its task shows that it was on the announced target.
+// noteProvenByTime adds a reason to a success if only the start time of its task shows that it was on the announced target.
 //
 // For a guest, an attempt's own token shows more: its right on the guest went with the guest, so a later guest with
 // the VMID was safe. Only a restore over the guest keeps that right, so without one the time doesn't matter. A right
 // on a storage or pool stays when its content changes.
-func (p *Probe) byTime(ctx context.Context, f *host.Finding) error {
+func (p *Probe) noteProvenByTime(ctx context.Context, f *host.Finding) error {
 	f.IdentityUnproven = true
-	if since := time.Since(p.Attempt.Announced.At); p.Attempt.Token.Name == "" || since >= 0 && since < soonEnough {
+	if since := time.Since(p.Attempt.Announced.At); p.Attempt.Token.Name == "" || since >= 0 && since < promptEnd {
 		return nil
 	}
 	// The attempt's token was made after the announcement, and then the target was read again.
-	if then, known, err := p.Host.ClockBefore(ctx, p.Attempt); err == nil && known {
+	if then, known, err := p.Host.clockBefore(ctx, p.Attempt); err == nil && known {
 		f.Looked = then
 	}
 	if p.Attempt.Target.Guest == nil {
@@ -88,7 +88,7 @@ func (p *Probe) restoredOver(ctx context.Context, again time.Time) (string, erro
 	switch {
 	case since != 0:
 	case !again.IsZero():
-		since = again.Add(-betweenLooks).Unix()
+		since = again.Add(-maxTimeBetweenLooks).Unix()
 	default: // the clocks of host and service may be half a minute apart
 		since = p.Attempt.Announced.At.Add(-time.Minute).Unix()
 	}

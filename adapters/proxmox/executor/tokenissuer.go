@@ -49,7 +49,7 @@ func (h *Launcher) tokenIssuer(d *Driver, t Attempt, a host.Attempt) *tokenIssue
 		stem: access.TokenPrefix(a.Nonce), number: a.Number,
 		by:   by,
 		opID: t.Announced.OpID,
-		what: t.Note() + " " + access.ExpiryNote(a.ExpiresAt),
+		what: t.tokenComment() + " " + access.ExpiryNote(a.ExpiresAt),
 		log:  h.log.With("op_id", t.Announced.OpID, "attempt", a.Number),
 	}
 }
@@ -133,10 +133,10 @@ func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 	return nil
 }
 
-// lateLaunch is how long after an attempt's expiry, by the node's clock, its token may still be made, as clocks
+// maxLaunchDelay is how long after an attempt's expiry, by the node's clock, its token may still be made, as clocks
 // differ. Together with the longest lease it is less than the hour for which the host keeps the token after that
 // (host.Register).
-const lateLaunch = 30 * time.Minute
+const maxLaunchDelay = 30 * time.Minute
 
 // makeToken makes the attempt's token. Of several copies of the ledger, only one succeeds.
 func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
@@ -146,7 +146,7 @@ func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
 	}
 	// This machine may have slept since the launch began, and its clock may be wrong. Meanwhile the host may have
 	// forgotten the attempt's tombstone, so that its name is free.
-	if late := now.Sub(p.expires); late > lateLaunch {
+	if late := now.Sub(p.expires); late > maxLaunchDelay {
 		return "", host.Definite(fmt.Errorf("by the clock of node %s this attempt could be launched until %s ago: the machine has slept meanwhile, or the clocks are not set right",
 			p.attempt.Node, late.Round(time.Second)))
 	}
@@ -164,9 +164,9 @@ func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
 	case notMade(err):
 		return "", host.Definite(err)
 	case refusedUnderLock(err):
-		return "", p.settleRefused(ctx, err)
+		return "", p.onRefused(ctx, err)
 	}
-	return "", p.settleLost(ctx, err)
+	return "", p.onLostAnswer(ctx, err)
 }
 
 // refusedUnderLock reports whether the host couldn't make the token because it didn't get its file's lock or couldn't
@@ -176,10 +176,10 @@ func refusedUnderLock(err error) bool {
 	return e != nil && !e.HTML && e.Status == http.StatusInternalServerError && strings.HasPrefix(e.Text(), "generating token failed: ")
 }
 
-// settleRefused trusts the refusal, as the host shows a secret only after success. Only another copy of the ledger may
+// onRefused trusts the refusal, as the host shows a secret only after success. Only another copy of the ledger may
 // have made the same token, which is then there. It makes no tombstone, which could fill the file; the next attempt
 // does.
-func (p *tokenIssuer) settleRefused(ctx context.Context, refusal error) error {
+func (p *tokenIssuer) onRefused(ctx context.Context, refusal error) error {
 	if t, found, err := p.host.Read(ctx, p.at, p.by); err == nil && found && t.Comment != p.comment {
 		return &host.OtherCopyError{Why: fmt.Sprintf("the host's token of attempt %d of this op was made by another copy", p.number)}
 	}
@@ -205,13 +205,13 @@ func notMade(err error) bool {
 	return false
 }
 
-// settleLost finds out what a lost answer to the token's creation means.
+// onLostAnswer finds out what a lost answer to the token's creation means.
 //
 // Our request can't have been sent, as the secret was only in that answer. So without another copy of the ledger, the
 // error is definite whether or not the token exists. But another copy may have made it and have the secret. The
 // token's comment shows whether it is ours. If there is no token yet, either request may still arrive, so a tombstone
 // is made, which decides that too.
-func (p *tokenIssuer) settleLost(ctx context.Context, cause error) error {
+func (p *tokenIssuer) onLostAnswer(ctx context.Context, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.host.SyncTimeout)
 	defer cancel()
 	found, err := p.revoke(ctx)

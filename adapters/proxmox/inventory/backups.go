@@ -21,15 +21,15 @@ type ListedBackup struct {
 	NameOnly string
 }
 
-// An Unseen is a place that can't be searched.
-type Unseen struct {
+// An Unsearched is a place that can't be searched.
+type Unsearched struct {
 	Where string // such as "on storage tank"
 	Why   string // and how to fix it
 }
 
 // BackupsOf finds the backups of a VMID on some storages, on all nodes. Of the nodes that share a storage, it prefers to ask
 // one.
-func (h *Cluster) BackupsOf(ctx context.Context, node string, vmid int, storages []Storage) (found []ListedBackup, unseen []Unseen, err error) {
+func (h *Cluster) BackupsOf(ctx context.Context, node string, vmid int, storages []Storage) (found []ListedBackup, unseen []Unsearched, err error) {
 	state, err := h.State(ctx, h.Front)
 	if err != nil {
 		return nil, nil, err
@@ -38,7 +38,7 @@ func (h *Cluster) BackupsOf(ctx context.Context, node string, vmid int, storages
 		if !slices.Contains(strings.Split(s.Content, ","), "backup") {
 			continue
 		}
-		miss := func(why string) { unseen = append(unseen, Unseen{"on storage " + s.Name, why}) }
+		miss := func(why string) { unseen = append(unseen, Unsearched{"on storage " + s.Name, why}) }
 		switch sees, err := h.SeesBackups(ctx, s.Name, vmid); {
 		case bool(s.Disabled):
 			miss("the storage is disabled")
@@ -48,7 +48,7 @@ func (h *Cluster) BackupsOf(ctx context.Context, node string, vmid int, storages
 			for _, at := range s.nodesToAsk(node, state) {
 				rows, why := h.backupsOn(ctx, s, at, state, vmid, sees)
 				if why != "" {
-					unseen = append(unseen, Unseen{fmt.Sprintf("on storage %s of node %s", s.Name, at), why})
+					unseen = append(unseen, Unsearched{fmt.Sprintf("on storage %s of node %s", s.Name, at), why})
 				}
 				found = append(found, rows...)
 			}

@@ -96,8 +96,8 @@ const (
 	maxNotesSent = 63 << 10
 )
 
-// Full reports whether the notes have no room for the longest line that a guest can get.
-func (n GuestNotes) Full(g op.Guest) bool {
+// isFull reports whether the notes have no room for the longest line that a guest can get.
+func (n GuestNotes) isFull(g op.Guest) bool {
 	return !NotesFit(AddLine(n.Rest, BinLine(strings.Repeat("0", 32), g, time.DateOnly)+startedAt))
 }
 

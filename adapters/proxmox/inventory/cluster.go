@@ -160,7 +160,7 @@ func (h *Cluster) VMIDStatus(ctx context.Context, vmid int) (VMIDStatus, error) 
 	var old *VMIDStatus
 	var failed []error
 	for _, at := range h.endpoints("") {
-		v, err := h.vacancyAt(ctx, at, vmid)
+		v, err := h.vmidStatusAt(ctx, at, vmid)
 		switch {
 		case err != nil:
 			failed = append(failed, err)
@@ -176,8 +176,8 @@ func (h *Cluster) VMIDStatus(ctx context.Context, vmid int) (VMIDStatus, error) 
 	return VMIDStatus{}, errors.Join(failed...)
 }
 
-// vacancyAt gets all answers from one node, and so from one copy of the cluster's state.
-func (h *Cluster) vacancyAt(ctx context.Context, at api.Endpoint, vmid int) (VMIDStatus, error) {
+// vmidStatusAt gets all answers from one node, and so from one copy of the cluster's state.
+func (h *Cluster) vmidStatusAt(ctx context.Context, at api.Endpoint, vmid int) (VMIDStatus, error) {
 	ctx = api.ReadAgain(ctx) // the order of the answers is the proof
 	before, err := h.State(ctx, at)
 	if err != nil {

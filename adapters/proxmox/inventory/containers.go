@@ -12,7 +12,7 @@ import (
 // RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count. It
 // asks the nodes, because the cluster's list can be ten seconds old.
 func (h *Cluster) RunningContainers(ctx context.Context, node string, vmids []int) ([]op.Target, error) {
-	if err := h.SeesAllGuests(ctx); err != nil {
+	if err := h.seesAllGuests(ctx); err != nil {
 		return nil, err
 	}
 	all, err := h.AllGuests(ctx)

@@ -33,7 +33,7 @@ type diskRow struct {
 // unnamed stands for an unknown serial number, WWN or model (pve-storage Diskmanage.pm#get_udev_info).
 const unnamed = "unknown"
 
-func named(s string) string {
+func emptyIfUnknown(s string) string {
 	if s == unnamed {
 		return ""
 	}
@@ -125,7 +125,7 @@ func (h *Cluster) ReadDisk(ctx context.Context, node, path string) (*Disk, error
 		return nil, fmt.Errorf("the host doesn't report the size of disk %s", path)
 	}
 	s := &Disk{ByID: disk.ByID, Seen: op.DiskSeen{
-		Path: path, Serial: named(disk.Serial), WWN: named(disk.WWN), Model: named(disk.Model), Size: int64(*disk.Size),
+		Path: path, Serial: emptyIfUnknown(disk.Serial), WWN: emptyIfUnknown(disk.WWN), Model: emptyIfUnknown(disk.Model), Size: int64(*disk.Size),
 	}}
 	own := slices.DeleteFunc(slices.Clone(rows), func(r diskRow) bool { return r.Path != path && r.Parent != path })
 	groups, err := h.groupsOn(ctx, node, rows, own)
@@ -157,7 +157,7 @@ func (d diskRow) isLike(other diskRow) bool {
 	if other.Parent != "" || other.Path == d.Path || other.Size != nil && *other.Size != *d.Size {
 		return false
 	}
-	alike := func(a, b string) bool { return named(a) != "" && a == b }
+	alike := func(a, b string) bool { return emptyIfUnknown(a) != "" && a == b }
 	return alike(d.Serial, other.Serial) || alike(d.WWN, other.WWN)
 }
 

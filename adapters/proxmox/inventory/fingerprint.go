@@ -13,9 +13,9 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 )
 
-// unprinted are the options that backups, snapshots and migrations change, and the marks of the recycle bin. The host
+// ignoredOptions are the options that backups, snapshots and migrations change, and the marks of the recycle bin. The host
 // returns neither snapshots nor its special sections with a configuration.
-var unprinted = []string{"digest", "lock", "parent", "snapstate", "protection", "onboot", "description"}
+var ignoredOptions = []string{"digest", "lock", "parent", "snapstate", "protection", "onboot", "description"}
 
 // fingerprint returns op.ConfigSeen.Fingerprint. Ledgers hold fingerprints, so a change here strands the guests that wait.
 func (c *GuestConfig) fingerprint(notes GuestNotes) string {
@@ -23,7 +23,7 @@ func (c *GuestConfig) fingerprint(notes GuestNotes) string {
 	// A virtual machine loses white space at the end of its notes.
 	_, _ = fmt.Fprintf(sum, "%q\n", strings.TrimRightFunc(notes.Rest, unicode.IsSpace))
 	for _, key := range slices.Sorted(maps.Keys(c.Raw)) {
-		if slices.Contains(unprinted, key) {
+		if slices.Contains(ignoredOptions, key) {
 			continue
 		}
 		// The host sends the same value as a number or as a string.

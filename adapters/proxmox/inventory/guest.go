@@ -170,7 +170,7 @@ func (h *Cluster) ReadConfig(ctx context.Context, node string, g op.Guest) (Gues
 func (h *Cluster) ReadConfigOf(ctx context.Context, node string, g op.Guest, query string, list VolumeLister) (GuestConfig, error) {
 	c, err := h.readConfig(ctx, node, g, query)
 	if err == nil {
-		h.settleOwners(ctx, node, g, &c, list)
+		h.findOwners(ctx, node, g, &c, list)
 	}
 	return c, err
 }

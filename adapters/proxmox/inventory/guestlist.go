@@ -8,9 +8,9 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// SeesAllGuests returns an error unless the token may see all guests. The host silently leaves the others out
+// seesAllGuests returns an error unless the token may see all guests. The host silently leaves the others out
 // of its lists.
-func (h *Cluster) SeesAllGuests(ctx context.Context) error {
+func (h *Cluster) seesAllGuests(ctx context.Context) error {
 	byPath, err := h.Typed().Permissions(ctx, "/vms")
 	if err != nil {
 		return err

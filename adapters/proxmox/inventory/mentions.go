@@ -59,15 +59,15 @@ func (h *Cluster) Mentions(ctx context.Context, g Placement, since time.Time) ([
 	return h.shareRead(ctx, g, pendingPath(g), since, pendingMentions)
 }
 
-// ConfigMentions returns what one configuration of a guest refers to, such as that of a
+// readConfigMentions returns what one configuration of a guest refers to, such as that of a
 // snapshot. Unlike Mentions it includes what is passed to LXC as it is.
-func (h *Cluster) ConfigMentions(ctx context.Context, g Placement, query string, since time.Time) ([]Mention, error) {
+func (h *Cluster) readConfigMentions(ctx context.Context, g Placement, query string, since time.Time) ([]Mention, error) {
 	return h.shareRead(ctx, g, api.GuestPath(g.Node, g.Guest)+"/config"+query, since, configMentions)
 }
 
-// LongestUnread sorts guests by when their configurations were last read. All searches then
+// sortByLastRead sorts guests by when their configurations were last read. All searches then
 // read in the same order, whenever they began, and each read serves all of them.
-func (h *Cluster) LongestUnread(guests []Placement) {
+func (h *Cluster) sortByLastRead(guests []Placement) {
 	c := &h.configs
 	c.mu.Lock()
 	defer c.mu.Unlock()

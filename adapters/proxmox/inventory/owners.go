@@ -102,9 +102,9 @@ func (h *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (al
 	return slices.Compact(all), doubts, nil
 }
 
-// settleOwners lists storages to find the owners that names don't show. Volumes of unknown owners count as the
+// findOwners lists storages to find the owners that names don't show. Volumes of unknown owners count as the
 // guest's: rules must grant them, and people see that they may be lost.
-func (h *Cluster) settleOwners(ctx context.Context, node string, g op.Guest, c *GuestConfig, list VolumeLister) {
+func (h *Cluster) findOwners(ctx context.Context, node string, g op.Guest, c *GuestConfig, list VolumeLister) {
 	if len(c.unclear) == 0 {
 		return
 	}

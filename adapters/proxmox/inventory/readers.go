@@ -65,19 +65,19 @@ func (r reader) rights(ctx context.Context, object string) (map[string]bool, err
 	return held, nil
 }
 
-// sight is a set of what storages list for a reader (pve-storage Storage.pm#check_volume_access).
-type sight uint8
+// visibility is a set of what storages list for a reader (pve-storage Storage.pm#check_volume_access).
+type visibility uint8
 
 const (
-	ofTemplates sight = 1 << iota // and of ISO images
+	ofTemplates visibility = 1 << iota // and of ISO images
 	ofDisks
 	ofBackups
 	ofTheRest
 )
 
-// sight returns what all storages list for the reader. It is empty without Datastore.Audit, which earlier versions never
+// visibility returns what all storages list for the reader. It is empty without Datastore.Audit, which earlier versions never
 // granted to the service user.
-func (r reader) sight(ctx context.Context) (sight, error) {
+func (r reader) visibility(ctx context.Context) (visibility, error) {
 	onStorages, err := r.rights(ctx, "/storage")
 	switch {
 	case err != nil || !onStorages["Datastore.Audit"]:
@@ -102,7 +102,7 @@ func (r reader) sight(ctx context.Context) (sight, error) {
 // Therefore only the choice of the service user is remembered, and for good. A remembered token could have lost its rights
 // since, and its empty list would then be judged by the user's rights.
 func (h *Cluster) lister(ctx context.Context) (reader, error) {
-	switch chosen, ok := ctx.Value(listerKey{}).(choice); {
+	switch chosen, ok := ctx.Value(listerKey{}).(chosenLister); {
 	case ok:
 		return chosen.reader, chosen.err
 	case h.UserReader == nil:
@@ -111,15 +111,15 @@ func (h *Cluster) lister(ctx context.Context) (reader, error) {
 		return h.serviceUser(), nil
 	}
 	if !h.UserReader.HasTicket() { // a token that lists disks doesn't depend on a login
-		if tokens, err := h.token().sight(ctx); err != nil || tokens&ofDisks != 0 {
+		if tokens, err := h.token().visibility(ctx); err != nil || tokens&ofDisks != 0 {
 			return h.token(), err
 		}
 	}
-	users, err := h.serviceUser().sight(ctx)
+	users, err := h.serviceUser().visibility(ctx)
 	if err != nil || users == 0 {
 		return h.token(), err
 	}
-	if tokens, err := h.token().sight(ctx); err != nil || tokens&^users != 0 {
+	if tokens, err := h.token().visibility(ctx); err != nil || tokens&^users != 0 {
 		return h.token(), err
 	}
 	h.userLists.Store(true)
@@ -128,7 +128,7 @@ func (h *Cluster) lister(ctx context.Context) (reader, error) {
 
 type listerKey struct{}
 
-type choice struct {
+type chosenLister struct {
 	reader reader
 	err    error
 }
@@ -136,7 +136,7 @@ type choice struct {
 // ChooseLister returns a context for several reads of storages at once. Otherwise each would ask for the token's rights.
 func (h *Cluster) ChooseLister(ctx context.Context) context.Context {
 	r, err := h.lister(ctx)
-	return context.WithValue(ctx, listerKey{}, choice{r, err})
+	return context.WithValue(ctx, listerKey{}, chosenLister{r, err})
 }
 
 // readStorage decodes a path about what is on a node's storage.

@@ -20,9 +20,9 @@ type Signer struct {
 	hidden []op.PlanGap // guarded by mu
 }
 
-// Excuses reports whether reading goes on after an error, and then notes what was hidden. That is only so for a signer who lacks
+// tolerates reports whether reading goes on after an error, and then notes what was hidden. That is only so for a signer who lacks
 // a privilege.
-func (s *Signer) Excuses(err error, what string) bool {
+func (s *Signer) tolerates(err error, what string) bool {
 	if s == nil || !IsPrivilegeError(err) {
 		return false
 	}
@@ -57,7 +57,7 @@ func (h *Cluster) claimedVolume(ctx context.Context, node, volid string, cause e
 	if backup {
 		what = "the size of " + volid
 	}
-	if !ok || !h.Signer.Excuses(cause, what) {
+	if !ok || !h.Signer.tolerates(cause, what) {
 		return nil, cause
 	}
 	if claimed == nil {

@@ -45,8 +45,8 @@ func (s Storage) On(node string) bool {
 	return s.Nodes == "" || slices.Contains(strings.Split(s.Nodes, ","), node)
 }
 
-// Location returns the storage's name, type and what its definition says about where its volumes are.
-func (s Storage) Location() string {
+// location returns the storage's name, type and what its definition says about where its volumes are.
+func (s Storage) location() string {
 	return strings.Join(slices.DeleteFunc([]string{
 		s.Name, s.Type, s.Server, s.Monitors, s.Export, s.Share, s.Volume, s.FSName, s.Folder, s.Path, s.Target, s.Pool, s.Namespace, s.VGName, s.ThinPool,
 	}, func(part string) bool { return part == "" }), " ")
@@ -57,7 +57,7 @@ func (h *Cluster) Locations(ctx context.Context) (map[string]string, error) {
 	all, err := h.Storages(ctx)
 	locations := make(map[string]string, len(all))
 	for _, s := range all {
-		locations[s.Name] = s.Location()
+		locations[s.Name] = s.location()
 	}
 	return locations, err
 }

@@ -155,15 +155,15 @@ func backupOwner(name string) (vmid int) {
 // WouldList returns an error unless the reader may see a volume of that name on a storage, so that a missing row
 // means a missing volume (pve-storage Storage.pm#check_volume_access).
 func (h *Cluster) WouldList(ctx context.Context, node, storage, name string) error {
-	lacks, err := h.lacksToSee(ctx, storage, name)
+	lacks, err := h.missingPrivileges(ctx, storage, name)
 	if err == nil && lacks != "" {
 		err = lacksPrivilege("storage %s of node %s does not list %s:%s, which says nothing: %s", storage, node, storage, name, h.Grant(lacks))
 	}
 	return err
 }
 
-// lacksToSee returns the privileges that the reader lacks to see a volume of that name; empty if it has them.
-func (h *Cluster) lacksToSee(ctx context.Context, storage, name string) (string, error) {
+// missingPrivileges returns the privileges that the reader lacks to see a volume of that name; empty if it has them.
+func (h *Cluster) missingPrivileges(ctx context.Context, storage, name string) (string, error) {
 	var owner int
 	var sees bool
 	var err error

@@ -10,18 +10,18 @@ import (
 // ChangedVolumes lists a guest's volumes again on the node that will carry out an op, and returns what differs from
 // an earlier look at them.
 func ChangedVolumes(ctx context.Context, h *Cluster, node string, guest op.Guest, before op.DisksSeen) ([]string, error) {
-	lists := make(map[diskPlace]*listing)
+	lists := make(map[diskListKey]*listing)
 	for _, v := range before.Volumes {
-		lists[placeOf(node, guest, v.ID)] = new(listing)
+		lists[diskListKeyOf(node, guest, v.ID)] = new(listing)
 	}
 	for _, volid := range before.Missing {
-		lists[placeOf(node, guest, volid)] = new(listing)
+		lists[diskListKeyOf(node, guest, volid)] = new(listing)
 	}
 	readLists(ctx, h, lists)
 	var changed []string
 	note := func(format string, args ...any) { changed = append(changed, fmt.Sprintf(format, args...)) }
 	for _, was := range before.Volumes {
-		list := lists[placeOf(node, guest, was.ID)]
+		list := lists[diskListKeyOf(node, guest, was.ID)]
 		if list.err != nil {
 			return nil, list.err
 		}
@@ -34,7 +34,7 @@ func ChangedVolumes(ctx context.Context, h *Cluster, node string, guest op.Guest
 		}
 	}
 	for _, volid := range before.Missing {
-		switch list := lists[placeOf(node, guest, volid)]; {
+		switch list := lists[diskListKeyOf(node, guest, volid)]; {
 		case list.err != nil && !cantUse(list.err):
 			return nil, list.err
 		case list.volume(volid) != nil:

@@ -16,13 +16,13 @@ import (
 
 const listsAtOnce = 8 // lists of volumes read at a time
 
-// A diskPlace is a list of a guest's disks.
-type diskPlace struct {
+// A diskListKey is a list of a guest's disks.
+type diskListKey struct {
 	node, storage string
 	owner         int
 }
 
-func (p diskPlace) compare(q diskPlace) int {
+func (p diskListKey) compare(q diskListKey) int {
 	return cmp.Or(cmp.Compare(p.node, q.node), cmp.Compare(p.storage, q.storage), cmp.Compare(p.owner, q.owner))
 }
 
@@ -34,8 +34,8 @@ func (g *Storages) Disks(ctx context.Context, node string, guest op.Guest, volid
 	if len(volids) == 0 {
 		return nil, nil //nolint:nilnil // a guest without disks
 	}
-	l := &diskLook{Storages: g, node: node, guest: guest, lists: make(map[diskPlace]*listing)}
-	if err := l.ask(ctx, volids, true); err != nil {
+	l := &diskSearch{Storages: g, node: node, guest: guest, lists: make(map[diskListKey]*listing)}
+	if err := l.listAll(ctx, volids, true); err != nil {
 		return nil, err
 	}
 	for _, volid := range volids {
@@ -48,34 +48,34 @@ func (g *Storages) Disks(ctx context.Context, node string, guest op.Guest, volid
 	return &l.seen, nil
 }
 
-type diskLook struct {
+type diskSearch struct {
 	*Storages
 
 	node  string
 	guest op.Guest
-	lists map[diskPlace]*listing // nil where the node is off
-	jobs  []ReplicationJob       // replication jobs of the guest
-	off   []string               // other nodes that may have the guest's volumes
+	lists map[diskListKey]*listing // nil where the node is off
+	jobs  []ReplicationJob         // replication jobs of the guest
+	off   []string                 // other nodes that may have the guest's volumes
 	seen  op.DisksSeen
 }
 
-func (l *diskLook) placeOf(volid string) diskPlace { return placeOf(l.node, l.guest, volid) }
+func (l *diskSearch) keyOf(volid string) diskListKey { return diskListKeyOf(l.node, l.guest, volid) }
 
-func placeOf(node string, guest op.Guest, volid string) diskPlace {
+func diskListKeyOf(node string, guest op.Guest, volid string) diskListKey {
 	storage, name, _ := strings.Cut(volid, ":")
-	p := diskPlace{node, storage, VolumeOwner(name)}
+	p := diskListKey{node, storage, VolumeOwner(name)}
 	if p.owner == 0 {
 		p.owner = guest.VMID // third-party names don't show the owner
 	}
 	return p
 }
 
-// ask lists the guest's volumes on each storage and node, in parallel. Unless here is set, it skips the
+// listAll lists the guest's volumes on each storage and node, in parallel. Unless here is set, it skips the
 // node that carries out the op.
-func (l *diskLook) ask(ctx context.Context, volids []string, here bool) error {
+func (l *diskSearch) listAll(ctx context.Context, volids []string, here bool) error {
 	var online map[string]bool
 	for _, volid := range volids {
-		p := l.placeOf(volid)
+		p := l.keyOf(volid)
 		onNode := l.byName(p.storage).On(l.node)
 		if here && onNode {
 			l.lists[p] = new(listing)
@@ -103,7 +103,7 @@ func (l *diskLook) ask(ctx context.Context, volids []string, here bool) error {
 		}
 	}
 	readLists(ctx, l.host, l.lists)
-	for _, p := range slices.SortedFunc(maps.Keys(l.lists), diskPlace.compare) { // so that each look reports the same error
+	for _, p := range slices.SortedFunc(maps.Keys(l.lists), diskListKey.compare) { // so that each look reports the same error
 		list := l.lists[p]
 		if list == nil || list.err == nil {
 			continue
@@ -124,7 +124,7 @@ func (l *diskLook) ask(ctx context.Context, volids []string, here bool) error {
 }
 
 // readLists reads the lists in parallel, except for those that are nil.
-func readLists(ctx context.Context, h *Cluster, lists map[diskPlace]*listing) {
+func readLists(ctx context.Context, h *Cluster, lists map[diskListKey]*listing) {
 	if len(lists) > 1 {
 		ctx = h.ChooseLister(ctx)
 	}
@@ -149,20 +149,20 @@ func cantUse(err error) bool {
 	return e != nil && e.Status == http.StatusInternalServerError && e.FromAPI
 }
 
-func (l *diskLook) isReplicable(storage string) bool { return l.byName(storage).Type == "zfspool" }
+func (l *diskSearch) isReplicable(storage string) bool { return l.byName(storage).Type == "zfspool" }
 
 // isReplica reports whether replication explains that another node has a volume. A job copies ZFS
 // volumes to its target, which keeps them when a destroy of the guest is interrupted. After a failure
 // the guest may run on the target, but then the target has the copy.
-func (l *diskLook) isReplica(p diskPlace, copied bool) bool {
+func (l *diskSearch) isReplica(p diskListKey, copied bool) bool {
 	return l.isReplicable(p.storage) && slices.ContainsFunc(l.jobs, func(job ReplicationJob) bool {
 		return job.Target == p.node || copied && job.Target == l.node
 	})
 }
 
 // compare records which nodes have a volume.
-func (l *diskLook) compare(ctx context.Context, volid string, size int64) error {
-	at := l.placeOf(volid)
+func (l *diskSearch) compare(ctx context.Context, volid string, size int64) error {
+	at := l.keyOf(volid)
 	here := l.lists[at].volume(volid)
 	var there []string
 	for p, list := range l.lists {
@@ -209,9 +209,9 @@ func (l *diskLook) compare(ctx context.Context, volid string, size int64) error 
 }
 
 // unlisted records a volume that no node lists as missing, if the reader would have seen it.
-func (l *diskLook) unlisted(ctx context.Context, at diskPlace, volid string) error {
+func (l *diskSearch) unlisted(ctx context.Context, at diskListKey, volid string) error {
 	err := l.host.WouldListDisks(ctx, at.storage, at.owner, "whether "+volid+" is there")
-	if signer := l.host.Signer; signer.Excuses(err, "whether the guest's disks are on its node, as large as its configuration says") {
+	if signer := l.host.Signer; signer.tolerates(err, "whether the guest's disks are on its node, as large as its configuration says") {
 		if v, claimed := signer.Claimed[volid]; !claimed || v != nil {
 			return nil
 		}

@@ -29,7 +29,7 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 		return seen, err
 	}
 	for _, volid := range slices.Sorted(maps.Keys(doubts)) {
-		if h.Signer.Excuses(doubts[volid], "whose "+volid+" is") {
+		if h.Signer.tolerates(doubts[volid], "whose "+volid+" is") {
 			delete(doubts, volid)
 		}
 		if IsPrivilegeError(doubts[volid]) {

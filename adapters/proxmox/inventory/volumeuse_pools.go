@@ -19,7 +19,7 @@ func GuestsOnPool(ctx context.Context, h *Cluster, node string, p op.PoolSeen) (
 	if err != nil {
 		return nil, err
 	}
-	holds := func(place string) bool { return m.onPool(node, p, usualPath(place)) }
+	holds := func(place string) bool { return m.onPool(node, p, devicePath(place)) }
 	var likely, disks []string
 	for _, s := range m.rows {
 		if s.Type != "dir" || !s.On(node) || !holds(s.Path) || slices.Contains(p.Storages, s.Name) {
@@ -51,10 +51,10 @@ func GuestsOnPool(ctx context.Context, h *Cluster, node string, p op.PoolSeen) (
 		if slices.Contains(p.Storages, storage) || isDisk && slices.Contains(likely, storage) {
 			return here || m.Everywhere(storage)
 		}
-		return isDisk && here && !m.IsDefined(storage, node)
+		return isDisk && here && !m.isDefined(storage, node)
 	}
 	found, _, err := findReferences(ctx, h, s)
-	return append(disks, ReferenceTexts(found)...), err
+	return append(disks, referenceTexts(found)...), err
 }
 
 // These devices don't show which pool they are on, so they count for every pool of their kind.
@@ -66,7 +66,7 @@ var (
 // onPool reports whether a path of a node may lead to a pool. The API shows neither mount points nor the thin pool of a
 // logical volume, so names have to do.
 func (g *Storages) onPool(node string, p op.PoolSeen, place string) bool {
-	if slices.ContainsFunc(p.Members, func(member string) bool { return overlap(usualPath(member), place) }) {
+	if slices.ContainsFunc(p.Members, func(member string) bool { return overlap(devicePath(member), place) }) {
 		return true
 	}
 	remote := false
@@ -101,7 +101,7 @@ func hasComponent(place, pool string) bool {
 // inGroup reports whether a device may be a logical volume of a group.
 func inGroup(device, group string) bool {
 	// A second dash belongs to the name of another group.
-	name, mapped := strings.CutPrefix(device, "/dev/mapper/"+dashes(group)+"-")
+	name, mapped := strings.CutPrefix(device, "/dev/mapper/"+escapeDashes(group)+"-")
 	return mapped && !strings.HasPrefix(name, "-") || isUnder(device, "/dev/"+group) || anyLogicalVolume.MatchString(device)
 }
 

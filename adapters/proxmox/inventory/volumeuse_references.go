@@ -65,8 +65,8 @@ type SkippedGuests struct {
 
 // Texts names all of the guests, and the refused ones alone.
 func (s SkippedGuests) Texts() (all, refused []string) {
-	refused = OfflineTexts(s.Refused)
-	return append(OfflineTexts(s.Offline), refused...), refused
+	refused = offlineTexts(s.Refused)
+	return append(offlineTexts(s.Offline), refused...), refused
 }
 
 // isRefused reports whether the host has denied a read. Other errors may pass, so they fail a search, which is then repeated.
@@ -84,11 +84,11 @@ func UnreadableGuests(ctx context.Context, h *Cluster) (SkippedGuests, error) {
 // GuestsReferring returns where guests refer to something, such as "qemu/105 scsi1".
 func GuestsReferring(ctx context.Context, h *Cluster, refers func(value string) bool) ([]string, error) {
 	found, _, err := findReferences(ctx, h, referenceSearch{Refers: func(r Reference) bool { return refers(r.Value) }, raw: true})
-	return ReferenceTexts(found), err
+	return referenceTexts(found), err
 }
 
-// ReferenceTexts returns sorted, unique texts.
-func ReferenceTexts(found []Reference) []string {
+// referenceTexts returns sorted, unique texts.
+func referenceTexts(found []Reference) []string {
 	var all []string
 	for _, r := range found {
 		all = append(all, r.String())
@@ -100,7 +100,7 @@ func ReferenceTexts(found []Reference) []string {
 // findReferences reads each guest of the cluster once. It fails unless the token sees all guests, because the host
 // doesn't check who uses a volume.
 func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found []Reference, _ SkippedGuests, err error) {
-	if err := h.SeesAllGuests(ctx); err != nil {
+	if err := h.seesAllGuests(ctx); err != nil {
 		return nil, SkippedGuests{}, err
 	}
 	guests, err := h.AllGuests(ctx)
@@ -131,10 +131,10 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 		return off || !s.others && !s.needs(g.Node)
 	})
 	if len(away) > 0 && !s.present {
-		return nil, SkippedGuests{}, fmt.Errorf("whether a guest uses it can't be told: %s can't be read, as their nodes are off: turn them on", strings.Join(OfflineTexts(away), "; "))
+		return nil, SkippedGuests{}, fmt.Errorf("whether a guest uses it can't be told: %s can't be read, as their nodes are off: turn them on", strings.Join(offlineTexts(away), "; "))
 	}
 	l.away, l.found = away, found
-	h.LongestUnread(guests)
+	h.sortByLastRead(guests)
 	byNode := make(map[string][]Placement)
 	for _, g := range guests {
 		byNode[g.Node] = append(byNode[g.Node], g)
@@ -203,7 +203,7 @@ func (l *runningSearch) read(ctx context.Context, g Placement) {
 		l.off[g.Node], l.away = true, append(l.away, g)
 	case l.present && isRefused(err):
 		l.refused = append(l.refused, g)
-	case isRefused(err) && l.host.Signer.Excuses(err, "whether "+g.String()+" uses it"):
+	case isRefused(err) && l.host.Signer.tolerates(err, "whether "+g.String()+" uses it"):
 	case err != nil && l.failed == nil:
 		l.failed = fmt.Errorf("whether %s guest %d uses it: %w", g.Guest.Type, g.Guest.VMID, err)
 	}
@@ -239,8 +239,8 @@ func (l *runningSearch) isOff(ctx context.Context, node string) bool {
 	return err == nil && !state.Online[node]
 }
 
-// OfflineTexts names the first few guests of each node.
-func OfflineTexts(away []Placement) []string {
+// offlineTexts names the first few guests of each node.
+func offlineTexts(away []Placement) []string {
 	const shown = 5
 	byNode := make(map[string][]string)
 	var nodes []string
@@ -291,7 +291,7 @@ func (l *runningSearch) namedBy(ctx context.Context, g Placement, since time.Tim
 	}
 	found := references(g, "", named)
 	if l.raw && g.Guest.Type == op.LXC {
-		more, err := l.host.ConfigMentions(ctx, g, "", since)
+		more, err := l.host.readConfigMentions(ctx, g, "", since)
 		if err != nil {
 			return nil, err
 		}
@@ -305,7 +305,7 @@ func (l *runningSearch) namedBy(ctx context.Context, g Placement, since time.Tim
 		return nil, err
 	}
 	for _, row := range rows {
-		more, err := l.host.ConfigMentions(ctx, g, "?snapshot="+url.QueryEscape(row.Name), since)
+		more, err := l.host.readConfigMentions(ctx, g, "?snapshot="+url.QueryEscape(row.Name), since)
 		if err != nil {
 			return nil, err
 		}

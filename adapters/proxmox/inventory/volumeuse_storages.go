@@ -54,8 +54,8 @@ func (g *Storages) byName(name string) storage {
 	return g.rows[i]
 }
 
-// IsDefined reports whether the cluster defines a storage for a node.
-func (g *Storages) IsDefined(name, node string) bool {
+// isDefined reports whether the cluster defines a storage for a node.
+func (g *Storages) isDefined(name, node string) bool {
 	s := g.byName(name)
 	return s.Type != "" && s.On(node)
 }
@@ -138,9 +138,9 @@ func (g *Storages) size(ctx context.Context, node, storage string) (int64, error
 	return g.sizes[nodeStorage{node, storage}], nil
 }
 
-// asLarge reports whether two storages may be one by their sizes, which can change slightly between two
+// similarInSize reports whether two storages may be one by their sizes, which can change slightly between two
 // reads if others use the same pool.
-func (g *Storages) asLarge(ctx context.Context, a, b nodeStorage) (bool, error) {
+func (g *Storages) similarInSize(ctx context.Context, a, b nodeStorage) (bool, error) {
 	mine, err := g.size(ctx, a.node, a.storage)
 	if err != nil {
 		return false, err
@@ -167,7 +167,7 @@ func (g *Storages) related(ctx context.Context, node, storage string) ([]related
 			r.node, _, _ = strings.Cut(s.Nodes, ",")
 		}
 		if k == maybeSameBacking {
-			alike, err := g.asLarge(ctx, nodeStorage{node, storage}, nodeStorage{r.node, s.Name})
+			alike, err := g.similarInSize(ctx, nodeStorage{node, storage}, nodeStorage{r.node, s.Name})
 			if err != nil {
 				return nil, err
 			}
@@ -226,7 +226,7 @@ func (g *Storages) movedBetween(ctx context.Context, a, b nodeStorage, vmid int)
 	case a.node != b.node:
 		return false, nil
 	}
-	return g.host.MovedBetween(ctx, vmid, node, g.byName(a.storage).Location(), g.byName(b.storage).Location())
+	return g.host.MovedBetween(ctx, vmid, node, g.byName(a.storage).location(), g.byName(b.storage).location())
 }
 
 // row returns a volume as its storage lists it; nil if there is none.

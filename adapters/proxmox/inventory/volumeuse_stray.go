@@ -33,7 +33,7 @@ func (g *Storages) stray(ctx context.Context, node string, guest op.Guest, own [
 		what := fmt.Sprintf("which disks of guest %d storage %s has", guest.VMID, s.Name)
 		if err := g.host.WouldListDisks(ctx, s.Name, guest.VMID, what); err != nil {
 			signer := g.host.Signer
-			if signer == nil || signer.Claimed == nil || !signer.Excuses(err, what) {
+			if signer == nil || signer.Claimed == nil || !signer.tolerates(err, what) {
 				return nil, err
 			}
 			for volid := range signer.Claimed {

@@ -86,7 +86,7 @@ func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skipp
 	// Guests can also be given a folder on a container's disk.
 	at := func(place string) string {
 		for p, volid := range paths {
-			if isUnder(usualPath(place), p) || isUnder(wholePath(place), p) {
+			if isUnder(devicePath(place), p) || isUnder(normalPath(place), p) {
 				return volid
 			}
 		}
@@ -122,13 +122,13 @@ func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skipp
 		}
 		storage, name, _ := strings.Cut(r.Value, ":")
 		for _, volid := range byName[withoutBase(name)] {
-			if means, doubt := g.means(ctx, r, q.Node, volid); means {
+			if means, doubt := g.refersToSame(ctx, r, q.Node, volid); means {
 				uses = append(uses, VolumeUse{Reference: r, VolID: volid, doubt: doubt})
 			}
 		}
 		base := Reference{Guest: r.Guest, Value: storage + ":" + baseOf(name)}
 		for _, volid := range byName[baseOf(name)] {
-			if means, doubt := g.means(ctx, base, q.Node, volid); means {
+			if means, doubt := g.refersToSame(ctx, base, q.Node, volid); means {
 				uses = append(uses, VolumeUse{Reference: r, VolID: volid, doubt: doubt, clone: true})
 			}
 		}
@@ -148,9 +148,9 @@ func (g *Storages) seenElsewhere(ctx context.Context, node, storage string) (boo
 	}), err
 }
 
-// means reports whether a guest's reference to a volume of the same name means the volume on a node. If
+// refersToSame reports whether a guest's reference to a volume of the same name means the volume on a node. If
 // that is unclear, it returns true and the doubt.
-func (g *Storages) means(ctx context.Context, r Reference, node, volid string) (means bool, doubt string) {
+func (g *Storages) refersToSame(ctx context.Context, r Reference, node, volid string) (means bool, doubt string) {
 	storage, name, _ := strings.Cut(volid, ":")
 	other, _, _ := strings.Cut(r.Value, ":")
 	own, theirs := g.byName(storage), g.byName(other)
@@ -158,7 +158,7 @@ func (g *Storages) means(ctx context.Context, r Reference, node, volid string) (
 	at := nodeStorage{r.Guest.Node, other}
 	apart := r.Guest.Node != node && !g.Everywhere(own.Name) && !g.Everywhere(theirs.Name)
 	if apart && k == sameBacking && theirs.On(node) && !ownerless.MatchString(name) {
-		if why := g.leftHere(ctx, at, r.Value); why != "" {
+		if why := g.whyDiskMayBeLeft(ctx, at, r.Value); why != "" {
 			return true, why
 		}
 	}
@@ -173,7 +173,7 @@ func (g *Storages) means(ctx context.Context, r Reference, node, volid string) (
 		at.node = node
 	}
 	if k == maybeSameBacking {
-		switch alike, err := g.asLarge(ctx, nodeStorage{node, storage}, at); {
+		switch alike, err := g.similarInSize(ctx, nodeStorage{node, storage}, at); {
 		case err != nil:
 			return true, err.Error()
 		case !alike:
@@ -190,9 +190,9 @@ func (g *Storages) means(ctx context.Context, r Reference, node, volid string) (
 	return same, ""
 }
 
-// leftHere returns why a guest's disk may be on another node than the guest, whose configuration can move
+// whyDiskMayBeLeft returns why a guest's disk may be on another node than the guest, whose configuration can move
 // without its disks. Empty if the guest's node has a volume of that name.
-func (g *Storages) leftHere(ctx context.Context, guest nodeStorage, volid string) string {
+func (g *Storages) whyDiskMayBeLeft(ctx context.Context, guest nodeStorage, volid string) string {
 	if g.byName(guest.storage).On(guest.node) {
 		_, name, _ := strings.Cut(volid, ":")
 		switch there, err := g.row(ctx, guest, name); {
@@ -234,7 +234,7 @@ func (s storage) paths(name string) []string {
 		}
 		return []string{file}
 	case "lvm":
-		return []string{"/dev/" + s.VGName + "/" + name, fmt.Sprintf("/dev/mapper/%s-%s", dashes(s.VGName), dashes(name))}
+		return []string{"/dev/" + s.VGName + "/" + name, fmt.Sprintf("/dev/mapper/%s-%s", escapeDashes(s.VGName), escapeDashes(name))}
 	case "zfspool":
 		last := name[strings.LastIndexByte(name, '/')+1:]
 		return []string{"/dev/zvol/" + s.Pool + "/" + last, path.Join(cmp.Or(s.Mount, "/"+s.Pool), last)}
@@ -249,11 +249,11 @@ var (
 	partitionLink = regexp.MustCompile(`^(/dev/.+)-part\d+$`)
 )
 
-// usualPath is wholePath, but a partition counts as its device. A volume's own name can also end like a partition's.
-func usualPath(place string) string { return partitionLink.ReplaceAllString(wholePath(place), "$1") }
+// devicePath is normalPath, but a partition counts as its device. A volume's own name can also end like a partition's.
+func devicePath(place string) string { return partitionLink.ReplaceAllString(normalPath(place), "$1") }
 
-// wholePath returns a path in the form that paths uses.
-func wholePath(place string) string {
+// normalPath returns a path in the form that paths uses.
+func normalPath(place string) string {
 	place = path.Clean(place)
 	if name, ok := strings.CutPrefix(place, "/dev/disk/by-id/dm-name-"); ok {
 		return "/dev/mapper/" + name
@@ -264,5 +264,5 @@ func wholePath(place string) string {
 // contentFolders are the folders of a file storage for content other than disks.
 var contentFolders = map[string]string{"iso": "template/iso", "vztmpl": "template/cache", "snippets": "snippets", "backup": "dump"}
 
-// dashes escapes a name as the device mapper does.
-func dashes(name string) string { return strings.ReplaceAll(name, "-", "--") }
+// escapeDashes escapes a name as the device mapper does.
+func escapeDashes(name string) string { return strings.ReplaceAll(name, "-", "--") }

@@ -97,13 +97,13 @@ var mistakes = []mistake{
 	{
 		is:   "protection set by others is lifted",
 		cost: "a guest is destroyed although a user has protected it",
-		in:   "executor.isProtected", change: alwaysTrue("restOf"),
+		in:   "executor.isProtected", change: alwaysTrue("digestWithoutProtection"),
 		test: "TestAConfigurationThatOthersHaveLeftIsNotTheFences",
 	},
 	{
 		is:   "guest is protected before that is on record",
 		cost: "after a crash in between the guest stays protected forever",
-		in:   "executor.protect", change: alwaysFalse("lifted"),
+		in:   "executor.protect", change: alwaysFalse("willLift"),
 		test: "TestASuccessorKnowsWhoProtectedTheGuest",
 	},
 	{
@@ -171,7 +171,7 @@ var mistakes = []mistake{
 	{
 		is:   "volumes are not listed again before the launch",
 		cost: "a disk that was exchanged after the survey is destroyed",
-		in:   "executor.LastLook", change: alwaysFalse("changed"),
+		in:   "executor.lastLook", change: alwaysFalse("changed"),
 		test: "TestVolumeChangedAfterSurveyStopsLaunch",
 	},
 	{

@@ -11,9 +11,9 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// observeEnd is observeGuest for classes that remove a guest's volumes. It also finds out who else uses them, because
+// observeRemoval is observeGuest for classes that remove a guest's volumes. It also finds out who else uses them, because
 // the host doesn't check.
-func observeEnd(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
+func observeRemoval(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
 	t := a.Intent.Target
 	seen, config, err := h.ReadGuestConfig(ctx, t)
 	if err != nil || !seen.Found {
@@ -22,21 +22,21 @@ func observeEnd(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.O
 	stray := a.Intent.Params.DestroyUnreferencedDisks
 	whole, err := inventory.ObserveVolumes(ctx, h, *t.Guest, seen, config, stray != nil && *stray)
 	if err != nil {
-		return settled(t, seen, err)
+		return unlessSearchFailed(t, seen, err)
 	}
 	return whole, nil
 }
 
-// settled returns seen, unless the search for other users of the guest's volumes has failed.
-func settled(t op.Target, seen op.Observed, err error) (op.Observed, error) {
+// unlessSearchFailed returns seen, unless the search for other users of the guest's volumes has failed.
+func unlessSearchFailed(t op.Target, seen op.Observed, err error) (op.Observed, error) {
 	if err != nil {
 		return op.Observed{}, &inventory.UnsettledError{Seen: seen, Err: fmt.Errorf("read who uses the volumes of %s: %w", t, err)}
 	}
 	return seen, nil
 }
 
-// withNotSeen makes a probe name the guests that couldn't be read, which may have used a removed disk.
-func withNotSeen(look func(context.Context, *Probe) (host.Finding, error)) func(context.Context, *Probe) (host.Finding, error) {
+// withUnreadGuests makes a probe name the guests that couldn't be read, which may have used a removed disk.
+func withUnreadGuests(look func(context.Context, *Probe) (host.Finding, error)) func(context.Context, *Probe) (host.Finding, error) {
 	return func(ctx context.Context, p *Probe) (host.Finding, error) {
 		f, err := look(ctx, p)
 		if err == nil && f.Evidence.Effect != op.EffectNone && len(p.Before.NotSeen) > 0 {

@@ -14,13 +14,13 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// outdate is the fence for requests that name the digest of the configuration that they change. It changes that digest by
+// invalidateDigest is the fence for requests that name the digest of the configuration that they change. It changes that digest by
 // a line in the guest's notes, so the request can't take effect any more. Each such line is unique, so writ's next one doesn't
 // restore the digest. The line stays until the guest is set aside or kept.
 //
 // The fence has a digest only if its own write has changed the configuration. Then the request had not taken effect before either.
 // Otherwise others have changed the configuration, and the target itself must show what became of the request.
-func outdate(ctx context.Context, h *TaskFinder, t Attempt) (host.Fence, error) {
+func invalidateDigest(ctx context.Context, h *TaskFinder, t Attempt) (host.Fence, error) {
 	var last error
 	line := inventory.KeptLine(string(t.Announced.Nonce))
 	written := false // the host has accepted the digest, or may have
@@ -39,7 +39,7 @@ func outdate(ctx context.Context, h *TaskFinder, t Attempt) (host.Fence, error) 
 		case try == protectTries, errors.Is(last, errPending), api.AsStatus(last) != nil && !inventory.IsConfigConflict(last): // such as a lock, or a missing right
 			return host.Fence{Reasons: []string{fmt.Sprintf("the guest's configuration could not be changed, so the request may still match it: %v", last)}}, ctx.Err()
 		}
-		query := idleChange(&at.Config, line)
+		query := harmlessChange(&at.Config, line)
 		query.Set("digest", now.Digest)
 		last = h.Configure(ctx, api.Mutation{
 			Kind: api.Outdate, Scope: api.Scope{Node: now.Node, Guest: t.Guest},
@@ -49,9 +49,9 @@ func outdate(ctx context.Context, h *TaskFinder, t Attempt) (host.Fence, error) 
 	}
 }
 
-// idleChange returns a write that changes a configuration's digest and nothing that matters. If the notes have no room for the
+// harmlessChange returns a write that changes a configuration's digest and nothing that matters. If the notes have no room for the
 // line, it spells autostart that is off in another way.
-func idleChange(config *inventory.GuestConfig, line string) url.Values {
+func harmlessChange(config *inventory.GuestConfig, line string) url.Values {
 	notes := inventory.AddLine(config.Option("description"), line)
 	switch {
 	case inventory.NotesFit(notes):
