@@ -34,7 +34,7 @@ func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) 
 	if len(all) == 0 || one && !tagged(all[at.Guest.VMID]) {
 		return false
 	}
-	a := g.ask(r.Clone(r.Context()))
+	a := g.readHost(r.Clone(r.Context()))
 	var answer struct {
 		Data jsontext.Value `json:"data"`
 	}
@@ -43,7 +43,7 @@ func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) 
 		g.passRefusal(w, r, a)
 		return true
 	}
-	g.noteShown(r, shownBy(c), a)
+	g.noteShown(r, guestParser(c), a)
 	if one {
 		ReplyData(w, c.Format, withTag(answer.Data))
 		return true

@@ -82,7 +82,7 @@ func (c *Callers) identify(ctx context.Context, r *http.Request, write bool) (Ca
 		return Caller{}, err
 	}
 	if write || !c.knownReader(who) {
-		if err := c.accepted(ctx, who, write); err != nil {
+		if err := c.checkCredential(ctx, who, write); err != nil {
 			return Caller{}, err
 		}
 		c.rememberReader(who)
@@ -124,7 +124,7 @@ func (c *Callers) holdsAny(ctx context.Context, who credential, n need, held map
 		open := true
 		for _, r := range way {
 			if held[r.object] == nil {
-				privileges, err := c.held(ctx, who, r.object)
+				privileges, err := c.privilegesOf(ctx, who, r.object)
 				if err != nil {
 					return err
 				}
@@ -140,11 +140,11 @@ func (c *Callers) holdsAny(ctx context.Context, who credential, n need, held map
 }
 
 func (c *Callers) credentialOf(h http.Header) (credential, error) {
-	who, err := read(h)
+	who, err := readCredential(h)
 	if err != nil {
 		return credential{}, err
 	}
-	return c.clients().behind(who), nil
+	return c.clients().hostCredential(who), nil
 }
 
 func (c credential) digest() [sha256.Size]byte {

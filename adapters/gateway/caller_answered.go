@@ -20,7 +20,7 @@ func (c *Callers) NameOf(authID string) string { return c.clients().nameOf(authI
 
 // claimedUser returns the user that a request's credential names, without checking it; "" if it names none.
 func claimedUser(r *http.Request) string {
-	who, _ := read(r.Header) // empty after an error
+	who, _ := readCredential(r.Header) // empty after an error
 	user, _, _ := strings.Cut(who.AuthID, "!")
 	return user
 }

@@ -17,7 +17,7 @@ func (c *Callers) MayOnGuest(ctx context.Context, r *http.Request, vmid int, pri
 	if err != nil {
 		return err
 	}
-	return c.holdsAny(ctx, who, on("/vms/"+strconv.Itoa(vmid), privilege), make(map[string]map[string]bool))
+	return c.holdsAny(ctx, who, needAny("/vms/"+strconv.Itoa(vmid), privilege), make(map[string]map[string]bool))
 }
 
 // auditorFor is how long the answer of Audits is remembered: the host's page asks for its list of tasks every few seconds.
@@ -57,7 +57,7 @@ func (c *Callers) Audits(ctx context.Context, r *http.Request, t op.Target) (boo
 	if c.now().Before(known.until) {
 		return known.may, nil
 	}
-	held, err := c.held(ctx, who, object)
+	held, err := c.privilegesOf(ctx, who, object)
 	if err != nil {
 		return false, err
 	}

@@ -17,19 +17,19 @@ func callNeeds(in op.Intent) ([]need, error) {
 	guests := func(privilege string) (needs []need) {
 		for _, vmid := range append(c.OtherGuests(), in.Target.Owner()) {
 			if vmid != 0 {
-				needs = append(needs, on("/vms/"+strconv.Itoa(vmid), privilege))
+				needs = append(needs, needAny("/vms/"+strconv.Itoa(vmid), privilege))
 			}
 		}
 		return needs
 	}
 	switch {
 	case c.IsJob():
-		return []need{on("/", "Sys.Modify")}, nil
+		return []need{needAny("/", "Sys.Modify")}, nil
 	case c.Storage() != "":
-		return []need{on("/storage", "Datastore.Allocate")}, nil
+		return []need{needAny("/storage", "Datastore.Allocate")}, nil
 	case in.Target.Volume != "":
 		n := volumeNeed(in.Target.Volume)
-		n.ways = append(n.ways, on("/storage/"+in.Target.Storage(), "Datastore.Allocate").ways...)
+		n.ways = append(n.ways, needAny("/storage/"+in.Target.Storage(), "Datastore.Allocate").ways...)
 		return []need{n}, nil
 	case c.Topic == class.Unprotection:
 		return guests("VM.Config.Options"), nil
@@ -38,7 +38,7 @@ func callNeeds(in op.Intent) ([]need, error) {
 	case c.Topic == class.Restart:
 		return guests("VM.Migrate"), nil
 	case c.Topic == class.NodeReboot:
-		return []need{on("/nodes/"+in.Target.Node, "Sys.PowerMgmt")}, nil
+		return []need{needAny("/nodes/"+in.Target.Node, "Sys.PowerMgmt")}, nil
 	}
 	return nil, errUnknownNeeds
 }

@@ -32,9 +32,9 @@ func (all Clients) nameOf(authID string) string {
 	return authID
 }
 
-// behind returns the credential to use on the host. It differs from who only in a secret that the host
+// hostCredential returns the credential to use on the host. It differs from who only in a secret that the host
 // doesn't know.
-func (all Clients) behind(who credential) credential {
+func (all Clients) hostCredential(who credential) credential {
 	if who.secret == "" {
 		return who
 	}
@@ -50,11 +50,11 @@ func (all Clients) behind(who credential) credential {
 
 // Behind replaces a credential that only the gateway accepts with the host's.
 func (c *Callers) Behind(h http.Header) {
-	who, err := read(h)
+	who, err := readCredential(h)
 	if err != nil {
 		return // the host rejects it
 	}
-	if taken := c.clients().behind(who); taken != who {
+	if taken := c.clients().hostCredential(who); taken != who {
 		h.Set("Authorization", "PVEAPIToken="+taken.AuthID+"="+taken.secret)
 	}
 }

@@ -29,11 +29,11 @@ var (
 
 var severalCredentials = &Refusal{Status: http.StatusBadRequest, Text: "the request has several credentials: send one"}
 
-// read returns the credential that the host would use: a ticket before a token, and a cookie before the
+// readCredential returns the credential that the host would use: a ticket before a token, and a cookie before the
 // Authorization header. Without one, the error has the host's text.
-func read(h http.Header) (credential, error) {
+func readCredential(h http.Header) (credential, error) {
 	for _, name := range []string{"Cookie", "Authorization"} {
-		text, err := only(ticketPart, h.Values(name))
+		text, err := singleMatch(ticketPart, h.Values(name))
 		if err != nil {
 			return credential{}, err
 		}
@@ -46,7 +46,7 @@ func read(h http.Header) (credential, error) {
 		}
 		return credential{AuthID: m[1], ticket: text, csrf: h.Get("CSRFPreventionToken")}, nil
 	}
-	text, err := only(tokenPart, h.Values("Authorization"))
+	text, err := singleMatch(tokenPart, h.Values("Authorization"))
 	switch {
 	case err != nil:
 		return credential{}, err
@@ -60,9 +60,9 @@ func read(h http.Header) (credential, error) {
 	return credential{AuthID: m[1], secret: m[2]}, nil
 }
 
-// only returns the unescaped match in a header, or "". More than one is an error, because the host might
+// singleMatch returns the unescaped match in a header, or "". More than one is an error, because the host might
 // choose another one than the gateway.
-func only(form *regexp.Regexp, lines []string) (string, error) {
+func singleMatch(form *regexp.Regexp, lines []string) (string, error) {
 	var found []string
 	for _, line := range lines {
 		for _, m := range form.FindAllStringSubmatch(line, -1) {

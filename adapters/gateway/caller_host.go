@@ -42,8 +42,8 @@ type answer struct {
 
 func (a answer) String() string { return strconv.Itoa(a.status) + " " + a.reason }
 
-// ask sends a request with only the client's credential. It returns a *Refusal if the host rejects that.
-func (c *Callers) ask(ctx context.Context, as credential, method, path string) (answer, error) {
+// sendAs sends a request with only the client's credential. It returns a *Refusal if the host rejects that.
+func (c *Callers) sendAs(ctx context.Context, as credential, method, path string) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	u := *c.host
@@ -69,15 +69,15 @@ func (c *Callers) ask(ctx context.Context, as credential, method, path string) (
 	return answer{resp.StatusCode, reason, body}, nil
 }
 
-// accepted returns an error unless the host accepts the credential. For a write it sends a POST that no host
+// checkCredential returns an error unless the host accepts the credential. For a write it sends a POST that no host
 // implements: the host then also checks the CSRF token, before it notices that the call doesn't exist.
-func (c *Callers) accepted(ctx context.Context, who credential, write bool) error {
+func (c *Callers) checkCredential(ctx context.Context, who credential, write bool) error {
 	const path = "/version"
 	method, want := http.MethodGet, http.StatusOK
 	if write {
 		method, want = http.MethodPost, http.StatusNotImplemented
 	}
-	got, err := c.ask(ctx, who, method, path)
+	got, err := c.sendAs(ctx, who, method, path)
 	if err != nil {
 		return err
 	}
@@ -87,9 +87,9 @@ func (c *Callers) accepted(ctx context.Context, who credential, write bool) erro
 	return nil
 }
 
-// held returns the privileges that a credential has on an object, as the host computes them.
-func (c *Callers) held(ctx context.Context, who credential, object string) (map[string]bool, error) {
-	got, err := c.ask(ctx, who, http.MethodGet, "/access/permissions?path="+url.QueryEscape(object))
+// privilegesOf returns the privileges that a credential has on an object, as the host computes them.
+func (c *Callers) privilegesOf(ctx context.Context, who credential, object string) (map[string]bool, error) {
+	got, err := c.sendAs(ctx, who, http.MethodGet, "/access/permissions?path="+url.QueryEscape(object))
 	if err != nil {
 		return nil, err
 	}

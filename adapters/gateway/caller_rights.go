@@ -40,8 +40,8 @@ func (n need) String() string {
 	return strings.Join(ways, " or ")
 }
 
-// on returns the need for at least one of the privileges.
-func on(object string, privileges ...string) need {
+// needAny returns the need for at least one of the privileges.
+func needAny(object string, privileges ...string) need {
 	return need{ways: [][]right{{{object, privileges}}}}
 }
 
@@ -59,17 +59,17 @@ func needsOf(c call.Call, in op.Intent) ([]need, error) {
 	case kind == "qemu" || kind == "lxc":
 		needs, err := guestNeeds(c.Method, part[3:], in)
 		if err == nil && in.Params.Start != nil && *in.Params.Start {
-			needs = append(needs, on("/vms/"+strconv.Itoa(in.Target.Guest.VMID), "VM.PowerMgmt"))
+			needs = append(needs, needAny("/vms/"+strconv.Itoa(in.Target.Guest.VMID), "VM.PowerMgmt"))
 		}
 		return needs, err
 	case kind == "vzdump" && in.Target.Guest != nil:
-		return []need{on("/vms/"+strconv.Itoa(in.Target.Guest.VMID), "VM.Backup"), on("/storage/"+in.Params.Storage, "Datastore.AllocateSpace")}, nil
+		return []need{needAny("/vms/"+strconv.Itoa(in.Target.Guest.VMID), "VM.Backup"), needAny("/storage/"+in.Params.Storage, "Datastore.AllocateSpace")}, nil
 	case kind == "storage" && len(part) > 5 && part[4] == "content" && c.Method == "DELETE":
 		return []need{volumeNeed(in.Target.Volume)}, nil
 	case kind == "disks" && len(part) == 5 && c.Method == "DELETE":
-		needs := []need{on("/", "Sys.Modify")}
+		needs := []need{needAny("/", "Sys.Modify")}
 		if in.Params.CleanupConfig != nil && *in.Params.CleanupConfig {
-			needs = append(needs, on("/storage", "Datastore.Allocate"))
+			needs = append(needs, needAny("/storage", "Datastore.Allocate"))
 		}
 		return needs, nil
 	case kind == "disks" && len(part) == 4 && part[3] == "wipedisk":
@@ -88,15 +88,15 @@ func guestNeeds(method string, below []string, in op.Intent) ([]need, error) {
 	guest := "/vms/" + below[0]
 	switch call := method + " " + strings.Join(below[1:], "/"); {
 	case call == "DELETE ":
-		return []need{on(guest, "VM.Allocate")}, nil
+		return []need{needAny(guest, "VM.Allocate")}, nil
 	case strings.HasSuffix(call, " config"):
-		return []need{on(guest, "VM.Config.Disk")}, nil
+		return []need{needAny(guest, "VM.Config.Disk")}, nil
 	case strings.HasPrefix(call, "POST status/"):
-		return []need{on(guest, "VM.PowerMgmt")}, nil
+		return []need{needAny(guest, "VM.PowerMgmt")}, nil
 	case len(below) == 4 && below[1] == "snapshot" && below[3] == "rollback" && method == "POST":
-		return []need{on(guest, "VM.Snapshot", "VM.Snapshot.Rollback")}, nil
+		return []need{needAny(guest, "VM.Snapshot", "VM.Snapshot.Rollback")}, nil
 	case len(below) == 3 && below[1] == "snapshot" && method == "DELETE":
-		return []need{on(guest, "VM.Snapshot")}, nil
+		return []need{needAny(guest, "VM.Snapshot")}, nil
 	}
 	return nil, errUnknownNeeds
 }
@@ -107,13 +107,13 @@ func restoreNeeds(in op.Intent) ([]need, error) {
 		return nil, errUnknownNeeds
 	}
 	vmid := strconv.Itoa(in.Target.Guest.VMID)
-	needs := []need{on("/vms/"+vmid, "VM.Allocate", "VM.Backup"), on("/storage/"+in.Params.Storage, "Datastore.AllocateSpace")}
+	needs := []need{needAny("/vms/"+vmid, "VM.Allocate", "VM.Backup"), needAny("/storage/"+in.Params.Storage, "Datastore.AllocateSpace")}
 	owner := ownerOf(in.Params.Archive)
 	if owner == vmid {
 		return needs, nil
 	}
 	storage, _, _ := strings.Cut(in.Params.Archive, ":")
-	archive := on("/storage/"+storage, "Datastore.Allocate")
+	archive := needAny("/storage/"+storage, "Datastore.Allocate")
 	if owner != "" {
 		archive.ways = append(archive.ways, backupRights(storage, owner))
 	}
@@ -126,7 +126,7 @@ func volumeNeed(volume string) need {
 	if owner := ownerOf(volume); owner != "" {
 		return need{ways: [][]right{backupRights(storage, owner)}}
 	}
-	return on("/storage/"+storage, "Datastore.Allocate")
+	return needAny("/storage/"+storage, "Datastore.Allocate")
 }
 
 func backupRights(storage, owner string) []right {

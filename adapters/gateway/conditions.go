@@ -31,7 +31,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		g.order(w, r, c, v) // without reading every guest of the cluster first
 		return
 	}
-	g.awaitMaking(r.Context(), about.Guest.VMID)
+	g.awaitNewGuest(r.Context(), about.Guest.VMID)
 	l, why, err := g.cfg.Harmless.Judge(r.Context(), who.Client, v.PassesIf)
 	var later *orders.UnavailableError
 	switch {
@@ -40,7 +40,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		g.order(w, r, c, v)
 		return
 	case errors.Is(err, orders.ErrNoGuest):
-		g.sayGone(w, r, c, op.Target{Node: about.Node, Guest: &about.Guest})
+		g.replyGuestMissing(w, r, c, op.Target{Node: about.Node, Guest: &about.Guest})
 		return
 	case errors.As(err, &later):
 		ReplyError(w, c.Format, http.StatusInternalServerError, later.Why, nil)
@@ -66,17 +66,17 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	}
 	switch {
 	case !l.Removes():
-		g.write(w, r, c, v, nil)
+		g.forwardWrite(w, r, c, v, nil)
 		return
 	case !l.Unprotects:
-		g.remove(w, r, c, v, l)
+		g.forwardRemoval(w, r, c, v, l)
 		return
 	}
 	guest := op.Guest{Type: l.Seen.Type, VMID: l.Seen.VMID}
 	destroy := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: l.Seen.Node, Guest: &guest}}
 	ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 	defer cancel()
-	err = g.cfg.Engine.WhileIdle(ctx, destroy, func() { g.remove(w, r, c, v, l) })
+	err = g.cfg.Engine.WhileIdle(ctx, destroy, func() { g.forwardRemoval(w, r, c, v, l) })
 	if err != nil {
 		ReplyError(w, c.Format, http.StatusInternalServerError, "the protection can't be removed now: "+err.Error()+"; nothing was done, try again", nil)
 	}
@@ -94,14 +94,14 @@ func removesDisk(c call.Call, disk *op.VolumeSeen) bool {
 
 var unusedDisk = regexp.MustCompile(`^unused[0-9]+$`)
 
-// remove lets a client remove its own protection or disks. This is recorded before the request is sent. So even if the
+// forwardRemoval lets a client remove its own protection or disks. This is recorded before the request is sent. So even if the
 // answer is lost, a later protection or disk of that name doesn't count as the client's.
-func (g *Gateway) remove(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict, l orders.Evidence) {
+func (g *Gateway) forwardRemoval(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict, l orders.Evidence) {
 	if err := g.cfg.Harmless.GiveUp(r.Context(), l); err != nil {
 		ReplyError(w, c.Format, http.StatusInternalServerError, "writ can't record what the client removes: "+err.Error()+"; nothing was done, try again", nil)
 		return
 	}
-	g.write(w, r, c, v, func(a HostAnswer) { //nolint:contextcheck // it is in the request
+	g.forwardWrite(w, r, c, v, func(a HostAnswer) { //nolint:contextcheck // it is in the request
 		// An error doesn't prove that nothing was removed: the host may have done so before it met the error, or
 		// may still do so after a 596. People may protect the guest next.
 		if !failed(a) || a.Status >= Unreachable || !g.cfg.Harmless.Unchanged(r.Context(), l) {
@@ -123,14 +123,14 @@ func (g *Gateway) noteProtection(ctx context.Context, l orders.Evidence) {
 	}
 }
 
-// protecting returns a function that records that the client has protected a guest, if it may undo that,
+// thenRecordProtection returns a function that records that the client has protected a guest, if it may undo that,
 // and then calls then.
-func (g *Gateway) protecting(r *http.Request, c call.Call, at op.Target, then func(HostAnswer)) func(HostAnswer) {
+func (g *Gateway) thenRecordProtection(r *http.Request, c call.Call, at op.Target, then func(HostAnswer)) func(HostAnswer) {
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
 	if err != nil {
 		return then // the host will refuse the call
 	}
-	g.awaitMaking(r.Context(), at.Guest.VMID)
+	g.awaitNewGuest(r.Context(), at.Guest.VMID)
 	l := g.cfg.Harmless.Unprotected(r.Context(), who.Client, !strings.Contains(who.AuthID, "!"), at)
 	if l == nil || !addDigest(r, c, l.Seen.Digest) {
 		return then

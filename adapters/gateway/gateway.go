@@ -23,11 +23,11 @@ import (
 
 // Config configures a Gateway.
 type Config struct {
-	Relay   *Relay
-	Callers *Callers
-	Orders  *orders.Desk
-	Book    *client.Book
-	Makings *client.Makings
+	Relay       *Relay
+	Callers     *Callers
+	Orders      *orders.Desk
+	Book        *client.Book
+	TaskWatcher *client.TaskWatcher
 	// Harmless judges calls that need no op if they only affect the client's own guest.
 	Harmless *orders.ConditionChecker
 	Engine   Engine
@@ -56,9 +56,9 @@ type Config struct {
 
 // A Gateway answers API calls in place of the host.
 type Gateway struct {
-	cfg   Config
-	given numbers
-	users userList
+	cfg      Config
+	reserved vmidReservations
+	users    userList
 }
 
 // New returns a gateway.
@@ -84,11 +84,11 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ReplyError(w, c.Format, http.StatusBadRequest, err.Error(), nil)
 		return
 	}
-	if g.refuseClone(w, r, c) || g.hide(w, r, c) {
+	if g.refuseClone(w, r, c) || g.hideRemoved(w, r, c) {
 		return
 	}
 	if c.Reads() {
-		g.read(w, r, c) //nolint:contextcheck // it is in the request
+		g.forwardRead(w, r, c) //nolint:contextcheck // it is in the request
 		return
 	}
 	if t, ok := taskIn(c); ok {
@@ -105,7 +105,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case len(v.PassesIf) > 0:
 		g.passIf(w, r, c, v)
 	case v.Kind == call.Passes:
-		g.write(w, r, c, v, nil)
+		g.forwardWrite(w, r, c, v, nil)
 	case v.Prunes:
 		g.prune(w, r, c, v)
 	case len(v.Many) > 0:
@@ -170,12 +170,12 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	if !ok {
 		return
 	}
-	if err := g.may(r, c, &v.Intent); err != nil {
+	if err := g.checkRights(r, c, &v.Intent); err != nil {
 		refuseCaller(w, c, err)
 		return
 	}
 	if guest := v.Intent.Target.Guest; guest != nil {
-		g.awaitMaking(r.Context(), guest.VMID)
+		g.awaitNewGuest(r.Context(), guest.VMID)
 	}
 	if v.Intent.Class == op.HostCall {
 		g.hostCall(w, r, c, who, v.Intent)
@@ -189,14 +189,14 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
 	var onRecord atomic.Bool
-	by, record := orderer(r, who), g.refusalRecorder(r, c, who, http.StatusBadRequest)
+	by, record := orderCaller(r, who), g.refusalRecorder(r, c, who, http.StatusBadRequest)
 	by.OnRefusal = func(why string) {
 		onRecord.Store(true)
 		record(why)
 	}
 	t, err := g.cfg.Orders.Order(ctx, by, v.Intent)
 	if onRecord.Load() {
-		w = unobserved(w)
+		w = withoutRefusalHook(w)
 	}
 	var no *orders.RefusedError
 	switch {
@@ -204,7 +204,7 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		const why = "no guest has this number, and one that got it meanwhile would be replaced: leave it out"
 		ReplyError(w, c.Format, http.StatusBadRequest, "force: "+why, map[string]string{"force": why})
 	case errors.Is(err, orders.ErrNoGuest):
-		g.sayGone(w, r, c, v.Intent.Target)
+		g.replyGuestMissing(w, r, c, v.Intent.Target)
 	case errors.As(err, &no):
 		g.cfg.Log.Info("an order was refused", "client", who.Client, "path", c.Path, "why", no.Why)
 		ReplyError(w, c.Format, http.StatusBadRequest, no.Why, aboutTarget(v, no.Why))
@@ -216,12 +216,12 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	}
 }
 
-func orderer(r *http.Request, who Caller) orders.Caller {
+func orderCaller(r *http.Request, who Caller) orders.Caller {
 	return orders.Caller{Client: who.Client, AuthID: who.AuthID, Address: originOf(r), Page: fromPage(r)}
 }
 
-// may checks that the host would allow the call that an order replaces. It adds a missing guest type to the intent.
-func (g *Gateway) may(r *http.Request, c call.Call, in *op.Intent) error {
+// checkRights checks that the host would allow the call that an order replaces. It adds a missing guest type to the intent.
+func (g *Gateway) checkRights(r *http.Request, c call.Call, in *op.Intent) error {
 	if guest := in.Target.Guest; guest != nil && guest.Type == "" {
 		at, found, err := g.cfg.FindGuest(r.Context(), guest.VMID)
 		switch {
@@ -262,8 +262,8 @@ func aboutTarget(v call.Verdict, text string) map[string]string {
 	return map[string]string{"volume": text}
 }
 
-// sayGone answers with the host's own error for a missing guest, which tools recognise.
-func (g *Gateway) sayGone(w http.ResponseWriter, r *http.Request, c call.Call, at op.Target) {
+// replyGuestMissing answers with the host's own error for a missing guest, which tools recognise.
+func (g *Gateway) replyGuestMissing(w http.ResponseWriter, r *http.Request, c call.Call, at op.Target) {
 	read := r.Clone(r.Context())
 	read.Method, read.Body, read.ContentLength = http.MethodGet, http.NoBody, 0
 	read.Header.Del("Content-Type")
@@ -272,7 +272,7 @@ func (g *Gateway) sayGone(w http.ResponseWriter, r *http.Request, c call.Call, a
 		root = "/api2/extjs"
 	}
 	read.URL.Path, read.URL.RawPath, read.URL.RawQuery = fmt.Sprintf("%s/nodes/%s/%s/%d/config", root, at.Node, at.Guest.Type, at.Guest.VMID), "", ""
-	a := g.ask(read)
+	a := g.readHost(read)
 	if !failed(a) {
 		ReplyError(w, c.Format, http.StatusInternalServerError, "the guest changed meanwhile: nothing was done, try again", nil)
 		return
@@ -284,8 +284,8 @@ func (g *Gateway) sayGone(w http.ResponseWriter, r *http.Request, c call.Call, a
 	_ = answer.Close()
 }
 
-// ask sends a read to the host and returns the answer, without passing it to the client.
-func (g *Gateway) ask(read *http.Request) HostAnswer {
+// readHost sends a read to the host and returns the answer, without passing it to the client.
+func (g *Gateway) readHost(read *http.Request) HostAnswer {
 	var a HostAnswer
 	discarded := &discardedResponse{header: make(http.Header)}
 	g.cfg.Relay.Pass(discarded, read, func(got HostAnswer) { a = got })

@@ -46,7 +46,7 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 		return
 	}
 	in.Params.Old, in.Params.Caller = old, who.AuthID
-	n, err := g.cfg.Orders.SubmitCall(ctx, orderer(r, who), in, lent)
+	n, err := g.cfg.Orders.SubmitCall(ctx, orderCaller(r, who), in, lent)
 	if err == nil {
 		err = g.cfg.Orders.AwaitCall(ctx, n)
 	}
@@ -61,9 +61,9 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 	case err == nil:
 		ReplyData(w, c.Format, nil) // a concurrent repetition has run it
 	case waits:
-		ReplyError(unobserved(w), c.Format, http.StatusBadRequest, err.Error(), nil)
+		ReplyError(withoutRefusalHook(w), c.Format, http.StatusBadRequest, err.Error(), nil)
 	case errors.Is(err, orders.ErrNoGuest):
-		g.sayGone(w, r, c, in.Target)
+		g.replyGuestMissing(w, r, c, in.Target)
 	case no:
 		g.refuse(w, r, c, call.Verdict{Why: err.Error()})
 	default:

@@ -38,7 +38,7 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	if !ok {
 		return
 	}
-	by := g.sharedBy(r, c, who)
+	by := g.callerWithSharedTask(r, c, who)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
 	upids, reasons := make([]string, len(v.Many)), make([]string, len(v.Many))
@@ -85,11 +85,11 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	ReplyData(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
 }
 
-// sharedBy returns the caller of orders that share a new task.
-func (g *Gateway) sharedBy(r *http.Request, c call.Call, who Caller) orders.Caller {
+// callerWithSharedTask returns the caller of orders that share a new task.
+func (g *Gateway) callerWithSharedTask(r *http.Request, c call.Call, who Caller) orders.Caller {
 	var id [4]byte
 	_, _ = rand.Read(id[:]) // it never fails
-	by := orderer(r, who)
+	by := orderCaller(r, who)
 	by.Shared = &orders.SharedTask{ID: binary.BigEndian.Uint32(id[:]), At: g.cfg.Now()}
 	by.OnRefusal = g.refusalRecorder(r, c, who, http.StatusBadRequest)
 	return by
@@ -101,7 +101,7 @@ func (g *Gateway) sharedUPID(ctx context.Context, name string, upids []string) s
 	var newest time.Time // an earlier call's task doesn't cover the other guests
 	for _, one := range upids {
 		if u, err := ParseUPID(one); err == nil && u.Shared() && !u.Start.Before(newest) {
-			if s, err := g.sharing(ctx, name, u); err == nil {
+			if s, err := g.ordersSharing(ctx, name, u); err == nil {
 				upid, newest = s.upid(), u.Start
 			}
 		}
@@ -134,11 +134,11 @@ func (g *Gateway) orderOne(ctx context.Context, r *http.Request, who Caller, by 
 	return t.Order.UPID, nil
 }
 
-// sharing holds the orders of one call, oldest first.
-type sharing []orders.Task
+// sharedOrders holds the orders of one call, oldest first.
+type sharedOrders []orders.Task
 
-// sharing returns the orders that share a task. u is the id of that task, or of one order's own.
-func (g *Gateway) sharing(ctx context.Context, name string, u UPID) (sharing, error) {
+// ordersSharing returns the orders that share a task. u is the id of that task, or of one order's own.
+func (g *Gateway) ordersSharing(ctx context.Context, name string, u UPID) (sharedOrders, error) {
 	s, err := g.cfg.Orders.TasksWith(ctx, name, func(upid string) bool {
 		one, err := ParseUPID(upid)
 		return err == nil && one.PID == u.PID && one.Start.Equal(u.Start)
@@ -150,7 +150,7 @@ func (g *Gateway) sharing(ctx context.Context, name string, u UPID) (sharing, er
 }
 
 // upid returns the id of the shared task.
-func (s sharing) upid() string {
+func (s sharedOrders) upid() string {
 	u, err := ParseUPID(s[0].Order.UPID)
 	if err != nil {
 		return s[0].Order.UPID
@@ -163,7 +163,7 @@ func (s sharing) upid() string {
 }
 
 // task returns the state of the shared task.
-func (s sharing) task() orders.Task {
+func (s sharedOrders) task() orders.Task {
 	t := orders.Task{Order: &client.Order{Ordered: client.Ordered{UPID: s.upid()}}, Phase: orders.Ended, Exit: orders.OK}
 	waiting, failed := 0, 0
 	for _, one := range s {
@@ -195,7 +195,7 @@ func (s sharing) task() orders.Task {
 }
 
 // log returns the log of the shared task. It only grows, like that of a single order.
-func (s sharing) log(waitsFor func(t orders.Task) string) (log []string) {
+func (s sharedOrders) log(waitsFor func(t orders.Task) string) (log []string) {
 	guest := func(t orders.Task, text string) string {
 		if backup := t.Order.Intent.Target.Volume; backup != "" {
 			return fmt.Sprintf("backup %s: %s", backup, text)

@@ -11,8 +11,8 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway/call"
 )
 
-// numbers reserves VMIDs for a short time, so that concurrent clients get different ones.
-type numbers struct {
+// vmidReservations reserves VMIDs for a short time, so that concurrent clients get different ones.
+type vmidReservations struct {
 	mu    sync.Mutex
 	until map[int]time.Time
 }
@@ -23,8 +23,8 @@ const (
 	mostTried = 200
 )
 
-// take reserves a VMID, and returns false if it is reserved already.
-func (n *numbers) take(vmid int, now time.Time) bool {
+// reserve returns false if the VMID is already reserved.
+func (n *vmidReservations) reserve(vmid int, now time.Time) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if now.Before(n.until[vmid]) {
@@ -45,7 +45,7 @@ func (n *numbers) take(vmid int, now time.Time) bool {
 // nextID answers with a VMID that no guest has had. The host reuses VMIDs at once, so a late call for a removed guest
 // would hit the next one.
 func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
-	first := g.ask(r.Clone(r.Context()))
+	first := g.readHost(r.Clone(r.Context()))
 	vmid, free := numberIn(first)
 	if !free {
 		g.passRefusal(w, r, first)
@@ -53,7 +53,7 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 	}
 	highest := 0
 	for asked := 0; asked < mostTried; vmid++ {
-		had, err := g.had(r.Context(), vmid)
+		had, err := g.wasUsed(r.Context(), vmid)
 		if err != nil {
 			ReplyError(w, c.Format, http.StatusInternalServerError, "the VMIDs of earlier guests can't be read: "+err.Error(), nil)
 			return
@@ -68,7 +68,7 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 			continue
 		}
 		asked++
-		if !g.isFree(r, vmid) || !g.given.take(vmid, g.cfg.Now()) {
+		if !g.isFree(r, vmid) || !g.reserved.reserve(vmid, g.cfg.Now()) {
 			continue
 		}
 		ReplyData(w, c.Format, strconv.Itoa(vmid))
@@ -78,7 +78,7 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 		"every free number has had a guest: choose one yourself, or raise the upper limit of next-id in the options of the datacenter", nil)
 }
 
-func (g *Gateway) had(ctx context.Context, vmid int) (bool, error) {
+func (g *Gateway) wasUsed(ctx context.Context, vmid int) (bool, error) {
 	had, err := g.cfg.Book.Had(ctx, vmid)
 	if had || err != nil {
 		return had, err
@@ -90,7 +90,7 @@ func (g *Gateway) had(ctx context.Context, vmid int) (bool, error) {
 func (g *Gateway) isFree(r *http.Request, vmid int) bool {
 	probe := r.Clone(r.Context())
 	probe.URL.RawQuery = "vmid=" + strconv.Itoa(vmid)
-	_, free := numberIn(g.ask(probe))
+	_, free := numberIn(g.readHost(probe))
 	return free
 }
 
@@ -121,7 +121,7 @@ func (g *Gateway) highestID(r *http.Request) int {
 			} `json:"next-id"`
 		} `json:"data"`
 	}
-	if a := g.ask(options); a.Status == http.StatusOK && json.Unmarshal(a.Body, &answer) == nil {
+	if a := g.readHost(options); a.Status == http.StatusOK && json.Unmarshal(a.Body, &answer) == nil {
 		if upper, err := strconv.Atoi(answer.Data.NextID.Upper.String()); err == nil && upper > 0 {
 			return upper
 		}

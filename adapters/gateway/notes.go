@@ -43,7 +43,7 @@ func (g *Gateway) hints(r *http.Request, c call.Call) []string {
 
 // showNotes answers with a guest's configuration whose notes begin with the texts.
 func (g *Gateway) showNotes(w http.ResponseWriter, r *http.Request, c call.Call, texts []string) {
-	a := g.ask(r.Clone(r.Context()))
+	a := g.readHost(r.Clone(r.Context()))
 	var answer struct {
 		Data map[string]any `json:"data"`
 	}
@@ -53,7 +53,7 @@ func (g *Gateway) showNotes(w http.ResponseWriter, r *http.Request, c call.Call,
 		g.passRefusal(w, r, a)
 		return
 	}
-	g.noteShown(r, shownBy(c), a)
+	g.noteShown(r, guestParser(c), a)
 	notes, _ := answer.Data["description"].(string)
 	answer.Data["description"] = hintBegin + strings.Join(texts, hintEnd+hintBegin) + hintEnd + notes
 	ReplyData(w, c.Format, answer.Data)

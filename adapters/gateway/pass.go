@@ -20,8 +20,8 @@ import (
 // recordTime is the longest that an answer waits for an append. Some tools have a timeout of 5 s.
 const recordTime = 2 * time.Second
 
-// read forwards a read. The guests in the answer are recorded before the client sees them.
-func (g *Gateway) read(w http.ResponseWriter, r *http.Request, c call.Call) {
+// forwardRead forwards a read. The guests in the answer are recorded before the client sees them.
+func (g *Gateway) forwardRead(w http.ResponseWriter, r *http.Request, c call.Call) {
 	if t, ok := taskIn(c); ok {
 		g.showTask(w, r, c, t)
 		return
@@ -34,12 +34,12 @@ func (g *Gateway) read(w http.ResponseWriter, r *http.Request, c call.Call) {
 		g.nextID(w, r, c)
 		return
 	}
-	if upid, ok := statusOf(c); ok && g.cfg.Makings.Follows(upid) {
+	if upid, ok := statusOf(c); ok && g.cfg.TaskWatcher.Follows(upid) {
 		g.cfg.Relay.Pass(w, r, func(a HostAnswer) {
 			if bytes.Contains(a.Body, []byte(`"stopped"`)) {
 				ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 				defer cancel()
-				g.cfg.Makings.Ended(ctx, upid)
+				g.cfg.TaskWatcher.Ended(ctx, upid)
 			}
 		})
 		return
@@ -51,7 +51,7 @@ func (g *Gateway) read(w http.ResponseWriter, r *http.Request, c call.Call) {
 		g.showNotes(w, r, c, texts)
 		return
 	}
-	shown := shownBy(c)
+	shown := guestParser(c)
 	if shown == nil {
 		g.cfg.Relay.Pass(w, r, nil)
 		return
@@ -73,9 +73,9 @@ func (g *Gateway) noteShown(r *http.Request, shown func(body []byte) []client.Gu
 	}
 }
 
-// write forwards a harmless write. It records guests that the write creates, protects, or gives another identity.
+// forwardWrite forwards a harmless write. It records guests that the write creates, protects, or gives another identity.
 // then is called with the host's answer, if there is one.
-func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict, then func(HostAnswer)) {
+func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict, then func(HostAnswer)) {
 	if call.Uploads(r) && !g.admitUpload(w, r, c) {
 		return
 	}
@@ -84,13 +84,13 @@ func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	}
 	at, changes := changedBy(c)
 	if at.Guest != nil && c.Params.Get("protection") == "1" {
-		then = g.protecting(r, c, at, then)
+		then = g.thenRecordProtection(r, c, at, then)
 	}
 	if storages := newDisksOn(c); at.Guest != nil && len(storages) > 0 {
-		then = g.adding(r, at, storages, then)
+		then = g.thenRecordDisks(r, at, storages, then)
 	}
 	if guest, one := guestIn(c); one && c.MovesDisk() {
-		then = g.moving(r, guest, c.Params.Get("storage"), then)
+		then = g.thenRecordMove(r, guest, c.Params.Get("storage"), then)
 	}
 	if v.Makes == nil && !changes {
 		g.pass(w, r, c, then)
@@ -101,13 +101,13 @@ func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		return
 	}
 	if changes {
-		g.awaitMaking(r.Context(), at.Guest.VMID)
-		changed, err := g.cfg.Makings.Changes(r.Context(), who.Client, at)
+		g.awaitNewGuest(r.Context(), at.Guest.VMID)
+		changed, err := g.cfg.TaskWatcher.Changes(r.Context(), who.Client, at)
 		if err != nil {
 			ReplyError(w, c.Format, http.StatusInternalServerError, "writ can't record who changes this guest's identity: "+err.Error()+"; nothing was done, try again", nil)
 			return
 		}
-		g.change(w, r, c, changed, then) //nolint:contextcheck // it is in the request
+		g.forwardIdentityChange(w, r, c, changed, then) //nolint:contextcheck // it is in the request
 		return
 	}
 	making := op.Target{Node: v.Makes.Node, Guest: &v.Makes.Guest}
@@ -121,15 +121,15 @@ func (g *Gateway) write(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	g.pass(w, r, c, func(a HostAnswer) { //nolint:contextcheck // a guest is followed for longer than its call lasts
 		switch upid := taskOf(a); {
 		case a.Status == http.StatusOK && upid != "":
-			g.cfg.Makings.Begun(who.Client, making, upid, v.Makes.NewDisks)
+			g.cfg.TaskWatcher.Begun(who.Client, making, upid, v.Makes.NewDisks)
 		case strings.Contains(a.Reason, takenWords) || strings.Contains(string(a.Body), takenWords):
 			g.foundTaken(r.Context(), who.Client, v.Makes.Guest.VMID)
 		}
 	})
 }
 
-// change forwards a change of a guest's identity, and calls changed with the resulting task.
-func (g *Gateway) change(w http.ResponseWriter, r *http.Request, c call.Call, changed func(ctx context.Context, upid string), then func(HostAnswer)) {
+// forwardIdentityChange forwards a change of a guest's identity, and calls changed with the resulting task.
+func (g *Gateway) forwardIdentityChange(w http.ResponseWriter, r *http.Request, c call.Call, changed func(ctx context.Context, upid string), then func(HostAnswer)) {
 	settle := func(upid string) {
 		ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 		defer cancel()
@@ -163,14 +163,14 @@ func newDisksOn(c call.Call) (storages []string) {
 	return storages
 }
 
-// adding returns a function that records new disks of a client's own guest, and then calls then.
-func (g *Gateway) adding(r *http.Request, at op.Target, storages []string, then func(HostAnswer)) func(HostAnswer) {
+// thenRecordDisks returns a function that records new disks of a client's own guest, and then calls then.
+func (g *Gateway) thenRecordDisks(r *http.Request, at op.Target, storages []string, then func(HostAnswer)) func(HostAnswer) {
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
 	if err != nil {
 		return then // the host will refuse the call
 	}
-	g.awaitMaking(r.Context(), at.Guest.VMID)
-	added := g.cfg.Makings.Adds(r.Context(), who.Client, at, storages)
+	g.awaitNewGuest(r.Context(), at.Guest.VMID)
+	added := g.cfg.TaskWatcher.Adds(r.Context(), who.Client, at, storages)
 	if added == nil {
 		return then
 	}
@@ -186,15 +186,15 @@ func (g *Gateway) adding(r *http.Request, at op.Target, storages []string, then 
 	}
 }
 
-// moving returns a function that records a move of a disk once it has succeeded, and calls then.
-func (g *Gateway) moving(r *http.Request, at op.Target, storage string, then func(HostAnswer)) func(HostAnswer) {
+// thenRecordMove returns a function that records a move of a disk once it has succeeded, and calls then.
+func (g *Gateway) thenRecordMove(r *http.Request, at op.Target, storage string, then func(HostAnswer)) func(HostAnswer) {
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
 	if err != nil {
 		return then // the host will refuse the call
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 	defer cancel()
-	begun := g.cfg.Makings.Moves(ctx, who.Client, at, storage)
+	begun := g.cfg.TaskWatcher.Moves(ctx, who.Client, at, storage)
 	return func(a HostAnswer) {
 		if upid := taskOf(a); begun != nil && upid != "" {
 			begun(upid)
@@ -205,11 +205,11 @@ func (g *Gateway) moving(r *http.Request, at op.Target, storage string, then fun
 	}
 }
 
-// awaitMaking waits briefly for a new guest that may not be on record yet.
-func (g *Gateway) awaitMaking(ctx context.Context, vmid int) {
+// awaitNewGuest waits briefly for a new guest that may not be on record yet.
+func (g *Gateway) awaitNewGuest(ctx context.Context, vmid int) {
 	ctx, cancel := context.WithTimeout(ctx, recordTime)
 	defer cancel()
-	g.cfg.Makings.Await(ctx, vmid)
+	g.cfg.TaskWatcher.Await(ctx, vmid)
 }
 
 // taskOf returns the id of the task in an answer, or an empty string.

@@ -16,7 +16,7 @@ import (
 
 // needsNoApproval reports whether a caller may stop or restart a guest without approval.
 func (g *Gateway) needsNoApproval(ctx context.Context, r *http.Request, who Caller, in op.Intent) (bool, error) {
-	by := orderer(r, who)
+	by := orderCaller(r, who)
 	by.Page = fromBrowser(r) // consoles have these buttons, too
 	return g.cfg.Orders.Passes(ctx, by, in)
 }

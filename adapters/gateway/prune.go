@@ -23,7 +23,7 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
-	all, err := g.pruned(ctx, r, c, v.Intent.Target.Node)
+	all, err := g.pruneIntents(ctx, r, c, v.Intent.Target.Node)
 	switch {
 	case err != nil:
 		refuseCaller(w, c, err)
@@ -39,7 +39,7 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		g.pass(w, r, c, nil)
 		return
 	}
-	by := g.sharedBy(r, c, who)
+	by := g.callerWithSharedTask(r, c, who)
 	upids, reasons := make([]string, len(all)), make([]string, len(all))
 	places := make(chan struct{}, guestsAtOnce)
 	var orders sync.WaitGroup
@@ -63,8 +63,8 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	ReplyData(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
 }
 
-// pruned returns an intent for each backup that the host's preview marks for removal, if the caller may delete them all.
-func (g *Gateway) pruned(ctx context.Context, r *http.Request, c call.Call, node string) ([]op.Intent, error) {
+// pruneIntents returns an intent for each backup that the host's preview marks for removal, if the caller may delete them all.
+func (g *Gateway) pruneIntents(ctx context.Context, r *http.Request, c call.Call, node string) ([]op.Intent, error) {
 	session, err := g.cfg.Callers.SessionOf(r)
 	if err != nil {
 		return nil, err

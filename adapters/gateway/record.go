@@ -47,7 +47,7 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 	if c.ChangesSettings() {
 		old = g.settings(r, c)
 	}
-	ended, err := g.cfg.Record.Begin(r.Context(), recorded(r, c, who, old))
+	ended, err := g.cfg.Record.Begin(r.Context(), callRecord(r, c, who, old))
 	if err != nil {
 		ReplyError(w, c.Format, http.StatusInternalServerError, "writ can't record this change: "+err.Error()+"; nothing was done, try again", nil)
 		return
@@ -66,7 +66,7 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 	})
 }
 
-func recorded(r *http.Request, c call.Call, who Caller, old map[string]string) change.Call {
+func callRecord(r *http.Request, c call.Call, who Caller, old map[string]string) change.Call {
 	user, token, _ := strings.Cut(who.AuthID, "!")
 	of := change.Call{User: user, Token: token, Address: addressOf(r), ForwardedFor: forwardedFor(r), Method: c.Method, Path: c.Path, Params: c.Recorded(old)}
 	if strings.HasSuffix(c.Path, "/config") {
@@ -120,7 +120,7 @@ func (g *Gateway) readSettings(r *http.Request, path string) (map[string]string,
 	var answer struct {
 		Data map[string]any `json:"data"`
 	}
-	a := g.ask(read)
+	a := g.readHost(read)
 	switch {
 	case a.Status >= Unreachable:
 		return nil, errors.New(a.Reason)

@@ -52,8 +52,8 @@ func removedBy(all map[int]*bin.Guest, who Caller) map[int]bool {
 // fromBrowser reports whether a request comes from the host's page or one of its consoles, which lack the page's header.
 func fromBrowser(r *http.Request) bool { return fromPage(r) || r.Header.Get("Sec-Fetch-Site") != "" }
 
-// hide answers calls about guests that the caller has removed. It reports whether it has answered.
-func (g *Gateway) hide(w http.ResponseWriter, r *http.Request, c call.Call) bool {
+// hideRemoved answers calls about guests that the caller has removed. It reports whether it has answered.
+func (g *Gateway) hideRemoved(w http.ResponseWriter, r *http.Request, c call.Call) bool {
 	at, one := guestIn(c)
 	list := c.Reads() && (c.Path == "/cluster/resources" || listsGuests(c))
 	vmid := 0
@@ -79,7 +79,7 @@ func (g *Gateway) hide(w http.ResponseWriter, r *http.Request, c call.Call) bool
 	case !hidden[vmid]:
 		return false
 	case one:
-		sayRemoved(w, c, at)
+		replyRemoved(w, c, at)
 	case g.cfg.Now().Sub(all[vmid].MarkedAt) < callsFree:
 		ReplyData(w, c.Format, strconv.Itoa(vmid))
 	default:
@@ -110,7 +110,7 @@ func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Cal
 func (g *Gateway) freeNumber(w http.ResponseWriter, r *http.Request, c call.Call, who Caller, vmid int) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime) // as for an order
 	defer cancel()
-	err := g.cfg.Orders.FreeNumber(ctx, orderer(r, who), vmid)
+	err := g.cfg.Orders.FreeNumber(ctx, orderCaller(r, who), vmid)
 	if no, ok := errors.AsType[*orders.RefusedError](err); ok {
 		ReplyError(w, c.Format, http.StatusBadRequest, no.Why, map[string]string{"vmid": no.Why})
 	} else if err != nil {
@@ -135,8 +135,8 @@ func listsGuests(c call.Call) bool {
 	return len(part) == 4 && part[1] == "nodes" && (part[3] == string(op.QEMU) || part[3] == string(op.LXC))
 }
 
-// sayRemoved answers with the host's error for a missing guest. Tools recognise its words, which ReplyError would change.
-func sayRemoved(w http.ResponseWriter, c call.Call, at op.Target) {
+// replyRemoved answers with the host's error for a missing guest. Tools recognise its words, which ReplyError would change.
+func replyRemoved(w http.ResponseWriter, c call.Call, at op.Target) {
 	folder := "lxc"
 	if at.Guest.Type == op.QEMU {
 		folder = "qemu-server"
@@ -155,7 +155,7 @@ func sayRemoved(w http.ResponseWriter, c call.Call, at op.Target) {
 
 // listWithout answers with the host's list of guests, without the hidden ones.
 func (g *Gateway) listWithout(w http.ResponseWriter, r *http.Request, c call.Call, hidden map[int]bool) {
-	a := g.ask(r.Clone(r.Context()))
+	a := g.readHost(r.Clone(r.Context()))
 	var answer struct {
 		Data []jsontext.Value `json:"data"`
 	}
@@ -170,7 +170,7 @@ func (g *Gateway) listWithout(w http.ResponseWriter, r *http.Request, c call.Cal
 	})
 	var err error
 	if a.Body, err = json.Marshal(answer, lenient); err == nil {
-		g.noteShown(r, shownBy(c), a)
+		g.noteShown(r, guestParser(c), a)
 	}
 	ReplyData(w, c.Format, answer.Data)
 }

@@ -61,7 +61,7 @@ func (g *Gateway) recordRefusal(r *http.Request, c call.Call, status int, why st
 
 // refusalRecorder returns a function that records a refusal of a known caller. It may be called after the request has ended.
 func (g *Gateway) refusalRecorder(r *http.Request, c call.Call, who Caller, status int) func(why string) {
-	of := recorded(r, c, who, nil)
+	of := callRecord(r, c, who, nil)
 	of.Path, of.Params = text.Shorten(of.Path, maxRefusedText), of.Params[:min(len(of.Params), maxRefusedParams)]
 	for _, p := range of.Params {
 		if p.Value != nil {

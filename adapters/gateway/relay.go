@@ -121,7 +121,7 @@ func (p *Relay) rewrite(r *httputil.ProxyRequest) {
 	// The host ignores this header and waits for the body. Our server answers it.
 	out.Header.Del("Expect")
 	if exchangeOf(r.In).read != nil {
-		readable(out.Header)
+		limitEncodings(out.Header)
 	}
 	if p.conf.Cookies != "" {
 		dropCookies(out.Header, p.conf.Cookies)

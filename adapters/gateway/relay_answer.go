@@ -42,8 +42,8 @@ func copyAnswer(resp *http.Response, read func(HostAnswer)) error {
 	return nil
 }
 
-// readable only lets the host use encodings that unpack knows.
-func readable(h http.Header) {
+// limitEncodings only lets the host use encodings that unpack knows.
+func limitEncodings(h http.Header) {
 	packed := strings.Contains(h.Get("Accept-Encoding"), "gzip")
 	h.Del("Accept-Encoding")
 	if packed {

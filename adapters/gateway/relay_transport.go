@@ -33,7 +33,7 @@ func NewTransport(conf *tls.Config, dial func(ctx context.Context, network, addr
 		if err != nil {
 			return nil, err
 		}
-		return steadyConn{conn}, nil
+		return writeTimeoutConn{conn}, nil
 	}
 	// The host has clients leave after most answers, and a handshake that goes on from an
 	// earlier one costs a fraction.
@@ -58,11 +58,11 @@ func NewTransport(conf *tls.Config, dial func(ctx context.Context, network, addr
 	return t
 }
 
-// A steadyConn fails if the host stops reading for a while.
-type steadyConn struct{ net.Conn }
+// A writeTimeoutConn fails if the host stops reading for a while.
+type writeTimeoutConn struct{ net.Conn }
 
 // Write implements io.Writer.
-func (c steadyConn) Write(p []byte) (int, error) {
+func (c writeTimeoutConn) Write(p []byte) (int, error) {
 	_ = c.SetWriteDeadline(time.Now().Add(Stall)) // if it fails, so does Write
 	return c.Conn.Write(p)
 }

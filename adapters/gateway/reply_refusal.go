@@ -4,28 +4,28 @@ import "net/http"
 
 // onRefusal returns a writer for which Refuse and NoteRefusal call refused, before the client gets the response.
 func onRefusal(w http.ResponseWriter, refused func(status int, text string)) http.ResponseWriter {
-	return &observed{w, refused}
+	return &refusalWriter{w, refused}
 }
 
 // noteRefusal reports a refusal without responding, such as that of a part of a call.
 func noteRefusal(w http.ResponseWriter, status int, text string) {
-	if o, ok := w.(*observed); ok {
+	if o, ok := w.(*refusalWriter); ok {
 		o.refused(status, text)
 	}
 }
 
-type observed struct {
+type refusalWriter struct {
 	http.ResponseWriter
 
 	refused func(status int, text string)
 }
 
 // Unwrap lets http.ResponseController flush and hijack the connection.
-func (o *observed) Unwrap() http.ResponseWriter { return o.ResponseWriter }
+func (o *refusalWriter) Unwrap() http.ResponseWriter { return o.ResponseWriter }
 
-// unobserved returns a writer for errors that refuse nothing.
-func unobserved(w http.ResponseWriter) http.ResponseWriter {
-	if o, ok := w.(*observed); ok {
+// withoutRefusalHook returns a writer for errors that refuse nothing.
+func withoutRefusalHook(w http.ResponseWriter) http.ResponseWriter {
+	if o, ok := w.(*refusalWriter); ok {
 		return o.ResponseWriter
 	}
 	return w

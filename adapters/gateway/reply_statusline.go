@@ -33,14 +33,14 @@ func beginResponse(w http.ResponseWriter, status int, reason string) *rawRespons
 		h.Set("Date", time.Now().UTC().Format(http.TimeFormat))
 	}
 	// Flush returns the errors of these writes.
-	_, _ = buf.WriteString("HTTP/1.1 " + strconv.Itoa(status) + " " + phrase(reason) + "\r\n")
+	_, _ = buf.WriteString("HTTP/1.1 " + strconv.Itoa(status) + " " + safeReasonPhrase(reason) + "\r\n")
 	_ = h.Write(buf)
 	_, _ = buf.WriteString("\r\n")
 	return &rawResponse{conn: conn, buf: buf.Writer}
 }
 
-// phrase replaces control characters, which would break the status line.
-func phrase(s string) string {
+// safeReasonPhrase replaces control characters, which would break the status line.
+func safeReasonPhrase(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0x7f {
 			return ' '

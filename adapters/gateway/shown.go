@@ -15,19 +15,19 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// shownBy returns a parser for the guests in the answer to a read; nil if it shows none. It finds a guest's identity in
+// guestParser returns a parser for the guests in the answer to a read; nil if it shows none. It finds a guest's identity in
 // its configuration, and otherwise its name.
-func shownBy(c call.Call) func(body []byte) []client.Guest {
+func guestParser(c call.Call) func(body []byte) []client.Guest {
 	part := strings.Split(strings.TrimPrefix(c.Path, "/"), "/")
 	switch {
 	case c.Path == "/cluster/resources", part[0] == "pools" && len(part) <= 2:
-		return func(body []byte) []client.Guest { return listed(body, "") }
+		return func(body []byte) []client.Guest { return guestsInList(body, "") }
 	case len(part) < 3 || part[0] != "nodes" || part[2] != string(op.QEMU) && part[2] != string(op.LXC):
 		return nil
 	}
 	kind := op.GuestType(part[2])
 	if len(part) == 3 {
-		return func(body []byte) []client.Guest { return listed(body, kind) }
+		return func(body []byte) []client.Guest { return guestsInList(body, kind) }
 	}
 	number, err := strconv.Atoi(part[3])
 	if err != nil {
@@ -35,9 +35,9 @@ func shownBy(c call.Call) func(body []byte) []client.Guest {
 	}
 	switch strings.Join(part[4:], "/") {
 	case "config":
-		return func(body []byte) []client.Guest { return configured(body, client.Guest{Type: kind, VMID: number}) }
+		return func(body []byte) []client.Guest { return guestInConfig(body, client.Guest{Type: kind, VMID: number}) }
 	case "status/current":
-		return func(body []byte) []client.Guest { return named(body, client.Guest{Type: kind, VMID: number}) }
+		return func(body []byte) []client.Guest { return guestInStatus(body, client.Guest{Type: kind, VMID: number}) }
 	}
 	return nil
 }
@@ -76,8 +76,8 @@ func (r *rows) UnmarshalJSONFrom(d *jsontext.Decoder) error {
 	return json.UnmarshalDecode(d, &(*r)[0])
 }
 
-// listed returns the guests in a list. kind is their type if the rows don't have it.
-func listed(body []byte, kind op.GuestType) []client.Guest {
+// guestsInList returns the guests in a list. kind is their type if the rows don't have it.
+func guestsInList(body []byte, kind op.GuestType) []client.Guest {
 	var list struct {
 		Data rows `json:"data"`
 	}
@@ -101,8 +101,8 @@ func (r rows) guests(all []client.Guest, kind op.GuestType) []client.Guest {
 	return all
 }
 
-// named returns a guest with the name in its status.
-func named(body []byte, g client.Guest) []client.Guest {
+// guestInStatus returns a guest with the name in its status.
+func guestInStatus(body []byte, g client.Guest) []client.Guest {
 	var state struct {
 		Data struct {
 			Name string `json:"name"`
@@ -121,8 +121,8 @@ var (
 	networkIn = regexp.MustCompile(`^net[0-9]+$`)
 )
 
-// configured returns a guest with the identity in its configuration.
-func configured(body []byte, g client.Guest) []client.Guest {
+// guestInConfig returns a guest with the identity in its configuration.
+func guestInConfig(body []byte, g client.Guest) []client.Guest {
 	var config struct {
 		Data map[string]any `json:"data"`
 	}

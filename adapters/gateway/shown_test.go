@@ -35,7 +35,7 @@ func TestGuestsInAnswers(t *testing.T) {
 		"no guest in it":     {"/version", "", "not looked at"},
 		"a guest's firewall": {"/nodes/pve1/qemu/100/firewall/rules", "", "not looked at"},
 	} {
-		read := shownBy(call.Call{Method: "GET", Path: tt.path})
+		read := guestParser(call.Call{Method: "GET", Path: tt.path})
 		got := "not looked at"
 		if read != nil {
 			var all []string

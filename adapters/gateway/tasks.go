@@ -86,7 +86,7 @@ func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 			replyTaskFile(w, asked.upid, log)
 			return
 		}
-		ReplyTaskLog(w, c.Format, log, number(c, "start", 0), number(c, "limit", defaultLogLimit))
+		ReplyTaskLog(w, c.Format, log, intParam(c, "start", 0), intParam(c, "limit", defaultLogLimit))
 	default:
 		ReplyData(w, c.Format, []map[string]string{{"name": "log"}, {"name": "status"}})
 	}
@@ -95,7 +95,7 @@ func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 // fromPage reports whether a request comes from the host's own page, where people read the texts instead of programs.
 func fromPage(r *http.Request) bool { return r.Header.Get("X-Requested-With") == "XMLHttpRequest" }
 
-func number(c call.Call, name string, otherwise int) int {
+func intParam(c call.Call, name string, otherwise int) int {
 	if n, err := strconv.Atoi(c.Params.Get(name)); err == nil && n >= 0 {
 		return n
 	}
@@ -106,7 +106,7 @@ func (g *Gateway) logOf(r *http.Request, who Caller, u UPID, t orders.Task) ([]s
 	if !coversMany(u) {
 		return g.cfg.Orders.Log(r.Context(), t)
 	}
-	s, err := g.sharing(r.Context(), who.Client, u)
+	s, err := g.ordersSharing(r.Context(), who.Client, u)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (g *Gateway) logOf(r *http.Request, who Caller, u UPID, t orders.Task) ([]s
 // *Refusal if the caller may not see the task.
 func (g *Gateway) findTask(r *http.Request, who Caller, u UPID) (orders.Task, error) {
 	if coversMany(u) {
-		s, err := g.sharing(r.Context(), who.Client, u)
+		s, err := g.ordersSharing(r.Context(), who.Client, u)
 		if err != nil {
 			return orders.Task{}, err
 		}
@@ -163,7 +163,7 @@ func (g *Gateway) withdraw(ctx context.Context, name string, u UPID) error {
 	if !coversMany(u) {
 		return g.cfg.Orders.Withdraw(ctx, name, u.String())
 	}
-	s, err := g.sharing(ctx, name, u)
+	s, err := g.ordersSharing(ctx, name, u)
 	for _, t := range s {
 		err = errors.Join(err, g.cfg.Orders.Withdraw(ctx, name, t.Order.UPID))
 	}
@@ -205,7 +205,7 @@ func (g *Gateway) listTasks(w http.ResponseWriter, r *http.Request, c call.Call)
 		g.cfg.Relay.Pass(w, r, nil)
 		return
 	}
-	a := g.ask(r.Clone(r.Context()))
+	a := g.readHost(r.Clone(r.Context()))
 	var theirs struct {
 		Data  []json.RawMessage `json:"data"`
 		Total int               `json:"total"`
@@ -235,7 +235,7 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 			return nil, nil
 		}
 	}
-	if number(c, "start", 0) > 0 {
+	if intParam(c, "start", 0) > 0 {
 		return nil, nil
 	}
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
@@ -262,7 +262,7 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 	for _, t := range append(tasks, g.colleaguesTasks(r, c, who, node, tasks)...) {
 		u, err := ParseUPID(t.Order.UPID)
 		if err == nil && u.Shared() && t.Order.Client == who.Client { // colleagues may not see all of its guests
-			s, err := g.sharing(r.Context(), who.Client, u)
+			s, err := g.ordersSharing(r.Context(), who.Client, u)
 			if err != nil || slices.ContainsFunc(rows, func(row taskRow) bool { return row.UPID == s.upid() }) {
 				continue
 			}

@@ -42,7 +42,7 @@ func Covering(keeps []Keep, id Identity) *Keep {
 
 // Refusal says why a barred order doesn't run, and what to do.
 func (k Keep) Refusal(doc signedop.Document) string {
-	kept := fmt.Sprintf("it was kept at %s (%s)", stamp(k.At), k.Reason)
+	kept := fmt.Sprintf("it was kept at %s (%s)", formatTime(k.At), k.Reason)
 	if doc.StandingOrder != "" {
 		return kept + ", so no standing order covers it: people must approve this"
 	}
@@ -53,9 +53,9 @@ func (k Keep) Refusal(doc signedop.Document) string {
 // they have removed its protection, and no order may use the gap. Wanted says that there is another sign: the guest was started,
 // or its order voided. For a volume, seen is its owner.
 func (g Guest) KeepPending(seen op.Observed, wanted bool) bool {
-	marked := !g.MarkedAt.IsZero() || g.hasLine(seen)
+	marked := !g.MarkedAt.IsZero() || g.hasBinNote(seen)
 	wasOff := marked || !g.Check.OffAt.IsZero() // the host may have forgotten the start, or its node may be off
-	return g.State.Active() && g.State != StateLeaving && !g.isGone(seen) && (wanted || marked && !seen.Protection || wasOff && g.runs(seen))
+	return g.State.Active() && g.State != StateLeaving && !g.isGone(seen) && (wanted || marked && !seen.Protection || wasOff && g.isRunning(seen))
 }
 
 // CanBeBarred reports whether a keep can bar an order.

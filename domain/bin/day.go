@@ -19,8 +19,8 @@ type Outage struct {
 	Until time.Time
 }
 
-// notice returns how long people have after a surprise.
-func (g Guest) notice() time.Duration {
+// noticePeriod returns how long people have after a surprise.
+func (g Guest) noticePeriod() time.Duration {
 	switch {
 	case g.Order.AtOnce:
 		return 0
@@ -36,24 +36,24 @@ func (g Guest) approvedLate(at time.Time) bool {
 	if g.Order.SetAside == "" {
 		return at.After(g.Day)
 	}
-	return at.Add(g.notice()).After(g.Day) && !g.Order.AtOnce
+	return at.Add(g.noticePeriod()).After(g.Day) && !g.Order.AtOnce
 }
 
 // hitBy reports whether an outage has left people too little time. A restart doesn't count unless the day passed meanwhile.
 // Otherwise a service that is restarted every night would never destroy anything.
 func (g Guest) hitBy(o Outage) bool {
-	long := o.Until.Sub(o.From) > g.notice()/24
-	return !g.Order.AtOnce && o.Until.Add(g.notice()).After(g.Day) && o.Until.After(g.Order.MadeAt) &&
+	long := o.Until.Sub(o.From) > g.noticePeriod()/24
+	return !g.Order.AtOnce && o.Until.Add(g.noticePeriod()).After(g.Day) && o.Until.After(g.Order.MadeAt) &&
 		(long || g.State == StateWaiting && !o.Until.Before(g.Day))
 }
 
 // laterDay returns the event that moves the guest's day; nil if the day stays.
 func (g Guest) laterDay(l Look, policy Terms, now time.Time) *DayMoved {
-	g.Terms = g.Terms.tightened(policy)
-	e := &DayMoved{Terms: g.Terms, Day: wholeSecond(now.Add(g.notice()))}
+	g.Terms = g.Terms.stricter(policy)
+	e := &DayMoved{Terms: g.Terms, Day: roundUpToSecond(now.Add(g.noticePeriod()))}
 	switch full := g.Began.Since.Add(g.Terms.Undo()); {
 	case g.Terms.Undo() > 0 && full.After(g.Day):
-		e.Day, e.Cause, e.Reason = wholeSecond(full), MovedByUndo, "the policy now demands "+text.DurationInWords(g.Terms.Undo())+" in the recycle bin"
+		e.Day, e.Cause, e.Reason = roundUpToSecond(full), MovedByUndo, "the policy now demands "+text.DurationInWords(g.Terms.Undo())+" in the recycle bin"
 	case l.Approved() && g.approvedLate(l.ApprovedAt):
 		e.Cause, e.Reason = MovedByApproval, "it was approved late"
 	case g.hitBy(l.Outage):
@@ -62,7 +62,7 @@ func (g Guest) laterDay(l Look, policy Terms, now time.Time) *DayMoved {
 	if e.Cause == "" || !e.Day.After(g.Day) {
 		return nil
 	}
-	e.Reason = fmt.Sprintf("its day has moved to %s, because %s", stamp(e.Day), e.Reason)
+	e.Reason = fmt.Sprintf("its day has moved to %s, because %s", formatTime(e.Day), e.Reason)
 	return e
 }
 
@@ -86,7 +86,7 @@ func (g Guest) DayIfApproved(now time.Time) time.Time {
 	case g.State == StateEntering && g.MarkedAt.IsZero() && g.Order.SetAside != "":
 		return later(g.Day, now.Add(g.Terms.Undo()).Truncate(time.Second))
 	case g.approvedLate(now):
-		return later(g.Day, now.Add(g.notice()).Truncate(time.Second))
+		return later(g.Day, now.Add(g.noticePeriod()).Truncate(time.Second))
 	}
 	return g.Day
 }
@@ -98,5 +98,6 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// wholeSecond rounds a time up.
-func wholeSecond(t time.Time) time.Time { return t.Add(time.Second - 1).Truncate(time.Second).UTC() }
+func roundUpToSecond(t time.Time) time.Time {
+	return t.Add(time.Second - 1).Truncate(time.Second).UTC()
+}

@@ -98,8 +98,8 @@ type Terms struct {
 // Undo returns how long the guest must wait.
 func (t Terms) Undo() time.Duration { return time.Duration(t.UndoSeconds) * time.Second }
 
-// tightened returns the stricter of two terms, member by member.
-func (t Terms) tightened(by Terms) Terms {
+// stricter returns the stricter of two terms, member by member.
+func (t Terms) stricter(by Terms) Terms {
 	return Terms{max(t.UndoSeconds, by.UndoSeconds), t.AtLeast(by.BackupDemand)}
 }
 

@@ -103,15 +103,15 @@ func (g Guest) Apply(e Event) (Guest, error) {
 	switch e := e.(type) {
 	case *Ordered:
 		next = Guest{Stream: g.Stream, Events: g.Events, OrderedAt: e.MadeAt, Keeps: g.Keeps, Revoked: g.Revoked}
-		err = next.take(head.Request, e.Order)
+		err = next.setOrder(head.Request, e.Order)
 	case *Replaced:
 		next.Replaced, next.Revoked = append(slices.Clip(g.Replaced), g.Request), g.Events
-		err = next.take(head.Request, e.Order)
+		err = next.setOrder(head.Request, e.Order)
 	default:
 		if head.Request != g.Request {
 			return g, fmt.Errorf("it is about request %s, the guest's order is %s", head.Request.Short(), g.Request.Short())
 		}
-		err = next.follow(e)
+		err = next.applyToOrder(e)
 	}
 	if err != nil {
 		return g, err
@@ -123,8 +123,8 @@ func (g Guest) Apply(e Event) (Guest, error) {
 	return next, nil
 }
 
-// take makes an order the current one.
-func (g *Guest) take(n op.Nonce, o Order) error {
+// setOrder makes an order the current one.
+func (g *Guest) setOrder(n op.Nonce, o Order) error {
 	sameStay := o.SetAside != "" && o.SetAside == g.Order.SetAside
 	switch _, err := op.ParseNonce(string(n)); {
 	case err != nil:
@@ -140,8 +140,8 @@ func (g *Guest) take(n op.Nonce, o Order) error {
 	return nil
 }
 
-// follow applies an event about the current order.
-func (g *Guest) follow(e Event) error {
+// applyToOrder applies an event about the current order.
+func (g *Guest) applyToOrder(e Event) error {
 	switch e := e.(type) {
 	case *Began:
 		g.Began, g.Check, g.Restart, g.MarkedAt, g.Autostart = e, e.Check, false, e.MarkedAt, e.Autostart
@@ -203,20 +203,20 @@ func (g *Guest) addKeep(k Keep) {
 
 func (g *Guest) moveDay(day time.Time, t Terms) error {
 	if day.Before(g.Day) {
-		return fmt.Errorf("it brings the day forward from %s", stamp(g.Day))
+		return fmt.Errorf("it brings the day forward from %s", formatTime(g.Day))
 	}
-	g.Day, g.Terms = day, g.Terms.tightened(t)
+	g.Day, g.Terms = day, g.Terms.stricter(t)
 	return nil
 }
 
 func (g *Guest) notBeforeDay(at time.Time) error {
 	if at.Before(g.Day) {
-		return fmt.Errorf("it is earlier than the guest's day, %s", stamp(g.Day))
+		return fmt.Errorf("it is earlier than the guest's day, %s", formatTime(g.Day))
 	}
 	return nil
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 func guestStream(name string) journal.Stream[Guest] {
 	return journal.Stream[Guest]{

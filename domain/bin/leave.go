@@ -15,7 +15,7 @@ func (g Guest) leave(l Look, now time.Time) Step {
 	case g.Order.SetAside == "":
 		return record(&MarksRemoved{})
 	case now.Before(l.FencedUntil):
-		return Step{Why: "it stays protected until " + stamp(l.FencedUntil) + ", as a lost request to destroy it may still arrive", At: l.FencedUntil}
+		return Step{Why: "it stays protected until " + formatTime(l.FencedUntil) + ", as a lost request to destroy it may still arrive", At: l.FencedUntil}
 	case l.Guest == nil:
 		return Step{Do: Read}
 	case g.isGone(l.Guest.Observed) && !(l.Unmarked && l.Guest.Found): // it may have been known only by its line
@@ -35,7 +35,7 @@ func (g Guest) leave(l Look, now time.Time) Step {
 // have restored another configuration. Then only their own keep removes the protection.
 func (g Guest) unmark(l Look) (s Step, marked bool) {
 	seen, byPerson := l.Guest.Observed, g.Cause == KeptByPerson
-	line, was := g.hasLine(seen), Fingerprint{Config: g.Order.Config}
+	line, was := g.hasBinNote(seen), Fingerprint{Config: g.Order.Config}
 	if g.Began != nil {
 		was = g.Began.Fingerprint
 	}

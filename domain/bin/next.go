@@ -44,7 +44,7 @@ func Next(g Guest, l Look, policy Terms, now time.Time) Step {
 	if moved := g.laterDay(l, policy, now); moved != nil {
 		return record(moved)
 	}
-	demand := g.Terms.tightened(policy).BackupDemand
+	demand := g.Terms.stricter(policy).BackupDemand
 	switch {
 	case now.Before(g.Day) || !l.Approved():
 		return g.wait(l, demand.Backup, now)
@@ -64,8 +64,8 @@ func (g Guest) Name() string {
 	return g.Order.Target.Volume
 }
 
-// subject returns the name of the guest that is looked at.
-func (g Guest) subject() string {
+// guestName returns the name of the guest that is looked at.
+func (g Guest) guestName() string {
 	if g.Order.Target.Guest == nil {
 		return "the owner of " + g.Name()
 	}
@@ -116,7 +116,7 @@ func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
 		if l.Guest == nil {
 			return Step{Do: Read}, true
 		}
-		if seen := l.Guest; !g.isGone(seen.Observed) && len(seen.Obstacles) == 0 && seen.Started == "" && g.hasLine(seen.Observed) == g.Began.Fingerprint.Line {
+		if seen := l.Guest; !g.isGone(seen.Observed) && len(seen.Obstacles) == 0 && seen.Started == "" && g.hasBinNote(seen.Observed) == g.Began.Fingerprint.Line {
 			return Step{Do: Mark}, true
 		}
 	}
@@ -135,16 +135,16 @@ func (g Guest) judge(l Look) Event {
 		return &Vanished{}
 	case l.AwaitsStop:
 		return nil
-	case (!l.MarkedAt.IsZero() || g.hasLine(seen.Observed)) && !seen.Protection:
+	case (!l.MarkedAt.IsZero() || g.hasBinNote(seen.Observed)) && !seen.Protection:
 		return &Kept{By: ByHand, Cause: KeptUnprotected, Reason: g.Name() + " is in use again, " + op.SoItWasKept}
-	case g.runs(seen.Observed) && !neverOff:
+	case g.isRunning(seen.Observed) && !neverOff:
 		return &Kept{By: ByBin, Cause: KeptStarted, Reason: g.Name() + " is in use again, " + op.SoItWasKept}
 	case seen.Started != "":
-		return &Kept{By: ByBin, Cause: KeptStarted, Reason: fmt.Sprintf("%s was started or replaced since, %s (%s)", g.subject(), op.SoItWasKept, seen.Started)}
+		return &Kept{By: ByBin, Cause: KeptStarted, Reason: fmt.Sprintf("%s was started or replaced since, %s (%s)", g.guestName(), op.SoItWasKept, seen.Started)}
 	case g.State == StateStranded:
 		return nil
 	case seen.HistoryLost != "":
-		return g.strand(l, StrandedHistory, "writ can't check whether %s was used (%s)", g.subject(), seen.HistoryLost)
+		return g.strand(l, StrandedHistory, "writ can't check whether %s was used (%s)", g.guestName(), seen.HistoryLost)
 	case l.Op.FenceStands():
 		return nil // which protects it
 	}
@@ -155,13 +155,13 @@ func (g Guest) judge(l Look) Event {
 		change = g.Changed(seen.Observed)
 	}
 	if change != "" {
-		return g.strand(l, StrandedChanged, "%s is not as it was: %s", g.subject(), change)
+		return g.strand(l, StrandedChanged, "%s is not as it was: %s", g.guestName(), change)
 	}
 	return nil
 }
 
-// runs reports whether a guest that waits is running. A stopped machine also runs while it is backed up.
-func (g Guest) runs(seen op.Observed) bool {
+// isRunning reports whether a guest that waits is running. A stopped machine also runs while it is backed up.
+func (g Guest) isRunning(seen op.Observed) bool {
 	return seen.Status != "stopped" && seen.Lock != "backup" && g.Order.Target.Guest != nil
 }
 
@@ -178,7 +178,7 @@ func (g Guest) expire(l Look, now time.Time) Event {
 	case expired:
 		return g.strand(l, StrandedExpired, "its order has expired")
 	case !g.Day.Before(g.Order.ExpiresAt):
-		return g.strand(l, StrandedExpired, "its day has moved to %s, and its order expires before that", stamp(g.Day))
+		return g.strand(l, StrandedExpired, "its day has moved to %s, and its order expires before that", formatTime(g.Day))
 	}
 	return nil
 }
@@ -197,7 +197,7 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 		return g.mark(l, now)
 	}
 	e := &Began{
-		Check: Check{seen.At, seen.Node}, Terms: g.Terms.tightened(policy), Fingerprint: fingerprintOf(seen.Observed), Since: now.UTC(), Day: g.Day,
+		Check: Check{seen.At, seen.Node}, Terms: g.Terms.stricter(policy), Fingerprint: fingerprintOf(seen.Observed), Since: now.UTC(), Day: g.Day,
 		MarkedAt: l.MarkedAt, Autostart: g.Autostart || l.Autostart, Facts: seen.Facts.ForRecord(),
 	}
 	if since, ok := g.Continues(seen.Observed); ok && !seen.Gap {
@@ -205,13 +205,13 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 	} else if g.Began == nil && g.InBin() && !g.Restart && !seen.Gap {
 		e.Since = l.MarkedAt
 	}
-	if g.hasLine(seen.Observed) {
+	if g.hasBinNote(seen.Observed) {
 		e.Autostart = seen.Config.StartedAtBoot
 	}
 	if g.InBin() && !g.Order.AtOnce {
-		e.Day = later(g.Day, wholeSecond(DayInBin(e.Since, e.Undo(), now)))
+		e.Day = later(g.Day, roundUpToSecond(DayInBin(e.Since, e.Undo(), now)))
 	} else if !g.InBin() && now.After(g.Day) { // it was still in use on its day, so people don't expect it to go when they stop it
-		e.Day = wholeSecond(now.Add(g.notice()))
+		e.Day = roundUpToSecond(now.Add(g.noticePeriod()))
 	}
 	return record(e)
 }
@@ -221,7 +221,7 @@ func (g Guest) mark(l Look, now time.Time) Step {
 	obstacles := l.Guest.Obstacles
 	why := cmp.Or(obstacles.String(), l.Failure)
 	// Most locks go soon, and so do most failures. With the line, the op that wrote it isn't settled yet.
-	passes := len(obstacles) == 0 || obstacles.Has(op.FieldLock) || g.hasLine(l.Guest.Observed)
+	passes := len(obstacles) == 0 || obstacles.Has(op.FieldLock) || g.hasBinNote(l.Guest.Observed)
 	switch {
 	case why == "":
 		return Step{Do: Mark}

@@ -130,12 +130,12 @@ func (i Identity) compare(now Identity) op.GuestComparison {
 // Other reports whether o is proven to be another guest.
 func (i Identity) Other(o Identity) bool { return i.compare(o).ProvenOther() }
 
-// hasLine reports whether a guest's notes say that it is in the recycle bin for this stay.
-func (g Guest) hasLine(seen op.Observed) bool {
+// hasBinNote reports whether a guest's notes say that it is in the recycle bin for this stay.
+func (g Guest) hasBinNote(seen op.Observed) bool {
 	return seen.InBin != "" && g.Order.SetAside != "" && strings.HasPrefix(string(g.Order.SetAside), seen.InBin)
 }
 
 // isGone reports whether the guest that waits no longer exists.
 func (g Guest) isGone(seen op.Observed) bool {
-	return g.Order.Target.Guest != nil && (!seen.Found || g.Order.Identity.Other(IdentityOf(seen)) && !g.hasLine(seen))
+	return g.Order.Target.Guest != nil && (!seen.Found || g.Order.Identity.Other(IdentityOf(seen)) && !g.hasBinNote(seen))
 }

@@ -20,39 +20,39 @@ type Book struct {
 	clock journal.Clock
 	epoch func() uint64 // of the term in which this instance leads; 0 if it does not
 
-	mu    sync.Mutex
-	pages map[string]*page
+	mu     sync.Mutex
+	caches map[string]*clientCache
 }
 
-// A page is what this process knows of one client.
-type page struct {
+// A clientCache is what this process knows of one client.
+type clientCache struct {
 	journal *journal.Journal[*History]
 
 	mu sync.RWMutex // guards what follows. Only the journal changes h: the functions that it calls need no lock
 	h  *History
-	// late guests were shown to the client while the ledger was unreachable.
-	late []Guest
-	// doubts are not recorded yet.
-	doubts []doubt
-	tryAt  time.Time // when to try the ledger again
+	// unrecorded guests were shown to the client while the ledger was unreachable.
+	unrecorded []Guest
+	// conflicts are not recorded yet.
+	conflicts []conflict
+	retryAt   time.Time // when to try the ledger again
 }
 
-// A doubt says why the guest under a number may not be the client's own.
-type doubt struct {
+// A conflict says why the guest under a number may not be the client's own.
+type conflict struct {
 	vmid int
 	// disguised: another guest may have got the identity of the client's own. Otherwise the host had answered that the
 	// number is taken.
 	disguised bool
 }
 
-func (d doubt) event() Event {
+func (d conflict) event() Event {
 	if d.disguised {
 		return &Disguised{VMID: d.vmid}
 	}
 	return &FoundTaken{VMID: d.vmid}
 }
 
-func (h *History) doubts(d doubt) bool {
+func (h *History) hasConflict(d conflict) bool {
 	if d.disguised {
 		return h.isDisguised(d.vmid)
 	}
@@ -62,27 +62,27 @@ func (h *History) doubts(d doubt) bool {
 // Answers to clients wait until the ledger has what they show, but not for long: reads must not fail with the ledger.
 // What is late gets recorded as soon as possible, and before any order.
 const (
-	seeTime   = time.Second // for the client's record, and as much for everybody's: some tools wait 5 s
-	seeAgain  = 5 * time.Second
-	maxLate   = 100_000
-	maxAtOnce = 4000 // guests of one event; a long list takes several
+	recordTimeout     = time.Second // for the client's record, and as much for everybody's: some tools wait 5 s
+	retryInterval     = 5 * time.Second
+	maxUnrecorded     = 100_000
+	maxGuestsPerEvent = 4000 // guests of one event; a long list takes several
 )
 
 // NewBook returns the book of a ledger.
 func NewBook(who journal.Identity, store eventstore.Store, clock journal.Clock, epoch func() uint64) *Book {
-	return &Book{who: who, store: store, clock: clock, epoch: epoch, pages: make(map[string]*page)}
+	return &Book{who: who, store: store, clock: clock, epoch: epoch, caches: make(map[string]*clientCache)}
 }
 
-func (b *Book) page(client string) *page {
+func (b *Book) cacheOf(client string) *clientCache {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	p := b.pages[client]
+	p := b.caches[client]
 	if p == nil {
-		p = &page{h: NewHistory(client)}
+		p = &clientCache{h: NewHistory(client)}
 		p.journal = journal.New(b.store, b.clock, journal.Stream[*History]{
 			Name: Stream(client), Correlation: client, Empty: p.h,
 			Check: func(h *History, rec op.Record) error {
-				_, err := h.read(rec)
+				_, err := h.decodeNext(rec)
 				return err
 			},
 			Fold: func(h *History, rec op.Record) (*History, error) {
@@ -91,7 +91,7 @@ func (b *Book) page(client string) *page {
 				return h, h.Follow(rec)
 			},
 		})
-		b.pages[client] = p
+		b.caches[client] = p
 	}
 	return p
 }
@@ -106,27 +106,27 @@ func (b *Book) See(ctx context.Context, client string, guests []Guest) {
 	if client != Everybody {
 		b.See(ctx, Everybody, guests)
 	}
-	p := b.page(client)
+	p := b.cacheOf(client)
 	p.mu.RLock()
-	news, reachable := p.h.news(guests), !b.clock.Now().Before(p.tryAt)
+	news, reachable := p.h.newGuests(guests), !b.clock.Now().Before(p.retryAt)
 	p.mu.RUnlock()
 	if len(news) == 0 {
 		return
 	}
 	if reachable {
-		ctx, cancel := context.WithTimeout(ctx, seeTime)
+		ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 		defer cancel()
-		if b.see(ctx, p, news) == nil {
+		if b.recordSeen(ctx, p, news) == nil {
 			return
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.late = p.h.news(slices.Concat(p.late, news)); len(p.late) > maxLate {
-		p.late = p.late[:maxLate] // the first ones matter most
+	if p.unrecorded = p.h.newGuests(slices.Concat(p.unrecorded, news)); len(p.unrecorded) > maxUnrecorded {
+		p.unrecorded = p.unrecorded[:maxUnrecorded] // the first ones matter most
 	}
 	if reachable {
-		p.tryAt = b.clock.Now().Add(seeAgain)
+		p.retryAt = b.clock.Now().Add(retryInterval)
 	}
 }
 
@@ -157,35 +157,35 @@ func (b *Book) Begins(ctx context.Context, client string, guest op.Guest) error 
 // FoundTaken records that a client wanted to make a guest under a number that was taken: some tools then treat that
 // guest as their own. If the ledger is unreachable, it is recorded before anything else of the client.
 func (b *Book) FoundTaken(ctx context.Context, client string, vmid int) error {
-	return b.doubt(ctx, client, doubt{vmid: vmid})
+	return b.addConflict(ctx, client, conflict{vmid: vmid})
 }
 
 // Disguised records, just as reliably, that another guest may now look like a client's own.
 func (b *Book) Disguised(ctx context.Context, client string, vmid int) error {
-	return b.doubt(ctx, client, doubt{vmid: vmid, disguised: true})
+	return b.addConflict(ctx, client, conflict{vmid: vmid, disguised: true})
 }
 
-func (b *Book) doubt(ctx context.Context, client string, d doubt) error {
-	p := b.page(client)
+func (b *Book) addConflict(ctx context.Context, client string, d conflict) error {
+	p := b.cacheOf(client)
 	p.mu.Lock()
-	if !slices.Contains(p.doubts, d) {
-		p.doubts = append(p.doubts, d)
+	if !slices.Contains(p.conflicts, d) {
+		p.conflicts = append(p.conflicts, d)
 	}
 	p.mu.Unlock()
-	return b.see(ctx, p, nil)
+	return b.recordSeen(ctx, p, nil)
 }
 
-func (b *Book) recordDoubts(ctx context.Context, p *page) error {
+func (b *Book) recordConflicts(ctx context.Context, p *clientCache) error {
 	for {
 		p.mu.RLock()
-		doubts := p.doubts
+		conflicts := p.conflicts
 		p.mu.RUnlock()
-		if len(doubts) == 0 {
+		if len(conflicts) == 0 {
 			return nil
 		}
-		first := doubts[0]
+		first := conflicts[0]
 		err := b.record(ctx, p, func(h *History) (Event, error) {
-			if h.doubts(first) {
+			if h.hasConflict(first) {
 				return nil, nil
 			}
 			return first.event(), nil
@@ -194,47 +194,47 @@ func (b *Book) recordDoubts(ctx context.Context, p *page) error {
 			return err
 		}
 		p.mu.Lock()
-		p.doubts = slices.DeleteFunc(slices.Clone(p.doubts), func(d doubt) bool { return d == first })
+		p.conflicts = slices.DeleteFunc(slices.Clone(p.conflicts), func(d conflict) bool { return d == first })
 		p.mu.Unlock()
 	}
 }
 
-// CatchUp records what is late. The client's next request may go to another instance.
+// CatchUp records what is still unrecorded. The client's next request may go to another instance.
 func (b *Book) CatchUp(ctx context.Context) {
 	b.mu.Lock()
-	pages := slices.Collect(maps.Values(b.pages))
+	caches := slices.Collect(maps.Values(b.caches))
 	b.mu.Unlock()
-	for _, p := range pages {
-		brief, cancel := context.WithTimeout(ctx, seeTime)
-		_ = b.see(brief, p, nil) // otherwise the next time
+	for _, p := range caches {
+		brief, cancel := context.WithTimeout(ctx, recordTimeout)
+		_ = b.recordSeen(brief, p, nil) // otherwise the next time
 		cancel()
 	}
 }
 
-// see records new guests, after those that are late.
-func (b *Book) see(ctx context.Context, p *page, guests []Guest) error {
-	if err := b.recordDoubts(ctx, p); err != nil {
+// recordSeen records new guests, after those that are still unrecorded.
+func (b *Book) recordSeen(ctx context.Context, p *clientCache, guests []Guest) error {
+	if err := b.recordConflicts(ctx, p); err != nil {
 		return err
 	}
 	for more := true; more; {
 		p.mu.RLock()
-		all := slices.Concat(p.late, guests)
+		all := slices.Concat(p.unrecorded, guests)
 		p.mu.RUnlock()
 		if len(all) == 0 {
 			return nil
 		}
 		err := b.record(ctx, p, func(h *History) (Event, error) {
-			news := h.news(all)
-			if more = len(news) > maxAtOnce; len(news) == 0 {
+			news := h.newGuests(all)
+			if more = len(news) > maxGuestsPerEvent; len(news) == 0 {
 				return nil, nil
 			}
-			return &SawGuests{Guests: news[:min(len(news), maxAtOnce)]}, nil
+			return &SawGuests{Guests: news[:min(len(news), maxGuestsPerEvent)]}, nil
 		})
 		if err != nil {
 			return err
 		}
 		p.mu.Lock()
-		p.late = p.h.news(p.late)
+		p.unrecorded = p.h.newGuests(p.unrecorded)
 		p.mu.Unlock()
 	}
 	return nil
@@ -243,8 +243,8 @@ func (b *Book) see(ctx context.Context, p *page, guests []Guest) error {
 // Record appends the event that decide returns for a client's history, or none. It calls decide again if another
 // event was appended first. What the client was shown is recorded before.
 func (b *Book) Record(ctx context.Context, client string, decide func(*History) (Event, error)) error {
-	p := b.page(client)
-	if err := b.see(ctx, p, nil); err != nil {
+	p := b.cacheOf(client)
+	if err := b.recordSeen(ctx, p, nil); err != nil {
 		return err
 	}
 	return b.record(ctx, p, decide)
@@ -252,9 +252,9 @@ func (b *Book) Record(ctx context.Context, client string, decide func(*History) 
 
 // Had reports whether any client was ever shown a guest under a number, or made one.
 func (b *Book) Had(ctx context.Context, vmid int) (bool, error) {
-	p := b.page(Everybody)
+	p := b.cacheOf(Everybody)
 	p.mu.RLock()
-	had := p.h.Used(vmid) || slices.ContainsFunc(p.late, func(g Guest) bool { return g.VMID == vmid })
+	had := p.h.Used(vmid) || slices.ContainsFunc(p.unrecorded, func(g Guest) bool { return g.VMID == vmid })
 	p.mu.RUnlock()
 	if had {
 		return true, nil
@@ -271,13 +271,13 @@ func (b *Book) LastBegun(ctx context.Context, vmid int) (at time.Time, _ error) 
 
 // Read calls look with the present history of a client.
 func (b *Book) Read(ctx context.Context, client string, look func(*History)) error {
-	return b.record(ctx, b.page(client), func(h *History) (Event, error) {
+	return b.record(ctx, b.cacheOf(client), func(h *History) (Event, error) {
 		look(h)
 		return nil, nil
 	})
 }
 
-func (b *Book) record(ctx context.Context, p *page, decide func(*History) (Event, error)) error {
+func (b *Book) record(ctx context.Context, p *clientCache, decide func(*History) (Event, error)) error {
 	_, err := p.journal.Update(ctx, func(h *History) (journal.Event, error) {
 		e, err := decide(h)
 		if e == nil || err != nil {

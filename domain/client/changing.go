@@ -15,12 +15,12 @@ import (
 //
 // Another guest may look like the client's own afterwards. That is recorded before the change, because the host's
 // answer can get lost, and so can the ledger.
-func (m *Makings) Changes(ctx context.Context, client string, at op.Target) (changed func(ctx context.Context, upid string), _ error) {
+func (m *TaskWatcher) Changes(ctx context.Context, client string, at op.Target) (changed func(ctx context.Context, upid string), _ error) {
 	before, err := m.host.ReadGuest(ctx, at)
 	if err != nil {
 		return nil, fmt.Errorf("the guest can't be looked at: %w", err)
 	}
-	c := change{client: client, before: before}
+	c := identityChange{client: client, before: before}
 	err = m.book.Record(ctx, client, func(h *History) (Event, error) {
 		var meaning Meaning
 		if before.Found {
@@ -35,11 +35,11 @@ func (m *Makings) Changes(ctx context.Context, client string, at op.Target) (cha
 		return nil, fmt.Errorf("the ledger can't be written to: %w", err)
 	}
 	return func(ctx context.Context, upid string) {
-		m.answered(ctx, &making{client: client, at: at, upid: upid, record: func(ctx context.Context, now op.Observed, err error) error {
+		m.watchChange(ctx, &watchedTask{client: client, at: at, upid: upid, record: func(ctx context.Context, now op.Observed, err error) error {
 			if errors.Is(err, errGone) || err == nil && c.harmless(now) {
 				return nil
 			}
-			if err != nil || !c.ofOwn(now) {
+			if err != nil || !c.changedOwnGuest(now) {
 				return m.book.Disguised(ctx, client, at.Guest.VMID)
 			}
 			return m.recordIdentity(ctx, c, now)
@@ -47,32 +47,34 @@ func (m *Makings) Changes(ctx context.Context, client string, at op.Target) (cha
 	}, nil
 }
 
-// A change is one of a guest's identity.
-type change struct {
+// An identityChange is a client's change of a guest's identity.
+type identityChange struct {
 	client string
 	before op.Observed
 	own    *Made // nil: the client has not made it
 }
 
 // harmless reports whether a guest that is not the client's own kept its identity.
-func (c change) harmless(now op.Observed) bool {
+func (c identityChange) harmless(now op.Observed) bool {
 	return c.own == nil && c.sameGeneration(now) && GuestOf(c.before).Compare(GuestOf(now)) == op.MatchSame
 }
 
-// ofOwn reports whether the client's own guest was changed.
-func (c change) ofOwn(now op.Observed) bool { return c.own != nil && c.sameGeneration(now) }
+// changedOwnGuest reports whether the client's own guest was changed.
+func (c identityChange) changedOwnGuest(now op.Observed) bool {
+	return c.own != nil && c.sameGeneration(now)
+}
 
-// sameGeneration reports whether the change met the guest that was read before it. The host may have delayed it until
+// sameGeneration reports whether the change reached the guest that was read before it. The host may have delayed it until
 // another guest had the number.
-func (c change) sameGeneration(now op.Observed) bool {
+func (c identityChange) sameGeneration(now op.Observed) bool {
 	return c.before.Found && op.CompareGuests(c.before.Identity(), now.Identity()).SameGeneration()
 }
 
 // recordIdentity records the new identity of the client's own guest.
-func (m *Makings) recordIdentity(ctx context.Context, c change, now op.Observed) error {
-	return m.insist(ctx, func() error {
+func (m *TaskWatcher) recordIdentity(ctx context.Context, c identityChange, now op.Observed) error {
+	return m.retry(ctx, func() error {
 		return m.book.Record(ctx, c.client, func(h *History) (Event, error) {
-			if h.knows(GuestOf(now)) {
+			if h.isNewestIdentity(GuestOf(now)) {
 				return nil, nil
 			}
 			return &MadeGuest{Guest: GuestOf(now), Node: now.Node, UPID: c.own.upid}, nil

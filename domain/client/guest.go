@@ -48,14 +48,14 @@ func (g Guest) identity() op.Identity {
 	}
 }
 
-// adds reports whether g has an identity that o lacks.
-func (g Guest) adds(o Guest) bool {
+// hasMoreIdentityThan reports whether g has an identity that o lacks.
+func (g Guest) hasMoreIdentityThan(o Guest) bool {
 	return g.SMBIOSUUID != "" && o.SMBIOSUUID == "" || g.WritID != "" && o.WritID == "" || len(g.MACs) > 0 && len(o.MACs) == 0
 }
 
-// unknown reports whether there is neither a name nor an identity. Such a guest is one that the client was
+// isPlaceholder reports whether there is neither a name nor an identity. Such a guest is one that the client was
 // about to create.
-func (g Guest) unknown() bool { return g.Name == "" && !g.Identified() }
+func (g Guest) isPlaceholder() bool { return g.Name == "" && !g.Identified() }
 
 // Identified reports whether more than the name is known.
 func (g Guest) Identified() bool {

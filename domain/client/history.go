@@ -13,45 +13,45 @@ import (
 // exceeds the life of a saved plan, and the time between repeated calls of a controller.
 const Memory = 30 * 24 * time.Hour
 
-// maxMet limits the guests that are remembered for a number.
-const maxMet = 16
+// maxSightings limits the guests that are remembered for a number.
+const maxSightings = 16
 
 // A History is the folded stream of a client. It is not safe for concurrent use.
 type History struct {
 	Client string
 
 	at      time.Time // of the newest event
-	numbers map[int]*number
+	vmids   map[int]*vmidHistory
 	orders  map[op.Nonce]*Order
 	byUPID  map[string]*Order
 	newest  []*Order // the oldest first; older ones than Memory are forgotten
 	refused []*Refused
 }
 
-// A number is a VMID as the client knows it.
-type number struct {
-	met   []met     // oldest first
-	taken time.Time // when the client was told that the number is taken; zero: not since it made a guest there
+// A vmidHistory is what a client knows about one VMID.
+type vmidHistory struct {
+	sightings []sighting // oldest first
+	taken     time.Time  // when the client was told that the number is taken; zero: not since it made a guest there
 	// disguised is when the client gave another guest there a new identity; zero as above.
 	disguised time.Time
-	// begun is when the client last began to make a guest there. before is when its previous use of the number had
+	// begun is when the client last began to make a guest there. previousBegun is when its previous use of the number had
 	// begun; zero: none.
-	begun, before time.Time
-	// making: that guest isn't there yet.
-	making bool
+	begun, previousBegun time.Time
+	// creating: that guest isn't there yet.
+	creating bool
 }
 
-// begin notes that the client is about to make a guest.
-func (n *number) begin(at time.Time) {
-	n.before = n.begun
-	if len(n.met) > 0 && n.met[len(n.met)-1].since.After(n.before) {
-		n.before = n.met[len(n.met)-1].since
+// beginCreate notes that the client is about to make a guest.
+func (n *vmidHistory) beginCreate(at time.Time) {
+	n.previousBegun = n.begun
+	if len(n.sightings) > 0 && n.sightings[len(n.sightings)-1].since.After(n.previousBegun) {
+		n.previousBegun = n.sightings[len(n.sightings)-1].since
 	}
-	n.begun, n.making = at, true
+	n.begun, n.creating = at, true
 }
 
-// A met guest was made by the client, or shown to it.
-type met struct {
+// A sighting is a guest that the client made or was shown.
+type sighting struct {
 	guest Guest
 	made  *Made // nil: it was only shown
 	since time.Time
@@ -76,7 +76,7 @@ type Order struct {
 
 // NewHistory returns the history of a client without events.
 func NewHistory(client string) *History {
-	return &History{Client: client, numbers: make(map[int]*number), orders: make(map[op.Nonce]*Order), byUPID: make(map[string]*Order)}
+	return &History{Client: client, vmids: make(map[int]*vmidHistory), orders: make(map[op.Nonce]*Order), byUPID: make(map[string]*Order)}
 }
 
 // check returns why an event can't follow.
@@ -90,7 +90,7 @@ func (h *History) check(e Event) error {
 	}
 	switch e := e.(type) {
 	case *MadeGuest:
-		if e.Guest.unknown() {
+		if e.Guest.isPlaceholder() {
 			return errors.New("the guest has no identity that distinguishes it from the next one")
 		}
 	case *Ordered:
@@ -110,31 +110,31 @@ func (h *History) apply(e Event, revision uint64) {
 	h.at = e.header().At
 	switch e := e.(type) {
 	case *MadeGuest:
-		n := h.number(e.Guest.VMID)
+		n := h.vmidHistory(e.Guest.VMID)
 		n.taken, n.disguised = time.Time{}, time.Time{}
 		made := &Made{Stream: Stream(h.Client), Revision: revision, At: e.At, upid: e.UPID}
-		for _, m := range n.met {
+		for _, m := range n.sightings {
 			if m.made != nil && m.made.upid == e.UPID {
 				made.At = m.made.At // its identity has changed
 			}
 		}
-		if made.At.Equal(e.At) && !n.making && n.hadOther(e.Guest) {
-			n.begin(e.At) // older versions did not record when a client began
+		if made.At.Equal(e.At) && !n.creating && n.hadOther(e.Guest) {
+			n.beginCreate(e.At) // older versions did not record when a client began
 		}
-		n.making = false
-		n.meet(met{guest: e.Guest, since: e.At, made: made})
+		n.creating = false
+		n.addSighting(sighting{guest: e.Guest, since: e.At, made: made})
 	case *SawGuests:
 		for _, g := range e.Guests {
-			n := h.number(g.VMID)
-			if g.unknown() {
-				n.begin(e.At)
+			n := h.vmidHistory(g.VMID)
+			if g.isPlaceholder() {
+				n.beginCreate(e.At)
 			}
-			n.see(g, e.At)
+			n.addShown(g, e.At)
 		}
 	case *FoundTaken:
-		h.number(e.VMID).taken = e.At
+		h.vmidHistory(e.VMID).taken = e.At
 	case *Disguised:
-		h.number(e.VMID).disguised = e.At
+		h.vmidHistory(e.VMID).disguised = e.At
 	case *Ordered:
 		o := &Order{Ordered: *e}
 		h.orders[e.Nonce], h.byUPID[e.UPID], h.newest = o, o, append(h.newest, o)
@@ -153,82 +153,82 @@ func (h *History) apply(e Event, revision uint64) {
 	}
 }
 
-func (h *History) number(vmid int) *number {
-	if h.numbers[vmid] == nil {
-		h.numbers[vmid] = new(number)
+func (h *History) vmidHistory(vmid int) *vmidHistory {
+	if h.vmids[vmid] == nil {
+		h.vmids[vmid] = new(vmidHistory)
 	}
-	return h.numbers[vmid]
+	return h.vmids[vmid]
 }
 
 // madeBy reports whether a task is known to have made a guest.
 func (h *History) madeBy(vmid int, upid string) bool {
-	n := h.numbers[vmid]
-	return n != nil && slices.ContainsFunc(n.met, func(m met) bool { return m.made != nil && m.made.upid == upid })
+	n := h.vmids[vmid]
+	return n != nil && slices.ContainsFunc(n.sightings, func(m sighting) bool { return m.made != nil && m.made.upid == upid })
 }
 
 // isDisguised reports whether the client gave another guest there a new identity.
 func (h *History) isDisguised(vmid int) bool {
-	n := h.numbers[vmid]
+	n := h.vmids[vmid]
 	return n != nil && !n.disguised.IsZero()
 }
 
 // canBeDisguised reports whether another guest there could come to look like one that the client knows.
 func (h *History) canBeDisguised(vmid int) bool {
-	n := h.numbers[vmid]
-	return n != nil && len(n.met) > 0 && n.disguised.IsZero()
+	n := h.vmids[vmid]
+	return n != nil && len(n.sightings) > 0 && n.disguised.IsZero()
 }
 
-// knows reports whether this is exactly the newest identity known for the number.
-func (h *History) knows(g Guest) bool {
-	n := h.numbers[g.VMID]
-	if n == nil || len(n.met) == 0 {
+// isNewestIdentity reports whether this is exactly the newest identity known for the number.
+func (h *History) isNewestIdentity(g Guest) bool {
+	n := h.vmids[g.VMID]
+	if n == nil || len(n.sightings) == 0 {
 		return false
 	}
-	return op.CompareGuests(n.met[len(n.met)-1].guest.identity(), g.identity()).Identical()
+	return op.CompareGuests(n.sightings[len(n.sightings)-1].guest.identity(), g.identity()).Identical()
 }
 
-// hadOther reports whether the client met a guest other than g there.
-func (n *number) hadOther(g Guest) bool {
-	if len(n.met) == 0 {
+// hadOther reports whether the client saw a guest other than g there.
+func (n *vmidHistory) hadOther(g Guest) bool {
+	if len(n.sightings) == 0 {
 		return false
 	}
-	last := n.met[len(n.met)-1]
+	last := n.sightings[len(n.sightings)-1]
 	return last.made != nil || last.guest.Compare(g) < op.MatchPerhapsSame
 }
 
-// Used reports whether the client has made or met a guest under a number, or wanted to make one.
-func (h *History) Used(vmid int) bool { return h.numbers[vmid] != nil }
+// Used reports whether the client has made or seen a guest under a number, or wanted to make one.
+func (h *History) Used(vmid int) bool { return h.vmids[vmid] != nil }
 
 // Begun returns when the client last began to make a guest under a number, and when its previous use of the number
 // had begun; zero: none.
 func (h *History) Begun(vmid int) (at, before time.Time) {
-	if n := h.numbers[vmid]; n != nil {
-		return n.begun, n.before
+	if n := h.vmids[vmid]; n != nil {
+		return n.begun, n.previousBegun
 	}
 	return time.Time{}, time.Time{}
 }
 
-// meet adds a guest, and forgets those that are too old to be meant.
-func (n *number) meet(m met) {
-	n.met = append(n.met, m)
-	for len(n.met) > 1 && (len(n.met) > maxMet || m.since.Sub(n.met[1].since) > Memory) {
-		n.met = n.met[1:]
+// addSighting adds a guest, and forgets those that are too old to be meant.
+func (n *vmidHistory) addSighting(m sighting) {
+	n.sightings = append(n.sightings, m)
+	for len(n.sightings) > 1 && (len(n.sightings) > maxSightings || m.since.Sub(n.sightings[1].since) > Memory) {
+		n.sightings = n.sightings[1:]
 	}
 }
 
-// news returns the guests that add something to the history.
-func (h *History) news(guests []Guest) []Guest {
+// newGuests returns the guests that add something to the history.
+func (h *History) newGuests(guests []Guest) []Guest {
 	var all []Guest
 	var last map[int]Guest // of all, by number
 	for _, g := range guests {
-		if h.Client == Everybody && h.numbers[g.VMID] != nil {
+		if h.Client == Everybody && h.vmids[g.VMID] != nil {
 			continue // only the numbers matter
 		}
 		known, again := last[g.VMID]
-		if n := h.numbers[g.VMID]; !again && n != nil && len(n.met) > 0 {
-			known = n.met[len(n.met)-1].guest
+		if n := h.vmids[g.VMID]; !again && n != nil && len(n.sightings) > 0 {
+			known = n.sightings[len(n.sightings)-1].guest
 		}
-		if !known.learns(g) {
+		if !known.isUpdatedBy(g) {
 			continue
 		}
 		if last == nil {
@@ -239,25 +239,25 @@ func (h *History) news(guests []Guest) []Guest {
 	return all
 }
 
-// learns reports whether next adds something to g, the previous guest under the number.
-func (g Guest) learns(next Guest) bool {
+// isUpdatedBy reports whether next adds something to g, the previous guest under the number.
+func (g Guest) isUpdatedBy(next Guest) bool {
 	switch g.Compare(next) {
 	case op.MatchSame:
 		return false
 	case op.MatchPerhapsSame:
-		return next.adds(g)
+		return next.hasMoreIdentityThan(g)
 	case op.MatchUnknown:
-		return next.adds(g) || g.Name == "" && next.Name != ""
+		return next.hasMoreIdentityThan(g) || g.Name == "" && next.Name != ""
 	case op.MatchOther, op.MatchPerhapsOther:
 	}
 	return true
 }
 
-// see adds a guest that was shown. It completes the previous entry if both are the same guest.
-func (n *number) see(g Guest, at time.Time) {
-	if len(n.met) > 0 {
-		last := &n.met[len(n.met)-1]
-		if !last.guest.learns(g) {
+// addShown adds a guest that was shown. It completes the previous entry if both are the same guest.
+func (n *vmidHistory) addShown(g Guest, at time.Time) {
+	if len(n.sightings) > 0 {
+		last := &n.sightings[len(n.sightings)-1]
+		if !last.guest.isUpdatedBy(g) {
 			return
 		}
 		if last.made == nil && last.guest.Compare(g) == op.MatchPerhapsSame {
@@ -265,20 +265,20 @@ func (n *number) see(g Guest, at time.Time) {
 			return
 		}
 	}
-	n.meet(met{guest: g, since: at})
+	n.addSighting(sighting{guest: g, since: at})
 }
 
 // Follow adds the next record of the stream.
 func (h *History) Follow(rec op.Record) error {
-	e, err := h.read(rec)
+	e, err := h.decodeNext(rec)
 	if err == nil {
 		h.apply(e, rec.Revision)
 	}
 	return err
 }
 
-// read decodes a record, and returns an error if it can't be the next one.
-func (h *History) read(rec op.Record) (Event, error) {
+// decodeNext decodes a record, and returns an error if it can't be the next one.
+func (h *History) decodeNext(rec op.Record) (Event, error) {
 	e, err := Decode(rec.Type, rec.Data)
 	if err != nil {
 		return nil, err

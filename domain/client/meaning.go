@@ -32,10 +32,10 @@ const (
 	Wrong            // another one is meant
 )
 
-// meant returns the guest that a client means by a number, and those that it met later. That is the last one that it
+// intendedGuest returns the guest that a client means by a number, and those that it saw later. That is the last one that it
 // made there, or else the first one that it was shown. There must be one.
-func (n *number) meant(now time.Time) (met, []met) {
-	known := n.met
+func (n *vmidHistory) intendedGuest(now time.Time) (sighting, []sighting) {
+	known := n.sightings
 	for len(known) > 1 && now.Sub(known[1].since) > Memory {
 		known = known[1:]
 	}
@@ -49,40 +49,40 @@ func (n *number) meant(now time.Time) (met, []met) {
 
 // Judge decides whether a client means the guest that was just found under a number.
 func (h *History) Judge(found Guest, now time.Time) Meaning {
-	n := h.numbers[found.VMID]
+	n := h.vmids[found.VMID]
 	if n != nil && !n.disguised.IsZero() {
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf(
-			"%s did not make it, and gave it another identity on %s, so it is unclear which guest is meant", h.Client, day(n.disguised))}
+			"%s did not make it, and gave it another identity on %s, so it is unclear which guest is meant", h.Client, formatTime(n.disguised))}
 	}
-	if n == nil || len(n.met) == 0 && n.taken.IsZero() {
+	if n == nil || len(n.sightings) == 0 && n.taken.IsZero() {
 		return Meaning{Verdict: Unproven, Unseen: true, Why: fmt.Sprintf("%s has not read this guest through the gateway before", h.Client)}
 	}
-	var m met
-	var since []met
+	var m sighting
+	var since []sighting
 	match := op.MatchUnknown
-	if len(n.met) > 0 {
-		m, since = n.meant(now)
+	if len(n.sightings) > 0 {
+		m, since = n.intendedGuest(now)
 		match = m.guest.Compare(found)
 	}
 	// Clients can give any machine the MAC addresses of their own, and that isn't recorded.
 	onlyMACs := found.Type == op.QEMU && found.SMBIOSUUID == "" && (found.VMGenID == "" || m.guest.VMGenID == "")
 	switch {
 	case m.made != nil && match == op.MatchSame && !onlyMACs:
-		return Meaning{Verdict: Means, Own: m.made, Why: fmt.Sprintf("%s made it itself on %s", h.Client, day(m.made.At))}
+		return Meaning{Verdict: Means, Own: m.made, Why: fmt.Sprintf("%s made it itself on %s", h.Client, formatTime(m.made.At))}
 	case !n.taken.IsZero():
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf(
-			"%s did not make it: it wanted to make a guest there on %s, and this number was taken", h.Client, day(n.taken))}
+			"%s did not make it: it wanted to make a guest there on %s, and this number was taken", h.Client, formatTime(n.taken))}
 	case m.made != nil && match != op.MatchOther:
-		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("%s made a guest there on %s, and nothing proves that it is this one", h.Client, day(m.made.At))}
+		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("%s made a guest there on %s, and nothing proves that it is this one", h.Client, formatTime(m.made.At))}
 	case m.made != nil:
-		return Meaning{Verdict: Wrong, Why: fmt.Sprintf("%s made %s there on %s, and this is %s", h.Client, m.guest, day(m.made.At), found)}
+		return Meaning{Verdict: Wrong, Why: fmt.Sprintf("%s made %s there on %s, and this is %s", h.Client, m.guest, formatTime(m.made.At), found)}
 	case match == op.MatchSame, match == op.MatchPerhapsSame:
-		return Meaning{Verdict: Means, Shown: m.since, Why: fmt.Sprintf("%s did not make it, and was shown it first on %s", h.Client, day(m.since))}
-	case m.guest.unknown():
-		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("%s wanted to make a guest there on %s, and nothing proves that it is this one", h.Client, day(m.since))}
+		return Meaning{Verdict: Means, Shown: m.since, Why: fmt.Sprintf("%s did not make it, and was shown it first on %s", h.Client, formatTime(m.since))}
+	case m.guest.isPlaceholder():
+		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("%s wanted to make a guest there on %s, and nothing proves that it is this one", h.Client, formatTime(m.since))}
 	case match == op.MatchUnknown:
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("it is unclear whether %s was shown this one or another", h.Client)}
-	case match != op.MatchOther && slices.ContainsFunc(since, func(later met) bool { return later.guest.Compare(found) >= op.MatchPerhapsSame }):
+	case match != op.MatchOther && slices.ContainsFunc(since, func(later sighting) bool { return later.guest.Compare(found) >= op.MatchPerhapsSame }):
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf(
 			"%s was first shown %s there: this one has another name, or is another one", h.Client, m.guest)}
 	}
@@ -106,7 +106,7 @@ func (g Guest) String() string {
 	return name
 }
 
-func day(t time.Time) string { return t.UTC().Format("2 January 15:04 UTC") }
+func formatTime(t time.Time) string { return t.UTC().Format("2 January 15:04 UTC") }
 
 // OrdersOn returns the orders of a client about one target, newest first.
 func (h *History) OrdersOn(t op.Target) []*Order {
@@ -142,6 +142,6 @@ func (h *History) Newest(most int) []*Order {
 
 // Taken reports whether a client was told that a number is taken, and has made no guest there since.
 func (h *History) Taken(vmid int) bool {
-	n := h.numbers[vmid]
+	n := h.vmids[vmid]
 	return n != nil && !n.taken.IsZero()
 }

@@ -38,7 +38,7 @@ func (*Moved) Type() string { return TypeMoved }
 
 // Moves must be called before a client moves a disk to a storage. Call the returned function with the host's task: once that has
 // succeeded, it records what the move proves. Moves returns nil if the host can't be read.
-func (m *Makings) Moves(ctx context.Context, client string, at op.Target, to string) (begun func(upid string)) {
+func (m *TaskWatcher) Moves(ctx context.Context, client string, at op.Target, to string) (begun func(upid string)) {
 	before, err := m.host.ReadGuest(ctx, at)
 	if err != nil || !before.Found {
 		return nil
@@ -59,13 +59,13 @@ func (m *Makings) Moves(ctx context.Context, client string, at op.Target, to str
 		}
 	}
 	return func(upid string) { //nolint:contextcheck // the move outlives the call
-		m.begin(&making{client: client, at: at, upid: upid, record: func(ctx context.Context, after op.Observed, err error) error {
+		m.watch(&watchedTask{client: client, at: at, upid: upid, record: func(ctx context.Context, after op.Observed, err error) error {
 			if err != nil {
 				return err
 			}
-			for _, from := range provenApart(listed, to, after.Volumes) {
+			for _, from := range distinctStorages(listed, to, after.Volumes) {
 				e := Moved{VMID: before.VMID, Node: before.Node, UPID: upid, From: locations[from], To: locations[to]}
-				if err := m.insist(ctx, func() error { return m.book.moved(ctx, client, e) }); err != nil {
+				if err := m.retry(ctx, func() error { return m.book.recordMove(ctx, client, e) }); err != nil {
 					return err
 				}
 			}
@@ -74,9 +74,9 @@ func (m *Makings) Moves(ctx context.Context, client string, at op.Target, to str
 	}
 }
 
-// provenApart returns the storages that already had the name of a disk that is new on the target. A move alone proves nothing:
+// distinctStorages returns the storages that already had the name of a disk that is new on the target. A move alone proves nothing:
 // between two names of one folder it succeeds, too, and the copy gets the next free name.
-func provenApart(listed map[string][]string, to string, after []string) (storages []string) {
+func distinctStorages(listed map[string][]string, to string, after []string) (storages []string) {
 	for _, volid := range after {
 		name, onTarget := strings.CutPrefix(volid, to+":")
 		if !onTarget || slices.Contains(listed[to], volid) {
@@ -91,8 +91,8 @@ func provenApart(listed map[string][]string, to string, after []string) (storage
 	return storages
 }
 
-func (b *Book) moved(ctx context.Context, client string, e Moved) error {
-	_, err := moves(b.store, b.clock, client, e.VMID).Update(ctx, func(all []Moved) (journal.Event, error) {
+func (b *Book) recordMove(ctx context.Context, client string, e Moved) error {
+	_, err := movesJournal(b.store, b.clock, client, e.VMID).Update(ctx, func(all []Moved) (journal.Event, error) {
 		if slices.ContainsFunc(all, func(m Moved) bool { return m.UPID == e.UPID && m.From == e.From }) {
 			return nil, nil
 		}
@@ -105,7 +105,7 @@ func (b *Book) moved(ctx context.Context, client string, e Moved) error {
 // MovedBetween reports whether a recorded move proves that two storages hold different files for a guest. a and b are their
 // locations. An empty node stands for any.
 func MovedBetween(ctx context.Context, store eventstore.Store, clock journal.Clock, vmid int, node, a, b string) (bool, error) {
-	all, err := moves(store, clock, "", vmid).Read(ctx)
+	all, err := movesJournal(store, clock, "", vmid).Read(ctx)
 	if err != nil {
 		return false, fmt.Errorf("read the moves of guest %d: %w", vmid, err)
 	}
@@ -114,7 +114,7 @@ func MovedBetween(ctx context.Context, store eventstore.Store, clock journal.Clo
 	}), nil
 }
 
-func moves(store eventstore.Store, clock journal.Clock, client string, vmid int) *journal.Journal[[]Moved] {
+func movesJournal(store eventstore.Store, clock journal.Clock, client string, vmid int) *journal.Journal[[]Moved] {
 	return journal.New(store, clock, journal.Stream[[]Moved]{
 		Name: StreamOf(&Moved{VMID: vmid}), Correlation: client, Newest: maxMoves,
 		Fold: func(all []Moved, rec op.Record) ([]Moved, error) {

@@ -63,7 +63,7 @@ func (b *Book) Own(ctx context.Context, client string, seen op.Observed) (own *M
 
 // Owns returns what a client may remove from the guest that a task of its own made.
 func (b *Book) Owns(ctx context.Context, client string, vmid int, madeBy string) (Owns, error) {
-	newest, err := b.owns(client, vmid).Read(ctx)
+	newest, err := b.ownsJournal(client, vmid).Read(ctx)
 	if err != nil {
 		return Owns{VMID: vmid, UPID: madeBy}, fmt.Errorf("what a client may remove from guest %d can't be read: %w", vmid, err)
 	}
@@ -72,9 +72,9 @@ func (b *Book) Owns(ctx context.Context, client string, vmid int, madeBy string)
 
 // ChangeOwns records what else a client may remove from its guest, or may not any more.
 func (b *Book) ChangeOwns(ctx context.Context, client string, vmid int, madeBy string, change func(*Owns)) error {
-	ctx, cancel := context.WithTimeout(ctx, seeTime)
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
-	_, err := b.owns(client, vmid).Update(ctx, func(newest Owns) (journal.Event, error) {
+	_, err := b.ownsJournal(client, vmid).Update(ctx, func(newest Owns) (journal.Event, error) {
 		before := newest.of(client, vmid, madeBy)
 		after := before
 		after.Disks = slices.Clone(before.Disks)
@@ -96,7 +96,7 @@ func (o Owns) of(client string, vmid int, madeBy string) Owns {
 	return o
 }
 
-func (b *Book) owns(client string, vmid int) *journal.Journal[Owns] {
+func (b *Book) ownsJournal(client string, vmid int) *journal.Journal[Owns] {
 	return journal.New(b.store, b.clock, journal.Stream[Owns]{
 		Name: StreamOf(&Owns{VMID: vmid}), Correlation: client, Newest: 1,
 		Fold: func(_ Owns, rec op.Record) (o Owns, err error) { return o, op.Unmarshal(rec.Data, &o) },

@@ -39,9 +39,9 @@ func (b *Book) Protected(ctx context.Context, client string, seen op.Observed) e
 
 // MayUnprotectUntil records until when a person may remove a guest's protection. Zero ends that.
 func (b *Book) MayUnprotectUntil(ctx context.Context, client string, seen op.Observed, until time.Time) error {
-	ctx, cancel := context.WithTimeout(ctx, seeTime)
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()
-	_, err := b.protected(client, seen.VMID).Update(ctx, func(Protected) (journal.Event, error) {
+	_, err := b.protectedJournal(client, seen.VMID).Update(ctx, func(Protected) (journal.Event, error) {
 		return &Protected{Header: b.header(client, b.clock.Now()), VMID: seen.VMID, Digest: seen.Digest, Until: until.UTC()}, nil
 	})
 	return err
@@ -50,7 +50,7 @@ func (b *Book) MayUnprotectUntil(ctx context.Context, client string, seen op.Obs
 // JustProtected returns until when a person may remove a guest's protection. It is zero unless they have just set it, and the
 // guest is unchanged since.
 func (b *Book) JustProtected(ctx context.Context, client string, seen op.Observed) (until time.Time, _ error) {
-	p, err := b.protected(client, seen.VMID).Read(ctx)
+	p, err := b.protectedJournal(client, seen.VMID).Read(ctx)
 	if err != nil {
 		return time.Time{}, fmt.Errorf("read who protected guest %d: %w", seen.VMID, err)
 	}
@@ -60,7 +60,7 @@ func (b *Book) JustProtected(ctx context.Context, client string, seen op.Observe
 	return p.Until, nil
 }
 
-func (b *Book) protected(client string, vmid int) *journal.Journal[Protected] {
+func (b *Book) protectedJournal(client string, vmid int) *journal.Journal[Protected] {
 	return journal.New(b.store, b.clock, journal.Stream[Protected]{
 		Name: StreamOf(&Protected{VMID: vmid}), Correlation: client, Newest: 1,
 		Fold: func(_ Protected, rec op.Record) (p Protected, err error) { return p, op.Unmarshal(rec.Data, &p) },

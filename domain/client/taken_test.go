@@ -41,7 +41,7 @@ func TestLateRecordsNeedNoFurtherCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		b, store := s.book("a")
-		m := client.NewMakings(t.Context(), b, &node{}, clocktest.Clock{}, slog.New(slog.DiscardHandler))
+		m := client.NewTaskWatcher(t.Context(), b, &node{}, clocktest.Clock{}, slog.New(slog.DiscardHandler))
 		defer m.Stop()
 		store.Cut()
 		if err := b.FoundTaken(t.Context(), "terraform", 911); err == nil {

@@ -22,8 +22,8 @@ const (
 	maxListed = 10
 )
 
-// A member describes a notice as a part of a batch.
-type member struct {
+// A batchMember describes a notice as a part of a batch.
+type batchMember struct {
 	batch   string // equal for all notices that belong together; empty: the notice stands alone
 	title   string // of the batch, with # for its size
 	warning string
@@ -52,7 +52,7 @@ func merge(all []Notice) Notice {
 			whys = append(whys, m.why)
 		}
 		if i < maxListed {
-			lines, nonces, short = append(lines, one.Title), append(nonces, string(m.request)), append(short, digits(m.request))
+			lines, nonces, short = append(lines, one.Title), append(nonces, string(m.request)), append(short, shortNonce(m.request))
 		}
 	}
 	n.ID, n.Title, n.view = fmt.Sprint(n.ID, "-and-", len(all)-1), strings.Replace(title, "#", fmt.Sprint(len(all)), 1), n.member.view
@@ -78,17 +78,17 @@ func merge(all []Notice) Notice {
 	return n
 }
 
-// digits returns the beginning of a nonce, as people type it.
-func digits(n op.Nonce) string { return strings.TrimSuffix(n.Short(), ellipsis) }
+// shortNonce returns the beginning of a nonce, as people type it.
+func shortNonce(n op.Nonce) string { return strings.TrimSuffix(n.Short(), ellipsis) }
 
-// A maker returns a notice as it is now, or nil if it no longer matters.
-type maker func(context.Context) (*Notice, error)
+// A builder returns a notice as it is now, or nil if it no longer matters.
+type builder func(context.Context) (*Notice, error)
 
-// held are the notices that wait for more of their batches. The recorded position stays before them, so that the next leader
+// heldBatches are the notices that wait for more of their batches. The recorded position stays before them, so that the next leader
 // sends them if this one stops.
-type held struct {
+type heldBatches struct {
 	order   []string
-	batches map[string][]maker
+	batches map[string][]builder
 	ids     map[string]bool
 	since   time.Time
 	upTo    *eventstore.Cursor // read meanwhile
@@ -96,8 +96,8 @@ type held struct {
 	stop    context.CancelFunc // ends that wait
 }
 
-// offer sends a notice, or holds it if more of its batch may follow.
-func (d *delivery) offer(ctx context.Context, build maker) error {
+// sendOrHold sends a notice, or holds it if more of its batch may follow.
+func (d *delivery) sendOrHold(ctx context.Context, build builder) error {
 	if d.to.Program {
 		return d.send(ctx, build)
 	}
@@ -106,14 +106,14 @@ func (d *delivery) offer(ctx context.Context, build maker) error {
 	case err == nil && (!d.needs(n) || d.held.ids[n.ID]):
 		return nil
 	case err != nil || n.member.batch == "":
-		if err := d.release(ctx); err != nil { // they came first
+		if err := d.sendHeld(ctx); err != nil { // they came first
 			return err
 		}
 		return d.send(ctx, build)
 	}
 	h := &d.held
 	if h.ids == nil {
-		h.ids, h.batches, h.since = make(map[string]bool), make(map[string][]maker), d.cfg.Clock.Now()
+		h.ids, h.batches, h.since = make(map[string]bool), make(map[string][]builder), d.cfg.Clock.Now()
 	} else {
 		h.stop()
 	}
@@ -130,13 +130,13 @@ func (d *delivery) offer(ctx context.Context, build maker) error {
 		}
 	}()
 	if len(h.ids) >= maxBatch || d.cfg.Clock.Now().Sub(h.since).Abs() >= batchWait {
-		return d.release(ctx)
+		return d.sendHeld(ctx)
 	}
 	return nil
 }
 
-// release sends the held batches.
-func (d *delivery) release(ctx context.Context) error {
+// sendHeld sends the held batches.
+func (d *delivery) sendHeld(ctx context.Context) error {
 	h := d.held
 	if h.ids == nil {
 		return nil
@@ -147,12 +147,12 @@ func (d *delivery) release(ctx context.Context) error {
 			return err
 		}
 	}
-	d.held, d.after = held{}, *cmp.Or(h.upTo, &d.after)
+	d.held, d.after = heldBatches{}, *cmp.Or(h.upTo, &d.after)
 	return d.save(ctx, Handled{})
 }
 
 // build returns those of some notices that the recipient still needs.
-func (d *delivery) build(ctx context.Context, makers []maker) (all []Notice, _ error) {
+func (d *delivery) build(ctx context.Context, makers []builder) (all []Notice, _ error) {
 	for _, build := range makers {
 		n, err := build(ctx)
 		if err != nil {

@@ -15,16 +15,16 @@ import (
 // cannotGo is how long after its day a guest may still be in the recycle bin before people are notified.
 const cannotGo = 10 * time.Minute
 
-// A waiter is a guest or volume that waits for a request.
-type waiter struct {
+// A waitingTarget is a guest or volume that waits for a request.
+type waitingTarget struct {
 	request.Request
 
 	target op.Target
 	name   string
 }
 
-func (w waiter) notice(what string, at time.Time, title, text string) Notice {
-	view, keep := "request/"+string(w.Nonce), "writ decline "+digits(w.Nonce)
+func (w waitingTarget) notice(what string, at time.Time, title, text string) Notice {
+	view, keep := "request/"+string(w.Nonce), "writ decline "+shortNonce(w.Nonce)
 	if w.SetAside != "" {
 		view = "bin"
 	}
@@ -42,8 +42,8 @@ func (w waiter) notice(what string, at time.Time, title, text string) Notice {
 	}
 }
 
-// setback returns the notice that the day has moved, or that the order can't run any more; nil if neither is so.
-func (w waiter) setback(now time.Time) *Notice {
+// delayNotice returns the notice that the day has moved, or that the order can't run any more; nil if neither is so.
+func (w waitingTarget) delayNotice(now time.Time) *Notice {
 	switch wait := w.Wait; {
 	case wait.State == bin.StateStranded:
 		title := "The request for " + w.name + " can't run any more"
@@ -63,21 +63,21 @@ func OfWait(r request.Request, d signedop.Document, now time.Time) *Notice {
 	if r.Wait == nil || r.SetAside != "" {
 		return nil
 	}
-	return waiter{r, d.Target, nameOf(d)}.setback(now)
+	return waitingTarget{r, d.Target, nameOf(d)}.delayNotice(now)
 }
 
 // OfRecycled returns the notices about a guest in the recycle bin, by its recorded state: when it is put there, when its day
 // moves, a day before it is destroyed, and if it can't be.
 func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
-	w := waiter{r.Request, op.Target{Node: r.Node, Guest: &r.Guest}, cmp.Or(r.Name, fmt.Sprint("Guest ", r.Guest.VMID))}
+	w := waitingTarget{r.Request, op.Target{Node: r.Node, Guest: &r.Guest}, cmp.Or(r.Name, fmt.Sprint("Guest ", r.Guest.VMID))}
 	day, waits := r.Wait.Day, r.Wait.State == bin.StateWaiting || r.Wait.State == bin.StateDue
 	if waits && !r.AtOnce {
 		why := whoAsked(r.Request, r.Cause)
 		n := w.notice("in", r.Since, fmt.Sprintf("%s is in the recycle bin until %s", w.name, clockTime(day)), why)
-		n.member = member{batch: "recycled", title: "# guests are in the recycle bin", why: why, view: "bin"}
+		n.member = batchMember{batch: "recycled", title: "# guests are in the recycle bin", why: why, view: "bin"}
 		all = append(all, n)
 	}
-	if n := w.setback(now); n != nil {
+	if n := w.delayNotice(now); n != nil {
 		all = append(all, *n)
 	}
 	dayBefore := day.Add(-24 * time.Hour)
@@ -100,7 +100,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 			text += "\n" + r.Why
 		}
 		n := w.notice(fmt.Sprint("tomorrow-", day.Unix()), dayBefore, fmt.Sprintf("%s is destroyed at %s", w.name, clockTime(day)), text)
-		n.member = member{batch: "tomorrow " + text, title: "# guests are destroyed within a day", why: text, view: "bin"}
+		n.member = batchMember{batch: "tomorrow " + text, title: "# guests are destroyed within a day", why: text, view: "bin"}
 		all = append(all, n)
 	}
 	return all

@@ -48,34 +48,34 @@ type Feed struct {
 	Log      *slog.Logger
 }
 
-// feeding is a Feed that runs.
-type feeding struct {
+// A runningFeed holds the state of a Feed while it runs.
+type runningFeed struct {
 	Feed
 
-	sources []*reading
-	more    chan struct{} // holds an element if there may be something to send
-	most    int           // events in the next batch
-	pause   time.Duration // after the next error
+	sources   []*sourceReader
+	more      chan struct{} // holds an element if there may be something to send
+	batchSize int           // events in the next batch
+	backoff   time.Duration // after the next error
 }
 
 // Run sends events until ctx ends. Two feeds of the same events repeat each other, so only the leader should send those of the
 // ledger.
 func (f Feed) Run(ctx context.Context) {
 	defer f.Observer.NoticeWaits(f.To.Name, time.Time{})
-	g := feeding{Feed: f, more: make(chan struct{}, 1), most: maxEvents, pause: firstPause}
+	g := runningFeed{Feed: f, more: make(chan struct{}, 1), batchSize: maxEvents, backoff: firstPause}
 	for _, s := range f.Sources {
-		g.sources = append(g.sources, &reading{Source: s})
+		g.sources = append(g.sources, &sourceReader{Source: s})
 	}
-	for failing := (time.Time{}); ctx.Err() == nil; g.pause = min(2*g.pause, maxPause) {
+	for failing := (time.Time{}); ctx.Err() == nil; g.backoff = min(2*g.backoff, maxPause) {
 		err := g.run(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if g.pause == firstPause { // it has worked since the last error
+		if g.backoff == firstPause { // it has worked since the last error
 			failing = f.Clock.Now()
 		}
 		f.Observer.NoticeWaits(f.To.Name, failing)
-		wait := g.pause
+		wait := g.backoff
 		var later *LaterError
 		if errors.As(err, &later) {
 			wait = max(firstPause, min(later.Wait, maxWait))
@@ -86,14 +86,14 @@ func (f Feed) Run(ctx context.Context) {
 }
 
 // run sends events until that fails.
-func (g *feeding) run(ctx context.Context) error {
+func (g *runningFeed) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var parts sync.WaitGroup
 	defer parts.Wait()
 	defer cancel()
 	for _, s := range g.sources {
 		// What may have been lost is sent again.
-		s.items, s.next, s.unsure, s.caughtUp = make(chan Happened, maxEvents), nil, nil, false
+		s.items, s.next, s.unconfirmed, s.caughtUp = make(chan Happened, maxEvents), nil, nil, false
 		after := s.after
 		parts.Go(func() { g.read(ctx, s, after) })
 	}
@@ -124,7 +124,7 @@ func (g *feeding) run(ctx context.Context) error {
 	}
 }
 
-func (g *feeding) wake() {
+func (g *runningFeed) wake() {
 	select {
 	case g.more <- struct{}{}:
 	default:
@@ -133,7 +133,7 @@ func (g *feeding) wake() {
 
 // earliest returns the source with the earliest event, or nil if there is none. A source that is still reading old events
 // may have an earlier one, so the others wait for it: up to a minute, because alarms matter more than the order.
-func (g *feeding) earliest(now time.Time) (first *reading) {
+func (g *runningFeed) earliest(now time.Time) (first *sourceReader) {
 	for _, s := range g.sources {
 		s.advance(now)
 		switch {
@@ -147,23 +147,23 @@ func (g *feeding) earliest(now time.Time) (first *reading) {
 }
 
 // deliver sends a batch of events.
-func (g *feeding) deliver(ctx context.Context) error {
+func (g *runningFeed) deliver(ctx context.Context) error {
 	var batch []Event
 	now := g.Clock.Now()
-	for len(batch) < g.most {
+	for len(batch) < g.batchSize {
 		s := g.earliest(now)
 		if s == nil {
 			break
 		}
 		batch = append(batch, *s.next.Event)
-		s.pass(*s.next, now)
+		s.markBatched(*s.next, now)
 		s.next = nil
 	}
 	if len(batch) > 0 {
 		err := g.To.Target.Send(ctx, batch)
 		var refused *RefusedError
 		if errors.As(err, &refused) {
-			g.most = max(1, len(batch)/2) // the batch may be too large
+			g.batchSize = max(1, len(batch)/2) // the batch may be too large
 		}
 		if err != nil {
 			return err
@@ -172,18 +172,18 @@ func (g *feeding) deliver(ctx context.Context) error {
 			g.Observer.NoticeSent(g.To.Name)
 		}
 		if g.To.Target.Unsure() == 0 { // otherwise only check shows that the collector keeps the connection
-			g.works()
+			g.markHealthy()
 		}
 		g.wake() // there may be more
 	}
 	for _, s := range g.sources {
-		s.settle(now, g.To.Target.Unsure())
+		s.confirm(now, g.To.Target.Unsure())
 	}
 	return nil
 }
 
 // check looks at the connection, and records how far the collector is.
-func (g *feeding) check(ctx context.Context) error {
+func (g *runningFeed) check(ctx context.Context) error {
 	for _, s := range g.sources {
 		if s.next == nil && !s.caughtUp {
 			s.silent++
@@ -193,7 +193,7 @@ func (g *feeding) check(ctx context.Context) error {
 		return err
 	}
 	if g.To.Target.Unsure() > 0 { // otherwise there is no connection to check
-		g.works()
+		g.markHealthy()
 	}
 	for _, s := range g.sources {
 		g.save(ctx, s)
@@ -201,25 +201,25 @@ func (g *feeding) check(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (g *feeding) works() {
-	if g.pause > firstPause { // otherwise a source may be what fails
+func (g *runningFeed) markHealthy() {
+	if g.backoff > firstPause { // otherwise a source may be what fails
 		g.Observer.NoticeWaits(g.To.Name, time.Time{})
 	}
-	g.most, g.pause = maxEvents, firstPause
+	g.batchSize, g.backoff = maxEvents, firstPause
 }
 
 // save records a position if there is reason to. A failure only means that the next leader or start repeats more events, so
 // the feed goes on, and records the position behind the next event.
-func (g *feeding) save(ctx context.Context, s *reading) {
+func (g *runningFeed) save(ctx context.Context, s *sourceReader) {
 	if s.after == nil {
 		return
 	}
 	now, _ := s.after.Position()
 	before, _ := s.saved.Position()
-	if now == before || !s.arrived && now-before < saveAfter {
+	if now == before || !s.hasUnsaved && now-before < saveAfter {
 		return
 	}
-	s.saved, s.arrived = *s.after, false
+	s.saved, s.hasUnsaved = *s.after, false
 	if err := s.Progress.Save(ctx, s.saved); err != nil {
 		g.Log.Warn("can't record which events a collector has", "recipient", g.To.Name, "err", err)
 	}

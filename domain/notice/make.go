@@ -19,7 +19,7 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	if r.State != request.StateOpen || len(r.MaySign) == 0 {
 		return nil
 	}
-	m := member{
+	m := batchMember{
 		batch: fmt.Sprint("requests of ", asker(r), r.MaySign), title: d.Intent().About().Order + " # " + plural(d) + "?",
 		warning: backupWarning(d.Class, r.Plan), why: whoAsked(r, d.Reason), request: r.Nonce,
 	}
@@ -34,11 +34,11 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	if missing := r.Needed - len(r.Approvals); missing > 1 {
 		lines = append(lines, fmt.Sprintf("It needs %d approvals.", missing))
 	}
-	lines = append(lines, fmt.Sprintf("Approve or decline it by %s: writ approve %s", clockTime(r.ExpiresAt), digits(r.Nonce)))
+	lines = append(lines, fmt.Sprintf("Approve or decline it by %s: writ approve %s", clockTime(r.ExpiresAt), shortNonce(r.Nonce)))
 	return &Notice{
 		// Among 100,000 requests, two probably share the beginning of their nonce, and receivers drop an id that they know.
 		ID: fmt.Sprintf("request-%s-%d-waiting", r.Nonce.Short(), r.MadeAt.Unix()), Kind: RequestWaiting, At: r.MadeAt,
-		Title: strings.TrimSpace(orderOf(d) + "? " + m.warning), Text: strings.Join(lines, "\n"),
+		Title: strings.TrimSpace(intentText(d) + "? " + m.warning), Text: strings.Join(lines, "\n"),
 		Details: map[string]string{
 			"request": r.Nonce.Short(), "class": string(d.Class), "target": d.Target.String(), "requested_by": r.RequestedBy,
 			"asked_by": r.AskedBy, "by_agent": strconv.FormatBool(r.ByAgent),
@@ -61,15 +61,15 @@ func OfOp(e op.Event, d signedop.Document) *Notice {
 	}
 	switch e := e.(type) {
 	case *op.Succeeded:
-		n.Kind, n.Title = OpSucceeded, newsOf(d, "was")
+		n.Kind, n.Title = OpSucceeded, outcomeText(d, "was")
 		if len(e.Residue) > 0 {
 			n.Text = "Proxmox VE left behind: " + strings.Join(e.Residue, ", ")
 			break
 		}
-		n.member = member{batch: "done " + string(h.Class), title: "# " + plural(d) + " were " + d.Intent().About().Outcome, view: "ops"}
+		n.member = batchMember{batch: "done " + string(h.Class), title: "# " + plural(d) + " were " + d.Intent().About().Outcome, view: "ops"}
 	case *op.Failed:
 		verb := map[op.Effect]string{op.EffectNone: "was not", op.EffectPartial: "was only partly"}[e.Effect]
-		n.Kind, n.Title, n.Text = OpFailed, newsOf(d, cmp.Or(verb, "may have been")), Plain(e.Message)
+		n.Kind, n.Title, n.Text = OpFailed, outcomeText(d, cmp.Or(verb, "may have been")), Plain(e.Message)
 		n.Details["effect"] = string(e.Effect)
 	default:
 		return nil
@@ -104,12 +104,12 @@ func OfOutside(id op.ID, e journal.Event) *Notice {
 func OfUnresolved(opID string, n op.Nonce, d signedop.Document, detail string, since time.Time, resolvers []string) Notice {
 	title := "The outcome of an operation is unknown"
 	if d.Class != "" {
-		title = newsOf(d, "may have been")
+		title = outcomeText(d, "may have been")
 	}
 	return Notice{
 		ID: "op-" + opID + "-unresolved", Kind: OpUnresolved, At: since,
 		Title:   title,
-		Text:    capital(Plain(detail)) + "\nCheck it in Proxmox VE, and then settle it: writ recovery show " + digits(n),
+		Text:    capitalize(Plain(detail)) + "\nCheck it in Proxmox VE, and then settle it: writ recovery show " + shortNonce(n),
 		Details: map[string]string{"op": opID}, view: "op/" + string(n), people: append([]string{}, resolvers...),
 	}
 }

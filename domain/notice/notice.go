@@ -47,7 +47,7 @@ type Notice struct {
 
 	view   string   // the web page's view to link to; empty: the first one
 	people []string // who can act on it; nil: it concerns everybody
-	member member
+	member batchMember
 }
 
 // Urgent reports whether a person has to act.

@@ -95,7 +95,7 @@ type delivery struct {
 	done    map[string]bool    // see progress
 	unsaved int                // events read since the progress was last recorded
 	reading *eventstore.Cursor // behind the event that is being handled; nil if there is none
-	held    held
+	held    heldBatches
 }
 
 func newDelivery(cfg Config, to Recipient) *delivery {
@@ -120,7 +120,7 @@ func (d *delivery) run(ctx context.Context) error {
 	defer cancel()
 	ended := make(chan error, 1)
 	parts.Go(func() { ended <- d.follow(ctx, items) })
-	parts.Go(func() { d.look(ctx, items) })
+	parts.Go(func() { d.pollState(ctx, items) })
 	for {
 		select {
 		case i := <-items:
@@ -128,7 +128,7 @@ func (d *delivery) run(ctx context.Context) error {
 				return err
 			}
 		case <-d.held.quiet:
-			if err := d.release(ctx); err != nil {
+			if err := d.sendHeld(ctx); err != nil {
 				return err
 			}
 		case err := <-ended:
@@ -177,8 +177,8 @@ func (d *delivery) follow(ctx context.Context, items chan<- item) error {
 	return ctx.Err()
 }
 
-// look regularly sends the notices of the present state to items.
-func (d *delivery) look(ctx context.Context, items chan<- item) {
+// pollState regularly sends the notices of the present state to items.
+func (d *delivery) pollState(ctx context.Context, items chan<- item) {
 	for {
 		if now := d.cfg.Now(ctx); len(now) > 0 {
 			select {
@@ -195,7 +195,7 @@ func (d *delivery) look(ctx context.Context, items chan<- item) {
 
 func (d *delivery) handle(ctx context.Context, i item) error {
 	for _, n := range i.now {
-		if err := d.offer(ctx, func(context.Context) (*Notice, error) { return &n, nil }); err != nil {
+		if err := d.sendOrHold(ctx, func(context.Context) (*Notice, error) { return &n, nil }); err != nil {
 			return err
 		}
 	}
@@ -205,7 +205,7 @@ func (d *delivery) handle(ctx context.Context, i item) error {
 	d.reading = &i.at
 	defer func() { d.reading = nil }()
 	if i.event != nil {
-		if err := d.offer(ctx, func(ctx context.Context) (*Notice, error) { return d.cfg.Make(ctx, *i.event) }); err != nil {
+		if err := d.sendOrHold(ctx, func(ctx context.Context) (*Notice, error) { return d.cfg.Make(ctx, *i.event) }); err != nil {
 			return err
 		}
 		d.unsaved++
@@ -222,7 +222,7 @@ func (d *delivery) handle(ctx context.Context, i item) error {
 
 // send tries to send notices as one until the recipient accepts or refuses it, or it is a day old. It
 // rebuilds them for each try, as they may no longer matter.
-func (d *delivery) send(ctx context.Context, makers ...maker) error {
+func (d *delivery) send(ctx context.Context, makers ...builder) error {
 	began := d.cfg.Clock.Now()
 	defer d.cfg.Observer.NoticeWaits(d.to.Name, time.Time{})
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
@@ -246,13 +246,13 @@ func (d *delivery) send(ctx context.Context, makers ...maker) error {
 			case err == nil:
 				d.cfg.Observer.NoticeSent(d.to.Name)
 				// If the process ends before this, the notice is sent again.
-				return d.handled(ctx, all, "")
+				return d.recordHandled(ctx, all, "")
 			case ctx.Err() != nil:
 				return ctx.Err()
 			case errors.As(err, &refused) || old:
 				d.cfg.Log.Error("gave up a notice", "recipient", d.to.Name, "notice", plainID(n.ID), "err", err)
 				d.cfg.Observer.NoticeGivenUp(d.to.Name)
-				return d.handled(ctx, all, text.Shorten(err.Error(), 300))
+				return d.recordHandled(ctx, all, text.Shorten(err.Error(), 300))
 			}
 		}
 		d.cfg.Observer.NoticeWaits(d.to.Name, began)
@@ -263,8 +263,8 @@ func (d *delivery) send(ctx context.Context, makers ...maker) error {
 	}
 }
 
-// handled records that notices were sent, or why they were given up.
-func (d *delivery) handled(ctx context.Context, all []Notice, why string) error {
+// recordHandled records that notices were sent, or why they were given up.
+func (d *delivery) recordHandled(ctx context.Context, all []Notice, why string) error {
 	if d.reading != nil && d.held.ids == nil {
 		d.after = *d.reading // the record covers the notice's own event
 	}

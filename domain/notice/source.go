@@ -33,15 +33,15 @@ type Progress interface {
 	Save(ctx context.Context, after eventstore.Cursor) error
 }
 
-// reading is a source that is being read.
-type reading struct {
+// A sourceReader holds the state of a source that is being read.
+type sourceReader struct {
 	Source
 
-	after   *eventstore.Cursor // the collector has everything up to here; nil: not loaded yet
-	saved   eventstore.Cursor  // the newest one on record
-	arrived bool               // there are events between saved and after
-	unsure  []batched          // behind after
-	failing time.Time          // since when the source can't be read; only for read
+	after        *eventstore.Cursor // the collector has everything up to here; nil: not loaded yet
+	saved        eventstore.Cursor  // the newest one on record
+	hasUnsaved   bool               // there are events between saved and after
+	unconfirmed  []batchMark        // behind after
+	failingSince time.Time          // since when the source can't be read; only for read
 
 	items    chan Happened // what was read
 	next     *Happened     // the next event
@@ -49,8 +49,8 @@ type reading struct {
 	silent   int // see maxSilent
 }
 
-// batched records when everything up to a position was sent, or is in the present batch.
-type batched struct {
+// batchMark records when everything up to a position was sent, or is in the present batch.
+type batchMark struct {
 	upTo   eventstore.Cursor
 	at     time.Time
 	events bool // there were some
@@ -58,7 +58,7 @@ type batched struct {
 
 // read reads a source until ctx ends. It retries by itself, because a source that can't be read must not keep the events
 // of the others from the collector.
-func (g *feeding) read(ctx context.Context, s *reading, after *eventstore.Cursor) {
+func (g *runningFeed) read(ctx context.Context, s *sourceReader, after *eventstore.Cursor) {
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		caughtUp := false
 		for h, err := range s.from(ctx, after) {
@@ -66,14 +66,14 @@ func (g *feeding) read(ctx context.Context, s *reading, after *eventstore.Cursor
 				return
 			}
 			if err != nil {
-				s.failing = cmp.Or(s.failing, g.Clock.Now())
-				g.Observer.NoticeWaits(g.To.Name, s.failing)
+				s.failingSince = cmp.Or(s.failingSince, g.Clock.Now())
+				g.Observer.NoticeWaits(g.To.Name, s.failingSince)
 				g.Log.Warn("can't read events for a collector, trying again", "recipient", g.To.Name, "err", err)
 				break
 			}
-			if !s.failing.IsZero() {
-				s.failing = time.Time{}
-				g.Observer.NoticeWaits(g.To.Name, s.failing)
+			if !s.failingSince.IsZero() {
+				s.failingSince = time.Time{}
+				g.Observer.NoticeWaits(g.To.Name, s.failingSince)
 			}
 			// If the collector is too slow, the channel fills, and later events get old before they are read. The source is then
 			// followed anew, which reports when it has caught up again.
@@ -117,7 +117,7 @@ func (s Source) from(ctx context.Context, after *eventstore.Cursor) iter.Seq2[Ha
 }
 
 // advance goes on to the next event, if it was read.
-func (s *reading) advance(now time.Time) {
+func (s *sourceReader) advance(now time.Time) {
 	for s.next == nil {
 		select {
 		case h := <-s.items:
@@ -126,7 +126,7 @@ func (s *reading) advance(now time.Time) {
 				s.after, s.saved = &h.At, h.At
 			}
 			if h.Event == nil {
-				s.pass(h, now)
+				s.markBatched(h, now)
 			} else {
 				s.next = &h
 			}
@@ -136,20 +136,20 @@ func (s *reading) advance(now time.Time) {
 	}
 }
 
-// pass notes that an event is in the present batch, or that a position has none.
-func (s *reading) pass(h Happened, now time.Time) {
-	if last := len(s.unsure) - 1; last < 0 || now.Sub(s.unsure[last].at) >= time.Second {
-		s.unsure = append(s.unsure, batched{at: now})
+// markBatched notes that an event is in the present batch, or that a position has none.
+func (s *sourceReader) markBatched(h Happened, now time.Time) {
+	if last := len(s.unconfirmed) - 1; last < 0 || now.Sub(s.unconfirmed[last].at) >= time.Second {
+		s.unconfirmed = append(s.unconfirmed, batchMark{at: now})
 	}
-	last := &s.unsure[len(s.unsure)-1]
+	last := &s.unconfirmed[len(s.unconfirmed)-1]
 	last.upTo, last.events = h.At, last.events || h.Event != nil
 }
 
-// settle moves the position behind the events that the collector is sure to have. Only call it when the present batch was
+// confirm moves the position behind the events that the collector is sure to have. Only call it when the present batch was
 // sent.
-func (s *reading) settle(now time.Time, unsure time.Duration) {
-	for len(s.unsure) > 0 && now.Sub(s.unsure[0].at) >= unsure {
-		sure := s.unsure[0]
-		s.after, s.arrived, s.unsure = &sure.upTo, s.arrived || sure.events, s.unsure[1:]
+func (s *sourceReader) confirm(now time.Time, unsure time.Duration) {
+	for len(s.unconfirmed) > 0 && now.Sub(s.unconfirmed[0].at) >= unsure {
+		sure := s.unconfirmed[0]
+		s.after, s.hasUnsaved, s.unconfirmed = &sure.upTo, s.hasUnsaved || sure.events, s.unconfirmed[1:]
 	}
 }

@@ -31,7 +31,7 @@ func nameOf(d signedop.Document) string {
 func objectOf(d signedop.Document) (object, means string) {
 	switch {
 	case d.Class == op.HostCall:
-		return "“" + orderOf(d) + "”", ""
+		return "“" + intentText(d) + "”", ""
 	case d.Class == op.SnapshotDelete && d.Params.Snapshot != "":
 		return fmt.Sprintf("snapshot “%s” of %s", d.Params.Snapshot, nameOf(d)), ""
 	case d.Class == op.SnapshotDelete:
@@ -44,8 +44,8 @@ func objectOf(d signedop.Document) (object, means string) {
 	return nameOf(d), means
 }
 
-// orderOf returns what an op is meant to do: "Destroy web-1".
-func orderOf(d signedop.Document) string {
+// intentText returns what an op is meant to do: "Destroy web-1".
+func intentText(d signedop.Document) string {
 	if d.Class == op.HostCall {
 		return cmp.Or(d.Params.CallTitle(), "Change Proxmox VE")
 	}
@@ -53,16 +53,16 @@ func orderOf(d signedop.Document) string {
 	return cmp.Or(d.Intent().About().Order, string(d.Class)) + " " + object + means
 }
 
-// newsOf returns what became of an op: "web-1 was destroyed" with the verb "was".
-func newsOf(d signedop.Document, verb string) string {
+// outcomeText returns what became of an op: "web-1 was destroyed" with the verb "was".
+func outcomeText(d signedop.Document, verb string) string {
 	object, means := objectOf(d)
 	if object != d.Expect.Name {
-		object = capital(object)
+		object = capitalize(object)
 	}
 	return fmt.Sprintf("%s %s %s%s", object, verb, cmp.Or(d.Intent().About().Outcome, "changed"), means)
 }
 
-func capital(s string) string {
+func capitalize(s string) string {
 	if s == "" || s[0] < 'a' || s[0] > 'z' {
 		return s
 	}

@@ -30,8 +30,8 @@ const (
 	missingFor = 3
 	// clocksApart is the largest accepted difference between the clocks of writ and a node.
 	clocksApart = time.Minute
-	// maxDoubts limits the calls for missing guests in one look.
-	maxDoubts = 50
+	// maxLookups limits the calls for missing guests in one poll.
+	maxLookups = 50
 )
 
 // A Host shows what happened on a cluster.
@@ -92,23 +92,23 @@ type Config struct {
 
 // A Watcher watches a cluster during one term of the leader.
 type Watcher struct {
-	cfg     Config
-	journal *journal.Journal[state]
-	marks   map[string]Mark // by node
-	guests  map[int]*known  // by VMID
-	due     bool            // the progress should be recorded
+	cfg       Config
+	journal   *journal.Journal[state]
+	marks     map[string]Mark      // by node
+	guests    map[int]*listedGuest // by VMID
+	needsSave bool                 // the progress should be recorded
 	// Since that was done last:
 	tasks   map[string]int // the number that was read, by node
 	reports int
 	missed  []Gap
 }
 
-// known is a guest that was there at the last look.
-type known struct {
+// listedGuest is a guest that was listed in the last poll.
+type listedGuest struct {
 	Guest
 
 	first, last time.Time // when it was listed
-	missing     int       // looks since then
+	missedPolls int       // since then
 	moved       bool      // since then, perhaps to another cluster
 }
 
@@ -120,7 +120,7 @@ func New(cfg Config) *Watcher {
 // Run watches until ctx ends.
 func (w *Watcher) Run(ctx context.Context) {
 	for failing := false; ; {
-		err := w.look(ctx)
+		err := w.poll(ctx)
 		if ctx.Err() != nil {
 			return
 		}
@@ -134,8 +134,8 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// look reads what is new. After an error, the next look repeats what is missing.
-func (w *Watcher) look(ctx context.Context) error {
+// poll reads what is new. After an error, the next poll repeats what is missing.
+func (w *Watcher) poll(ctx context.Context) error {
 	on, err := w.cfg.Host.NodesOn(ctx)
 	if err != nil {
 		return err
@@ -148,12 +148,12 @@ func (w *Watcher) look(ctx context.Context) error {
 		return !member
 	})
 	var failed []error
-	var read []reading
+	var read []newTasks
 	for node, isOn := range on {
 		if !isOn {
 			continue // it starts no tasks, and keeps its list
 		}
-		r := reading{node: node}
+		r := newTasks{node: node}
 		if mark, known := w.marks[node]; known {
 			r.after = &mark
 		}
@@ -163,12 +163,12 @@ func (w *Watcher) look(ctx context.Context) error {
 		}
 		read = append(read, r)
 	}
-	unjudged := w.judgeAll(ctx, read)
+	unjudged := w.checkTasks(ctx, read)
 	// The guests come last: a guest that is missing here and was destroyed by a task above is already off the list.
 	failed = append(failed, unjudged, w.compareGuests(ctx))
 	// If some tasks were reported and others couldn't be, the next look needs the memory of the reports. It ends when the
 	// progress is recorded.
-	if w.due && unjudged == nil {
+	if w.needsSave && unjudged == nil {
 		failed = append(failed, w.save(ctx))
 	}
 	return errors.Join(failed...)
@@ -183,7 +183,7 @@ func (w *Watcher) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.marks, w.guests = make(map[string]Mark), make(map[int]*known)
+	w.marks, w.guests = make(map[string]Mark), make(map[int]*listedGuest)
 	if s.read == nil {
 		return nil
 	}
@@ -192,7 +192,7 @@ func (w *Watcher) resume(ctx context.Context) error {
 		for typ, vmids := range types {
 			for _, vmid := range vmids {
 				if !slices.Contains(s.gone, vmid) {
-					w.guests[vmid] = &known{Guest: Guest{Guest: op.Guest{Type: typ, VMID: vmid}, Node: node}, first: s.read.At, last: s.read.At}
+					w.guests[vmid] = &listedGuest{Guest: Guest{Guest: op.Guest{Type: typ, VMID: vmid}, Node: node}, first: s.read.At, last: s.read.At}
 				}
 			}
 		}
@@ -200,24 +200,24 @@ func (w *Watcher) resume(ctx context.Context) error {
 	return nil
 }
 
-// A reading is what is new in a node's task list.
-type reading struct {
+// newTasks holds what is new in a node's task list.
+type newTasks struct {
 	Tasks
 
 	node  string
 	after *Mark // nil: the node is new
 }
 
-// judgeAll reports what new tasks destroyed. It judges those of all nodes in the order of their ends: a guest can leave one
+// checkTasks reports what new tasks destroyed. It judges those of all nodes in the order of their ends: a guest can leave one
 // node before a backup is restored under its VMID on another.
-func (w *Watcher) judgeAll(ctx context.Context, read []reading) error {
+func (w *Watcher) checkTasks(ctx context.Context, read []newTasks) error {
 	var all []Task
 	for _, r := range read {
 		all = append(all, r.List...)
 	}
 	slices.SortStableFunc(all, func(a, b Task) int { return a.Ended.Compare(b.Ended) })
 	for _, t := range all {
-		if err := w.judge(ctx, t); err != nil {
+		if err := w.checkTask(ctx, t); err != nil {
 			return err
 		}
 	}
@@ -235,13 +235,13 @@ func (w *Watcher) judgeAll(ctx context.Context, read []reading) error {
 		}
 		w.marks[r.node] = r.Last
 		w.tasks[r.node] += r.Read
-		w.due = w.due || r.after == nil || r.Forgot || w.tasks[r.node] >= recordAfter
+		w.needsSave = w.needsSave || r.after == nil || r.Forgot || w.tasks[r.node] >= recordAfter
 	}
 	return nil
 }
 
-// judge reports what a task destroyed, and notes what it moved.
-func (w *Watcher) judge(ctx context.Context, t Task) error {
+// checkTask reports what a task destroyed, and notes what it moved.
+func (w *Watcher) checkTask(ctx context.Context, t Task) error {
 	if t.Target.Guest == nil {
 		return w.report(ctx, t, "")
 	}
@@ -284,15 +284,15 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 			if g.Unfinished {
 				continue // if that task fails, the host removes the guest again
 			}
-			before = &known{first: now}
+			before = &listedGuest{first: now}
 			w.guests[g.VMID] = before
 		}
 		if g.Name == "" {
 			g.Name = before.Name // the list omits names for some seconds
 		}
-		before.Guest, before.last, before.missing, before.moved = g, now, 0, false
+		before.Guest, before.last, before.missedPolls, before.moved = g, now, 0, false
 	}
-	doubts := 0
+	lookups := 0
 	for vmid, g := range w.guests {
 		if g.last.Equal(now) {
 			continue
@@ -301,10 +301,10 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 			delete(w.guests, vmid)
 			continue
 		}
-		if g.missing++; g.missing < missingFor || doubts == maxDoubts {
+		if g.missedPolls++; g.missedPolls < missingFor || lookups == maxLookups {
 			continue
 		}
-		doubts++
+		lookups++
 		taken, err := w.cfg.Host.Taken(ctx, vmid)
 		if err != nil {
 			return err
@@ -340,7 +340,7 @@ func (w *Watcher) report(ctx context.Context, t Task, name string) error {
 		return err
 	}
 	w.reports++
-	w.due = w.due || w.reports >= maxReports
+	w.needsSave = w.needsSave || w.reports >= maxReports
 	if !e.Expected {
 		journal.Alarm(w.cfg.Log, "something was destroyed without an order", "detail", e.String(), "upid", e.UPID)
 	}
@@ -367,7 +367,7 @@ func (w *Watcher) save(ctx context.Context) error {
 	if len(w.missed) > 0 {
 		journal.Alarm(w.cfg.Log, "some tasks of the host were never read", "detail", Missed(w.missed))
 	}
-	w.missed, w.reports, w.due = nil, 0, false
+	w.missed, w.reports, w.needsSave = nil, 0, false
 	clear(w.tasks)
 	return nil
 }

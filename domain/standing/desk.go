@@ -60,8 +60,8 @@ func unavailable(format string, args ...any) error {
 	return &UnavailableError{Why: fmt.Sprintf(format, args...)}
 }
 
-// takes returns the epoch in which this instance leads, or why it accepts nothing now.
-func (d *Desk) takes() (uint64, error) {
+// checkAccepting returns the epoch in which this instance leads, or why it accepts nothing now.
+func (d *Desk) checkAccepting() (uint64, error) {
 	s := d.cfg.Engine.Leadership()
 	switch {
 	case !s.Leads:
@@ -139,17 +139,17 @@ func NewBook(store eventstore.Store, clock journal.Clock) *Book {
 	}
 }
 
-// order returns the journal of a standing order. It keeps it in memory, so the order must be listed.
-func (b *Book) order(n op.Nonce) *journal.Journal[History] {
+// orderJournal returns the journal of a standing order. It keeps it in memory, so the order must be listed.
+func (b *Book) orderJournal(n op.Nonce) *journal.Journal[History] {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.orders[n] == nil {
-		b.orders[n] = b.unlisted(n)
+		b.orders[n] = b.uncachedJournal(n)
 	}
 	return b.orders[n]
 }
 
-func (b *Book) unlisted(n op.Nonce) *journal.Journal[History] {
+func (b *Book) uncachedJournal(n op.Nonce) *journal.Journal[History] {
 	return journal.New(b.store, b.clock, orderStream(n))
 }
 
@@ -171,8 +171,8 @@ func (b *Book) Registry(ctx context.Context) (Registry, error) { return b.regist
 
 // History returns the history of a listed standing order.
 func (b *Book) History(ctx context.Context, order op.Nonce) (History, error) {
-	h, err := b.order(order).Read(ctx)
-	if end := h.end(); err == nil && !end.IsZero() {
+	h, err := b.orderJournal(order).Read(ctx)
+	if end := h.endsAt(); err == nil && !end.IsZero() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.ends[order] = end
@@ -180,8 +180,8 @@ func (b *Book) History(ctx context.Context, order op.Nonce) (History, error) {
 	return h, err
 }
 
-// of returns the standing orders that can matter for an op of a client, newest first.
-func (b *Book) of(ctx context.Context, client string) ([]op.Nonce, error) {
+// ordersFor returns the standing orders that can matter for an op of a client, newest first.
+func (b *Book) ordersFor(ctx context.Context, client string) ([]op.Nonce, error) {
 	r, err := b.Registry(ctx)
 	if err != nil {
 		return nil, err
@@ -200,8 +200,8 @@ func (b *Book) of(ctx context.Context, client string) ([]op.Nonce, error) {
 	return orders, nil
 }
 
-// end returns when the order was voided or expires, whichever is earlier; zero if neither is on record.
-func (h History) end() (at time.Time) {
+// endsAt returns when the order was voided or expires, whichever is earlier; zero if neither is on record.
+func (h History) endsAt() (at time.Time) {
 	if h.Order != nil {
 		at = h.Order.Unverified().ExpiresAt
 	}

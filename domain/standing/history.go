@@ -70,7 +70,7 @@ func (h History) next(order op.Nonce, e Event) (History, error) {
 		case h.Use(e.Nonce) > 0:
 			return h, fmt.Errorf("the op of nonce %s is counted already", e.Nonce.Short())
 		}
-		use, err := e.use(order)
+		use, err := e.forGate(order)
 		if err != nil {
 			return h, err
 		}
@@ -90,8 +90,8 @@ func errEarlier(at time.Time) error {
 	return fmt.Errorf("its time %s is earlier than that of the previous event", at.Format(time.RFC3339Nano))
 }
 
-// use returns what the gate needs to know about the use.
-func (e *Used) use(order op.Nonce) (gate.StandingUse, error) {
+// forGate returns what the gate needs to know about the use.
+func (e *Used) forGate(order op.Nonce) (gate.StandingUse, error) {
 	raw, err := signedop.Assemble(e.Document)
 	if err != nil {
 		return gate.StandingUse{}, err
@@ -163,7 +163,7 @@ func (r Registry) next(e Event) (Registry, error) {
 		}
 		r.Orders = append(r.Orders, e) // beyond the end of all copies
 	case *Frozen:
-		if number := r.freezes() + 1; e.Freeze != number {
+		if number := r.lastFreezeNumber() + 1; e.Freeze != number {
 			return r, fmt.Errorf("it is freeze %d, the next is %d", e.Freeze, number)
 		}
 		r.Frozen, r.Unfrozen = e, nil
@@ -182,8 +182,8 @@ func (r Registry) next(e Event) (Registry, error) {
 	return r, nil
 }
 
-// freezes returns the number of the newest freeze.
-func (r Registry) freezes() uint64 {
+// lastFreezeNumber returns the number of the newest freeze.
+func (r Registry) lastFreezeNumber() uint64 {
 	if r.Frozen == nil {
 		return 0
 	}

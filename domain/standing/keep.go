@@ -20,7 +20,7 @@ const (
 
 // Add records a signed standing order. It may be repeated.
 func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, error) {
-	epoch, err := d.takes()
+	epoch, err := d.checkAccepting()
 	if err != nil {
 		return Shown{}, err
 	}
@@ -44,7 +44,7 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 		return &Listed{Header: d.header(epoch, r.at), Order: u.Nonce(), Client: u.Unverified().Client}, nil
 	})
 	if err == nil {
-		_, err = d.cfg.Book.order(u.Nonce()).Update(ctx, func(h History) (journal.Event, error) {
+		_, err = d.cfg.Book.orderJournal(u.Nonce()).Update(ctx, func(h History) (journal.Event, error) {
 			switch {
 			case h.Voided != nil:
 				return nil, &RefusedError{Reason: ReasonVoided, Why: "the standing order was taken back " + byWhom(h.Voided.By, h.Voided.Reason, h.Voided.At) + ": sign a new one"}
@@ -88,9 +88,9 @@ func (d *Desk) Void(ctx context.Context, by string, order op.Nonce, reason strin
 		return Shown{}, notRecorded("take back the standing order", err)
 	}
 	// The caller can name any nonce, so one that isn't listed must not take up memory.
-	j := d.cfg.Book.unlisted(order)
+	j := d.cfg.Book.uncachedJournal(order)
 	if r.lists(order) {
-		j = d.cfg.Book.order(order)
+		j = d.cfg.Book.orderJournal(order)
 	}
 	h, err := j.Update(ctx, func(h History) (journal.Event, error) {
 		if h.Voided != nil {
@@ -111,7 +111,7 @@ func (d *Desk) Void(ctx context.Context, by string, order op.Nonce, reason strin
 // even if another one preceded it.
 func (d *Desk) Freeze(ctx context.Context, by, reason string) (Freeze, error) {
 	r, err := d.cfg.Book.register.Update(ctx, func(r Registry) (journal.Event, error) {
-		return &Frozen{Header: d.header(d.epoch(), r.at), Freeze: r.freezes() + 1, By: by, Reason: reason}, nil
+		return &Frozen{Header: d.header(d.epoch(), r.at), Freeze: r.lastFreezeNumber() + 1, By: by, Reason: reason}, nil
 	})
 	if err != nil {
 		return Freeze{}, notRecorded("freeze the standing orders", err)
@@ -121,7 +121,7 @@ func (d *Desk) Freeze(ctx context.Context, by, reason string) (Freeze, error) {
 
 // Unfreeze ends the freeze that people have named in a signed document. A later freeze stays.
 func (d *Desk) Unfreeze(ctx context.Context, by string, envelope []byte) (Freeze, error) {
-	epoch, err := d.takes()
+	epoch, err := d.checkAccepting()
 	if err != nil {
 		return Freeze{}, err
 	}

@@ -21,7 +21,7 @@ import (
 // Order counts an op under a standing order of the client that covers it, and submits it. Called again
 // with the same nonce, it returns the op's state, or submits the document that was counted.
 func (d *Desk) Order(ctx context.Context, a Asked) (job.Answer, error) {
-	epoch, err := d.takes()
+	epoch, err := d.checkAccepting()
 	if err != nil {
 		return job.Answer{}, err
 	}
@@ -33,7 +33,7 @@ func (d *Desk) Order(ctx context.Context, a Asked) (job.Answer, error) {
 	default:
 		return now, nil
 	}
-	orders, err := d.cfg.Book.of(ctx, a.Client)
+	orders, err := d.cfg.Book.ordersFor(ctx, a.Client)
 	if err != nil {
 		return job.Answer{}, unavailable("%v; nothing was done", err)
 	}
@@ -56,7 +56,7 @@ func (d *Desk) Order(ctx context.Context, a Asked) (job.Answer, error) {
 	case len(usable) == 0:
 		return job.Answer{}, fmt.Errorf("%w: none was added since people were asked for it", ErrNotCovered)
 	}
-	w, err := d.wish(ctx, epoch, a)
+	w, err := d.readCandidate(ctx, epoch, a)
 	if err == nil {
 		err = d.destroyedUnderOthers(ctx, &w, orders)
 	}
@@ -65,7 +65,7 @@ func (d *Desk) Order(ctx context.Context, a Asked) (job.Answer, error) {
 	}
 	var why []string
 	for _, order := range usable {
-		doc, use, err := d.count(ctx, w, order)
+		doc, use, err := d.countUse(ctx, w, order)
 		var no notCovered
 		switch {
 		case errors.As(err, &no):
@@ -81,8 +81,8 @@ func (d *Desk) Order(ctx context.Context, a Asked) (job.Answer, error) {
 	return job.Answer{}, fmt.Errorf("%w: %s", ErrNotCovered, strings.Join(why, "; "))
 }
 
-// A wish is an op that a client wants, and what was read to decide on it.
-type wish struct {
+// A candidate is an op that a client wants, and what was read to decide on it.
+type candidate struct {
 	Asked
 
 	epoch  uint64
@@ -91,8 +91,8 @@ type wish struct {
 	facts  op.Facts
 }
 
-func (d *Desk) wish(ctx context.Context, epoch uint64, a Asked) (wish, error) {
-	w := wish{Asked: a, epoch: epoch}
+func (d *Desk) readCandidate(ctx context.Context, epoch uint64, a Asked) (candidate, error) {
+	w := candidate{Asked: a, epoch: epoch}
 	w.Intent = a.Intent.Clone()
 	if a.Seen.Node != "" {
 		w.Intent.Target.Node = a.Seen.Node
@@ -107,11 +107,11 @@ func (d *Desk) wish(ctx context.Context, epoch uint64, a Asked) (wish, error) {
 	if w.facts, err = d.cfg.Host.Facts(ctx, w.Intent.Target); err != nil {
 		return w, unavailable("the target can't be read: %v; nothing was done", err)
 	}
-	return w, d.look(ctx, &w)
+	return w, d.readTarget(ctx, &w)
 }
 
-// look reads what the op's document has to expect of the target.
-func (d *Desk) look(ctx context.Context, w *wish) error {
+// readTarget reads what the op's document has to expect of the target.
+func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 	meant := w.Seen
 	seen, err := request.ReadTarget(ctx, d.cfg.Host, w.Intent)
 	var no *request.RefusedError
@@ -140,7 +140,7 @@ func (d *Desk) look(ctx context.Context, w *wish) error {
 
 // destroyedUnderOthers sets DestroyedHere to the latest use of the VMID under any of the client's orders.
 // The gate itself only sees the uses of one order.
-func (d *Desk) destroyedUnderOthers(ctx context.Context, w *wish, orders []op.Nonce) error {
+func (d *Desk) destroyedUnderOthers(ctx context.Context, w *candidate, orders []op.Nonce) error {
 	guest, err := signedop.IdentityOf(w.Seen)
 	if err != nil {
 		return nil //nolint:nilerr // no order covers the destruction of such a guest
@@ -163,7 +163,7 @@ func (d *Desk) destroyedUnderOthers(ctx context.Context, w *wish, orders []op.No
 }
 
 // document returns the op's document under a standing order. It expects the target as it was seen.
-func (d *Desk) document(w wish, order signedop.StandingOrder) (signedop.Document, error) {
+func (d *Desk) document(w candidate, order signedop.StandingOrder) (signedop.Document, error) {
 	from := d.cfg.Clock.Now().UTC().Truncate(time.Second)
 	doc := signedop.Document{
 		Version: signedop.Version, Nonce: w.Nonce, Audience: order.Audience,
@@ -185,16 +185,16 @@ type notCovered string
 
 func (e notCovered) Error() string { return string(e) }
 
-// count counts the op under a standing order, and returns its document and the number of the use. The
+// countUse counts the op under a standing order, and returns its document and the number of the use. The
 // document is nil if the op was counted before. A notCovered error means that the order doesn't cover
 // the op, and that nothing was counted.
-func (d *Desk) count(ctx context.Context, w wish, order op.Nonce) (*signedop.Document, int, error) {
+func (d *Desk) countUse(ctx context.Context, w candidate, order op.Nonce) (*signedop.Document, int, error) {
 	r, err := d.cfg.Book.Registry(ctx)
 	if err != nil {
 		return nil, 0, unavailable("%v; nothing was done", err)
 	}
 	var doc signedop.Document
-	h, err := d.cfg.Book.order(order).Update(ctx, func(h History) (journal.Event, error) {
+	h, err := d.cfg.Book.orderJournal(order).Update(ctx, func(h History) (journal.Event, error) {
 		if h.Use(w.Nonce) > 0 {
 			return nil, nil
 		}
@@ -209,7 +209,7 @@ func (d *Desk) count(ctx context.Context, w wish, order op.Nonce) (*signedop.Doc
 		if doc, err = d.document(w, terms); err != nil {
 			return nil, notCovered(err.Error())
 		}
-		return d.used(w, doc, h, r)
+		return d.usedEvent(w, doc, h, r)
 	})
 	var no notCovered
 	var notReady *NotReadyError
@@ -229,8 +229,8 @@ func (d *Desk) count(ctx context.Context, w wish, order op.Nonce) (*signedop.Doc
 	return nil, use, nil // an earlier call counted it
 }
 
-// used returns the event that counts the op, if the gate would then allow the op.
-func (d *Desk) used(w wish, doc signedop.Document, h History, r Registry) (journal.Event, error) {
+// usedEvent returns the event that counts the op, if the gate would then allow the op.
+func (d *Desk) usedEvent(w candidate, doc signedop.Document, h History, r Registry) (journal.Event, error) {
 	raw, err := signedop.Seal(doc)
 	if err != nil {
 		return nil, notCovered(err.Error())
@@ -247,7 +247,7 @@ func (d *Desk) used(w wish, doc signedop.Document, h History, r Registry) (journ
 		at := w.DestroyedHere.UTC()
 		e.DestroyedHere = &at
 	}
-	use, err := e.use(doc.StandingOrder)
+	use, err := e.forGate(doc.StandingOrder)
 	if err != nil {
 		return nil, notCovered(err.Error())
 	}

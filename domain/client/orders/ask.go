@@ -14,7 +14,7 @@ import (
 )
 
 // askPeople opens a request for signatures, for exactly the guest that was judged.
-func (d *Desk) askPeople(ctx context.Context, w wish, o *client.Order, m client.Meaning, why string) error {
+func (d *Desk) askPeople(ctx context.Context, w opCall, o *client.Order, m client.Meaning, why string) error {
 	by := request.Caller{Name: w.by.Client, HostUser: w.by.user(), Tool: !w.by.Page}
 	cant := ""
 	_, err := d.cfg.Requests.Make(ctx, by, request.Spec{
@@ -23,7 +23,7 @@ func (d *Desk) askPeople(ctx context.Context, w wish, o *client.Order, m client.
 			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != op.MatchSame && seen.Digest != w.seen.Digest {
 				cant = fmt.Sprintf("guest %d has changed while it was looked at: try again", seen.VMID)
 			} else {
-				cant = d.cantRun(ctx, w, host.Obstacles(o.Intent, seen))
+				cant = d.whyCannotRun(ctx, w, host.Obstacles(o.Intent, seen))
 			}
 			return cant
 		},
@@ -51,14 +51,14 @@ func (c Caller) user() string {
 }
 
 // reason describes the order to the people who decide, with the arguments for and against it.
-func reason(w wish, m client.Meaning, why string) string {
+func reason(w opCall, m client.Meaning, why string) string {
 	var said []string
 	from := ""
 	if w.by.Address != "" {
 		from = ", from " + w.by.Address
 	}
 	if w.by.Page {
-		did := "clicked " + button(w.in.Class)
+		did := "clicked " + buttonLabel(w.in.Class)
 		if w.in.Class == op.HostCall {
 			did = "asked for this"
 		}
@@ -80,8 +80,8 @@ func reason(w wish, m client.Meaning, why string) string {
 	return text
 }
 
-// button is what the host's page writes on the button for a class.
-func button(c op.Class) string {
+// buttonLabel is what the host's page writes on the button for a class.
+func buttonLabel(c op.Class) string {
 	switch c { //nolint:exhaustive // the others are about things that are removed
 	case op.GuestStop:
 		return "Stop"

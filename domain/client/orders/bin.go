@@ -16,8 +16,8 @@ import (
 // Clients see a destroy as finished once the guest is in the recycle bin: people have days to approve it, and no program
 // waits that long. The task then never changes, whatever happens to the guest, like a task of the host.
 
-// asShown returns a task as its client sees it.
-func (d *Desk) asShown(ctx context.Context, t Task) Task {
+// clientView returns a task as its client sees it.
+func (d *Desk) clientView(ctx context.Context, t Task) Task {
 	at, err := d.recycledAt(ctx, t)
 	switch {
 	case err != nil:
@@ -55,7 +55,7 @@ func (d *Desk) recycledAt(ctx context.Context, t Task) (time.Time, error) {
 		if err != nil {
 			return at, err
 		}
-		g, err := d.guest(ctx, o.Intent.Target.Owner())
+		g, err := d.loadGuest(ctx, o.Intent.Target.Owner())
 		if err != nil {
 			return at, err
 		}
@@ -79,10 +79,10 @@ func (d *Desk) recycledAt(ctx context.Context, t Task) (time.Time, error) {
 	return at, nil
 }
 
-// inBin returns a refusal that says where a guest is, if it is in the recycle bin.
-func (d *Desk) inBin(ctx context.Context, w wish) error {
-	g, err := d.guest(ctx, w.seen.VMID)
-	if err != nil || !g.Removed() || !isStill(g, w.seen) {
+// binRefusal returns a refusal that says where a guest is, if it is in the recycle bin.
+func (d *Desk) binRefusal(ctx context.Context, w opCall) error {
+	g, err := d.loadGuest(ctx, w.seen.VMID)
+	if err != nil || !g.Removed() || !isStillInBin(g, w.seen) {
 		return err
 	}
 	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: w.by.Client, ReadsAll: true}, g.Request)
@@ -101,24 +101,24 @@ func (d *Desk) Keep(ctx context.Context, name string, guest op.Guest, did string
 	if errors.Is(err, request.ErrNotFound) {
 		return "", refused("guest %d has just left the recycle bin: try again", guest.VMID)
 	} else if err != nil {
-		return "", asRequested(err)
+		return "", convertRequestError(err)
 	}
-	g, err := d.guest(ctx, guest.VMID)
+	g, err := d.loadGuest(ctx, guest.VMID)
 	if err != nil || r.Wait == nil || g.State == bin.StateKept && !g.Left.Protected {
 		return "", nil //nolint:nilerr // it is kept, and the page shows whether it is protected
 	}
 	return cmp.Or(r.Wait.Remark, "writ is removing the protection"), nil
 }
 
-// shown returns an order's task as its client sees it. It needs no read if the order has put its guest into the recycle bin.
-func (d *Desk) shown(ctx context.Context, o *client.Order) Task {
+// clientTask returns an order's task as its client sees it. It needs no read if the order has put its guest into the recycle bin.
+func (d *Desk) clientTask(ctx context.Context, o *client.Order) Task {
 	d.mu.Lock()
 	recycled := !d.recycled[o.Nonce].IsZero()
 	d.mu.Unlock()
 	if recycled {
-		return d.asShown(ctx, Task{Order: o})
+		return d.clientView(ctx, Task{Order: o})
 	}
-	return d.asShown(ctx, d.task(ctx, o))
+	return d.clientView(ctx, d.task(ctx, o))
 }
 
 // stateOf describes the recorded state of a request's guest.
@@ -138,8 +138,8 @@ func stateOf(r request.Request) string {
 
 func date(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
-// guest reads the stream of the guests that have had a VMID.
-func (d *Desk) guest(ctx context.Context, vmid int) (bin.Guest, error) {
+// loadGuest reads the stream of the guests that have had a VMID.
+func (d *Desk) loadGuest(ctx context.Context, vmid int) (bin.Guest, error) {
 	g, err := bin.Load(ctx, d.cfg.Store, bin.GuestStream(vmid))
 	if err != nil {
 		return g, unavailable("the record of guest %d can't be read: %v; nothing was done", vmid, err)
@@ -149,15 +149,15 @@ func (d *Desk) guest(ctx context.Context, vmid int) (bin.Guest, error) {
 
 // HasRemoved reports whether a client has put a guest into the recycle bin, and people haven't kept it.
 func (d *Desk) HasRemoved(ctx context.Context, name string, vmid int) (bool, error) {
-	g, err := d.guest(ctx, vmid)
+	g, err := d.loadGuest(ctx, vmid)
 	if err != nil || !g.Removed() || g.RemovedBy != name {
 		return false, err
 	}
 	seen, err := d.cfg.Host.ReadGuest(ctx, g.Order.Target)
-	return err == nil && isStill(g, seen), err
+	return err == nil && isStillInBin(g, seen), err
 }
 
-// isStill reports whether the host agrees that a guest is in the recycle bin. The stream learns of changes up to a minute later.
-func isStill(g bin.Guest, seen op.Observed) bool {
+// isStillInBin reports whether the host agrees that a guest is in the recycle bin. The stream learns of changes up to a minute later.
+func isStillInBin(g bin.Guest, seen op.Observed) bool {
 	return seen.Found && seen.Protection && seen.Status != "running" && !g.Order.Identity.Other(bin.IdentityOf(seen))
 }

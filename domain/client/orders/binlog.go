@@ -61,7 +61,7 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request) ([]string, er
 		"nothing is destroyed without approval; " + HowToKeep,
 	}
 	for _, line := range lines {
-		log = append(log, minute(line.at)+": "+line.text)
+		log = append(log, formatMinute(line.at)+": "+line.text)
 	}
 	if len(events) == 0 && r.State != request.StateOpen { // an older version has ended its stay
 		log = append(log, "the guest has left the recycle bin since")
@@ -144,4 +144,4 @@ func withReason(text, reason string) string {
 	return text + ": " + reason
 }
 
-func minute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }

@@ -116,28 +116,28 @@ func (j *ConditionChecker) Unprotected(ctx context.Context, name string, person 
 
 // Unchanged reports whether the guest's configuration is still the one that was looked at.
 func (j *ConditionChecker) Unchanged(ctx context.Context, l Evidence) bool {
-	seen, err := j.again(ctx, l)
+	seen, err := j.readAgain(ctx, l)
 	return err == nil && seen.Found && seen.Digest == l.Seen.Digest
 }
 
-func (j *ConditionChecker) again(ctx context.Context, l Evidence) (op.Observed, error) {
+func (j *ConditionChecker) readAgain(ctx context.Context, l Evidence) (op.Observed, error) {
 	return j.Host.ReadGuest(ctx, op.Target{Node: l.Seen.Node, Guest: &op.Guest{Type: l.Seen.Type, VMID: l.Seen.VMID}})
 }
 
 // Protected records that the client has protected a guest that Unprotected returned.
 func (j *ConditionChecker) Protected(ctx context.Context, l Evidence) error {
 	if l.Own != nil {
-		return j.protect(ctx, l, true)
+		return j.recordProtection(ctx, l, true)
 	}
-	seen, err := j.again(ctx, l)
+	seen, err := j.readAgain(ctx, l)
 	if err != nil || !seen.Protection {
 		return err
 	}
 	return j.Book.Protected(ctx, l.Client, seen)
 }
 
-// protect records that the protection of an own guest is the client's, or isn't any more.
-func (j *ConditionChecker) protect(ctx context.Context, l Evidence, on bool) error {
+// recordProtection records that the protection of an own guest is the client's, or isn't any more.
+func (j *ConditionChecker) recordProtection(ctx context.Context, l Evidence, on bool) error {
 	return j.Book.ChangeOwns(ctx, l.Client, l.Seen.VMID, l.Own.Task(), func(o *client.Owns) { o.Protection = on })
 }
 
@@ -178,11 +178,11 @@ func (j *ConditionChecker) unmet(ctx context.Context, l *Evidence, cond Conditio
 		case err != nil:
 			return "", err
 		case !removed:
-			return j.usesImage(ctx, l.Client, cond)
+			return j.whyImageNotOwn(ctx, l.Client, cond)
 		}
-		return j.seedsRemoved(ctx, l.Client, cond)
+		return j.whySeedInUse(ctx, l.Client, cond)
 	case RemovedSeed:
-		return j.seedsRemoved(ctx, l.Client, cond)
+		return j.whySeedInUse(ctx, l.Client, cond)
 	case MayUnprotect, SoleUser, NeverStarted:
 	}
 	seen, err := j.Host.ReadDisk(ctx, op.Target{Node: cond.Node, Guest: &cond.Guest}, cond.Disk)
@@ -215,7 +215,7 @@ func (j *ConditionChecker) foreignProtection(ctx context.Context, l *Evidence, c
 	}
 	switch {
 	case !l.Seen.Protection && protects:
-		return "", j.protect(ctx, *l, false) // others have taken it off
+		return "", j.recordProtection(ctx, *l, false) // others have taken it off
 	case !l.Seen.Protection:
 		return "", nil
 	case err != nil:
@@ -286,9 +286,9 @@ func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond
 	return strings.Replace(cond.Why, VolumePlaceholder, "--volume "+disk.ID, 1), nil
 }
 
-// usesImage reports, by "", that the guest an image was made for is the client's own, and that nothing else
+// whyImageNotOwn returns "" if the guest an image was made for is the client's own, and nothing else
 // uses the image.
-func (j *ConditionChecker) usesImage(ctx context.Context, name string, cond Condition) (string, error) {
+func (j *ConditionChecker) whyImageNotOwn(ctx context.Context, name string, cond Condition) (string, error) {
 	const no = "it isn't made for a guest of the client's own"
 	seen, err := j.find(ctx, cond.Guest)
 	if err != nil || !seen.Found {
@@ -298,7 +298,7 @@ func (j *ConditionChecker) usesImage(ctx context.Context, name string, cond Cond
 		return no, err
 	}
 	image := op.Target{Node: cond.Node, Volume: cond.Disk}
-	if why, err := j.Orders.DoubtVolume(ctx, name, op.Intent{Class: op.VolumeDelete, Target: image}); err != nil || why != "" {
+	if why, err := j.Orders.WhyVolumeUnclear(ctx, name, op.Intent{Class: op.VolumeDelete, Target: image}); err != nil || why != "" {
 		return why, err
 	}
 	volume, err := j.Host.ReadVolumeUsers(ctx, image.Node, image.Volume)
@@ -311,9 +311,9 @@ func (j *ConditionChecker) usesImage(ctx context.Context, name string, cond Cond
 	return "", nil
 }
 
-// seedsRemoved reports, by "", that a cloud-init file belongs to guests that the client has put into the recycle bin. Tools
+// whySeedInUse returns "" if a cloud-init file belongs to guests that the client has put into the recycle bin. Tools
 // delete such files next. An op would fail, because the guests still use them.
-func (j *ConditionChecker) seedsRemoved(ctx context.Context, name string, cond Condition) (string, error) {
+func (j *ConditionChecker) whySeedInUse(ctx context.Context, name string, cond Condition) (string, error) {
 	const no = "it isn't a cloud-init file of a guest that the client has removed"
 	volume, err := j.Host.ReadVolumeUsers(ctx, cond.Node, cond.Disk)
 	if err != nil || volume == nil || len(volume.Users) == 0 && cond.Fact == RemovedSeed {

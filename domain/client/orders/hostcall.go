@@ -47,7 +47,7 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 	if err := in.Check(); err != nil {
 		return "", refused("%v", err)
 	}
-	if err := d.sparesBin(ctx, in); err != nil {
+	if err := d.checkBinUntouched(ctx, in); err != nil {
 		return "", err
 	}
 	t, err := d.Order(ctx, by, in)
@@ -69,10 +69,10 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 	case !t.awaitsCall:
 		return "", &WaitsError{Link: d.cfg.Link(t.Order.Nonce)}
 	}
-	if err := d.sparesKept(ctx, by, in, t.Order.Nonce); err != nil {
+	if err := d.checkKeptUntouched(ctx, by, in, t.Order.Nonce); err != nil {
 		return "", err
 	}
-	return t.Order.Nonce, asRequested(d.cfg.Requests.RunCall(ctx, t.Order.Nonce, in, as))
+	return t.Order.Nonce, convertRequestError(d.cfg.Requests.RunCall(ctx, t.Order.Nonce, in, as))
 }
 
 // AwaitCall waits until the op of a host-call has ended, or ctx has. It returns nil if the op has succeeded.
@@ -88,15 +88,15 @@ func (d *Desk) AwaitCall(ctx context.Context, n op.Nonce) error {
 	return unavailable("the approved call hasn't ended yet: see writ ops show %s before you repeat it", n.Short())
 }
 
-// sparesBin refuses a call that would change a guest in the recycle bin, take its disks or backups, or lift a fence. It runs for
+// checkBinUntouched refuses a call that would change a guest in the recycle bin, take its disks or backups, or lift a fence. It runs for
 // the first call and again for the approved one. The engine checks the target once more under its lock.
-func (d *Desk) sparesBin(ctx context.Context, in op.Intent) error {
+func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 	c, _ := in.Params.ParseCall() // the intent is valid
 	for _, vmid := range append(c.OtherGuests(), in.Target.Owner()) {
 		if vmid == 0 {
 			continue
 		}
-		switch g, err := d.guest(ctx, vmid); {
+		switch g, err := d.loadGuest(ctx, vmid); {
 		case err != nil:
 			return err
 		case g.InBin():
@@ -107,7 +107,7 @@ func (d *Desk) sparesBin(ctx context.Context, in op.Intent) error {
 		return unavailable("%s", why)
 	}
 	if c.Topic == class.DiskReassign {
-		return d.ownsDisk(ctx, in.Target, cmp.Or(c.Form.Get("disk"), c.Form.Get("volume")))
+		return d.checkDiskNotShared(ctx, in.Target, cmp.Or(c.Form.Get("disk"), c.Form.Get("volume")))
 	}
 	if c.Storage() == "" || d.cfg.Recycled == nil {
 		return nil
@@ -127,9 +127,9 @@ func (d *Desk) sparesBin(ctx context.Context, in op.Intent) error {
 	return nil
 }
 
-// ownsDisk refuses to reassign a disk that another guest has, too. The host would rename it, and that guest may be in the recycle
+// checkDiskNotShared refuses to reassign a disk that another guest has, too. The host would rename it, and that guest may be in the recycle
 // bin, or kept. People only read about the two guests in the call.
-func (d *Desk) ownsDisk(ctx context.Context, guest op.Target, key string) error {
+func (d *Desk) checkDiskNotShared(ctx context.Context, guest op.Target, key string) error {
 	seen, err := d.cfg.Calls.ReadDisk(ctx, guest, key)
 	disk, othersNumber := seen.Volume, false
 	if err == nil && disk != nil && disk.VMID != 0 && disk.VMID != seen.VMID {
@@ -146,9 +146,9 @@ func (d *Desk) ownsDisk(ctx context.Context, guest op.Target, key string) error 
 	return nil
 }
 
-// sparesKept withdraws an approved call on a storage if it takes data from a guest that people have kept since its request. The
+// checkKeptUntouched withdraws an approved call on a storage if it takes data from a guest that people have kept since its request. The
 // engine only bars orders that name the guest or one of its volumes.
-func (d *Desk) sparesKept(ctx context.Context, by Caller, in op.Intent, n op.Nonce) error {
+func (d *Desk) checkKeptUntouched(ctx context.Context, by Caller, in op.Intent, n op.Nonce) error {
 	c, _ := in.Params.ParseCall()
 	if c.Storage() == "" {
 		return nil
@@ -166,7 +166,7 @@ func (d *Desk) sparesKept(ctx context.Context, by Caller, in op.Intent, n op.Non
 		}
 		reason := fmt.Sprintf("%s was kept after this was requested, and has disks or backups on storage %s", g.Name(), c.Storage())
 		if _, err := d.cfg.Requests.Withdraw(ctx, request.Caller{Name: by.Client}, n, reason); err != nil {
-			return asRequested(err)
+			return convertRequestError(err)
 		}
 		return refused("%s: if you still want this, do the same again, and people are asked again", reason)
 	}
@@ -201,8 +201,8 @@ func takenBy(c op.Call, v op.VolumeSeen) string {
 	return ""
 }
 
-// waitsAs describes a task whose request is open.
-func (d *Desk) waitsAs(t *Task, r request.Request) {
+// waitingText describes a task whose request is open.
+func (d *Desk) waitingText(t *Task, r request.Request) {
 	t.Phase, t.Waits = Waiting, d.WaitsFor(r.Nonce)
 	if t.awaitsCall = t.Order.Intent.Class == op.HostCall && r.Missing == ""; t.awaitsCall {
 		t.Waits = "approved: do the same again to carry it out"

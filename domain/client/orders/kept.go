@@ -17,20 +17,20 @@ func (d *Desk) Kept(ctx context.Context, seen op.Observed) (string, error) {
 	if !seen.Found {
 		return "", nil
 	}
-	g, err := d.guest(ctx, seen.VMID)
+	g, err := d.loadGuest(ctx, seen.VMID)
 	if err == nil {
 		g, err = d.withKeepOnHost(ctx, g, seen)
 	}
 	return whyKept(bin.Covering(g.Keeps, bin.IdentityOf(seen))), err
 }
 
-// keepOf returns the newest keep of a wish's guest, its volume or the volume's owner; nil if there is none.
-func (d *Desk) keepOf(ctx context.Context, w wish) (*bin.Keep, error) {
+// keepOf returns the newest keep of a call's guest, its volume or the volume's owner; nil if there is none.
+func (d *Desk) keepOf(ctx context.Context, w opCall) (*bin.Keep, error) {
 	target := w.in.Target
 	if target.Owner() == 0 {
 		return nil, nil //nolint:nilnil // there is none
 	}
-	g, err := d.guest(ctx, target.Owner())
+	g, err := d.loadGuest(ctx, target.Owner())
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (d *Desk) withKeepOnHost(ctx context.Context, g bin.Guest, seen op.Observed
 		return g, nil
 	}
 	failed := d.cfg.Requests.Refresh(ctx, seen.VMID)
-	g, err := d.guest(ctx, seen.VMID)
+	g, err := d.loadGuest(ctx, seen.VMID)
 	if err == nil && g.KeepPending(seen, false) {
 		err = unavailable("people have kept guest %d, and that isn't on record yet (%v); nothing was done", seen.VMID, failed)
 	}

@@ -19,7 +19,7 @@ import (
 // FreeNumber must be called before a client creates a guest. If a guest that the client has removed holds the number, it asks
 // people to destroy that guest now, and returns a *RefusedError with the link. Other errors are an *UnavailableError.
 func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
-	g, err := d.guest(ctx, vmid)
+	g, err := d.loadGuest(ctx, vmid)
 	if err != nil || !g.Removed() {
 		return err
 	}
@@ -32,10 +32,10 @@ func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
 	if err != nil {
 		return unavailable("the guest that has the number can't be looked at: %v; nothing was done", err)
 	}
-	if !isStill(g, seen) {
+	if !isStillInBin(g, seen) {
 		// Until the stream knows that, the next guest with the number would be hidden from the client.
 		failed := d.cfg.Requests.Refresh(ctx, vmid)
-		if g, err = d.guest(ctx, vmid); err != nil || !g.Removed() {
+		if g, err = d.loadGuest(ctx, vmid); err != nil || !g.Removed() {
 			return err
 		}
 		if failed != nil && g.RemovedBy == by.Client {
@@ -66,7 +66,7 @@ func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
 
 // askToDestroyNow asks people once, however often the client repeats its call. It returns what the client's owner can do.
 func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen op.Observed) (string, error) {
-	t, err := d.intendNow(ctx, by, g, seen)
+	t, err := d.findOrRecordDestroy(ctx, by, g, seen)
 	if err != nil {
 		return "", unavailable("the order can't be put on record: %v; nothing was done", err)
 	}
@@ -96,9 +96,9 @@ func (d *Desk) askToDestroyNow(ctx context.Context, by Caller, g bin.Guest, seen
 	return "Try again once people have approved to destroy it at once: " + d.cfg.Link(t.Order.Nonce), nil
 }
 
-// intendNow returns the client's order to destroy a guest in the recycle bin at once. It records a new one unless the last one
+// findOrRecordDestroy returns the client's order to destroy a guest in the recycle bin at once. It records a new one unless the last one
 // is still open, or people have just refused it.
-func (d *Desk) intendNow(ctx context.Context, by Caller, g bin.Guest, seen op.Observed) (t Task, err error) {
+func (d *Desk) findOrRecordDestroy(ctx context.Context, by Caller, g bin.Guest, seen op.Observed) (t Task, err error) {
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: seen.Node, Guest: g.Order.Target.Guest}}
 	err = d.cfg.Book.Record(ctx, by.Client, func(h *client.History) (client.Event, error) {
 		now, all := d.cfg.Clock.Now(), h.OrdersOn(in.Target)
@@ -113,7 +113,7 @@ func (d *Desk) intendNow(ctx context.Context, by Caller, g bin.Guest, seen op.Ob
 			}
 		}
 		n := op.NonceOf(d.cfg.Draw())
-		made := &client.Ordered{Nonce: n, Intent: in, Guest: new(client.GuestOf(seen)), UPID: d.cfg.UPID(by, in, now, uniqueOf(n))}
+		made := &client.Ordered{Nonce: n, Intent: in, Guest: new(client.GuestOf(seen)), UPID: d.cfg.UPID(by, in, now, taskSuffix(n))}
 		t = Task{Order: &client.Order{Ordered: *made}, Phase: Preparing, untried: true}
 		return made, nil
 	})

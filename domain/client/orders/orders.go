@@ -103,10 +103,10 @@ type Config struct {
 
 // A Desk takes what programs order. Its methods may be called concurrently.
 type Desk struct {
-	cfg    Config
-	life   context.Context //nolint:containedctx // that of the service, not of a call
-	end    context.CancelFunc
-	active sync.WaitGroup
+	cfg        Config
+	serviceCtx context.Context //nolint:containedctx // that of the service, not of a call
+	cancel     context.CancelFunc
+	active     sync.WaitGroup
 
 	mu   sync.Mutex
 	busy map[op.Nonce]chan struct{} // orders that are being prepared; closed at the end
@@ -120,7 +120,7 @@ type Desk struct {
 func NewDesk(ctx context.Context, cfg Config) *Desk {
 	d := &Desk{cfg: cfg, busy: make(map[op.Nonce]chan struct{}), done: make(map[op.Nonce]Task), recycled: make(map[op.Nonce]time.Time)}
 	d.origins = make(map[op.Nonce]origin)
-	d.life, d.end = context.WithCancel(context.WithoutCancel(ctx))
+	d.serviceCtx, d.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return d
 }
 
@@ -164,7 +164,7 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 	} else if lead.Suspended != nil {
 		return Task{}, unavailable("writ launches nothing at the moment: %v; nothing was done", lead.Suspended)
 	}
-	w := wish{by: by, in: in}
+	w := opCall{by: by, in: in}
 	if in.Target.Guest != nil {
 		seen, err := d.cfg.Host.ReadGuest(ctx, in.Target)
 		switch {
@@ -188,20 +188,20 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		case by.Shared != nil && w.needless:
 			return Task{}, refused("it is not running")
 		case by.Shared == nil && !w.needless:
-			w.cant = d.atAGlance(ctx, w) // for several guests, the task's log says which ones can't
+			w.obstacle = d.atAGlance(ctx, w) // for several guests, the task's log says which ones can't
 		}
 	}
 	var err error
 	if w.kept, err = d.keepOf(ctx, w); err != nil {
 		return Task{}, err
 	}
-	t, meaning, err := d.intend(ctx, &w)
+	t, meaning, err := d.findOrRecordOrder(ctx, &w)
 	if err != nil {
 		return Task{}, err
 	}
 	if t.Phase == Waiting {
-		if t := d.asShown(ctx, t); t.recycled && by.Page && w.cant != nil {
-			return Task{}, w.cant // the page shows nothing for a task that it already lists
+		if t := d.clientView(ctx, t); t.recycled && by.Page && w.obstacle != nil {
+			return Task{}, w.obstacle // the page shows nothing for a task that it already lists
 		} else if t.recycled {
 			return t, nil
 		}
@@ -209,26 +209,26 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 	switch {
 	case w.refusal != "":
 		// The client hears of a refusal at once, unless a standing order was added since.
-		if !d.begin(t.Order.Nonce) {
+		if !d.startPreparing(t.Order.Nonce) {
 			return Task{}, refused("%s", w.refusal)
 		}
-		err := d.carryOn(ctx, w, t.Order, meaning)
-		d.finish(t.Order.Nonce)
+		err := d.runOrAsk(ctx, w, t.Order, meaning)
+		d.finishPreparing(t.Order.Nonce)
 		if err != nil {
 			return Task{}, err
 		}
-		t = d.brieflyAwaited(ctx, t.Order)
+		t = d.awaitBriefly(ctx, t.Order)
 	case t.Phase == Preparing, t.Phase == Waiting:
-		d.prepare(t.Order, func(context.Context) (wish, client.Meaning, error) { return w, meaning, nil }) //nolint:contextcheck // it outlives this call
+		d.prepare(t.Order, func(context.Context) (opCall, client.Meaning, error) { return w, meaning, nil }) //nolint:contextcheck // it outlives this call
 		if by.Page {
 			return t, nil // which shows what becomes of the task
 		}
-		t = d.brieflyAwaited(ctx, t.Order) // programs expect the host's refusals at once
+		t = d.awaitBriefly(ctx, t.Order) // programs expect the host's refusals at once
 	case t.mayRunAgain(d.cfg.Clock.Now()):
 		if err := d.cfg.Requests.Again(ctx, request.Caller{Name: by.Client}, t.Order.Nonce); err != nil {
-			return Task{}, asRequested(err)
+			return Task{}, convertRequestError(err)
 		}
-		t = d.brieflyAwaited(ctx, t.Order)
+		t = d.awaitBriefly(ctx, t.Order)
 	}
 	if t.refusedByState() || t.Phase == Ended && d.cfg.Clock.Now().Before(t.Until) {
 		return Task{}, refused("%s", t.Exit)
@@ -240,9 +240,9 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 // answer.
 const soon = 2 * time.Second
 
-// brieflyAwaited returns an order's task after a short wait. If the guest's state rules the op out,
+// awaitBriefly returns an order's task after a short wait. If the guest's state rules the op out,
 // the first response then says so, as the host's would.
-func (d *Desk) brieflyAwaited(ctx context.Context, o *client.Order) Task {
+func (d *Desk) awaitBriefly(ctx context.Context, o *client.Order) Task {
 	brief, cancel := context.WithTimeout(ctx, soon)
 	defer cancel()
 	_ = d.awaitPrepared(brief, o.Nonce)
@@ -257,28 +257,28 @@ func (d *Desk) brieflyAwaited(ctx context.Context, o *client.Order) Task {
 	return d.task(ctx, o)
 }
 
-// A wish is one call for an op.
-type wish struct {
+// An opCall is a client's call for an op, and what was read to decide on it.
+type opCall struct {
 	by    Caller
 	in    op.Intent
 	seen  op.Observed
 	guest *client.Guest // as it was found; nil if it is about none
 	// needless: the guest is already in that state.
 	needless bool
-	// cant is why the op can't run, according to the guest's configuration and status.
-	cant error
+	// obstacle is why the op can't run, according to the guest's configuration and status.
+	obstacle error
 	// kept is the newest keep of the guest, or of the volume's owner; nil if there is none.
 	kept *bin.Keep
-	// asked is when people were asked for the same, if they are still deciding or have recently refused it. Only
+	// askedAt is when people were asked for the same, if they are still deciding or have recently refused it. Only
 	// standing orders that were added later can let it run.
-	asked time.Time
+	askedAt time.Time
 	// refusal is why people are not asked again yet; empty: they can be.
 	refusal string
 }
 
-// same reports whether an order has the same intent as the wish. Options such as purge make no
+// matches reports whether an order has the same intent as the call. Options such as purge make no
 // difference.
-func (w wish) same(o *client.Order) bool {
+func (w opCall) matches(o *client.Order) bool {
 	a, b := w.in, o.Intent
 	if a.Class != b.Class || a.Target.Key() != b.Target.Key() || a.Params.Snapshot != b.Params.Snapshot || a.Params.Archive != b.Params.Archive {
 		return false
@@ -290,14 +290,14 @@ func (w wish) same(o *client.Order) bool {
 		w.guest != nil && o.Guest != nil && o.Guest.Compare(*w.guest) >= op.MatchPerhapsSame
 }
 
-// intend returns the order that a wish joins, or records a new one. It notes earlier decisions.
-func (d *Desk) intend(ctx context.Context, w *wish) (t Task, m client.Meaning, err error) {
+// findOrRecordOrder returns the order that a call joins, or records a new one. It notes earlier decisions.
+func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (t Task, m client.Meaning, err error) {
 	var no error // the recorded refusal
 	var made *client.Ordered
 	err = d.cfg.Book.Record(ctx, w.by.Client, func(h *client.History) (client.Event, error) {
 		now := d.cfg.Clock.Now()
 		t, m, no, made = Task{}, client.Meaning{Verdict: client.Means}, nil, nil
-		w.asked, w.refusal = time.Time{}, ""
+		w.askedAt, w.refusal = time.Time{}, ""
 		if w.guest != nil {
 			// People see on the page which guest they click on, so they mean that one. Others judge it, too.
 			if m = h.Judge(*w.guest, now); m.Verdict == client.Wrong && w.by.Page {
@@ -305,7 +305,7 @@ func (d *Desk) intend(ctx context.Context, w *wish) (t Task, m client.Meaning, e
 			}
 		}
 		for _, o := range h.OrdersOn(w.in.Target) {
-			if !w.same(o) || o.Needless != w.needless {
+			if !w.matches(o) || o.Needless != w.needless {
 				continue
 			}
 			before := d.task(ctx, o)
@@ -321,7 +321,7 @@ func (d *Desk) intend(ctx context.Context, w *wish) (t Task, m client.Meaning, e
 			if before.Phase == Waiting || now.Before(before.Until) {
 				w.refusal = cmp.Or(w.refusal, before.refusal(w.by))
 				if !before.untried {
-					w.asked = o.At
+					w.askedAt = o.At
 				}
 			}
 			if t.Order == nil && (before.untried || before.Phase != Ended || now.Before(before.approved) || o.Needless && now.Sub(o.At) < rememberIdle) {
@@ -333,7 +333,7 @@ func (d *Desk) intend(ctx context.Context, w *wish) (t Task, m client.Meaning, e
 				break // older ones have ended before
 			}
 		}
-		if t.Order != nil && !(t.untried && w.cant != nil) {
+		if t.Order != nil && !(t.untried && w.obstacle != nil) {
 			return nil, nil //nolint:nilnil // it joins this one
 		}
 		if m.Verdict == client.Wrong {
@@ -345,13 +345,13 @@ func (d *Desk) intend(ctx context.Context, w *wish) (t Task, m client.Meaning, e
 			}
 			return &client.Refused{Intent: w.in, Guest: w.guest, Why: why, Until: now.Add(rememberWrong).UTC()}, nil
 		}
-		if w.cant != nil {
-			no = w.cant
+		if w.obstacle != nil {
+			no = w.obstacle
 			return nil, nil //nolint:nilnil,nilerr // the host would refuse it, too
 		}
 		claim := d.cfg.Draw()
 		n := op.NonceOf(claim)
-		made = &client.Ordered{Nonce: n, Intent: w.in, Guest: w.guest, Needless: w.needless, UPID: d.cfg.UPID(w.by, w.in, now, uniqueOf(n))}
+		made = &client.Ordered{Nonce: n, Intent: w.in, Guest: w.guest, Needless: w.needless, UPID: d.cfg.UPID(w.by, w.in, now, taskSuffix(n))}
 		return made, nil
 	})
 	var refusal *RefusedError
@@ -384,8 +384,8 @@ func olderThanRun(o *client.Order, seen op.Observed, now time.Time) bool {
 	return o.Intent.About().Requires(class.Running) && seen.Status == "running" && o.At.Before(began)
 }
 
-// uniqueOf derives the unique part of a task's name from the nonce, without revealing the nonce.
-func uniqueOf(n op.Nonce) [8]byte {
+// taskSuffix derives the unique part of a task's name from the nonce, without revealing the nonce.
+func taskSuffix(n op.Nonce) [8]byte {
 	sum := op.DigestOf([]byte("writ-gateway-task-v1" + string(n)))
 	return [8]byte(sum[:8])
 }

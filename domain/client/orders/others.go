@@ -23,12 +23,12 @@ func (d *Desk) Noteworthy(ctx context.Context, match func(*client.Order) bool) (
 	}
 	var tasks []Task
 	for _, state := range []request.State{request.StateOpen, request.StateWithdrawn, request.StateSubmitted, request.StateExpired} {
-		all, err := d.requested(ctx, state, match)
+		all, err := d.ordersInState(ctx, state, match)
 		if err != nil {
 			return nil, unavailable("%v", err)
 		}
 		for _, o := range all {
-			if t := d.shown(ctx, o); t.recycled || t.Phase == Waiting {
+			if t := d.clientTask(ctx, o); t.recycled || t.Phase == Waiting {
 				tasks = append(tasks, t)
 			}
 		}
@@ -36,9 +36,9 @@ func (d *Desk) Noteworthy(ctx context.Context, match func(*client.Order) bool) (
 	return tasks, nil
 }
 
-// requested returns the newest matching orders whose requests are in a state. It searches all open requests, but only the newest
+// ordersInState returns the newest matching orders whose requests are in a state. It searches all open requests, but only the newest
 // page of the others, for orders that involve the recycle bin.
-func (d *Desk) requested(ctx context.Context, state request.State, match func(*client.Order) bool) (all []*client.Order, _ error) {
+func (d *Desk) ordersInState(ctx context.Context, state request.State, match func(*client.Order) bool) (all []*client.Order, _ error) {
 	open, most := state == request.StateOpen, mostEnded
 	if open {
 		most = mostOpen

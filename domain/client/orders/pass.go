@@ -33,7 +33,7 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 	if !seen.Found || seen.Node != in.Target.Node {
 		return false, nil
 	}
-	w := wish{by: by, in: in, seen: seen, guest: new(client.GuestOf(seen))}
+	w := opCall{by: by, in: in, seen: seen, guest: new(client.GuestOf(seen))}
 	if k, err := d.keepOf(ctx, w); k != nil || err != nil {
 		return false, err
 	}
@@ -41,7 +41,7 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 }
 
 // surelyMeans reports whether a tool means the guest that has the number now, and its call can't be a late one for another guest.
-func (d *Desk) surelyMeans(ctx context.Context, w wish) (bool, error) {
+func (d *Desk) surelyMeans(ctx context.Context, w opCall) (bool, error) {
 	var m client.Meaning
 	now := d.cfg.Clock.Now()
 	if err := d.cfg.Book.Read(ctx, w.by.Client, func(h *client.History) { m = h.Judge(*w.guest, now) }); err != nil {

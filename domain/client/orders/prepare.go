@@ -24,16 +24,16 @@ const (
 // Stop ends the preparation of orders. A client that asks for its task later has it continued.
 func (d *Desk) Stop() {
 	d.mu.Lock()
-	d.end()
+	d.cancel()
 	d.mu.Unlock()
 	d.active.Wait()
 }
 
-// begin marks an order as being prepared. It returns false if it is already, or if the desk stops.
-func (d *Desk) begin(n op.Nonce) bool {
+// startPreparing marks an order as being prepared. It returns false if it is already, or if the desk stops.
+func (d *Desk) startPreparing(n op.Nonce) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.busy[n] != nil || d.life.Err() != nil {
+	if d.busy[n] != nil || d.serviceCtx.Err() != nil {
 		return false
 	}
 	d.busy[n] = make(chan struct{})
@@ -41,13 +41,13 @@ func (d *Desk) begin(n op.Nonce) bool {
 	return true
 }
 
-func (d *Desk) preparing(n op.Nonce) bool {
+func (d *Desk) isPreparing(n op.Nonce) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.busy[n] != nil
 }
 
-func (d *Desk) finish(n op.Nonce) {
+func (d *Desk) finishPreparing(n op.Nonce) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	close(d.busy[n])
@@ -72,17 +72,17 @@ func (d *Desk) awaitPrepared(ctx context.Context, n op.Nonce) error {
 }
 
 // prepare carries an order on in the background, once for all who want the same.
-func (d *Desk) prepare(o *client.Order, wished func(ctx context.Context) (wish, client.Meaning, error)) {
-	if !d.begin(o.Nonce) {
+func (d *Desk) prepare(o *client.Order, wished func(ctx context.Context) (opCall, client.Meaning, error)) {
+	if !d.startPreparing(o.Nonce) {
 		return
 	}
 	go func() {
-		defer d.finish(o.Nonce)
-		ctx, cancel := context.WithTimeout(d.life, prepareTime)
+		defer d.finishPreparing(o.Nonce)
+		ctx, cancel := context.WithTimeout(d.serviceCtx, prepareTime)
 		defer cancel()
 		w, m, err := wished(ctx)
 		if err == nil {
-			err = d.carryOn(ctx, w, o, m)
+			err = d.runOrAsk(ctx, w, o, m)
 		}
 		var no *RefusedError
 		if errors.As(err, &no) {
@@ -103,14 +103,14 @@ func (d *Desk) Follow(ctx context.Context, by Caller, upid string) (Task, error)
 	t, err := d.Task(ctx, by.Client, upid)
 	if err == nil && t.Phase == Preparing && d.cfg.Engine.Leadership().Leads {
 		//nolint:contextcheck // it outlives this call
-		d.prepare(t.Order, func(ctx context.Context) (wish, client.Meaning, error) { return d.wishAgain(ctx, by, t.Order) })
+		d.prepare(t.Order, func(ctx context.Context) (opCall, client.Meaning, error) { return d.callOf(ctx, by, t.Order) })
 	}
 	return t, err
 }
 
-// wishAgain finds out what an order on record wants.
-func (d *Desk) wishAgain(ctx context.Context, by Caller, o *client.Order) (w wish, m client.Meaning, _ error) {
-	w = wish{by: by, in: o.Intent, guest: o.Guest}
+// callOf finds out what an order on record wants.
+func (d *Desk) callOf(ctx context.Context, by Caller, o *client.Order) (w opCall, m client.Meaning, _ error) {
+	w = opCall{by: by, in: o.Intent, guest: o.Guest}
 	m.Verdict = client.Means
 	if o.Guest == nil {
 		return w, m, nil
@@ -131,12 +131,12 @@ func (d *Desk) wishAgain(ctx context.Context, by Caller, o *client.Order) (w wis
 	return w, m, err
 }
 
-// carryOn has a standing order let the op run, or asks people.
+// runOrAsk has a standing order let the op run, or asks people.
 //
 // While people are being asked, the op would run under the nonce of their request. So whichever comes first,
 // their last approval or a standing order, the other one finds the nonce spent. If they have refused, the nonce
 // is void, and o is a new order.
-func (d *Desk) carryOn(ctx context.Context, w wish, o *client.Order, m client.Meaning) error {
+func (d *Desk) runOrAsk(ctx context.Context, w opCall, o *client.Order, m client.Meaning) error {
 	now := d.task(ctx, o) // others may have carried it on meanwhile
 	if !now.untried && now.Phase != Waiting {
 		return nil
@@ -166,11 +166,11 @@ func (d *Desk) recordRefusal(ctx context.Context, o *client.Order, no *RefusedEr
 	})
 }
 
-// cantRun returns why an op can't run, in plain words, or "". Such an op is not put up for
+// whyCannotRun returns why an op can't run, in plain words, or "". Such an op is not put up for
 // approval.
-func (d *Desk) cantRun(ctx context.Context, w wish, obstacles op.Obstacles) string {
+func (d *Desk) whyCannotRun(ctx context.Context, w opCall, obstacles op.Obstacles) string {
 	for _, why := range obstacles {
-		if why.On(op.FieldStatus) && d.stops(ctx, w) {
+		if why.On(op.FieldStatus) && d.hasOrderedStop(ctx, w) {
 			continue // it can run once the guest is stopped
 		}
 		return why.Text
@@ -178,8 +178,8 @@ func (d *Desk) cantRun(ctx context.Context, w wish, obstacles op.Obstacles) stri
 	return ""
 }
 
-// stops reports whether the client has also ordered that the guest be stopped.
-func (d *Desk) stops(ctx context.Context, w wish) (stops bool) {
+// hasOrderedStop reports whether the client has also ordered that the guest be stopped.
+func (d *Desk) hasOrderedStop(ctx context.Context, w opCall) (stops bool) {
 	var before []*client.Order
 	if err := d.cfg.Book.Read(ctx, w.by.Client, func(h *client.History) { before = h.OrdersOn(w.in.Target) }); err != nil {
 		return false
@@ -190,17 +190,17 @@ func (d *Desk) stops(ctx context.Context, w wish) (stops bool) {
 }
 
 // atAGlance returns what keeps an op from running, as far as a guest's configuration and status show it.
-func (d *Desk) atAGlance(ctx context.Context, w wish) error {
+func (d *Desk) atAGlance(ctx context.Context, w opCall) error {
 	obstacles := host.QuickObstacles(w.in, w.seen)
 	if len(obstacles) > 0 && obstacles[0].On(op.FieldProtection) {
-		if err := d.inBin(ctx, w); err != nil {
+		if err := d.binRefusal(ctx, w); err != nil {
 			return err
 		}
 		if why := d.cfg.Engine.Protects(w.in.Target); why != "" {
 			return unavailable("%s", why)
 		}
 	}
-	if why := d.cantRun(ctx, w, obstacles); why != "" {
+	if why := d.whyCannotRun(ctx, w, obstacles); why != "" {
 		return refused("%s", why)
 	}
 	return nil

@@ -38,7 +38,7 @@ type otherUse struct {
 //
 // What matters is when that use ended. The client knows that only if its own op has destroyed the guest. All
 // other uses count until the client began to make the next guest there.
-func (d *Desk) otherUse(ctx context.Context, w wish, now op.Nonce, guest client.Guest, m client.Meaning) (*otherUse, error) {
+func (d *Desk) otherUse(ctx context.Context, w opCall, now op.Nonce, guest client.Guest, m client.Meaning) (*otherUse, error) {
 	var all, calls []*client.Order
 	var begun, before time.Time
 	err := d.cfg.Book.Read(ctx, w.by.Client, func(h *client.History) {
@@ -105,7 +105,7 @@ func (d *Desk) otherUse(ctx context.Context, w wish, now op.Nonce, guest client.
 	late := func(at time.Time) bool { return at.Sub(last.until) < gate.NumberRests }
 	last.meant = late(d.cfg.Clock.Now()) || slices.ContainsFunc(calls, func(o *client.Order) bool {
 		// A client that repeats its call for hours still means what it meant at first.
-		return w.same(o) && (w.guest == nil || !olderThanGuest(o, m) && !o.At.Before(last.until)) && late(o.At) && !host.Succeeded(d.task(ctx, o).Exit)
+		return w.matches(o) && (w.guest == nil || !olderThanGuest(o, m) && !o.At.Before(last.until)) && late(o.At) && !host.Succeeded(d.task(ctx, o).Exit)
 	})
 	return last, nil
 }
@@ -115,9 +115,9 @@ func (d *Desk) ago(t time.Time) time.Duration { return d.cfg.Clock.Now().Sub(t).
 // numberIn finds what can be a VMID in the name of a volume, such as vm-105-disk-0 or iso/user-data-105.iso.
 var numberIn = regexp.MustCompile(`[0-9]+`)
 
-// DoubtVolume returns why a call to delete a volume may mean that of another guest, or of a kept one; "" if it can't.
+// WhyVolumeUnclear returns why a call to delete a volume may mean that of another guest, or of a kept one; "" if it can't.
 // Volumes are named after the numbers of their guests.
-func (d *Desk) DoubtVolume(ctx context.Context, name string, in op.Intent) (string, error) {
+func (d *Desk) WhyVolumeUnclear(ctx context.Context, name string, in op.Intent) (string, error) {
 	_, volume, _ := strings.Cut(in.Target.Volume, ":")
 	for _, number := range numberIn.FindAllString(volume, -1) {
 		vmid, err := strconv.Atoi(number)
@@ -146,7 +146,7 @@ func (d *Desk) DoubtVolume(ctx context.Context, name string, in op.Intent) (stri
 		if used && m.Verdict != client.Means {
 			return fmt.Sprintf("guest %d: %s", vmid, m.Why), nil
 		}
-		other, err := d.otherUse(ctx, wish{by: Caller{Client: name}, in: in}, "", guest, m)
+		other, err := d.otherUse(ctx, opCall{by: Caller{Client: name}, in: in}, "", guest, m)
 		if err != nil {
 			return "", err
 		}

@@ -12,14 +12,14 @@ import (
 )
 
 // orderStanding lets the op run by itself if a standing order covers it, or says why none does.
-func (d *Desk) orderStanding(ctx context.Context, w wish, o *client.Order, m client.Meaning) (why string, covered bool, _ error) {
+func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m client.Meaning) (why string, covered bool, _ error) {
 	// The engine would refuse the op, but only after it has used up the order's nonce and a part of the limit.
 	if k, err := d.keepOf(ctx, w); k != nil || err != nil || w.in.Class == op.HostCall {
 		return whyKept(k), false, err
 	}
 	var before *time.Time
 	if w.in.Class == op.VolumeDelete {
-		if why, err := d.DoubtVolume(ctx, w.by.Client, w.in); why != "" || err != nil {
+		if why, err := d.WhyVolumeUnclear(ctx, w.by.Client, w.in); why != "" || err != nil {
 			return why, false, err
 		}
 	}
@@ -44,7 +44,7 @@ func (d *Desk) orderStanding(ctx context.Context, w wish, o *client.Order, m cli
 	if d.cfg.Standing == nil || m.Verdict != client.Means {
 		return why, false, nil
 	}
-	a := standing.Asked{Client: w.by.Client, Address: w.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: w.seen, DestroyedHere: before, Since: w.asked}
+	a := standing.Asked{Client: w.by.Client, Address: w.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: w.seen, DestroyedHere: before, Since: w.askedAt}
 	if m.Own != nil {
 		a.Own = &standing.OwnGuest{Stream: m.Own.Stream, Revision: m.Own.Revision}
 	}

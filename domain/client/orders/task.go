@@ -64,7 +64,7 @@ func (t Task) refusal(to Caller) string {
 	if !to.Page || t.untried || t.Until.IsZero() {
 		return t.Exit
 	}
-	return t.Exit + ". It can be requested again after " + minute(t.Until.Add(time.Minute-1))
+	return t.Exit + ". It can be requested again after " + formatMinute(t.Until.Add(time.Minute-1))
 }
 
 // maxRest bounds the time between two attempts.
@@ -91,7 +91,7 @@ func (d *Desk) Task(ctx context.Context, clientName, upid string) (Task, error) 
 	case o == nil:
 		return Task{}, ErrNoTask
 	}
-	return d.asShown(ctx, d.task(ctx, o)), nil
+	return d.clientView(ctx, d.task(ctx, o)), nil
 }
 
 // Tasks returns the orders of a client, the newest first, except those that came to nothing.
@@ -102,8 +102,8 @@ func (d *Desk) Tasks(ctx context.Context, clientName string, most int) ([]Task, 
 	}
 	var tasks []Task
 	for _, o := range all {
-		if t := d.task(ctx, o); t.Phase != Preparing || d.preparing(o.Nonce) {
-			tasks = append(tasks, d.asShown(ctx, t))
+		if t := d.task(ctx, o); t.Phase != Preparing || d.isPreparing(o.Nonce) {
+			tasks = append(tasks, d.clientView(ctx, t))
 		}
 	}
 	return tasks, nil
@@ -133,7 +133,7 @@ func (d *Desk) task(ctx context.Context, o *client.Order) Task {
 	if known {
 		return t
 	}
-	if t = d.lookUp(ctx, o); host.Succeeded(t.Exit) {
+	if t = d.readTask(ctx, o); host.Succeeded(t.Exit) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if len(d.done) >= maxDone {
@@ -148,7 +148,7 @@ func (d *Desk) task(ctx context.Context, o *client.Order) Task {
 // seconds.
 const maxDone = 10_000
 
-func (d *Desk) lookUp(ctx context.Context, o *client.Order) Task {
+func (d *Desk) readTask(ctx context.Context, o *client.Order) Task {
 	t := Task{Order: o, Phase: Running}
 	if o.Needless {
 		t.end(OK, o.At)
@@ -157,7 +157,7 @@ func (d *Desk) lookUp(ctx context.Context, o *client.Order) Task {
 	a := d.cfg.Engine.Status(ctx, o.Nonce)
 	switch a.Outcome { //nolint:exhaustive // the others are answers to a submission
 	case job.Unknown:
-		return d.asked(ctx, t)
+		return d.taskWithoutOp(ctx, t)
 	case job.Unavailable, job.Corrupt:
 	case job.Succeeded, job.AlreadyApplied:
 		exit := OK
@@ -167,7 +167,7 @@ func (d *Desk) lookUp(ctx context.Context, o *client.Order) Task {
 		t.end(exit, a.Since)
 	case job.Failed:
 		if a.Failure.Kind == op.KindInterrupted {
-			if r := d.asked(ctx, t); r.Phase == Waiting {
+			if r := d.taskWithoutOp(ctx, t); r.Phase == Waiting {
 				return r // it is tried again
 			}
 		}
@@ -180,7 +180,7 @@ func (d *Desk) lookUp(ctx context.Context, o *client.Order) Task {
 			}
 		}
 	case job.Voided:
-		if r := d.asked(ctx, t); r.Phase == Ended {
+		if r := d.taskWithoutOp(ctx, t); r.Phase == Ended {
 			return r // which knows who has refused it
 		}
 		t.end(a.Detail, a.Since)
@@ -191,8 +191,8 @@ func (d *Desk) lookUp(ctx context.Context, o *client.Order) Task {
 
 func (t *Task) end(exit string, at time.Time) { t.Phase, t.Exit, t.EndAt = Ended, exit, at }
 
-// asked returns the state of an order that has no op yet.
-func (d *Desk) asked(ctx context.Context, t Task) Task {
+// taskWithoutOp returns the state of an order that has no op yet.
+func (d *Desk) taskWithoutOp(ctx context.Context, t Task) Task {
 	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: t.Order.Client, ReadsAll: true}, t.Order.Nonce)
 	t.untried = errors.Is(err, request.ErrNotFound)
 	switch {
@@ -203,7 +203,7 @@ func (d *Desk) asked(ctx context.Context, t Task) Task {
 		t.Phase = Preparing
 	case err != nil, r.State == request.StateSubmitted:
 	case r.State == request.StateOpen:
-		d.waitsAs(&t, r)
+		d.waitingText(&t, r)
 	case r.State == request.StateExpired:
 		t.end("it was not approved in time", r.EndedAt)
 	case r.EndedBy == t.Order.Client: // the client may order again
@@ -227,7 +227,7 @@ func (d *Desk) Withdraw(ctx context.Context, clientName, upid string) error {
 		return refused("it has begun, and can't be stopped any more")
 	}
 	_, err = d.cfg.Requests.Withdraw(ctx, request.Caller{Name: clientName}, t.Order.Nonce, personOf(clientName)+" stopped the task in Proxmox VE")
-	return asRequested(err)
+	return convertRequestError(err)
 }
 
 // BeforeMaking must be called before a client creates a guest. It records that the number is in use from now
@@ -265,14 +265,14 @@ func (d *Desk) withdrawOrders(ctx context.Context, clientName string, at op.Targ
 		_, err = d.cfg.Requests.Withdraw(ctx, request.Caller{Name: clientName}, o.Nonce, "its guest is gone, and the next one gets the number")
 		var begun *request.RefusedError
 		if err != nil && !errors.As(err, &begun) && !errors.Is(err, request.ErrNotFound) {
-			return asRequested(err)
+			return convertRequestError(err)
 		}
 	}
 	return nil
 }
 
-// asRequested converts errors of Requests to those of this package.
-func asRequested(err error) error {
+// convertRequestError converts errors of Requests to those of this package.
+func convertRequestError(err error) error {
 	var no *request.RefusedError
 	switch {
 	case err == nil:

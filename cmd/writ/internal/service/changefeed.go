@@ -85,7 +85,7 @@ func (s *Service) changesForCollectors(ctx context.Context, after eventstore.Cur
 		for l, err := range s.changes.Follow(ctx, positionOf(after)) {
 			h := notice.Happened{At: cursorOf(l.Next), CaughtUp: l.CaughtUp}
 			if err == nil {
-				h.Event = s.changed(l)
+				h.Event = s.changeEvent(l)
 			}
 			if !yield(h, err) || err != nil {
 				return
@@ -101,8 +101,8 @@ const maxParams = 100
 // a shortened one for a name.
 const maxParamName = 60
 
-// changed describes an entry of the record of changes, or returns nil if it isn't for collectors.
-func (s *Service) changed(l changefiles.Line) *notice.Event {
+// changeEvent describes an entry of the record of changes, or returns nil if it isn't for collectors.
+func (s *Service) changeEvent(l changefiles.Line) *notice.Event {
 	e := &notice.Event{
 		ID: fmt.Sprintf("%s-%s-%d", cmp.Or(l.ID, s.opts.Config.Instance), l.Kind, l.At.UnixNano()), Time: l.At, Kind: notice.ChangeEvent,
 		Agent: s.opts.Config.Agent, Instance: s.opts.Config.Instance, Change: l.ID,

@@ -238,14 +238,14 @@ func TestEventsHaveNoFragments(t *testing.T) {
 		}
 	}
 	call := &change.Call{Params: []change.Param{{Name: strings.Repeat("x", 100)}, {Name: "memory"}}}
-	if e := s.changed(changefiles.Line{Entry: change.Entry{Call: call}}); !slices.Equal(e.Params, []string{"memory"}) {
+	if e := s.changeEvent(changefiles.Line{Entry: change.Entry{Call: call}}); !slices.Equal(e.Params, []string{"memory"}) {
 		t.Errorf("got the parameters %q", e.Params)
 	}
 }
 
 func TestCollectorsGetGaps(t *testing.T) {
 	s := &Service{opts: Options{Config: new(config.Config)}}
-	if e := s.changed(changefiles.Line{Entry: change.Entry{Kind: change.Missed, Gap: &change.Gap{Missed: 3}}}); e == nil || e.Outcome != notice.Failure || !strings.HasPrefix(e.Message, "3 changes passed without being recorded") {
+	if e := s.changeEvent(changefiles.Line{Entry: change.Entry{Kind: change.Missed, Gap: &change.Gap{Missed: 3}}}); e == nil || e.Outcome != notice.Failure || !strings.HasPrefix(e.Message, "3 changes passed without being recorded") {
 		t.Errorf("unrecorded changes: got %+v", e)
 	}
 	data, err := op.Marshal(outside.TasksRead{Missed: []outside.Gap{{Node: "pve1"}}})

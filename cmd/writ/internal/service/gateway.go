@@ -70,7 +70,7 @@ func (s *Service) startGateway(ctx context.Context) error {
 	s.recordChanges()
 	running, end := context.WithCancel(context.WithoutCancel(ctx))
 	g.end = end
-	g.server = gateway.NewServer(running, route.CountRequests(s.answering(running, g)), tlsConf, s.opts.Log)
+	g.server = gateway.NewServer(running, route.CountRequests(s.gatewayHandler(running, g)), tlsConf, s.opts.Log)
 	g.server.ConnContext = route.WithConn
 	limited := route.LimitListener(listener, maxGatewayConnections)
 	limited.WriteTimeout = gateway.Stall

@@ -18,12 +18,12 @@ import (
 	"github.com/writ-pve/writ/projections/status"
 )
 
-// answering returns the handler that answers in place of Proxmox VE.
-func (s *Service) answering(ctx context.Context, g *gatewayServer) *front.Gateway {
+// gatewayHandler returns the handler that answers in place of Proxmox VE.
+func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.Gateway {
 	store := s.metrics.Store(s.Store)
 	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.engine.Leadership().Epoch })
-	makings := client.NewMakings(ctx, book, s.host, clock.System{}, s.opts.Log)
-	s.closers = append(s.closers, func() error { makings.Stop(); return nil })
+	taskWatcher := client.NewTaskWatcher(ctx, book, s.host, clock.System{}, s.opts.Log)
+	s.closers = append(s.closers, func() error { taskWatcher.Stop(); return nil })
 	var recycled, lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	if s.opts.Config.Host.Proxmox.User != "" {
 		all := guests.NewBin(s.guestsView, store, clock.System{}.Now)
@@ -47,7 +47,7 @@ func (s *Service) answering(ctx context.Context, g *gatewayServer) *front.Gatewa
 		return err != nil || all[vmid] != nil
 	}
 	return front.New(front.Config{
-		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, Makings: makings,
+		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, TaskWatcher: taskWatcher,
 		Harmless: &orders.ConditionChecker{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects, CheckFences: s.desk.CheckFences, InBin: inBin},
 		Engine:   s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, RunningContainers: s.host.RunningContainers, HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: lastRecycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
 

@@ -153,7 +153,7 @@ func (s loadSite) startGateway() http.Handler {
 	g := &gatewayServer{callers: gateway.NewCallers(gateway.CallersConfig{Host: host, Transport: transport, Now: time.Now})}
 	g.relay = gateway.NewRelay(gateway.RelayConfig{Host: host, Transport: transport, Credential: g.callers.Behind, Log: log})
 	s.service.recordChanges()
-	return s.service.answering(s.tb.Context(), g)
+	return s.service.gatewayHandler(s.tb.Context(), g)
 }
 
 // click clicks Remove on the host's page. It returns the host's requests until the answer, and until only an approval is missing.

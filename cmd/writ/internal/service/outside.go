@@ -29,7 +29,7 @@ func (s *Service) watchOutside(ctx context.Context) error {
 			who := s.identity()
 			who.Epoch = s.engine.Leadership().Epoch
 			outside.New(outside.Config{
-				Identity: who, Store: s.metrics.Store(s.Store), Clock: clock.System{}, Host: s.host, Ordered: s.ordered,
+				Identity: who, Store: s.metrics.Store(s.Store), Clock: clock.System{}, Host: s.host, Ordered: s.startedByOp,
 				Expected: s.opts.Config.Host.Proxmox.NoAlarmFor, Log: s.plainLog,
 			}).Run(ctx)
 		})
@@ -37,9 +37,9 @@ func (s *Service) watchOutside(ctx context.Context) error {
 	return nil
 }
 
-// ordered reports whether an operation has started a task of the host, or may have. Without a task, it reports whether one
+// startedByOp reports whether an operation has started a task of the host, or may have. Without a task, it reports whether one
 // may have destroyed the guest.
-func (s *Service) ordered(ctx context.Context, t outside.Task) (bool, error) {
+func (s *Service) startedByOp(ctx context.Context, t outside.Task) (bool, error) {
 	// The service user only makes tokens for attempts. If the ledger doesn't know one, another copy of the ledger has
 	// acted, which has its own alarm.
 	user, token, _ := strings.Cut(t.User, "!")

@@ -19,16 +19,16 @@ import (
 // startDesk accepts requests and maintains the open ones.
 func (s *Service) startDesk(ctx context.Context) error {
 	limits := s.opts.Config.Limits
-	alive := &signOfLife{path: filepath.Join(s.opts.Config.Store.Views, "last-worked")}
+	alive := &heartbeatFile{path: filepath.Join(s.opts.Config.Store.Views, "last-worked")}
 	var err error
 	s.desk, err = request.NewDesk(request.Config{
-		Witness:  s.witness,
+		Witness:  s.markOnHost,
 		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: s.policies, Engine: s.engine, Host: s.host,
 		Requests: requests.New(s.requestsView, s.Store), OnGuest: s.opsOnGuest,
 		Guests: func(ctx context.Context) ([]string, error) {
 			return guests.New(s.guestsView, s.Store).Streams(ctx, clock.System{}.Now())
 		},
-		AliveAt: alive.last(), SaveAliveAt: alive.note, MaxPause: maxPause,
+		AliveAt: alive.last(), SaveAliveAt: alive.touch, MaxPause: maxPause,
 		Bin:    s.opts.Config.Host.Proxmox.User != "", // without a service user, a lost destroy can't be held back
 		Frozen: s.frozen, Clock: clock.System{}, Draw: newClaim, Room: s.checkDiskSpace,
 		PerCaller: limits.OpenRequestsPerCaller, InAll: limits.OpenRequests, WaitingPerCaller: limits.WaitingRequestsPerCaller,

@@ -67,8 +67,8 @@ func (s *Service) foreignAttempts(ctx context.Context) ([]string, error) {
 	}
 }
 
-// witness leaves an entry on the host for an event that took an order back, so that a ledger without it launches nothing.
-func (s *Service) witness(ctx context.Context, stream string, revision uint64) error {
+// markOnHost leaves an entry on the host for an event that took an order back, so that a ledger without it launches nothing.
+func (s *Service) markOnHost(ctx context.Context, stream string, revision uint64) error {
 	register := s.host.Entries()
 	if register == nil {
 		return nil

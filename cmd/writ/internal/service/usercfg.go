@@ -73,8 +73,8 @@ func (s *Service) checkUserConfig(ctx context.Context) error {
 	return nil
 }
 
-// figures returns the last known size, or false.
-func (r *userConfigState) figures() (size, most, attempts int, known bool) {
+// lastSize returns the last known size, or false.
+func (r *userConfigState) lastSize() (size, most, attempts int, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.last.Bytes, access.UserConfigMax, r.last.Attempts, r.last.Bytes > 0

@@ -28,7 +28,7 @@ func TestFullUserConfigStopsLaunching(t *testing.T) {
 		var log bytes.Buffer
 		s := &Service{host: host, opts: Options{Log: slog.New(slog.NewTextHandler(&log, nil))}}
 
-		if _, _, _, known := s.userConfig.figures(); known {
+		if _, _, _, known := s.userConfig.lastSize(); known {
 			t.Error("figures: known before the first check")
 		}
 		if err := s.checkUserConfig(canceledContext()); err != nil || log.Len() > 0 {
@@ -58,7 +58,7 @@ func TestFullUserConfigStopsLaunching(t *testing.T) {
 				w.must(err)
 			}
 		}
-		if size, most, tokens, known := s.userConfig.figures(); !known || size < 800_000 || most < size || tokens != 0 {
+		if size, most, tokens, known := s.userConfig.lastSize(); !known || size < 800_000 || most < size || tokens != 0 {
 			t.Errorf("figures: got %d of %d, %d tokens, %t", size, most, tokens, known)
 		}
 		w.sim.FillUserConfig(1_000_000)

@@ -50,16 +50,16 @@ func TestOlderLedgerNoticesKeep(t *testing.T) {
 
 		newest := ledgerWith(first, `{}`, second, `{"by":"alice"}`)
 		for _, stream := range []string{first, second, second, first} {
-			w.must(newest.witness(t.Context(), stream, 0))
+			w.must(newest.markOnHost(t.Context(), stream, 0))
 			want("the newest ledger", newest, 1, 0)
 		}
-		if err := newest.witness(t.Context(), first, 1); err == nil {
+		if err := newest.markOnHost(t.Context(), first, 1); err == nil {
 			t.Error("an event that isn't on record got an entry")
 		}
 		want("another event at that revision", ledgerWith(first, `{}`, second, `{"by":"bob"}`), 1, 1)
 		old := ledgerWith(first, `{}`)
 		unknown := want("an older ledger", old, 1, 1)
-		w.must(old.witness(t.Context(), first, 0))
+		w.must(old.markOnHost(t.Context(), first, 0))
 		want("an older ledger with an entry of its own", old, 2, 1)
 
 		head, err := old.Store.Head(t.Context(), first)
@@ -67,7 +67,7 @@ func TestOlderLedgerNoticesKeep(t *testing.T) {
 		old.provenance = leader.Provenance{Accepted: map[string]eventstore.Position{unknown[0]: head.Position}}
 		want("an accepted ledger", old, 2, 0)
 		record(old, second, `{"by":"carol"}`)
-		w.must(old.witness(t.Context(), second, 0))
+		w.must(old.markOnHost(t.Context(), second, 0))
 		want("an accepted ledger after its next keep", old, 1, 0)
 		want("the ledger that was given up", newest, 1, 1)
 

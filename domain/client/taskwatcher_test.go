@@ -77,7 +77,7 @@ func TestMadeGuestIsRecordedOnlyIfReadInTime(t *testing.T) {
 				s := newShelf(t)
 				b, store := s.book("a")
 				n := &node{guest: made}
-				m := client.NewMakings(t.Context(), b, n, clocktest.Clock{}, slog.New(slog.DiscardHandler))
+				m := client.NewTaskWatcher(t.Context(), b, n, clocktest.Clock{}, slog.New(slog.DiscardHandler))
 				defer m.Stop()
 				m.Begun("terraform", op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 911}}, "UPID:1", true)
 				pass(time.Minute) // a clone takes its time
@@ -113,7 +113,7 @@ func TestChangesRecordsDisguiseFirst(t *testing.T) {
 		s := newShelf(t)
 		b, store := s.book("a")
 		n := &node{guest: made}
-		m := client.NewMakings(t.Context(), b, n, clocktest.Clock{}, slog.New(slog.DiscardHandler))
+		m := client.NewTaskWatcher(t.Context(), b, n, clocktest.Clock{}, slog.New(slog.DiscardHandler))
 		defer m.Stop()
 		if err := b.Record(t.Context(), "terraform", func(*client.History) (client.Event, error) {
 			return &client.MadeGuest{Guest: client.GuestOf(made), Node: "pve1", UPID: "UPID:1"}, nil
@@ -163,7 +163,7 @@ func TestDelayedChangeMeetsAnotherGuest(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b, store := newShelf(t).book("a")
 				n := &node{guest: made, ended: true}
-				m := client.NewMakings(t.Context(), b, n, clocktest.Clock{}, slog.New(slog.DiscardHandler))
+				m := client.NewTaskWatcher(t.Context(), b, n, clocktest.Clock{}, slog.New(slog.DiscardHandler))
 				defer m.Stop()
 				if err := b.Record(t.Context(), "terraform", func(*client.History) (client.Event, error) {
 					return &client.MadeGuest{Guest: client.GuestOf(made), Node: "pve1", UPID: "UPID:1"}, nil
@@ -204,7 +204,7 @@ func TestChangesFailsIfTheGuestCantBeRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, _ := newShelf(t).book("a")
 		n := &node{guest: made, away: true}
-		m := client.NewMakings(t.Context(), b, n, clocktest.Clock{}, slog.New(slog.DiscardHandler))
+		m := client.NewTaskWatcher(t.Context(), b, n, clocktest.Clock{}, slog.New(slog.DiscardHandler))
 		defer m.Stop()
 		if err := b.Record(t.Context(), "terraform", func(*client.History) (client.Event, error) {
 			return &client.MadeGuest{Guest: client.GuestOf(made), Node: "pve1", UPID: "UPID:1"}, nil

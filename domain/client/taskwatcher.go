@@ -12,8 +12,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A MakingHost reads the guest that a client is creating, and its task.
-type MakingHost interface {
+// A TaskHost reads the guest that a client is creating, and its task.
+type TaskHost interface {
 	Task(ctx context.Context, upid string) (host.Task, error)
 	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
 	// DisksOf lists the disks with a guest's number on one storage.
@@ -22,22 +22,23 @@ type MakingHost interface {
 	Locations(ctx context.Context) (map[string]string, error)
 }
 
-// Makings follow the guests that clients are making until these are recorded. Its methods may be called concurrently.
-type Makings struct {
+// A TaskWatcher polls the tasks that create or change guests of clients, and records the results. Its methods may be called
+// concurrently.
+type TaskWatcher struct {
 	book  *Book
-	host  MakingHost
+	host  TaskHost
 	clock journal.Clock
 	log   *slog.Logger
 
-	mu     sync.Mutex
-	open   map[*making]bool
-	end    context.CancelFunc
-	life   context.Context //nolint:containedctx // that of the service, not of a call
-	active sync.WaitGroup
+	mu         sync.Mutex
+	open       map[*watchedTask]bool
+	cancel     context.CancelFunc
+	serviceCtx context.Context //nolint:containedctx // that of the service, not of a call
+	active     sync.WaitGroup
 }
 
-// A making is a task of a client whose guest must be recorded.
-type making struct {
+// A watchedTask is a client's task whose guest must be recorded.
+type watchedTask struct {
 	client string
 	at     op.Target
 	upid   string // of the host's task; empty if there is none
@@ -45,47 +46,47 @@ type making struct {
 	record func(ctx context.Context, seen op.Observed, err error) error
 	// existed: the guest is older than the task, which may have changed it even if it failed.
 	existed bool
-	look    chan struct{} // holds one if the task is to be asked for at once
+	pollNow chan struct{} // holds one if the task is to be asked for at once
 	done    chan struct{} // closed when the guest is on record, or was not made
 }
 
 // How often a task is asked for, and for how long: a clone takes hours on a slow storage.
 const (
-	lookAtTask = 500 * time.Millisecond
-	maxMaking  = 24 * time.Hour
-	maxRecord  = 5 * time.Minute
-	// surelySame is for how long after its task was last seen at work a guest is taken for the one
+	pollInterval       = 500 * time.Millisecond
+	taskTimeout        = 24 * time.Hour
+	guestRecordTimeout = 5 * time.Minute
+	// sameGuestWindow is for how long after its task was last seen at work a guest is taken for the one
 	// that the task has made. Later another guest may have its number.
-	surelySame = 30 * time.Second
+	sameGuestWindow = 30 * time.Second
 )
 
-// NewMakings follows guests until Stop is called.
-func NewMakings(ctx context.Context, book *Book, host MakingHost, clock journal.Clock, log *slog.Logger) *Makings {
-	m := &Makings{book: book, host: host, clock: clock, log: log, open: make(map[*making]bool)}
-	m.life, m.end = context.WithCancel(context.WithoutCancel(ctx))
+// NewTaskWatcher follows guests until Stop is called.
+func NewTaskWatcher(ctx context.Context, book *Book, host TaskHost, clock journal.Clock, log *slog.Logger) *TaskWatcher {
+	m := &TaskWatcher{book: book, host: host, clock: clock, log: log, open: make(map[*watchedTask]bool)}
+	m.serviceCtx, m.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	m.active.Go(func() {
-		for m.clock.Wait(m.life, seeAgain) == nil {
-			m.book.CatchUp(m.life)
+		for m.clock.Wait(m.serviceCtx, retryInterval) == nil {
+			m.book.CatchUp(m.serviceCtx)
 		}
 	})
 	return m
 }
 
 // Stop ends it. Guests whose tasks still run are not recorded, so people decide about them.
-func (m *Makings) Stop() {
-	m.end()
+func (m *TaskWatcher) Stop() {
+	m.cancel()
 	m.active.Wait()
 }
 
 // Begun says that the host has started a task that makes a guest for a client. NewDisks: the task also makes all
 // disks of the guest, and doesn't start it.
-func (m *Makings) Begun(client string, at op.Target, upid string, newDisks bool) {
+func (m *TaskWatcher) Begun(client string, at op.Target, upid string, newDisks bool) {
 	vmid := at.Guest.VMID
-	m.begin(&making{client: client, at: at, upid: upid, record: func(ctx context.Context, seen op.Observed, err error) error {
+	m.watch(&watchedTask{client: client, at: at, upid: upid, record: func(ctx context.Context, seen op.Observed, err error) error {
 		if err != nil {
 			return err
 		}
-		return m.insist(ctx, func() error {
+		return m.retry(ctx, func() error {
 			err := m.book.Record(ctx, client, func(h *History) (Event, error) {
 				if h.madeBy(vmid, upid) {
 					return nil, nil
@@ -105,8 +106,8 @@ func (m *Makings) Begun(client string, at op.Target, upid string, newDisks bool)
 	}})
 }
 
-func (m *Makings) begin(g *making) {
-	g.look, g.done = make(chan struct{}, 1), make(chan struct{})
+func (m *TaskWatcher) watch(g *watchedTask) {
+	g.pollNow, g.done = make(chan struct{}, 1), make(chan struct{})
 	m.mu.Lock()
 	m.open[g] = true
 	m.mu.Unlock()
@@ -117,18 +118,18 @@ func (m *Makings) begin(g *making) {
 			delete(m.open, g)
 			close(g.done)
 		}()
-		ctx, cancel := context.WithTimeout(m.life, maxMaking)
+		ctx, cancel := context.WithTimeout(m.serviceCtx, taskTimeout)
 		defer cancel()
-		if err := m.follow(ctx, g); err != nil {
+		if err := m.poll(ctx, g); err != nil {
 			m.log.Warn("a guest is not on record as its client's own", "client", g.client, "vmid", g.at.Guest.VMID, "task", g.upid, "err", err)
 		}
 	})
 }
 
 // Await waits until all guests that are being made under a number are recorded, or ctx ends.
-func (m *Makings) Await(ctx context.Context, vmid int) {
+func (m *TaskWatcher) Await(ctx context.Context, vmid int) {
 	m.mu.Lock()
-	var open []*making
+	var open []*watchedTask
 	for g := range m.open {
 		if g.at.Guest.VMID == vmid {
 			open = append(open, g)
@@ -141,9 +142,9 @@ func (m *Makings) Await(ctx context.Context, vmid int) {
 }
 
 // Follows reports whether a task makes a guest, and is still followed.
-func (m *Makings) Follows(upid string) bool { return m.by(upid) != nil }
+func (m *TaskWatcher) Follows(upid string) bool { return m.find(upid) != nil }
 
-func (m *Makings) by(upid string) *making {
+func (m *TaskWatcher) find(upid string) *watchedTask {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for g := range m.open {
@@ -156,26 +157,26 @@ func (m *Makings) by(upid string) *making {
 
 // Ended must be called before a client learns that a task has ended. It waits until the guest is recorded, or ctx
 // ends, so the client's next call finds it.
-func (m *Makings) Ended(ctx context.Context, upid string) {
-	g := m.by(upid)
+func (m *TaskWatcher) Ended(ctx context.Context, upid string) {
+	g := m.find(upid)
 	if g == nil {
 		return
 	}
 	select {
-	case g.look <- struct{}{}:
+	case g.pollNow <- struct{}{}:
 	default:
 	}
 	g.await(ctx)
 }
 
-func (g *making) await(ctx context.Context) {
+func (g *watchedTask) await(ctx context.Context) {
 	select {
 	case <-g.done:
 	case <-ctx.Done():
 	}
 }
 
-func (m *Makings) follow(ctx context.Context, g *making) error {
+func (m *TaskWatcher) poll(ctx context.Context, g *watchedTask) error {
 	for working := m.clock.Now(); ; {
 		if g.upid == "" {
 			return m.record(ctx, g, working)
@@ -197,27 +198,27 @@ func (m *Makings) follow(ctx context.Context, g *making) error {
 		default:
 			working = asked
 		}
-		if err := m.rest(ctx, g.look); err != nil {
+		if err := m.waitForPoll(ctx, g.pollNow); err != nil {
 			return err
 		}
 	}
 }
 
 // record reads the guest and records it. Working is when its task was last seen running.
-func (m *Makings) record(ctx context.Context, g *making, working time.Time) error {
-	ctx, cancel := context.WithTimeout(ctx, maxRecord)
+func (m *TaskWatcher) record(ctx context.Context, g *watchedTask, working time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, guestRecordTimeout)
 	defer cancel()
-	seen, err := m.made(ctx, g.at, working)
+	seen, err := m.readCreated(ctx, g.at, working)
 	return g.record(ctx, seen, err)
 }
 
-// insist repeats an append until it succeeds or ctx ends.
-func (m *Makings) insist(ctx context.Context, try func() error) error {
+// retry repeats an append until it succeeds or ctx ends.
+func (m *TaskWatcher) retry(ctx context.Context, try func() error) error {
 	for {
 		if err := try(); err == nil || ctx.Err() != nil {
 			return err
 		}
-		if err := m.clock.Wait(ctx, lookAtTask); err != nil {
+		if err := m.clock.Wait(ctx, pollInterval); err != nil {
 			return err
 		}
 	}
@@ -225,11 +226,11 @@ func (m *Makings) insist(ctx context.Context, try func() error) error {
 
 var errGone = errors.New("it is gone already")
 
-// made reads the guest that a task made, while it can be no other.
-func (m *Makings) made(ctx context.Context, at op.Target, working time.Time) (op.Observed, error) {
+// readCreated reads the guest that a task made, while it can be no other.
+func (m *TaskWatcher) readCreated(ctx context.Context, at op.Target, working time.Time) (op.Observed, error) {
 	for {
 		seen, err := m.host.ReadGuest(ctx, at)
-		if age := journal.Age(m.clock.Now(), working); age < 0 || age > surelySame {
+		if age := journal.Age(m.clock.Now(), working); age < 0 || age > sameGuestWindow {
 			return op.Observed{}, errors.New("it could not be looked at in time, and may be another one by now")
 		}
 		switch {
@@ -238,14 +239,14 @@ func (m *Makings) made(ctx context.Context, at op.Target, working time.Time) (op
 		case err == nil:
 			return seen, nil
 		}
-		if err := m.clock.Wait(ctx, lookAtTask); err != nil {
+		if err := m.clock.Wait(ctx, pollInterval); err != nil {
 			return op.Observed{}, err
 		}
 	}
 }
 
-// rest waits until the next look at the task.
-func (m *Makings) rest(ctx context.Context, look <-chan struct{}) error {
+// waitForPoll waits for pollInterval, or less if a poll is requested.
+func (m *TaskWatcher) waitForPoll(ctx context.Context, look <-chan struct{}) error {
 	waiting, end := context.WithCancel(ctx)
 	defer end()
 	go func() {
@@ -255,15 +256,15 @@ func (m *Makings) rest(ctx context.Context, look <-chan struct{}) error {
 		case <-waiting.Done():
 		}
 	}()
-	_ = m.clock.Wait(waiting, lookAtTask) // either way it is time to look
+	_ = m.clock.Wait(waiting, pollInterval) // either way it is time to look
 	return ctx.Err()
 }
 
-// answered follows a request that may have changed an older guest, once the host has answered it. Without a task, it
+// watchChange follows a request that may have changed an older guest, once the host has answered it. Without a task, it
 // waits until the guest is recorded or ctx ends.
-func (m *Makings) answered(ctx context.Context, g *making) {
+func (m *TaskWatcher) watchChange(ctx context.Context, g *watchedTask) {
 	g.existed = true
-	m.begin(g) //nolint:contextcheck // it is followed for longer than the call lasts
+	m.watch(g) //nolint:contextcheck // it is followed for longer than the call lasts
 	if g.upid == "" {
 		g.await(ctx)
 	}
