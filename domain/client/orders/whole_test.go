@@ -125,14 +125,12 @@ func (s *service) makes() {
 	if _, err := s.Make(s.Service, 105); err != nil {
 		s.t.Fatal(err)
 	}
-	s.Host.Change(105, func(g *op.Observed) {
-		plan, _ := s.Host.Plan(s.t.Context(), op.Intent{Class: op.GuestDestroy, Target: at105})
-		digest, err := plan.Digest()
-		if err != nil {
-			s.t.Fatal(err)
-		}
-		g.Plan = digest.String()
-	})
+	plan, _ := s.Host.Plan(s.t.Context(), op.Intent{Class: op.GuestDestroy, Target: at105})
+	digest, err := plan.Digest()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.Host.Change(105, func(g *op.Observed) { g.Plan = digest.String() })
 }
 
 // vanishes destroys the guest without writ.
