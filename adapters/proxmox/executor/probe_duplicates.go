@@ -67,9 +67,9 @@ func (p *Probe) checkDuplicates(ctx context.Context, untouched host.Finding) (ho
 	return p.Decide(ctx, p)
 }
 
-// checkRootTasks makes the effect on an untouched target unknown if root@pam has several such tasks since the announcement. They may be
-// a person's, or the request was delivered twice and one found busy what the other was changing. It isn't known whose
-// they are.
+// checkRootTasks makes the effect on an untouched target unknown if root@pam has several such tasks since the
+// announcement. They may be a person's, or the request was delivered twice and one found busy what the other was
+// changing. It isn't known whose they are.
 func (p *Probe) checkRootTasks(ctx context.Context, untouched host.Finding) (host.Finding, error) {
 	found, err := p.tasks(ctx)
 	if err != nil || len(found) < 2 {
