@@ -22,8 +22,8 @@ func TestOpApprovedAfterBatchBeganSharesNoEarlierReads(t *testing.T) {
 	}{
 		{"approved by the batch", []byte("bob"), []*Approved{approval("alice", -time.Hour), approval("bob", time.Second)}, true},
 		{"approved by another person since", []byte("bob"), []*Approved{approval("alice", time.Second), approval("bob", 2*time.Second)}, false},
-		{"approved before Tend began", nil, []*Approved{approval("alice", -time.Second)}, true},
-		{"approved during Tend", nil, []*Approved{approval("alice", time.Second)}, false},
+		{"approved before Reconcile began", nil, []*Approved{approval("alice", -time.Second)}, true},
+		{"approved during Reconcile", nil, []*Approved{approval("alice", time.Second)}, false},
 	} {
 		ctx := context.WithValue(t.Context(), batchKey{}, batch{began, c.signature})
 		if got := batchBegan(ctx, History{Approvals: c.approvals}); got.IsZero() == c.shares {

@@ -80,7 +80,7 @@ func (w *world) wantNoRefusals() {
 	}
 }
 
-// passHours passes some hours, and tends the requests now and then.
+// passHours passes some hours, and reconciles the requests now and then.
 func (w *world) passHours(n int) {
 	w.t.Helper()
 	for range n / 3 {
@@ -89,7 +89,7 @@ func (w *world) passHours(n int) {
 	}
 }
 
-// reconcileUntilIdle tends the requests until there is nothing more to do.
+// reconcileUntilIdle reconciles the requests until there is nothing more to do.
 func (w *world) reconcileUntilIdle() {
 	w.t.Helper()
 	for range 4 {
@@ -1014,7 +1014,7 @@ func TestKeepWaitsForFenceOfVoidedOp(t *testing.T) {
 	})
 }
 
-// The host takes long to change a guest, and the desk tends all requests meanwhile.
+// The host takes long to change a guest, and the desk reconciles all requests meanwhile.
 func TestGuestIsMarkedAndKeptOnceWhileRequestsAreReconciled(t *testing.T) {
 	for name, c := range map[string]struct{ slow, patience time.Duration }{
 		"the callers wait": {5 * time.Second, time.Minute}, "the callers give up": {25 * time.Second, time.Second},
@@ -1022,11 +1022,11 @@ func TestGuestIsMarkedAndKeptOnceWhileRequestsAreReconciled(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.host.Marks.Delay = c.slow
-				tended, stop := context.WithCancel(t.Context())
+				reconciled, stop := context.WithCancel(t.Context())
 				defer stop()
 				go func() {
-					for (clocktest.Clock{}).Wait(tended, request.ReconcileEvery) == nil {
-						_ = w.desk.Reconcile(tended)
+					for (clocktest.Clock{}).Wait(reconciled, request.ReconcileEvery) == nil {
+						_ = w.desk.Reconcile(reconciled)
 					}
 				}()
 				call, end := context.WithTimeout(t.Context(), c.patience)

@@ -21,7 +21,7 @@ func (w *world) stays() string {
 	return ""
 }
 
-// The next leader can send notices before it has tended the requests.
+// The next leader can send notices before it has reconciled the requests.
 func TestNoNoticeThatGuestStaysRightBeforeItIsDestroyed(t *testing.T) {
 	inWeekWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()

@@ -120,7 +120,7 @@ func TestCrashAtEveryAppend(t *testing.T) {
 func (w *world) reconcile(t *testing.T) {
 	t.Helper()
 	if err := w.desk.Reconcile(t.Context()); err != nil {
-		t.Errorf("tend: %v", err)
+		t.Errorf("reconcile: %v", err)
 	}
 	synctest.Wait()
 }

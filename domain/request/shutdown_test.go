@@ -87,7 +87,7 @@ func (w *world) approveTogether(ctx context.Context, rs ...request.Request) erro
 	return nil
 }
 
-// reconcileFor tends the requests for a while.
+// reconcileFor reconciles the requests for a while.
 func (w *world) reconcileFor(d time.Duration) {
 	w.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(request.ReconcileEvery) {

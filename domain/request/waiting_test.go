@@ -30,7 +30,7 @@ func (w *world) requestIn(d time.Duration) request.Request {
 	return w.approveBoth(r)
 }
 
-// passUntil waits for a time, and tends the requests before and then.
+// passUntil waits for a time, and reconciles the requests before and then.
 func (w *world) passUntil(at time.Time) {
 	w.t.Helper()
 	w.reconcile(w.t)
@@ -375,12 +375,12 @@ func TestRolesLifetimeBeginsOnTheDay(t *testing.T) {
 
 // Only the desk knows whether the guest was used, also if it has never checked that.
 func TestWritOfWaitingRequestNeedsTheDesk(t *testing.T) {
-	for name, tended := range map[string]int{"never checked": 0, "checked hours ago": 27} {
+	for name, reconciled := range map[string]int{"never checked": 0, "checked hours ago": 27} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newLaterWorld(t)
 				r := w.requestIn(30 * time.Hour)
-				w.passHours(tended)
+				w.passHours(reconciled)
 				time.Sleep(time.Until(r.NotBefore) - time.Minute)
 				w.startAndStop()
 				time.Sleep(time.Hour)
