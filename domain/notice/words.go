@@ -3,7 +3,6 @@ package notice
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -107,9 +106,6 @@ func asker(r request.Request) string {
 	return fmt.Sprintf("AI agent %s, for %s,", r.AskedBy, r.RequestedBy)
 }
 
-// clicked matches the reason that the gateway writes for a click: person, click, and what else it knows.
-var clicked = regexp.MustCompile(`^(\S+)( clicked [A-Za-z ]{1,24} in Proxmox VE)(?:, from [0-9a-f.:]+(?: via [0-9a-f.:]+)?)?(?:\. (.+))?$`)
-
 // plainQuotes keeps a text from closing the quotation marks around it.
 var plainQuotes = strings.NewReplacer("“", `"`, "”", `"`)
 
@@ -118,14 +114,14 @@ var plainQuotes = strings.NewReplacer("“", `"`, "”", `"`)
 func whoAsked(r request.Request, reason string) string {
 	user, _, ofHost := strings.Cut(r.AskedBy, "@")
 	reason = plainQuotes.Replace(reason)
-	m := clicked.FindStringSubmatch(reason)
+	click, more, clicked := request.DecodeClick(reason)
 	switch {
-	case m == nil || r.ByAgent || !ofHost || m[1] != user:
+	case !clicked || r.ByAgent || !ofHost || click.Person != user:
 		return fmt.Sprintf("%s says: “%s”", asker(r), reason)
-	case m[3] != "":
-		return fmt.Sprintf("%s%s: “%s”", m[1], m[2], m[3])
+	case more != "":
+		return fmt.Sprintf("%s: “%s”", click, more)
 	}
-	return m[1] + m[2] + "."
+	return click.String() + "."
 }
 
 // plural returns what several such ops act on.

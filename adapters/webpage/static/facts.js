@@ -2,6 +2,7 @@
 
 import { element, hostLink, icon } from './element.js';
 import { roundSize } from './order/words.js';
+import { isAboutBackups, isOwnerUnknown, missingIn } from './phrases.js';
 import { dayText, spanText, time } from './time.js';
 
 export const factList = pairs => element('dl', { class: 'facts' }, pairs.filter(([, ...value]) => value.flat(Infinity).some(Boolean))
@@ -41,15 +42,10 @@ export function trafficText({ traffic = [] }) {
 // backupOf returns the guest's newest backup in a plan, 'none' or 'unknown'. Earlier guests with its number can have backups, too.
 export function backupOf({ remains, unknown }) {
   const backups = remains.filter(i => i.kind === 'backup').sort((a, b) => (a.made ?? '') < (b.made ?? '') ? 1 : -1);
-  return backups.find(b => !/can't tell whose|not checked whose/.test(b.note)) ?? (backups.length > 0 || unknown.some(isAboutBackups) ? 'unknown' : 'none');
+  return backups.find(b => !isOwnerUnknown(b)) ?? (backups.length > 0 || unknown.some(isAboutBackups) ? 'unknown' : 'none');
 }
 
-export const isAboutBackups = gap => gap.what.startsWith('backups');
-
 const whyBackupUnknown = ({ unknown }) => unknown.some(isAboutBackups) ? 'writ can’t see every storage' : 'writ can’t tell whether the backups are of this guest';
-
-// missingIn returns the disks that a backup lacks.
-export const missingIn = ({ note = '' }) => /WITHOUT ([^;]+)/.exec(note)?.[1];
 
 // backupWarning warns if a guest would be lost without a good backup.
 export function backupWarning(plan) {

@@ -2,6 +2,7 @@
 
 import { byDay, time } from './time.js';
 import { element } from './element.js';
+import { isCaller, isUnexpected, obstaclesIn } from './phrases.js';
 import { capital, fullStop, listText, quotedReason } from './words.js';
 
 const people = signers => listText([...new Set((signers ?? []).map(s => s.person))]);
@@ -24,14 +25,13 @@ const tellers = {
   OpSucceeded: e => [{
     text: `${fullStop(e.evidence.reasons.join('; '))}${settledBy(e.resolution)}`, exact: e.residue?.length > 0 ? `left behind: ${e.residue.join(', ')}` : '', colour: 'final',
   }],
-  OpFailed: e => [e.kind === 'precondition' && e.effect === 'none' && e.message.includes('expect.')
+  OpFailed: e => [e.kind === 'precondition' && e.effect === 'none' && obstaclesIn(e.message).some(isUnexpected)
     ? { text: 'writ looked before it acted, found something else than people had signed for, and sent nothing.', colour: 'safe' }
     : {
       text: `${{ none: 'It failed, and nothing was changed', partial: 'It failed half-way', unknown: 'It ended, but its effect is unknown', done: 'It failed, but took effect' }[e.effect] ?? 'It failed'}: ${fullStop(e.message)}${settledBy(e.resolution)}`,
       exact: e.log_tail?.join('\n'), colour: e.effect === 'unknown' ? 'look' : 'harm',
     }],
-  // The service's own names are in parentheses.
-  OpVoided: (e, kept) => [{ text: !e.voided_by.startsWith('(') ? `${e.voided_by} ${kept ? 'kept the guest' : 'declined it'}${quotedReason(e.reason, ': ')}. It can never run.` : `${fullStop(e.reason)} It can never run.` }],
+  OpVoided: (e, kept) => [{ text: isCaller(e.voided_by) ? `${e.voided_by} ${kept ? 'kept the guest' : 'declined it'}${quotedReason(e.reason, ': ')}. It can never run.` : `${fullStop(e.reason)} It can never run.` }],
   OpFenced: e => [{
     text: !e.protection ? 'writ holds a late request back.' : e.protection.after.startsWith('planned:') ? 'writ is about to protect the guest against a late request.'
       : 'writ protected the guest, so that a late request does nothing.',

@@ -3,6 +3,7 @@
 import { element } from './element.js';
 import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
+import { decodeObstacle, differenceOf, isAnotherGuest, isStillRunning, isUnexpected, obstaclesIn, saysKept } from './phrases.js';
 import { rewordings } from './rewordings.js';
 
 const about = op => classes.find(({ name }) => name === op.class);
@@ -76,7 +77,7 @@ export function newsText(op, unknown = false) {
 // isKept reports whether a guest has left the recycle bin, and not because it was gone or requested again. Only
 // the newest request for a guest has its recorded state. An AI agent's request only makes a guest wait with an approval.
 export const isKept = op => Boolean(op.set_aside) &&
-  (op.wait ? ['leaving', 'kept'].includes(op.wait.state) : !op.at_once && !(op.by_agent && op.approvals?.length === 0) && (Boolean(op.ended_by) || /so it was kept/.test(op.detail ?? op.why)));
+  (op.wait ? ['leaving', 'kept'].includes(op.wait.state) : !op.at_once && !(op.by_agent && op.approvals?.length === 0) && (Boolean(op.ended_by) || saysKept(op.detail ?? op.why)));
 
 const isUnknown = op => op.outcome === 'unknown' || Boolean(op.corrupt) || op.state === 'failed' && op.effect === 'unknown';
 
@@ -99,27 +100,25 @@ const reasons = {
   users: 'has disks that other guests use', replication: 'is replicated', run: 'was restarted since the request', template: 'is a template',
 };
 
-const reasonsOf = ({ detail = '' }) => detail.split('; ').filter(r => /^[a-z][a-z_.]*: /.test(r));
-
-// Which machine it is, and not only how it is configured.
-const identity = /^expect\.(smbios_uuid|writ_id): /;
-
 // isBlocked reports whether writ found something else than people had signed for, and did nothing.
-export const isBlocked = op => op.outcome ? op.outcome === 'blocked' : op.state === 'failed' && op.effect === 'none' && op.kind === 'precondition' && reasonsOf(op).some(r => r.startsWith('expect.'));
+export const isBlocked = op => op.outcome ? op.outcome === 'blocked'
+  : op.state === 'failed' && op.effect === 'none' && op.kind === 'precondition' && obstaclesIn(op.detail).some(isUnexpected);
+
+const namesIn = detail => obstaclesIn(detail).map(differenceOf).find(d => d?.member === 'name');
 
 // nameNow returns the name that writ found in place of the one that people had signed for.
-export const nameNow = detail => /expect\.name: signed for "[^"]*", the host has "([^"]+)"/.exec(detail)?.[1];
+export const nameNow = detail => namesIn(detail)?.found || undefined;
 
 // unfit is the headline of obstacles without one of their own.
 export const unfit = 'This can’t run now';
 
 // obstacleOf turns such a text into a headline about the target and what to do.
 export function obstacleOf(text, op) {
-  const [, field = '', rest = text] = /^([a-z][a-z_.]*): (.*)$/s.exec(text) ?? [];
+  const obstacle = decodeObstacle(text), { field, text: rest } = obstacle;
   const what = sentence(targetText(op));
-  if (field === 'status' && !/is running/.test(rest)) return { title: `${what} can’t be ${done(op)} now`, more: fullStop(rest) };
-  if (identity.test(text)) return { title: `${what} is another machine`, more: 'It has the number that the order names, and isn’t the machine that was there before.' };
-  if (field.startsWith('expect.')) return { title: `${what} has changed since the request`, more: fullStop(rest) };
+  if (field === 'status' && !isStillRunning(obstacle)) return { title: `${what} can’t be ${done(op)} now`, more: fullStop(rest) };
+  if (isAnotherGuest(obstacle)) return { title: `${what} is another machine`, more: 'It has the number that the order names, and isn’t the machine that was there before.' };
+  if (isUnexpected(obstacle)) return { title: `${what} has changed since the request`, more: fullStop(rest) };
   if (reasons[field]) return { title: `${what} ${reasons[field]}`, more: fullStop(rest.split('; ').slice(1).join('; ') || rest) };
   return { title: unfit, more: fullStop(rest) };
 }
@@ -137,14 +136,14 @@ export function whyText(op, before) {
   if (op.state === 'voided') return op.ended_by ? quotedReason(op.detail) : fullStop(op.detail ?? '');
   if (op.class === 'guest-keep' && op.state === 'succeeded') return 'It has left the recycle bin.';
   if (isBlocked(op)) {
-    if (reasonsOf(op).some(r => identity.test(r))) {
-      const old = before ?? /expect\.name: signed for "([^"]*)"/.exec(op.detail)?.[1];
+    if (obstaclesIn(op.detail).some(isAnotherGuest)) {
+      const old = before ?? namesIn(op.detail)?.signed;
       return `The order was for ${old && old !== op.name ? old : `an earlier ${op.name || 'machine'}`}, which had this number before.`;
     }
     return 'It had changed since people signed. Nothing was done.';
   }
   if (op.state !== 'failed') return '';
-  const known = reasonsOf(op).map(r => reasons[r.split(': ')[0]]).find(Boolean);
+  const known = obstaclesIn(op.detail).map(o => reasons[o.field]).find(Boolean);
   const why = known && op.kind === 'precondition' ? `It ${known.replace(/^is /, 'was ').replace(/^has /, 'had ')}.` : fullStop(op.detail ?? '');
   return op.effect === 'none' ? `${why} Nothing was changed.` : why;
 }

@@ -58,11 +58,11 @@ func reason(w opCall, m client.Meaning, why string) string {
 		from = ", from " + w.by.Address
 	}
 	if w.by.Page {
-		did := "clicked " + buttonLabel(w.in.Class)
+		did := request.Click{Person: personOf(w.by.Client), Button: buttonLabel(w.in.Class)}.String()
 		if w.in.Class == op.HostCall {
-			did = "asked for this"
+			did = personOf(w.by.Client) + " asked for this in Proxmox VE"
 		}
-		said = append(said, fmt.Sprintf("%s %s in Proxmox VE", personOf(w.by.Client), did)+from)
+		said = append(said, did+from)
 		if m.Verdict != client.Means && !m.Unseen {
 			said = append(said, m.Why)
 		}

@@ -5,6 +5,7 @@ import { element, renew } from '../element.js';
 import { backupFact, factList, stateText } from '../facts.js';
 import { classes, parameters } from '../order/classes.js';
 import { roundSize } from '../order/words.js';
+import { decodeObstacle, isStillRunning } from '../phrases.js';
 import { dayText } from '../time.js';
 import { listText, obstacleOf, unfit } from '../words.js';
 
@@ -136,7 +137,7 @@ export async function show(place, [type, vmid], context) {
 
 // Orders that need a stopped guest can have it shut down first.
 const needStopped = ['guest-destroy', 'restore-overwrite'];
-const isRunning = obstacle => obstacle.startsWith('status: the guest is running');
+const isRunning = obstacle => isStillRunning(decodeObstacle(obstacle));
 
 function effects({ plan, shutDown, days }) {
   const bytes = plan.takes_away.reduce((n, { size = 0 }) => n + size, 0), snapshots = plan.takes_away.filter(i => i.kind === 'snapshot').length;

@@ -3,6 +3,7 @@
 import { element, icon, renew } from '../element.js';
 import { textOf } from '../api.js';
 import { backupFact, backupOf, factList, openInHost } from '../facts.js';
+import { decodeObstacle, differenceOf } from '../phrases.js';
 import { stuckText } from '../rows.js';
 import { utcText } from '../time.js';
 import { story, storyOf, storyOfRequest } from '../story.js';
@@ -94,8 +95,7 @@ const isMoment = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/;
 
 // versus compares what people had signed for with what writ found.
 function versus({ target, name }, request, reasons) {
-  const differs = reasons.map(r => /^expect\.([a-z_.]+): signed for (.*?), the host has (.*?)(;.*)?$/.exec(r)).filter(Boolean)
-    .map(([, field, want, got]) => [field, want, got].map(t => t.replace(/^"(.*)"$/, '$1')));
+  const differs = reasons.map(decodeObstacle).map(differenceOf).filter(Boolean).map(d => [d.member, d.signed, d.found]);
   const rows = Object.keys(fields).flatMap(name => differs.filter(([field]) => field === name));
   if (rows.length === 0) return undefined;
   const cell = value => element('td', { role: 'cell' }, value === '' || value === 'none' ? 'None' : isMoment.test(value) ? utcText(value.replace(' UTC', 'Z').replace(' ', 'T')) : element('code', {}, value));

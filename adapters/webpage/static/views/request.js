@@ -9,6 +9,7 @@ import { orders, readOrder } from '../order/document.js';
 import { orderFrame } from '../order/frame.js';
 import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
+import { decodeObstacle, isInUse } from '../phrases.js';
 import { earlierDecisions, keeper, mayWithdraw, stayNote } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import { askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, quotedReason, targetText, whyText } from '../words.js';
@@ -215,11 +216,11 @@ function warnings(request, guest, fresh, signed) {
   const users = [...new Set(plan.takes_away.flatMap(i => i.users ?? []))];
   const all = [
     ...obstacles.map(o => {
-      const { title, more } = obstacleOf(o, request), up = o.startsWith('status: ') && guest && upText(guest);
+      const { title, more } = obstacleOf(o, request), up = decodeObstacle(o).field === 'status' && guest && upText(guest);
       return { title, more: up ? `${capital(up)}. ${more}` : more };
     }),
     obstacles.length > 0 && { more: `If it ${signed ? 'runs' : 'is signed'} before that, nothing ${signed ? 'is done' : 'runs'} and it must be requested again.` },
-    users.length > 0 && !obstacles.some(o => /^(users|clones|target\.\w+): /.test(o)) && { title: 'Others use what would be lost', more: `${listText(users)}.` },
+    users.length > 0 && !obstacles.map(decodeObstacle).some(isInUse) && { title: 'Others use what would be lost', more: `${listText(users)}.` },
     ...earlierDecisions(request),
     !request.set_aside && request.wait?.state === 'stranded' && { title: 'This can’t run any more', more: fullStop(request.wait.why) },
     interruptionOf(request),

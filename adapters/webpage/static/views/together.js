@@ -4,7 +4,8 @@
 import { textOf } from '../api.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
-import { backupWarning, isAboutBackups } from '../facts.js';
+import { backupWarning } from '../facts.js';
+import { isAboutBackups } from '../phrases.js';
 import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
 import { lossOfAll, orderFrame } from '../order/frame.js';

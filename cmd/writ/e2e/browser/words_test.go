@@ -7,8 +7,11 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // What the page says is made by functions that need no browser. Their tests stand in testdata
@@ -27,9 +30,10 @@ func TestWhatThePageSays(t *testing.T) {
 	if err != nil {
 		t.Fatalf("no Node.js: %v", err)
 	}
-	known, err := json.Marshal(map[string][]string{
+	known, err := json.Marshal(map[string]any{
 		"classes": class.Names(),
-		"events": {
+		"written": writtenPhrases(),
+		"events": []string{
 			op.TypeStarted, op.TypeLaunching, op.TypeTaskRunning, op.TypeSucceeded, op.TypeFailed, op.TypeVoided, op.TypeFenced, op.TypeFenceReleased,
 		},
 	})
@@ -47,5 +51,20 @@ func TestWhatThePageSays(t *testing.T) {
 	run.Env = append(os.Environ(), "TZ=Europe/Vienna")
 	if out, err := run.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// writtenPhrases returns the texts of the service that the page's phrases.js reads.
+func writtenPhrases() map[string]any {
+	why := host.Unmet(
+		op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}},
+		signedop.Document{Expect: signedop.Expect{Name: "web-1", SMBIOSUUID: "a"}},
+		op.Observed{
+			Found: true, Node: "pve1", NodeOnline: true, Quorate: true, Type: op.QEMU, VMID: 105,
+			Name: "db-1", SMBIOSUUID: "b", Status: "running", Users: []string{"qemu/106 scsi1"},
+		})
+	return map[string]any{
+		"obstacles": why, "message": why.String(), "ownerUnknown": []string{op.NoteOwnerUnknown, op.NoteOwnerUnchecked},
+		"without": op.NoteWithout, "gap": op.GapBackups, "kept": op.SoItWasKept, "service": bin.ByBin,
 	}
 }

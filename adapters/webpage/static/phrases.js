@@ -1,0 +1,46 @@
+// The API returns some facts only as a phrase in a text. This is the only file of the page that looks for them. The
+// service writes them in domain/op (obstacle.go, phrases.go) and domain/host, and the page's tests read what it writes.
+
+// decodeObstacle splits an obstacle, such as 'lock: the guest is locked', into the field that is wrong and the text.
+export function decodeObstacle(recorded) {
+  const [, field = '', text = recorded] = /^([a-z][a-z_.]*): (.*)$/s.exec(recorded) ?? [];
+  return { field, text };
+}
+
+// obstaclesIn returns the obstacles that the message of a failed operation lists.
+export const obstaclesIn = (message = '') => message.split('; ').map(decodeObstacle).filter(o => o.field);
+
+// isUnexpected reports whether an obstacle is something other than people had signed for.
+export const isUnexpected = ({ field }) => field.startsWith('expect.');
+
+// isAnotherGuest reports whether an obstacle is about which machine it is, and not only how it is configured.
+export const isAnotherGuest = ({ field }) => ['expect.smbios_uuid', 'expect.writ_id'].includes(field);
+
+// isInUse reports whether an obstacle is about others that use the target.
+export const isInUse = ({ field }) => ['users', 'clones'].includes(field) || field.startsWith('target.');
+
+// isStillRunning reports whether the obstacle is that the guest is running, and not that it has another status.
+export const isStillRunning = ({ field, text }) => field === 'status' && text.startsWith('the guest is running');
+
+// differenceOf returns the member, the signed value and the host's value of an unexpected obstacle, if it names them.
+export function differenceOf({ field, text }) {
+  const values = isUnexpected({ field }) && /^signed for (.*?), the host has (.*?)(?:;.*)?$/.exec(text);
+  if (!values) return undefined;
+  const [signed, found] = values.slice(1).map(value => value.replace(/^"(.*)"$/, '$1'));
+  return { member: field.slice('expect.'.length), signed, found };
+}
+
+// isOwnerUnknown reports whether a backup may be of an earlier guest with the same number.
+export const isOwnerUnknown = ({ note = '' }) => /can't tell whose it is|not checked whose it is/.test(note);
+
+// missingIn returns the disks that a backup lacks.
+export const missingIn = ({ note = '' }) => /WITHOUT ([^;]+)/.exec(note)?.[1];
+
+// isAboutBackups reports whether a gap in a plan may hide backups.
+export const isAboutBackups = gap => gap.what.startsWith('backups');
+
+// saysKept reports whether the service ended an operation with this reason because it kept the guest.
+export const saysKept = (reason = '') => reason.includes('so it was kept');
+
+// isCaller reports whether a recorded name is a caller's. The service's own names are in parentheses.
+export const isCaller = name => !name.startsWith('(') || !name.endsWith(')');

@@ -1,0 +1,91 @@
+package op_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// The texts are written out, because ledgers hold them. Changing a constant must fail this test.
+func TestRecordedPhrasesAreReadInAnyText(t *testing.T) {
+	for _, around := range []string{"", "; protected", ": other words"} {
+		note := func(text string) op.PlanItem { return op.PlanItem{Note: "a note; " + text + around} }
+		failed := op.Failed{Message: "a; b; nothing was sent" + around}
+		for name, ok := range map[string]bool{
+			"owner unknown":   note("can't tell whose it is").OwnerUnknown(),
+			"owner unchecked": note("not checked whose it is").OwnerUnknown(),
+			"owner known":     !note("of this guest").OwnerUnknown(),
+			"incomplete":      note("WITHOUT scsi1").Incomplete(),
+			"complete":        !note("of this guest").Incomplete(),
+			"gap in backups":  op.PlanGap{What: "backups of guest 105" + around}.AboutBackups(),
+			"other gap":       !op.PlanGap{What: "backup jobs" + around}.AboutBackups(),
+			"cause":           failed.Cause() == "a; b",
+			"kept":            op.SaysKept("web-1 was started, so it was kept" + around),
+			"not kept":        !op.SaysKept("it expired" + around),
+			"stays":           op.Observed{Stays: []string{"a:disk-10: no", "a:disk-1: off" + around}}.WhyStays("a:disk-1") == "off"+around,
+		} {
+			if !ok {
+				t.Errorf("%s is misread next to %q", name, around)
+			}
+		}
+	}
+}
+
+func TestGuestUsers(t *testing.T) {
+	vm := op.Guest{Type: op.QEMU, VMID: 106}
+	for _, c := range []struct {
+		recorded  string
+		want      []op.VolumeUser
+		cloudInit bool
+	}{
+		{"qemu/106 scsi1", []op.VolumeUser{{Guest: vm, Where: "scsi1"}}, false},
+		{"qemu/106 cicustom, possibly: any words", []op.VolumeUser{{Guest: vm, Where: "cicustom, possibly: any words"}}, true},
+		{"qemu/106 snapshot a cicustom", []op.VolumeUser{{Guest: vm, Where: "snapshot a cicustom"}}, true},
+		{"replication 106-0 to pve2", nil, false},
+		{"local:106/vm-106-disk-0.qcow2", nil, false},
+		{"qemu/0106 scsi1", nil, false},
+	} {
+		got, others := op.VolumeSeen{Users: []string{c.recorded}}.GuestUsers()
+		if !slices.Equal(got, c.want) || others != (c.want == nil) || slices.ContainsFunc(got, op.VolumeUser.IsCloudInit) != c.cloudInit {
+			t.Errorf("%q: got %v, others %t", c.recorded, got, others)
+		}
+	}
+}
+
+func TestFieldOfIgnoresTheWording(t *testing.T) {
+	for _, why := range []string{"missing", "params.force: a colon", ""} {
+		err := op.FieldErrorf("target.node", "%s", why)
+		if field, cause := op.FieldOf(fmt.Errorf("plan: %w", err)); field != "target.node" || cause.Error() != why || err.Error() != "target.node: "+why {
+			t.Errorf("%q: got %q, %q", err, field, cause)
+		}
+		plain := errors.New("class: " + why)
+		if field, cause := op.FieldOf(plain); field != "" || !errors.Is(cause, plain) {
+			t.Errorf("%q is about no field: got %q, %q", plain, field, cause)
+		}
+	}
+}
+
+func TestIntentErrorsHaveTheirField(t *testing.T) {
+	guest := func(kind op.GuestType, vmid int) op.Target {
+		return op.Target{Node: "pve1", Guest: &op.Guest{Type: kind, VMID: vmid}}
+	}
+	pool := func(p op.Pool) op.Target { return op.Target{Node: "pve1", Pool: &p} }
+	for want, in := range map[string]op.Intent{
+		"class":                    {Class: "none"},
+		"target.node":              {Class: op.GuestDestroy},
+		"target.guest":             {Class: op.GuestDestroy, Target: op.Target{Node: "pve1"}},
+		"target.guest.type":        {Class: op.GuestDestroy, Target: guest("kvm", 105)},
+		"target.guest.vmid":        {Class: op.GuestDestroy, Target: guest(op.QEMU, 1)},
+		"target.pool.kind":         {Class: op.StorageWipe, Target: pool(op.Pool{})},
+		"target.pool.name":         {Class: op.StorageWipe, Target: pool(op.Pool{Kind: op.ZFS})},
+		"target.pool.volume_group": {Class: op.StorageWipe, Target: pool(op.Pool{Kind: op.LVMThin, Name: "data"})},
+		"params.snapshot":          {Class: op.GuestDestroy, Target: guest(op.QEMU, 105), Params: op.Params{Snapshot: "a"}},
+	} {
+		if got, cause := op.FieldOf(in.Check()); got != want {
+			t.Errorf("got field %q (%v), want %s", got, cause, want)
+		}
+	}
+}

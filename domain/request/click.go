@@ -1,0 +1,25 @@
+package request
+
+import "regexp"
+
+// A Click is what a person did in the host's own page. A signed document holds it only at the start of its reason, so these
+// words are part of the format.
+type Click struct {
+	Person string
+	Button string // such as Remove
+}
+
+// String returns the start of the reason. The person's address and further sentences may follow.
+func (c Click) String() string { return c.Person + " clicked " + c.Button + " in Proxmox VE" }
+
+var clickForm = regexp.MustCompile(`^(\S+) clicked ([A-Za-z ]{1,24}) in Proxmox VE(?:, from [0-9a-f.:]+(?: via [0-9a-f.:]+)?)?(?:\. (.+))?$`)
+
+// DecodeClick returns the click in a reason, and the sentences after it. Any requester can write such a reason, so check who
+// made the request before you believe it.
+func DecodeClick(reason string) (c Click, more string, ok bool) {
+	m := clickForm.FindStringSubmatch(reason)
+	if m == nil {
+		return Click{}, "", false
+	}
+	return Click{Person: m[1], Button: m[2]}, m[3], true
+}
