@@ -90,7 +90,7 @@ func TestActivityMergesAllLists(t *testing.T) {
 		write(t, s.store, outside.Stream, outside.TypeDestroyed, data)
 	}
 	want := []string{"op 0", "change 1", "op 2", "change 2", "outside 102", "change 10", "change 11", "outside 112", "outside 112", "op 20", "op 22", "outside 125", "op 30", "change 31", "change 32"}
-	// all reads each page.
+	// all reads every page.
 	all := func(query string) (texts []string) {
 		for path := "/v1/activity?" + query; path != ""; {
 			w := s.do(get(path))

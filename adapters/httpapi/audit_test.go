@@ -23,9 +23,8 @@ import (
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
-// A report or an export of the service that has run an op, as an auditor gets
-// it.
-func TestAuditThroughTheInterface(t *testing.T) {
+// An auditor gets a report and an export from a service that has run an op.
+func TestAuditOverHTTP(t *testing.T) {
 	w := newWhole(t)
 	close(w.host.Hold)
 	raw := w.order()
@@ -94,7 +93,7 @@ func TestReadScopeDoesNotAllowExport(t *testing.T) {
 	}
 }
 
-func TestAnExportFromACursor(t *testing.T) {
+func TestExportFromCursor(t *testing.T) {
 	s := newSite(t)
 	story := viewtest.NewStory(t, s.store, nonce)
 	story.Started()
@@ -121,8 +120,8 @@ func TestAnExportFromACursor(t *testing.T) {
 	}
 }
 
-// An export that breaks off must not look like one that is whole.
-func TestAnExportThatCantBeFinishedIsCut(t *testing.T) {
+// An interrupted export must not look complete.
+func TestFailedExportIsAborted(t *testing.T) {
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		viewtest.NewStory(t, s.store, nonce).Started()
 		s.store.OnRead = func(storetest.ReadCall) (int, error) { return 0, errors.New("disk on fire") }
@@ -146,10 +145,10 @@ func manyAttempts(t *testing.T, s *site, n int) {
 	}
 }
 
-func TestAuditsAreBoundedAndEndWithTheService(t *testing.T) {
+func TestAuditsAreLimitedAndEndOnShutdown(t *testing.T) {
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		manyAttempts(t, s, 100)
-		// Two who take nothing hold the two places.
+		// Two clients that read nothing hold both slots.
 		for range 2 {
 			conn := l.dial()
 			defer conn.Close()
@@ -163,7 +162,7 @@ func TestAuditsAreBoundedAndEndWithTheService(t *testing.T) {
 				t.Errorf("problem %+v, want busy and when to ask again", p)
 			}
 		}
-		// They are cut off in time.
+		// They time out.
 		<-time.After(time.Minute)
 		wantStatus(t, s.do(get("/v1/audit/report")), 200)
 		s.api.Drain()
@@ -190,9 +189,8 @@ func TestRevokedTokenEndsExport(t *testing.T) {
 	}, withToken(route.ScopeBackup))
 }
 
-// A report that takes long keeps its connection alive, and is JSON all the
-// same.
-func TestALongReportShowsThatItLives(t *testing.T) {
+// A slow report keeps its connection alive, and is still valid JSON.
+func TestSlowReportSendsKeepAlives(t *testing.T) {
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		slow := s.store
 		slow.OnRead = func(storetest.ReadCall) (int, error) {

@@ -66,7 +66,7 @@ func TestTokensAndScopes(t *testing.T) {
 	}
 }
 
-func TestTwoAuthorizationHeadersAreNone(t *testing.T) {
+func TestDuplicateAuthorizationHeaderIsRejected(t *testing.T) {
 	s := newSite(t, withToken(route.ScopeRead))
 	r := newRequest(t, "GET", "/v1/ops")
 	r.Header.Add("Authorization", "Bearer "+token)
@@ -74,8 +74,8 @@ func TestTwoAuthorizationHeadersAreNone(t *testing.T) {
 	wantStatus(t, s.serve(r), 401)
 }
 
-// A caller without a right must not be able to make the service read a body.
-func TestTheBodyOfAStrangerIsNotRead(t *testing.T) {
+// An unauthorized caller must not be able to make the service read a body.
+func TestUnauthorizedBodyIsNotRead(t *testing.T) {
 	s := newSite(t, withToken(route.ScopeSubmit))
 	r := newRequest(t, "POST", "/v1/ops")
 	body := &readCounter{}
@@ -92,7 +92,7 @@ type readCounter struct{ reads int }
 func (c *readCounter) Read(p []byte) (int, error) { c.reads++; return len(p), nil }
 func (c *readCounter) Close() error               { return nil }
 
-func TestTokensThatCantBeMeant(t *testing.T) {
+func TestInvalidTokensAreRejected(t *testing.T) {
 	good := route.Token{Name: "a", SHA256: op.DigestOf([]byte("x")), Scopes: []route.Scope{route.ScopeRead}}
 	if err := good.Check(); err != nil {
 		t.Fatalf("a good token: %v", err)
@@ -124,7 +124,7 @@ func TestTokensThatCantBeMeant(t *testing.T) {
 	}
 }
 
-func TestWithoutTokensOnlyLoopbackIsListenedOn(t *testing.T) {
+func TestListenWithoutTokensRequiresLoopback(t *testing.T) {
 	for addr, fine := range map[string]bool{
 		"127.0.0.1:0": true, "127.9.9.9:80": true, "[::1]:80": true, "localhost:80": true,
 		":80": false, "0.0.0.0:80": false, "[::]:80": false, "192.168.1.1:80": false, "pve1.example:80": false,
@@ -143,8 +143,8 @@ func TestWithoutTokensOnlyLoopbackIsListenedOn(t *testing.T) {
 	}
 }
 
-// The configuration may have been right and the listener another one.
-func TestServeLooksAtTheListenerItself(t *testing.T) {
+// The listener's address may differ from the configured one.
+func TestServeChecksListenerAddress(t *testing.T) {
 	l, err := net.Listen("tcp", "0.0.0.0:0")
 	if err != nil {
 		t.Fatal(err)
@@ -156,10 +156,8 @@ func TestServeLooksAtTheListenerItself(t *testing.T) {
 	}
 }
 
-// Callers are told apart by certificates too, and by tokens that are still to be
-// made. The service once refused to serve then, after the configuration had let
-// it pass.
-func TestAnInterfaceThatTellsCallersApartServesOthers(t *testing.T) {
+// Client certificates count as authentication, and so does Identified without any token.
+func TestServeAllowsRemoteListenerWithAuthentication(t *testing.T) {
 	for name, who := range map[string]func(*httpapi.Config){
 		"by certificates": func(c *httpapi.Config) {
 			c.Callers.Clients = []route.CertificateClient{{Name: "controller", Subject: "CN=controller", Scopes: route.Scopes()}}
@@ -169,7 +167,7 @@ func TestAnInterfaceThatTellsCallersApartServesOthers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, who)
 			srv := s.api.Server(nil)
-			_ = srv.Close() // so that it ends as soon as it would serve
+			_ = srv.Close() // so that Serve returns immediately
 			if err := s.api.Serve(srv, open{newPipes()}); err != nil {
 				t.Errorf("serve on an address open to others: %v, want it served", err)
 			}
@@ -177,12 +175,12 @@ func TestAnInterfaceThatTellsCallersApartServesOthers(t *testing.T) {
 	}
 }
 
-// open is a listener that others than this machine reach, as far as one can see.
+// open is a listener that reports a public address.
 type open struct{ *pipes }
 
 func (open) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4zero, Port: 1} }
 
-func TestNothingSecretIsLogged(t *testing.T) {
+func TestSecretsAreNotLogged(t *testing.T) {
 	s := newSite(t, withToken(route.ScopeSubmit, route.ScopeRead))
 	const envelope = "c2VjcmV0LWVudmVsb3Bl" // secret-envelope
 	s.engine.run = func(_ context.Context, sub job.Submission) job.Answer {

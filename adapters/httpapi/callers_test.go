@@ -26,7 +26,7 @@ func ask(t *testing.T, s *site, secret string) int {
 	return s.do(call{method: "GET", path: "/v1/ops", header: map[string]string{"Authorization": "Bearer " + secret}}).Code
 }
 
-func TestTokensComeAndGo(t *testing.T) {
+func TestSetTokensAddsAndRevokes(t *testing.T) {
 	now := since
 	s := newSite(t, withToken(route.ScopeRead), func(c *httpapi.Config) { c.Now = clocktest.Ticking(func() time.Time { return now }) })
 	fresh := func(name, secret string, expires time.Time) route.Token {
@@ -49,7 +49,7 @@ func TestTokensComeAndGo(t *testing.T) {
 			t.Errorf("%s, an hour later: status %d, want %d", secret, got, want)
 		}
 	}
-	// What can't be meant changes nothing.
+	// Invalid tokens change nothing.
 	for what, bad := range map[string][]route.Token{
 		"a name twice":  {fresh("a", "aaa", time.Time{}), fresh("a", "ccc", time.Time{})},
 		"a token twice": {fresh("a", "aaa", time.Time{}), fresh("b", "aaa", time.Time{})},
@@ -62,7 +62,7 @@ func TestTokensComeAndGo(t *testing.T) {
 			t.Errorf("%s: status %d afterwards, want 200", what, got)
 		}
 	}
-	// The last one taken away closes the interface. It must never open it.
+	// Revoking the last token must lock the API, not open it.
 	if err := s.api.SetTokens(nil); err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestTokensComeAndGo(t *testing.T) {
 	wantStatus(t, s.do(call{method: "POST", path: "/v1/ops", body: submission}), 401)
 }
 
-func TestAnInterfaceThatTellsCallersApartNeedsNoneToBeClosed(t *testing.T) {
+func TestIdentifiedWithoutTokensRejectsEveryone(t *testing.T) {
 	s := newSite(t, func(c *httpapi.Config) { c.Callers.Identified = true })
 	wantStatus(t, s.do(get("/v1/ops")), 401)
 	if err := s.api.SetTokens(tokenWith(route.ScopeRead)); err != nil {
@@ -81,7 +81,7 @@ func TestAnInterfaceThatTellsCallersApartNeedsNoneToBeClosed(t *testing.T) {
 	}
 }
 
-func TestACallerMayNotAskTooOften(t *testing.T) {
+func TestCallersAreRateLimited(t *testing.T) {
 	now := since
 	s := newSite(t, func(c *httpapi.Config) {
 		c.Callers.Tokens = append(tokenWith(route.ScopeRead), route.Token{Name: "other", SHA256: op.DigestOf([]byte("other")), Scopes: []route.Scope{route.ScopeRead}})
@@ -211,7 +211,7 @@ func TestClientCertificates(t *testing.T) {
 		"a token alone, without its scope": {nil, token, 403},
 	} {
 		t.Run(what, func(t *testing.T) {
-			// The certificate is shown whether the server's list of authorities asks for it or not.
+			// Send the certificate even if the server doesn't list its authority.
 			conf := &tls.Config{RootCAs: ours.pool(), MinVersion: tls.VersionTLS12, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 				if len(c.certs) == 0 {
 					return &tls.Certificate{}, nil
@@ -245,7 +245,7 @@ func TestClientCertificates(t *testing.T) {
 	}
 }
 
-func TestClientsThatCantBeMeant(t *testing.T) {
+func TestInvalidClientsAreRejected(t *testing.T) {
 	good := route.CertificateClient{Name: "a", Subject: "CN=a", Scopes: []route.Scope{route.ScopeRead}}
 	for name, clients := range map[string][]route.CertificateClient{
 		"no name":              {{Subject: "CN=a", Scopes: good.Scopes}},

@@ -1,5 +1,5 @@
-// Package httpapi serves the HTTP API. It validates requests, passes them to the engine, and turns the
-// engine's answers into HTTP statuses, reasons for programs and texts for people.
+// Package httpapi serves the HTTP API. It validates requests, passes them to the engine, and turns the engine's results into
+// HTTP statuses, reason codes and messages.
 //
 // A 2xx for a submission means that the op took effect or still may, and that this is on record. After any
 // other status the submission did nothing, with two exceptions: after 503 it may be on record, and after 424

@@ -128,7 +128,7 @@ func TestUsableEnvelopeIsWithheld(t *testing.T) {
 				}
 				return
 			}
-			// All but the envelope is there, and the event says so.
+			// Only the envelope is missing, and the event says so.
 			e, err := op.Decode(op.TypeStarted, got.Data)
 			if err != nil || got.Withheld != "envelope" || bytes.Contains(got.Data, []byte(`"envelope"`)) {
 				t.Fatalf("withheld %q, data %s (%v); want it without its envelope", got.Withheld, got.Data, err)
@@ -137,7 +137,7 @@ func TestUsableEnvelopeIsWithheld(t *testing.T) {
 			if !ok || kept.SubmittedBy != "" || kept.Role != "operator" || len(kept.Signers) != 1 || kept.PayloadSHA256 != op.DigestOf([]byte("payload")) {
 				t.Errorf("claim %+v, want all that is not the envelope", kept)
 			}
-			// One op is asked for by itself, and shown with no envelope ever.
+			// GET /v1/ops/{nonce} never shows the envelope.
 			w := s.do(get("/v1/ops/" + string(nonce)))
 			wantStatus(t, w, 200)
 			if bytes.Contains(w.Body.Bytes(), []byte(secret)) {
@@ -210,9 +210,8 @@ func TestUnreadableEnvelopeIsWithheld(t *testing.T) {
 	}
 }
 
-// An envelope in a later attempt is the same one: an earlier event must not
-// give it away either, nor one that is not where it belongs.
-func TestAnEnvelopeIsNotShownByAnyOtherWay(t *testing.T) {
+// The envelope must not leak through another attempt, or through a misplaced or malformed event.
+func TestEnvelopeDoesNotLeak(t *testing.T) {
 	envelope := signed(t, nonce, time.Hour)
 	secret := base64.StdEncoding.EncodeToString(envelope)
 	for name, tell := range map[string]func(t *testing.T, s *site){
@@ -263,9 +262,8 @@ func TestAnEnvelopeIsNotShownByAnyOtherWay(t *testing.T) {
 	}
 }
 
-// An op that was tried again and again must not cost a look at all of its
-// attempts for each of them.
-func TestManyAttemptsCostOneLook(t *testing.T) {
+// The feed must not read an op's stream again for each of its attempts.
+func TestFeedReadsOpOnceForManyAttempts(t *testing.T) {
 	s := newSite(t, func(cfg *httpapi.Config) { cfg.Now = clocktest.From(since) })
 	story, envelope := viewtest.NewStory(t, s.store, nonce), signed(t, nonce, time.Hour)
 	for range 50 {

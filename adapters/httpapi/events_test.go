@@ -30,12 +30,12 @@ import (
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
-// A sent is one server-sent event, or a comment with what follows it.
+// A sent is one server-sent event or comment.
 type sent struct {
 	name, id, data, comment string
 }
 
-// parseEvents reads what is whole in a stream of server-sent events.
+// parseEvents parses the complete events in a stream of server-sent events.
 func parseEvents(body []byte) []sent {
 	var all []sent
 	for block := range strings.SplitSeq(string(body), "\n\n") {
@@ -72,7 +72,7 @@ type listener struct {
 	body *bufio.Reader
 }
 
-// listen connects in a bubble. The answer must be a stream.
+// listen connects in a bubble, and requires the response to be a stream.
 func (s *site) listen(l *pipes, query string, header ...string) *listener {
 	s.t.Helper()
 	conn := l.dial()
@@ -131,7 +131,7 @@ func (l *listener) event() record.LedgerEvent {
 	return v
 }
 
-// caughtUp checks that the next thing is the notice of that.
+// caughtUp checks that the next message is caught-up.
 func (l *listener) caughtUp() sent {
 	l.t.Helper()
 	e := l.word()
@@ -152,9 +152,8 @@ func bubble(t *testing.T, test func(t *testing.T, s *site, l *pipes), opts ...fu
 	})
 }
 
-// In a bubble time passes only while everybody waits: what is there at the
-// very moment of the append was not found by looking now and then.
-func TestEventsComeAsTheyAreRecorded(t *testing.T) {
+// In a bubble, time only passes while all goroutines wait. An event that arrives without delay was therefore pushed, not polled.
+func TestEventsArePushedImmediately(t *testing.T) {
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		story := viewtest.NewStory(t, s.store, nonce)
 		story.Started()
@@ -184,7 +183,7 @@ func TestEventsComeAsTheyAreRecorded(t *testing.T) {
 	})
 }
 
-func TestASubscriberGoesOnWhereItWas(t *testing.T) {
+func TestSubscriberResumesFromCursor(t *testing.T) {
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		story := viewtest.NewStory(t, s.store, nonce)
 		story.Started()
@@ -220,12 +219,12 @@ func TestASubscriberGoesOnWhereItWas(t *testing.T) {
 	})
 }
 
-func TestFollowingFromNow(t *testing.T) {
+func TestFollowFromNow(t *testing.T) {
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		story := viewtest.NewStory(t, s.store, nonce)
 		rec := story.Started()
 		s.lag = projections.Lag{Applied: eventstore.After(rec.Position)}
-		// What concerns no view moves none on.
+		// An event that no view handles advances no view.
 		refuse(t, s.store)
 		refuse(t, s.store)
 		sub := s.listen(l, "?from=now")
@@ -238,7 +237,7 @@ func TestFollowingFromNow(t *testing.T) {
 	})
 }
 
-func TestCursorsThatCantBeFollowed(t *testing.T) {
+func TestInvalidCursorsAreRejected(t *testing.T) {
 	s := newSite(t)
 	viewtest.NewStory(t, s.store, nonce).Started()
 	for name, c := range map[string]struct {
@@ -319,13 +318,12 @@ func TestFilters(t *testing.T) {
 	}
 }
 
-// Of a parameter given twice the library takes the first value, and an empty one
-// for none: a subscriber once missed every event of the second type, and got the
-// whole ledger for a cursor that its script had lost.
-func TestAQueryIsNotAnsweredOtherwiseThanItWasMeant(t *testing.T) {
+// huma uses the first value of a repeated parameter, and ignores an empty one. A subscriber would then miss the events of the
+// second type, or get the whole ledger because its script lost the cursor.
+func TestRepeatedAndEmptyParametersAreRejected(t *testing.T) {
 	s := newSite(t)
 	ended, cancel := context.WithCancel(t.Context())
-	cancel() // or a subscriber who is taken in would stay
+	cancel() // otherwise an accepted subscriber would block the test
 	for path, location := range map[string]string{
 		"/v1/events?types=OpSucceeded&types=OpFailed":                         "query.types",
 		"/v1/events?streams=op-&streams=gate-":                                "query.streams",
@@ -349,7 +347,7 @@ func TestAQueryIsNotAnsweredOtherwiseThanItWasMeant(t *testing.T) {
 	}
 }
 
-// refuse puts a refusal on record in the stream of a gate.
+// refuse records a refusal in a gate's stream.
 func refuse(t *testing.T, store eventstore.Store) {
 	t.Helper()
 	data, err := op.Marshal(op.Refused{Agent: "lab", Instance: "i-1", At: since, Reason: "expired"})
@@ -359,7 +357,7 @@ func refuse(t *testing.T, store eventstore.Store) {
 	write(t, store, "gate-i-1", op.TypeRefused, data)
 }
 
-// write puts any bytes on record at the end of a stream.
+// write appends arbitrary bytes to a stream.
 func write(t *testing.T, store eventstore.Store, stream eventstore.StreamID, typ string, data []byte) {
 	t.Helper()
 	expected := eventstore.NoStream()
@@ -376,8 +374,8 @@ func write(t *testing.T, store eventstore.Store, stream eventstore.StreamID, typ
 	}
 }
 
-// What passes no filter still moves the cursor on, or a subscriber of something
-// rare would search the whole ledger again each time it connects.
+// Filtered events still advance the cursor. Otherwise a subscriber to a rare type would scan the whole ledger on every
+// reconnect.
 func TestHeartbeatsMoveTheCursor(t *testing.T) {
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		story := viewtest.NewStory(t, s.store, nonce)
@@ -404,8 +402,7 @@ func TestHeartbeatsMoveTheCursor(t *testing.T) {
 	})
 }
 
-// A roomy ledger is one of a store that has events of its own: what was searched
-// reaches behind the newest event of ours.
+// A roomy ledger is in a store that has events of its own, so a scan can end past the ledger's newest event.
 type roomy struct{ route.Ledger }
 
 func (r roomy) Subscribe(ctx context.Context, after eventstore.Cursor, filter eventstore.Filter) iter.Seq2[eventstore.Notice, error] {
@@ -421,9 +418,8 @@ func (r roomy) Subscribe(ctx context.Context, after eventstore.Cursor, filter ev
 	}
 }
 
-// No cursor is given out with which its holder would be told that this is an
-// old copy.
-func TestEveryCursorThatIsGivenOutIsTakenBack(t *testing.T) {
+// The service must never issue a cursor that it later rejects as being ahead of the ledger.
+func TestIssuedCursorsAreAccepted(t *testing.T) {
 	var applied atomic.Uint64
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		viewtest.NewStory(t, s.store, nonce).Started()
@@ -436,7 +432,7 @@ func TestEveryCursorThatIsGivenOutIsTakenBack(t *testing.T) {
 		}
 		beyond := "3f9c2ab41d6e4a70:memory:" + strconv.Itoa(1000)
 		wantStatus(t, s.do(get("/v1/events?from="+beyond)), 412)
-		// A view has been there: it is no place that this ledger lacks.
+		// A view has reached this position, so the ledger doesn't lack it.
 		applied.Store(1_000_000)
 		if e := sub.next(); e.comment != "heartbeat" || e.id == "" || e.id == start.id {
 			t.Errorf("got %+v, want a heartbeat with a new place", e)
@@ -452,9 +448,8 @@ func TestEveryCursorThatIsGivenOutIsTakenBack(t *testing.T) {
 	})
 }
 
-// A subscriber that takes nothing is cut off, holds nothing up meanwhile, and
-// loses nothing.
-func TestASlowSubscriberIsCutOffAndCanGoOn(t *testing.T) {
+// A subscriber that stops reading is disconnected. It blocks nothing, and loses no events.
+func TestSlowSubscriberIsDisconnectedAndResumes(t *testing.T) {
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		story := viewtest.NewStory(t, s.store, nonce)
 		slow, quick := s.listen(l, ""), s.listen(l, "")
@@ -475,7 +470,7 @@ func TestASlowSubscriberIsCutOffAndCanGoOn(t *testing.T) {
 		if took := time.Since(began); took != 0 {
 			t.Errorf("a slow subscriber held the others up for %s", took)
 		}
-		_ = quick.conn.Close() // or it would be the next slow one
+		_ = quick.conn.Close() // otherwise this one would be too slow as well
 		for !strings.Contains(s.log.String(), "why=slow") {
 			if time.Since(began) > time.Minute {
 				t.Fatalf("the slow one was not cut off: %s", s.log)
@@ -485,7 +480,7 @@ func TestASlowSubscriberIsCutOffAndCanGoOn(t *testing.T) {
 		if took := time.Since(began); took > 12*time.Second {
 			t.Errorf("it was cut off after %s, want it within 12s", took)
 		}
-		// What had arrived whole before the cut, and then the rest.
+		// The events that arrived complete before the disconnect, then the rest.
 		rest, _ := io.ReadAll(slow.body)
 		have := 0
 		last := ""
@@ -513,9 +508,8 @@ func TestASlowSubscriberIsCutOffAndCanGoOn(t *testing.T) {
 	})
 }
 
-// Neither the deadline for reading a request nor the one for writing an answer
-// is one for following.
-func TestASubscriberMayStay(t *testing.T) {
+// The server's read and write timeouts don't apply to event streams.
+func TestStreamOutlivesServerTimeouts(t *testing.T) {
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		sub := s.listen(l, "")
 		defer sub.conn.Close()
@@ -530,9 +524,8 @@ func TestASubscriberMayStay(t *testing.T) {
 	})
 }
 
-// Over HTTP/2 a deadline that passes ends a stream though nothing is being
-// written, which once cut off every subscriber between two heartbeats.
-func TestASubscriberMayStayOverHTTP2(t *testing.T) {
+// Over HTTP/2, an expired write deadline ends a stream even if nothing is being written.
+func TestStreamOutlivesTimeoutsOverHTTP2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := newSite(t), newPipes()
 		srv := s.api.Server(nil)
@@ -574,7 +567,7 @@ func TestASubscriberMayStayOverHTTP2(t *testing.T) {
 		viewtest.NewStory(t, s.store, nonce).Started()
 		sub.event()
 
-		// One that takes nothing: more is on record than the windows of HTTP/2 hold.
+		// This subscriber reads nothing, and the ledger exceeds the HTTP/2 windows.
 		for i := range 8 {
 			write(t, s.store, "gate-i-1", op.TypeRefused, fmt.Appendf(nil, `{"agent":"lab","instance":"i","at":"2026-11-23T09:00:00Z","reason":"expired","detail":"%d%s",`+
 				`"envelope_sha256":"%064d","intent":{"class":"","target":{"node":""},"params":{}},"policy_serial":0}`, i, strings.Repeat("x", 900<<10), 0))
@@ -594,12 +587,11 @@ func TestASubscriberMayStayOverHTTP2(t *testing.T) {
 	})
 }
 
-// The time for taking was once that for a whole event: a large one was cut off
-// again and again on a slow line, and nothing behind it ever came.
-func TestALargeEventGetsThroughASlowLine(t *testing.T) {
+// With one deadline for the whole event, a large event would never pass a slow connection, and would block all later events.
+func TestLargeEventPassesSlowConnection(t *testing.T) {
 	for name, c := range map[string]struct {
 		meanwhile func(s *site)
-		why       string // that it is cut off; empty: it is not
+		why       string // why it is disconnected; empty if it isn't
 	}{
 		"while all is well":               {func(*site) {}, ""},
 		"unless the service stops":        {func(s *site) { s.api.Drain() }, "why=stopping"},
@@ -627,7 +619,7 @@ func TestALargeEventGetsThroughASlowLine(t *testing.T) {
 	}
 }
 
-// slowly takes four kilobytes a second.
+// slowly reads four kilobytes a second.
 type slowly struct{ r io.Reader }
 
 func (s slowly) Read(b []byte) (int, error) {
@@ -635,7 +627,7 @@ func (s slowly) Read(b []byte) (int, error) {
 	return io.ReadFull(s.r, b[:min(len(b), 4<<10)])
 }
 
-func TestTheServiceSaysWhyItEndsAStream(t *testing.T) {
+func TestEndEventGivesReason(t *testing.T) {
 	for name, c := range map[string]struct {
 		end    func(s *site)
 		reason string
@@ -667,7 +659,7 @@ func tokenWith(scopes ...route.Scope) []route.Token {
 	return []route.Token{{Name: "controller", SHA256: op.DigestOf([]byte(token)), Scopes: scopes}}
 }
 
-func TestALedgerThatCantBeFollowedOn(t *testing.T) {
+func TestLedgerErrorEndsStream(t *testing.T) {
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		viewtest.NewStory(t, s.store, nonce).Started()
 		s.store.OnRead = func(storetest.ReadCall) (int, error) { return 0, errors.New("disk on fire at /var/lib") }
@@ -693,7 +685,7 @@ func TestSubscribersAreBounded(t *testing.T) {
 		if p := problemOf(t, w); p.Reason != "rate-limited" {
 			t.Errorf("reason %s, want rate-limited", p.Reason)
 		}
-		// They take no places of requests.
+		// Subscribers don't use the slots of requests.
 		wantStatus(t, s.do(call{method: "GET", path: "/v1/ops", header: map[string]string{"Authorization": "Bearer " + token}}), 200)
 		_ = subs[0].conn.Close()
 		synctest.Wait()
@@ -713,7 +705,7 @@ func TestSubscribersAreBounded(t *testing.T) {
 	}, func(c *httpapi.Config) { c.Record.MaxSubscribers = 1 })
 }
 
-// However many may follow the ledger, they leave connections for those who ask.
+// Subscribers always leave connections for other requests.
 func TestSubscribersLeaveRoomForOthers(t *testing.T) {
 	const many = 1200
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
@@ -755,9 +747,8 @@ func TestEventsConformToTheirSchema(t *testing.T) {
 	}
 }
 
-// The whole service: what a subscriber has seen of an op's life is what its
-// stream holds.
-func TestASubscriberSeesAnOpRun(t *testing.T) {
+// With the whole service, a subscriber sees exactly the events in an op's stream.
+func TestSubscriberSeesWholeOp(t *testing.T) {
 	w := newWhole(t)
 	r, err := http.NewRequestWithContext(t.Context(), "GET", w.url+"/v1/events?streams=op-", nil)
 	if err != nil {

@@ -11,10 +11,9 @@ import (
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
-// Guests that are protected for an op that has ended are told apart from what is in
-// flight: those that writ lifts, and those that it leaves to people, for as long as the
-// order could run.
-func TestRecoveryTellsOfProtectedGuests(t *testing.T) {
+// Guests that are still protected after their op has ended are listed separately from ops in flight, until the writ expires.
+// That includes protections that people must lift.
+func TestRecoveryListsProtectedGuests(t *testing.T) {
 	s := newSite(t, func(c *httpapi.Config) { c.Now = clocktest.From(since.Add(time.Hour)) })
 	behind := func(n uint64, valid time.Duration) *viewtest.Story {
 		st := viewtest.NewStory(t, s.store, viewtest.Nonce(n)).At(viewtest.Start.Add(time.Duration(n) * time.Minute))
@@ -30,7 +29,7 @@ func TestRecoveryTellsOfProtectedGuests(t *testing.T) {
 		st.Append(&op.FenceReleased{Header: st.Header(), Reason: "qm set 105 --delete protection"})
 		s.queue.left = append(s.queue.left, queued(st.Op.Nonce, op.StateFailedClean))
 	}
-	over.FenceReleased() // and the view does not know yet
+	over.FenceReleased() // and the view lags behind
 	s.queue.items = []recoveryqueue.Item{queued(stands.Op.Nonce, op.StateFailedClean), queued(over.Op.Nonce, op.StateFailedClean)}
 	s.engine.waiting = map[op.Nonce]string{stands.Op.Nonce: "until 03:12"}
 

@@ -10,8 +10,7 @@ import (
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
-// Whatever is sent, the answer is one that the OpenAPI document announces, and
-// what reaches the engine is within the bounds.
+// For any input, the response matches the OpenAPI document, and the engine only gets values within the limits.
 func FuzzSubmission(f *testing.F) {
 	f.Add("", submission)
 	f.Add("?wait=1s", strings.Replace(submission, "qemu", "lxc", 1))
@@ -19,7 +18,7 @@ func FuzzSubmission(f *testing.F) {
 	f.Add("?a=b", `{"intent":null,"intent":[1e999]}`)
 	f.Fuzz(func(t *testing.T, query, body string) {
 		if strings.ContainsFunc(query, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '#' }) || query != "" && query[0] != '?' {
-			return // no request line
+			return // not a valid request line
 		}
 		s := newSite(t)
 		w := s.do(call{method: "POST", path: "/v1/ops" + query, body: body})
@@ -37,8 +36,7 @@ func FuzzSubmission(f *testing.F) {
 	})
 }
 
-// FuzzFollow: whatever stands in a cursor or a filter, the answer is a stream or
-// a problem that names what is wrong.
+// For any cursor or filter, the response is a stream or a problem that names the invalid field.
 func FuzzFollow(f *testing.F) {
 	f.Add("3f9c2ab41d6e4a70:memory:1", "OpStarted", "op-")
 	f.Add("start", "", "")
@@ -56,7 +54,7 @@ func FuzzFollow(f *testing.F) {
 			r.Header.Set("Last-Event-ID", header)
 			w := s.serve(r)
 			switch w.Code {
-			case 200, 503: // or the ledger could not be asked any more
+			case 200, 503: // otherwise the ledger would reject the read
 			case 412, 422:
 				problemOf(t, w)
 			default:

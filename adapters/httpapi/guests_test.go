@@ -23,7 +23,7 @@ func TestGuestsAreListed(t *testing.T) {
 	}
 }
 
-func TestGuestDetailsLeaveOutWhatIsUnknown(t *testing.T) {
+func TestGuestDetailsOmitUnknownMembers(t *testing.T) {
 	var away error
 	s := newSite(t, func(c *httpapi.Config) {
 		c.Ops.DescribeGuest = func(_ context.Context, vmid int) (*ops.GuestDetail, error) {

@@ -43,7 +43,7 @@ func (a *API) handle(o *route.Recorder, r *http.Request) {
 	h.Set("Content-Security-Policy", "default-src 'none'")
 	if !a.Callers.AddressedHere(r) {
 		route.SendProblem(o, route.NewProblem(http.StatusMisdirectedRequest, route.WrongHost,
-			"without tokens, only requests addressed to localhost or a loopback address are answered"), a.Log)
+			"this service has no tokens, so it only accepts requests addressed to localhost or a loopback address"), a.Log)
 		return
 	}
 	if !probe(r.URL.Path) { // a busy process is alive
@@ -52,7 +52,7 @@ func (a *API) handle(o *route.Recorder, r *http.Request) {
 			o.Release = sync.OnceFunc(func() { <-a.slots })
 			defer o.Release()
 		default:
-			route.SendProblem(o, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many requests are under way; nothing was done, send it again later"), a.Log)
+			route.SendProblem(o, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many concurrent requests; nothing was done, retry later"), a.Log)
 			return
 		}
 	}
@@ -61,7 +61,7 @@ func (a *API) handle(o *route.Recorder, r *http.Request) {
 	}
 	a.dispatch(o, r)
 	if o.Status == 0 {
-		o.WriteHeader(http.StatusOK) // as the server does for an answer without a body
+		o.WriteHeader(http.StatusOK) // as net/http does for an empty response
 	}
 }
 
@@ -79,7 +79,7 @@ func (a *API) dispatch(w *route.Recorder, r *http.Request) {
 	a.mux.ServeHTTP(said, r)
 	if said.status == http.StatusMethodNotAllowed {
 		w.Header().Set("Allow", said.header.Get("Allow"))
-		route.SendProblem(w, route.NewProblem(http.StatusMethodNotAllowed, route.WrongMethod, "the path knows only "+said.header.Get("Allow")), a.Log)
+		route.SendProblem(w, route.NewProblem(http.StatusMethodNotAllowed, route.WrongMethod, "this path only allows "+said.header.Get("Allow")), a.Log)
 		return
 	}
 	route.SendProblem(w, route.NewProblem(http.StatusNotFound, route.NotFound, "no such path; see /openapi.json"), a.Log)
@@ -93,18 +93,18 @@ func (a *API) recover(w *route.Recorder, r *http.Request) {
 	if err, ok := v.(error); ok && errors.Is(err, http.ErrAbortHandler) {
 		panic(v)
 	}
-	a.Log.Error("a request made the service panic", "method", r.Method, "path", logPath(r.URL.Path),
+	a.Log.Error("panic while serving a request", "method", r.Method, "path", logPath(r.URL.Path),
 		"panic", route.Clip(fmt.Sprint(v)), "stack", string(debug.Stack()))
 	if w.Status != 0 {
-		panic(http.ErrAbortHandler) // part of an answer is out: cut it, so that clients notice that it is incomplete
+		panic(http.ErrAbortHandler) // the response has begun: abort it, so that clients notice that it is incomplete
 	}
 	route.SendProblem(w, route.NewProblem(http.StatusInternalServerError, route.Internal,
-		"the service is at fault; if this was a submission, send the same writ again to learn the op's state"), a.Log)
+		"internal error; if this was a submission, submit the same writ again to learn the op's state"), a.Log)
 }
 
 func (a *API) logRequest(r *http.Request, w *route.Recorder, began time.Time) {
 	if folded := a.anonymousLog.Rotate(a.Now()); folded > 0 {
-		a.Log.Warn("unauthenticated requests of the last minute that were not logged", "count", folded)
+		a.Log.Warn("skipped logging unauthenticated requests in the last minute", "count", folded)
 	}
 	level := slog.LevelInfo
 	switch {
@@ -171,11 +171,11 @@ func (a *API) registerWebPage() {
 	for path, file := range a.cfg.WebPage {
 		pattern := http.MethodGet + " " + path
 		if path == "/" {
-			pattern += "{$}" // this path alone, not all that are unknown
+			pattern += "{$}" // match only this path, not every unknown one
 		}
 		a.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			if o, ok := w.(*route.Recorder); ok {
-				o.Operation = "GET /" // one in the figures, however many files there are
+				o.Operation = "GET /" // one label in the metrics for all files
 			}
 			file.ServeHTTP(w, r)
 		})

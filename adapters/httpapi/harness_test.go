@@ -42,7 +42,7 @@ const (
 	token    = "t0ken-of-the-controller"
 )
 
-// since is when everything is, in tests of what does not move.
+// since is the fixed time of tests that need no running clock.
 var since = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 
 // A fakeEngine answers with the functions that a test sets.
@@ -103,7 +103,7 @@ var (
 	theDocument *huma.OpenAPI
 )
 
-// A site is an API under test with what it stands on.
+// A site is an API under test with its dependencies.
 type site struct {
 	t      *testing.T
 	engine *fakeEngine
@@ -134,7 +134,7 @@ func (q *fakeQueue) LeftProtected(context.Context) ([]recoveryqueue.Item, error)
 
 func (q *fakeQueue) List(context.Context) ([]recoveryqueue.Item, error) { return q.items, q.err }
 
-// noKeys is a ledger's in which nothing has run.
+// noKeys is the view of a ledger in which nothing has run.
 type noKeys struct{}
 
 func (noKeys) List(context.Context, eventstore.Position, int) (appliedkeys.Page, error) {
@@ -228,8 +228,7 @@ type call struct {
 	host               string
 }
 
-// do makes a call and checks that the answer is one that the OpenAPI document
-// announces.
+// do makes a call and checks the response against the OpenAPI document.
 func (s *site) do(c call) *httptest.ResponseRecorder {
 	s.t.Helper()
 	var body io.Reader
@@ -276,7 +275,7 @@ func (s *site) submit(query string) *httptest.ResponseRecorder {
 	return s.do(call{method: "POST", path: "/v1/ops" + query, body: submission})
 }
 
-// conforms checks an answer against the OpenAPI document that the API serves.
+// conforms checks a response against the OpenAPI document that the API serves.
 func (s *site) conforms(r *http.Request, w *httptest.ResponseRecorder) {
 	s.t.Helper()
 	problems := conformance(s.doc, r.Method, r.URL.Path, w.Code, w.Header().Get("Content-Type"), w.Body.Bytes())
@@ -319,7 +318,7 @@ func wantStatus(t *testing.T, w *httptest.ResponseRecorder, want int) {
 	}
 }
 
-// A safeBuffer takes a log from many goroutines.
+// A safeBuffer collects log output from many goroutines.
 type safeBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -357,7 +356,7 @@ func statusKey(status int) string { return strconv.Itoa(status) }
 
 func newRecorder() *httptest.ResponseRecorder { return httptest.NewRecorder() }
 
-// untilCaughtUp takes a stream of events up to the end of the record.
+// untilCaughtUp records an event stream until it has caught up.
 type untilCaughtUp struct {
 	*httptest.ResponseRecorder
 	cancel context.CancelFunc

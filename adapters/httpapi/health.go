@@ -16,7 +16,7 @@ import (
 const (
 	healthPath = "/healthz"
 	readyPath  = "/readyz"
-	// readyTime limits all checks together. Anyone may ask, so results are cached for readyAge to protect the
+	// readyTime limits all checks together. The route is unauthenticated, so results are cached for readyAge to protect the
 	// ledger and the host, and failures for failingAge, so that clients notice a started service sooner.
 	readyTime  = 5 * time.Second
 	readyAge   = time.Second
@@ -28,16 +28,16 @@ const (
 	launchingCheck = "launching"
 )
 
-// Health says that the process answers.
+// Health reports that the process is alive.
 type Health struct {
 	Status string `json:"status" enum:"ok"`
 }
 
-// Readiness says whether requests should be sent here.
+// Readiness reports whether this instance should get requests.
 type Readiness struct {
 	Ready bool `json:"ready"`
-	// Checks are by name. Anybody may ask, so only some say what is wrong; see [Check].
-	Checks map[string]string `json:"checks" doc:"Each check by its name: ok or failing. The reason follows for ledger, disk, mark and launching. For the others it is in the service's log."`
+	// Checks is keyed by name. The route is unauthenticated, so only public checks give a reason; see [Check].
+	Checks map[string]string `json:"checks" doc:"The result of each check: ok or failing. The checks ledger, disk, mark and launching add the reason. For the others, see the service's log."`
 }
 
 type healthOutput struct{ Body Health }
@@ -51,12 +51,12 @@ func (a *API) registerHealth() {
 	huma.Register(a.API, huma.Operation{
 		OperationID: "health", Method: http.MethodGet, Path: healthPath, Summary: "Check that the process is alive",
 		Description: "/readyz checks the ledger and the host, too.",
-		Responses:   a.Responses(Health{}, map[int]string{200: "It does."}, nil),
+		Responses:   a.Responses(Health{}, map[int]string{200: "The process is alive."}, nil),
 	}, func(context.Context, *struct{}) (*healthOutput, error) {
 		return &healthOutput{Body: Health{Status: "ok"}}, nil
 	})
-	responses := a.Responses(Readiness{}, map[int]string{200: "They should."}, nil)
-	responses["503"] = &huma.Response{Description: "Not now.", Content: responses["200"].Content}
+	responses := a.Responses(Readiness{}, map[int]string{200: "The service is ready."}, nil)
+	responses["503"] = &huma.Response{Description: "The service is not ready.", Content: responses["200"].Content}
 	huma.Register(a.API, huma.Operation{
 		OperationID: "ready", Method: http.MethodGet, Path: readyPath, Summary: "Check whether the service is ready",
 		Description: "Returns the result of each check. If instances share a ledger, only the leader is ready.",
@@ -64,11 +64,11 @@ func (a *API) registerHealth() {
 	}, a.ready)
 }
 
-// A readiness is the last answer.
+// A readiness caches the results of the checks.
 type readiness struct {
-	mu     sync.Mutex // held over the checks: they run once at a time
+	mu     sync.Mutex // held while the checks run, so that they never overlap
 	at     time.Time
-	failed map[string]string // what to answer for each check; empty for one that holds
+	failed map[string]string // the message of each check; empty if it passed
 }
 
 const failing = "failing"
@@ -89,7 +89,7 @@ func (a *API) ready(ctx context.Context, _ *struct{}) (*readyOutput, error) {
 	return out, nil
 }
 
-// holds is for how long the last answer is given again.
+// holds returns how long the cached results stay valid.
 func (r *readiness) holds() time.Duration {
 	for _, failed := range r.failed {
 		if failed != "" {
@@ -135,7 +135,7 @@ func (a *API) check(ctx context.Context) map[string]string {
 		r.at = a.Now() // at the end, so that requests that waited for slow checks use this result
 	}
 	failed := maps.Clone(r.failed)
-	// These cost nothing to ask, so they are never of a second ago.
+	// These checks are free, so they are never cached.
 	failed["running"], failed[surveyedCheck] = "", ""
 	if a.Stopping.Err() != nil {
 		failed["running"] = failing

@@ -22,18 +22,17 @@ import (
 	"github.com/writ-pve/writ/projections"
 )
 
-// An Engine runs ops and settles what it could not bring to an end; an
-// *engine.Engine does.
+// An Engine runs and settles ops. *engine.Engine implements it.
 type Engine interface {
 	ops.Engine
 	ops.RecoveryEngine
 }
 
-// A Check is one thing that must hold before requests should be sent here.
+// A Check must pass before the instance counts as ready.
 type Check struct {
 	Name string
 	Test func(ctx context.Context) error
-	// Public checks tell everybody why they fail. Errors of the others may name hosts and accounts.
+	// Public checks show their errors to unauthenticated clients. Errors of the others may name hosts and accounts.
 	Public bool
 }
 
@@ -48,23 +47,22 @@ type Observer interface {
 type Config struct {
 	Engine Engine
 	Ledger route.Ledger
-	// StoreName is the store's part of a cursor: positions mean nothing in
-	// another store.
+	// StoreName is part of each cursor, because positions are only valid in one store.
 	StoreName string
 	Queue     ops.RecoveryQueue
-	// QueueLag says how far the queue is; the runner that feeds it knows.
+	// QueueLag returns the progress of the queue.
 	QueueLag func() projections.Lag
 
 	Callers route.AuthConfig
 	Ops     ops.Config
 	Record  record.Config
-	// Requests are kept until enough people have signed them; nil: none are taken.
+	// Requests stores requests until enough people have signed them; nil disables its routes.
 	Requests requests.Desk
-	// StandingOrders let programs order ops by themselves; nil: there are none.
+	// StandingOrders manages standing orders; nil disables its routes.
 	StandingOrders requests.StandingDesk
-	// Settlements keep resolutions until enough people have signed them; nil: people pass them on themselves.
+	// Settlements stores resolutions until enough people have signed them; nil disables its route.
 	Settlements ops.Settlements
-	// Passkeys are shown to the people who maintain the policy; without Reload: none are taken.
+	// Passkeys configures the routes for new passkeys; a nil Reload disables them.
 	Passkeys requests.PasskeyConfig
 
 	Ready []Check
@@ -80,34 +78,32 @@ type Config struct {
 	// AllowOrigins are pages served elsewhere that may call with a token.
 	AllowOrigins []string
 
-	Metrics  http.Handler // answers GET /metrics; nil: there is no such path
+	Metrics  http.Handler // serves GET /metrics; nil disables the route
 	Observer Observer
 
 	Log     *slog.Logger
 	Now     func() time.Time
 	Version string // of the program, for the OpenAPI document
 
-	// MaxConcurrent bounds the requests served at a time, those that wait for
-	// the end of an op included; 0 means 512.
+	// MaxConcurrent limits concurrent requests, including those that wait for an op; 0 means 512.
 	MaxConcurrent int
-	// MaxConnections bounds the connections that are open at a time, idle ones
-	// included; 0 means 960 and one for each subscriber.
+	// MaxConnections limits open connections, including idle ones; 0 means 960 plus MaxSubscribers.
 	MaxConnections int
 }
 
-// An API answers requests. Its methods may be called concurrently.
+// An API serves requests. Its methods may be called concurrently.
 type API struct {
 	*route.Routes
 
 	cfg          Config
 	mux          *http.ServeMux
 	anonymousLog route.LimitedLog
-	slots        chan struct{} // one for each request that may be served at a time
+	slots        chan struct{} // semaphore for concurrent requests
 	readiness    readiness
 	stop         context.CancelFunc
 }
 
-// New makes an API.
+// New returns an API.
 func New(cfg Config) (*API, error) {
 	if cfg.Engine == nil || cfg.Ledger == nil || cfg.Queue == nil || cfg.QueueLag == nil || cfg.Log == nil || cfg.Now == nil || cfg.StoreName == "" {
 		return nil, errors.New("httpapi: engine, ledger, store name, queue, its lag, log and clock are required")
@@ -161,7 +157,7 @@ func New(cfg Config) (*API, error) {
 // SetTokens replaces all tokens; see [route.Authenticator.SetTokens].
 func (a *API) SetTokens(tokens []route.Token) error { return a.Callers.SetTokens(tokens) }
 
-// Drain rejects new submissions, and ends all waiting and all streams. Other requests are still answered.
+// Drain rejects new submissions, and ends all waiting and all streams. Other requests are still served.
 func (a *API) Drain() { a.stop() }
 
 // noObserver ignores everything.
@@ -171,8 +167,7 @@ func (noObserver) Request(string, int, time.Duration) {}
 func (noObserver) Subscribers(int)                    {}
 func (noObserver) SubscriberLeft(string)              {}
 
-// jsonFormat reads strictly (no member twice, none unknown, valid UTF-8) and
-// writes the same bytes for the same value.
+// jsonFormat rejects duplicate members, unknown members and invalid UTF-8. Its output is deterministic.
 func jsonFormat() huma.Format {
 	return huma.Format{
 		Marshal: func(w io.Writer, v any) error { return json.MarshalWrite(w, v, json.Deterministic(true)) },
@@ -182,14 +177,14 @@ func jsonFormat() huma.Format {
 			}
 			// huma first decodes the body into any, to validate it, and treats null as absent. That is ambiguous.
 			if parsed, ok := v.(*any); ok && holdsNull(*parsed) {
-				return errors.New("null is not allowed: leave the member out")
+				return errors.New("null is not allowed: omit the member")
 			}
 			return nil
 		},
 	}
 }
 
-// holdsNull looks as deep as JSON may nest, which the parser bounds.
+// holdsNull reports whether a value contains null. The parser limits the depth of the recursion.
 func holdsNull(v any) bool {
 	switch v := v.(type) {
 	case nil:

@@ -22,7 +22,7 @@ import (
 	"github.com/writ-pve/writ/projections/audit"
 )
 
-// A helpfulHost shows its guest as it must be for ops of each class.
+// A helpfulHost shows its guest in the state that each class requires.
 type helpfulHost struct{ *hosttest.Host }
 
 func (h helpfulHost) Observe(ctx context.Context, a host.Attempt) (op.Observed, error) {
@@ -130,8 +130,7 @@ func (w *whole) follow(query string) *listener {
 	return sub
 }
 
-// listed wants an op in the list of all as a keyless one, as soon as the view has
-// come so far.
+// listed waits until the list has the op, and checks that it is keyless.
 func (w *whole) listed(nonce string) {
 	w.t.Helper()
 	for w.t.Context().Err() == nil {
@@ -152,8 +151,7 @@ func (w *whole) listed(nonce string) {
 	w.t.Error("the op never stood in the list")
 }
 
-// auditSound wants an audit of the service to find nothing wrong, and so many ops
-// that succeeded.
+// auditSound checks that an audit has no findings, and counts the expected number of succeeded ops.
 func (w *whole) auditSound(ops uint64) {
 	w.t.Helper()
 	var r audit.Report
@@ -162,8 +160,8 @@ func (w *whole) auditSound(ops uint64) {
 	}
 }
 
-// There is nothing that could tell a second delivery from a second wish.
-func TestAKeylessOpAskedForTwiceIsDoneTwice(t *testing.T) {
+// Without a writ, the service can't distinguish a retry from a second submission.
+func TestKeylessOpSubmittedTwiceRunsTwice(t *testing.T) {
 	w := newHelpful(t)
 	close(w.host.Hold)
 	nonces := make(map[string]bool)
@@ -180,8 +178,8 @@ func TestAKeylessOpAskedForTwiceIsDoneTwice(t *testing.T) {
 	w.auditSound(3)
 }
 
-// An op that is claimed can be asked for at once, before it has ended.
-func TestAKeylessOpThatIsUnderWay(t *testing.T) {
+// A claimed op can be looked up before it has ended.
+func TestKeylessOpCanBeReadInFlight(t *testing.T) {
 	w := newHelpful(t)
 	var a ops.Answer
 	if code := w.ask("POST", "/v1/ops", asked[op.GuestStart], &a); code != 202 || a.Nonce == "" {
@@ -195,9 +193,8 @@ func TestAKeylessOpThatIsUnderWay(t *testing.T) {
 	w.listed(a.Nonce)
 }
 
-// Its nonce is in the list for everyone who reads: a writ that bears it must not
-// run, and it can't be taken back.
-func TestTheNonceOfAKeylessOpIsNoKey(t *testing.T) {
+// Every reader can see the nonce of a keyless op. So a writ with that nonce must not run, and the op can't be voided.
+func TestKeylessNonceAuthorizesNothing(t *testing.T) {
 	w := newHelpful(t)
 	close(w.host.Hold)
 	var a ops.Answer
@@ -219,9 +216,9 @@ func TestTheNonceOfAKeylessOpIsNoKey(t *testing.T) {
 	}
 }
 
-// What the policy does not allow is refused before anything happens, and what
-// would take something away even though a rule allows the class.
-func TestKeylessOpsThatAreRefused(t *testing.T) {
+// The gate refuses what the policy doesn't allow. It also refuses an op that would destroy data, even if a rule allows its
+// class.
+func TestKeylessOpRefusals(t *testing.T) {
 	start := asked[op.GuestStart]
 	replace := func(class op.Class, old, new string) string {
 		body := strings.Replace(asked[class], old, new, 1)
@@ -303,9 +300,9 @@ func TestKeylessOpsThatAreRefused(t *testing.T) {
 	}
 }
 
-// What the host says right before the launch, and in it, ends a keyless op as any
-// other; with its nonce, so that it can be looked at.
-func TestKeylessOpsThatFail(t *testing.T) {
+// A keyless op fails like any other before or during its launch. The problem includes the nonce, so that the caller can look the
+// op up.
+func TestKeylessOpFailures(t *testing.T) {
 	locked := func(g *op.Observed) { g.Lock = "backup" }
 	tests := map[string]struct {
 		class  op.Class

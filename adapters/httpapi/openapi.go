@@ -29,7 +29,7 @@ func openAPIConfig(version string) huma.Config {
 			Components: &huma.Components{
 				Schemas: huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer),
 				SecuritySchemes: map[string]*huma.SecurityScheme{
-					route.Bearer: {Type: "http", Scheme: "bearer", Description: "A token from writ token create, with some of the scopes submit, read, resolve, void, request and backup. A client certificate works too, if the service knows its subject."},
+					route.Bearer: {Type: "http", Scheme: "bearer", Description: "A token from writ token create, with some of the scopes submit, read, resolve, void, request and backup. A client certificate works too, if its subject is configured."},
 				},
 			},
 		},
@@ -64,19 +64,19 @@ func (a *API) serveOpenAPI() {
 // plain token.
 const scopesExtension = "x-scopes"
 
-// A section of the document holds operations that belong together, by the beginning of their paths.
+// A section groups the operations of the document by the prefixes of their paths.
 type section struct {
 	name, about string
 	paths       []string
 }
 
 var sections = []section{
-	{"ops", "What was ordered, and what became of it.", []string{"/v1/ops", "/v1/applied", "/v1/activity", "/v1/plan", "/v1/guests"}},
+	{"ops", "Submit, plan and inspect operations.", []string{"/v1/ops", "/v1/applied", "/v1/activity", "/v1/plan", "/v1/guests"}},
 	{"requests", "Operations that wait for approval.", []string{"/v1/requests", "/v1/bin"}},
-	{"standing orders", "What programs may order by themselves.", []string{"/v1/standing", "/v1/freeze"}},
+	{"standing orders", "Signed permissions for programs.", []string{"/v1/standing", "/v1/freeze"}},
 	{"recovery", "Operations in flight, and those that people must settle.", []string{"/v1/recovery"}},
 	{"record", "Follow, verify and copy the ledger.", []string{"/v1/events", "/v1/changes", "/v1/audit", "/v1/store"}},
-	{"callers", "Who calls, and whose signatures count.", []string{"/v1/session", "/v1/policy", "/v1/passkeys"}},
+	{"callers", "Sessions, roles and keys.", []string{"/v1/session", "/v1/policy", "/v1/passkeys"}},
 	{"service", "The health of the service.", []string{healthPath, readyPath, metricsPath}},
 }
 
@@ -99,23 +99,23 @@ func completeOperations(doc *huma.OpenAPI) {
 					o.Tags = []string{s.name}
 				}
 			}
-			sayWhoMayCall(o)
+			documentScopes(o)
 		}
 	}
 }
 
-func sayWhoMayCall(o *huma.Operation) {
+func documentScopes(o *huma.Operation) {
 	var scopes []string
 	for _, either := range o.Security {
 		scopes = append(scopes, either[route.Bearer]...)
 	}
 	if len(scopes) == 0 {
-		o.Security = []map[string][]string{{}} // no token, and that on purpose
+		o.Security = []map[string][]string{{}} // explicitly unauthenticated
 		return
 	}
 	needs := "Needs the scope " + strings.Join(scopes, " or ") + "."
 	if len(scopes) == len(route.Scopes()) {
-		needs = "Any scope will do."
+		needs = "Any scope is sufficient."
 	}
 	o.Description = strings.TrimSpace(o.Description + " " + needs)
 	o.Security = []map[string][]string{{route.Bearer: {}}}

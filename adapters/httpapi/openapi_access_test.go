@@ -43,7 +43,7 @@ func TestOpenAPISecurityMatchesService(t *testing.T) {
 		w := httptest.NewRecorder()
 		func() {
 			defer func() {
-				if why := recover(); why != nil && why != http.ErrAbortHandler { //nolint:errorlint // it is panicked with as it is
+				if why := recover(); why != nil && why != http.ErrAbortHandler { //nolint:errorlint // the value is passed to panic unwrapped
 					panic(why)
 				}
 			}()

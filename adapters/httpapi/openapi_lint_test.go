@@ -14,8 +14,8 @@ var (
 	answersForm = regexp.MustCompile(`^[245]\d\d$`)
 )
 
-// People load the document into tools that complain of what these rules are about: those of
-// Redocly's recommended set and of Spectral's spectral:oas that this document can break.
+// People load the document into tools that lint it. These are the rules of Redocly's recommended set and of Spectral's
+// spectral:oas that it could break.
 func TestLintersAcceptTheDocument(t *testing.T) {
 	text := servedDocument(t, newSite(t).api)
 	var doc struct {

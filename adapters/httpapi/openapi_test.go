@@ -36,7 +36,7 @@ func document(t *testing.T, api *httpapi.API) *huma.OpenAPI {
 			Schemas map[string]*huma.Schema `yaml:"schemas"`
 		} `yaml:"components"`
 	}
-	// The library's types have names for YAML alone, and JSON is YAML.
+	// The library's types only have YAML tags, and JSON is valid YAML.
 	if err := yaml.Load(servedDocument(t, api), &doc); err != nil {
 		t.Fatalf("read the OpenAPI document: %v", err)
 	}
@@ -67,8 +67,7 @@ func precompute(s *huma.Schema) {
 	s.PrecomputeMessages()
 }
 
-// conformance tells in which way an answer is not one that the document
-// announces.
+// conformance reports how a response differs from the document.
 func conformance(doc *huma.OpenAPI, method, path string, status int, contentType string, body []byte) []string {
 	o := operation(doc, method, path)
 	if o == nil {
@@ -117,7 +116,7 @@ func conformingBody(doc *huma.OpenAPI, media *huma.MediaType, body []byte) []str
 
 func operation(doc *huma.OpenAPI, method, path string) *huma.Operation {
 	for template, item := range doc.Paths {
-		if !matches(template, path) || template != path && doc.Paths[path] != nil { // /v1/ops/counts is no nonce
+		if !matches(template, path) || template != path && doc.Paths[path] != nil { // counts in /v1/ops/counts is not a nonce
 			continue
 		}
 		switch method {
@@ -145,7 +144,7 @@ func matches(template, path string) bool {
 	return true
 }
 
-func TestOpenAPIDocumentIsAsPublished(t *testing.T) {
+func TestOpenAPIDocumentMatchesGoldenFile(t *testing.T) {
 	var got bytes.Buffer
 	if err := json.Indent(&got, servedDocument(t, newSite(t).api), "", "  "); err != nil {
 		t.Fatal(err)
@@ -159,8 +158,7 @@ func TestOpenAPIDocumentIsAsPublished(t *testing.T) {
 	}
 }
 
-// A conformance check that accepts everything would make every other test of
-// this package weaker without anybody noticing.
+// A conformance check that accepts everything would silently weaken every other test in this package.
 func TestConformanceCheckCanFail(t *testing.T) {
 	doc := newSite(t).doc
 	good := `{"outcome":"in-flight","op_id":"0a","nonce_short":"6f1c9a0e…","attempt":1,"state":"started","detail":"d","since":"2026-11-23T09:00:00Z"}`

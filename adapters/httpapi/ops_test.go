@@ -18,7 +18,7 @@ import (
 
 func get(path string) call { return call{method: "GET", path: path} }
 
-func TestAnOpIsShownWithItsEventsAndWithoutItsEnvelope(t *testing.T) {
+func TestGetOpReturnsEventsWithoutEnvelope(t *testing.T) {
 	s := newSite(t)
 	story := viewtest.NewStory(t, s.store, nonce)
 	started := story.Header()
@@ -70,7 +70,7 @@ func envelopeOnRecord(t *testing.T, store eventstore.Reader) string {
 	return ""
 }
 
-func TestHowOpsStand(t *testing.T) {
+func TestGetOpReportsState(t *testing.T) {
 	for name, c := range map[string]struct {
 		tell                    func(s *viewtest.Story)
 		state, effect           string
@@ -113,7 +113,7 @@ func TestHowOpsStand(t *testing.T) {
 	}
 }
 
-// succeeded is an event that the state machine would not let through.
+// succeeded is an event that the state machine would reject.
 func succeeded(s *viewtest.Story) []byte {
 	data, err := op.Marshal(&op.Succeeded{Header: s.Header(), Evidence: op.Evidence{Effect: op.EffectDone}})
 	if err != nil {
@@ -122,7 +122,7 @@ func succeeded(s *viewtest.Story) []byte {
 	return data
 }
 
-func TestANonceOfWhichNothingIsOnRecord(t *testing.T) {
+func TestUnknownNonce(t *testing.T) {
 	s := newSite(t)
 	w := s.do(get("/v1/ops/" + string(nonce)))
 	wantStatus(t, w, 404)
@@ -136,7 +136,7 @@ func TestANonceOfWhichNothingIsOnRecord(t *testing.T) {
 	}
 }
 
-func TestNoncesThatAreNone(t *testing.T) {
+func TestInvalidNoncesAreRejected(t *testing.T) {
 	for name, n := range map[string]string{
 		"short": "6f1c9a0e", "capitals": strings.ToUpper(string(nonce)), "odd": string(nonce) + "a", "not hex": strings.Repeat("g", 32),
 		"too long": strings.Repeat("ab", 65), "a stream": "op-" + string(nonce), "a space": "%20" + string(nonce), "enormous": strings.Repeat("a", 8000),
@@ -154,7 +154,7 @@ func TestNoncesThatAreNone(t *testing.T) {
 	}
 }
 
-func TestALedgerThatCantBeRead(t *testing.T) {
+func TestGetOpWithUnreadableLedger(t *testing.T) {
 	s := newSite(t)
 	viewtest.NewStory(t, s.store, nonce).Started()
 	s.store.OnRead = func(storetest.ReadCall) (int, error) { return 0, errors.New("disk on fire at /var/lib") }
@@ -171,7 +171,7 @@ func TestALedgerThatCantBeRead(t *testing.T) {
 	}
 }
 
-func TestOnlyTheNewestEventsOfALongStreamAreShown(t *testing.T) {
+func TestGetOpShowsOnlyNewestEvents(t *testing.T) {
 	s := newSite(t)
 	story := viewtest.NewStory(t, s.store, nonce)
 	for range 251 {
@@ -231,7 +231,7 @@ func TestReadiness(t *testing.T) {
 	}
 }
 
-func TestHEADIsAGETWithoutABody(t *testing.T) {
+func TestHEADOmitsBody(t *testing.T) {
 	s := newSite(t)
 	for path, want := range map[string]int{"/healthz": 200, "/v1/ops": 200, "/openapi.json": 200, "/v1/ops/" + string(nonce): 404, "/nothing": 404} {
 		if w := s.do(call{method: "HEAD", path: path}); w.Code != want {
@@ -240,7 +240,7 @@ func TestHEADIsAGETWithoutABody(t *testing.T) {
 	}
 }
 
-func TestAnAPIWithoutItsPartsIsNone(t *testing.T) {
+func TestNewRejectsMissingDependencies(t *testing.T) {
 	good := newSite(t).cfg
 	for name, drop := range map[string]func(*httpapi.Config){
 		"engine": func(c *httpapi.Config) { c.Engine = nil }, "ledger": func(c *httpapi.Config) { c.Ledger = nil },

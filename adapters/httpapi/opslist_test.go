@@ -61,7 +61,7 @@ func runStatus(t *testing.T, store eventstore.Store) *status.Ops {
 	return status.New(view)
 }
 
-func TestTheListSaysHowFarItIs(t *testing.T) {
+func TestListReportsItsPosition(t *testing.T) {
 	s := newSite(t)
 	w := s.do(get("/v1/ops"))
 	wantStatus(t, w, 200)
@@ -89,7 +89,7 @@ func TestTheListSaysHowFarItIs(t *testing.T) {
 	}
 }
 
-func TestWhatIsAskedOfTheList(t *testing.T) {
+func TestListPassesFiltersToView(t *testing.T) {
 	tests := []struct {
 		name, query string
 		want        status.Query
@@ -115,7 +115,7 @@ func TestWhatIsAskedOfTheList(t *testing.T) {
 	}
 }
 
-func TestCountsTakeTheFiltersOfTheList(t *testing.T) {
+func TestCountsUseListFilters(t *testing.T) {
 	s := newSite(t)
 	s.status.counts = status.Counts{Groups: []status.Group{{Day: since, Class: op.GuestStop, Outcome: status.Done, Ops: 3}}, People: []string{"alice"}, Complete: true}
 	w := s.do(get("/v1/ops/counts?search=shop&from=2026-11-23T09:00:00Z"))
@@ -128,10 +128,10 @@ func TestCountsTakeTheFiltersOfTheList(t *testing.T) {
 		t.Errorf("the view was asked %+v, want %+v", s.status.asked, want)
 	}
 	wantStatus(t, s.do(get("/v1/ops/counts?limit=7")), 422)
-	wantStatus(t, s.do(get("/v1/ops?from=2026-11-23T09:00:00Z&until=2026-11-16T09:00:00Z")), 200) // unlike the counts, as it was released
+	wantStatus(t, s.do(get("/v1/ops?from=2026-11-23T09:00:00Z&until=2026-11-16T09:00:00Z")), 200) // unlike the counts, for compatibility
 }
 
-func TestListsThatCantBe(t *testing.T) {
+func TestListRejectsInvalidQueries(t *testing.T) {
 	cursor := "v1-" + strings.Repeat("7f", 16)
 	tests := []struct {
 		name, query string
@@ -179,7 +179,7 @@ func TestListsThatCantBe(t *testing.T) {
 	}
 }
 
-func TestTheListGoesOnAtItsCursor(t *testing.T) {
+func TestListResumesFromCursor(t *testing.T) {
 	s := newSite(t)
 	view := runStatus(t, s.store)
 	s.cfg.Ops.Status = view
@@ -217,7 +217,7 @@ func TestTheListGoesOnAtItsCursor(t *testing.T) {
 	}
 }
 
-// What the view need not know of is not waited for.
+// The list doesn't wait for events that its view ignores.
 func TestAtLeast(t *testing.T) {
 	s := newSite(t)
 	began := viewtest.NewStory(t, s.store, nonce).Started()
@@ -243,7 +243,7 @@ func TestAtLeast(t *testing.T) {
 	}
 }
 
-func TestAListThatStaysBehind(t *testing.T) {
+func TestAtLeastTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		began := viewtest.NewStory(t, s.store, nonce).Started()
@@ -264,18 +264,18 @@ func TestAListThatStaysBehind(t *testing.T) {
 	wantStatus(t, s.do(get("/v1/ops?at_least="+at(began.Position))), 503)
 }
 
-// at is the ledger's cursor behind a position, as a query takes it.
+// at returns the cursor after a position, for use in a query.
 func at(p eventstore.Position) string {
 	return url.QueryEscape(fmt.Sprintf("%s:memory:%d", ledgerID, p))
 }
 
-func TestWithoutAViewThereIsNoList(t *testing.T) {
+func TestListIsDisabledWithoutView(t *testing.T) {
 	s := newSite(t, func(c *httpapi.Config) { c.Ops.Status = nil })
 	s.doc = document(t, s.api)
 	wantStatus(t, s.do(get("/v1/ops")), 405)
 }
 
-func TestAViewIsBuiltAgainOnRequest(t *testing.T) {
+func TestRebuildView(t *testing.T) {
 	tests := []struct {
 		name, body string
 		scope      route.Scope

@@ -16,7 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// planning makes a site that keeps the intents it was asked to plan.
+// planning returns a site that records the intents that it plans.
 func planning(t *testing.T, answer func(context.Context, op.Intent) (op.Plan, error)) (*site, *[]op.Intent) {
 	t.Helper()
 	var asked []op.Intent
@@ -33,7 +33,7 @@ func emptyPlan(_ context.Context, in op.Intent) (op.Plan, error) {
 	return op.Plan{Class: in.Class, Target: in.Target}, nil
 }
 
-func TestPlanAsksForWhatTheQuerySays(t *testing.T) {
+func TestPlanPassesQueryAsIntent(t *testing.T) {
 	yes, no, limit, queries := true, false, 30, ""
 	for query, want := range map[string]op.Intent{
 		"class=guest-destroy&type=qemu&vmid=105": {
@@ -85,7 +85,7 @@ func TestPlanAsksForWhatTheQuerySays(t *testing.T) {
 	}
 }
 
-func TestPlanRefusesWhatCannotBeMeant(t *testing.T) {
+func TestPlanRejectsInvalidQueries(t *testing.T) {
 	const guest = "class=guest-destroy&type=qemu&vmid=105"
 	for query, want := range map[string]struct{ location, says string }{
 		"":                                                              {"query.class", "required"},
@@ -121,7 +121,7 @@ func TestPlanRefusesWhatCannotBeMeant(t *testing.T) {
 	}
 }
 
-func TestPlanIsShownWhole(t *testing.T) {
+func TestPlanResponseIsComplete(t *testing.T) {
 	size := int64(1 << 30)
 	kinds := op.PlanKinds()
 	s, _ := planning(t, func(_ context.Context, in op.Intent) (op.Plan, error) {
@@ -132,7 +132,7 @@ func TestPlanIsShownWhole(t *testing.T) {
 			Obstacles: op.Obstacles{{Field: "lock", Text: "…"}},
 			Unknown:   []op.PlanGap{{What: "backups on storage tank", Why: "403"}},
 		}
-		for _, k := range kinds { // each is one that the document announces
+		for _, k := range kinds { // the document lists each of them
 			p.TakesAway = append(p.TakesAway, op.PlanItem{Kind: k, Name: string(k), Users: []string{"qemu/106 scsi1"}})
 		}
 		return p, nil
@@ -154,7 +154,7 @@ func TestPlanIsShownWhole(t *testing.T) {
 	}
 }
 
-func TestPlanThatCannotBeMade(t *testing.T) {
+func TestPlanReportsHostErrors(t *testing.T) {
 	for name, c := range map[string]struct {
 		err    error
 		status int
@@ -175,7 +175,7 @@ func TestPlanThatCannotBeMade(t *testing.T) {
 	}
 }
 
-// A plan asks the host about everything: not many at a time.
+// A plan reads everything from the host, so only a few may run at a time.
 func TestPlansAreBounded(t *testing.T) {
 	began, end := make(chan struct{}), make(chan struct{})
 	s := newSite(t, func(c *httpapi.Config) {
@@ -204,7 +204,7 @@ func TestPlansAreBounded(t *testing.T) {
 	}
 }
 
-func TestPlanTakesTheScopeRead(t *testing.T) {
+func TestPlanRequiresReadScope(t *testing.T) {
 	const path = "/v1/plan?class=guest-stop&type=qemu&vmid=105"
 	for scope, want := range map[route.Scope]int{
 		route.ScopeSubmit: 403, route.ScopeResolve: 403, route.ScopeVoid: 403, route.ScopeBackup: 403, route.ScopeRead: 200,

@@ -15,24 +15,24 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// A PolicySummary says whose signatures count for what, by the policy in force.
+// A PolicySummary lists the roles and keys of the current policy.
 type PolicySummary struct {
-	Serial uint64       `json:"serial" doc:"The number under which the policy is on record."`
+	Serial uint64       `json:"serial" doc:"The policy's serial number in the ledger."`
 	Roles  []PolicyRole `json:"roles" nullable:"false"`
 	Keys   []PolicyKey  `json:"keys" nullable:"false" doc:"The enrolled keys."`
 	SHA256 op.Digest    `json:"sha256,omitzero" doc:"Changes with every change of the policy, except for comments and layout."`
 }
 
-// A PolicyRole is what some people together may order or settle.
+// A PolicyRole is a group of people who may approve or settle ops.
 type PolicyRole struct {
 	Name            string   `json:"name"`
 	Holders         []string `json:"holders" nullable:"false"`
 	Quorum          int      `json:"quorum" doc:"How many holders must sign."`
-	OffWeb          int      `json:"off_web,omitzero" doc:"How many of them must sign with another key than a passkey, off the web."`
-	PIN             bool     `json:"pin,omitzero" doc:"A signature counts only if a PIN or biometrics proved the person."`
+	OffWeb          int      `json:"off_web,omitzero" doc:"How many of them must sign with a key that is not a passkey."`
+	PIN             bool     `json:"pin,omitzero" doc:"A signature counts only if a PIN or biometrics verified the signer."`
 	Touch           bool     `json:"touch,omitzero" doc:"A signature counts only if the key was touched."`
 	RequesterCounts bool     `json:"requester_counts,omitzero" doc:"The requester's own signature counts."`
-	Resolves        bool     `json:"resolves,omitzero" doc:"The role settles ops that the evidence does not decide."`
+	Resolves        bool     `json:"resolves,omitzero" doc:"The role may settle operations with an unknown outcome."`
 	MaxLifetime     string   `json:"max_lifetime" example:"24h" doc:"How long its documents may be valid."`
 }
 
@@ -40,14 +40,14 @@ type PolicyRole struct {
 type PolicyKey struct {
 	Person      string   `json:"person"`
 	Fingerprint string   `json:"fingerprint" example:"SHA256:rYc8Cz1TZ4wMZnMZLT0mWjUq2t3w5u0pDd9yTg1O1jA"`
-	Format      string   `json:"format" enum:"ssh,raw,webauthn" doc:"How it signs. webauthn: it is a passkey."`
+	Format      string   `json:"format" enum:"ssh,raw,webauthn" doc:"The signature format. webauthn means that the key is a passkey."`
 	Key         string   `json:"key" doc:"The public key, as type and base64."`
-	Counts      bool     `json:"counts" doc:"Its signatures count now: it is neither revoked nor expired, and its time has begun."`
-	Origins     []string `json:"origins,omitempty" nullable:"false" doc:"Of a passkey: the pages on which it signs."`
-	Credential  string   `json:"credential,omitempty" doc:"Of a passkey: its id at the browser, in base64url. It is the word behind credential: in the key's comment, and left out if there is none."`
+	Counts      bool     `json:"counts" doc:"The key is valid now: its validity has begun, and it is neither revoked nor expired."`
+	Origins     []string `json:"origins,omitempty" nullable:"false" doc:"Passkeys only: the origins for which the key is valid."`
+	Credential  string   `json:"credential,omitempty" doc:"Passkeys only: the credential id in base64url, taken from credential: in the key's comment. Omitted if the comment has none."`
 }
 
-// idMark begins the word of a key's comment that is the id of a passkey.
+// idMark precedes a passkey's credential id in the key's comment.
 const idMark = "credential:"
 
 type policyOutput struct{ Body PolicySummary }
@@ -57,12 +57,12 @@ func (a *API) registerPolicy() {
 		return
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
-		OperationID: "policy", Path: "/v1/policy", Summary: "Show whose signatures count",
+		OperationID: "policy", Path: "/v1/policy", Summary: "Show the policy's roles and keys",
 		Description: "Returns the roles of the current policy, their holders and their keys.",
-	}, PolicySummary{}, "Roles and keys of the policy in force.", nil, route.ScopeRead, route.ScopeSubmit), func(ctx context.Context, _ *struct{}) (*policyOutput, error) {
+	}, PolicySummary{}, "The roles and keys of the current policy.", nil, route.ScopeRead, route.ScopeSubmit), func(ctx context.Context, _ *struct{}) (*policyOutput, error) {
 		p, err := a.cfg.Policy(ctx)
 		if err != nil {
-			return nil, a.Fault(ctx, "tell the policy", err)
+			return nil, a.Fault(ctx, "read the policy", err)
 		}
 		return &policyOutput{Body: summaryOf(p, a.Now())}, nil
 	})
@@ -70,7 +70,7 @@ func (a *API) registerPolicy() {
 
 func summaryOf(p *gate.Policy, now time.Time) PolicySummary {
 	doc := p.Document()
-	digest, _ := doc.Digest() // it was on record before it was in force
+	digest, _ := doc.Digest() // can't fail: the policy was encoded when it was recorded
 	s := PolicySummary{Serial: p.Serial(), Roles: []PolicyRole{}, Keys: []PolicyKey{}, SHA256: digest}
 	for _, name := range slices.Sorted(maps.Keys(doc.Roles)) {
 		r := doc.Roles[name]
@@ -93,7 +93,7 @@ func summaryOf(p *gate.Policy, now time.Time) PolicySummary {
 func viewKey(k gate.Key, now time.Time) (PolicyKey, bool) {
 	format, err := signedop.ParseFormat(k.Format)
 	if err != nil {
-		return PolicyKey{}, false // the policy was compiled, so it can't be
+		return PolicyKey{}, false // unreachable: the policy has compiled
 	}
 	key, err := signedop.ParseKey(k.Key, format)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 )
 
 // What the page needs to sign with a passkey, and to say whose signature is still missing.
-func TestThePolicyTellsWhoseSignaturesCount(t *testing.T) {
+func TestPolicyListsRolesAndKeys(t *testing.T) {
 	var lines []string
 	for range 3 {
 		p, err := passkeytest.New("writ.example.org", "https://writ.example.org")
@@ -58,6 +58,6 @@ func TestThePolicyTellsWhoseSignaturesCount(t *testing.T) {
 			t.Errorf("key %d: got %+v, want %+v", i, k, want)
 		}
 	}
-	// Who only asks for ops learns nothing of the people who decide.
+	// A caller who may only request ops can't list the approvers.
 	newSite(t, withToken(route.ScopeRequest)).wantRefused(ask, 403, "scope-missing")
 }

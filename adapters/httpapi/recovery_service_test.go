@@ -41,7 +41,7 @@ func (w *whole) resolve(raw []byte, out any) int {
 	return w.ask("POST", "/v1/recovery/"+string(nonce)+"/resolve", fmt.Sprintf(`{"envelope":%q}`, base64.StdEncoding.EncodeToString(raw)), out)
 }
 
-func TestAnIndeterminateOpIsSettledByASignedResolution(t *testing.T) {
+func TestSignedResolutionSettlesIndeterminateOp(t *testing.T) {
 	w := newWhole(t)
 	writ := w.order()
 	it := w.stuck(writ)
@@ -92,7 +92,7 @@ func TestAnIndeterminateOpIsSettledByASignedResolution(t *testing.T) {
 	}
 }
 
-func TestEffectNoneLetsTheSameWritRunOnceMore(t *testing.T) {
+func TestEffectNoneAllowsResubmission(t *testing.T) {
 	w := newWhole(t)
 	writ := w.order()
 	it := w.stuck(writ)
@@ -109,7 +109,7 @@ func TestEffectNoneLetsTheSameWritRunOnceMore(t *testing.T) {
 	}
 }
 
-func TestAVoidedWritNeverRuns(t *testing.T) {
+func TestVoidedWritNeverRuns(t *testing.T) {
 	w := newWhole(t)
 	void := func(n op.Nonce, out any) int {
 		return w.ask("POST", "/v1/ops/"+string(n)+"/void", `{"reason":"wrong guest"}`, out)
@@ -137,7 +137,7 @@ func TestAVoidedWritNeverRuns(t *testing.T) {
 	}
 }
 
-func TestAnOpUnderWayCantBeVoided(t *testing.T) {
+func TestOpInFlightCantBeVoided(t *testing.T) {
 	w := newWhole(t)
 	w.stuck(w.order())
 	var p route.Problem

@@ -19,7 +19,7 @@ import (
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
-// queued is what the view holds of an op.
+// queued returns an op as the view holds it.
 func queued(n op.Nonce, s op.State) recoveryqueue.Item {
 	return recoveryqueue.Item{Stream: eventstore.StreamID(n.Stream()), Nonce: n, State: s, OpID: "0a1b", Attempt: 1, Since: since}
 }
@@ -31,7 +31,7 @@ func getRecovery(t *testing.T, s *site) ops.Recovery {
 	return decode[ops.Recovery](t, w)
 }
 
-func TestRecoveryJoinsTheRecordWithWhatTheEngineKnows(t *testing.T) {
+func TestRecoveryCombinesLedgerAndEngine(t *testing.T) {
 	s := newSite(t)
 	lost := viewtest.NewStory(t, s.store, viewtest.Nonce(1))
 	lost.Started()
@@ -49,7 +49,7 @@ func TestRecoveryJoinsTheRecordWithWhatTheEngineKnows(t *testing.T) {
 	unseen.Started()
 	unseen.Launching()
 	for _, st := range []*viewtest.Story{lost, running, fresh, ended} {
-		// The view lags: it says of all that they were just started.
+		// The view lags, and lists every op as just started.
 		s.queue.items = append(s.queue.items, queued(st.Op.Nonce, op.StateStarted))
 	}
 	leave := func(o op.Op, detail string) job.Answer {
@@ -60,7 +60,7 @@ func TestRecoveryJoinsTheRecordWithWhatTheEngineKnows(t *testing.T) {
 	s.engine.left = []job.Answer{
 		leave(lost.Op, "node pve1 does not answer"),
 		leave(unseen.Op, "not in the view yet"),
-		// Known of an earlier state, and so of no use any more.
+		// This belongs to an earlier state, so it is stale.
 		{Outcome: job.Indeterminate, Nonce: running.Op.Nonce, OpID: running.Op.OpID, State: op.StateLaunching, Detail: "outdated"},
 	}
 
@@ -92,7 +92,7 @@ func TestRecoveryJoinsTheRecordWithWhatTheEngineKnows(t *testing.T) {
 	}
 }
 
-// Only what a guest's protection holds back is fenced by it.
+// The fence only sets the protection for ops that a protection would block.
 func TestRecoveryNamesProtectionOnlyWhereAFenceSetsIt(t *testing.T) {
 	for class, protects := range map[op.Class]bool{op.GuestDestroy: true, op.SnapshotRollback: false, op.GuestStop: false} {
 		s := newSite(t)
@@ -107,7 +107,7 @@ func TestRecoveryNamesProtectionOnlyWhereAFenceSetsIt(t *testing.T) {
 	}
 }
 
-func TestACorruptOpIsShownAndStopsNoOther(t *testing.T) {
+func TestCorruptOpIsListedWithOthers(t *testing.T) {
 	s := newSite(t)
 	known, found := viewtest.NewStory(t, s.store, viewtest.Nonce(1)), viewtest.NewStory(t, s.store, viewtest.Nonce(2))
 	for _, st := range []*viewtest.Story{known, found} {
@@ -138,7 +138,7 @@ func TestACorruptOpIsShownAndStopsNoOther(t *testing.T) {
 	}
 }
 
-func TestRecoveryCantBeShown(t *testing.T) {
+func TestRecoveryReportsReadErrors(t *testing.T) {
 	t.Run("without the view", func(t *testing.T) {
 		s := newSite(t)
 		s.queue.err = errors.New("closed")
@@ -187,7 +187,7 @@ func TestReadinessFollowsTheEngine(t *testing.T) {
 	}
 }
 
-func TestRecoveryNeedsItsScopes(t *testing.T) {
+func TestRecoveryRequiresScopes(t *testing.T) {
 	all := map[route.Scope][]call{
 		route.ScopeRead:    {get("/v1/recovery")},
 		route.ScopeResolve: {{method: "POST", path: "/v1/recovery/" + string(nonce) + "/resolve", body: `{"envelope":"e30="}`}},

@@ -135,7 +135,7 @@ func requestCalls() map[string]call {
 	}
 }
 
-func TestWhatEachScopeMayDoWithRequests(t *testing.T) {
+func TestRequestScopes(t *testing.T) {
 	all := map[route.Scope][]string{
 		route.ScopeRequest: {"bin", "get", "keep", "list", "make", "withdraw"}, route.ScopeRead: {"bin", "get", "list"}, route.ScopeSubmit: {"approve", "withdraw"}, route.ScopeVoid: {"keep", "withdraw"},
 		route.ScopeAgent: {"get", "list", "make", "withdraw"},
@@ -158,7 +158,7 @@ func TestWhatEachScopeMayDoWithRequests(t *testing.T) {
 	}
 }
 
-func TestARequestOverHTTP(t *testing.T) {
+func TestRequestOverHTTP(t *testing.T) {
 	s := newSite(t)
 	s.desk.answer, s.desk.next = openRequest(t), "further"
 	calls := requestCalls()
@@ -182,7 +182,7 @@ func TestARequestOverHTTP(t *testing.T) {
 	if now := decode[requests.OpRequest](t, s.do(calls["get"])).Obstacles; !slices.Equal(now, []string{"run: the guest was restarted since"}) {
 		t.Errorf("read: got obstacles %q, want those of now", now)
 	}
-	// Who shows the plan can tell that it is the one that the document holds.
+	// A client can verify the plan against the digest in the document.
 	a, _ := lostPlan().Digest()
 	if b, err := got.Plan.Op().Digest(); err != nil || a != b || !reflect.DeepEqual(got.Plan.Op(), lostPlan()) {
 		t.Errorf("the plan read back: got %+v with digest %s (%v), want %+v with %s", got.Plan.Op(), b, err, lostPlan(), a)
@@ -246,7 +246,7 @@ func TestIdempotencyKey(t *testing.T) {
 	}
 }
 
-func TestASubmittedRequestTellsOfItsOp(t *testing.T) {
+func TestSubmittedRequestIncludesOp(t *testing.T) {
 	s := newSite(t)
 	s.desk.answer = openRequest(t)
 	s.desk.answer.State = request.StateSubmitted
@@ -267,7 +267,7 @@ func TestASubmittedRequestTellsOfItsOp(t *testing.T) {
 	}
 }
 
-func TestWhyARequestIsRefused(t *testing.T) {
+func TestRequestRefusals(t *testing.T) {
 	s := newSite(t)
 	calls := requestCalls()
 	for _, c := range []struct {
@@ -305,7 +305,7 @@ func TestWhyARequestIsRefused(t *testing.T) {
 	}
 }
 
-func TestRequestsOutOfForm(t *testing.T) {
+func TestInvalidRequestsAreRejected(t *testing.T) {
 	s := newSite(t)
 	for at, c := range map[string]call{
 		"body.reason":    {method: "POST", path: "/v1/requests", body: strings.Replace(asking, "OPS-1", "", 1)},

@@ -18,7 +18,7 @@ import (
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
-// resolution is one of the nonce, signed by alice.
+// resolution returns a resolution for the nonce, signed by alice.
 func resolution(t *testing.T, n op.Nonce, change ...func(*signedop.Resolution)) []byte {
 	t.Helper()
 	seed := sha256.Sum256([]byte("alice"))
@@ -49,7 +49,7 @@ func resolve(n op.Nonce, raw []byte) call {
 	}
 }
 
-func TestStatusSaysWhatBecameOfAResolution(t *testing.T) {
+func TestResolveStatusCodes(t *testing.T) {
 	refused := func(r gate.Reason) job.Answer {
 		return job.Answer{Outcome: job.RefusedByGate, Reason: r, Detail: "because"}
 	}
@@ -104,7 +104,7 @@ func TestStatusSaysWhatBecameOfAResolution(t *testing.T) {
 	}
 }
 
-func TestStatusSaysWhatBecameOfAVoid(t *testing.T) {
+func TestVoidStatusCodes(t *testing.T) {
 	for name, c := range map[string]struct {
 		answer job.Answer
 		status int
@@ -147,7 +147,7 @@ func TestStatusSaysWhatBecameOfAVoid(t *testing.T) {
 	}
 }
 
-// The site's engine fails the test if it is asked.
+// The site's engine fails the test if it is called.
 func TestBadResolutionsAndVoidsNeverReachTheEngine(t *testing.T) {
 	path := "/v1/recovery/" + string(nonce) + "/resolve"
 	void := "/v1/ops/" + string(nonce) + "/void"
@@ -187,8 +187,8 @@ func TestBadResolutionsAndVoidsNeverReachTheEngine(t *testing.T) {
 	}
 }
 
-// What is no resolution at all reaches the gate, which refuses it on record.
-func TestWhatIsNoResolutionIsForTheGateToRefuse(t *testing.T) {
+// The gate rejects malformed resolutions, and records the refusal.
+func TestMalformedResolutionReachesGate(t *testing.T) {
 	s := newSite(t)
 	for _, raw := range []string{"{}", "\x00\xff"} {
 		var got string

@@ -25,8 +25,7 @@ import (
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
-// A pipes is a listener whose connections never leave memory, so that their
-// deadlines go by the clock of a synctest bubble.
+// A pipes is an in-memory listener, so that deadlines use the clock of a synctest bubble.
 type pipes struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -57,7 +56,7 @@ func (p *pipes) dial() net.Conn {
 	return client
 }
 
-// serveIn serves a site in a bubble; the result ends it.
+// serveIn serves a site in a bubble, and returns the function that stops it.
 func serveIn(t *testing.T, s *site) (*pipes, func()) {
 	l := newPipes()
 	srv := s.api.Server(nil)
@@ -71,10 +70,9 @@ func serveIn(t *testing.T, s *site) (*pipes, func()) {
 	}
 }
 
-// The server's deadline for reading a request once also ended the wait for an
-// op: net/http reads on to see whether the caller hangs up, takes a deadline
-// that passes for just that, and cancels the request.
-func TestWaitingOutlivesTheDeadlineForReading(t *testing.T) {
+// The read timeout must not end the wait for an op. net/http keeps reading to detect a disconnect, and cancels the request when
+// the deadline passes.
+func TestWaitOutlivesReadTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.engine.wait = func(ctx context.Context, _ op.Nonce) job.Answer {
@@ -101,7 +99,7 @@ func TestWaitingOutlivesTheDeadlineForReading(t *testing.T) {
 	})
 }
 
-func TestACallerWhoHangsUpEndsTheWaitAndNotTheOp(t *testing.T) {
+func TestDisconnectEndsWaitButNotOp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		ended := make(chan struct{})
@@ -124,7 +122,7 @@ func TestACallerWhoHangsUpEndsTheWaitAndNotTheOp(t *testing.T) {
 	})
 }
 
-func TestSlowRequestsAreCutOff(t *testing.T) {
+func TestSlowRequestsTimeOut(t *testing.T) {
 	for name, c := range map[string]struct {
 		sent   string
 		within time.Duration
@@ -176,8 +174,8 @@ func TestAdmissionIsBounded(t *testing.T) {
 	})
 }
 
-// Who takes an answer slowly must not hold a place that others wait for.
-func TestSlowReadersOfAnswersAreCutOff(t *testing.T) {
+// A slow reader must not hold a slot that others need.
+func TestSlowReadersTimeOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		l, stop := serveIn(t, s)
@@ -227,8 +225,8 @@ func statusOn(conn net.Conn, path string, header ...string) int {
 	return resp.StatusCode
 }
 
-// Unauthenticated clients must not use up the process's file handles, nor lock others out. One
-// cheap request every two minutes on each connection once did.
+// Unauthenticated clients must not use up the process's file handles or lock others out, even if they keep each connection alive
+// with a cheap request.
 func TestUnauthenticatedClientsCantHoldAllConnections(t *testing.T) {
 	const most = 20
 	auth := "Authorization: Bearer " + token
@@ -326,8 +324,8 @@ func TestConnectionsAreBounded(t *testing.T) {
 	}, withToken(route.ScopeRead), func(c *httpapi.Config) { c.MaxConnections, c.Record.MaxSubscribers = most, 4*most })
 }
 
-// Over TLS the server knows the connection by another name.
-func TestAKnownCallersConnectionIsKnownOverTLS(t *testing.T) {
+// Over TLS, the server sees a wrapper of the connection.
+func TestAuthenticatedConnectionIsKeptOverTLS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 8
 		s := newSite(t, withToken(route.ScopeRead), func(c *httpapi.Config) { c.MaxConnections = most })
@@ -349,7 +347,7 @@ func TestAKnownCallersConnectionIsKnownOverTLS(t *testing.T) {
 			if got := statusOn(conn, "/v1/ops", "Authorization: Bearer "+token); got != 200 {
 				t.Fatalf("status %d, want 200", got)
 			}
-			<-time.After(time.Second) // it is the one that was silent for the longest
+			<-time.After(time.Second) // it has been idle the longest
 			for range 2 * most {
 				stranger := l.dial()
 				defer stranger.Close()
@@ -388,8 +386,8 @@ func TestUnauthenticatedRequestsAreRateLimited(t *testing.T) {
 	}, withToken(route.ScopeRead))
 }
 
-// Over HTTP/2 a client can send 250 requests at a time on each connection, and never open its
-// window. The responses once stayed in memory until they timed out.
+// Over HTTP/2 a client can send 250 requests at a time on each connection, and never open its window. The responses must not
+// pile up in memory.
 func TestUnreadResponsesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 8
@@ -412,12 +410,12 @@ func TestUnreadResponsesAreBounded(t *testing.T) {
 		go func() { frames <- framesOn(conn) }()
 		const settings, headers, endStreamAndHeaders = 4, 1, 5
 		_, _ = io.WriteString(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
-		_, _ = conn.Write(frame(settings, 0, 0, "\x00\x04\x00\x00\x00\x00")) // windows of no bytes
+		_, _ = conn.Write(frame(settings, 0, 0, "\x00\x04\x00\x00\x00\x00")) // zero-size windows
 		for i := range uint32(100) {
 			// GET http://localhost/healthz in HPACK
 			_, _ = conn.Write(frame(headers, endStreamAndHeaders, 2*i+1, "\x82\x86\x04\x08/healthz\x01\x09localhost"))
 		}
-		<-time.After(5 * time.Second) // the pace has let all of them pass
+		<-time.After(5 * time.Second) // the throttle has released all of them
 		monitor := l.dial()
 		defer monitor.Close()
 		if got := statusOn(monitor, "/healthz"); got != 200 {
@@ -438,7 +436,7 @@ func frame(kind, flags byte, stream uint32, payload string) []byte {
 	return append(binary.BigEndian.AppendUint32(b, stream), payload...)
 }
 
-// framesOn counts the frames that come, by kind, until the connection ends.
+// framesOn counts the received frames by kind, until the connection ends.
 func framesOn(conn net.Conn) (kinds [256]int) {
 	for r := bufio.NewReader(conn); ; {
 		var head [9]byte

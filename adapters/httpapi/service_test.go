@@ -33,7 +33,7 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// A whole is the service as it is, but for host and disk.
+// A whole is the real service, with a fake host and an in-memory ledger.
 type whole struct {
 	t      *testing.T
 	host   *hosttest.Host
@@ -43,7 +43,7 @@ type whole struct {
 	api    *httpapi.API
 }
 
-// newWhole takes changes of its policy, and of what the engine is made of.
+// newWhole accepts changes to the policy and to the engine's configuration.
 func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)) *whole {
 	t.Helper()
 	seed := sha256.Sum256([]byte("alice"))
@@ -181,7 +181,7 @@ func (w *whole) submit(raw []byte, query string, out any) int {
 	return w.ask("POST", "/v1/ops"+query, body, out)
 }
 
-func TestAWritDeliveredManyTimesRunsOnce(t *testing.T) {
+func TestWritSubmittedManyTimesRunsOnce(t *testing.T) {
 	w := newWhole(t)
 	raw := w.order()
 	const times = 30
@@ -192,7 +192,7 @@ func TestAWritDeliveredManyTimesRunsOnce(t *testing.T) {
 			codes <- w.submit(raw, "?wait=1m", &a)
 		}()
 	}
-	// One is on record and not at its end: the list shows it.
+	// The list shows the op while it is in flight.
 	var list ops.OpList
 	for len(list.Ops) == 0 {
 		if w.ask("GET", "/v1/ops?state=in-flight", "", &list) != 200 {
@@ -237,7 +237,7 @@ func TestAWritDeliveredManyTimesRunsOnce(t *testing.T) {
 	}
 }
 
-func TestRefusalsOfTheWholeService(t *testing.T) {
+func TestRefusalsEndToEnd(t *testing.T) {
 	w := newWhole(t)
 	fresh := func(change func(*signedop.Document)) []byte {
 		return w.order(func(d *signedop.Document) {

@@ -15,16 +15,16 @@ const sessionPath = "/v1/session"
 
 // A Session describes the caller.
 type Session struct {
-	Name       string        `json:"name" doc:"The caller, as the record names them."`
-	Person     string        `json:"person,omitempty" doc:"The person for whom they act, by the name in the policy. Left out if the service knows of none."`
-	Scopes     []route.Scope `json:"scopes" nullable:"false" doc:"What they may do: submit, read, resolve, void, request, agent, backup."`
-	By         string        `json:"by" enum:"sign-in,token,certificate,socket,local" doc:"How the service knows them. socket: they are an administrator of its machine. local: it does not, and everybody on its machine may do everything."`
-	Until      time.Time     `json:"until,omitzero" doc:"When that ends. Left out if no end is set."`
-	Audience   string        `json:"audience,omitempty" doc:"What op documents for this service must name."`
-	Ledger     string        `json:"ledger" doc:"The ledger's name. It stays when the audience changes, after people have accepted a restored copy."`
-	URL        string        `json:"url,omitempty" doc:"The address that people use: links and passkeys are for it."`
-	ProxmoxURL string        `json:"proxmox_url,omitempty" doc:"The address at which people open Proxmox VE."`
-	RecycleBin bool          `json:"recycle_bin,omitzero" doc:"The policy puts guests into the recycle bin (undo), or some are there."`
+	Name       string        `json:"name" doc:"The caller's name in the ledger."`
+	Person     string        `json:"person,omitempty" doc:"The person for whom the caller acts, by their name in the policy. Omitted if there is none."`
+	Scopes     []route.Scope `json:"scopes" nullable:"false" doc:"The caller's scopes: submit, read, resolve, void, request, agent, backup."`
+	By         string        `json:"by" enum:"sign-in,token,certificate,socket,local" doc:"How the caller was authenticated. socket: as an administrator of the service's machine. local: not at all, and every local user has all scopes."`
+	Until      time.Time     `json:"until,omitzero" doc:"When the session or token expires. Omitted if it doesn't expire."`
+	Audience   string        `json:"audience,omitempty" doc:"The audience that writs for this service must name."`
+	Ledger     string        `json:"ledger" doc:"The ledger's id. Unlike the audience, it doesn't change when people accept a restored copy."`
+	URL        string        `json:"url,omitempty" doc:"The service's public URL. Sign-in links and passkeys use it."`
+	ProxmoxURL string        `json:"proxmox_url,omitempty" doc:"The URL of the Proxmox VE web interface."`
+	RecycleBin bool          `json:"recycle_bin,omitzero" doc:"The policy uses the recycle bin (undo), or the bin holds guests."`
 }
 
 type sessionOutput struct{ Body Session }
@@ -61,7 +61,7 @@ func (a *API) registerSession() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "session", Path: sessionPath, Summary: "Show who the caller is",
 		Description: "Also returns the audience that writs must name.",
-	}, Session{}, "What the service knows of the caller.", nil, route.Scopes()...), func(ctx context.Context, _ *struct{}) (*sessionOutput, error) {
+	}, Session{}, "The caller.", nil, route.Scopes()...), func(ctx context.Context, _ *struct{}) (*sessionOutput, error) {
 		return &sessionOutput{Body: a.session(ctx, route.CallerFrom(ctx))}, nil
 	})
 	if a.cfg.Callers.SignIns == nil {
@@ -71,8 +71,8 @@ func (a *API) registerSession() {
 		OperationID: "sign-in", Path: sessionPath, Summary: "Sign a browser in to the web page",
 		Description: "Takes the secret of a link from writ token create --web, which works once and expires after ten minutes. The response sets a cookie, which only the service's own page can use. Programs use a token instead.",
 	}, Session{}, map[int]string{200: "The browser is signed in."}, map[int]string{
-		401: "The link is not known, or not any more.", 403: "It was not sent by the service's own page.",
-		409: "The browser is signed in as another person, who must sign out first.", 410: "The link was used before, or is older than ten minutes.",
+		401: "The link is unknown or was revoked.", 403: "The request didn't come from the service's own page.",
+		409: "The browser is signed in as another person, who must sign out first.", 410: "The link was already used, or is older than ten minutes.",
 	})
 	signIn.Middlewares = huma.Middlewares{a.fromPage, a.BufferBody}
 	delete(signIn.Responses, "429")
@@ -86,7 +86,7 @@ func (a *API) registerSession() {
 	signOut := a.Get(huma.Operation{
 		OperationID: "sign-out", Path: sessionPath, Summary: "Sign out", DefaultStatus: http.StatusNoContent,
 		Description: "Ends this browser's session. Tokens stay valid.",
-	}, Session{}, "", map[int]string{409: "The caller has not signed in with a link: there is nothing to end."}, route.Scopes()...)
+	}, Session{}, "", map[int]string{409: "The caller didn't sign in with a link, so there is no session to end."}, route.Scopes()...)
 	signOut.Method = http.MethodDelete
 	signOut.Responses["204"] = &huma.Response{Description: "The browser is signed out."}
 	huma.Register(a.API, signOut, func(ctx context.Context, in *signOutInput) (*signOutOutput, error) {
@@ -115,7 +115,7 @@ func (a *API) fromPage(ctx huma.Context, next func(huma.Context)) {
 	r, w := humago.Unwrap(ctx)
 	p := a.Callers.CheckPage(r)
 	if p == nil && r.Header.Get("Origin") == "" {
-		p = route.NewProblem(http.StatusForbidden, route.WrongOrigin, "only the service's own page signs people in; programs show a token")
+		p = route.NewProblem(http.StatusForbidden, route.WrongOrigin, "sign-in only works from the service's own page; programs must send a token")
 	}
 	if p != nil {
 		route.SendProblem(w, p, a.Log)

@@ -63,7 +63,7 @@ func (s *site) wantRefused(c call, status int, reason string) {
 	}
 }
 
-func TestALinkSignsInOnce(t *testing.T) {
+func TestLinkWorksOnce(t *testing.T) {
 	s := newSite(t, withLink(9*time.Minute, route.ScopeRead, route.ScopeSubmit))
 	cookie := s.signIn(ownPage)
 	s.wantRefused(signInCall(ownPage), http.StatusGone, "link-used")
@@ -159,9 +159,9 @@ func TestSignInRejectsLinks(t *testing.T) {
 	}
 }
 
-// Two instances over one ledger, and a restart of one: a link is good once all the same, and who
-// has signed in or out has done so everywhere.
-func TestSignInsHoldAtEveryInstance(t *testing.T) {
+// Two instances share a ledger, and one restarts. A link still works only once, and both instances see every sign-in and
+// sign-out.
+func TestSessionsAreSharedByInstances(t *testing.T) {
 	here := newSite(t, withLink(0, route.ScopeRead))
 	there := newSite(t, withLink(0, route.ScopeRead), func(c *httpapi.Config) { c.Callers.SignIns = signin.NewBook(here.store, clocktest.Clock{}, "i-2") })
 	cookie := here.signIn(ownPage)
@@ -197,7 +197,7 @@ func TestRevokedTokenEndsSession(t *testing.T) {
 	s.wantRefused(ask, 401, "unauthorized")
 }
 
-func TestTheCookieIsForThisHostAlone(t *testing.T) {
+func TestCookieIsHostOnly(t *testing.T) {
 	for name, c := range map[string]struct {
 		url, origin string
 		tls, secure bool
@@ -241,8 +241,8 @@ func TestTokenOverridesCookie(t *testing.T) {
 	s.wantRefused(both, 409, "conflict")
 }
 
-// asBrowser are the three ways in which a browser is let in without being told to by the page: the
-// cookie, a certificate, and a service without tokens.
+// asBrowser lists the three ways in which a browser is authorized without the page's help: a cookie, a certificate, and a
+// service without tokens.
 func asBrowser(t *testing.T) map[string]func() (*site, func(*http.Request)) {
 	t.Helper()
 	return map[string]func() (*site, func(*http.Request)){
@@ -314,8 +314,8 @@ func TestOtherOriginsCantChangeAnything(t *testing.T) {
 	}
 }
 
-// A browser says with every change from which page it comes; what says nothing is none.
-func TestACookieWithoutAPageChangesNothing(t *testing.T) {
+// Browsers send Origin with every change, so a change with a cookie but no Origin is rejected.
+func TestCookieWithoutOriginCantChangeAnything(t *testing.T) {
 	s := newSite(t, withLink(0, route.Scopes()...))
 	cookie := s.signIn(ownPage)
 	s.wantRefused(call{method: "POST", path: "/v1/ops", body: submission, header: map[string]string{"Cookie": cookie}}, 403, "wrong-origin")
@@ -324,7 +324,7 @@ func TestACookieWithoutAPageChangesNothing(t *testing.T) {
 	wantStatus(t, newSite(t).do(call{method: "POST", path: "/v1/ops", body: submission}), 202)
 }
 
-func TestOtherPagesReadNothing(t *testing.T) {
+func TestOtherOriginsCantRead(t *testing.T) {
 	for name, enter := range asBrowser(t) {
 		s, as := enter()
 		for what, c := range map[string]struct {
@@ -355,8 +355,8 @@ func TestOtherPagesReadNothing(t *testing.T) {
 	}
 }
 
-// A page served elsewhere may be allowed to call with a token, never with what the browser has.
-func TestAllowedPagesShowATokenThemselves(t *testing.T) {
+// An allowed origin may call with a token, but never with the browser's cookie or certificate.
+func TestAllowedOriginsNeedToken(t *testing.T) {
 	const other = "https://ops.example.org"
 	s := newSite(t, withLink(0, route.ScopeRead), withToken(route.ScopeRead), func(c *httpapi.Config) { c.AllowOrigins = []string{other} })
 	cookie := s.signIn(ownPage)

@@ -10,8 +10,8 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// What is asked for is what the writ says, and the engine gets the file's bytes.
-func TestAWritIsTakenAsItLiesInItsFile(t *testing.T) {
+// The intent comes from the writ, and the engine gets the file's exact bytes.
+func TestSubmitAcceptsWritFile(t *testing.T) {
 	s := newSite(t, withToken(route.ScopeSubmit))
 	from := time.Date(2026, 12, 22, 8, 0, 0, 0, time.UTC)
 	yes := true

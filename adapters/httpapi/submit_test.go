@@ -19,7 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// answered is an answer of the engine, with everything that could be in one.
+// answered returns an answer of the engine with every field set.
 func answered(o job.Outcome, s op.State) job.Answer {
 	return job.Answer{Outcome: o, Nonce: nonce, OpID: "0a1b", Attempt: 2, State: s, UPID: "UPID:x", Since: since, Detail: "what happened"}
 }
@@ -34,22 +34,21 @@ func failedAs(kind op.FailureKind, effect op.Effect, message string) job.Answer 
 	return a
 }
 
-// leaving is a success that could not remove all.
+// leaving returns a success that left volumes behind.
 func leaving(volumes ...string) job.Answer {
 	a := answered(job.Succeeded, op.StateSucceeded)
 	a.LeftBehind = volumes
 	return a
 }
 
-// refusedLate is what becomes of an op that the gate no longer allows right
-// before launch.
+// refusedLate returns the answer for an op that the gate refuses right before launch.
 func refusedLate(r gate.Reason) job.Answer {
 	a := failedAs(op.KindRefused, op.EffectNone, "expires_at passed")
 	a.Failure.Reason = string(r)
 	return a
 }
 
-func TestStatusSaysWhatBecameOfASubmission(t *testing.T) {
+func TestSubmitStatusCodes(t *testing.T) {
 	refused := func(r gate.Reason) job.Answer {
 		return job.Answer{Outcome: job.RefusedByGate, Reason: r, Nonce: nonce, State: op.Absent, Detail: "because"}
 	}
@@ -145,7 +144,7 @@ func TestEveryReasonOfTheGateHasAStatus(t *testing.T) {
 	}
 }
 
-func TestTheEngineGetsExactlyWhatWasSent(t *testing.T) {
+func TestEngineGetsExactBytes(t *testing.T) {
 	s := newSite(t, withToken(route.ScopeSubmit))
 	raw := "{\"payload\" : \"\xc3\xa9\" }\n\x00\xff"
 	body := `{"intent":{"class":"guest-destroy","target":{"node":"pve1","guest":{"type":"lxc","vmid":999999999}},"params":{"purge":false,"force":true}},"envelope":"` +
@@ -250,7 +249,7 @@ func TestBadSubmissionsNeverReachTheEngine(t *testing.T) {
 	}
 }
 
-func TestManyMistakesGiveABoundedAnswer(t *testing.T) {
+func TestValidationErrorsAreLimited(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(`{"intent":{}`)
 	for range 9000 {
@@ -264,7 +263,7 @@ func TestManyMistakesGiveABoundedAnswer(t *testing.T) {
 	}
 }
 
-func TestWaitGivesTheEndOfTheOp(t *testing.T) {
+func TestWaitReturnsFinalState(t *testing.T) {
 	s := newSite(t)
 	var patience time.Duration
 	s.engine.wait = func(ctx context.Context, n op.Nonce) job.Answer {
@@ -281,7 +280,7 @@ func TestWaitGivesTheEndOfTheOp(t *testing.T) {
 	}
 }
 
-func TestWithoutWaitTheAnswerIsTheClaim(t *testing.T) {
+func TestSubmitWithoutWaitReturnsClaim(t *testing.T) {
 	for _, query := range []string{"", "?wait=", "?wait=0s"} {
 		s := newSite(t)
 		s.engine.wait = func(context.Context, op.Nonce) job.Answer {
@@ -292,7 +291,7 @@ func TestWithoutWaitTheAnswerIsTheClaim(t *testing.T) {
 	}
 }
 
-func TestDrainEndsWaitingAndTakesNothingNew(t *testing.T) {
+func TestDrainEndsWaitsAndRejectsSubmissions(t *testing.T) {
 	s := newSite(t)
 	waiting := make(chan struct{})
 	s.engine.wait = func(ctx context.Context, _ op.Nonce) job.Answer {
@@ -320,7 +319,7 @@ func TestDrainEndsWaitingAndTakesNothingNew(t *testing.T) {
 	wantStatus(t, s.do(call{method: "GET", path: "/v1/ops"}), 200)
 }
 
-func TestTooManyRequestsAreTurnedAway(t *testing.T) {
+func TestTooManyConcurrentRequestsAreRejected(t *testing.T) {
 	s := newSite(t, func(c *httpapi.Config) { c.MaxConcurrent = 1 })
 	inside, leave := make(chan struct{}), make(chan struct{})
 	s.engine.run = func(context.Context, job.Submission) job.Answer {
@@ -336,7 +335,7 @@ func TestTooManyRequestsAreTurnedAway(t *testing.T) {
 	if p := problemOf(t, w); p.Reason != "busy" {
 		t.Errorf("reason %q, want busy", p.Reason)
 	}
-	wantStatus(t, s.do(call{method: "GET", path: "/healthz"}), 200) // is still told
+	wantStatus(t, s.do(call{method: "GET", path: "/healthz"}), 200) // probes are still served
 	close(leave)
 	if got := <-done; got != 202 {
 		t.Errorf("the first got %d, want 202", got)
@@ -344,7 +343,7 @@ func TestTooManyRequestsAreTurnedAway(t *testing.T) {
 	wantStatus(t, s.do(call{method: "GET", path: "/v1/ops"}), 200) // there is room again
 }
 
-func TestAPanicIsAnErrorOfTheService(t *testing.T) {
+func TestPanicReturns500(t *testing.T) {
 	s := newSite(t)
 	s.engine.run = func(context.Context, job.Submission) job.Answer { panic(errors.New("boom")) }
 	w := s.submit("")

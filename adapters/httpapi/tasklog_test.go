@@ -11,7 +11,7 @@ import (
 	"github.com/writ-pve/writ/projections/viewtest"
 )
 
-func TestTaskLogIsThatOfTheRecordedTask(t *testing.T) {
+func TestTaskLogReadsRecordedTask(t *testing.T) {
 	const upid = "UPID:pve1:00000001:00000002:00000003:qmdestroy:105:writ@pve:"
 	var away error
 	s := newSite(t, func(c *httpapi.Config) {

@@ -10,7 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// What is asked of the host.
+// Calls to the host.
 const (
 	callFacts   = "facts"
 	callTask    = "task"
@@ -21,10 +21,10 @@ const (
 	callProbe   = "probe"
 )
 
-// Host wraps the host that the engine asks.
+// Host wraps the host to measure its calls.
 func (m *Metrics) Host(h host.Host) host.Host { return &measuredHost{h, m} }
 
-// Executors wraps what carries out ops.
+// Executors wraps the executors to measure their calls.
 func (m *Metrics) Executors(byClass map[op.Class]host.Executor) map[op.Class]host.Executor {
 	out := make(map[op.Class]host.Executor, len(byClass))
 	for class, e := range byClass {
@@ -60,8 +60,7 @@ func (e *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	return observe(e.m, callObserve, func() (op.Observed, error) { return e.Executor.Observe(ctx, a) })
 }
 
-// Launch implements [host.Executor]. The error goes through as it is: on what
-// it proves depends what is put on record.
+// Launch implements [host.Executor]. It must return the error unchanged, because the engine records an outcome based on it.
 func (e *executor) Launch(ctx context.Context, a host.Attempt, announced *op.Launching) (string, error) {
 	return observe(e.m, callLaunch, func() (string, error) { return e.Executor.Launch(ctx, a, announced) })
 }
@@ -92,7 +91,7 @@ func observe[T any](m *Metrics, call string, ask func() (T, error)) (T, error) {
 	return v, err
 }
 
-// kindOf sorts errors for figures, and for nothing else.
+// kindOf classifies an error. Use it for metrics only.
 func kindOf(err error) string {
 	var timeout net.Error
 	var dial *net.OpError

@@ -12,8 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/outside"
 )
 
-// Store wraps the ledger that the engine writes to: it measures appends, and
-// counts what they put on record.
+// Store wraps the engine's ledger to time appends and count the recorded events.
 func (m *Metrics) Store(s eventstore.Store) eventstore.Store { return &store{s, m} }
 
 type store struct {
@@ -28,8 +27,7 @@ func (s *store) Append(ctx context.Context, stream eventstore.StreamID, expected
 	done, err := s.Store.Append(ctx, stream, expected, events...)
 	ended := s.m.now()
 	s.m.appends.WithLabelValues(outcome(err)).Observe(ended.Sub(began).Seconds())
-	// An append that is repeated because its outcome was unknown is counted
-	// when its answer is definite: once.
+	// An append with an unknown outcome is retried. Count it once, when its result is definite.
 	if err == nil {
 		if strings.HasPrefix(string(stream), op.StreamPrefix) {
 			s.m.newest.advance(done.Position, ended)
@@ -81,7 +79,7 @@ func (m *Metrics) count(typ string, data []byte) {
 		}
 		return
 	case op.TypeLaunching, op.TypeTaskRunning, op.TypeFenced, op.TypeFenceReleased:
-		return // nothing is counted of them
+		return // these have no metric
 	}
 	e, err := op.Decode(typ, data)
 	if err != nil {
@@ -100,14 +98,14 @@ func (m *Metrics) count(typ string, data []byte) {
 	}
 }
 
-// newest is the newest event of an op that this process put on record.
+// newest is the newest op event that this process has recorded.
 type newest struct {
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	position eventstore.Position
 	at       time.Time
 }
 
-// advance takes appends in any order: they are answered concurrently.
+// advance accepts appends in any order, because they complete concurrently.
 func (n *newest) advance(p eventstore.Position, at time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -20,16 +20,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Buckets of times, in seconds. An append lasts as long as an fsync: from some
-// tens of microseconds to what makes people look. A request may wait for the
-// end of an op.
+// Histogram buckets, in seconds. An append takes as long as an fsync, from tens of microseconds up. A request may wait for an op
+// to end.
 var (
 	appendBuckets  = []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10}
 	requestBuckets = []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10, 60, 300}
 )
 
-// A Metrics counts. All methods may be called concurrently. It implements
-// httpapi.Observer.
+// Metrics holds the service's metrics, and implements httpapi.Observer. It is safe for concurrent use.
 type Metrics struct {
 	registry *prometheus.Registry
 	now      func() time.Time
@@ -67,27 +65,27 @@ func New(version string, now func() time.Time) *Metrics {
 		m.registry.MustRegister(v)
 		return v
 	}
-	m.started = counter("writ_ops_started_total", "Attempts claimed: OpStarted put on record by this process.", "class")
+	m.started = counter("writ_ops_started_total", "Attempts that this process claimed by recording OpStarted.", "class")
 	m.ended = counter("writ_ops_ended_total",
-		"Attempts ended by this process: result succeeded, failed or voided, with the kind of failure and what it did to the host.", "class", "result", "kind", "effect")
-	m.refusals = counter("writ_refusals_total", "Submissions that the gate refused, those only counted included.", "reason")
+		"Attempts that this process ended, by result (succeeded, failed or voided), kind of failure and effect on the host.", "class", "result", "kind", "effect")
+	m.refusals = counter("writ_refusals_total", "Submissions that the gate refused, including those that were not recorded individually.", "reason")
 	m.appends = histogram("writ_append_seconds",
-		"How long appends to the ledger took until they were durable or refused, group commit and fsync included. outcome: ok, lost (another writer was first), invalid, unknown.", appendBuckets, "outcome")
-	m.hostCalls = histogram("writ_host_call_seconds", "How long the host's answers took, by what was asked.", requestBuckets, "call")
+		"Duration of appends to the ledger, including group commit and fsync. outcome: ok, lost (another writer was first), invalid, unknown.", appendBuckets, "outcome")
+	m.hostCalls = histogram("writ_host_call_seconds", "Duration of calls to the host, by call.", requestBuckets, "call")
 	m.hostErrors = counter("writ_host_errors_total",
 		"Calls to the host that failed. kind: definite (it started nothing), other-copy (ALARM), timeout, cancelled, unreachable, other.", "call", "kind")
-	m.requests = counter("writ_http_requests_total", "Requests answered, by operation and status.", "operation", "status")
-	m.requestTimes = histogram("writ_http_request_seconds", "How long requests took, waiting for ops and following events included.", requestBuckets, "operation")
-	m.gateway = counter("writ_gateway_requests_total", "Requests that the Proxmox VE gateway passed on, by method and by the status that the client got.", "method", "status")
-	m.gatewayTimes = histogram("writ_gateway_request_seconds", "How long those took, the host's time and that of uploads included; consoles are left out.", requestBuckets, "method")
-	m.left = counter("writ_subscribers_left_total", "Subscribers that left. why: gone, slow, stopping, unauthorized, unavailable.", "why")
+	m.requests = counter("writ_http_requests_total", "HTTP requests, by operation and status.", "operation", "status")
+	m.requestTimes = histogram("writ_http_request_seconds", "Duration of HTTP requests, including waits for ops and event streams.", requestBuckets, "operation")
+	m.gateway = counter("writ_gateway_requests_total", "Requests that the Proxmox VE gateway forwarded, by method and by the status that the client received.", "method", "status")
+	m.gatewayTimes = histogram("writ_gateway_request_seconds", "Duration of forwarded requests, including the host's time and uploads. Consoles are excluded.", requestBuckets, "method")
+	m.left = counter("writ_subscribers_left_total", "Subscribers that disconnected. why: gone, slow, stopping, unauthorized, unavailable.", "why")
 	m.contested = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "writ_contested_total", Help: "ALARM: tasks that the host started for attempts that had ended.",
 	})
 	m.bypassed = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "writ_bypassed_total", Help: "ALARM: guests, disks, pools and backups that were destroyed without an order.",
 	})
-	m.subscribers = prometheus.NewGauge(prometheus.GaugeOpts{Name: "writ_subscribers", Help: "Subscribers that follow the ledger now."})
+	m.subscribers = prometheus.NewGauge(prometheus.GaugeOpts{Name: "writ_subscribers", Help: "Subscribers that are following the ledger."})
 	build := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "writ_build_info", Help: "Always 1; the version is a label."}, []string{"version"})
 	build.WithLabelValues(version).Set(1)
 	m.registry.MustRegister(m.contested, m.bypassed, m.subscribers, build,
@@ -95,7 +93,7 @@ func New(version string, now func() time.Time) *Metrics {
 	return m
 }
 
-// Handler answers with all figures, two requests at a time.
+// Handler serves the metrics, to at most two scrapes at a time.
 func (m *Metrics) Handler() http.Handler {
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 2, ErrorHandling: promhttp.ContinueOnError})
 }
@@ -106,12 +104,12 @@ func (m *Metrics) Request(operation string, status int, took time.Duration) {
 	m.requestTimes.WithLabelValues(operation).Observe(took.Seconds())
 }
 
-// GatewayRequest counts a request that the Proxmox VE gateway passed on.
+// GatewayRequest counts a request that the Proxmox VE gateway forwarded.
 func (m *Metrics) GatewayRequest(method string, status int, took time.Duration) {
 	switch method {
 	case http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete:
 	default:
-		method = "other" // clients choose it, and labels are of closed sets
+		method = "other" // clients choose the method, and label values must be bounded
 	}
 	m.gateway.WithLabelValues(method, strconv.Itoa(status)).Inc()
 	if status != http.StatusSwitchingProtocols {

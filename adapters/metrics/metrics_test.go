@@ -66,13 +66,13 @@ func want(t *testing.T, got map[string]string, figures map[string]string) {
 	}
 }
 
-// A ticking clock moves on by a second at each look.
+// A ticking clock advances by a second on each read.
 func ticking() func() time.Time {
 	now := since
 	return func() time.Time { now = now.Add(time.Second); return now }
 }
 
-func TestWhatIsPutOnRecordIsCounted(t *testing.T) {
+func TestRecordedEventsAreCounted(t *testing.T) {
 	m := metrics.New("test", ticking())
 	inner := storetest.NewFaulty(storetest.NewMemory(ledger))
 	store := m.Store(inner)
@@ -89,7 +89,7 @@ func TestWhatIsPutOnRecordIsCounted(t *testing.T) {
 	record(t, store, op.TypeContested, op.Contested{Agent: "lab", At: since})
 	record(t, store, outside.TypeDestroyed, outside.Destroyed{User: "mallory@pve"})
 	record(t, store, outside.TypeDestroyed, outside.Destroyed{User: "ci@pve", Expected: true})
-	// A writer that is late, one whose form is wrong, one that is never told.
+	// Three failed appends: one lost, one invalid, and one with an unknown outcome.
 	_, lost := store.Append(t.Context(), "gate-i-1", eventstore.NoStream(), proposal(t, op.TypeContested, op.Contested{Agent: "x", At: since}))
 	_, invalid := store.Append(t.Context(), "gate-i-1", eventstore.NoStream())
 	inner.OnAppend = func(storetest.AppendCall) storetest.Fault { return storetest.Lost }
@@ -137,8 +137,8 @@ func record(t *testing.T, store eventstore.Store, typ string, v any) {
 	}
 }
 
-// The wrapped ledger keeps the whole contract.
-func TestTheWrappedLedgerIsALedger(t *testing.T) {
+// The wrapper fulfills the store's contract.
+func TestWrappedStorePassesContract(t *testing.T) {
 	storetest.Suite{Open: func(*testing.T) eventstore.Store {
 		return metrics.New("test", time.Now).Store(storetest.NewMemory(ledger))
 	}}.Run(t)
@@ -162,7 +162,7 @@ func (f failing) Launch(context.Context, host.Attempt, *op.Launching) (string, e
 }
 func (f failing) PrecedesEffect(string) bool { return true }
 
-func TestHostErrorsAreSortedAndPassedOn(t *testing.T) {
+func TestHostErrorsAreClassifiedAndReturned(t *testing.T) {
 	for kind, err := range map[string]error{
 		"definite":    fmt.Errorf("launch: %w", host.Definite(errors.New("no such VM"))),
 		"other-copy":  fmt.Errorf("launch: %w", &host.OtherCopyError{Why: "a token"}),
@@ -199,7 +199,7 @@ func TestHostErrorsAreSortedAndPassedOn(t *testing.T) {
 	}
 }
 
-// A standing is how a service stands.
+// A standing is a fake state of the service.
 type standing struct {
 	left   []job.Answer
 	halted error
@@ -216,14 +216,14 @@ func (s *standing) List(context.Context) ([]recoveryqueue.Item, error) {
 	return s.items, s.err
 }
 
-// syncs are those of a ledger that has made six.
+// syncs returns a histogram of six fsyncs.
 func syncs() (count uint64, within map[float64]uint64, sum float64) {
 	return 6, map[float64]uint64{0.001: 2, 0.01: 5}, 1.5
 }
 
 func checked(context.Context) map[string]bool { return map[string]bool{"host": true, "ledger": false} }
 
-func TestHowThingsStand(t *testing.T) {
+func TestStateGauges(t *testing.T) {
 	now := since
 	m := metrics.New("test", clocktest.Ticking(func() time.Time { return now }))
 	s := &standing{}
@@ -271,7 +271,7 @@ func TestHowThingsStand(t *testing.T) {
 	}
 }
 
-func TestTheInterfaceIsObserved(t *testing.T) {
+func TestHTTPRequestsAreCounted(t *testing.T) {
 	m := metrics.New("test", time.Now)
 	var _ httpapi.Observer = m
 	m.Request("GET /v1/ops/{nonce}", 200, 2*time.Second)
@@ -284,7 +284,7 @@ func TestTheInterfaceIsObserved(t *testing.T) {
 	})
 }
 
-func TestTheGatewayIsObserved(t *testing.T) {
+func TestGatewayRequestsAreCounted(t *testing.T) {
 	m := metrics.New("test", time.Now)
 	m.GatewayRequest("GET", 200, 2*time.Second)
 	m.GatewayRequest("GET", 101, time.Hour) // a console
@@ -295,8 +295,8 @@ func TestTheGatewayIsObserved(t *testing.T) {
 	})
 }
 
-// Who alerts on a figure must find it under the same name tomorrow.
-func TestTheNamesOfFigures(t *testing.T) {
+// Alerts depend on these names, so they must not change.
+func TestMetricNamesAreStable(t *testing.T) {
 	m := metrics.New("test", time.Now)
 	s := &standing{}
 	m.Watch(metrics.Sources{
@@ -331,8 +331,8 @@ func TestTheNamesOfFigures(t *testing.T) {
 	golden.Compare(t, "testdata/names.txt", strings.Join(lines, "\n")+"\n")
 }
 
-// Through the interface they take the scope that reading takes.
-func TestFiguresThroughTheInterface(t *testing.T) {
+// GET /metrics needs the scope read.
+func TestMetricsOverHTTP(t *testing.T) {
 	m := metrics.New("test", time.Now)
 	api, err := httpapi.New(httpapi.Config{
 		Engine: anEngine{}, Ledger: storetest.NewMemory(ledger), StoreName: "memory", Queue: &standing{},
@@ -363,5 +363,5 @@ func TestFiguresThroughTheInterface(t *testing.T) {
 	}
 }
 
-// anEngine is asked for nothing here.
+// anEngine is never called in these tests.
 type anEngine struct{ httpapi.Engine }

@@ -13,11 +13,10 @@ import (
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 )
 
-// scrapeTime bounds the look at the queue for one scrape.
+// scrapeTime is the timeout for reading the queue in one scrape.
 const scrapeTime = 5 * time.Second
 
-// Sources are what is looked at whenever figures are asked for. Their methods
-// must be safe to call at any time.
+// Sources are read on every scrape. Their methods must be safe to call at any time.
 type Sources struct {
 	Engine interface {
 		Unresolved() []job.Answer
@@ -26,25 +25,24 @@ type Sources struct {
 	Queue interface {
 		List(ctx context.Context) ([]recoveryqueue.Item, error)
 	}
-	// Checks says by name whether a check of the service's readiness fails; nil: there is none.
+	// Checks reports which readiness checks fail; optional.
 	Checks func(ctx context.Context) map[string]bool
-	// QueueLimit is how many ops may be claimed and not ended.
+	// QueueLimit is the maximum number of ops in flight.
 	QueueLimit int
 	// Room returns the free and the total bytes of the ledger's disk; nil if unknown.
 	Room func() (free, total uint64, err error)
 	// Kept returns how many bytes must be free for ops to be claimed; nil if unknown.
 	Kept func() (uint64, error)
-	// HostUsers returns the size of the host's file of users, tokens and rights in bytes, its limit, and how
-	// many tokens of attempts it holds; false if unknown. Nil if writ puts nothing into that file.
+	// HostUsers returns the size and limit of the host's user.cfg in bytes, and the number of attempt tokens in it; false if
+	// unknown. It is nil if writ doesn't write to that file.
 	HostUsers func() (size, most, tokens int, known bool)
-	// Syncs returns how many fsyncs the ledger's log has had, how many took at most so many
-	// seconds, and their sum in seconds; nil if unknown.
+	// Syncs returns the histogram of fsyncs of the ledger's log: count, buckets and sum in seconds; nil if unknown.
 	Syncs func() (count uint64, within map[float64]uint64, sum float64)
-	// Views says by name how far each view is.
+	// Views returns the progress of each view, by name.
 	Views map[string]func() projections.Lag
 }
 
-// Watch adds the figures of how things stand. It must be called once at most.
+// Watch adds the gauges for the service's state. Call it at most once.
 func (m *Metrics) Watch(s Sources) {
 	m.registry.MustRegister(&state{m, s})
 	if s.Checks != nil {
@@ -62,24 +60,24 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	descInFlight      = desc("writ_ops_in_flight", "Ops claimed and not ended, by state; from a view that may lag.", "state")
-	descOldest        = desc("writ_ops_in_flight_oldest_seconds", "For how long the op has been in its state that has been longest.")
-	descCorrupt       = desc("writ_ops_corrupt", "ALARM: ops whose stream can't be what writ wrote. They are not run.")
-	descQueueLimit    = desc("writ_queue_limit", "How many ops may be claimed and not ended; beyond it submissions are turned away.")
-	descIndeterminate = desc("writ_ops_indeterminate", "Ops that the evidence does not decide. A person may have to.")
-	descUndecided     = desc("writ_ops_indeterminate_oldest_seconds", "For how long the oldest of them has been in its state.")
-	descHalted        = desc("writ_launching_halted", "ALARM: 1 if nothing is launched any more until a person has looked.")
-	descPosition      = desc("writ_ledger_position", "The position of the newest event of an op that this process put on record; 0 before the first.")
-	descFree          = desc("writ_ledger_disk_free_bytes", "Bytes that are free on the ledger's disk.")
-	descTotal         = desc("writ_ledger_disk_bytes", "Bytes that there are in all on the ledger's disk.")
-	descKept          = desc("writ_ledger_disk_kept_bytes", "Bytes that must stay free on that disk, to merge tables and to record how ops end. With less, nothing is claimed.")
-	descUsers         = desc("writ_host_user_config_bytes", "About how many bytes the host's file of users, tokens and rights has. Launching stops at three quarters of the most.")
-	descUsersMost     = desc("writ_host_user_config_max_bytes", "With how many bytes in that file the host's API still works.")
-	descTokens        = desc("writ_host_attempt_tokens", "Tokens of attempts that the host has.")
-	descSyncs         = desc("writ_fsync_seconds", "How long fsyncs of the ledger's log took. An append waits for one or two of them.")
-	descViewPosition  = desc("writ_view_position", "The position up to which the view holds the ledger.", "view")
-	descViewCaughtUp  = desc("writ_view_caught_up", "1 if the view follows the ledger.", "view")
-	descViewLag       = desc("writ_view_lag_seconds", "How much older the newest event in the view is than the newest one that this process put on record.", "view")
+	descInFlight      = desc("writ_ops_in_flight", "Ops in flight, by state. The source is a view that may lag.", "state")
+	descOldest        = desc("writ_ops_in_flight_oldest_seconds", "The longest time that an op in flight has spent in its current state.")
+	descCorrupt       = desc("writ_ops_corrupt", "ALARM: ops with a corrupt stream. They never run.")
+	descQueueLimit    = desc("writ_queue_limit", "Maximum number of ops in flight. Further submissions are rejected.")
+	descIndeterminate = desc("writ_ops_indeterminate", "Ops with an unknown outcome. People may have to settle them.")
+	descUndecided     = desc("writ_ops_indeterminate_oldest_seconds", "The longest time that an op with an unknown outcome has spent in its current state.")
+	descHalted        = desc("writ_launching_halted", "ALARM: 1 if launching is halted until an operator intervenes.")
+	descPosition      = desc("writ_ledger_position", "Position of the newest op event that this process has recorded; 0 before the first.")
+	descFree          = desc("writ_ledger_disk_free_bytes", "Free bytes on the ledger's disk.")
+	descTotal         = desc("writ_ledger_disk_bytes", "Size of the ledger's disk in bytes.")
+	descKept          = desc("writ_ledger_disk_kept_bytes", "Bytes reserved on the ledger's disk for compaction and for recording how ops end. With less free space, no op is claimed.")
+	descUsers         = desc("writ_host_user_config_bytes", "Approximate size in bytes of the host's file of users, tokens and permissions. Launching stops at three quarters of the maximum.")
+	descUsersMost     = desc("writ_host_user_config_max_bytes", "Maximum size in bytes of the host's file of users, tokens and permissions.")
+	descTokens        = desc("writ_host_attempt_tokens", "Attempt tokens on the host.")
+	descSyncs         = desc("writ_fsync_seconds", "Duration of fsyncs of the ledger's log. An append waits for one or two.")
+	descViewPosition  = desc("writ_view_position", "The ledger position that the view has reached.", "view")
+	descViewCaughtUp  = desc("writ_view_caught_up", "1 if the view has caught up with the ledger.", "view")
+	descViewLag       = desc("writ_view_lag_seconds", "How far the view's newest event lags behind the newest event that this process has recorded.", "view")
 	descBuilding      = desc("writ_view_building_position", "The position that a view has reached while it is being built; compare with writ_ledger_position.", "view")
 )
 
@@ -139,7 +137,7 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 		if !at.IsZero() && applied < position {
 			since := l.RecordedAt
 			if since.IsZero() {
-				since = s.m.began // nothing was applied by this process yet
+				since = s.m.began // the view has applied nothing since the start
 			}
 			behind = max(0, at.Sub(since))
 		}
@@ -147,8 +145,7 @@ func (s *state) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// collectQueue leaves its figures out if the view can't be read: none is
-// better than a false one.
+// collectQueue omits its metrics if the view can't be read, because a missing value is better than a wrong one.
 func (s *state) collectQueue(now time.Time, gauge func(*prometheus.Desc, float64, ...string)) {
 	ctx, cancel := context.WithTimeout(context.Background(), scrapeTime)
 	defer cancel()
@@ -195,11 +192,10 @@ func boolean(b bool) float64 {
 	return 0
 }
 
-// checks are those of the service's readiness. A host that does not answer holds them up, so they
-// are collected beside all other figures.
+// checks collects the readiness checks. An unresponsive host delays them, so they have their own collector.
 type checks func(ctx context.Context) map[string]bool
 
-var descFailing = desc("writ_check_failing", "1 if this check of GET /readyz fails. surveyed does on an instance that stands by.", "check")
+var descFailing = desc("writ_check_failing", "1 if this check of GET /readyz fails. The check surveyed always fails on a standby.", "check")
 
 // Describe implements [prometheus.Collector].
 func (checks) Describe(ch chan<- *prometheus.Desc) { ch <- descFailing }
@@ -227,9 +223,9 @@ type Notices struct {
 func (m *Metrics) Notices(recipients []string) *Notices {
 	n := &Notices{
 		now: m.now, since: make(map[string]time.Time),
-		sent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "writ_notices_sent_total", Help: "Notices that a recipient has taken."}, []string{"recipient"}),
+		sent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "writ_notices_sent_total", Help: "Notices that a recipient accepted."}, []string{"recipient"}),
 		lost: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "writ_notices_given_up_total", Help: "Notices that a recipient refused, or that it could not be sent for a day.",
+			Name: "writ_notices_given_up_total", Help: "Notices that a recipient refused, or that couldn't be delivered for a day.",
 		}, []string{"recipient"}),
 	}
 	m.registry.MustRegister(n.sent, n.lost)
@@ -237,7 +233,7 @@ func (m *Metrics) Notices(recipients []string) *Notices {
 		n.sent.WithLabelValues(r)
 		n.lost.WithLabelValues(r)
 		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "writ_notice_waiting_seconds", Help: "For how long a recipient could not be reached while something waits for it; 0 if nothing does.",
+			Name: "writ_notice_waiting_seconds", Help: "How long a notice has been waiting for an unreachable recipient; 0 if none is waiting.",
 			ConstLabels: prometheus.Labels{"recipient": r},
 		}, func() float64 { return n.waiting(r) }))
 	}
@@ -266,9 +262,9 @@ func (n *Notices) NoticeWaits(recipient string, since time.Time) {
 	n.since[recipient] = since
 }
 
-// Traces counts what the collector of traces did not get. It is called once at most.
+// Traces counts dropped spans. Call it at most once.
 func (m *Metrics) Traces(dropped func() uint64) {
 	m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "writ_trace_spans_dropped_total", Help: "Spans that the collector of traces did not take, or not in time. No op waits for it.",
+		Name: "writ_trace_spans_dropped_total", Help: "Spans that the trace collector rejected, or didn't accept in time. Ops never wait for the collector.",
 	}, func() float64 { return float64(dropped()) }))
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/writ-pve/writ/projections/status"
 )
 
-// Changes answers which changes passed the gateway.
+// Changes lists the changes that passed the gateway.
 type Changes interface {
 	List(ctx context.Context, q change.Query) (change.Page, error)
 }
@@ -28,21 +28,21 @@ type activityInput struct {
 	Filter
 
 	Kind   string `query:"kind" enum:"operation,change" doc:"Only operations, or only changes."`
-	Limit  int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The most items in the answer."`
-	Cursor string `query:"cursor" maxLength:"200" doc:"The next of the answer before. It may be used with other filters, too."`
+	Limit  int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of items to return."`
+	Cursor string `query:"cursor" maxLength:"200" doc:"The value of next from the previous page. It also works with different filters."`
 }
 
 // An Activity is one page of operations and changes.
 type Activity struct {
 	CaughtUp       bool           `json:"caught_up" doc:"False while operations may be missing, because their list lags behind the ledger."`
-	RecordsChanges bool           `json:"records_changes" doc:"Whether this instance records changes: it does if its gateway is on."`
-	Items          []ActivityItem `json:"items" nullable:"false" doc:"The newest comes first."`
-	Next           string         `json:"next,omitempty" doc:"The cursor for the page that follows; left out at the end. A page with a next may have few items, even none."`
+	RecordsChanges bool           `json:"records_changes" doc:"Whether this instance records changes. It does if its gateway is on."`
+	Items          []ActivityItem `json:"items" nullable:"false" doc:"Newest first."`
+	Next           string         `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page. Earlier pages may also have few items, or none."`
 }
 
-// An ActivityItem has one member.
+// An ActivityItem has exactly one member set.
 type ActivityItem struct {
-	Op     *OpItem     `json:"op,omitempty" doc:"A destructive operation, which has a record of its own."`
+	Op     *OpItem     `json:"op,omitempty" doc:"A destructive operation."`
 	Change *ChangeItem `json:"change,omitempty" doc:"A change that passed the gateway, or an attempt that was refused there."`
 	Gap    *ChangeGap  `json:"gap,omitempty" doc:"Changes that passed the gateway without being recorded."`
 	// Outside needs no gateway.
@@ -53,28 +53,28 @@ type ActivityItem struct {
 type ChangeItem struct {
 	ID           string        `json:"id"`
 	At           time.Time     `json:"at" doc:"When it was recorded, right before the host received it."`
-	User         string        `json:"user" doc:"The user on the host. Of a failed sign-in: empty unless that user exists."`
+	User         string        `json:"user" doc:"The user on the host. For a failed sign-in, it is empty unless the user exists."`
 	Token        string        `json:"token,omitempty" doc:"The name of the user's API token."`
 	Client       string        `json:"client,omitempty" doc:"The name of the credential at the gateway."`
 	Address      string        `json:"address" doc:"The client's address."`
 	ForwardedFor string        `json:"forwarded_for,omitempty" doc:"The client's address according to a trusted proxy. address is then the proxy's."`
 	Method       string        `json:"method"`
-	Path         string        `json:"path" doc:"In the API of Proxmox VE." example:"/nodes/pve1/qemu/105/config"`
+	Path         string        `json:"path" doc:"The path in the Proxmox VE API." example:"/nodes/pve1/qemu/105/config"`
 	Name         string        `json:"name,omitempty" doc:"The guest's name before the change, if known."`
 	Params       []ChangeParam `json:"params" nullable:"false" doc:"All parameters, by name."`
-	Outcome      string        `json:"outcome" enum:"running,done,failed,unknown,refused" doc:"done: the host accepted the call; its task can still have failed. unknown: there was no answer. refused: nothing was done."`
+	Outcome      string        `json:"outcome" enum:"running,done,failed,unknown,refused" doc:"done: the host accepted the call, but its task may still have failed. unknown: the host didn't respond. refused: nothing was done."`
 	Reason       string        `json:"reason,omitempty" doc:"Why the attempt was refused."`
 	Count        int           `json:"count,omitzero" doc:"If set, the item stands for this many refusals that were only counted, and has no caller or call."`
-	Status       int           `json:"status,omitzero" doc:"The status of the answer."`
+	Status       int           `json:"status,omitzero" doc:"The HTTP status of the response."`
 	Task         string        `json:"task,omitempty" doc:"The host's task."`
-	Ended        time.Time     `json:"ended,omitzero" doc:"When the host answered."`
+	Ended        time.Time     `json:"ended,omitzero" doc:"When the host responded."`
 }
 
 // A ChangeParam is a parameter of a change.
 type ChangeParam struct {
 	Name  string  `json:"name"`
-	Value *string `json:"value,omitzero" nullable:"false" doc:"Left out if it may be secret, or if the setting is removed."`
-	Old   *string `json:"old,omitzero" nullable:"false" doc:"The value before, if it was read."`
+	Value *string `json:"value,omitzero" nullable:"false" doc:"Omitted if the value may be secret, or if the setting is removed."`
+	Old   *string `json:"old,omitzero" nullable:"false" doc:"The previous value, if it was read."`
 }
 
 // A ChangeGap is a period in which changes passed without being recorded.
@@ -93,16 +93,16 @@ func (a *api) registerActivity() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-activity", Path: "/v1/activity", Summary: "List operations and other changes, newest first",
 		Description: "Besides operations, the list has the changes that passed the gateway for Proxmox VE, the attempts that it refused, and what was destroyed without an order. Items must match all filters. " +
-			"Changes have no state, class, identity, signer or attempt, so these filters leave them out.",
+			"Changes have no state, class, identity, signer or attempt, so these filters exclude them.",
 	}, Activity{}, "A page of operations and changes.", map[int]string{
-		412: "The cursor is of another ledger or store, or of another format of the view.",
+		412: "The cursor belongs to another ledger, store or version of the view.",
 	}, route.ScopeRead), a.listActivity)
 }
 
 // An activityPart is part of one of the lists, newest first.
 type activityPart struct {
 	items []datedItem
-	// next continues the list, and rest is the newest time that it can have there. They are empty at its end.
+	// next is the cursor for the rest of the list, and rest is the newest time in it. Both are empty at the end.
 	next string
 	rest time.Time
 }
@@ -121,10 +121,10 @@ func (p *activityPart) newest() time.Time {
 	return p.rest
 }
 
-// beginning is the cursor of all lists at their beginning.
+// beginning is the cursor for the first page of all lists.
 const beginning = "0_0_0"
 
-var errActivityCursor = errors.New("the cursor isn't of this list: begin with the first page")
+var errActivityCursor = errors.New("the cursor doesn't belong to this list: start again with the first page")
 
 func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOutput, error) {
 	q, p := withPeriod(a.query(&in.Filter))
@@ -250,7 +250,7 @@ func (a *api) activeOutside(ctx context.Context, q status.Query, cursor string) 
 	return p, err
 }
 
-// changeQuery returns the filters that changes have, too. Changes can't have some of the outcomes of ops, and then match none.
+// changeQuery returns the filters that apply to changes. An outcome that only ops can have matches no change.
 func changeQuery(q status.Query) change.Query {
 	of := change.Query{VMID: q.VMID, Node: q.Node, Person: q.Person, Search: q.Search, From: q.From, Until: q.Until, Limit: q.Limit}
 	for _, o := range q.Outcomes {

@@ -10,24 +10,22 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// An Answer is the body of a success: the op's state on record.
+// An Answer is the response to a successful submission: the op's recorded state.
 type Answer struct {
-	Outcome    string   `json:"outcome" enum:"succeeded,already-applied,in-flight,indeterminate" doc:"The result of the submission. indeterminate: it is unknown whether it took effect. People must settle that; submitting it again changes nothing."`
-	OpID       string   `json:"op_id" doc:"The attempt. It is not secret."`
-	NonceShort string   `json:"nonce_short" doc:"The beginning of the nonce."`
-	Nonce      string   `json:"nonce,omitempty" doc:"The nonce, whole, of an op that was asked for without a writ: the service has drawn it, and with it the op can be asked for. It is no key to anything."`
-	Attempt    int      `json:"attempt" doc:"The number of the attempt, from 1."`
-	State      string   `json:"state" enum:"started,launching,task-running,succeeded" doc:"The operation's state on record."`
-	UPID       string   `json:"upid,omitempty" doc:"The host's task, if known."`
-	Detail     string   `json:"detail" doc:"What happened, for people."`
-	LeftBehind []string `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain. Check their storage, then remove them: the operation does not run again."`
-	Warnings   []string `json:"warnings,omitempty" nullable:"false" doc:"Doubts about the writ under the current policy, for people. They don't stop it."`
-	// Since is when the op came into its state.
-	Since time.Time `json:"since" doc:"When the operation entered its state."`
+	Outcome    string    `json:"outcome" enum:"succeeded,already-applied,in-flight,indeterminate" doc:"The result of the submission. indeterminate: it is unknown whether the operation took effect. People must settle that; submitting the writ again changes nothing."`
+	OpID       string    `json:"op_id" doc:"The id of the attempt. It is not secret."`
+	NonceShort string    `json:"nonce_short" doc:"The first digits of the nonce."`
+	Nonce      string    `json:"nonce,omitempty" doc:"The full nonce of an operation that was submitted without a writ. The service generates it. Use it to look up the operation; it authorizes nothing."`
+	Attempt    int       `json:"attempt" doc:"The number of the attempt, from 1."`
+	State      string    `json:"state" enum:"started,launching,task-running,succeeded" doc:"The operation's state on record."`
+	UPID       string    `json:"upid,omitempty" doc:"The host's task, if known."`
+	Detail     string    `json:"detail" doc:"What happened, for people."`
+	LeftBehind []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain. Check their storage, then remove them: the operation does not run again."`
+	Warnings   []string  `json:"warnings,omitempty" nullable:"false" doc:"Warnings about the writ under the current policy, for people. They don't stop the operation."`
+	Since      time.Time `json:"since" doc:"When the operation entered its state."`
 }
 
-// stateName is a state in this interface: both states of failure are one, and
-// tell themselves apart by their effect.
+// stateName returns the API's name for a state. Both failure states are called failed; the effect distinguishes them.
 func stateName(s op.State) string {
 	switch s {
 	case op.StateFailedClean:
@@ -38,7 +36,7 @@ func stateName(s op.State) string {
 	return "" // the op was not read
 }
 
-// Result returns the status and body for the engine's answer, or a problem.
+// Result converts the engine's answer to a status and a body, or to a problem.
 func Result(a job.Answer) (status int, body Answer, p *route.Problem) {
 	switch a.Outcome {
 	case job.Succeeded, job.AlreadyApplied:
@@ -84,7 +82,7 @@ func refusalStatus(a job.Answer) (status int, reason string) {
 		return http.StatusConflict, string(gate.NonceSpent)
 	case job.Conflict:
 		if a.State == 0 {
-			// It was not even read: a job holds it.
+			// A job holds the op, so its state was not read.
 			return http.StatusConflict, route.Held
 		}
 		return http.StatusConflict, route.Conflict
@@ -93,12 +91,12 @@ func refusalStatus(a job.Answer) (status int, reason string) {
 	case job.Unavailable:
 		return http.StatusServiceUnavailable, route.Unavailable
 	case job.Corrupt, job.Unknown, job.Succeeded, job.AlreadyApplied, job.InFlight, job.Indeterminate:
-		// Unknown: the op was claimed, and now nothing is on record.
+		// The op was claimed, but its record is missing, so the outcome is unknown.
 	}
 	return http.StatusInternalServerError, route.Corrupt
 }
 
-// GateStatus is the status for a reason of the gate.
+// GateStatus returns the HTTP status for a reason of the gate.
 func GateStatus(r gate.Reason) int {
 	switch r {
 	case gate.NonceReused, gate.NonceSpent, gate.TooEarly:
@@ -113,15 +111,14 @@ func GateStatus(r gate.Reason) int {
 	return http.StatusForbidden
 }
 
-// failureStatus returns the status for a failed attempt: the gate's, the target's, the host's, or one to
-// retry.
+// failureStatus returns the HTTP status for a failed attempt.
 func failureStatus(f *op.Failed) (status int, reason string) {
 	if f == nil {
 		return http.StatusFailedDependency, string(op.KindTaskFailed)
 	}
 	switch f.Kind {
 	case op.KindRefused:
-		// The gate said no when it was asked again right before launch.
+		// The gate refused the op in its second check, right before launch.
 		if f.Reason != "" {
 			return http.StatusForbidden, f.Reason
 		}

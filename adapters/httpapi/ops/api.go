@@ -1,4 +1,4 @@
-// Package ops submits, plans, lists and shows ops, and takes what people decide about those that are stuck.
+// Package ops has the routes that submit, plan, list, show, void and settle ops.
 package ops
 
 import (
@@ -17,24 +17,23 @@ type Engine interface {
 	Unresolved() []job.Answer
 }
 
-// Config is what the operations answer from. All of it may be left out.
+// Config holds the data sources of the routes. Every field is optional.
 type Config struct {
-	// Status answers which ops there are; nil: they can't be listed.
+	// Status lists ops; nil disables the list.
 	Status Status
-	// Changes are those that passed the gateway; nil: they can't be listed.
+	// Changes lists the changes that passed the gateway; nil disables the list.
 	Changes Changes
 	// RecordsChanges is false if the gateway is off.
 	RecordsChanges bool
-	// Applied lists spent nonces; nil: there is no such path.
+	// Applied lists spent nonces; nil disables the route.
 	Applied AppliedKeys
-	// Guests lists the host's guests; nil: there is no such path.
+	// Guests lists the host's guests; nil disables the route.
 	Guests func(ctx context.Context) ([]Guest, error)
-	// DescribeGuest reads a guest, and returns nil if there is none; nil: there is no such path.
+	// DescribeGuest reads a guest, and returns nil if there is none; nil disables the route.
 	DescribeGuest func(ctx context.Context, vmid int) (*GuestDetail, error)
-	// ReadTaskLog returns the lines of a host task's log; nil: there is no such path.
+	// ReadTaskLog returns the lines of a host task's log; nil disables the route.
 	ReadTaskLog func(ctx context.Context, upid string) ([]string, error)
-	// Plan reads what an op would take away, as the host stands; nil: there is no
-	// such path.
+	// Plan reads from the host what an op would destroy; nil disables the route.
 	Plan func(ctx context.Context, in op.Intent) (op.Plan, error)
 	// Doubts returns warnings about a writ under the current policy; optional.
 	Doubts func(ctx context.Context, envelope []byte) []string
@@ -54,10 +53,10 @@ type api struct {
 	Config
 	Engine
 
-	plans chan struct{} // one for each plan that may be made at a time
+	plans chan struct{} // semaphore for concurrent plans
 }
 
-// Register adds the operations.
+// Register adds the routes.
 func Register(routes *route.Routes, engine Engine, cfg Config) {
 	a := &api{Routes: routes, Config: cfg, Engine: engine, plans: make(chan struct{}, maxPlans)}
 	a.registerSubmit()

@@ -15,7 +15,7 @@ import (
 	"github.com/writ-pve/writ/projections/appliedkeys"
 )
 
-// AppliedKeys lists spent nonces; an *appliedkeys.Keys does.
+// AppliedKeys lists spent nonces. *appliedkeys.Keys implements it.
 type AppliedKeys interface {
 	List(ctx context.Context, after eventstore.Position, limit int) (appliedkeys.Page, error)
 }
@@ -23,27 +23,27 @@ type AppliedKeys interface {
 type appliedInput struct {
 	route.Query
 
-	Limit  int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The most nonces in the answer."`
-	Cursor string `query:"cursor" maxLength:"160" doc:"The next of the answer before."`
+	Limit  int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of nonces to return."`
+	Cursor string `query:"cursor" maxLength:"160" doc:"The value of next from the previous page."`
 }
 
 // AppliedList is one page of spent nonces.
 type AppliedList struct {
-	AsOf     string       `json:"as_of" doc:"As in the list of ops."`
-	CaughtUp bool         `json:"caught_up" doc:"False while the list lags behind the ledger. A nonce that it lacks may have run."`
-	Nonces   []SpentNonce `json:"nonces" nullable:"false" doc:"The newest first."`
-	Next     string       `json:"next,omitempty" doc:"The cursor for the next page; left out at the end."`
+	AsOf     string       `json:"as_of" doc:"The position in the ledger that the view has reached, as in GET /v1/ops."`
+	CaughtUp bool         `json:"caught_up" doc:"False while the list lags behind the ledger. A nonce that is missing from it may then have run."`
+	Nonces   []SpentNonce `json:"nonces" nullable:"false" doc:"Newest first."`
+	Next     string       `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page."`
 }
 
 // A SpentNonce has run, or can't run any more.
 type SpentNonce struct {
 	Nonce   string    `json:"nonce"`
 	Applied bool      `json:"applied" doc:"The op has taken effect."`
-	State   string    `json:"state" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"The op's last state; if corrupt is given, the last that could be read."`
+	State   string    `json:"state" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"The operation's state. If corrupt is set, this is the last readable state."`
 	OpID    string    `json:"op_id,omitempty" doc:"The newest attempt."`
 	Attempt int       `json:"attempt" doc:"The number of attempts."`
 	Since   time.Time `json:"since,omitzero" doc:"When the op entered that state."`
-	Corrupt string    `json:"corrupt,omitempty" doc:"Why writ can't have written the op's stream. Such an op never runs."`
+	Corrupt string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
 }
 
 type appliedListOutput struct{ Body AppliedList }
@@ -54,9 +54,9 @@ func (a *api) registerApplied() {
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-applied", Path: "/v1/applied", Summary: "List nonces that have run or can't run any more",
-		Description: "From a view, which may lag behind the ledger. GET /v1/applied/{nonce} is always current.",
+		Description: "The list comes from a view, which may lag behind the ledger. GET /v1/applied/{nonce} is always current.",
 	}, AppliedList{}, "A page of nonces.", map[int]string{
-		412: "The cursor is of another ledger or store.",
+		412: "The cursor belongs to another ledger or store.",
 	}, route.ScopeRead), a.listApplied)
 }
 
@@ -66,11 +66,11 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 	if in.Cursor != "" {
 		text, ours := strings.CutPrefix(in.Cursor, prefix)
 		if !ours && strings.Count(in.Cursor, ":") == 2 && strings.Contains(in.Cursor, ":applied-") {
-			return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, "the cursor is of another ledger or store: begin with the first page")
+			return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, "the cursor belongs to another ledger or store: start again with the first page")
 		}
 		p, err := strconv.ParseUint(text, 10, 64)
 		if !ours || err != nil || p == 0 {
-			return nil, route.InvalidField("query.cursor", errors.New("not a cursor of this list: take the next of the page before"))
+			return nil, route.InvalidField("query.cursor", errors.New("not a cursor of this list: use the value of next from the previous page"))
 		}
 		after = eventstore.Position(p)
 	}

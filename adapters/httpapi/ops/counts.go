@@ -13,17 +13,17 @@ type countsInput struct{ Filter }
 
 // OpCounts are numbers of ops, for filters and charts.
 type OpCounts struct {
-	AsOf     string    `json:"as_of" doc:"As in the list of ops."`
+	AsOf     string    `json:"as_of" doc:"The position in the ledger that the view has reached, as in GET /v1/ops."`
 	CaughtUp bool      `json:"caught_up" doc:"False while the counts lag behind the ledger."`
 	Complete bool      `json:"complete" doc:"False if there are more than 20,000 ops. The oldest are then not counted."`
-	Groups   []OpGroup `json:"groups" nullable:"false" doc:"The newest day first. Days without ops are left out."`
-	People   []string  `json:"people" nullable:"false" doc:"Who signed, requested or withdrew one of the ops, whatever the filter person says."`
+	Groups   []OpGroup `json:"groups" nullable:"false" doc:"Newest day first. Days without operations are omitted."`
+	People   []string  `json:"people" nullable:"false" doc:"Everyone who signed, requested or withdrew one of the operations. The filter person doesn't affect this list."`
 }
 
 // An OpGroup counts the ops of one day, class and outcome.
 type OpGroup struct {
 	Day     time.Time `json:"day" doc:"When the day begins. Days have 24 hours and begin at the time of day of from, or at midnight UTC."`
-	Class   string    `json:"class,omitempty" doc:"Left out if it is unknown, such as of writs that were voided before they ran."`
+	Class   string    `json:"class,omitempty" doc:"Omitted if unknown, such as for writs that were voided before they ran."`
 	Outcome string    `json:"outcome" enum:"running,done,blocked,failed,unknown,withdrawn"`
 	Ops     int       `json:"ops"`
 }
@@ -33,8 +33,8 @@ type countsOutput struct{ Body OpCounts }
 func (a *api) registerCounts() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "count-ops", Path: "/v1/ops/counts", Summary: "Count operations by day, class and outcome",
-		Description: "Takes the filters of the list of ops.",
-	}, OpCounts{}, "The numbers.", nil, route.ScopeRead), func(ctx context.Context, in *countsInput) (*countsOutput, error) {
+		Description: "Accepts the same filters as GET /v1/ops.",
+	}, OpCounts{}, "The counts.", nil, route.ScopeRead), func(ctx context.Context, in *countsInput) (*countsOutput, error) {
 		q, p := withPeriod(a.query(&in.Filter))
 		if p != nil {
 			return nil, p

@@ -16,16 +16,16 @@ import (
 // A FencedGuest is a guest that writ has protected because a request for it got lost.
 // The op has ended without an effect, and runs again once the protection is lifted.
 type FencedGuest struct {
-	Nonce   string    `json:"nonce" doc:"The nonce, whole, of the op whose request got lost."`
+	Nonce   string    `json:"nonce" doc:"The full nonce of the operation whose request was lost."`
 	OpID    string    `json:"op_id"`
 	Class   string    `json:"class"`
 	Target  Target    `json:"target"`
-	Name    string    `json:"name,omitempty" doc:"What the guest was called when the attempt began."`
+	Name    string    `json:"name,omitempty" doc:"The guest's name when the attempt began."`
 	Attempt int       `json:"attempt" doc:"The attempt that has ended without an effect."`
-	Since   time.Time `json:"since" doc:"When its newest event happened."`
+	Since   time.Time `json:"since" doc:"The time of the operation's newest event."`
 
-	LeftToPeople bool   `json:"left_to_people" doc:"The service does not lift the protection; detail says why, and how to do it."`
-	Detail       string `json:"detail" doc:"Until when the guest stays protected, or what is left to do."`
+	LeftToPeople bool   `json:"left_to_people" doc:"The service won't lift the protection. detail says why, and how to lift it by hand."`
+	Detail       string `json:"detail" doc:"How long the guest stays protected, or what remains to be done."`
 }
 
 // fences lists guests that are protected because of ops that have ended, unless the writ has expired.
@@ -42,7 +42,7 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 		o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), it.Nonce)
 		switch {
 		case route.Corruption(err) != "":
-			continue // it is listed as what it is once the view knows
+			continue // it is listed correctly once the view catches up
 		case err != nil:
 			return nil, err
 		}
@@ -58,7 +58,7 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 		case leave:
 			g.Detail = o.Released.Reason
 		case g.Detail == "":
-			g.Detail = fmt.Sprintf("the guest is protected against a late request of op %s; whichever instance leads lifts that", o.OpID)
+			g.Detail = fmt.Sprintf("the guest is protected against a late request of op %s; the leader will lift the protection", o.OpID)
 		}
 		guests = append(guests, g)
 	}

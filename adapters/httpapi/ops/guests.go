@@ -10,7 +10,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
-// guestsTimeout bounds a look at the list of guests.
+// guestsTimeout is the timeout for listing the guests.
 const guestsTimeout = 15 * time.Second
 
 // A Guest is a guest in the host's list, which is some seconds old.
@@ -19,25 +19,25 @@ type Guest struct {
 	VMID   int      `json:"vmid"`
 	Name   string   `json:"name"`
 	Node   string   `json:"node"`
-	State  string   `json:"state" enum:"running,paused,stopped,unknown" doc:"Lists count a paused guest as running. unknown: Proxmox VE doesn't know it, such as of guests on a node that is offline."`
-	Uptime int64    `json:"uptime,omitzero" doc:"In seconds, of a running guest."`
+	State  string   `json:"state" enum:"running,paused,stopped,unknown" doc:"Lists report a paused guest as running. unknown: Proxmox VE doesn't know the state, for example because the node is offline."`
+	Uptime int64    `json:"uptime,omitzero" doc:"The uptime of a running guest, in seconds."`
 	Tags   []string `json:"tags" nullable:"false"`
 }
 
-// A GuestDetail is a guest as the host has just described it.
+// A GuestDetail is a guest as just read from the host.
 type GuestDetail struct {
 	Guest
 
-	Identity string         `json:"identity,omitempty" doc:"The SMBIOS UUID, or the writ-id in the guest's notes. It tells the guest from others that had its number. Left out if it has neither."`
+	Identity string         `json:"identity,omitempty" doc:"The SMBIOS UUID, or the writ-id in the guest's notes. It distinguishes guests that had the same number. Omitted if the guest has neither."`
 	Notes    string         `json:"notes,omitempty" doc:"The beginning of the guest's notes, which anyone with rights on the guest can write."`
 	Cores    int            `json:"cores,omitzero"`
 	Memory   int64          `json:"memory,omitzero" doc:"In bytes."`
 	Disks    int            `json:"disks" doc:"The number of its own disks."`
-	Size     *int64         `json:"size,omitempty" doc:"Of all its own disks, in bytes as provisioned. Left out if it is unknown."`
-	Traffic  []GuestTraffic `json:"traffic,omitzero" nullable:"false" doc:"Of up to 60 days, the oldest first. Days without data are missing. Left out if Proxmox VE can't tell."`
+	Size     *int64         `json:"size,omitempty" doc:"The provisioned size of all its own disks, in bytes. Omitted if unknown."`
+	Traffic  []GuestTraffic `json:"traffic,omitzero" nullable:"false" doc:"Up to 60 days, oldest first. Days without data are skipped. Omitted if Proxmox VE has no statistics."`
 
-	Created   time.Time `json:"created,omitzero" doc:"A clone has the time of its original. Left out if it is unknown, as of a container whose creation is no longer in its node's list of tasks."`
-	LastStart time.Time `json:"last_start,omitzero" doc:"Left out if it is unknown, as of a stopped guest whose start is no longer in its node's list of tasks."`
+	Created   time.Time `json:"created,omitzero" doc:"A clone has the time of its original. Omitted if unknown, such as for a container whose creation is no longer in its node's task list."`
+	LastStart time.Time `json:"last_start,omitzero" doc:"Omitted if unknown, such as for a stopped guest whose start is no longer in its node's task list."`
 }
 
 // GuestTraffic is what a guest sent and received on one day.
@@ -48,7 +48,7 @@ type GuestTraffic struct {
 
 // A GuestList is all guests that the service may see.
 type GuestList struct {
-	Guests []Guest `json:"guests" nullable:"false" doc:"In the order of their numbers."`
+	Guests []Guest `json:"guests" nullable:"false" doc:"Sorted by number."`
 }
 
 type guestInput struct {
@@ -66,15 +66,15 @@ func (a *api) registerGuests() {
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-guests", Path: "/v1/guests", Summary: "List the guests of the host",
-		Description: "For choosing one. The list is some seconds old, and numbers are reused.",
+		Description: "Use it to choose a guest. The list may be a few seconds old, and Proxmox VE reuses numbers.",
 	}, GuestList{}, "The guests that the service may see.", map[int]string{503: "The host can't be reached."}, route.ScopeRead, route.ScopeAgent),
 		func(ctx context.Context, _ *struct{}) (*guestsOutput, error) {
 			ctx, cancel := context.WithTimeout(ctx, guestsTimeout)
 			defer cancel()
 			guests, err := a.Guests(ctx)
 			if err != nil {
-				a.Log.Warn("the guests can't be listed", "err", err)
-				return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "the guests can't be listed: "+route.Clip(err.Error()))
+				a.Log.Warn("can't list the guests", "err", err)
+				return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "can't list the guests: "+route.Clip(err.Error()))
 			}
 			return &guestsOutput{Body: GuestList{Guests: append([]Guest{}, guests...)}}, nil
 		})
@@ -83,7 +83,7 @@ func (a *api) registerGuests() {
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-guest", Path: "/v1/guests/{vmid}", Summary: "Describe a guest",
-		Description: "As Proxmox VE describes it now. What can't be read is left out.",
+		Description: "Reads the guest from Proxmox VE now. Members that can't be read are omitted.",
 	}, GuestDetail{}, "The guest.", map[int]string{
 		404: "The service sees no guest with this number.", 503: "The host can't be reached.",
 	}, route.ScopeRead, route.ScopeAgent), func(ctx context.Context, in *guestInput) (*guestOutput, error) {

@@ -18,14 +18,14 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// maxEvents bounds the events that are shown of one op, the newest ones.
+// maxEvents is how many of an op's newest events are shown.
 const maxEvents = 500
 
 // An Op is the state of an op, from its stream.
 type Op struct {
-	NonceShort  string    `json:"nonce_short" doc:"The beginning of the nonce."`
-	State       string    `json:"state" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"How the op stands; if corrupt is given, how it stood before."`
-	Applied     bool      `json:"applied" doc:"It has taken effect."`
+	NonceShort  string    `json:"nonce_short" doc:"The first digits of the nonce."`
+	State       string    `json:"state" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"The operation's state. If corrupt is set, this is the last readable state."`
+	Applied     bool      `json:"applied" doc:"The operation has taken effect."`
 	Spent       bool      `json:"spent" doc:"The nonce can't run again."`
 	OpID        string    `json:"op_id,omitempty" doc:"The newest attempt."`
 	Attempt     int       `json:"attempt" doc:"The number of attempts."`
@@ -35,12 +35,12 @@ type Op struct {
 	Name        string    `json:"name,omitempty" doc:"The guest's name when the newest attempt began."`
 	Reason      string    `json:"reason,omitempty" doc:"Why it was ordered, as signed."`
 	RequestedBy string    `json:"requested_by,omitempty" doc:"Who requested it, as signed."`
-	Keyless     bool      `json:"keyless,omitzero" doc:"It is benign, and ran without a signature. Its nonce is no key: it is never applied."`
+	Keyless     bool      `json:"keyless,omitzero" doc:"The operation is benign, and ran without a signature. Its nonce authorizes nothing, and never counts as applied."`
 	UPID        string    `json:"upid,omitempty" doc:"The host's task, if known."`
 	Detail      string    `json:"detail" doc:"The state, for people."`
 	Effect      string    `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What a failed attempt did to the host."`
 	LeftBehind  []string  `json:"left_behind,omitempty" nullable:"false" doc:"Volumes that should have been destroyed with the target and remain."`
-	Corrupt     string    `json:"corrupt,omitempty" doc:"Why writ can't have written the operation's stream. It never runs."`
+	Corrupt     string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
 	Events      []Event   `json:"events" doc:"What happened, in order." nullable:"false"`
 	Omitted     int       `json:"events_omitted,omitzero" doc:"How many older events are not shown."`
 }
@@ -56,11 +56,11 @@ type Target struct {
 
 // An Event is one event of an op's stream.
 type Event struct {
-	Revision uint64          `json:"revision" doc:"Its number in the stream, from 0."`
+	Revision uint64          `json:"revision" doc:"The event's position in its stream, from 0."`
 	Type     string          `json:"type" example:"OpStarted"`
 	ID       string          `json:"id"`
-	At       time.Time       `json:"at" doc:"When it happened, as the event says; when the store took it if it can't be read."`
-	Data     json.RawMessage `json:"data,omitempty" doc:"The event as recorded, but for the writ's envelope, which is never shown here. Left out if it can't be read."`
+	At       time.Time       `json:"at" doc:"The time in the event. If the event is unreadable, the time when it was stored."`
+	Data     json.RawMessage `json:"data,omitempty" doc:"The event as recorded, without the writ's envelope. Omitted if the event is unreadable."`
 }
 
 // Applied says whether a nonce has run.
@@ -82,15 +82,15 @@ type (
 func (a *api) registerOps() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-op", Path: "/v1/ops/{nonce}", Summary: "Show an operation with its events",
-		Description: "Read from the operation's own stream, so it is current.",
-	}, Op{}, "The op.", map[int]string{404: "Nothing is on record for the nonce."}, route.ScopeRead), a.getOp)
+		Description: "Reads the operation's own stream, so the result is current.",
+	}, Op{}, "The operation.", map[int]string{404: "Nothing is on record for the nonce."}, route.ScopeRead), a.getOp)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-applied", Path: "/v1/applied/{nonce}", Summary: "Check whether a nonce has run",
-		Description: "Read from the operation's own stream, so it is current. A nonce without a record is not applied.",
-	}, Applied{}, "Whether it is applied, and since when.", nil, route.ScopeRead), a.getApplied)
+		Description: "Reads the operation's own stream, so the result is current. A nonce without a record is not applied.",
+	}, Applied{}, "Whether the nonce is applied, and since when.", nil, route.ScopeRead), a.getApplied)
 }
 
-// TargetOf shows a target.
+// TargetOf converts a target to its JSON form.
 func TargetOf(t op.Target) Target {
 	v := Target{Node: t.Node, Volume: t.Volume, Disk: t.Disk}
 	if t.Pool != nil {
@@ -109,7 +109,7 @@ func (a *api) getApplied(ctx context.Context, in *route.NonceInput) (*appliedOut
 	}
 	o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), n)
 	if err != nil {
-		return nil, a.Fault(ctx, "read op", err)
+		return nil, a.Fault(ctx, "read an op", err)
 	}
 	return &appliedOutput{Body: Applied{
 		NonceShort: n.Short(), Applied: o.Applied(), Spent: o.Spent(), State: stateName(o.State), OpID: o.OpID, Since: o.Since.UTC(),
@@ -126,14 +126,14 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 	body := Op{Events: []Event{}}
 	for rec, err := range a.Ledger.ReadStream(ctx, eventstore.StreamID(n.Stream()), 0) {
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
-			return nil, route.NewProblem(http.StatusNotFound, route.NotFound, "nothing is on record for this nonce here: it was never claimed")
+			return nil, route.NewProblem(http.StatusNotFound, route.NotFound, "this ledger has no record of the nonce: it was never claimed")
 		}
 		if corrupt := route.Corruption(err); corrupt != "" {
 			body.Corrupt = cmp.Or(body.Corrupt, corrupt)
 			break
 		}
 		if err != nil {
-			return nil, a.Fault(ctx, "read op", err)
+			return nil, a.Fault(ctx, "read an op", err)
 		}
 		// Events after the first illegal one are shown but ignored.
 		if body.Corrupt == "" {
@@ -158,7 +158,7 @@ func (b *Op) describe(o *op.Op) {
 	b.Applied, b.Spent = o.Applied() && b.Corrupt == "", o.Spent() && b.Corrupt == ""
 	b.UPID, b.Detail, b.LeftBehind = ans.UPID, ans.Detail, ans.LeftBehind
 	if b.Corrupt != "" {
-		b.Detail = "the stream is corrupt, the op is not run: compare the ledger with a backup or another replica"
+		b.Detail = "the stream is corrupt, so the op won't run: compare the ledger with a backup or another replica"
 	}
 	if o.Started != nil {
 		b.Class = string(o.Started.Class)

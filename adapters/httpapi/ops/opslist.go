@@ -19,7 +19,7 @@ import (
 	"github.com/writ-pve/writ/projections/status"
 )
 
-// Status answers which ops there are; a *status.Ops does.
+// Status lists ops. *status.Ops implements it.
 type Status interface {
 	List(ctx context.Context, q status.Query) (status.Page, error)
 	Count(ctx context.Context, q status.Query) (status.Counts, error)
@@ -28,14 +28,14 @@ type Status interface {
 }
 
 const (
-	// stateInFlight asks for each of the states of an op that has not ended.
+	// stateInFlight matches every op that hasn't ended.
 	stateInFlight = "in-flight"
-	// stateFailed asks for both states of failure.
+	// stateFailed matches both failure states.
 	stateFailed = "failed"
 
-	// behindTime bounds how long a list is waited for with at_least.
+	// behindTime is the timeout for at_least.
 	behindTime = 10 * time.Second
-	// lookAhead bounds the events read at a time to see what a view lacks.
+	// lookAhead limits how many events are read at a time to find those that a view lacks.
 	lookAhead = 1000
 )
 
@@ -43,64 +43,63 @@ const (
 type Filter struct {
 	route.Query
 
-	State    []string `query:"state" nullable:"false" maxItems:"16" enum:"in-flight,started,launching,task-running,succeeded,failed,failed-clean,voided,corrupt" doc:"Only ops in one of these states, separated by commas. in-flight: begun and not ended. failed: with an effect or without. failed-clean: without an effect, so the same writ may run again. corrupt: the stream can't be what writ wrote."`
-	Outcome  []string `query:"outcome" nullable:"false" maxItems:"7" enum:"running,done,blocked,failed,unknown,withdrawn,refused" doc:"Only ops with one of these outcomes, separated by commas. refused is only for attempts at the gateway."`
-	Class    string   `query:"class" maxLength:"64" doc:"Only ops of this class." example:"guest-destroy"`
-	VMID     int      `query:"vmid" minimum:"1" maximum:"999999999" doc:"Only ops on the guest of this number, whatever guest that was at the time."`
-	Identity string   `query:"identity" maxLength:"64" doc:"Only ops on the guest with this identity, as GET /v1/guests/{vmid} and the list return it. Ops on guests without one are left out."`
-	Node     string   `query:"node" maxLength:"64" doc:"Only ops that name this node, or whose request went to it."`
-	Signer   string   `query:"signer" maxLength:"255" doc:"Only ops that this person signed, by the name in the policy."`
-	Person   string   `query:"person" maxLength:"255" doc:"Only ops that this person or program signed, requested or withdrew."`
-	Search   string   `query:"search" maxLength:"255" doc:"Only ops with this text in a name, number, node, person, reason or failure, regardless of case, or with 8 or more digits that begin the nonce or attempt."`
-	OpID     string   `query:"op_id" maxLength:"64" doc:"Only the op with this attempt, which need not be its newest."`
-	From     string   `query:"from" format:"date-time" maxLength:"40" doc:"Only ops that began at this time or later."`
-	Until    string   `query:"until" format:"date-time" maxLength:"40" doc:"Only ops that began before this time."`
+	State    []string `query:"state" nullable:"false" maxItems:"16" enum:"in-flight,started,launching,task-running,succeeded,failed,failed-clean,voided,corrupt" doc:"Only operations in one of these states, separated by commas. in-flight: started, but not ended. failed: with or without an effect. failed-clean: without an effect, so the same writ may run again. corrupt: the stream is damaged."`
+	Outcome  []string `query:"outcome" nullable:"false" maxItems:"7" enum:"running,done,blocked,failed,unknown,withdrawn,refused" doc:"Only operations with one of these outcomes, separated by commas. refused only applies to attempts at the gateway."`
+	Class    string   `query:"class" maxLength:"64" doc:"Only operations of this class." example:"guest-destroy"`
+	VMID     int      `query:"vmid" minimum:"1" maximum:"999999999" doc:"Only operations on guests that had this number at the time."`
+	Identity string   `query:"identity" maxLength:"64" doc:"Only operations on the guest with this identity, as returned by GET /v1/guests/{vmid} and by this list. Guests without an identity never match."`
+	Node     string   `query:"node" maxLength:"64" doc:"Only operations that name this node, or whose request was sent to it."`
+	Signer   string   `query:"signer" maxLength:"255" doc:"Only operations that this person signed. Use the name in the policy."`
+	Person   string   `query:"person" maxLength:"255" doc:"Only operations that this person or program signed, requested or withdrew."`
+	Search   string   `query:"search" maxLength:"255" doc:"Only operations with this text in a name, number, node, person, reason or failure, ignoring case. The first 8 or more digits of a nonce or attempt id also match."`
+	OpID     string   `query:"op_id" maxLength:"64" doc:"Only the operation that has this attempt, even if a newer attempt exists."`
+	From     string   `query:"from" format:"date-time" maxLength:"40" doc:"Only operations that began at or after this time."`
+	Until    string   `query:"until" format:"date-time" maxLength:"40" doc:"Only operations that began before this time."`
 }
 
 type opsInput struct {
 	Filter
 
-	Limit   int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The most ops in the answer."`
-	Cursor  string `query:"cursor" maxLength:"160" doc:"The next of the answer before. It may be used with other filters, too."`
-	AtLeast string `query:"at_least" maxLength:"160" doc:"A cursor of the ledger, as events and as_of have it: the answer waits until the list is at least that far, up to 10 s."`
+	Limit   int    `query:"limit" minimum:"1" maximum:"500" default:"100" doc:"The maximum number of operations to return."`
+	Cursor  string `query:"cursor" maxLength:"160" doc:"The value of next from the previous page. It also works with different filters."`
+	AtLeast string `query:"at_least" maxLength:"160" doc:"A ledger cursor, from an event or from as_of. The service waits up to 10 s for the list to reach it."`
 }
 
 // OpList is one page of ops.
 type OpList struct {
-	AsOf     string   `json:"as_of" doc:"The list is at least that far: ledger id, store and position. Empty at the beginning."`
+	AsOf     string   `json:"as_of" doc:"The cursor that the list has reached: ledger id, store and position. Empty before the first event."`
 	CaughtUp bool     `json:"caught_up" doc:"False while the list lags behind the ledger."`
-	Ops      []OpItem `json:"ops" nullable:"false" doc:"The one that began last comes first."`
-	Next     string   `json:"next,omitempty" doc:"The cursor for the page that follows; left out at the end. A page with a next may have few ops, even none."`
+	Ops      []OpItem `json:"ops" nullable:"false" doc:"Sorted by start, newest first."`
+	Next     string   `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page. Earlier pages may also have few ops, or none."`
 }
 
 // An OpItem is an op in the view's lists.
 type OpItem struct {
-	Nonce       string    `json:"nonce,omitempty" doc:"The nonce, whole; with it the op can be asked for. Left out if the stream's name holds none."`
-	OpID        string    `json:"op_id,omitempty" doc:"The newest attempt."`
-	State       string    `json:"state,omitempty" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"How it stands; if corrupt is given, how it stood before."`
-	Attempt     int       `json:"attempt" doc:"The number of attempts."`
-	Began       time.Time `json:"began" doc:"When it began, as its first event says; when the store took that if it can't be read."`
-	Since       time.Time `json:"since,omitzero" doc:"When it came into its state."`
-	Outcome     string    `json:"outcome" enum:"running,done,blocked,failed,unknown,withdrawn" doc:"The state and effect in one word. blocked: the target was not the one that people had signed for, so nothing was done. unknown: also of an op in flight that people must settle."`
-	Class       string    `json:"class,omitempty"`
-	Target      Target    `json:"target"`
-	Name        string    `json:"name,omitempty" doc:"The guest's name when the newest attempt began."`
-	Identity    string    `json:"identity,omitempty" doc:"The guest's SMBIOS UUID or writ-id, which tells apart guests that had the same number. Left out if it is unknown."`
-	Node        string    `json:"node,omitempty" doc:"The node that the request went to."`
-	UPID        string    `json:"upid,omitempty" doc:"The host's task, if known."`
-	Effect      string    `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What the newest attempt did to the host."`
-	Kind        string    `json:"kind,omitempty" doc:"How it failed, for programs."`
-	Detail      string    `json:"detail,omitempty" doc:"Why it failed, was taken back, or what it waits for; cut off if long."`
-	Reason      string    `json:"reason,omitempty" doc:"Why it was ordered."`
-	RequestedBy string    `json:"requested_by,omitempty" doc:"Who requested it."`
-	Signers     []string  `json:"signers,omitempty" nullable:"false" doc:"Who signed it."`
-	Role        string    `json:"role,omitempty"`
-	Keyless     bool      `json:"keyless,omitzero" doc:"It is benign, and ran without a signature."`
-	SetAside    string    `json:"set_aside,omitempty" doc:"The name of the guest's stay in the recycle bin, which ended when the op was withdrawn."`
-	EndedBy     string    `json:"ended_by,omitempty" doc:"Who withdrew it. Left out if the service did."`
-	// StandingOrder is left out if people signed the op.
-	StandingOrder string `json:"standing_order,omitempty" doc:"The nonce of the standing order under which a program ordered it by itself. The signers have signed that."`
-	Corrupt       string `json:"corrupt,omitempty" doc:"Why writ can't have written the operation's stream. It never runs."`
+	Nonce         string    `json:"nonce,omitempty" doc:"The full nonce, for looking up the operation. Omitted if the stream's name has no valid nonce."`
+	OpID          string    `json:"op_id,omitempty" doc:"The newest attempt."`
+	State         string    `json:"state,omitempty" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"The operation's state. If corrupt is set, this is the last readable state."`
+	Attempt       int       `json:"attempt" doc:"The number of attempts."`
+	Began         time.Time `json:"began" doc:"The time in the first event. If that event is unreadable, the time when it was stored."`
+	Since         time.Time `json:"since,omitzero" doc:"When the operation entered its state."`
+	Outcome       string    `json:"outcome" enum:"running,done,blocked,failed,unknown,withdrawn" doc:"State and effect in one word. blocked: the target differed from what people signed, so nothing was done. unknown: includes operations in flight that people must settle."`
+	Class         string    `json:"class,omitempty"`
+	Target        Target    `json:"target"`
+	Name          string    `json:"name,omitempty" doc:"The guest's name when the newest attempt began."`
+	Identity      string    `json:"identity,omitempty" doc:"The guest's SMBIOS UUID or writ-id. It distinguishes guests that had the same number. Omitted if unknown."`
+	Node          string    `json:"node,omitempty" doc:"The node that the request went to."`
+	UPID          string    `json:"upid,omitempty" doc:"The host's task, if known."`
+	Effect        string    `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What the newest attempt did to the host."`
+	Kind          string    `json:"kind,omitempty" doc:"The kind of failure, for programs."`
+	Detail        string    `json:"detail,omitempty" doc:"Why the operation failed or was voided, or what it is waiting for. Long texts are truncated."`
+	Reason        string    `json:"reason,omitempty" doc:"Why it was ordered."`
+	RequestedBy   string    `json:"requested_by,omitempty" doc:"Who requested it."`
+	Signers       []string  `json:"signers,omitempty" nullable:"false" doc:"Who signed it."`
+	Role          string    `json:"role,omitempty"`
+	Keyless       bool      `json:"keyless,omitzero" doc:"The operation is benign, and ran without a signature."`
+	SetAside      string    `json:"set_aside,omitempty" doc:"The id of the guest's stay in the recycle bin, which ended when the operation was withdrawn."`
+	EndedBy       string    `json:"ended_by,omitempty" doc:"Who withdrew it. Omitted if the service did."`
+	StandingOrder string    `json:"standing_order,omitempty" doc:"The nonce of the standing order under which a program ordered the operation. signers then lists the people who signed that standing order."`
+	Corrupt       string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
 }
 
 type opListOutput struct{ Body OpList }
@@ -111,12 +110,12 @@ func (a *api) registerOpsList() {
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-ops", Path: "/v1/ops", Summary: "List operations, newest first",
-		Description: "The list is a view that may lag behind the ledger; as_of says how far it has come. Operations must match all filters. " +
-			"Following next to the end returns each operation that matched all the time exactly once, and none twice. " +
-			"Operations that begin meanwhile are missing.",
-	}, OpList{}, "A page of ops.", map[int]string{
-		412: "The cursor is of another ledger or store, of another format of the view, or from beyond this ledger's end.",
-		503: "The service is stopping, can't reach its ledger, or the list is not as far as at_least yet.",
+		Description: "The list is a view that may lag behind the ledger; as_of is its position. Operations must match all filters. " +
+			"Paging to the end never repeats an operation, and returns every operation that matched throughout. " +
+			"It omits operations that begin after the first page.",
+	}, OpList{}, "A page of operations.", map[int]string{
+		412: "The cursor belongs to another ledger, store or version of the view, or points past the end of this ledger.",
+		503: "The service is stopping, the ledger is unreachable, or the list hasn't reached at_least yet.",
 	}, route.ScopeRead), a.listOps)
 	a.registerCounts()
 }
@@ -166,7 +165,7 @@ func (a *api) query(in *Filter) (status.Query, *route.Problem) {
 	q := status.Query{
 		States: statesOf(in.State), Class: op.Class(in.Class), VMID: in.VMID, Identity: strings.ToLower(strings.TrimSpace(in.Identity)),
 		Person: strings.TrimSpace(in.Person), Search: strings.TrimSpace(in.Search),
-		// No name on record begins or ends with a space, but names that are copied do.
+		// Recorded names have no surrounding spaces, but pasted names often do.
 		Node: strings.TrimSpace(in.Node), Signer: strings.TrimSpace(in.Signer), OpID: strings.TrimSpace(in.OpID),
 	}
 	for _, o := range in.Outcome {
@@ -178,7 +177,7 @@ func (a *api) query(in *Filter) (status.Query, *route.Problem) {
 		}
 	}
 	if q.Class != "" && !q.Class.Known() {
-		return q, route.InvalidField("query.class", fmt.Errorf("there is no class %q: they are %s", in.Class, classNames()))
+		return q, route.InvalidField("query.class", fmt.Errorf("unknown class %q; the classes are %s", in.Class, classNames()))
 	}
 	for _, t := range []struct {
 		name, text string
@@ -189,18 +188,18 @@ func (a *api) query(in *Filter) (status.Query, *route.Problem) {
 		}
 		at, err := time.Parse(time.RFC3339Nano, t.text)
 		if err != nil {
-			return q, route.InvalidField("query."+t.name, errors.New("not a time as RFC 3339 has it, such as 2026-11-23T09:00:00Z"))
+			return q, route.InvalidField("query."+t.name, errors.New("not an RFC 3339 time, such as 2026-11-23T09:00:00Z"))
 		}
 		*t.to = at
 	}
 	return q, nil
 }
 
-// withPeriod rejects a query in which until isn't later than from. Released versions of GET /v1/ops return an empty list then,
-// so that still does.
+// withPeriod rejects a query in which until isn't later than from. GET /v1/ops doesn't use it, because released versions return
+// an empty list there.
 func withPeriod(q status.Query, p *route.Problem) (status.Query, *route.Problem) {
 	if p == nil && !q.Until.IsZero() && !q.From.Before(q.Until) {
-		p = route.InvalidField("query.until", errors.New("it is not later than from, so nothing can match"))
+		p = route.InvalidField("query.until", errors.New("must be later than from"))
 	}
 	return q, p
 }
@@ -214,11 +213,11 @@ func (a *api) opsQuery(in *opsInput) (status.Query, *route.Problem) {
 	text, ours := strings.CutPrefix(in.Cursor, a.pagePrefix())
 	if !ours && strings.Count(in.Cursor, ":") == 2 && strings.Contains(in.Cursor, ":ops-") {
 		return q, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor,
-			"the cursor is of a list of another ledger or store, and means nothing here: begin with the first page")
+			"the cursor belongs to another ledger or store: start again with the first page")
 	}
 	after, err := status.ParseCursor(text)
 	if !ours || err != nil {
-		return q, route.InvalidField("query.cursor", errors.New("not a cursor of a list: take the next of the page before"))
+		return q, route.InvalidField("query.cursor", errors.New("not a cursor of this list: use the value of next from the previous page"))
 	}
 	q.After = &after
 	return q, nil
@@ -232,7 +231,7 @@ func statesOf(asked []string) []status.State {
 			states = append(states, status.InFlight()...)
 		case stateFailed:
 			states = append(states, status.Failed, status.FailedClean)
-		default: // the schema lets no other pass
+		default: // the schema rejects all other values
 			states = append(states, status.State(s))
 		}
 	}
@@ -254,14 +253,14 @@ func (a *api) awaitList(ctx context.Context, text string) *route.Problem {
 	for {
 		lacks, found, err := a.lacks(ctx, want)
 		if err != nil {
-			return a.Fault(ctx, "look for what a list lacks", err)
+			return a.Fault(ctx, "check the list's progress", err)
 		}
 		if !found {
 			return nil
 		}
 		if err := a.Status.WaitFor(ctx, lacks); err != nil {
 			return route.NewProblem(http.StatusServiceUnavailable, route.ViewBehind, fmt.Sprintf(
-				"the list is not as far as position %d yet; ask again, or ask without at_least", want))
+				"the list hasn't reached position %d yet; retry, or omit at_least", want))
 		}
 	}
 }
@@ -277,7 +276,7 @@ func (a *api) lacks(ctx context.Context, want eventstore.Position) (last eventst
 	for e, err := range a.Ledger.ReadAll(ctx, applied, projections.OpStreams()) {
 		if err != nil {
 			if route.Corruption(err) != "" {
-				return 0, false, nil // the view can't get over it either
+				return 0, false, nil // the view can't get past this event either
 			}
 			return 0, false, err
 		}
@@ -306,14 +305,14 @@ func detailOf(o *status.Op) string {
 	case status.Started:
 		return "claimed; nothing was sent to the host yet"
 	case status.Launching:
-		return "announced; the request may be on its way, and no task of it is on record"
+		return "announced; the request may be in transit, and no task is recorded yet"
 	case status.TaskRunning:
 		if o.UPID == "" {
-			return "carried out by the host at once; the effect is not verified yet"
+			return "the host carried it out immediately; the effect is not verified yet"
 		}
-		return "a task of the host carries it out; its end is not on record"
+		return "the host's task has started; its end is not recorded yet"
 	case status.Corrupt:
-		return "its stream is corrupt: nothing is done with it until a person has looked"
+		return "its stream is corrupt; an operator must check the ledger"
 	case status.Succeeded, status.FailedClean, status.Failed, status.Voided:
 	}
 	return o.Message

@@ -8,20 +8,19 @@ import (
 
 // Destroyed is something that was destroyed without an order.
 type Destroyed struct {
-	Target  Target    `json:"target"`
-	Name    string    `json:"name,omitempty" doc:"The guest's name, if known."`
-	User    string    `json:"user,omitempty" doc:"The user or API token of the host. Left out if unknown."`
-	UPID    string    `json:"upid,omitempty" doc:"The host's task. Without one, the guest is missing and no task shows why."`
-	Outcome string    `json:"outcome" enum:"done,failed,unknown" doc:"failed: a part may be gone. unknown: no task shows what has happened."`
-	Detail  string    `json:"detail" doc:"A summary for people."`
-	Time    time.Time `json:"time" doc:"When the task ended, or when the missing guest was last listed."`
-	Found   time.Time `json:"found" doc:"When writ noticed it."`
-	// Replaced and Failed say how, unless it is simply gone.
-	Replaced bool   `json:"replaced,omitempty" doc:"A backup was restored over the guest."`
-	Failed   string `json:"failed,omitempty" doc:"How the task ended, unless it succeeded. Then only a part may be gone."`
+	Target   Target    `json:"target"`
+	Name     string    `json:"name,omitempty" doc:"The guest's name, if known."`
+	User     string    `json:"user,omitempty" doc:"The user or API token of the host. Omitted if unknown."`
+	UPID     string    `json:"upid,omitempty" doc:"The host's task. Without one, the guest is missing and no task shows why."`
+	Outcome  string    `json:"outcome" enum:"done,failed,unknown" doc:"failed: the target may be partly gone. unknown: no task shows what happened."`
+	Detail   string    `json:"detail" doc:"A summary for people."`
+	Time     time.Time `json:"time" doc:"When the task ended, or when the missing guest was last listed."`
+	Found    time.Time `json:"found" doc:"When writ noticed it."`
+	Replaced bool      `json:"replaced,omitempty" doc:"A backup was restored over the guest."`
+	Failed   string    `json:"failed,omitempty" doc:"The task's exit status, if the task failed. The target may then be partly gone."`
 }
 
-// destroyedOf describes an event to clients.
+// destroyedOf converts an event to its JSON form.
 func destroyedOf(e *outside.Destroyed) Destroyed {
 	return Destroyed{
 		Target: TargetOf(e.Target), Name: e.Name, User: e.User, UPID: e.UPID, Outcome: string(e.Outcome()), Detail: e.String(),

@@ -16,10 +16,9 @@ import (
 )
 
 const (
-	// maxPlans bounds the plans that are made at a time: each asks the host about
-	// every guest and storage.
+	// maxPlans limits concurrent plans, because each one reads every guest and storage from the host.
 	maxPlans = 2
-	// planTimeout bounds one of them.
+	// planTimeout is the timeout for one plan.
 	planTimeout = time.Minute
 )
 
@@ -27,7 +26,7 @@ const (
 type planInput struct {
 	route.Query
 
-	Class string `query:"class" required:"true" maxLength:"64" example:"guest-destroy" doc:"The class of the op."`
+	Class string `query:"class" required:"true" maxLength:"64" example:"guest-destroy" doc:"The class of the operation."`
 
 	Node            string `query:"node" maxLength:"63" example:"pve1" doc:"The target's node; optional for guests."`
 	Type            string `query:"type" enum:"qemu,lxc" doc:"The guest's type."`
@@ -38,19 +37,19 @@ type planInput struct {
 	PoolVolumeGroup string `query:"pool_volume_group" maxLength:"100" doc:"The volume group of a thin pool."`
 	Disk            string `query:"disk" maxLength:"64" example:"/dev/sdb" doc:"A whole disk."`
 
-	Purge                    string `query:"purge" enum:"true,false" doc:"Like the operation's parameter."`
-	Force                    string `query:"force" enum:"true,false" doc:"Like the operation's parameter."`
-	DestroyUnreferencedDisks string `query:"destroy_unreferenced_disks" enum:"true,false" doc:"Like the operation's parameter."`
-	ForceStop                string `query:"force_stop" enum:"true,false" doc:"Like the operation's parameter."`
-	OverruleShutdown         string `query:"overrule_shutdown" enum:"true,false" doc:"Like the operation's parameter."`
-	Snapshot                 string `query:"snapshot" maxLength:"40" doc:"Like the operation's parameter."`
-	Archive                  string `query:"archive" maxLength:"255" doc:"Like the operation's parameter."`
-	Storage                  string `query:"storage" maxLength:"100" doc:"Like the operation's parameter."`
-	Unique                   string `query:"unique" enum:"true,false" doc:"Like the operation's parameter."`
-	Start                    string `query:"start" enum:"true,false" doc:"Like the operation's parameter."`
-	Timeout                  int    `query:"timeout" minimum:"1" maximum:"86400" doc:"Like the operation's parameter."`
-	CleanupDisks             string `query:"cleanup_disks" enum:"true,false" doc:"Like the operation's parameter."`
-	CleanupConfig            string `query:"cleanup_config" enum:"true,false" doc:"Like the operation's parameter."`
+	Purge                    string `query:"purge" enum:"true,false" doc:"Same as the operation's parameter of this name."`
+	Force                    string `query:"force" enum:"true,false" doc:"Same as the operation's parameter of this name."`
+	DestroyUnreferencedDisks string `query:"destroy_unreferenced_disks" enum:"true,false" doc:"Same as the operation's parameter of this name."`
+	ForceStop                string `query:"force_stop" enum:"true,false" doc:"Same as the operation's parameter of this name."`
+	OverruleShutdown         string `query:"overrule_shutdown" enum:"true,false" doc:"Same as the operation's parameter of this name."`
+	Snapshot                 string `query:"snapshot" maxLength:"40" doc:"Same as the operation's parameter of this name."`
+	Archive                  string `query:"archive" maxLength:"255" doc:"Same as the operation's parameter of this name."`
+	Storage                  string `query:"storage" maxLength:"100" doc:"Same as the operation's parameter of this name."`
+	Unique                   string `query:"unique" enum:"true,false" doc:"Same as the operation's parameter of this name."`
+	Start                    string `query:"start" enum:"true,false" doc:"Same as the operation's parameter of this name."`
+	Timeout                  int    `query:"timeout" minimum:"1" maximum:"86400" doc:"Same as the operation's parameter of this name."`
+	CleanupDisks             string `query:"cleanup_disks" enum:"true,false" doc:"Same as the operation's parameter of this name."`
+	CleanupConfig            string `query:"cleanup_config" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 }
 
 // intent validates the query without asking the host.
@@ -75,11 +74,11 @@ func (in *planInput) intent() (op.Intent, *route.Problem) {
 		i.Target.Pool = &op.Pool{Kind: op.PoolKind(in.PoolKind), Name: in.PoolName, VolumeGroup: in.PoolVolumeGroup}
 	}
 	if !i.Class.Known() {
-		return i, route.InvalidField("query.class", fmt.Errorf("%q is no class; there are %v", in.Class, op.Classes()))
+		return i, route.InvalidField("query.class", fmt.Errorf("unknown class %q; the classes are %v", in.Class, op.Classes()))
 	}
 	checked := i
 	if i.Target.Guest != nil && in.Node == "" {
-		checked.Target.Node = "any" // the host knows where it is
+		checked.Target.Node = "any" // the host knows the guest's node
 	}
 	if err := checked.Check(); err != nil {
 		field, cause := op.FieldOf(err)
@@ -103,34 +102,34 @@ func queryOf(member string) string {
 	return "query." + strings.ReplaceAll(member, "pool.", "pool_")
 }
 
-// A Plan is what an op would do to the host as things stand.
+// A Plan is what an op would do to the host in its current state.
 type Plan struct {
 	Class     string     `json:"class"`
 	Target    Target     `json:"target"`
-	Digest    string     `json:"digest,omitempty" doc:"SHA-256 over class, target and what is taken away. As expect.plan of a signed document it keeps the op from running once more, less or something else would be lost. Left out if not all that would be taken away could be read."`
-	TakesAway []PlanItem `json:"takes_away" nullable:"false" doc:"What is lost for good."`
+	Digest    string     `json:"digest,omitempty" doc:"SHA-256 over the class, the target and takes_away. If a writ names it as expect.plan, the operation only runs while exactly these things would be lost. Omitted if takes_away may be incomplete."`
+	TakesAway []PlanItem `json:"takes_away" nullable:"false" doc:"What would be lost permanently."`
 	Stops     []PlanItem `json:"stops" nullable:"false" doc:"Guests that would be stopped."`
 	Remains   []PlanItem `json:"remains" nullable:"false" doc:"What remains, such as backups."`
 	Obstacles []string   `json:"obstacles" nullable:"false" doc:"What would stop the operation now, and what to do about it."`
-	Unknown   []PlanGap  `json:"unknown" nullable:"false" doc:"What could not be read and is missing in the lists."`
+	Unknown   []PlanGap  `json:"unknown" nullable:"false" doc:"What couldn't be read, and is therefore missing from the lists."`
 }
 
-// A PlanItem is one thing that a plan is about.
+// A PlanItem is one object that an op affects.
 type PlanItem struct {
 	Kind         string    `json:"kind" enum:"config,disk-pool,volume,content,snapshot,backup,other-backup,replication,backup-job,ha,membership,acl,linked-clone,device,storage,guest"`
 	Name         string    `json:"name"`
 	Size         *int64    `json:"size,omitempty" doc:"Bytes, as provisioned."`
-	Made         time.Time `json:"made,omitzero" doc:"Of snapshots and backups: when, by the host's clock. Of content: since when it is lost."`
-	Note         string    `json:"note,omitempty" doc:"More, for people."`
-	Users        []string  `json:"users,omitempty" nullable:"false" doc:"Others that refer to it."`
-	Verification string    `json:"verification,omitempty" enum:"ok,failed,unknown" doc:"Of backups: the result of the last verification by a Proxmox Backup Server. unknown: none is known. It changes, so requests don't have it: ask for the plan of the backup's deletion."`
+	Made         time.Time `json:"made,omitzero" doc:"For snapshots and backups: the creation time, by the host's clock. For content: changes since this time are lost."`
+	Note         string    `json:"note,omitempty" doc:"Details, for people."`
+	Users        []string  `json:"users,omitempty" nullable:"false" doc:"Other objects that refer to this one."`
+	Verification string    `json:"verification,omitempty" enum:"ok,failed,unknown" doc:"For backups: the result of the last verification by Proxmox Backup Server, or unknown. The result can change, so requests omit it; get the plan for the backup's deletion instead."`
 }
 
 // A PlanGap is something that could not be read.
 type PlanGap struct {
 	What      string `json:"what"`
-	Why       string `json:"why" doc:"And what to do, such as which privilege to give."`
-	TakenAway bool   `json:"taken_away" doc:"It is about what is taken away: the plan has no digest."`
+	Why       string `json:"why" doc:"The cause and the fix, such as a privilege to grant."`
+	TakenAway bool   `json:"taken_away" doc:"The gap affects takes_away, so the plan has no digest."`
 }
 
 // PlanOf returns the JSON form of a plan.
@@ -177,7 +176,7 @@ func (a *api) registerPlan() {
 		Description: "Reads the host's present state and changes nothing. Pass the target and parameters that the class takes. " +
 			"A missing target is an obstacle, not an error.",
 	}, Plan{}, "The plan.", map[int]string{
-		503: "The host can't be reached or does not let the service look at the target, other plans are being made, or the service is stopping.",
+		503: "The host is unreachable or denies access to the target, too many plans are running, or the service is stopping.",
 	}, route.ScopeRead, route.ScopeAgent), a.makePlan)
 }
 
@@ -190,21 +189,21 @@ func (a *api) makePlan(ctx context.Context, in *planInput) (*planOutput, error) 
 	case a.plans <- struct{}{}:
 		defer func() { <-a.plans }()
 	default:
-		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "other plans are being made, each of which asks the host about all of its guests; ask again")
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many plans are running; retry later")
 	}
 	if a.Stopping.Err() != nil {
-		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; ask again once it is back")
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; retry after it has restarted")
 	}
 	ctx, cancel := context.WithTimeout(ctx, planTimeout)
 	defer cancel()
-	defer context.AfterFunc(a.Stopping, cancel)() //nolint:contextcheck // it ends with the service too
+	defer context.AfterFunc(a.Stopping, cancel)() //nolint:contextcheck // the plan also ends when the service stops
 	p, err := a.Plan(ctx, intent)
 	switch {
 	case errors.Is(err, host.ErrNoExecutor):
 		return nil, route.NewProblem(http.StatusUnprocessableEntity, string(op.KindNoExecutor), route.Clip(err.Error()))
 	case err != nil:
-		a.Log.Warn("a plan could not be made", "class", in.Class, "err", err)
-		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "the target can't be looked at: "+route.Clip(err.Error()))
+		a.Log.Warn("can't make a plan", "class", in.Class, "err", err)
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "can't read the target: "+route.Clip(err.Error()))
 	}
 	return &planOutput{Body: PlanOf(p)}, nil
 }

@@ -21,27 +21,27 @@ import (
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 )
 
-// This file shows the ops in flight, and takes what people decide about them.
+// This file lists the ops in flight, with what people need to settle them.
 
-// Recovery is the recovery queue: what is in flight, and what keeps it there.
+// Recovery is the recovery queue: the ops in flight, and what they are waiting for.
 type Recovery struct {
-	AsOf     string `json:"as_of" doc:"How far the ledger was in the view that named the ops: ledger id, store and position. Empty at the beginning. How each op stands is from its own stream."`
+	AsOf     string `json:"as_of" doc:"The cursor that the view of the queue has reached: ledger id, store and position. Empty before the first event. The state of each operation comes from its own stream."`
 	CaughtUp bool   `json:"caught_up" doc:"False while the view lags behind the ledger: ops may be missing."`
-	Surveyed bool   `json:"surveyed" doc:"False until all that was in flight when the service started is taken up. Nothing is launched before."`
-	Halted   string `json:"halted,omitempty" doc:"ALARM: why nothing is launched."`
-	Remedy   string `json:"halted_remedy,omitempty" doc:"What to do about that, or that it ends by itself."`
+	Surveyed bool   `json:"surveyed" doc:"False until recovery has picked up every operation that was in flight when the service started. Nothing is launched until then."`
+	Halted   string `json:"halted,omitempty" doc:"ALARM: why launching is halted."`
+	Remedy   string `json:"halted_remedy,omitempty" doc:"What to do about the halt, unless it ends by itself."`
 
-	Ops []RecoveryItem `json:"ops" nullable:"false" doc:"The oldest first."`
+	Ops []RecoveryItem `json:"ops" nullable:"false" doc:"Oldest first."`
 
-	Outside []Destroyed `json:"destroyed_outside,omitempty" nullable:"false" doc:"What others destroyed without an order in the last seven days, the newest first."`
+	Outside []Destroyed `json:"destroyed_outside,omitempty" nullable:"false" doc:"What was destroyed without an order in the last seven days, newest first."`
 
-	Fenced []FencedGuest `json:"fenced" nullable:"false" doc:"Guests that are protected against a late request of an op that has ended without an effect. Until that is lifted the op does not run again."`
+	Fenced []FencedGuest `json:"fenced" nullable:"false" doc:"Guests that are protected against a late request, after their operation ended without an effect. The operation can't run again until the protection is lifted."`
 }
 
 // outsideShown is how long things that were destroyed without an order are shown.
 const outsideShown = 7 * 24 * time.Hour
 
-// destroyedOutside returns what others destroyed lately.
+// destroyedOutside returns what was recently destroyed without an order.
 func (a *recoveryAPI) destroyedOutside(ctx context.Context) (all []Destroyed, err error) {
 	newest, err := outside.List(ctx, a.Ledger, 0)
 	for _, r := range newest.Reports {
@@ -52,25 +52,25 @@ func (a *recoveryAPI) destroyedOutside(ctx context.Context) (all []Destroyed, er
 	return all, err
 }
 
-// A RecoveryItem is one op in flight, with all that is needed to settle it.
+// A RecoveryItem is one op in flight, with everything needed to settle it.
 type RecoveryItem struct { //nolint:revive // the OpenAPI document has this name
-	Nonce    string    `json:"nonce,omitempty" doc:"The nonce, whole; with it the op can be asked for and settled."`
+	Nonce    string    `json:"nonce,omitempty" doc:"The full nonce, for looking up and settling the operation."`
 	OpID     string    `json:"op_id,omitempty"`
 	Class    string    `json:"class,omitempty"`
 	Target   Target    `json:"target"`
-	Name     string    `json:"name,omitempty" doc:"What the guest was called when the attempt began."`
-	Attempt  int       `json:"attempt" doc:"The attempt that is in flight. A resolution names it."`
-	Revision *uint64   `json:"revision,omitempty" doc:"That of the newest event of the op's stream. A resolution names it, and holds only as long as it is the newest. Left out if the stream is corrupt."`
-	State    string    `json:"state,omitempty" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"How the op stands on record; if corrupt is given, how it stood before."`
-	Since    time.Time `json:"since" doc:"When it came into its state."`
+	Name     string    `json:"name,omitempty" doc:"The guest's name when the attempt began."`
+	Attempt  int       `json:"attempt" doc:"The attempt that is in flight. A resolution must name it."`
+	Revision *uint64   `json:"revision,omitempty" doc:"The revision of the operation's newest event. A resolution must name it, and becomes invalid when another event follows. Omitted if the stream is corrupt."`
+	State    string    `json:"state,omitempty" enum:"absent,started,launching,task-running,succeeded,failed,voided" doc:"The operation's recorded state. If corrupt is set, this is the last readable state."`
+	Since    time.Time `json:"since" doc:"When the operation entered its state."`
 	UPID     string    `json:"upid,omitempty" doc:"The host's task, if known."`
 
-	Indeterminate bool         `json:"indeterminate" doc:"The evidence did not decide it when it was last asked for. Recovery asks again by itself; if the host can't tell any more, a person must settle it."`
-	WaitsFor      string       `json:"waits_for" doc:"What it waits for."`
-	Detail        string       `json:"detail,omitempty" doc:"What is known, and what is missing, as recovery found it last."`
-	Look          []string     `json:"look" nullable:"false" doc:"What a person should look at before settling it."`
-	Resolutions   []Resolution `json:"resolutions,omitempty" nullable:"false" doc:"Resolutions that people have signed, and that need more signatures. The newest first."`
-	Corrupt       string       `json:"corrupt,omitempty" doc:"Why the stream can't be what writ wrote. Such an op is never run, and can't be settled."`
+	Indeterminate bool         `json:"indeterminate" doc:"The last check couldn't determine the outcome. Recovery keeps checking. If the host no longer has the evidence, people must settle the operation."`
+	WaitsFor      string       `json:"waits_for" doc:"What the operation is waiting for."`
+	Detail        string       `json:"detail,omitempty" doc:"What recovery knew, and what it lacked, at its last check."`
+	Look          []string     `json:"look" nullable:"false" doc:"What to check before settling the operation."`
+	Resolutions   []Resolution `json:"resolutions,omitempty" nullable:"false" doc:"Signed resolutions that need more signatures, newest first."`
+	Corrupt       string       `json:"corrupt,omitempty" doc:"Why the stream is corrupt. A corrupt operation never runs, and can't be settled."`
 }
 
 type recoveryOutput struct{ Body Recovery }
@@ -78,14 +78,13 @@ type recoveryOutput struct{ Body Recovery }
 func (a *recoveryAPI) registerRecovery() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-recovery", Path: "/v1/recovery", Summary: "Show the recovery queue",
-		Description: "Returns every operation in flight and what it is waiting for. If the outcome of one is unknown, it ends with evidence from the host " +
+		Description: "Returns every operation in flight and what it is waiting for. An operation with an unknown outcome ends with evidence from the host " +
 			"or with a signed resolution.",
 	}, Recovery{}, "The queue.", nil, route.ScopeRead), a.listRecovery)
 }
 
 func (a *recoveryAPI) listRecovery(ctx context.Context, _ *struct{}) (*recoveryOutput, error) {
-	// Asked before the list is read: the list is at least that far. And what
-	// the engine had to leave before that is on record as in flight since.
+	// Read the lag before the list, so that the list is at least that current.
 	lag := a.QueueLag()
 	left, waiting := a.left(), a.RecoveryEngine.Waiting()
 	items, err := a.queue.List(ctx)
@@ -96,12 +95,12 @@ func (a *recoveryAPI) listRecovery(ctx context.Context, _ *struct{}) (*recoveryO
 		AsOf: a.AsOf(lag), CaughtUp: lag.CaughtUp, Surveyed: route.Ended(a.RecoveryEngine.Ready()), Ops: []RecoveryItem{},
 	}}
 	if err := a.RecoveryEngine.Suspended(); err != nil {
-		out.Body.Halted, out.Body.Remedy = err.Error(), "Look into it, then start the service again."
+		out.Body.Halted, out.Body.Remedy = err.Error(), "Find the cause, then restart the service."
 		if passing := new(leader.TemporaryError); errors.As(err, &passing) {
-			out.Body.Remedy = "It goes on automatically once this is over. If it does not end soon, writ doctor says what to do."
+			out.Body.Remedy = "Launching resumes automatically once the cause is gone. If that takes long, run writ doctor."
 		}
 	}
-	// The view may not have those yet that the engine left just now.
+	// The view may not yet have ops that the engine has only just given up on.
 	for _, ans := range left {
 		if !slices.ContainsFunc(items, func(it recoveryqueue.Item) bool { return it.Nonce == ans.Nonce }) {
 			items = append(items, recoveryqueue.Item{Nonce: ans.Nonce})
@@ -163,7 +162,7 @@ func (a *recoveryAPI) recoveryItem(ctx context.Context, it recoveryqueue.Item, l
 	}
 	if left.OpID == o.OpID && left.State == o.State && left.Outcome == job.Indeterminate {
 		item.Indeterminate, item.Detail = true, left.Detail
-		item.WaitsFor = "evidence that decides it, which recovery goes on asking for; or a signed resolution"
+		item.WaitsFor = "evidence from the host, which recovery keeps checking for; or a signed resolution"
 		if item.Resolutions, err = a.signedResolutions(ctx, &o); err != nil {
 			return RecoveryItem{}, false, err
 		}
@@ -171,34 +170,33 @@ func (a *recoveryAPI) recoveryItem(ctx context.Context, it recoveryqueue.Item, l
 	return item, true, nil
 }
 
-// corruptItem shows what the view knows of an op whose stream can't be so.
+// corruptItem returns what the view knows about an op with a corrupt stream.
 func corruptItem(it recoveryqueue.Item, why string) RecoveryItem {
 	return RecoveryItem{
 		Nonce: string(it.Nonce), OpID: it.OpID, Class: string(it.Class), Target: TargetOf(it.Target), Attempt: it.Attempt,
 		State: stateName(it.State), Since: it.Since.UTC(), UPID: it.UPID, Corrupt: why,
-		WaitsFor: "a person: nothing is done with it, and no resolution can be put on record",
+		WaitsFor: "an operator: the op won't run, and no resolution can be recorded",
 		Look:     []string{"the ledger: compare its stream with a backup or another replica"},
 	}
 }
 
-// waitsFor says what an op waits for that the engine has not given up on.
+// waitsFor returns what an op is waiting for while the engine is still working on it.
 func waitsFor(o *op.Op) string {
 	switch {
 	case o.State == op.StateStarted:
 		return "its turn; nothing was sent to the host yet"
 	case o.State == op.StateLaunching:
-		return "the host's answer, or its task to be found"
+		return "the host's response, or for its task to be found"
 	case o.Running.UPID == "":
-		return "its effect to be verified; the host carried it out at once"
+		return "verification of its effect; the host carried it out immediately"
 	}
 	return "the end of its task"
 }
 
-// whatToCheck says what a person should look at before they vouch for what became of
-// an attempt.
+// whatToCheck returns what people should check before they settle an attempt.
 func whatToCheck(o *op.Op) []string {
 	if o.State == op.StateStarted {
-		return []string{"nothing: nothing was sent to the host, and it ends by itself"}
+		return []string{"nothing: no request was sent to the host, and the op will end by itself"}
 	}
 	l := o.Launching
 	var steps []string
@@ -213,7 +211,7 @@ func whatToCheck(o *op.Op) []string {
 		steps = append(steps, "its volumes: does each still exist? "+strings.Join(l.Observed.Volumes, ", "))
 	}
 	if o.State == op.StateLaunching {
-		steps = append(steps, fmt.Sprintf("whether the request can still be on its way inside of node %s: as long as it can, the effect is unknown", l.Node))
+		steps = append(steps, fmt.Sprintf("whether the request may still be pending on node %s: until you can rule that out, the effect is unknown", l.Node))
 		if o.Started.Intent.About().Requests[l.Target.Kind()].Protection != class.Ignored {
 			steps = append(steps, "its protection: recovery sets it (protection=1), so that a late request does nothing. Leave it on until the op is settled")
 		}
@@ -221,7 +219,7 @@ func whatToCheck(o *op.Op) []string {
 	return steps
 }
 
-// identity names what a guest is known by.
+// identity lists the attributes that identify a guest.
 func identity(seen op.Observed) string {
 	var parts []string
 	for _, p := range []struct{ name, value string }{
@@ -232,12 +230,12 @@ func identity(seen op.Observed) string {
 		}
 	}
 	if len(parts) == 0 {
-		return "nothing is known of it"
+		return "no identity was recorded"
 	}
 	return strings.Join(parts, ", ")
 }
 
-// An RecoveryEngine settles the ops that it could not bring to an end.
+// A RecoveryEngine settles the ops that it couldn't finish.
 type RecoveryEngine interface {
 	Resolve(ctx context.Context, raw []byte, caller string) job.Answer
 	Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer
@@ -247,15 +245,15 @@ type RecoveryEngine interface {
 	Suspended() error
 }
 
-// A RecoveryQueue lists the ops in flight; a *recoveryqueue.Queue does.
+// A RecoveryQueue lists the ops in flight. *recoveryqueue.Queue implements it.
 type RecoveryQueue interface {
 	List(ctx context.Context) ([]recoveryqueue.Item, error)
 	// LeftProtected lists ops whose guests stay protected.
 	LeftProtected(ctx context.Context) ([]recoveryqueue.Item, error)
 }
 
-// Settlements keep resolutions until enough people have signed them; a *settlement.Book does. Its errors are a
-// *settlement.RefusedError; any other is the service's fault.
+// Settlements stores resolutions until enough people have signed them. *settlement.Book implements it. Any error other than a
+// *settlement.RefusedError is internal.
 type Settlements interface {
 	Sign(ctx context.Context, caller string, n op.Nonce, envelope []byte) (settlement.Resolution, error)
 	Open(ctx context.Context, n op.Nonce) ([]settlement.Resolution, error)
@@ -269,7 +267,7 @@ type recoveryAPI struct {
 	settlements Settlements // may be nil
 }
 
-// RegisterRecovery adds the operations.
+// RegisterRecovery adds the routes of the recovery queue.
 func RegisterRecovery(routes *route.Routes, engine RecoveryEngine, queue RecoveryQueue, settlements Settlements) {
 	a := &recoveryAPI{Routes: routes, RecoveryEngine: engine, queue: queue, settlements: settlements}
 	a.registerRecovery()

@@ -16,32 +16,31 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// resolveTimeout bounds the way of a resolution or a void to the record: the host
-// may have to be asked, and a fence be raised.
+// resolveTimeout is the timeout for recording a resolution or a void. It allows for reading the host and raising a fence.
 const resolveTimeout = 2 * time.Minute
 
 type resolveInput struct {
-	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce, whole: 32 to 128 lower-case hex digits."`
+	Nonce string `path:"nonce" maxLength:"128" doc:"The full nonce: 32 to 128 lower-case hex digits."`
 	Body  struct {
-		Envelope string `json:"envelope" minLength:"1" maxLength:"87384" doc:"The signed resolution: the bytes of the DSSE envelope exactly as they are in its file, in standard base64 with padding."`
+		Envelope string `json:"envelope" minLength:"1" maxLength:"87384" doc:"The signed resolution: the exact bytes of the DSSE envelope file, in standard base64 with padding."`
 	}
 }
 
 type voidInput struct {
-	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce, whole: 32 to 128 lower-case hex digits."`
+	Nonce string `path:"nonce" maxLength:"128" doc:"The full nonce: 32 to 128 lower-case hex digits."`
 	Body  struct {
-		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"Why the writ is taken back. People and auditors will read it."`
+		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"The reason for voiding it. It is recorded for people and auditors."`
 	}
 }
 
 // Settled is the state of an op after a resolution or void.
 type Settled struct {
-	NonceShort string    `json:"nonce_short" doc:"The beginning of the nonce."`
-	OpID       string    `json:"op_id,omitempty" doc:"The attempt; none if the writ never ran."`
+	NonceShort string    `json:"nonce_short" doc:"The first digits of the nonce."`
+	OpID       string    `json:"op_id,omitempty" doc:"The id of the attempt. Omitted if the writ never ran."`
 	Attempt    int       `json:"attempt" doc:"The number of attempts."`
 	State      string    `json:"state" enum:"succeeded,failed,voided" doc:"The operation's state on record."`
-	Effect     string    `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What the attempt did to the host, on the word of those who signed."`
-	Spent      bool      `json:"spent" doc:"The nonce can never run again. If not, the same writ may be submitted once more while it is valid."`
+	Effect     string    `json:"effect,omitempty" enum:"none,done,partial,unknown" doc:"What the attempt did to the host, according to the signers."`
+	Spent      bool      `json:"spent" doc:"The nonce can never run again. If false, the same writ may be submitted again while it is valid."`
 	Detail     string    `json:"detail" doc:"What is on record, for people."`
 	Since      time.Time `json:"since" doc:"When the operation entered its state."`
 }
@@ -50,23 +49,23 @@ type settledOutput struct{ Body Settled }
 
 func (a *recoveryAPI) registerSettle() {
 	settles := func(o huma.Operation, scope route.Scope, errors map[int]string) huma.Operation {
-		return a.Post(o, Settled{}, map[int]string{200: "It is on record."}, errors, scope)
+		return a.Post(o, Settled{}, map[int]string{200: "It was recorded."}, errors, scope)
 	}
 	huma.Register(a.API, settles(huma.Operation{
 		OperationID: "resolve", Path: "/v1/recovery/{nonce}/resolve", Summary: "Settle an operation with an unknown outcome",
-		Description: "Takes a resolution, in which people with a resolving role sign what became of one attempt. Repeating this is safe.",
+		Description: "Takes a resolution: a statement of one attempt's outcome, signed by people whose role may settle operations. It is safe to retry.",
 	}, route.ScopeResolve, map[int]string{
-		403: "The gate refused it, with the reason; or the caller lacks the scope.",
-		409: "It doesn't fit the op's state: another op, another attempt, an older state; the op has ended; or it is being worked on (reason held: hand it in again a little later); or it says that there was no effect while there may still be one. Nothing was changed.",
-		422: "The resolution is malformed, or the request is.",
-		503: "Ledger or host can't be reached, or the service is stopping. The resolution is possibly on record: hand it in again to learn.",
+		403: "The gate refused it (see reason), or the caller lacks the scope.",
+		409: "Nothing was changed. The resolution names another operation, another attempt or an older state; the operation has ended; recovery is working on it (reason held: retry shortly); or the resolution claims no effect while an effect is still possible.",
+		422: "The resolution or the request is malformed.",
+		503: "The ledger or the host is unreachable, or the service is stopping. The resolution may have been recorded: submit it again to find out.",
 	}), a.resolve)
 	huma.Register(a.API, settles(huma.Operation{
 		OperationID: "void", Path: "/v1/ops/{nonce}/void", Summary: "Void a writ before it runs",
-		Description: "Its nonce can then never run. This also works if the writ was never submitted. Repeating this is safe.",
+		Description: "Its nonce can then never run. This also works if the writ was never submitted. It is safe to retry.",
 	}, route.ScopeVoid, map[int]string{
-		409: "Too late: the op is in flight, or its nonce is spent already. Nothing was changed.",
-		503: "The ledger can't be reached, or the service is stopping. It is possibly voided: void it again to be certain.",
+		409: "Too late: the operation is in flight, or its nonce is already spent. Nothing was changed.",
+		503: "The ledger is unreachable, or the service is stopping. The writ may have been voided: retry to be certain.",
 	}), a.void)
 }
 
@@ -115,11 +114,11 @@ func (a *recoveryAPI) void(ctx context.Context, in *voidInput) (*settledOutput, 
 // tooLate is the problem for an op that could not be voided.
 func tooLate(a job.Answer) *route.Problem {
 	p := Refusal(a)
-	switch a.Outcome { //nolint:exhaustive // all others are what they are
+	switch a.Outcome { //nolint:exhaustive // Refusal handles all other outcomes
 	case job.InFlight, job.Indeterminate:
-		p = route.NewProblem(http.StatusConflict, route.InFlight, "too late to take it back: it is "+a.State.String()+" and may take effect. It is left as it is")
+		p = route.NewProblem(http.StatusConflict, route.InFlight, "too late to void the op: it is "+a.State.String()+" and may take effect. Nothing was changed")
 	case job.Succeeded, job.AlreadyApplied, job.Failed:
-		p = route.NewProblem(http.StatusConflict, "nonce-spent", "it has ended, and its nonce can never run again: "+route.Clip(a.Detail)+". It is left as it is")
+		p = route.NewProblem(http.StatusConflict, "nonce-spent", "the op has ended, and its nonce can never run again: "+route.Clip(a.Detail)+". Nothing was changed")
 	}
 	p.OpID, p.Attempt, p.State, p.NonceShort = a.OpID, a.Attempt, stateName(a.State), a.Nonce.Short()
 	if a.Failure != nil {
@@ -145,21 +144,21 @@ func settled(a job.Answer) Settled {
 // A Resolution is signed, but not by enough people yet.
 type Resolution struct {
 	Envelope []byte   `json:"envelope" doc:"The resolution with its signatures, in base64. Sign exactly this document, and add the signature to it."`
-	SignedBy []string `json:"signed_by" nullable:"false" doc:"Whose signatures count."`
+	SignedBy []string `json:"signed_by" nullable:"false" doc:"The people whose signatures count."`
 	Needed   int      `json:"needed" doc:"How many people must sign."`
-	Missing  string   `json:"missing,omitempty" doc:"What is missing, for people. Left out if enough have signed: then submit it."`
-	MaySign  []string `json:"may_sign" nullable:"false" doc:"Whose signature would help."`
+	Missing  string   `json:"missing,omitempty" doc:"Which signatures are missing, for people. Omitted once enough people have signed; then submit the envelope."`
+	MaySign  []string `json:"may_sign" nullable:"false" doc:"The people whose signature would count toward the quorum."`
 }
 
 type resolutionOutput struct{ Body Resolution }
 
 func (a *recoveryAPI) registerSign() {
 	huma.Register(a.API, a.Post(huma.Operation{
-		OperationID: "sign-resolution", Path: "/v1/recovery/{nonce}/signatures", Summary: "Keep a resolution until enough people have signed it",
-		Description: "The next person finds it in the recovery queue. It settles nothing: with the last signature, submit the answer's envelope. Signing again is safe.",
+		OperationID: "sign-resolution", Path: "/v1/recovery/{nonce}/signatures", Summary: "Store a resolution until enough people have signed it",
+		Description: "The next signer finds the resolution in the recovery queue. This call settles nothing: after the last signature, submit the envelope from the response. It is safe to retry.",
 	}, Resolution{}, map[int]string{200: "The resolution with all its signatures."}, map[int]string{
-		403: "A signature does not count, with the reason; or the caller lacks the scope.",
-		503: "The ledger can't be reached. The signature is possibly on record: send it again.",
+		403: "A signature doesn't count (see reason), or the caller lacks the scope.",
+		503: "The ledger is unreachable. The signature may have been recorded: send it again.",
 	}, route.ScopeResolve), a.sign)
 }
 
@@ -177,7 +176,7 @@ func (a *recoveryAPI) sign(ctx context.Context, in *resolveInput) (*resolutionOu
 		return nil, route.NewProblem(http.StatusForbidden, string(refused.Reason), refused.Detail)
 	}
 	if err != nil {
-		return nil, a.Fault(ctx, "keep a signed resolution", err)
+		return nil, a.Fault(ctx, "store a signed resolution", err)
 	}
 	return &resolutionOutput{Body: resolutionOf(r)}, nil
 }

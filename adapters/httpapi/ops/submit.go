@@ -22,34 +22,32 @@ import (
 )
 
 type submitInput struct {
-	Wait string `query:"wait" maxLength:"16" example:"30s" doc:"How long to wait for the end of the op: a duration such as 30s, at most 5m. Without it the answer comes as soon as the op is on record. Waiting that ends early harms nothing; the op goes on."`
-	// No bound, and no form: by W3C's specification one that is wrong is passed over.
-	Traceparent string `header:"traceparent" example:"00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01" doc:"The caller's trace, as in W3C Trace Context. The trace of the op continues it, if ops are traced and the caller has shown a token or certificate."`
+	Wait string `query:"wait" maxLength:"16" example:"30s" doc:"How long to wait for the operation to end, such as 30s; at most 5m. By default the service responds as soon as the operation is recorded. The operation continues if the wait ends first."`
+	// Not validated: W3C Trace Context says to ignore an invalid header.
+	Traceparent string `header:"traceparent" example:"00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01" doc:"The caller's trace, as in W3C Trace Context. The operation's trace continues it if tracing is on and the caller sent a token or certificate."`
 	Body        submitBody
 }
 
 type submitBody struct {
-	Intent IntentBody `json:"intent" doc:"What is asked for. It must say exactly what the signed document says."`
-	// The exact bytes are what was signed, is hashed, and goes on record. An
-	// envelope embedded as JSON would be re-encoded by every proxy, log and
-	// library on its way; base64 arrives as it was sent, or not at all.
-	Envelope string `json:"envelope,omitempty" maxLength:"87384" doc:"The writ: the bytes of the DSSE envelope exactly as they are in its file, in standard base64 with padding. It is base64 and not JSON within JSON, because the exact bytes matter and must survive whatever lies between. Left out for a class that needs no signature."`
+	Intent IntentBody `json:"intent" doc:"The operation to run. It must match the signed document exactly."`
+	// The exact bytes are signed, hashed and recorded. Proxies and libraries may re-encode embedded JSON, but not base64.
+	Envelope string `json:"envelope,omitempty" maxLength:"87384" doc:"The writ: the exact bytes of the DSSE envelope file, in standard base64 with padding. Omit it for a class that needs no signature."`
 }
 
-// IntentBody is what is asked for.
+// IntentBody describes the operation to run.
 type IntentBody struct {
-	Class  string      `json:"class" maxLength:"64" example:"guest-destroy" doc:"The class of the op."`
+	Class  string      `json:"class" maxLength:"64" example:"guest-destroy" doc:"The class of the operation."`
 	Target TargetBody  `json:"target"`
 	Params *ParamsBody `json:"params,omitempty"`
 }
 
 // TargetBody is the target of an intent.
 type TargetBody struct {
-	Node   string     `json:"node" maxLength:"63" example:"pve1" doc:"For guests a hint: they migrate, and the op follows them. For all else it binds."`
-	Guest  *GuestBody `json:"guest,omitempty" doc:"Of classes that act on a guest."`
+	Node   string     `json:"node" maxLength:"63" example:"pve1" doc:"For guests this is only a hint, because the operation follows a guest that migrates. For all other targets it is binding."`
+	Guest  *GuestBody `json:"guest,omitempty" doc:"For classes that act on a guest."`
 	Volume string     `json:"volume,omitempty" maxLength:"255" example:"local-lvm:vm-105-disk-1" doc:"volume-delete, backup-delete: the id of the volume or backup."`
-	Pool   *PoolBody  `json:"pool,omitempty" doc:"storage-wipe: the pool that is taken down."`
-	Disk   string     `json:"disk,omitempty" maxLength:"64" example:"/dev/sdb" doc:"storage-wipe: the disk that is wiped."`
+	Pool   *PoolBody  `json:"pool,omitempty" doc:"storage-wipe: the pool to remove."`
+	Disk   string     `json:"disk,omitempty" maxLength:"64" example:"/dev/sdb" doc:"storage-wipe: the disk to wipe."`
 }
 
 // GuestBody names a guest.
@@ -65,10 +63,10 @@ type PoolBody struct {
 	VolumeGroup string `json:"volume_group,omitempty" maxLength:"100" doc:"The volume group of a thin pool."`
 }
 
-// ParamsBody has the fields of op.Params, with their bounds and what is said of them.
+// ParamsBody has the fields of op.Params, with their limits and descriptions.
 type ParamsBody op.Params
 
-// Op returns the intent that the engine takes.
+// Op converts the body to the engine's intent.
 func (b IntentBody) Op() op.Intent {
 	i := op.Intent{Class: op.Class(b.Class), Target: op.Target{Node: b.Target.Node, Volume: b.Target.Volume, Disk: b.Target.Disk}}
 	if g := b.Target.Guest; g != nil {
@@ -92,20 +90,20 @@ func (a *api) registerSubmit() {
 	o := a.Post(huma.Operation{
 		OperationID: "submit", Path: "/v1/ops", Summary: "Submit a writ",
 		Description: "A writ takes effect at most once, however often it is submitted. " +
-			"2xx means that it took effect or still may, and is on record. After 503 it may be on record: submit the same writ again. " +
+			"2xx means that the operation is recorded, and took effect or still may. After 503 it may be recorded: submit the same writ again. " +
 			"Benign classes need no writ, and each submission is a new operation. If the response is lost, check the list before you repeat it.",
 	}, Answer{}, map[int]string{
-		200: "It has taken effect: succeeded, or already applied before.",
-		202: "It is on record and may still take effect: in flight, or indeterminate.",
+		200: "The operation has taken effect: it succeeded, or was already applied.",
+		202: "The operation is recorded and may still take effect: it is in flight, or indeterminate.",
 	}, map[int]string{
-		403: "The gate refused it, with the reason; or the caller lacks the scope.",
-		409: "The nonce is reused for another document, or spent.",
-		412: "The target is not as the writ expects it.",
+		403: "The gate refused it (see reason), or the caller lacks the scope.",
+		409: "The nonce was used for another document, or is spent.",
+		412: "The target differs from what the writ expects.",
 		415: "The body is neither JSON nor a writ.",
-		422: "The writ is malformed, or the request is.",
-		424: "The host refused the request, or its task failed; effect says what that did to the target, which need not be nothing.",
-		429: "The queue is full, or the caller asks too often; nothing was done.",
-		503: "Ledger or host can't be reached, or the service is stopping. The claim is possibly written: send the same writ again.",
+		422: "The writ or the request is malformed.",
+		424: "The host refused the request, or its task failed. The target may have changed: see effect.",
+		429: "The queue is full, or the caller exceeded its rate limit. Nothing was done.",
+		503: "The ledger or the host is unreachable, or the service is stopping. The claim may have been recorded: submit the same writ again.",
 	}, route.ScopeSubmit)
 	o.Middlewares = huma.Middlewares{a.Requires(route.ScopeSubmit), a.bufferWrit}
 	huma.Register(a.API, o, a.submit)
@@ -169,16 +167,15 @@ func parseWait(s string) (time.Duration, error) {
 		return 0, fmt.Errorf("not a duration such as 30s")
 	}
 	if d < 0 || d > MaxWait {
-		return 0, fmt.Errorf("not from 0s to %s", MaxWait)
+		return 0, fmt.Errorf("must be between 0s and %s", MaxWait)
 	}
 	return d, nil
 }
 
-// writType is the media type of a writ as it lies in its file.
+// writType is the media type of a writ file.
 const writType = "application/vnd.writ+json"
 
-// bufferWrit is bufferBody for submissions, which may be the file of a writ as it is. What is
-// asked for is then what the writ says.
+// bufferWrit buffers the body of a submission, which may be a writ file. The intent then comes from the writ.
 func (a *api) bufferWrit(ctx huma.Context, next func(huma.Context)) {
 	r, w := humago.Unwrap(ctx)
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != writType {
@@ -206,10 +203,10 @@ func (a *api) bufferWrit(ctx huma.Context, next func(huma.Context)) {
 	next(ctx)
 }
 
-// describeWrit says so in the OpenAPI document.
+// describeWrit adds the writ file as a request body to the OpenAPI document.
 func (a *api) describeWrit() {
 	content := a.API.OpenAPI().Paths["/v1/ops"].Post.RequestBody.Content
 	content[writType] = &huma.MediaType{Schema: &huma.Schema{
-		Type: huma.TypeObject, Description: "The file of a writ, byte for byte (curl --data-binary @web-1.writ).",
+		Type: huma.TypeObject, Description: "A writ file, byte for byte (curl --data-binary @web-1.writ).",
 	}}
 }

@@ -13,7 +13,7 @@ import (
 
 const taskLogTimeout = 15 * time.Second
 
-// A TaskLog is what the host's task has written.
+// A TaskLog is the log of a task on the host.
 type TaskLog struct {
 	UPID  string   `json:"upid" doc:"The task of the newest attempt."`
 	Lines []string `json:"lines" nullable:"false" doc:"The first 5,000 lines, as Proxmox VE returns them."`
@@ -27,7 +27,7 @@ func (a *api) registerTaskLog() {
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-task-log", Path: "/v1/ops/{nonce}/log", Summary: "Read the log of an operation's task",
-		Description: "Asks Proxmox VE, which deletes old logs.",
+		Description: "Reads the log from Proxmox VE, which deletes old logs.",
 	}, TaskLog{}, "The log.", map[int]string{
 		404: "No task is on record for the nonce.", 503: "The host or the ledger can't be reached.",
 	}, route.ScopeRead), a.taskLog)
@@ -41,7 +41,7 @@ func (a *api) taskLog(ctx context.Context, in *route.NonceInput) (*taskLogOutput
 	o, err := journal.LoadOp(ctx, a.Ledger, a.Ledger.LedgerID(), n)
 	switch {
 	case err != nil:
-		return nil, a.Fault(ctx, "read op", err)
+		return nil, a.Fault(ctx, "read an op", err)
 	case o.Running == nil || o.Running.UPID == "":
 		return nil, route.NewProblem(http.StatusNotFound, route.NotFound, "no task of the host is on record for this operation")
 	}

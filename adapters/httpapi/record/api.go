@@ -12,24 +12,23 @@ import (
 
 // An Observer counts streams of events. Its methods may be called concurrently and must return at once.
 type Observer interface {
-	// Subscribers reports how many there are now.
+	// Subscribers reports the current number of subscribers.
 	Subscribers(n int)
-	// SubscriberLeft reports why one ended: gone, slow, stopping, unauthorized or unavailable.
+	// SubscriberLeft reports why a stream ended: gone, slow, stopping, unauthorized or unavailable.
 	SubscriberLeft(why string)
 }
 
-// Config is what the operations need besides the ledger.
+// Config holds what the routes need besides the ledger.
 type Config struct {
-	// MaxSubscribers limits the streams of events, and a quarter of it those of each caller; 0 means 64.
+	// MaxSubscribers limits the event streams; 0 means 64. Each caller may have a quarter of them.
 	MaxSubscribers int
-	// Backup makes a backup of the ledger. Without a name, it chooses one. Nil: there is no such path.
+	// Backup makes a backup of the ledger. Without a name, it chooses one. Nil disables the route.
 	Backup func(ctx context.Context, name string) (BackupMade, error)
 	// Changes writes the record of changes that passed the gateway.
 	Changes func(ctx context.Context, w io.Writer) error
 	// Origin has the version and the style for reports.
 	Origin period.Origin
-	// Rebuild has the view of a name built again, and returns at once; nil:
-	// there is no such path.
+	// Rebuild starts rebuilding the named view, and returns immediately; nil disables the route.
 	Rebuild func(view string)
 }
 
@@ -40,10 +39,10 @@ type api struct {
 	subscribers subscribers
 	changes     changes
 	lastAudit   atomic.Pointer[LastAudit]
-	audits      chan struct{} // one for each audit that may run at a time
+	audits      chan struct{} // semaphore for concurrent audits
 }
 
-// Register adds the operations.
+// Register adds the routes.
 func Register(routes *route.Routes, observer Observer, cfg Config) {
 	a := &api{
 		Routes: routes, Config: cfg, audits: make(chan struct{}, maxAudits),

@@ -20,22 +20,21 @@ import (
 
 const (
 	linesType = "application/x-ndjson"
-	// maxAudits bounds the audits and exports that run at a time: each reads the
-	// whole ledger.
+	// maxAudits limits concurrent audits and exports, because each one reads the whole ledger.
 	maxAudits = 2
 )
 
 type exportInput struct {
 	route.Query
 
-	After string `query:"after" maxLength:"160" doc:"A cursor: only what is behind it. Without it the export is of the whole ledger."`
+	After string `query:"after" maxLength:"160" doc:"Export only the events after this cursor. Default: the whole ledger."`
 }
 
 // A LastAudit is the result of the newest audit that this service has finished.
 type LastAudit struct {
-	Checked bool      `json:"checked" doc:"An audit has finished since the service started. If not, sound is no verdict."`
-	At      time.Time `json:"at,omitzero" doc:"When it finished. Left out if none has since the service started."`
-	Sound   bool      `json:"sound" doc:"The audit read the whole ledger and found nothing wrong. Also false if checked is."`
+	Checked bool      `json:"checked" doc:"An audit has finished since the service started. If false, ignore sound."`
+	At      time.Time `json:"at,omitzero" doc:"When the audit finished. Omitted if none has finished since the service started."`
+	Sound   bool      `json:"sound" doc:"The audit read the whole ledger and found nothing wrong. Always false if checked is false."`
 }
 
 type lastAuditOutput struct{ Body LastAudit }
@@ -44,7 +43,7 @@ func (a *api) registerAudit() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "last-audit", Path: "/v1/audit", Summary: "Show when the ledger was last verified",
 		Description: "The service verifies its ledger only when GET /v1/audit/report asks for it.",
-	}, LastAudit{}, "The result, without a time if there is none.", nil, route.ScopeRead), func(context.Context, *struct{}) (*lastAuditOutput, error) {
+	}, LastAudit{}, "The result. It has no time if no audit has finished.", nil, route.ScopeRead), func(context.Context, *struct{}) (*lastAuditOutput, error) {
 		if last := a.lastAudit.Load(); last != nil {
 			return &lastAuditOutput{Body: *last}, nil
 		}
@@ -52,13 +51,13 @@ func (a *api) registerAudit() {
 	})
 	stream := func(o huma.Operation, kind, what string, scope route.Scope, schema *huma.Schema) huma.Operation {
 		o = a.Get(o, "", "", map[int]string{
-			412: "The cursor is of another ledger or store, or from beyond this ledger's end.",
-			503: "The service is stopping, or other audits are under way.",
+			412: "The cursor belongs to another ledger or store, or points past the end of this ledger.",
+			503: "The service is stopping, or too many audits are running.",
 		}, scope)
 		o.Responses["200"] = &huma.Response{
 			Description: what, Content: map[string]*huma.MediaType{kind: {Schema: schema}},
 			Headers: map[string]*huma.Param{route.LedgerHeader: {
-				Description: "Ledger and store, as <ledger id>:<store>. With a colon and one of their positions behind it, that is a cursor.",
+				Description: "Ledger and store, as <ledger id>:<store>. Append a colon and an event's position to make a cursor.",
 				Schema:      &huma.Schema{Type: huma.TypeString},
 			}},
 		}
@@ -67,12 +66,12 @@ func (a *api) registerAudit() {
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-report", Path: "/v1/audit/report", Summary: "Verify the whole ledger",
 		Description: "Checks every event, hash chain, transition, signature and decision, and the record of changes that passed the gateway. This can take long; " +
-			"meanwhile an empty line comes every 15 s. An incomplete report says why. Auditors who don't trust the service " +
+			"meanwhile the service sends an empty line every 15 s. An incomplete report says why. Auditors who don't trust the service " +
 			"verify an export instead.",
 	}, "application/json", "The report, as writ audit verify --json prints it.", route.ScopeRead, &huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}), a.auditReport)
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-period", Path: periodPath, Summary: "Download the report for a period or a guest",
-		Description: "Verifies the whole ledger, which can take long, and reports as writ audit report does. The service has no seals that others have kept, " +
+		Description: "Verifies the whole ledger, which can take long, and returns the same report as writ audit report. The service has no independent copies of its seals, " +
 			"so the report says that completeness was not checked.",
 	}, zipType, "An archive with report.html and operations.csv.", route.ScopeRead, &huma.Schema{Type: huma.TypeString, Format: "binary"}), a.auditPeriod)
 	huma.Register(a.API, stream(huma.Operation{
@@ -82,9 +81,9 @@ func (a *api) registerAudit() {
 	}, linesType, "The lines.", route.ScopeBackup, &huma.Schema{Type: huma.TypeString}), a.auditExport)
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-changes", Path: "/v1/audit/changes", Summary: "Export the changes that passed the gateway, as lines of JSON",
-		Description: "The record of this instance, exactly as in its files: each line has the SHA-256 of the line before.",
+		Description: "Returns this instance's record exactly as stored. Each line has the SHA-256 of the previous line.",
 	}, linesType, "The lines.", route.ScopeBackup, &huma.Schema{Type: huma.TypeString}), func(context.Context, *struct{}) (*huma.StreamResponse, error) {
-		return a.streamed(linesType, route.ScopeBackup, a.Config.Changes), nil //nolint:contextcheck // it is the request's
+		return a.streamed(linesType, route.ScopeBackup, a.Config.Changes), nil //nolint:contextcheck // the context is the request's
 	})
 }
 
@@ -96,11 +95,11 @@ func (a *api) streamed(kind string, scope route.Scope, write func(ctx context.Co
 		case a.audits <- struct{}{}:
 			defer func() { <-a.audits }()
 		default:
-			route.SendProblem(w, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "other audits are under way, each of which reads the whole ledger; ask again later"), a.Log)
+			route.SendProblem(w, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many audits are running; retry later"), a.Log)
 			return
 		}
 		if a.Stopping.Err() != nil {
-			route.SendProblem(w, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; ask again once it is back"), a.Log)
+			route.SendProblem(w, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; retry after it has restarted"), a.Log)
 			return
 		}
 		route.RecordStreaming(w)
@@ -114,12 +113,12 @@ func (a *api) streamed(kind string, scope route.Scope, write func(ctx context.Co
 		defer context.AfterFunc(a.Stopping, cancel)()
 		go a.endWithout(ctx, r, scope, cancel)
 		rc := http.NewResponseController(w)
-		err := rc.SetReadDeadline(time.Time{}) // as for those who follow the ledger
+		err := rc.SetReadDeadline(time.Time{}) // see feed.run
 		if err == nil || errors.Is(err, http.ErrNotSupported) {
 			err = write(ctx, &slowClientWriter{w: w, rc: rc})
 		}
 		if err != nil {
-			a.Log.Warn("an audit was cut off", "caller", route.CallerFrom(c.Context()).Name, "err", err)
+			a.Log.Warn("aborted an audit", "caller", route.CallerFrom(c.Context()).Name, "err", err)
 			panic(http.ErrAbortHandler) // so that clients notice that it is incomplete
 		}
 	}}
@@ -149,7 +148,7 @@ type slowClientWriter struct {
 	rc *http.ResponseController
 }
 
-// Write implements io.Writer, and sends at once.
+// Write implements io.Writer, and flushes immediately.
 func (p *slowClientWriter) Write(b []byte) (int, error) {
 	if err := p.rc.SetWriteDeadline(time.Now().Add(route.WriteTimeout)); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return 0, err
@@ -159,13 +158,13 @@ func (p *slowClientWriter) Write(b []byte) (int, error) {
 		err = p.rc.Flush()
 	}
 	if err == nil {
-		_ = p.rc.SetWriteDeadline(time.Time{}) // as for those who follow the ledger
+		_ = p.rc.SetWriteDeadline(time.Time{}) // see feed.flush
 	}
 	return n, err
 }
 
 func (a *api) auditReport(context.Context, *struct{}) (*huma.StreamResponse, error) {
-	return a.streamed("application/json", route.ScopeRead, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // it is the request's, and ends with the service too
+	return a.streamed("application/json", route.ScopeRead, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // the context is the request's, and also ends with the service
 		type result struct {
 			report *audit.Report
 			err    error
@@ -183,18 +182,18 @@ func (a *api) auditReport(context.Context, *struct{}) (*huma.StreamResponse, err
 		for {
 			select {
 			case <-beat.C:
-				// White space before a value is part of no JSON value.
+				// JSON allows white space before a value.
 				if _, err := io.WriteString(w, "\n"); err != nil {
-					beat.Stop() // ctx ends with the connection, and with it the audit
+					beat.Stop() // ctx ends with the connection, which ends the audit
 				}
 			case r := <-done:
 				if ctx.Err() != nil {
-					return cmp.Or(r.err, ctx.Err()) // it may have been whole already, and is not sent
+					return cmp.Or(r.err, ctx.Err()) // the report may be complete, but is not sent
 				}
 				if r.err == nil {
 					a.lastAudit.Store(&LastAudit{Checked: true, At: a.Now().UTC(), Sound: r.report.Sound})
 				}
-				text, err := op.Marshal(r.report) // after an error it says itself that it is not complete
+				text, err := op.Marshal(r.report) // after an error, the report says that it is incomplete
 				if err != nil {
 					return err
 				}

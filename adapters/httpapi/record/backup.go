@@ -10,21 +10,21 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 )
 
-// backupTime bounds a backup. It is copied, read and compared whole.
+// backupTime is the timeout for copying and verifying a backup.
 const backupTime = 6 * time.Hour
 
 type backupInput struct {
 	Body struct {
-		Name string `json:"name,omitempty" maxLength:"64" pattern:"^[a-z0-9][a-z0-9._-]*$" doc:"The backup's folder, in the folder that the service keeps backups in. Left out: made from ledger and time."`
+		Name string `json:"name,omitempty" maxLength:"64" pattern:"^[a-z0-9][a-z0-9._-]*$" doc:"The name of the backup's folder, inside the service's backup folder. Default: derived from the ledger's id and the time."`
 	}
 }
 
 // A BackupMade describes a complete backup.
 type BackupMade struct {
-	Path     string    `json:"path" doc:"Where it is, on the machine of the service."`
+	Path     string    `json:"path" doc:"The backup's path on the service's machine."`
 	Ledger   string    `json:"ledger" doc:"The ledger's id."`
-	Position uint64    `json:"position" doc:"Of the last event in it."`
-	At       time.Time `json:"at" doc:"When it was complete."`
+	Position uint64    `json:"position" doc:"The position of the last event in the backup."`
+	At       time.Time `json:"at" doc:"When the backup finished."`
 }
 
 type backupOutput struct{ Body BackupMade }
@@ -37,7 +37,7 @@ func (a *api) registerBackup() {
 		OperationID: "backup", Path: "/v1/store/backup", Summary: "Back up the ledger while it runs",
 		Description: "Copies the ledger to a folder on the service's machine and verifies the copy. " +
 			"Don't run a service on an old backup: it lacks the nonces that were spent since.",
-	}, BackupMade{}, map[int]string{200: "It is complete."}, map[int]string{503: "It could not be made. Nothing of it is left."}, route.ScopeBackup), a.backup)
+	}, BackupMade{}, map[int]string{200: "The backup is complete."}, map[int]string{503: "The backup failed, and its files were removed."}, route.ScopeBackup), a.backup)
 }
 
 func (a *api) backup(ctx context.Context, in *backupInput) (*backupOutput, error) {
@@ -45,8 +45,8 @@ func (a *api) backup(ctx context.Context, in *backupInput) (*backupOutput, error
 	defer cancel()
 	made, err := a.Backup(ctx, in.Body.Name)
 	if err != nil {
-		a.Log.Error("a backup could not be made", "err", err)
-		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "no backup was made: "+route.Clip(err.Error()))
+		a.Log.Error("backup failed", "err", err)
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "the backup failed: "+route.Clip(err.Error()))
 	}
 	a.Log.Info("backup made", "dir", made.Path, "position", made.Position)
 	return &backupOutput{Body: made}, nil
@@ -54,13 +54,13 @@ func (a *api) backup(ctx context.Context, in *backupInput) (*backupOutput, error
 
 type rebuildInput struct {
 	Body struct {
-		View string `json:"view" enum:"appliedkeys,attempts,guests,recoveryqueue,requests,seal,status" doc:"Which view."`
+		View string `json:"view" enum:"appliedkeys,attempts,guests,recoveryqueue,requests,seal,status" doc:"The view to rebuild."`
 	}
 }
 
-// A Rebuild says what was asked for.
+// A Rebuild confirms that a rebuild has started.
 type Rebuild struct {
-	View string `json:"view" enum:"appliedkeys,attempts,guests,recoveryqueue,requests,seal,status" doc:"The view that is built again."`
+	View string `json:"view" enum:"appliedkeys,attempts,guests,recoveryqueue,requests,seal,status" doc:"The view that is being rebuilt."`
 }
 
 type rebuildOutput struct{ Body Rebuild }
@@ -72,7 +72,7 @@ func (a *api) registerRebuild() {
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "rebuild-view", Path: "/v1/store/rebuild-view", Summary: "Rebuild a view", DefaultStatus: http.StatusAccepted,
 		Description: "Clears the view and builds it from the whole ledger. Until that is done, its lists are incomplete and caught_up is false.",
-	}, Rebuild{}, map[int]string{202: "It is being built, or will be in a moment."}, nil, route.ScopeBackup), a.rebuildView)
+	}, Rebuild{}, map[int]string{202: "The rebuild has started, or is about to."}, nil, route.ScopeBackup), a.rebuildView)
 }
 
 func (a *api) rebuildView(_ context.Context, in *rebuildInput) (*rebuildOutput, error) {

@@ -15,35 +15,34 @@ import (
 )
 
 const (
-	// ChangesPath is asked for by machines all the time.
+	// ChangesPath is the route that programs poll for changes.
 	ChangesPath = "/v1/changes"
-	// changeWait is for how long an answer waits for a change. Proxies cut what is silent for
-	// a minute.
+	// changeWait is the timeout of a long poll. Proxies close connections that are idle for a minute.
 	changeWait = 25 * time.Second
-	// changeSettles is how long an answer waits after a change: an op's events come in quick
-	// succession, and the views need a moment to take them in.
+	// changeSettles delays the response after a change: an op's events come in bursts, and the views need a moment to apply
+	// them.
 	changeSettles = 200 * time.Millisecond
-	// watchAgain is the pause after the ledger could not be followed.
+	// watchAgain is the backoff after the subscription to the ledger fails.
 	watchAgain = time.Second
 )
 
 type changesInput struct {
-	After string `query:"after" maxLength:"160" doc:"The cursor of the answer before. Left out: the answer comes at once."`
+	After string `query:"after" maxLength:"160" doc:"The cursor from the previous response. Without it, the service responds immediately."`
 }
 
 // Changed is the progress of the ledger.
 type Changed struct {
-	Cursor string `json:"cursor" doc:"Another one than before if ops or requests have changed. It is good for this question alone."`
+	Cursor string `json:"cursor" doc:"Differs from the previous cursor if operations or requests have changed. It is only valid for this route."`
 }
 
 type changesOutput struct{ Body Changed }
 
 func (a *api) registerChanges() {
 	huma.Register(a.API, a.Get(huma.Operation{
-		OperationID: "await-change", Path: ChangesPath, Summary: "Wait until an op or a request changes",
+		OperationID: "await-change", Path: ChangesPath, Summary: "Wait until an operation or a request changes",
 		Description: "Responds when any operation or request has changed since the cursor, or after 25 s with the same cursor. " +
 			"It doesn't say what has changed. Programs that show lists can wait here instead of polling.",
-	}, Changed{}, "How far the record is.", nil, route.ScopeRead, route.ScopeRequest), a.awaitChange)
+	}, Changed{}, "The current cursor.", nil, route.ScopeRead, route.ScopeRequest), a.awaitChange)
 }
 
 // changes tracks the newest event of ops and requests. All waiters share one subscription, which the first one
@@ -51,9 +50,9 @@ func (a *api) registerChanges() {
 type changes struct {
 	begin sync.Once
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	newest eventstore.Cursor
-	moved  chan struct{} // closed when newest becomes another one
+	moved  chan struct{} // closed when newest changes
 }
 
 func (c *changes) state() (newest eventstore.Cursor, moved <-chan struct{}) {
@@ -73,7 +72,7 @@ func (c *changes) move(to eventstore.Cursor) {
 func (a *api) awaitChange(ctx context.Context, in *changesInput) (*changesOutput, error) {
 	a.changes.begin.Do(func() {
 		a.changes.move(a.end(ctx))
-		go a.watchChanges(a.Stopping) //nolint:contextcheck // it serves all who ask, and outlives the first
+		go a.watchChanges(a.Stopping) //nolint:contextcheck // all waiters share it, so it outlives the first
 	})
 	newest, moved := a.changes.state()
 	if in.After != a.CursorText(newest) {
@@ -108,7 +107,7 @@ func (a *api) watchChanges(ctx context.Context) {
 	}
 }
 
-// sleep waits, or until ctx ends.
+// sleep waits for a duration, or until ctx ends.
 func sleep(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -28,27 +28,27 @@ const (
 
 // A LedgerEvent is one event in the stream.
 type LedgerEvent struct {
-	Cursor     string          `json:"cursor" doc:"The place right behind the event. It is the id of the server-sent event as well; following goes on from there."`
+	Cursor     string          `json:"cursor" doc:"The position right after this event. It is also the id of the server-sent event. Use it to resume."`
 	Stream     string          `json:"stream" example:"gate-pve1"`
-	Revision   uint64          `json:"revision" doc:"Its number in the stream, from 0."`
+	Revision   uint64          `json:"revision" doc:"The event's position in its stream, from 0."`
 	Type       string          `json:"type" example:"OpStarted"`
 	ID         string          `json:"id"`
-	RecordedAt time.Time       `json:"recorded_at" doc:"When the store took it, by the store's clock; for people, never for decisions."`
+	RecordedAt time.Time       `json:"recorded_at" doc:"When the event was stored, by the store's clock. It is informational; don't base decisions on it."`
 	Data       json.RawMessage `json:"data,omitempty" doc:"The event, byte for byte as recorded, unless withheld says otherwise."`
-	Metadata   json.RawMessage `json:"metadata,omitempty" doc:"Byte for byte as recorded. It holds the hash that chains the event to those before it."`
+	Metadata   json.RawMessage `json:"metadata,omitempty" doc:"The metadata, byte for byte as recorded. It holds the hash that chains the event to the previous ones."`
 	Withheld   string          `json:"withheld,omitempty" example:"envelope" doc:"The member that data lacks. envelope or signature: the writ could still be submitted. why: the answer of a notice's recipient may contain a secret. The value data means that all data is missing, because this version can't read the event."`
 }
 
-// A Place is what the server-sent event caught-up holds.
+// A Place is the data of the server-sent event caught-up.
 type Place struct {
-	Cursor string `json:"cursor" doc:"All up to here was sent."`
+	Cursor string `json:"cursor" doc:"All events up to this cursor were sent."`
 }
 
 type eventsInput struct {
 	route.Query
 
-	From        string   `query:"from" maxLength:"160" default:"start" doc:"Where to begin: behind a cursor; start, the first event on record; or now, about the newest one (nothing that is recorded after the request is left out)."`
-	LastEventID string   `header:"Last-Event-ID" maxLength:"160" doc:"A cursor to go on behind, as a browser's EventSource sends it when it connects again. It counts instead of from."`
+	From        string   `query:"from" maxLength:"160" default:"start" doc:"Where to begin: after a cursor, at the first event (start), or near the newest event (now). With now, no event that is recorded after the request is missed."`
+	LastEventID string   `header:"Last-Event-ID" maxLength:"160" doc:"The cursor after which to resume, as sent by a browser's EventSource when it reconnects. It overrides from."`
 	Types       []string `query:"types" nullable:"false" maxItems:"32" doc:"Only events of these types, separated by commas."`
 	Streams     []string `query:"streams" nullable:"false" maxItems:"32" doc:"Only events of streams whose names begin with one of these, separated by commas, such as op-,gate-."`
 }
@@ -62,9 +62,9 @@ func (a *api) registerEvents() {
 			"The event end (data: a problem) says why the service ends the stream. Clients that read nothing for 10 s are disconnected. " +
 			"Reconnect with the last id received.",
 	}, LedgerEvent{}, "", map[int]string{
-		412: "The cursor is of another ledger or store, or from beyond this ledger's end.",
-		429: "The caller asks too often, or follows the ledger too many times at once.",
-		503: "The service is stopping, too many follow the ledger, or it can't be read.",
+		412: "The cursor belongs to another ledger or store, or points past the end of this ledger.",
+		429: "The caller exceeded its rate limit, or has too many open streams.",
+		503: "The service is stopping, there are too many subscribers, or the ledger is unavailable.",
 	}, route.ScopeRead)
 	o.Responses["200"] = &huma.Response{
 		Description: "The events, until either side disconnects. Each is an unnamed server-sent event with this object as data and its cursor as id.",
@@ -75,7 +75,7 @@ func (a *api) registerEvents() {
 	huma.Register(a.API, o, a.events)
 }
 
-// A subscription is what one subscriber asked for.
+// A subscription holds one subscriber's cursor and filters.
 type subscription struct {
 	caller string
 	after  eventstore.Cursor
@@ -96,7 +96,7 @@ func (a *api) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse
 	}
 	for i, prefix := range in.Streams {
 		if prefix == "" || len(prefix) > eventstore.MaxNameBytes {
-			return nil, route.InvalidField(fmt.Sprintf("query.streams[%d]", i), fmt.Errorf("%d bytes, the beginning of a stream's name has 1 to %d", len(prefix), eventstore.MaxNameBytes))
+			return nil, route.InvalidField(fmt.Sprintf("query.streams[%d]", i), fmt.Errorf("%d bytes, but a prefix must have 1 to %d", len(prefix), eventstore.MaxNameBytes))
 		}
 		s.filter.StreamPrefixes = append(s.filter.StreamPrefixes, prefix)
 	}
@@ -133,7 +133,7 @@ func (a *api) end(ctx context.Context) eventstore.Cursor {
 	passed := 0
 	for e, err := range a.Ledger.ReadAll(ctx, at, eventstore.Filter{}) {
 		if err != nil || passed == maxPassed {
-			break // following the ledger from here reports why
+			break // the subscription will report the error
 		}
 		passed++
 		at = eventstore.After(e.Position)
@@ -141,12 +141,12 @@ func (a *api) end(ctx context.Context) eventstore.Cursor {
 	return at
 }
 
-// serveEvents answers one subscriber for as long as both sides stay.
+// serveEvents streams events to one subscriber until either side disconnects.
 func (a *api) serveEvents(w http.ResponseWriter, r *http.Request, s subscription) {
 	leave, p := a.subscribers.join(s.caller, a.Callers.Identified())
 	if p == nil && a.Stopping.Err() != nil {
 		leave(leftStopping)
-		p = route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping: go on at another one, or at this one once it is back")
+		p = route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; connect to another instance, or retry after it has restarted")
 	}
 	if p != nil {
 		route.SendProblem(w, p, a.Log)
@@ -156,7 +156,7 @@ func (a *api) serveEvents(w http.ResponseWriter, r *http.Request, s subscription
 	route.RecordStreaming(w)
 	h := w.Header()
 	h.Set("Content-Type", eventStreamType)
-	h.Set("X-Accel-Buffering", "no") // or a proxy may keep events back
+	h.Set("X-Accel-Buffering", "no") // otherwise a proxy may buffer events
 	if r.Method == http.MethodHead {
 		w.WriteHeader(http.StatusOK)
 		leave(leftGone)
@@ -165,5 +165,5 @@ func (a *api) serveEvents(w http.ResponseWriter, r *http.Request, s subscription
 	f := &feed{api: a, w: w, rc: http.NewResponseController(w), r: r, subscription: s, at: s.after, told: s.after}
 	why := f.run(r.Context())
 	leave(why)
-	a.Log.Info("a subscriber left", "caller", s.caller, "why", why, "events", f.sent, "cursor", a.CursorText(f.at))
+	a.Log.Info("subscriber disconnected", "caller", s.caller, "why", why, "events", f.sent, "cursor", a.CursorText(f.at))
 }

@@ -18,25 +18,24 @@ import (
 )
 
 const (
-	// heartbeat is how often a subscriber hears something though there is
-	// nothing to tell: it shows to both sides that the connection lives.
+	// heartbeat is the interval of keep-alive comments, which show both sides that the connection works.
 	heartbeat = 15 * time.Second
-	// slowAfter is for how long a subscriber may take nothing. What it has not
-	// taken waits in the kernel's buffers and in the ledger, never here.
+	// slowAfter is how long a subscriber may stop reading. Unread events wait in the kernel's buffers and in the ledger, never
+	// in memory here.
 	slowAfter = 10 * time.Second
-	// pieceBytes is what a subscriber must take in that time, lest a large event never
-	// get through to one on a slow line.
+	// pieceBytes is how much a subscriber must read within slowAfter. A deadline for the whole event would keep large events
+	// from passing a slow connection.
 	pieceBytes = 32 << 10
-	// readAhead bounds the events that are read before the one being sent.
+	// readAhead limits how many events are read ahead of the one being sent.
 	readAhead = 16
 )
 
 // Why a subscriber left.
 const (
-	leftGone         = "gone"         // it hung up
-	leftSlow         = "slow"         // it took nothing for too long
-	leftStopping     = "stopping"     // the service stops
-	leftUnauthorized = "unauthorized" // it may not read any more
+	leftGone         = "gone"         // it disconnected
+	leftSlow         = "slow"         // it read nothing for too long
+	leftStopping     = "stopping"     // the service is stopping
+	leftUnauthorized = "unauthorized" // it lost the right to read
 	leftUnavailable  = "unavailable"  // the ledger can't be read
 )
 
@@ -52,11 +51,11 @@ type feed struct {
 	buf      bytes.Buffer
 	deadline time.Time // for the piece that was sent last
 
-	at   eventstore.Cursor // the subscriber knows of all up to here, once it was sent
+	at   eventstore.Cursor // the end of the events that were sent or buffered
 	told eventstore.Cursor // the newest id that was sent
 	sent int               // events
 
-	spent map[op.Nonce]bool // what is known of some ops; see mayStillRun
+	spent map[op.Nonce]bool // cache; see mayStillRun
 }
 
 // A feedItem is an element of a subscription.
@@ -69,8 +68,7 @@ var errEnded = errors.New("the subscription ended")
 
 // run sends events until one side disconnects, and returns why.
 func (f *feed) run(ctx context.Context) (why string) {
-	// The server's deadline for reading the request would end the context when
-	// it passes: net/http reads on to see whether the caller hangs up.
+	// Clear the read deadline. net/http keeps reading to detect a disconnect, and cancels the context when the deadline passes.
 	if err := f.rc.SetReadDeadline(time.Time{}); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return leftGone
 	}
@@ -83,7 +81,7 @@ func (f *feed) run(ctx context.Context) (why string) {
 
 	beat := time.NewTicker(heartbeat)
 	defer beat.Stop()
-	// The subscriber hears at once that it is one.
+	// Confirm the subscription immediately.
 	f.buf.WriteString(": writ\n\n")
 	if why := f.flush(); why != "" {
 		return why
@@ -98,10 +96,10 @@ func (f *feed) run(ctx context.Context) (why string) {
 				return f.failed(ctx, err)
 			}
 			if len(notices) > 0 && f.buf.Len() < 64<<10 {
-				continue // more is there already: it goes out together
+				continue // batch it with the events that are already waiting
 			}
 		case <-beat.C:
-			// A token that was revoked while its holder listened.
+			// The token may have been revoked since the stream began.
 			if _, p := f.api.Callers.Authorize(f.r, route.ScopeRead); p != nil {
 				return f.end(p, leftUnauthorized)
 			}
@@ -111,7 +109,7 @@ func (f *feed) run(ctx context.Context) (why string) {
 			}
 			f.buf.WriteByte('\n')
 		case <-f.api.Stopping.Done():
-			return f.end(route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping: go on from the last id"), leftStopping)
+			return f.end(route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; resume from the last id"), leftStopping)
 		case <-ctx.Done():
 			return leftGone
 		}
@@ -139,7 +137,7 @@ func (f *feed) read(ctx context.Context, notices chan<- feedItem) {
 	hand(feedItem{err: errEnded})
 }
 
-// tell puts a notice into the buffer.
+// tell buffers one item of the subscription.
 func (f *feed) tell(ctx context.Context, n eventstore.Notice) error {
 	f.at = n.At
 	switch n.Kind {
@@ -180,7 +178,7 @@ func (f *feed) place(ctx context.Context) eventstore.Cursor {
 	return f.told
 }
 
-// flush sends what is in the buffer; the result says why that ended it.
+// flush sends the buffer. If that ends the stream, it returns why.
 func (f *feed) flush() (why string) {
 	if f.buf.Len() == 0 {
 		return ""
@@ -198,8 +196,7 @@ func (f *feed) flush() (why string) {
 	}
 	err := f.rc.Flush()
 	if err == nil {
-		// HTTP/2 would end the stream when the deadline passes, although there
-		// is nothing to write.
+		// Clear the deadline, or HTTP/2 would end the stream when it passes, even with nothing to write.
 		_ = f.rc.SetWriteDeadline(time.Time{})
 	}
 	return f.cutOff(err)
@@ -216,8 +213,7 @@ func (f *feed) mustEnd() (why string) {
 	return ""
 }
 
-// send writes one piece. Each has its own deadline: a subscriber may stay for as
-// long as it goes on taking.
+// send writes one piece. Each piece has its own deadline, so a subscriber stays connected as long as it keeps reading.
 func (f *feed) send(piece []byte) (why string) {
 	f.deadline = time.Now().Add(slowAfter)
 	err := f.rc.SetWriteDeadline(f.deadline)
@@ -227,20 +223,19 @@ func (f *feed) send(piece []byte) (why string) {
 	return f.cutOff(err)
 }
 
-// cutOff says what an error of writing means.
+// cutOff returns why the subscriber left, given a write error.
 func (f *feed) cutOff(err error) (why string) {
 	switch {
 	case err == nil:
 		return ""
-	case errors.Is(err, os.ErrDeadlineExceeded) || !time.Now().Before(f.deadline): // HTTP/2 has its own words for it
-		// The connection is of no use any more, part of an event may be out.
-		// The last id that arrived whole is where to go on.
+	case errors.Is(err, os.ErrDeadlineExceeded) || !time.Now().Before(f.deadline): // HTTP/2 returns a different error
+		// Part of an event may have been sent, so the connection is unusable. The client resumes from the last complete id.
 		return leftSlow
 	}
 	return leftGone
 }
 
-// failed ends a feed whose ledger can't be read on.
+// failed ends a feed after an error of the ledger.
 func (f *feed) failed(ctx context.Context, err error) string {
 	if ctx.Err() != nil {
 		return leftGone
@@ -251,7 +246,7 @@ func (f *feed) failed(ctx context.Context, err error) string {
 // end sends the reason and ends the stream.
 func (f *feed) end(p *route.Problem, why string) string {
 	body, err := json.Marshal(p, json.Deterministic(true))
-	if err != nil { // only strings and numbers: can't be
+	if err != nil { // unreachable: a problem holds only strings and numbers
 		return why
 	}
 	fmt.Fprintf(&f.buf, "event: end\ndata: %s\n\n", body)
@@ -266,7 +261,7 @@ type subscribers struct {
 	most     int
 	observer Observer
 
-	mu sync.Mutex // guards what follows
+	mu sync.Mutex // guards the fields below
 	n  int
 	of map[string]int // by caller
 }
@@ -277,9 +272,9 @@ func (s *subscribers) join(caller string, identified bool) (leave func(why strin
 	defer s.mu.Unlock()
 	switch {
 	case s.n >= s.most:
-		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many follow the ledger; connect again later")
+		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many subscribers; reconnect later")
 	case identified && s.of[caller] >= max(1, s.most/4):
-		return nil, route.NewProblem(http.StatusTooManyRequests, route.RateLimited, caller+" follows the ledger too many times at once; end one of them")
+		return nil, route.NewProblem(http.StatusTooManyRequests, route.RateLimited, caller+" has too many open event streams; close one")
 	}
 	s.n++
 	s.of[caller]++

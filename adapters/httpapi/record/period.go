@@ -24,7 +24,7 @@ type periodInput struct {
 	VMID  int    `query:"vmid" minimum:"100" maximum:"999999999" doc:"Only the guests with this number, and their disks and backups."`
 }
 
-// auditPeriod answers with both files of a report at once, because the page has the digest of the CSV.
+// auditPeriod returns both files of a report in one archive, because the page has the digest of the CSV.
 func (a *api) auditPeriod(_ context.Context, in *periodInput) (*huma.StreamResponse, error) {
 	scope, err := period.ParseScope(in.From, in.Until, in.VMID)
 	if err != nil {
@@ -36,7 +36,7 @@ func (a *api) auditPeriod(_ context.Context, in *periodInput) (*huma.StreamRespo
 			query.Set(name, value)
 		}
 	}
-	return a.streamed(zipType, route.ScopeRead, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // it is the request's
+	return a.streamed(zipType, route.ScopeRead, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // the context is the request's
 		if _, err := w.Write(nil); err != nil { // sends the headers, and lifts the server's timeout for the replay
 			return err
 		}

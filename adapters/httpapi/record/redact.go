@@ -136,7 +136,7 @@ func (f *feed) mayStillSign(ctx context.Context, n op.Nonce) (bool, error) {
 	return f.mayStillRun(ctx, n, envelope)
 }
 
-// maxKnown bounds the ops of which a feed remembers whether they are spent.
+// maxKnown limits the size of a feed's cache of spent nonces.
 const maxKnown = 1024
 
 // mayStillRun reports whether a recorded envelope could still be submitted and take effect. It
@@ -173,7 +173,7 @@ func signedTogether(envelope []byte) bool {
 
 func expired(at, now time.Time) bool { return !now.Before(at.Add(clockMargin)) }
 
-// oneLine reports whether bytes are valid JSON without line breaks, as everything that writ records.
+// oneLine reports whether bytes are valid JSON without line breaks, like everything that writ records.
 func oneLine(b []byte) bool {
 	return !bytes.ContainsAny(b, "\r\n") && jsontext.Value(b).IsValid()
 }

@@ -18,14 +18,14 @@ import (
 
 // A GuestWait is the recorded state of a guest or volume that waits, or has waited.
 type GuestWait struct {
-	State string    `json:"state" enum:"entering,waiting,due,destroying,stranded,leaving,kept,gone" doc:"entering: its days haven't begun. waiting: for its day, or for approvals. due: it is approved, and its day has come. destroying: its op was released. stranded: its order can't run, so it stays until people decide. leaving: it is kept, but still has the marks of the recycle bin. kept: the wait has ended, and it stays. gone: the op has run, or the guest was destroyed in another way."`
-	At    time.Time `json:"at" doc:"Since when it has that state."`
-	Day   time.Time `json:"day" doc:"The recorded day. The op doesn't run earlier."`
+	State string    `json:"state" enum:"entering,waiting,due,destroying,stranded,leaving,kept,gone" doc:"entering: the wait hasn't begun. waiting: the guest waits for its day, or for approvals. due: the order is approved, and the day has come. destroying: the operation was released. stranded: the order can't run, so the guest stays until people decide. leaving: the guest is kept, but still has the marks of the recycle bin. kept: the wait has ended, and the guest stays. gone: the operation has run, or the guest was destroyed in another way."`
+	At    time.Time `json:"at" doc:"When the guest entered this state."`
+	Day   time.Time `json:"day" doc:"The recorded day. The operation doesn't run earlier."`
 	Cause string    `json:"cause,omitempty" doc:"Why it was kept (person, started, unprotected, never-approved, never-stopped), was stranded (changed, expired, refused, history-lost, not-marked, failed), or got a later day (longer-undo, outage, late-approval)."`
-	Why   string    `json:"why,omitempty" doc:"The same for people, or why it isn't moving on."`
+	Why   string    `json:"why,omitempty" doc:"The cause for people, or what is blocking the guest."`
 
-	ProtectedUntil time.Time `json:"protected_until,omitzero" doc:"Set while it is leaving only because a lost request to destroy it may still arrive. Its marks are removed then."`
-	Missing        []string  `json:"missing,omitempty" nullable:"false" doc:"What a kept guest's configuration names, and its storages have lost."`
+	ProtectedUntil time.Time `json:"protected_until,omitzero" doc:"Set while the guest stays in the state leaving because a lost request to destroy it may still arrive. Its marks are removed at this time."`
+	Missing        []string  `json:"missing,omitempty" nullable:"false" doc:"Files that a kept guest's configuration names, but that are missing from its storages."`
 }
 
 func waitOf(w *request.Wait) *GuestWait {
@@ -53,34 +53,34 @@ func spacesOf(sizes map[string]int64) []StorageSpace {
 
 // A RecycledGuest is a guest that is destroyed on its day, unless it is kept.
 type RecycledGuest struct {
-	Nonce  string     `json:"nonce" doc:"Of the request to destroy it."`
-	State  string     `json:"state" enum:"open,submitted,withdrawn,expired" doc:"Of the request. The state of the guest is in wait."`
+	Nonce  string     `json:"nonce" doc:"The nonce of the request to destroy the guest."`
+	State  string     `json:"state" enum:"open,submitted,withdrawn,expired" doc:"The state of the request. The state of the guest is in wait."`
 	Target ops.Target `json:"target"`
 	Name   string     `json:"name,omitempty"`
-	Size   int64      `json:"size" doc:"Of its disks, in bytes. 0: unknown."`
+	Size   int64      `json:"size" doc:"The size of the guest's disks in bytes; 0 if unknown."`
 
 	Wait     GuestWait      `json:"wait"`
 	Storages []StorageSpace `json:"storages" nullable:"false" doc:"Its disks, by storage."`
-	AtOnce   bool           `json:"at_once,omitzero" doc:"People have approved that it is destroyed now."`
-	Replaces string         `json:"replaces,omitempty" doc:"The request that was its order before."`
+	AtOnce   bool           `json:"at_once,omitzero" doc:"People have approved destroying the guest now."`
+	Replaces string         `json:"replaces,omitempty" doc:"The nonce of the request that this one replaced."`
 
-	Since       time.Time `json:"since,omitzero" doc:"When it was put into the recycle bin. Left out while it is on its way."`
-	DestroyedAt time.Time `json:"destroyed_at" doc:"The day, at the earliest. While approvals are missing, it assumes that they are given now."`
+	Since       time.Time `json:"since,omitzero" doc:"When the guest entered the recycle bin. Omitted until then."`
+	DestroyedAt time.Time `json:"destroyed_at" doc:"The earliest time at which the guest is destroyed. While approvals are missing, it assumes that they are given now."`
 	RequestedBy string    `json:"requested_by"`
-	AskedBy     string    `json:"asked_by" doc:"The caller that asked."`
+	AskedBy     string    `json:"asked_by" doc:"The caller that made the request."`
 	ByAgent     bool      `json:"by_agent,omitzero" doc:"The caller is an AI agent, which wrote the reason."`
 	Reason      string    `json:"reason"`
 	Signed      int       `json:"signed" doc:"How many people have signed."`
 	Needed      int       `json:"needed" doc:"How many people must sign."`
 	Missing     string    `json:"missing,omitempty" doc:"Which approvals are missing, for people."`
-	NoBackup    bool      `json:"no_backup,omitzero" doc:"It lacks the backup that the policy demands first: see why."`
-	Why         string    `json:"why,omitempty" doc:"What keeps it from being destroyed, for people."`
+	NoBackup    bool      `json:"no_backup,omitzero" doc:"The guest lacks the backup that the policy requires: see why."`
+	Why         string    `json:"why,omitempty" doc:"What is blocking the destruction, for people."`
 }
 
 // A RecycledList is the content of the recycle bin.
 type RecycledList struct {
-	Guests   []RecycledGuest `json:"guests" nullable:"false" doc:"The next to be destroyed first."`
-	Storages []StorageSpace  `json:"storages" nullable:"false" doc:"The space that these guests hold on each storage, without those that are leaving."`
+	Guests   []RecycledGuest `json:"guests" nullable:"false" doc:"Sorted by day, earliest first."`
+	Storages []StorageSpace  `json:"storages" nullable:"false" doc:"The space that these guests use on each storage, excluding guests in the state leaving."`
 }
 
 type recycledOutput struct{ Body RecycledList }
@@ -117,7 +117,7 @@ type keepInput struct {
 	Type string `path:"type" enum:"qemu,lxc" doc:"The guest's type."`
 	VMID int    `path:"vmid" minimum:"100" maximum:"999999999" doc:"The guest's number."`
 	Body struct {
-		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"Why. People and auditors will read it."`
+		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"The reason. It is recorded for people and auditors."`
 	}
 }
 

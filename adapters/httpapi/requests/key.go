@@ -11,9 +11,9 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// keyed returns the nonce of a request with an Idempotency-Key (draft-ietf-httpapi-idempotency-key-header), and the
-// digest of its body. Both only depend on the call, so that every instance finds the first request in the ledger, also
-// after a restart. The caller's name is part of the nonce, so callers can't meet each other's requests.
+// keyed returns the nonce of a request with an Idempotency-Key (draft-ietf-httpapi-idempotency-key-header), and the digest of
+// its body. Both only depend on the call, so every instance finds the first request in the ledger, even after a restart. The
+// nonce includes the caller's name, so keys of different callers can't collide.
 func keyed(by route.Caller, key string, body any) (op.Nonce, op.Digest, *route.Problem) {
 	wrong := func(err error) (op.Nonce, op.Digest, *route.Problem) {
 		return "", op.Digest{}, route.InvalidField("header.Idempotency-Key", err)
@@ -23,13 +23,13 @@ func keyed(by route.Caller, key string, body any) (op.Nonce, op.Digest, *route.P
 		key = strings.TrimSuffix(inner, `"`)
 	}
 	if key == "" || len(key) > 128 || strings.ContainsFunc(key, func(r rune) bool { return r < '!' || r > '~' || r == '"' || r == '\\' }) {
-		return wrong(errors.New("not a key: 1 to 128 letters, digits and other visible ASCII characters without quotes and backslashes, in double quotes"))
+		return wrong(errors.New("must be 1 to 128 visible ASCII characters other than quotes and backslashes, enclosed in double quotes"))
 	}
 	said, err := json.Marshal(body)
 	if err != nil {
 		return wrong(err)
 	}
-	if err := (*jsontext.Value)(&said).Canonicalize(); err != nil { // another version may order members otherwise
+	if err := (*jsontext.Value)(&said).Canonicalize(); err != nil { // another version may order members differently
 		return wrong(err)
 	}
 	sum := op.DigestOf([]byte("writ-idempotency-key-v1\x00" + by.Name + "\x00" + key))

@@ -26,7 +26,7 @@ import (
 // This file shows new passkeys to the people who maintain the policy. The service never adds a key itself: it
 // keeps a new one for a day, under a random number that its owner reads aloud.
 
-// Limits on what is kept. perPerson also keeps callers from making passkeys until one has a number that the person has
+// Limits on pending passkeys. perPerson also stops callers from adding passkeys until one gets a number that the person has
 // already read aloud.
 const (
 	keptFor   = 24 * time.Hour
@@ -34,26 +34,26 @@ const (
 	inAll     = 200
 )
 
-// PasskeyConfig says how a policy comes into force.
+// PasskeyConfig reloads the policy.
 type PasskeyConfig struct {
 	// Reload reads the policy file again if its bytes have this digest, and returns the policy in force.
 	Reload func(ctx context.Context, file op.Digest) (*gate.Policy, error)
 }
 
-// A NewPasskey is one that the policy doesn't have yet.
+// A NewPasskey is a passkey that isn't in the policy yet.
 type NewPasskey struct {
-	Person    string    `json:"person" doc:"Who made it, by the name in the policy."`
-	Number    string    `json:"number" example:"4719-0362" doc:"Random. The person reads it to the administrator who adds the passkey to the policy."`
-	Key       string    `json:"key" doc:"The line of its public key. The comment holds the person and the passkey's id at the browser."`
-	Origin    string    `json:"origin" example:"https://writ.example.org" doc:"The page on which it signs."`
+	Person    string    `json:"person" doc:"The passkey's owner, by their name in the policy."`
+	Number    string    `json:"number" example:"4719-0362" doc:"A random number. The owner reads it to the administrator who adds the passkey to the policy."`
+	Key       string    `json:"key" doc:"The public key as one line. Its comment holds the person and the credential id."`
+	Origin    string    `json:"origin" example:"https://writ.example.org" doc:"The origin for which the passkey is valid."`
 	Signature []byte    `json:"signature" doc:"An SSHSIG over a test message, in base64. OpenSSH accepts it."`
-	ExpiresAt time.Time `json:"expires_at" doc:"When the number is forgotten."`
+	ExpiresAt time.Time `json:"expires_at" doc:"When the number expires."`
 }
 
-// A WaitingPasskey is a NewPasskey without what it takes to confirm it.
+// A WaitingPasskey is a NewPasskey without the data that is needed to confirm it.
 type WaitingPasskey struct {
-	Origin    string    `json:"origin" example:"https://writ.example.org" doc:"The page on which it signs."`
-	ExpiresAt time.Time `json:"expires_at" doc:"When its number is forgotten."`
+	Origin    string    `json:"origin" example:"https://writ.example.org" doc:"The origin for which the passkey is valid."`
+	ExpiresAt time.Time `json:"expires_at" doc:"When the passkey's number expires."`
 }
 
 // A WaitingPasskeyList has one person's new passkeys, oldest first.
@@ -69,11 +69,11 @@ type listOutput struct{ Body WaitingPasskeyList }
 
 type newInput struct {
 	Body struct {
-		Person     string `json:"person,omitempty" maxLength:"64" doc:"Only where the service doesn't tell callers apart: who made it."`
+		Person     string `json:"person,omitempty" maxLength:"64" doc:"The passkey's owner. Only needed if the service doesn't authenticate callers."`
 		Key        string `json:"key" minLength:"1" maxLength:"2048" doc:"The public key, as type and base64."`
-		Credential string `json:"credential" minLength:"1" maxLength:"1400" doc:"Its id at the browser, in base64url."`
-		Origin     string `json:"origin" minLength:"1" maxLength:"512" doc:"The page on which it signs."`
-		Signature  []byte `json:"signature" doc:"Its SSHSIG over the test message, in the namespace writ-passkey@v1."`
+		Credential string `json:"credential" minLength:"1" maxLength:"1400" doc:"The credential id, in base64url."`
+		Origin     string `json:"origin" minLength:"1" maxLength:"512" doc:"The origin for which the passkey is valid."`
+		Signature  []byte `json:"signature" doc:"The passkey's SSHSIG over the test message, in the namespace writ-passkey@v1."`
 	}
 }
 
@@ -86,7 +86,7 @@ type confirmInput struct {
 	Person string `path:"person" maxLength:"64"`
 	Number string `path:"number" maxLength:"16" example:"4719-0362"`
 	Body   struct {
-		PolicySHA256 string `json:"policy_sha256" pattern:"^[0-9a-f]{64}$" doc:"The SHA-256 of the policy file that has the passkey, in hex. Other files aren't changed, because people may be editing them."`
+		PolicySHA256 string `json:"policy_sha256" pattern:"^[0-9a-f]{64}$" doc:"The SHA-256 of the policy file that has the passkey, in hex. The service loads no other version of the file, because people may be editing it."`
 	}
 }
 
@@ -97,33 +97,33 @@ type passkeyAPI struct {
 
 	cfg PasskeyConfig
 	mu  sync.Mutex // guards kept
-	// kept holds the oldest first. After a restart the page sends its passkey again, and gets another number.
+	// kept is sorted oldest first. After a restart, the page sends its passkey again and gets a new number.
 	kept []NewPasskey
 }
 
-// RegisterPasskeys adds the operations.
+// RegisterPasskeys adds the routes for passkeys.
 func RegisterPasskeys(routes *route.Routes, cfg PasskeyConfig) {
 	a := &passkeyAPI{Routes: routes, cfg: cfg}
-	unknown := map[int]string{403: "The caller lacks the scope, or another site's page sent this.", 404: "This person has no new passkey with this number, or not any more."}
+	unknown := map[int]string{403: "The caller lacks the scope, or a foreign web page sent the request.", 404: "This person has no new passkey with this number, or the number has expired."}
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "add-passkey", Path: "/v1/passkeys", Summary: "Show a new passkey to the people who maintain the policy",
-		Description: "The answer has a number for them, which its owner reads aloud: writ passkey confirm PERSON NUMBER adds the passkey to the policy. It counts for nothing before.",
+		Description: "The response has a number, which the owner reads to an administrator. writ passkey confirm PERSON NUMBER then adds the passkey to the policy. Until then, its signatures don't count.",
 	}, NewPasskey{}, map[int]string{200: "The passkey, with its number."}, map[int]string{
-		422: "OpenSSH would reject its signatures, and the detail says why; or the request is out of form.",
-		429: "Too many requests by this caller, or too many new passkeys of this person are waiting.",
+		422: "OpenSSH would reject the passkey's signatures (see detail), or the request is invalid.",
+		429: "The caller exceeded its rate limit, or this person has too many unconfirmed passkeys.",
 	}, route.ScopeSubmit), a.add)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-passkeys", Path: "/v1/passkeys/{person}", Summary: "List a person's new passkeys",
-		Description: "It leaves out their numbers, which only the person may tell.",
-	}, WaitingPasskeyList{}, "The passkeys that wait to be confirmed.", nil, route.ScopeSubmit), a.list)
+		Description: "The list omits the numbers, because only the owner may disclose them.",
+	}, WaitingPasskeyList{}, "The unconfirmed passkeys.", nil, route.ScopeSubmit), a.list)
 	get := a.Get(huma.Operation{
 		OperationID: "get-passkey", Path: "/v1/passkeys/{person}/{number}", Summary: "Show a new passkey by its number",
-		Description: "For the people who add it to the policy. On the service's machine they need no token.",
+		Description: "For administrators who add the passkey to the policy. On the service's machine they need no token.",
 	}, NewPasskey{}, "The passkey.", unknown, route.ScopeSubmit)
 	confirm := a.Post(huma.Operation{
-		OperationID: "confirm-passkey", Path: "/v1/passkeys/{person}/{number}/confirm", Summary: "Put a policy in force that has a new passkey",
+		OperationID: "confirm-passkey", Path: "/v1/passkeys/{person}/{number}/confirm", Summary: "Load a policy that has a new passkey",
 		Description: "Reloads the policy file. An administrator must have added the passkey to it. On the service's machine this needs no token.",
-	}, NewPasskey{}, map[int]string{200: "The passkey counts from now on."}, map[int]string{403: unknown[403], 404: unknown[404], 409: "The policy file doesn't have the passkey, is another one, or can't be put in force: the detail says why."}, route.ScopeSubmit)
+	}, NewPasskey{}, map[int]string{200: "The passkey counts from now on."}, map[int]string{403: unknown[403], 404: unknown[404], 409: "The policy file lacks the passkey, has a different digest, or can't be loaded: see detail."}, route.ScopeSubmit)
 	for _, o := range []*huma.Operation{&get, &confirm} {
 		o.Middlewares[0] = a.unlessHere(o.Middlewares[0])
 	}
@@ -148,8 +148,8 @@ func (a *passkeyAPI) unlessHere(authenticate func(huma.Context, func(huma.Contex
 	}
 }
 
-// fromThisMachine reports whether a request comes from a loopback address, or from the address that it was sent to. A
-// proxy on this machine forwards those of others, too, and says so in a header.
+// fromThisMachine reports whether a request comes from a loopback address, or from the address that it was sent to. Requests
+// with a proxy's header don't count, because a local proxy also forwards remote requests.
 func fromThisMachine(r *http.Request) bool {
 	for _, header := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-Ip", "Via"} {
 		if r.Header.Get(header) != "" {
@@ -199,7 +199,7 @@ func (a *passkeyAPI) add(ctx context.Context, in *newInput) (*output, error) {
 	}
 	number, err := rand.Int(rand.Reader, big.NewInt(1e8))
 	if err != nil {
-		return nil, a.Fault(ctx, "draw a number", err)
+		return nil, a.Fault(ctx, "generate a number", err)
 	}
 	digits := fmt.Sprintf("%08d", number)
 	p := NewPasskey{
@@ -212,8 +212,8 @@ func (a *passkeyAPI) add(ctx context.Context, in *newInput) (*output, error) {
 	return &output{Body: p}, nil
 }
 
-// keep returns the passkey as it is kept: one that was sent before has its number already. It never removes a passkey
-// that still waits, or callers could push out those of others.
+// keep stores a passkey and returns it. A passkey that was sent before keeps its number. keep never evicts a pending passkey, or
+// callers could push out those of others.
 func (a *passkeyAPI) keep(p NewPasskey) (NewPasskey, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -229,7 +229,7 @@ func (a *passkeyAPI) keep(p NewPasskey) (NewPasskey, error) {
 	}
 	if theirs >= perPerson || len(a.kept) >= inAll {
 		return p, route.NewProblem(http.StatusTooManyRequests, route.RateLimited,
-			"too many new passkeys are waiting. Have one of them confirmed, or try again tomorrow or after a restart of the service")
+			"too many unconfirmed passkeys. Ask an administrator to confirm one, or retry tomorrow or after the service restarts")
 	}
 	a.kept = append(a.kept, p)
 	return p, nil
@@ -254,7 +254,7 @@ func (a *passkeyAPI) find(person, number string) (NewPasskey, error) {
 		}
 	}
 	return NewPasskey{}, route.NewProblem(http.StatusNotFound, route.NotFound,
-		fmt.Sprintf("%s has no new passkey with this number. Numbers last a day, and no restart of the service: open your own page again for another one", route.Clip(person)))
+		fmt.Sprintf("%s has no new passkey with this number. Numbers expire after a day, and when the service restarts: open your own page again to get a new one", route.Clip(person)))
 }
 
 func (a *passkeyAPI) list(_ context.Context, in *personInput) (*listOutput, error) {
@@ -288,7 +288,7 @@ func (a *passkeyAPI) confirm(ctx context.Context, in *confirmInput) (*output, er
 	}
 	policy, err := a.cfg.Reload(ctx, file)
 	if err != nil {
-		return nil, route.NewProblem(http.StatusConflict, route.Conflict, "the policy file can't be put in force: "+err.Error())
+		return nil, route.NewProblem(http.StatusConflict, route.Conflict, "can't load the policy file: "+err.Error())
 	}
 	if !has(policy, p) {
 		return nil, route.NewProblem(http.StatusConflict, route.Conflict, "the policy file does not have this passkey")

@@ -11,11 +11,10 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// fullRetryAfter is when it is worth asking again, in seconds, after too many requests: each
-// takes up a place for an hour at least.
+// fullRetryAfter is Retry-After in seconds when too many requests are open. Each stays open for at least an hour.
 const fullRetryAfter = 600
 
-// requestProblem is the answer for what a desk has refused or could not do.
+// requestProblem converts an error of the desk to a problem.
 func (a *api) requestProblem(ctx context.Context, err error) *route.Problem {
 	var no *request.RefusedError
 	var away *request.UnavailableError
@@ -24,7 +23,7 @@ func (a *api) requestProblem(ctx context.Context, err error) *route.Problem {
 	case errors.As(err, &made):
 		return made
 	case errors.Is(err, request.ErrNotFound):
-		return route.NewProblem(http.StatusNotFound, route.NotFound, err.Error()+", or you may not see it: the scope request shows your own alone")
+		return route.NewProblem(http.StatusNotFound, route.NotFound, err.Error()+", or you may not see it: the scope request only shows your own requests")
 	case errors.As(err, &no):
 		p := route.NewProblem(refusedRequestStatus(no.Reason), no.Reason, no.Why)
 		if no.Field != "" {
@@ -39,7 +38,7 @@ func (a *api) requestProblem(ctx context.Context, err error) *route.Problem {
 	case errors.As(err, &away):
 		return route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, away.Error())
 	}
-	return a.Fault(ctx, "see to a request", err)
+	return a.Fault(ctx, "handle a request", err)
 }
 
 // refusedRequestStatus returns the status for a reason.
@@ -57,7 +56,7 @@ func refusedRequestStatus(reason string) int {
 	return http.StatusForbidden
 }
 
-// requestField is where a field stands that a desk names.
+// requestField returns the location in the HTTP request of a field that the desk names.
 func requestField(field string) string {
 	switch first, _, _ := strings.Cut(field, "."); first {
 	case "class", "target", "params":
@@ -68,7 +67,7 @@ func requestField(field string) string {
 		return "body." + field
 	}
 	if strings.HasPrefix(field, "signatures[") {
-		return "body.key" // of the envelope that was made of it; the signature itself has no form there
+		return "body.key" // the envelope's format is checked for the key, but not for the signature
 	}
 	return "document." + field
 }

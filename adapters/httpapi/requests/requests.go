@@ -1,4 +1,4 @@
-// Package requests takes requests for ops and their approvals, standing orders, and new passkeys.
+// Package requests has the routes for requests and their approvals, standing orders, and new passkeys.
 package requests
 
 import (
@@ -12,9 +12,8 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// A Desk takes requests and signatures; a *request.Desk does. Its errors are
-// request.ErrNotFound, a *request.RefusedError or a *request.UnavailableError; any other is the
-// service's fault.
+// A Desk accepts requests and signatures. *request.Desk implements it. Any error other than request.ErrNotFound, a
+// *request.RefusedError or a *request.UnavailableError is internal.
 type Desk interface {
 	Make(ctx context.Context, by request.Caller, a request.Spec) (request.Request, error)
 	Approve(ctx context.Context, by request.Caller, n op.Nonce, s request.Signature) (request.Request, error)
@@ -30,61 +29,60 @@ type Desk interface {
 // An OpRequest is a request and its approvals. It never includes signatures: with enough of them, readers
 // could submit the writ.
 type OpRequest struct {
-	Nonce       string    `json:"nonce" doc:"Of the request, and of its op."`
-	State       string    `json:"state" enum:"open,submitted,withdrawn,expired" doc:"open: it waits for signatures. submitted: enough have signed, and its op is on record. withdrawn, expired: its op can never run."`
-	RequestedBy string    `json:"requested_by" doc:"Who counts as having asked: the owner of the caller that did, or that caller."`
-	AskedBy     string    `json:"asked_by" doc:"The caller that asked."`
+	Nonce       string    `json:"nonce" doc:"The nonce of the request and of its operation."`
+	State       string    `json:"state" enum:"open,submitted,withdrawn,expired" doc:"open: the request is waiting for signatures. submitted: enough people have signed, and the operation is recorded. withdrawn, expired: the operation can never run."`
+	RequestedBy string    `json:"requested_by" doc:"The requester: the caller's owner, or the caller itself if it has none."`
+	AskedBy     string    `json:"asked_by" doc:"The caller that made the request."`
 	ByAgent     bool      `json:"by_agent,omitzero" doc:"The caller is an AI agent, which wrote the reason."`
 	MadeAt      time.Time `json:"made_at"`
 	After       string    `json:"after,omitempty" doc:"The nonce of the request for the guest's shutdown, which must succeed first."`
-	SetAside    string    `json:"set_aside,omitempty" doc:"The name of the guest's stay in the recycle bin, where it waits until its day."`
-	SetAsideAt  time.Time `json:"set_aside_at,omitzero" doc:"When the guest was put into the recycle bin. Left out until then."`
-	NotBefore   time.Time `json:"not_before" doc:"The op doesn't run earlier."`
-	ExpiresAt   time.Time `json:"expires_at" doc:"When the request ends unless it has run: when its document expires, or a day after it was made if its guest only goes into the recycle bin with the first approval."`
+	SetAside    string    `json:"set_aside,omitempty" doc:"The id of the guest's stay in the recycle bin, where it waits until its day."`
+	SetAsideAt  time.Time `json:"set_aside_at,omitzero" doc:"When the guest entered the recycle bin. Omitted until then."`
+	NotBefore   time.Time `json:"not_before" doc:"The operation doesn't run before this time."`
+	ExpiresAt   time.Time `json:"expires_at" doc:"When the request expires unless it has run. This is when its document expires, or a day after the request was made if its guest only enters the recycle bin with the first approval."`
 
-	RunsAt     time.Time  `json:"runs_at,omitzero" doc:"When the op runs at the earliest. It is later than not_before if the day has moved. While approvals are missing, it assumes that they are given now."`
-	Wait       *GuestWait `json:"wait,omitempty" doc:"Set while this is the newest order of a guest or volume that waits, and in the answer to a withdrawal that has kept the guest."`
-	AtOnce     bool       `json:"at_once,omitzero" doc:"It destroys a guest in the recycle bin as soon as it is approved."`
-	Replaces   string     `json:"replaces,omitempty" doc:"The request that was the guest's order before this one, and can't run any more."`
+	RunsAt     time.Time  `json:"runs_at,omitzero" doc:"The earliest time at which the operation runs. It is later than not_before if the day has moved. While approvals are missing, it assumes that they are given now."`
+	Wait       *GuestWait `json:"wait,omitempty" doc:"Set while this is the newest order for a waiting guest or volume, and in the response to a withdrawal that kept the guest."`
+	AtOnce     bool       `json:"at_once,omitzero" doc:"The request destroys a guest in the recycle bin as soon as it is approved."`
+	Replaces   string     `json:"replaces,omitempty" doc:"The nonce of the request that this one replaced. That request can no longer run."`
 	GuestInBin bool       `json:"guest_in_bin,omitzero" doc:"The target is a guest that another request has put into the recycle bin, or belongs to one."`
-	KeptAt     time.Time  `json:"kept_at,omitzero" doc:"When the target's guest was last kept, before this was requested."`
+	KeptAt     time.Time  `json:"kept_at,omitzero" doc:"When the target's guest was last kept before this request."`
 
-	Class  string     `json:"class" doc:"This and the next five members are for lists. Before signing, read them in the document."`
+	Class  string     `json:"class" doc:"This member and the next five are for display in lists. Before signing, read their values from the document."`
 	Target ops.Target `json:"target"`
-	Name   string     `json:"name,omitempty" doc:"What the guest must be called for the op to run."`
+	Name   string     `json:"name,omitempty" doc:"The name that the guest must have for the operation to run."`
 	Title  string     `json:"title,omitempty" doc:"What a host-call does, in a few words."`
 	Reason string     `json:"reason"`
 	Role   string     `json:"role" doc:"The role in which people sign."`
 
-	Document       []byte    `json:"document,omitempty" doc:"The payload of the writ, in base64. People sign its DSSE pre-authentication encoding. Left out in lists."`
+	Document       []byte    `json:"document,omitempty" doc:"The payload of the writ, in base64. People sign its DSSE pre-authentication encoding. Omitted in lists."`
 	DocumentSHA256 string    `json:"document_sha256"`
-	Plan           *ops.Plan `json:"plan,omitempty" doc:"What would be lost, as it was when the request was made. The document holds the digest of takes_away, and of nothing else here: compute it from the list that you show. Left out in lists."`
+	Plan           *ops.Plan `json:"plan,omitempty" doc:"What would be lost, as of when the request was made. The document holds only the digest of takes_away, so compute that digest from the list that you display. Omitted in lists."`
 
 	Obstacles []string `json:"obstacles,omitempty" nullable:"false" doc:"What would stop the operation now, and what to do about it. Only returned for a single open request."`
 
 	Approvals []Approval `json:"approvals" nullable:"false" doc:"The signatures that count."`
 	Needed    int        `json:"needed" doc:"How many people must sign."`
-	Missing   string     `json:"missing,omitempty" doc:"What is missing until enough have signed, for people."`
-	MaySign   []string   `json:"may_sign" nullable:"false" doc:"Whose signature would still help."`
+	Missing   string     `json:"missing,omitempty" doc:"Which signatures are missing, for people."`
+	MaySign   []string   `json:"may_sign" nullable:"false" doc:"The people whose signature would count toward the quorum."`
 
 	EndedAt time.Time `json:"ended_at,omitzero"`
-	EndedBy string    `json:"ended_by,omitempty" doc:"The caller that withdrew it. Left out if the service did."`
-	Why     string    `json:"why,omitempty" doc:"Why it has ended; of an open one, why it does not run yet."`
+	EndedBy string    `json:"ended_by,omitempty" doc:"The caller that withdrew the request. Omitted if the service did."`
+	Why     string    `json:"why,omitempty" doc:"Why the request has ended, or why an open request hasn't run yet."`
 
-	Op *RequestedOp `json:"op,omitempty" doc:"How its op stands, of one that is submitted. Left out in lists."`
+	Op *RequestedOp `json:"op,omitempty" doc:"The state of the operation, once the request is submitted. Omitted in lists."`
 }
 
-// An Approval is a signature that counts, without the signature.
+// An Approval describes a valid signature, without its bytes.
 type Approval struct {
-	Person string    `json:"person" doc:"By the name in the policy."`
+	Person string    `json:"person" doc:"The signer's name in the policy."`
 	Key    string    `json:"key" doc:"The fingerprint of the key."`
-	OffWeb bool      `json:"off_web" doc:"It was not made in a browser."`
+	OffWeb bool      `json:"off_web" doc:"The signature was not made in a browser."`
 	At     time.Time `json:"at"`
-	By     string    `json:"by" doc:"The caller that handed it in."`
+	By     string    `json:"by" doc:"The caller that submitted the signature."`
 }
 
-// A RequestedOp is what a submission of the same writ would be answered with now: one of the
-// two.
+// A RequestedOp is the response that submitting the same writ would get now. Exactly one field is set.
 type RequestedOp struct {
 	Answer  *ops.Answer    `json:"answer,omitempty"`
 	Problem *route.Problem `json:"problem,omitempty"`
@@ -92,11 +90,11 @@ type RequestedOp struct {
 
 // An OpRequestList is one page of requests.
 type OpRequestList struct {
-	Requests []OpRequest `json:"requests" nullable:"false" doc:"The open ones first, and the newest first."`
-	Next     string      `json:"next,omitempty" doc:"The cursor for the page that follows; left out at the end. A page with a next may have few requests, even none."`
+	Requests []OpRequest `json:"requests" nullable:"false" doc:"Open requests first, then newest first."`
+	Next     string      `json:"next,omitempty" doc:"The cursor for the next page. Omitted on the last page. Earlier pages may also have few requests, or none."`
 }
 
-// requestItem shows a request as lists do.
+// requestItem converts a request to its form in lists.
 func requestItem(r *request.Request) OpRequest {
 	v := OpRequest{
 		Nonce: string(r.Nonce), State: string(r.State), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent,
@@ -115,7 +113,7 @@ func requestItem(r *request.Request) OpRequest {
 		a.At = a.At.UTC()
 		v.Approvals = append(v.Approvals, Approval(a))
 	}
-	// The desk has made the document, so it can be read.
+	// The desk wrote the document, so it parses.
 	if raw, err := signedop.Assemble(r.Document); err == nil {
 		if u, err := signedop.Parse(raw); err == nil {
 			d := u.UnverifiedDocument()

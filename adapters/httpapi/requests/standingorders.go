@@ -16,11 +16,8 @@ import (
 	"github.com/writ-pve/writ/domain/standing"
 )
 
-// This file serves the orders by which people let programs order ops by themselves.
-
-// A StandingDesk keeps the orders by which people let programs order ops by themselves; a
-// *standing.Desk does. Its errors are standing.ErrNotFound, a *standing.RefusedError or a
-// *standing.UnavailableError; any other is the service's fault.
+// A StandingDesk manages standing orders. *standing.Desk implements it. Any error other than standing.ErrNotFound, a
+// *standing.RefusedError or a *standing.UnavailableError is internal.
 type StandingDesk interface {
 	Add(ctx context.Context, by string, envelope []byte) (standing.Shown, error)
 	Get(ctx context.Context, order op.Nonce) (standing.Shown, error)
@@ -30,41 +27,41 @@ type StandingDesk interface {
 	Unfreeze(ctx context.Context, by string, envelope []byte) (standing.Freeze, error)
 }
 
-// A StandingOrder is what people let a program order by itself, and how far it has been used.
+// A StandingOrder is a signed permission for one program, with its usage so far.
 type StandingOrder struct {
-	Nonce  string `json:"nonce" doc:"The order's own. Each op under it has another."`
-	State  string `json:"state" enum:"active,frozen,later,refused,expired,void" doc:"Only under an active one does the program order anything. refused: by the newest policy it does not count, and why says why."`
-	Why    string `json:"why,omitempty" doc:"Why nothing runs under it."`
-	Client string `json:"client,omitempty" doc:"The program. This and what follows is left out of one that was taken back before it was on record."`
+	Nonce  string `json:"nonce" doc:"The nonce of the standing order. Each operation under it has its own."`
+	State  string `json:"state" enum:"active,frozen,later,refused,expired,void" doc:"The program can only order operations while the state is active. refused: the current policy doesn't accept the standing order; see why."`
+	Why    string `json:"why,omitempty" doc:"Why no operation can run under the standing order."`
+	Client string `json:"client,omitempty" doc:"The program. This and the following members are omitted if the standing order was voided before it was added."`
 
 	Classes     []string        `json:"classes,omitempty" nullable:"false"`
-	Limits      []StandingLimit `json:"limits,omitempty" nullable:"false" doc:"All of them hold."`
-	Used        int             `json:"used" doc:"How many ops were ever counted."`
+	Limits      []StandingLimit `json:"limits,omitempty" nullable:"false" doc:"All limits apply."`
+	Used        int             `json:"used" doc:"The total number of operations counted so far."`
 	LastUsed    time.Time       `json:"last_used,omitzero"`
-	Role        string          `json:"role,omitempty" doc:"The role in which people have signed it."`
-	SignedBy    []string        `json:"signed_by,omitempty" nullable:"false" doc:"The people whose signatures counted when it was put on record."`
+	Role        string          `json:"role,omitempty" doc:"The role in which people signed the standing order."`
+	SignedBy    []string        `json:"signed_by,omitempty" nullable:"false" doc:"The people whose signatures counted when the standing order was added."`
 	RequestedBy string          `json:"requested_by,omitempty"`
 	Reason      string          `json:"reason,omitempty"`
 	NotBefore   time.Time       `json:"not_before,omitzero"`
 	ExpiresAt   time.Time       `json:"expires_at,omitzero"`
 	AddedAt     time.Time       `json:"added_at,omitzero"`
-	AddedBy     string          `json:"added_by,omitempty" doc:"The caller that handed it in."`
+	AddedBy     string          `json:"added_by,omitempty" doc:"The caller that added the standing order."`
 
-	Envelope       []byte `json:"envelope,omitempty" doc:"Exactly what people have signed, with their signatures, in base64. Left out in lists."`
+	Envelope       []byte `json:"envelope,omitempty" doc:"The signed document with its signatures, in base64. Omitted in lists."`
 	DocumentSHA256 string `json:"document_sha256,omitempty"`
 }
 
 // A StandingLimit is how many ops a program may order, and how many are left.
 type StandingLimit struct {
 	Ops  int    `json:"ops"`
-	Per  string `json:"per,omitempty" example:"1h" doc:"In any stretch of so much time; left out: in all."`
-	Left int    `json:"left" doc:"How many are left now."`
+	Per  string `json:"per,omitempty" example:"1h" doc:"The sliding window to which the limit applies. If omitted, the limit is a total."`
+	Left int    `json:"left" doc:"How many operations remain now."`
 }
 
 // A StandingFreeze says whether all standing orders are stopped.
 type StandingFreeze struct {
-	Frozen bool      `json:"frozen" doc:"No program orders anything by itself. What people sign goes on."`
-	Freeze uint64    `json:"freeze" doc:"The number of the newest freeze, which the document that ends it must name; 0 if there was none."`
+	Frozen bool      `json:"frozen" doc:"No operation runs under any standing order. Writs that people sign still run."`
+	Freeze uint64    `json:"freeze" doc:"The number of the newest freeze; 0 if there was none. The document that ends the freeze must name it."`
 	By     string    `json:"by,omitempty"`
 	Reason string    `json:"reason,omitempty"`
 	At     time.Time `json:"at,omitzero"`
@@ -73,7 +70,7 @@ type StandingFreeze struct {
 // A StandingList is every standing order.
 type StandingList struct {
 	Freeze         StandingFreeze  `json:"freeze"`
-	StandingOrders []StandingOrder `json:"standing_orders" nullable:"false" doc:"The newest first."`
+	StandingOrders []StandingOrder `json:"standing_orders" nullable:"false" doc:"Newest first."`
 }
 
 type (
@@ -83,24 +80,24 @@ type (
 
 	standingEnvelopeInput struct {
 		Body struct {
-			Envelope string `json:"envelope" minLength:"1" maxLength:"87384" doc:"The signed document: the bytes of the DSSE envelope exactly as they are in its file, in standard base64 with padding."`
+			Envelope string `json:"envelope" minLength:"1" maxLength:"87384" doc:"The signed document: the exact bytes of the DSSE envelope file, in standard base64 with padding."`
 		}
 	}
 	freezeInput struct {
 		Body struct {
-			Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"Why. People and auditors will read it."`
+			Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"The reason. It is recorded for people and auditors."`
 		}
 	}
 )
 
 type voidInput struct {
-	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce, whole: 32 to 128 lower-case hex digits."`
+	Nonce string `path:"nonce" maxLength:"128" doc:"The full nonce: 32 to 128 lower-case hex digits."`
 	Body  struct {
-		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"Why the writ is taken back. People and auditors will read it."`
+		Reason string `json:"reason" minLength:"1" maxLength:"1024" doc:"The reason for voiding it. It is recorded for people and auditors."`
 	}
 }
 
-// changeTimeout bounds each way to the record.
+// changeTimeout is the timeout for recording a change.
 const changeTimeout = 2 * time.Minute
 
 type standingAPI struct {
@@ -109,22 +106,22 @@ type standingAPI struct {
 	desk StandingDesk
 }
 
-// RegisterStandingOrders adds the operations.
+// RegisterStandingOrders adds the routes for standing orders.
 func RegisterStandingOrders(routes *route.Routes, desk StandingDesk) {
 	a := &standingAPI{Routes: routes, desk: desk}
 	changes := func(o huma.Operation, body any, done string, scope route.Scope, errors map[int]string) huma.Operation {
 		all := map[int]string{
-			503: "The ledger can't be reached, this instance does not lead, or the service is stopping. The detail says whether something is possibly on record.",
+			503: "The ledger can't be reached, this instance is not the leader, or the service is stopping. The detail says whether anything may have been recorded.",
 		}
 		maps.Copy(all, errors)
 		return a.Post(o, body, map[int]string{200: done}, all, scope)
 	}
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "add-standing-order", Path: "/v1/standing", Summary: "Add a standing order",
-		Description: "The program that it names can then order by itself what people have allowed. Repeating this is safe.",
+		Description: "The program that it names can then order by itself what people have allowed. It is safe to retry.",
 	}, StandingOrder{}, "The standing order.", route.ScopeSubmit, map[int]string{
-		403: "The gate refused it, with the reason, such as quorum-not-met; or the caller lacks the scope.",
-		409: "It was taken back, or another one has its nonce.",
+		403: "The gate refused it (see reason, such as quorum-not-met), or the caller lacks the scope.",
+		409: "The standing order was voided, or another one has the same nonce.",
 	}), a.addStanding)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-standing-orders", Path: "/v1/standing", Summary: "List standing orders, and whether they are frozen",
@@ -136,18 +133,18 @@ func RegisterStandingOrders(routes *route.Routes, desk StandingDesk) {
 	}, StandingOrder{}, "The standing order.", map[int]string{404: "There is no such standing order."}, route.ScopeRead), a.getStanding)
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "void-standing-order", Path: "/v1/standing/{nonce}/void", Summary: "Void a standing order",
-		Description: "No operation can then begin under it. This also works before it is added, which is then impossible. Repeating this is safe.",
-	}, StandingOrder{}, "The standing order, void.", route.ScopeVoid, nil), a.voidStanding)
+		Description: "No operation can then begin under it. You can also void a standing order that wasn't added yet, which prevents adding it. It is safe to retry.",
+	}, StandingOrder{}, "The voided standing order.", route.ScopeVoid, nil), a.voidStanding)
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "freeze", Path: "/v1/freeze", Summary: "Stop all standing orders",
-		Description: "No program can then order anything by itself, until people sign that the freeze ends. Writs that people sign still run. Each call starts another freeze.",
+		Description: "No operation then runs under any standing order until people sign the end of the freeze. Writs that people sign still run. Each call starts a new freeze.",
 	}, StandingFreeze{}, "The freeze.", route.ScopeVoid, nil), a.freeze)
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "end-freeze", Path: "/v1/freeze/end", Summary: "End a freeze",
 		Description: "Takes a signed document that names the freeze.",
-	}, StandingFreeze{}, "The state. It is still frozen if there was another freeze since.", route.ScopeSubmit, map[int]string{
-		403: "The gate refused it, with the reason; or the caller lacks the scope.",
-		409: "It ends another freeze than the one that lasts.",
+	}, StandingFreeze{}, "The state. It is still frozen if a newer freeze exists.", route.ScopeSubmit, map[int]string{
+		403: "The gate refused it (see reason), or the caller lacks the scope.",
+		409: "The document doesn't name the current freeze.",
 	}), a.endFreeze)
 }
 
@@ -183,7 +180,7 @@ func freezeView(f standing.Freeze) StandingFreeze {
 	return v
 }
 
-// standingProblem is the answer for what a desk has refused or could not do.
+// standingProblem converts an error of the desk to a problem.
 func (a *standingAPI) standingProblem(ctx context.Context, err error) *route.Problem {
 	var no *standing.RefusedError
 	var away *standing.UnavailableError
@@ -199,10 +196,10 @@ func (a *standingAPI) standingProblem(ctx context.Context, err error) *route.Pro
 	case errors.As(err, &away):
 		return route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, away.Error())
 	}
-	return a.Fault(ctx, "see to a standing order", err)
+	return a.Fault(ctx, "handle a standing order", err)
 }
 
-// changeStanding does what changes standing orders, unless the service is stopping.
+// changeStanding runs a change to standing orders, unless the service is stopping.
 func changeStanding[T any](ctx context.Context, a *standingAPI, change func(context.Context) (T, error)) (T, *route.Problem) {
 	var none T
 	if a.Stopping.Err() != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// This file identifies who calls the API, by token, certificate or cookie, and what they may do.
+// This file authenticates callers by token, certificate or cookie, and checks their scopes.
 
 // localCaller is the recorded name of callers on this machine, who need no token.
 const localCaller = "local"
@@ -44,8 +44,7 @@ type AuthConfig struct {
 	// People returns the names of the policy's people, sorted. A service with a socket needs it.
 	People func(ctx context.Context) ([]string, error)
 
-	// RequestsPerSecond bounds how often each named caller may ask; 0: as often
-	// as they like. For a moment it may be twice as often.
+	// RequestsPerSecond is the rate limit of each authenticated caller; 0 means none. Bursts may be twice as large.
 	RequestsPerSecond float64
 }
 
@@ -78,7 +77,7 @@ type Caller struct {
 	nameless *Problem // see CheckRequester
 }
 
-// How callers are known.
+// Methods of authentication.
 const (
 	ByToken       = "token"
 	ByCertificate = "certificate"
@@ -95,7 +94,7 @@ func (c Caller) IsAgent() bool { return c.May(ScopeAgent) && !c.May(ScopeRequest
 
 type callerKey struct{}
 
-// withCaller keeps the caller in a request's context.
+// withCaller stores the caller in a request's context.
 func withCaller(ctx huma.Context, c Caller) huma.Context { return huma.WithValue(ctx, callerKey{}, c) }
 
 // CallerFrom returns the caller of a request.
@@ -116,7 +115,7 @@ func (a *Authenticator) Authorize(r *http.Request, scopes ...Scope) (Caller, *Pr
 	if isOnSocket(r.Context()) && (!a.Identified() || len(r.Header.Values("Authorization")) == 0) {
 		return a.socketCaller(r)
 	}
-	// Browsers send everything but a token by themselves, whichever page triggers the request.
+	// Browsers attach cookies and certificates automatically, whichever page triggers the request.
 	if !a.Identified() || len(r.Header.Values("Authorization")) == 0 {
 		if p := a.CheckPage(r); p != nil {
 			return Caller{}, p
@@ -156,10 +155,10 @@ func (a *Authenticator) identify(r *http.Request) (Caller, *Problem) {
 				return Caller{Name: c.Name, Owner: c.Owner, Scopes: c.Scopes, By: ByCertificate}, nil
 			}
 		}
-		return unknown(fmt.Sprintf("the client certificate's subject, %s, is not known here", Clip(subject)))
+		return unknown(fmt.Sprintf("the client certificate has an unknown subject: %s", Clip(subject)))
 	}
 	if len(given) != 1 {
-		return unknown("one header is required: Authorization: Bearer <token>")
+		return unknown("send exactly one header Authorization: Bearer <token>")
 	}
 	scheme, token, _ := strings.Cut(given[0], " ")
 	if !strings.EqualFold(scheme, "bearer") || token == "" {
@@ -169,16 +168,16 @@ func (a *Authenticator) identify(r *http.Request) (Caller, *Problem) {
 	var found *Token
 	tokens := *a.tokens.Load()
 	for i := range tokens {
-		// Comparing all of them, each in constant time, leaks nothing about any.
+		// Compare all tokens, each in constant time, so that timing leaks nothing.
 		if subtle.ConstantTimeCompare(sum[:], tokens[i].SHA256[:]) == 1 {
 			found = &tokens[i]
 		}
 	}
 	switch {
 	case found == nil:
-		return unknown("the token is not known here")
+		return unknown("unknown token")
 	case !found.Expires.IsZero() && !a.now().Before(found.Expires):
-		return unknown("the token of " + found.Name + " has expired; make another one with: writ token create")
+		return unknown("the token of " + found.Name + " has expired; create a new one with: writ token create")
 	}
 	return Caller{Name: found.Name, Owner: found.Owner, Scopes: found.Scopes, By: ByToken, Until: found.Expires}, nil
 }
@@ -193,7 +192,7 @@ func CheckListen(addr string, identified bool) error {
 		return fmt.Errorf("%q is not a port", port)
 	}
 	if !identified && !loopbackHost(host) {
-		return fmt.Errorf("%s is not a loopback address, and without tokens everybody who reaches it could submit: configure tokens, or listen on 127.0.0.1", addr)
+		return fmt.Errorf("%s is not a loopback address, and without tokens any client could submit: configure tokens, or listen on 127.0.0.1", addr)
 	}
 	return nil
 }
@@ -246,9 +245,9 @@ func (a *Authenticator) CheckPage(r *http.Request) *Problem {
 		return nil
 	}
 	if own == "" {
-		return NewProblem(http.StatusForbidden, WrongOrigin, "a web page sent this, and it is not known whether that is the service's own: give its address as serve.url in the configuration")
+		return NewProblem(http.StatusForbidden, WrongOrigin, "this request came from a web page, and the service doesn't know its own URL: set serve.url in the configuration")
 	}
-	return NewProblem(http.StatusForbidden, WrongOrigin, fmt.Sprintf("another page than the service's own sent this: open that at %s, or show a token", own))
+	return NewProblem(http.StatusForbidden, WrongOrigin, fmt.Sprintf("this request came from a foreign web page: open the service's page at %s, or send a token", own))
 }
 
 // isChange reports whether a request may change something.

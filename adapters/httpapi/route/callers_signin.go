@@ -16,7 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/signin"
 )
 
-// SignIns keeps the sessions of the web page; a *signin.Book does.
+// SignIns stores the sessions of the web page. *signin.Book implements it.
 type SignIns interface {
 	SignIn(ctx context.Context, caller string, link, cookie op.Digest) (until time.Time, err error)
 	CheckUnused(ctx context.Context, link op.Digest) error
@@ -44,7 +44,7 @@ func (a *Authenticator) cookieName(r *http.Request) (name string, secure bool) {
 // newCookie returns the header that sets the cookie, or deletes it if value is empty.
 func (a *Authenticator) newCookie(r *http.Request, value string, until time.Time) string {
 	name, secure := a.cookieName(r)
-	c := http.Cookie{ //nolint:gosec // it is not Secure at http://localhost alone
+	c := http.Cookie{ //nolint:gosec // only http://localhost omits Secure
 		Name: name, Value: value, Path: "/", MaxAge: int(until.Sub(a.now()).Seconds()),
 		HttpOnly: true, Secure: secure, SameSite: http.SameSiteStrictMode,
 	}
@@ -69,7 +69,7 @@ func (a *Authenticator) cookieOf(r *http.Request) string {
 // signedIn returns the caller of a session. Its link must still belong to a token, so revoking the token also
 // ends the session.
 func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Problem) {
-	ended := NewProblem(http.StatusUnauthorized, Unauthorized, "you are not signed in any more: open a new link, which is made with: writ token create YOU --web")
+	ended := NewProblem(http.StatusUnauthorized, Unauthorized, "your session has ended; create a new sign-in link with: writ token create YOU --web")
 	digest, secret, _ := strings.Cut(cookie, ".")
 	var link op.Digest
 	if link.UnmarshalText([]byte(digest)) != nil {
@@ -80,7 +80,7 @@ func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Probl
 		return Caller{}, ended
 	}
 	if isChange(r) && r.Header.Get("Origin") == "" {
-		return Caller{}, NewProblem(http.StatusForbidden, WrongOrigin, "with a cookie only the service's own page changes anything, and a browser says in Origin that it is that one; programs show a token")
+		return Caller{}, NewProblem(http.StatusForbidden, WrongOrigin, "a change that is authenticated by cookie needs the Origin header of the service's own page; programs must send a token")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), signInTimeout)
 	defer cancel()
@@ -89,7 +89,7 @@ func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Probl
 	case errors.Is(err, signin.ErrNotSignedIn), err == nil && in.Caller != t.Name:
 		return Caller{}, ended
 	case err != nil:
-		return Caller{}, faultProblem(ctx, a.log, "find out who is signed in", err)
+		return Caller{}, faultProblem(ctx, a.log, "read the session", err)
 	}
 	return callerOfLink(t, link, in.ExpiresAt), nil
 }
@@ -116,7 +116,7 @@ func (a *Authenticator) tokenOf(link op.Digest) (*Token, Link) {
 // SignIn uses a link, and returns the browser's cookie and its caller.
 func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c Caller, p *Problem) {
 	refused := func(status int, reason, why string) (string, Caller, *Problem) {
-		return "", Caller{}, NewProblem(status, reason, why+". Make another one with: writ token create YOU --web")
+		return "", Caller{}, NewProblem(status, reason, why+". Create a new one with: writ token create YOU --web")
 	}
 	link := op.DigestOf([]byte(secret))
 	t, l := a.tokenOf(link)
@@ -125,13 +125,13 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 		t, l = a.tokenOf(link)
 	}
 	if t == nil {
-		return refused(http.StatusUnauthorized, Unauthorized, "the link is not known here, or not any more")
+		return refused(http.StatusUnauthorized, Unauthorized, "the link is unknown or was revoked")
 	}
-	var another string // who is signed in with this browser, if it is not the link's caller
+	var another string // the person who is signed in with this browser, unless the link is theirs
 	if has := a.cookieOf(r); has != "" {
 		switch c, p := a.signedIn(r, has); {
 		case p != nil:
-		case c.Link == link: // opened again, in the browser that it has signed in
+		case c.Link == link: // the same browser opens the link again
 			return a.newCookie(r, has, c.Until), c, nil
 		case c.Name != t.Name:
 			another = c.Name
@@ -145,7 +145,7 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 	defer cancel()
 	var until time.Time
 	var err error
-	if late || another != "" { // a link that was used already matters more
+	if late || another != "" { // report a used link first
 		err = a.cfg.SignIns.CheckUnused(ctx, link)
 	} else {
 		until, err = a.cfg.SignIns.SignIn(ctx, t.Name, link, op.DigestOf([]byte(own)))
@@ -156,9 +156,9 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 	case err != nil:
 		return "", Caller{}, faultProblem(ctx, a.log, "sign in", err)
 	case late:
-		return refused(http.StatusGone, LinkExpired, "the link was good for ten minutes")
+		return refused(http.StatusGone, LinkExpired, "the link expired after ten minutes")
 	case another != "":
-		return "", Caller{}, NewProblem(http.StatusConflict, Conflict, "you are signed in as "+another+", and the link is for "+t.Name+": sign out first if you mean to be "+t.Name+", and open it again")
+		return "", Caller{}, NewProblem(http.StatusConflict, Conflict, "you are signed in as "+another+", and the link is for "+t.Name+": to continue as "+t.Name+", sign out and open the link again")
 	}
 	a.log.Info("signed in to the web page", "caller", t.Name, "from", r.RemoteAddr)
 	c = callerOfLink(t, link, until)
@@ -168,7 +168,7 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 // SignOut ends a session, and returns the header that deletes its cookie.
 func (a *Authenticator) SignOut(ctx context.Context, r *http.Request, c Caller) (cookie string, p *Problem) {
 	if c.By != BySignIn {
-		return "", NewProblem(http.StatusConflict, Conflict, "you have not signed in with a link: there is nothing to end")
+		return "", NewProblem(http.StatusConflict, Conflict, "you didn't sign in with a link, so there is no session to end")
 	}
 	ctx, cancel := context.WithTimeout(ctx, signInTimeout)
 	defer cancel()
@@ -183,9 +183,9 @@ func (a *Authenticator) SignOut(ctx context.Context, r *http.Request, c Caller) 
 //
 // It only has buckets for configured names, so unauthenticated clients can't fill its memory.
 type rateLimiter struct {
-	perSecond float64 // 0: no bound
+	perSecond float64 // 0: no limit
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	buckets map[string]*bucket
 }
 
@@ -231,7 +231,7 @@ func (a *Authenticator) Limit(caller string) *Problem {
 		return nil
 	}
 	p := NewProblem(http.StatusTooManyRequests, RateLimited,
-		fmt.Sprintf("%s sends more than %g requests a second; nothing was done, send it again later", caller, a.cfg.RequestsPerSecond))
+		fmt.Sprintf("%s exceeds the limit of %g requests a second; nothing was done, retry later", caller, a.cfg.RequestsPerSecond))
 	p.RetryAfter(max(1, int(math.Ceil(wait.Seconds()))))
 	return p
 }

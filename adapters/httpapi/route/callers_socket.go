@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Headers that name the caller of the socket. Elsewhere they mean nothing.
+// Headers that name the caller of the socket. Other listeners ignore them.
 const (
 	// PersonHeader names a person of the policy. Any other name is rejected.
 	PersonHeader = "Writ-Person"
@@ -25,8 +25,8 @@ func OnSocket(ctx context.Context) context.Context {
 
 func isOnSocket(ctx context.Context) bool { return ctx.Value(socketKey{}) != nil }
 
-// socketCaller returns the administrator who calls through the socket. They can edit the policy and the tokens, so
-// they get every scope, and their word for who they are is enough.
+// socketCaller returns the administrator who calls through the socket. Administrators can edit the policy and the tokens, so
+// they get every scope, and the name that they claim is trusted.
 func (a *Authenticator) socketCaller(r *http.Request) (Caller, *Problem) {
 	c := Caller{Name: localCaller, Scopes: Scopes(), By: BySocket}
 	named, user := r.Header.Get(PersonHeader), r.Header.Get(UserHeader)
@@ -56,6 +56,6 @@ func notAPerson(name string, people []string) *Problem {
 	return NewProblem(http.StatusForbidden, UnknownPerson, fmt.Sprintf("%q is not a person of the policy; %s", Clip(name), fix))
 }
 
-// CheckRequester rejects a caller of the socket who is no person of the policy. Otherwise they could approve their own
+// CheckRequester rejects a caller of the socket who isn't a person in the policy. Otherwise they could approve their own
 // request.
 func (c Caller) CheckRequester() *Problem { return c.nameless }

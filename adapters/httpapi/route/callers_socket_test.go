@@ -24,7 +24,7 @@ func TestSocketRequestsNameAPerson(t *testing.T) {
 		{route.UserHeader, "Carol", "carol"},
 		{route.UserHeader, "root", ""},
 		{route.PersonHeader, "local", ""},
-		{"Authorization", "Bearer none", ""}, // this service has no tokens, so that names no caller
+		{"Authorization", "Bearer none", ""}, // this service has no tokens, so the token is ignored
 	} {
 		r := httptest.NewRequestWithContext(route.OnSocket(t.Context()), http.MethodPost, "http://localhost/v1/requests", nil)
 		r.Header.Set(c.header, c.value)

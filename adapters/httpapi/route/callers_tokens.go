@@ -16,13 +16,13 @@ type Scope string
 
 // The scopes.
 const (
-	ScopeSubmit  Scope = "submit"  // deliver writs
-	ScopeRead    Scope = "read"    // ask how ops stand, follow the ledger, read figures and audit reports
-	ScopeResolve Scope = "resolve" // hand in signed resolutions; it takes the signatures to settle anything
-	ScopeVoid    Scope = "void"    // take writs back: the caller's word is enough
-	ScopeRequest Scope = "request" // ask for ops that people then sign, and see and withdraw what one has asked for
-	ScopeAgent   Scope = "agent"   // what an AI agent needs to ask for ops, about its own requests alone
-	ScopeBackup  Scope = "backup"  // take copies and exports of the ledger, which hold envelopes that can still be submitted
+	ScopeSubmit  Scope = "submit"  // submit writs
+	ScopeRead    Scope = "read"    // read ops, events, metrics and audit reports
+	ScopeResolve Scope = "resolve" // submit signed resolutions
+	ScopeVoid    Scope = "void"    // void writs, which needs no signature
+	ScopeRequest Scope = "request" // request ops, and see and withdraw one's own requests
+	ScopeAgent   Scope = "agent"   // for AI agents: request ops, and see only their own requests
+	ScopeBackup  Scope = "backup"  // back up and export the ledger, including envelopes that can still be submitted
 )
 
 // Scopes lists all scopes.
@@ -73,7 +73,7 @@ func (t Token) Check() error {
 		return fmt.Errorf("name: %w", err)
 	}
 	if t.SHA256 == (op.Digest{}) && len(t.Links) == 0 || t.SHA256 == op.DigestOf(nil) {
-		return fmt.Errorf("sha256: missing, or that of an empty token; make one with: writ token create")
+		return fmt.Errorf("sha256: missing, or the hash of an empty token; create a token with: writ token create")
 	}
 	return checkRights(t.Scopes, t.Owner)
 }
@@ -97,7 +97,7 @@ type CertificateClient struct {
 	// as CN=controller,O=Lab. It is compared exactly.
 	Subject string
 	Scopes  []Scope
-	Owner   string // as of a token
+	Owner   string // see Token.Owner
 }
 
 // Check validates a client. Errors name the field.
@@ -123,11 +123,11 @@ func checkRights(scopes []Scope, owner string) error {
 // CheckScopes validates a caller's scopes.
 func CheckScopes(scopes []Scope) error {
 	if len(scopes) == 0 {
-		return fmt.Errorf("scopes: empty, give some of %s", scopeNames())
+		return fmt.Errorf("scopes: empty; choose from %s", scopeNames())
 	}
 	for i, s := range scopes {
 		if !slices.Contains(Scopes(), s) {
-			return fmt.Errorf("scopes[%d]: %q is none of %s", i, s, scopeNames())
+			return fmt.Errorf("scopes[%d]: unknown scope %q; choose from %s", i, s, scopeNames())
 		}
 	}
 	return nil
@@ -135,7 +135,7 @@ func CheckScopes(scopes []Scope) error {
 
 // CheckCallers validates all callers together. No two may share a name, token or subject.
 func CheckCallers(tokens []Token, clients []CertificateClient) error {
-	names, taken := map[string]bool{}, errors.New("name: it is that of another caller")
+	names, taken := map[string]bool{}, errors.New("name: already used by another caller")
 	digests, subjects := map[op.Digest]bool{}, map[string]bool{}
 	for _, t := range tokens {
 		err := t.Check()
@@ -144,7 +144,7 @@ func CheckCallers(tokens []Token, clients []CertificateClient) error {
 		}
 		for _, d := range t.digests() {
 			if err == nil && digests[d] {
-				err = errors.New("sha256: it is that of another token or link")
+				err = errors.New("sha256: already used by another token or link")
 			}
 			digests[d] = true
 		}
@@ -160,7 +160,7 @@ func CheckCallers(tokens []Token, clients []CertificateClient) error {
 		case names[c.Name]:
 			err = taken
 		case subjects[c.Subject]:
-			err = errors.New("subject: it is that of another caller")
+			err = errors.New("subject: already used by another caller")
 		}
 		if err != nil {
 			return fmt.Errorf("client %q: %w", Clip(c.Name), err)

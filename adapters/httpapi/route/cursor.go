@@ -12,8 +12,8 @@ import (
 	"github.com/writ-pve/writ/projections"
 )
 
-// LedgerHeader names ledger and store in the head of an export, as <ledger id>:<store>. With
-// a colon and a position of the export behind it, that is a cursor.
+// LedgerHeader is the response header of an export that names ledger and store, as <ledger id>:<store>. Appending a colon and a
+// position makes a cursor.
 const LedgerHeader = "Writ-Ledger"
 
 // CursorText returns a cursor as ledger id, store and position. A position only has a meaning with the other
@@ -33,15 +33,15 @@ func (a *Routes) LedgerText() string {
 func (a *Routes) ReadCursor(ctx context.Context, location, text string) (eventstore.Cursor, *Problem) {
 	parts := strings.Split(text, ":")
 	if len(parts) != 3 || parts[0] == "" || parts[1] == "" {
-		return eventstore.Cursor{}, InvalidField(location, fmt.Errorf("not a cursor: <ledger id>:<store>:<position>, as events come with"))
+		return eventstore.Cursor{}, InvalidField(location, fmt.Errorf("not a cursor; expected <ledger id>:<store>:<position>, as in an event's id"))
 	}
 	p, err := strconv.ParseUint(parts[2], 10, 64)
 	if err != nil || parts[2] != strconv.FormatUint(p, 10) {
-		return eventstore.Cursor{}, InvalidField(location, fmt.Errorf("the cursor's position is not a number in its plain form"))
+		return eventstore.Cursor{}, InvalidField(location, fmt.Errorf("the cursor's position must be a decimal number without sign or leading zeros"))
 	}
 	if ledger := string(a.Ledger.LedgerID()); parts[0] != ledger || parts[1] != a.StoreName {
 		return eventstore.Cursor{}, NewProblem(http.StatusPreconditionFailed, ForeignCursor, fmt.Sprintf(
-			"the cursor is of ledger %s in store %s, this is ledger %s in store %s, and positions mean nothing elsewhere: begin with from=start",
+			"the cursor belongs to ledger %s in store %s, but this is ledger %s in store %s: start again with from=start",
 			Clip(parts[0]), Clip(parts[1]), ledger, a.StoreName))
 	}
 	if p == 0 {
@@ -50,10 +50,10 @@ func (a *Routes) ReadCursor(ctx context.Context, location, text string) (eventst
 	at := eventstore.After(eventstore.Position(p))
 	switch known, err := a.Reaches(ctx, at); {
 	case err != nil:
-		return eventstore.Cursor{}, a.Fault(ctx, "look for a cursor's place", err)
+		return eventstore.Cursor{}, a.Fault(ctx, "look up a cursor", err)
 	case !known:
 		return eventstore.Cursor{}, NewProblem(http.StatusPreconditionFailed, CursorAhead, fmt.Sprintf(
-			"the ledger has no event at position %d: the cursor has seen events that are not here, so this may be an old copy of the ledger. Find out before anything else", p))
+			"the ledger has no event at position %d, so it may be an old copy that lacks events. Check that before you continue", p))
 	}
 	return at, nil
 }
@@ -74,10 +74,10 @@ func (a *Routes) Reaches(ctx context.Context, c eventstore.Cursor) (bool, error)
 	case err != nil && Corruption(err) == "":
 		return false, err
 	}
-	return true, nil // be it damaged: it is there
+	return true, nil // a damaged event still exists
 }
 
-// AsOf is the cursor of how far a view is.
+// AsOf returns the cursor that a view has reached.
 func (a *Routes) AsOf(lag projections.Lag) string {
 	if _, ok := lag.Applied.Position(); ok {
 		return a.CursorText(lag.Applied)

@@ -21,11 +21,11 @@ type LimitedListener struct {
 	most   int
 	closed chan struct{}
 	once   sync.Once
-	change chan struct{} // holds one after a connection was closed or fell idle
+	change chan struct{} // signaled when a connection closes or becomes idle
 
-	mu        sync.Mutex // guards what follows, and the state of each connection
+	mu        sync.Mutex // guards the fields below, and the state of each connection
 	open      map[*Conn]struct{}
-	anonymous int // answers to an unknown caller that are under way
+	anonymous int // unauthenticated responses in progress
 }
 
 // LimitListener limits the open connections of a listener.
@@ -43,12 +43,12 @@ type Conn struct {
 	limiter *LimitedListener
 	from    string // see sourceOf
 
-	// limiter.mu guards what follows.
-	known      bool      // a known caller has asked here
-	requests   int       // requests under way
+	// limiter.mu guards the fields below.
+	known      bool      // an authenticated caller has used this connection
+	requests   int       // requests in progress
 	lastActive time.Time // when it was accepted, or a request last began or ended
 
-	anonymous int       // answers to an unknown caller that are under way
+	anonymous int       // unauthenticated responses in progress
 	paced     time.Time // see ThrottleAnonymous
 }
 
@@ -145,13 +145,13 @@ func (p *Conn) Close() error {
 // Write implements net.Conn.
 func (p *Conn) Write(b []byte) (int, error) {
 	if timeout := p.limiter.WriteTimeout; timeout > 0 {
-		_ = p.SetWriteDeadline(time.Now().Add(timeout)) // if it fails, so does writing
+		_ = p.SetWriteDeadline(time.Now().Add(timeout)) // if this fails, so does the write
 	}
 	return p.Conn.Write(b)
 }
 
-// CloseWrite lets a server end an answer while the client is still sending. If it closed the
-// connection at once, the client's system would drop the answer.
+// CloseWrite lets the server finish a response while the client is still sending. After a full close, the client's kernel would
+// drop the response.
 func (p *Conn) CloseWrite() error {
 	if half, ok := p.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
@@ -182,7 +182,7 @@ func WithConn(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// ConnOf returns a request's connection, or nil if it came otherwise, as in tests. All methods accept nil.
+// ConnOf returns a request's connection, or nil if it has none, as in tests. All methods accept nil.
 func ConnOf(ctx context.Context) *Conn {
 	p, _ := ctx.Value(connKey{}).(*Conn)
 	return p
@@ -212,8 +212,8 @@ func (p *Conn) MarkKnown() {
 	p.limiter.mu.Unlock()
 }
 
-// BeginAnonymous reserves a place for a response to an unauthenticated client. An HTTP/2 connection can have
-// hundreds that the client never reads. Each connection may have one, and more only while there are places.
+// BeginAnonymous reserves a slot for a response to an unauthenticated client. An HTTP/2 connection can have hundreds that the
+// client never reads. Each connection may have one, and more only while slots are free.
 func (p *Conn) BeginAnonymous() bool {
 	if p == nil {
 		return true
@@ -228,7 +228,7 @@ func (p *Conn) BeginAnonymous() bool {
 	return true
 }
 
-// EndAnonymous frees the place.
+// EndAnonymous releases the slot.
 func (p *Conn) EndAnonymous() {
 	if p == nil {
 		return

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Log lines a minute about unauthenticated requests, in all and by address.
+// Limits on log lines a minute about unauthenticated requests: in total, and for each address.
 const (
 	anonymousLines = 20
 	addressLines   = 5
@@ -15,14 +15,14 @@ const (
 // A LimitedLog limits log lines about unauthenticated requests, as the log may be on the ledger's disk. The rest is
 // counted.
 type LimitedLog struct {
-	mu     sync.Mutex // guards what follows
-	minute time.Time  // when it began
+	mu     sync.Mutex // guards the fields below
+	minute time.Time  // start of the current minute
 	lines  int
 	from   map[string]int // lines by address; no more addresses than lines
 	folded int            // requests without a line
 }
 
-// Rotate starts a new minute if the last one is over, and returns how many requests of that had no line.
+// Rotate starts a new minute if the last one is over, and returns how many of its requests were not logged.
 func (d *LimitedLog) Rotate(now time.Time) (folded int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

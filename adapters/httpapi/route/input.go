@@ -35,9 +35,9 @@ func (Query) Resolve(ctx huma.Context) []error {
 		}
 		switch values := query[name]; {
 		case len(values) > 1:
-			add(fmt.Sprintf("given %d times; give it once, several values separated by commas where it takes them", len(values)))
+			add(fmt.Sprintf("given %d times; give it once, and separate several values with commas if it takes a list", len(values)))
 		case values[0] == "":
-			add("empty; leave it out, or give a value")
+			add("empty; omit it or give a value")
 		}
 	}
 	return wrong
@@ -45,7 +45,7 @@ func (Query) Resolve(ctx huma.Context) []error {
 
 // NonceInput is the nonce in a path.
 type NonceInput struct {
-	Nonce string `path:"nonce" maxLength:"128" doc:"The nonce, whole: 32 to 128 lower-case hex digits."`
+	Nonce string `path:"nonce" maxLength:"128" doc:"The full nonce: 32 to 128 lower-case hex digits."`
 }
 
 // ParseNonce reads the nonce in a path.
@@ -60,28 +60,27 @@ func ParseNonce(s string) (op.Nonce, *Problem) {
 // ParseEnvelope decodes an envelope. It accepts only one encoding, so the record holds exactly what was sent.
 func ParseEnvelope(s string) ([]byte, error) {
 	if strings.ContainsAny(s, "\r\n") {
-		return nil, fmt.Errorf("not standard base64: it holds a line end (base64 -w0 writes none)")
+		return nil, fmt.Errorf("not standard base64: it contains a line break (use base64 -w0)")
 	}
 	raw, err := base64.StdEncoding.Strict().DecodeString(s)
 	if err != nil {
 		return nil, fmt.Errorf("not standard base64 with padding: %w", err)
 	}
 	if len(raw) > signedop.MaxEnvelopeBytes {
-		return nil, fmt.Errorf("%d bytes, an envelope has at most %d", len(raw), signedop.MaxEnvelopeBytes)
+		return nil, fmt.Errorf("%d bytes, but an envelope may have at most %d", len(raw), signedop.MaxEnvelopeBytes)
 	}
 	return raw, nil
 }
 
-// MaxBodyBytes holds the largest envelope in base64 and an intent.
+// MaxBodyBytes fits the largest envelope in base64, plus an intent.
 const MaxBodyBytes = 256 << 10
 
-// BufferBody reads the body whole, within bounds of size and time, before
-// anything else looks at it.
+// BufferBody reads the whole body before the handler runs, with limits on size and time.
 func (a *Routes) BufferBody(ctx huma.Context, next func(huma.Context)) {
 	r, w := humago.Unwrap(ctx)
 	body, p := ReadBody(w, r, "application/json")
 	if p != nil {
-		// What is left of the body is not read: the connection ends.
+		// The rest of the body stays unread, so the connection must close.
 		w.Header().Set("Connection", "close")
 		SendProblem(w, p, a.Log)
 		return
@@ -90,7 +89,7 @@ func (a *Routes) BufferBody(ctx huma.Context, next func(huma.Context)) {
 	next(ctx)
 }
 
-// ReadBody reads a body of one of some media types whole.
+// ReadBody reads the whole body, which must have one of the given media types.
 func ReadBody(w http.ResponseWriter, r *http.Request, kinds ...string) ([]byte, *Problem) {
 	tooLarge := NewProblem(http.StatusRequestEntityTooLarge, TooLarge, fmt.Sprintf("the body may have at most %d bytes", MaxBodyBytes))
 	kind, params, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
@@ -111,9 +110,9 @@ func ReadBody(w http.ResponseWriter, r *http.Request, kinds ...string) ([]byte, 
 	case errors.As(err, &large):
 		return nil, tooLarge
 	case errors.As(err, &timeout) && timeout.Timeout():
-		return nil, NewProblem(http.StatusRequestTimeout, TooSlow, "the body did not arrive in time")
+		return nil, NewProblem(http.StatusRequestTimeout, TooSlow, "timed out while reading the body")
 	case err != nil:
-		return nil, NewProblem(http.StatusBadRequest, BadRequest, "the body could not be read to its end")
+		return nil, NewProblem(http.StatusBadRequest, BadRequest, "the body is incomplete")
 	}
 	return body, nil
 }

@@ -16,70 +16,66 @@ import (
 	"github.com/writ-pve/writ/internal/text"
 )
 
-// Every answer that is not a success has a problem as its body (RFC 9457).
-
-// mediaType is that of a Problem.
+// mediaType is the media type of a Problem.
 const mediaType = "application/problem+json"
 
-// Reasons beside those of the gate and the kinds of failure.
+// Reason codes, in addition to the gate's reasons and the kinds of failure.
 const (
-	BadRequest     = "bad-request"      // the request is out of form
+	BadRequest     = "bad-request"      // the request is invalid
 	Unauthorized   = "unauthorized"     // no token, or an unknown one
-	ScopeMissing   = "scope-missing"    // the token may not do this
-	UnknownPerson  = "unknown-person"   // the caller of the socket is no person of the policy
+	ScopeMissing   = "scope-missing"    // the caller lacks the scope
+	UnknownPerson  = "unknown-person"   // the caller of the socket isn't a person in the policy
 	NotFound       = "not-found"        // no such op, or no such path
-	WrongMethod    = "wrong-method"     // the path knows other methods
+	WrongMethod    = "wrong-method"     // the path doesn't allow the method
 	WrongMediaType = "wrong-media-type" // the body is not application/json
 	TooLarge       = "too-large"        // the body is larger than allowed
-	TooSlow        = "too-slow"         // the body did not arrive in time
+	TooSlow        = "too-slow"         // reading the body timed out
 	WrongHost      = "wrong-host"       // addressed to another host
-	WrongOrigin    = "wrong-origin"     // a browser sent it for another page than the service's own
-	LinkUsed       = "link-used"        // the sign-in link was used before
+	WrongOrigin    = "wrong-origin"     // a foreign web page sent the request
+	LinkUsed       = "link-used"        // the sign-in link was already used
 	LinkExpired    = "link-expired"     // the sign-in link is too old
-	Busy           = "busy"             // too many requests under way
-	Stopping       = "stopping"         // the service is being stopped
-	QueueFull      = "queue-full"       // too many ops under way
-	RateLimited    = "rate-limited"     // too many requests of one caller
-	ForeignCursor  = "foreign-cursor"   // of another ledger or store
-	CursorAhead    = "cursor-ahead"     // beyond the ledger's end
-	ViewBehind     = "view-behind"      // the view did not come as far as at_least in time
+	Busy           = "busy"             // too many concurrent requests
+	Stopping       = "stopping"         // the service is stopping
+	QueueFull      = "queue-full"       // too many ops in flight
+	RateLimited    = "rate-limited"     // the caller exceeded its rate limit
+	ForeignCursor  = "foreign-cursor"   // the cursor belongs to another ledger or store
+	CursorAhead    = "cursor-ahead"     // the cursor points past the ledger's end
+	ViewBehind     = "view-behind"      // the view didn't reach at_least in time
 	Conflict       = "conflict"         // doesn't fit the op's state
-	InFlight       = "in-flight"        // too late: the op is under way
-	Held           = "held"             // recovery is at work on the op right now
-	Unavailable    = "unavailable"      // ledger or host can't be asked
+	InFlight       = "in-flight"        // too late: the op is in flight
+	Held           = "held"             // recovery is working on the op
+	Unavailable    = "unavailable"      // the ledger or the host is unreachable
 	Corrupt        = "corrupt"          // the op's stream is damaged
-	Internal       = "internal"         // the service is at fault
+	Internal       = "internal"         // internal error
 )
 
 const (
 	maxErrors = 20
 	maxText   = 300
-	// retryAfterSeconds is when to try again, unless a problem says otherwise.
+	// retryAfterSeconds is the default of Retry-After.
 	retryAfterSeconds = 2
 )
 
-// A Problem is the body of every answer that is not a success (RFC 9457).
+// A Problem is the body of every error response (RFC 9457).
 type Problem struct {
-	Title  string `json:"title" doc:"The status in words."`
+	Title  string `json:"title" doc:"The text of the HTTP status."`
 	Status int    `json:"status" doc:"The HTTP status."`
-	// Reason is for programs: one of the gate's reasons, of the kinds of
-	// failure, or of those of this package.
-	Reason string `json:"reason" doc:"What went wrong, for programs: a reason of the gate (such as quorum-not-met), a kind of failure (such as precondition), or one of the interface itself (such as queue-full)."`
+	Reason string `json:"reason" doc:"A code for programs: a reason of the gate (such as quorum-not-met), a kind of failure (such as precondition), or an error of the API (such as queue-full)."`
 	Detail string `json:"detail" doc:"What went wrong and what to do, for people."`
 
 	OpID       string `json:"op_id,omitempty" doc:"The attempt, if there is one."`
-	NonceShort string `json:"nonce_short,omitempty" doc:"The beginning of the nonce."`
-	Nonce      string `json:"nonce,omitempty" doc:"The nonce, whole, of an op that was asked for without a writ, once it is on record."`
+	NonceShort string `json:"nonce_short,omitempty" doc:"The first digits of the nonce."`
+	Nonce      string `json:"nonce,omitempty" doc:"The full nonce of an operation that was submitted without a writ. It is set once the operation is recorded."`
 	Attempt    int    `json:"attempt,omitzero" doc:"The number of the attempt, from 1."`
 	State      string `json:"state,omitempty" doc:"The operation's state on record." enum:"absent,started,launching,task-running,succeeded,failed,voided"`
-	Effect     string `json:"effect,omitempty" doc:"What a failed attempt did to the host. Only after none may the same writ run again." enum:"none,done,partial,unknown"`
+	Effect     string `json:"effect,omitempty" doc:"What a failed attempt did to the host. The same writ can run again only after effect none." enum:"none,done,partial,unknown"`
 
 	Errors []FieldError `json:"errors,omitempty" nullable:"false" doc:"Which fields are invalid."`
 
 	retryAfter int // seconds; 0 for none
 }
 
-// A FieldError says what is out of form in a request.
+// A FieldError describes an invalid field of a request.
 type FieldError struct {
 	Location string `json:"location" doc:"Such as body.intent.target.guest.vmid."`
 	Message  string `json:"message"`
@@ -127,9 +123,9 @@ func ProblemFromHuma(_ huma.Context, _ string, v any) (any, error) {
 	if !ok {
 		return v, nil
 	}
-	p := NewProblem(m.Status, BadRequest, "the request is out of form; see errors")
+	p := NewProblem(m.Status, BadRequest, "the request is invalid; see errors")
 	if m.Status >= http.StatusInternalServerError {
-		p.Reason, p.Detail = Internal, "the service is at fault; see its log"
+		p.Reason, p.Detail = Internal, "internal error; see the service's log"
 		return p, nil
 	}
 	if len(m.Errors) == 0 {
@@ -152,8 +148,8 @@ func Clip(s string) string {
 // SendProblem writes a problem outside of huma.
 func SendProblem(w http.ResponseWriter, p *Problem, log *slog.Logger) {
 	body, err := json.Marshal(p, json.Deterministic(true))
-	if err != nil { // only strings and numbers: can't be
-		log.Error("a problem could not be encoded", "err", err)
+	if err != nil { // unreachable: a problem holds only strings and numbers
+		log.Error("can't encode a problem", "err", err)
 	}
 	for name, values := range p.GetHeaders() {
 		w.Header()[name] = values
@@ -170,15 +166,14 @@ func (p *Problem) RetryAfter(seconds int) { p.retryAfter = seconds }
 // Retry asks the caller to try again after the usual time.
 func (p *Problem) Retry() { p.RetryAfter(retryAfterSeconds) }
 
-// InvalidField says what is out of form in one field.
+// InvalidField returns the problem for one invalid field.
 func InvalidField(location string, err error) *Problem {
-	p := NewProblem(http.StatusUnprocessableEntity, BadRequest, "the request is out of form; see errors")
+	p := NewProblem(http.StatusUnprocessableEntity, BadRequest, "the request is invalid; see errors")
 	p.Errors = []FieldError{{Location: location, Message: Clip(err.Error())}}
 	return p
 }
 
-// Corruption says why stored bytes can't be what was written; empty if the
-// error says nothing of the kind.
+// Corruption describes the damage that an error reports. It returns "" for other errors.
 func Corruption(err error) string {
 	var stored *eventstore.CorruptError
 	var folded *op.CorruptStreamError
@@ -191,13 +186,13 @@ func Corruption(err error) string {
 	return ""
 }
 
-// faultProblem is the answer to a question that could not be answered.
+// faultProblem returns the problem for a failed read.
 func faultProblem(ctx context.Context, log *slog.Logger, what string, err error) *Problem {
 	if why := Corruption(err); why != "" {
-		return NewProblem(http.StatusInternalServerError, Corrupt, why+". The op is not run; compare the ledger with a backup or another replica")
+		return NewProblem(http.StatusInternalServerError, Corrupt, why+". The op won't run; compare the ledger with a backup or another replica")
 	}
 	if ctx.Err() == nil {
-		log.Error("a question could not be answered", "what", what, "err", err)
+		log.Error("can't serve a request", "what", what, "err", err)
 	}
-	return NewProblem(http.StatusServiceUnavailable, Unavailable, "the ledger or a view of it can't be read at the moment; ask again")
+	return NewProblem(http.StatusServiceUnavailable, Unavailable, "the ledger or one of its views is temporarily unavailable; retry later")
 }

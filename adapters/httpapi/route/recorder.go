@@ -5,37 +5,37 @@ import (
 	"time"
 )
 
-// WriteTimeout limits how long a response takes, because slow clients block places that others need. Streams
-// have their own limits.
+// WriteTimeout limits how long a response takes, because slow clients hold slots that others need. Streams have their own
+// limits.
 const WriteTimeout = 30 * time.Second
 
-// A Recorder remembers what was answered, and bounds how long that takes.
+// A Recorder records the status of a response, and limits how long writing it takes.
 type Recorder struct {
 	http.ResponseWriter
 
 	Status    int
 	Caller    string
 	Operation string // method and path, as registered
-	Release   func() // frees the place among the requests; may be called again
+	Release   func() // releases the request's slot; idempotent
 
 	conn      *Conn
-	admitted  bool // it is an answer to an unknown caller; see Conn.BeginAnonymous
-	streaming bool // the answer bounds itself
+	admitted  bool // the response holds an unauthenticated slot; see Conn.BeginAnonymous
+	streaming bool // the response sets its own deadlines
 }
 
-// NewRecorder returns the recorder of one request's answer.
+// NewRecorder returns the recorder for one response.
 func NewRecorder(w http.ResponseWriter, r *http.Request) *Recorder {
 	return &Recorder{ResponseWriter: w, Operation: "other", conn: ConnOf(r.Context()), Release: func() {}}
 }
 
-// Throttle delays unknown callers who ask again and again.
+// Throttle delays unauthenticated clients that send many requests.
 func (o *Recorder) Throttle(r *http.Request) {
 	if o.admitted {
 		o.conn.ThrottleAnonymous(o.ResponseWriter, r)
 	}
 }
 
-// End must be called when the answer is out.
+// End must be called after the response is sent.
 func (o *Recorder) End() {
 	if o.admitted {
 		o.conn.EndAnonymous()
@@ -60,7 +60,7 @@ func (o *Recorder) begin(status int) {
 	}
 	o.Status = status
 	if o.Caller == "" {
-		// Unauthenticated responses are quick, unless the client reads slowly. They don't use the places of
+		// Unauthenticated responses are quick, unless the client reads slowly. They don't use the slots of authenticated
 		// callers.
 		o.Release()
 		if o.admitted = o.conn.BeginAnonymous(); !o.admitted {
@@ -84,7 +84,7 @@ func recordCaller(w http.ResponseWriter, caller string) {
 	}
 }
 
-// RecordStreaming marks a response that limits itself, and frees its place among the requests.
+// RecordStreaming marks a response that sets its own deadlines, and releases the request's slot.
 func RecordStreaming(w http.ResponseWriter) {
 	if o, ok := w.(*Recorder); ok {
 		o.streaming = true

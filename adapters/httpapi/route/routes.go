@@ -1,7 +1,6 @@
 // Package route holds what all operations share: authentication, parsing, problems, documentation and cursors.
 //
-// The files flood_*.go limit unauthenticated clients: the connections that they hold, the answers that they get and
-// what is logged about them.
+// The files flood_*.go limit unauthenticated clients: their connections, their responses and the log lines about them.
 package route
 
 import (
@@ -27,28 +26,26 @@ type Ledger interface {
 	LedgerID() eventstore.LedgerID
 }
 
-// Routes is where operations are registered, and what they answer from.
+// Routes holds what all routes need, and the API on which they are registered.
 type Routes struct {
 	API huma.API // not embedded: huma would lose its configuration
 
 	Callers *Authenticator
 	Ledger  Ledger
-	// StoreName is the store's part of a cursor: positions mean nothing in
-	// another store.
+	// StoreName is part of each cursor, because positions are only valid in one store.
 	StoreName string
-	// QueueLag says how far the recovery queue is.
+	// QueueLag returns the progress of the recovery queue.
 	QueueLag func() projections.Lag
 	Log      *slog.Logger
 	Now      func() time.Time
-	// Stopping ends when no more submissions are taken.
-	Stopping context.Context //nolint:containedctx // a broadcast over the API's life, no call's
+	// Stopping is canceled when the service stops accepting submissions.
+	Stopping context.Context //nolint:containedctx // it spans the API's lifetime, not one call
 }
 
 // Bearer names the security scheme of tokens.
 const Bearer = "bearer"
 
-// Get completes an operation that only reads. means says what the answer is; an operation that
-// describes its success itself has none.
+// Get completes a read-only operation. means describes the response; it is empty if the operation describes that itself.
 func (a *Routes) Get(o huma.Operation, answer any, means string, errors map[int]string, scopes ...Scope) huma.Operation {
 	o.Method, o.Security, o.Middlewares = http.MethodGet, anyOf(scopes), huma.Middlewares{a.Requires(scopes...)}
 	var ok map[int]string
@@ -59,10 +56,10 @@ func (a *Routes) Get(o huma.Operation, answer any, means string, errors map[int]
 	return o
 }
 
-// Post completes an operation that takes a JSON body. ok says what each status of success means.
+// Post completes an operation that takes a JSON body. ok describes each success status.
 func (a *Routes) Post(o huma.Operation, answer any, ok, errors map[int]string, scopes ...Scope) huma.Operation {
 	all := forCallers(map[int]string{
-		400: "The body is not JSON.", 408: "The body did not arrive in time.", 413: "The body is too large.", 415: "The body is not application/json.",
+		400: "The body is not JSON.", 408: "Reading the body timed out.", 413: "The body is too large.", 415: "The body is not application/json.",
 	})
 	maps.Copy(all, errors)
 	o.Method, o.Security = http.MethodPost, anyOf(scopes)
@@ -73,8 +70,8 @@ func (a *Routes) Post(o huma.Operation, answer any, ok, errors map[int]string, s
 	return o
 }
 
-// Requires lets an operation be called only with one of some scopes, and no more
-// often than a caller may. It runs before the body is looked at.
+// Requires makes an operation require one of the scopes, and applies the caller's rate limit. Both checks run before the body is
+// read.
 func (a *Routes) Requires(scopes ...Scope) func(huma.Context, func(huma.Context)) {
 	return func(ctx huma.Context, next func(huma.Context)) {
 		r, w := humago.Unwrap(ctx)
@@ -94,8 +91,7 @@ func (a *Routes) Requires(scopes ...Scope) func(huma.Context, func(huma.Context)
 	}
 }
 
-// Responses describes the answers of an operation: ok maps a status to what
-// it means beside a body of the success type, bad those with a problem.
+// Responses describes an operation's responses: ok by success status, and bad by error status.
 func (a *Routes) Responses(body any, ok, bad map[int]string) map[string]*huma.Response {
 	registry := a.API.OpenAPI().Components.Schemas
 	out := make(map[string]*huma.Response)
@@ -125,18 +121,18 @@ func (a *Routes) Responses(body any, ok, bad map[int]string) map[string]*huma.Re
 	return out
 }
 
-// forCallers are the answers that every operation with a scope may give.
+// forCallers adds the errors that every authenticated operation may return.
 func forCallers(more map[int]string) map[int]string {
 	all := map[int]string{
 		401: "The token is missing or unknown.",
 		403: "The caller lacks the scope.",
-		429: "Too many requests by this caller. Nothing was done; see Retry-After.",
+		429: "The caller exceeded its rate limit. Nothing was done; see Retry-After.",
 	}
 	maps.Copy(all, more)
 	return all
 }
 
-// anyOf says that one of some scopes is enough.
+// anyOf returns a security requirement that any one of the scopes meets.
 func anyOf(scopes []Scope) []map[string][]string {
 	var ways []map[string][]string
 	for _, s := range scopes {
@@ -145,7 +141,7 @@ func anyOf(scopes []Scope) []map[string][]string {
 	return ways
 }
 
-// Fault is the answer to a question that could not be answered.
+// Fault returns the problem for a failed read.
 func (a *Routes) Fault(ctx context.Context, what string, err error) *Problem {
 	return faultProblem(ctx, a.Log, what, err)
 }
