@@ -288,7 +288,7 @@ func TestRequestRefusals(t *testing.T) {
 		{"approve", &request.RefusedError{Reason: "malformed", Field: "signatures[2].keyid", Why: "no fingerprint"}, 422, "malformed", "body.key", "key: no fingerprint"},
 		{"approve", &request.RefusedError{Reason: "not-open", Why: "withdrawn"}, 409, "not-open", "", "withdrawn"},
 		{"withdraw", &request.RefusedError{Reason: "in-flight", Why: "too late"}, 409, "in-flight", "", "too late"},
-		{"withdraw", &request.UnavailableError{Why: "does not lead"}, 503, "unavailable", "", "does not lead"},
+		{"withdraw", &request.UnavailableError{Why: "is not the leader"}, 503, "unavailable", "", "is not the leader"},
 		{"list", &request.RefusedError{Reason: "malformed", Field: "cursor", Why: "of no list"}, 422, "malformed", "query.cursor", "of no list"},
 		{"list", errors.New("a secret of the store"), 503, "unavailable", "", "can't be read"},
 	} {

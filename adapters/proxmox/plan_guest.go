@@ -65,7 +65,7 @@ func sectionOf(c inventory.GuestConfig) section {
 	return s
 }
 
-var errChanged = errors.New("the guest's configuration was changed while it was being read, ask again")
+var errChanged = errors.New("the guest's configuration was changed while it was being read; try again")
 
 // loseGuest takes away a guest's configuration, volumes and snapshots. A destroy removes the guest's own volumes
 // in its configuration, before and after pending changes, and the memory of snapshots (qemu-server

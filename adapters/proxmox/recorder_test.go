@@ -38,7 +38,7 @@ func TestContractComplains(t *testing.T) {
 		{"below the minimum", proxmoxtest.Call{Method: "POST", Path: vm + "/status/shutdown", Params: url.Values{"timeout": {"-1"}}}, "out of bounds"},
 		{"above the maximum", proxmoxtest.Call{Method: "DELETE", Path: "/nodes/pve1/qemu/1000000000"}, "out of bounds"},
 		{"missing", proxmoxtest.Call{Method: "POST", Path: vm + "/snapshot"}, "snapname is missing"},
-		{"none of the enum", proxmoxtest.Call{Method: "POST", Path: "/nodes/pve1/vzdump", Params: url.Values{"mode": {"quick"}}}, "none of"},
+		{"none of the enum", proxmoxtest.Call{Method: "POST", Path: "/nodes/pve1/vzdump", Params: url.Values{"mode": {"quick"}}}, "not one of"},
 		{"too long", proxmoxtest.Call{Method: "POST", Path: vm + "/snapshot", Params: url.Values{"snapname": {strings.Repeat("s", 41)}}}, "too long"},
 		{"not of its format", proxmoxtest.Call{Method: "POST", Path: vm + "/snapshot", Params: url.Values{"snapname": {"1st"}}}, "format pve-configid"},
 		{"not of its pattern", proxmoxtest.Call{Method: "PUT", Path: "/nodes/pve1/disks/wipedisk", Params: url.Values{"disk": {"/dev/disk/by-id/x-1"}}}, "does not match"},

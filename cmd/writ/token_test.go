@@ -84,7 +84,7 @@ func TestInvalidTokensFile(t *testing.T) {
 		"one":             {"tokens: [" + one + "]\n", ""},
 		"none":            {"tokens: []\n", ""},
 		"expiring":        {"tokens: [" + strings.Replace(one, "}", ", expires: 2027-01-01T00:00:00Z}", 1) + "]\n", ""},
-		"twice":           {"tokens: [" + one + ", " + one + "]\n", "name: it is that of another caller"},
+		"twice":           {"tokens: [" + one + ", " + one + "]\n", "name: already used by another caller"},
 		"an unknown key":  {"tokens: [{nam: x}]\n", "unknown key \"tokens[0].nam\""},
 		"no digest":       {"tokens: [{name: x, scopes: [read]}]\n", "sha256: missing"},
 		"half a digest":   {"tokens: [{name: x, sha256: abab, scopes: [read]}]\n", "tokens[0].sha256"},

@@ -18,7 +18,7 @@ import (
 func (m *TaskWatcher) Changes(ctx context.Context, client string, at op.Target) (changed func(ctx context.Context, upid string), _ error) {
 	before, err := m.host.ReadGuest(ctx, at)
 	if err != nil {
-		return nil, fmt.Errorf("the guest can't be looked at: %w", err)
+		return nil, fmt.Errorf("the guest can't be read: %w", err)
 	}
 	c := identityChange{client: client, before: before}
 	err = m.book.Record(ctx, client, func(h *History) (Event, error) {

@@ -538,7 +538,7 @@ func TestInstanceLeadingAgainWaitsBeforeLiftingFence(t *testing.T) {
 		a.store.Cut()
 		pass(2 * lease)
 		if !b.engine.Leadership().Leads {
-			t.Fatal("b does not lead")
+			t.Fatal("b is not the leader")
 		}
 		a.store.Heal()
 		pass(hold - 3*lease)

@@ -135,7 +135,7 @@ func (r *recovery) appendVerdict(ctx context.Context, o op.Op, events []op.Event
 	case journal.AppendRefused, journal.AppendUnknown:
 		return job.Answer{
 			Outcome: job.Unavailable, Nonce: o.Nonce, OpID: o.OpID, State: o.State,
-			Detail: "it is not certain that the resolution is on record: " + journal.Redacted(o.Nonce, done.Err) + "; hand it in again",
+			Detail: "it is not certain that the resolution is on record: " + journal.Redacted(o.Nonce, done.Err) + "; submit it again",
 		}
 	}
 	panic("engine: internal error: an append without outcome")

@@ -85,7 +85,7 @@ func TestAttemptEnds(t *testing.T) {
 		"node offline":                 {guest(func(g *op.Observed) { g.NodeOnline = false }), with(away, "online")},
 		"node offline, and renamed":    {guest(func(g *op.Observed) { g.NodeOnline, g.Name = false, "db-1" }), with(refusedLate, "expect.name")},
 		"gone":                         {func(w *world) { delete(w.host.Guests, 105) }, with(refusedLate, "there is no qemu guest 105")},
-		"the host can't be looked at": {
+		"the host can't be read": {
 			func(w *world) { w.host.Failures["Observe"] = 99 }, with(away, "tried 4 times"),
 		},
 		"the host can be looked at again": {

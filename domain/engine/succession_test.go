@@ -169,13 +169,13 @@ func TestFirstScanIgnoresBackoff(t *testing.T) {
 		h.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
 			return h.StartTask(l, host.Task{Phase: host.TaskEnded, ExitStatus: "unexpected status"}), nil
 		}
-		h.Finding = found(op.EffectUnknown, "one volume can't be looked at")
+		h.Finding = found(op.EffectUnknown, "one volume can't be read")
 		a.wantOutcome(a.runToEnd(signed(t, d)), job.Indeterminate)
 		pass(20 * time.Minute) // it rests for five minutes by now
 		a.store.Cut()
 		pass(2 * lease)
 		if !b.engine.Leadership().Leads {
-			t.Fatal("b does not lead")
+			t.Fatal("b is not the leader")
 		}
 		a.store.Heal()
 		pass(lease)

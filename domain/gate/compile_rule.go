@@ -88,7 +88,7 @@ func (c *compiler) classes(path string, classes []op.Class, misplaced func(op.Cl
 		at := fmt.Sprintf("%s[%d]", path, i)
 		switch why := misplaced(class); {
 		case !class.Known():
-			c.problem(at, "%s is none of %v", quote(string(class)), op.Orderable())
+			c.problem(at, "%s is not one of %v", quote(string(class)), op.Orderable())
 		case why != "":
 			c.problem(at, "%s %s", class, why)
 		case slices.Contains(classes[:i], class):

@@ -120,7 +120,7 @@ func (a *Authenticated) Document() signedop.Document { return a.document }
 // most signedop.MaxSignatures signatures.
 func Authenticate(now time.Time, p *Policy, site Site, s Submission) (*Authenticated, Decision) {
 	if !s.Intent.Class.Known() {
-		return nil, p.refuse(UnknownClass, fmt.Sprintf("intent.class: %s is none of %v", quote(string(s.Intent.Class)), op.Orderable()))
+		return nil, p.refuse(UnknownClass, fmt.Sprintf("intent.class: %s is not one of %v", quote(string(s.Intent.Class)), op.Orderable()))
 	}
 	if s.Intent.Class.Benign() {
 		return p.authenticateBenign(s)

@@ -22,7 +22,7 @@ func (c *compiler) topics(path string, said Rule) []class.Topic {
 	}
 	c.labels(path+".on.topics", names, func(name string) error {
 		if !slices.Contains(class.Topics(), class.Topic(name)) {
-			return fmt.Errorf("%s is none of %v", quote(name), class.Topics())
+			return fmt.Errorf("%s is not one of %v", quote(name), class.Topics())
 		}
 		return nil
 	})

@@ -30,7 +30,7 @@ func (i Intent) NeedsStoppedGuest() bool {
 // Check validates an intent. Its errors are *FieldError.
 func (i Intent) Check() error {
 	if !i.Class.Known() {
-		return FieldErrorf("class", "%q is none of %v", clip(string(i.Class)), Orderable())
+		return FieldErrorf("class", "%q is not one of %v", clip(string(i.Class)), Orderable())
 	}
 	if err := i.Target.check(); err != nil {
 		return err

@@ -215,7 +215,7 @@ func (p Pool) check() error {
 	switch p.Kind {
 	case ZFS, LVM, LVMThin, Directory:
 	default:
-		return FieldErrorf("target.pool.kind", "%q is none of zfs, lvm, lvmthin and directory", clip(string(p.Kind)))
+		return FieldErrorf("target.pool.kind", "%q is not one of zfs, lvm, lvmthin and directory", clip(string(p.Kind)))
 	}
 	if err := CheckStorageName(p.Name); err != nil {
 		return FieldErrorf("target.pool.name", "%w", err)

@@ -184,7 +184,7 @@ func (a *advance) survey(ctx context.Context) error {
 	ctx = host.ShareSurveys(ctx, batchBegan(ctx, a.request))
 	seen, obstacles, err := a.observeFor(ctx, a.request.Order, hostTimeout)
 	if err != nil {
-		return unavailable("its day has come, but %s can't be looked at: %v", a.guest.Name(), err)
+		return unavailable("its day has come, but %s can't be read: %v", a.guest.Name(), err)
 	}
 	a.look.Survey = &bin.Seen{Observed: seen, Obstacles: obstacles}
 	return nil

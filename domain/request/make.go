@@ -188,7 +188,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	in := spec.Intent.Clone()
 	switch {
 	case !in.Class.Known():
-		return none(refused(string(gate.UnknownClass), "class", "%.64q is none of %v", string(in.Class), op.Orderable()))
+		return none(refused(string(gate.UnknownClass), "class", "%.64q is not one of %v", string(in.Class), op.Orderable()))
 	case in.Class.Benign():
 		return none(refused(string(gate.NotPermitted), "class", "%s is benign and takes no signatures: submit it as it is", in.Class))
 	case in.Class == op.HostCall && !spec.AtGateway:

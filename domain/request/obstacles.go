@@ -77,7 +77,7 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte) op.Obstacles 
 	doc := u.UnverifiedDocument()
 	_, found, err := d.observeFor(ctx, doc, shortHostTimeout)
 	if err != nil {
-		return op.Obstacles{op.Obstaclef("unknown", "the target can't be looked at: %v", err)}
+		return op.Obstacles{op.Obstaclef("unknown", "the target can't be read: %v", err)}
 	}
 	return append(found, d.cfg.Host.Unable(ctx, doc.Intent())...)
 }
@@ -94,7 +94,7 @@ func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience t
 	case d.hostSlots <- struct{}{}:
 		defer func() { <-d.hostSlots }()
 	case <-ctx.Done():
-		return op.Observed{}, nil, errors.New("the service is busy with other looks at the host; ask again")
+		return op.Observed{}, nil, errors.New("the service is busy with other looks at the host; try again")
 	}
 	seen, err := x.Observe(ctx, host.Attempt{Intent: doc.Intent(), Planned: doc.Expect.Plan != ""})
 	if err != nil {

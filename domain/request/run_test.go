@@ -159,7 +159,7 @@ func TestObstaclesAreCurrent(t *testing.T) {
 		}
 		w.host.SetUnreachable(errors.New("no route to host"))
 		w.reconcileFor(time.Second)
-		if got := w.desk.Obstacles(t.Context(), r).Strings(); !slices.Equal(got, []string{"unknown: the target can't be looked at: no route to host"}) {
+		if got := w.desk.Obstacles(t.Context(), r).Strings(); !slices.Equal(got, []string{"unknown: the target can't be read: no route to host"}) {
 			t.Errorf("the host is away: got %q", got)
 		}
 	})

@@ -54,7 +54,7 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 	}
 	q.Limit = min(q.Limit, MaxPage)
 	if q.State != "" && !slices.Contains(States(), q.State) {
-		return Page{}, refused(reasonMalformed, "state", "%.32q is none of %v", string(q.State), States())
+		return Page{}, refused(reasonMalformed, "state", "%.32q is not one of %v", string(q.State), States())
 	}
 	of := by.Name
 	if by.ReadsAll {

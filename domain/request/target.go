@@ -72,5 +72,5 @@ func refusedOrUnavailable(err error) error {
 	case errors.Is(err, host.ErrNoExecutor):
 		return refused(reasonNoExecutor, "", "%v", err)
 	}
-	return &UnavailableError{Why: fmt.Sprintf("the target can't be looked at: %v; nothing was asked for", err)}
+	return &UnavailableError{Why: fmt.Sprintf("the target can't be read: %v; nothing was asked for", err)}
 }

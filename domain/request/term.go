@@ -17,7 +17,7 @@ func (d *Desk) initTerm(ctx context.Context, epoch uint64) error {
 	case d.initLock <- struct{}{}:
 		defer func() { <-d.initLock }()
 	case <-ctx.Done():
-		return unavailable("the open requests are still being counted; nothing was done, ask again")
+		return unavailable("the open requests are still being counted; nothing was done, so try again")
 	}
 	d.mu.Lock()
 	loaded, assigned := d.epoch == epoch, d.assignedEpoch == epoch
@@ -41,7 +41,7 @@ func (d *Desk) initTerm(ctx context.Context, epoch uint64) error {
 			_, err = d.assignOrder(ctx, epoch, h)
 		}
 		if ctx.Err() != nil {
-			return unavailable("the open requests are still being counted; nothing was done, ask again")
+			return unavailable("the open requests are still being counted; nothing was done, so try again")
 		}
 		if err != nil { // the others can still go on
 			d.setProblem(n, err.Error())

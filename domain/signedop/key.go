@@ -50,7 +50,7 @@ func ParseFormat(s string) (Format, error) {
 			return f, nil
 		}
 	}
-	return 0, fmt.Errorf("format: %s is none of raw, ssh and webauthn", quote(s))
+	return 0, fmt.Errorf("format: %s is not one of raw, ssh and webauthn", quote(s))
 }
 
 // A Key is a trusted key and its signature format. Create it with ParseKey. Verification checks the key again, in case it

@@ -171,7 +171,7 @@ func documentCases() []malformedCase {
 		{"an audience without ledger", "lab/3f9c2ab41d6e4a70", "lab", "audience", "ledger id"},
 		{"an audience with a short ledger id", "lab/3f9c2ab41d6e4a70", "lab/3f9c", "audience", "ledger id"},
 		{"an unknown class", `"guest-destroy"`, `"guest-explode"`, "class", "guest-explode"},
-		{"a class in upper case", `"guest-destroy"`, `"GUEST-DESTROY"`, "class", "is none of"},
+		{"a class in upper case", `"guest-destroy"`, `"GUEST-DESTROY"`, "class", "is not one of"},
 		{"a class whose expectations can't be said", `"guest-destroy"`, `"restore-overwrite"`, "params.purge", "no such parameter"},
 		{"a node with a slash", `"pve1"`, `"pve1/../x"`, "target.node", "not a node name"},
 		{"an unknown type of guest", `"qemu"`, `"kvm"`, "target.guest.type", "neither qemu nor lxc"},

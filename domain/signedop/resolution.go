@@ -93,7 +93,7 @@ func (r Resolution) Check() error {
 // checkVerdict rejects contradictory verdicts and effects.
 func (r Resolution) checkVerdict() error {
 	if !r.Effect.Known() {
-		return malformed("effect", "%s is none of none, done, partial and unknown", quote(string(r.Effect)))
+		return malformed("effect", "%s is not one of none, done, partial and unknown", quote(string(r.Effect)))
 	}
 	switch r.Verdict {
 	case VerdictSucceeded:

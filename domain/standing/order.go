@@ -121,7 +121,7 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 	case errors.Is(err, host.ErrNoExecutor):
 		return fmt.Errorf("%w: %w", ErrNotCovered, err)
 	case err != nil:
-		return unavailable("the target can't be looked at: %v; nothing was done", err)
+		return unavailable("the target can't be read: %v; nothing was done", err)
 	case w.Intent.Target.Guest != nil && client.GuestOf(seen).Compare(client.GuestOf(meant)) != op.MatchSame:
 		return unavailable("guest %d was just replaced by another one; nothing was done", seen.VMID)
 	case len(seen.Stray) > 0:

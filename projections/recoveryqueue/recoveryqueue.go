@@ -129,15 +129,15 @@ func (r row) item(stream eventstore.StreamID) Item {
 func (r row) why() string {
 	switch {
 	case r.Corrupt != "":
-		return "its stream is corrupt: nothing is done with it until a person has looked"
+		return "its stream is corrupt; an operator must check the ledger"
 	case r.State == op.StateStarted:
 		return "claimed; nothing was sent to the host yet"
 	case r.State == op.StateLaunching:
-		return "announced; the request may be on its way, and no task of it is on record"
+		return "announced; the request may be in transit, and no task is recorded yet"
 	case r.State == op.StateTaskRunning && r.UPID == "":
-		return "carried out by the host at once; the effect is not verified yet"
+		return "the host carried it out immediately; the effect is not verified yet"
 	case r.State == op.StateTaskRunning:
-		return "a task of the host carries it out; its end is not on record"
+		return "the host's task has started; its end is not recorded yet"
 	case r.fenceStands():
 		return "ended without an effect; the fence against its request is not released yet"
 	}

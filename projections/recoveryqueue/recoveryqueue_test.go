@@ -87,15 +87,15 @@ func TestList(t *testing.T) {
 		}},
 		{"announced", func(s *viewtest.Story) { s.Started(); s.Launching() }, &recoveryqueue.Item{
 			State: op.StateLaunching, Node: "pve2",
-			Why: "announced; the request may be on its way, and no task of it is on record",
+			Why: "announced; the request may be in transit, and no task is recorded yet",
 		}},
 		{"running", func(s *viewtest.Story) { s.Started(); s.Launching(); s.Running("UPID:x") }, &recoveryqueue.Item{
 			State: op.StateTaskRunning, Node: "pve2", UPID: "UPID:x",
-			Why: "a task of the host carries it out; its end is not on record",
+			Why: "the host's task has started; its end is not recorded yet",
 		}},
 		{"carried out at once", func(s *viewtest.Story) { s.Started(); s.Launching(); s.Running("") }, &recoveryqueue.Item{
 			State: op.StateTaskRunning, Node: "pve2",
-			Why: "carried out by the host at once; the effect is not verified yet",
+			Why: "the host carried it out immediately; the effect is not verified yet",
 		}},
 		{"succeeded", func(s *viewtest.Story) { s.Started(); s.Launching(); s.Running(""); s.Succeeded() }, nil},
 		{"failed with an effect", func(s *viewtest.Story) {

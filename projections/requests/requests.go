@@ -230,7 +230,7 @@ func pageOf(ctx context.Context, view projections.ViewReader, of string, q reque
 			in = in[1:]
 		}
 		if len(in) == 0 {
-			return nil, "", &request.RefusedError{Reason: "malformed", Field: "cursor", Why: "it belongs to a list of another state: begin with the first page"}
+			return nil, "", &request.RefusedError{Reason: "malformed", Field: "cursor", Why: "it belongs to a list with a different state filter: start again with the first page"}
 		}
 		from = at
 	}
@@ -254,7 +254,7 @@ func pageOf(ctx context.Context, view projections.ViewReader, of string, q reque
 func parseCursor(s string) (list, at string, err error) {
 	place, hexErr := hex.DecodeString(s[1:])
 	if hexErr != nil || len(place) != placeBytes || s[1:] != hex.EncodeToString(place) {
-		return "", "", &request.RefusedError{Reason: "malformed", Field: "cursor", Why: "it is none of a list of requests"}
+		return "", "", &request.RefusedError{Reason: "malformed", Field: "cursor", Why: "not a cursor of this list: use the value of next from the previous page"}
 	}
 	return s[:1], string(place), nil
 }

@@ -79,7 +79,7 @@ func ParseCursor(s string) (Cursor, error) {
 	at, hexErr := hex.DecodeString(text)
 	c.at = sortKey(at)
 	if err != nil || hexErr != nil || len(at) != sortKeyBytes || c.Format < 1 || c.String() != s {
-		return Cursor{}, errors.New("not a cursor of a page, as a list of ops comes with")
+		return Cursor{}, errors.New("not a cursor of a list of ops")
 	}
 	return c, nil
 }
@@ -88,7 +88,7 @@ func ParseCursor(s string) (Cursor, error) {
 type ForeignCursorError struct{ Have, Want int }
 
 func (e *ForeignCursorError) Error() string {
-	return fmt.Sprintf("the cursor is of format %d of the view, which has format %d now: begin with the first page", e.Have, e.Want)
+	return fmt.Sprintf("the cursor belongs to format %d of the view, which now has format %d: start again with the first page", e.Have, e.Want)
 }
 
 // A Page is part of a list, newest op first.

@@ -126,7 +126,7 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 	body := Op{Events: []Event{}}
 	for rec, err := range a.Ledger.ReadStream(ctx, eventstore.StreamID(n.Stream()), 0) {
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
-			return nil, route.NewProblem(http.StatusNotFound, route.NotFound, "this ledger has no record of the nonce: it was never claimed")
+			return nil, route.NewProblem(http.StatusNotFound, route.NotFound, "no op with this nonce is on record: it was never claimed")
 		}
 		if corrupt := route.Corruption(err); corrupt != "" {
 			body.Corrupt = cmp.Or(body.Corrupt, corrupt)

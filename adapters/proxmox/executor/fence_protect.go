@@ -159,7 +159,7 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 		f.addReason("whether node %s is part of the quorum could not be asked, so the guest was not protected: %v", now.Node, err)
 		return inventory.GuestConfig{}, false
 	case !state.Quorate || !state.Online[now.Node]:
-		f.addReason("node %s is not part of a quorate cluster: nothing can be written there and nothing is proven; ask again when it is back", now.Node)
+		f.addReason("node %s is not part of a quorate cluster: nothing can be written there and nothing is proven; try again when it is back", now.Node)
 		return inventory.GuestConfig{}, false
 	case now.Lock == "destroyed":
 		f.addReason("a destroy of the guest ended half-way (lock: destroyed), it can't be protected; only root on node %s can remove what is left", now.Node)

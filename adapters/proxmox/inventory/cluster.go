@@ -219,7 +219,7 @@ func (h *Cluster) PoolOf(ctx context.Context, g op.Guest) (string, error) {
 			}
 		}
 	}
-	return "", errors.New("read the pool of " + string(g.Type) + " " + api.FormatVMID(g.VMID) + ": it is being changed, ask again")
+	return "", errors.New("read the pool of " + string(g.Type) + " " + api.FormatVMID(g.VMID) + ": it is being changed; try again")
 }
 
 func (p Placement) String() string { return string(p.Guest.Type) + "/" + api.FormatVMID(p.Guest.VMID) }

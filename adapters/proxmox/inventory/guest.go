@@ -105,7 +105,7 @@ func (h *Cluster) Locate(ctx context.Context, hint string, g op.Guest) (Location
 		return h.confirmOther(ctx, p)
 	case p.Node == hint:
 		if IsNoGuest(firstErr, hint, g) {
-			return Location{}, fmt.Errorf("it is moving or being removed, ask again: %w", firstErr)
+			return Location{}, fmt.Errorf("it is moving or being removed; try again: %w", firstErr)
 		}
 		return Location{}, firstErr
 	}
@@ -155,7 +155,7 @@ func (h *Cluster) confirmOther(ctx context.Context, p Placement) (Location, erro
 	case err != nil:
 		return Location{}, err
 	case v.Free || !v.Quorate:
-		return Location{}, fmt.Errorf("VMID %d changes hands, or the cluster is not quorate, ask again", p.Guest.VMID)
+		return Location{}, fmt.Errorf("VMID %d changes hands, or the cluster is not quorate; try again", p.Guest.VMID)
 	}
 	return Location{Other: p.Guest.Type}, nil
 }

@@ -126,7 +126,7 @@ func (h *Cluster) readThinPool(ctx context.Context, node string, p op.Pool) (*op
 			return nil, err
 		}
 		if group == nil {
-			return nil, fmt.Errorf("%s is listed and its volume group is not, ask again", p)
+			return nil, fmt.Errorf("%s is listed and its volume group is not; try again", p)
 		}
 		return poolSeen(p, row.Size, group.Members)
 	}

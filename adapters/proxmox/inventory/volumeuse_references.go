@@ -224,11 +224,11 @@ func (l *runningSearch) follow(ctx context.Context, vmid int) ([]Reference, erro
 	}
 	now := guests[i]
 	if l.isBusyOwner(now) {
-		return nil, fmt.Errorf("it was moved or replaced, and is locked (%s): ask again", api.Clip(now.Lock))
+		return nil, fmt.Errorf("it was moved or replaced, and is locked (%s); try again", api.Clip(now.Lock))
 	}
 	named, err := l.namedBy(ctx, now, l.began)
 	if IsNoGuest(err, now.Node, now.Guest) {
-		return nil, fmt.Errorf("it is moving or being removed, ask again: %w", err)
+		return nil, fmt.Errorf("it is moving or being removed; try again: %w", err)
 	}
 	return named, err
 }

@@ -183,7 +183,7 @@ func (p parameter) complain(text string) string {
 		return "is of type " + p.Type + ", which this test does not know"
 	}
 	if len(p.Enum) > 0 && !slices.Contains(p.Enum, text) {
-		return fmt.Sprintf("is none of %q", p.Enum)
+		return fmt.Sprintf("is not one of %q", p.Enum)
 	}
 	if p.Pattern != "" && !perl(p.Pattern).MatchString(text) {
 		return "does not match " + p.Pattern

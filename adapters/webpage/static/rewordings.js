@@ -29,7 +29,6 @@ export const rewordings = new Map([
   ["submitted with its nonce", "submitted with its number"],
   ["nonce: another document was already submitted under it; every writ needs a nonce of its own", "another document was already submitted with its number"],
   ["no op with this nonce is on record", "no such operation is on record"],
-  ["for this nonce here", "for this number here"],
   ["its nonce can never", "it can never"],
   ["nonce: the ", "the "],
   ["nonce: attempt", "attempt"],

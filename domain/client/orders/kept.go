@@ -51,7 +51,7 @@ func (d *Desk) keepOf(ctx context.Context, w opCall) (*bin.Keep, error) {
 		owner, err = d.cfg.Host.ReadGuest(ctx, at)
 	}
 	if err != nil {
-		return nil, unavailable("guest %d can't be looked at: %v; nothing was done", target.Owner(), err)
+		return nil, unavailable("guest %d can't be read: %v; nothing was done", target.Owner(), err)
 	}
 	of, err := d.keepCovering(ctx, w.by.Client, g, owner)
 	if of != nil && (k == nil || of.At.After(k.At)) {

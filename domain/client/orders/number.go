@@ -30,7 +30,7 @@ func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
 	}
 	seen, err := d.cfg.Host.ReadGuest(ctx, g.Order.Target)
 	if err != nil {
-		return unavailable("the guest that has the number can't be looked at: %v; nothing was done", err)
+		return unavailable("the guest that has the number can't be read: %v; nothing was done", err)
 	}
 	if !isStillInBin(g, seen) {
 		// Until the stream knows that, the next guest with the number would be hidden from the client.

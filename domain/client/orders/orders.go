@@ -160,7 +160,7 @@ const (
 // call returns the same task. The error is ErrNoGuest, a *RefusedError or an *UnavailableError.
 func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error) {
 	if lead := d.cfg.Engine.Leadership(); !lead.Leads {
-		return Task{}, unavailable("this instance of writ does not lead, so it takes no orders: nothing was done, ask again")
+		return Task{}, unavailable("this instance of writ is not the leader, so it takes no orders: nothing was done, so try again")
 	} else if lead.Suspended != nil {
 		return Task{}, unavailable("writ launches nothing at the moment: %v; nothing was done", lead.Suspended)
 	}
@@ -169,7 +169,7 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		seen, err := d.cfg.Host.ReadGuest(ctx, in.Target)
 		switch {
 		case err != nil:
-			return Task{}, unavailable("the guest can't be looked at: %v; nothing was done", err)
+			return Task{}, unavailable("the guest can't be read: %v; nothing was done", err)
 		case !seen.Found:
 			// The call may arrive a second time, when the next guest has the number.
 			d.cfg.Book.See(ctx, client.Everybody, []client.Guest{{Type: in.Target.Guest.Type, VMID: in.Target.Guest.VMID}})

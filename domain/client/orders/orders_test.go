@@ -146,7 +146,7 @@ func (w *world) Withdraw(_ context.Context, _ request.Caller, n op.Nonce, _ stri
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.follows {
-		return request.Request{}, &request.UnavailableError{Why: "this instance does not lead"}
+		return request.Request{}, &request.UnavailableError{Why: "this instance is not the leader"}
 	}
 	if _, ok := w.asked[n]; !ok {
 		return request.Request{}, request.ErrNotFound
@@ -316,7 +316,7 @@ func TestOnlyTheLeaderTakesOrders(t *testing.T) {
 		}
 		w.follows = true
 		var passes *orders.UnavailableError
-		if _, err := w.destroy(); !errors.As(err, &passes) || !strings.Contains(err.Error(), "does not lead") {
+		if _, err := w.destroy(); !errors.As(err, &passes) || !strings.Contains(err.Error(), "is not the leader") {
 			t.Errorf("got %v", err)
 		}
 		if got, err := w.desk.Task(t.Context(), "terraform", first.Order.UPID); err != nil || got.Phase != orders.Waiting {

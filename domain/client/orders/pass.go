@@ -19,7 +19,7 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 	}
 	switch allowed, err := d.cfg.WithoutApproval(ctx, in); {
 	case err != nil:
-		return false, unavailable("the guest can't be looked at: %v; nothing was done", err)
+		return false, unavailable("the guest can't be read: %v; nothing was done", err)
 	case !allowed:
 		return false, nil
 	case by.Page && !strings.Contains(by.AuthID, "!"):
@@ -28,7 +28,7 @@ func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error
 	by.Page = false
 	seen, err := d.cfg.Host.ReadGuest(ctx, in.Target)
 	if err != nil {
-		return false, unavailable("the guest can't be looked at: %v; nothing was done", err)
+		return false, unavailable("the guest can't be read: %v; nothing was done", err)
 	}
 	if !seen.Found || seen.Node != in.Target.Node {
 		return false, nil

@@ -117,7 +117,7 @@ func (d *Desk) callOf(ctx context.Context, by Caller, o *client.Order) (w opCall
 	}
 	var err error
 	if w.seen, err = d.cfg.Host.ReadGuest(ctx, o.Intent.Target); err != nil {
-		return w, m, unavailable("the guest can't be looked at: %v", err)
+		return w, m, unavailable("the guest can't be read: %v", err)
 	}
 	var begun time.Time
 	err = d.cfg.Book.Read(ctx, by.Client, func(h *client.History) {

@@ -133,7 +133,7 @@ func (d *Desk) WhyVolumeUnclear(ctx context.Context, name string, in op.Intent) 
 			seen, err = d.cfg.Host.ReadGuest(ctx, at)
 		}
 		if err != nil {
-			return "", unavailable("guest %d can't be looked at: %v; nothing was done", vmid, err)
+			return "", unavailable("guest %d can't be read: %v; nothing was done", vmid, err)
 		}
 		if why, err := d.Kept(ctx, seen); why != "" || err != nil {
 			return why, err

@@ -257,7 +257,7 @@ func (d *Desk) withdrawOrders(ctx context.Context, clientName string, at op.Targ
 		}
 		seen, err := d.cfg.Host.ReadGuest(ctx, o.Intent.Target)
 		if err != nil {
-			return unavailable("the guest that has the number can't be looked at: %v", err)
+			return unavailable("the guest that has the number can't be read: %v", err)
 		}
 		if seen.Found {
 			return nil // so the host makes no other one

@@ -76,7 +76,7 @@ func (w *world) settle(s *state, p, j int) {
 			step("pauses", job.Paused{})
 		case job.ReadPolicy:
 			if q.epoch == 0 || q.stopping {
-				step("does not lead", job.PolicyRead{Err: errors.New("another instance leads")})
+				step("is not the leader", job.PolicyRead{Err: errors.New("another instance leads")})
 				continue
 			}
 			step("reads the policy", job.PolicyRead{Policy: w.policy})
@@ -87,7 +87,7 @@ func (w *world) settle(s *state, p, j int) {
 			step(w.look(s, c))
 		case job.Reserve:
 			if q.epoch == 0 || q.stopping {
-				step("does not lead", job.Reserved{Closed: "another instance leads"})
+				step("is not the leader", job.Reserved{Closed: "another instance leads"})
 				continue
 			}
 			step(fmt.Sprint("leads under ", q.epoch), job.Reserved{OK: true, Epoch: uint64(q.epoch)})

@@ -10,7 +10,7 @@ export function lostItems(items) {
   return items.map(({ kind, name, size, made }) => {
     const time = made === undefined ? 0 : Date.parse(made) / 1000;
     const right = typeof kind === 'string' && typeof name === 'string' && (size === undefined || Number.isSafeInteger(size)) && Number.isSafeInteger(time);
-    if (!right) throw new Error('the service’s list of what would be lost is out of form');
+    if (!right) throw new Error('the service’s list of what would be lost is malformed');
     return { kind, name, ...(size !== undefined && { size }), ...(time !== 0 && { time }) };
   });
 }

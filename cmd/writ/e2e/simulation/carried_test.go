@@ -242,7 +242,7 @@ func (w *world) again(lead *instance, vmid int) {
 	for {
 		o := w.order(op.GuestDestroy, vmid)
 		if o == nil {
-			s.wrong("guest %d can't be looked at, though nothing goes wrong", vmid)
+			s.wrong("guest %d can't be read, though nothing goes wrong", vmid)
 			return
 		}
 		if !o.hostile && o.doc.ExpiresAt.After(s.start.Add(time.Hour)) {

@@ -24,10 +24,10 @@ func TestLoadRejectsInvalidCallers(t *testing.T) {
 		"certificates without authorities": {tlsKeys + "clients: {certificates: [{name: x, subject: CN=x, scopes: [read]}]}\n", "clients.ca_file: missing"},
 		"demanded without authorities":     {tlsKeys + "clients: {required: true}\n", "clients.ca_file: missing"},
 		"a subject that is none":           {tlsKeys + "clients: {ca_file: a, certificates: [{name: x, subject: x, scopes: [read]}]}\n", "clients.certificates[0]: client \"x\": subject"},
-		"a scope that is none":             {"tokens: [{name: x, sha256: " + digest + ", scopes: [root]}]\n", "scopes[0]: \"root\" is none of submit, read, resolve, void, request, agent, backup"},
+		"a scope that is none":             {"tokens: [{name: x, sha256: " + digest + ", scopes: [root]}]\n", "scopes[0]: unknown scope \"root\"; choose from submit, read, resolve, void, request, agent, backup"},
 		"a name for two": {
 			tlsKeys + "tokens: [{name: x, sha256: " + digest + ", scopes: [read]}]\nclients: {ca_file: a, certificates: [{name: x, subject: CN=x, scopes: [read]}]}\n",
-			"clients.certificates[0]: client \"x\": name: it is that of another caller",
+			"clients.certificates[0]: client \"x\": name: already used by another caller",
 		},
 		"no requests at all": {"limits: {requests_per_second: 0}\n", "limits.requests_per_second: 0 is not from 1"},
 		"no subscribers":     {"limits: {subscribers: -1}\n", "limits.subscribers: -1 is not from 1"},

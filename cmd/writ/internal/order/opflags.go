@@ -91,7 +91,7 @@ func unknownClass(class string) error {
 	if meant := text.Nearest(class, known); meant != "" {
 		return console.Usagef("--class: there is no class %q; did you mean %s?", class, meant)
 	}
-	return console.Usagef("--class: there is no class %q: they are %s", class, strings.Join(known, ", "))
+	return console.Usagef("--class: unknown class %q; the classes are %s", class, strings.Join(known, ", "))
 }
 
 // Intent returns the intent of the flags. Intent.Check validates it.

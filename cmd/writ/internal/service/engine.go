@@ -68,7 +68,7 @@ func (s *Service) startEngine(ctx context.Context) error {
 	waiting, enough := context.WithTimeout(ctx, leadPatience)
 	defer enough()
 	if err := s.engine.AwaitLeadership(waiting); err != nil {
-		s.opts.Log.Warn("this instance does not lead yet", "err", err)
+		s.opts.Log.Warn("this instance is not the leader yet", "err", err)
 	}
 	return nil
 }

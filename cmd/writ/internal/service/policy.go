@@ -20,7 +20,7 @@ func (s *Service) ReloadPolicy(ctx context.Context) (*gate.Policy, error) {
 // and editing the file changes it.
 func (s *Service) ReloadPolicyFile(ctx context.Context, source op.Digest) (*gate.Policy, error) {
 	if !s.engine.Leadership().Leads {
-		return nil, errors.New("this instance does not lead: it reloads its policy when it takes over")
+		return nil, errors.New("this instance is not the leader: it reloads its policy when it takes over")
 	}
 	return s.enforcePolicy(ctx, source)
 }

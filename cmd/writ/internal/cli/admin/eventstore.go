@@ -72,7 +72,7 @@ TLS.`,
 	fl.StringVar(&f.access.PasswordFile, "password-file", "", "file with the password, on its first line")
 	fl.BoolVar(&f.access.Insecure, "insecure", false, "listen on other than loopback addresses without --user or without TLS")
 	fl.StringVar(&f.addressFile, "address-file", "", "write address and port to this file as soon as it answers, for scripts that listen on port 0")
-	fl.DurationVar(&f.grace, "grace", 5*time.Second, "how long appends under way are waited for at the end")
+	fl.DurationVar(&f.grace, "grace", 5*time.Second, "how long to wait for appends in flight before exiting")
 	fl.StringVar(&f.importFile, "import", "", "fill the ledger that --create makes with events from a file of test data")
 	_ = fl.MarkHidden("import") // can't fail
 	return cmd

@@ -145,7 +145,7 @@ func (l *listFlags) query(now time.Time) (url.Values, error) {
 func checkWords(flag string, given, known []string) error {
 	for _, word := range given {
 		if !slices.Contains(known, word) {
-			return console.Usagef("--%s %q is none of %s", flag, word, strings.Join(known, ", "))
+			return console.Usagef("--%s %q is not one of %s", flag, word, strings.Join(known, ", "))
 		}
 	}
 	return nil

@@ -147,7 +147,7 @@ func (f *submitFlags) findNode(ctx context.Context, g op.Guest) (string, error) 
 // check validates flags.
 func (f *submitFlags) check() error {
 	if f.wait < 0 || f.wait > ops.MaxWait {
-		return console.Usagef("--wait: %s is not from 0s to %s", f.wait, ops.MaxWait)
+		return console.Usagef("--wait: %s is not between 0s and %s", f.wait, ops.MaxWait)
 	}
 	if f.retry < 0 {
 		return console.Usagef("--retry: %s is negative", f.retry)
