@@ -92,7 +92,7 @@ func TestPlanRejectsInvalidQueries(t *testing.T) {
 		"class=guest-explode&type=qemu&vmid=105":                        {"query.class", "guest-destroy"},
 		guest + "&purg=true":                                            {"query.purg", "unknown"},
 		guest + "&purge=yes":                                            {"query.purge", "true"},
-		guest + "&purge=":                                               {"query.purge", "leave it out"},
+		guest + "&purge=":                                               {"query.purge", "omit it"},
 		guest + "&purge=true&purge=false":                               {"query.purge", "2 times"},
 		guest + "&snapshot=a":                                           {"query.snapshot", "has no such parameter"},
 		guest + "&force=true":                                           {"query.force", "container"},

@@ -176,7 +176,7 @@ func TestReadinessFollowsTheEngine(t *testing.T) {
 	if code, r := ask(); code != 503 || r.Ready || r.Checks["launching"] != "failing: "+why {
 		t.Errorf("halted: got %d %+v, want 503 and the reason", code, r)
 	}
-	if r := getRecovery(t, s); r.Halted != why || !strings.Contains(r.Remedy, "start the service again") {
+	if r := getRecovery(t, s); r.Halted != why || !strings.Contains(r.Remedy, "restart the service") {
 		t.Errorf("halted: got %q, %q, want %q and what a person has to do", r.Halted, r.Remedy, why)
 	}
 	stop := leader.NewSuspension(slog.New(slog.DiscardHandler))

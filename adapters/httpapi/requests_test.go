@@ -290,7 +290,7 @@ func TestRequestRefusals(t *testing.T) {
 		{"withdraw", &request.RefusedError{Reason: "in-flight", Why: "too late"}, 409, "in-flight", "", "too late"},
 		{"withdraw", &request.UnavailableError{Why: "is not the leader"}, 503, "unavailable", "", "is not the leader"},
 		{"list", &request.RefusedError{Reason: "malformed", Field: "cursor", Why: "of no list"}, 422, "malformed", "query.cursor", "of no list"},
-		{"list", errors.New("a secret of the store"), 503, "unavailable", "", "can't be read"},
+		{"list", errors.New("a secret of the store"), 503, "unavailable", "", "temporarily unavailable"},
 	} {
 		s.desk.err = c.err
 		w := s.do(calls[c.call])

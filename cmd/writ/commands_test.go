@@ -109,7 +109,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"inspect x.writ --policy":              "--policy needs a value; see writ inspect --help",
 		"token remvoke bot --config writ.yaml": `writ token has no command "remvoke"; did you mean revoke? See writ token --help`,
 		"token --config writ.yaml":             "writ token has no flag --config. See writ token --help",
-		"sign --class guest-destroi --qemu 100 --node pve1 --audience lab/3f9c2ab41d6e4a70 --requested-by alice --reason x --unsigned": `--class: there is no class "guest-destroi"; did you mean guest-destroy?`,
+		"sign --class guest-destroi --qemu 100 --node pve1 --audience lab/3f9c2ab41d6e4a70 --requested-by alice --reason x --unsigned": `--class: unknown class "guest-destroi"; did you mean guest-destroy?`,
 		"recovery sign 00000000 --verdict ok":   `--verdict: "ok" is neither succeeded nor failed`,
 		"serve --grace soon":                    `--grace "soon" is not a duration such as 5m, 12h, 14d or 2w`,
 		"request --in 2weeks":                   `--in "2weeks" is not a duration such as 5m, 12h, 14d or 2w`,

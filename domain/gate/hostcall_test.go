@@ -79,7 +79,7 @@ func TestHostCallsNeedARuleOfTheirOwn(t *testing.T) {
 	t.Parallel()
 	for want, spoil := range map[string]func(*gate.Rule){
 		"on.topics: missing":                 func(r *gate.Rule) { r.On = gate.On{VMIDs: []string{"100-199"}} },
-		`"shells" is not one of`:                func(r *gate.Rule) { r.On.Topics = []class.Topic{"shells"} },
+		`"shells" is not one of`:             func(r *gate.Rule) { r.On.Topics = []class.Topic{"shells"} },
 		"only host-call is granted by":       func(r *gate.Rule) { r.Classes = []op.Class{op.GuestStop} },
 		"vmids, pools and storages don't":    func(r *gate.Rule) { r.On.VMIDs = []string{"105"} },
 		"host-call needs a rule of its own":  func(r *gate.Rule) { r.Classes = append(r.Classes, op.GuestStop) },

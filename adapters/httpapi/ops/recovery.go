@@ -196,7 +196,7 @@ func waitsFor(o *op.Op) string {
 // whatToCheck returns what people should check before they settle an attempt.
 func whatToCheck(o *op.Op) []string {
 	if o.State == op.StateStarted {
-		return []string{"nothing: no request was sent to the host, and the op will end by itself"}
+		return []string{"nothing: nothing was sent to the host, and the op will end by itself"}
 	}
 	l := o.Launching
 	var steps []string

@@ -89,7 +89,7 @@ func unknownClass(class string) error {
 		known[i] = string(c)
 	}
 	if meant := text.Nearest(class, known); meant != "" {
-		return console.Usagef("--class: there is no class %q; did you mean %s?", class, meant)
+		return console.Usagef("--class: unknown class %q; did you mean %s?", class, meant)
 	}
 	return console.Usagef("--class: unknown class %q; the classes are %s", class, strings.Join(known, ", "))
 }
