@@ -64,9 +64,14 @@ func (t Typed) Members(ctx context.Context) (pve.NodeStatuses, error) {
 	})
 }
 
-// NextID returns the next free VMID.
+// NextID returns the next free VMID. The host quotes it, but its schema promises an integer, which the library's own NextID
+// rejects.
 func (t Typed) NextID(ctx context.Context) (int, error) {
-	return typedRead(t, func(c *pve.Client) (int, error) { return new(pve.Cluster).New(c).NextID(ctx) })
+	return typedRead(t, func(c *pve.Client) (int, error) {
+		var vmid Number
+		err := c.Get(ctx, "/cluster/nextid", &vmid)
+		return int(vmid), err
+	})
 }
 
 // Time reads a node's clock.

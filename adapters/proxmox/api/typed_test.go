@@ -31,6 +31,10 @@ func typedCalls(t *testing.T) []typedCall {
 		rows, err := h.Groups(ctx)
 		return show(rows, func(g *pve.Group) []any { return []any{g.GroupID, g.Users, g.Comment} }), err
 	}
+	nextID := func(ctx context.Context, h api.Typed) (string, error) {
+		vmid, err := h.NextID(ctx)
+		return fmt.Sprint(vmid), err
+	}
 	// The scripted answers have no recording. They follow the host's source.
 	rights := proxmoxtest.Data(`{"/vms":{"VM.Audit":1,"VM.Backup":0}}`)
 	return []typedCall{
@@ -46,10 +50,8 @@ func typedCalls(t *testing.T) []typedCall {
 			rows, err := h.Members(ctx)
 			return show(rows, func(n *api.NodeStatus) []any { return []any{n.Name, n.IP, n.Local} }), err
 		}, "[pve2 10.99.0.2 0][pve1 10.99.0.1 1]"},
-		{"GET /cluster/nextid", recorded("nextid"), func(ctx context.Context, h api.Typed) (string, error) {
-			vmid, err := h.NextID(ctx)
-			return fmt.Sprint(vmid), err
-		}, "101"},
+		{"GET /cluster/nextid", recorded("nextid"), nextID, "101"},
+		{"GET /cluster/nextid", proxmoxtest.Data(`101`), nextID, "101"}, // as the API's schema describes it
 		{"GET /storage", recorded("storages"), func(ctx context.Context, h api.Typed) (string, error) {
 			rows, err := h.Storages(ctx)
 			return show(rows, func(s *pve.ClusterStorage) []any { return []any{s.Storage} }), err
