@@ -3,6 +3,7 @@ package orders
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
@@ -93,6 +94,25 @@ func (d *Desk) withKeepOnHost(ctx context.Context, g bin.Guest, seen op.Observed
 		err = unavailable("people have kept guest %d, and that isn't on record yet (%v); nothing was done", seen.VMID, failed)
 	}
 	return g, err
+}
+
+// repeatsDestroyOfKept reports whether a tool repeats a destroy from before the guest's keep, unless it kept the guest itself.
+func (w opCall) repeatsDestroyOfKept(before Task) bool {
+	if w.kept == nil || w.kept.By == w.by.Client || w.by.Page || w.in.Class != op.GuestDestroy {
+		return false
+	}
+	return before.Order.At.Before(w.kept.At) && !before.untried && before.Phase != Running
+}
+
+// refusalByKeep returns the answer to such a tool, or "" once people can be asked again.
+func refusalByKeep(k *bin.Keep, now time.Time) string {
+	switch {
+	case !now.Before(k.At.Add(rememberRefusal)):
+		return ""
+	case bin.IsCaller(k.By):
+		return withReason("refused by "+k.By, k.Reason)
+	}
+	return withReason("refused by writ", k.Reason)
 }
 
 // whyKept tells people why they are asked; "" without a keep.

@@ -315,6 +315,11 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (t Task, m clie
 			if (before.Phase == Ended || before.Phase == Waiting) && olderThanRun(o, w.seen, now) {
 				break // it would be refused, as the guest was restarted since
 			}
+			if w.repeatsDestroyOfKept(before) {
+				// The keep decides, however that order has ended. It may only have asked for the guest's number.
+				w.refusal = cmp.Or(w.refusal, refusalByKeep(w.kept, now))
+				break
+			}
 			if w.kept != nil && o.At.Before(w.kept.At) && (before.Phase == Waiting || now.Before(before.approved)) {
 				break // approvals from before the keep don't count, so people are asked again
 			}

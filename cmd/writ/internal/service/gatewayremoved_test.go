@@ -139,6 +139,31 @@ func TestKeepEndsRequestToFreeNumber(t *testing.T) {
 	}
 }
 
+func TestToolLearnsWhoKeptGuestAfterItAskedForTheNumber(t *testing.T) {
+	t.Parallel()
+	for name, declined := range map[string]bool{"open request": false, "declined request": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newRecyclingWorld(t, emergencyRole)
+			if r := w.wantsNumber(); declined {
+				if _, err := w.service.desk.Withdraw(t.Context(), request.Caller{Name: "alice", Voids: true}, r.Nonce, "not yet"); err != nil {
+					t.Fatal(err)
+				}
+			}
+			w.keep(105)
+			w.allowAll()
+			for range 2 {
+				if got := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105").Status; !strings.HasPrefix(got, "400 refused by bob: production") {
+					t.Errorf("got %s, want bob's reason", got)
+				}
+			}
+			if g, there := w.sim.Guest(105); !there || g.Protection || len(w.requests()) != 0 {
+				t.Errorf("got %+v and %d requests, want the guest as it was, and none", g, len(w.requests()))
+			}
+		})
+	}
+}
+
 func TestOtherToolCannotAskForNumberInRecycleBin(t *testing.T) {
 	t.Parallel()
 	w := newRecyclingWorld(t, emergencyRole)
