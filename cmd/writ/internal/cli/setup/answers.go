@@ -37,9 +37,6 @@ func (g *guide) askPerson(ctx context.Context) (err error) {
 		}
 		return nil
 	}
-	if err := checkVMIDs(g.f.vmids); err != nil {
-		return err
-	}
 	usual := whoSitsThere()
 	if usual == "root" { // many people work as root
 		usual = cmp.Or(nameInKey(cmp.Or(g.f.key, usualKey())), usual)

@@ -35,6 +35,11 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags) error {
 			return err
 		}
 	}
+	if !a.CanAsk() { // the new policy needs a key
+		if _, err := a.publicKey(ctx, f.key, false); err != nil {
+			return err
+		}
+	}
 	url, shown, err := a.chooseHost(ctx, f)
 	if err != nil {
 		return err

@@ -93,7 +93,11 @@ func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err 
 	if r.Gateway == "" && r.Guest != 0 {
 		r.Next = append(r.Next, firstRequest(r.Guest, privateKey(g.key))...)
 	}
-	r.Page, r.Warnings = g.conf.Serve.LinkedPage(), g.warnings
+	ignored, err := g.warnOfIgnoredFlags(g.conf, g.f)
+	if err != nil {
+		return err
+	}
+	r.Page, r.Warnings = g.conf.Serve.LinkedPage(), slices.Concat(g.warnings, ignored)
 	if err := g.Show(r, func(w io.Writer) { g.lastWords(w, r, changed) }); err != nil || len(g.warnings) == 0 {
 		return err
 	}
@@ -305,10 +309,8 @@ func (g *guide) warn(format string, args ...any) {
 }
 
 func (g *guide) lastWords(w io.Writer, r setupResult, changed bool) {
-	headline := "All is set up."
-	if len(r.Warnings) > 0 {
-		headline = "writ is set up, but read the warnings above."
-	} else if !changed {
+	headline := r.headline()
+	if len(r.Warnings) == 0 && !changed {
 		headline = "Nothing needs to change."
 	}
 	if r := g.route; r != nil && r.source != nil && !g.systemd {

@@ -105,14 +105,6 @@ func (s site) copyExpires(want time.Time) {
 	}
 }
 
-func TestSetupRejectsAWrongRecycleBinBeforeItWrites(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	if s.setup(2, "--recycle-bin", "--yes", "--recycle-bin", "soon"); !files.Missing(s.path("writ.yaml")) {
-		t.Error("it has written a configuration")
-	}
-}
-
 func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

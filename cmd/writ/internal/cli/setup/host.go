@@ -96,6 +96,10 @@ func (a *app) withPassword(ctx context.Context, url string, conf *tls.Config, f 
 	}
 }
 
+func errNoPassword(admin string) error {
+	return console.Usagef("the password of %s can't be typed without a terminal: give --admin-password-file or --admin-token", admin)
+}
+
 func (a *app) adminPassword(ctx context.Context, f setupFlags) (api.Secret, error) {
 	if f.adminPassword != "" {
 		text, err := files.ReadSecret(f.adminPassword)
@@ -105,7 +109,7 @@ func (a *app) adminPassword(ctx context.Context, f setupFlags) (api.Secret, erro
 		return api.Secret(text), nil
 	}
 	if !a.CanAsk() {
-		return "", console.Usagef("the password of %s can't be typed without a terminal: give --admin-password-file or --admin-token", f.admin)
+		return "", errNoPassword(f.admin)
 	}
 	for try := 1; ; try++ {
 		text, err := a.AskSecret(ctx, "Password of "+f.admin+" on the host (used now, kept nowhere): ")

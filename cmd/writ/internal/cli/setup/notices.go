@@ -102,16 +102,18 @@ func (g *guide) ntfyEntry(topic string) (string, error) {
 	return entry + "\nsecret_file: " + g.secretFile("ntfy-token", string(token)), nil
 }
 
+func parseMailServer(typed string) (string, error) {
+	if _, _, err := net.SplitHostPort(typed); err != nil {
+		typed = net.JoinHostPort(typed, "587")
+	}
+	if strings.ContainsAny(typed, "/ ") {
+		return "", fmt.Errorf("%q is not a host and port, such as mail.example.org:587", typed)
+	}
+	return typed, nil
+}
+
 func (g *guide) mailEntry(ctx context.Context, to string) (string, error) {
-	server, err := g.answerOr(ctx, "mail-server", g.f.mailServer, "Mail server", "localhost:25", func(typed string) (string, error) {
-		if _, _, err := net.SplitHostPort(typed); err != nil {
-			typed = net.JoinHostPort(typed, "587")
-		}
-		if strings.ContainsAny(typed, "/ ") {
-			return "", fmt.Errorf("%q is not a host and port, such as mail.example.org:587", typed)
-		}
-		return typed, nil
-	})
+	server, err := g.answerOr(ctx, "mail-server", g.f.mailServer, "Mail server", "localhost:25", parseMailServer)
 	if err != nil {
 		return "", err
 	}

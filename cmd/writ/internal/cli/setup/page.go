@@ -55,24 +55,17 @@ certificate in one of these ways, and run writ setup again.`
 
 // askPage asks how phones reach the page, and turns page and gateway on.
 func (g *guide) askPage(ctx context.Context) error {
-	c := g.conf
-	if g.f.certificate == "" && !g.asks {
-		return g.askGatewayOnly()
-	}
-	usual := unchanged
-	if g.f.certificate == "" {
+	r := g.f.route
+	if g.f.certificate == "" && g.asks {
 		g.say("%s", routesText)
-		if g.fresh && c.Serve.URL == "" && c.TLS.CertFile == "" {
+		usual := unchanged
+		if g.fresh && g.conf.Serve.URL == "" && g.conf.TLS.CertFile == "" {
 			usual = g.findRoute(ctx)
 		}
-	}
-	var r *pageRoute
-	_, err := g.answer(ctx, "certificate", g.f.certificate, "Certificate", usual, func(typed string) (_ string, err error) {
-		r, err = g.chooseRoute(ctx, typed)
-		return typed, err
-	})
-	if err != nil {
-		return err
+		var err error
+		if r, err = g.askRoute(ctx, usual); err != nil {
+			return err
+		}
 	}
 	if r == nil {
 		return g.askGatewayOnly()
@@ -80,10 +73,21 @@ func (g *guide) askPage(ctx context.Context) error {
 	return g.useRoute(ctx, r)
 }
 
+// askRoute returns the route of --certificate, or asks for one.
+func (g *guide) askRoute(ctx context.Context, usual string) (r *pageRoute, err error) {
+	_, err = g.answer(ctx, "certificate", g.f.certificate, "Certificate", usual, func(typed string) (_ string, err error) {
+		r, err = g.chooseRoute(ctx, typed)
+		return typed, err
+	})
+	return r, err
+}
+
+var errPagePortAlone = console.Usagef("--page-port goes with --certificate, because the port is part of the page's address")
+
 // askGatewayOnly turns the gateway on beside a page that stays as it is, if --gateway-port asks for that.
 func (g *guide) askGatewayOnly() error {
 	if g.f.pagePort != 0 {
-		return console.Usagef("--page-port goes with --certificate, because the port is part of the page's address")
+		return errPagePortAlone
 	}
 	if g.f.gatewayPort == 0 {
 		return nil
@@ -233,6 +237,15 @@ func proxyAddress(typed string) (string, error) {
 	return "https://" + strings.TrimSuffix(u.Host, ":443"), nil
 }
 
+// gatewayAddress parses the proxy's address for the gateway.
+func (r *pageRoute) gatewayAddress(typed string) (string, error) {
+	address, err := proxyAddress(typed)
+	if err == nil && address == r.proxy {
+		err = fmt.Errorf("%s is the address of writ's page: use another name or port", address)
+	}
+	return address, err
+}
+
 func hostOf(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
@@ -271,11 +284,9 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 		if page == c.Serve.URL {
 			usual = cmp.Or(c.Host.Proxmox.WebURL, usual)
 		}
-		if gateway, err = g.answerOr(ctx, "gateway-url", g.f.gatewayURL, "The proxy's second address, for Proxmox VE's page", usual, proxyAddress); err != nil {
+		const question = "The proxy's second address, for Proxmox VE's page"
+		if gateway, err = g.answerOr(ctx, "gateway-url", g.f.gatewayURL, question, usual, r.gatewayAddress); err != nil {
 			return err
-		}
-		if gateway == page {
-			return console.Usagef("--gateway-url: %s is the address of writ's page: use another name or port", gateway)
 		}
 		g.say("Let the proxy forward all paths, and WebSockets:\n\n  %s  to  %s\n  %s  to  %s\n", page, origin("http", loopback, port), gateway, origin("http", loopback, secondPort))
 	case r.source == nil:

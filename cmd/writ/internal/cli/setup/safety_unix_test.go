@@ -3,9 +3,12 @@
 package setup
 
 import (
+	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -28,4 +31,16 @@ func TestServiceCanReadSecretOfNotices(t *testing.T) {
 	if info == nil || info.Sys().(*syscall.Stat_t).Uid != serviceUID || info.Mode().Perm() != 0o600 {
 		t.Errorf("got %+v, want a file for the service alone:\n%s", info, said)
 	}
+}
+
+// As in --admin-password-file <(pass show pve).
+func TestSetupReadsPasswordFromPipe(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	r, w, err := os.Pipe()
+	must(t, err)
+	defer r.Close()
+	_, err = w.WriteString(read(t, s.flags[slices.Index(s.flags, "--admin-password-file")+1]))
+	must(t, errors.Join(err, w.Close()))
+	s.setup(0, "All is set up.", "--yes", "--admin-password-file", fmt.Sprint("/dev/fd/", r.Fd()))
 }

@@ -15,12 +15,14 @@ import (
 
 // askWithin asks for the guest in which the service runs. It returns "" if there is none.
 func (a *app) askWithin(ctx context.Context, given string) (string, error) {
-	return a.answer(ctx, "within", given, "If writ runs in a guest of that cluster, which one, such as qemu/100", none, func(typed string) (string, error) {
-		if typed == none {
-			return "", nil
-		}
-		return typed, new(config.GuestRef).UnmarshalText([]byte(typed))
-	})
+	return a.answer(ctx, "within", given, "If writ runs in a guest of that cluster, which one, such as qemu/100", none, parseWithin)
+}
+
+func parseWithin(typed string) (string, error) {
+	if typed == none {
+		return "", nil
+	}
+	return typed, new(config.GuestRef).UnmarshalText([]byte(typed))
 }
 
 // findSelf protects the guest in which the service runs. It only asks if it can't read every guest.

@@ -57,6 +57,8 @@ type setupFlags struct {
 	changeName, renew                       bool
 	notices, noticesSecret                  string
 	mailServer, mailUser, mailFrom          string
+
+	route *pageRoute // what --certificate names
 }
 
 // asks reports whether setup asks questions that scripts of earlier versions don't expect.
@@ -110,11 +112,6 @@ func checkAnswerFlags(cmd *cobra.Command) error {
 	if err := console.OneOf(cmd, "undo", "renew-certificate"); err != nil {
 		return err
 	}
-	if typed := cmd.Flag("recycle-bin").Value.String(); typed != "" && typed != unchanged {
-		if _, err := parseStay(typed); err != nil {
-			return console.Usagef("--recycle-bin: %v", err)
-		}
-	}
 	return console.NotEmpty(cmd, "recycle-bin", "approve-stop", "complete-policy", "wipe-rights", "certificate", "notices")
 }
 
@@ -155,7 +152,7 @@ func newSetupCmd(a *app) *cobra.Command {
 			if err := checkAnswerFlags(cmd); err != nil {
 				return err
 			}
-			if _, err := a.yesOrNo(cmd.Context(), false, "wipe-rights", f.wipeRights, "", false); err != nil {
+			if err := a.checkAnswers(cmd.Context(), f); err != nil {
 				return err
 			}
 			if f.renew {
@@ -201,6 +198,9 @@ func (a *app) setup(ctx context.Context, f setupFlags) error {
 }
 
 func (a *app) setupAll(ctx context.Context, f setupFlags) error {
+	if err := a.checkFlags(ctx, &f); err != nil {
+		return err
+	}
 	if err := a.setupFiles(ctx, f); err != nil {
 		return err
 	}
@@ -244,6 +244,9 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 		return err
 	}
 	r.Next = append(startCommands(f), firstRequest(r.Guest, key)...)
+	if r.Warnings, err = a.warnOfIgnoredFlags(c, f); err != nil {
+		return err
+	}
 	return a.Show(r, r.text)
 }
 
@@ -289,8 +292,15 @@ func firstRequest(guest int, key string) []string {
 
 const firstGuestText = "\nThe guest %d was made for this. writ request prints the ID.\n"
 
+func (r setupResult) headline() string {
+	if len(r.Warnings) > 0 {
+		return "writ is set up, but read the warnings above."
+	}
+	return "All is set up."
+}
+
 func (r setupResult) text(w io.Writer) {
-	fmt.Fprintf(w, "\nAll is set up. Next:\n\n")
+	fmt.Fprintf(w, "\n%s Next:\n\n", r.headline())
 	for _, command := range r.Next {
 		fmt.Fprintf(w, "  %s\n", command)
 	}
