@@ -33,6 +33,7 @@ type PolicyRole struct {
 	Touch           bool     `json:"touch,omitzero" doc:"A signature counts only if the key was touched."`
 	RequesterCounts bool     `json:"requester_counts,omitzero" doc:"The requester's own signature counts."`
 	Resolves        bool     `json:"resolves,omitzero" doc:"The role may settle operations with an unknown outcome."`
+	Unfreezes       *bool    `json:"unfreezes,omitzero" nullable:"false" doc:"The role may end a freeze. Older versions leave this out."`
 	MaxLifetime     string   `json:"max_lifetime" example:"24h" doc:"How long its documents may be valid."`
 }
 
@@ -76,7 +77,7 @@ func summaryOf(p *gate.Policy, now time.Time) PolicySummary {
 		r := doc.Roles[name]
 		s.Roles = append(s.Roles, PolicyRole{
 			Name: name, Holders: r.Holders, Quorum: r.Quorum, OffWeb: r.OffWeb, PIN: r.FIDO.PIN, Touch: r.FIDO.Touch,
-			RequesterCounts: r.RequesterCounts, Resolves: r.Resolve, MaxLifetime: r.MaxLifetime,
+			RequesterCounts: r.RequesterCounts, Resolves: r.Resolve, Unfreezes: &r.Unfreeze, MaxLifetime: r.MaxLifetime,
 		})
 	}
 	for _, person := range slices.Sorted(maps.Keys(doc.People)) {

@@ -276,19 +276,19 @@ func (c *compiler) roles(doc PolicyDocument) {
 		}
 		c.policy.roles[name] = r
 	}
-	c.warnOfFreeze()
+	c.warnOfFreeze(doc.HasUndo())
 }
 
-// warnOfFreeze adds a warning if no role can end a freeze of standing orders.
-func (c *compiler) warnOfFreeze() {
-	standing, unfreezes := false, false
+// warnOfFreeze adds a warning if a freeze would halt standing orders or the recycle bin, and no role can end it.
+func (c *compiler) warnOfFreeze(hasBin bool) {
+	halts, unfreezes := hasBin, false
 	for _, r := range c.policy.roles {
-		standing = standing || slices.ContainsFunc(r.rules, func(s scope) bool { return s.standing })
+		halts = halts || slices.ContainsFunc(r.rules, func(s scope) bool { return s.standing })
 		unfreezes = unfreezes || r.unfreezes
 	}
-	if standing && !unfreezes {
+	if halts && !unfreezes {
 		c.policy.warnings = append(c.policy.warnings,
-			"roles: rules allow standing orders, and no role has unfreeze: true: after writ freeze none of them counts until the policy has such a role")
+			"roles: no role has unfreeze: true, so writ freeze would halt standing orders and the recycle bin until you add that to a role")
 	}
 }
 

@@ -3,10 +3,12 @@ package admin
 import (
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -18,9 +20,9 @@ func newFreezeCmd(a *app) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use: "freeze --reason TEXT", Short: "Stop all standing orders at once",
-		Long: `Stops all standing orders until people have signed the end of the freeze. Operations that people
-approve still run, and tasks on the host continue. The token needs the scope void. Each freeze
-has to be ended separately.
+		Long: `Stops all standing orders and the recycle bin until people have signed the end of the freeze. Other
+operations that people approve still run, and tasks on the host continue. The token needs the scope
+void. Each freeze has to be ended separately.
 
 To end it:
 
@@ -35,12 +37,37 @@ To end it:
 			if err != nil {
 				return err
 			}
-			return changeStanding(cmd.Context(), a, c, "/v1/freeze", map[string]string{"reason": reason}, freezeText)
+			if err := changeStanding(cmd.Context(), a, c, "/v1/freeze", map[string]string{"reason": reason}, freezeText); err != nil {
+				return err
+			}
+			// The freeze comes first, and also works with a token that may not read the policy.
+			if policy, err := c.Policy(cmd.Context()); err == nil {
+				printUnfreezeRoles(console.SafeWriter{W: a.Err}, policy.Roles)
+			}
+			return nil
 		},
 	}
 	f.Register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "why, in one line, for the record (required)")
 	return cmd
+}
+
+// printUnfreezeRoles names the roles that can end a freeze, or warns that there is none.
+func printUnfreezeRoles(w io.Writer, roles []httpapi.PolicyRole) {
+	var names []string
+	for _, r := range roles {
+		if r.Unfreezes == nil { // an older service doesn't say
+			return
+		}
+		if *r.Unfreezes {
+			names = append(names, r.Name)
+		}
+	}
+	if len(names) == 0 {
+		fmt.Fprintln(w, "Warning: no role can end this freeze. Add unfreeze: true to a role of the policy, and reload the service.")
+		return
+	}
+	fmt.Fprintf(w, "Roles that can end a freeze: %s\n", strings.Join(names, ", "))
 }
 
 func newUnfreezeCmd(a *app) *cobra.Command {

@@ -302,7 +302,12 @@ func ruleWords(r gate.Rule) string {
 		}
 		return what + " " + strings.Join(items, ", ")
 	}
-	s := strings.Join(classes, ", ") + " on " + join(", or ", named("VMID", r.On.VMIDs), named("pool", r.On.Pools), named("all volumes on storage", r.On.Storages))
+	var topics []string
+	for _, t := range r.On.Topics {
+		topics = append(topics, string(t))
+	}
+	s := strings.Join(classes, ", ") + " on " + join(", or ",
+		named("VMID", r.On.VMIDs), named("pool", r.On.Pools), named("all volumes on storage", r.On.Storages), named("topic", topics))
 	if only := join(" and ", named("name", r.Only.Names), named("every tag of", r.Only.Tags), named("node", r.Only.Nodes)); only != "" {
 		s += "; only with " + only
 	}

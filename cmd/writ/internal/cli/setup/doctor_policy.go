@@ -61,6 +61,9 @@ func (dr *doctor) checkPolicy() []Finding {
 	if len(d.Checks) == 1 && len(doc.Roles) > 0 {
 		d.ok("keys", "every role can be met, and no key ends within %d days", keysSoon/(24*time.Hour))
 	}
+	for _, warning := range policy.Warnings() {
+		d.add(Warn, "policy", "change "+path+", and reload the service", "%s", warning)
+	}
 	return d.Checks
 }
 

@@ -72,7 +72,7 @@ func isKeyLine(key string) bool {
 	return rest != "" && (strings.HasPrefix(kind, "ssh-") || strings.HasPrefix(kind, "sk-"))
 }
 
-// firstRoles let one person order alone, and settle unknown outcomes.
+// firstRoles let one person order alone, settle unknown outcomes, and end a freeze.
 const firstRoles = `roles:
   operator:
     holders: [@person@]
@@ -91,6 +91,7 @@ const firstRoles = `roles:
     requester_counts: true
     max_lifetime: 1h
     resolve: true
+    unfreeze: true
 `
 
 var (

@@ -33,12 +33,13 @@ operator:
   allow:
     - classes: [guest-destroy]
       on: {vmids: ["@vmids@"]}
-# Empties the recycle bin: it destroys guests at once.
+# Empties the recycle bin: it destroys guests at once. It also ends a freeze.
 owner:
   holders: [@person@]
   quorum: 1
   requester_counts: true
   max_lifetime: 24h
+  unfreeze: true
   allow:
     - classes: [guest-destroy]
       on: {vmids: ["@vmids@"]}

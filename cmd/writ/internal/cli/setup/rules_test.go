@@ -152,3 +152,30 @@ func TestInviteNamesRolesOfKnownPerson(t *testing.T) {
 		t.Errorf("got %q, %v, and the output %q", role, err, said.String())
 	}
 }
+
+func TestNewPoliciesCanEndFreeze(t *testing.T) {
+	if !defaultPolicy(t, allGuests).document().Roles[ownerRole].Unfreeze {
+		t.Error("the owner can't end a freeze")
+	}
+	path := writtest.File(t, "policy.yaml", shippedPolicy)
+	must(t, newAlice(t).enrol(path))
+	if !config.PolicyInForce(path).Document().Roles["resolver"].Unfreeze {
+		t.Error("without an owner, the resolver can't end a freeze")
+	}
+}
+
+func TestDoctorWarnsIfNoRoleCanEndFreeze(t *testing.T) {
+	t.Parallel()
+	const warning = "no role has unfreeze: true"
+	s := newSite(t)
+	if code, said := s.run("--yes", "--recycle-bin", "14d"); code != 0 || strings.Contains(said, warning) {
+		t.Fatalf("exit code %d:\n%s", code, said)
+	}
+	p, err := readPolicyDraft(s.path("policy.yaml"))
+	must(t, err)
+	p.set("", "roles", ownerRole, "unfreeze")
+	must(t, p.write())
+	if code, said := s.run("--yes"); code != 0 || !strings.Contains(said, warning) {
+		t.Errorf("exit code %d, want 0 and a warning:\n%s", code, said)
+	}
+}
