@@ -71,6 +71,9 @@ func (s *Store) commit(requests []*request, end eventstore.Position) *group {
 	for i, r := range requests {
 		g.outcomes[i].appended, g.outcomes[i].err = b.decide(r)
 	}
+	if b.stored != nil {
+		b.stored.Close()
+	}
 	g.end = b.end
 	if b.batch.Empty() {
 		return g
@@ -91,6 +94,8 @@ type groupBuilder struct {
 	now   time.Time
 	end   eventstore.Position                           // of the ledger, including events that aren't durable yet
 	added map[eventstore.StreamID][]eventstore.Recorded // by this group
+	// stored shows the events of earlier groups. Only the committer writes, so one iterator serves the whole group.
+	stored *pebble.Iterator
 }
 
 func newGroupBuilder(s *Store, end eventstore.Position) *groupBuilder {
@@ -124,13 +129,20 @@ func (b *groupBuilder) endsBefore(stream eventstore.StreamID, next eventstore.Re
 	if added := b.added[stream]; len(added) > 0 {
 		return added[len(added)-1].Revision+1 == next, nil
 	}
-	if taken, err := b.store.has(stream, next); err != nil || taken {
+	if b.stored == nil {
+		it, err := b.store.lookUp()
+		if err != nil {
+			return false, err
+		}
+		b.stored = it
+	}
+	if taken, err := has(b.stored, stream, next); err != nil || taken {
 		return false, err
 	}
 	if next == 0 {
 		return true, nil
 	}
-	return b.store.has(stream, next-1)
+	return has(b.stored, stream, next-1)
 }
 
 // repeated answers an append whose stream isn't at the expected revision. If exactly its events

@@ -67,12 +67,7 @@ func (s *Store) get(stream eventstore.StreamID, r eventstore.Revision) (eventsto
 }
 
 // has reports whether an event is in the store, durable or not. It doesn't read the event.
-func (s *Store) has(stream eventstore.StreamID, r eventstore.Revision) (bool, error) {
-	it, err := s.lookUp()
-	if err != nil {
-		return false, err
-	}
-	defer it.Close()
+func has(it *pebble.Iterator, stream eventstore.StreamID, r eventstore.Revision) (bool, error) {
 	return it.SeekPrefixGE(eventKey(stream, r)), translate(it.Error(), stream)
 }
 
@@ -133,7 +128,12 @@ func (s *Store) knownHead(stream eventstore.StreamID) (*atomic.Pointer[eventstor
 
 // head returns the newest event of a stream up to end.
 func (s *Store) head(stream eventstore.StreamID, end eventstore.Position) (eventstore.Recorded, error) {
-	if found, err := s.has(stream, 0); err != nil || !found {
+	filtered, err := s.lookUp()
+	if err != nil {
+		return eventstore.Recorded{}, err
+	}
+	defer filtered.Close()
+	if found, err := has(filtered, stream, 0); err != nil || !found {
 		return eventstore.Recorded{}, cmp.Or(err, eventstore.ErrStreamNotFound)
 	}
 	it, err := s.events(stream)
