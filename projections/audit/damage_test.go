@@ -590,8 +590,8 @@ func TestReportLimitsNamedTypes(t *testing.T) {
 		e.Position++
 		l = append(l, e)
 	}
-	if r := verify(t, l, audit.Options{}); len(r.Others) != 65 || len(r.Types) != 65 {
-		t.Errorf("got %d kinds of streams and %d types, want 64 of each and the others", len(r.Others), len(r.Types))
+	if r := verify(t, l, audit.Options{}); len(r.Others) != 129 || len(r.Types) != 129 {
+		t.Errorf("got %d kinds of streams and %d types, want 128 of each and the others", len(r.Others), len(r.Types))
 	}
 }
 
@@ -608,12 +608,12 @@ func TestUnprintableTypeCountsOnce(t *testing.T) {
 		l = append(l, e)
 	}
 	foreign("a-x", 0, "x\t")
-	for i := range 63 - len(known) {
+	for i := range 127 - len(known) {
 		foreign("b-x", i, fmt.Sprint("Type", i))
 	}
 	foreign("a-x", 1, "x\t")
-	if r := verify(t, l, audit.Options{}); len(r.Types) != 64 || r.Types["others"] != 0 {
-		t.Errorf("got %d types, %v, want 64 that are named", len(r.Types), r.Types)
+	if r := verify(t, l, audit.Options{}); len(r.Types) != 128 || r.Types["others"] != 0 {
+		t.Errorf("got %d types, %v, want 128 that are named", len(r.Types), r.Types)
 	}
 }
 

@@ -120,7 +120,7 @@ func (a *auditor) damaged(err error) bool {
 
 // maxTypes bounds the event types and unknown streams that are counted by name. The rest count as others.
 const (
-	maxTypes = 64
+	maxTypes = 128
 	others   = "others"
 )
 
