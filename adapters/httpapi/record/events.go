@@ -36,7 +36,7 @@ type LedgerEvent struct {
 	RecordedAt time.Time       `json:"recorded_at" doc:"When the event was stored, by the store's clock. It is informational; don't base decisions on it."`
 	Data       json.RawMessage `json:"data,omitempty" doc:"The event, byte for byte as recorded, unless withheld says otherwise."`
 	Metadata   json.RawMessage `json:"metadata,omitempty" doc:"The metadata, byte for byte as recorded. It holds the hash that chains the event to the previous ones."`
-	Withheld   string          `json:"withheld,omitempty" example:"envelope" doc:"The member that data lacks. envelope or signature: the writ could still be submitted. why: the answer of a notice's recipient may contain a secret. The value data means that all data is missing, because this version can't read the event."`
+	Withheld   string          `json:"withheld,omitempty" enum:"envelope,signature,why,data" doc:"The member that data lacks. envelope or signature: the writ could still be submitted. why: the answer of a notice's recipient may contain a secret. The value data means that all data is missing, because this version can't read the event."`
 }
 
 // A Place is the data of the server-sent event caught-up.
