@@ -7,7 +7,10 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // The desk must decide alike whether its cache is filled, or empty after a restart.
@@ -125,4 +128,48 @@ func TestRecycleBinIsInUseRightAfterARestart(t *testing.T) {
 			t.Error("clients hide the recycle bin, although a guest is there")
 		}
 	})
+}
+
+// Without the crash, the second request replaces the first, and withdrawing it keeps the guest.
+func TestWithdrawalKeepsGuestAlthoughTheServiceCrashedDuringTheRequest(t *testing.T) {
+	click := request.Caller{Name: "carol@pve", HostUser: "carol@pve"}
+	for name, c := range map[string]struct {
+		by       request.Caller
+		replaces bool // the record shows that the caller is no tool
+	}{"API": {agent, true}, "click in Proxmox VE": {click, false}} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.request()
+				w.keepGuest()
+				time.Sleep(time.Minute)
+				first := w.approveBoth(w.make(c.by, destroy(105)))
+				time.Sleep(time.Minute)
+				store, second := w.store, destroy(105)
+				store.Change(func(f *storetest.Faulty) {
+					f.After = func(c storetest.AppendCall, _ eventstore.Appended, _ error) {
+						if _, made := request.NonceOfStream(string(c.Stream)); made {
+							store.Cut()
+						}
+					}
+				})
+				second.Nonce = op.NonceOf(w.draw())
+				_, _ = w.desk.Make(t.Context(), c.by, second)
+				if w.history(second.Nonce).State != request.StateOpen || w.guest().Request != first.Nonce {
+					t.Fatal("the crash didn't come between the request and the guest's order")
+				}
+				w.restart()
+				w.reconcileUntilIdle()
+				if got := w.guest().Request == second.Nonce; got != c.replaces {
+					t.Errorf("the second request is the guest's order: got %t, want %t", got, c.replaces)
+				}
+				if _, err := w.desk.Withdraw(t.Context(), c.by, second.Nonce, "we need it"); err != nil {
+					t.Fatal(err)
+				}
+				w.passHours(54)
+				if g := w.guest(); g.State != bin.StateKept || w.host.Launched(first.Nonce) != 0 {
+					t.Errorf("the guest is %s, and was destroyed %d times; want it kept", g.State, w.host.Launched(first.Nonce))
+				}
+			})
+		})
+	}
 }

@@ -276,6 +276,8 @@ func (d *Desk) madeWait(h History, g bin.Guest) bool {
 	case h.Made.At.Before(g.OrderedAt): // an older version has replaced it
 		return h.inBin() && h.Order.SetAside == g.Order.SetAside
 	}
-	// A request that was made at the same time as the order may never have entered the stream.
-	return !d.needsApproval(h, g)
+	// A request that was made at the same time as the order may never have entered the stream. Without its draft, a person's click
+	// looks like a tool's call. When in doubt, the guest is kept.
+	mayBeClick := !h.Made.ByAgent && d.cachedRequest(h.Made.Nonce).draftOrder == nil
+	return mayBeClick || !d.needsApproval(h, g)
 }

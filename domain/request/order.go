@@ -117,9 +117,12 @@ func mayBeMarked(g bin.Guest) bool {
 // tool that removes a kept guest repeats the mistake for which it was kept.
 func (d *Desk) needsApproval(h History, g bin.Guest) bool {
 	entry := d.cachedRequest(h.Made.Nonce)
-	draft := entry.draftOrder // nil after a crash, and then it may have been a tool
+	byTool := isHostUser(h.Made.AskedBy) // without the draft, every client of the gateway may be one
+	if entry.draftOrder != nil {
+		byTool = entry.draftOrder.ByTool
+	}
 	kept := entry.wasKept || bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil
-	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || kept && (draft == nil || draft.ByTool))
+	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || kept && byTool)
 }
 
 // mayBeRetryOfTool reports whether a tool may have requested a kept guest that has another identity by now. Only the call that
@@ -223,7 +226,8 @@ func (d *Desk) mayAssign(ctx context.Context, h History, g bin.Guest) (bool, err
 // orderOf returns a request as its guest's order.
 func (d *Desk) orderOf(h History) bin.Order {
 	// Without the process that made the request, a client of the gateway counts as a tool. Its guest is then never given back
-	// unasked.
+	// unasked. The terms are then those of the policy in force, and the wait begins with the configuration as it is by then.
+	// The guest's name, disks and starts are still compared with the request, and its day doesn't come earlier.
 	o := bin.Order{ByTool: isHostUser(h.Made.AskedBy)}
 	if draft := d.cachedRequest(h.Made.Nonce).draftOrder; draft != nil {
 		o = *draft
