@@ -89,6 +89,9 @@ func (g *Gateway) hideRemoved(w http.ResponseWriter, r *http.Request, c call.Cal
 }
 
 // refuseClone refuses to clone a guest in the recycle bin. It reports whether it has answered.
+//
+// While the ledger is unavailable, it goes by the guests that it knew last, so that other guests can still be cloned. A clone that
+// slips through loses no data: it inherits the marks, and a linked clone keeps its template from being destroyed.
 func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Call) bool {
 	at, one := guestIn(c)
 	if !one || c.Reads() || !strings.HasSuffix(c.Path, "/clone") {

@@ -69,7 +69,7 @@ func (d *fakeDesk) List(_ context.Context, by request.Caller, q request.Query) (
 	return request.Page{Requests: []request.Request{r}, Next: d.next}, err
 }
 
-func (d *fakeDesk) InBin(_ context.Context, by request.Caller) ([]request.Recycled, error) {
+func (d *fakeDesk) UpdateAndListBin(_ context.Context, by request.Caller) ([]request.Recycled, error) {
 	r, err := d.called("bin", by)
 	r.Since = since.Add(time.Second)
 	var all []request.Recycled

@@ -102,7 +102,7 @@ func (w *world) reconcileUntilIdle() {
 // inBin returns guest 105 as the recycle bin lists it; nil if it isn't there.
 func (w *world) inBin() *request.Recycled {
 	w.t.Helper()
-	all, err := w.desk.InBin(w.t.Context(), desk)
+	all, err := w.desk.UpdateAndListBin(w.t.Context(), desk)
 	if err != nil {
 		w.t.Fatal(err)
 	}

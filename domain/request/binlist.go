@@ -42,7 +42,7 @@ func (d *Desk) waitOf(g bin.Guest) *Wait {
 		says[0] += ". It stays until you request it again, or keep it"
 	case bin.StateLeaving:
 		if says = append(says, entry.why); entry.failures == 0 && !entry.woken {
-			w.ProtectedUntil = entry.next
+			w.ProtectedUntil = entry.next // only shown; bin.Next decides by the fences on record
 		}
 	case bin.StateKept:
 		if w.Missing = g.Left.Missing; g.Left.Protected {
@@ -108,8 +108,9 @@ func (d *Desk) UsesBin(ctx context.Context) bool {
 	})
 }
 
-// InBin returns the guests in the recycle bin that the caller may see, the next to be destroyed first.
-func (d *Desk) InBin(ctx context.Context, by Caller) ([]Recycled, error) {
+// UpdateAndListBin returns the guests in the recycle bin that the caller may see, the next to be destroyed first. On the leader, it
+// first records what Reconcile would record soon: orders that their guests' streams lack, and destroys that have succeeded.
+func (d *Desk) UpdateAndListBin(ctx context.Context, by Caller) ([]Recycled, error) {
 	if epoch, err := d.leaderEpoch(); err == nil {
 		if err := d.initTermBriefly(ctx, epoch); err != nil { // after an upgrade, the streams lack the guests
 			return nil, err

@@ -34,8 +34,8 @@ type cacheEntry struct {
 	countsUntil  time.Time // if the request has ended by then
 	reservations int       // calls that are making the request, or may have made it
 
-	// Inputs of the call that made the request, which RequestMade doesn't hold. They are lost with the term, and their readers
-	// then assume the worst.
+	// Inputs of the call that made the request, which RequestMade doesn't hold. They are lost with the term, which only
+	// matters until the request is its guest's order. See needsApproval and orderOf for what applies without them.
 	draftOrder *bin.Order // see draftWait
 	wasKept    bool       // see Spec.Kept
 }

@@ -30,9 +30,12 @@ type guestEntry struct {
 	failures   int
 	retryAt    time.Time // the host isn't asked earlier
 
-	protectOp op.Nonce // the last op that was to protect its backup
+	// protectOp is the last op that was to protect its backup. A restart forgets it, and allows one more try. That is harmless:
+	// protecting a backup twice has the same effect, and the guest stays until the host shows the protection.
+	protectOp op.Nonce
 
-	// pendingKeep is a keep that has failed, or may not be on record. It can only prevent a destroy.
+	// pendingKeep is a keep that has failed, or may not be on record. It can only prevent a destroy. A restart may forget it,
+	// because its caller got an error, and was never told that the guest is kept. A void on record is found again.
 	pendingKeep   *bin.Kept
 	pendingKeepOf op.Nonce // the order that it ends
 
@@ -140,7 +143,9 @@ type watch struct {
 
 	term    uint64 // in which the desk last worked
 	aliveAt time.Time
-	outage  bin.Outage
+	// outage only postpones days, and DayMoved records that. A new process counts from Config.AliveAt, which is saved only after
+	// stableAfter. So a restart or another instance sees a longer outage, and gives people more time.
+	outage bin.Outage
 }
 
 // reconcileGuests takes up the guests whose time has come.

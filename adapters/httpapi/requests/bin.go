@@ -86,7 +86,7 @@ type RecycledList struct {
 type recycledOutput struct{ Body RecycledList }
 
 func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error) {
-	all, err := a.desk.InBin(ctx, requester(ctx))
+	all, err := a.desk.UpdateAndListBin(ctx, requester(ctx))
 	if err != nil {
 		return nil, a.requestProblem(ctx, err)
 	}
