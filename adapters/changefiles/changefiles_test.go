@@ -281,7 +281,7 @@ func TestFullDiskLeavesGap(t *testing.T) {
 			t.Errorf("log: %s", got)
 		}
 		full.Store(false)
-		time.Sleep(11 * time.Second) // without another call
+		clocktest.Pass(11 * time.Second) // without another call
 		expect(t, "changes", r.list(t, change.Query{Limit: 9}), []string{"gap of 2", "100 done"})
 		page, err := r.List(t.Context(), change.Query{Limit: 1})
 		if gap := page.Changes[0].Gap; err != nil || !gap.From.Round(time.Second).Equal(noon) || !gap.Until.Round(time.Second).Equal(noon.Add(time.Minute)) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/domain/clocktest"
 )
 
 // Such a call would be neither on record nor in a gap.
@@ -50,7 +51,7 @@ func TestSecondRecorderOfAFolderWaits(t *testing.T) {
 		}
 		both.Wait()
 		r.Close()
-		time.Sleep(11 * time.Second)
+		clocktest.Pass(11 * time.Second)
 		want := append([]string{"gap of 50"}, slices.Repeat([]string{"100 done"}, 50)...)
 		expect(t, "changes", second.list(t, change.Query{Limit: 99}), want)
 		if n := r.altered(t); n > 0 {
@@ -97,7 +98,7 @@ func TestGapIsListedForEachOfItsDays(t *testing.T) {
 			r.now.Add(int64(1 * day))
 		}
 		full.Store(false)
-		time.Sleep(11 * time.Second)
+		clocktest.Pass(11 * time.Second)
 		r.now.Add(int64(1 * day))
 		r.begin(t, 102)
 		for days := range 3 {

@@ -729,22 +729,24 @@ func TestSubscribersLeaveRoomForOthers(t *testing.T) {
 }
 
 func TestEventsConformToTheirSchema(t *testing.T) {
-	s := newSite(t)
-	story := viewtest.NewStory(t, s.store, nonce)
-	story.Started()
-	refuse(t, s.store)
-	write(t, s.store, "other", "OpTeleported", []byte(`{"secret":1}`))
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	w := s.serve(newRequest(t, "GET", "/v1/events").WithContext(ctx))
-	wantStatus(t, w, 200)
-	if n := len(parseEvents(w.Body.Bytes())); n < 5 {
-		t.Errorf("%d events, want a greeting, three events and caught-up: %s", n, w.Body)
-	}
-	w = s.do(call{method: "HEAD", path: "/v1/events"})
-	if w.Code != 200 || w.Body.Len() > 0 {
-		t.Errorf("HEAD: %d %q, want 200 and nothing", w.Code, w.Body)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		story := viewtest.NewStory(t, s.store, nonce)
+		story.Started()
+		refuse(t, s.store)
+		write(t, s.store, "other", "OpTeleported", []byte(`{"secret":1}`))
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		w := s.serve(newRequest(t, "GET", "/v1/events").WithContext(ctx))
+		wantStatus(t, w, 200)
+		if n := len(parseEvents(w.Body.Bytes())); n < 5 {
+			t.Errorf("%d events, want a greeting, three events and caught-up: %s", n, w.Body)
+		}
+		w = s.do(call{method: "HEAD", path: "/v1/events"})
+		if w.Code != 200 || w.Body.Len() > 0 {
+			t.Errorf("HEAD: %d %q, want 200 and nothing", w.Code, w.Body)
+		}
+	})
 }
 
 // With the whole service, a subscriber sees exactly the events in an op's stream.

@@ -16,6 +16,7 @@ import (
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
@@ -89,18 +90,18 @@ func TestLongStageSendsPieces(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, tracer *Tracer, r *recorder, _ *strings.Builder) {
 		o := tracer.Begin(t.Context(), anOp())
 		o.Enter("gate", anOp())
-		time.Sleep(3 * time.Second)
+		clocktest.Pass(3 * time.Second)
 		o.Enter("target lock", anOp())
-		time.Sleep(2 * time.Second)
+		clocktest.Pass(2 * time.Second)
 		check(t, "at first", r.names(), []string{"gate 3s"})
-		time.Sleep(12 * time.Second)
+		clocktest.Pass(12 * time.Second)
 		r.mu.Lock()
 		if len(r.spans) != 1 || !slices.Equal(r.spans[0].Attributes(), describe(anOp())) {
 			t.Errorf("an op that hangs can't be found: %+v", r.spans)
 		}
 		r.mu.Unlock()
 		check(t, "after 14 s", r.names(), []string{"target lock (not over) 12s"})
-		time.Sleep(40 * time.Minute)
+		clocktest.Pass(40 * time.Minute)
 		pieces := r.names()
 		for i, p := range pieces {
 			if p != "target lock (not over) 5m0s" && i > 4 {
@@ -111,9 +112,9 @@ func TestLongStageSendsPieces(t *testing.T) {
 			t.Errorf("in 40 minutes: %q", pieces)
 		}
 		o.End(job.Answer{Outcome: job.Succeeded}, anOp())
-		time.Sleep(2 * time.Second)
+		clocktest.Pass(2 * time.Second)
 		check(t, "at last", r.names(), []string{"target lock 40m14s", "op 40m17s"})
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		check(t, "when it is over", r.names(), nil)
 	})
 }
@@ -131,7 +132,7 @@ func TestTraceLeavesOutRepeatedCalls(t *testing.T) {
 		for range 3000 {
 			ask(200, 0, nil)
 		}
-		time.Sleep(2 * time.Second)
+		clocktest.Pass(2 * time.Second)
 		if n := len(r.names()); n != shownCalls {
 			t.Errorf("got %d of 3000 calls, want %d", n, shownCalls)
 		}
@@ -141,7 +142,7 @@ func TestTraceLeavesOutRepeatedCalls(t *testing.T) {
 		ask(200, 0, nil)
 		ask(200, 4*time.Second, nil)
 		o.End(job.Answer{Outcome: job.Failed}, anOp())
-		time.Sleep(2 * time.Second)
+		clocktest.Pass(2 * time.Second)
 		r.mu.Lock()
 		var failed []string
 		for _, s := range r.spans {
@@ -175,7 +176,7 @@ func TestUnreachableCollectorDelaysNoOp(t *testing.T) {
 		if got := tracer.Dropped(); got != 2*ops-maxWaiting {
 			t.Errorf("%d spans dropped, want all but the %d that may wait: %d", got, maxWaiting, 2*ops-maxWaiting)
 		}
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		if got := tracer.Dropped(); got != 2*ops {
 			t.Errorf("%d spans dropped after an hour, want all %d", got, 2*ops)
 		}
@@ -198,9 +199,9 @@ func TestSpansWaitForARestartingCollector(t *testing.T) {
 			return nil
 		}
 		tracer.Begin(t.Context(), anOp()).End(job.Answer{Outcome: job.Succeeded}, anOp())
-		time.Sleep(20 * time.Second)
+		clocktest.Pass(20 * time.Second)
 		away.Store(false)
-		time.Sleep(20 * time.Second)
+		clocktest.Pass(20 * time.Second)
 		check(t, "afterwards", r.names(), []string{"op 0s"})
 		if tracer.Dropped() != 0 || strings.Count(log.String(), "\n") != 2 {
 			t.Errorf("%d dropped; log:\n%s", tracer.Dropped(), log)
@@ -222,7 +223,7 @@ func TestOverloadedCollectorDoesNotFloodTheLog(t *testing.T) {
 		}
 		for range 1000 {
 			tracer.Begin(t.Context(), anOp()).End(job.Answer{Outcome: job.Succeeded}, anOp())
-			time.Sleep(3600 * time.Millisecond)
+			clocktest.Pass(3600 * time.Millisecond)
 		}
 		if lines := strings.Count(log.String(), "\n"); tries.Load() < 1500 || lines < 2 || lines > 12 {
 			t.Errorf("%d tries in an hour, %d lines", tries.Load(), lines)

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
@@ -22,7 +23,7 @@ func TestAllGetPolicyChangesAndOnlyWitnessesGetSeals(t *testing.T) {
 			notice.Recipient{Name: "usual", Target: usual},
 			notice.Recipient{Name: "witness", Target: witness, Kinds: []notice.Kind{notice.Seal}},
 		)()
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		w.want(picky, policy.ID)
 		w.want(usual, policy.ID)
 		w.want(witness, policy.ID, daily.ID)

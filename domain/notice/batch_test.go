@@ -62,7 +62,7 @@ func TestBatchSendsOneNotice(t *testing.T) {
 		stop := w.runRequests(to...)
 		for range 3 {
 			w.happens()
-			time.Sleep(2 * time.Second)
+			clocktest.Pass(2 * time.Second)
 		}
 		got := person.take(time.Minute)
 		const text = "ben says: “They are old”\nDestroy web-1? No backup.\nDestroy web-2? No backup.\nDestroy web-3? No backup.\n" +
@@ -103,7 +103,7 @@ func TestSteadyRequestsDoNotHoldNoticesForever(t *testing.T) {
 		defer w.runRequests(notice.Recipient{Name: "bob", Target: person})()
 		for range 40 {
 			w.happens()
-			time.Sleep(2 * time.Second)
+			clocktest.Pass(2 * time.Second)
 		}
 		var titles []string
 		for _, n := range person.take(time.Minute) {

@@ -33,7 +33,7 @@ func TestRecipientsContinueInAnotherStore(t *testing.T) {
 				fill(other, foreign.target)
 				stopNotices, stopFeed := w.run(team), w.feed(s)
 				first := w.happen(3)
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				s.want(t, "before", first...)
 				w.want(box, first...)
 				stopNotices()

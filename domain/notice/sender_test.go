@@ -185,7 +185,7 @@ func TestUnreachableRecipientDelaysNoOther(t *testing.T) {
 		if dead, alive := w.figures.waiting("dead"), w.figures.waiting("alive"); !dead || alive {
 			t.Errorf("the dead recipient waits: %t, and the other one: %t", dead, alive)
 		}
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		w.want(dead, a, b)
 		if w.figures.waiting("dead") {
 			t.Error("the recipient got everything, and is still observed as waiting")
@@ -209,9 +209,9 @@ func TestOldNoticesAreGivenUp(t *testing.T) {
 		for range 5 {
 			w.happens()
 		}
-		time.Sleep(12 * time.Hour)
+		clocktest.Pass(12 * time.Hour)
 		last := w.happens()
-		time.Sleep(20 * time.Hour)
+		clocktest.Pass(20 * time.Hour)
 		w.want(box, last)
 		if got := w.figures.lost("team"); got != 5 {
 			t.Errorf("got %d given up, want 5", got)
@@ -259,7 +259,7 @@ func TestStaleNoticeIsNotSent(t *testing.T) {
 		synctest.Wait()
 		w.stale.Store(a, true)
 		b := w.happens()
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		w.want(box, b)
 	})
 }
@@ -271,7 +271,7 @@ func TestNoticeOfThePresentStateIsSentOnce(t *testing.T) {
 		to := notice.Recipient{Name: "team", Target: box}
 		for range 3 {
 			stop := w.run(to)
-			time.Sleep(time.Minute)
+			clocktest.Pass(time.Minute)
 			w.want(box, "alarm-1")
 			stop()
 		}
@@ -285,7 +285,7 @@ func TestRecipientsGetTheirKinds(t *testing.T) {
 		stop := w.run(notice.Recipient{Name: "night", Target: alarms, Kinds: []notice.Kind{notice.Alarm}}, notice.Recipient{Name: "day", Target: all})
 		defer stop()
 		a := w.happens()
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		w.want(alarms, "alarm-1")
 		w.want(all, "alarm-1", a)
 	})
@@ -310,7 +310,7 @@ func TestNoticesWaitAsLongAsTheRecipientAsks(t *testing.T) {
 				stop := w.run(notice.Recipient{Name: "team", Target: box})
 				defer stop()
 				a, b := w.happens(), w.happens()
-				time.Sleep(time.Hour)
+				clocktest.Pass(time.Hour)
 				w.want(box, a, b)
 				if want := []time.Duration{0, 7 * time.Minute, 7 * time.Minute, 14 * time.Minute}; !slices.Equal(tries, want) {
 					t.Errorf("got tries after %v, want %v", tries, want)
@@ -352,7 +352,7 @@ func TestNoticesOfOlderVersionsAreNotRepeated(t *testing.T) {
 		}
 		w.now = []notice.Notice{{ID: "bin-7865daa7…-in"}, {ID: "bin-7865daa7…-tomorrow"}, {ID: "a.b ü"}}
 		defer w.run(notice.Recipient{Name: "team", Target: box})()
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		w.want(box, "bin-7865daa7-tomorrow", "a_b__")
 	})
 }

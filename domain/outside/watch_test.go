@@ -319,7 +319,7 @@ func TestNextLeaderContinues(t *testing.T) {
 		w.destroys("root@pam", 100)
 		w.busy("pve1", 300)
 		delete(w.guests, 102)
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		w.watches(time.Second) // reads everything, and ends before it can record how far
 		w.watches(time.Hour)
 		w.wants("qemu 100 (node pve1) was destroyed without an order, by root@pam", "qemu 102 (node pve1) is missing")
@@ -335,7 +335,7 @@ func TestForgottenTasksAreReportedOnce(t *testing.T) {
 		from := time.Now().UTC().Add(-time.Hour)
 		w.destroys("root@pam", 100)
 		w.busy("pve1", remembers-1)
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		w.destroys("root@pam", 101)
 		w.busy("pve2", 1)
 		for range 3 {

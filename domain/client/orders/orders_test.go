@@ -352,14 +352,14 @@ func TestForbiddenOrderRecordsFewEvents(t *testing.T) {
 			if _, err := w.destroy(); !errors.As(err, &no) || !strings.Contains(no.Why, w.forbids) {
 				t.Fatalf("got %v", err)
 			}
-			time.Sleep(10 * time.Second)
+			clocktest.Pass(10 * time.Second)
 		}
 		head, err := w.store.Head(t.Context(), "client-terraform")
 		if err != nil || head.Revision > 160 || w.drawn != 1 {
 			t.Errorf("after a day: %d events, %d nonces, %v", head.Revision, w.drawn, err)
 		}
 		w.forbids = ""
-		time.Sleep(10 * time.Minute)
+		clocktest.Pass(10 * time.Minute)
 		if got, err := w.destroy(); err != nil || got.Phase != orders.Waiting {
 			t.Errorf("allowed: got %+v, %v", got, err)
 		}
@@ -408,13 +408,13 @@ func TestRecreatedContainerIsAnotherGuest(t *testing.T) {
 		}
 		w.record(&client.MadeGuest{Guest: client.GuestOf(w.guest), Node: "pve1", UPID: "UPID:a"})
 		guest := client.GuestOf(w.guest)
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		w.record(&client.Ordered{
 			Nonce: "000000000000000000000000000000ff", UPID: "UPID:first", Guest: &guest,
 			Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 911}}},
 		})
 		w.record(&client.Refused{Nonce: "000000000000000000000000000000ff", Intent: op.Intent{Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 911}}}, Why: "no", Until: time.Now().Add(time.Hour).UTC()})
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		w.record(&client.MadeGuest{Guest: guest, Node: "pve1", UPID: "UPID:b"})
 		w.covers = nil
 		if got, err := w.destroy(); err != nil || got.Phase != orders.Waiting {
@@ -437,7 +437,7 @@ func TestAnOrderToStopAGuestEndsWithItsRun(t *testing.T) {
 		}
 		w.guest.Status, w.guest.Uptime = "running", 3600
 		first := stop()
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		w.guest.Uptime += 60
 		if again := stop(); again != first {
 			t.Errorf("asked again: got task %s, want %s", again, first)
@@ -481,7 +481,7 @@ func TestALateVolumeDeleteWaitsForPeople(t *testing.T) {
 		"the first guest":             {before: makes, runs: true},
 		"the next guest":              {before: func(w *world) { makes(w); makes(w) }},
 		"after a failed creation":     {before: func(w *world) { begins(w); makes(w) }},
-		"an hour later":               {before: func(w *world) { makes(w); makes(w); time.Sleep(time.Hour) }, runs: true},
+		"an hour later":               {before: func(w *world) { makes(w); makes(w); clocktest.Pass(time.Hour) }, runs: true},
 		"another client's next guest": {before: func(w *world) { makes(w); w.guest.SMBIOSUUID = "cccc" }},
 		"another client's guest that already had the number": {before: func(w *world) {
 			begins(w)
@@ -495,7 +495,7 @@ func TestALateVolumeDeleteWaitsForPeople(t *testing.T) {
 		"the next guest, which people let it stop": {before: func(w *world) {
 			makes(w)
 			makes(w)
-			time.Sleep(time.Minute)
+			clocktest.Pass(time.Minute)
 			w.guest.Status = "running"
 			if err := call(w, op.GuestStop, op.Target{Node: "pve1", Guest: web}); err != nil {
 				w.t.Fatal(err)
@@ -518,7 +518,7 @@ func TestALateVolumeDeleteWaitsForPeople(t *testing.T) {
 						if ran := len(w.ordered) > 0; ran != c.runs {
 							t.Fatalf("a standing order was asked for: %t", ran)
 						}
-						time.Sleep(2 * time.Hour)
+						clocktest.Pass(2 * time.Hour)
 					}
 				})
 			})
@@ -548,7 +548,7 @@ func TestClientGetsItsTaskAtOnce(t *testing.T) {
 		if err != nil || time.Since(began) != 0 {
 			t.Fatalf("got %+v, %v after %s", task, err, time.Since(began))
 		}
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		if task, err = w.desk.Task(t.Context(), by.Client, task.Order.UPID); err != nil || task.Phase != orders.Waiting {
 			t.Errorf("a minute later: got %+v, %v", task, err)
 		}
@@ -581,7 +581,7 @@ func TestTaskContinuesAfterARestart(t *testing.T) {
 				}
 				synctest.Wait()
 				w.starts()
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				c.then(w)
 				if _, err := w.desk.Follow(t.Context(), by, task.Order.UPID); err != nil {
 					t.Fatal(err)

@@ -73,7 +73,7 @@ func (s *service) dies() {
 	s.t.Helper()
 	s.Store.Cut()
 	go s.Service.Kill() // what it does from now on reaches nothing
-	time.Sleep(time.Second)
+	clocktest.Pass(time.Second)
 	s.start()
 }
 
@@ -156,7 +156,7 @@ func TestLateCallsWaitForPeople(t *testing.T) {
 		"the creation before failed":                  {before: (*service).begins},
 		"the service died during the creation before": {before: func(s *service) { s.begins(); s.dies() }},
 		"the guest before has vanished":               {before: func(s *service) { s.makes(); s.vanishes() }},
-		"the guest before vanished hours ago":         {before: func(s *service) { s.makes(); s.vanishes(); time.Sleep(2 * time.Hour) }},
+		"the guest before vanished hours ago":         {before: func(s *service) { s.makes(); s.vanishes(); clocktest.Pass(2 * time.Hour) }},
 		"a guest that the client was only shown is gone": {before: func(s *service) {
 			s.Clients.See(s.t.Context(), standingtest.Client, []client.Guest{client.GuestOf(s.Host.Make(105))})
 			s.vanishes()
@@ -172,18 +172,18 @@ func TestLateCallsWaitForPeople(t *testing.T) {
 			}
 		}},
 		"its own op destroyed the guest before": {before: func(s *service) { s.makes(); s.destroys() }},
-		"its own op did that hours ago":         {before: func(s *service) { s.makes(); s.destroys(); time.Sleep(2 * time.Hour) }, runs: true},
+		"its own op did that hours ago":         {before: func(s *service) { s.makes(); s.destroys(); clocktest.Pass(2 * time.Hour) }, runs: true},
 		"a creation has failed since": {
-			before: func(s *service) { s.makes(); s.destroys(); time.Sleep(2 * time.Hour); s.begins() },
+			before: func(s *service) { s.makes(); s.destroys(); clocktest.Pass(2 * time.Hour); s.begins() },
 		},
 		"the guest that its own op had destroyed was restored": {after: func(s *service) {
 			guest := s.Host.See(105)
 			s.destroys()
-			time.Sleep(2 * time.Hour)
+			clocktest.Pass(2 * time.Hour)
 			s.Host.Change(105, func(g *op.Observed) { *g = guest })
 		}},
 		"another guest was refused the number": {after: (*service).begins},
-		"that was an hour ago":                 {after: func(s *service) { s.begins(); time.Sleep(time.Hour) }, runs: true},
+		"that was an hour ago":                 {after: func(s *service) { s.begins(); clocktest.Pass(time.Hour) }, runs: true},
 	} {
 		for _, class := range []op.Class{op.GuestStop, op.GuestDestroy} {
 			t.Run(name+", "+string(class), func(t *testing.T) {
@@ -192,10 +192,10 @@ func TestLateCallsWaitForPeople(t *testing.T) {
 					s.allow()
 					if c.before != nil {
 						c.before(s)
-						time.Sleep(time.Minute)
+						clocktest.Pass(time.Minute)
 					}
 					s.makes()
-					time.Sleep(time.Minute)
+					clocktest.Pass(time.Minute)
 					if c.after != nil {
 						c.after(s)
 					}
@@ -240,7 +240,7 @@ func TestALateCallStaysLate(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			time.Sleep(10 * time.Minute)
+			clocktest.Pass(10 * time.Minute)
 		}
 		if ran := len(s.Host.Launches()); ran != 0 {
 			t.Errorf("%d ops reached the host, though people have refused it each time", ran)
@@ -255,7 +255,7 @@ func TestARefusedCallMeetsNoCopyOfItsGuest(t *testing.T) {
 		s.makes()
 		s.Host.Change(105, func(g *op.Observed) { g.Status = "running" })
 		guest := s.Host.See(105)
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		if _, err := s.call(op.GuestStop); err != nil {
 			t.Fatal(err)
 		}
@@ -266,7 +266,7 @@ func TestARefusedCallMeetsNoCopyOfItsGuest(t *testing.T) {
 			t.Fatal("it is not refused")
 		}
 		s.vanishes()
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		s.begins()
 		s.Host.Change(105, func(g *op.Observed) { *g = guest })
 		if err := s.Clients.Record(t.Context(), standingtest.Client, func(*client.History) (client.Event, error) {
@@ -343,7 +343,7 @@ func TestANewStandingOrderCoversTheNextCall(t *testing.T) {
 				}
 				asked := s.open()[0]
 				for _, then := range c.then {
-					time.Sleep(time.Minute)
+					clocktest.Pass(time.Minute)
 					then(s)
 				}
 				got, err := s.call(op.GuestDestroy)
@@ -368,7 +368,7 @@ func TestAnOlderStandingOrderDoesNotOverruleARefusal(t *testing.T) {
 		if _, err := s.Desk.Freeze(t.Context(), "carol", "strange deletes"); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		if _, err := s.call(op.GuestDestroy); err != nil {
 			t.Fatal(err)
 		}
@@ -398,7 +398,7 @@ func TestACrashRunsNoIntentionTwice(t *testing.T) {
 							t.Fatal(err)
 						}
 						asked, guest := s.open()[0], s.Host.See(105)
-						time.Sleep(time.Minute)
+						clocktest.Pass(time.Minute)
 						s.allow()
 						appends := 0
 						s.Store.Change(func(f *storetest.Faulty) {
@@ -425,7 +425,7 @@ func TestACrashRunsNoIntentionTwice(t *testing.T) {
 						for range 10 {
 							_, _ = s.call(op.GuestDestroy)
 							_ = s.requests.Reconcile(t.Context())
-							time.Sleep(time.Minute)
+							clocktest.Pass(time.Minute)
 						}
 						if ran := len(s.Host.Launches()); ran != 1 {
 							t.Errorf("%d ops reached the host", ran)
@@ -472,7 +472,7 @@ func TestTaskLogOnlyGrows(t *testing.T) {
 		synctest.Wait()
 		grows("approved by bob at ", "TASK ERROR: lock: the guest is locked (backup)")
 		s.Host.Change(105, func(g *op.Observed) { g.Lock = "" })
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		if err := s.requests.Reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}

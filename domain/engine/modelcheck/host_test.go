@@ -11,7 +11,8 @@ import (
 )
 
 // A fakeHost has one target, and the tokens and requests of the op's attempts. How tasks treat the
-// target depends on the class, see enginetest.Class.
+// target depends on the class, see enginetest.Class. Unlike hosttest, it is a value without goroutines or clocks, which the
+// checker copies and compares.
 type fakeHost struct {
 	*rules
 	target    enginetest.State
