@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-var linkForm = regexp.MustCompile(`(?:\]\(|src=")([\w./-]+)`)
+var linkForm = regexp.MustCompile(`(?:\]\(|src=")([\w./-]+)[#)"]`)
 
 func TestInstalledPagesHaveNoBrokenLinks(t *testing.T) {
 	text, err := os.ReadFile("nfpm.yaml")
