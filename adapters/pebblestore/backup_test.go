@@ -144,7 +144,7 @@ func TestFailedBackupLeavesNothing(t *testing.T) {
 	}
 	inject.enabled.Store(true)
 	step := int64(1)
-	if testing.Short() {
+	if fewCases() {
 		step = 7
 	}
 	failed := 0
@@ -204,7 +204,7 @@ func TestCrashDuringBackup(t *testing.T) {
 	inject.enabled.Store(true)
 	var complete, cut atomic.Int64
 	step := int64(1)
-	if testing.Short() {
+	if fewCases() {
 		step = 5
 	}
 	for inject.n = 1; ; inject.n += step {

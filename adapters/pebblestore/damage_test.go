@@ -101,7 +101,7 @@ func TestDamageIsDetected(t *testing.T) {
 			switch {
 			case os.Getenv("WRIT_TEST_LONG") != "":
 				each = 30
-			case testing.Short():
+			case fewCases():
 				each = 3
 			}
 			rng := rand.New(rand.NewPCG(7, 7))

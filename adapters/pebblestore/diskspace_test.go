@@ -78,7 +78,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	switch {
 	case os.Getenv("WRIT_TEST_LONG") != "":
 		step = 1777
-	case testing.Short():
+	case fewCases():
 		step = 19_937
 	}
 	for room := 1; ; room += step {

@@ -15,6 +15,9 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
+// fewCases reports whether tests that try one fault after another only take a sample.
+func fewCases() bool { return testing.Short() || os.Getenv("WRIT_CI") == "" }
+
 // nth fails the n-th change of the disk, and all later ones if stays is set.
 type nth struct {
 	n       int64
@@ -123,7 +126,7 @@ func TestDiskFailureLosesNothing(t *testing.T) {
 			switch {
 			case os.Getenv("WRIT_TEST_LONG") != "":
 				step = 1
-			case testing.Short():
+			case fewCases():
 				step = 37
 			}
 			if stays {

@@ -252,7 +252,7 @@ func (b *backlog) survives(t *testing.T, acks []acknowledged) {
 	rng := rand.New(rand.NewPCG(3, uint64(len(acks))))
 	ends := make(map[string]bool)
 	crashes := 60
-	if testing.Short() {
+	if fewCases() {
 		crashes = 12
 	}
 	for i := range crashes {
@@ -296,7 +296,7 @@ func TestDiskFailureDuringConcurrentAppends(t *testing.T) {
 	switch {
 	case os.Getenv("WRIT_TEST_LONG") != "": // every change, for minutes
 		step = 1
-	case testing.Short():
+	case fewCases():
 		step = 17
 	}
 	for n := int64(1); ; n += step {

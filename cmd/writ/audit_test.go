@@ -52,7 +52,8 @@ func runAuditScripts(t *testing.T, byHand bool) {
 		UpdateScripts:       golden.Updating(),
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
-		Setup: func(*testscript.Env) error {
+		Setup: func(env *testscript.Env) error {
+			startCheaply(env)
 			return requireTools("jq", "ssh-keygen", "sha256sum", "base64", "xxd", "cmp", "comm")
 		},
 		Condition: func(cond string) (bool, error) {

@@ -80,6 +80,7 @@ func TestClassScript(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:                 dir,
 		Files:               files,
+		Setup:               briefCommandsBy(t, ""),
 		UpdateScripts:       golden.Updating(),
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 )
@@ -42,7 +43,7 @@ func newStage(t *testing.T) *stage {
 	checkSecrets(t, secrets)
 	must(t, os.Rename(secrets, s.path("secrets")))
 	must(t, os.Mkdir(s.path("site"), 0o700))
-	s.copy("setup/init_policy.yaml", "site/policy.yaml")
+	s.copy("internal/cli/setup/init_policy.yaml", "site/policy.yaml")
 	return s
 }
 
@@ -260,8 +261,9 @@ func (s *stage) serve(name string, environ ...string) {
 // tell that they are healthy: with the simulated host, and on a database, for
 // which writ's own event store stands in, with the certificates, the user and
 // the password that the database is given.
-func TestComposeRuns(t *testing.T) {
+func TestWithComposeServices(t *testing.T) {
 	t.Parallel()
+	writtest.OtherPrograms(t)
 	s := newStage(t)
 	s.moved["--listen=127.0.0.1:8006"] = "--listen=127.0.0.1:0"
 	host, stop := s.start("pvesim")

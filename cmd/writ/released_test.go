@@ -371,6 +371,7 @@ func TestUpgrade(t *testing.T) {
 			testscript.Run(t, testscript.Params{
 				Files: scripts,
 				Setup: func(env *testscript.Env) error {
+					startCheaply(env)
 					env.Setenv("PATH", released+string(filepath.ListSeparator)+env.Getenv("PATH"))
 					return nil
 				},

@@ -1,3 +1,6 @@
+// The post-quantum key exchange would double the cost of the thousands of handshakes with simulated hosts.
+//
+//go:debug tlsmlkem=0
 package main
 
 import (
@@ -12,7 +15,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -42,8 +47,18 @@ func TestMain(m *testing.M) {
 	// In scripts, "writ" is this very program, signals and all.
 	testscript.Main(tests{m}, map[string]func(){"writ": func() {
 		_ = os.Unsetenv("GOGC") // writ serve limits its memory itself
+		if slices.Contains(os.Args, "serve") || slices.Contains(os.Args, "eventstore") {
+			runtime.SetDefaultGOMAXPROCS() // see startCheaply
+		}
 		main()
 	}})
+}
+
+// startCheaply saves processor time in a script's many short commands: their runtime starts no idle threads, and rarely
+// collects garbage. Services return to the defaults.
+func startCheaply(env *testscript.Env) {
+	env.Setenv("GOGC", "400")
+	env.Setenv("GOMAXPROCS", "1")
 }
 
 type tests struct{ *testing.M }
@@ -93,7 +108,7 @@ func TestScript(t *testing.T) {
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
-			env.Setenv("GOGC", os.Getenv("GOGC"))
+			startCheaply(env)
 			return requireTools("ssh-keygen", "ssh-agent", "ssh-add")
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
@@ -235,8 +250,22 @@ func selfSigned(t *testing.T) config.TLS {
 //	                     script
 func TestServiceScript(t *testing.T) {
 	t.Parallel()
+	runServiceScripts(t, filepath.Join("testdata", "service"))
+}
+
+// TestLongScript runs further cases of features that TestServiceScript already covers.
+func TestLongScript(t *testing.T) {
+	t.Parallel()
+	if os.Getenv(config.CIVariable) == "" || testing.Short() {
+		t.Skip("starts dozens of services: set WRIT_CI=1")
+	}
+	runServiceScripts(t, filepath.Join("testdata", "service", "long"))
+}
+
+func runServiceScripts(t *testing.T, dir string) {
+	t.Helper()
 	testscript.Run(t, testscript.Params{
-		Dir:                 filepath.Join("testdata", "service"),
+		Dir:                 dir,
 		Setup:               briefCommandsBy(t, os.Getenv(plainVariable)),
 		UpdateScripts:       golden.Updating(),
 		RequireExplicitExec: true,
@@ -286,7 +315,10 @@ const plainVariable = "WRIT_TEST_PLAIN"
 func briefCommandsBy(t *testing.T, plain string) func(*testscript.Env) error {
 	t.Helper()
 	if plain == "" {
-		return nil
+		return func(env *testscript.Env) error {
+			startCheaply(env)
+			return nil
+		}
 	}
 	own, err := exec.LookPath("writ")
 	if err != nil {
@@ -298,6 +330,7 @@ func briefCommandsBy(t *testing.T, plain string) func(*testscript.Env) error {
 		t.Fatal(err)
 	}
 	return func(env *testscript.Env) error {
+		startCheaply(env)
 		env.Setenv("PATH", dir+string(filepath.ListSeparator)+env.Getenv("PATH"))
 		return nil
 	}

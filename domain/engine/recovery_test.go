@@ -26,23 +26,33 @@ import (
 
 // inFlight lists ops in flight and ops whose fence stands.
 func inFlight(w *world) func(context.Context) ([]op.Nonce, error) {
+	var listed sync.Map // by an op's last event: folding every op for each scan would take half of the tests' time
 	return func(ctx context.Context) ([]op.Nonce, error) {
 		var nonces []op.Nonce
-		seen := make(map[op.Nonce]bool)
+		last := make(map[op.Nonce]eventstore.EventID)
 		for e, err := range w.memory.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix}}) {
 			if err != nil {
 				return nil, err
 			}
-			n, ok := op.NonceOfStream(string(e.Stream))
-			if !ok || seen[n] {
-				continue
-			}
-			seen[n] = true
-			if o, err := journal.LoadOp(ctx, w.memory, ledgerID, n); err == nil && (o.State.InFlight() || o.FenceStands()) {
-				nonces = append(nonces, n)
+			if n, ok := op.NonceOfStream(string(e.Stream)); ok {
+				if _, seen := last[n]; !seen {
+					nonces = append(nonces, n)
+				}
+				last[n] = e.ID
 			}
 		}
-		return nonces, nil
+		return slices.DeleteFunc(nonces, func(n op.Nonce) bool {
+			if is, known := listed.Load(last[n]); known {
+				return !is.(bool)
+			}
+			o, err := journal.LoadOp(ctx, w.memory, ledgerID, n)
+			if err != nil {
+				return true
+			}
+			is := o.State.InFlight() || o.FenceStands()
+			listed.Store(last[n], is) // if the op has moved on meanwhile, this key is outdated anyway
+			return !is
+		}), nil
 	}
 }
 

@@ -54,6 +54,12 @@ func (s *shelf) set(fails func([]notice.Event) error) {
 	s.fails = fails
 }
 
+func (s *shelf) count() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.got)
+}
+
 func (s *shelf) want(t *testing.T, what string, ids ...string) {
 	t.Helper()
 	synctest.Wait()
@@ -117,7 +123,7 @@ func TestCollectorGetsEachEventAcrossLeaders(t *testing.T) {
 		s.want(t, "at first", []string{}...)
 		first := w.happen(3)
 		s.want(t, "while it leads", first...)
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		stop()
 		away := w.happen(150)
 		stop = w.feed(s)
@@ -140,7 +146,7 @@ func TestCollectorGetsEverythingAfterALongOutage(t *testing.T) {
 		var missed []string
 		for range 12 {
 			missed = append(missed, w.happen(10)...)
-			time.Sleep(24 * time.Hour)
+			clocktest.Pass(24 * time.Hour)
 		}
 		if !w.figures.waiting("siem") || w.figures.lost("siem") > 0 {
 			t.Errorf("it is observed as waiting: %t, and %d events are lost", w.figures.waiting("siem"), w.figures.lost("siem"))
@@ -149,7 +155,7 @@ func TestCollectorGetsEverythingAfterALongOutage(t *testing.T) {
 		stop = w.feed(s)
 		defer stop()
 		s.set(nil)
-		time.Sleep(10 * time.Minute)
+		clocktest.Pass(10 * time.Minute)
 		s.want(t, "after twelve days", missed...)
 		if w.figures.waiting("siem") {
 			t.Error("it got everything, and is still observed as waiting")
@@ -167,7 +173,7 @@ func newChanges(t *testing.T) *world {
 // alternate lets something happen in both records by turns, once a minute.
 func alternate(n int, records ...*world) (ids []string) {
 	for i := range n {
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		ids = append(ids, records[i%len(records)].happens())
 	}
 	return ids
@@ -178,12 +184,12 @@ func TestSourcesAreSentInOrderOfTime(t *testing.T) {
 		w, changes, s := newWorld(t), newChanges(t), &shelf{unsure: 10 * time.Minute}
 		stop := w.feedFrom(s, w.source(), changes.source())
 		s.want(t, "now", alternate(9, w, changes)...)
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		s.set(func([]notice.Event) error { return errAway })
 		missed := alternate(1000, w, changes, changes)
 		missed = append(missed, w.happen(300)...) // while nothing changes
 		s.set(nil)
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		s.want(t, "after an outage of the collector", missed...)
 
 		stop()
@@ -205,7 +211,10 @@ func TestSlowCollectorGetsEventsInOrder(t *testing.T) {
 			return nil
 		})
 		all := alternate(1000, w, changes, changes)
-		time.Sleep(30 * 24 * time.Hour)
+		for hours := 0; s.count() < len(all) && hours < 30*24; hours++ {
+			clocktest.Pass(time.Hour)
+		}
+		clocktest.Pass(6 * time.Hour) // for a batch that would repeat events
 		s.want(t, "a slow collector", all...)
 	})
 }
@@ -226,7 +235,7 @@ func TestNextLeaderSendsWhatIsMissing(t *testing.T) {
 			}
 		}
 		s.want(t, "the standby", changed...)
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		stop()
 		next := alternate(10, changes, w)
 		stop = w.feedFrom(s, w.source(), changes.source())
@@ -266,7 +275,7 @@ func TestCrashesSkipNoEvent(t *testing.T) {
 				}
 				stop := w.feedFrom(s, w.source(), changes.source())
 				defer stop()
-				time.Sleep(time.Hour)
+				clocktest.Pass(time.Hour)
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				got = append(got, s.got...)
@@ -316,7 +325,7 @@ func TestUnreadableSourceDoesNotStopTheOthers(t *testing.T) {
 				changed, done := changes.happen(150), w.happen(150)
 				stop := w.feedFrom(s, w.source(), fail(changes.source(), &fails))
 				defer stop()
-				time.Sleep(70 * time.Second)
+				clocktest.Pass(70 * time.Second)
 				s.want(t, "the other source", done...)
 				next := w.happens()
 				s.want(t, "the next event", next)
@@ -324,7 +333,7 @@ func TestUnreadableSourceDoesNotStopTheOthers(t *testing.T) {
 					t.Error("events can't be read, and nothing is observed as waiting")
 				}
 				fails.Store(false)
-				time.Sleep(10 * time.Minute)
+				clocktest.Pass(10 * time.Minute)
 				s.want(t, "what couldn't be read", changed...)
 				if w.figures.waiting("siem") {
 					t.Error("it got everything, and is still observed as waiting")
@@ -360,7 +369,7 @@ func TestLatestEventsAreRepeatedAfterALostConnection(t *testing.T) {
 				}
 				return nil
 			})
-			time.Sleep(time.Minute) // without a new event
+			clocktest.Pass(time.Minute) // without a new event
 			return stop
 		},
 		"the service restarts": func(w *world, s *shelf, stop func()) func() {
@@ -373,9 +382,9 @@ func TestLatestEventsAreRepeatedAfterALostConnection(t *testing.T) {
 				w, s := newWorld(t), &shelf{unsure: 10 * time.Minute}
 				stop := w.feed(s)
 				old := w.happen(2)
-				time.Sleep(time.Hour)
+				clocktest.Pass(time.Hour)
 				latest := w.happen(2)
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				latest = append(latest, w.happens())
 				s.want(t, "before", append(old, latest...)...)
 				stop = lose(w, s, stop)
@@ -402,7 +411,7 @@ func TestCollectorThatHangsUpIsObservedAsUnreachable(t *testing.T) {
 			return errAway
 		})
 		w.happens()
-		time.Sleep(2 * time.Hour)
+		clocktest.Pass(2 * time.Hour)
 		w.figures.mu.Lock()
 		since := w.figures.waits["siem"]
 		w.figures.mu.Unlock()
@@ -410,7 +419,7 @@ func TestCollectorThatHangsUpIsObservedAsUnreachable(t *testing.T) {
 			t.Errorf("at %s, events wait since %s; want more than an hour", time.Now(), since)
 		}
 		s.set(nil)
-		time.Sleep(10 * time.Minute)
+		clocktest.Pass(10 * time.Minute)
 		if w.figures.waiting("siem") {
 			t.Error("it got everything, and is still observed as waiting")
 		}
@@ -430,7 +439,7 @@ func TestRefusedBatchIsSentInParts(t *testing.T) {
 		})
 		stop := w.feed(s)
 		defer stop()
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		s.want(t, "in parts", ids...)
 	})
 }
@@ -442,7 +451,7 @@ func TestIdleFeedRecordsLittle(t *testing.T) {
 		stop := w.feed(&shelf{unsure: 10 * time.Minute})
 		defer stop()
 		w.happens()
-		time.Sleep(24 * time.Hour)
+		clocktest.Pass(24 * time.Hour)
 		head, err := w.store.Head(t.Context(), notice.StreamPrefix+"siem")
 		if err != nil || head.Revision > 2 {
 			t.Errorf("got revision %d after a day with one event, %v", head.Revision, err)

@@ -145,7 +145,7 @@ func FuzzParseResolutionPayload(f *testing.F) {
 	fuzzPayload(f, resolutions())
 }
 
-// After a change of any single byte (without WRIT_CI, of every fifth), a document is rejected, or is the same one with no more signers than
+// After a change of any single byte (without WRIT_CI, of every 17th), a document is rejected, or is the same one with no more signers than
 // before.
 func TestAnyChangedByteIsNoticed(t *testing.T) {
 	for _, k := range docKinds() {
@@ -183,7 +183,7 @@ func noSingleByteChanges(t *testing.T, k docKind) {
 			t.Fatalf("a change went unnoticed: %s", changed)
 		}
 	}
-	step := 5
+	step := 17
 	if os.Getenv("WRIT_CI") != "" {
 		step = 1
 	}

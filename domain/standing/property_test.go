@@ -2,6 +2,7 @@ package standing_test
 
 import (
 	"context"
+	"os"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -20,9 +21,9 @@ import (
 // expired, or destroy a guest that is not the client's own. The test only judges what reached the host, and the
 // positions of events.
 func TestStandingOrdersHoldInRandomLives(t *testing.T) {
-	lives := uint64(12)
-	if testing.Short() {
-		lives = 5
+	lives, many := uint64(4), os.Getenv("WRIT_CI") != "" && !testing.Short()
+	if many {
+		lives = 12
 	}
 	var met facts
 	for seed := range lives {
@@ -33,7 +34,7 @@ func TestStandingOrdersHoldInRandomLives(t *testing.T) {
 	}
 	t.Logf("%+v", met)
 	// Else the test would show little.
-	if met.launches == 0 || !testing.Short() && (met.launches < 40 || met.full == 0 || met.stopped == 0 || met.neverRan == 0) {
+	if met.launches == 0 || many && (met.launches < 40 || met.full == 0 || met.stopped == 0 || met.neverRan == 0) {
 		t.Errorf("%+v: too little has happened", met)
 	}
 }

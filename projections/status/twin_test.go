@@ -2,6 +2,7 @@ package status_test
 
 import (
 	"math/rand/v2"
+	"os"
 	"reflect"
 	"slices"
 	"testing"
@@ -207,9 +208,9 @@ func (p *past) ask() status.Query {
 
 // Random queries on random histories return the same as a scan of the ledger.
 func TestAnswersMatchLedger(t *testing.T) {
-	seeds, asked := uint64(20), 60
-	if testing.Short() {
-		seeds = 5
+	seeds, asked := uint64(5), 60
+	if os.Getenv("WRIT_CI") != "" && !testing.Short() {
+		seeds = 20
 	}
 	for seed := range seeds {
 		p := newPast(t, seed)

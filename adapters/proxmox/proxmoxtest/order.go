@@ -2,6 +2,8 @@ package proxmoxtest
 
 import (
 	"fmt"
+	"hash/crc32"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -25,11 +27,16 @@ type ClassRig struct {
 	Calls *recorder
 }
 
-// InBothModes runs a test with a shared token and with one per attempt.
+// InBothModes runs a test with a shared token and with one per attempt. Without WRIT_CI, the test's name selects one of the two.
 func InBothModes(t *testing.T, test func(t *testing.T, r *ClassRig)) {
 	t.Helper()
-	t.Run("shared token", func(t *testing.T) { test(t, NewClassRig(t, false)) })
-	t.Run("token per attempt", func(t *testing.T) { test(t, NewClassRig(t, true)) })
+	both, shared := os.Getenv("WRIT_CI") != "", crc32.ChecksumIEEE([]byte(t.Name()))%3 == 0
+	if both || shared {
+		t.Run("shared token", func(t *testing.T) { test(t, NewClassRig(t, false)) })
+	}
+	if both || !shared {
+		t.Run("token per attempt", func(t *testing.T) { test(t, NewClassRig(t, true)) })
+	}
 }
 
 // NewClassRig makes a cluster of two nodes with old tasks, and a Host with the rights for every class.

@@ -13,7 +13,7 @@ import (
 )
 
 // A fakeHost is a small Proxmox VE cluster on which guests are destroyed. Only the scheduler's goroutine uses
-// it.
+// it. hosttest can't replace it: the scheduler interleaves the single exchanges of a launch or fence, and nodes fail separately.
 type fakeHost struct {
 	sim    *sim
 	shared bool // one credential for all ops

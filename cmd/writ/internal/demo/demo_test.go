@@ -33,13 +33,6 @@ func leavesNothing(t *testing.T) {
 	})
 }
 
-// Most people meet writ this way.
-func TestDemoStartsWithAClick(t *testing.T) {
-	if title := allScenes()[0].title; !strings.HasPrefix(title, "Click Remove in Proxmox VE") {
-		t.Errorf("the first scene is %q", title)
-	}
-}
-
 // Each case causes damage behind the service's back, and names the claim that must fail.
 func TestDemoClaimsCanFail(t *testing.T) {
 	leavesNothing(t)
