@@ -54,12 +54,6 @@ func (s *shelf) set(fails func([]notice.Event) error) {
 	s.fails = fails
 }
 
-func (s *shelf) count() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.got)
-}
-
 func (s *shelf) want(t *testing.T, what string, ids ...string) {
 	t.Helper()
 	synctest.Wait()
@@ -206,12 +200,14 @@ func TestSlowCollectorGetsEventsInOrder(t *testing.T) {
 		w, changes, s := newWorld(t), newChanges(t), &shelf{}
 		stop := w.feedFrom(s, w.source(), changes.source())
 		defer stop()
+		var received atomic.Int64
 		s.set(func(events []notice.Event) error {
 			time.Sleep(time.Duration(min(len(events), 1)) * 5 * time.Hour)
+			received.Add(int64(len(events)))
 			return nil
 		})
 		all := alternate(1000, w, changes, changes)
-		for hours := 0; s.count() < len(all) && hours < 30*24; hours++ {
+		for hours := 0; received.Load() < int64(len(all)) && hours < 30*24; hours++ {
 			clocktest.Pass(time.Hour)
 		}
 		clocktest.Pass(6 * time.Hour) // for a batch that would repeat events
