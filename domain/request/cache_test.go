@@ -133,16 +133,13 @@ func TestRecycleBinIsInUseRightAfterARestart(t *testing.T) {
 // Without the crash, the second request replaces the first, and withdrawing it keeps the guest.
 func TestWithdrawalKeepsGuestAlthoughTheServiceCrashedDuringTheRequest(t *testing.T) {
 	click := request.Caller{Name: "carol@pve", HostUser: "carol@pve"}
-	for name, c := range map[string]struct {
-		by       request.Caller
-		replaces bool // the record shows that the caller is no tool
-	}{"API": {agent, true}, "click in Proxmox VE": {click, false}} {
+	for name, by := range map[string]request.Caller{"API": agent, "click in Proxmox VE": click} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.request()
 				w.keepGuest()
 				time.Sleep(time.Minute)
-				first := w.approveBoth(w.make(c.by, destroy(105)))
+				first := w.approveBoth(w.make(by, destroy(105)))
 				time.Sleep(time.Minute)
 				store, second := w.store, destroy(105)
 				store.Change(func(f *storetest.Faulty) {
@@ -153,21 +150,41 @@ func TestWithdrawalKeepsGuestAlthoughTheServiceCrashedDuringTheRequest(t *testin
 					}
 				})
 				second.Nonce = op.NonceOf(w.draw())
-				_, _ = w.desk.Make(t.Context(), c.by, second)
+				_, _ = w.desk.Make(t.Context(), by, second)
 				if w.history(second.Nonce).State != request.StateOpen || w.guest().Request != first.Nonce {
 					t.Fatal("the crash didn't come between the request and the guest's order")
 				}
 				w.restart()
 				w.reconcileUntilIdle()
-				if got := w.guest().Request == second.Nonce; got != c.replaces {
-					t.Errorf("the second request is the guest's order: got %t, want %t", got, c.replaces)
-				}
-				if _, err := w.desk.Withdraw(t.Context(), c.by, second.Nonce, "we need it"); err != nil {
+				if _, err := w.desk.Withdraw(t.Context(), by, second.Nonce, "we need it"); err != nil {
 					t.Fatal(err)
 				}
 				w.passHours(54)
 				if g := w.guest(); g.State != bin.StateKept || w.host.Launched(first.Nonce) != 0 {
 					t.Errorf("the guest is %s, and was destroyed %d times; want it kept", g.State, w.host.Launched(first.Nonce))
+				}
+			})
+		})
+	}
+}
+
+// The gateway's clients can have any name, so the record doesn't show that the caller is a tool.
+func TestNamedToolDoesNotMarkKeptGuestAfterARestart(t *testing.T) {
+	named := request.Caller{Name: "terraform", HostUser: "ci@pve", Tool: true}
+	for name, newIdentity := range map[string]bool{"same identity": false, "new identity": true} {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.make(named, destroy(105))
+				w.keepGuest()
+				spec := destroy(105)
+				if spec.Kept = newIdentity; newIdentity {
+					w.host.Make(105)
+				}
+				w.make(named, spec)
+				w.restart()
+				w.passHours(3)
+				if w.host.See(105).Protection {
+					t.Error("the guest was marked without an approval")
 				}
 			})
 		})

@@ -117,10 +117,7 @@ func mayBeMarked(g bin.Guest) bool {
 // tool that removes a kept guest repeats the mistake for which it was kept.
 func (d *Desk) needsApproval(h History, g bin.Guest) bool {
 	entry := d.cachedRequest(h.Made.Nonce)
-	byTool := isHostUser(h.Made.AskedBy) // without the draft, every client of the gateway may be one
-	if entry.draftOrder != nil {
-		byTool = entry.draftOrder.ByTool
-	}
+	byTool := entry.draftOrder == nil || entry.draftOrder.ByTool // without the draft, any caller may be a named client of the gateway
 	kept := entry.wasKept || bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil
 	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || kept && byTool)
 }
@@ -129,7 +126,7 @@ func (d *Desk) needsApproval(h History, g bin.Guest) bool {
 // made the request said so (Spec.Kept). Without that call's draft, every keep under the VMID counts.
 func (d *Desk) mayBeRetryOfTool(h History, g bin.Guest) bool {
 	unapproved := h.inBin() && !h.Order.AtOnce && len(h.Approvals) == 0
-	return unapproved && len(g.Keeps) > 0 && isHostUser(h.Made.AskedBy) && d.cachedRequest(h.Made.Nonce).draftOrder == nil
+	return unapproved && len(g.Keeps) > 0 && d.cachedRequest(h.Made.Nonce).draftOrder == nil
 }
 
 // assignOrder makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.
@@ -225,7 +222,7 @@ func (d *Desk) mayAssign(ctx context.Context, h History, g bin.Guest) (bool, err
 
 // orderOf returns a request as its guest's order.
 func (d *Desk) orderOf(h History) bin.Order {
-	// Without the process that made the request, a client of the gateway counts as a tool. Its guest is then never given back
+	// Without the process that made the request, a user of the host counts as a tool. Its guest is then never given back
 	// unasked. The terms are then those of the policy in force, and the wait begins with the configuration as it is by then.
 	// The guest's name, disks and starts are still compared with the request, and its day doesn't come earlier.
 	o := bin.Order{ByTool: isHostUser(h.Made.AskedBy)}
