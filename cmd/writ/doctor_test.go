@@ -372,6 +372,7 @@ func TestDoctorCommandsRepairHost(t *testing.T) {
 	w.sim.Grant("/", "writ-launch@pve", "Administrator", true)
 	w.sim.Revoke("/storage", "writ@pve!writ")
 	w.edit("policy.yaml", `on: {vmids: `, "undo: 14d\n        on: {vmids: ")
+	w.edit("policy.yaml", "    quorum: ", "    unfreeze: true\n    quorum: ")
 	d := w.examine(console.ExitFailed)
 	want := []string{
 		"pveum role add WritAttempt-VM.Config.Options --privs 'VM.Config.Options'", // to put guests into the recycle bin
