@@ -200,7 +200,9 @@ func (f *follower) refused(err error) error {
 	if !ok || f.since.IsZero() || f.moved || !noSuchPosition(err) {
 		return err
 	}
-	return &eventstore.CorruptError{Why: fmt.Sprintf("there is no event at position %d, where the subscription continues: the database is an older copy, or another one", p)}
+	return &eventstore.CorruptError{
+		Why: fmt.Sprintf("there is no event at position %d, where the subscription continues: the database is an older copy, or another one", p),
+	}
 }
 
 // checkLastEvent checks, before a subscription resumes, that the last delivered event still exists. If

@@ -42,7 +42,9 @@ func (g *Gateway) keep(w http.ResponseWriter, r *http.Request, c call.Call) bool
 	}
 	// Tools send protection=0 with other changes, and don't mean to keep anything.
 	if !isPerson(r, who) || !onlyUnprotects(c) {
-		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf("protection: %s is in the recycle bin: keep it first (writ keep --%s %d)", x.Name(), at.Guest.Type, at.Guest.VMID)})
+		g.refuse(w, r, c, call.Verdict{
+			Why: fmt.Sprintf("protection: %s is in the recycle bin: keep it first (writ keep --%s %d)", x.Name(), at.Guest.Type, at.Guest.VMID),
+		})
 		return true
 	}
 	// The keep removes the protection, unless that is a fence. So the host doesn't get this call.

@@ -49,7 +49,8 @@ func NewSharedUPID(node, taskType, target, authID string, id uint32, at time.Tim
 func (u UPID) Shared() bool { return u.PID/sharedPIDs == 1 }
 
 // The host writes hexadecimal digits in capitals, and compares ids as text.
-var upidForm = regexp.MustCompile(`^UPID:([a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?):([0-9A-F]{8}):([0-9A-F]{8,9}):([0-9A-F]{8}):([^:\s/]+):([^:\s/]*):([^:\s/]+):$`)
+var upidForm = regexp.MustCompile(
+	`^UPID:([a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?):([0-9A-F]{8}):([0-9A-F]{8,9}):([0-9A-F]{8}):([^:\s/]+):([^:\s/]*):([^:\s/]+):$`)
 
 // ParseUPID parses the id of a task, of the host or the gateway.
 func ParseUPID(s string) (UPID, error) {

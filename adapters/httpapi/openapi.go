@@ -29,7 +29,9 @@ func openAPIConfig(version string) huma.Config {
 			Components: &huma.Components{
 				Schemas: huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer),
 				SecuritySchemes: map[string]*huma.SecurityScheme{
-					route.Bearer: {Type: "http", Scheme: "bearer", Description: "A token from writ token create, with some of the scopes submit, read, resolve, void, request and backup. A client certificate works too, if its subject is configured."},
+					route.Bearer: {
+						Type: "http", Scheme: "bearer", Description: "A token from writ token create, with some of the scopes submit, read, resolve, void, request and backup. A client certificate works too, if its subject is configured.",
+					},
 				},
 			},
 		},

@@ -60,13 +60,14 @@ func (a *API) registerPolicy() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "policy", Path: "/v1/policy", Summary: "Show the policy's roles and keys",
 		Description: "Returns the roles of the current policy, their holders and their keys.",
-	}, PolicySummary{}, "The roles and keys of the current policy.", nil, route.ScopeRead, route.ScopeSubmit), func(ctx context.Context, _ *struct{}) (*policyOutput, error) {
-		p, err := a.cfg.Policy(ctx)
-		if err != nil {
-			return nil, a.Fault(ctx, "read the policy", err)
-		}
-		return &policyOutput{Body: summaryOf(p, a.Now())}, nil
-	})
+	}, PolicySummary{}, "The roles and keys of the current policy.", nil, route.ScopeRead, route.ScopeSubmit),
+		func(ctx context.Context, _ *struct{}) (*policyOutput, error) {
+			p, err := a.cfg.Policy(ctx)
+			if err != nil {
+				return nil, a.Fault(ctx, "read the policy", err)
+			}
+			return &policyOutput{Body: summaryOf(p, a.Now())}, nil
+		})
 }
 
 func summaryOf(p *gate.Policy, now time.Time) PolicySummary {

@@ -70,15 +70,18 @@ var (
 	descPosition      = desc("writ_ledger_position", "Position of the newest op event that this process has recorded; 0 before the first.")
 	descFree          = desc("writ_ledger_disk_free_bytes", "Free bytes on the ledger's disk.")
 	descTotal         = desc("writ_ledger_disk_bytes", "Size of the ledger's disk in bytes.")
-	descKept          = desc("writ_ledger_disk_kept_bytes", "Bytes reserved on the ledger's disk for compaction and for recording how ops end. With less free space, no op is claimed.")
-	descUsers         = desc("writ_host_user_config_bytes", "Approximate size in bytes of the host's file of users, tokens and permissions. Launching stops at three quarters of the maximum.")
-	descUsersMost     = desc("writ_host_user_config_max_bytes", "Maximum size in bytes of the host's file of users, tokens and permissions.")
-	descTokens        = desc("writ_host_attempt_tokens", "Attempt tokens on the host.")
-	descSyncs         = desc("writ_fsync_seconds", "Duration of fsyncs of the ledger's log. An append waits for one or two.")
-	descViewPosition  = desc("writ_view_position", "The ledger position that the view has reached.", "view")
-	descViewCaughtUp  = desc("writ_view_caught_up", "1 if the view has caught up with the ledger.", "view")
-	descViewLag       = desc("writ_view_lag_seconds", "How far the view's newest event lags behind the newest event that this process has recorded.", "view")
-	descBuilding      = desc("writ_view_building_position", "The position that a view has reached while it is being built; compare with writ_ledger_position.", "view")
+	descKept          = desc("writ_ledger_disk_kept_bytes",
+		"Bytes reserved on the ledger's disk for compaction and for recording how ops end. With less free space, no op is claimed.")
+	descUsers = desc("writ_host_user_config_bytes",
+		"Approximate size in bytes of the host's file of users, tokens and permissions. Launching stops at three quarters of the maximum.")
+	descUsersMost    = desc("writ_host_user_config_max_bytes", "Maximum size in bytes of the host's file of users, tokens and permissions.")
+	descTokens       = desc("writ_host_attempt_tokens", "Attempt tokens on the host.")
+	descSyncs        = desc("writ_fsync_seconds", "Duration of fsyncs of the ledger's log. An append waits for one or two.")
+	descViewPosition = desc("writ_view_position", "The ledger position that the view has reached.", "view")
+	descViewCaughtUp = desc("writ_view_caught_up", "1 if the view has caught up with the ledger.", "view")
+	descViewLag      = desc("writ_view_lag_seconds", "How far the view's newest event lags behind the newest event that this process has recorded.", "view")
+	descBuilding     = desc("writ_view_building_position",
+		"The position that a view has reached while it is being built; compare with writ_ledger_position.", "view")
 )
 
 // Describe implements [prometheus.Collector].

@@ -84,7 +84,9 @@ func readMarker(disk vfs.FS, dir string) (marker, error) {
 	}
 	b, err := readFile(disk, disk.PathJoin(dir, markerFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return marker{}, fmt.Errorf("open ledger %s: the folder holds no file %s, so it is not a ledger, or creating it or backing up to it was interrupted: use another folder", dir, markerFile)
+		return marker{}, fmt.Errorf(
+			"open ledger %s: the folder holds no file %s, so it is not a ledger, or creating it or backing up to it was interrupted: use another folder",
+			dir, markerFile)
 	}
 	if err != nil {
 		return marker{}, fmt.Errorf("open ledger %s: %w", dir, err)
@@ -94,7 +96,8 @@ func readMarker(disk vfs.FS, dir string) (marker, error) {
 		return marker{}, &eventstore.CorruptError{Why: fmt.Sprintf("%s: %s: restore the folder from a backup", disk.PathJoin(dir, markerFile), err)}
 	}
 	if m.oldestWriter > formatVersion {
-		return marker{}, fmt.Errorf("open ledger %s: it needs a program that knows format %d, this one knows %d: run a newer writ", dir, m.oldestWriter, formatVersion)
+		return marker{}, fmt.Errorf("open ledger %s: it needs a program that knows format %d, this one knows %d: run a newer writ",
+			dir, m.oldestWriter, formatVersion)
 	}
 	return m, nil
 }

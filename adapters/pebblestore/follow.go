@@ -209,7 +209,9 @@ func eventAt(it *pebble.Iterator, p indexEntry) (eventstore.Recorded, error) {
 		err = &eventstore.CorruptError{Stream: p.stream, Why: fmt.Sprintf("revision %d, which is at position %d, is missing", p.revision, p.last)}
 	}
 	if err == nil && e.Position != p.last {
-		err = &eventstore.CorruptError{Stream: p.stream, Why: fmt.Sprintf("revision %d says it is at position %d, but the index says %d", p.revision, e.Position, p.last)}
+		err = &eventstore.CorruptError{
+			Stream: p.stream, Why: fmt.Sprintf("revision %d says it is at position %d, but the index says %d", p.revision, e.Position, p.last),
+		}
 	}
 	return e, err
 }

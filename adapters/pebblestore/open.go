@@ -259,7 +259,9 @@ func (s *Store) checkComplete(ctx context.Context, keys uint64, every bool) erro
 		return err
 	}
 	if known = max(known, uint64(s.imported.end)); uint64(s.end) < known {
-		return &eventstore.CorruptError{Why: fmt.Sprintf("the ledger ends at position %d, but it had reached %d: events are missing, restore the folder from a backup", s.end, known)}
+		return &eventstore.CorruptError{
+			Why: fmt.Sprintf("the ledger ends at position %d, but it had reached %d: events are missing, restore the folder from a backup", s.end, known),
+		}
 	}
 	// Keys are written once and never removed, so their number follows from the end.
 	if keys == s.imported.keysUpTo(s.end) && !every {

@@ -123,7 +123,9 @@ func (s *Store) verifyStreams(ctx context.Context, end eventstore.Position) (n u
 			want, from = before.Revision+1, before.Position
 		}
 		if e.Revision != want || e.Position <= from {
-			return n, &eventstore.CorruptError{Stream: e.Stream, Why: fmt.Sprintf("revision %d at position %d follows position %d, want revision %d", e.Revision, e.Position, from, want)}
+			return n, &eventstore.CorruptError{
+				Stream: e.Stream, Why: fmt.Sprintf("revision %d at position %d follows position %d, want revision %d", e.Revision, e.Position, from, want),
+			}
 		}
 		before = e
 		n++

@@ -143,7 +143,8 @@ func (c *Config) checkService() error {
 	}
 	switch {
 	case !roleForm.MatchString(c.RolePrefix) || strings.HasPrefix(strings.ToUpper(c.RolePrefix), "PVE"):
-		return api.FieldError("RolePrefix", "%q can't begin the name of a role: letters, digits, dots, dashes and underscores can, but not PVE, which is the host's own", api.Clip(c.RolePrefix))
+		return api.FieldError("RolePrefix",
+			"%q can't begin the name of a role: letters, digits, dots, dashes and underscores can, but not PVE, which is the host's own", api.Clip(c.RolePrefix))
 	case c.ServiceUser == "" && c.ServicePassword == "":
 		return nil
 	case c.ServiceUser == "root@pam":

@@ -80,7 +80,9 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 
 // noTargetGap keeps plans for missing or hidden targets from having a digest. Otherwise they would seem to take
 // nothing away.
-var noTargetGap = op.PlanGap{What: "what would be taken away", Why: "there is nothing that the op could act on: see what keeps it from running", TakenAway: true}
+var noTargetGap = op.PlanGap{
+	What: "what would be taken away", Why: "there is nothing that the op could act on: see what keeps it from running", TakenAway: true,
+}
 
 // planDigest returns the digest of what an op would take away from an observed target. It doesn't read the rest of the
 // plan.

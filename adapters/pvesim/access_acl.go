@@ -29,7 +29,9 @@ func login(c *accessCall) {
 		return
 	}
 	ticket, csrf := c.s.api.NewTicket(c.Node, userid)
-	c.OK(map[string]any{"username": userid, "ticket": ticket, "CSRFPreventionToken": csrf, "clustername": c.s.cluster.Name, "cap": c.Node.Users().Capabilities(userid)})
+	c.OK(map[string]any{
+		"username": userid, "ticket": ticket, "CSRFPreventionToken": csrf, "clustername": c.s.cluster.Name, "cap": c.Node.Users().Capabilities(userid),
+	})
 }
 
 func listDomains(c *accessCall) {
@@ -241,8 +243,10 @@ func (s *accessCalls) administerMethods() []cluster.Method {
 		cluster.Del("/access/roles/{roleid}", cluster.Method{Protected: true, Perm: mayModifyRoles, Handle: s.with(deleteRole)}),
 		cluster.Del("/access/users/{userid}", cluster.Method{Protected: true, Perm: mayAllocateUsers, Handle: s.with(deleteUser)}),
 		cluster.Post("/access/users", cluster.Method{Protected: true, Perm: mayAllocateUsers, Handle: s.with(createUser), Params: map[string]cluster.Param{
-			"userid": cluster.Required(cluster.StringParam), "password": cluster.StringParam, "comment": cluster.StringParam, "enable": cluster.BooleanParam, "expire": cluster.NaturalParam,
-			"groups": cluster.StringListParam, "firstname": cluster.StringParam, "lastname": cluster.StringParam, "email": cluster.StringParam, "keys": cluster.StringParam,
+			"userid": cluster.Required(cluster.StringParam), "password": cluster.StringParam, "comment": cluster.StringParam,
+			"enable": cluster.BooleanParam, "expire": cluster.NaturalParam,
+			"groups": cluster.StringListParam, "firstname": cluster.StringParam, "lastname": cluster.StringParam, "email": cluster.StringParam,
+			"keys": cluster.StringParam,
 		}}),
 	}
 }

@@ -43,14 +43,19 @@ func (s *accessCalls) changeMethods() []cluster.Method {
 	change["delete"], change["regenerate"] = cluster.StringListParam, cluster.BooleanParam
 	return []cluster.Method{
 		cluster.Post("/access/ticket", cluster.Method{Open: true, Protected: true, Handle: s.with(login), Params: map[string]cluster.Param{
-			"username": cluster.Required(cluster.StringParam), "password": cluster.Required(cluster.StringParam), "realm": cluster.StringParam, "otp": cluster.StringParam, "path": cluster.StringParam, "privs": cluster.StringParam, "new-format": cluster.BooleanParam, "tfa-challenge": cluster.StringParam,
+			"username": cluster.Required(cluster.StringParam), "password": cluster.Required(cluster.StringParam), "realm": cluster.StringParam,
+			"otp": cluster.StringParam, "path": cluster.StringParam, "privs": cluster.StringParam, "new-format": cluster.BooleanParam,
+			"tfa-challenge": cluster.StringParam,
 		}}),
 		cluster.Get("/access/ticket", cluster.Method{Open: true, Handle: func(c *cluster.Call) { c.OK(nil) }}),
 		cluster.Get("/access/domains", cluster.Method{Open: true, Handle: s.with(listDomains)}),
-		cluster.Get("/access/permissions", cluster.Method{Params: map[string]cluster.Param{"path": cluster.StringParam, "userid": cluster.StringParam}, Handle: s.with(permissions)}),
+		cluster.Get("/access/permissions", cluster.Method{
+			Params: map[string]cluster.Param{"path": cluster.StringParam, "userid": cluster.StringParam}, Handle: s.with(permissions),
+		}),
 		cluster.Get("/access/acl", cluster.Method{Handle: s.with(listACL)}),
 		cluster.Put("/access/acl", cluster.Method{Protected: true, Perm: mayModifyACL, Handle: s.with(updateACL), Params: map[string]cluster.Param{
-			"path": cluster.Required(cluster.StringParam), "roles": cluster.Required(cluster.StringListParam), "users": cluster.StringListParam, "groups": cluster.StringListParam, "tokens": cluster.StringListParam, "propagate": cluster.BooleanParam, "delete": cluster.BooleanParam,
+			"path": cluster.Required(cluster.StringParam), "roles": cluster.Required(cluster.StringListParam), "users": cluster.StringListParam,
+			"groups": cluster.StringListParam, "tokens": cluster.StringListParam, "propagate": cluster.BooleanParam, "delete": cluster.BooleanParam,
 		}}),
 		cluster.Get("/access/users/{userid}/token", cluster.Method{Perm: mayManageTokens, Handle: s.with(listTokens)}),
 		cluster.Get(token, cluster.Method{Perm: mayManageTokens, Handle: s.with(readToken)}),
@@ -62,7 +67,9 @@ func (s *accessCalls) changeMethods() []cluster.Method {
 
 func (s *accessCalls) readMethods() []cluster.Method {
 	return []cluster.Method{
-		cluster.Get("/access/users", cluster.Method{Protected: true, Params: map[string]cluster.Param{"enabled": cluster.BooleanParam, "full": cluster.BooleanParam}, Handle: s.with(listUsers)}),
+		cluster.Get("/access/users", cluster.Method{
+			Protected: true, Params: map[string]cluster.Param{"enabled": cluster.BooleanParam, "full": cluster.BooleanParam}, Handle: s.with(listUsers),
+		}),
 		cluster.Get("/access/groups", cluster.Method{Handle: s.with(listGroups)}),
 		cluster.Get("/access/roles", cluster.Method{Handle: s.with(listRoles)}),
 	}

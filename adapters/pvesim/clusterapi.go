@@ -41,7 +41,8 @@ func clusterStatus(c *call) {
 	out := []map[string]any{}
 	if len(c.s.cluster.Order) > 1 {
 		out = append(out, map[string]any{
-			"type": "cluster", "id": "cluster", "name": c.s.cluster.Name, "nodes": len(c.s.cluster.Order), "quorate": cluster.Flag(c.Node.Quorate), "version": len(c.s.cluster.Order),
+			"type": "cluster", "id": "cluster", "name": c.s.cluster.Name, "nodes": len(c.s.cluster.Order), "quorate": cluster.Flag(c.Node.Quorate),
+			"version": len(c.s.cluster.Order),
 		})
 	}
 	for _, n := range c.s.cluster.Order {
@@ -160,8 +161,10 @@ func nodeStatus(c *call) {
 	c.OK(map[string]any{
 		"pveversion": "pve-manager/9.2.11/14a22df35955d97d", "uptime": int(c.s.clock.Now().Sub(c.Node.Boot).Seconds()),
 		"loadavg": []string{"0.10", "0.08", "0.05"}, "cpu": 0.02, "wait": 0, "idle": 0, "kversion": "Linux 6.17.2-1-pve",
-		"memory":  map[string]any{"total": cluster.NodeMemory, "used": 1879199744, "free": cluster.NodeMemory - 1879199744},
-		"rootfs":  map[string]any{"total": cluster.NodeDisk, "used": cluster.DiskUsed, "avail": cluster.NodeDisk - cluster.DiskUsed, "free": cluster.NodeDisk - cluster.DiskUsed},
+		"memory": map[string]any{"total": cluster.NodeMemory, "used": 1879199744, "free": cluster.NodeMemory - 1879199744},
+		"rootfs": map[string]any{
+			"total": cluster.NodeDisk, "used": cluster.DiskUsed, "avail": cluster.NodeDisk - cluster.DiskUsed, "free": cluster.NodeDisk - cluster.DiskUsed,
+		},
 		"swap":    map[string]any{"total": 0, "used": 0, "free": 0},
 		"cpuinfo": map[string]any{"cpus": 2, "cores": 2, "sockets": 1, "model": "simulated"},
 	})
@@ -219,13 +222,19 @@ func (s *Sim) methods() []cluster.Method {
 		cluster.Get("/nodes", cluster.Method{Handle: s.with(listNodes)}),
 		cluster.Get("/nodes/{node}/time", cluster.Method{Perm: cluster.OnNode("Sys.Audit"), Handle: s.with(nodeTime)}),
 		cluster.Get("/nodes/{node}/status", cluster.Method{Perm: cluster.OnNode("Sys.Audit"), Handle: s.with(nodeStatus)}),
-		cluster.Post("/nodes/{node}/status", cluster.Method{Protected: true, Perm: cluster.OnNode("Sys.PowerMgmt"), Handle: s.with(commandNode), Params: map[string]cluster.Param{
-			"command": cluster.Required(cluster.EnumParam("reboot", "shutdown")),
-		}}),
+		cluster.Post("/nodes/{node}/status",
+			cluster.Method{Protected: true, Perm: cluster.OnNode("Sys.PowerMgmt"), Handle: s.with(commandNode), Params: map[string]cluster.Param{
+				"command": cluster.Required(cluster.EnumParam("reboot", "shutdown")),
+			}}),
 		cluster.Get("/cluster/status", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(clusterStatus)}),
-		cluster.Get("/cluster/resources", cluster.Method{Params: map[string]cluster.Param{"type": cluster.EnumParam("vm", "storage", "node", "sdn")}, Handle: s.with(clusterResources)}),
+		cluster.Get("/cluster/resources", cluster.Method{
+			Params: map[string]cluster.Param{"type": cluster.EnumParam("vm", "storage", "node", "sdn")}, Handle: s.with(clusterResources),
+		}),
 		cluster.Get("/cluster/nextid", cluster.Method{Params: map[string]cluster.Param{"vmid": optVMID}, Handle: s.with(nextID)}),
-		cluster.Get("/pools", cluster.Method{Params: map[string]cluster.Param{"poolid": cluster.StringParam, "type": {Kind: "string", Enum: []string{"qemu", "lxc", "storage"}, Requires: "poolid"}}, Handle: s.with(listPools)}),
+		cluster.Get("/pools",
+			cluster.Method{Params: map[string]cluster.Param{
+				"poolid": cluster.StringParam, "type": {Kind: "string", Enum: []string{"qemu", "lxc", "storage"}, Requires: "poolid"},
+			}, Handle: s.with(listPools)}),
 	}
 }
 

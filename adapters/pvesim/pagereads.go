@@ -32,9 +32,12 @@ var constantReads = []struct {
 		{"name": "Conroe", "vendor": "GenuineIntel", "custom": 0},
 		{"name": "Opteron_G3", "vendor": "AuthenticAMD", "custom": 0},
 	}},
-	{path: "/nodes/{node}/capabilities/qemu/cpu-flags", params: map[string]cluster.Param{"arch": architecture, "accel": cluster.EnumParam("kvm", "tcg")}, data: rows{
-		{"name": "aes", "description": "Activate AES instruction set for HW acceleration.", "supported-on": []string{}},
-	}},
+	{
+		path:   "/nodes/{node}/capabilities/qemu/cpu-flags",
+		params: map[string]cluster.Param{"arch": architecture, "accel": cluster.EnumParam("kvm", "tcg")}, data: rows{
+			{"name": "aes", "description": "Activate AES instruction set for HW acceleration.", "supported-on": []string{}},
+		},
+	},
 	{path: "/nodes/{node}/subscription", data: row{
 		"status": "notfound", "serverid": nil, "message": "There is no subscription key", "url": "https://www.proxmox.com/en/proxmox-virtual-environment/pricing",
 	}},
@@ -47,9 +50,12 @@ func (s *Sim) pageMethods() []cluster.Method {
 	out := []cluster.Method{
 		cluster.Get("/cluster/options", cluster.Method{Handle: s.with(clusterOptions)}),
 		cluster.Get("/cluster/config/nodes", cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(func(c *call) { c.OK(c.s.corosyncNodes()) })}),
-		cluster.Get("/cluster/config/join", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Params: map[string]cluster.Param{"node": cluster.InPath["node"]}, Handle: s.with(joinInformation)}),
+		cluster.Get("/cluster/config/join", cluster.Method{
+			Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Params: map[string]cluster.Param{"node": cluster.InPath["node"]}, Handle: s.with(joinInformation),
+		}),
 		cluster.Get("/nodes/{node}/network", cluster.Method{Params: map[string]cluster.Param{"type": cluster.StringParam}, Handle: s.with(listNetworks)}),
-		cluster.Get("/nodes/{node}/vzdump/defaults", cluster.Method{Params: map[string]cluster.Param{"storage": cluster.InPath["storage"]}, Handle: s.with(backupDefaults)}),
+		cluster.Get("/nodes/{node}/vzdump/defaults",
+			cluster.Method{Params: map[string]cluster.Param{"storage": cluster.InPath["storage"]}, Handle: s.with(backupDefaults)}),
 		cluster.Get("/nodes/{node}/ceph/status", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: func(c *cluster.Call) {
 			c.Fail("binary not installed: /usr/bin/ceph-mon")
 		}}),

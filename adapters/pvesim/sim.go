@@ -79,7 +79,9 @@ func New(o Options) (*Sim, error) {
 	s.backups = guest.NewBackups(cl, s.api, s.tasks, s.storages, s.guests)
 	users := newAccessCalls(cl, s.api)
 	s.api.Add(s.methods(), s.pageMethods(), users.Methods(), s.tasks.Methods(), s.storages.Methods(), s.guests.Methods(), s.backups.Methods())
-	s.storages.AddStorage(Storage{ID: "local", Type: "dir", Path: "/var/lib/vz", Content: []string{"images", "rootdir", "iso", "vztmpl", "backup", "snippets"}, PruneBackups: "keep-all=1"})
+	s.storages.AddStorage(Storage{
+		ID: "local", Type: "dir", Path: "/var/lib/vz", Content: []string{"images", "rootdir", "iso", "vztmpl", "backup", "snippets"}, PruneBackups: "keep-all=1",
+	})
 	s.storages.AddStorage(Storage{ID: "local-lvm", Type: "lvmthin", Content: []string{"images", "rootdir"}})
 	return s, nil
 }

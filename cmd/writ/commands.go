@@ -24,7 +24,9 @@ var groups = []struct {
 	commands []string
 }{
 	{"Everyday:", []string{"approve", "bin", "changes", "decline", "keep", "ops", "plan", "request", "requests", "status"}},
-	{"Set-up:", []string{"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "serve", "setup", "token"}},
+	{"Set-up:", []string{
+		"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "serve", "setup", "token",
+	}},
 	{"Operations:", []string{"applied", "cosign", "freeze", "recovery", "sign", "standing", "store", "submit", "void"}},
 	{"Auditors:", []string{"audit", "events", "inspect"}},
 }
@@ -98,7 +100,8 @@ func refuseServices(root *cobra.Command) {
 		switch cmd.Name() {
 		case "demo", "setup", "init", "serve":
 			cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-				return errors.New(cmd.CommandPath() + " does not work on Windows: the service runs on Linux. From here, ask it: writ request, writ approve, writ ops ls and others take its --url")
+				return errors.New(cmd.CommandPath() +
+					" does not work on Windows: the service runs on Linux. From here, ask it: writ request, writ approve, writ ops ls and others take its --url")
 			}
 		}
 	}

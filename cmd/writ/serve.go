@@ -64,7 +64,8 @@ with _ for each dot.`,
 	fl := cmd.Flags()
 	config.RegisterFlag(fl, &f.config)
 	fl.StringVar(&f.addressFile, "address-file", "", "write the URL to this file as soon as it answers, for scripts that listen on port 0")
-	fl.BoolVar(&f.awaitFiles, "await-files", false, "while this user may not read a file of the service, wait in place of ending, as suits a container that is always restarted")
+	fl.BoolVar(&f.awaitFiles, "await-files", false,
+		"while this user may not read a file of the service, wait in place of ending, as suits a container that is always restarted")
 	fl.DurationVar(&f.grace, "grace", 20*time.Second, "how long to wait for ops in flight before exiting")
 	return cmd
 }

@@ -8,7 +8,8 @@ package class
 import "slices"
 
 // descriptions are in the order of docs/classes.md.
-var descriptions = slices.Concat([]*Description{&guestDestroy, &restoreOverwrite}, snapshotClasses, storageClasses, powerClasses, creatingClasses, []*Description{&hostCall}, binClasses)
+var descriptions = slices.Concat([]*Description{&guestDestroy, &restoreOverwrite}, snapshotClasses, storageClasses, powerClasses,
+	creatingClasses, []*Description{&hostCall}, binClasses)
 
 // A Description describes a class for some kinds of targets. A class that works differently on other kinds,
 // such as storage-wipe, has another description with the same name. Descriptions are read-only.

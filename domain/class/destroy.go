@@ -20,7 +20,9 @@ var guestDestroy = Description{
 		{Name: "force", On: []Kind{Container}, Loss: "whatever it is doing: a running container is stopped first (force)"},
 		{Name: "destroy_unreferenced_disks", Loss: "disks that its configuration does not name, as far as they are listed here (destroy_unreferenced_disks)"},
 	},
-	Needs:         []Condition{Unprotected, UnlockedOrAsleep, Stopped, OutsideHA, NoClones, DisksNotShared, StrayDisksBesideOwn, DisksRemovable, NotReplicated, DisksInPlace},
+	Needs: []Condition{
+		Unprotected, UnlockedOrAsleep, Stopped, OutsideHA, NoClones, DisksNotShared, StrayDisksBesideOwn, DisksRemovable, NotReplicated, DisksInPlace,
+	},
 	Takes:         TakesGuest,
 	Stops:         "as by pulling the plug (force)",
 	ChangesConfig: true,

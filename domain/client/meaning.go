@@ -79,7 +79,9 @@ func (h *History) Judge(found Guest, now time.Time) Meaning {
 	case match == op.MatchSame, match == op.MatchPerhapsSame:
 		return Meaning{Verdict: Means, Shown: m.since, Why: fmt.Sprintf("%s did not make it, and was shown it first on %s", h.Client, formatTime(m.since))}
 	case m.guest.isPlaceholder():
-		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("%s wanted to make a guest there on %s, and nothing proves that it is this one", h.Client, formatTime(m.since))}
+		return Meaning{
+			Verdict: Unproven, Why: fmt.Sprintf("%s wanted to make a guest there on %s, and nothing proves that it is this one", h.Client, formatTime(m.since)),
+		}
 	case match == op.MatchUnknown:
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("it is unclear whether %s was shown this one or another", h.Client)}
 	case match != op.MatchOther && slices.ContainsFunc(since, func(later sighting) bool { return later.guest.Compare(found) >= op.MatchPerhapsSame }):

@@ -48,7 +48,8 @@ func StreamOf(e Event) string {
 
 // IsStream reports whether a stream holds events of this package.
 func IsStream(name string) bool {
-	return slices.ContainsFunc([]string{StreamPrefix, OwnsPrefix, ProtectedPrefix, MovedPrefix}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	return slices.ContainsFunc([]string{StreamPrefix, OwnsPrefix, ProtectedPrefix, MovedPrefix},
+		func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // Own returns where it is on record that a client made this very guest, or nil.

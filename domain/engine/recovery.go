@@ -253,7 +253,8 @@ func (r *recovery) park(o *op.Op, a job.Answer, mayStillAct bool, alarm string) 
 	}
 	parked.alarmed = true
 	r.parked[o.Nonce] = parked
-	journal.Alarm(r.cfg.Log, "a task began so late that it may have acted on another target", "op_id", o.OpID, "nonce", o.Nonce.Short(), "upid", o.Running.UPID, "why", alarm)
+	journal.Alarm(r.cfg.Log, "a task began so late that it may have acted on another target", "op_id", o.OpID, "nonce",
+		o.Nonce.Short(), "upid", o.Running.UPID, "why", alarm)
 }
 
 // parkLocked is called with the lock held.
@@ -270,7 +271,8 @@ func (r *recovery) parkLocked(o *op.Op, a job.Answer, mayStillAct bool) {
 	if o.Started != nil { // otherwise the op can't be read any more, and its target stays as it is
 		parked.target = o.Started.Target.Key()
 		if mayStillAct {
-			r.engine.targets.Block(parked.target, string(n), fmt.Sprintf("op %s on it is %s: its request or task may still act. Settle it first (writ recovery ls)", a.OpID, a.Outcome))
+			r.engine.targets.Block(parked.target,
+				string(n), fmt.Sprintf("op %s on it is %s: its request or task may still act. Settle it first (writ recovery ls)", a.OpID, a.Outcome))
 		} else {
 			r.engine.targets.Unblock(parked.target, string(n))
 		}

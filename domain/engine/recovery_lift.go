@@ -33,7 +33,9 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 		return job.FenceLifted{Err: errors.New(why)}
 	}
 	if r.cfg.Timing.LiftFence == 0 {
-		return job.FenceLifted{Lifting: host.Lifting{State: host.LeftToPeople, Reason: "this service lifts no protection, as it is configured. If the guest is to go: " + unprotectCommand(c.Announced)}}
+		return job.FenceLifted{Lifting: host.Lifting{
+			State: host.LeftToPeople, Reason: "this service lifts no protection, as it is configured. If the guest is to go: " + unprotectCommand(c.Announced),
+		}}
 	}
 	x := r.cfg.Executors[c.Announced.Class]
 	if x == nil {
@@ -70,7 +72,8 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 		r.retryLiftAfter(n, liftRetry, "")
 	case got.State == host.NotYet && r.cfg.Clock.Now().Sub(dueHere) >= giveUpLiftAfter:
 		// For example a stale lock, which people must remove.
-		got.State, got.Reason = host.LeftToPeople, fmt.Sprintf("it could not be lifted for %s: %s. If the guest is to go: %s", giveUpLiftAfter, got.Reason, unprotectCommand(c.Announced))
+		got.State, got.Reason = host.LeftToPeople, fmt.Sprintf("it could not be lifted for %s: %s. If the guest is to go: %s", giveUpLiftAfter,
+			got.Reason, unprotectCommand(c.Announced))
 	case got.State == host.NotYet:
 		r.retryLiftAfter(n, liftRetry, got.Reason)
 	}

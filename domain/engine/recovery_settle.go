@@ -50,7 +50,8 @@ func (r *recovery) settleHeld(ctx context.Context, t *leader.Term, now time.Time
 	case o.Attempt != doc.Attempt:
 		return conflict("attempt: the resolution is about attempt %d, the op is in attempt %d", doc.Attempt, o.Attempt)
 	case !journal.OnlyFencedSince(ctx, r.cfg.Store, &o, doc.Revision):
-		return conflict("revision: the resolution was signed at revision %d of the op's stream, it is at %d by now; look again and sign another resolution", doc.Revision, o.Tail.Next-1)
+		return conflict("revision: the resolution was signed at revision %d of the op's stream, it is at %d by now; look again and sign another resolution",
+			doc.Revision, o.Tail.Next-1)
 	}
 	h := r.resolutionHeader(t, now, o)
 	why, active, raised := r.mayStillAct(ctx, h, &o, doc.Effect == op.EffectNone)
@@ -77,7 +78,8 @@ func (r *recovery) settleHeld(ctx context.Context, t *leader.Term, now time.Time
 		if err := r.handOverFences(ctx, t, &o); err != nil {
 			return job.Answer{
 				Outcome: job.Unavailable, Nonce: o.Nonce, OpID: o.OpID, State: o.State,
-				Detail: "nothing was settled: the fence of another op on the same target could not be left to people: " + journal.Redacted(o.Nonce, err) + "; hand the resolution in again",
+				Detail: "nothing was settled: the fence of another op on the same target could not be left to people: " +
+					journal.Redacted(o.Nonce, err) + "; hand the resolution in again",
 			}
 		}
 	}

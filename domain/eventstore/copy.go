@@ -199,7 +199,9 @@ func (c *copier) put(ctx context.Context, batch []Recorded) error {
 		case err == nil:
 			return &DifferentError{Stream: first.Stream, Revision: first.Revision, Why: fmt.Sprintf("the append returned revision %d", done.Revision)}
 		case errors.As(err, &wrong):
-			return &DifferentError{Stream: first.Stream, Revision: first.Revision, Why: fmt.Sprintf("the stream is at %s: another process writes to the target", wrong.Actual)}
+			return &DifferentError{
+				Stream: first.Stream, Revision: first.Revision, Why: fmt.Sprintf("the stream is at %s: another process writes to the target", wrong.Actual),
+			}
 		case Definite(err), errors.Is(err, ErrClosed):
 			return fmt.Errorf("the target: %w", err)
 		}
@@ -325,7 +327,8 @@ func (c *copier) verify(ctx context.Context) error {
 			return fmt.Errorf("the source: %w", err)
 		}
 		if !c.leaves(e.Stream) {
-			return fmt.Errorf("revision %d of %.16q in the source is not in the target: stop the process that writes to the source, and copy again", e.Revision, e.Stream)
+			return fmt.Errorf("revision %d of %.16q in the source is not in the target: stop the process that writes to the source, and copy again",
+				e.Revision, e.Stream)
 		}
 	}
 	return nil

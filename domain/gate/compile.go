@@ -222,7 +222,8 @@ func (c *compiler) key(path, person string, k Key) {
 	}
 	format, err := signedop.ParseFormat(k.Format)
 	if err != nil {
-		c.problem(path+".format", "%s is not one of ssh, raw and webauthn: say how the key signs (ssh for ssh-keygen, agents and FIDO, webauthn for passkeys)", quote(k.Format))
+		c.problem(path+".format",
+			"%s is not one of ssh, raw and webauthn: say how the key signs (ssh for ssh-keygen, agents and FIDO, webauthn for passkeys)", quote(k.Format))
 		return
 	}
 	if e.key, err = signedop.ParseKey(k.Key, format); err != nil {

@@ -129,7 +129,8 @@ func Authenticate(now time.Time, p *Policy, site Site, s Submission) (*Authentic
 		return nil, p.refuse(Unsigned, fmt.Sprintf("envelope: missing, %s runs only with a signed writ", s.Intent.Class))
 	}
 	if s.Intent.Class == op.HostCall && s.Caller != s.Intent.Params.Caller {
-		return nil, p.refuse(NotPermitted, fmt.Sprintf("params.caller: only %s can run this %s, by repeating the call at the gateway", quote(s.Intent.Params.Caller), op.HostCall))
+		return nil, p.refuse(NotPermitted,
+			fmt.Sprintf("params.caller: only %s can run this %s, by repeating the call at the gateway", quote(s.Intent.Params.Caller), op.HostCall))
 	}
 	u := s.Parsed
 	if u == nil || !u.IsOf(s.Envelope) {

@@ -93,8 +93,9 @@ func (p *Policy) approve(t terms, sigs []signature) ([]op.Signer, Reason, string
 	case len(n.signers) >= r.quorum && len(n.offWeb) >= r.offWeb:
 		return n.signers, "", ""
 	case len(n.signers) >= r.quorum:
-		return nil, QuorumNotMet, fmt.Sprintf("signatures: role %s requires %d people who sign off the web, %d did: let a holder cosign with a key that is no passkey (writ cosign)",
-			r.name, r.offWeb, len(n.offWeb))
+		return nil, QuorumNotMet,
+			fmt.Sprintf("signatures: role %s requires %d people who sign off the web, %d did: let a holder cosign with a key that is no passkey (writ cosign)",
+				r.name, r.offWeb, len(n.offWeb))
 	case !n.held:
 		// Not even with a revoked or expired key.
 		return nil, RoleNotPermitted, fmt.Sprintf("role: no signer holds %s (%s); its holders are %s",

@@ -275,7 +275,8 @@ func (p *Policy) permitStanding(now time.Time, site Site, a *Authenticated, fact
 		return p.refuse(Self, why)
 	}
 	d.StandingOrder, d.Use = order.Nonce, 1+slices.IndexFunc(a.standing.Uses, func(u StandingUse) bool { return u.Nonce == doc.Nonce })
-	d.Detail = text.Shorten(fmt.Sprintf("roles.%s.%s, and standing order %s by %s; it was signed by %s", order.Role, granted, order.Nonce.Short(), by, people(d.Signers)), MaxDetailBytes)
+	d.Detail = text.Shorten(fmt.Sprintf("roles.%s.%s, and standing order %s by %s; it was signed by %s", order.Role,
+		granted, order.Nonce.Short(), by, people(d.Signers)), MaxDetailBytes)
 	d.permitted = true
 	return d
 }

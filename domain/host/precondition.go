@@ -63,7 +63,8 @@ func unmet(in op.Intent, x signedop.Expect, seen op.Observed) op.Obstacles {
 		if gone != "" {
 			gone = fmt.Sprintf(" (%s)", gone)
 		}
-		why = append(why, op.Obstaclef(op.FieldExpect+".plan", "signed for plan %s, what would be taken away now is plan %s%s; plan again (writ plan), and sign what it shows", x.Plan, seen.Plan, gone))
+		why = append(why, op.Obstaclef(op.FieldExpect+".plan",
+			"signed for plan %s, what would be taken away now is plan %s%s; plan again (writ plan), and sign what it shows", x.Plan, seen.Plan, gone))
 	}
 	why = append(why, otherRun(in, x, seen)...)
 	if !seen.NodeOnline {

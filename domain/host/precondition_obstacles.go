@@ -42,7 +42,8 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 	}
 	switch c {
 	case class.Unprotected:
-		return failIf(seen.Protection, op.FieldProtection, "the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)")
+		return failIf(seen.Protection, op.FieldProtection,
+			"the guest is protected; remove the protection first; if writ set it, writ removes it (see writ recovery ls)")
 	case class.Unlocked:
 		return failIf(seen.Lock != "", op.FieldLock, "%s", locked(seen))
 	case class.UnlockedOrAsleep:
@@ -63,7 +64,8 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 		return failIf(seen.Template, "template", "the guest is a template; its snapshots can't be changed")
 	case class.NoClones:
 		// The host would destroy a container up to the volume with linked clones.
-		return failIf(len(seen.Clones) > 0, op.FieldClones, "other guests have disks that stand on its own (%s); delete those guests, or move their disks, first", list(seen.Clones))
+		return failIf(len(seen.Clones) > 0, op.FieldClones,
+			"other guests have disks that stand on its own (%s); delete those guests, or move their disks, first", list(seen.Clones))
 	case class.DisksNotShared:
 		return failIf(len(seen.Users) > 0, op.FieldUsers, sharedDisks(in), list(seen.Users))
 	case class.StrayDisksBesideOwn:
@@ -94,7 +96,8 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 	case class.HoldsNoBackup:
 		return failIf(seen.Volume.Content == "backup", "target.volume", "it holds %s, which class %s is not for", seen.Volume.Content, in.Class)
 	case class.VolumeNotUsed:
-		return failIf(len(seen.Volume.Users) > 0, "target.volume", "it is in use by %s; take it away there first, but only if it is not needed there", list(seen.Volume.Users))
+		return failIf(len(seen.Volume.Users) > 0, "target.volume",
+			"it is in use by %s; take it away there first, but only if it is not needed there", list(seen.Volume.Users))
 	case class.BackupUnprotected:
 		return failIf(seen.Volume.Protected, op.FieldProtection, "the backup is protected; take the protection away first")
 	case class.PoolNotUsed:
@@ -173,7 +176,8 @@ func disksLost(x signedop.Expect, seen op.Observed) op.Obstacles {
 	if d == nil || len(d.Missing) == 0 || len(d.NotAsked) == 0 || x.Plan != "" {
 		return nil
 	}
-	return op.Obstacles{op.Obstaclef("volumes", "%s is missing, and node %s, which can't be asked, may have it; turn that node on or make its storage usable, or sign with a plan (writ sign --plan) that shows the volume as missing",
+	return op.Obstacles{op.Obstaclef("volumes",
+		"%s is missing, and node %s, which can't be asked, may have it; turn that node on or make its storage usable, or sign with a plan (writ sign --plan) that shows the volume as missing",
 		list(d.Missing), list(d.NotAsked))}
 }
 

@@ -102,7 +102,8 @@ func (d *Desk) canStillRun(ctx context.Context, h History) error {
 	case g.State == bin.StateStranded:
 		return refused(reasonNotOpen, "", "%s", d.waitOf(g).Why)
 	case !g.DayIfApproved(d.cfg.Clock.Now()).Before(h.Order.ExpiresAt):
-		return refused(reasonNotOpen, "", "it is too late: people get time to keep %s after a late approval, and the request expires before that. Request it again", g.Name())
+		return refused(reasonNotOpen, "",
+			"it is too late: people get time to keep %s after a late approval, and the request expires before that. Request it again", g.Name())
 	}
 	return nil
 }

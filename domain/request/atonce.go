@@ -22,7 +22,8 @@ func (d *Desk) howToDestroyAtOnce(p *gate.Policy, in op.Intent, facts op.Facts, 
 	if other, _ := gate.RoleFor(p, d.cfg.Identity.Site, in, facts, "", by.Requester(), true); other.Role != "" {
 		return fmt.Sprintf("%s: name the role %s, or none", why, other.Role)
 	}
-	return why + ", and no role may destroy it at once. To allow that, add these lines to the policy, under roles:\n" + roleWithoutUndo(p.Document().Roles, waits.Role)
+	return why + ", and no role may destroy it at once. To allow that, add these lines to the policy, under roles:\n" +
+		roleWithoutUndo(p.Document().Roles, waits.Role)
 }
 
 // roleWithoutUndo returns the lines for a new role in which the same people, with the same keys, destroy at once what another
@@ -48,7 +49,8 @@ func roleWithoutUndo(roles map[string]gate.Role, like string) string {
 		if rule.Undo == "" || !slices.Contains(rule.Classes, op.GuestDestroy) {
 			continue
 		}
-		lines = append(lines, "      - classes: [guest-destroy]", "        on: "+yamlLists([]string{"vmids", "pools", "storages"}, rule.On.VMIDs, rule.On.Pools, rule.On.Storages))
+		lines = append(lines, "      - classes: [guest-destroy]",
+			"        on: "+yamlLists([]string{"vmids", "pools", "storages"}, rule.On.VMIDs, rule.On.Pools, rule.On.Storages))
 		if only := yamlLists([]string{"names", "tags", "nodes"}, rule.Only.Names, rule.Only.Tags, rule.Only.Nodes); only != "{}" {
 			lines = append(lines, "        only: "+only)
 		}

@@ -138,7 +138,8 @@ const (
 
 // NewDesk returns a desk.
 func NewDesk(cfg Config) (*Desk, error) {
-	if cfg.Store == nil || cfg.Policies == nil || cfg.Engine == nil || cfg.Host == nil || cfg.Requests == nil || cfg.OnGuest == nil || cfg.Guests == nil || cfg.Clock == nil || cfg.Draw == nil || cfg.Room == nil || cfg.Frozen == nil {
+	if cfg.Store == nil || cfg.Policies == nil || cfg.Engine == nil || cfg.Host == nil || cfg.Requests == nil || cfg.OnGuest == nil ||
+		cfg.Guests == nil || cfg.Clock == nil || cfg.Draw == nil || cfg.Room == nil || cfg.Frozen == nil {
 		return nil, errors.New("request: store, policies, engine, host, requests, ops, guests, clock, draw, room and frozen are required")
 	}
 	if cfg.PerCaller < 0 || cfg.InAll < 0 || cfg.WaitingPerCaller < 0 {

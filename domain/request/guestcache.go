@@ -215,7 +215,8 @@ const watchEvery = time.Minute
 func (d *Desk) watchHost(ctx context.Context) {
 	now := d.cfg.Clock.Now()
 	d.mu.Lock()
-	due := now.Sub(d.watch.listedAt).Abs() >= watchEvery && slices.ContainsFunc(slices.Collect(maps.Values(d.guestCache)), func(entry *guestEntry) bool { return entry.vmid != 0 })
+	due := now.Sub(d.watch.listedAt).Abs() >= watchEvery &&
+		slices.ContainsFunc(slices.Collect(maps.Values(d.guestCache)), func(entry *guestEntry) bool { return entry.vmid != 0 })
 	if due {
 		d.watch.listedAt = now
 	}

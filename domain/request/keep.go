@@ -190,7 +190,8 @@ func (d *Desk) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin
 		if a := d.cfg.Engine.Wait(brief, g.Request); a.Outcome == job.Failed {
 			return g, bin.ErrOutdated
 		}
-		return g, refused(reasonRunning, "", "too late: the operation on %s has begun. If it turns out to have no effect, keep the guest again to be certain", g.Name())
+		return g, refused(reasonRunning, "",
+			"too late: the operation on %s has begun. If it turns out to have no effect, keep the guest again to be certain", g.Name())
 	case o.State == op.StateSucceeded && o.Payload == g.Order.Document:
 		return g, refused(reasonRunning, "", "too late: enough people have signed, and its op has run")
 	}

@@ -97,7 +97,8 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 // showIfSameCall returns the request with the nonce of a call, which an earlier call may have made.
 func (d *Desk) showIfSameCall(ctx context.Context, h History, spec Spec) (Request, error) {
 	if h.Made.Call != spec.Call {
-		return Request{}, refused(reasonKeyUsed, "", "the key was used for another request, %s; nothing was asked for. A new request needs a new key", h.Made.Nonce.Short())
+		return Request{}, refused(reasonKeyUsed, "",
+			"the key was used for another request, %s; nothing was asked for. A new request needs a new key", h.Made.Nonce.Short())
 	}
 	return d.show(ctx, h), nil
 }
@@ -161,7 +162,8 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	case err != nil:
 		return nil, false, err
 	case len(payload) > maxDocumentBytes:
-		return nil, false, refused(reasonTooLarge, "", "the order would have %d bytes, at most %d are allowed: sign it on your own (writ sign)", len(payload), maxDocumentBytes)
+		return nil, false, refused(reasonTooLarge, "",
+			"the order would have %d bytes, at most %d are allowed: sign it on your own (writ sign)", len(payload), maxDocumentBytes)
 	}
 	// Reading the host took time.
 	if now, err := d.acceptingEpoch(); err != nil || now != epoch {
@@ -230,7 +232,8 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		return none(refused(string(no.Reason), "", "%s", cmp.Or(d.howToDestroyAtOnce(p, in, facts, by, spec), no.Detail)))
 	}
 	if spec.ValidFor > terms.MaxLifetime {
-		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s", text.FormatDuration(spec.ValidFor), terms.Role, text.FormatDuration(terms.MaxLifetime)))
+		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s", text.FormatDuration(spec.ValidFor), terms.Role,
+			text.FormatDuration(terms.MaxLifetime)))
 	}
 	seen, err := ReadTarget(ctx, d.cfg.Host, in)
 	if err != nil {
@@ -248,7 +251,9 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	in.Target.Node = seen.Node
 	var inBin bin.Terms
 	if terms.Undo > 0 {
-		inBin = termsOf(p, signedop.Document{Class: in.Class, Target: in.Target, Role: terms.Role, Expect: signedop.Expect{Volumes: seen.Volumes}, SetAside: n}, facts, spec.In)
+		inBin = termsOf(p, signedop.Document{
+			Class: in.Class, Target: in.Target, Role: terms.Role, Expect: signedop.Expect{Volumes: seen.Volumes}, SetAside: n,
+		}, facts, spec.In)
 	}
 	w, err := d.draftWait(ctx, by, spec, in, seen, inBin)
 	if err != nil {
@@ -310,7 +315,8 @@ func fitPlan(p op.Plan) (op.Plan, error) {
 		}
 		p.Remains = p.Remains[:len(p.Remains)/2]
 		p.Unknown[len(p.Unknown)-1] = op.PlanGap{
-			What: "the rest of what remains", Why: fmt.Sprintf("%d things are left out, as the list is too long for a request; writ plan shows them", all-len(p.Remains)),
+			What: "the rest of what remains",
+			Why:  fmt.Sprintf("%d things are left out, as the list is too long for a request; writ plan shows them", all-len(p.Remains)),
 		}
 	}
 	return p, nil

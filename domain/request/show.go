@@ -183,7 +183,8 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 	}
 	r := Request{
 		Nonce: h.Made.Nonce, State: h.State, RequestedBy: h.Made.RequestedBy, AskedBy: h.Made.AskedBy, ByAgent: h.Made.ByAgent, MadeAt: h.Made.At,
-		After: h.Order.After, SetAside: h.Order.SetAside, AtOnce: h.Order.AtOnce, NotBefore: h.Order.NotBefore, ExpiresAt: h.Order.ExpiresAt, Document: slices.Clone(h.Made.Document), Plan: h.Made.Plan,
+		After: h.Order.After, SetAside: h.Order.SetAside, AtOnce: h.Order.AtOnce, NotBefore: h.Order.NotBefore, ExpiresAt: h.Order.ExpiresAt,
+		Document: slices.Clone(h.Made.Document), Plan: h.Made.Plan,
 	}
 	if h.inBin() {
 		// Without that record, people can still read the request.

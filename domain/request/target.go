@@ -55,7 +55,8 @@ func findNode(ctx context.Context, host Host, g op.Guest, named string) (string,
 	case !ok:
 		return "", refused(reasonNotThere, "target.guest.vmid", "the host has no guest %d, or the service may not see it", g.VMID)
 	case found.Guest.Type != g.Type:
-		return "", refused(reasonNotThere, "target.guest.type", "guest %d is of type %s, not %s: request that if it is the one you mean", g.VMID, found.Guest.Type, g.Type)
+		return "", refused(reasonNotThere, "target.guest.type",
+			"guest %d is of type %s, not %s: request that if it is the one you mean", g.VMID, found.Guest.Type, g.Type)
 	case named != "" && named != found.Node:
 		return "", refused(reasonNotThere, "target.node", "the guest is on %s, not on %.64q: leave the node out, or look again", found.Node, named)
 	}

@@ -125,7 +125,8 @@ func (k Key) check() error {
 			return err
 		}
 	} else if fido && !strings.HasPrefix(app, "ssh:") {
-		return fmt.Errorf("its FIDO application %s is not one of OpenSSH: it must begin with \"ssh:\", or is that of a passkey, which has format webauthn", quote(app))
+		return fmt.Errorf("its FIDO application %s is not one of OpenSSH: it must begin with \"ssh:\", or is that of a passkey, which has format webauthn",
+			quote(app))
 	}
 	switch pub := k.cryptoKey().(type) {
 	case ed25519.PublicKey:

@@ -137,7 +137,8 @@ func sameForm(what string, data, canonical []byte) error {
 	for at < len(data) && at < len(canonical) && data[at] == canonical[at] {
 		at++
 	}
-	return malformed(what, "byte %d: not in the canonical form of RFC 8785 (sorted members, no white space, shortest strings and numbers, nothing empty that may be left out)", at)
+	return malformed(what,
+		"byte %d: not in the canonical form of RFC 8785 (sorted members, no white space, shortest strings and numbers, nothing empty that may be left out)", at)
 }
 
 // errTimeForm is the error for an invalid time.

@@ -47,7 +47,9 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 		_, err = d.cfg.Book.orderJournal(u.Nonce()).Update(ctx, func(h History) (journal.Event, error) {
 			switch {
 			case h.Voided != nil:
-				return nil, &RefusedError{Reason: ReasonVoided, Why: "the standing order was taken back " + byWhom(h.Voided.By, h.Voided.Reason, h.Voided.At) + ": sign a new one"}
+				return nil, &RefusedError{
+					Reason: ReasonVoided, Why: "the standing order was taken back " + byWhom(h.Voided.By, h.Voided.Reason, h.Voided.At) + ": sign a new one",
+				}
 			case h.Made != nil && h.Order.Digest() != u.Digest():
 				return nil, &RefusedError{Reason: ReasonConflict, Why: "nonce: another standing order has it; each needs its own"}
 			case h.Made != nil:

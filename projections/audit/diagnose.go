@@ -28,7 +28,9 @@ func diagnose(ledger, stream string, tail op.Tail, rec op.Record, err error) dia
 	want := op.Chain(ledger, stream, rec.Revision, rec.Type, rec.Data, tail.Chain)
 	switch {
 	case rec.ID != id && unread == nil && meta.Chain != want:
-		return diagnosis{Altered, "bytes of the id " + rec.ID.String() + " and the chain hash " + meta.Chain.String(), "id " + id.String() + " and chain hash " + want.String()}
+		return diagnosis{
+			Altered, "bytes of the id " + rec.ID.String() + " and the chain hash " + meta.Chain.String(), "id " + id.String() + " and chain hash " + want.String(),
+		}
 	case rec.ID != id:
 		return diagnosis{WrongID, "id " + id.String(), "id " + rec.ID.String()}
 	case unread != nil:

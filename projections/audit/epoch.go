@@ -37,11 +37,13 @@ func (w *opsAuditor) checkEpoch(ev *eventstore.Recorded, s *opState, h op.Header
 	case typ == op.TypeVoided && h.Epoch == 0:
 		w.notes[notedVoid]++ // any instance may withdraw a writ
 	case found != nil && found.instance != h.Instance:
-		w.find(WrongEpoch, ev, h.OpID, fmt.Sprintf("epoch %d of instance %s", found.epoch, found.instance), fmt.Sprintf("epoch %d of instance %s", h.Epoch, h.Instance))
+		w.find(WrongEpoch, ev, h.OpID, fmt.Sprintf("epoch %d of instance %s", found.epoch, found.instance),
+			fmt.Sprintf("epoch %d of instance %s", h.Epoch, h.Instance))
 	case !late:
 		w.find(WrongEpoch, ev, h.OpID, "an epoch of agent "+h.Agent+" that is on record before", fmt.Sprintf("epoch %d of instance %s", h.Epoch, h.Instance))
 	case claims(typ) && h.At.After(next.at.Add(leadDelay)), typ == op.TypeTaskRunning && s.late && !s.op.Running.Adopted:
-		w.find(WrongEpoch, ev, h.OpID, fmt.Sprintf("nothing claimed or launched by epoch %d, superseded by instance %s at %s", h.Epoch, next.instance, stamp(next.at)),
+		w.find(WrongEpoch, ev, h.OpID,
+			fmt.Sprintf("nothing claimed or launched by epoch %d, superseded by instance %s at %s", h.Epoch, next.instance, stamp(next.at)),
 			fmt.Sprintf("%s by instance %s at %s", typ, h.Instance, stamp(h.At)))
 	default:
 		w.notes[notedLateWriter]++

@@ -162,7 +162,8 @@ func (x *Exporter) sameHistory(ctx context.Context, l Ledger) error {
 }
 
 func (x *Exporter) anotherCopy() error {
-	return fmt.Errorf("resume an export: the store doesn't have its last event, at position %d, so the ledger is another copy now; begin a new export", x.resumed.Position)
+	return fmt.Errorf("resume an export: the store doesn't have its last event, at position %d, so the ledger is another copy now; begin a new export",
+		x.resumed.Position)
 }
 
 func (x *Exporter) foreign(ledger eventstore.LedgerID) error {

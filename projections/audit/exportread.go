@@ -142,7 +142,8 @@ func (x *Export) Progress() (done, total uint64) { return uint64(x.lines.read), 
 func (x *Export) Events(ctx context.Context, filter eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		read := Manifest{Ledger: x.header.Ledger, After: x.header.After, Last: x.header.After}
-		if x.header.After > 0 && !yield(eventstore.Recorded{}, &IncompleteError{"an export from the ledger's beginning", fmt.Sprintf("one from behind position %d", x.header.After)}) {
+		if x.header.After > 0 &&
+			!yield(eventstore.Recorded{}, &IncompleteError{"an export from the ledger's beginning", fmt.Sprintf("one from behind position %d", x.header.After)}) {
 			return
 		}
 		for ctx.Err() == nil {

@@ -59,7 +59,8 @@ func (w *opsAuditor) checkRefusal(ev *eventstore.Recorded, r *op.Refused) {
 		w.find(Contradiction, ev, "", "a reason that refuses", r.Reason)
 		return
 	}
-	if r.EnvelopeSHA256 != op.DigestOf(nil) || !slices.Contains([]gate.Reason{gate.UnknownClass, gate.Unsigned, gate.NotPermitted, gate.Malformed}, reason) || r.Intent.Class == "" {
+	if r.EnvelopeSHA256 != op.DigestOf(nil) ||
+		!slices.Contains([]gate.Reason{gate.UnknownClass, gate.Unsigned, gate.NotPermitted, gate.Malformed}, reason) || r.Intent.Class == "" {
 		w.notRerun[notRerunEnvelope]++
 		return
 	}

@@ -201,7 +201,8 @@ func (a *auditor) report(source string) *Report {
 	slices.SortFunc(inFlight, func(x, y InFlight) int { return cmp.Or(x.At.Compare(y.At), cmp.Compare(x.Position, y.Position)) })
 	r := &Report{
 		Version: ReportVersion, Ledger: a.ledger, Source: source, LastPosition: a.last, Types: a.types, Counts: t.counts,
-		NotRerun: t.notRerun, Notes: t.notes, Rollbacks: append([]Rollback{}, a.rollbacks...), Others: a.unknownStreams, Findings: append([]Finding{}, t.sorted()...), FindingsByKind: t.kinds,
+		NotRerun: t.notRerun, Notes: t.notes, Rollbacks: append([]Rollback{}, a.rollbacks...), Others: a.unknownStreams,
+		Findings: append([]Finding{}, t.sorted()...), FindingsByKind: t.kinds,
 		InFlight: append([]InFlight{}, inFlight[:min(len(inFlight), a.limit)]...), cut: a.cut,
 		Seals: seals, Alarms: a.alarms, PolicyChanges: a.policyChanges, sealedChanges: a.seals.changes,
 	}

@@ -154,7 +154,8 @@ func (a *auditor) checkApproval(e *eventstore.Recorded, before request.History, 
 	case got.Fault != "":
 		a.main.find(ApprovalDiffers, e, "", "a signature of "+ap.Person+" that counts", fmt.Sprintf("%s: %s", got.Fault, got.Why))
 	case got.Person != ap.Person || got.OffWeb != ap.OffWeb:
-		a.main.find(ApprovalDiffers, e, "", fmt.Sprintf("one of %s, off the web: %t", ap.Person, ap.OffWeb), fmt.Sprintf("one of %s, off the web: %t", got.Person, got.OffWeb))
+		a.main.find(ApprovalDiffers, e, "", fmt.Sprintf("one of %s, off the web: %t", ap.Person, ap.OffWeb),
+			fmt.Sprintf("one of %s, off the web: %t", got.Person, got.OffWeb))
 	default:
 		a.main.counts.ApprovalsConfirmed++
 	}

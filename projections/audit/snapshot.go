@@ -136,7 +136,8 @@ func (a *auditor) policyEvent(e *eventstore.Recorded) {
 			bad("a policy without errors", err.Error())
 		} else if digest, err := PolicyDigest(loaded.Policy); len(a.known) > 0 && (err != nil || !slices.Contains(a.known, digest)) {
 			// It decides all the same, so that the report shows what it allowed.
-			a.main.find(UnknownPolicy, e, "", "one of the policies that the auditor knows", fmt.Sprintf("policy %d of %s, put in force by instance %s", p.serial, stamp(loaded.At), loaded.Instance))
+			a.main.find(UnknownPolicy, e, "", "one of the policies that the auditor knows",
+				fmt.Sprintf("policy %d of %s, put in force by instance %s", p.serial, stamp(loaded.At), loaded.Instance))
 		}
 	}
 	if p.before != nil && p.before.serial >= p.serial {

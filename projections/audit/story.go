@@ -74,7 +74,8 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 		case len(gaps) > 0:
 			return nil, fmt.Errorf("nothing is found under this nonce, but not all of the record can be read: %s", gaps[0].Found)
 		case about.unnamed > 0:
-			return nil, fmt.Errorf("%w; or its writ is one of %s that came too fast, of which no nonce is on record", ErrNotOnRecord, plural(uint64(about.unnamed), "refusal", "refusals"))
+			return nil, fmt.Errorf("%w; or its writ is one of %s that came too fast, of which no nonce is on record", ErrNotOnRecord,
+				plural(uint64(about.unnamed), "refusal", "refusals"))
 		}
 		return nil, ErrNotOnRecord
 	}
@@ -167,9 +168,14 @@ func gap(err error) (f Finding, ok bool) {
 	var corrupt *eventstore.CorruptError
 	switch {
 	case errors.As(err, &corrupt):
-		return Finding{Kind: Unreadable, Stream: streamShown(corrupt.Stream), Expected: "an event that can be read, as it may be of this op", Found: SafeLine(HideNonces(corrupt.Error()))}, true
+		return Finding{
+			Kind: Unreadable, Stream: streamShown(corrupt.Stream), Expected: "an event that can be read, as it may be of this op",
+			Found: SafeLine(HideNonces(corrupt.Error())),
+		}, true
 	case errors.As(err, &unreadable):
-		return Finding{Kind: Unreadable, Position: uint64(unreadable.Position), Expected: "an event that can be read, as it may be of this op", Found: SafeLine(unreadable.Error())}, true
+		return Finding{
+			Kind: Unreadable, Position: uint64(unreadable.Position), Expected: "an event that can be read, as it may be of this op", Found: SafeLine(unreadable.Error()),
+		}, true
 	case errors.As(err, &incomplete):
 		return Finding{Kind: Incomplete, Expected: SafeLine(incomplete.Expected), Found: SafeLine(incomplete.Found)}, true
 	}
@@ -206,7 +212,8 @@ func collect(ctx context.Context, src Reader, given string) (events []eventstore
 			return events, gaps, about, err
 		}
 	}
-	filter := eventstore.Filter{StreamPrefixes: append(slices.Clone(restsOn), op.StreamPrefix+given, request.StreamPrefix+given, agentPrefix, upidPrefix, gatePrefix, standing.Register, op.VolumesPrefix, op.BinPrefix, bin.StreamPrefix)}
+	filter := eventstore.Filter{StreamPrefixes: append(slices.Clone(restsOn), op.StreamPrefix+given, request.StreamPrefix+given, agentPrefix,
+		upidPrefix, gatePrefix, standing.Register, op.VolumesPrefix, op.BinPrefix, bin.StreamPrefix)}
 	var found []string
 	told := 0
 	for e, err := range src.Events(ctx, filter) {
@@ -259,7 +266,8 @@ func collectStreams(ctx context.Context, l streamReader, n op.Nonce, about *gate
 				return nil
 			case errors.As(err, &corrupt):
 				gaps = append(gaps, Finding{
-					Kind: Unreadable, Stream: streamShown(eventstore.StreamID(stream)), Revision: next, Expected: "an event that can be read", Found: SafeLine(HideNonces(corrupt.Error())),
+					Kind: Unreadable, Stream: streamShown(eventstore.StreamID(stream)), Revision: next, Expected: "an event that can be read",
+					Found: SafeLine(HideNonces(corrupt.Error())),
 				})
 				return nil
 			}

@@ -195,7 +195,8 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 		details = append(details, fmt.Sprintf("signed by %s as %s, with key %s", s.Person, e.Role, s.Key))
 	}
 	if e.Standing != nil {
-		details = append(details, fmt.Sprintf("the program ordered it by itself, as op %d under standing order %s, which these people signed", e.Standing.Use, e.Standing.Order.Short()))
+		details = append(details,
+			fmt.Sprintf("the program ordered it by itself, as op %d under standing order %s, which these people signed", e.Standing.Use, e.Standing.Order.Short()))
 	}
 	if e.Keyless {
 		details = append(details, "it takes nothing away, and a rule of the policy lets its caller run it without a signature")
@@ -217,7 +218,8 @@ func (t *storyWriter) started(e *op.Started, at eventstore.Position) (text strin
 	if auth != nil {
 		d = gate.Permit(e.At, p, site, auth, e.Facts)
 	}
-	return text, append(details, fmt.Sprintf("decided by policy %d, in force since %s; asked again, it says %s: %s", e.PolicySerial, stamp(l.At), d.Reason, d.Detail))
+	return text, append(details,
+		fmt.Sprintf("decided by policy %d, in force since %s; asked again, it says %s: %s", e.PolicySerial, stamp(l.At), d.Reason, d.Detail))
 }
 
 func orUnknown(s string) string {
@@ -344,7 +346,8 @@ func madeWords(e *request.Made) (text string, details []string) {
 	}
 	text = fmt.Sprintf("%s requested %s.", orUnknown(e.AskedBy), intentWords(h.Order.Intent()))
 	return text, []string{
-		fmt.Sprintf("the document says: %q, requested by %s, valid from %s to %s", h.Order.Reason, h.Order.RequestedBy, stamp(h.Order.NotBefore), stamp(h.Order.ExpiresAt)),
+		fmt.Sprintf("the document says: %q, requested by %s, valid from %s to %s", h.Order.Reason, h.Order.RequestedBy, stamp(h.Order.NotBefore),
+			stamp(h.Order.ExpiresAt)),
 		"it needs signatures of role " + h.Order.Role,
 		"the plan showed what would be lost: " + plural(uint64(len(e.Plan.TakesAway)), "thing", "things"),
 	}

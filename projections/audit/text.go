@@ -247,7 +247,8 @@ func (s *Story) WriteText(w io.Writer) error {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "Op %s of ledger %s\n%s.\n", s.NonceShort, SafeLine(s.Ledger), s.Headline)
 	for _, step := range s.Steps {
-		fmt.Fprintf(&b, "\n%s  %s (revision %d, position %d)\n  %s\n", step.At.Format("2006-01-02T15:04:05.000Z07:00"), step.Event, step.Revision, step.Position, step.Text)
+		fmt.Fprintf(&b, "\n%s  %s (revision %d, position %d)\n  %s\n", step.At.Format("2006-01-02T15:04:05.000Z07:00"), step.Event,
+			step.Revision, step.Position, step.Text)
 		for _, d := range step.Details {
 			fmt.Fprintf(&b, "  - %s\n", d)
 		}
@@ -260,7 +261,8 @@ func (s *Story) WriteText(w io.Writer) error {
 		fmt.Fprint(&b, "\nAll ids, chain hashes, transitions, signatures and decisions were checked and hold.\n")
 	}
 	for i, f := range s.Findings {
-		fmt.Fprintf(&b, "\nDOES NOT HOLD (%d): %s: %s\n  at        %s\n  expected  %s\n  found     %s\n", i+1, f.Kind, f.Kind.Meaning(), f.Where(), f.Expected, f.Found)
+		fmt.Fprintf(&b, "\nDOES NOT HOLD (%d): %s: %s\n  at        %s\n  expected  %s\n  found     %s\n", i+1, f.Kind, f.Kind.Meaning(),
+			f.Where(), f.Expected, f.Found)
 	}
 	for _, why := range slices.Sorted(maps.Keys(s.NotRerun)) {
 		fmt.Fprintf(&b, "\nA decision can't be repeated: %s (%d)\n", why, s.NotRerun[why])

@@ -52,7 +52,8 @@ func (w *opsAuditor) checkVolumes(ev *eventstore.Recorded, s *opState) {
 		// Older versions don't record volumes. But one process leads for a whole term, so what it has
 		// recorded once it records always.
 		if n := len(launch.Removed(s.op.Started.Intent, e.Observed)); n > 0 && e.Epoch > 0 && w.snapshot.volumes == (term{e.Agent, e.Epoch}) {
-			w.find(ExpectationUnmet, ev, e.OpID, "the volumes recorded in "+op.VolumesStream(e.OpID)+" before the announcement", fmt.Sprintf("no record of %d volumes", n))
+			w.find(ExpectationUnmet, ev, e.OpID, "the volumes recorded in "+op.VolumesStream(e.OpID)+" before the announcement",
+				fmt.Sprintf("no record of %d volumes", n))
 		}
 		return
 	}

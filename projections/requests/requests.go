@@ -230,7 +230,9 @@ func pageOf(ctx context.Context, view projections.ViewReader, of string, q reque
 			in = in[1:]
 		}
 		if len(in) == 0 {
-			return nil, "", &request.RefusedError{Reason: "malformed", Field: "cursor", Why: "it belongs to a list with a different state filter: start again with the first page"}
+			return nil, "", &request.RefusedError{
+				Reason: "malformed", Field: "cursor", Why: "it belongs to a list with a different state filter: start again with the first page",
+			}
 		}
 		from = at
 	}

@@ -87,7 +87,8 @@ func (c Call) Changes() bool {
 var settingsRows = []string{
 	"/nodes/{node}/qemu/{vmid}/config", "/nodes/{node}/lxc/{vmid}/config", "/nodes/{node}/config",
 	"/nodes/{node}/qemu/{vmid}/firewall/options", "/nodes/{node}/lxc/{vmid}/firewall/options", "/nodes/{node}/firewall/options", "/cluster/firewall/options",
-	"/nodes/{node}/qemu/{vmid}/firewall/rules/{pos}", "/nodes/{node}/lxc/{vmid}/firewall/rules/{pos}", "/nodes/{node}/firewall/rules/{pos}", "/cluster/firewall/rules/{pos}",
+	"/nodes/{node}/qemu/{vmid}/firewall/rules/{pos}",
+	"/nodes/{node}/lxc/{vmid}/firewall/rules/{pos}", "/nodes/{node}/firewall/rules/{pos}", "/cluster/firewall/rules/{pos}",
 	"/cluster/options", "/cluster/backup/{id}", "/cluster/ha/resources/{sid}", "/cluster/replication/{id}",
 	"/storage/{storage}", "/nodes/{node}/network/{iface}", "/access/users/{userid}",
 }

@@ -148,7 +148,9 @@ const (
 // shutsDownMany orders a shutdown for each listed guest. The host's defaults are explicit, because people approve them.
 func shutsDownMany(m matched) Verdict {
 	timeout := 180
-	in := op.Intent{Class: op.GuestShutdown, Target: op.Target{Node: m.named["node"]}, Params: op.Params{ForceStop: new(m.Params.Get("force-stop") != "0"), Timeout: &timeout}}
+	in := op.Intent{
+		Class: op.GuestShutdown, Target: op.Target{Node: m.named["node"]}, Params: op.Params{ForceStop: new(m.Params.Get("force-stop") != "0"), Timeout: &timeout},
+	}
 	if m.Params.Has("timeout") {
 		var err error
 		if timeout, err = plainNumber(m.Params.Get("timeout")); err != nil {

@@ -196,7 +196,10 @@ func changesGuest(m matched) Verdict {
 		}
 	}
 	if m.Unprotects() {
-		all = append(all, orders.Condition{Fact: orders.MayUnprotect, Why: "protection: others may have protected the guest: remove the protection in a call that changes nothing else, which people can approve"})
+		all = append(all, orders.Condition{
+			Fact: orders.MayUnprotect,
+			Why:  "protection: others may have protected the guest: remove the protection in a call that changes nothing else, which people can approve",
+		})
 	}
 	return m.orApproved(m.passesIf(all...))
 }
@@ -257,7 +260,9 @@ func movesDisk(m matched) Verdict {
 	if disk == "" {
 		disk = m.Params.Get("volume") // a container's
 	}
-	return m.passesIf(orders.Condition{Fact: orders.SoleUser, Disk: disk, Why: "delete: the disk is missing, or has another guest's number: leave it out, and the source stays"})
+	return m.passesIf(orders.Condition{
+		Fact: orders.SoleUser, Disk: disk, Why: "delete: the disk is missing, or has another guest's number: leave it out, and the source stays",
+	})
 }
 
 // MovesDisk reports whether a call moves a guest's disk to another storage.

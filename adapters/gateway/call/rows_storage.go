@@ -161,7 +161,8 @@ func (m matched) inItsMode(v Verdict) Verdict {
 func (m matched) unlikeOffline() string {
 	usual := map[string]string{"mode": "stop", "remove": "0", "all": "0", "fleecing": "enabled=0", "compress": "zstd", "notes-template": "{{guestname}}"}
 	for _, name := range slices.Sorted(maps.Keys(m.Params)) {
-		if !slices.Contains([]string{"node", "vmid", "storage", "notification-mode", "prune-backups"}, name) && (usual[name] == "" || m.Params.Get(name) != usual[name]) {
+		if !slices.Contains([]string{"node", "vmid", "storage", "notification-mode", "prune-backups"}, name) &&
+			(usual[name] == "" || m.Params.Get(name) != usual[name]) {
 			return clip(name) + ": a backup in stop mode of a running guest can only have the default options: leave this one as it was, or shut the guest down first"
 		}
 	}

@@ -66,7 +66,8 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 	if in.Cursor != "" {
 		text, ours := strings.CutPrefix(in.Cursor, prefix)
 		if !ours && strings.Count(in.Cursor, ":") == 2 && strings.Contains(in.Cursor, ":applied-") {
-			return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, "the cursor belongs to another ledger or store: start again with the first page")
+			return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor,
+				"the cursor belongs to another ledger or store: start again with the first page")
 		}
 		p, err := strconv.ParseUint(text, 10, 64)
 		if !ours || err != nil || p == 0 {

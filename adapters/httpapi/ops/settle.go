@@ -80,7 +80,8 @@ func (a *recoveryAPI) resolve(ctx context.Context, in *resolveInput) (*settledOu
 	}
 	// The gate rejects malformed resolutions, and records that. A resolution for another op is the caller's mistake.
 	if u, err := signedop.ParseResolution(raw); err == nil && u.Nonce() != n {
-		p := route.NewProblem(http.StatusConflict, route.Conflict, "nonce: the resolution is about op "+u.Nonce().Short()+", not about "+n.Short()+"; nothing was changed")
+		p := route.NewProblem(http.StatusConflict, route.Conflict, "nonce: the resolution is about op "+u.Nonce().Short()+", not about "+
+			n.Short()+"; nothing was changed")
 		p.NonceShort = n.Short()
 		return nil, p
 	}
@@ -201,7 +202,9 @@ func (a *recoveryAPI) signedResolutions(ctx context.Context, o *op.Op) ([]Resolu
 }
 
 func resolutionOf(r settlement.Resolution) Resolution {
-	v := Resolution{Envelope: r.Envelope, SignedBy: []string{}, Needed: r.Approvals.Needed, Missing: r.Approvals.Missing, MaySign: append([]string{}, r.Approvals.MaySign...)}
+	v := Resolution{
+		Envelope: r.Envelope, SignedBy: []string{}, Needed: r.Approvals.Needed, Missing: r.Approvals.Missing, MaySign: append([]string{}, r.Approvals.MaySign...),
+	}
 	for _, s := range r.Approvals.Signatures {
 		if s.Fault == "" {
 			v.SignedBy = append(v.SignedBy, s.Person)

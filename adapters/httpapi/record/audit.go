@@ -68,7 +68,8 @@ func (a *api) registerAudit() {
 		Description: "Checks every event, hash chain, transition, signature and decision, and the record of changes that passed the gateway. This can take long; " +
 			"meanwhile the service sends an empty line every 15 s. An incomplete report says why. Auditors who don't trust the service " +
 			"verify an export instead.",
-	}, "application/json", "The report, as writ audit verify --json prints it.", route.ScopeRead, &huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}), a.auditReport)
+	}, "application/json", "The report, as writ audit verify --json prints it.", route.ScopeRead,
+		&huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}), a.auditReport)
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-period", Path: periodPath, Summary: "Download the report for a period or a guest",
 		Description: "Verifies the whole ledger, which can take long, and returns the same report as writ audit report. The service has no independent copies of its seals, " +

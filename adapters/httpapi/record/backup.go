@@ -37,7 +37,8 @@ func (a *api) registerBackup() {
 		OperationID: "backup", Path: "/v1/store/backup", Summary: "Back up the ledger while it runs",
 		Description: "Copies the ledger to a folder on the service's machine and verifies the copy. " +
 			"Don't run a service on an old backup: it lacks the nonces that were spent since.",
-	}, BackupMade{}, map[int]string{200: "The backup is complete."}, map[int]string{503: "The backup failed, and its files were removed."}, route.ScopeBackup), a.backup)
+	}, BackupMade{}, map[int]string{200: "The backup is complete."}, map[int]string{503: "The backup failed, and its files were removed."},
+		route.ScopeBackup), a.backup)
 }
 
 func (a *api) backup(ctx context.Context, in *backupInput) (*backupOutput, error) {

@@ -91,12 +91,14 @@ func (a *api) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse
 	s := subscription{caller: route.CallerFrom(ctx).Name, types: in.Types}
 	for i, t := range in.Types {
 		if _, ok := catalog.Lookup(t); !ok {
-			return nil, route.InvalidField(fmt.Sprintf("query.types[%d]", i), fmt.Errorf("%q is not an event type; the types are %s", route.Clip(t), strings.Join(catalog.Types(), ", ")))
+			return nil, route.InvalidField(fmt.Sprintf("query.types[%d]", i),
+				fmt.Errorf("%q is not an event type; the types are %s", route.Clip(t), strings.Join(catalog.Types(), ", ")))
 		}
 	}
 	for i, prefix := range in.Streams {
 		if prefix == "" || len(prefix) > eventstore.MaxNameBytes {
-			return nil, route.InvalidField(fmt.Sprintf("query.streams[%d]", i), fmt.Errorf("%d bytes, but a prefix must have 1 to %d", len(prefix), eventstore.MaxNameBytes))
+			return nil, route.InvalidField(fmt.Sprintf("query.streams[%d]", i),
+				fmt.Errorf("%d bytes, but a prefix must have 1 to %d", len(prefix), eventstore.MaxNameBytes))
 		}
 		s.filter.StreamPrefixes = append(s.filter.StreamPrefixes, prefix)
 	}

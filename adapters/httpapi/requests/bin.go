@@ -97,7 +97,8 @@ func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error)
 		g := RecycledGuest{
 			Nonce: string(r.Nonce), State: string(r.State), Target: ops.TargetOf(op.Target{Node: r.Node, Guest: &r.Guest}), Name: r.Name, Size: r.Size,
 			Wait: *waitOf(r.Wait), Storages: spacesOf(r.Sizes), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
-			DestroyedAt: r.RunsAt.UTC(), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent, Reason: r.Cause, Signed: len(r.Approvals), Needed: r.Needed, Missing: r.Missing, NoBackup: r.NoBackup, Why: r.Why,
+			DestroyedAt: r.RunsAt.UTC(), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent, Reason: r.Cause,
+			Signed: len(r.Approvals), Needed: r.Needed, Missing: r.Missing, NoBackup: r.NoBackup, Why: r.Why,
 		}
 		if !r.Since.IsZero() {
 			g.Since = r.Since.UTC()

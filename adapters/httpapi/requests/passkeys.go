@@ -104,7 +104,10 @@ type passkeyAPI struct {
 // RegisterPasskeys adds the routes for passkeys.
 func RegisterPasskeys(routes *route.Routes, cfg PasskeyConfig) {
 	a := &passkeyAPI{Routes: routes, cfg: cfg}
-	unknown := map[int]string{403: "The caller lacks the scope, or a foreign web page sent the request.", 404: "This person has no new passkey with this number, or the number has expired."}
+	unknown := map[int]string{
+		403: "The caller lacks the scope, or a foreign web page sent the request.",
+		404: "This person has no new passkey with this number, or the number has expired.",
+	}
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "add-passkey", Path: "/v1/passkeys", Summary: "Show a new passkey to the people who maintain the policy",
 		Description: "The response has a number, which the owner reads to an administrator. writ passkey confirm PERSON NUMBER then adds the passkey to the policy. Until then, its signatures don't count.",
@@ -123,7 +126,9 @@ func RegisterPasskeys(routes *route.Routes, cfg PasskeyConfig) {
 	confirm := a.Post(huma.Operation{
 		OperationID: "confirm-passkey", Path: "/v1/passkeys/{person}/{number}/confirm", Summary: "Load a policy that has a new passkey",
 		Description: "Reloads the policy file. An administrator must have added the passkey to it. On the service's machine this needs no token.",
-	}, NewPasskey{}, map[int]string{200: "The passkey counts from now on."}, map[int]string{403: unknown[403], 404: unknown[404], 409: "The policy file lacks the passkey, has a different digest, or can't be loaded: see detail."}, route.ScopeSubmit)
+	}, NewPasskey{}, map[int]string{200: "The passkey counts from now on."}, map[int]string{
+		403: unknown[403], 404: unknown[404], 409: "The policy file lacks the passkey, has a different digest, or can't be loaded: see detail.",
+	}, route.ScopeSubmit)
 	for _, o := range []*huma.Operation{&get, &confirm} {
 		o.Middlewares[0] = a.unlessHere(o.Middlewares[0])
 	}
@@ -254,7 +259,8 @@ func (a *passkeyAPI) find(person, number string) (NewPasskey, error) {
 		}
 	}
 	return NewPasskey{}, route.NewProblem(http.StatusNotFound, route.NotFound,
-		fmt.Sprintf("%s has no new passkey with this number. Numbers expire after a day, and when the service restarts: open your own page again to get a new one", route.Clip(person)))
+		fmt.Sprintf("%s has no new passkey with this number. Numbers expire after a day, and when the service restarts: open your own page again to get a new one",
+			route.Clip(person)))
 }
 
 func (a *passkeyAPI) list(_ context.Context, in *personInput) (*listOutput, error) {

@@ -98,8 +98,9 @@ type OpRequestList struct {
 func requestItem(r *request.Request) OpRequest {
 	v := OpRequest{
 		Nonce: string(r.Nonce), State: string(r.State), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent,
-		MadeAt: r.MadeAt.UTC(), After: string(r.After), SetAside: string(r.SetAside), NotBefore: r.NotBefore.UTC(), ExpiresAt: r.ExpiresAt.UTC(), DocumentSHA256: op.DigestOf(r.Document).String(),
-		Approvals: make([]Approval, 0, len(r.Approvals)), Needed: r.Needed, Missing: r.Missing, MaySign: append([]string{}, r.MaySign...),
+		MadeAt: r.MadeAt.UTC(), After: string(r.After), SetAside: string(r.SetAside), NotBefore: r.NotBefore.UTC(), ExpiresAt: r.ExpiresAt.UTC(),
+		DocumentSHA256: op.DigestOf(r.Document).String(),
+		Approvals:      make([]Approval, 0, len(r.Approvals)), Needed: r.Needed, Missing: r.Missing, MaySign: append([]string{}, r.MaySign...),
 		EndedBy: r.EndedBy, Why: r.Why,
 		RunsAt: r.RunsAt.UTC(), Wait: waitOf(r.Wait), AtOnce: r.AtOnce, Replaces: string(r.Replaces), GuestInBin: r.GuestInBin, KeptAt: r.KeptAt.UTC(),
 	}

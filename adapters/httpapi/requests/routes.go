@@ -136,12 +136,13 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "keep-guest", Path: "/v1/bin/{type}/{vmid}/keep", Summary: "Keep a guest that waits",
 		Description: "Earlier orders can then no longer remove data from the guest. Callers other than the requester need the scope void. It is safe to retry.",
-	}, map[int]string{200: "The request that was the guest's order. While wait.state is leaving, the guest still has the marks of the recycle bin."}, map[int]string{
-		403: "The caller isn't the requester and lacks the scope void.",
-		404: "The guest has never waited, or the caller may not see its request.",
-		409: "Too late: the operation has already begun.",
-		412: "The guest was destroyed outside writ.",
-	}, route.ScopeRequest, route.ScopeVoid), a.keepGuest)
+	}, map[int]string{200: "The request that was the guest's order. While wait.state is leaving, the guest still has the marks of the recycle bin."},
+		map[int]string{
+			403: "The caller isn't the requester and lacks the scope void.",
+			404: "The guest has never waited, or the caller may not see its request.",
+			409: "Too late: the operation has already begun.",
+			412: "The guest was destroyed outside writ.",
+		}, route.ScopeRequest, route.ScopeVoid), a.keepGuest)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "get-request", Path: "/v1/requests/{nonce}", Summary: "Show a request with the document to sign",
 		Description: "With only the scope request, callers can only see the requests in their own list.",
@@ -162,7 +163,9 @@ func (a *api) changes(o huma.Operation, ok, errors map[int]string, scopes ...rou
 // requester converts the caller to the desk's type.
 func requester(ctx context.Context) request.Caller {
 	c := route.CallerFrom(ctx)
-	return request.Caller{Name: c.Name, Owner: c.Owner, ReadsAll: c.May(route.ScopeRead), Voids: c.May(route.ScopeVoid), Approves: c.May(route.ScopeSubmit), Agent: c.IsAgent()}
+	return request.Caller{
+		Name: c.Name, Owner: c.Owner, ReadsAll: c.May(route.ScopeRead), Voids: c.May(route.ScopeVoid), Approves: c.May(route.ScopeSubmit), Agent: c.IsAgent(),
+	}
 }
 
 func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, error) {

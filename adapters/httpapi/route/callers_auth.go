@@ -245,9 +245,11 @@ func (a *Authenticator) CheckPage(r *http.Request) *Problem {
 		return nil
 	}
 	if own == "" {
-		return NewProblem(http.StatusForbidden, WrongOrigin, "this request came from a web page, and the service doesn't know its own URL: set serve.url in the configuration")
+		return NewProblem(http.StatusForbidden, WrongOrigin,
+			"this request came from a web page, and the service doesn't know its own URL: set serve.url in the configuration")
 	}
-	return NewProblem(http.StatusForbidden, WrongOrigin, fmt.Sprintf("this request came from a foreign web page: open the service's page at %s, or send a token", own))
+	return NewProblem(http.StatusForbidden, WrongOrigin,
+		fmt.Sprintf("this request came from a foreign web page: open the service's page at %s, or send a token", own))
 }
 
 // isChange reports whether a request may change something.

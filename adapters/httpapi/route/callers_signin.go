@@ -80,7 +80,8 @@ func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Probl
 		return Caller{}, ended
 	}
 	if isChange(r) && r.Header.Get("Origin") == "" {
-		return Caller{}, NewProblem(http.StatusForbidden, WrongOrigin, "a change that is authenticated by cookie needs the Origin header of the service's own page; programs must send a token")
+		return Caller{}, NewProblem(http.StatusForbidden, WrongOrigin,
+			"a change that is authenticated by cookie needs the Origin header of the service's own page; programs must send a token")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), signInTimeout)
 	defer cancel()
@@ -152,13 +153,15 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 	}
 	switch {
 	case errors.Is(err, signin.ErrUsed):
-		return refused(http.StatusGone, LinkUsed, "the link works once and was used already. If that was not you, end that session at once: writ token revoke "+t.Name)
+		return refused(http.StatusGone, LinkUsed,
+			"the link works once and was used already. If that was not you, end that session at once: writ token revoke "+t.Name)
 	case err != nil:
 		return "", Caller{}, faultProblem(ctx, a.log, "sign in", err)
 	case late:
 		return refused(http.StatusGone, LinkExpired, "the link expired after ten minutes")
 	case another != "":
-		return "", Caller{}, NewProblem(http.StatusConflict, Conflict, "you are signed in as "+another+", and the link is for "+t.Name+": to continue as "+t.Name+", sign out and open the link again")
+		return "", Caller{}, NewProblem(http.StatusConflict, Conflict, "you are signed in as "+another+", and the link is for "+
+			t.Name+": to continue as "+t.Name+", sign out and open the link again")
 	}
 	a.log.Info("signed in to the web page", "caller", t.Name, "from", r.RemoteAddr)
 	c = callerOfLink(t, link, until)

@@ -238,7 +238,10 @@ func powerKinds() []powerKind {
 			name: "restore", what: "put guests back to a backup of theirs, and delete their backups", area: theGuests,
 			privileges: []string{"VM.Backup"}, also: "Datastore.AllocateSpace", alsoOn: theStorages,
 		},
-		{name: "disks", what: "take disks off guests, and delete those on storages where they may allocate space", area: theGuests, privileges: []string{"VM.Config.Disk"}},
+		{
+			name: "disks", what: "take disks off guests, and delete those on storages where they may allocate space", area: theGuests,
+			privileges: []string{"VM.Config.Disk"},
+		},
 		{name: "snapshots", what: "roll guests back, or delete their snapshots", area: theGuests, privileges: []string{"VM.Snapshot", "VM.Snapshot.Rollback"}},
 		{name: "migrate", what: "move virtual machines to another cluster and delete them here", area: theGuests, privileges: []string{"VM.Migrate"}},
 		{
@@ -254,7 +257,10 @@ func powerKinds() []powerKind {
 		{name: "devices", what: "let guests have devices and folders of nodes, with what is on them", area: theMappings, privileges: []string{"Mapping.Modify"}},
 		{name: "console", what: "open a console of nodes, where root's password opens everything", area: theNodes, privileges: []string{"Sys.Console"}},
 		{name: "rights", what: "give themselves and others every role there", area: everywhere, privileges: []string{"Permissions.Modify"}},
-		{name: "roles", what: "put every privilege into roles of the cluster's own making, those that they have among them", area: theAccess, privileges: []string{"Sys.Modify"}},
+		{
+			name: "roles", what: "put every privilege into roles of the cluster's own making, those that they have among them", area: theAccess,
+			privileges: []string{"Sys.Modify"},
+		},
 		{name: "users", what: "act as others, by API tokens made for them; on /access/groups as root@pam too", area: theUsers, privileges: []string{"User.Modify"}},
 		{name: "realms", what: "change by what a realm knows its users, and so act as any of them", area: theRealms, privileges: []string{"Realm.Allocate"}},
 	}

@@ -78,7 +78,8 @@ func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 		}
 	}
 	slices.SortStableFunc(n.list, func(x, y Need) int {
-		return cmp.Or(compareBool(x.Launch, y.Launch), strings.Compare(x.Object, y.Object), -compareBool(x.PassedOn, y.PassedOn), strings.Compare(x.Privilege, y.Privilege))
+		return cmp.Or(compareBool(x.Launch, y.Launch), strings.Compare(x.Object, y.Object), -compareBool(x.PassedOn, y.PassedOn),
+			strings.Compare(x.Privilege, y.Privilege))
 	})
 	return n.list
 }

@@ -81,7 +81,9 @@ func (h *Reader) ReadAccess(ctx context.Context, progress func(what string)) (*A
 	for _, step := range []struct {
 		what string
 		read func(context.Context, *Access) error
-	}{{"roles", h.readRoles}, {"users and their tokens", h.readUsers}, {"the access control list", func(ctx context.Context, a *Access) error { return ReadACL(ctx, h.Cluster, a) }}} {
+	}{{"roles", h.readRoles}, {"users and their tokens", h.readUsers}, {
+		"the access control list", func(ctx context.Context, a *Access) error { return ReadACL(ctx, h.Cluster, a) },
+	}} {
 		progress("read " + step.what)
 		if err := step.read(ctx, a); err != nil {
 			return nil, nil, fmt.Errorf("read %s: %w", step.what, err)

@@ -88,9 +88,11 @@ func (h *TaskFinder) searchNode(ctx context.Context, t inventory.TaskFilter, s *
 	case s.Complete:
 		s.Reasons = append(s.Reasons, fmt.Sprintf("node %s was asked for all its tasks since %s", t.Node, since))
 	case reaches:
-		s.Reasons = append(s.Reasons, fmt.Sprintf("node %s was asked for its tasks since %s by its clock, but how that stood at the launch can't be told: %s", t.Node, since, t.Unsure))
+		s.Reasons = append(s.Reasons,
+			fmt.Sprintf("node %s was asked for its tasks since %s by its clock, but how that stood at the launch can't be told: %s", t.Node, since, t.Unsure))
 	default:
-		s.Reasons = append(s.Reasons, fmt.Sprintf("the task history of node %s does not reach back to %s: it has been cut off, or the node had none before", t.Node, since))
+		s.Reasons = append(s.Reasons,
+			fmt.Sprintf("the task history of node %s does not reach back to %s: it has been cut off, or the node had none before", t.Node, since))
 	}
 	return nil
 }

@@ -41,7 +41,8 @@ func offlineDriver() *Driver {
 	d.Compose = func(in op.Intent, seen op.Observed) op.Request {
 		r := online(in, seen)
 		r.Query = url.Values{
-			"vmid": {api.FormatVMID(in.Target.Guest.VMID)}, "storage": {in.Params.Storage}, "mode": {"stop"}, "remove": {"0"}, "compress": {"zstd"}, "notes-template": {"{{guestname}}"},
+			"vmid": {api.FormatVMID(in.Target.Guest.VMID)}, "storage": {in.Params.Storage}, "mode": {"stop"}, "remove": {"0"}, "compress": {"zstd"},
+			"notes-template": {"{{guestname}}"},
 		}.Encode()
 		return r
 	}
@@ -103,7 +104,8 @@ func probeBackup(ctx context.Context, p *Probe) (host.Finding, error) {
 	case own != "":
 		return newFinding(op.EffectDone, nil, "the backup was made: "+own+", as the task's log names it", s.taskOutcome), nil
 	case backupCompleteLine(p.Log) != "" && len(made) == 0 && blind == "" && !locked:
-		return newFinding(op.EffectDone, nil, s.taskOutcome, "a backup was made, says the task's log ("+backupCompleteLine(p.Log)+"); by now the storage shows no backup of the guest that was made since"), nil
+		return newFinding(op.EffectDone, nil, s.taskOutcome, "a backup was made, says the task's log ("+backupCompleteLine(p.Log)+
+			"); by now the storage shows no backup of the guest that was made since"), nil
 	case len(made) > 0:
 		return s.unclear(op.EffectUnknown, "the storage lists "+listed+"; whether one of them is the attempt's can't be told", s.taskOutcome), nil
 	case blind != "":
@@ -116,7 +118,8 @@ func probeBackup(ctx context.Context, p *Probe) (host.Finding, error) {
 		return s.vanished(), nil
 	case p.ExitStatus != "" && !inventory.HasLog(p.Log):
 		// Only the log would show a backup that was made and deleted since.
-		return s.unclear(op.EffectUnknown, "no backup is listed that was made since, and whether the task made one can't be told: its log can't be read", s.taskOutcome), nil
+		return s.unclear(op.EffectUnknown,
+			"no backup is listed that was made since, and whether the task made one can't be told: its log can't be read", s.taskOutcome), nil
 	}
 	return s.unchanged("the guest is not locked by a backup, and its storage lists no backup of it that was made since"), nil
 }

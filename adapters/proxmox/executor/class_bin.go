@@ -79,7 +79,8 @@ func observePending(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 // beforeConfigWrite are the refusals before the host changes a configuration (qemu-server API2/Qemu.pm#update_vm_api,
 // pve-container API2/LXC/Config.pm#update_vm).
 func beforeConfigWrite(a Attempt) []api.Pattern {
-	return api.WholeTexts(regexp.QuoteMeta(inventory.NoConfigText(a.Node, a.Guest)), `checksum mismatch[^\n]*`, `detected modified configuration[^\n]*`, `(?:VM|CT) is locked \([a-z-]+\)`)
+	return api.WholeTexts(regexp.QuoteMeta(inventory.NoConfigText(a.Node, a.Guest)), `checksum mismatch[^\n]*`,
+		`detected modified configuration[^\n]*`, `(?:VM|CT) is locked \([a-z-]+\)`)
 }
 
 // addNotes completes an announced request with the guest's notes.

@@ -158,7 +158,8 @@ func probeDisk(ctx context.Context, p *Probe) (host.Finding, error) {
 	said := fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
 	switch {
 	case now == nil:
-		return unknownEffect(ctx, p, fmt.Sprintf("node %s lists no disk at %s any more: it was %s, look at that one", p.Attempt.Node, before.Path, describeDisk(before)))
+		return unknownEffect(ctx, p,
+			fmt.Sprintf("node %s lists no disk at %s any more: it was %s, look at that one", p.Attempt.Node, before.Path, describeDisk(before)))
 	case !isDisk(*now, before):
 		// Another disk may have got the path.
 		return unknownEffect(ctx, p, fmt.Sprintf("at %s there is another disk now: %s; it was %s. Which of them a wipe of %s found there can't be told: look at both",
@@ -192,7 +193,8 @@ func probeDisk(ctx context.Context, p *Probe) (host.Finding, error) {
 // halfWiped decides about a disk that lost its content to a failed task.
 func halfWiped(ctx context.Context, p *Probe, held string, before op.DiskSeen) (host.Finding, error) {
 	f, err := unknownEffect(ctx, p, held+", it held "+describeContent(before.Holds),
-		fmt.Sprintf("its wipe was begun and not ended: what was on it is out of reach, but its beginning may not be overwritten; sign another wipe of %s", before.Path))
+		fmt.Sprintf("its wipe was begun and not ended: what was on it is out of reach, but its beginning may not be overwritten; sign another wipe of %s",
+			before.Path))
 	f.Evidence.Effect = op.EffectPartial
 	return f, err
 }

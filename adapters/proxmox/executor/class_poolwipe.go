@@ -175,8 +175,9 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 		case err != nil:
 			return host.Finding{}, err
 		case restarted:
-			return newFinding(op.EffectUnknown, nil, gone, said, fmt.Sprintf("the node may have restarted since, and not have found the pool: see on node %s whether it is on its disks (%s): %s",
-				p.Attempt.Node, strings.Join(p.Before.Pool.Members, ", "), map[bool]string{true: "zpool import", false: "vgscan, lvs -a"}[pool.Kind == op.ZFS])), nil
+			return newFinding(op.EffectUnknown, nil, gone, said,
+				fmt.Sprintf("the node may have restarted since, and not have found the pool: see on node %s whether it is on its disks (%s): %s",
+					p.Attempt.Node, strings.Join(p.Before.Pool.Members, ", "), map[bool]string{true: "zpool import", false: "vgscan, lvs -a"}[pool.Kind == op.ZFS])), nil
 		}
 	}
 	if !config && !disks {
@@ -234,7 +235,8 @@ func poolCheckAdvice(ctx context.Context, p *Probe) string {
 		return fmt.Sprintf("a pool is destroyed whole or not at all, but its import at the node's start is disabled before: zpool status %s, systemctl enable zfs-import@%s.service on node %s",
 			pool.Name, pool.Name, node)
 	case op.Directory:
-		return fmt.Sprintf("what is on its disk is there, but it may be unmounted, and not mounted at the start of node %s: look at %s%s and its mount unit", node, inventory.MountFolder, pool.Name)
+		return fmt.Sprintf("what is on its disk is there, but it may be unmounted, and not mounted at the start of node %s: look at %s%s and its mount unit",
+			node, inventory.MountFolder, pool.Name)
 	case op.LVM, op.LVMThin:
 	}
 	group := pool.VolumeGroup

@@ -171,7 +171,8 @@ func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 func awaitRestart(ctx context.Context, p *Probe, w *powerResult) (*powerResult, error) {
 	limit := time.Now().Add(p.Host.SyncTimeout)
 	var err error
-	for pause := inventory.FirstPause; err == nil && p.taskSucceeded() && w.now.Status == "stopped" && time.Now().Before(limit); pause = min(2*pause, inventory.LastPause) {
+	for pause := inventory.FirstPause; err == nil && p.taskSucceeded() && w.now.Status == "stopped" &&
+		time.Now().Before(limit); pause = min(2*pause, inventory.LastPause) {
 		if err = inventory.Wait(ctx, pause); err == nil {
 			w, err = readPowerState(ctx, p)
 		}
@@ -237,8 +238,10 @@ func (w *powerResult) unfinished() host.Finding {
 	if w.noOrphans != "" {
 		return newFinding(op.EffectUnknown, nil, w.state(), w.noOrphans, "whether the task had begun anything can't be told")
 	}
-	f := newFinding(op.EffectUnknown, nil, w.state(), fmt.Sprintf("but the task's worker was killed or interrupted (%q): what it had begun, such as the guest's own process "+
-		"that starts or ends, may still go on, and whether it had begun anything can't be told. Look at the guest once more before it is settled", api.Clip(w.p.ExitStatus)))
+	f := newFinding(op.EffectUnknown, nil, w.state(),
+		fmt.Sprintf("but the task's worker was killed or interrupted (%q): what it had begun, such as the guest's own process "+
+			"that starts or ends, may still go on, and whether it had begun anything can't be told. Look at the guest once more before it is settled",
+			api.Clip(w.p.ExitStatus)))
 	f.MayStillAct = true
 	return f
 }

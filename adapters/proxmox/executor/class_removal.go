@@ -40,7 +40,8 @@ func withUnreadGuests(look func(context.Context, *Probe) (host.Finding, error)) 
 	return func(ctx context.Context, p *Probe) (host.Finding, error) {
 		f, err := look(ctx, p)
 		if err == nil && f.Evidence.Effect != op.EffectNone && len(p.Before.NotSeen) > 0 {
-			f.Evidence.Reasons = append(f.Evidence.Reasons, "not seen whether these guests use its volumes, as their nodes were off or they couldn't be read: "+strings.Join(p.Before.NotSeen, "; "))
+			f.Evidence.Reasons = append(f.Evidence.Reasons,
+				"not seen whether these guests use its volumes, as their nodes were off or they couldn't be read: "+strings.Join(p.Before.NotSeen, "; "))
 		}
 		return f, err
 	}
@@ -54,7 +55,8 @@ func lostVolumes(ctx context.Context, p *Probe, node string, missing []string) (
 	}
 	there := p.Host.CheckVolumes(ctx, p.Before.Node, p.Guest.VMID, missing)
 	if stay := slices.Concat(there.Present, there.Unclear); len(stay) > 0 {
-		left = fmt.Sprintf("node %s does not list volumes that the guest's configuration refers to: they may be on node %s, where it was: %s", node, p.Before.Node, strings.Join(stay, ", "))
+		left = fmt.Sprintf("node %s does not list volumes that the guest's configuration refers to: they may be on node %s, where it was: %s",
+			node, p.Before.Node, strings.Join(stay, ", "))
 	}
 	return there.Missing, left
 }

@@ -80,7 +80,8 @@ func unlockAdvice(g op.Guest, node string) string {
 
 // lockedButIntactText tells people how to unlock a guest that has lost nothing.
 func lockedButIntactText(p *Probe, now op.Observed) string {
-	return fmt.Sprintf("the guest is locked (create), which its restore writes first, and all its volumes are there: nothing is lost; %s", unlockAdvice(p.Guest, now.Node))
+	return fmt.Sprintf("the guest is locked (create), which its restore writes first, and all its volumes are there: nothing is lost; %s",
+		unlockAdvice(p.Guest, now.Node))
 }
 
 // reportedRestored decides about a guest whose task reports success.
@@ -90,12 +91,16 @@ func reportedRestored(s *guestResult) host.Finding {
 	case now.Lock == "create":
 		return s.unclear(op.EffectUnknown, "the guest is locked (create)", "yet "+s.taskOutcome)
 	case now.Digest == before.Digest && before.VMGenID != "":
-		return s.unclear(op.EffectUnknown, fmt.Sprintf("the guest is as it was, to the byte (digest %s), with the generation id that a restore renews", now.Digest), "yet "+s.taskOutcome)
+		return s.unclear(op.EffectUnknown,
+			fmt.Sprintf("the guest is as it was, to the byte (digest %s), with the generation id that a restore renews", now.Digest), "yet "+s.taskOutcome)
 	case now.Digest == before.Digest && s.Probe.Guest.Type == op.LXC:
-		return s.unclear(op.EffectUnknown, fmt.Sprintf("the container is as it was, to the byte (digest %s), with the volumes in whose place a restore makes others", now.Digest), "yet "+s.taskOutcome)
+		return s.unclear(op.EffectUnknown,
+			fmt.Sprintf("the container is as it was, to the byte (digest %s), with the volumes in whose place a restore makes others", now.Digest), "yet "+s.taskOutcome)
 	case now.Digest == before.Digest:
 		// New disks have the names of those that were removed before.
-		return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("the machine's configuration is as it was, to the byte (digest %s): it has no generation id, and a restore of its own backup gives it that", now.Digest))
+		return newFinding(op.EffectDone, nil, s.taskOutcome,
+			fmt.Sprintf("the machine's configuration is as it was, to the byte (digest %s): it has no generation id, and a restore of its own backup gives it that",
+				now.Digest))
 	}
 	return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("the guest's configuration is another one: digest %s, it was %s", now.Digest, before.Digest))
 }
@@ -135,7 +140,8 @@ func goneInRestore(ctx context.Context, s *guestResult) (host.Finding, error) {
 	case err != nil:
 		return host.Finding{}, err
 	case migration != "":
-		return s.unclear(op.EffectUnknown, s.Gone, s.taskOutcome, "task "+migration+" has migrated the guest since: look at its log whether to another cluster, where it lives on"), nil
+		return s.unclear(op.EffectUnknown, s.Gone, s.taskOutcome, "task "+migration+
+			" has migrated the guest since: look at its log whether to another cluster, where it lives on"), nil
 	}
 	residue, reasons := remainingVolumes(ctx, p, p.Before.Node, nil, true)
 	return partlyRestored(s, residue, append([]string{s.Gone, s.taskOutcome, lostGuestText(p)}, reasons...)...), nil
@@ -157,7 +163,9 @@ func isEmptyConfig(o op.Observed) bool {
 
 func stubOfRestore(ctx context.Context, s *guestResult) host.Finding {
 	p := s.Probe
-	reasons := []string{fmt.Sprintf("what is left of %s %d on node %s is a stub, without disks", p.Guest.Type, p.Guest.VMID, s.Now.Node), s.taskOutcome, lostGuestText(p)}
+	reasons := []string{
+		fmt.Sprintf("what is left of %s %d on node %s is a stub, without disks", p.Guest.Type, p.Guest.VMID, s.Now.Node), s.taskOutcome, lostGuestText(p),
+	}
 	if s.Now.Lock != "" {
 		reasons = append(reasons, fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(s.Now.Lock), unlockAdvice(p.Guest, s.Now.Node)))
 	}
@@ -183,7 +191,8 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 	vols.Missing = lostOnes
 	switch {
 	case !renewed && len(vols.Missing) > 0 && !s.taskRan():
-		return s.unclear(op.EffectUnknown, "its configuration refers to volumes that are gone, and it can't be told by whose doing: "+strings.Join(vols.Missing, ", ")), nil
+		return s.unclear(op.EffectUnknown,
+			"its configuration refers to volumes that are gone, and it can't be told by whose doing: "+strings.Join(vols.Missing, ", ")), nil
 	case !renewed && len(vols.Missing) > 0:
 		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
 		reasons := []string{"its configuration refers to volumes that are gone: " + strings.Join(vols.Missing, ", "), s.taskOutcome, lostGuestText(p)}
@@ -192,8 +201,9 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 		}
 		return partlyRestored(s, residue, append(reasons, more...)...), nil
 	case renewed || !slices.Equal(now.Volumes, before.Volumes):
-		return s.unclear(op.EffectUnknown, "the guest has other volumes, or another generation id, than when the request was announced, but no task says that the restore was finished: "+
-			"look whether it is the guest of the backup, and whole", s.taskOutcome), nil
+		return s.unclear(op.EffectUnknown,
+			"the guest has other volumes, or another generation id, than when the request was announced, but no task says that the restore was finished: "+
+				"look whether it is the guest of the backup, and whole", s.taskOutcome), nil
 	case vols.Failed != nil:
 		return host.Finding{}, vols.Failed
 	case now.Lock == "create" && len(vols.Unclear) == 0 && s.taskRan():
@@ -203,7 +213,8 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 		reason := fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q", now.Digest, before.Digest, api.Clip(now.Lock))
 		return s.unclear(op.EffectUnknown, append([]string{reason, s.taskOutcome}, vols.Reasons...)...), nil
 	}
-	return s.unchanged(fmt.Sprintf("the guest is as it was, to the byte (digest %s), and all %d volumes that it had are there", now.Digest, len(before.Volumes))), nil
+	return s.unchanged(fmt.Sprintf("the guest is as it was, to the byte (digest %s), and all %d volumes that it had are there", now.Digest,
+		len(before.Volumes))), nil
 }
 
 // partlyRestored returns a partial effect with the volumes that were left behind.
@@ -247,7 +258,8 @@ func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string,
 	old := slices.DeleteFunc(slices.Clone(residue), func(volid string) bool { return !slices.Contains(p.Before.Volumes, volid) })
 	made := slices.DeleteFunc(slices.Clone(residue), func(volid string) bool { return slices.Contains(p.Before.Volumes, volid) })
 	if len(old) > 0 {
-		reasons = append(reasons, "of its volumes these are listed yet, and no configuration refers to them (under the same name they may be new and empty): "+strings.Join(old, ", "))
+		reasons = append(reasons,
+			"of its volumes these are listed yet, and no configuration refers to them (under the same name they may be new and empty): "+strings.Join(old, ", "))
 	}
 	if len(made) > 0 {
 		reasons = append(reasons, "volumes that were not the guest's are listed, and no configuration refers to them: "+strings.Join(made, ", "))

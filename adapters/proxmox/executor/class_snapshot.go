@@ -252,11 +252,13 @@ func probeSnapshotDelete(ctx context.Context, p *Probe) (host.Finding, error) {
 	case p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, s.taskOutcome, gone), nil
 	case s.taskRan() && (is && snap.State != "" || s.Now.Lock == "snapshot-delete"):
-		return s.unclear(op.EffectPartial, fmt.Sprintf("the deletion of snapshot %s was begun and not ended: some volumes may have lost it, and it can't be rolled back to. "+
-			"Unlock the guest on node %s (qm unlock or pct unlock %d) and delete it there with force", name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
+		return s.unclear(op.EffectPartial,
+			fmt.Sprintf("the deletion of snapshot %s was begun and not ended: some volumes may have lost it, and it can't be rolled back to. "+
+				"Unlock the guest on node %s (qm unlock or pct unlock %d) and delete it there with force", name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
 	case is && snap.State != "" || s.Now.Lock == "snapshot-delete":
-		return s.unclear(op.EffectUnknown, fmt.Sprintf("a snapshot of the guest is being deleted, or was and the deletion has not ended (lock %q, snapshot %s), and it can't be told by whom",
-			api.Clip(s.Now.Lock), name)), nil
+		return s.unclear(op.EffectUnknown,
+			fmt.Sprintf("a snapshot of the guest is being deleted, or was and the deletion has not ended (lock %q, snapshot %s), and it can't be told by whom",
+				api.Clip(s.Now.Lock), name)), nil
 	case !is && p.ExitStatus == fmt.Sprintf("snapshot '%s' does not exist", name):
 		// In a later stage, this error leaves the guest locked.
 		return s.unchanged(gone + ", and the task didn't find it: " + s.taskOutcome), nil
@@ -285,7 +287,8 @@ func probeSnapshotCreate(ctx context.Context, p *Probe) (host.Finding, error) {
 		return s.unclear(op.EffectPartial, fmt.Sprintf("snapshot %s was begun and not ended; unlock the guest on node %s (qm unlock or pct unlock %d) and delete it",
 			name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
 	case snap != nil && snap.State != "" || s.Now.Lock == "snapshot":
-		return s.unclear(op.EffectUnknown, fmt.Sprintf("a snapshot of the guest is being made, or was begun and not ended (lock %q), and it can't be told by whom", api.Clip(s.Now.Lock))), nil
+		return s.unclear(op.EffectUnknown,
+			fmt.Sprintf("a snapshot of the guest is being made, or was begun and not ended (lock %q), and it can't be told by whom", api.Clip(s.Now.Lock))), nil
 	case snap != nil && s.taskRan():
 		return s.reached(ctx, fmt.Sprintf("the guest has snapshot %s", name), snap)
 	case snap != nil:

@@ -262,7 +262,8 @@ func (x *executor) checkRefusal(ctx context.Context, announced *op.Launching, re
 	case err != nil || len(s.UPIDs) == 0:
 		return refusal
 	case x.driver.On(announced.Target).ByRoot:
-		return fmt.Errorf("%v; yet the host has a task (%s) that a person has started, or the attempt: the request was then delivered more than once", refusal, api.Clip(s.UPIDs[0]))
+		return fmt.Errorf("%v; yet the host has a task (%s) that a person has started, or the attempt: the request was then delivered more than once",
+			refusal, api.Clip(s.UPIDs[0]))
 	}
 	return fmt.Errorf("%v; yet the host has a task of the attempt (%s): the request was delivered more than once", refusal, api.Clip(s.UPIDs[0]))
 }

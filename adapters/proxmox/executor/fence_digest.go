@@ -35,7 +35,9 @@ func invalidateDigest(ctx context.Context, h *TaskFinder, t Attempt) (host.Fence
 		case strings.Contains(at.Config.Option("description"), line), changed && written && now.Protection == t.Seen.Protection:
 			return host.Fence{Confirmed: true, Digest: now.Digest, Reasons: []string{"the guest's configuration was changed, so the request no longer matches it"}}, nil
 		case !at.Found || changed:
-			return host.Fence{Confirmed: true, Gone: !at.Found, Reasons: []string{"others have changed the guest's configuration, so the request no longer matches it"}}, nil
+			return host.Fence{
+				Confirmed: true, Gone: !at.Found, Reasons: []string{"others have changed the guest's configuration, so the request no longer matches it"},
+			}, nil
 		case try == protectTries, errors.Is(last, errPending), api.AsStatus(last) != nil && !inventory.IsConfigConflict(last): // such as a lock, or a missing right
 			return host.Fence{Reasons: []string{fmt.Sprintf("the guest's configuration could not be changed, so the request may still match it: %v", last)}}, ctx.Err()
 		}

@@ -37,7 +37,9 @@ func liftFence(ctx context.Context, h *TaskFinder, t Attempt, own *op.Protection
 		case err != nil:
 			return host.Lifting{}, host.Definite(err)
 		case at.Before(notBefore):
-			return host.Lifting{State: host.NotYet, Reason: fmt.Sprintf("the clock of node %s says %s, it is due at %s", now.Node, api.FormatTime(at), api.FormatTime(notBefore))}, nil
+			return host.Lifting{
+				State: host.NotYet, Reason: fmt.Sprintf("the clock of node %s says %s, it is due at %s", now.Node, api.FormatTime(at), api.FormatTime(notBefore)),
+			}, nil
 		}
 		err = unprotect(ctx, h, now, t.Guest, own)
 		if errors.Is(err, errPending) {
@@ -85,9 +87,11 @@ func checkOwnProtection(ctx context.Context, h *TaskFinder, t Attempt, own *op.P
 	case now.Lock != "" && now.Lock != "destroyed":
 		return says(host.NotYet, "the guest is locked (%s)", now.Lock)
 	case h.Service == nil:
-		return says(host.LeftToPeople, "no service user is configured any more, and without one no protection is taken back. If the guest is to go: %s", unprotectCommand(now, own))
+		return says(host.LeftToPeople,
+			"no service user is configured any more, and without one no protection is taken back. If the guest is to go: %s", unprotectCommand(now, own))
 	case own == nil:
-		return says(host.LeftToPeople, "nothing on record says that this fence has protected the guest, so someone may want it protected. If it is to go: %s", unprotectCommand(now, nil))
+		return says(host.LeftToPeople,
+			"nothing on record says that this fence has protected the guest, so someone may want it protected. If it is to go: %s", unprotectCommand(now, nil))
 	case now.Digest != own.After:
 		return says(host.LeftToPeople, "the guest's configuration is not the one that the fence had left, so someone may want it protected. If it is to go: %s",
 			unprotectCommand(now, own))

@@ -167,7 +167,8 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 	}
 	evidence := op.CompareGuests(f.attempt.Seen.Identity(), now.Identity()).Evidence()
 	switch is := evidence.Verdict(false); {
-	case is == op.SameGuest, is == op.Undecided && len(evidence.Unequal) == 0 && (now.Digest == f.attempt.Seen.Digest || f.onlyProtected(&where.Config) || f.stayedInBin(ctx, now)):
+	case is == op.SameGuest, is == op.Undecided && len(evidence.Unequal) == 0 &&
+		(now.Digest == f.attempt.Seen.Digest || f.onlyProtected(&where.Config) || f.stayedInBin(ctx, now)):
 		return where.Config, true
 	case is == op.OtherGuest:
 		f.gone = true

@@ -121,7 +121,8 @@ func (f *fencing) revokeToken(ctx context.Context) bool {
 	by := api.Scope{User: f.host.Service.User, Token: f.attempt.Token.Name}
 	at, other, err := f.host.QuorateEndpoint(ctx, f.attempt.Node)
 	if err == nil {
-		_, err = f.host.Service.Revoke(ctx, at, by, fmt.Sprintf("writ tombstone op=%s attempt=%d %s", f.attempt.Announced.OpID, f.attempt.Announced.Attempt, f.attempt.tokenComment()))
+		_, err = f.host.Service.Revoke(ctx, at,
+			by, fmt.Sprintf("writ tombstone op=%s attempt=%d %s", f.attempt.Announced.OpID, f.attempt.Announced.Attempt, f.attempt.tokenComment()))
 	}
 	switch {
 	case err != nil:

@@ -101,7 +101,8 @@ func (p *Probe) duplicateTasks(ctx context.Context) (all []host.Task, running st
 
 // anotherRuns returns the finding while another task of the attempt runs.
 func anotherRuns(upid string, reasons ...string) host.Finding {
-	f := newFinding(op.EffectUnknown, nil, append(slices.Clone(reasons), "yet the request was delivered more than once, and another task of the attempt has not ended: "+upid)...)
+	f := newFinding(op.EffectUnknown, nil,
+		append(slices.Clone(reasons), "yet the request was delivered more than once, and another task of the attempt has not ended: "+upid)...)
 	f.MayStillAct = true
 	return f
 }

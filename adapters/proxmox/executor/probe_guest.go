@@ -104,8 +104,9 @@ func (s *guestResult) vanished() host.Finding {
 func (p *Probe) doneBefore(gone string) host.Finding {
 	said := fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
 	if p.Attempt.Token.Name == "" {
-		return newFinding(op.EffectUnknown, nil, said, "and by now: "+gone, "whether the guest was still the announced one when the task began can't be told with a token "+
-			"whose rights do not go with the guest: compare when it was removed with the task's start")
+		return newFinding(op.EffectUnknown, nil, said, "and by now: "+gone,
+			"whether the guest was still the announced one when the task began can't be told with a token "+
+				"whose rights do not go with the guest: compare when it was removed with the task's start")
 	}
 	p.replaced = true
 	return newFinding(op.EffectDone, nil, said, "and since: "+gone)
@@ -124,7 +125,8 @@ func (s *guestResult) unchanged(reason string) host.Finding {
 func (s *guestResult) reached(ctx context.Context, reason string, made *op.SnapshotSeen) (host.Finding, error) {
 	if s.Now.Node != s.Probe.Attempt.Node {
 		// One node's tasks don't show what happened to the guest on others.
-		return s.unclear(op.EffectUnknown, reason, fmt.Sprintf("%s, and the guest is on node %s by now: it can have been a task there, look at its tasks", s.taskOutcome, s.Now.Node)), nil
+		return s.unclear(op.EffectUnknown, reason,
+			fmt.Sprintf("%s, and the guest is on node %s by now: it can have been a task there, look at its tasks", s.taskOutcome, s.Now.Node)), nil
 	}
 	own, rival, err := s.Probe.competingTask(ctx)
 	if err == nil && rival == "" && made != nil {
@@ -136,7 +138,8 @@ func (s *guestResult) reached(ctx context.Context, reason string, made *op.Snaps
 	case rival != "":
 		return s.unclear(op.EffectUnknown, reason, s.taskOutcome+", and "+rival), nil
 	}
-	return newFinding(op.EffectDone, nil, reason, s.taskOutcome, fmt.Sprintf("node %s lists no other task that can have done it, nor does the cluster's log", s.Probe.Attempt.Node)), nil
+	return newFinding(op.EffectDone, nil, reason, s.taskOutcome,
+		fmt.Sprintf("node %s lists no other task that can have done it, nor does the cluster's log", s.Probe.Attempt.Node)), nil
 }
 
 // whyNotMadeByTask returns why a snapshot may not be from a task that has ended, or "" if it was made while the task ran. A

@@ -62,7 +62,8 @@ func (p *Probe) orphanProcesses(ctx context.Context) (whyMayRun, proof string, e
 				"restart it, or see that no such process of task %s is left, and look again at the %s", node, up, began, upid, look), "", nil
 		}
 	}
-	return "", fmt.Sprintf("the task's worker was killed or interrupted (%q), but node %s has restarted since, and no child of it is left", api.Clip(p.ExitStatus), node), nil
+	return "", fmt.Sprintf("the task's worker was killed or interrupted (%q), but node %s has restarted since, and no child of it is left",
+		api.Clip(p.ExitStatus), node), nil
 }
 
 // tasks returns the tasks that may be the attempt's.

@@ -74,7 +74,8 @@ func (p *Probe) noteProvenByTime(ctx context.Context, f *host.Finding) error {
 	case err != nil:
 		return err
 	case restore != "":
-		f.Evidence.Reasons = append(f.Evidence.Reasons, "a restore over the guest has begun since the announcement, and leaves the attempt's token its right: "+restore)
+		f.Evidence.Reasons = append(f.Evidence.Reasons,
+			"a restore over the guest has begun since the announcement, and leaves the attempt's token its right: "+restore)
 	default:
 		f.IdentityUnproven = false
 	}

@@ -147,8 +147,9 @@ func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
 	// This machine may have slept since the launch began, and its clock may be wrong. Meanwhile the host may have
 	// forgotten the attempt's tombstone, so that its name is free.
 	if late := now.Sub(p.expires); late > maxLaunchDelay {
-		return "", host.Definite(fmt.Errorf("by the clock of node %s this attempt could be launched until %s ago: the machine has slept meanwhile, or the clocks are not set right",
-			p.attempt.Node, late.Round(time.Second)))
+		return "", host.Definite(
+			fmt.Errorf("by the clock of node %s this attempt could be launched until %s ago: the machine has slept meanwhile, or the clocks are not set right",
+				p.attempt.Node, late.Round(time.Second)))
 	}
 	// The random part distinguishes our token from that of a copy of this process with the same op id, as a running
 	// virtual machine can be cloned.

@@ -119,7 +119,8 @@ func (h *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.Volum
 		}
 		size, known := row.Bytes()
 		if !known && SizeVaries(volid) {
-			return nil, nil, fmt.Errorf("storage %s of node %s doesn't report the size of %s, which is not active: upgrade libpve-storage-perl on the node to 9.1.5 or later",
+			return nil, nil, fmt.Errorf(
+				"storage %s of node %s doesn't report the size of %s, which is not active: upgrade libpve-storage-perl on the node to 9.1.5 or later",
 				storage, node, volid)
 		}
 		if !known {

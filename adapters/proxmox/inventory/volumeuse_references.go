@@ -114,7 +114,8 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 	}
 	for _, g := range guests {
 		if s.isBusyOwner(g) {
-			found = append(found, Reference{Guest: g, where: "locked (" + api.Clip(g.Lock) + ") by a task that may be making it: wait for its end, or unlock the guest if none is running"})
+			found = append(found,
+				Reference{Guest: g, where: "locked (" + api.Clip(g.Lock) + ") by a task that may be making it: wait for its end, or unlock the guest if none is running"})
 		}
 	}
 	state, err := h.State(ctx, h.Front)
@@ -131,7 +132,8 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 		return off || !s.others && !s.needs(g.Node)
 	})
 	if len(away) > 0 && !s.present {
-		return nil, SkippedGuests{}, fmt.Errorf("whether a guest uses it can't be told: %s can't be read, as their nodes are off: turn them on", strings.Join(offlineTexts(away), "; "))
+		return nil, SkippedGuests{},
+			fmt.Errorf("whether a guest uses it can't be told: %s can't be read, as their nodes are off: turn them on", strings.Join(offlineTexts(away), "; "))
 	}
 	l.away, l.found = away, found
 	h.sortByLastRead(guests)

@@ -185,7 +185,8 @@ func (g *Storages) refersToSame(ctx context.Context, r Reference, node, volid st
 	case err != nil:
 		return true, err.Error()
 	case same && apart:
-		return true, fmt.Sprintf("nodes %s and %s list the same: if they share storage %s, mark it as shared; if this is a copy, it is too new to be told from the disk: remove it on the node", node, at.node, storage)
+		return true, fmt.Sprintf(
+			"nodes %s and %s list the same: if they share storage %s, mark it as shared; if this is a copy, it is too new to be told from the disk: remove it on the node", node, at.node, storage)
 	}
 	return same, ""
 }

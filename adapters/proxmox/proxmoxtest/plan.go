@@ -34,7 +34,8 @@ func (r *ClassRig) Rich(c op.Class, kind pvesim.Kind) op.Intent {
 	r.Sim.AddStorage(pvesim.Storage{ID: "attic", Type: "nfs", Path: "/mnt/pve/attic", Content: []string{"backup"}, Shared: true, Disabled: true})
 	own := r.Backup(107)
 	r.Add(r.Sim.AddVolume(pvesim.Volume{
-		VolID: "local:backup/vzdump-" + string(kind) + "-107-2026_11_01-02_00_00.tar.zst", Node: "pve2", VMID: 107, Size: 5, Content: "backup", Format: "tar.zst", Protected: true,
+		VolID: "local:backup/vzdump-" + string(kind) + "-107-2026_11_01-02_00_00.tar.zst", Node: "pve2", VMID: 107, Size: 5, Content: "backup",
+		Format: "tar.zst", Protected: true,
 	}))
 	r.Backup(106)
 	if r.Sim.AddReplication(107, "pve2") == "" || r.Sim.AddReplication(106, "pve2") == "" {

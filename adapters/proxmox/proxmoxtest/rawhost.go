@@ -141,7 +141,8 @@ func (r *RawHost) Alone(node string, g op.Guest, config Answer) *RawHost {
 		On("GET "+guest+"/pending", Data(`[{"key":"name","value":"web"}]`)).
 		On("GET /access/permissions?path=%2Fstorage", Data(`{"/storage":{"Datastore.Audit":1}}`)).
 		On("GET /access/permissions?path=%2Fvms", Data(`{"/vms":{"VM.Audit":1}}`)).
-		On("GET /cluster/resources?type=storage", Data(`[{"storage":"local","node":"`+node+`","status":"available","maxdisk":1},{"storage":"nfs.1","node":"`+node+`","status":"available","maxdisk":2}]`)).
+		On("GET /cluster/resources?type=storage",
+			Data(`[{"storage":"local","node":"`+node+`","status":"available","maxdisk":1},{"storage":"nfs.1","node":"`+node+`","status":"available","maxdisk":2}]`)).
 		On("GET /storage", Data("["+strings.Join(defined, ",")+"]")).
 		On(Resources, Data("["+Row(string(g.Type), g.VMID, node)+"]"))
 }

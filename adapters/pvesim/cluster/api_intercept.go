@@ -28,7 +28,8 @@ func (s *Service) interceptBy(faults []*InjectedFault, c *Call, n *Node, point s
 			continue
 		}
 		switch {
-		case point == PointFork && (f.Kind == FaultActiveLock || f.Kind == FaultNoWorker || f.Kind == FaultBadUPID || f.After && (f.Kind == FaultCut || f.Kind == FaultAnswer)):
+		case point == PointFork &&
+			(f.Kind == FaultActiveLock || f.Kind == FaultNoWorker || f.Kind == FaultBadUPID || f.After && (f.Kind == FaultCut || f.Kind == FaultAnswer)):
 			in.Strike()
 			c.injected = append(c.injected, in)
 		case f.Kind == FaultHold && f.Point == PointReply && point == PointFork:

@@ -135,7 +135,8 @@ func checkStatusFilter(s string) string {
 	return ""
 }
 
-var upidPattern = regexp.MustCompile(`^UPID:([a-zA-Z0-9](?:[a-zA-Z0-9\-]*[a-zA-Z0-9])?):([0-9A-Fa-f]{8}):([0-9A-Fa-f]{8,9}):([0-9A-Fa-f]{8}):([^:\s/]+):([^:\s/]*):([^:\s/]+):$`)
+var upidPattern = regexp.MustCompile(
+	`^UPID:([a-zA-Z0-9](?:[a-zA-Z0-9\-]*[a-zA-Z0-9])?):([0-9A-Fa-f]{8}):([0-9A-Fa-f]{8,9}):([0-9A-Fa-f]{8}):([^:\s/]+):([^:\s/]*):([^:\s/]+):$`)
 
 // theTask finds the task in the path on the node in the path, or answers with an error. It ignores the node in the UPID.
 func (c *call) theTask() *Task {
@@ -282,7 +283,8 @@ func showClusterLog(c *call) {
 // Methods returns the API methods of this package.
 func (s *Tasks) Methods() []Method {
 	list := map[string]Param{
-		"start": NaturalParam, "limit": NaturalParam, "source": EnumParam("archive", "active", "all"), "since": IntegerParam, "until": IntegerParam, "typefilter": StringParam,
+		"start": NaturalParam, "limit": NaturalParam, "source": EnumParam("archive", "active", "all"), "since": IntegerParam,
+		"until": IntegerParam, "typefilter": StringParam,
 		"userfilter": StringParam, "errors": BooleanParam, "vmid": {Kind: "integer", Check: CheckVMID},
 		"statusfilter": {Kind: "string", ListToo: true, Check: checkStatusFilter},
 	}

@@ -275,7 +275,8 @@ func (d *dump) notes(t *cluster.Task) string {
 		return ""
 	}
 	t.Print("INFO: adding notes to backup")
-	return strings.NewReplacer("{{guestname}}", d.g.Title(), "{{node}}", t.Node.Name, "{{vmid}}", strconv.Itoa(d.vmid), "{{cluster}}", d.b.s.cluster.Name, `\n`, "\n", `\\`, `\`).Replace(template)
+	return strings.NewReplacer("{{guestname}}", d.g.Title(), "{{node}}", t.Node.Name, "{{vmid}}", strconv.Itoa(d.vmid), "{{cluster}}",
+		d.b.s.cluster.Name, `\n`, "\n", `\\`, `\`).Replace(template)
 }
 
 func (d *dump) format(st *storage.Storage) string {

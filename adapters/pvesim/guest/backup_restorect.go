@@ -48,7 +48,8 @@ func restoreCT(c *backupCall) {
 		return
 	}
 	r.lockGuest(c.On("force"), func() {
-		c.s.tasks.Fork(c.Call, "vzrestore", strconv.Itoa(r.vmid), r.begin(r.unwindCT), lockStage(cluster.LXC, r.vmid), cluster.Instant(cluster.StageCheck, 0, r.checkCT), cluster.Instant(cluster.StageHeader, 0, r.readCT))
+		c.s.tasks.Fork(c.Call, "vzrestore", strconv.Itoa(r.vmid), r.begin(r.unwindCT), lockStage(cluster.LXC, r.vmid),
+			cluster.Instant(cluster.StageCheck, 0, r.checkCT), cluster.Instant(cluster.StageHeader, 0, r.readCT))
 	})
 }
 
@@ -197,7 +198,8 @@ func (r *restore) plan(t *cluster.Task, g *Guest) {
 		}
 		plan = append(plan, cluster.Instant(cluster.StageStub, 0, r.stubCT))
 	}
-	t.Prepend(append(plan, cluster.Instant(cluster.StageExtract, r.s.cluster.Pace.Volume*4, r.extractCT), cluster.Instant(cluster.StageConfig, 0, r.configCT), cluster.EndStage())...)
+	t.Prepend(append(plan, cluster.Instant(cluster.StageExtract, r.s.cluster.Pace.Volume*4, r.extractCT),
+		cluster.Instant(cluster.StageConfig, 0, r.configCT), cluster.EndStage())...)
 }
 
 func (r *restore) stubCT(t *cluster.Task) string {

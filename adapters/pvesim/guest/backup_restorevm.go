@@ -53,9 +53,10 @@ func restoreVM(c *backupCall) {
 		return
 	}
 	r.lockGuest(c.On("force"), func() {
-		c.s.tasks.Fork(c.Call, "qmrestore", strconv.Itoa(r.vmid), r.begin(r.unwindVM), cluster.Instant(cluster.StageCheck, 0, r.checkVM), cluster.Stage{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
-			t.TakeLock(ConfigLock(t.Node, cluster.QEMU, r.vmid), restoreLockTimeout, cluster.LockFailure(flockPath(cluster.QEMU, r.vmid)), resume)
-		}}, cluster.Stage{Name: cluster.StageHeader, Wait: r.readVM})
+		c.s.tasks.Fork(c.Call, "qmrestore", strconv.Itoa(r.vmid), r.begin(r.unwindVM), cluster.Instant(cluster.StageCheck, 0, r.checkVM),
+			cluster.Stage{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
+				t.TakeLock(ConfigLock(t.Node, cluster.QEMU, r.vmid), restoreLockTimeout, cluster.LockFailure(flockPath(cluster.QEMU, r.vmid)), resume)
+			}}, cluster.Stage{Name: cluster.StageHeader, Wait: r.readVM})
 	})
 }
 
@@ -99,7 +100,8 @@ func (r *restore) readVM(t *cluster.Task, resume func(string)) {
 		return
 	}
 	plan := []cluster.Stage{cluster.Instant(cluster.StageStub, 0, func(t *cluster.Task) string { return r.stubVM(t, st.Type == "pbs") })}
-	t.Prepend(append(plan, cluster.Instant(cluster.StageExtract, r.s.cluster.Pace.Volume*4, r.extractVM), cluster.Instant(cluster.StageConfig, 0, r.configVM), cluster.EndStage())...)
+	t.Prepend(append(plan, cluster.Instant(cluster.StageExtract, r.s.cluster.Pace.Volume*4, r.extractVM),
+		cluster.Instant(cluster.StageConfig, 0, r.configVM), cluster.EndStage())...)
 	resume("")
 }
 
@@ -150,7 +152,8 @@ func (r *restore) stubVM(t *cluster.Task, locked bool) string {
 	var doomed []string
 	for _, k := range slices.SortedFunc(maps.Keys(before.Values), cluster.ByDriveOrder) {
 		volid, _, _ := strings.Cut(before.Values[k], ",")
-		if cluster.DriveKey.MatchString(k) && r.s.storages.OwnerOf(t.Node, volid) == r.vmid && slices.ContainsFunc(r.disks, func(sl targetDisk) bool { return sl.key == k }) {
+		if cluster.DriveKey.MatchString(k) && r.s.storages.OwnerOf(t.Node, volid) == r.vmid &&
+			slices.ContainsFunc(r.disks, func(sl targetDisk) bool { return sl.key == k }) {
 			doomed = append(doomed, volid)
 		}
 	}

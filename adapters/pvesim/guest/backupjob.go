@@ -17,7 +17,9 @@ type backupJob map[string]string
 func (s *Guests) BackupJobMethods(options map[string]cluster.Param) []cluster.Method {
 	create := maps.Clone(options)
 	delete(create, "stdout")
-	maps.Copy(create, map[string]cluster.Param{"schedule": cluster.StringParam, "enabled": cluster.BooleanParam, "repeat-missed": cluster.BooleanParam, "comment": cluster.StringParam})
+	maps.Copy(create, map[string]cluster.Param{
+		"schedule": cluster.StringParam, "enabled": cluster.BooleanParam, "repeat-missed": cluster.BooleanParam, "comment": cluster.StringParam,
+	})
 	update := maps.Clone(create)
 	create["id"], update["delete"] = cluster.StringParam, cluster.StringListParam
 	const all, one = "/cluster/backup", "/cluster/backup/{id}"
@@ -158,6 +160,7 @@ func (s *Guests) AddBackupJob(vmids ...int) (id string) {
 		list = append(list, strconv.Itoa(vmid))
 	}
 	id = "backup-" + strconv.Itoa(len(s.backupJobs)+1)
-	s.backupJobs = append(s.backupJobs, backupJob{"id": id, "enabled": "1", "schedule": "21:00", "storage": "local", "mode": "snapshot", "vmid": strings.Join(list, ",")})
+	s.backupJobs = append(s.backupJobs,
+		backupJob{"id": id, "enabled": "1", "schedule": "21:00", "storage": "local", "mode": "snapshot", "vmid": strings.Join(list, ",")})
 	return id
 }

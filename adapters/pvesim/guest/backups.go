@@ -40,13 +40,19 @@ func (s *Backups) with(f func(*backupCall)) func(*cluster.Call) {
 }
 
 var backupParams = map[string]cluster.Param{
-	"all": cluster.BooleanParam, "bwlimit": cluster.NaturalParam, "compress": cluster.EnumParam("0", "1", "gzip", "lzo", "zstd"), "dumpdir": cluster.StringParam, "exclude": cluster.StringParam,
-	"exclude-path": cluster.StringListParam, "fleecing": cluster.StringParam, "ionice": {Kind: "integer", Min: new(0), Max: new(8)}, "job-id": cluster.StringParam, "lockwait": cluster.NaturalParam,
-	"mailnotification": cluster.EnumParam("always", "failure"), "mailto": cluster.StringParam, "mode": cluster.EnumParam("snapshot", "suspend", "stop"), "node": cluster.StringParam,
+	"all": cluster.BooleanParam, "bwlimit": cluster.NaturalParam, "compress": cluster.EnumParam("0", "1", "gzip", "lzo", "zstd"),
+	"dumpdir": cluster.StringParam, "exclude": cluster.StringParam,
+	"exclude-path": cluster.StringListParam, "fleecing": cluster.StringParam, "ionice": {Kind: "integer", Min: new(0), Max: new(8)},
+	"job-id": cluster.StringParam, "lockwait": cluster.NaturalParam,
+	"mailnotification": cluster.EnumParam("always", "failure"), "mailto": cluster.StringParam,
+	"mode": cluster.EnumParam("snapshot", "suspend", "stop"), "node": cluster.StringParam,
 	"notes-template": {Kind: "string", Requires: "storage"}, "notification-mode": cluster.EnumParam("auto", "legacy-sendmail", "notification-system"),
-	"pbs-change-detection-mode": cluster.EnumParam("legacy", "data", "metadata"), "performance": cluster.StringParam, "pigz": cluster.IntegerParam, "pool": cluster.StringParam,
-	"protected": {Kind: "boolean", Requires: "storage"}, "prune-backups": cluster.StringParam, "quiet": cluster.BooleanParam, "remove": cluster.BooleanParam, "script": cluster.StringParam,
-	"stdexcludes": cluster.BooleanParam, "stdout": cluster.BooleanParam, "stop": cluster.BooleanParam, "stopwait": cluster.NaturalParam, "storage": cluster.StringParam, "tmpdir": cluster.StringParam,
+	"pbs-change-detection-mode": cluster.EnumParam("legacy", "data", "metadata"), "performance": cluster.StringParam,
+	"pigz": cluster.IntegerParam, "pool": cluster.StringParam,
+	"protected": {Kind: "boolean", Requires: "storage"}, "prune-backups": cluster.StringParam, "quiet": cluster.BooleanParam,
+	"remove": cluster.BooleanParam, "script": cluster.StringParam,
+	"stdexcludes": cluster.BooleanParam, "stdout": cluster.BooleanParam, "stop": cluster.BooleanParam, "stopwait": cluster.NaturalParam,
+	"storage": cluster.StringParam, "tmpdir": cluster.StringParam,
 	"vmid": {Kind: "string", ListToo: true, Check: checkVMIDs}, "zstd": cluster.IntegerParam,
 }
 
@@ -63,7 +69,9 @@ func checkVMIDs(text string) string {
 func (s *Backups) Methods() []cluster.Method {
 	return append(s.guests.BackupJobMethods(backupParams),
 		cluster.Post("/nodes/{node}/vzdump", cluster.Method{Protected: true, Params: backupParams, Handle: s.with(startBackup)}),
-		cluster.Get("/nodes/{node}/vzdump/extractconfig", cluster.Method{Protected: true, Params: map[string]cluster.Param{"volume": cluster.Required(cluster.StringParam)}, Handle: s.with(extractConfig)}),
+		cluster.Get("/nodes/{node}/vzdump/extractconfig", cluster.Method{
+			Protected: true, Params: map[string]cluster.Param{"volume": cluster.Required(cluster.StringParam)}, Handle: s.with(extractConfig),
+		}),
 	)
 }
 
@@ -138,7 +146,8 @@ func startBackup(c *backupCall) {
 		id = strconv.Itoa(b.vmids[0])
 	}
 	c.s.tasks.Fork(c.Call, "vzdump", id, s.tasks.StartStage(), cluster.Stage{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
-		t.TakeLock(cluster.LockKey{Node: t.Node.Name, Name: "vzdump"}, backupLockTimeout, func(string) string { return "can't acquire lock '/var/run/vzdump.lock' - got timeout" }, resume)
+		t.TakeLock(cluster.LockKey{Node: t.Node.Name, Name: "vzdump"}, backupLockTimeout,
+			func(string) string { return "can't acquire lock '/var/run/vzdump.lock' - got timeout" }, resume)
 	}}, cluster.Instant(cluster.StageJob, 0, b.begin))
 }
 

@@ -37,10 +37,12 @@ func (s *Guests) cloneMethod() cluster.Method {
 		}
 		return g.All("/vms/"+g.Raw["newid"].Text, "VM.Allocate")
 	}
-	return cluster.Post("/nodes/{node}/qemu/{vmid}/clone", cluster.Method{Protected: true, Perm: perm, Handle: s.with(cloneGuest), Params: map[string]cluster.Param{
-		"newid": cluster.Required(cluster.InPath["vmid"]), "name": cluster.StringParam, "description": cluster.StringParam, "full": cluster.BooleanParam, "pool": cluster.StringParam, "snapname": cluster.SnapshotName,
-		"storage": cluster.InPath["storage"], "target": cluster.InPath["node"], "format": cluster.EnumParam("raw", "qcow2", "vmdk"), "bwlimit": cluster.NaturalParam,
-	}})
+	return cluster.Post("/nodes/{node}/qemu/{vmid}/clone",
+		cluster.Method{Protected: true, Perm: perm, Handle: s.with(cloneGuest), Params: map[string]cluster.Param{
+			"newid": cluster.Required(cluster.InPath["vmid"]), "name": cluster.StringParam, "description": cluster.StringParam,
+			"full": cluster.BooleanParam, "pool": cluster.StringParam, "snapname": cluster.SnapshotName,
+			"storage": cluster.InPath["storage"], "target": cluster.InPath["node"], "format": cluster.EnumParam("raw", "qcow2", "vmdk"), "bwlimit": cluster.NaturalParam,
+		}})
 }
 
 func cloneGuest(c *call) {
@@ -68,7 +70,8 @@ func cloneGuest(c *call) {
 		c.Fail(text)
 		return
 	}
-	c.s.tasks.Fork(c.Call, "qmclone", strconv.Itoa(j.from), c.s.tasks.StartStage(), lockStage(cluster.QEMU, j.to), cluster.Instant(cluster.StagePrepare, 0, j.prepare))
+	c.s.tasks.Fork(c.Call, "qmclone", strconv.Itoa(j.from), c.s.tasks.StartStage(), lockStage(cluster.QEMU, j.to),
+		cluster.Instant(cluster.StagePrepare, 0, j.prepare))
 }
 
 // refusal is checked before the reply and again by the worker.
@@ -152,9 +155,12 @@ func (j *cloneJob) prepare(t *cluster.Task) string {
 	}
 	var plan []cluster.Stage
 	for i, d := range cluster.Drives(old) {
-		plan = append(plan, cluster.Stage{Name: cluster.StageVolume + strconv.Itoa(i), Takes: j.s.cluster.Pace.Volume, Cleanup: j.undo, Do: func(t *cluster.Task) string {
-			return j.copyVolume(t, from, d, values)
-		}})
+		plan = append(plan, cluster.Stage{
+			Name: cluster.StageVolume + strconv.Itoa(i), Takes: j.s.cluster.Pace.Volume, Cleanup: j.undo,
+			Do: func(t *cluster.Task) string {
+				return j.copyVolume(t, from, d, values)
+			},
+		})
 	}
 	t.Prepend(append(plan, cluster.Stage{Name: cluster.StageFinish, Cleanup: j.undo, Do: func(*cluster.Task) string {
 		j.g.Conf = cluster.GuestConfig{Values: maps.Clone(values)}

@@ -295,12 +295,13 @@ func queueConfig(c *call) {
 		return
 	}
 	set, _ := c.changes()
-	c.s.tasks.Fork(c.Call, "qmconfig", strconv.Itoa(c.VMID()), c.s.tasks.StartStage(), lockStage(cluster.QEMU, c.VMID()), cluster.Instant(cluster.StageAct, 0, func(t *cluster.Task) string {
-		line := "update VM " + strconv.Itoa(c.VMID()) + ":"
-		for _, k := range slices.Sorted(maps.Keys(set)) {
-			line += " -" + k + " " + set[k]
-		}
-		t.Print(line)
-		return c.applyConfig(cluster.QEMU)
-	}))
+	c.s.tasks.Fork(c.Call, "qmconfig", strconv.Itoa(c.VMID()), c.s.tasks.StartStage(), lockStage(cluster.QEMU, c.VMID()),
+		cluster.Instant(cluster.StageAct, 0, func(t *cluster.Task) string {
+			line := "update VM " + strconv.Itoa(c.VMID()) + ":"
+			for _, k := range slices.Sorted(maps.Keys(set)) {
+				line += " -" + k + " " + set[k]
+			}
+			t.Print(line)
+			return c.applyConfig(cluster.QEMU)
+		}))
 }

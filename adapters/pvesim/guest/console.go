@@ -10,7 +10,8 @@ import (
 // (qemu-server: PVE::API2::Qemu#vncproxy)
 func (s *Guests) consoleMethod(kind cluster.GuestKind) cluster.Method {
 	return cluster.Post("/nodes/{node}/"+string(kind)+"/{vmid}/vncproxy", cluster.Method{
-		Protected: true, Perm: cluster.OnGuest("VM.Console"), Params: map[string]cluster.Param{"websocket": cluster.BooleanParam, "generate-password": cluster.BooleanParam},
+		Protected: true, Perm: cluster.OnGuest("VM.Console"),
+		Params: map[string]cluster.Param{"websocket": cluster.BooleanParam, "generate-password": cluster.BooleanParam},
 		Handle: s.with(func(c *call) {
 			if c.theGuest(kind) == nil {
 				return

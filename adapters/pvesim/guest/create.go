@@ -90,14 +90,15 @@ func createGuest(kind cluster.GuestKind) func(*call) {
 			delete(set, k)
 		}
 		startIt := c.On("start")
-		c.s.tasks.Fork(c.Call, kind.Prefix()+"create", strconv.Itoa(vmid), s.tasks.StartStage(), cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
-			if old != nil {
-				lost := *old
-				s.RecordEffect(t, cluster.GuestOverwritten, &lost, "")
-				s.BecomeAnother(old)
-			}
-			return s.build(t, g, set, startIt)
-		}))
+		c.s.tasks.Fork(c.Call, kind.Prefix()+"create", strconv.Itoa(vmid), s.tasks.StartStage(),
+			cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
+				if old != nil {
+					lost := *old
+					s.RecordEffect(t, cluster.GuestOverwritten, &lost, "")
+					s.BecomeAnother(old)
+				}
+				return s.build(t, g, set, startIt)
+			}))
 	}
 }
 

@@ -17,7 +17,9 @@ func destroyGuest(kind cluster.GuestKind) func(*call) {
 		if c.refusesOptions("skiplock") {
 			return
 		}
-		d := &destroy{s: s, kind: kind, vmid: vmid, purge: c.On("purge"), unreferenced: c.On("destroy-unreferenced-disks"), skipLock: c.On("skiplock"), force: c.On("force")}
+		d := &destroy{
+			s: s, kind: kind, vmid: vmid, purge: c.On("purge"), unreferenced: c.On("destroy-unreferenced-disks"), skipLock: c.On("skiplock"), force: c.On("force"),
+		}
 		if text := d.refuse(c.Node, s.GuestOn(c.Node, kind, vmid)); text != "" {
 			c.Fail(text)
 			return

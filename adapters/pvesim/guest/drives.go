@@ -80,9 +80,10 @@ func (s *Guests) resizeMethod(kind cluster.GuestKind) cluster.Method {
 			if c.refusesOptions("skiplock") {
 				return
 			}
-			c.s.tasks.Fork(c.Call, "resize", strconv.Itoa(c.VMID()), c.s.tasks.StartStage(), lockStage(kind, c.VMID()), cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
-				return c.resize(t, kind)
-			}))
+			c.s.tasks.Fork(c.Call, "resize", strconv.Itoa(c.VMID()), c.s.tasks.StartStage(), lockStage(kind, c.VMID()),
+				cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
+					return c.resize(t, kind)
+				}))
 		}),
 	})
 }
@@ -193,9 +194,10 @@ func (s *Guests) moveDiskMethod(kind cluster.GuestKind) cluster.Method {
 				c.Forbid(text)
 				return
 			}
-			s.tasks.Fork(c.Call, taskType, strconv.Itoa(g.VMID), s.tasks.StartStage(), lockStage(kind, g.VMID), cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
-				return c.moveDisk(t, kind, key, target)
-			}))
+			s.tasks.Fork(c.Call, taskType, strconv.Itoa(g.VMID), s.tasks.StartStage(), lockStage(kind, g.VMID),
+				cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
+					return c.moveDisk(t, kind, key, target)
+				}))
 		}),
 	})
 }
@@ -247,17 +249,18 @@ func (c *call) reassignDisk(from *Guest, taskType, key, targetKey string) {
 		c.Fail("Target disk key '" + targetKey + "' is already in use for VM '" + id + "'")
 	default:
 		name := strconv.Itoa(from.VMID) + "-" + key + ">" + id + "-" + targetKey
-		s.tasks.Fork(c.Call, taskType, name, s.tasks.StartStage(), lockStage(from.Kind, from.VMID), cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
-			st, v := s.storages.Volume(t.Node, volid)
-			if v == nil {
-				return s.storages.MissingVolume(t.Node, volid)
-			}
-			to.Conf.Values[targetKey] = strings.TrimSuffix(s.storages.Allocate(st, t.Node, to.Kind, to.VMID, v.Format, v.Size)+","+options, ",")
-			v.Drop()
-			delete(from.Conf.Values, key)
-			s.NoteStatus(from)
-			s.NoteStatus(to)
-			return ""
-		}))
+		s.tasks.Fork(c.Call, taskType, name, s.tasks.StartStage(), lockStage(from.Kind, from.VMID),
+			cluster.Instant(cluster.StageAct, s.cluster.Pace.Volume, func(t *cluster.Task) string {
+				st, v := s.storages.Volume(t.Node, volid)
+				if v == nil {
+					return s.storages.MissingVolume(t.Node, volid)
+				}
+				to.Conf.Values[targetKey] = strings.TrimSuffix(s.storages.Allocate(st, t.Node, to.Kind, to.VMID, v.Format, v.Size)+","+options, ",")
+				v.Drop()
+				delete(from.Conf.Values, key)
+				s.NoteStatus(from)
+				s.NoteStatus(to)
+				return ""
+			}))
 	}
 }

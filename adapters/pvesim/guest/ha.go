@@ -114,7 +114,9 @@ func (s *Guests) haMethods() []cluster.Method {
 		cluster.Post("/cluster/ha/resources", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: add, Handle: s.with(addHA)}),
 		cluster.Get(one, cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(haResource)}),
 		cluster.Put(one, cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: change, Handle: s.with(changeHA)}),
-		cluster.Del(one, cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: map[string]cluster.Param{"purge": cluster.BooleanParam}, Handle: s.with(removeHA)}),
+		cluster.Del(one, cluster.Method{
+			Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: map[string]cluster.Param{"purge": cluster.BooleanParam}, Handle: s.with(removeHA),
+		}),
 		cluster.Get("/cluster/ha/status/current", cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(haStatus)}),
 	}
 }

@@ -9,14 +9,18 @@ import (
 
 // Methods returns the API methods of this package.
 func (s *Guests) Methods() []cluster.Method {
-	return slices.Concat(s.haMethods(), s.migrationMethods(), s.restartMigrationMethods(), s.guestMethods(cluster.QEMU), s.guestMethods(cluster.LXC), s.jobMethods())
+	return slices.Concat(s.haMethods(), s.migrationMethods(), s.restartMigrationMethods(), s.guestMethods(cluster.QEMU),
+		s.guestMethods(cluster.LXC), s.jobMethods())
 }
 
 func (s *Guests) guestMethods(kind cluster.GuestKind) []cluster.Method {
 	all := "/nodes/{node}/" + string(kind)
 	one := all + "/{vmid}"
 	edit := func(g *cluster.Grant) string { return g.Any("/vms/"+g.Vars["vmid"], privilegesToEdit[kind]...) }
-	made := map[string]cluster.Param{"vmid": cluster.Required(cluster.Param{Kind: "integer", Check: cluster.CheckVMID}), "pool": cluster.StringParam, "start": cluster.BooleanParam, "storage": cluster.StringParam, "bwlimit": cluster.NaturalParam}
+	made := map[string]cluster.Param{
+		"vmid": cluster.Required(cluster.Param{Kind: "integer", Check: cluster.CheckVMID}), "pool": cluster.StringParam,
+		"start": cluster.BooleanParam, "storage": cluster.StringParam, "bwlimit": cluster.NaturalParam,
+	}
 	list, kill := map[string]cluster.Param{}, map[string]cluster.Param{"purge": cluster.BooleanParam, "destroy-unreferenced-disks": cluster.BooleanParam}
 	change := map[string]cluster.Param{"digest": {Kind: "string", MaxLen: 40}, "delete": cluster.StringListParam, "revert": cluster.StringListParam}
 	if kind == cluster.QEMU {
@@ -34,7 +38,9 @@ func (s *Guests) guestMethods(kind cluster.GuestKind) []cluster.Method {
 		cluster.Get(all, cluster.Method{Protected: true, Params: list, Handle: s.with(listGuests(kind))}),
 		cluster.Post(all, cluster.Method{Protected: true, Params: made, Also: configSchema(kind), Handle: s.with(createGuest(kind))}),
 		cluster.Del(one, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Allocate"), Params: kill, Handle: s.with(destroyGuest(kind))}),
-		cluster.Get(one+"/config", cluster.Method{Perm: cluster.OnGuest("VM.Audit"), Params: map[string]cluster.Param{"current": cluster.BooleanParam, "snapshot": cluster.SnapshotName}, Handle: s.with(guestConfig(kind))}),
+		cluster.Get(one+"/config", cluster.Method{Perm: cluster.OnGuest("VM.Audit"), Params: map[string]cluster.Param{
+			"current": cluster.BooleanParam, "snapshot": cluster.SnapshotName,
+		}, Handle: s.with(guestConfig(kind))}),
 		cluster.Get(one+"/pending", cluster.Method{Perm: cluster.OnGuest("VM.Audit"), Handle: s.with(guestPending(kind))}),
 		cluster.Put(one+"/config", cluster.Method{Protected: true, Perm: edit, Params: change, Also: configSchema(kind), Handle: s.with(setConfig(kind))}),
 		cluster.Get(one+"/status/current", cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Audit"), Handle: s.with(guestCurrent(kind))}),
@@ -45,16 +51,20 @@ func (s *Guests) guestMethods(kind cluster.GuestKind) []cluster.Method {
 	if kind == cluster.QEMU {
 		queued := maps.Clone(change)
 		queued["background_delay"] = cluster.Param{Kind: "integer", Min: new(1), Max: new(30)}
-		out = append(out, cluster.Post(one+"/config", cluster.Method{Protected: true, Perm: edit, Params: queued, Also: configSchema(kind), Handle: s.with(queueConfig)}), s.cloneMethod())
+		out = append(out, cluster.Post(one+"/config",
+			cluster.Method{Protected: true, Perm: edit, Params: queued, Also: configSchema(kind), Handle: s.with(queueConfig)}), s.cloneMethod())
 		out = append(out, cluster.Put(one+"/unlink", cluster.Method{
-			Protected: true, Perm: cluster.OnGuest("VM.Config.Disk"), Params: map[string]cluster.Param{"idlist": cluster.Required(cluster.StringListParam), "force": cluster.BooleanParam}, Handle: s.with(unlinkDisks),
+			Protected: true, Perm: cluster.OnGuest("VM.Config.Disk"), Params: map[string]cluster.Param{
+				"idlist": cluster.Required(cluster.StringListParam), "force": cluster.BooleanParam,
+			}, Handle: s.with(unlinkDisks),
 		}))
 	}
 	template := map[string]cluster.Param{}
 	if kind == cluster.QEMU {
 		template["disk"] = cluster.StringParam
 	}
-	out = append(out, cluster.Post(one+"/template", cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Allocate"), Params: template, Handle: s.with(makeTemplate(kind))}))
+	out = append(out, cluster.Post(one+"/template",
+		cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Allocate"), Params: template, Handle: s.with(makeTemplate(kind))}))
 	out = append(out, s.resizeMethod(kind), s.moveDiskMethod(kind), s.consoleMethod(kind))
 	out = append(out, s.powerMethods(kind)...)
 	return append(out, s.snapshotMethods(kind)...)

@@ -15,10 +15,13 @@ func (s *Guests) migrationMethods() []cluster.Method {
 	const path = "/nodes/{node}/qemu/{vmid}/migrate"
 	node := cluster.InPath["node"]
 	return []cluster.Method{
-		cluster.Get(path, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Params: map[string]cluster.Param{"target": node}, Handle: s.with(checkMigration)}),
+		cluster.Get(path, cluster.Method{
+			Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Params: map[string]cluster.Param{"target": node}, Handle: s.with(checkMigration),
+		}),
 		cluster.Post(path, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Handle: s.with(migrate), Params: map[string]cluster.Param{
 			"target": cluster.Required(node), "online": cluster.BooleanParam, "with-local-disks": cluster.BooleanParam, "with-conntrack-state": cluster.BooleanParam,
-			"force": cluster.BooleanParam, "migration_type": cluster.EnumParam("secure", "insecure"), "migration_network": cluster.StringParam, "bwlimit": cluster.NaturalParam,
+			"force": cluster.BooleanParam, "migration_type": cluster.EnumParam("secure", "insecure"), "migration_network": cluster.StringParam,
+			"bwlimit": cluster.NaturalParam,
 		}}),
 	}
 }

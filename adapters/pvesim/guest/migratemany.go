@@ -12,16 +12,21 @@ import (
 func (s *Guests) restartMigrationMethods() []cluster.Method {
 	target := cluster.Required(cluster.InPath["node"])
 	ofNode := map[string]cluster.Param{
-		"target": target, "vms": cluster.StringListParam, "maxworkers": cluster.PositiveParam, "max-workers": cluster.PositiveParam, "with-local-disks": cluster.BooleanParam,
+		"target": target, "vms": cluster.StringListParam, "maxworkers": cluster.PositiveParam, "max-workers": cluster.PositiveParam,
+		"with-local-disks": cluster.BooleanParam,
 	}
 	ofCluster := maps.Clone(ofNode)
 	ofCluster["online"] = cluster.BooleanParam
 	return []cluster.Method{
-		cluster.Post("/nodes/{node}/lxc/{vmid}/migrate", cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Handle: s.with(migrateContainer), Params: map[string]cluster.Param{
-			"target": target, "online": cluster.BooleanParam, "restart": cluster.BooleanParam, "timeout": cluster.IntegerParam, "bwlimit": cluster.NaturalParam,
-		}}),
-		cluster.Post("/nodes/{node}/migrateall", cluster.Method{Protected: true, Params: ofNode, Handle: s.with(func(c *call) { c.migrateMany("migrateall", c.Node, true) })}),
-		cluster.Post("/cluster/bulk-action/guest/migrate", cluster.Method{Protected: true, Params: ofCluster, Handle: s.with(func(c *call) { c.migrateMany("bulk-migrate", nil, c.On("online")) })}),
+		cluster.Post("/nodes/{node}/lxc/{vmid}/migrate",
+			cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Handle: s.with(migrateContainer), Params: map[string]cluster.Param{
+				"target": target, "online": cluster.BooleanParam, "restart": cluster.BooleanParam, "timeout": cluster.IntegerParam, "bwlimit": cluster.NaturalParam,
+			}}),
+		cluster.Post("/nodes/{node}/migrateall",
+			cluster.Method{Protected: true, Params: ofNode, Handle: s.with(func(c *call) { c.migrateMany("migrateall", c.Node, true) })}),
+		cluster.Post("/cluster/bulk-action/guest/migrate", cluster.Method{
+			Protected: true, Params: ofCluster, Handle: s.with(func(c *call) { c.migrateMany("bulk-migrate", nil, c.On("online")) }),
+		}),
 	}
 }
 

@@ -100,8 +100,10 @@ func (s *Guests) powerMethods(kind cluster.GuestKind) []cluster.Method {
 	if kind == cluster.QEMU {
 		node := cluster.InPath["node"]
 		params["start"] = map[string]cluster.Param{
-			"skiplock": cluster.BooleanParam, "timeout": cluster.NaturalParam, "machine": cluster.StringParam, "force-cpu": cluster.StringParam, "stateuri": {Kind: "string", MaxLen: 128},
-			"migratedfrom": node, "migration_network": cluster.StringParam, "migration_type": cluster.EnumParam("secure", "insecure"), "nets-host-mtu": cluster.StringParam,
+			"skiplock": cluster.BooleanParam, "timeout": cluster.NaturalParam, "machine": cluster.StringParam, "force-cpu": cluster.StringParam,
+			"stateuri":     {Kind: "string", MaxLen: 128},
+			"migratedfrom": node, "migration_network": cluster.StringParam, "migration_type": cluster.EnumParam("secure", "insecure"),
+			"nets-host-mtu": cluster.StringParam,
 			"targetstorage": cluster.StringParam, "with-conntrack-state": cluster.BooleanParam,
 		}
 		for _, name := range []string{"keepActive", "skiplock"} {

@@ -26,13 +26,17 @@ func (s *Guests) snapshotMethods(kind cluster.GuestKind) []cluster.Method {
 		}),
 		cluster.Get(all, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Audit"), Handle: s.with(guestSnapshots(kind))}),
 		cluster.Post(all, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: take, Handle: s.with(createSnapshot(kind))}),
-		cluster.Del(one, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: map[string]cluster.Param{"force": cluster.BooleanParam}, Handle: s.with(deleteSnapshot(kind))}),
+		cluster.Del(one, cluster.Method{
+			Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: map[string]cluster.Param{"force": cluster.BooleanParam}, Handle: s.with(deleteSnapshot(kind)),
+		}),
 		cluster.Get(one+"/config", cluster.Method{Perm: anyOf("VM.Snapshot", "VM.Snapshot.Rollback", "VM.Audit"), Handle: s.with(snapshotConfig(kind))}),
 		cluster.Put(one+"/config", cluster.Method{
-			Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: map[string]cluster.Param{"description": cluster.StringParam}, Handle: s.with(describeSnapshot(kind)),
+			Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: map[string]cluster.Param{"description": cluster.StringParam},
+			Handle: s.with(describeSnapshot(kind)),
 		}),
 		cluster.Post(one+"/rollback", cluster.Method{
-			Protected: true, Perm: anyOf("VM.Snapshot", "VM.Snapshot.Rollback"), Params: map[string]cluster.Param{"start": cluster.BooleanParam}, Handle: s.with(rollback(kind)),
+			Protected: true, Perm: anyOf("VM.Snapshot", "VM.Snapshot.Rollback"), Params: map[string]cluster.Param{"start": cluster.BooleanParam},
+			Handle: s.with(rollback(kind)),
 		}),
 	}
 }

@@ -98,7 +98,8 @@ func (j *snapshotJob) markRollback(t *cluster.Task) string {
 	g.Conf.Values["lock"] = "rollback"
 	var plan []cluster.Stage
 	for i, d := range cluster.Drives(sn.Values) {
-		plan = append(plan, cluster.Instant(cluster.StageVolume+strconv.Itoa(i), j.s.cluster.Pace.Volume, func(t *cluster.Task) string { return j.rollBackVolume(t, d) }))
+		plan = append(plan, cluster.Instant(cluster.StageVolume+strconv.Itoa(i), j.s.cluster.Pace.Volume,
+			func(t *cluster.Task) string { return j.rollBackVolume(t, d) }))
 	}
 	plan = append(plan, j.locked(cluster.StageFinish, j.applySnapshot)...)
 	if j.start {

@@ -11,10 +11,13 @@ import (
 
 // stopAllMethods returns the shutdowns of many guests.
 func (s *Guests) stopAllMethods() []cluster.Method {
-	params := map[string]cluster.Param{"vms": cluster.StringListParam, "force-stop": cluster.BooleanParam, "timeout": cluster.NaturalParam, "max-workers": cluster.PositiveParam}
+	params := map[string]cluster.Param{
+		"vms": cluster.StringListParam, "force-stop": cluster.BooleanParam, "timeout": cluster.NaturalParam, "max-workers": cluster.PositiveParam,
+	}
 	return []cluster.Method{
 		cluster.Post("/nodes/{node}/stopall", cluster.Method{Protected: true, Params: params, Handle: s.with(func(c *call) { c.stopAll("stopall", c.Node) })}),
-		cluster.Post("/cluster/bulk-action/guest/shutdown", cluster.Method{Protected: true, Params: params, Handle: s.with(func(c *call) { c.stopAll("bulk-shutdown", nil) })}),
+		cluster.Post("/cluster/bulk-action/guest/shutdown",
+			cluster.Method{Protected: true, Params: params, Handle: s.with(func(c *call) { c.stopAll("bulk-shutdown", nil) })}),
 	}
 }
 

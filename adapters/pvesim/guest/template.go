@@ -70,7 +70,8 @@ func (s *Guests) templatePlan(t *cluster.Task, g *Guest, only string) string {
 		if only != "" && d.Key != only || storage.IsBase(d.VolID) {
 			continue
 		}
-		plan = append(plan, cluster.Instant(cluster.StageVolume+strconv.Itoa(i), s.cluster.Pace.Volume, func(t *cluster.Task) string { return s.rebase(t.Node, g, d) }))
+		plan = append(plan, cluster.Instant(cluster.StageVolume+strconv.Itoa(i), s.cluster.Pace.Volume,
+			func(t *cluster.Task) string { return s.rebase(t.Node, g, d) }))
 	}
 	t.Prepend(plan...)
 	return ""

@@ -183,10 +183,11 @@ func wipeDisk(c *call) {
 		c.Fail(text)
 		return
 	}
-	c.s.tasks.Fork(c.Call, "wipedisk", path.Base(dev), c.s.tasks.StartStage(), c.s.wipeStage(cluster.StageWipe, dev), cluster.Instant(cluster.StageZero, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
-		c.s.printZeroing(t, dev)
-		return ""
-	}), cluster.EndStage())
+	c.s.tasks.Fork(c.Call, "wipedisk", path.Base(dev), c.s.tasks.StartStage(), c.s.wipeStage(cluster.StageWipe, dev),
+		cluster.Instant(cluster.StageZero, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
+			c.s.printZeroing(t, dev)
+			return ""
+		}), cluster.EndStage())
 }
 
 // busyDisk returns why a disk can't be wiped, or "". It checks mounts and holders, which members of ZFS pools don't have.

@@ -15,7 +15,8 @@ func (s *Storages) editMethods() []cluster.Method {
 	}
 	change := maps.Clone(add)
 	change["delete"], change["digest"] = cluster.StringListParam, cluster.Param{Kind: "string", MaxLen: 64}
-	add["storage"], add["type"], add["path"] = cluster.Required(cluster.InPath["storage"]), cluster.Required(cluster.EnumParam("dir")), cluster.Required(cluster.StringParam)
+	add["storage"], add["type"], add["path"] = cluster.Required(cluster.InPath["storage"]), cluster.Required(
+		cluster.EnumParam("dir")), cluster.Required(cluster.StringParam)
 	return []cluster.Method{
 		cluster.Post("/storage", cluster.Method{Protected: true, Perm: allocate, Params: add, Handle: s.with(addStorage)}),
 		cluster.Put("/storage/{storage}", cluster.Method{Protected: true, Perm: allocate, Params: change, Handle: s.with(changeStorage)}),

@@ -54,19 +54,25 @@ func (s *Storages) storageMethods() []cluster.Method {
 	return []cluster.Method{
 		cluster.Get("/storage", cluster.Method{Params: map[string]cluster.Param{"type": cluster.StringParam}, Handle: s.with(listStorages)}),
 		cluster.Get("/storage/{storage}", cluster.Method{Perm: audit, Handle: s.with(readStorage)}),
-		cluster.Del("/storage/{storage}", cluster.Method{Protected: true, Perm: func(g *cluster.Grant) string { return g.All("/storage", "Datastore.Allocate") }, Handle: s.with(removeStorage)}),
+		cluster.Del("/storage/{storage}",
+			cluster.Method{Protected: true, Perm: func(g *cluster.Grant) string { return g.All("/storage", "Datastore.Allocate") }, Handle: s.with(removeStorage)}),
 		cluster.Get("/nodes/{node}/storage", cluster.Method{Protected: true, Handle: s.with(nodeStorages), Params: map[string]cluster.Param{
-			"content": cluster.StringListParam, "enabled": cluster.BooleanParam, "format": cluster.BooleanParam, "storage": cluster.StringParam, "target": cluster.StringParam,
+			"content": cluster.StringListParam, "enabled": cluster.BooleanParam, "format": cluster.BooleanParam, "storage": cluster.StringParam,
+			"target": cluster.StringParam,
 		}}),
 		cluster.Get(one+"/status", cluster.Method{Protected: true, Perm: seen, Handle: s.with(storageStatus)}),
-		cluster.Get(one+"/content", cluster.Method{Protected: true, Perm: seen, Handle: s.with(storageContent), Takes: s.openingImages, Params: map[string]cluster.Param{
-			"content": {Kind: "string", Check: checkContent}, "vmid": vmid,
-		}}),
+		cluster.Get(one+"/content",
+			cluster.Method{Protected: true, Perm: seen, Handle: s.with(storageContent), Takes: s.openingImages, Params: map[string]cluster.Param{
+				"content": {Kind: "string", Check: checkContent}, "vmid": vmid,
+			}}),
 		cluster.Post(one+"/upload", cluster.Method{Protected: true, Perm: template, Handle: s.with(uploadFile), Params: map[string]cluster.Param{
-			"content": cluster.Required(cluster.EnumParam("iso", "vztmpl", "import")), "filename": cluster.Required(cluster.StringParam), "checksum": cluster.StringParam, "checksum-algorithm": cluster.StringParam,
+			"content": cluster.Required(cluster.EnumParam("iso", "vztmpl", "import")), "filename": cluster.Required(cluster.StringParam),
+			"checksum": cluster.StringParam, "checksum-algorithm": cluster.StringParam,
 		}}),
 		cluster.Get(one+"/content/{volume...}", cluster.Method{Protected: true, Handle: s.with(showVolume)}),
-		cluster.Put(one+"/content/{volume...}", cluster.Method{Protected: true, Handle: s.with(editVolume), Params: map[string]cluster.Param{"notes": cluster.StringParam, "protected": cluster.BooleanParam}}),
+		cluster.Put(one+"/content/{volume...}", cluster.Method{
+			Protected: true, Handle: s.with(editVolume), Params: map[string]cluster.Param{"notes": cluster.StringParam, "protected": cluster.BooleanParam},
+		}),
 		cluster.Del(one+"/content/{volume...}", cluster.Method{Protected: true, Handle: s.with(deleteVolume), Params: map[string]cluster.Param{
 			"delay": {Kind: "integer", Min: new(1), Max: new(30)},
 		}}),
@@ -105,7 +111,8 @@ func (s *Storages) diskMethods() []cluster.Method {
 		if k.kind == PoolLVMThin {
 			params["volume-group"] = cluster.Required(cluster.InPath["name"])
 		}
-		out = append(out, cluster.Del(base+"/"+k.kind+"/{name}", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Modify"), Params: params, Handle: s.with(removePool(k))}))
+		out = append(out, cluster.Del(base+"/"+k.kind+"/{name}",
+			cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Modify"), Params: params, Handle: s.with(removePool(k))}))
 	}
 	return out
 }

@@ -180,7 +180,9 @@ func (d *Desk) takesFrom(ctx context.Context, c op.Call, g bin.Guest) (string, e
 	}
 	held, err := d.cfg.Calls.HeldOn(ctx, g.Order.Target, c.Storage())
 	if err != nil {
-		return "", unavailable("%s is or was in the recycle bin, and may have backups there: %v. Try again when the storage is enabled and online, or make this change on a node", g.Name(), err)
+		return "", unavailable(
+			"%s is or was in the recycle bin, and may have backups there: %v. Try again when the storage is enabled and online, or make this change on a node",
+			g.Name(), err)
 	}
 	for _, v := range held {
 		if why := takenBy(c, v); why != "" {

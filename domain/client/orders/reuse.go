@@ -88,7 +88,8 @@ func (d *Desk) otherUse(ctx context.Context, w opCall, now op.Nonce, guest clien
 			return nil, unavailable("%v; nothing was done", err)
 		}
 		if made.After(m.Shown) {
-			ended(made, "was shown a guest under number %d before another program began to make this one, %s ago: it may mean the earlier guest", guest.VMID, d.ago(made))
+			ended(made, "was shown a guest under number %d before another program began to make this one, %s ago: it may mean the earlier guest",
+				guest.VMID, d.ago(made))
 		}
 	}
 	if last == nil {

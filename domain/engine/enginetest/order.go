@@ -60,7 +60,8 @@ func Policy(tb testing.TB) *gate.Policy {
 			Key: public.Type() + " " + base64.StdEncoding.EncodeToString(public.Marshal()), Format: "raw",
 		}}}},
 		Roles: map[string]gate.Role{"operator": {
-			Holders: []string{"alice"}, Quorum: 1, MaxLifetime: "24h", RequesterCounts: true, Allow: []gate.Rule{{Classes: signed, On: on}, {Classes: []op.Class{op.GuestDestroy}, On: on, Undo: "14d"}},
+			Holders: []string{"alice"}, Quorum: 1, MaxLifetime: "24h", RequesterCounts: true,
+			Allow: []gate.Rule{{Classes: signed, On: on}, {Classes: []op.Class{op.GuestDestroy}, On: on, Undo: "14d"}},
 		}},
 		Benign: []gate.BenignRule{{Callers: []string{caller}, Classes: benign, On: on}},
 	}, 1)

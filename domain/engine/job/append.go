@@ -160,7 +160,8 @@ func (j *Job) onContestRead(now time.Time, in OpRead) Command {
 	j.op = newer
 	j.answer = AnswerFor(&j.op)
 	j.answer.Outcome = Indeterminate
-	j.answer.Detail = fmt.Sprintf("the host started %s for attempt %d, but the record says otherwise by now (%s). It is on record as contested; a person must look",
+	j.answer.Detail = fmt.Sprintf(
+		"the host started %s for attempt %d, but the record says otherwise by now (%s). It is on record as contested; a person must look",
 		upid, lost.Attempt, j.op.State)
 	j.task.contested = &op.Contested{
 		Agent: j.identity.Site.Agent, Instance: j.identity.Instance, At: now.UTC(),

@@ -214,7 +214,8 @@ func (j *Job) beganTooLate(f host.Finding) string {
 		return ""
 	}
 	return fmt.Sprintf("it began %s after the last look at the target, so the request was held up on its way: what it found there may have been another one by then, "+
-		"which is lost. Compare the task's log, and who had the name at %s, with what was announced", late.Round(time.Second), j.task.beganAt.UTC().Format(time.RFC3339))
+		"which is lost. Compare the task's log, and who had the name at %s, with what was announced", late.Round(time.Second),
+		j.task.beganAt.UTC().Format(time.RFC3339))
 }
 
 // lastLook returns when the last look at the target began, at the earliest, and how long after that the

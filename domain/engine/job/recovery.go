@@ -166,7 +166,8 @@ func (j *Job) onTaskTaken(now time.Time, in TaskTaken) Command {
 		return j.pause(j.timing.AppendRetry, j.timing.AppendRetryMax,
 			TakeTask{UPID: j.task.upid, OpID: j.op.OpID, Target: j.op.Started.Target})
 	case !in.Ours:
-		return j.indeterminate(fmt.Sprintf("the task %s that was found belongs to another op, or can be that of one on the same target which people settled", j.task.upid))
+		return j.indeterminate(
+			fmt.Sprintf("the task %s that was found belongs to another op, or can be that of one on the same target which people settled", j.task.upid))
 	}
 	return j.adopt(now)
 }
@@ -288,7 +289,9 @@ func (j *Job) onProbeFenced(now time.Time, in Probed) Command {
 	case op.EffectDone:
 		// Someone else removed the target after the fence was raised, and with it the guest's protection. A
 		// request that the host has accepted and delays would act on the next guest with the VMID.
-		return j.indeterminate("the target was removed outside writ after it was fenced, and with it what held back a request that the host may have accepted before: " + strings.Join(journal.FitLines(ev.Reasons), "; "))
+		return j.indeterminate(
+			"the target was removed outside writ after it was fenced, and with it what held back a request that the host may have accepted before: " +
+				strings.Join(journal.FitLines(ev.Reasons), "; "))
 	case op.EffectPartial, op.EffectUnknown:
 	}
 	return j.indeterminate("fenced and no task found, but the target is not as it was: " + strings.Join(ev.Reasons, "; "))

@@ -72,7 +72,8 @@ func (j *Job) unmet(seen op.Observed) op.Obstacles {
 			if g := other.Order.Target.Guest; g != nil {
 				keep = fmt.Sprintf("run writ keep --%s %d", g.Type, g.VMID)
 			}
-			why = append(why, op.Obstaclef("kept", "it was unprotected, started or withdrawn while it waited, which keeps it. If you still want this, %s, and order it again", keep))
+			why = append(why, op.Obstaclef("kept",
+				"it was unprotected, started or withdrawn while it waited, which keeps it. If you still want this, %s, and order it again", keep))
 		}
 	}
 	if g := j.run.guestRecord.Wait; g != nil {

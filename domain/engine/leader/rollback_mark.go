@@ -43,8 +43,9 @@ func (d *Detector) compareWithMark(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("find out what the ledger says about itself: %w", err)
 	case provenance.Audience != d.cfg.Audience:
-		d.cfg.Suspension.Suspend(OldLedger, fmt.Errorf("the ledger's audience is %s by now, this process was started for %s: a rollback was accepted. Start the service again",
-			provenance.Audience, d.cfg.Audience))
+		d.cfg.Suspension.Suspend(OldLedger,
+			fmt.Errorf("the ledger's audience is %s by now, this process was started for %s: a rollback was accepted. Start the service again",
+				provenance.Audience, d.cfg.Audience))
 		return nil
 	}
 	if d.cfg.HighWater == nil {

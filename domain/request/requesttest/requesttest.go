@@ -49,7 +49,8 @@ func (s *Story) Document(requestedBy string) signedop.Document {
 		Version: 1, Nonce: s.Nonce, Audience: "lab/" + string(s.store.LedgerID()), Class: op.GuestDestroy,
 		Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
 		Expect: signedop.Expect{SMBIOSUUID: "5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e", Volumes: []string{}},
-		Role:   "operator", RequestedBy: requestedBy, NotBefore: s.now.Truncate(time.Second), ExpiresAt: s.now.Truncate(time.Second).Add(time.Hour), Reason: "no longer needed",
+		Role:   "operator", RequestedBy: requestedBy, NotBefore: s.now.Truncate(time.Second),
+		ExpiresAt: s.now.Truncate(time.Second).Add(time.Hour), Reason: "no longer needed",
 	}
 }
 
@@ -88,7 +89,8 @@ func (s *Story) Approved(person string, signer signedop.Signer) eventstore.Recor
 		s.t.Fatal(err)
 	}
 	return s.Append(&request.Approved{
-		Header: s.Header(), Person: person, Key: signer.Key().Fingerprint, OffWeb: signer.Key().Format != signedop.WebAuthn, Signature: sig, HandedInBy: person, PolicySerial: 1,
+		Header: s.Header(), Person: person, Key: signer.Key().Fingerprint, OffWeb: signer.Key().Format != signedop.WebAuthn, Signature: sig,
+		HandedInBy: person, PolicySerial: 1,
 	})
 }
 

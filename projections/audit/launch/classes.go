@@ -34,8 +34,10 @@ var onGuests = map[op.Class]rule{
 		form:  map[string]string{"vmid": "{vmid}", "force": "1", "storage": "{storage}"}, // requestOf adds the archive
 		needs: []need{unprotected, unlocked, stoppedOrForced, outsideHA, noClones, disksNotShared, disksRemovable, strayDisksBesideOwn, thatArchive},
 	},
-	op.SnapshotRollback: {call: "POST {guest}/snapshot/{snapshot}/rollback", task: "{qm}rollback", needs: []need{unlocked, noTemplate, outsideHA, disksNotShared, wholeSnapshot}},
-	op.SnapshotDelete:   {call: "DELETE {guest}/snapshot/{snapshot}", task: "{qm}delsnapshot", needs: []need{unlocked, noTemplate, disksNotShared, wholeSnapshot}},
+	op.SnapshotRollback: {
+		call: "POST {guest}/snapshot/{snapshot}/rollback", task: "{qm}rollback", needs: []need{unlocked, noTemplate, outsideHA, disksNotShared, wholeSnapshot},
+	},
+	op.SnapshotDelete: {call: "DELETE {guest}/snapshot/{snapshot}", task: "{qm}delsnapshot", needs: []need{unlocked, noTemplate, disksNotShared, wholeSnapshot}},
 	op.SnapshotCreate: {
 		call: "POST {guest}/snapshot", task: "{qm}snapshot", form: map[string]string{"snapname": "{snapshot}"},
 		benign: true, needs: []need{unlocked, noTemplate, noSuchSnapshot},
@@ -49,7 +51,9 @@ var onGuests = map[op.Class]rule{
 	op.GuestSetAside: {
 		call: "PUT {guest}/config", benign: true, needs: []need{asOrdered, unprotected, unlocked, stopped, outsideHA},
 		form: map[string]string{"digest": "{digest}", "protection": "1"},
-		may:  map[string]string{"onboot": "0", "description": "In writ's recycle bin ({stay}), can be destroyed from {day} on. To keep it: writ keep --{type} {vmid}.{mark}"},
+		may: map[string]string{
+			"onboot": "0", "description": "In writ's recycle bin ({stay}), can be destroyed from {day} on. To keep it: writ keep --{type} {vmid}.{mark}",
+		},
 	},
 	op.GuestKeep: {
 		call: "PUT {guest}/config", benign: true, needs: []need{asOrdered, unlocked},
@@ -118,7 +122,8 @@ func names(in op.Intent, node string) *strings.Replacer {
 			qm, mark = "vz", " writ-id:"+p.SetAside
 		}
 		all = append(all, "{digest}", p.Digest, "{day}", p.Day, "{mark}", mark)
-		all = append(all, "{guest}", fmt.Sprintf("%s/%s/%s", at, t.Guest.Type, vmid), "{type}", string(t.Guest.Type), "{vmid}", vmid, "{qm}", qm, "{storage}", p.Storage)
+		all = append(all, "{guest}", fmt.Sprintf("%s/%s/%s", at, t.Guest.Type, vmid), "{type}", string(t.Guest.Type), "{vmid}", vmid, "{qm}",
+			qm, "{storage}", p.Storage)
 	case t.Volume != "":
 		all = append(all, "{storage}", t.Storage(), "{volume}", t.Volume)
 	case t.Disk != "":

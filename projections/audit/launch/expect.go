@@ -266,7 +266,9 @@ func UnmetVolumes(x signedop.Expect, in op.Intent, l *op.Launching, seen *op.Vol
 		}
 	}
 	if in.Target.Node != seen.Node && slices.Contains(seen.NotAsked, in.Target.Node) {
-		all = append(all, Difference{"a guest whose volumes have moved with it from node " + in.Target.Node + " to node " + seen.Node, "node " + in.Target.Node + " was not asked"})
+		all = append(all, Difference{
+			"a guest whose volumes have moved with it from node " + in.Target.Node + " to node " + seen.Node, "node " + in.Target.Node + " was not asked",
+		})
 	}
 	return all
 }

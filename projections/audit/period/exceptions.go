@@ -38,7 +38,10 @@ type heading struct {
 // headings explain the kinds to readers who have never seen writ, in the order of the page. A new key comes first, because
 // all other signs of such an operation are normal.
 var headings = []heading{
-	{NewKey, "Approved with a key that was less than a day old", "An administrator can add a key under any person's name, and then approve in that name. Ask the person whether the approval is theirs."},
+	{
+		NewKey, "Approved with a key that was less than a day old",
+		"An administrator can add a key under any person's name, and then approve in that name. Ask the person whether the approval is theirs.",
+	},
 	{RequesterAlone, "Approved by the requester alone", "The record doesn't show that a second person approved."},
 	{WithoutOrder, "Destroyed without an order", "This happened directly in Proxmox VE, without approval. It isn't among the operations below."},
 	{SettledByHand, "Settled by hand", "Proxmox VE didn't prove the outcome, so it rests on the word of people."},
@@ -46,7 +49,10 @@ var headings = []heading{
 	{DisksLeft, "Disks left behind", "Proxmox VE didn't remove these disks, so their data may still exist."},
 	{Rollback, "Accepted rollbacks", "The record was replaced with an older copy. Operations after that copy are missing from this report."},
 	{Alarm, "Alarms", "The service reported a problem that needed a person."},
-	{Forgotten, "Periods that the host had forgotten", "Proxmox VE no longer listed its tasks of these periods. A deletion without an order may have gone unnoticed."},
+	{
+		Forgotten, "Periods that the host had forgotten",
+		"Proxmox VE no longer listed its tasks of these periods. A deletion without an order may have gone unnoticed.",
+	},
 }
 
 // An Exception is something that an auditor should ask about.
@@ -75,7 +81,9 @@ func (p *replay) rollbackAccepted(e op.RollbackAccepted) {
 	if !p.mayConcern(e.At) {
 		return
 	}
-	x := Exception{Kind: Rollback, At: e.At, Title: audit.SafeLine(e.By) + " accepted an older copy of the record", Text: fmt.Sprintf("Reason: “%s”", text(e.Reason))}
+	x := Exception{
+		Kind: Rollback, At: e.At, Title: audit.SafeLine(e.By) + " accepted an older copy of the record", Text: fmt.Sprintf("Reason: “%s”", text(e.Reason)),
+	}
 	if !p.active.IsZero() {
 		x.Text += fmt.Sprintf(" Anything after %s may be missing.", when(p.active))
 	}
@@ -180,7 +188,8 @@ func (a Approval) exceptions(at time.Time) (all []Exception) {
 	case len(a.Approvers) == 0:
 		all = append(all, Exception{Kind: RequesterAlone, At: at, Text: a.Requester + " requested it, and no approval is on record."})
 	case !a.Second && a.Requester == gate.Tokenless:
-		all = append(all, Exception{Kind: RequesterAlone, At: at, Text: "Only " + a.Approvers[0] + " approved, and the record doesn't show who requested it: the caller had no token."})
+		all = append(all, Exception{Kind: RequesterAlone, At: at, Text: "Only " + a.Approvers[0] +
+			" approved, and the record doesn't show who requested it: the caller had no token."})
 	case !a.Second:
 		all = append(all, Exception{Kind: RequesterAlone, At: at, Text: fmt.Sprintf("%s requested and approved it, as policy %d allowed.", a.Requester, a.Policy)})
 	}

@@ -219,7 +219,8 @@ func (p *replay) begin(stream string, in op.Intent, at time.Time) *Operation {
 	about := in.About()
 	row := &Operation{
 		Began: at, Nonce: short(op.Nonce(strings.TrimPrefix(stream, op.StreamPrefix))), Class: audit.SafeLine(string(in.Class)),
-		Action: audit.SafeLine(cmp.Or(about.Order, string(in.Class), "Unknown operation")), Result: about.Outcome, Target: audit.SafeLine(in.Target.String()), VMID: vmid,
+		Action: audit.SafeLine(cmp.Or(about.Order, string(in.Class), "Unknown operation")), Result: about.Outcome,
+		Target: audit.SafeLine(in.Target.String()), VMID: vmid,
 	}
 	switch {
 	case in.Class == op.HostCall:

@@ -44,7 +44,8 @@ func (r *Report) Second() (n int) {
 
 // Headline sums up the report in one sentence.
 func (r *Report) Headline() string {
-	return fmt.Sprintf("%s, %d approved by a second person, %s.", count(len(r.Operations), "destructive operation"), r.Second(), count(len(r.Exceptions), "exception"))
+	return fmt.Sprintf("%s, %d approved by a second person, %s.", count(len(r.Operations), "destructive operation"), r.Second(),
+		count(len(r.Exceptions), "exception"))
 }
 
 // Period describes the period, with its last day if it ends at midnight.

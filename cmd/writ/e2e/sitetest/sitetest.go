@@ -57,7 +57,8 @@ func Cluster(t *testing.T) (environ []string) {
 		sim.Close()
 	})
 	return []string{
-		"WRIT_HOST_PROXMOX_URL=" + server.URL, "WRIT_HOST_PROXMOX_TOKEN_ID=writ@pve!writ", "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + writtest.File(t, "secret", "secret\n"),
+		"WRIT_HOST_PROXMOX_URL=" + server.URL, "WRIT_HOST_PROXMOX_TOKEN_ID=writ@pve!writ", "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" +
+			writtest.File(t, "secret", "secret\n"),
 		"WRIT_LISTEN=127.0.0.1:0", "WRIT_INSTANCE=test",
 	}
 }

@@ -59,7 +59,8 @@ func Orders() []signedop.Document {
 		return d
 	}
 	wipe := func(p op.Pool, params op.Params) signedop.Document {
-		d := on(op.StorageWipe, op.Target{Node: "pve1", Pool: &p}, signedop.Expect{Pool: &signedop.PoolExpect{Size: 1 << 40, Members: []string{"/dev/sdb", "/dev/sdc"}}})
+		d := on(op.StorageWipe, op.Target{Node: "pve1", Pool: &p},
+			signedop.Expect{Pool: &signedop.PoolExpect{Size: 1 << 40, Members: []string{"/dev/sdb", "/dev/sdc"}}})
 		d.Params = params
 		return d
 	}
@@ -73,8 +74,10 @@ func Orders() []signedop.Document {
 		on(op.VolumeDelete, op.Target{Node: "pve1", Volume: "local-lvm:vm-300-disk-0"}, signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1 << 30, CTime: &at}}),
 		on(op.BackupDelete, op.Target{Node: "pve1", Volume: backup}, signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1000}}),
 		wipe(op.Pool{Kind: op.ZFS, Name: "tank"}, op.Params{}), wipe(op.Pool{Kind: op.LVM, Name: "vg1"}, op.Params{CleanupDisks: &yes}),
-		wipe(op.Pool{Kind: op.LVMThin, Name: "data", VolumeGroup: "vg1"}, op.Params{CleanupConfig: &yes}), wipe(op.Pool{Kind: op.Directory, Name: "old"}, op.Params{CleanupDisks: &yes, CleanupConfig: &yes}),
-		on(op.StorageWipe, op.Target{Node: "pve1", Disk: "/dev/sdd"}, signedop.Expect{Disk: &signedop.DiskExpect{Serial: "S4EWNX0M", WWN: "0x5002538e", Size: 1 << 40}}),
+		wipe(op.Pool{Kind: op.LVMThin, Name: "data", VolumeGroup: "vg1"}, op.Params{CleanupConfig: &yes}),
+		wipe(op.Pool{Kind: op.Directory, Name: "old"}, op.Params{CleanupDisks: &yes, CleanupConfig: &yes}),
+		on(op.StorageWipe, op.Target{Node: "pve1", Disk: "/dev/sdd"},
+			signedop.Expect{Disk: &signedop.DiskExpect{Serial: "S4EWNX0M", WWN: "0x5002538e", Size: 1 << 40}}),
 	}
 	told := slices.Clone(all)
 	for _, c := range op.Classes() { // those that are about a guest and nothing else
@@ -108,11 +111,13 @@ func Orders() []signedop.Document {
 	node := on(op.HostCall, op.Target{Node: "pve1"}, signedop.Expect{})
 	return append(all, byGeneration, byConfig,
 		call(node, "PUT /cluster/backup/nightly",
-			"comment=t%C3%A4glich&delete=node&delete=zstd&delete=script&mailto=&mode=snapshot&notes-template=a%0A%E2%80%AEb%FF&prune-backups=keep-last%3D1", "mode=snapshot&node=pve1&prune-backups=keep-last%3D7"),
+			"comment=t%C3%A4glich&delete=node&delete=zstd&delete=script&mailto=&mode=snapshot&notes-template=a%0A%E2%80%AEb%FF&prune-backups=keep-last%3D1",
+			"mode=snapshot&node=pve1&prune-backups=keep-last%3D7"),
 		call(node, "DELETE /storage/old", "", "path=%2Fmnt%2Fold&type=dir"), call(node, "POST /nodes/pve1/status", "command=reboot", ""),
 		call(node, "POST /nodes/pve1/migrateall", "target=pve2", "running-containers=106%2C107"),
 		call(ct(op.HostCall, op.Params{}), "PUT /nodes/pve1/lxc/106/config", "delete=protection", "protection=1"),
-		call(vm(op.HostCall, op.Params{}), "POST /nodes/pve1/qemu/105/move_disk", "disk=scsi0&target-disk=scsi1&target-vmid=107", "scsi0=local-lvm%3Avm-105-disk-0&target-name=db"),
+		call(vm(op.HostCall, op.Params{}), "POST /nodes/pve1/qemu/105/move_disk", "disk=scsi0&target-disk=scsi1&target-vmid=107",
+			"scsi0=local-lvm%3Avm-105-disk-0&target-name=db"),
 		call(on(op.HostCall, op.Target{Node: "pve1", Volume: backup}, signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1000}}),
 			"PUT /nodes/pve1/storage/backups/content/"+backup, "protected=0", "protected=1"),
 	)

@@ -65,7 +65,8 @@ func (c *Client) ConfirmPasskeyBy(ctx context.Context, policyPath, person, numbe
 		err = reply.Problem
 	}
 	if err != nil {
-		return ConfirmedPasskey{}, fmt.Errorf("%s has the passkey now, but is not in force: %v. Correct that, then reload the service: systemctl reload writ", policyPath, err)
+		return ConfirmedPasskey{},
+			fmt.Errorf("%s has the passkey now, but is not in force: %v. Correct that, then reload the service: systemctl reload writ", policyPath, err)
 	}
 	p, err := c.Policy(ctx) // callers without a token may not read it
 	holds := func(r httpapi.PolicyRole) bool { return slices.Contains(r.Holders, person) }

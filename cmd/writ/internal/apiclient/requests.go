@@ -82,7 +82,8 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 	case len(ofGuest) > 0 && errors.Is(err, ErrUnknownID):
 		return c.findRequestOfGuest(ctx, given)
 	case len(ofGuest) > 0 && err == nil:
-		return "", console.Usagef("%s is both the beginning of an id and a guest, so give the whole id: %s, or for the guest %s", given, string(n), strings.Join(ofGuest, ", "))
+		return "", console.Usagef("%s is both the beginning of an id and a guest, so give the whole id: %s, or for the guest %s", given,
+			string(n), strings.Join(ofGuest, ", "))
 	}
 	return n, err
 }

@@ -43,7 +43,9 @@ func (c *Config) check() *keyError {
 	if c.Policy.Path == "" {
 		return &keyError{"policy.path", "missing", "the policy file; writ init makes an example"}
 	}
-	for _, check := range []func() *keyError{c.checkListen, c.checkEvents, c.checkGateway, c.checkPage, c.checkCallers, c.Host.Proxmox.check, c.checkNotify, c.checkTracing, c.checkRest} {
+	for _, check := range []func() *keyError{
+		c.checkListen, c.checkEvents, c.checkGateway, c.checkPage, c.checkCallers, c.Host.Proxmox.check, c.checkNotify, c.checkTracing, c.checkRest,
+	} {
 		if b := check(); b != nil {
 			return b
 		}

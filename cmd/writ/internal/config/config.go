@@ -136,7 +136,10 @@ func Default() Config {
 	c.Serve.ProxmoxChangesKeep = Duration(366 * 24 * time.Hour)
 	c.Serve.Web = true
 	c.Store.EventStoreDB.Lease = Duration(30 * time.Second)
-	c.Limits = Limits{Queue: 1024, Parallel: 64, RequestsPerSecond: 100, Subscribers: 64, OpenRequests: 10_000, OpenRequestsPerCaller: 100, WaitingRequestsPerCaller: 1000, DiskReserve: 64 << 20, ClockSkew: Duration(30 * time.Second)}
+	c.Limits = Limits{
+		Queue: 1024, Parallel: 64, RequestsPerSecond: 100, Subscribers: 64, OpenRequests: 10_000, OpenRequestsPerCaller: 100,
+		WaitingRequestsPerCaller: 1000, DiskReserve: 64 << 20, ClockSkew: Duration(30 * time.Second),
+	}
 	c.Host.Proxmox.LiftFenceAfter = DurationOrNone(journal.DefaultIntervals().LiftFence)
 	c.Log = Log{Level: "info", Format: "text"}
 	c.Tracing.Sample = 1
@@ -177,9 +180,12 @@ func Load(path string, environ []string) (*Config, error) {
 // paths returns every key that names a file or folder.
 func (c *Config) paths() []*string {
 	all := []*string{
-		&c.Store.Embedded.Path, &c.Store.Views, &c.Store.HighWater, &c.Store.Backups, &c.Store.EventStoreDB.PasswordFile, &c.Serve.EventsPasswordFile, &c.Serve.EventsTLS.CertFile, &c.Serve.EventsTLS.KeyFile, &c.Serve.ProxmoxTLS.CertFile, &c.Serve.ProxmoxTLS.KeyFile, &c.Serve.ProxmoxClientsFile, &c.Serve.ProxmoxChanges, &c.Policy.Path, &c.TLS.CertFile, &c.TLS.KeyFile,
+		&c.Store.Embedded.Path, &c.Store.Views, &c.Store.HighWater, &c.Store.Backups, &c.Store.EventStoreDB.PasswordFile,
+		&c.Serve.EventsPasswordFile, &c.Serve.EventsTLS.CertFile, &c.Serve.EventsTLS.KeyFile, &c.Serve.ProxmoxTLS.CertFile,
+		&c.Serve.ProxmoxTLS.KeyFile, &c.Serve.ProxmoxClientsFile, &c.Serve.ProxmoxChanges, &c.Policy.Path, &c.TLS.CertFile, &c.TLS.KeyFile,
 		&c.TokensFile, &c.Clients.CAFile,
-		&c.Host.Proxmox.TokenSecretFile, &c.Host.Proxmox.PasswordFile, &c.Host.Proxmox.WipePasswordFile, &c.Host.Proxmox.CAFile, &c.Tracing.HeadersFile, &c.Tracing.CAFile,
+		&c.Host.Proxmox.TokenSecretFile, &c.Host.Proxmox.PasswordFile, &c.Host.Proxmox.WipePasswordFile, &c.Host.Proxmox.CAFile,
+		&c.Tracing.HeadersFile, &c.Tracing.CAFile,
 	}
 	for i := range c.Notify {
 		n := &c.Notify[i]

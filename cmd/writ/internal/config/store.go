@@ -67,7 +67,9 @@ func (s Store) check() *keyError {
 	case !s.Remote() && s.Embedded.Path == "":
 		return &keyError{"store.embedded.path", "missing", "the folder that writ init made; or store.eventstoredb.connection"}
 	case !s.Remote() && (s.EventStoreDB.Username != "" || s.EventStoreDB.PasswordFile != ""):
-		return &keyError{"store.eventstoredb.connection", "missing, and username and password_file do nothing without it", "such as esdb://node1:2113?tlsCAFile=ca.crt"}
+		return &keyError{
+			"store.eventstoredb.connection", "missing, and username and password_file do nothing without it", "such as esdb://node1:2113?tlsCAFile=ca.crt",
+		}
 	case s.Remote() && time.Duration(s.EventStoreDB.Lease) < 20*time.Second:
 		return &keyError{"store.eventstoredb.lease", "shorter than 20s: a healthy instance may be silent for that long", "30s is the default"}
 	case s.Remote():

@@ -80,7 +80,8 @@ func LoadWithTokensFile(path string) (*Config, error) {
 		return nil, err
 	}
 	if c.TokensFile == "" {
-		return nil, fmt.Errorf("config %s: tokens_file: missing, so there is no place for tokens: add the line tokens_file: tokens.yaml, and start the service again", path)
+		return nil, fmt.Errorf(
+			"config %s: tokens_file: missing, so there is no place for tokens: add the line tokens_file: tokens.yaml, and start the service again", path)
 	}
 	return c, nil
 }

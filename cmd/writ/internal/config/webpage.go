@@ -63,7 +63,8 @@ func pageProblem(address string) (why, hint string) {
 	host := u.Hostname()
 	switch {
 	case net.ParseIP(host) != nil || strings.Trim(host[strings.LastIndex(host, ".")+1:], "0123456789") == "":
-		return "is an IP address, for which browsers make no passkeys", "give the machine a name, " + exampleURL + "; on the machine itself use http://localhost and the port"
+		return "is an IP address, for which browsers make no passkeys", "give the machine a name, " + exampleURL +
+			"; on the machine itself use http://localhost and the port"
 	case u.Scheme == "http" && host != "localhost":
 		return "is not encrypted, and browsers make no passkeys there", "use https; http is for localhost alone"
 	}

@@ -39,7 +39,8 @@ func (w *world) openPlayground(ctx context.Context) (p playground, err error) {
 		}
 	}
 	p.waits, err = w.request(ctx, w.scriptToken, "", map[string]any{
-		"intent": op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 110}}}, "reason": "OPS-130: the new shop has been live for a month",
+		"intent": op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 110}}},
+		"reason": "OPS-130: the new shop has been live for a month",
 	})
 	if err != nil || p.waits.Nonce == "" {
 		return p, fmt.Errorf("nothing was left to sign: %s %s: %w", p.waits.Reason, p.waits.Detail, err)

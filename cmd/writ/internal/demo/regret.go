@@ -48,7 +48,8 @@ func sceneRegret() scene {
 				return nil, err
 			}
 			return []claim{
-				claimEqual("after both approvals it was still there, for 14 days, and protected", fmt.Sprint(r.wait, r.inBin.Protection), fmt.Sprint(14*24*time.Hour, true)),
+				claimEqual("after both approvals it was still there, for 14 days, and protected", fmt.Sprint(r.wait, r.inBin.Protection),
+					fmt.Sprint(14*24*time.Hour, true)),
 				claimEqual("the approved order can't run any more", o.State.String(), op.StateVoided.String()),
 				claimEqual("the standing order works: it destroyed VM 202 at once", w.destroyed(r.other), 1),
 				claimEqual("it doesn't cover the kept machine: the retry was refused", r.retried.word(), "refused"),
@@ -93,7 +94,8 @@ func (r *regret) removeAndKeep(ctx context.Context, w *world) (err error) {
 	}
 	w.show.say("both approve. It waits for %d days now, switched off and protected", r.wait/(24*time.Hour))
 	var kept requested
-	if status, err := w.call(ctx, http.MethodPost, fmt.Sprintf("/v1/bin/qemu/%d/keep", vmid), w.token, map[string]string{"reason": "the photos were missed"}, &kept); err != nil {
+	if status, err := w.call(ctx, http.MethodPost, fmt.Sprintf("/v1/bin/qemu/%d/keep", vmid),
+		w.token, map[string]string{"reason": "the photos were missed"}, &kept); err != nil {
 		return err
 	} else if status != http.StatusOK {
 		return fmt.Errorf("the machine was not kept: %s: %s", kept.Reason, kept.Detail)
@@ -105,7 +107,9 @@ func (r *regret) removeAndKeep(ctx context.Context, w *world) (err error) {
 
 // retry gives the tool a standing order, and lets it remove the kept machine and another one.
 func (r *regret) retry(ctx context.Context, w *world) (err error) {
-	if _, err := w.letDestroy(ctx, signedop.StandingOrder{Client: cleanerID, On: signedop.On{VMIDs: []string{"200-299"}}, Reason: "OPS-129: the cleanup runs by itself"}); err != nil {
+	if _, err := w.letDestroy(ctx, signedop.StandingOrder{
+		Client: cleanerID, On: signedop.On{VMIDs: []string{"200-299"}}, Reason: "OPS-129: the cleanup runs by itself",
+	}); err != nil {
 		return err
 	}
 	w.show.say("bob and carol sign a standing order: the tool may destroy VMs 200-299 at once")

@@ -166,7 +166,8 @@ func (s *show) keeping(w *world, p playground) {
 		links[l.name] = l.link
 	}
 	s.object("keeping", map[string]any{
-		"url": w.base, "page": p.page, "links": links, "gateway": w.service.GatewayURL, "token_file": token, "config": w.path("writ.yaml"), "cluster": w.server.URL, "folder": w.dir,
+		"url": w.base, "page": p.page, "links": links, "gateway": w.service.GatewayURL, "token_file": token, "config": w.path("writ.yaml"),
+		"cluster": w.server.URL, "folder": w.dir,
 	})
 	s.printf("\n%s\n\n", s.paint(paintTitle, "It all runs on, until Ctrl-C."))
 	if w.ComposeService != "" {

@@ -140,7 +140,9 @@ func (w *world) startCluster() error {
 	if _, err := sim.AddGuest(pvesim.Guest{VMID: 202, Name: "thumbnails", Node: "pve1", Disks: []string{"local-lvm:8"}, MACs: []string{""}}); err != nil {
 		return err
 	}
-	if _, err := sim.AddGuest(pvesim.Guest{VMID: 201, Name: "photos", Node: "pve1", Description: "All of them since 2004", Disks: []string{"local-lvm:500"}, MACs: []string{""}}); err != nil {
+	if _, err := sim.AddGuest(pvesim.Guest{
+		VMID: 201, Name: "photos", Node: "pve1", Description: "All of them since 2004", Disks: []string{"local-lvm:500"}, MACs: []string{""},
+	}); err != nil {
 		return err
 	}
 	sim.EditGuest(201, map[string]string{"onboot": "1"})

@@ -160,7 +160,8 @@ func (y *YAMLFile) syntaxError(err error) error {
 		e.Why, e.Hint = "this line belongs to the page that the text was copied from", "remove it"
 	case strings.Contains(why, "could not find expected ':'"): // found after the line
 		e.Why, e.Hint = "a key without a value, here or on a line above", "write a space after each colon, as in key: value"
-	case strings.Contains(why, "mapping values are not allowed"), strings.Contains(why, "did not find expected key"), strings.Contains(why, "expected '-' indicator"):
+	case strings.Contains(why, "mapping values are not allowed"), strings.Contains(why, "did not find expected key"),
+		strings.Contains(why, "expected '-' indicator"):
 		e.Why, e.Hint = "this line doesn't fit the lines above", "indent keys of the same level equally, and quote values that contain a colon or a quote"
 	}
 	return e

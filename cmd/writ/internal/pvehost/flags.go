@@ -118,7 +118,8 @@ func FindNode(ctx context.Context, host *proxmox.Host, g op.Guest, node string) 
 	case !ok:
 		return "", fmt.Errorf("%s %d: the host has no such guest, or the token may not see it (it needs VM.Audit on /vms/%d)", flag, g.VMID, g.VMID)
 	case found.Guest.Type != g.Type:
-		return "", console.Usagef("%s %d: the host has a guest of type %s under this VMID: use --%s if it is the one you mean", flag, g.VMID, found.Guest.Type, found.Guest.Type)
+		return "", console.Usagef("%s %d: the host has a guest of type %s under this VMID: use --%s if it is the one you mean", flag,
+			g.VMID, found.Guest.Type, found.Guest.Type)
 	case node != "" && node != found.Node:
 		return "", fmt.Errorf("--node %s: the guest is on %s: leave --node out, or look again", node, found.Node)
 	}

@@ -85,7 +85,8 @@ func Settings(c *config.Config) (proxmox.Config, []*FileError) {
 	var bad []*FileError
 	var err error
 	if conf.CAPEM, err = files.ReadCertificates(p.CAFile); err != nil {
-		bad = append(bad, fileError(CAFileKey, err, "copy /etc/pve/pve-root-ca.pem from any node there; or take ca_file out if the system knows the node's authority"))
+		bad = append(bad, fileError(CAFileKey, err,
+			"copy /etc/pve/pve-root-ca.pem from any node there; or take ca_file out if the system knows the node's authority"))
 	}
 	for _, s := range []struct {
 		key, path string
@@ -238,7 +239,8 @@ func (f Flags) Explain(err error) error {
 	remedy := Remedy(err)
 	if f.Config == "" {
 		remedy = strings.NewReplacer("host.proxmox.url", "--"+f.urlFlag, "host.proxmox.token_id", "--token-id",
-			"put its fingerprint into host.proxmox.fingerprints", "give its fingerprint by --fingerprint", "name it in host.proxmox.ca_file", "name it by --ca-file").Replace(remedy)
+			"put its fingerprint into host.proxmox.fingerprints", "give its fingerprint by --fingerprint", "name it in host.proxmox.ca_file",
+			"name it by --ca-file").Replace(remedy)
 	}
 	return fmt.Errorf("%w\n%s%s", err, strings.ToUpper(remedy[:1]), remedy[1:])
 }

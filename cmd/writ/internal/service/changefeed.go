@@ -110,7 +110,8 @@ func (s *Service) changeEvent(l changefiles.Line) *notice.Event {
 	switch {
 	case l.Gap != nil:
 		e.Type, e.Outcome = "ChangesMissed", notice.Failure
-		e.Message = fmt.Sprintf("%d changes passed without being recorded, from %s to %s", l.Gap.Missed, l.Gap.From.Format(time.RFC3339), l.Gap.Until.Format(time.RFC3339))
+		e.Message = fmt.Sprintf("%d changes passed without being recorded, from %s to %s", l.Gap.Missed, l.Gap.From.Format(time.RFC3339),
+			l.Gap.Until.Format(time.RFC3339))
 	case l.Kind == change.MoreDenied:
 		e.Type, e.Outcome, e.Count, e.Message = "ChangesRefused", notice.Failure, l.Counted(), change.MoreText(l.Counted())
 	case l.Kind == change.Denied && l.Call != nil && l.Result != nil:

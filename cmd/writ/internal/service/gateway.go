@@ -60,7 +60,8 @@ func (s *Service) startGateway(ctx context.Context) error {
 		Clients: func() gateway.Clients { return *g.clients.Load() }, Accepted: markKnown,
 	})
 	g.relay = gateway.NewRelay(gateway.RelayConfig{
-		Host: host, Transport: transport, Credential: g.callers.Behind, Cookies: route.CookiePrefix, Accepted: markKnown, Observe: s.metrics.GatewayRequest, Log: s.opts.Log,
+		Host: host, Transport: transport, Credential: g.callers.Behind, Cookies: route.CookiePrefix, Accepted: markKnown,
+		Observe: s.metrics.GatewayRequest, Log: s.opts.Log,
 	})
 	var lc net.ListenConfig
 	listener, err := lc.Listen(ctx, "tcp", c.Serve.ProxmoxListen)
@@ -97,7 +98,8 @@ func (s *Service) recordChanges() {
 		Room: func(used uint64) error {
 			free, err := pebblestore.FreeSpace(folder)
 			if err == nil && free < used+uint64(reserve) {
-				err = fmt.Errorf("its disk has %s free, and the changes take %s: free or add space, or lower serve.proxmox_changes_keep", config.ByteSize(free), config.ByteSize(used))
+				err = fmt.Errorf("its disk has %s free, and the changes take %s: free or add space, or lower serve.proxmox_changes_keep",
+					config.ByteSize(free), config.ByteSize(used))
 			}
 			return err
 		},

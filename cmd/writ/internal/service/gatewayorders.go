@@ -49,7 +49,8 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 	return front.New(front.Config{
 		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, TaskWatcher: taskWatcher,
 		Harmless: &orders.ConditionChecker{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects, CheckFences: s.desk.CheckFences, InBin: inBin},
-		Engine:   s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, RunningContainers: s.host.RunningContainers, HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: lastRecycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
+		Engine:   s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, RunningContainers: s.host.RunningContainers,
+		HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: lastRecycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
 
 		Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 	})

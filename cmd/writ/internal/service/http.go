@@ -106,7 +106,10 @@ func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
 			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),
 			People: s.people, URL: c.Serve.URL, RequestsPerSecond: float64(c.Limits.RequestsPerSecond),
 		},
-		Ops: ops.Config{Status: status.New(s.statuses), Changes: changes, RecordsChanges: s.changes != nil, Applied: appliedkeys.New(s.appliedKeys), Plan: s.host.Plan, Guests: s.guests, DescribeGuest: s.describeGuest, ReadTaskLog: s.host.TaskLog, Doubts: s.requesterWarnings},
+		Ops: ops.Config{
+			Status: status.New(s.statuses), Changes: changes, RecordsChanges: s.changes != nil, Applied: appliedkeys.New(s.appliedKeys),
+			Plan: s.host.Plan, Guests: s.guests, DescribeGuest: s.describeGuest, ReadTaskLog: s.host.TaskLog, Doubts: s.requesterWarnings,
+		},
 		Record: record.Config{
 			MaxSubscribers: c.Limits.Subscribers,
 			Changes:        changefiles.At(c.Serve.ProxmoxChanges).Copy,

@@ -25,7 +25,8 @@ func (s *Service) registerMetrics() {
 		views[name] = v.Lag
 	}
 	s.metrics.Watch(metrics.Sources{
-		Engine: s.engine, Queue: s.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, Room: room, Kept: kept, Syncs: syncs, HostUsers: s.userConfig.lastSize, Views: views,
+		Engine: s.engine, Queue: s.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, Room: room, Kept: kept, Syncs: syncs,
+		HostUsers: s.userConfig.lastSize, Views: views,
 		Checks: func(ctx context.Context) map[string]bool { return s.api.Checks(ctx) },
 	})
 }

@@ -117,7 +117,10 @@ func Start(ctx context.Context, o Options) (_ *Service, err error) {
 	if _, err := policy.Compile(1); err != nil {
 		return nil, fmt.Errorf("policy can't be put in force:\n%w", err)
 	}
-	for _, step := range []func(context.Context) error{s.startTracing, s.openHost, s.openStore, s.startViews, s.startEngine, s.startDesk, s.startStanding, s.watchOutside, s.startEvents, s.startGateway, s.startNotices, s.startSeals, s.startHTTP} {
+	for _, step := range []func(context.Context) error{
+		s.startTracing, s.openHost, s.openStore, s.startViews, s.startEngine, s.startDesk, s.startStanding, s.watchOutside, s.startEvents,
+		s.startGateway, s.startNotices, s.startSeals, s.startHTTP,
+	} {
 		if err := step(ctx); err != nil {
 			return nil, err
 		}

@@ -72,7 +72,10 @@ func (s *Service) startViewsIn(ctx context.Context, open func(name string) (proj
 
 // views returns the views by name.
 func (s *Service) views() map[string]*projections.Runner {
-	return map[string]*projections.Runner{"appliedkeys": s.appliedKeys, "attempts": s.attemptsView, "guests": s.guestsView, "recoveryqueue": s.inFlightView, "requests": s.requestsView, "seal": s.sealView, "status": s.statuses}
+	return map[string]*projections.Runner{
+		"appliedkeys": s.appliedKeys, "attempts": s.attemptsView, "guests": s.guestsView, "recoveryqueue": s.inFlightView,
+		"requests": s.requestsView, "seal": s.sealView, "status": s.statuses,
+	}
 }
 
 // startView keeps a view up to date until ctx ends.

@@ -42,7 +42,8 @@ Started again with the same folder, it uses the same address, and all guests exi
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&f.Listen, "listen", "127.0.0.1:0", "address and port of the first node; port 0 takes a free one, or that of the last time in --dir. Addresses after it, as in 127.0.0.1:8006,127.0.0.2, are those of the next nodes")
+	fl.StringVar(&f.Listen, "listen", "127.0.0.1:0",
+		"address and port of the first node; port 0 takes a free one, or that of the last time in --dir. Addresses after it, as in 127.0.0.1:8006,127.0.0.2, are those of the next nodes")
 	fl.StringVar(&dir, "dir", "", "folder for a configuration, token secret, password and certificate authority (default: a new temporary one)")
 	fl.StringSliceVar(&f.Nodes, "nodes", []string{"pve1"}, "names of the nodes")
 	fl.BoolVar(&f.ListenEach, "listen-each", false, "let every node listen, on the ports after the first or on free ones")

@@ -113,7 +113,8 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
 		for _, other := range file.Clients {
 			if other.Credential == f.credential {
-				return fmt.Errorf("%s is that of client %s: remove it first (writ gateway client remove %s --credential '%s')", f.credential, other.Name, other.Name, f.credential)
+				return fmt.Errorf("%s is that of client %s: remove it first (writ gateway client remove %s --credential '%s')", f.credential,
+					other.Name, other.Name, f.credential)
 			}
 		}
 		file.Clients = append(file.Clients, entry)

@@ -108,7 +108,8 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 		Events: report.Events, Streams: report.Streams, Copied: report.Copied, Broken: report.Broken,
 	}
 	return a.Show(done, func(w io.Writer) {
-		fmt.Fprintf(w, "Ledger %s is in %s now: %d events in %d streams, compared one by one, every chain checked.\n", done.Ledger, done.To, done.Events, done.Streams)
+		fmt.Fprintf(w, "Ledger %s is in %s now: %d events in %d streams, compared one by one, every chain checked.\n", done.Ledger,
+			done.To, done.Events, done.Streams)
 		if done.Broken > 0 {
 			fmt.Fprintf(w, "%d streams have a broken chain, here as there. writ audit verify says which.\n", done.Broken)
 		}

@@ -82,7 +82,9 @@ type roleSummary struct {
 }
 
 func (a *app) policyCheck(path string) error {
-	s := policySummary{File: path, Problems: []policyProblem{}, Warnings: []string{}, People: []personSummary{}, Roles: []roleSummary{}, Benign: []gate.BenignRule{}}
+	s := policySummary{
+		File: path, Problems: []policyProblem{}, Warnings: []string{}, People: []personSummary{}, Roles: []roleSummary{}, Benign: []gate.BenignRule{},
+	}
 	file, err := config.ReadPolicy(path)
 	var policy *gate.Policy
 	if err == nil {

@@ -165,7 +165,8 @@ func (f recoverySignFlags) fillFromService(ctx context.Context, nonce string, re
 	case f.audience == "":
 		res.Audience = s.Audience
 	case err == nil && s.Audience != f.audience: // without an answer the gate decides
-		return nil, fmt.Errorf("--audience %s: the service accepts resolutions for %s: leave --audience out, or name the service you mean by --url", f.audience, s.Audience)
+		return nil, fmt.Errorf("--audience %s: the service accepts resolutions for %s: leave --audience out, or name the service you mean by --url",
+			f.audience, s.Audience)
 	}
 	it, err := c.FindInFlight(ctx, nonce)
 	if err != nil {

@@ -136,7 +136,8 @@ func (f *submitFlags) findNode(ctx context.Context, g op.Guest) (string, error) 
 		switch {
 		case found.VMID != g.VMID:
 		case found.Type != string(g.Type):
-			return "", console.Usagef("--%s %d: the host has a guest of type %s under this VMID: use --%s if it is the one you mean", g.Type, g.VMID, found.Type, found.Type)
+			return "", console.Usagef("--%s %d: the host has a guest of type %s under this VMID: use --%s if it is the one you mean",
+				g.Type, g.VMID, found.Type, found.Type)
 		default:
 			return found.Node, nil
 		}

@@ -72,12 +72,26 @@ func newAgentServer(service *apiclient.Client, version string) *mcp.Server {
 	m.AddReceivingMiddleware(dropEmptyArguments)
 	reads, no := &mcp.ToolAnnotations{ReadOnlyHint: true}, false
 	asks := &mcp.ToolAnnotations{DestructiveHint: &no, IdempotentHint: true}
-	add(m, s, &mcp.Tool{Name: "find_guest", Annotations: reads, Description: "Find virtual machines and containers by number, or by a part of their name or tags, with their age and last start. If only one matches, its notes are returned, too."}, s.findGuest)
-	add(m, s, &mcp.Tool{Name: "show_plan", Annotations: reads, Description: "Show what an operation would destroy, stop and leave, and what would keep it from running. Changes nothing."}, s.showPlan)
-	add(m, s, &mcp.Tool{Name: "request_operation", Annotations: asks, Description: "Ask people to approve an operation. It runs once, after they have. Give them the link in the answer. If the call fails without an answer, repeat it with the same key."}, s.request)
+	add(m, s, &mcp.Tool{
+		Name: "find_guest", Annotations: reads,
+		Description: "Find virtual machines and containers by number, or by a part of their name or tags, with their age and last start. If only one matches, its notes are returned, too.",
+	}, s.findGuest)
+	add(m, s, &mcp.Tool{
+		Name: "show_plan", Annotations: reads,
+		Description: "Show what an operation would destroy, stop and leave, and what would keep it from running. Changes nothing.",
+	}, s.showPlan)
+	add(m, s, &mcp.Tool{
+		Name: "request_operation", Annotations: asks,
+		Description: "Ask people to approve an operation. It runs once, after they have. Give them the link in the answer. If the call fails without an answer, repeat it with the same key.",
+	}, s.request)
 	add(m, s, &mcp.Tool{Name: "follow_request", Annotations: reads, Description: "Show the state of one of your requests, or list your newest ones."}, s.follow)
-	add(m, s, &mcp.Tool{Name: "withdraw_request", Annotations: asks, Description: "Withdraw one of your requests, so that it can never run. A guest that it has put into the recycle bin is kept."}, s.withdraw)
-	add(m, s, &mcp.Tool{Name: "explain_refusal", Annotations: reads, Description: "Explain why one of your requests was refused, has failed or can't run, and what to do about it."}, s.explain)
+	add(m, s, &mcp.Tool{
+		Name: "withdraw_request", Annotations: asks,
+		Description: "Withdraw one of your requests, so that it can never run. A guest that it has put into the recycle bin is kept.",
+	}, s.withdraw)
+	add(m, s, &mcp.Tool{
+		Name: "explain_refusal", Annotations: reads, Description: "Explain why one of your requests was refused, has failed or can't run, and what to do about it.",
+	}, s.explain)
 	return m
 }
 

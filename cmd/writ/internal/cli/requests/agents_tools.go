@@ -62,7 +62,9 @@ func (s *server) showPlan(ctx context.Context, _ *mcp.CallToolRequest, in planIn
 func planItems(items []ops.PlanItem) []planItem {
 	out := []planItem{}
 	for _, i := range items {
-		out = append(out, planItem{Kind: op.PlanKind(i.Kind), Size: i.Size, Made: i.Made, UsedBy: texts(i.Users), Untrusted: untrusted{Name: short(i.Name, maxID), Notes: short(i.Note, maxNotes)}})
+		out = append(out, planItem{Kind: op.PlanKind(i.Kind), Size: i.Size, Made: i.Made, UsedBy: texts(i.Users), Untrusted: untrusted{
+			Name: short(i.Name, maxID), Notes: short(i.Note, maxNotes),
+		}})
 	}
 	return out
 }
@@ -102,7 +104,8 @@ type requestView struct {
 }
 
 func (s *server) request(ctx context.Context, call *mcp.CallToolRequest, in requestInput) (*mcp.CallToolResult, requestView, error) {
-	r, err := s.post(ctx, http.Header{"Idempotency-Key": {strconv.Quote(in.Key)}}, "/v1/requests", map[string]any{"intent": in.Operation.intent(), "reason": in.Reason, "shut_down": in.ShutDown})
+	r, err := s.post(ctx, http.Header{"Idempotency-Key": {strconv.Quote(in.Key)}}, "/v1/requests",
+		map[string]any{"intent": in.Operation.intent(), "reason": in.Reason, "shut_down": in.ShutDown})
 	if err != nil {
 		return nil, requestView{}, err
 	}
@@ -259,8 +262,10 @@ func (s *server) viewWithLink(ctx context.Context, r requests.OpRequest) request
 
 func viewOf(r requests.OpRequest) requestView {
 	v := requestView{
-		Request: r.Nonce, State: requestState(r.State), Class: op.Class(r.Class), Target: apiclient.TargetText(r.Target, ""), Reason: r.Reason, Approvals: fmt.Sprintf("%d of %d", len(r.Approvals), r.Needed),
-		Status: statusOf(r), Wait: waitOf(r), MaySign: r.MaySign, ExpiresAt: r.ExpiresAt, After: r.After, Obstacles: texts(r.Obstacles), Untrusted: untrusted{Name: short(r.Name, maxName)},
+		Request: r.Nonce, State: requestState(r.State), Class: op.Class(r.Class), Target: apiclient.TargetText(r.Target, ""), Reason: r.Reason,
+		Approvals: fmt.Sprintf("%d of %d", len(r.Approvals), r.Needed),
+		Status:    statusOf(r), Wait: waitOf(r), MaySign: r.MaySign, ExpiresAt: r.ExpiresAt, After: r.After, Obstacles: texts(r.Obstacles),
+		Untrusted: untrusted{Name: short(r.Name, maxName)},
 	}
 	if r.Op != nil && r.Op.Answer != nil {
 		v.Outcome = short(r.Op.Answer.Outcome+": "+r.Op.Answer.Detail, maxText)

@@ -58,7 +58,8 @@ func binText(w io.Writer, list requests.RecycledList) {
 		if g.Size > 0 {
 			size = console.HumanBytes(g.Size)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", apiclient.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g, ": see below"), size, console.OneLine(g.RequestedBy), console.OneLine(g.Reason))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", apiclient.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g, ": see below"),
+			size, console.OneLine(g.RequestedBy), console.OneLine(g.Reason))
 	}
 	_ = t.Flush()
 	for i := range list.Guests {

@@ -12,5 +12,7 @@ type app struct{ *console.Console }
 // Commands returns the commands.
 func Commands(c *console.Console, version string) []*cobra.Command {
 	a := &app{c}
-	return []*cobra.Command{newRequestCmd(a), newRequestsCmd(a), newApproveCmd(a), newDeclineCmd(a), newBinCmd(a), newKeepCmd(a), newStatusCmd(a), newMCPCmd(c, version)}
+	return []*cobra.Command{
+		newRequestCmd(a), newRequestsCmd(a), newApproveCmd(a), newDeclineCmd(a), newBinCmd(a), newKeepCmd(a), newStatusCmd(a), newMCPCmd(c, version),
+	}
 }

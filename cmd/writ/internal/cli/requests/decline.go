@@ -60,7 +60,8 @@ Exit codes:
 			}
 			var all outcomes
 			for _, n := range nonces {
-				o := postRequest(cmd.Context(), c, "/v1/requests/"+string(n)+"/withdraw", map[string]string{"reason": cmp.Or(reason, request.NoReason)}, "Decline it again to be certain.")
+				o := postRequest(cmd.Context(), c, "/v1/requests/"+string(n)+"/withdraw",
+					map[string]string{"reason": cmp.Or(reason, request.NoReason)}, "Decline it again to be certain.")
 				if o.Problem != nil {
 					o.Code = apiclient.ExitCodeOfVoid(o.Problem)
 					if o.Problem.Reason == route.ScopeMissing {

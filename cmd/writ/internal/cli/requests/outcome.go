@@ -122,7 +122,8 @@ func awaitRequest(ctx context.Context, c *apiclient.Client, r *requests.OpReques
 			continue
 		case ctx.Err() != nil:
 			return r, console.ErrInterrupted
-		case errors.As(err, &p) && apiclient.ExitCodeOfProblem(p) != console.ExitTryAgain, apiclient.ExitCodeOfError(err) != console.ExitTryAgain, away > 10*time.Minute:
+		case errors.As(err, &p) && apiclient.ExitCodeOfProblem(p) != console.ExitTryAgain,
+			apiclient.ExitCodeOfError(err) != console.ExitTryAgain, away > 10*time.Minute:
 			return r, err
 		}
 		pause = min(2*pause, 15*time.Second)

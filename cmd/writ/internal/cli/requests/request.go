@@ -101,7 +101,8 @@ With --wait also:
 	fl := cmd.Flags()
 	fl.StringVar(&f.reason, "reason", "", "why, in one line: people read it before they sign (required)")
 	fl.StringVar(&f.role, "role", "", "the role in which people approve (default: the one that needs the fewest)")
-	fl.DurationVar(&f.validFor, "valid-for", 0, "how long people have to sign, such as 8h or 2d (default: as the role allows, a day at most, or a week if the guest waits)")
+	fl.DurationVar(&f.validFor, "valid-for", 0,
+		"how long people have to sign, such as 8h or 2d (default: as the role allows, a day at most, or a week if the guest waits)")
 	fl.DurationVar(&f.in, "in", 0, "let the approved operation wait, such as 12h or 14d; --valid-for begins then, and withdrawing the request keeps the target")
 	fl.BoolVar(&f.strict, "strict", false, "expect every detail of a guest, so that any change to it voids the order")
 	fl.BoolVar(&f.now, "now", false, "destroy the guest at once, even if it is in the recycle bin, if the policy allows that")

@@ -52,7 +52,8 @@ func (g *guide) askPerson(ctx context.Context) (err error) {
 func (g *guide) canChange(flag, given string) (bool, error) {
 	_, found := g.policy.everydayRule()
 	if !found && given != "" {
-		return false, console.Usagef("--%s: %s has no role %s that destroys guests: make this change in an editor, as docs/policy.md says", flag, g.policy.path, everydayRole)
+		return false, console.Usagef("--%s: %s has no role %s that destroys guests: make this change in an editor, as docs/policy.md says", flag,
+			g.policy.path, everydayRole)
 	}
 	return found, nil
 }
@@ -69,19 +70,20 @@ func (g *guide) askRecycleBin(ctx context.Context) error {
 	if stay > 0 {
 		usual = text.DurationInWords(stay)
 	}
-	_, err := g.answerOr(ctx, "recycle-bin", g.f.recycleBin, "How long do removed guests stay in the recycle bin", usual, func(typed string) (_ string, err error) {
-		if typed == usual {
-			return typed, nil
-		}
-		wanted, err := parseStay(typed)
-		if err == nil && wanted > 0 && g.conf.Host.Proxmox.User == "" {
-			err = fmt.Errorf("the recycle bin needs a service user: set host.proxmox.user in %s", g.f.config)
-		}
-		if err == nil {
-			stay = wanted
-		}
-		return typed, err
-	})
+	_, err := g.answerOr(ctx, "recycle-bin", g.f.recycleBin,
+		"How long do removed guests stay in the recycle bin", usual, func(typed string) (_ string, err error) {
+			if typed == usual {
+				return typed, nil
+			}
+			wanted, err := parseStay(typed)
+			if err == nil && wanted > 0 && g.conf.Host.Proxmox.User == "" {
+				err = fmt.Errorf("the recycle bin needs a service user: set host.proxmox.user in %s", g.f.config)
+			}
+			if err == nil {
+				stay = wanted
+			}
+			return typed, err
+		})
 	if err != nil {
 		return err
 	}
@@ -113,7 +115,8 @@ func (g *guide) askStop(ctx context.Context) error {
 	if can, err := g.canChange("approve-stop", g.f.approveStop); !can {
 		return err
 	}
-	needs, err := g.yesOrNo(ctx, g.asks, "approve-stop", g.f.approveStop, "Does stopping or rebooting a guest need approval", !g.fresh && g.policy.stopNeedsApproval())
+	needs, err := g.yesOrNo(ctx, g.asks, "approve-stop", g.f.approveStop,
+		"Does stopping or rebooting a guest need approval", !g.fresh && g.policy.stopNeedsApproval())
 	if err == nil {
 		g.policy.setStopNeedsApproval(needs)
 	}

@@ -122,7 +122,9 @@ func open(c *console.Console, o doctorOptions) (*doctor, func(), error) {
 		return nil, nil, err
 	}
 	line := newWaitLine(c)
-	dr := &doctor{conf: cfg, options: o, now: c.Now, host: host, missingFiles: lacking, progress: line.show, diagnosis: Diagnosis{Checks: []Finding{}, Commands: []string{}}}
+	dr := &doctor{
+		conf: cfg, options: o, now: c.Now, host: host, missingFiles: lacking, progress: line.show, diagnosis: Diagnosis{Checks: []Finding{}, Commands: []string{}},
+	}
 	return dr, func() { line.end(); host.Close() }, nil
 }
 
@@ -230,7 +232,10 @@ func (dr *doctor) checkListening() {
 			"write a password into it: (umask 077; head -c 18 /dev/urandom | base64 > " + files.ShellQuote(events.PasswordFile) + ")\n" +
 				"Without events_user and events_password_file, everyone who reaches the address can read complete writs",
 		},
-		{"serve.events_tls", func() error { _, err := events.TLS(); return err }, "put certificate and key there; or take serve.events_tls out, and listen on a loopback address"},
+		{"serve.events_tls", func() error {
+			_, err := events.TLS()
+			return err
+		}, "put certificate and key there; or take serve.events_tls out, and listen on a loopback address"},
 		{
 			"serve.proxmox_tls", func() error { _, _, err := dr.conf.LoadGatewayTLS(slog.New(slog.DiscardHandler)); return err },
 			"put certificate and key there; or take serve.proxmox_tls out, and listen on a loopback address",
@@ -281,7 +286,8 @@ func (dr *doctor) checkTraces(ctx context.Context) {
 	}
 	dr.progress("the collector of traces")
 	if err := tracing.Try(ctx, conf); err != nil {
-		dr.diagnosis.add(Warn, check, "ops run without it; tracing.endpoint must accept OTLP over HTTP, most often at port 4318", "the collector rejects traces: %v", err)
+		dr.diagnosis.add(Warn, check,
+			"ops run without it; tracing.endpoint must accept OTLP over HTTP, most often at port 4318", "the collector rejects traces: %v", err)
 		return
 	}
 	dr.diagnosis.ok(check, "%s accepts traces", conf.Endpoint)

@@ -78,7 +78,8 @@ func markHidden(c *config.Config, holders []access.Holder) error {
 // makesCredentials reports whether a token or user can create another credential through the
 // gateway.
 func makesCredentials(h access.Holder, all []access.Holder) bool {
-	return access.GainsRights(h.By) || h.As != "" && slices.ContainsFunc(all, func(user access.Holder) bool { return user.Who == h.As && makesCredentials(user, all) })
+	return access.GainsRights(h.By) ||
+		h.As != "" && slices.ContainsFunc(all, func(user access.Holder) bool { return user.Who == h.As && makesCredentials(user, all) })
 }
 
 // bypassText prints who can do what, and the responsible entries of the host's access control.
@@ -100,7 +101,8 @@ func bypassText(w console.SafeWriter, p palette, b access.Bypass, f firewall) {
 		fmt.Fprint(w, "  nothing of it was found\n\n")
 	}
 	if len(b.Spare) > 0 {
-		fmt.Fprintf(w, "These rights of writ's API token can go: %s.\nThe service user can read in its place. writ doctor prints the commands.\n\n", strings.Join(b.Spare, ", "))
+		fmt.Fprintf(w, "These rights of writ's API token can go: %s.\nThe service user can read in its place. writ doctor prints the commands.\n\n",
+			strings.Join(b.Spare, ", "))
 	}
 	if len(b.Attempts) > 0 {
 		fmt.Fprint(w, "Valid tokens of attempts:\n\n")

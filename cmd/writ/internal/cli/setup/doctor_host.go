@@ -148,7 +148,8 @@ func (dr *doctor) checkNodes(ctx context.Context, endpoints []inventory.Endpoint
 		case !listed && (dr.host.Mode() != access.ModeAttempt || endpoints[0].Node == node):
 			dr.diagnosis.ok("node "+node, "online")
 		case !listed:
-			dr.diagnosis.add(Warn, "node "+node, "run writ setup again, or name its URL in host.proxmox.nodes", "online, and its URL is not known: writ can't make sure that a lost request there is harmless")
+			dr.diagnosis.add(Warn, "node "+node, "run writ setup again, or name its URL in host.proxmox.nodes",
+				"online, and its URL is not known: writ can't make sure that a lost request there is harmless")
 		case s.Err != nil:
 			dr.diagnosis.add(Fail, "node "+node, "correct host.proxmox.nodes, or its certificate", "%s: %v", s.URL, s.Err)
 		case s.Node != node:
@@ -212,7 +213,8 @@ func (dr *doctor) checkHistory(ctx context.Context, node string) {
 			"it lists no task that has ended: if the reply to a launch is lost, that no task began can't be shown")
 		return
 	}
-	found := fmt.Sprintf("%s, the oldest ended %s ago, %d within a day", console.Count(t.Rows, "task is listed", "tasks are listed"), roughDuration(now.Sub(t.Oldest)), t.LastDay)
+	found := fmt.Sprintf("%s, the oldest ended %s ago, %d within a day", console.Count(t.Rows, "task is listed", "tasks are listed"),
+		roughDuration(now.Sub(t.Oldest)), t.LastDay)
 	need := max(dr.lifetime, dr.lease())
 	if t.Kept > 0 && t.Kept < need {
 		dr.diagnosis.add(Warn, check+node, "recover within that time: after that, people must settle launches whose reply was lost",
@@ -262,6 +264,7 @@ func (dr *doctor) checkUserConfig(ctx context.Context) {
 	case u.Bytes >= access.UserConfigWarn:
 		dr.diagnosis.add(Warn, check, pvehost.UserConfigRemedy(u), "%s; at %s launching stops", pvehost.UserConfigSize(u), config.ByteSize(access.UserConfigStop))
 	default:
-		dr.diagnosis.ok(check, "some %s of %s; %s of attempts", config.ByteSize(u.Bytes), config.ByteSize(access.UserConfigMax), console.Count(u.Attempts, "token", "tokens"))
+		dr.diagnosis.ok(check, "some %s of %s; %s of attempts", config.ByteSize(u.Bytes), config.ByteSize(access.UserConfigMax),
+			console.Count(u.Attempts, "token", "tokens"))
 	}
 }

@@ -177,7 +177,8 @@ func (dr *doctor) comparePolicy(inForce op.Digest, which string) {
 		return // already reported
 	}
 	if digest, err := file.Document.Digest(); err != nil || digest != inForce {
-		dr.diagnosis.add(Warn, policyCheck, "put the file in force: systemctl reload writ, or send the service SIGHUP. Its next start does the same", "%s says something else than the file", which)
+		dr.diagnosis.add(Warn, policyCheck,
+			"put the file in force: systemctl reload writ, or send the service SIGHUP. Its next start does the same", "%s says something else than the file", which)
 		return
 	}
 	dr.diagnosis.ok(policyCheck, "%s as in the file", which)

@@ -229,7 +229,9 @@ func (dr *doctor) checkPlans(ctx context.Context, plans []access.Need) {
 		}
 	}
 	if len(without) > 0 {
-		dr.diagnosis.ok("plans", "plans (writ plan, writ sign --plan, requests) would also take\n%s\nOnly grant it if you need complete plans: it also allows deleting", strings.Join(without, "\n"))
+		dr.diagnosis.ok("plans",
+			"plans (writ plan, writ sign --plan, requests) would also take\n%s\nOnly grant it if you need complete plans: it also allows deleting",
+			strings.Join(without, "\n"))
 	}
 }
 

@@ -180,7 +180,8 @@ func (a *app) confirmHost(ctx context.Context, url, expected string, shown *api.
 		return shown.Fingerprint, nil
 	}
 	a.say("The host at %s shows this certificate:\n\n  %s\n  SHA-256\n  %s\n\nCompare it on the node itself:\n\n"+
-		"  openssl x509 -noout -fingerprint -sha256 -in /etc/pve/local/pve-ssl.pem\n  (or pveproxy-ssl.pem, if that file is there)\n", url, shown.Subject, shown.Fingerprint)
+		"  openssl x509 -noout -fingerprint -sha256 -in /etc/pve/local/pve-ssl.pem\n  (or pveproxy-ssl.pem, if that file is there)\n",
+		url, shown.Subject, shown.Fingerprint)
 	if !a.CanAsk() {
 		return "", console.Usagef("the certificate can't be confirmed without a terminal: compare it, and add --fingerprint %s", shown.Fingerprint)
 	}

@@ -90,7 +90,8 @@ func (a *app) makeFirstGuest(ctx context.Context, host *setupSession) (int, erro
 		return 0, err
 	}
 	var task string
-	err = host.Do(ctx, http.MethodPost, "/nodes/"+nodes[at].Name+"/qemu", url.Values{"vmid": {strconv.Itoa(vmid)}, "name": {firstGuest}, "memory": {strconv.Itoa(firstMemory)}}, &task)
+	err = host.Do(ctx, http.MethodPost, "/nodes/"+nodes[at].Name+"/qemu",
+		url.Values{"vmid": {strconv.Itoa(vmid)}, "name": {firstGuest}, "memory": {strconv.Itoa(firstMemory)}}, &task)
 	if err != nil {
 		return 0, err
 	}

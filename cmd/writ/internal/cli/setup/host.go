@@ -280,7 +280,8 @@ func writeSecret(path, secret string) error {
 // of attempts.
 func lostToken(p config.Proxmox, have *access.Access) ([]access.Step, error) {
 	if _, there := have.Users[p.User]; there && p.User != "" && files.Missing(p.PasswordFile) {
-		return nil, fmt.Errorf("%s is on the host, and its password is not in %s: put it there. If it is lost, set a new one first: pveum passwd %s", p.User, p.PasswordFile, p.User)
+		return nil, fmt.Errorf("%s is on the host, and its password is not in %s: put it there. If it is lost, set a new one first: pveum passwd %s",
+			p.User, p.PasswordFile, p.User)
 	}
 	owner, name, _ := strings.Cut(p.TokenID, "!")
 	if _, there := have.Users[owner].Tokens[name]; !there || !files.Missing(p.TokenSecretFile) {

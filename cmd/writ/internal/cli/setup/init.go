@@ -96,7 +96,8 @@ services can share it: one leads, the others stand by.`,
 	cmd.Flags().StringVar(&f.db.PasswordFile, "eventstoredb-password-file", "", "file with the user's password alone")
 	cmd.Flags().StringVar(&f.state, "state", "", "folder for the ledger and what belongs to it; default: DIR, or /var/lib/writ for a package's files")
 	cmd.Flags().StringVar(&f.agent, "agent", "lab", "this agent's name, the first half of the audience")
-	cmd.Flags().BoolVar(&f.sharedToken, "shared-token", false, "configure no service user: every request is sent with one API token, and more ops wait for people after a crash")
+	cmd.Flags().BoolVar(&f.sharedToken, "shared-token", false,
+		"configure no service user: every request is sent with one API token, and more ops wait for people after a crash")
 	cmd.Flags().StringVar(&f.key, "key", "", "public key of a person who may order alone")
 	cmd.Flags().StringVar(&f.person, "person", "", "with --key: their name in the policy (default: your login name)")
 	cmd.Flags().StringVar(&f.pvesim, "pvesim", "", "act on the simulated cluster of this folder, and wait for it if it is just starting")

@@ -184,7 +184,8 @@ func (e enrolment) addHolder(named string) (string, error) {
 	case !found:
 		return "", console.Usagef("--role: the policy has no role %s: name the everyday one of %s", name, strings.Join(slices.Sorted(maps.Keys(doc.Roles)), ", "))
 	case destroysAtOnce(role) && (doc.HasUndo() || name == ownerRole):
-		return "", console.Usagef("--role: %s can empty the recycle bin, and writ invite adds nobody to such a role: name another one, or edit %s", name, e.policy.path)
+		return "", console.Usagef("--role: %s can empty the recycle bin, and writ invite adds nobody to such a role: name another one, or edit %s",
+			name, e.policy.path)
 	}
 	e.policy.add(yamlWord(e.person), "roles", name, "holders")
 	return name, nil
@@ -210,7 +211,8 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	// Otherwise its holders could still destroy every guest alone.
 	if owner, there := doc.Roles[ownerRole]; there && owner.RequesterCounts && second {
 		e.policy.set("false", "roles", ownerRole, "requester_counts")
-		e.say("That also applies to emptying the recycle bin: one person requests it, and\nanother one approves, who must be %s.", strings.Join(owner.Holders, " or "))
+		e.say("That also applies to emptying the recycle bin: one person requests it, and\nanother one approves, who must be %s.",
+			strings.Join(owner.Holders, " or "))
 	}
 	return second, nil
 }

@@ -120,7 +120,8 @@ func (a *app) writeNodes(path string, before, after config.Proxmox) error {
 	text := string(data)
 	for _, section := range []func(config.Proxmox) string{func(p config.Proxmox) string { return nodesSection(p.Nodes) }, certificateSection} {
 		if !strings.Contains(text, section(before)) {
-			a.say("The nodes have addresses of their own. Write below host.proxmox in %s:\n\n    %s\n    %s\n", path, nodesSection(after.Nodes), certificateSection(after))
+			a.say("The nodes have addresses of their own. Write below host.proxmox in %s:\n\n    %s\n    %s\n", path, nodesSection(after.Nodes),
+				certificateSection(after))
 			return nil
 		}
 		text = strings.Replace(text, section(before), section(after), 1)

@@ -231,7 +231,8 @@ func (g *guide) certificateRoute(ctx context.Context, source certificateSource) 
 // proxyAddress returns an address in the form that browsers send.
 func proxyAddress(typed string) (string, error) {
 	u, err := url.Parse(strings.ToLower(typed))
-	if err != nil || u.Scheme != "https" || u.Hostname() == "" || net.ParseIP(u.Hostname()) != nil || strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" || u.User != nil {
+	if err != nil || u.Scheme != "https" || u.Hostname() == "" || net.ParseIP(u.Hostname()) != nil ||
+		strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" || u.User != nil {
 		return "", fmt.Errorf("%q is not https:// and a name without a path, such as https://writ.example.org", typed)
 	}
 	return "https://" + strings.TrimSuffix(u.Host, ":443"), nil
@@ -288,7 +289,8 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 		if gateway, err = g.answerOr(ctx, "gateway-url", g.f.gatewayURL, question, usual, r.gatewayAddress); err != nil {
 			return err
 		}
-		g.say("Let the proxy forward all paths, and WebSockets:\n\n  %s  to  %s\n  %s  to  %s\n", page, origin("http", loopback, port), gateway, origin("http", loopback, secondPort))
+		g.say("Let the proxy forward all paths, and WebSockets:\n\n  %s  to  %s\n  %s  to  %s\n", page, origin("http", loopback, port), gateway,
+			origin("http", loopback, secondPort))
 	case r.source == nil:
 		g.say("%s", withoutPhoneText)
 	case !trusted(r.pair, g.Now()):

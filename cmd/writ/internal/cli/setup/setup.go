@@ -79,8 +79,10 @@ func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.StringVar(&f.recycleBin, "recycle-bin", "", "how long removed guests can be kept, such as 14d, or none")
 	fl.StringVar(&f.approveStop, "approve-stop", "", "whether stopping or rebooting a guest needs approval: yes or no")
 	fl.StringVar(&f.completePolicy, "complete-policy", "", "whether to add the classes and storages that the policy lacks: yes or no")
-	fl.StringVar(&f.wipeRights, "wipe-rights", "", "whether writ gets the rights to wipe pools, which are nearly an administrator's: yes or no (default: unchanged, at first no)")
-	fl.StringVar(&f.certificate, "certificate", "", "turn on page and gateway, with a certificate from: tailscale, node, a file, a proxy's https:// address, or none")
+	fl.StringVar(&f.wipeRights, "wipe-rights", "",
+		"whether writ gets the rights to wipe pools, which are nearly an administrator's: yes or no (default: unchanged, at first no)")
+	fl.StringVar(&f.certificate, "certificate", "",
+		"turn on page and gateway, with a certificate from: tailscale, node, a file, a proxy's https:// address, or none")
 	fl.StringVar(&f.certificateKey, "certificate-key", "", "file with the certificate's private key (default: found beside it)")
 	fl.StringVar(&f.name, "name", "", "this machine's name in the certificate, if that has several or a wildcard")
 	fl.BoolVar(&f.changeName, "change-name", false, "move the page to another address, although people's passkeys stop working")

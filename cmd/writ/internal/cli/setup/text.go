@@ -53,7 +53,8 @@ func (f initFlags) fill(ledger string) *strings.Replacer {
 		self = "self:\n  guests: [" + f.within + "]\n"
 	}
 	return strings.NewReplacer(
-		noGuestOfItsOwn, self, "@url@", host.URL, "@nodes@", nodesSection(host.Nodes), "@certificate@", certificateSection(host), "@state@", state, "@secrets@", secrets,
+		noGuestOfItsOwn, self, "@url@", host.URL, "@nodes@", nodesSection(host.Nodes), "@certificate@", certificateSection(host), "@state@",
+		state, "@secrets@", secrets,
 		"@store@", storeSection(f.db, state), "@agent@", f.agent, "@audience@", f.agent+"/"+ledger, "@listen@", config.DefaultListen,
 		"@reader@", host.TokenID, "@reader_secret@", yamlText(host.TokenSecretFile),
 		"@launcher@", launcherSection(host.User, yamlText(host.PasswordFile), f.sharedToken), "@roles@", host.RolePrefix,
@@ -131,7 +132,9 @@ func storeSection(db config.EventStoreDB, state string) string {
     # The ledger. Back it up, and never run a copy of it.
     path: ` + state + config.LedgerFolder
 	}
-	lines := []string{"  eventstoredb:", "    # The ledger, and the user for it. No credentials in the connection string.", fmt.Sprintf("    connection: %q", db.Connection)}
+	lines := []string{
+		"  eventstoredb:", "    # The ledger, and the user for it. No credentials in the connection string.", fmt.Sprintf("    connection: %q", db.Connection),
+	}
 	if db.Username != "" {
 		lines = append(lines, fmt.Sprintf("    username: %q", db.Username))
 	}

@@ -53,8 +53,9 @@ func (a *app) explainMalformed(f signFlags, err error) error {
 		return err
 	}
 	hints := map[string]string{
-		"expect.volumes":      "--expect-volume ID for each, or --no-volumes",
-		"expect.smbios_uuid":  "--expect-smbios-uuid, --expect-vmgenid or --expect-mac; a machine that has none of them gets a generation id on its node by " + inventory.NewIdentity(f.what.QEMU),
+		"expect.volumes": "--expect-volume ID for each, or --no-volumes",
+		"expect.smbios_uuid": "--expect-smbios-uuid, --expect-vmgenid or --expect-mac; a machine that has none of them gets a generation id on its node by " +
+			inventory.NewIdentity(f.what.QEMU),
 		"expect.name":         "--expect-name HOSTNAME",
 		"expect.macs":         "--expect-mac ADDRESS for each, or --no-macs",
 		"expect.digest":       "--expect-digest SHA1 or --expect-writ-id ID",
