@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
@@ -116,7 +117,7 @@ func TestKeepBarsEarlierFiles(t *testing.T) {
 					file := w.signFile(o.in, o.from)
 					w.host.Change(105, func(g *op.Observed) { g.Snapshot = nil })
 					r := w.request()
-					time.Sleep(time.Minute)
+					clocktest.Pass(time.Minute)
 					keep(w, r)
 					w.passHours(3)
 					w.restart()
@@ -398,13 +399,13 @@ func TestKeepOnTheHostBarsOrdersBeforeItIsOnRecord(t *testing.T) {
 				file, spec := w.signFile(c.order, 0), destroy(105)
 				spec.In = aDay
 				w.make(agent, spec)
-				time.Sleep(time.Hour)
+				clocktest.Pass(time.Hour)
 				c.keep(w)
 				if got := w.run(file); !strings.Contains(got.Detail, "run writ keep --qemu 105") {
 					t.Errorf("got %s: %s", got.Outcome, got.Detail)
 				}
 				w.keepGuest()
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				if got := w.run(w.signFile(c.order, 0)); got.Outcome != job.Succeeded {
 					t.Errorf("ordered again: got %s: %s", got.Outcome, got.Detail)
 				}
@@ -445,12 +446,12 @@ func TestWithdrawingARequestOfAnEarlierWaitBarsFiles(t *testing.T) {
 		w.startAndStop()
 		w.passHours(3)
 		w.request()
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		w.startAndStop()
 		w.passHours(3)
 		w.wantState(bin.StateKept, "")
 		file := w.signFile(destroy(105).Intent, 0)
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		if _, err := w.desk.Withdraw(t.Context(), agent, first.Nonce, "we need it"); err != nil {
 			t.Fatal(err)
 		}
@@ -481,7 +482,7 @@ func TestAVoidKeepsAGuestWhoseStreamLacksTheRequest(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				spec := prepare(w)
 				file := w.signFile(destroy(105).Intent, 0)
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				appends := 0
 				w.store.Change(func(f *storetest.Faulty) {
 					f.OnAppend = func(storetest.AppendCall) (none storetest.Fault) {

@@ -84,7 +84,7 @@ func (w *world) wantNoRefusals() {
 func (w *world) passHours(n int) {
 	w.t.Helper()
 	for range n / 3 {
-		time.Sleep(3 * time.Hour)
+		clocktest.Pass(3 * time.Hour)
 		w.reconcileUntilIdle()
 	}
 }
@@ -95,7 +95,7 @@ func (w *world) reconcileUntilIdle() {
 	for range 4 {
 		_ = w.desk.Reconcile(w.t.Context())
 		synctest.Wait()
-		time.Sleep(15 * time.Second)
+		clocktest.Pass(15 * time.Second)
 	}
 }
 
@@ -227,9 +227,9 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 					w.passHours(3)
 					if down {
 						w.store.Cut()
-						time.Sleep(3 * time.Hour)
+						clocktest.Pass(3 * time.Hour)
 						c.change(w)
-						time.Sleep(30 * time.Hour)
+						clocktest.Pass(30 * time.Hour)
 						w.restart()
 					} else {
 						c.change(w)
@@ -556,9 +556,9 @@ func TestStartOnTheWayIntoTheRecycleBinCounts(t *testing.T) {
 			inBinWorld(t, func(_ *testing.T, w *world) {
 				w.host.Do(fault)
 				r := w.recycle()
-				time.Sleep(time.Hour)
+				clocktest.Pass(time.Hour)
 				w.startAndStop()
-				time.Sleep(time.Hour)
+				clocktest.Pass(time.Hour)
 				w.restart()
 				w.host.HealMarks()
 				w.passHours(54)
@@ -598,7 +598,7 @@ func TestNewRequestDoesNotHideAStart(t *testing.T) {
 		w.recycle()
 		w.passHours(30)
 		w.startAndStop()
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		w.host.Do(func(h *hosttest.Host) { h.History.Slow = true })
 		r := w.request()
 		w.reconcileUntilIdle()
@@ -632,7 +632,7 @@ func TestWritForGuestInTheRecycleBinNeedsTheDesk(t *testing.T) {
 		r := w.recycle()
 		w.passHours(45)
 		w.startAndStop()
-		time.Sleep(4 * time.Hour)
+		clocktest.Pass(4 * time.Hour)
 		h := w.history(r.Nonce)
 		raw, err := h.Envelope()
 		if err != nil {
@@ -675,12 +675,12 @@ func TestChangedUndoCounts(t *testing.T) {
 		w.passHours(45)
 		w.setUndo("49h")
 		w.enforce(w.service)
-		time.Sleep(time.Until(r.NotBefore.Add(30 * time.Minute)))
+		clocktest.Pass(time.Until(r.NotBefore.Add(30 * time.Minute)))
 		w.reconcileUntilIdle()
 		if w.host.Launched(r.Nonce) != 0 {
 			t.Error("the later day doesn't count")
 		}
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		w.reconcileUntilIdle()
 		if w.host.Launched(r.Nonce) != 1 {
 			t.Errorf("it was not destroyed on the later day: %+v", w.inBin())
@@ -745,7 +745,7 @@ func TestRandomDaysInTheRecycleBin(t *testing.T) {
 				}
 			}
 			for range 18 {
-				time.Sleep(time.Duration(rng.IntN(5)) * time.Hour)
+				clocktest.Pass(time.Duration(rng.IntN(5)) * time.Hour)
 				switch rng.IntN(30) {
 				case 0, 1, 2, 3:
 					w.restart()
@@ -924,12 +924,12 @@ func TestFailedDestroyOfSecondRequestIsNoProblem(t *testing.T) {
 		r := w.recycle()
 		w.reconcileUntilIdle()
 		w.destroyFails(op.EffectNone, true)
-		time.Sleep(time.Until(r.RunsAt) + time.Minute)
+		clocktest.Pass(time.Until(r.RunsAt) + time.Minute)
 		for range 3 {
 			if err := w.desk.Reconcile(t.Context()); err != nil {
 				t.Error(err)
 			}
-			time.Sleep(time.Minute)
+			clocktest.Pass(time.Minute)
 		}
 		if got := w.op(r.Nonce).State; got != op.StateFailedClean || w.inBin() == nil {
 			t.Errorf("the op is %s, and the recycle bin lists %+v", got, w.inBin())
@@ -942,11 +942,11 @@ func TestGuestKeptAfterFailedDestroyIsNotMarkedAgain(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
 		w.destroyFails(op.EffectPartial, false)
-		time.Sleep(time.Until(r.NotBefore) + time.Minute)
+		clocktest.Pass(time.Until(r.NotBefore) + time.Minute)
 		w.host.Hold = make(chan struct{})
 		_ = w.desk.Reconcile(t.Context())
 		close(w.host.Hold)
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		if got := w.op(r.Nonce).State; got != op.StateFailed || w.host.See(105).Protection {
 			t.Fatalf("the op is %s, and the guest %+v; want it failed and unprotected", got, w.host.See(105))
 		}
@@ -1034,7 +1034,7 @@ func TestGuestIsMarkedAndKeptOnceWhileRequestsAreReconciled(t *testing.T) {
 				if end(); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				if in := w.inBin(); in == nil || in.Since.IsZero() || in.Why != "" {
 					t.Errorf("got %+v, want it in the recycle bin", in)
 				}
@@ -1043,7 +1043,7 @@ func TestGuestIsMarkedAndKeptOnceWhileRequestsAreReconciled(t *testing.T) {
 				if end(); c.patience > c.slow && (err != nil || got.State != request.StateWithdrawn) {
 					t.Errorf("got %s, %v; want it kept", got.State, err)
 				}
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				w.wantKept(r.Nonce, "we need it")
 				all, err := w.onGuest(t.Context(), 105, time.Time{})
 				if err != nil || len(all) != 2 {
@@ -1065,7 +1065,7 @@ func TestGuestKeptDuringANewRequest(t *testing.T) {
 			}
 		}
 		second := w.request()
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		w.host.Change(105, func(g *op.Observed) { g.Protection = true })
 		if got, err := w.desk.Get(t.Context(), desk, second.Nonce); err != nil || got.State != request.StateWithdrawn {
 			t.Errorf("the second request: got %s, %v; want it withdrawn", got.State, err)
@@ -1083,7 +1083,7 @@ func TestClockSetForwardDoesNotBringTheDayForward(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
 		w.passHours(45)
-		time.Sleep(time.Until(r.NotBefore) + time.Minute)
+		clocktest.Pass(time.Until(r.NotBefore) + time.Minute)
 		behind := func(d time.Duration) {
 			w.host.Lock()
 			defer w.host.Unlock()
@@ -1107,8 +1107,7 @@ func TestClockSetForwardDoesNotBringTheDayForward(t *testing.T) {
 func TestClockSetForwardDoesNotRecordThatGuestStayedOff(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		w.recycle()
-		time.Sleep(25 * time.Hour)
-		synctest.Wait()
+		clocktest.Pass(25 * time.Hour)
 		w.host.Lock()
 		w.host.ClockBehind = 25 * time.Hour
 		w.host.Unlock()

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/hosttest"
@@ -54,7 +55,7 @@ func TestDestroyWaitsForABackup(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newBackupWorld(t, c.demand)
 				r := w.recycle()
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				c.before(w)
 				w.passHours(27)
 				want := func(when string) {
@@ -73,7 +74,7 @@ func TestDestroyWaitsForABackup(t *testing.T) {
 				looks := w.host.Backups.Searches
 				for range 300 { // ten minutes
 					_ = w.desk.Reconcile(t.Context())
-					time.Sleep(request.ReconcileEvery)
+					clocktest.Pass(request.ReconcileEvery)
 				}
 				if more := w.host.Backups.Searches - looks; more > 2 {
 					t.Errorf("the host was asked %d times within ten minutes", more)
@@ -113,11 +114,11 @@ func TestBackupDeletedAtTheLastMoment(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newBackupWorld(t, gate.BackupExists)
 				r := w.recycle()
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				w.passHours(45)
 				w.backUp(false)
 				w.host.Do(func(h *hosttest.Host) { h.Backups.Searches, h.Backups.DeletedAt = 0, look })
-				time.Sleep(3*time.Hour + time.Minute)
+				clocktest.Pass(3*time.Hour + time.Minute)
 				w.reconcileUntilIdle()
 				if got := w.inBin(); got == nil || w.host.Backups.Searches < look || w.host.Launched(r.Nonce) != 0 || !w.host.See(105).Protection {
 					t.Errorf("got %+v after %d looks, destroyed %d times; want it still there", got, w.host.Backups.Searches, w.host.Launched(r.Nonce))
@@ -131,7 +132,7 @@ func TestGuestWithoutBackupStaysInTheRecycleBin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newBackupWorld(t, gate.BackupExists)
 		w.backUp(true) // before it is put there
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		r := w.recycle()
 		w.passHours(96)
 		got := w.inBin()
@@ -163,7 +164,7 @@ func TestGuestStaysUntilItsBackupIsProtected(t *testing.T) {
 				w.policy.Roles["operator"].Allow[0].Backup, w.policy.Roles["operator"].Allow[0].ProtectBackup = gate.BackupExists, true
 				w.restart()
 				r := w.recycle()
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				w.backUp(false)
 				w.host.Do(func(h *hosttest.Host) { h.Backups.ProtectError = c.answer })
 				w.passHours(27)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/notice"
 )
 
@@ -26,7 +27,7 @@ func TestNoNoticeThatGuestStaysRightBeforeItIsDestroyed(t *testing.T) {
 	inWeekWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
 		w.passHours(45)
-		time.Sleep(time.Until(r.NotBefore.Add(-time.Minute)))
+		clocktest.Pass(time.Until(r.NotBefore.Add(-time.Minute)))
 		w.restart()
 		if got := w.stays(); got != "" {
 			t.Errorf("people are notified that it stays: %s", got)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
@@ -36,7 +37,7 @@ func TestExpiryVoidsRequestThatWasApprovedUnderAnEarlierPolicy(t *testing.T) {
 				w.enforce(w.service)
 				meanwhile(w)
 				w.reconcile(t)
-				time.Sleep(time.Until(unapproved.ExpiresAt) + time.Second)
+				clocktest.Pass(time.Until(unapproved.ExpiresAt) + time.Second)
 				w.reconcile(t)
 				for n, want := range map[op.Nonce]op.State{approved.Nonce: op.StateVoided, unapproved.Nonce: op.Absent} {
 					if h, o := w.history(n), w.op(n); h.State != "expired" || o.State != want {
@@ -138,9 +139,9 @@ func TestWithdrawalKeepsGuestAlthoughTheServiceCrashedDuringTheRequest(t *testin
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.request()
 				w.keepGuest()
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				first := w.approveBoth(w.make(by, destroy(105)))
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				store, second := w.store, destroy(105)
 				store.Change(func(f *storetest.Faulty) {
 					f.After = func(c storetest.AppendCall, _ eventstore.Appended, _ error) {

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
@@ -103,7 +104,7 @@ func TestCrashAtEveryAppend(t *testing.T) {
 							}
 						}
 						for range 2 { // an interrupted op is tried again, and the request ends once it has started
-							time.Sleep(time.Minute)
+							clocktest.Pass(time.Minute)
 							w.reconcile(t)
 						}
 						scenario.end(t, w, r)

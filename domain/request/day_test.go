@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/hosttest"
@@ -47,7 +48,7 @@ func TestNoDestroyComesAsASurprise(t *testing.T) {
 		return func(w *world, r request.Request) {
 			w.approveBoth(r)
 			w.passUntil(r.NotBefore.Add(from))
-			time.Sleep(until - from)
+			clocktest.Pass(until - from)
 			w.restart()
 		}
 	}
@@ -126,7 +127,7 @@ func TestApproverReadsTheRealDay(t *testing.T) {
 func TestDayThatMovesPastTheExpiryStrandsTheGuest(t *testing.T) {
 	for name, happens := range map[string]func(*world, request.Request){
 		"a longer undo": func(w *world, _ request.Request) { w.setUndo("30d"); w.enforce(w.service) },
-		"an outage":     func(w *world, r request.Request) { time.Sleep(time.Until(r.NotBefore) + time.Hour); w.restart() },
+		"an outage":     func(w *world, r request.Request) { clocktest.Pass(time.Until(r.NotBefore) + time.Hour); w.restart() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
@@ -349,7 +350,7 @@ func TestGuestsThatCannotGoAreNotPolled(t *testing.T) {
 				w.passHours(54)
 				reads, surveys := w.host.Reads, w.host.Surveys
 				for range 6 * 24 {
-					time.Sleep(10 * time.Minute)
+					clocktest.Pass(10 * time.Minute)
 					_ = w.desk.Reconcile(t.Context())
 				}
 				if reads, surveys = w.host.Reads-reads, w.host.Surveys-surveys; reads > c.reads || reads == 0 || surveys > 0 {
@@ -392,7 +393,7 @@ func TestKeepCleansUpAfterALostWrite(t *testing.T) {
 		w.host.DatedFences = true
 		w.host.Do(func(h *hosttest.Host) { h.Marks.Lossy = true })
 		r := w.request()
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		w.host.Do(func(h *hosttest.Host) { h.Marks.Lossy = false })
 		w.withdrawToKeep(r.Nonce)
 		w.passHours(3)

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -134,7 +135,7 @@ func TestRequestsExpire(t *testing.T) {
 		if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("alice"))); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Until(r.ExpiresAt))
+		clocktest.Pass(time.Until(r.ExpiresAt))
 		if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("bob"))); err == nil {
 			t.Error("a signature counted after the document had expired")
 		}
@@ -295,7 +296,7 @@ func TestMakeLimitsRequests(t *testing.T) {
 		makes(agent, "too-many-requests")
 		makes(bot, "")
 		makes(bot, "too-many-requests") // in all
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 		makes(agent, "")
 		makes(agent, "too-many-requests")
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/hosttest"
@@ -34,10 +35,10 @@ func TestRepeatedKeepBarsTheOrdersSince(t *testing.T) {
 				w.allowAtOnce()
 				w.make(tool, destroy(105))
 				between(w)
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				file := w.signFile(destroy(105).Intent, 0)
 				retry, refused := w.desk.Make(t.Context(), claude, destroy(105))
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				w.keepGuest()
 				w.host.Change(105, func(g *op.Observed) { g.Lock = "" })
 				w.passHours(3)
@@ -212,12 +213,12 @@ func TestKeepOfAGuestThatAnotherOrderHasDestroyedFails(t *testing.T) {
 		"right now": func(w *world, file job.Submission) {
 			w.host.Hold = make(chan struct{})
 			w.engine.RunSignedJob(w.t.Context(), file)
-			time.Sleep(time.Second)
+			clocktest.Pass(time.Second)
 			time.AfterFunc(time.Second, func() { close(w.host.Hold) })
 		},
 		"after a keep": func(w *world, _ job.Submission) {
 			w.keepGuest()
-			time.Sleep(time.Minute)
+			clocktest.Pass(time.Minute)
 			w.run(w.signFile(destroy(105).Intent, 0))
 		},
 	} {

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/writ-pve/writ/domain/clocktest"
 )
 
 func TestManyRequestsOfACallerDontDelayOthers(t *testing.T) {
@@ -21,6 +23,6 @@ func TestManyRequestsOfACallerDontDelayOthers(t *testing.T) {
 		if took := time.Since(began); took > 25*time.Second {
 			t.Errorf("it took %s", took)
 		}
-		time.Sleep(time.Hour)
+		clocktest.Pass(time.Hour)
 	})
 }

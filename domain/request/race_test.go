@@ -20,7 +20,7 @@ import (
 func (w *world) wantSameEnd(t *testing.T, n op.Nonce) request.State {
 	t.Helper()
 	for range 2 { // an interrupted op is tried again, and the request ends once it has started
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		w.reconcile(t)
 	}
 	h, o := w.history(n), w.op(n)
@@ -84,7 +84,7 @@ func TestApprovalDuringWithdrawal(t *testing.T) {
 				}
 			})
 			both.Wait()
-			time.Sleep(time.Minute)
+			clocktest.Pass(time.Minute)
 			w.reconcile(t)
 			ends[w.wantSameEnd(t, r.Nonce)]++
 		})
@@ -152,7 +152,7 @@ func TestWithdrawalWhileAttemptFails(t *testing.T) {
 				if got, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it"); err != nil || got.State != request.StateWithdrawn {
 					t.Errorf("got %s, %v, want it withdrawn", got.State, err)
 				}
-				time.Sleep(3 * time.Hour)
+				clocktest.Pass(3 * time.Hour)
 				if n := w.host.Launched(r.Nonce); n != 0 {
 					t.Errorf("destroyed %d times", n)
 				}
@@ -175,7 +175,7 @@ func TestApprovalDuringExpiry(t *testing.T) {
 			if _, err := w.desk.Approve(t.Context(), desk, r.Nonce, sign(t, r, signer("alice"))); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(time.Until(r.ExpiresAt) - 10*time.Millisecond)
+			clocktest.Pass(time.Until(r.ExpiresAt) - 10*time.Millisecond)
 			w.delayAppends(w.service, rng)
 			var both sync.WaitGroup
 			both.Go(func() {
@@ -189,7 +189,7 @@ func TestApprovalDuringExpiry(t *testing.T) {
 				}
 			})
 			both.Wait()
-			time.Sleep(time.Minute)
+			clocktest.Pass(time.Minute)
 			w.reconcile(t)
 			ends[w.wantSameEnd(t, r.Nonce)]++
 		})
@@ -243,7 +243,7 @@ func TestTwoLeaders(t *testing.T) {
 			})
 			both.Go(func() { _ = old.desk.Reconcile(t.Context()) })
 			both.Wait()
-			time.Sleep(10 * time.Minute)
+			clocktest.Pass(10 * time.Minute)
 			w.reconcile(t)
 			w.wantSameEnd(t, r.Nonce)
 		})
@@ -257,7 +257,7 @@ func TestDeposedLeaderReconcilesNoRequests(t *testing.T) {
 		r, old := w.request(), w.service
 		w.reconcile(t)
 		w.service = w.start("node-b", 0)
-		time.Sleep(time.Until(r.ExpiresAt))
+		clocktest.Pass(time.Until(r.ExpiresAt))
 		if err := old.desk.Reconcile(t.Context()); err != nil || old.engine.Leadership().Leads || w.history(r.Nonce).State != request.StateOpen {
 			t.Errorf("it leads: %t; the request is %s, %v", old.engine.Leadership().Leads, w.history(r.Nonce).State, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
@@ -47,7 +48,7 @@ func TestRequestEndsWithItsOp(t *testing.T) {
 				w.reconcile(t)
 				x.do(t, w, r)
 				for range 10 {
-					time.Sleep(request.ReconcileEvery)
+					clocktest.Pass(request.ReconcileEvery)
 					w.reconcile(t)
 				}
 				if got := w.wantSameEnd(t, r.Nonce); got != x.want {
@@ -76,7 +77,7 @@ func TestApprovedOpIsRetriedAfterTemporaryFailure(t *testing.T) {
 			}
 			w.host.SetBusy(nil)
 		}, request.StateWithdrawn, 0},
-		{"the document expires", func(_ *testing.T, _ *world, r request.Request) { time.Sleep(time.Until(r.ExpiresAt)) }, request.StateSubmitted, 0},
+		{"the document expires", func(_ *testing.T, _ *world, r request.Request) { clocktest.Pass(time.Until(r.ExpiresAt)) }, request.StateSubmitted, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -88,9 +89,9 @@ func TestApprovedOpIsRetriedAfterTemporaryFailure(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				w.reconcile(t)
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				got, err := w.desk.Get(t.Context(), desk, r.Nonce)
 				if err != nil || got.State != request.StateOpen || !strings.Contains(got.Why, "tried again") || !strings.Contains(got.Why, "596") {
 					t.Errorf("while the host is busy: got %s, %q, %v", got.State, got.Why, err)
@@ -128,12 +129,11 @@ func TestRequestOfAStartedOpDoesNotExpire(t *testing.T) {
 			t.Fatal("it was cut off, and says nothing of it")
 		}
 		w.restart()
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		clocktest.Pass(time.Minute)
 		if o := w.op(r.Nonce); o.State != op.StateFailedClean {
 			t.Fatalf("the op is %s", o.State)
 		}
-		time.Sleep(time.Until(r.ExpiresAt))
+		clocktest.Pass(time.Until(r.ExpiresAt))
 		w.reconcile(t)
 		if h := w.history(r.Nonce); h.State != request.StateSubmitted {
 			t.Errorf("the request is %s, though an attempt of it is on record", h.State)
@@ -150,9 +150,9 @@ func TestRequestEndsWhileAFenceStands(t *testing.T) {
 				w.host.DatedFences = true
 				w.host.Lossy.Store(true)
 				r := w.approveBoth(w.request())
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				if !withdrawn {
-					time.Sleep(time.Until(r.ExpiresAt))
+					clocktest.Pass(time.Until(r.ExpiresAt))
 				}
 				w.host.Lossy.Store(false)
 				for w.op(r.Nonce).State.InFlight() {
@@ -169,7 +169,7 @@ func TestRequestEndsWhileAFenceStands(t *testing.T) {
 					return
 				}
 				w.reconcile(t)
-				time.Sleep(time.Hour)
+				clocktest.Pass(time.Hour)
 				if o, h := w.op(r.Nonce), w.history(r.Nonce); h.State != request.StateSubmitted || o.Released == nil || !o.Released.Lifted {
 					t.Errorf("the request is %s, and its op is %s with the fence released as %+v; want it lifted", h.State, o.State, o.Released)
 				}
@@ -216,7 +216,7 @@ func TestRequestOfADelayedLeaderExpires(t *testing.T) {
 		if page, err := w.desk.List(t.Context(), agent, request.Query{}); err != nil || len(page.Requests) != 1 {
 			t.Fatalf("got %+v, %v", page, err)
 		}
-		time.Sleep(2 * time.Hour)
+		clocktest.Pass(2 * time.Hour)
 		w.reconcile(t)
 		if got := w.history(late.Nonce).State; got != request.StateExpired {
 			t.Errorf("the request is %s", got)

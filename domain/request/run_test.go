@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -61,7 +62,7 @@ func TestStopWithdrawsShutdownOfTheSameRun(t *testing.T) {
 		w.approve(stop)
 		w.runs(105, 4800)
 		next := w.requestClass(op.GuestShutdown, 105)
-		time.Sleep(request.ReconcileEvery)
+		clocktest.Pass(request.ReconcileEvery)
 		if err := w.desk.Reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -85,7 +86,7 @@ func TestResetSparesShutdownOfTheSameRun(t *testing.T) {
 		shutdown, reset := w.requestClass(op.GuestShutdown, 105), w.requestClass(op.GuestReset, 105)
 		w.approve(reset)
 		w.runs(105, 4711)
-		time.Sleep(request.ReconcileEvery)
+		clocktest.Pass(request.ReconcileEvery)
 		if err := w.desk.Reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
@@ -90,7 +91,7 @@ func (w *world) approveTogether(ctx context.Context, rs ...request.Request) erro
 // reconcileFor reconciles the requests for a while.
 func (w *world) reconcileFor(d time.Duration) {
 	w.t.Helper()
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(request.ReconcileEvery) {
+	for end := time.Now().Add(d); time.Now().Before(end); clocktest.Pass(request.ReconcileEvery) {
 		w.reconcile(w.t)
 	}
 }
@@ -190,9 +191,9 @@ func TestStartBeforeTheShutdownIsOnRecordCounts(t *testing.T) {
 				w.store.Cut()
 				w.stop()
 				close(w.host.Hold)
-				time.Sleep(time.Hour)
+				clocktest.Pass(time.Hour)
 				w.startAndStop()
-				time.Sleep(time.Hour)
+				clocktest.Pass(time.Hour)
 				w.restart()
 				w.passHours(75)
 				w.wantKept(r.Nonce, "ci was started")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
@@ -56,7 +57,7 @@ func TestRequestThatWasReplacedBeforeAnUpgradeKeepsTheGuest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBinWorld(t, func(_ *testing.T, w *world) {
 				first := w.recycle()
-				time.Sleep(time.Minute)
+				clocktest.Pass(time.Minute)
 				second := w.recycle()
 				w.upgrade("")
 				keep(w, first.Nonce)
@@ -69,7 +70,7 @@ func TestRequestThatWasReplacedBeforeAnUpgradeKeepsTheGuest(t *testing.T) {
 func TestWithdrawingAfterAnUpgradeFailsUntilTheGuestIsKnown(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
 		first := w.recycle()
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		w.recycle()
 		w.upgrade("")
 		w.building = true
@@ -84,7 +85,7 @@ func TestWithdrawingAfterAnUpgradeFailsUntilTheGuestIsKnown(t *testing.T) {
 func TestGuestOfAnUnapprovedAgentIsListedAfterAnUpgrade(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
 		w.approveBoth(w.make(claude, destroy(105)))
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		second := w.approveAs("alice", w.make(claude, destroy(105)))
 		w.upgrade(second.Nonce)
 		w.reconcileUntilIdle()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
@@ -34,9 +35,9 @@ func (w *world) requestIn(d time.Duration) request.Request {
 func (w *world) passUntil(at time.Time) {
 	w.t.Helper()
 	w.reconcile(w.t)
-	time.Sleep(time.Until(at.Add(-time.Second)))
+	clocktest.Pass(time.Until(at.Add(-time.Second)))
 	w.reconcile(w.t)
-	time.Sleep(time.Until(at))
+	clocktest.Pass(time.Until(at))
 	w.reconcile(w.t)
 	synctest.Wait()
 }
@@ -70,7 +71,7 @@ func TestWithdrawingAWaitingRequestKeepsTheGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLaterWorld(t)
 		r := w.requestIn(aDay)
-		time.Sleep(aDay / 2)
+		clocktest.Pass(aDay / 2)
 		w.withdrawToKeep(r.Nonce)
 		w.passUntil(r.NotBefore)
 		w.passUntil(r.ExpiresAt)
@@ -236,9 +237,9 @@ func TestGuestUsedBeforeItsDayIsKept(t *testing.T) {
 				if c.down > 0 {
 					w.store.Cut()
 				}
-				time.Sleep(time.Hour)
+				clocktest.Pass(time.Hour)
 				c.change(w)
-				time.Sleep(c.down)
+				clocktest.Pass(c.down)
 				if c.down > 0 {
 					w.restart()
 				}
@@ -316,7 +317,7 @@ func TestRevokedApprovalIsReplacedOnTheDay(t *testing.T) {
 		if got := w.history(r.Nonce).State; got != request.StateOpen || w.host.Launched(r.Nonce) != 0 {
 			t.Fatalf("without bob: the request is %s, and the guest died %d times", got, w.host.Launched(r.Nonce))
 		}
-		time.Sleep(time.Minute)
+		clocktest.Pass(time.Minute)
 		w.approveAs("carol", r)
 		w.wantState(bin.StateWaiting, "it was approved late")
 		w.passHours(3)
@@ -381,9 +382,9 @@ func TestWritOfWaitingRequestNeedsTheDesk(t *testing.T) {
 				w := newLaterWorld(t)
 				r := w.requestIn(30 * time.Hour)
 				w.passHours(reconciled)
-				time.Sleep(time.Until(r.NotBefore) - time.Minute)
+				clocktest.Pass(time.Until(r.NotBefore) - time.Minute)
 				w.startAndStop()
-				time.Sleep(time.Hour)
+				clocktest.Pass(time.Hour)
 				h := w.history(r.Nonce)
 				raw, err := h.Envelope()
 				if err != nil {
