@@ -412,14 +412,12 @@ func TestRecordedAnswers(t *testing.T) {
 					if first, ok := <-o.answers; ok {
 						o.got = append(o.got, first)
 					}
-					for range slices.IndexFunc(o.Answers, isCaughtUp) {
-						select {
-						case answer, ok := <-o.answers:
-							if ok {
-								o.got = append(o.got, answer)
-							}
-						case <-time.After(time.Second / 4):
+					for slices.ContainsFunc(o.Answers, isCaughtUp) && !slices.ContainsFunc(o.got, isCaughtUp) {
+						answer, ok := <-o.answers
+						if !ok {
+							break
 						}
+						o.got = append(o.got, answer)
 					}
 					open = append(open, o)
 				} else {
