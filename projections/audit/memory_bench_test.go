@@ -66,7 +66,7 @@ func failedClean(n op.Nonce, at time.Time) []op.Event {
 	}
 }
 
-// BenchmarkMemory measures how much memory an audit needs for each op.
+// BenchmarkMemory measures how much memory an audit needs for each op. Its baseline is the size of the op's events.
 func BenchmarkMemory(b *testing.B) {
 	for name, each := range map[string]func(op.Nonce, time.Time) []op.Event{"ended": voided, "failed with effect none": failedClean} {
 		b.Run(name, func(b *testing.B) {
@@ -86,6 +86,15 @@ func BenchmarkMemory(b *testing.B) {
 				grown = max(grown, float64(most)-float64(before))
 			}
 			b.ReportMetric(grown/ops, "B-kept/op")
+			read := 0
+			for _, e := range each(op.NonceOf(op.Claim{}), time.Now()) {
+				data, err := op.Marshal(e)
+				if err != nil {
+					b.Fatal(err)
+				}
+				read += len(data)
+			}
+			b.ReportMetric(float64(read), "B-read/op")
 		})
 	}
 }

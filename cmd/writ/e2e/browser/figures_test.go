@@ -23,7 +23,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 )
 
-// docs/performance.md has these figures.
 var (
 	openPages    = flag.Int("pages", 0, "measure what so many open pages cost the service")
 	openRequests = flag.Int("requests", 0, "measure the page while so many requests are open")

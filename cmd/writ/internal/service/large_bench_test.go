@@ -44,7 +44,7 @@ var (
 // BenchmarkLargeLedger measures what must not grow with the ledger, or not faster than it. It uses copies of
 // ledgers that it fills first.
 //
-//	go test ./cmd/writ -run '^$' -bench LargeLedger -benchtime 1x -timeout 1h -ops 1000000 -ledger DIR
+//	go test ./cmd/writ/internal/service -run '^$' -bench LargeLedger -benchtime 1x -timeout 1h -ops 1000000 -ledger DIR
 func BenchmarkLargeLedger(b *testing.B) {
 	dir := *largeDir
 	if dir == "" {

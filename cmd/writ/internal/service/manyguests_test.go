@@ -46,13 +46,18 @@ func TestConcurrentDestroysInLargeSlowCluster(t *testing.T) {
 			w.must(err)
 		}
 		next := 110
-		delays := []time.Duration{25 * time.Millisecond}
-		if testing.Verbose() {
-			delays = append(delays, 8*time.Millisecond) // as measured on a real node
+		type round struct {
+			request  time.Duration
+			destroys int
 		}
-		for _, request := range delays {
+		rounds := []round{{25 * time.Millisecond, atOnce}}
+		if testing.Verbose() { // a real node answered in 8 ms, and one destroy alone is the baseline
+			rounds = append(rounds, round{8 * time.Millisecond, atOnce}, round{8 * time.Millisecond, 1})
+		}
+		for _, r := range rounds {
+			request := r.request
 			var orders []job.Submission
-			for range atOnce {
+			for range r.destroys {
 				w.guest, _ = w.sim.Guest(next)
 				w.sealAs(op.Nonce(fmt.Sprintf("%032x", next)))
 				orders = append(orders, job.Submission{Intent: op.Intent{Class: op.GuestDestroy, Target: w.target()}, Envelope: w.writ, SubmittedBy: "controller"})
@@ -74,7 +79,7 @@ func TestConcurrentDestroysInLargeSlowCluster(t *testing.T) {
 			submitters.Wait()
 			took := time.Since(began)
 			t.Logf("%s for each read, %d concurrent destroys, %d guests, %d images: %s, with %d reads of other guests and %d other requests",
-				request, atOnce, guests, images, took.Round(100*time.Millisecond), configs.Load(), others.Load())
+				request, r.destroys, guests, images, took.Round(100*time.Millisecond), configs.Load(), others.Load())
 			if took > 30*time.Second {
 				t.Errorf("%s for each read: the destroys took %s, want 30 s at most", request, took)
 			}
