@@ -26,8 +26,8 @@ func (c *Callers) SessionOf(r *http.Request) (Session, error) {
 	return Session{c, as}, err
 }
 
-// A sessionResponse is the host's answer in a session.
-type sessionResponse struct {
+// A SessionResponse is the host's answer in a session.
+type SessionResponse struct {
 	Status int    `json:"-"`
 	Reason string `json:"-"`
 	// FromAPI: the body was the API's JSON, with the members below.
@@ -38,7 +38,7 @@ type sessionResponse struct {
 }
 
 // Text returns the host's error as completely as possible.
-func (r sessionResponse) Text() string {
+func (r SessionResponse) Text() string {
 	if r.Message != "" {
 		return strings.TrimSpace(r.Message)
 	}
@@ -49,7 +49,7 @@ func (r sessionResponse) Text() string {
 var errNotSent = errors.New("the host could not be reached")
 
 // Do sends a request once, without following redirects. After any error but ErrNotSent, the host may have got it.
-func (s Session) Do(ctx context.Context, r op.Request) (sessionResponse, error) {
+func (s Session) Do(ctx context.Context, r op.Request) (SessionResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var connected atomic.Bool
@@ -62,7 +62,7 @@ func (s Session) Do(ctx context.Context, r op.Request) (sessionResponse, error) 
 	}
 	req, err := http.NewRequestWithContext(ctx, r.Method, u.String(), strings.NewReader(body))
 	if err != nil {
-		return sessionResponse{}, fmt.Errorf("%w: %v", errNotSent, err)
+		return SessionResponse{}, fmt.Errorf("%w: %v", errNotSent, err)
 	}
 	req.GetBody = nil // so that net/http can't repeat it
 	if body != "" {
@@ -71,16 +71,16 @@ func (s Session) Do(ctx context.Context, r op.Request) (sessionResponse, error) 
 	s.as.put(req.Header)
 	resp, err := s.callers.transport.RoundTrip(req)
 	if err != nil && !connected.Load() {
-		return sessionResponse{}, fmt.Errorf("%w: %v", errNotSent, err)
+		return SessionResponse{}, fmt.Errorf("%w: %v", errNotSent, err)
 	} else if err != nil {
-		return sessionResponse{}, fmt.Errorf("no answer from the host: %w", err)
+		return SessionResponse{}, fmt.Errorf("no answer from the host: %w", err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, largeList))
 	if err != nil {
-		return sessionResponse{}, fmt.Errorf("the host's answer broke off: %w", err)
+		return SessionResponse{}, fmt.Errorf("the host's answer broke off: %w", err)
 	}
-	a := sessionResponse{Status: resp.StatusCode}
+	a := SessionResponse{Status: resp.StatusCode}
 	_, a.Reason, _ = strings.Cut(resp.Status, " ")
 	a.FromAPI = json.Unmarshal(text, &a) == nil && a.Data != nil
 	return a, nil

@@ -79,13 +79,13 @@ type lentCredential struct {
 	mu      sync.Mutex // is held during each request, so none is under way after end
 	session Session
 	ended   bool
-	answer  sessionResponse // to the call; zero if there is none
+	answer  SessionResponse // to the call; zero if there is none
 }
 
 var errCallerLeft = errors.New("its caller isn't waiting any more")
 
 // end takes the credential back, and returns the host's answer to the call.
-func (l *lentCredential) end() sessionResponse {
+func (l *lentCredential) end() SessionResponse {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.session, l.ended = Session{}, true
@@ -133,7 +133,7 @@ func (l *lentCredential) Send(ctx context.Context, r op.Request) (upid string, e
 //
 // The host checks rights and parameters before it changes anything, except that it can reject a guest's options after it has
 // written others. An answer that isn't the API's may be a proxy's, while the host goes on.
-func errorIn(r op.Request, a sessionResponse) error {
+func errorIn(r op.Request, a SessionResponse) error {
 	text := fmt.Sprintf("%d %s", a.Status, a.Text())
 	for _, name := range slices.Sorted(maps.Keys(a.Errors)) {
 		text += fmt.Sprintf("; %s: %s", name, strings.TrimSpace(a.Errors[name]))

@@ -9,6 +9,8 @@ type alarmKey struct{}
 
 // Alarm logs an error for which people are woken. The service also records it in the ledger: its log handler recognises
 // alarms with [AlarmOf]. People's alerting rules match the line, so don't reword a released text.
+//
+//nolint:contextcheck,forbidigo,nolintlint // the context only carries the text to the handler
 func Alarm(log *slog.Logger, text string, args ...any) {
 	log.ErrorContext(context.WithValue(context.Background(), alarmKey{}, text), "ALARM: "+text, args...)
 }

@@ -53,7 +53,7 @@ func (a *recoveryAPI) destroyedOutside(ctx context.Context) (all []Destroyed, er
 }
 
 // A RecoveryItem is one op in flight, with everything needed to settle it.
-type RecoveryItem struct { //nolint:revive // the OpenAPI document has this name
+type RecoveryItem struct {
 	Nonce    string    `json:"nonce,omitempty" doc:"The full nonce, for looking up and settling the operation."`
 	OpID     string    `json:"op_id,omitempty"`
 	Class    string    `json:"class,omitempty"`
