@@ -230,6 +230,7 @@ linters:
             - {pkg: github.com/writ-pve/writ/adapters/proxmox/proxmoxtest, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/cmd/writ/e2e, desc: for tests only}
             - {pkg: github.com/writ-pve/writ/internal/golden, desc: for tests only}
+            - {pkg: github.com/writ-pve/writ/internal/slowtest, desc: for tests only}
 
   exclusions:
     generated: strict

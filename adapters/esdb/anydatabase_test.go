@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/adapters/esdbserver/esdbservertest"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // TestContractOnADatabase runs the contract's tests against a strict server or, if WRIT_TEST_ESDB holds a
@@ -19,6 +20,9 @@ import (
 //	WRIT_TEST_ESDB='esdb://node:2113?tlsCAFile=/ca.crt' WRIT_TEST_ESDB_USER=writ WRIT_TEST_ESDB_PASSWORD_FILE=/writ.password \
 //	  ./esdb.test -test.run TestContractOnADatabase -test.v
 func TestContractOnADatabase(t *testing.T) {
+	if os.Getenv("WRIT_TEST_ESDB") == "" {
+		slowtest.OnlyInCI(t)
+	}
 	t.Parallel()
 	o := esdb.Options{Connection: esdb.Secret(os.Getenv("WRIT_TEST_ESDB")), Username: os.Getenv("WRIT_TEST_ESDB_USER")}
 	if file := os.Getenv("WRIT_TEST_ESDB_PASSWORD_FILE"); file != "" {

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A rig is a store that connects through a proxy to a server with a faulty store.
@@ -38,6 +39,7 @@ func newRig(t *testing.T, o esdb.Options) *rig {
 // Connections fail before, during and after appends. The suite repeats appends of unknown outcome, but
 // reads and subscriptions must recover by themselves.
 func TestContractWithFailingConnections(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	behind := storetest.NewFaulty(storetest.NewMemory("0000000000000000").Served())
 	addr, _ := serve(t, behind, "")

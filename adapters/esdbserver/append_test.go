@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/esdbserver"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // outcome appends, and returns the answer as words.
@@ -280,6 +281,7 @@ func TestInterruptedLongAppendIsCompleted(t *testing.T) {
 }
 
 func TestAppendForgetsOldIDs(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	if testing.Short() {
 		t.Skip("appends 65,536 events")
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A fullDisk has space for so many bytes. A write that exceeds it is cut short.
@@ -248,6 +249,7 @@ func TestCompactionsWaitForDiskSpace(t *testing.T) {
 }
 
 func TestStalledAppendsHaltWithoutDiskSpace(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	disk := &tightDisk{MemFS: vfs.NewMem(), room: 1 << 30}
 	o := pebblestore.WithoutStallTimeout(small(disk))

@@ -8,10 +8,12 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Opening reads the whole manifest.
 func TestManifestStaysSmall(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const most = 64 << 10 // without rewriting, it has 114 KiB here
 	disk := vfs.NewMem()

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/writ-pve/writ/adapters/pebbleviews"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
@@ -239,6 +240,7 @@ func TestWritesLeaveSpaceInCache(t *testing.T) {
 
 // Opening reads the whole manifest.
 func TestManifestStaysSmall(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	const most = 64 << 10
 	disk := vfs.NewMem()
 	v := view(t, open(t, "views", pebbleviews.Options{FS: disk, MemTableBytes: 64 << 10}), "a")

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // lostOp is an op whose request was announced but never sent.
@@ -144,6 +145,7 @@ func (o *lostOp) carryOut(cmd job.Command) job.Result {
 
 // Kills the process twice, after any two steps of a fence. The guest ends up unchanged, and the same writ runs again.
 func TestFenceSurvivesTwoKillsInARow(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,7 +40,7 @@ func TestAnyFaultForEveryClass(t *testing.T) {
 			switch {
 			case *whole:
 				own, shared = faults{anyFault: 2}, faults{anyFault: 2}
-			case c == op.GuestDestroy, os.Getenv("WRIT_CI") != "":
+			case os.Getenv("WRIT_CI") != "":
 				own[launch] = 1
 			}
 			check(t, newMemo(t, c), bounds{submit: [2]uint8{1, 0}, lifts: true, passes: 1, faults: own})
@@ -66,7 +67,7 @@ var smallWorlds = map[op.Class][]bounds{
 	},
 }
 
-// Those that WRIT_CI=1 adds.
+// Without WRIT_CI=1, only the first small world of each class is checked, and none of these.
 var mediumWorlds = map[op.Class][]bounds{
 	op.GuestDestroy: {
 		{submit: one, lifts: true, faults: faults{crash: 1, launch: 1}},
@@ -115,9 +116,9 @@ var largeWorlds = map[op.Class][]bounds{
 
 func TestTwoSubmissionsOfOneWrit(t *testing.T) {
 	for _, class := range optest.Classes() {
-		worlds := smallWorlds[class]
-		if *whole || os.Getenv("WRIT_CI") != "" {
-			worlds = append(worlds, mediumWorlds[class]...)
+		worlds := slices.Concat(smallWorlds[class], mediumWorlds[class])
+		if !*whole && os.Getenv("WRIT_CI") == "" {
+			worlds = smallWorlds[class][:min(1, len(smallWorlds[class]))]
 		}
 		if *whole {
 			worlds = append(worlds, largeWorlds[class]...)

@@ -1,7 +1,7 @@
 // Package planted checks whether the tests would catch dangerous mistakes. It has some forty of them. Each
 // would destroy data, falsify the record, or break a promise of the recycle bin.
 //
-//	go test ./cmd/writ/e2e/planted                         checks that each mistake can still be made
+//	WRIT_CI=1 go test ./cmd/writ/e2e/planted               checks that each mistake can still be made
 //	go test ./cmd/writ/e2e/planted -plant -timeout 30m     makes each one, and checks that its test fails
 //	go test ./cmd/writ/e2e/planted -plant -run 'Planted/expired'
 //
@@ -21,6 +21,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var plant = flag.Bool("plant", false, "make each mistake and see that its test fails")
@@ -28,6 +30,9 @@ var plant = flag.Bool("plant", false, "make each mistake and see that its test f
 const root = "../../../.."
 
 func TestPlanted(t *testing.T) {
+	if !*plant {
+		slowtest.OnlyInCI(t)
+	}
 	m, err := load()
 	if err != nil {
 		t.Fatal(err)

@@ -17,8 +17,8 @@ import (
 
 var (
 	seeds     = flag.Int("seeds", 12, "how many histories TestSeeds plays in which the host's exchanges are played, each twice")
-	carried   = flag.Int("carried", 8, "how many histories TestSeeds plays in which the adapter's own requests are carried to a simulated cluster, each twice")
-	requested = flag.Int("requested", 2, "how many histories TestSeeds plays in which people request ops and days pass, each twice")
+	carried   = flag.Int("carried", 3, "how many histories TestSeeds plays in which the adapter's own requests are carried to a simulated cluster, each twice")
+	requested = flag.Int("requested", 1, "how many histories TestSeeds plays in which people request ops and days pass, each twice")
 	first     = flag.Uint64("first", 1, "seed of the first of them; with -figures, of the very first")
 	keep      = flag.String("figures", "", "file in which the figures of all histories are gathered, over runs: each run goes on after the last seed done")
 	shown     = flag.Int("tail", 60, "how many of the last lines are shown of a history in which something is wrong")

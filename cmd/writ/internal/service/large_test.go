@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -36,6 +37,7 @@ func TestLargeLedgerHasValidWrits(t *testing.T) {
 
 // An interrupted run leaves a ledger that the next run completes.
 func TestLargeLedgerIsCompletedAfterInterruption(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const ops, killedAt = 1000, 700
 	dir := filepath.Join(t.TempDir(), "large")
