@@ -18,37 +18,37 @@ func Continue(ctx context.Context, source, target eventstore.Store, clock journa
 	if err != nil {
 		return err
 	}
-	type place struct {
+	type checkpoint struct {
 		handled Handled
 		last    eventstore.Recorded // the last event that the recipient has got; none if it has no stream
 	}
-	places := make(map[eventstore.StreamID]*place)
+	checkpoints := make(map[eventstore.StreamID]*checkpoint)
 	for e, err := range source.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{StreamPrefix}}) {
 		if err != nil {
 			return err
 		}
-		p := new(place)
+		p := new(checkpoint)
 		if op.Unmarshal(e.Data, &p.handled) == nil && p.handled.After != nil && e.Position < closed.Position {
-			places[e.Stream] = p
+			checkpoints[e.Stream] = p
 		} else {
-			delete(places, e.Stream) // unreadable, at the beginning, or done before
+			delete(checkpoints, e.Stream) // unreadable, at the beginning, or done before
 		}
 	}
-	if len(places) == 0 {
+	if len(checkpoints) == 0 {
 		return nil
 	}
 	for e, err := range source.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
 		if err != nil {
 			return err
 		}
-		for _, p := range places {
+		for _, p := range checkpoints {
 			if uint64(e.Position) <= *p.handled.After && e.Stream != op.StoreStream {
 				p.last = eventstore.Recorded{Stream: e.Stream, Revision: e.Revision}
 			}
 		}
 	}
-	for _, stream := range slices.Sorted(maps.Keys(places)) {
-		p, after := places[stream], eventstore.Cursor{}
+	for _, stream := range slices.Sorted(maps.Keys(checkpoints)) {
+		p, after := checkpoints[stream], eventstore.Cursor{}
 		if p.last.Stream != "" {
 			for e, err := range target.ReadStream(ctx, p.last.Stream, p.last.Revision) {
 				if err != nil {

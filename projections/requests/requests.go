@@ -23,31 +23,31 @@ import (
 type row struct {
 	State request.State `json:"state"`
 	Next  uint64        `json:"next"` // revision of the next event
-	// At is its place in all lists, which never changes.
-	At place `json:"at"`
+	// At is its position in all lists, which never changes.
+	At sortKey `json:"at"`
 	// Callers are the people in whose lists it is: the caller, and the one named as requester.
 	Callers []string `json:"callers,omitempty"`
 	// Corrupt: writ can't have written the stream. The row no longer changes.
 	Corrupt bool `json:"corrupt,omitzero"`
 }
 
-// A place orders requests, newest first: when it was made and the position of its first event,
+// A sortKey orders requests, newest first: when it was made and the position of its first event,
 // both inverted.
-type place []byte
+type sortKey []byte
 
-const placeBytes = 16
+const sortKeyBytes = 16
 
-func placeOf(made time.Time, p eventstore.Position) place {
+func sortKeyOf(made time.Time, p eventstore.Position) sortKey {
 	nanos := uint64(0)
 	if made.Unix() > 0 && made.Year() < 2262 {
 		nanos = uint64(made.UnixNano())
 	}
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, placeBytes), ^nanos)
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, sortKeyBytes), ^nanos)
 	return binary.BigEndian.AppendUint64(b, ^uint64(p))
 }
 
 // A row's key is its nonce. A list's key has the caller's name with its length (empty for the list
-// of all), the list, and the place; its value is the nonce.
+// of all), the list, and the sort key; its value is the nonce.
 const (
 	rows  = "r"
 	lists = "~"
@@ -115,7 +115,7 @@ func (r *row) follow(e eventstore.Recorded, n op.Nonce) error {
 	r.Next++
 	switch ev.(type) {
 	case *request.Made:
-		r.State, r.At = request.StateOpen, placeOf(made.At, e.Position)
+		r.State, r.At = request.StateOpen, sortKeyOf(made.At, e.Position)
 		for _, name := range []string{made.AskedBy, made.RequestedBy} {
 			if name != "" && len(name) <= maxCaller && !slices.Contains(r.Callers, name) {
 				r.Callers = append(r.Callers, name)
@@ -252,13 +252,13 @@ func pageOf(ctx context.Context, view projections.ViewReader, of string, q reque
 	return page, "", nil
 }
 
-// parseCursor reads a list and the place of the page's first request.
+// parseCursor reads a list and the sort key of the page's first request.
 func parseCursor(s string) (list, at string, err error) {
-	place, hexErr := hex.DecodeString(s[1:])
-	if hexErr != nil || len(place) != placeBytes || s[1:] != hex.EncodeToString(place) {
+	sortKey, hexErr := hex.DecodeString(s[1:])
+	if hexErr != nil || len(sortKey) != sortKeyBytes || s[1:] != hex.EncodeToString(sortKey) {
 		return "", "", &request.RefusedError{Reason: "malformed", Field: "cursor", Why: "not a cursor of this list: use the value of next from the previous page"}
 	}
-	return s[:1], string(place), nil
+	return s[:1], string(sortKey), nil
 }
 
 // Open returns at least every request that is open when it is called: all that the view has, and

@@ -104,7 +104,7 @@ func (f *feed) run(ctx context.Context) (why string) {
 				return f.end(p, leftUnauthorized)
 			}
 			f.buf.WriteString(": heartbeat\n")
-			if before := f.told; f.place(ctx) != before {
+			if before := f.told; f.reachedCursor(ctx) != before {
 				fmt.Fprintf(&f.buf, "id: %s\n", f.api.CursorText(f.told))
 			}
 			f.buf.WriteByte('\n')
@@ -154,7 +154,7 @@ func (f *feed) tell(ctx context.Context, n eventstore.Notice) error {
 		f.sent++
 		fmt.Fprintf(&f.buf, "id: %s\ndata: %s\n\n", cursor, body)
 	case eventstore.CaughtUp:
-		cursor := f.api.CursorText(f.place(ctx))
+		cursor := f.api.CursorText(f.reachedCursor(ctx))
 		body, err := json.Marshal(Place{Cursor: cursor})
 		if err != nil {
 			return err
@@ -168,8 +168,8 @@ func (f *feed) tell(ctx context.Context, n eventstore.Notice) error {
 	return nil
 }
 
-// place returns the cursor for an id without an event: the position reached, if ReadCursor would accept it.
-func (f *feed) place(ctx context.Context) eventstore.Cursor {
+// reachedCursor returns the cursor for an id without an event: the position reached, if ReadCursor would accept it.
+func (f *feed) reachedCursor(ctx context.Context) eventstore.Cursor {
 	if f.at != f.told {
 		if known, err := f.api.Reaches(ctx, f.at); known && err == nil {
 			f.told = f.at

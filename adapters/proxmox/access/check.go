@@ -46,14 +46,14 @@ type MissingPrivilege struct {
 
 // MissingPrivileges asks the host which needs are unmet.
 func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingPrivilege, error) {
-	type place struct {
+	type lookup struct {
 		launch bool
 		object string
 	}
-	known := make(map[place]api.Privileges)
+	known := make(map[lookup]api.Privileges)
 	var lacks []MissingPrivilege
 	for _, x := range list {
-		for _, k := range []place{{x.Launch, x.Object}, {x.Launch && !x.orToken, x.Object}} {
+		for _, k := range []lookup{{x.Launch, x.Object}, {x.Launch && !x.orToken, x.Object}} {
 			if _, asked := known[k]; asked {
 				continue
 			}
@@ -63,8 +63,8 @@ func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingP
 			}
 			known[k] = byPath[x.Object]
 		}
-		if has := x.unmetBy(known[place{x.Launch, x.Object}]); has != "" {
-			lacks = append(lacks, MissingPrivilege{x, has, x.orToken && x.unmetBy(known[place{false, x.Object}]) == ""})
+		if has := x.unmetBy(known[lookup{x.Launch, x.Object}]); has != "" {
+			lacks = append(lacks, MissingPrivilege{x, has, x.orToken && x.unmetBy(known[lookup{false, x.Object}]) == ""})
 		}
 	}
 	return lacks, nil

@@ -64,7 +64,7 @@ function json(text) {
 }
 
 // textOf says in whole sentences what went wrong: the service's words, and which fields are
-// out of form. What is wrong with an intent says so itself.
+// invalid. A problem with an intent already names its field.
 export function textOf(problem) {
   const fields = (problem.errors ?? []).map(({ location, message }) => [location.replace(/^body\.(intent\..*)?/, ''), message].filter(Boolean).join(': '));
   const text = fields.length > 0 ? fields.join('; ') : plain(problem.message);

@@ -30,7 +30,7 @@ func AddKey(path, person string, key gate.Key) (op.Digest, error) {
 		return op.Digest{}, err
 	}
 	lines := strings.SplitAfter(string(text), "\n")
-	line, after, ok := policy.place(lines, person, key)
+	line, after, ok := policy.lineForKey(lines, person, key)
 	if !ok {
 		return op.Digest{}, fmt.Errorf("%s is written in a way that writ does not change. Add this to the keys of %s yourself:\n%s", path, person, KeyLine(key))
 	}
@@ -55,8 +55,8 @@ var (
 	personLine = regexp.MustCompile(`^( +)[^ #]`)
 )
 
-// place returns the new line, and after how many lines it belongs.
-func (p *PolicyFile) place(lines []string, person string, key gate.Key) (line string, after int, ok bool) {
+// lineForKey returns the new line, and after how many lines it belongs.
+func (p *PolicyFile) lineForKey(lines []string, person string, key gate.Key) (line string, after int, ok bool) {
 	if _, known := p.Document.People[person]; known {
 		first := p.yaml.LineOf("people." + person + ".keys[0]")
 		if first == 0 || first > len(lines) { // lines may end with \r alone
