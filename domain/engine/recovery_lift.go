@@ -45,7 +45,7 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 	// Another instance may take over right after this check. This one's write still only lifts a protection
 	// that is due, and only if the configuration is the one on record. But the successor may lift it first,
 	// launch, and fence again, with the same configuration. So the write must leave soon or never.
-	if why := r.engine.elector.ReasonNotToSend(c.Epoch); why != "" {
+	if why := r.engine.elector.ReasonNotToSend(c.Epoch); why != "" { //nolint:contextcheck // the check has its own timeout
 		r.retryLiftAfter(n, liftRetry, why)
 		return job.FenceLifted{Err: errors.New(why)}
 	}
