@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -377,10 +378,17 @@ func TestRunningOpEndsWhileDiskIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
-		var full error
-		w.start(func(c *engine.Config) { c.RollbackDetection.Room = func() error { return full } })
+		var full atomic.Bool
+		w.start(func(c *engine.Config) {
+			c.RollbackDetection.Room = func() error {
+				if full.Load() {
+					return errors.New("12 MiB are free, 64 MiB are kept for endings")
+				}
+				return nil
+			}
+		})
 		w.host.Launcher = func(h *hosttest.Host, l *op.Launching) (string, error) {
-			full = errors.New("12 MiB are free, 64 MiB are kept for endings")
+			full.Store(true)
 			return h.CarryOut(l, "OK"), nil
 		}
 		w.wantOutcome(w.runToEnd(signed(t, order(web3()))), job.Succeeded)

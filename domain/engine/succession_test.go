@@ -231,9 +231,9 @@ func TestOnLeadEndsWithTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.stop()
-		calls := 0
+		var calls atomic.Int32
 		w.start(sharing(w), func(c *engine.Config) {
-			c.OnLead = func(context.Context) error { calls++; return errors.New("not yet") }
+			c.OnLead = func(context.Context) error { calls.Add(1); return errors.New("not yet") }
 		})
 		pass(lease)
 		b := newWorldOver(w, "node-b", sharing(w))
@@ -241,10 +241,10 @@ func TestOnLeadEndsWithTerm(t *testing.T) {
 		if !b.engine.Leadership().Leads {
 			t.Fatalf("b: %+v", b.engine.Leadership())
 		}
-		was := calls
+		was := calls.Load()
 		pass(time.Hour)
-		if calls > was+1 {
-			t.Errorf("the superseded one prepared itself %d times more while the other led", calls-was)
+		if calls.Load() > was+1 {
+			t.Errorf("the superseded one prepared itself %d times more while the other led", calls.Load()-was)
 		}
 	})
 }

@@ -457,9 +457,14 @@ func TestAcceptedCredentialsAreRemoved(t *testing.T) {
 // In doubt about the ledger, none is removed. If the host is full, they are.
 func TestCredentialsWhileLaunchingIsSuspended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var foreign []string
+		var stranger atomic.Bool
 		w, h := registerWorld(t, func(c *engine.Config) {
-			c.RollbackDetection.Foreign = func(context.Context) ([]string, error) { return foreign, nil }
+			c.RollbackDetection.Foreign = func(context.Context) ([]string, error) {
+				if stranger.Load() {
+					return []string{"writ@pve!w-stranger-1"}, nil
+				}
+				return nil, nil
+			}
 		})
 		fill := func() {
 			for range 3 {
@@ -477,7 +482,7 @@ func TestCredentialsWhileLaunchingIsSuspended(t *testing.T) {
 		h.Do(func(*hosttest.Host) { h.full = nil })
 		pass(2 * time.Minute)
 		fill()
-		foreign = []string{"writ@pve!w-stranger-1"}
+		stranger.Store(true)
 		pass(20 * time.Second) // before the next look
 		pass(time.Hour)
 		had := h.count()
