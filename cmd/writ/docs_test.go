@@ -11,6 +11,7 @@ import (
 	"go/token"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -209,13 +210,19 @@ func readmesWalk(t *testing.T) (readme, walk string) {
 	return string(data), walk
 }
 
-// freeAddress returns an unused address on this machine.
+// freeAddress returns an unused address on this machine. Its port is below those that the system assigns, so a server that
+// asks for any port can't take it first.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0") //nolint:noctx // closed at once
-	must(t, err)
-	defer l.Close()
-	return l.Addr().String()
+	for range 100 {
+		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(10_000+rand.IntN(10_000)))
+		if l, err := net.Listen("tcp", addr); err == nil {
+			l.Close()
+			return addr
+		}
+	}
+	t.Fatal("no port is free")
+	return ""
 }
 
 // checkDestroyedOnce asks the cluster of a folder what really happened there.
