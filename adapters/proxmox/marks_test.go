@@ -51,6 +51,28 @@ func TestKeepGuestWhoseNotesGrew(t *testing.T) {
 	}
 }
 
+// After a lost guest-set-aside, the keep only has to remove the fence's line. That write can get lost, too.
+func TestLostKeepThatOnlyRemovesAFenceLine(t *testing.T) {
+	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
+		r := newBinRig(t)
+		r.Guest(kind)
+		before, onlyLine := rawConfig(r, kind), op.Params{LeaveProtected: new(true)}
+		for _, class := range []op.Class{op.GuestSetAside, op.GuestKeep} {
+			lost := order(r, class, kind, map[op.Class]op.Params{op.GuestKeep: onlyLine}[class])
+			if got := lost.effect(); got != op.EffectNone {
+				t.Errorf("%s, %s that was never sent: got effect %s, want none", kind, class, got)
+			}
+			if f, err := lost.x.Fence(t.Context(), lost.l, nil); err != nil || !f.Confirmed || !readGuest(r, kind).Config.FenceLine {
+				t.Fatalf("%s, fence of %s: got %+v, %v; want its line in the notes", kind, class, f, err)
+			}
+		}
+		do(r, op.GuestKeep, kind, onlyLine)
+		if now := rawConfig(r, kind); !maps.Equal(now, before) {
+			t.Errorf("%s: got %v, want %v", kind, now, before)
+		}
+	}
+}
+
 // An older version has announced the keep, and died.
 func TestKeepOfOlderVersionIsSettled(t *testing.T) {
 	r := newBinRig(t)

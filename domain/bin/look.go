@@ -17,7 +17,6 @@ type Look struct {
 	MarkedAt   time.Time // when it got the marks of this stay; zero if that isn't on record
 	Autostart  bool      // the op that marked it has turned that off
 	Unmarked   bool      // an op has removed them
-	FenceLine  bool      // such an op got lost, and its fence has left a line in the notes
 	// FencedUntil is until when a lost request to destroy the guest may still arrive. Only its protection stops that.
 	FencedUntil time.Time
 	Outage      Outage // the newest

@@ -51,7 +51,7 @@ func (m marker) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (st
 	}
 	p, g := a.Intent.Params, m.Guests[l.Target.Guest.VMID]
 	g.Digest = fmt.Sprintf("%.40s", op.DigestOf([]byte(g.Digest)).String())
-	if l.Class == op.GuestKeep {
+	if g.Config.FenceLine = false; l.Class == op.GuestKeep {
 		g.Config.Autostart = g.Config.Autostart || g.Config.StartedAtBoot || p.Autostart != nil
 		g.Protection, g.InBin, g.WritID, g.Config.StartedAtBoot = g.Protection && p.LeaveProtected != nil, "", "", false
 	} else {
@@ -64,6 +64,15 @@ func (m marker) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (st
 	}
 	m.Guests[l.Target.Guest.VMID], m.Marks.Applied[l.Nonce] = g, true
 	return "", m.Marks.Answer
+}
+
+// Fence leaves a line in the guest's notes, as on a real host.
+func (m marker) Fence(ctx context.Context, l *op.Launching, recorded *op.Fenced) (host.Fence, error) {
+	f, err := m.Host.Fence(ctx, l, recorded)
+	if f.Confirmed && !f.Gone {
+		m.Change(l.Target.Guest.VMID, func(g *op.Observed) { g.Config.FenceLine = true })
+	}
+	return f, err
 }
 
 func (m marker) Probe(_ context.Context, l *op.Launching, _ string, _ []string) (host.Finding, error) {

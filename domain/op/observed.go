@@ -85,6 +85,8 @@ type ConfigSeen struct {
 	StartedAtBoot bool
 	// NotesFull: the notes have no room for that line.
 	NotesFull bool
+	// FenceLine: a fence has left its line in the notes, and a write can remove it.
+	FenceLine bool
 	// Pending lists the options of a stopped virtual machine with changes that any write would apply. It is only read for
 	// classes that need it.
 	Pending []string

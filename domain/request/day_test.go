@@ -387,17 +387,16 @@ func TestEngineRefusesAGuestThatHasJustChanged(t *testing.T) {
 	}
 }
 
-// The fence against the lost write adds a line to the guest's notes.
+// The fence against the lost write adds a line to the guest's notes. The ledger doesn't show every fence.
 func TestKeepCleansUpAfterALostWrite(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
-		w.host.DatedFences = true
 		w.host.Do(func(h *hosttest.Host) { h.Marks.Lossy = true })
 		r := w.request()
 		clocktest.Pass(time.Hour)
 		w.host.Do(func(h *hosttest.Host) { h.Marks.Lossy = false })
 		w.withdrawToKeep(r.Nonce)
 		w.passHours(3)
-		if w.wantKept(r.Nonce, "we need it"); len(w.host.Marks.Applied) != 1 {
+		if w.wantKept(r.Nonce, "we need it"); len(w.host.Marks.Applied) != 1 || w.host.See(105).Config.FenceLine {
 			t.Errorf("got %d writes, want the one that removes writ's lines", len(w.host.Marks.Applied))
 		}
 	})

@@ -98,9 +98,7 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 		switch {
 		case err != nil && !isCorrupt(err):
 			return err
-		case err != nil || o.Started == nil || o.Started.Intent.Params.SetAside != string(g.Order.SetAside):
-		case o.State != op.StateSucceeded:
-			l.FenceLine = l.FenceLine || o.Fenced != nil
+		case err != nil || o.State != op.StateSucceeded || o.Started.Intent.Params.SetAside != string(g.Order.SetAside):
 		case o.Started.Class == op.GuestKeep:
 			l.Unmarked = true
 		default:

@@ -144,7 +144,7 @@ func hasWrittenValues(t Attempt, config inventory.GuestConfig) bool {
 	before.WritID = "" // it may have been in the line that this removes
 	switch {
 	case len(op.CompareGuests(before.Identity(), now.Identity()).Evidence().Unequal) > 0,
-		notes.InBin != "" && !notes.Stuck(),
+		notes.InBin != "" && !notes.Stuck(), now.Config.FenceLine, // the write removes all of writ's lines
 		query.Has("onboot") && now.Config.Autostart != (query.Get("onboot") == "1"):
 		return false
 	case t.Class == op.GuestSetAside:

@@ -86,6 +86,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 	}
 	c.Seen.Config = op.ConfigSeen{
 		Fingerprint: c.fingerprint(notes), Autostart: text["onboot"] == "1", StartedAtBoot: notes.Autostart, NotesFull: notes.isFull(g),
+		FenceLine: notes.Kept != "" && !notes.Stuck(),
 	}
 	c.readNetworks(g.Type, text)
 	c.readVolumes(g, text)
