@@ -23,7 +23,7 @@ func (h *Host) ReadDisk(ctx context.Context, target op.Target, key string) (op.O
 	if seen.Volume, err = h.ReadVolumeUsers(ctx, seen.Node, config.Drives[key]); err != nil || seen.Volume == nil {
 		return seen, err
 	}
-	itself := op.VolumeUser{Guest: op.Guest{Type: seen.Type, VMID: seen.VMID}, Where: key}.String()
+	itself := inventory.UseText(op.Guest{Type: seen.Type, VMID: seen.VMID}, key)
 	seen.Volume.Users = slices.DeleteFunc(seen.Volume.Users, func(user string) bool { return user == itself })
 	return seen, nil
 }

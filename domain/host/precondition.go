@@ -152,7 +152,7 @@ func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obst
 	var why op.Obstacles
 	differs := func(counts bool, field, want, got string) {
 		if counts && want != got {
-			why = append(why, op.Obstaclef(op.FieldExpect+"."+field, "signed for %q, the host has %q", want, got))
+			why = append(why, op.Unexpected(field, strconv.Quote(want), strconv.Quote(got)))
 		}
 	}
 	g := *in.Target.Guest
@@ -170,7 +170,7 @@ func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obst
 	differs(changed.WritID, "writ_id", x.WritID, seen.WritID)
 	differs(x.Status != "" && !requestedStopped(in, x), "status", x.Status, seen.Status) // otherRun says more
 	if x.CTime != nil && changed.CTime {
-		why = append(why, op.Obstaclef(op.FieldExpect+".ctime", "signed for %s, the host has %s", moment(*x.CTime), moment(seen.CTime)))
+		why = append(why, op.Unexpected("ctime", moment(*x.CTime).String(), moment(seen.CTime).String()))
 	}
 	differs(x.MACs != nil && changed.MACs, "macs", list(x.MACs), list(seen.MACs))
 	differs(!sameSet(x.Volumes, seen.Volumes), "volumes", list(x.Volumes), list(seen.Volumes))

@@ -49,13 +49,13 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 	case class.UnlockedOrAsleep:
 		return failIf(seen.Lock != "" && !hibernated(seen), op.FieldLock, "%s", locked(seen))
 	case class.Stopped:
-		return failIf(seen.Status != "stopped" && !isSet(in.Params.Force), op.FieldStatus, "the guest is %s; stop it first", seen.Status)
+		return failIf(seen.Status != "stopped" && !isSet(in.Params.Force), op.FieldStatus, op.GuestIs+"%s; stop it first", seen.Status)
 	case class.Running:
-		return failIf(seen.Status != "running", op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
+		return failIf(seen.Status != "running", op.FieldStatus, op.GuestIs+"%s, there is nothing to do", seen.Status)
 	case class.NotRunning:
-		return failIf(seen.Status != "stopped", op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
+		return failIf(seen.Status != "stopped", op.FieldStatus, op.GuestIs+"%s, there is nothing to do", seen.Status)
 	case class.Asleep:
-		return failIf(seen.Status != "paused" && !hibernated(seen), op.FieldStatus, "the guest is %s, there is nothing to do", seen.Status)
+		return failIf(seen.Status != "paused" && !hibernated(seen), op.FieldStatus, op.GuestIs+"%s, there is nothing to do", seen.Status)
 	case class.OutsideHA:
 		return failIf(seen.HAManaged, "ha", "the guest is managed by HA; take it out of HA first")
 	case class.NoTemplateToStart:

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/writ-pve/writ/domain/class"
@@ -55,7 +56,7 @@ type comparison struct{ why op.Obstacles }
 
 func (c *comparison) differs(field string, want, got any) {
 	if want != got {
-		c.why = append(c.why, op.Obstaclef(op.FieldExpect+"."+field, "signed for %v, the host has %v", want, got))
+		c.why = append(c.why, op.Unexpected(field, fmt.Sprint(want), fmt.Sprint(got)))
 	}
 }
 

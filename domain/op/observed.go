@@ -115,6 +115,16 @@ type VolumeSeen struct {
 	Protected bool   `json:"protected,omitzero"`
 	// Users lists guests whose configuration names it, such as "qemu/105 scsi0", and its linked clones.
 	Users []string `json:"users,omitempty"`
+	// Guests are the users that name it in their configuration. OtherUsers reports whether there are more, such as a linked
+	// clone or a replication job. Neither is recorded.
+	Guests     []VolumeUser `json:"-"`
+	OtherUsers bool         `json:"-"`
+}
+
+// A VolumeUser is a guest whose configuration names a volume.
+type VolumeUser struct {
+	Guest     Guest
+	CloudInit bool // it uses the volume as a cloud-init file
 }
 
 // PoolSeen is the observed state of a pool.

@@ -1,14 +1,11 @@
 package op
 
-import (
-	"fmt"
-	"strconv"
-	"strings"
-)
+import "strings"
 
 // Some facts are on record, and in the API's answers, only as a phrase in a text. These phrases are part of the format, so
 // never reword them. Writers use the constants and functions of this file, and only this file and the page's phrases.js
-// read them. The text around a phrase is free. Give a new fact a member of its own.
+// read them. They only choose how a record is shown, never what happens to a guest. The text around a phrase is free. Give a
+// new fact a member of its own.
 
 // The phrases in plans.
 const (
@@ -31,6 +28,19 @@ func (i PlanItem) Incomplete() bool { return strings.Contains(i.Note, NoteWithou
 
 // AboutBackups reports whether the gap may hide backups.
 func (g PlanGap) AboutBackups() bool { return strings.HasPrefix(g.What, GapBackups) }
+
+// The forms of two obstacles, which the page puts into its own words.
+const (
+	// GuestIs begins an obstacle about FieldStatus. The guest's status follows.
+	GuestIs = "the guest is "
+	// signedFor is the format of an obstacle about a member of FieldExpect.
+	signedFor = "signed for %s, the host has %s"
+)
+
+// Unexpected returns the obstacle for a member of FieldExpect that has another value on the host.
+func Unexpected(member, signed, found string) Obstacle {
+	return Obstaclef(FieldExpect+"."+member, signedFor, signed, found)
+}
 
 // NothingSent follows the cause in the message of an op that failed before its launch. Advice may follow it.
 const NothingSent = "; nothing was sent"
@@ -58,34 +68,4 @@ func (o Observed) WhyStays(volid string) string {
 		}
 	}
 	return ""
-}
-
-// A VolumeUser is a guest in VolumeSeen.Users.
-type VolumeUser struct {
-	Guest Guest
-	Where string // in its configuration, such as "scsi1" or "snapshot before scsi0"; remarks may follow
-}
-
-// String returns the entry of VolumeSeen.Users, such as "qemu/106 scsi1".
-func (u VolumeUser) String() string {
-	return fmt.Sprintf("%s/%d %s", u.Guest.Type, u.Guest.VMID, u.Where)
-}
-
-// IsCloudInit reports whether the guest uses the volume as a cloud-init file.
-func (u VolumeUser) IsCloudInit() bool { return strings.Contains(" "+u.Where, " cicustom") }
-
-// GuestUsers returns the guests among a volume's users. Others reports whether anything else uses it, such as a linked
-// clone or a replication job.
-func (v VolumeSeen) GuestUsers() (guests []VolumeUser, others bool) {
-	for _, text := range v.Users {
-		name, where, _ := strings.Cut(text, " ")
-		kind, number, _ := strings.Cut(name, "/")
-		vmid, _ := strconv.Atoi(number)
-		if u := (VolumeUser{Guest{Type: GuestType(kind), VMID: vmid}, where}); u.Guest.check() == nil && u.String() == text {
-			guests = append(guests, u)
-		} else {
-			others = true
-		}
-	}
-	return guests, others
 }

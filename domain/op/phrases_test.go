@@ -3,7 +3,6 @@ package op_test
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -25,32 +24,13 @@ func TestRecordedPhrasesAreReadInAnyText(t *testing.T) {
 			"cause":           failed.Cause() == "a; b",
 			"kept":            op.SaysKept("web-1 was started, so it was kept" + around),
 			"not kept":        !op.SaysKept("it expired" + around),
+			"status":          op.GuestIs+"running" == "the guest is running",
+			"unexpected":      op.Unexpected("name", "a", "b").String() == "expect.name: signed for a, the host has b",
 			"stays":           op.Observed{Stays: []string{"a:disk-10: no", "a:disk-1: off" + around}}.WhyStays("a:disk-1") == "off"+around,
 		} {
 			if !ok {
 				t.Errorf("%s is misread next to %q", name, around)
 			}
-		}
-	}
-}
-
-func TestGuestUsers(t *testing.T) {
-	vm := op.Guest{Type: op.QEMU, VMID: 106}
-	for _, c := range []struct {
-		recorded  string
-		want      []op.VolumeUser
-		cloudInit bool
-	}{
-		{"qemu/106 scsi1", []op.VolumeUser{{Guest: vm, Where: "scsi1"}}, false},
-		{"qemu/106 cicustom, possibly: any words", []op.VolumeUser{{Guest: vm, Where: "cicustom, possibly: any words"}}, true},
-		{"qemu/106 snapshot a cicustom", []op.VolumeUser{{Guest: vm, Where: "snapshot a cicustom"}}, true},
-		{"replication 106-0 to pve2", nil, false},
-		{"local:106/vm-106-disk-0.qcow2", nil, false},
-		{"qemu/0106 scsi1", nil, false},
-	} {
-		got, others := op.VolumeSeen{Users: []string{c.recorded}}.GuestUsers()
-		if !slices.Equal(got, c.want) || others != (c.want == nil) || slices.ContainsFunc(got, op.VolumeUser.IsCloudInit) != c.cloudInit {
-			t.Errorf("%q: got %v, others %t", c.recorded, got, others)
 		}
 	}
 }

@@ -58,6 +58,9 @@ func TestMachineInRestoreIsNotSettled(t *testing.T) {
 			if _, got := r.Look(disk); !strings.Contains(got, "is being restored") {
 				t.Errorf("deleting its disk: got %q, want the restore as an obstacle", got)
 			}
+			if v, err := r.Host.ReadVolumeUsers(t.Context(), "pve1", disk.Target.Volume); err != nil || !v.OtherUsers {
+				t.Errorf("users of its disk: got %+v, %v; want one that is no guest", v, err)
+			}
 			destroy := proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU)
 			if vmid == "108" {
 				destroy.Target = proxmoxtest.Target(op.QEMU, 108)

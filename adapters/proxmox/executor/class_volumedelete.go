@@ -86,7 +86,11 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 	}
 	// An unused disk of its owner doesn't count: removing the entry from the configuration would destroy the disk.
 	users = slices.DeleteFunc(users, func(u inventory.VolumeUse) bool { return u.IsDetached() && u.Guest.Guest.VMID == v.VMID })
+	v.OtherUsers = len(v.Users) > 0
 	v.Users = append(v.Users, inventory.UseTexts(users)...)
+	for _, u := range users {
+		v.Guests = append(v.Guests, u.User())
+	}
 	if v.VMID == 0 {
 		return seen, nil
 	}
@@ -94,6 +98,7 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 		if v.Users, err = h.Restores(ctx, v.VMID); err != nil {
 			return op.Observed{}, fmt.Errorf("look for a restore of guest %d: %w", v.VMID, err)
 		}
+		v.OtherUsers = len(v.Users) > 0
 	}
 	// No configuration on the target node names replicas.
 	jobs, err := h.ReplicationJobs(ctx, v.VMID)
@@ -102,7 +107,7 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 	}
 	for _, job := range jobs {
 		if job.Target == t.Node {
-			v.Users = append(v.Users, "replication "+job.String())
+			v.Users, v.OtherUsers = append(v.Users, "replication "+job.String()), true
 		}
 	}
 	return seen, nil

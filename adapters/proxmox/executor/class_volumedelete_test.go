@@ -147,8 +147,12 @@ func TestVolumeUsers(t *testing.T) {
 			r.Guest(c.kind)
 			r.Volume(pvesim.Volume{VolID: iso, Content: "iso", Format: "iso"})
 			c.do(r)
-			if got := r.Order(proxmoxtest.DeletionOf(c.volid)).L.Observed.Volume.Users; !slices.Equal(got, c.users) {
-				t.Errorf("users: got %q, want %q", got, c.users)
+			v := r.Order(proxmoxtest.DeletionOf(c.volid)).L.Observed.Volume
+			if !slices.Equal(v.Users, c.users) {
+				t.Errorf("users: got %q, want %q", v.Users, c.users)
+			}
+			if len(v.Guests) != len(c.users) || slices.ContainsFunc(v.Guests, func(u op.VolumeUser) bool { return u.CloudInit != strings.Contains(c.name, "cloud-init") }) {
+				t.Errorf("guests: got %v for %q", v.Guests, c.users)
 			}
 		})
 	}

@@ -24,11 +24,18 @@ const readersPerNode = 8
 type Reference struct {
 	Guest Placement
 	where string // such as "scsi1", or "snapshot before scsi0"
+	key   string // the option, such as "scsi1"
 	Value string // empty if the guest as a whole may use it
 }
 
-func (r Reference) String() string {
-	return op.VolumeUser{Guest: r.Guest.Guest, Where: r.where}.String()
+func (r Reference) String() string { return UseText(r.Guest.Guest, r.where) }
+
+// UseText names a place in a guest's configuration, such as "qemu/106 scsi1".
+func UseText(g op.Guest, where string) string { return fmt.Sprintf("%s/%d %s", g.Type, g.VMID, where) }
+
+// User returns the guest as a user of the volume.
+func (r Reference) User() op.VolumeUser {
+	return op.VolumeUser{Guest: r.Guest.Guest, CloudInit: r.key == "cicustom"}
 }
 
 // IsDetached reports whether the guest only lists the disk as unused.
@@ -319,7 +326,7 @@ func (l *runningSearch) namedBy(ctx context.Context, g Placement, since time.Tim
 func references(g Placement, in string, named []Mention) []Reference {
 	found := make([]Reference, len(named))
 	for i, m := range named {
-		found[i] = Reference{Guest: g, where: in + m.Key, Value: m.Value}
+		found[i] = Reference{Guest: g, where: in + m.Key, key: m.Key, Value: m.Value}
 	}
 	return found
 }

@@ -1,5 +1,5 @@
 // The API returns some facts only as a phrase in a text. This is the only file of the page that looks for them. The
-// service writes them in domain/op (obstacle.go, phrases.go) and domain/host, and the page's tests read what it writes.
+// service writes them in domain/op (obstacle.go, phrases.go), and the page's tests read what it writes.
 
 // decodeObstacle splits an obstacle, such as 'lock: the guest is locked', into the field that is wrong and the text.
 export function decodeObstacle(recorded) {

@@ -305,7 +305,7 @@ func (j *ConditionChecker) whyImageNotOwn(ctx context.Context, name string, cond
 	if err != nil || volume == nil {
 		return no, err
 	}
-	if users, others := volume.GuestUsers(); others || slices.ContainsFunc(users, func(u op.VolumeUser) bool { return u.Guest != cond.Guest }) {
+	if volume.OtherUsers || slices.ContainsFunc(volume.Guests, func(u op.VolumeUser) bool { return u.Guest != cond.Guest }) {
 		return no, nil
 	}
 	return "", nil
@@ -319,12 +319,12 @@ func (j *ConditionChecker) whySeedInUse(ctx context.Context, name string, cond C
 	if err != nil || volume == nil || len(volume.Users) == 0 && cond.Fact == RemovedSeed {
 		return no, err
 	}
-	users, others := volume.GuestUsers()
+	isSeed := slices.ContainsFunc(volume.Guests, func(u op.VolumeUser) bool { return u.CloudInit })
 	// Hook scripts are snippets, too.
-	if others || volume.Content == "snippets" && !slices.ContainsFunc(users, op.VolumeUser.IsCloudInit) {
+	if volume.OtherUsers || volume.Content == "snippets" && !isSeed {
 		return no, nil
 	}
-	for _, user := range users {
+	for _, user := range volume.Guests {
 		if user.Guest.Type != op.QEMU {
 			return no, nil
 		}
