@@ -66,13 +66,13 @@ func (h *Header) Head() *Header { return h }
 
 // An Order is what a request wants done to a guest, and when.
 type Order struct {
+	Draft
+
 	Document  op.Digest `json:"document_sha256"`
 	Class     op.Class  `json:"class"`
 	Target    op.Target `json:"target"`
-	Identity  Identity  `json:"identity,omitzero"` // empty for a volume
-	Disks     []Disk    `json:"disks,omitempty"`   // as its approvers see them
+	Disks     []Disk    `json:"disks,omitempty"` // as its approvers see them
 	AskedBy   string    `json:"asked_by"`
-	ByTool    bool      `json:"by_tool,omitzero"` // a program removed the guest through the gateway, and believes that it is gone
 	MadeAt    time.Time `json:"made_at"`
 	NotBefore time.Time `json:"not_before"`
 	ExpiresAt time.Time `json:"expires_at"`
@@ -80,12 +80,17 @@ type Order struct {
 	SetAside op.Nonce `json:"set_aside,omitzero"`
 	AtOnce   bool     `json:"at_once,omitzero"` // people empty the recycle bin
 	Running  bool     `json:"running,omitzero"` // at the request, and people have to stop it
+}
 
-	// The rest is only known if the order is recorded by the process that made its request.
+// A Draft is the part of an order that its request doesn't hold. For the requests of older versions, it has only what follows
+// from the request.
+type Draft struct {
 	Terms
 
-	Config    string `json:"config,omitempty"` // the fingerprint of the guest's configuration
-	Autostart bool   `json:"autostart,omitzero"`
+	Identity  Identity `json:"identity,omitzero"` // empty for a volume
+	ByTool    bool     `json:"by_tool,omitzero"`  // a program removed the guest through the gateway, and believes that it is gone
+	Config    string   `json:"config,omitempty"`  // the fingerprint of the guest's configuration
+	Autostart bool     `json:"autostart,omitzero"`
 }
 
 // Terms are what the policy demands before a guest in the recycle bin is destroyed.

@@ -47,8 +47,9 @@ func asItWas() op.Observed {
 func guestsInEachState(t *testing.T) map[bin.State]bin.Guest {
 	t.Helper()
 	order := bin.Order{
-		Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Identity: bin.IdentityOf(asItWas()),
-		MadeAt: start, NotBefore: day, ExpiresAt: day.Add(7 * aDay), SetAside: setAside, Terms: terms, Config: "f",
+		Class: op.GuestDestroy, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
+		MadeAt: start, NotBefore: day, ExpiresAt: day.Add(7 * aDay), SetAside: setAside,
+		Draft: bin.Draft{Identity: bin.IdentityOf(asItWas()), Terms: terms, Config: "f"},
 	}
 	began := &bin.Began{
 		Check: bin.Check{OffAt: start}, Fingerprint: bin.Fingerprint{Config: "f", Protection: true, Line: true}, Since: start, Day: day, MarkedAt: start,

@@ -55,6 +55,9 @@ var rows = []Row{
 	}, collect(notice.Approval)),
 
 	// Requests. Enough signatures make an envelope.
+	row(request.TypeDrafted, request.DraftPrefix, func(e *request.Drafted) string {
+		return "how the guest is before request " + e.Nonce.Short() + " makes it wait"
+	}),
 	row(request.TypeMade, request.StreamPrefix, requestMade, collect(notice.Approval)),
 	row(request.TypeApproved, request.StreamPrefix, func(e *request.Approved) string {
 		return fmt.Sprintf("signed by %s; submitted by %s", e.Person, e.HandedInBy)

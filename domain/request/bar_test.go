@@ -483,10 +483,9 @@ func TestAVoidKeepsAGuestWhoseStreamLacksTheRequest(t *testing.T) {
 				spec := prepare(w)
 				file := w.signFile(destroy(105).Intent, 0)
 				clocktest.Pass(time.Minute)
-				appends := 0
 				w.store.Change(func(f *storetest.Faulty) {
-					f.OnAppend = func(storetest.AppendCall) (none storetest.Fault) {
-						if appends++; appends > 1 {
+					f.OnAppend = func(c storetest.AppendCall) (none storetest.Fault) {
+						if strings.HasPrefix(string(c.Stream), bin.StreamPrefix) {
 							return storetest.Lost
 						}
 						return none

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -33,11 +32,6 @@ type cacheEntry struct {
 	// The quota.
 	countsUntil  time.Time // if the request has ended by then
 	reservations int       // calls that are making the request, or may have made it
-
-	// Inputs of the call that made the request, which RequestMade doesn't hold. They are lost with the term, which only
-	// matters until the request is its guest's order. See needsApproval and orderOf for what applies without them.
-	draftOrder *bin.Order // see draftWait
-	wasKept    bool       // see Spec.Kept
 }
 
 func newCacheEntry(h History) *cacheEntry {

@@ -97,7 +97,7 @@ func TestPolicyUnderWhichTheApprovalsStayEnoughLeavesTheDay(t *testing.T) {
 	})
 }
 
-// Only the gateway's call says that the guest is the kept one, and the request doesn't record that.
+// Only the gateway's call says that the guest is the kept one.
 func TestToolDoesNotMarkKeptGuestWithNewIdentity(t *testing.T) {
 	for name, meanwhile := range withAndWithoutCache {
 		t.Run(name, func(t *testing.T) {
@@ -118,6 +118,56 @@ func TestToolDoesNotMarkKeptGuestWithNewIdentity(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An agent's request only becomes its guest's order with the first approval.
+func TestChangeBeforeTheFirstApprovalStrandsTheGuest(t *testing.T) {
+	for name, meanwhile := range withAndWithoutCache {
+		t.Run(name, func(t *testing.T) {
+			inBinWorld(t, func(_ *testing.T, w *world) {
+				r := w.make(claude, destroy(105))
+				meanwhile(w)
+				w.host.Change(105, func(g *op.Observed) { g.Config.Fingerprint = "tags" })
+				w.approveAs("alice", r)
+				w.passHours(3)
+				w.wantState(bin.StateStranded, "its configuration has changed")
+			})
+		})
+	}
+}
+
+func TestGuestsOrderKnowsWhetherItsCallerIsATool(t *testing.T) {
+	for _, by := range []request.Caller{{Name: "terraform", HostUser: "ci@pve", Tool: true}, {Name: "carol@pve", HostUser: "carol@pve"}} {
+		t.Run(by.Name, func(t *testing.T) {
+			inBinWorld(t, func(t *testing.T, w *world) {
+				w.makeAndCrash(by)
+				w.restart()
+				w.reconcileUntilIdle()
+				if g := w.guest(); g.State != bin.StateWaiting || g.Order.ByTool != by.Tool {
+					t.Errorf("got a guest that is %q, by a tool: %t", g.State, g.Order.ByTool)
+				}
+			})
+		})
+	}
+}
+
+// makeAndCrash records a request for guest 105, and cuts the process off before the request becomes the guest's order.
+func (w *world) makeAndCrash(by request.Caller) op.Nonce {
+	w.t.Helper()
+	store, spec := w.store, destroy(105)
+	store.Change(func(f *storetest.Faulty) {
+		f.After = func(c storetest.AppendCall, _ eventstore.Appended, _ error) {
+			if _, made := request.NonceOfStream(string(c.Stream)); made {
+				store.Cut()
+			}
+		}
+	})
+	spec.Nonce = op.NonceOf(w.draw())
+	_, _ = w.desk.Make(w.t.Context(), by, spec)
+	if w.history(spec.Nonce).State != request.StateOpen || w.guest().Request == spec.Nonce {
+		w.t.Fatal("the crash didn't come between the request and the guest's order")
+	}
+	return spec.Nonce
 }
 
 func TestRecycleBinIsInUseRightAfterARestart(t *testing.T) {
@@ -142,22 +192,10 @@ func TestWithdrawalKeepsGuestAlthoughTheServiceCrashedDuringTheRequest(t *testin
 				clocktest.Pass(time.Minute)
 				first := w.approveBoth(w.make(by, destroy(105)))
 				clocktest.Pass(time.Minute)
-				store, second := w.store, destroy(105)
-				store.Change(func(f *storetest.Faulty) {
-					f.After = func(c storetest.AppendCall, _ eventstore.Appended, _ error) {
-						if _, made := request.NonceOfStream(string(c.Stream)); made {
-							store.Cut()
-						}
-					}
-				})
-				second.Nonce = op.NonceOf(w.draw())
-				_, _ = w.desk.Make(t.Context(), by, second)
-				if w.history(second.Nonce).State != request.StateOpen || w.guest().Request != first.Nonce {
-					t.Fatal("the crash didn't come between the request and the guest's order")
-				}
+				second := w.makeAndCrash(by)
 				w.restart()
 				w.reconcileUntilIdle()
-				if _, err := w.desk.Withdraw(t.Context(), by, second.Nonce, "we need it"); err != nil {
+				if _, err := w.desk.Withdraw(t.Context(), by, second, "we need it"); err != nil {
 					t.Fatal(err)
 				}
 				w.passHours(54)
@@ -169,7 +207,7 @@ func TestWithdrawalKeepsGuestAlthoughTheServiceCrashedDuringTheRequest(t *testin
 	}
 }
 
-// The gateway's clients can have any name, so the record doesn't show that the caller is a tool.
+// The gateway's clients can have any name, so only the draft shows that the caller is a tool.
 func TestNamedToolDoesNotMarkKeptGuestAfterARestart(t *testing.T) {
 	named := request.Caller{Name: "terraform", HostUser: "ci@pve", Tool: true}
 	for name, newIdentity := range map[string]bool{"same identity": false, "new identity": true} {

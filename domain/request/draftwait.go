@@ -20,10 +20,10 @@ const noBin = "the recycle bin needs a service user (host.proxmox.user), which t
 // A draftWait is how the guest of a new request waits.
 type draftWait struct {
 	wait     time.Duration
-	setAside op.Nonce   // empty outside the recycle bin
-	marked   bool       // it is there already
-	atOnce   bool       // people empty the recycle bin
-	order    *bin.Order // what is known now, and not part of the request; nil if no guest waits
+	setAside op.Nonce // empty outside the recycle bin
+	marked   bool     // it is there already
+	atOnce   bool     // people empty the recycle bin
+	drafted  *Drafted // nil if no guest waits
 }
 
 // draftWait decides how the guest of a new request waits, or refuses the request. Terms are those of the request's role.
@@ -49,7 +49,9 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	if err := d.mayReplace(ctx, by, g, w.atOnce); err != nil {
 		return w, err
 	}
-	w.order = &bin.Order{ByTool: by.Tool, Terms: terms, Identity: bin.IdentityOf(seen), Config: seen.Config.Fingerprint, Autostart: seen.Config.Autostart}
+	w.drafted = &Drafted{Kept: spec.Kept, Draft: bin.Draft{
+		ByTool: by.Tool, Terms: terms, Identity: bin.IdentityOf(seen), Config: seen.Config.Fingerprint, Autostart: seen.Config.Autostart,
+	}}
 	switch {
 	case undo == 0 && !w.atOnce && w.setAside != "":
 		return w, refused(reasonNotNow, "", "%s is in the recycle bin: keep it first (writ keep --%s %d)", g.Name(), seen.Type, seen.VMID)

@@ -63,6 +63,8 @@ type Made struct {
 	ByAgent bool `json:"by_agent,omitzero"`
 	// Call is the digest of the caller's call, if it had a key with which it can be repeated.
 	Call op.Digest `json:"call_sha256,omitzero"`
+
+	draft *Drafted // to be recorded before this event; nil in an event that was read
 }
 
 // Approved adds a signature that counted then.

@@ -65,12 +65,16 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 	if err == nil {
 		g, err = d.initAndLoadGuest(ctx, h)
 	}
+	var draft *Drafted
+	if err == nil {
+		draft, err = d.loadDraft(ctx, h)
+	}
 	keeps := false
 	if err == nil {
-		keeps, err = d.endsWait(h, g)
+		keeps, err = h.endsWait(draft, g)
 	}
 	// The guest's stream may still lack an open request. Withdraw adds it.
-	if err == nil && !keeps && (h.State != StateOpen || h.Order.AtOnce || d.needsApproval(h, g)) {
+	if err == nil && !keeps && (h.State != StateOpen || h.Order.AtOnce || h.needsApproval(draft, g)) {
 		return a
 	}
 	if err == nil {
@@ -215,8 +219,7 @@ func (d *Desk) whileKeeping(ctx context.Context, t op.Target, do func() error) (
 }
 
 // prepareKeep adds an open request to its guest's stream if that lacks it. It returns the guest that is kept if the request is
-// withdrawn; false if there is none. That is the guest of any
-// request that has made it wait, even if a newer one has replaced it.
+// withdrawn; false if there is none. That is the guest of any request that has made it wait, even if a newer one has replaced it.
 func (d *Desk) prepareKeep(ctx context.Context, epoch uint64, h History) (g bin.Guest, keeps bool, err error) {
 	if !h.hasWait() {
 		return g, false, nil
@@ -226,14 +229,18 @@ func (d *Desk) prepareKeep(ctx context.Context, epoch uint64, h History) (g bin.
 	} else {
 		g, err = d.initAndLoadGuest(ctx, h)
 	}
+	var draft *Drafted
 	if err == nil {
-		keeps, err = d.endsWait(h, g)
+		draft, err = d.loadDraft(ctx, h)
+	}
+	if err == nil {
+		keeps, err = h.endsWait(draft, g)
 	}
 	return g, keeps, err
 }
 
-// endsWait reports whether taking a request back keeps its guest. It returns an error if people would expect that, and it doesn't.
-func (d *Desk) endsWait(h History, g bin.Guest) (bool, error) {
+// endsWait reports whether withdrawing a request keeps its guest. It returns an error if people would expect that, and it doesn't.
+func (h History) endsWait(draft *Drafted, g bin.Guest) (bool, error) {
 	other := g.Order.Identity.Other(bin.IdentityIn(h.Order))
 	switch {
 	case g.State == bin.StateGone:
@@ -241,7 +248,7 @@ func (d *Desk) endsWait(h History, g bin.Guest) (bool, error) {
 		if !other && !h.Made.At.After(g.At) && (h.State != StateOpen || h.replacedIn(g) != nil) {
 			return false, tooLate(g)
 		}
-	case d.madeWait(h, g):
+	case h.madeWait(draft, g):
 		return g.State.Active() || !h.Made.At.After(g.Order.MadeAt), nil // a keep can be repeated
 	case !h.Made.At.Before(g.OrderedAt) || other:
 	case g.State == bin.StateKept || g.State == bin.StateLeaving:
@@ -268,7 +275,7 @@ func (d *Desk) initAndLoadGuest(ctx context.Context, h History) (bin.Guest, erro
 }
 
 // madeWait reports whether a request belongs to a guest's newest wait.
-func (d *Desk) madeWait(h History, g bin.Guest) bool {
+func (h History) madeWait(draft *Drafted, g bin.Guest) bool {
 	switch {
 	case g.Request == h.Made.Nonce || slices.Contains(g.Replaced, h.Made.Nonce):
 		return true
@@ -279,6 +286,6 @@ func (d *Desk) madeWait(h History, g bin.Guest) bool {
 	}
 	// A request that was made at the same time as the order may never have entered the stream. Without its draft, a person's click
 	// looks like a tool's call. When in doubt, the guest is kept.
-	mayBeClick := !h.Made.ByAgent && d.cachedRequest(h.Made.Nonce).draftOrder == nil
-	return mayBeClick || !d.needsApproval(h, g)
+	mayBeClick := !h.Made.ByAgent && draft == nil
+	return mayBeClick || !h.needsApproval(draft, g)
 }

@@ -106,6 +106,10 @@ func (d *Desk) showIfSameCall(ctx context.Context, h History, spec Spec) (Reques
 // record appends the first event of a request whose quota is reserved.
 func (d *Desk) record(ctx context.Context, made *Made) (History, error) {
 	n := made.Nonce
+	if err := d.recordDraft(ctx, made); err != nil {
+		d.releaseQuota(n)
+		return History{}, unavailable("the request can't be recorded: %v; nothing was asked for", err)
+	}
 	h, err := d.journal(n).Update(ctx, func(h History) (journal.Event, error) {
 		if h.State != "" {
 			return nil, nil // another call with this nonce was faster
@@ -142,7 +146,7 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 			}
 		}
 	}
-	doc, plan, err := d.draft(ctx, p, n, by, spec)
+	doc, plan, drafted, err := d.draft(ctx, p, n, by, spec)
 	if err != nil {
 		return nil, false, err
 	}
@@ -180,13 +184,15 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	return &Made{
 		Header: head, AskedBy: by.Name, RequestedBy: by.Requester(),
 		Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: p.Serial(),
-		ByAgent: by.Agent, Call: spec.Call,
+		ByAgent: by.Agent, Call: spec.Call, draft: drafted,
 	}, doc.Expect.Status == "stopped" && doc.Intent().About().Requires(class.Running), nil
 }
 
 // draft reads the target, and writes the document.
-func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller, spec Spec) (signedop.Document, op.Plan, error) {
-	none := func(err error) (signedop.Document, op.Plan, error) { return signedop.Document{}, op.Plan{}, err }
+func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller, spec Spec) (signedop.Document, op.Plan, *Drafted, error) {
+	none := func(err error) (signedop.Document, op.Plan, *Drafted, error) {
+		return signedop.Document{}, op.Plan{}, nil, err
+	}
 	in := spec.Intent.Clone()
 	switch {
 	case !in.Class.Known():
@@ -271,8 +277,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		return none(err)
 	}
 	valid := maxValid
-	if w.order != nil {
-		d.editCacheEntry(n, func(p *cacheEntry) { p.draftOrder, p.wasKept = w.order, spec.Kept })
+	if w.drafted != nil {
 		if !w.marked {
 			d.waitPastLastStart(ctx, in.Target)
 		}
@@ -292,7 +297,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	} else {
 		doc.Expect = w.expect(doc.Expect, seen)
 	}
-	return doc, plan, nil
+	return doc, plan, w.drafted, nil
 }
 
 // fitPlan shortens the list of what remains if the plan is too long. The digest covers what is taken away, so that stays

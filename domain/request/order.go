@@ -115,18 +115,12 @@ func mayBeMarked(g bin.Guest) bool {
 
 // needsApproval reports whether a request must not mark its guest before people have approved it. Agents can be misled, and a
 // tool that removes a kept guest repeats the mistake for which it was kept.
-func (d *Desk) needsApproval(h History, g bin.Guest) bool {
-	entry := d.cachedRequest(h.Made.Nonce)
-	byTool := entry.draftOrder == nil || entry.draftOrder.ByTool // without the draft, any caller may be a named client of the gateway
-	kept := entry.wasKept || bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil
-	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || kept && byTool)
-}
-
-// mayBeRetryOfTool reports whether a tool may have requested a kept guest that has another identity by now. Only the call that
-// made the request said so (Spec.Kept). Without that call's draft, every keep under the VMID counts.
-func (d *Desk) mayBeRetryOfTool(h History, g bin.Guest) bool {
-	unapproved := h.inBin() && !h.Order.AtOnce && len(h.Approvals) == 0
-	return unapproved && len(g.Keeps) > 0 && d.cachedRequest(h.Made.Nonce).draftOrder == nil
+func (h History) needsApproval(draft *Drafted, g bin.Guest) bool {
+	kept := bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil
+	if draft != nil { // without it, any caller may be a named client of the gateway
+		kept = draft.ByTool && (kept || draft.Kept)
+	}
+	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || kept)
 }
 
 // assignOrder makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.
@@ -140,14 +134,18 @@ func (d *Desk) assignOrder(ctx context.Context, epoch uint64, h History) (bin.Gu
 			d.editGuestEntry(g.Stream, func(*guestEntry) {})
 			return g, nil
 		}
-		switch ready, err := d.mayAssign(ctx, h, g); {
+		draft, err := d.loadDraft(ctx, h)
+		if err != nil {
+			return g, err
+		}
+		switch ready, err := d.mayAssign(ctx, h, draft, g); {
 		case errors.Is(err, errKeepPending):
 			d.wake(g.Stream)
 			return g, nil
 		case !ready || err != nil:
 			return g, err
 		}
-		order := d.orderOf(h)
+		order := h.asOrder(draft)
 		var e bin.Event = &bin.Ordered{Order: order}
 		if g.State.Active() {
 			e = &bin.Replaced{Order: order}
@@ -169,11 +167,11 @@ func (d *Desk) assignOrder(ctx context.Context, epoch uint64, h History) (bin.Gu
 var errKeepPending = errors.New("the guest is being kept")
 
 // mayAssign reports whether a request is to become its guest's order now.
-func (d *Desk) mayAssign(ctx context.Context, h History, g bin.Guest) (bool, error) {
+func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.Guest) (bool, error) {
 	if g.State == bin.StateDestroying || g.State == bin.StateLeaving {
 		return false, nil
 	}
-	if d.needsApproval(h, g) {
+	if h.needsApproval(draft, g) {
 		// In an older version, it may have taken over a guest that was in the recycle bin already.
 		if stay, err := d.loadStay(ctx, h); err != nil || stay.SetAside == nil || g.State != bin.StateNone {
 			return false, err
@@ -199,10 +197,6 @@ func (d *Desk) mayAssign(ctx context.Context, h History, g bin.Guest) (bool, err
 		return false, unavailable("its op can't be read: %s", journal.Redacted(h.Made.Nonce, err))
 	case o.State == op.StateSucceeded:
 		return false, nil
-	case o.State == op.Absent && d.mayBeRetryOfTool(h, g):
-		// Only an approval marks its guest, unless the guest has the marks already.
-		stay, err := d.loadStay(ctx, h)
-		return err == nil && stay.SetAside != nil, err
 	case !h.Order.AtOnce:
 		if o.State != op.StateVoided || bin.IsCaller(o.Voided.VoidedBy) {
 			return true, nil // a caller's void is a keep, which only the guest's stream records
@@ -220,14 +214,14 @@ func (d *Desk) mayAssign(ctx context.Context, h History, g bin.Guest) (bool, err
 	return count.Enough && d.cfg.Clock.Now().Before(h.Order.ExpiresAt), err
 }
 
-// orderOf returns a request as its guest's order.
-func (d *Desk) orderOf(h History) bin.Order {
-	// Without the process that made the request, a user of the host counts as a tool. Its guest is then never given back
-	// unasked. The terms are then those of the policy in force, and the wait begins with the configuration as it is by then.
-	// The guest's name, disks and starts are still compared with the request, and its day doesn't come earlier.
-	o := bin.Order{ByTool: isHostUser(h.Made.AskedBy)}
-	if draft := d.cachedRequest(h.Made.Nonce).draftOrder; draft != nil {
-		o = *draft
+// asOrder returns a request as its guest's order.
+func (h History) asOrder(draft *Drafted) bin.Order {
+	// The request of an older version has no draft. A user of the host then counts as a tool, whose guest is never given back
+	// unasked. The terms are those of the policy in force, and the wait begins with the configuration as it is by then. The
+	// guest's name, disks and starts are still compared with the request, and its day doesn't come earlier.
+	o := bin.Order{Draft: bin.Draft{ByTool: isHostUser(h.Made.AskedBy)}}
+	if draft != nil {
+		o.Draft = draft.Draft
 	}
 	doc := h.Order
 	if o.Identity.Type == "" {

@@ -14,8 +14,8 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 )
 
-// upgrade restarts on the ledger as version 7bebeb9 would have left it, without the streams of guests. One request may also lose
-// its approvals.
+// upgrade restarts on the ledger as version 7bebeb9 would have left it, without the streams of guests and drafts. One request
+// may also lose its approvals.
 func (w *world) upgrade(unapproved op.Nonce) {
 	w.t.Helper()
 	old := storetest.NewMemory(ledgerID)
@@ -24,7 +24,8 @@ func (w *world) upgrade(unapproved op.Nonce) {
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		if strings.HasPrefix(string(e.Stream), bin.StreamPrefix) || string(e.Stream) == request.Stream(unapproved) && e.Revision > 0 {
+		newer := strings.HasPrefix(string(e.Stream), bin.StreamPrefix) || strings.HasPrefix(string(e.Stream), request.DraftPrefix)
+		if newer || string(e.Stream) == request.Stream(unapproved) && e.Revision > 0 {
 			continue
 		}
 		expected := eventstore.NoStream()

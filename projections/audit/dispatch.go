@@ -179,6 +179,10 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		a.upidEvent(e)
 	case strings.HasPrefix(stream, request.StreamPrefix):
 		a.requestEvent(e)
+	case strings.HasPrefix(stream, request.DraftPrefix):
+		if w.follow(e) {
+			decode[request.Drafted](w.tally, e, request.TypeDrafted)
+		}
 	case strings.HasPrefix(stream, op.VolumesPrefix):
 		a.volumesEvent(e)
 	case strings.HasPrefix(stream, op.BinPrefix):
@@ -206,7 +210,7 @@ func ours(typ string) bool {
 	case op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver,
 		op.TypeAlive, op.TypeRollbackAccepted, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
 		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
-		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut:
+		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, request.TypeDrafted:
 		return true
 	}
 	return decodes(op.Decode, typ) || decodes(request.Decode, typ) || decodes(bin.Decode, typ) ||

@@ -24,8 +24,8 @@ func (w waiting) log(e bin.Event) {
 
 func (w waiting) order() bin.Order {
 	return bin.Order{
-		Document: w.history.Made.DocumentSHA256, Class: w.doc.Class, Target: w.doc.Target, Identity: bin.IdentityIn(w.doc), AskedBy: w.history.Made.AskedBy,
-		NotBefore: w.doc.NotBefore, ExpiresAt: w.doc.ExpiresAt, SetAside: w.doc.SetAside,
+		Document: w.history.Made.DocumentSHA256, Class: w.doc.Class, Target: w.doc.Target, AskedBy: w.history.Made.AskedBy,
+		Draft: bin.Draft{Identity: bin.IdentityIn(w.doc)}, NotBefore: w.doc.NotBefore, ExpiresAt: w.doc.ExpiresAt, SetAside: w.doc.SetAside,
 	}
 }
 

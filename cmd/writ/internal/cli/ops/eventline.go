@@ -35,7 +35,7 @@ func describeEvent(typ string, data []byte) string {
 
 // shortStream shortens the nonce or digest in the name of a stream.
 func shortStream(stream string) string {
-	for _, prefix := range []string{op.StreamPrefix, request.StreamPrefix, settling.StreamPrefix, op.BinPrefix} {
+	for _, prefix := range []string{op.StreamPrefix, request.StreamPrefix, request.DraftPrefix, settling.StreamPrefix, op.BinPrefix} {
 		if n, ok := op.NonceIn(stream, prefix); ok {
 			return prefix + n.Short()
 		}
