@@ -325,6 +325,14 @@ func TestAnswerOfNoticeRecipientIsWithheld(t *testing.T) {
 	}
 }
 
+func TestDraftOfARequestIsShown(t *testing.T) {
+	s := newSite(t)
+	write(t, s.store, eventstore.StreamID(request.DraftPrefix+nonce), request.TypeDrafted, []byte(`{"by_tool":true,"nonce":"`+nonce+`"}`))
+	if events, body := s.seen(t); events[0].Withheld != "" || !bytes.Contains(events[0].Data, []byte("by_tool")) {
+		t.Errorf("got %s, want the event's data", body)
+	}
+}
+
 func TestMisplacedEventsAreWithheld(t *testing.T) {
 	for _, typ := range []string{op.TypeVoided, request.TypeMade, client.TypeOrdered} {
 		s := newSite(t)

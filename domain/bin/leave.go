@@ -43,7 +43,7 @@ func (g Guest) unmark(l Look) (s Step, marked bool) {
 	leaveProtected := g.State == StateLeaving && g.Cause == KeptUnprotected || !line && was.Line && !byPerson
 	autostart := (g.Autostart || l.Autostart) && !seen.Config.Autostart
 	if !own || !line && !autostart && (!seen.Protection || leaveProtected) {
-		if !seen.Config.FenceLine || l.Unmarked || g.State != StateLeaving {
+		if !seen.Config.FenceLine || l.Unmarked || g.isGone(seen) {
 			return s, false
 		}
 		leaveProtected, autostart = true, false // only that line goes

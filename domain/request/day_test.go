@@ -258,6 +258,18 @@ func TestKeptGuestHasItsOldConfiguration(t *testing.T) {
 	}
 }
 
+// The write of a fence can arrive late, too.
+func TestLateFenceLineIsRemovedFromAKeptGuest(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.withdrawToKeep(w.request().Nonce)
+		w.host.Change(105, func(g *op.Observed) { g.Config.FenceLine, g.Protection = true, true })
+		w.passHours(3)
+		if g := w.host.See(105); g.Config.FenceLine || !g.Protection {
+			t.Errorf("got the line: %t, protection: %t; want only the protection that people have set", g.Config.FenceLine, g.Protection)
+		}
+	})
+}
+
 // The kept guest has its old digest again, so a late copy of the first write succeeds.
 func TestLateMarksAreRemovedFromAKeptGuest(t *testing.T) {
 	for name, meanwhile := range map[string]func(*world){"served": func(*world) {}, "killed": (*world).restart} {

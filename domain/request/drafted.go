@@ -24,9 +24,9 @@ const (
 // Drafted records what the call that makes a guest wait knew about the guest and its caller. It has no effect without its
 // request.
 type Drafted struct {
-	Header
 	bin.Draft
 
+	Nonce op.Nonce `json:"nonce"` // of the request
 	// Kept: people have kept the guest before, even if it has another identity by now.
 	Kept bool `json:"kept,omitzero"`
 }
@@ -57,7 +57,7 @@ func (d *Desk) recordDraft(ctx context.Context, made *Made) error {
 	if made.draft == nil {
 		return nil
 	}
-	made.draft.Header = made.Header
+	made.draft.Nonce = made.Nonce
 	_, err := journal.New(d.cfg.Store, d.cfg.Clock, draftStreamOf(made)).Update(ctx, func(earlier *Drafted) (journal.Event, error) {
 		if earlier != nil {
 			return nil, nil // the call was repeated

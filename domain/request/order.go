@@ -116,11 +116,11 @@ func mayBeMarked(g bin.Guest) bool {
 // needsApproval reports whether a request must not mark its guest before people have approved it. Agents can be misled, and a
 // tool that removes a kept guest repeats the mistake for which it was kept.
 func (h History) needsApproval(draft *Drafted, g bin.Guest) bool {
-	kept := bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil
-	if draft != nil { // without it, any caller may be a named client of the gateway
-		kept = draft.ByTool && (kept || draft.Kept)
+	repeats := len(g.Keeps) > 0 // without a draft, any caller may be a tool, and any keep may be of this guest
+	if draft != nil {
+		repeats = draft.ByTool && (draft.Kept || bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil)
 	}
-	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || kept)
+	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || repeats)
 }
 
 // assignOrder makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.
@@ -172,8 +172,8 @@ func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.G
 		return false, nil
 	}
 	if h.needsApproval(draft, g) {
-		// In an older version, it may have taken over a guest that was in the recycle bin already.
-		if stay, err := d.loadStay(ctx, h); err != nil || stay.SetAside == nil || g.State != bin.StateNone {
+		// An older version may have marked its guest all the same, and only the guest's stream removes marks.
+		if stay, err := d.loadStay(ctx, h); err != nil || stay.SetAside == nil || g.State.Active() {
 			return false, err
 		}
 	}

@@ -112,3 +112,21 @@ func TestGuestInAnOldLedgerCanBeKeptAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// People went back to version 7bebeb9, which marks the guest of every request, and upgraded again.
+func TestKeptGuestThatAnOlderVersionMarkedAgainIsListed(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		w.make(tool, destroy(105))
+		w.keepGuest()
+		clocktest.Pass(time.Minute)
+		setAside := w.history(w.make(tool, destroy(105)).Nonce).Order.SetAside
+		w.host.Change(105, func(g *op.Observed) { g.Protection, g.InBin = true, string(setAside[:8]) })
+		marked := &op.SetAside{SetAside: setAside, OpID: strings.Repeat("a", 20), Guest: guest105, Node: "pve1", At: time.Now().UTC()}
+		if _, err := bin.Begin(t.Context(), w.store, clocktest.Clock{}, marked); err != nil {
+			t.Fatal(err)
+		}
+		w.restart()
+		w.passHours(3)
+		w.wantState(bin.StateWaiting, "")
+	})
+}
