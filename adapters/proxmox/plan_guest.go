@@ -86,7 +86,7 @@ func (x *planner) loseGuest(ctx context.Context) {
 	x.drives, x.sizes = map[string]string{}, sizes
 	add := func(s section, volids []string, what string) {
 		for _, volid := range volids {
-			if err := s.doubts[volid]; err != nil && x.seen.WhyStays(volid) == "" {
+			if err := s.doubts[volid]; err != nil && x.seen.Stays.Of(volid) == "" {
 				x.unreadLoss("whose "+volid+" is", err)
 			}
 			where := strings.TrimSpace(what + " " + strings.Join(s.where[volid], ", "))
@@ -164,7 +164,7 @@ func snapshotItem(row inventory.Snapshot) op.PlanItem {
 func (x *planner) loseVolumes(ctx context.Context, owned map[string]string, sizes map[string]int64) {
 	for _, volid := range slices.Sorted(maps.Keys(owned)) {
 		item := op.PlanItem{Kind: op.PlanVolume, Name: volid, Note: owned[volid]}
-		if why := x.seen.WhyStays(volid); why != "" {
+		if why := x.seen.Stays.Of(volid); why != "" {
 			item.Note += "; left behind: " + why
 			x.addRemaining(item)
 			continue

@@ -75,7 +75,7 @@ func obstacle(c class.Condition, in op.Intent, seen op.Observed) op.Obstacles {
 	case class.DisksRemovable:
 		// The host stops at the first of them, with others gone and the container broken.
 		return failIf(len(seen.Stays) > 0 && seen.Type == op.LXC,
-			"storage", "the host can't remove all volumes of the container (%s); make those storages usable there first", list(seen.Stays))
+			"storage", "the host can't remove all volumes of the container (%s); make those storages usable there first", list(seen.Stays.Strings()))
 	case class.NotReplicated:
 		return failIf(len(seen.Replication) > 0 && !isSet(in.Params.Purge),
 			"replication", "the guest is replicated (%s); remove that first, or sign with purge", list(seen.Replication))
@@ -161,7 +161,7 @@ func disksElsewhere(in op.Intent, seen op.Observed) string {
 	case d == nil:
 		return ""
 	case len(d.Wrong) > 0:
-		return list(d.Wrong)
+		return list(d.Wrong.Strings())
 	case in.Target.Node != seen.Node && slices.Contains(d.NotAsked, in.Target.Node):
 		return fmt.Sprintf("the guest has moved from node %s to node %s since this was signed, and node %s can't be asked whether its disks have moved too; "+
 			"turn that node on or make its storage usable, or sign again", in.Target.Node, seen.Node, in.Target.Node)

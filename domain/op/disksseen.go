@@ -14,7 +14,44 @@ type DisksSeen struct {
 	NotAsked []string `json:"not_asked,omitempty"`
 	// Wrong says which volumes are not where or what they should be, and what to do. Nothing is
 	// launched on such a target.
-	Wrong []string `json:"wrong,omitempty"`
+	Wrong VolumeProblems `json:"wrong,omitempty"`
+}
+
+// A VolumeProblem says what is wrong with a volume. Records hold it as one string, "volume: why".
+type VolumeProblem struct{ Volume, Why string }
+
+func (p VolumeProblem) asObstacle() Obstacle { return Obstacle{Field: p.Volume, Text: p.Why} }
+
+// MarshalText implements encoding.TextMarshaler.
+func (p VolumeProblem) MarshalText() ([]byte, error) { return p.asObstacle().MarshalText() }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (p *VolumeProblem) UnmarshalText(text []byte) error {
+	o := decodeObstacle(string(text))
+	*p = VolumeProblem{Volume: o.Field, Why: o.Text}
+	return nil
+}
+
+// VolumeProblems lists the problems of several volumes.
+type VolumeProblems []VolumeProblem
+
+// Of returns what is wrong with a volume; empty if nothing is.
+func (all VolumeProblems) Of(volid string) string {
+	for _, p := range all {
+		if p.Volume == volid {
+			return p.Why
+		}
+	}
+	return ""
+}
+
+// Strings returns each problem as it is recorded.
+func (all VolumeProblems) Strings() []string {
+	var texts []string
+	for _, p := range all {
+		texts = append(texts, p.asObstacle().String())
+	}
+	return texts
 }
 
 // A ListedVolume is a guest's volume as a node lists it.

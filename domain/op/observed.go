@@ -47,7 +47,7 @@ type Observed struct {
 	// Unread are the entries of NotSeen that the host refused to show. The others are on offline nodes. Never recorded.
 	Unread []string `json:"-"`
 	// Stays lists volumes that the host can't remove with the guest, and why: their storage is offline or gone.
-	Stays []string `json:"stays,omitempty"`
+	Stays VolumeProblems `json:"stays,omitempty"`
 	// Disks is nil where no disks were looked for.
 	Disks *DisksSeen `json:"disks,omitzero"`
 

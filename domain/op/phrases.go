@@ -56,16 +56,3 @@ const SoItWasKept = "so it was kept"
 
 // SaysKept reports whether the service voided an order with this reason because it kept the guest.
 func SaysKept(reason string) bool { return strings.Contains(reason, SoItWasKept) }
-
-// StayText returns an entry of Observed.Stays.
-func StayText(volid, why string) string { return volid + ": " + why }
-
-// WhyStays returns why the host can't remove a volume with its guest; empty if it can.
-func (o Observed) WhyStays(volid string) string {
-	for _, text := range o.Stays {
-		if why, ok := strings.CutPrefix(text, StayText(volid, "")); ok {
-			return why
-		}
-	}
-	return ""
-}

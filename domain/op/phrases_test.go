@@ -26,12 +26,23 @@ func TestRecordedPhrasesAreReadInAnyText(t *testing.T) {
 			"not kept":        !op.SaysKept("it expired" + around),
 			"status":          op.GuestIs+"running" == "the guest is running",
 			"unexpected":      op.Unexpected("name", "a", "b").String() == "expect.name: signed for a, the host has b",
-			"stays":           op.Observed{Stays: []string{"a:disk-10: no", "a:disk-1: off" + around}}.WhyStays("a:disk-1") == "off"+around,
 		} {
 			if !ok {
 				t.Errorf("%s is misread next to %q", name, around)
 			}
 		}
+	}
+}
+
+func TestVolumeProblemsAreRecordedAsStrings(t *testing.T) {
+	const recorded = `["a:disk-10: no","a:disk-1: off: other words","no volume"]`
+	var all op.VolumeProblems
+	err := op.Unmarshal([]byte(recorded), &all)
+	if again, _ := op.Marshal(all); err != nil || string(again) != recorded {
+		t.Errorf("got %s, %v; want %s", again, err, recorded)
+	}
+	if got := all.Of("a:disk-1"); got != "off: other words" || all.Of("a:disk-2") != "" {
+		t.Errorf("got %q for a:disk-1, and %q for a:disk-2", got, all.Of("a:disk-2"))
 	}
 }
 

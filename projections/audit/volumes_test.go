@@ -44,7 +44,7 @@ func TestAuditChecksWhoseVolumesWereDestroyed(t *testing.T) {
 		"recorded by no older version": {func(s *story) { s.done() }, nil},
 		"another volume of that name": {func(s *story) {
 			seen := listed()
-			seen.Wrong = []string{webDisk + ": node pve2 has it (34359738368 bytes), and so has node pve1"}
+			seen.Wrong = op.VolumeProblems{{Volume: webDisk, Why: "node pve2 has it (34359738368 bytes), and so has node pve1"}}
 			moved(s, seen)
 		}, []string{"node pve2", webDisk, "so has node pve1"}},
 		"of another size than configured": {func(s *story) {

@@ -124,7 +124,7 @@ func observedWords(s op.Observed) string {
 	w.add("replication", strings.Join(s.Replication, " "))
 	w.add("volumes used by", strings.Join(s.Users, ", "))
 	w.add("not seen whether used by", strings.Join(s.NotSeen, "; "))
-	w.add("staying behind", strings.Join(s.Stays, "; "))
+	w.add("staying behind", strings.Join(s.Stays.Strings(), "; "))
 	w.add("old values", s.Old)
 	return w.String()
 }

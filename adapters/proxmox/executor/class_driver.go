@@ -91,7 +91,7 @@ func (c *Driver) Mutation(t Attempt) api.Mutation {
 // lastLook reads the target itself again, after a survey that may have taken long. It takes as long as a few calls,
 // because it lists the target's volumes meanwhile.
 func (c *Driver) lastLook(ctx context.Context, h *inventory.Cluster, in op.Intent, survey op.Observed) (op.Observed, error) {
-	var changed []string
+	var changed op.VolumeProblems
 	var unread error
 	var lists sync.WaitGroup
 	if survey.Disks != nil {

@@ -9,7 +9,7 @@ import (
 
 // ChangedVolumes lists a guest's volumes again on the node that will carry out an op, and returns what differs from
 // an earlier look at them.
-func ChangedVolumes(ctx context.Context, h *Cluster, node string, guest op.Guest, before op.DisksSeen) ([]string, error) {
+func ChangedVolumes(ctx context.Context, h *Cluster, node string, guest op.Guest, before op.DisksSeen) (op.VolumeProblems, error) {
 	lists := make(map[diskListKey]*listing)
 	for _, v := range before.Volumes {
 		lists[diskListKeyOf(node, guest, v.ID)] = new(listing)
@@ -18,8 +18,10 @@ func ChangedVolumes(ctx context.Context, h *Cluster, node string, guest op.Guest
 		lists[diskListKeyOf(node, guest, volid)] = new(listing)
 	}
 	readLists(ctx, h, lists)
-	var changed []string
-	note := func(format string, args ...any) { changed = append(changed, fmt.Sprintf(format, args...)) }
+	var changed op.VolumeProblems
+	note := func(volid, format string, args ...any) {
+		changed = append(changed, op.VolumeProblem{Volume: volid, Why: fmt.Sprintf(format, args...)})
+	}
 	for _, was := range before.Volumes {
 		list := lists[diskListKeyOf(node, guest, was.ID)]
 		if list.err != nil {
@@ -28,9 +30,9 @@ func ChangedVolumes(ctx context.Context, h *Cluster, node string, guest op.Guest
 		now := list.volume(was.ID)
 		switch {
 		case now == nil:
-			note("%s: node %s had it a moment ago, and doesn't list it any more; find out what removed it before you order this again", was.ID, node)
+			note(was.ID, "node %s had it a moment ago, and doesn't list it any more; find out what removed it before you order this again", node)
 		case sizeOf(now) != was.Size && sizeOf(now) > 0 && was.Size > 0: // some are only known while the volume is active
-			note("%s: on node %s it has %d bytes, and had %d a moment ago; find out what changed it before you order this again", was.ID, node, sizeOf(now), was.Size)
+			note(was.ID, "on node %s it has %d bytes, and had %d a moment ago; find out what changed it before you order this again", node, sizeOf(now), was.Size)
 		}
 	}
 	for _, volid := range before.Missing {
@@ -38,7 +40,7 @@ func ChangedVolumes(ctx context.Context, h *Cluster, node string, guest op.Guest
 		case list.err != nil && !cantUse(list.err):
 			return nil, list.err
 		case list.volume(volid) != nil:
-			note("%s: it was missing a moment ago, and now node %s lists it; order this again if it may go", volid, node)
+			note(volid, "it was missing a moment ago, and now node %s lists it; order this again if it may go", node)
 		}
 	}
 	return changed, nil

@@ -178,7 +178,7 @@ func (l *diskSearch) compare(ctx context.Context, volid string, size int64) erro
 	slices.Sort(there)
 	others := strings.Join(there, ", ")
 	wrong := func(format string, args ...any) {
-		l.seen.Wrong = append(l.seen.Wrong, volid+": "+fmt.Sprintf(format, args...))
+		l.seen.Wrong = append(l.seen.Wrong, op.VolumeProblem{Volume: volid, Why: fmt.Sprintf(format, args...)})
 	}
 	switch {
 	case here == nil && others != "":

@@ -58,7 +58,7 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 			return seen, err
 		}
 		if why != "" {
-			seen.Stays = append(seen.Stays, op.StayText(volid, why))
+			seen.Stays = append(seen.Stays, op.VolumeProblem{Volume: volid, Why: why})
 		}
 		// A guest may have moved, without its disks, to a node that lacks their storage.
 		if why == "" || !m.Everywhere(storage) && !m.byName(storage).On(seen.Node) {

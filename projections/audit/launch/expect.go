@@ -224,7 +224,7 @@ func Removed(in op.Intent, seen op.Observed) []string {
 	if !TakesGuest(in) {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(seen.Volumes), func(volid string) bool { return isTextAbout(volid, seen.Stays) })
+	return slices.DeleteFunc(slices.Clone(seen.Volumes), func(volid string) bool { return seen.Stays.Of(volid) != "" })
 }
 
 // UnmetVolumes compares what the nodes listed right before the launch with what was ordered. A
@@ -236,12 +236,12 @@ func UnmetVolumes(x signedop.Expect, in op.Intent, l *op.Launching, seen *op.Vol
 	if seen.Node != l.Node {
 		all = append(all, Difference{"the volumes on node " + l.Node + ", where the request goes", "those" + on})
 	}
-	for _, wrong := range seen.Wrong {
+	for _, wrong := range seen.Wrong.Strings() {
 		all = append(all, Difference{"only the guest's own volumes" + on, wrong})
 	}
 	for _, volid := range Removed(in, l.Observed) {
 		listed := slices.ContainsFunc(seen.Volumes, func(v op.ListedVolume) bool { return v.ID == volid })
-		if !listed && !slices.Contains(seen.Missing, volid) && !isTextAbout(volid, seen.Wrong) {
+		if !listed && !slices.Contains(seen.Missing, volid) && seen.Wrong.Of(volid) == "" {
 			all = append(all, Difference{"volume " + volid + on, "not listed there"})
 		}
 	}
@@ -250,7 +250,7 @@ func UnmetVolumes(x signedop.Expect, in op.Intent, l *op.Launching, seen *op.Vol
 		if signed := planned[v.ID]; signed > 0 && want > 0 {
 			want = signed
 		}
-		if want > 0 && v.Size > 0 && !sameSize(want, v.Size) && !isTextAbout(v.ID, seen.Wrong) {
+		if want > 0 && v.Size > 0 && !sameSize(want, v.Size) && seen.Wrong.Of(v.ID) == "" {
 			all = append(all, Difference{fmt.Sprintf("volume %s%s with %d bytes", v.ID, on, want), fmt.Sprintf("%d bytes", v.Size)})
 		}
 	}
@@ -275,8 +275,3 @@ func UnmetVolumes(x signedop.Expect, in op.Intent, l *op.Launching, seen *op.Vol
 
 // sameSize allows for storages that round sizes up, or keep tables of their own within a volume.
 func sameSize(a, b int64) bool { return max(a, b)-min(a, b) < 4<<20+a/4096 }
-
-// isTextAbout reports whether one of the texts, each "VOLUME: ...", is about a volume.
-func isTextAbout(volid string, texts []string) bool {
-	return slices.ContainsFunc(texts, func(text string) bool { return strings.HasPrefix(text, volid+": ") })
-}

@@ -86,7 +86,7 @@ func disksNotShared(_ op.Intent, seen op.Observed) []Difference {
 }
 
 func disksRemovable(_ op.Intent, seen op.Observed) []Difference {
-	return want(len(seen.Stays) == 0 || seen.Type != op.LXC, "a container whose volumes can all be removed", strings.Join(seen.Stays, ", "))
+	return want(len(seen.Stays) == 0 || seen.Type != op.LXC, "a container whose volumes can all be removed", strings.Join(seen.Stays.Strings(), ", "))
 }
 
 // strayDisksBesideOwn rejects disks that no configuration names on storages where the guest has no others, because the

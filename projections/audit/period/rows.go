@@ -297,7 +297,7 @@ func (row *Operation) launched(in op.Intent, e *op.Launching) {
 	if seen.Disk != nil {
 		row.Identity = audit.SafeLine(cmp.Or(seen.Disk.Serial, seen.Disk.WWN))
 	}
-	row.Volumes, row.LeftBehind = texts(launch.Removed(in, seen)), texts(seen.Stays)
+	row.Volumes, row.LeftBehind = texts(launch.Removed(in, seen)), texts(seen.Stays.Strings())
 	if b := e.Facts.Backup; b != nil && row.Backups != nil {
 		row.Backups.Checked = audit.SafeLine(b.ID)
 	}
