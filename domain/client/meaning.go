@@ -64,10 +64,8 @@ func (h *History) Judge(found Guest, now time.Time) Meaning {
 		m, since = n.intendedGuest(now)
 		match = m.guest.Compare(found)
 	}
-	// Clients can give any machine the MAC addresses of their own, and that isn't recorded.
-	onlyMACs := found.Type == op.QEMU && found.SMBIOSUUID == "" && (found.VMGenID == "" || m.guest.VMGenID == "")
 	switch {
-	case m.made != nil && match == op.MatchSame && !onlyMACs:
+	case m.made != nil && match == op.MatchSame && !op.CompareGuests(m.guest.identity(), found.identity()).OnlyByMACs():
 		return Meaning{Verdict: Means, Own: m.made, Why: fmt.Sprintf("%s made it itself on %s", h.Client, formatTime(m.made.At))}
 	case !n.taken.IsZero():
 		return Meaning{Verdict: Unproven, Why: fmt.Sprintf(

@@ -10,7 +10,8 @@ import (
 //
 // So "is this the same guest?" has no single answer. CompareGuests finds the differences, and each rule below draws the
 // conclusion that is safe for its own question. testdata/sameguest.txt shows their answers side by side. The auditor has
-// its own copy of the rules for signatures and standing orders.
+// its own copy of the rules for signatures and standing orders. A host-call that hands a disk to another guest needs no rule:
+// people sign that guest's values as text, and the text must not change.
 
 // An Identity holds the values that can distinguish a guest from others. Empty values are missing or unknown.
 type Identity struct {
@@ -107,9 +108,13 @@ func (c GuestComparison) Identical() bool {
 		!slices.ContainsFunc([]relation{c.name, c.uuid, c.generation, c.writID, c.created}, relation.changed)
 }
 
-// SameGeneration answers: did a client's change reach the guest that was read before it? The change may be to the UUID
-// itself, so only the generation id counts.
+// SameGeneration answers: did a change reach the guest that was read before it, or has a restore replaced that guest? The
+// change may be to the UUID itself, so only the generation id counts.
 func (c GuestComparison) SameGeneration() bool { return !c.generation.changed() }
+
+// Renewed answers: did a restore or rollback reach this machine? Both give it a new generation id, so an id that was only added
+// or removed proves nothing.
+func (c GuestComparison) Renewed() bool { return c.generation == different }
 
 // A Match says how sure it is that a client means a guest. Greater is surer.
 type Match uint8
@@ -152,6 +157,12 @@ func (c GuestComparison) ForClient() Match {
 		return MatchPerhapsOther
 	}
 	return MatchUnknown
+}
+
+// OnlyByMACs answers: is MatchSame too weak to make a machine the tool's own? A tool can give any machine the MAC addresses of
+// its own, and that isn't recorded.
+func (c GuestComparison) OnlyByMACs() bool {
+	return c.now.Type == QEMU && c.now.SMBIOSUUID == "" && !c.generation.inBoth()
 }
 
 // ProvenOther answers: is the guest in the recycle bin gone, because another one has its VMID? A wrong yes ends its wait and
@@ -229,7 +240,7 @@ func (e GuestEvidence) String() string {
 		parts = append(parts, "other "+strings.Join(e.Unequal, ", "))
 	}
 	if parts == nil {
-		return "it has nothing to tell it by"
+		return "nothing identifies it"
 	}
 	return strings.Join(parts, "; ")
 }

@@ -149,7 +149,7 @@ func goneInRestore(ctx context.Context, s *guestResult) (host.Finding, error) {
 
 // sameDisks reports whether a guest still has its volumes and, if it is a machine, its generation id.
 func sameDisks(before, now op.Observed) bool {
-	return !emptied(before, now) && before.VMGenID == now.VMGenID && slices.Equal(before.Volumes, now.Volumes)
+	return !emptied(before, now) && op.CompareGuests(before.Identity(), now.Identity()).SameGeneration() && slices.Equal(before.Volumes, now.Volumes)
 }
 
 // emptied reports whether the configuration has lost the guest's identity and disks. A restore replaces it by such a stub.
@@ -182,7 +182,7 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 			referred = append(referred, volid)
 		}
 	}
-	renewed := before.VMGenID != "" && now.VMGenID != "" && now.VMGenID != before.VMGenID
+	renewed := op.CompareGuests(before.Identity(), now.Identity()).Renewed()
 	vols := p.Host.CheckVolumes(ctx, now.Node, p.Guest.VMID, referred)
 	lostOnes, left := lostVolumes(ctx, p, now.Node, vols.Missing)
 	if !renewed && left != "" {

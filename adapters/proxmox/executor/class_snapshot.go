@@ -177,7 +177,7 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 		}
 	}
 	current := snap != nil && snap.Current && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time
-	renewed := p.Before.VMGenID != "" && s.Now.VMGenID != "" && s.Now.VMGenID != p.Before.VMGenID
+	renewed := op.CompareGuests(p.Before.Identity(), s.Now.Identity()).Renewed()
 	switch {
 	case p.taskSucceeded() && current:
 		return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("the guest's present state comes from snapshot %s", name)), nil
