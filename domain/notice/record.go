@@ -19,9 +19,6 @@ const (
 	TypeRead    = "NoticesRead"
 )
 
-// Types returns the types of the events in such a stream.
-func Types() []string { return []string{TypeSent, TypeGivenUp, TypeRead} }
-
 // Handled is the data of these events: a notice was sent or given up, or many events without a
 // notice were read.
 type Handled struct {

@@ -72,7 +72,7 @@ func (w *opsAuditor) noticeEvent(e *eventstore.Recorded) {
 	if !w.follow(e) {
 		return
 	}
-	if !slices.Contains(notice.Types(), e.Type) {
+	if !slices.Contains([]string{notice.TypeSent, notice.TypeGivenUp, notice.TypeRead}, e.Type) {
 		w.find(UnknownEvent, e, "", "an event about notices", e.Type)
 		return
 	}

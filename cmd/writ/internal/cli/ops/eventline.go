@@ -2,13 +2,12 @@ package ops
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/domain/catalog"
+	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/request"
-	settling "github.com/writ-pve/writ/domain/settlement"
-	"github.com/writ-pve/writ/domain/signin"
 )
 
 // eventLine describes an event of the ledger, with its time and stream.
@@ -35,13 +34,10 @@ func describeEvent(typ string, data []byte) string {
 
 // shortStream shortens the nonce or digest in the name of a stream.
 func shortStream(stream string) string {
-	for _, prefix := range []string{op.StreamPrefix, request.StreamPrefix, request.DraftPrefix, settling.StreamPrefix, op.BinPrefix} {
-		if n, ok := op.NonceIn(stream, prefix); ok {
-			return prefix + n.Short()
+	if kind, rest, _ := strings.Cut(stream, "-"); !client.IsStream(stream) { // a client's name may look like a nonce
+		if n, err := op.ParseNonce(rest); err == nil {
+			return kind + "-" + n.Short()
 		}
-	}
-	if signin.IsStream(stream) {
-		return stream[:len(signin.StreamPrefix)+8] + "…"
 	}
 	return stream
 }
