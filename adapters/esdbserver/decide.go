@@ -52,7 +52,7 @@ func (w *writer) decide(ctx context.Context, stream eventstore.StreamID, expecte
 	case int64(expected) == s.last:
 		v.is = verdictWrite
 	default:
-		return w.byPlace(ctx, stream, v, expected, events)
+		return w.byRevision(ctx, stream, v, expected, events)
 	}
 	return v, nil
 }
@@ -83,10 +83,10 @@ func (w *writer) byRecentIDs(ctx context.Context, stream eventstore.StreamID, v 
 	return v, nil
 }
 
-// byPlace decides an append that expects an older revision: it is a repetition if its events
+// byRevision decides an append that expects an older revision: it is a repetition if its events
 // follow that revision. If it expects no stream, they may also be the first events after the
 // stream was deleted and recreated.
-func (w *writer) byPlace(ctx context.Context, stream eventstore.StreamID, v verdict, expected expectation, events []eventstore.Proposed) (verdict, error) {
+func (w *writer) byRevision(ctx context.Context, stream eventstore.StreamID, v verdict, expected expectation, events []eventstore.Proposed) (verdict, error) {
 	v.is = verdictWrong
 	places := []uint64{uint64(expected + 1)}
 	if tb := v.state.meta.truncateBefore; expected == expectNoStream && tb > 0 && !v.state.deleted() {

@@ -88,7 +88,7 @@ func (w *writer) writeMetadata(ctx context.Context, stream, of eventstore.Stream
 //
 // The store limits the events of an append, so put writes longer ones in parts. If a later part fails,
 // or the process crashes between two, the first ones are on record. When the client repeats the append,
-// byPlace finds them at the end of the stream, and only the rest is written.
+// byRevision finds them at the end of the stream, and only the rest is written.
 func (w *writer) put(ctx context.Context, stream eventstore.StreamID, last int64, events []eventstore.Proposed) (eventstore.Appended, error) {
 	first := events[:min(len(events), eventstore.MaxAppendEvents)]
 	done, err := w.store.Append(ctx, stream, at(last), first...)

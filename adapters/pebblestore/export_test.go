@@ -11,12 +11,12 @@ import (
 
 // For the tests of the stored form.
 var (
-	EventKey    = eventKey
-	EncodeEvent = encodeEvent
-	DecodeEvent = decodeEvent
-	PositionKey = positionKey
-	EncodePlace = encodePlace
-	DecodePlace = decodePlace
+	EventKey       = eventKey
+	EncodeEvent    = encodeEvent
+	DecodeEvent    = decodeEvent
+	PositionKey    = positionKey
+	EncodeLocation = encodeLocation
+	DecodeLocation = decodeLocation
 )
 
 // Throttle waits as scrub does after reading so many bytes.

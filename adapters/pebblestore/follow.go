@@ -173,7 +173,7 @@ func (s *Store) indexEntryAt(it *pebble.Iterator, want eventstore.Position) (ind
 	if err != nil {
 		return indexEntry{}, translate(err, "")
 	}
-	_, stream, revision, err := decodePlace(it.Key(), value)
+	_, stream, revision, err := decodeLocation(it.Key(), value)
 	if err != nil {
 		return indexEntry{}, err
 	}

@@ -80,7 +80,7 @@ func (im *importer) add(e eventstore.Recorded) error {
 	}
 	if free := uint64(e.Position - im.end - 1); free > 0 {
 		key := positionKey(im.end + 1)
-		_ = im.batch.Set(key, encodePlace(key, "", eventstore.Revision(free)), nil)
+		_ = im.batch.Set(key, encodeLocation(key, "", eventstore.Revision(free)), nil)
 		im.gaps++
 	}
 	putEvent(im.batch, e)

@@ -76,7 +76,7 @@ func putEvent(b *pebble.Batch, e eventstore.Recorded) {
 	key, place := eventKey(e.Stream, e.Revision), positionKey(e.Position)
 	// Set fails only on indexed or closed batches.
 	_ = b.Set(key, encodeEvent(key, e), nil)
-	_ = b.Set(place, encodePlace(place, e.Stream, e.Revision), nil)
+	_ = b.Set(place, encodeLocation(place, e.Stream, e.Revision), nil)
 }
 
 // encodeEvent returns the value of an event. The checksum also covers the key, so a value
@@ -149,8 +149,8 @@ func cut(b []byte) (taken, rest []byte, err error) {
 	return b[:n:n], b[n:], nil
 }
 
-// encodePlace returns the value of a position.
-func encodePlace(key []byte, stream eventstore.StreamID, r eventstore.Revision) []byte {
+// encodeLocation returns the value of a position.
+func encodeLocation(key []byte, stream eventstore.StreamID, r eventstore.Revision) []byte {
 	value := make([]byte, checksumLen, checksumLen+binary.MaxVarintLen64+len(stream))
 	value = binary.AppendUvarint(value, uint64(r))
 	value = append(value, stream...)
@@ -162,8 +162,8 @@ func placeChecksum(key, value []byte) uint32 {
 	return crc32.Update(crc32.Update(0, castagnoli, key), castagnoli, value[checksumLen:])
 }
 
-// decodePlace is the reverse of positionKey and encodePlace.
-func decodePlace(key, value []byte) (eventstore.Position, eventstore.StreamID, eventstore.Revision, error) {
+// decodeLocation is the reverse of positionKey and encodeLocation.
+func decodeLocation(key, value []byte) (eventstore.Position, eventstore.StreamID, eventstore.Revision, error) {
 	corrupt := func(why string) (eventstore.Position, eventstore.StreamID, eventstore.Revision, error) {
 		return 0, "", 0, &eventstore.CorruptError{Why: fmt.Sprintf("position key %x: %s", key, why)}
 	}

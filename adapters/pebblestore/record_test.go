@@ -24,7 +24,7 @@ var sample = eventstore.Recorded{
 func TestStoredForm(t *testing.T) {
 	key, place := pebblestore.EventKey(sample.Stream, sample.Revision), pebblestore.PositionKey(sample.Position)
 	got := fmt.Sprintf("event key   %x\nevent       %x\nplace key   %x\nplace       %x\n",
-		key, pebblestore.EncodeEvent(key, sample), place, pebblestore.EncodePlace(place, sample.Stream, sample.Revision))
+		key, pebblestore.EncodeEvent(key, sample), place, pebblestore.EncodeLocation(place, sample.Stream, sample.Revision))
 	golden.Compare(t, "testdata/stored-v1.golden", got)
 	if e, err := pebblestore.DecodeEvent(key, pebblestore.EncodeEvent(key, sample)); err != nil || !reflect.DeepEqual(e, sample) {
 		t.Errorf("decoded: got %+v, %v, want %+v", e, err, sample)
@@ -35,7 +35,7 @@ func TestDecodeDetectsEveryFlippedBit(t *testing.T) {
 	key := pebblestore.EventKey("op-1", 3)
 	value := pebblestore.EncodeEvent(key, sample)
 	place := pebblestore.PositionKey(258)
-	at := pebblestore.EncodePlace(place, "op-1", 3)
+	at := pebblestore.EncodeLocation(place, "op-1", 3)
 	flip := func(b []byte, i int) []byte {
 		b = slices.Clone(b)
 		b[i/8] ^= 1 << (i % 8)
@@ -53,12 +53,12 @@ func TestDecodeDetectsEveryFlippedBit(t *testing.T) {
 		}
 	}
 	for i := range 8 * len(at) {
-		if _, _, _, err := pebblestore.DecodePlace(place, flip(at, i)); !errors.As(err, &corrupt) {
+		if _, _, _, err := pebblestore.DecodeLocation(place, flip(at, i)); !errors.As(err, &corrupt) {
 			t.Errorf("bit %d of a place: got error %v, want a *CorruptError", i, err)
 		}
 	}
 	for i := range 8 * len(place) {
-		if _, _, _, err := pebblestore.DecodePlace(flip(place, i), at); !errors.As(err, &corrupt) {
+		if _, _, _, err := pebblestore.DecodeLocation(flip(place, i), at); !errors.As(err, &corrupt) {
 			t.Errorf("bit %d of a place's key: got error %v, want a *CorruptError", i, err)
 		}
 	}
@@ -96,7 +96,7 @@ func FuzzDecode(f *testing.F) {
 	key := pebblestore.EventKey("op-1", 3)
 	f.Add(key, pebblestore.EncodeEvent(key, sample))
 	place := pebblestore.PositionKey(258)
-	f.Add(place, pebblestore.EncodePlace(place, "op-1", 3))
+	f.Add(place, pebblestore.EncodeLocation(place, "op-1", 3))
 	f.Add([]byte{}, []byte{})
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		var corrupt *eventstore.CorruptError
@@ -105,7 +105,7 @@ func FuzzDecode(f *testing.F) {
 		} else if err == nil && !bytes.Equal(pebblestore.EventKey(e.Stream, e.Revision), key) {
 			t.Errorf("key %x was decoded as %s@%d", key, e.Stream, e.Revision)
 		}
-		if _, _, _, err := pebblestore.DecodePlace(key, value); err != nil && !errors.As(err, &corrupt) {
+		if _, _, _, err := pebblestore.DecodeLocation(key, value); err != nil && !errors.As(err, &corrupt) {
 			t.Errorf("got error %v, want a *CorruptError", err)
 		}
 	})

@@ -74,10 +74,10 @@ func unthrottled(int) {}
 
 // throttle waits as long as reading so many bytes may take, or until the store stops.
 func (s *Store) throttle(bytes int) {
-	rest := time.NewTimer(time.Duration(bytes) * time.Second / scrubRate)
-	defer rest.Stop()
+	pause := time.NewTimer(time.Duration(bytes) * time.Second / scrubRate)
+	defer pause.Stop()
 	select {
-	case <-rest.C:
+	case <-pause.C:
 	case <-s.closing:
 	case <-s.fs.Halted():
 	}
@@ -95,8 +95,8 @@ func (s *Store) stopping() bool {
 
 // checkUsed checks a table completely. It ignores errors if a compaction has replaced the
 // table meanwhile.
-func (s *Store) checkUsed(ctx context.Context, t table, rest func(bytes int)) error {
-	_, err := s.check(ctx, t, true, rest)
+func (s *Store) checkUsed(ctx context.Context, t table, pause func(bytes int)) error {
+	_, err := s.check(ctx, t, true, pause)
 	if err == nil {
 		return nil
 	}
@@ -168,9 +168,9 @@ func (s *Store) tables() ([]table, error) {
 
 // check reads the frame of a table: footer, properties, index, first and last block, each with
 // its checksum. It compares the first and last key with the manifest. If whole, it reads all
-// other blocks as well, and then calls rest. An *eventstore.CorruptError means
+// other blocks as well, and then calls pause. An *eventstore.CorruptError means
 // that the table is damaged; after other errors its state is unknown.
-func (s *Store) check(ctx context.Context, t table, whole bool, rest func(bytes int)) (keys uint64, err error) {
+func (s *Store) check(ctx context.Context, t table, whole bool, pause func(bytes int)) (keys uint64, err error) {
 	damaged := func(err error) error {
 		return &eventstore.CorruptError{Why: fmt.Sprintf("table %s: %s", t.path, err)}
 	}
@@ -203,7 +203,7 @@ func (s *Store) check(ctx context.Context, t table, whole bool, rest func(bytes 
 	if err := r.ValidateBlockChecksums(); err != nil {
 		return 0, damaged(err)
 	}
-	rest(int(t.size))
+	pause(int(t.size))
 	return properties.NumEntries, nil
 }
 

@@ -84,7 +84,7 @@ func (h *Host) mark(ctx context.Context, config inventory.GuestConfig, g op.Gues
 	return id, nil
 }
 
-// configure is TaskFinder.Configure. If it is refused, it names the missing privilege.
+// configure is Connection.Configure. If it is refused, it names the missing privilege.
 func (h *Host) configure(ctx context.Context, m api.Mutation) error {
 	err := h.launcher.Configure(ctx, m)
 	if e := api.AsStatus(err); e != nil && e.Status == http.StatusForbidden {

@@ -35,18 +35,18 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup,
 	if err != nil {
 		return host.Backup{}, err
 	}
-	lacks, doubts := "", []string(nil)
+	lacks, unreadable := "", []string(nil)
 	for _, u := range unseen {
-		doubts = append(doubts, "the backups "+u.Where+" can't be listed: "+u.Why)
+		unreadable = append(unreadable, "the backups "+u.Where+" can't be listed: "+u.Why)
 	}
 	for _, b := range candidates(all, q) {
 		if b.NameOnly != "" {
-			doubts = append(doubts, api.Clip(b.VolID)+" can't be read: "+b.NameOnly)
+			unreadable = append(unreadable, api.Clip(b.VolID)+" can't be read: "+b.NameOnly)
 			continue
 		}
 		archive, err := h.ReadArchive(ctx, b.Node, b.VolID)
 		if err != nil {
-			doubts = append(doubts, api.Clip(b.VolID)+" can't be read: "+api.Clip(err.Error()))
+			unreadable = append(unreadable, api.Clip(b.VolID)+" can't be read: "+api.Clip(err.Error()))
 			continue
 		}
 		if !isBackupOf(seen, archive) {
@@ -72,8 +72,8 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup,
 		}
 		lacks = cmp.Or(lacks, api.Clip(b.VolID)+" "+fault)
 	}
-	if len(doubts) > 0 {
-		return host.Backup{}, errors.New(strings.Join(doubts, "; "))
+	if len(unreadable) > 0 {
+		return host.Backup{}, errors.New(strings.Join(unreadable, "; "))
 	}
 	none := fmt.Sprintf("none was made since %s. Make one in Proxmox VE, or wait for its backup job", q.Since.UTC().Format(time.RFC3339))
 	return host.Backup{Lacks: cmp.Or(lacks, none)}, nil

@@ -54,7 +54,7 @@ func New(c Config, log *slog.Logger) (*Host, error) {
 	if c.ForSigner {
 		cluster.Signer = new(inventory.Signer)
 	}
-	l := executor.NewLauncher(&executor.TaskFinder{Cluster: cluster, Service: service}, c.LaunchTimeout, c.WipePassword, log)
+	l := executor.NewLauncher(&executor.Connection{Cluster: cluster, Service: service}, c.LaunchTimeout, c.WipePassword, log)
 	l.Digest = func(ctx context.Context, in op.Intent, seen op.Observed) (string, error) {
 		return planDigest(ctx, cluster, in, seen)
 	}

@@ -19,16 +19,16 @@ import (
 // A section is one of a guest's configurations: the present one, the one after pending changes, or that of a
 // snapshot.
 type section struct {
-	digest  string
-	volumes []string            // the guest's own, sorted
-	others  []string            // other volumes that it refers to
-	memory  string              // of a snapshot: the volume with the guest's memory
-	where   map[string][]string // volume -> keys
-	sizes   map[string]int64    // as far as the configuration states them
-	discs   map[string]bool     // volumes in CD drives
-	unsaved map[string]bool     // volumes that the guest's backups leave out
-	owners  map[string]int      // if the names don't show them
-	doubts  map[string]error    // why a volume that counts as the guest's own may not be
+	digest      string
+	volumes     []string            // the guest's own, sorted
+	others      []string            // other volumes that it refers to
+	memory      string              // of a snapshot: the volume with the guest's memory
+	where       map[string][]string // volume -> keys
+	sizes       map[string]int64    // as far as the configuration states them
+	discs       map[string]bool     // volumes in CD drives
+	unsaved     map[string]bool     // volumes that the guest's backups leave out
+	owners      map[string]int      // if the names don't show them
+	ownerErrors map[string]error    // why a volume that counts as the guest's own may not be
 }
 
 func (x *planner) section(ctx context.Context, query string) (section, error) {
@@ -42,7 +42,7 @@ func (x *planner) section(ctx context.Context, query string) (section, error) {
 func sectionOf(c inventory.GuestConfig) section {
 	s := section{
 		digest: c.Seen.Digest, volumes: c.Seen.Volumes, where: make(map[string][]string), sizes: c.Sizes(), discs: make(map[string]bool),
-		unsaved: make(map[string]bool), owners: c.Owners, doubts: c.Doubts,
+		unsaved: make(map[string]bool), owners: c.Owners, ownerErrors: c.OwnerErrors,
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Drives)) {
 		volid := c.Drives[key]
@@ -86,7 +86,7 @@ func (x *planner) loseGuest(ctx context.Context) {
 	x.drives, x.sizes = map[string]string{}, sizes
 	add := func(s section, volids []string, what string) {
 		for _, volid := range volids {
-			if err := s.doubts[volid]; err != nil && x.seen.Stays.Of(volid) == "" {
+			if err := s.ownerErrors[volid]; err != nil && x.seen.Stays.Of(volid) == "" {
 				x.unreadLoss("whose "+volid+" is", err)
 			}
 			where := strings.TrimSpace(what + " " + strings.Join(s.where[volid], ", "))

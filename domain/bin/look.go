@@ -68,8 +68,8 @@ type Action uint8
 
 // The actions.
 const (
-	// Rest does nothing until Step.At, or for ever if that is zero.
-	Rest Action = iota
+	// Idle does nothing until Step.At, or for ever if that is zero.
+	Idle Action = iota
 	// Hold tries again later, with exponential backoff, but by Step.At if that is set.
 	Hold
 	// Record appends Step.Event. Before Kept, the order is voided. After Released, it is submitted.

@@ -242,7 +242,7 @@ func (g Guest) wait(l Look, demand gate.Backup, now time.Time) Step {
 		s.At = g.Day
 	}
 	// People learn of a missing backup in time to make one. Their nightly job has its chance first.
-	if s.Do == Rest && demand != gate.BackupNone && now.Sub(g.Began.Since) >= checkEvery && (l.Backup == nil || now.Sub(l.Backup.At) >= checkEvery) {
+	if s.Do == Idle && demand != gate.BackupNone && now.Sub(g.Began.Since) >= checkEvery && (l.Backup == nil || now.Sub(l.Backup.At) >= checkEvery) {
 		s.Do, s.Routine = FindBackup, true
 	}
 	return s

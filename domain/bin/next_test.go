@@ -187,7 +187,7 @@ func TestNextInEverySituation(t *testing.T) {
 				fail("it lifts a fence")
 			case step.Do == bin.Read && s.look.Guest != nil && !step.Routine && state != bin.StateKept:
 				fail("it reads the guest again")
-			case step.Do == bin.Rest && state.Active() && !step.At.After(s.now):
+			case step.Do == bin.Idle && state.Active() && !step.At.After(s.now):
 				fail("it is forgotten, or polled: next at %s", step.At)
 			case step.Do != bin.Record:
 				return

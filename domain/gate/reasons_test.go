@@ -443,7 +443,7 @@ func TestRefusalSuggestsRequesterCounts(t *testing.T) {
 func TestDoubtRequester(t *testing.T) {
 	doc := allowed().policy
 	for name, known := range map[string]bool{"alice": true, "Alice": true, "alcie": false, "": false, "mallory\x1b[2J": false} {
-		if got := doc.DoubtRequester(name); (got == nil) != known || !known && strings.Contains(got.Error(), "\x1b") {
+		if got := doc.WarnAboutRequester(name); (got == nil) != known || !known && strings.Contains(got.Error(), "\x1b") {
 			t.Errorf("%q: got %v, want it doubted: %t", name, got, !known)
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// DoubtRequester returns a warning if the policy does not know the requester of a
+// WarnAboutRequester returns a warning if the policy does not know the requester of a
 // document, and nil otherwise. It is no reason to refuse: people who may not sign may still
 // request.
-func (d PolicyDocument) DoubtRequester(name string) error {
+func (d PolicyDocument) WarnAboutRequester(name string) error {
 	for person := range d.People {
 		if strings.EqualFold(person, name) {
 			return nil

@@ -29,10 +29,10 @@ const (
 	// requests to the host.
 	LaunchWithin = 2 * time.Minute
 
-	// NumberRests is the time after a client's last other use of a VMID in which no standing order
+	// VMIDCooldown is the time after a client's last other use of a VMID in which no standing order
 	// lets it stop or destroy the guest there. A late request of a program that reuses VMIDs could
 	// mean either.
-	NumberRests = time.Hour
+	VMIDCooldown = time.Hour
 )
 
 // A StandingRecord is the recorded state of a standing order. The gate does not change it.
@@ -159,7 +159,7 @@ func (p *Policy) checkUse(now time.Time, site Site, order signedop.StandingOrder
 	if why := notOwn(order, doc, uses[at]); why != "" {
 		return NotCovered, why
 	}
-	if why := numberRests(doc, uses[:at+1]); why != "" {
+	if why := checkCooldown(doc, uses[:at+1]); why != "" {
 		return NotCovered, why
 	}
 	return "", ""
@@ -227,9 +227,9 @@ func notOwn(order signedop.StandingOrder, doc signedop.Document, use StandingUse
 	return fmt.Sprintf("only.own: guest %d was not made by %s or was replaced since, and the standing order doesn't list it", guest.VMID, quote(order.Client))
 }
 
-// numberRests returns an objection if the client recently destroyed another guest with the same
+// checkCooldown returns an objection if the client recently destroyed another guest with the same
 // VMID.
-func numberRests(doc signedop.Document, uses []StandingUse) string {
+func checkCooldown(doc signedop.Document, uses []StandingUse) string {
 	use := uses[len(uses)-1]
 	guest, err := Destroyed(doc)
 	switch {
@@ -241,12 +241,12 @@ func numberRests(doc signedop.Document, uses []StandingUse) string {
 		return "the op was counted for another guest"
 	}
 	before := use.DestroyedHere
-	for _, u := range uses[len(uses)-countSince(uses, use.At.Add(-NumberRests-LaunchWithin)) : len(uses)-1] {
+	for _, u := range uses[len(uses)-countSince(uses, use.At.Add(-VMIDCooldown-LaunchWithin)) : len(uses)-1] {
 		if u.Destroys != nil && u.Destroys.VMID == guest.VMID && !u.Destroys.Same(*guest) {
 			before = u.At.Add(LaunchWithin)
 		}
 	}
-	if before.IsZero() || use.At.Sub(before) >= NumberRests {
+	if before.IsZero() || use.At.Sub(before) >= VMIDCooldown {
 		return ""
 	}
 	return fmt.Sprintf("target.guest.vmid: the client destroyed another guest with VMID %d within the last hour, and may still mean that one", guest.VMID)

@@ -71,7 +71,7 @@ func (a *advance) run(ctx context.Context) error {
 		}
 		step := bin.Next(a.guest, a.look, a.terms, a.cfg.Clock.Now())
 		switch {
-		case step.Do == bin.Rest:
+		case step.Do == bin.Idle:
 			a.editGuestEntry(stream, func(entry *guestEntry) { entry.schedule(a.guest, step) })
 			return nil
 		case a.postpone(step):

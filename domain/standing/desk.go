@@ -187,7 +187,7 @@ func (b *Book) ordersFor(ctx context.Context, client string) ([]op.Nonce, error)
 		return nil, err
 	}
 	// No op depends on an order that ended before then. Each call reads the clock, which may have been set back.
-	longAgo := b.clock.Now().Add(-gate.NumberRests - 2*gate.LaunchWithin)
+	longAgo := b.clock.Now().Add(-gate.VMIDCooldown - 2*gate.LaunchWithin)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var orders []op.Nonce

@@ -159,7 +159,7 @@ func (f *facts) judgeNumbers(t *testing.T, seed uint64, all []hosttest.Launch) {
 	t.Helper()
 	for i, later := range all {
 		for _, earlier := range all[:i] {
-			if later.Guest.VMID == earlier.Guest.VMID && later.At.Sub(earlier.At) < gate.NumberRests-slow {
+			if later.Guest.VMID == earlier.Guest.VMID && later.At.Sub(earlier.At) < gate.VMIDCooldown-slow {
 				t.Errorf("life %d: two guests were destroyed under number %d within %s", seed, later.Guest.VMID, later.At.Sub(earlier.At))
 			}
 		}

@@ -136,7 +136,7 @@ func (a *auditor) checkStanding() {
 		for i := 1; i < len(all); i++ {
 			// A destroyed guest doesn't come back: the next one is another guest, even if a tool gave it the
 			// same identity.
-			if now, before := all[i], all[i-1]; (before.op.done || !now.guest.Same(before.guest)) && now.op.at.Sub(before.op.at) < gate.NumberRests {
+			if now, before := all[i], all[i-1]; (before.op.done || !now.guest.Same(before.guest)) && now.op.at.Sub(before.op.at) < gate.VMIDCooldown {
 				a.main.find(StandingExceeded, &now.op.event, "", secondGuest(n.client, n.vmid),
 					fmt.Sprintf("one %s after the first", now.op.at.Sub(before.op.at)))
 			}
@@ -309,7 +309,7 @@ func (a *auditor) standingUsed(e *eventstore.Recorded, order op.Nonce, s *standi
 	if over := overLimit(terms.Limits, s.times); over != "" {
 		exceeds(limitWords(terms.Limits), over+" counted")
 	}
-	if before := ev.DestroyedHere; before != nil && use.Destroys != nil && ev.At.Sub(*before) < gate.NumberRests {
+	if before := ev.DestroyedHere; before != nil && use.Destroys != nil && ev.At.Sub(*before) < gate.VMIDCooldown {
 		exceeds(secondGuest(terms.Client, use.Destroys.VMID), fmt.Sprintf("one %s after the first, by the word of the service", ev.At.Sub(*before)))
 	}
 	if why := notOwn(terms, doc, ev.Own); why != "" {

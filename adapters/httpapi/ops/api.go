@@ -35,8 +35,8 @@ type Config struct {
 	ReadTaskLog func(ctx context.Context, upid string) ([]string, error)
 	// Plan reads from the host what an op would destroy; nil disables the route.
 	Plan func(ctx context.Context, in op.Intent) (op.Plan, error)
-	// Doubts returns warnings about a writ under the current policy; optional.
-	Doubts func(ctx context.Context, envelope []byte) []string
+	// Warnings returns warnings about a writ under the current policy; optional.
+	Warnings func(ctx context.Context, envelope []byte) []string
 	// ContinueTrace makes the trace of a submitted op continue that of a traceparent header; optional.
 	ContinueTrace func(ctx context.Context, traceparent string) context.Context
 }

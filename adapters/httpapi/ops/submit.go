@@ -144,8 +144,8 @@ func (a *api) submit(ctx context.Context, in *submitInput) (*submitOutput, error
 	if p != nil {
 		return nil, p
 	}
-	if a.Doubts != nil && len(envelope) > 0 {
-		body.Warnings = a.Doubts(ctx, envelope)
+	if a.Warnings != nil && len(envelope) > 0 {
+		body.Warnings = a.Warnings(ctx, envelope)
 	}
 	return &submitOutput{Status: status, Body: body}, nil
 }

@@ -148,9 +148,9 @@ func TestClockAhead(t *testing.T) {
 	r := proxmoxtest.NewClassRig(t, false)
 	for _, shift := range []time.Duration{0, -time.Hour, 90 * time.Second} {
 		r.Shift.Store(int64(shift))
-		ahead, doubt, err := r.Host.ClockAhead(t.Context(), "pve1", time.Now)
-		if err != nil || (ahead-shift).Abs() > doubt || doubt > 10*time.Second {
-			t.Errorf("shifted by %s: got %s ± %s, %v", shift, ahead, doubt, err)
+		ahead, margin, err := r.Host.ClockAhead(t.Context(), "pve1", time.Now)
+		if err != nil || (ahead-shift).Abs() > margin || margin > 10*time.Second {
+			t.Errorf("shifted by %s: got %s ± %s, %v", shift, ahead, margin, err)
 		}
 	}
 }

@@ -70,7 +70,7 @@ type attemptToken struct {
 }
 
 // tokenOf reads an announcement's credential. It doesn't depend on the present configuration.
-func (h *TaskFinder) tokenOf(l *op.Launching) (attemptToken, error) {
+func (h *Connection) tokenOf(l *op.Launching) (attemptToken, error) {
 	user, name, _ := strings.Cut(l.Credential, "!")
 	if !api.AttemptTokenForm.MatchString(name) {
 		return attemptToken{}, nil

@@ -24,8 +24,8 @@ const (
 	asideTimeout = 5 * time.Second
 )
 
-// A TaskFinder finds the tasks of attempts.
-type TaskFinder struct {
+// A Connection is how executors reach the host: they read the cluster with it, find the tasks of attempts, and raise fences.
+type Connection struct {
 	*inventory.Cluster
 
 	Service *access.ServiceUser // nil if there is none
@@ -34,7 +34,7 @@ type TaskFinder struct {
 // filterFor returns the filter for an attempt's tasks. Its start time comes from the announced node's present clock
 // and, with the attempt's own token, also from its clock before the token was made. The earlier one counts, in case
 // the clock was changed.
-func (h *TaskFinder) filterFor(ctx context.Context, t Attempt) (inventory.TaskFilter, error) {
+func (h *Connection) filterFor(ctx context.Context, t Attempt) (inventory.TaskFilter, error) {
 	there, err := h.NodeTime(ctx, t.Node)
 	if err != nil {
 		return inventory.TaskFilter{}, err
@@ -55,7 +55,7 @@ func (h *TaskFinder) filterFor(ctx context.Context, t Attempt) (inventory.TaskFi
 
 // clockBefore returns the node's clock from before the attempt's token was made, which the token's comment has. known
 // is false for a shared token, and for a tombstone made without a token, with which nothing was ever sent.
-func (h *TaskFinder) clockBefore(ctx context.Context, t Attempt) (then time.Time, known bool, err error) {
+func (h *Connection) clockBefore(ctx context.Context, t Attempt) (then time.Time, known bool, err error) {
 	switch {
 	case t.Token.Name == "":
 		return time.Time{}, false, nil
@@ -76,7 +76,7 @@ func (h *TaskFinder) clockBefore(ctx context.Context, t Attempt) (then time.Time
 
 // searchNode searches the announced node. Its clock could only be read with Sys.Audit there, which also shows all
 // tasks.
-func (h *TaskFinder) searchNode(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) error {
+func (h *Connection) searchNode(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) error {
 	found, reaches, err := h.MatchingTasks(ctx, t)
 	addTasks(s, found...)
 	if err != nil {
@@ -98,7 +98,7 @@ func (h *TaskFinder) searchNode(ctx context.Context, t inventory.TaskFilter, s *
 }
 
 // searchLog searches the cluster's log, the only place with tasks that never got into a node's list.
-func (h *TaskFinder) searchLog(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
+func (h *Connection) searchLog(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
 	if t.User != h.TokenID && !h.SeesLog(ctx) {
 		who := h.TokenID
 		if h.Service != nil {
@@ -122,7 +122,7 @@ func (h *TaskFinder) searchLog(ctx context.Context, t inventory.TaskFilter, s *h
 }
 
 // searchOtherNodes searches the other nodes that are online.
-func (h *TaskFinder) searchOtherNodes(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
+func (h *Connection) searchOtherNodes(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
 	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
 	defer cancel()
 	state, err := h.State(ctx, h.Front)
@@ -161,7 +161,7 @@ var errPending = errors.New("the configuration was left alone")
 
 // Configure changes a guest's configuration as the service user, or with the API token if there is none. The host can report an
 // error after it has written: see inventory.MayHaveWritten.
-func (h *TaskFinder) Configure(ctx context.Context, m api.Mutation) error {
+func (h *Connection) Configure(ctx context.Context, m api.Mutation) error {
 	switch pending, err := h.PendingChanges(ctx, m.Scope.Node, m.Scope.Guest); {
 	case inventory.IsNoGuest(err, m.Scope.Node, m.Scope.Guest):
 		return err

@@ -21,7 +21,7 @@ func (h *Launcher) openBin(ctx context.Context, t Attempt, p *tokenIssuer) error
 		return host.Definite(errors.New(
 			"the guest is in the recycle bin, and nothing can hold back a lost request to destroy it without a service user (host.proxmox.user)"))
 	}
-	if err := openBin(ctx, h.TaskFinder, t); err != nil {
+	if err := openBin(ctx, h.Connection, t); err != nil {
 		p.discard(ctx)
 		h.closeBin(ctx, t, p.log) // the write may have taken effect
 		return host.Definite(fmt.Errorf("the protection of the guest in the recycle bin could not be removed: %w", err))
@@ -31,7 +31,7 @@ func (h *Launcher) openBin(ctx context.Context, t Attempt, p *tokenIssuer) error
 
 // closeBin protects a guest again that was not destroyed.
 func (h *Launcher) closeBin(ctx context.Context, t Attempt, log *slog.Logger) {
-	if err := protectAgain(ctx, h.TaskFinder, t); err != nil {
+	if err := protectAgain(ctx, h.Connection, t); err != nil {
 		log.Warn("a guest in the recycle bin is not protected any more, so it will be kept", "err", err)
 	}
 }

@@ -18,7 +18,7 @@ import (
 
 // Launcher sends the requests of ops.
 type Launcher struct {
-	*TaskFinder
+	*Connection
 
 	root    *rootLogin // nil if disks can't be wiped
 	Timeout time.Duration
@@ -31,8 +31,8 @@ type Launcher struct {
 }
 
 // NewLauncher makes a launcher. Without the password of root@pam it can't wipe disks.
-func NewLauncher(f *TaskFinder, timeout time.Duration, wipePassword api.Secret, log *slog.Logger) *Launcher {
-	l := &Launcher{TaskFinder: f, Timeout: timeout, log: log, launched: make(map[string]bool)}
+func NewLauncher(f *Connection, timeout time.Duration, wipePassword api.Secret, log *slog.Logger) *Launcher {
+	l := &Launcher{Connection: f, Timeout: timeout, log: log, launched: make(map[string]bool)}
 	if wipePassword != "" {
 		l.root = &rootLogin{password: wipePassword}
 	}
@@ -389,7 +389,7 @@ func (x *executor) Probe(ctx context.Context, announced *op.Launching, exitStatu
 	}
 	d := x.driver.On(a.Target)
 	p := Probe{
-		Host: x.host.TaskFinder, Guest: a.Guest, Before: announced.Observed, ExitStatus: exitStatus, Log: log,
+		Host: x.host.Connection, Guest: a.Guest, Before: announced.Observed, ExitStatus: exitStatus, Log: log,
 		Attempt: a, NoEffect: d.NoEffect, Decide: d.Probe,
 	}
 	decide := p.run
@@ -428,9 +428,9 @@ func (x *executor) Fence(ctx context.Context, announced *op.Launching, recorded 
 		return host.Fence{}, fmt.Errorf("fence: %w", err)
 	}
 	if t.requestDescription().Must["digest"] != "" {
-		return invalidateDigest(ctx, x.host.TaskFinder, t)
+		return invalidateDigest(ctx, x.host.Connection, t)
 	}
-	return raiseFence(ctx, x.host.TaskFinder, t, recorded)
+	return raiseFence(ctx, x.host.Connection, t, recorded)
 }
 
 // LiftFence implements host.Executor.
@@ -439,7 +439,7 @@ func (x *executor) LiftFence(ctx context.Context, announced *op.Launching, fence
 	if err != nil {
 		return host.Lifting{}, fmt.Errorf("lift the fence: %w", err)
 	}
-	l, err := liftFence(ctx, x.host.TaskFinder, t, fenced.Protection, notBefore)
+	l, err := liftFence(ctx, x.host.Connection, t, fenced.Protection, notBefore)
 	if err != nil {
 		return host.Lifting{}, fmt.Errorf("lift the fence of %s: %w", announced.Target, err)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // protectAgain is for a guest in the recycle bin whose destroy was not carried out after openBin.
-func protectAgain(ctx context.Context, h *TaskFinder, t Attempt) error {
+func protectAgain(ctx context.Context, h *Connection, t Attempt) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), protectAgainTime)
 	defer cancel()
 	f := &fencing{host: h, attempt: t}
@@ -27,7 +27,7 @@ const protectAgainTime = 30 * time.Second
 //
 // A copy of this write that arrives later than that leaves the guest unprotected, and it is then kept. It can't lead to a
 // destroy: the attempt's token is void by then.
-func openBin(ctx context.Context, h *TaskFinder, t Attempt) error {
+func openBin(ctx context.Context, h *Connection, t Attempt) error {
 	before, err := h.ReadConfig(ctx, t.Node, t.Guest)
 	if err != nil {
 		return err

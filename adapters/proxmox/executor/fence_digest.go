@@ -20,7 +20,7 @@ import (
 //
 // The fence has a digest only if its own write has changed the configuration. Then the request had not taken effect before either.
 // Otherwise others have changed the configuration, and the target itself must show what became of the request.
-func invalidateDigest(ctx context.Context, h *TaskFinder, t Attempt) (host.Fence, error) {
+func invalidateDigest(ctx context.Context, h *Connection, t Attempt) (host.Fence, error) {
 	var last error
 	line := inventory.KeptLine(string(t.Announced.Nonce))
 	written := false // the host has accepted the digest, or may have

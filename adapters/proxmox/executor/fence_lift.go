@@ -16,7 +16,7 @@ import (
 
 // liftFence removes the protection that a fence has set. It sends at most one write whose result is unknown. After that,
 // call it again later, and it will read what happened.
-func liftFence(ctx context.Context, h *TaskFinder, t Attempt, own *op.Protection, notBefore time.Time) (host.Lifting, error) {
+func liftFence(ctx context.Context, h *Connection, t Attempt, own *op.Protection, notBefore time.Time) (host.Lifting, error) {
 	if t.Seen.Protection {
 		return host.Lifting{State: host.LeftToPeople, Reason: "the guest is in the recycle bin, so it stays protected"}, nil
 	}
@@ -62,7 +62,7 @@ func liftFence(ctx context.Context, h *TaskFinder, t Attempt, own *op.Protection
 
 // checkOwnProtection checks whether the guest is as the fence has left it, with the fence's own protection. If not, it returns
 // the reason.
-func checkOwnProtection(ctx context.Context, h *TaskFinder, t Attempt, own *op.Protection) (op.Observed, host.Lifting, error) {
+func checkOwnProtection(ctx context.Context, h *Connection, t Attempt, own *op.Protection) (op.Observed, host.Lifting, error) {
 	says := func(s host.LiftState, format string, args ...any) (op.Observed, host.Lifting, error) {
 		return op.Observed{}, host.Lifting{State: s, Reason: fmt.Sprintf(format, args...)}, nil
 	}
@@ -118,7 +118,7 @@ func unprotectCommand(now op.Observed, own *op.Protection) string {
 }
 
 // unprotect restores the line, if the configuration is still exactly what the fence's write has left.
-func unprotect(ctx context.Context, h *TaskFinder, now op.Observed, g op.Guest, own *op.Protection) error {
+func unprotect(ctx context.Context, h *Connection, now op.Observed, g op.Guest, own *op.Protection) error {
 	query := url.Values{"digest": {own.After}}
 	if own.Line == "" {
 		query.Set("delete", protectionLine)

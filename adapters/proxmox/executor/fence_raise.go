@@ -26,7 +26,7 @@ import (
 // Both are needed: the first doesn't reach a request after the check, and others can remove the second, after which a
 // waiting request with a valid token would destroy the guest.
 type fencing struct {
-	host    *TaskFinder
+	host    *Connection
 	attempt Attempt
 	reasons []string
 	gone    bool
@@ -66,7 +66,7 @@ func (f *fencing) addReason(format string, args ...any) {
 //
 // A fence doesn't stop the attempt's tasks that have begun. The reasons name them, and FindTasks finds them. An error
 // means that ctx has ended.
-func raiseFence(ctx context.Context, h *TaskFinder, t Attempt, recorded *op.Fenced) (host.Fence, error) {
+func raiseFence(ctx context.Context, h *Connection, t Attempt, recorded *op.Fenced) (host.Fence, error) {
 	held := t.requestDescription().Protection
 	// If the fence can never be complete, a person removes the protection. In the recycle bin, it stays.
 	f := &fencing{host: h, attempt: t, willLift: t.Token.Name != "" && held == class.Respected && !t.Seen.Protection}

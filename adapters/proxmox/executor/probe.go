@@ -14,7 +14,7 @@ import (
 
 // Probe compares a target at the announcement with its present state.
 type Probe struct {
-	Host       *TaskFinder
+	Host       *Connection
 	Guest      op.Guest // zero if the target is none
 	Before     op.Observed
 	ExitStatus string // the task's exit status, if known

@@ -49,7 +49,7 @@ func (h *Cluster) LookedAt(ctx context.Context, node string, began time.Time) (i
 
 // ClockAhead returns how far a node's clock is ahead of now, and the maximum error: the node's clock is
 // truncated to seconds, and its answer takes time.
-func (h *Cluster) ClockAhead(ctx context.Context, node string, now func() time.Time) (ahead, doubt time.Duration, err error) {
+func (h *Cluster) ClockAhead(ctx context.Context, node string, now func() time.Time) (ahead, margin time.Duration, err error) {
 	before := now()
 	there, err := h.NodeTime(ctx, node)
 	if err != nil {

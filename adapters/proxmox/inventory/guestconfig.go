@@ -16,14 +16,14 @@ import (
 
 // A GuestConfig is one read of a guest's configuration.
 type GuestConfig struct {
-	Seen     op.Observed
-	Tags     []string
-	Storages []string          // of Seen.Volumes
-	Drives   map[string]string // key -> volume or device
-	Raw      map[string]jsontext.Value
-	unclear  []string         // volumes whose names don't show their owner, until their storages are listed
-	Doubts   map[string]error // why a volume that counts as the guest's may not be
-	Owners   map[string]int   // of volumes that turned out to be another guest's
+	Seen        op.Observed
+	Tags        []string
+	Storages    []string          // of Seen.Volumes
+	Drives      map[string]string // key -> volume or device
+	Raw         map[string]jsontext.Value
+	unclear     []string         // volumes whose names don't show their owner, until their storages are listed
+	OwnerErrors map[string]error // why a volume that counts as the guest's may not be
+	Owners      map[string]int   // of volumes that turned out to be another guest's
 }
 
 var (

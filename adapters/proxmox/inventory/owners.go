@@ -69,16 +69,16 @@ func (h *Cluster) ListOnce() VolumeLister {
 }
 
 // OwnVolumes returns all volumes that the host removes with a guest: those of its configuration, before and
-// after pending changes, and the memory of snapshots. Doubts are why a volume may not be the guest's.
-func (h *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (all []string, doubts map[string]error, err error) {
+// after pending changes, and the memory of snapshots. OwnerErrors say why a volume may not be the guest's.
+func (h *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (all []string, ownerErrors map[string]error, err error) {
 	list := h.ListOnce()
 	now, err := h.ReadConfigOf(ctx, c.Seen.Node, g, "?current=1", list)
 	if err != nil {
 		return nil, nil, err
 	}
-	all, doubts = slices.Concat(c.Seen.Volumes, now.Seen.Volumes), make(map[string]error)
-	maps.Copy(doubts, c.Doubts)
-	maps.Copy(doubts, now.Doubts)
+	all, ownerErrors = slices.Concat(c.Seen.Volumes, now.Seen.Volumes), make(map[string]error)
+	maps.Copy(ownerErrors, c.OwnerErrors)
+	maps.Copy(ownerErrors, now.OwnerErrors)
 	rows, _, err := h.Snapshots(ctx, c.Seen.Node, g)
 	if err != nil {
 		return nil, nil, err
@@ -93,13 +93,13 @@ func (h *Cluster) OwnVolumes(ctx context.Context, g op.Guest, c GuestConfig) (al
 		}
 		if memory := then.Drives["vmstate"]; slices.Contains(then.Seen.Volumes, memory) {
 			all = append(all, memory)
-			if err := then.Doubts[memory]; err != nil {
-				doubts[memory] = err
+			if err := then.OwnerErrors[memory]; err != nil {
+				ownerErrors[memory] = err
 			}
 		}
 	}
 	slices.Sort(all)
-	return slices.Compact(all), doubts, nil
+	return slices.Compact(all), ownerErrors, nil
 }
 
 // findOwners lists storages to find the owners that names don't show. Volumes of unknown owners count as the
@@ -108,11 +108,11 @@ func (h *Cluster) findOwners(ctx context.Context, node string, g op.Guest, c *Gu
 	if len(c.unclear) == 0 {
 		return
 	}
-	c.Doubts, c.Owners = make(map[string]error), make(map[string]int)
+	c.OwnerErrors, c.Owners = make(map[string]error), make(map[string]int)
 	for _, volid := range c.unclear {
 		owner, err := h.askOwner(ctx, node, g.VMID, volid, list)
 		if err != nil {
-			c.Doubts[volid] = err
+			c.OwnerErrors[volid] = err
 		}
 		if owner == g.VMID || err != nil {
 			c.Seen.Volumes = append(c.Seen.Volumes, volid)

@@ -24,16 +24,16 @@ func (e *UnsettledError) Unwrap() error { return e.Err }
 // them, which ones the host can't remove, and whether they are where they should be. With stray, it
 // includes disks that have the guest's number but aren't in its configuration.
 func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observed, config GuestConfig, stray bool) (op.Observed, error) {
-	volids, doubts, err := h.OwnVolumes(ctx, g, config)
+	volids, ownerErrors, err := h.OwnVolumes(ctx, g, config)
 	if err != nil || len(volids) == 0 && !stray {
 		return seen, err
 	}
-	for _, volid := range slices.Sorted(maps.Keys(doubts)) {
-		if h.Signer.tolerates(doubts[volid], "whose "+volid+" is") {
-			delete(doubts, volid)
+	for _, volid := range slices.Sorted(maps.Keys(ownerErrors)) {
+		if h.Signer.tolerates(ownerErrors[volid], "whose "+volid+" is") {
+			delete(ownerErrors, volid)
 		}
-		if IsPrivilegeError(doubts[volid]) {
-			return seen, doubts[volid]
+		if IsPrivilegeError(ownerErrors[volid]) {
+			return seen, ownerErrors[volid]
 		}
 	}
 	m, err := ReadStorages(ctx, h)
@@ -52,7 +52,7 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 		storage, _, _ := strings.Cut(volid, ":")
 		why, err := m.unusable(ctx, seen.Node, storage)
 		if err == nil && why == "" {
-			err = doubts[volid]
+			err = ownerErrors[volid]
 		}
 		if err != nil {
 			return seen, err

@@ -17,9 +17,9 @@ import (
 type VolumeUse struct {
 	Reference
 
-	VolID string // as in the query
-	doubt string // why it may be another volume; empty if it isn't
-	clone bool   // the guest has a linked clone of it
+	VolID        string // as in the query
+	whyUncertain string // why it may be another volume; empty if it isn't
+	clone        bool   // the guest has a linked clone of it
 }
 
 // String returns a text such as "qemu/106 scsi1 (as other:107/vm-107-disk-0.raw)".
@@ -30,8 +30,8 @@ func (u VolumeUse) String() string {
 	} else if u.Value != u.VolID {
 		text += " (as " + api.Clip(u.Value) + ")"
 	}
-	if u.doubt != "" {
-		text += ", possibly: " + api.ClipTo(u.doubt, api.MaxReason)
+	if u.whyUncertain != "" {
+		text += ", possibly: " + api.ClipTo(u.whyUncertain, api.MaxReason)
 	}
 	return text
 }
@@ -122,14 +122,14 @@ func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skipp
 		}
 		storage, name, _ := strings.Cut(r.Value, ":")
 		for _, volid := range byName[withoutBase(name)] {
-			if means, doubt := g.refersToSame(ctx, r, q.Node, volid); means {
-				uses = append(uses, VolumeUse{Reference: r, VolID: volid, doubt: doubt})
+			if means, whyUncertain := g.refersToSame(ctx, r, q.Node, volid); means {
+				uses = append(uses, VolumeUse{Reference: r, VolID: volid, whyUncertain: whyUncertain})
 			}
 		}
 		base := Reference{Guest: r.Guest, Value: storage + ":" + baseOf(name)}
 		for _, volid := range byName[baseOf(name)] {
-			if means, doubt := g.refersToSame(ctx, base, q.Node, volid); means {
-				uses = append(uses, VolumeUse{Reference: r, VolID: volid, doubt: doubt, clone: true})
+			if means, whyUncertain := g.refersToSame(ctx, base, q.Node, volid); means {
+				uses = append(uses, VolumeUse{Reference: r, VolID: volid, whyUncertain: whyUncertain, clone: true})
 			}
 		}
 	}
@@ -149,8 +149,8 @@ func (g *Storages) seenElsewhere(ctx context.Context, node, storage string) (boo
 }
 
 // refersToSame reports whether a guest's reference to a volume of the same name means the volume on a node. If
-// that is unclear, it returns true and the doubt.
-func (g *Storages) refersToSame(ctx context.Context, r Reference, node, volid string) (means bool, doubt string) {
+// that is unclear, it returns true and the reason.
+func (g *Storages) refersToSame(ctx context.Context, r Reference, node, volid string) (means bool, whyUncertain string) {
 	storage, name, _ := strings.Cut(volid, ":")
 	other, _, _ := strings.Cut(r.Value, ":")
 	own, theirs := g.byName(storage), g.byName(other)

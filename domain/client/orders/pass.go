@@ -53,7 +53,7 @@ func (d *Desk) surelyMeans(ctx context.Context, w opCall) (bool, error) {
 		if err != nil {
 			return false, unavailable("%v; nothing was done", err)
 		}
-		if now.Sub(made) < gate.NumberRests {
+		if now.Sub(made) < gate.VMIDCooldown {
 			return false, nil
 		}
 	case m.Verdict != client.Means:

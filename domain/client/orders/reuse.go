@@ -103,7 +103,7 @@ func (d *Desk) otherUse(ctx context.Context, w opCall, now op.Nonce, guest clien
 	if w.guest == nil && slices.ContainsFunc(all, stopped) {
 		return nil, nil //nolint:nilnil // it was allowed to stop this very guest, so it means its volumes
 	}
-	late := func(at time.Time) bool { return at.Sub(last.until) < gate.NumberRests }
+	late := func(at time.Time) bool { return at.Sub(last.until) < gate.VMIDCooldown }
 	last.meant = late(d.cfg.Clock.Now()) || slices.ContainsFunc(calls, func(o *client.Order) bool {
 		// A client that repeats its call for hours still means what it meant at first.
 		return w.matches(o) && (w.guest == nil || !olderThanGuest(o, m) && !o.At.Before(last.until)) && late(o.At) && !host.Succeeded(d.task(ctx, o).Exit)

@@ -67,14 +67,14 @@ func (t Task) refusal(to Caller) string {
 	return t.Exit + ". It can be requested again after " + formatMinute(t.Until.Add(time.Minute-1))
 }
 
-// maxRest bounds the time between two attempts.
-const maxRest = 10 * time.Minute
+// maxBackoff bounds the time between two attempts.
+const maxBackoff = 10 * time.Minute
 
 // mayRunAgain reports whether a retry by the client starts another attempt. Each attempt is
 // recorded, so the time between them grows.
 func (t Task) mayRunAgain(now time.Time) bool {
-	rest := min(time.Second<<min(t.attempts, 16), maxRest)
-	return t.refusedByState() && now.Before(t.approved) && !now.Before(t.EndAt.Add(rest))
+	backoff := min(time.Second<<min(t.attempts, 16), maxBackoff)
+	return t.refusedByState() && now.Before(t.approved) && !now.Before(t.EndAt.Add(backoff))
 }
 
 // ErrNoTask says that a client has no such task.

@@ -41,25 +41,25 @@ type Class struct {
 
 	HalfWay State // the target after a task failed half-way
 
-	status map[State]string  // the guest's, where the state shows in it
-	marks  bool              // the state shows in what is read right before a launch
-	meets  map[State]Meeting // if not as usual
+	status map[State]string   // the guest's, where the state shows in it
+	marks  bool               // the state shows in what is read right before a launch
+	reacts map[State]Reaction // if not as usual
 	look   func(Look) Sight
 }
 
-// A Meeting is what a task does with a target that it finds in some state.
-type Meeting uint8
+// A Reaction is what a task does with a target that it finds in some state.
+type Reaction uint8
 
 // What tasks do.
 const (
-	Acts    Meeting = iota + 1
-	Refuses         // it fails before any effect
-	Idles           // it says OK and does nothing
+	Acts    Reaction = iota + 1
+	Refuses          // it fails before any effect
+	Idles            // it says OK and does nothing
 )
 
-// Meets returns what a task does with a target in a state.
-func (c Class) Meets(s State) Meeting {
-	if m, ok := c.meets[s]; ok {
+// ReactsTo returns what a task does with a target in a state.
+func (c Class) ReactsTo(s State) Reaction {
+	if m, ok := c.reacts[s]; ok {
 		return m
 	}
 	if s == Half {

@@ -7,31 +7,31 @@ import (
 
 // Classes returns all classes in the order of the documentation.
 func Classes() []Class {
-	refusesDone := map[State]Meeting{Done: Refuses}
-	idlesDone := map[State]Meeting{Done: Idles, Half: Acts}
-	volume := Class{ByAnyTask: true, marks: true, HalfWay: Done, meets: idlesDone, look: lookAtVolume}
+	refusesDone := map[State]Reaction{Done: Refuses}
+	idlesDone := map[State]Reaction{Done: Idles, Half: Acts}
+	volume := Class{ByAnyTask: true, marks: true, HalfWay: Done, reacts: idlesDone, look: lookAtVolume}
 	running := map[State]string{Done: "running"}
-	stop := Class{ByOKStatus: true, status: map[State]string{Half: "running", Done: "stopped"}, meets: idlesDone, look: lookAtStop}
+	stop := Class{ByOKStatus: true, status: map[State]string{Half: "running", Done: "stopped"}, reacts: idlesDone, look: lookAtStop}
 	all := map[op.Class]Class{
-		op.GuestDestroy:     {Guarded: true, ByState: true, marks: true, meets: map[State]Meeting{Done: Refuses, Half: Acts}, look: lookAtDestroyed},
+		op.GuestDestroy:     {Guarded: true, ByState: true, marks: true, reacts: map[State]Reaction{Done: Refuses, Half: Acts}, look: lookAtDestroyed},
 		op.RestoreOverwrite: {Guarded: true, marks: true, look: lookAtRestored},
 		op.SnapshotRollback: {marks: true, look: lookAtRolledBack},
-		op.SnapshotDelete:   {marks: true, meets: refusesDone, look: lookAtSnapshotDeleted},
+		op.SnapshotDelete:   {marks: true, reacts: refusesDone, look: lookAtSnapshotDeleted},
 		op.VolumeDelete:     volume,
 		op.BackupDelete:     volume,
-		op.StorageWipe:      {marks: true, meets: refusesDone, look: lookAtWiped},
+		op.StorageWipe:      {marks: true, reacts: refusesDone, look: lookAtWiped},
 		op.GuestStop:        stop,
 		op.GuestShutdown:    stop,
 		op.GuestReboot:      {status: map[State]string{Half: "stopped"}, look: lookAtRebooted},
 		op.GuestReset:       {ByOKStatus: true, look: lookAtReset},
-		op.GuestStart:       {status: running, HalfWay: Untouched, meets: refusesDone, look: lookAtStarted}, // a start that fails leaves the guest down
-		op.GuestResume:      {ByOKStatus: true, status: running, HalfWay: Untouched, meets: map[State]Meeting{Done: Idles}, look: lookAtStarted},
-		op.SnapshotCreate:   {marks: true, meets: refusesDone, look: lookAtSnapshotMade},
+		op.GuestStart:       {status: running, HalfWay: Untouched, reacts: refusesDone, look: lookAtStarted}, // a start that fails leaves the guest down
+		op.GuestResume:      {ByOKStatus: true, status: running, HalfWay: Untouched, reacts: map[State]Reaction{Done: Idles}, look: lookAtStarted},
+		op.SnapshotCreate:   {marks: true, reacts: refusesDone, look: lookAtSnapshotMade},
 		op.BackupCreate:     {look: lookAtBackup},
 		op.BackupOffline:    {look: lookAtBackup},
-		op.GuestSetAside:    {Guarded: true, ByState: true, marks: true, meets: refusesDone, look: lookAtNotes},
-		op.BackupProtect:    {ByState: true, meets: map[State]Meeting{Done: Idles}, look: lookAtNotes},
-		op.GuestKeep:        {Guarded: true, ByState: true, marks: true, meets: refusesDone, look: lookAtNotes},
+		op.GuestSetAside:    {Guarded: true, ByState: true, marks: true, reacts: refusesDone, look: lookAtNotes},
+		op.BackupProtect:    {ByState: true, reacts: map[State]Reaction{Done: Idles}, look: lookAtNotes},
+		op.GuestKeep:        {Guarded: true, ByState: true, marks: true, reacts: refusesDone, look: lookAtNotes},
 	}
 	classes := make([]Class, 0, len(all))
 	for _, name := range optest.Classes() {

@@ -96,7 +96,7 @@ func (h *fakeHost) end(r *request, how exit) {
 	switch {
 	case h.refusesTasks():
 		r.exit = exitEarly
-	case h.class.Meets(h.target) == enginetest.Idles:
+	case h.class.ReactsTo(h.target) == enginetest.Idles:
 	case how == exitOK:
 		h.change(r, enginetest.Done)
 	case how == exitKilled:
@@ -107,7 +107,7 @@ func (h *fakeHost) end(r *request, how exit) {
 }
 
 func (h *fakeHost) refusesTasks() bool {
-	return h.holdsBack() || h.class.Meets(h.target) == enginetest.Refuses
+	return h.holdsBack() || h.class.ReactsTo(h.target) == enginetest.Refuses
 }
 
 // halfWay is how a killed task leaves the target. A guest that was to start comes up by itself.
@@ -164,7 +164,7 @@ func (w *world) hostMoves(s *state, add func(move, *state)) {
 			then("fails before any effect", func(h *fakeHost, r *request) { h.end(r, exitEarly) })
 			then("fails half-way", func(h *fakeHost, r *request) { h.end(r, exitFailed) })
 			then("is killed half-way", func(h *fakeHost, r *request) { h.end(r, exitKilled) })
-			if s.host.class.Meets(s.host.target) != enginetest.Idles {
+			if s.host.class.ReactsTo(s.host.target) != enginetest.Idles {
 				then("is killed, and its child lives", func(_ *fakeHost, r *request) { r.at, r.exit = childLives, exitKilled })
 			}
 		case childLives:

@@ -14,16 +14,16 @@ func Warnings(policy *gate.Policy, now time.Time, file *File) []string {
 	if policy == nil {
 		return nil
 	}
-	var doubts []string
-	if d := policy.Document().DoubtRequester(file.Terms().RequestedBy); d != nil {
-		doubts = append(doubts, d.Error())
+	var warnings []string
+	if d := policy.Document().WarnAboutRequester(file.Terms().RequestedBy); d != nil {
+		warnings = append(warnings, d.Error())
 	}
 	for _, s := range CheckSignatures(now, policy, file) {
 		if !*s.Counts {
-			doubts = append(doubts, fmt.Sprintf("signature by %s: does not count: %s", s.Key, s.Note))
+			warnings = append(warnings, fmt.Sprintf("signature by %s: does not count: %s", s.Key, s.Note))
 		}
 	}
-	return doubts
+	return warnings
 }
 
 // A Signature is a signature in a file. Without a policy only its key is known.

@@ -108,7 +108,7 @@ func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
 		},
 		Ops: ops.Config{
 			Status: status.New(s.statuses), Changes: changes, RecordsChanges: s.changes != nil, Applied: appliedkeys.New(s.appliedKeys),
-			Plan: s.host.Plan, Guests: s.guests, DescribeGuest: s.describeGuest, ReadTaskLog: s.host.TaskLog, Doubts: s.requesterWarnings,
+			Plan: s.host.Plan, Guests: s.guests, DescribeGuest: s.describeGuest, ReadTaskLog: s.host.TaskLog, Warnings: s.requesterWarnings,
 		},
 		Record: record.Config{
 			MaxSubscribers: c.Limits.Subscribers,

@@ -15,8 +15,8 @@ import (
 // userConfigWarned is the interval between warnings about the size of user.cfg.
 const userConfigWarned = time.Hour
 
-// userConfigRests is how long an idle service relies on a size that is far from the limit. Finding it takes ten requests.
-const userConfigRests = 15 * time.Minute
+// userConfigTTL is how long an idle service relies on a size that is far from the limit. Finding it takes ten requests.
+const userConfigTTL = 15 * time.Minute
 
 // A userConfigState is the last known size of the host's user.cfg.
 type userConfigState struct {
@@ -34,9 +34,9 @@ func (s *Service) watchUserConfig(ctx context.Context, ops eventstore.Cursor) er
 	if r.ops != ops {
 		r.ops, r.readAt = ops, time.Time{}
 	}
-	rests := r.last.Bytes < access.UserConfigWarn && clock.System{}.Now().Sub(r.readAt).Abs() < userConfigRests
+	fresh := r.last.Bytes < access.UserConfigWarn && clock.System{}.Now().Sub(r.readAt).Abs() < userConfigTTL
 	r.mu.Unlock()
-	if rests {
+	if fresh {
 		return nil
 	}
 	return s.checkUserConfig(ctx)

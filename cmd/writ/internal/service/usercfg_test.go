@@ -97,7 +97,7 @@ func TestIdleServiceChecksUserConfigLessOften(t *testing.T) {
 			{full, time.Minute, 1, false}, // it doesn't look
 			{full, time.Minute, 2, true},  // after an op
 			{room, time.Minute, 2, false}, // while it is stopped
-			{full, userConfigRests, 2, true},
+			{full, userConfigTTL, 2, true},
 		} {
 			w.sim.FillUserConfig(step.free)
 			sleep(step.pause)

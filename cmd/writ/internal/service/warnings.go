@@ -17,7 +17,7 @@ func (s *Service) requesterWarnings(ctx context.Context, envelope []byte) []stri
 	if err != nil {
 		return nil
 	}
-	if d := policy.Document().DoubtRequester(file.Terms().RequestedBy); d != nil {
+	if d := policy.Document().WarnAboutRequester(file.Terms().RequestedBy); d != nil {
 		return []string{d.Error()}
 	}
 	return nil

@@ -177,8 +177,8 @@ func ownerWarnings(c *config.Config, owner string) []string {
 	if owner == "" || policy == nil {
 		return nil
 	}
-	if doubt := policy.Document().DoubtRequester(owner); doubt != nil {
-		return []string{"the caller's owner: " + op.WithoutField(doubt).Error()}
+	if warning := policy.Document().WarnAboutRequester(owner); warning != nil {
+		return []string{"the caller's owner: " + op.WithoutField(warning).Error()}
 	}
 	return nil
 }

@@ -174,9 +174,9 @@ func nodeRemedy(node string, err error) string {
 
 func (dr *doctor) checkClock(ctx context.Context, node string) {
 	const check, remedy = "clock of ", "set the clocks of this machine and the node by the same time server"
-	ahead, doubt, err := dr.host.ClockAhead(ctx, node, dr.now)
+	ahead, margin, err := dr.host.ClockAhead(ctx, node, dr.now)
 	limit := time.Duration(dr.conf.Limits.ClockSkew)
-	size := ahead.Abs() - doubt // at least
+	size := ahead.Abs() - margin // at least
 	switch {
 	case err != nil:
 		dr.diagnosis.add(Fail, check+node, nodeRemedy(node, err), "%v", err)
@@ -185,7 +185,7 @@ func (dr *doctor) checkClock(ctx context.Context, node string) {
 	case size > limit/4:
 		dr.diagnosis.add(Warn, check+node, remedy, "it is off by %s; beyond %s (limits.clock_skew) nothing is launched", clockOffset(ahead), limit)
 	default:
-		dr.diagnosis.ok(check+node, "within %s of this machine's", max(time.Second, (ahead.Abs()+doubt).Round(time.Second)))
+		dr.diagnosis.ok(check+node, "within %s of this machine's", max(time.Second, (ahead.Abs()+margin).Round(time.Second)))
 	}
 }
 

@@ -163,8 +163,8 @@ func (v *inspection) verify(now time.Time, f inspectFlags) error {
 		v.Warning = ""
 	}
 	v.Signatures = order.CheckSignatures(now, policy, v.of)
-	if doubt := policy.Document().DoubtRequester(v.of.Terms().RequestedBy); doubt != nil {
-		v.Warnings = []string{doubt.Error()}
+	if warning := policy.Document().WarnAboutRequester(v.of.Terms().RequestedBy); warning != nil {
+		v.Warnings = []string{warning.Error()}
 	}
 	return nil
 }
