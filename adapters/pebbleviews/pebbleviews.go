@@ -153,7 +153,7 @@ func prepare(disk vfs.FS, dir string) error {
 	for _, name := range names {
 		// A crash during prepare can leave this file.
 		if name != markerFile+".next" {
-			return fmt.Errorf("it holds %q and is no folder of views: use another one, or an empty one", name)
+			return fmt.Errorf("it holds %q and is not a folder of views: use another one, or an empty one", name)
 		}
 	}
 	if err := makeFolder(disk, dir); err != nil {

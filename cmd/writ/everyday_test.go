@@ -155,7 +155,7 @@ roles:
 		t.Errorf("writ void %s: exit code %d, want to hear that it has run: %s", now, code, said)
 	}
 	e.do("ops show 00000000", 1, "there is no op with an id that begins with 00000000")
-	e.do("ops show nonsense", 2, "is no id")
+	e.do("ops show nonsense", 2, "is not an id")
 
 	// A keep has one name everywhere.
 	e.do("keep web-1", 0, `^kept: qemu 100`)

@@ -140,7 +140,7 @@ func (c Call) checkForm() error {
 		case only != "" && values[0] != only:
 			return fmt.Errorf("%s: people can only approve %s=%s: send other changes in a call of their own", name, name, only)
 		case name == "target-vmid" && vmidOf(values[0]) == 0:
-			return fmt.Errorf("%s: %q is no VMID", name, clip(values[0]))
+			return fmt.Errorf("%s: %q is not a VMID", name, clip(values[0]))
 		}
 	}
 	return nil

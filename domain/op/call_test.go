@@ -33,7 +33,7 @@ func TestHostCallAcceptsOnlyListedCalls(t *testing.T) {
 		{config, "delete=protection%2Cunused0", vm, "only approve delete=protection"},
 		{config, "delete=protection&delete=unused0", vm, "give it once"},
 		{config, "delete=protection&force=1", vm, "force: people can't approve it"},
-		{move, "disk=scsi1&target-vmid=0106", vm, "is no VMID"},
+		{move, "disk=scsi1&target-vmid=0106", vm, "is not a VMID"},
 		{"PUT /storage/local", "storage=other", node, "storage: people can't approve it"},
 		{"PUT /storage/local", "shared=1&content=iso", node, "sorted by name"},
 		{"PUT /storage/local", "content=iso;shared=1", node, "URL-encoded"},

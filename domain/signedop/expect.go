@@ -86,7 +86,7 @@ func (e Expect) check(in op.Intent, inBin bool) error {
 	}
 	class, target := in.Class, in.Target
 	if target.Guest == nil && !e.ofGuest().isZero() {
-		return malformed("expect", "the target is no guest: it has none of a guest's members")
+		return malformed("expect", "the target is not a guest, so it has none of a guest's members")
 	}
 	if target.Guest != nil && target.Guest.Type == op.LXC {
 		if err := e.checkContainer(); err != nil {

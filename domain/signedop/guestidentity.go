@@ -30,7 +30,7 @@ func IdentityOf(seen op.Observed) (GuestIdentity, error) {
 // IdentityExpected returns the identity that a document expects.
 func (d Document) IdentityExpected() (GuestIdentity, error) {
 	if d.Target.Guest == nil {
-		return GuestIdentity{}, errors.New("the target is no guest")
+		return GuestIdentity{}, errors.New("the target is not a guest")
 	}
 	return identityOf(*d.Target.Guest, d.Expect.SMBIOSUUID, d.Expect.VMGenID, d.Expect.Name, d.Expect.MACs)
 }

@@ -12,7 +12,7 @@ const (
 // CheckNewPasskey checks the signature of a new passkey over NewPasskeyMessage.
 func CheckNewPasskey(k Key, signature []byte) error {
 	if k.Format != WebAuthn {
-		return errors.New("this key is no passkey")
+		return errors.New("this key is not a passkey")
 	}
 	if err := k.check(); err != nil {
 		return err

@@ -132,7 +132,7 @@ func (s StandingOrder) Check() error {
 	for i, c := range s.Classes {
 		switch {
 		case !c.Known() || c.Benign():
-			return malformed(fmt.Sprintf("classes[%d]", i), "%s is no class that is ordered by signature", quote(string(c)))
+			return malformed(fmt.Sprintf("classes[%d]", i), "%s is not a class that is ordered by signature", quote(string(c)))
 		case c == op.HostCall:
 			return malformed(fmt.Sprintf("classes[%d]", i), "standing orders never cover %s: people approve each call", c)
 		case slices.Contains(s.Classes[:i], c):

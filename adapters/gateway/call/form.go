@@ -22,7 +22,7 @@ func readForm(s string) (Params, error) {
 		name, value = formText(name), formText(value)
 		if !given || name == "" {
 			// The host sets it without a value, which replaces an earlier one.
-			bad = errors.Join(bad, fmt.Errorf("%q is no parameter: write name=value", clip(part)))
+			bad = errors.Join(bad, fmt.Errorf("%q is not a parameter: write name=value", clip(part)))
 			continue
 		}
 		if err := checkText(value); err != nil {

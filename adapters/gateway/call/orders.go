@@ -162,7 +162,7 @@ func volumeID(storage, volume string) string {
 func vmid(s string) (int, error) {
 	n, err := plainNumber(s)
 	if err != nil || n < op.MinVMID || n > op.MaxVMID {
-		return 0, fmt.Errorf("vmid: %q is no VMID", clip(s))
+		return 0, fmt.Errorf("vmid: %q is not a VMID", clip(s))
 	}
 	return n, nil
 }
@@ -171,7 +171,7 @@ func vmid(s string) (int, error) {
 func plainNumber(s string) (int, error) {
 	n, err := strconv.Atoi(s)
 	if err != nil || strconv.Itoa(n) != s {
-		return 0, fmt.Errorf("%q is no whole number in plain digits", clip(s))
+		return 0, fmt.Errorf("%q is not a whole number in plain digits", clip(s))
 	}
 	return n, nil
 }

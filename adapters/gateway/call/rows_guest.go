@@ -165,7 +165,7 @@ func (m matched) makes(t op.GuestType, param, node string) Verdict {
 	}
 	id, err := vmid(m.Params.Get(param))
 	if err != nil || len(m.Params[param]) != 1 {
-		return refuse("%s: %q is no VMID", param, clip(m.Params.Get(param)))
+		return refuse("%s: %q is not a VMID", param, clip(m.Params.Get(param)))
 	}
 	return Verdict{Kind: Passes, Makes: &Making{Node: node, Guest: op.Guest{Type: t, VMID: id}, NewDisks: m.newDisks()}}
 }

@@ -104,7 +104,7 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 	}, map[int]string{201: "The request."}, map[int]string{
 		403: "The policy doesn't allow the operation, or the caller lacks the scope.",
 		412: "The target doesn't exist, or its state doesn't allow the operation. No request was created.",
-		422: "The request is invalid, or asks for something impossible.",
+		422: "The request is invalid.",
 		429: "Too many requests are open, or the caller exceeded its rate limit. No request was created.",
 	}, route.ScopeRequest, route.ScopeAgent), a.makeRequest)
 	huma.Register(a.API, a.changes(huma.Operation{

@@ -302,7 +302,7 @@ func (x *executor) checkAnnounced(a host.Attempt, l *op.Launching) (Attempt, err
 		return Attempt{}, fmt.Errorf("node %q was announced for a target that was observed on %s", api.Clip(l.Node), t.Node)
 	}
 	if err := x.driver.On(t.Target).Mutation(t).Check(); err != nil {
-		return Attempt{}, fmt.Errorf("it is no %s of %s: %w", l.Class, l.Target, err)
+		return Attempt{}, fmt.Errorf("it is not a %s of %s: %w", l.Class, l.Target, err)
 	}
 	return t, nil
 }

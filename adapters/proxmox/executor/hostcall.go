@@ -100,7 +100,7 @@ func (x callExecutor) Launch(ctx context.Context, a host.Attempt, announced *op.
 		return "", err
 	}
 	if u, err := api.ParseUPID(upid); err != nil || u.User != a.Intent.Params.Caller {
-		return "", fmt.Errorf("launch: the host answered with %s, which is no task of %s", api.Clip(upid), a.Intent.Params.Caller)
+		return "", fmt.Errorf("launch: the host answered with %s, which is not a task of %s", api.Clip(upid), a.Intent.Params.Caller)
 	}
 	return upid, nil
 }

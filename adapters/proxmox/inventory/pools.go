@@ -44,7 +44,7 @@ func (h *Cluster) ReadPool(ctx context.Context, node string, p op.Pool) (*op.Poo
 	case op.Directory:
 		return h.readDirectory(ctx, node, p)
 	}
-	return nil, fmt.Errorf("%q is no kind of pool", api.Clip(string(p.Kind)))
+	return nil, fmt.Errorf("%q is not a kind of pool", api.Clip(string(p.Kind)))
 }
 
 func disksPath(node string, kind op.PoolKind) string {

@@ -53,7 +53,7 @@ func (h *Cluster) Task(ctx context.Context, upid string) (host.Task, error) {
 		return host.Task{Phase: host.TaskActive, Began: u.StartTime()}, nil
 	case status.Status == "stopped" && status.ExitStatus != nil && *status.ExitStatus != "":
 	default:
-		return host.Task{}, fmt.Errorf("GET %s/status: status %q and exit status %s are no state of a task",
+		return host.Task{}, fmt.Errorf("GET %s/status: status %q and exit status %s are not valid for a task",
 			base, api.Clip(status.Status), api.Clip(orNone(status.ExitStatus)))
 	}
 	return host.Task{

@@ -165,12 +165,12 @@ func (p parameter) complain(text string) string {
 	switch p.Type {
 	case "boolean":
 		if text != "0" && text != "1" {
-			return "is no boolean: it must be 0 or 1"
+			return "is not a boolean: it must be 0 or 1"
 		}
 	case "integer":
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil || strconv.FormatInt(n, 10) != text {
-			return "is no integer"
+			return "is not an integer"
 		}
 		if p.Minimum != nil && float64(n) < *p.Minimum || p.Maximum != nil && float64(n) > *p.Maximum {
 			return "is out of bounds"

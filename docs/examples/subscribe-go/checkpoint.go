@@ -24,7 +24,7 @@ func (c checkpoint) load() (esdb.AllPosition, error) {
 	}
 	var p esdb.Position
 	if _, err := fmt.Sscanf(string(text), "%d/%d\n", &p.Commit, &p.Prepare); err != nil {
-		return nil, fmt.Errorf("checkpoint %s: %q is no position: %w", c, text, err)
+		return nil, fmt.Errorf("checkpoint %s: %q is not a position: %w", c, text, err)
 	}
 	return p, nil
 }

@@ -74,7 +74,7 @@ func machine(_ op.Intent, seen op.Observed) []Difference {
 }
 
 func noTemplate(_ op.Intent, seen op.Observed) []Difference {
-	return want(!seen.Template, "a guest that is no template", "it is a template")
+	return want(!seen.Template, "a guest that is not a template", "it is a template")
 }
 
 func noClones(_ op.Intent, seen op.Observed) []Difference {

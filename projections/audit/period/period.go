@@ -1,4 +1,4 @@
-// Package period writes the report that auditors hand in: a page and a CSV about the destructive operations of a period,
+// Package period writes the report that auditors deliver: a page and a CSV about the destructive operations of a period,
 // or of one guest.
 //
 // It collects everything during the verifying replay, from the first event on, and never from views. So the counts and the

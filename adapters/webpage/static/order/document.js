@@ -69,7 +69,7 @@ export function readResolution(payload) {
   if (revision < 1) throw new Malformed('revision', 'nothing was sent by then, so there is nothing to settle');
   const effects = { succeeded: ['done'], failed: ['none', 'partial', 'unknown'] };
   if (!Object.hasOwn(effects, verdict)) throw new Malformed('verdict', 'neither succeeded nor failed');
-  if (!effects[verdict].includes(effect)) throw new Malformed('effect', `what has ${verdict} has one of the effects ${effects[verdict].join(', ')}`);
+  if (!effects[verdict].includes(effect)) throw new Malformed('effect', `for an operation that ${verdict}, it must be one of: ${effects[verdict].join(', ')}`);
   return document;
 }
 
@@ -84,7 +84,7 @@ function checkFrame(document) {
     requested_by: isName(document.requested_by), not_before: isTime(document.not_before), expires_at: isTime(document.expires_at),
     reason: isText(document.reason, 1024),
   };
-  for (const [name, right] of Object.entries(checks)) if (!right) throw new Malformed(name, 'not in the form that is required');
+  for (const [name, right] of Object.entries(checks)) if (!right) throw new Malformed(name, 'invalid value');
   if (document.not_before >= document.expires_at) throw new Malformed('expires_at', 'not after not_before');
 }
 

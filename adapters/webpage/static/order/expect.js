@@ -28,7 +28,7 @@ export function checkExpectations(order) {
   checkSubject(order);
   if (classOf(order).benign || !target.guest) return;
   for (const name of identity(order)) {
-    if (!Object.hasOwn(expect, name)) throw new Malformed(`expect.${name}`, 'missing: it tells the guest from the next one under its number');
+    if (!Object.hasOwn(expect, name)) throw new Malformed(`expect.${name}`, 'missing: it distinguishes the guest from a later one with the same number');
   }
 }
 
@@ -48,7 +48,7 @@ function checkForms(expect) {
     run: ({ started, pid = 1 }) => isMoment(started) && pid >= 1,
   };
   for (const [name, right] of Object.entries(forms)) {
-    if (Object.hasOwn(expect, name) && !right(expect[name])) throw new Malformed(`expect.${name}`, 'not in the form that is required');
+    if (Object.hasOwn(expect, name) && !right(expect[name])) throw new Malformed(`expect.${name}`, 'invalid value');
   }
 }
 
@@ -68,5 +68,5 @@ function checkSubject(order) {
   const right = (it.time === undefined || isMoment(it.time)) && (it.ctime === undefined || isMoment(it.ctime)) && (it.size === undefined || isSize(it.size)) &&
     (it.members === undefined || it.members.length > 0 && isSorted(it.members)) && texts.every(t => isText(t)) &&
     (must !== 'disk' || it.serial !== undefined || it.wwn !== undefined);
-  if (!right) throw new Malformed(`expect.${must}`, 'not in the form that is required');
+  if (!right) throw new Malformed(`expect.${must}`, 'invalid value');
 }

@@ -44,7 +44,7 @@ export function checkIntent(order) {
     const acts = about.on.some(kind => kinds.includes(kind));
     if (acts !== Object.hasOwn(order.target, member)) throw new Malformed(`target.${member}`, acts ? `missing: ${order.class} acts on one` : `${order.class} does not act on one`);
   }
-  if (!about.on.includes(kindOf(order.target))) throw new Malformed('target', `${order.class} does not act on such a one`);
+  if (!about.on.includes(kindOf(order.target))) throw new Malformed('target', `${order.class} does not act on this kind of target`);
   checkParams(order);
 }
 
@@ -56,7 +56,7 @@ function checkTarget({ node, guest, volume, pool, disk }) {
     'pool.kind': !pool || pools.includes(pool.kind), 'pool.name': !pool || isStorage(pool.name),
     'pool.volume_group': !pool || (pool.kind === 'lvmthin' ? isStorage(pool.volume_group ?? '') : pool.volume_group === undefined),
   };
-  for (const [name, right] of Object.entries(checks)) if (!right) throw new Malformed(`target.${name}`, 'not in the form that is required');
+  for (const [name, right] of Object.entries(checks)) if (!right) throw new Malformed(`target.${name}`, 'invalid value');
 }
 
 function checkParams(order) {
@@ -64,7 +64,7 @@ function checkParams(order) {
   const rules = { snapshot: isSnapshot, archive: isVolume, storage: isStorage, timeout: seconds => seconds >= 1 && seconds <= 86_400 };
   for (const [name, value] of Object.entries(given)) {
     if (!paramOf(order, name)) throw new Malformed(`params.${name}`, `${order.class} has no such parameter here`);
-    if (rules[name] && !rules[name](value)) throw new Malformed(`params.${name}`, 'not in the form that is required');
+    if (rules[name] && !rules[name](value)) throw new Malformed(`params.${name}`, 'invalid value');
   }
   for (const { name } of classOf(order).params) {
     if (paramOf(order, name)?.required && !Object.hasOwn(given, name)) throw new Malformed(`params.${name}`, 'missing');

@@ -137,7 +137,7 @@ func askToken(ctx context.Context, c *console.Console, address string) ([]byte, 
 	typed, err := c.AskSecret(ctx, "Your token: ")
 	token := strings.TrimSpace(string(typed))
 	if err == nil && (token == "" || strings.Contains(token, "://")) {
-		err = errors.New("that is no token. The service's administrator creates one with writ token create, without --web")
+		err = errors.New("that is not a token. The service's administrator creates one with writ token create, without --web")
 	}
 	return []byte(token), err
 }
@@ -165,7 +165,7 @@ func (l *login) chooseKey(person string, listed []httpapi.PolicyKey) (warning st
 			return "", fmt.Errorf("--key: %w", err)
 		}
 		if fingerprint = order.FingerprintOf(l.Key); fingerprint == "" {
-			return "", fmt.Errorf("--key: %s is no private key that writ can read: give the file without .pub, or --agent-key for a FIDO key", l.Key)
+			return "", fmt.Errorf("--key: %s is not a private key that writ can read: give the file without .pub, or --agent-key for a FIDO key", l.Key)
 		}
 	}
 	if i := find(fingerprint); i >= 0 {

@@ -78,7 +78,7 @@ var ErrUnknownID = errors.New("there is no")
 // their kind in errors.
 func completeNonce(given, what string, list func(prefix string) ([]string, error)) (op.Nonce, error) {
 	if !IsID(given) {
-		return "", console.Usagef("%q is no id: give the %d digits that lists show, or more", given, minPrefix)
+		return "", console.Usagef("%q is not an id: give the %d digits that lists show, or more", given, minPrefix)
 	}
 	given = strings.TrimRight(given, "….")
 	if n, err := op.ParseNonce(given); err == nil {

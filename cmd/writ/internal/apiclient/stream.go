@@ -79,7 +79,7 @@ func (c *Client) Stream(ctx context.Context, path, lastID string, take func(Mess
 		case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 			return &DisconnectedError{err}
 		}
-		return errors.Join(err, fmt.Errorf("ask %s: the answer is no stream of events", c.Base))
+		return errors.Join(err, fmt.Errorf("ask %s: the answer is not a stream of events", c.Base))
 	}
 	return readMessages(resp.Body, func(m Message) error {
 		quiet.Reset(silence)

@@ -155,7 +155,7 @@ func checkReplaceable(path string) error {
 	}
 	to, _ := os.Readlink(path) // redirected, /dev/stdout links to a regular file
 	if !old.Mode().IsRegular() || strings.HasPrefix(to, "/proc/") {
-		return fmt.Errorf("write %s: this is no file that can be replaced: name another, or a new one", path)
+		return fmt.Errorf("write %s: this is not a file that can be replaced: name another, or a new one", path)
 	}
 	return nil
 }

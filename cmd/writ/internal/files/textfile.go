@@ -32,7 +32,7 @@ func (e *EncodingError) Why() string {
 var (
 	errUTF32  = errors.New("the file is saved in UTF-32; save it as UTF-8")
 	errUTF16  = errors.New("the file is damaged: it is in UTF-16, and half a character is missing; save it again, as UTF-8")
-	errBinary = errors.New("this is no text file: it holds NUL bytes")
+	errBinary = errors.New("this is not a text file: it holds NUL bytes")
 )
 
 // DecodeText converts UTF-8 and UTF-16, with or without a byte-order mark, to UTF-8, and all line ends

@@ -177,7 +177,7 @@ func notPrivate(data []byte, err error) string {
 	case bytes.HasPrefix(data, []byte("PuTTY-User-Key-File-")):
 		return "it is in PuTTY's format: puttygen FILE -O private-openssh-new -o NEW writes it in that of OpenSSH"
 	case !isPrivateKey(data):
-		return "this is no private key: it has no line such as -----BEGIN OPENSSH PRIVATE KEY-----"
+		return "this is not a private key: it has no line such as -----BEGIN OPENSSH PRIVATE KEY-----"
 	case isDamaged(data):
 		return "it is damaged or cut off: copy all of it, from -----BEGIN to -----END"
 	}

@@ -112,7 +112,7 @@ func (a *app) openExportSource(ctx context.Context, folder string, service apicl
 	place := head.Header.Get(route.LedgerHeader)
 	ledger, _, ok := strings.Cut(place, ":")
 	if !ok {
-		return exportSource{}, fmt.Errorf("%s does not say which ledger it has: it is no writ, or an older one", c.Base)
+		return exportSource{}, fmt.Errorf("%s does not say which ledger it has: it is not writ, or an older version", c.Base)
 	}
 	write := func(ctx context.Context, x *audit.Exporter, progress func(audit.Progress)) (audit.Manifest, error) {
 		rest, err := c.Export(ctx, http.MethodGet, fmt.Sprintf("%s:%d", place, x.From()))
@@ -242,7 +242,7 @@ func continueExport(f *os.File, w io.Writer, ledger eventstore.LedgerID) (*audit
 	if !bytes.Contains(first[:n], []byte("\n")) {
 		const start = `{"writ_export":`
 		if got := string(first[:n]); !strings.HasPrefix(got, start) && !strings.HasPrefix(start, got) {
-			return nil, 0, errors.New("the file is no beginning of an export, and nothing is overwritten: move it away")
+			return nil, 0, errors.New("the file is not the beginning of an export, so nothing is overwritten: move it away")
 		}
 		// Without a complete line there is nothing to resume.
 		return audit.NewExporter(w, ledger, eventstore.Cursor{}), 0, nil

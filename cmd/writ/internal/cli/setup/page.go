@@ -131,7 +131,7 @@ func (g *guide) chooseRoute(ctx context.Context, typed string) (*pageRoute, erro
 	case word == "node":
 		r, err := g.certificateRoute(ctx, nodeSource())
 		if errors.Is(err, os.ErrNotExist) || err == nil && !trusted(r.pair, g.Now()) {
-			return nil, errors.New("this machine is no node with a trusted pveproxy-ssl.pem. On a node, order one under System, Certificates, ACME")
+			return nil, errors.New("this machine is not a node with a trusted pveproxy-ssl.pem. On a node, order one under System, Certificates, ACME")
 		}
 		return r, err
 	case strings.Contains(word, "://"):
