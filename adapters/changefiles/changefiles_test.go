@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/clocktest"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -334,6 +335,7 @@ func TestRemovedFileShows(t *testing.T) {
 }
 
 func TestOldDaysAreDeleted(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	r := open(t)
 	var all []string
 	for n := range 31 {
@@ -390,6 +392,7 @@ func (r *record) wantDated(t *testing.T) {
 
 // Lists and collectors must not miss a change while a clock is wrong, or later.
 func TestWrongClockHidesNothing(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	const years, epoch = 365, -20810
 	for name, days := range map[string][]int{ // of each change
 		"ahead for a moment":      {0, 1, 70 * years, 1, 2, 3, 4},

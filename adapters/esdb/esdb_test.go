@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var _ eventstore.Store = (*esdb.Store)(nil)
@@ -108,6 +109,7 @@ func pebble(t *testing.T) eventstore.Store {
 
 // TestContractOnADatabase does the same with a strict server over memory.
 func TestContractOverTheWire(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("slow")

@@ -29,6 +29,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/esdbserver/esdbservertest"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var showRecorded = flag.Bool("recorded", false, "print the calls that the server answers differently")
@@ -362,6 +363,7 @@ const sometimes = "sometimes: "
 
 // A strict server must answer as EventStoreDB did, except for the listed differences.
 func TestRecordedAnswers(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	known := differences(t)
 	for _, group := range []string{"append", "delete", "read", "all", "subscribe"} {

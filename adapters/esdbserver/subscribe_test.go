@@ -19,6 +19,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/esdbserver"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestSubscribe(t *testing.T) {
@@ -248,6 +249,7 @@ func inOrder(s *subscriber, want int) string {
 
 // A subscriber that stops reading delays neither appends nor other subscribers, and misses no event.
 func TestSlowSubscriberDelaysNobody(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	store := newSystemStore()
 	n := start(t, esdbserver.Config{Store: store, Writer: store})
 	// A small window, so that little fits into the transport.

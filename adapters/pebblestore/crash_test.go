@@ -10,10 +10,12 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // After a power failure, the disk holds everything synced and parts of the rest.
 func TestPowerFailure(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for _, unsynced := range []int{0, 30, 100} {
 		t.Run(fmt.Sprintf("keeping %d%% of unsynced data", unsynced), func(t *testing.T) { crash(t, unsynced) })

@@ -211,6 +211,7 @@ func (d *tightDisk) short() {
 const reserve = 16 << 20
 
 func TestCompactionsWaitForDiskSpace(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		disk := &tightDisk{MemFS: vfs.NewMem(), room: 1 << 30}
 		o := small(disk)

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/writ-pve/writ/adapters/pebbleviews"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -91,6 +92,7 @@ func survivor(t *testing.T, disk vfs.FS, held []string) int {
 }
 
 func TestCrashLeavesConsistentViews(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	rng := rand.New(rand.NewPCG(7, 7))
 	held := history(1500)
 	lost, kept := 0, 0

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // setUp is a typical cluster with an order.
@@ -353,6 +354,7 @@ var setUps = []setUp{
 // Typical clusters of homes and small firms work: a rule with the target's storages grants it, and the order runs or is
 // refused with advice.
 func TestOrdinarySetUps(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for _, c := range setUps {
 		t.Run(c.name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // liveClasses are the classes that keep the guest, except backups, see executor/class_backup_test.go.
@@ -50,6 +51,7 @@ func TestLiveDone(t *testing.T) {
 // Without a launch's answer, the error is ambiguous. The task is found and adopted. If there is none, nothing is concluded, as
 // no fence stops a late request.
 func TestLiveAmbiguousLaunches(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	cases := map[string]struct {
 		fault    cluster.Fault
@@ -143,6 +145,7 @@ func stagesOf(class op.Class, kind pvesim.Kind) []string {
 // Kills the worker before each stage. Without proof, the conclusion is never that it did nothing or everything. What it has
 // left is named, with advice. The guest shows the end of a snapshot's task, but not of a power task.
 func TestLiveKilledWorkers(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	eachLive(t, func(t *testing.T, r *proxmoxtest.ClassRig, class op.Class, kind pvesim.Kind) {
 		for _, stage := range stagesOf(class, kind) {

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // eachOnGuest runs a test for each class and type of guest.
@@ -56,6 +57,7 @@ func TestEveryClassFollowsItsGuest(t *testing.T) {
 // Each obstacle, as read from the host, stops exactly the classes that it concerns. projections/audit checks which
 // classes those are.
 func TestObstacles(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	edit := func(key, value string) func(*proxmoxtest.ClassRig) {
 		return func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{key: value}) }

@@ -11,9 +11,11 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestPlanDigestCoversOnlyLosses(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	cases := []struct {
 		name    string

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestContractComplains(t *testing.T) {
@@ -62,6 +63,7 @@ func TestContractComplains(t *testing.T) {
 
 // Writes the requests of each class to a file. As always, they must fit the published API.
 func TestRequestOfEveryClass(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	yes, seconds := true, 30
 	var lines []string

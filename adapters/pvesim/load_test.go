@@ -9,10 +9,12 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // The work per request must not grow with the number of guests. With quadratic work this test times out.
 func TestTenThousandGuests(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	const n = 10000
 	r := newRig(t, pvesim.Pace{})
 	for range n {

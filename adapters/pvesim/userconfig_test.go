@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // TestUserConfigIsTheFile compares with a real cluster's file.
@@ -106,6 +107,7 @@ func TestUserConfigIsLimited(t *testing.T) {
 }
 
 func TestManyTokens(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	r := newRig(t, pvesim.Pace{})
 	comment := strings.Repeat("x", 170)
 	made := 0

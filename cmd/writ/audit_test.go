@@ -24,6 +24,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
@@ -34,6 +35,7 @@ import (
 //
 //	blocks FILE OUT   write the shell blocks of a page of docs/ to a script
 func TestAuditScript(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	runAuditScripts(t, false)
 }

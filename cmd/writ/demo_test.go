@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // runDemo runs the program's demo and checks that it leaves nothing behind.
@@ -118,6 +119,7 @@ func TestDemoInterrupted(t *testing.T) {
 }
 
 func TestDemoKeep(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	d := newDemo(t, "--keep", "--json")
 	var said struct {

@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const doctorPassword = "correct horse"
@@ -216,6 +217,7 @@ func TestDoctorCommandsSetUpHost(t *testing.T) {
 }
 
 func TestDoctorFindings(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	cases := map[string]struct {
 		spoil func(w *doctorWorld)
 		code  int
@@ -391,6 +393,7 @@ func TestDoctorCommandsRepairHost(t *testing.T) {
 
 // doctor asks a running service. Otherwise it opens the ledger without changing it.
 func TestDoctorWithRunningService(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	w := newDoctorWorld(t)
 	w.setUp()
 	t.Setenv("WRIT_LISTEN", "127.0.0.1:0")

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var (
@@ -90,6 +91,7 @@ func (e everyday) request(line string) (id string) {
 }
 
 func TestEverydayCommands(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	ready, interrupt := startPvesim(t, "--guests", "4", "--task-time", "1ms")
 	defer interrupt()
 	dir := t.TempDir()

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // guest adds a stopped guest with one disk, and changes its configuration.
@@ -54,6 +55,7 @@ func wantSaid(t *testing.T, said string, parts ...string) {
 }
 
 func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	w := newDoctorWorld(t)
 	w.setUp()
 	w.sim.AddRole("WritLookGuests", "VM.Audit", "VM.Backup", "VM.Config.Disk")
@@ -94,6 +96,7 @@ func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
 }
 
 func TestSignersNeedOnlyPVEAuditor(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	w := newDoctorWorld(t)
 	w.edit("policy.yaml", `guest-stop\]`, "restore-overwrite, snapshot-rollback]")
 	w.edit("policy.yaml", `\[backup-delete\]\n.*`, "[backup-delete, volume-delete]\n        on: {storages: [local, local-lvm]}")

@@ -28,6 +28,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // TestReleased opens what released versions have written: ledger, views, mark,
@@ -35,6 +36,7 @@ import (
 // the service says of an old op stays as it was. testdata/released/make tells what
 // is in it, and makes what the next release writes.
 func TestReleased(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	archives, err := filepath.Glob(filepath.Join("testdata", "released", "*", "*.tar.gz"))
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("no released ledger: %v", err)

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // runs runs the program as a person would, and returns what it printed on both streams.
@@ -49,6 +50,7 @@ func read(t *testing.T, path string) string {
 }
 
 func TestCommandsAcceptCommonEncodings(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	key, locked, writ := filepath.Join(dir, "alice.key"), filepath.Join(dir, "bob.key"), filepath.Join(dir, "x.writ")
@@ -144,6 +146,7 @@ func sshSignature(t *testing.T, keyFile, text string) string {
 }
 
 func TestWrongFilesAreExplained(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	key := filepath.Join(dir, "k")

@@ -35,6 +35,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestMain(m *testing.M) {
@@ -250,7 +251,11 @@ func selfSigned(t *testing.T) config.TLS {
 //	                     script
 func TestServiceScript(t *testing.T) {
 	t.Parallel()
-	runServiceScripts(t, filepath.Join("testdata", "service"))
+	scripts := []string{"life", "requests", "refuses", "plan", "tokens", "bad_config", "eventstore"}
+	if slowtest.Wanted() {
+		scripts = []string{"*"}
+	}
+	runServiceScripts(t, scripts...)
 }
 
 // TestLongScript runs further cases of features that TestServiceScript already covers.
@@ -259,13 +264,22 @@ func TestLongScript(t *testing.T) {
 	if os.Getenv(config.CIVariable) == "" || testing.Short() {
 		t.Skip("starts dozens of services: set WRIT_CI=1")
 	}
-	runServiceScripts(t, filepath.Join("testdata", "service", "long"))
+	runServiceScripts(t, "long/*")
 }
 
-func runServiceScripts(t *testing.T, dir string) {
+// runServiceScripts runs the scripts in testdata/service whose names match the patterns.
+func runServiceScripts(t *testing.T, patterns ...string) {
 	t.Helper()
+	var scripts []string
+	for _, pattern := range patterns {
+		found, err := filepath.Glob(filepath.Join("testdata", "service", pattern+".txtar"))
+		if len(found) == 0 {
+			t.Fatalf("no script matches %s: %v", pattern, err)
+		}
+		scripts = append(scripts, found...)
+	}
 	testscript.Run(t, testscript.Params{
-		Dir:                 dir,
+		Files:               scripts,
 		Setup:               briefCommandsBy(t, os.Getenv(plainVariable)),
 		UpdateScripts:       golden.Updating(),
 		RequireExplicitExec: true,

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A question at a terminal begins like this. Each time it is asked it gets the next answer.
@@ -114,6 +115,7 @@ func newTerminal(t *testing.T) (person, program *os.File) {
 
 // Questions first get an invalid answer, then Ctrl-C, and the right answer when setup runs again.
 func TestSetupInteractive(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	host, end := startPvesim(t, "--guests", "1")
 	defer end()

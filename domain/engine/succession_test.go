@@ -24,6 +24,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // over restarts the service over another ledger.
@@ -488,6 +489,7 @@ func TestStandbyKeepsNewerMark(t *testing.T) {
 
 // The ledger has grown so much that it can't be read within AppendTimeout.
 func TestStandbyTakesOverAfterHours(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		w, f := newLedger(t)
 		w.stop()

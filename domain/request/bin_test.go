@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newBinWorld has a recycle bin, in which guests stay for two days.
@@ -713,6 +714,7 @@ func TestGuestsThatCannotGoIntoTheRecycleBin(t *testing.T) {
 }
 
 func TestServiceWithoutRecycleBinLeavesGuestsThere(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	inBinWorld(t, func(t *testing.T, w *world) {
 		r := w.recycle()
 		w.hasBin = false
@@ -731,6 +733,7 @@ func TestServiceWithoutRecycleBinLeavesGuestsThere(t *testing.T) {
 // Services die, answers get lost and people use or keep the guest, at random. It is never destroyed early or after that, and
 // in the end it is gone on record, kept, or still there and listed.
 func TestRandomDaysInTheRecycleBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	errAway := errors.New("the host is away")
 	ends := make(map[string]int)
 	for seed := range uint64(12) {

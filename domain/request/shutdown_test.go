@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newStopWorld returns a world in which guest 105 is running, and people may shut down and destroy guests.
@@ -358,6 +359,7 @@ func TestCrashBetweenAnOpAndItsShutdown(t *testing.T) {
 
 // The signer sends the same batch signature again.
 func TestCrashWhileABatchIsApproved(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for n := 1; ; n++ {
 		reached := 0
 		for _, fault := range []storetest.Fault{storetest.Lost, storetest.DoneButFailed} {

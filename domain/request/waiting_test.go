@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const aDay = 24 * time.Hour
@@ -144,6 +145,7 @@ func TestTargetIsCheckedBeforeEachAttempt(t *testing.T) {
 
 // It runs on its day, so it is in use again. Its next reboot must not be the end of it.
 func TestGuestInUseOnItsDayIsKept(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for name, shutDown := range map[string]bool{"it was stopped": false, "it was shut down for this": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // several returns unsigned writs for different guests.
@@ -108,6 +109,7 @@ func signatureOf(t *testing.T, raw []byte) signedop.GivenSignature {
 }
 
 func TestBatchLimits(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	alice := rawSigner(t, "alice")
 	full := several(t, signedop.MaxBatch+1)
 	signed := full[:signedop.MaxBatch]

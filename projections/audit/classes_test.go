@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -389,6 +390,7 @@ func TestWhyOfEveryClass(t *testing.T) {
 }
 
 func TestForgedEventsOfEveryClass(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	type forgery struct {
 		on    func(deed) bool // which deeds it can be done to
 		claim func(*op.Started)

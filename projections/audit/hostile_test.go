@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -61,6 +62,7 @@ func (g generated) Events(context.Context, eventstore.Filter) iter.Seq2[eventsto
 
 // There are too few events to fill a batch, so policies must not wait for that.
 func TestHugePoliciesAreReleased(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	const policies, size = 128, 400 << 10
 	at := time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 	doc := policyDocument("100-199")

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
 	"github.com/writ-pve/writ/projections/viewtest"
@@ -258,6 +259,7 @@ func TestLimits(t *testing.T) {
 
 // A rare filter returns short pages instead of blocking, and misses nothing. The ops of a guest are found at once.
 func TestRareFilterReturnsShortPages(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	store := storetest.NewMemory(ledger)
 	var last eventstore.Recorded
 	const ops = 11_000

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestNodeAddressesComeFromTheCluster(t *testing.T) {
@@ -18,6 +19,7 @@ func TestNodeAddressesComeFromTheCluster(t *testing.T) {
 
 // Each way to destroy something, by the rights for it and its name in the result.
 func TestBypassShowsEachPower(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for name, c := range map[string]struct {
 		path, role string
 		propagate  bool

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/op/optest"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // allClasses is a policy that allows everything.
@@ -39,6 +40,7 @@ func TestSetupIsEnoughForEachClass(t *testing.T) {
 
 // A policy by pools and storages needs rights only on these.
 func TestSetupForPoolsAndStorages(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for _, class := range optest.Classes() {
 		if class == op.StorageWipe {
 			continue // it takes rights on everything anyway

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // disksOf returns the disks of guest 107 on all nodes.
@@ -50,6 +51,7 @@ func larger(n int64) int64  { return n + 32<<20 }
 
 // On local storages, a name can mean another volume on each node.
 func TestOpsRequireTheGuestsOwnVolumes(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	move := func(r *proxmoxtest.ClassRig) { r.Add(r.Sim.MoveConfig(107, "pve2")) }
 	for _, c := range []struct {

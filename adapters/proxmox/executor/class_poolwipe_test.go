@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // ownPool runs a test for each kind of pool, with a token per attempt.
@@ -255,6 +256,7 @@ func TestWipeAnswerLost(t *testing.T) {
 }
 
 func TestWipeEndsEarly(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	cases := []struct {
 		stage string

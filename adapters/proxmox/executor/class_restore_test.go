@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestRestoreSucceeds(t *testing.T) {
@@ -258,6 +259,7 @@ func TestRestoreAnswerLost(t *testing.T) {
 }
 
 func TestRestoreEndsEarly(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const lost, whole = "is lost, and local:backup/", "nothing is lost"
 	type early struct {

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestSnapshotRefusals(t *testing.T) {
@@ -109,6 +110,7 @@ func TestRollbackToAnIncompleteSnapshot(t *testing.T) {
 }
 
 func TestSnapshotFindings(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const lv = "lvcreate 'pve/snap' error: out of space"
 	fails := func(stage, text string) func(*proxmoxtest.ClassRig) {

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // After a confirmed fence a request has no effect, wherever it was inside the host, and the probe may conclude that.
@@ -111,6 +112,7 @@ func TestFenceOfANodeThatIsCutOff(t *testing.T) {
 
 // One part of the fence fails.
 func TestFenceParts(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	inject := func(kind cluster.FaultKind, method, path string, status int, after bool) func(*proxmoxtest.Rig, *op.Launching) {
 		return func(r *proxmoxtest.Rig, _ *op.Launching) {
 			times := 1

@@ -9,11 +9,13 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // In a busy cluster, some other guest is always being removed, moved or replaced. That must not fail a request,
 // whichever two reads it happens between.
 func TestRequestsIgnoreChangesToOtherGuests(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	const other = 106
 	add := func(r *proxmoxtest.ClassRig, kind pvesim.Kind) {
 		r.Sim.DestroyGuest(other)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/op/optest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var whole = flag.Bool("whole", false, "play the large worlds, too, and two faults for each class")
@@ -34,6 +35,7 @@ func check(t *testing.T, m *memo, b bounds) {
 }
 
 func TestAnyFaultForEveryClass(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for _, c := range optest.Classes() {
 		t.Run(string(c), func(t *testing.T) {
 			own, shared := faults{anyFault: 1}, faults{anyFault: 1}

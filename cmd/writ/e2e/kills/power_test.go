@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var losses = flag.Int("losses", perHistory, "how often TestPowerLoss cuts the power")
@@ -37,6 +38,7 @@ const (
 // Whatever part of the unsynced data survives, the next start finds everything that was
 // acknowledged, launches nothing that may have been sent, and accepts a torn end.
 func TestPowerLoss(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	n := *losses
 	for first := 0; first < n; first += perHistory {

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // What each kind of change makes of this function.
@@ -77,6 +79,7 @@ func TestChanges(t *testing.T) {
 
 // A mistake that does not compile would make its test fail for nothing.
 func TestWhatDoesNotCompileIsFound(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	m, err := load()
 	if err != nil {
 		t.Fatal(err)

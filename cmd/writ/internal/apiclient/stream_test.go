@@ -26,6 +26,7 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/viewtest"
@@ -258,6 +259,7 @@ func TestStreamLatency(t *testing.T) {
 }
 
 func TestSlowFollowersBlockNothing(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for name, store := range stores(t) {
 		c := serveLedger(t, name, store)
 		slow, quick := gather(t, c, "/v1/events", ""), gather(t, c, "/v1/events", "")

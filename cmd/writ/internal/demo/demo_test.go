@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // leavesNothing checks that the demos of this test and its subtests remove their temporary files.
@@ -35,6 +36,7 @@ func leavesNothing(t *testing.T) {
 
 // Each case causes damage behind the service's back, and names the claim that must fail.
 func TestDemoClaimsCanFail(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	leavesNothing(t)
 	last := len(allScenes()) - 1
 	cases := []struct {

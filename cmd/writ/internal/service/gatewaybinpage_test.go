@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // remove clicks Remove, and waits until the machine is in the recycle bin.
@@ -169,6 +170,7 @@ func TestUntickingProtectionLeavesFence(t *testing.T) {
 }
 
 func TestLogOfRemoveGoesOnUntilGuestIsDestroyed(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newRecyclingWorld(t)
 	w.shortenUndo()

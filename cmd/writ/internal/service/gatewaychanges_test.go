@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var anyVirtIO = regexp.MustCompile(`virtio=[^,]*`)
@@ -169,6 +170,7 @@ func TestChangesAreKeptAsLongAsConfigured(t *testing.T) {
 
 // The host gets each write that passes, and most fail there: it is the record that matters.
 func TestEveryWriteThatPassesIsRecorded(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newGatewayWorld(t)
 	text, err := os.ReadFile("../../../../adapters/gateway/call/testdata/writes.txt")

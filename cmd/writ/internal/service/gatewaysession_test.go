@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A pageRequest was sent by Proxmox VE's own web page.
@@ -32,6 +33,7 @@ const noCeph = "binary not installed: /usr/bin/ceph-mon\n"
 
 // Reads return what the host returns. Clicks take effect at once or after an approval.
 func TestRecordedPage(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	file, err := os.Open("testdata/tools/page.jsonl")
 	if err != nil {
 		t.Fatal(err)

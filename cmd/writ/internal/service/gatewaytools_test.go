@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newToolWorld returns a world for third-party tools, which use TLS.
@@ -325,6 +326,7 @@ func TestClusterAPIDeletesMachineThatNeverBecameReady(t *testing.T) {
 // The provider repeats its calls until the machine is gone. People approve one stop and one destroy, and the
 // next machine gets another VMID. The host's warnings make no difference.
 func TestClusterAPI(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newToolWorld(t)
 	c, made := newCapmox(w)

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A loadSite is a service whose guests are all on one node, so that each of them may use the disks of any other.
@@ -184,6 +185,7 @@ func (s loadSite) click(gateway http.Handler, vmid int) (first, all int) {
 }
 
 func TestBatchReadsGrowWithGuestsPlusTargets(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for _, c := range []struct {
 		targets, guests int

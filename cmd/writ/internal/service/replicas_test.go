@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // newReplicas returns the configurations of two instances that share a ledger.
@@ -75,6 +76,7 @@ func TestStandbyGatewayRejectsOrders(t *testing.T) {
 
 // The standby's changes wait for a while, because it may be about to lead.
 func TestNextLeaderSendsCollectorsWhatIsMissing(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w, first, second := newReplicas(t)
 	upTo := w.collect()

@@ -12,11 +12,13 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const serialOnly = "base64=1,serial=aHVudGVyMg=="
 
 func TestMachineWithoutUUIDIsDestroyed(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const other = "0b9e2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42"
 	for name, c := range map[string]struct {

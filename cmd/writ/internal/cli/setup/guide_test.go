@@ -28,6 +28,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A site is a folder for writ, and a simulated host.
@@ -106,6 +107,7 @@ func (s site) copyExpires(want time.Time) {
 }
 
 func TestSetupChangesOnlyWhatIsAskedFor(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "All is set up.", "--yes")

@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func (s site) edit(name, old, replacement string) {
@@ -67,6 +68,7 @@ func (s site) mayWipe(want bool) {
 }
 
 func TestSetupGrantsWipeRightsOnlyWithFlag(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "", "--yes", "--recycle-bin", "14d")
@@ -96,6 +98,7 @@ func TestSetupRejectsUnconfirmedCertificateOfHost(t *testing.T) {
 }
 
 func TestSetupKeepsHandEditedFiles(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "", "--yes", "--recycle-bin", "14d")
