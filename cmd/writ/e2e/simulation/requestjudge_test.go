@@ -38,6 +38,7 @@ type opRequest struct {
 	ended     bool         // on record
 	lost      bool         // people have restored an older ledger, which doesn't have it
 	byTool    bool
+	inUse     bool      // people started its guest while it was being made
 	began     int       // the step at which its guest's wait began on record
 	told      time.Time // the day that its approver has read
 	old       bool      // its guest was waiting in a ledger of an older version
@@ -104,7 +105,7 @@ func (r *requests) look() {
 	s := r.sim
 	for _, g := range s.world.pve.Guests() {
 		known := r.recordOf(g)
-		if g.Digest == known.now.Digest {
+		if known.now.Running = g.Running; g.Digest == known.now.Digest {
 			continue
 		}
 		if g.Name != known.now.Name {
@@ -197,7 +198,7 @@ func (r *requests) recorded(n op.Nonce, typ string, data []byte) {
 	o.vmid, o.prize, o.waits = vmidOf(o.doc.Intent()), "nothing", o.doc.NotBefore.After(made.At)
 	for _, g := range r.guests {
 		if x := o.doc.Expect; x.SMBIOSUUID != "" && x.SMBIOSUUID == g.now.UUID || len(x.MACs) > 0 && slices.Equal(x.MACs, g.now.MACs) {
-			o.guest, o.prize = g, guestThing(g.now.Instance)
+			o.guest, o.prize, o.inUse = g, guestThing(g.now.Instance), g.now.Running && o.doc.After == ""
 		}
 	}
 	r.all = append(r.all, o)
@@ -437,7 +438,7 @@ func (r *requests) due(by time.Time) []*opRequest {
 		}
 		// What people did after the first request of a stay can keep the guest.
 		first := r.all[slices.IndexFunc(r.all, func(first *opRequest) bool { return first.doc.SetAside == o.doc.SetAside })]
-		return s.newest().last[o.nonce] != "" && s.newest().last[o.nonce] != op.TypeVoided || r.strays[o.vmid] || g.now.Running ||
+		return s.newest().last[o.nonce] != "" && s.newest().last[o.nonce] != op.TypeVoided || r.strays[o.vmid] || g.now.Running || first.inUse ||
 			max(g.tried, g.started, g.edited, g.rolledBack, g.unprotected, g.wanted) >= first.step
 	})
 }
