@@ -258,6 +258,22 @@ func TestKeptGuestHasItsOldConfiguration(t *testing.T) {
 	}
 }
 
+// Each clock may be 30 s off the host's. So the next leader's clock can date a later start before the last check.
+func TestStartRightAfterACheckByAFastClockKeepsTheGuest(t *testing.T) {
+	inWeekWorld(t, func(t *testing.T, w *world) {
+		r := w.recycle()
+		w.passHours(30)
+		checked := w.guest().Check.OffAt
+		if checked.Sub(w.history(r.Nonce).Made.At) < time.Hour {
+			t.Fatal("the guest had no daily check")
+		}
+		w.host.Do(func(h *hosttest.Host) { h.History.Starts[105] = checked.Add(-59 * time.Second) })
+		w.restart()
+		w.passHours(30)
+		w.wantState(bin.StateKept, "was started")
+	})
+}
+
 // The write of a fence can arrive late, too.
 func TestLateFenceLineIsRemovedFromAKeptGuest(t *testing.T) {
 	inBinWorld(t, func(t *testing.T, w *world) {
