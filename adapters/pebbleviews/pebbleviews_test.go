@@ -135,8 +135,8 @@ func TestOpenRejectsOtherFolders(t *testing.T) {
 		want  string
 	}{
 		{"other files", map[string]string{"notes.txt": "dear diary"}, `holds "notes.txt"`},
-		{"a ledger", map[string]string{"writ-ledger": "writ ledger\n", "000001.log": ""}, "no folder of views"},
-		{"a bare database", map[string]string{"CURRENT": "x", "LOCK": ""}, "no folder of views"},
+		{"a ledger", map[string]string{"writ-ledger": "writ ledger\n", "000001.log": ""}, "not a folder of views"},
+		{"a bare database", map[string]string{"CURRENT": "x", "LOCK": ""}, "not a folder of views"},
 		{"another marker", map[string]string{"writ-views": "hello"}, "not a marker"},
 		{"another format", map[string]string{"writ-views": "writ views\nformat 2\n"}, "another format"},
 		{"a truncated marker", map[string]string{"writ-views": "writ vi"}, "not a marker"},

@@ -35,7 +35,7 @@ func TestContractComplains(t *testing.T) {
 		{"other method", proxmoxtest.Call{Method: "POST", Path: vm}, "no such call"},
 		{"unknown parameter", proxmoxtest.Call{Method: "DELETE", Path: vm, Params: url.Values{"force": {"1"}}}, "force is unknown"},
 		{"boolean as text", proxmoxtest.Call{Method: "DELETE", Path: vm, Params: url.Values{"purge": {"true"}}}, "must be 0 or 1"},
-		{"number as text", proxmoxtest.Call{Method: "POST", Path: vm + "/status/shutdown", Params: url.Values{"timeout": {"1.7e+09"}}}, "no integer"},
+		{"number as text", proxmoxtest.Call{Method: "POST", Path: vm + "/status/shutdown", Params: url.Values{"timeout": {"1.7e+09"}}}, "not an integer"},
 		{"below the minimum", proxmoxtest.Call{Method: "POST", Path: vm + "/status/shutdown", Params: url.Values{"timeout": {"-1"}}}, "out of bounds"},
 		{"above the maximum", proxmoxtest.Call{Method: "DELETE", Path: "/nodes/pve1/qemu/1000000000"}, "out of bounds"},
 		{"missing", proxmoxtest.Call{Method: "POST", Path: vm + "/snapshot"}, "snapname is missing"},

@@ -290,7 +290,7 @@ func TestExportKeepsOtherFiles(t *testing.T) {
 		data []byte
 		says string
 	}{
-		"a file without lines":        {[]byte("half of a film"), "no beginning of an export"},
+		"a file without lines":        {[]byte("half of a film"), "not the beginning of an export"},
 		"an export of another ledger": {exportOf(t, "0000000000000000"), "an export of ledger 0000000000000000"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -157,7 +157,7 @@ func TestWrongFilesAreExplained(t *testing.T) {
 		"a wrong passphrase": {read(t, key), "wrong", "the passphrase is wrong"},
 		"an empty key":       {"", "right", "the file is empty"},
 		"PuTTY's key":        {"PuTTY-User-Key-File-3: ssh-ed25519\nEncryption: none\n", "right", "puttygen"},
-		"another file":       {"version: 1\n", "right", "no private key"},
+		"another file":       {"version: 1\n", "right", "not a private key"},
 		"half a key":         {read(t, key)[:200], "right", "damaged or cut off: copy all of it, from -----BEGIN to -----END"},
 		"an empty secret":    {read(t, key), "\n", "empty"},
 	} {

@@ -146,7 +146,7 @@ func TestCheck(t *testing.T) {
 		{"too many volumes", qemu(func(d *signedop.Document) { d.Expect.Volumes = make([]string, signedop.MaxListItems+1) }), "expect.volumes", "257 items"},
 		{"a guest's members without a guest", qemu(func(d *signedop.Document) {
 			d.Class, d.Params, d.Target = op.StorageWipe, op.Params{}, op.Target{Node: "pve1", Disk: "/dev/sdb"}
-		}), "expect", "no guest"},
+		}), "expect", "not a guest"},
 
 		{"a rollback", qemu(rollback), "", ""},
 		{"a rollback to a snapshot of any time", qemu(rollback, func(d *signedop.Document) { d.Expect.Snapshot = nil }), "expect.snapshot", "when the snapshot was made"},

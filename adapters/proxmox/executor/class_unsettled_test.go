@@ -59,7 +59,7 @@ func TestMachineInRestoreIsNotSettled(t *testing.T) {
 				t.Errorf("deleting its disk: got %q, want the restore as an obstacle", got)
 			}
 			if v, err := r.Host.ReadVolumeUsers(t.Context(), "pve1", disk.Target.Volume); err != nil || !v.OtherUsers {
-				t.Errorf("users of its disk: got %+v, %v; want one that is no guest", v, err)
+				t.Errorf("users of its disk: got %+v, %v; want one that is not a guest", v, err)
 			}
 			destroy := proxmoxtest.GuestIntent(op.GuestDestroy, pvesim.QEMU)
 			if vmid == "108" {

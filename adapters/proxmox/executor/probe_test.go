@@ -155,7 +155,7 @@ func TestProbe(t *testing.T) {
 		{"gone, a volume listed, and the VMID can't be asked for again", map[string]proxmoxtest.Answer{proxmoxtest.NextID107: proxmoxtest.InTurn(proxmoxtest.Free107, proxmoxtest.Bare(596, "Connection timed out")), content0: listing(disk0), content1: listing()}, ok, nil, op.EffectDone, nil, "can't be told whose"},
 		{"only the uuid differs", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(strings.Replace(config("a", "2", ""), "uuid=aaaaaaaa", "uuid=bbbbbbbb", 1))}, "", nil, op.EffectUnknown, nil, "can't be told"},
 		{"restored: same uuid, new generation", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(strings.Replace(config("a", "2", ""), `"vmgenid":"aaaaaaaa`, `"vmgenid":"bbbbbbbb`, 1))}, ok, nil, op.EffectUnknown, nil, "can't be told"},
-		{"restored half-way: nothing to tell it by", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(`{"memory":"128","digest":"` + strings.Repeat("3", 40) + `"}`)}, "", nil, op.EffectUnknown, nil, "nothing to tell it by"},
+		{"restored half-way: nothing identifies it", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Data(`{"memory":"128","digest":"` + strings.Repeat("3", 40) + `"}`)}, "", nil, op.EffectUnknown, nil, "nothing identifies it"},
 
 		{"may not be looked at after the task ended well", map[string]proxmoxtest.Answer{proxmoxtest.Config107: forbidden}, ok, nil, op.EffectUnknown, nil, "the token may not see by whom"},
 		{"used again elsewhere, hidden", map[string]proxmoxtest.Answer{proxmoxtest.Config107: proxmoxtest.Missing107, proxmoxtest.Resources: proxmoxtest.Data("[]")}, ok, nil, op.EffectUnknown, nil, "the token may not see by whom"},

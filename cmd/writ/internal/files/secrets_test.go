@@ -27,7 +27,7 @@ func TestReadTokenRemovesInvisibleCharacters(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"": "empty", "\nx\n": "the first line is empty", "x\ny\n": "more than one line", "M\xfcller\n": "Windows-1252",
-		"\xff\xfex": "UTF-16", "x\x00\n": "no text file",
+		"\xff\xfex": "UTF-16", "x\x00\n": "not a text file",
 	} {
 		for _, read := range []func(string) ([]byte, error){ReadToken, ReadSecret} {
 			if got, err := read(writtest.File(t, "secret", text)); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "/secret: ") {

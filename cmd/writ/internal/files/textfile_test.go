@@ -48,7 +48,7 @@ func TestDecodeRejectsCodePages(t *testing.T) {
 	}
 	for saved, want := range map[string]string{
 		"\xff\xfe\x00\x00a\x00\x00\x00": "UTF-32",
-		"PK\x03\x04\x14\x00\x00\x00":    "no text file",
+		"PK\x03\x04\x14\x00\x00\x00":    "not a text file",
 	} {
 		if _, err := files.DecodeText([]byte(saved)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", saved, err, want)
