@@ -186,7 +186,11 @@ linters:
         simulator:
           list-mode: lax
           files: ["**/adapters/pvesim/**"]
-          allow: [github.com/writ-pve/writ/adapters/pvesim, github.com/writ-pve/writ/domain/clocktest$, github.com/writ-pve/writ/internal/golden$]
+          allow:
+            - github.com/writ-pve/writ/adapters/pvesim
+            - github.com/writ-pve/writ/domain/clocktest$
+            - github.com/writ-pve/writ/internal/golden$
+            - github.com/writ-pve/writ/internal/slowtest$
           deny: [{pkg: github.com/writ-pve/writ, desc: the simulator shares nothing with the code that it tests}]
         # Adapters don't import each other. Three of them have several packages, and need a rule each.
         adapters:
