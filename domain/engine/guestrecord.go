@@ -119,7 +119,11 @@ func (e *Engine) findStartTask(ctx context.Context, g bin.Guest, owner op.Observ
 	case e.cfg.Started == nil:
 		return "", errors.New("this service has no recycle bin")
 	}
-	return e.cfg.Started(ctx, at, cmp.Or(g.Check.OffAt, g.Order.MadeAt))
+	since := cmp.Or(g.Check.OffAt, g.Order.MadeAt)
+	if g.Began != nil {
+		since = g.Check.SearchFrom(g.Began.Since, e.MaxClockSkew())
+	}
+	return e.cfg.Started(ctx, at, since)
 }
 
 // checkReleased returns why an op that has waited must not run now.

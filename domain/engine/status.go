@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
@@ -45,6 +46,9 @@ func (e *Engine) CheckClock(ctx context.Context) error {
 	}
 	return e.Suspended()
 }
+
+// MaxClockSkew returns how far apart the clocks of two leaders can be. Each may differ from the host's by the tolerated skew.
+func (e *Engine) MaxClockSkew() time.Duration { return 2 * e.cfg.RollbackDetection.WithDefaults().Skew }
 
 // MarkUnsaved returns why the ledger's high-water mark can't be saved, or nil. Ops go on, because the host's
 // credentials reveal an old copy of the ledger, too.

@@ -260,18 +260,39 @@ func TestKeptGuestHasItsOldConfiguration(t *testing.T) {
 
 // Each clock may be 30 s off the host's. So the next leader's clock can date a later start before the last check.
 func TestStartRightAfterACheckByAFastClockKeepsTheGuest(t *testing.T) {
-	inWeekWorld(t, func(t *testing.T, w *world) {
-		r := w.recycle()
-		w.passHours(30)
-		checked := w.guest().Check.OffAt
-		if checked.Sub(w.history(r.Nonce).Made.At) < time.Hour {
-			t.Fatal("the guest had no daily check")
-		}
-		w.host.Do(func(h *hosttest.Host) { h.History.Starts[105] = checked.Add(-59 * time.Second) })
-		w.restart()
-		w.passHours(30)
-		w.wantState(bin.StateKept, "was started")
-	})
+	start := func(w *world) {
+		at := w.guest().Check.OffAt.Add(-59 * time.Second)
+		w.host.Do(func(h *hosttest.Host) { h.History.Starts[105] = at })
+	}
+	for name, then := range map[string]func(*world){
+		"a daily check": func(w *world) { start(w); w.restart() },
+		"the last check of a replaced order": func(w *world) {
+			start(w)
+			w.host.Do(func(h *hosttest.Host) { h.History.Slow = true })
+			w.request()
+			w.host.Do(func(h *hosttest.Host) { h.History.Slow = false })
+		},
+		"the release": func(w *world) {
+			w.store.Change(func(f *storetest.Faulty) {
+				f.OnAppend = func(c storetest.AppendCall) (none storetest.Fault) {
+					if c.Events[0].Type == op.TypeStarted {
+						w.host.Do(func(h *hosttest.Host) { h.History.Starts[105] = time.Now().Add(-59 * time.Second) })
+					}
+					return none
+				}
+			})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWeekWorld(t, func(_ *testing.T, w *world) {
+				w.recycle()
+				w.passHours(30)
+				then(w)
+				w.passHours(30)
+				w.wantState(bin.StateKept, "was started")
+			})
+		})
+	}
 }
 
 // The write of a fence can arrive late, too.

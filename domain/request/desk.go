@@ -29,6 +29,8 @@ type Engine interface {
 	Leadership() engine.LeadershipStatus
 	// CheckClock compares the clock with the host's now, and then returns why launching is suspended, or nil.
 	CheckClock(ctx context.Context) error
+	// MaxClockSkew returns how far apart the clocks of two leaders can be.
+	MaxClockSkew() time.Duration
 }
 
 // A Host shows targets.
@@ -133,7 +135,6 @@ const (
 	maxHostReads          = 4
 	maxHostReadsPerCaller = 2
 	hostTimeout           = time.Minute
-	maxClockSkew          = time.Minute // of instances, at most
 )
 
 // NewDesk returns a desk.
@@ -173,7 +174,7 @@ func (d *Desk) hostSlotsOf(caller string) chan struct{} {
 
 // opsSince returns the ops on a request's guest that may have ended since the request was being made.
 func (d *Desk) opsSince(ctx context.Context, h History) ([]op.Nonce, error) {
-	return d.cfg.OnGuest(ctx, h.Order.Target.Guest.VMID, h.Made.At.Add(-hostTimeout-maxClockSkew))
+	return d.cfg.OnGuest(ctx, h.Order.Target.Guest.VMID, h.Made.At.Add(-hostTimeout-d.cfg.Engine.MaxClockSkew()))
 }
 
 // leaderEpoch returns the epoch in which this instance leads, or an error if it doesn't.

@@ -135,13 +135,12 @@ func (a *advance) checkStarts(ctx context.Context, seen *bin.Seen) error {
 			last = bin.Check{OffAt: stay.OffAt, Node: stay.Node}
 		}
 	}
-	// The clock that dated the last check may have been ahead of this one, so the checks overlap. Otherwise a start right after
-	// that check would seem to lie before it. Starts before the request don't count.
-	if last.OffAt.After(first.OffAt) {
-		last.OffAt = last.OffAt.Add(-min(maxClockSkew, last.OffAt.Sub(first.OffAt)))
+	began := first.OffAt
+	if earlier := a.guest.Began; earlier != nil && earlier.Since.Before(began) { // under the order that this one replaces
+		began = earlier.Since
 	}
 	at.Node = cmp.Or(last.Node, at.Node)
-	seen.Started, err = a.cfg.Host.Started(ctx, at, last.OffAt)
+	seen.Started, err = a.cfg.Host.Started(ctx, at, last.SearchFrom(began, a.cfg.Engine.MaxClockSkew()))
 	if errors.Is(err, host.ErrTasksMissing) && a.guest.State == bin.StateEntering && first.OffAt.After(last.OffAt) {
 		// The people who requested it again have looked at the guest.
 		at.Node, seen.Gap = cmp.Or(first.Node, at.Node), true

@@ -92,7 +92,7 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 	if !seen.Found || l.Unmarked || !unexplained && (g.State != bin.StateLeaving || seen.InBin != "") {
 		return nil
 	}
-	nonces, err := a.cfg.OnGuest(ctx, seen.VMID, g.OrderedAt.Add(-maxClockSkew))
+	nonces, err := a.cfg.OnGuest(ctx, seen.VMID, g.OrderedAt.Add(-a.cfg.Engine.MaxClockSkew()))
 	for _, n := range nonces {
 		o, err := a.loadOp(ctx, n)
 		switch {
