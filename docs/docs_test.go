@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var (
@@ -28,6 +30,7 @@ var (
 const made = ".ci/tools"
 
 func TestDocsNameExistingFilesAndTests(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	pages, err := filepath.Glob("*.md")
 	if err != nil || len(pages) < 9 {
 		t.Fatalf("got %d pages (error %v), want all of them", len(pages), err)

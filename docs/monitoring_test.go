@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 var (
@@ -27,6 +29,7 @@ func readText(t *testing.T, path string) string {
 
 // Each alert has a Prometheus test and a runbook.
 func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	rules, tries := readText(t, "monitoring/alerts.yaml"), readText(t, "monitoring/alerts_test.yaml")
 	var alerts []string
 	for _, m := range alertForm.FindAllStringSubmatch(rules, -1) {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/esdb"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A cluster has three nodes. Only the leader answers, and the others name it. The cluster stores no events,
@@ -175,6 +176,7 @@ func (c *cluster) followed(t *testing.T, n int) {
 
 // The store and its subscriptions follow the leader when it changes or fails.
 func TestStoreFollowsLeader(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for name, silent := range map[string]bool{"the old leader names the new one": false, "no node names the leader": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -225,6 +227,7 @@ func TestStoreFollowsLeader(t *testing.T) {
 
 // Standby instances only make calls with short timeouts, which must also detect a hung node.
 func TestFailoverDespiteShortTimeouts(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	const callTimeout = time.Second
 	for name, ask := range map[string]func(context.Context, *esdb.Store) error{

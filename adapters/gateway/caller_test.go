@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 const secret = "aaaaaaaa-1111-4111-8111-111111111111"
@@ -264,6 +265,7 @@ func hostCall(method, path, form string, t op.Target) orderCall {
 
 // The gateway requires exactly the privileges that the host requires.
 func TestMayRequiresHostsPrivileges(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for _, c := range orderCalls() {
 		query, err := url.ParseQuery(c.query)
 		if err != nil {

@@ -26,6 +26,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
@@ -707,6 +708,7 @@ func TestSubscribersAreBounded(t *testing.T) {
 
 // Subscribers always leave connections for other requests.
 func TestSubscribersLeaveRoomForOthers(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	const many = 1200
 	bubble(t, func(t *testing.T, s *site, l *pipes) {
 		subs := make([]*listener, many)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // ledgerToDamage returns a ledger with tables and a log.
@@ -89,6 +90,7 @@ func afterwards(disk vfs.FS, acks []acknowledged) error {
 // After a crash, damage to the end of the newest log or manifest looks like a torn write, so the
 // newest appends may be missing without an error. Otherwise all damage must be detected.
 func TestDamageIsDetected(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	for _, closed := range []bool{true, false} {
 		t.Run(fmt.Sprintf("closed %t", closed), func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // sendOne traces one op, and returns how many spans were dropped, and the log.
@@ -86,6 +87,7 @@ func TestAnswersOfTheCollector(t *testing.T) {
 
 // As the OTLP specification says.
 func TestWhichAnswersAreRetried(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for status, retried := range map[int]bool{
 		429: true, 502: true, 503: true, 504: true, 0: true, // 0: the connection is lost
 		400: false, 401: false, 404: false, 408: false, 413: false, 500: false, 501: false, 505: false, 507: false, 511: false,
@@ -122,6 +124,7 @@ func TestWhichAnswersAreRetried(t *testing.T) {
 }
 
 func TestRetriesWaitAsLongAsTheCollectorAsks(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	var times []time.Time
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

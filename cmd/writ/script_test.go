@@ -103,8 +103,12 @@ func TestScript(t *testing.T) {
 	if testing.Short() {
 		t.Skip("hundreds of commands that each do one thing and end")
 	}
+	scripts := []string{"doctor", "enrol", "gateway_client", "inspect", "policy_check", "sign_host", "sign_offline", "version"}
+	if slowtest.Wanted() {
+		scripts = []string{"*"}
+	}
 	testscript.Run(t, testscript.Params{
-		Dir:                 filepath.Join("testdata", "script"),
+		Files:               findScripts(t, "script", scripts),
 		UpdateScripts:       golden.Updating(),
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
@@ -251,7 +255,7 @@ func selfSigned(t *testing.T) config.TLS {
 //	                     script
 func TestServiceScript(t *testing.T) {
 	t.Parallel()
-	scripts := []string{"life", "requests", "refuses", "plan", "tokens", "bad_config", "eventstore"}
+	scripts := []string{"life", "standing", "refuses", "plan", "tokens", "bad_config", "eventstore"}
 	if slowtest.Wanted() {
 		scripts = []string{"*"}
 	}
@@ -267,19 +271,23 @@ func TestLongScript(t *testing.T) {
 	runServiceScripts(t, "long/*")
 }
 
-// runServiceScripts runs the scripts in testdata/service whose names match the patterns.
-func runServiceScripts(t *testing.T, patterns ...string) {
+// findScripts returns the scripts in a folder of testdata whose names match the patterns.
+func findScripts(t *testing.T, dir string, patterns []string) (scripts []string) {
 	t.Helper()
-	var scripts []string
 	for _, pattern := range patterns {
-		found, err := filepath.Glob(filepath.Join("testdata", "service", pattern+".txtar"))
+		found, err := filepath.Glob(filepath.Join("testdata", dir, pattern+".txtar"))
 		if len(found) == 0 {
 			t.Fatalf("no script matches %s: %v", pattern, err)
 		}
 		scripts = append(scripts, found...)
 	}
+	return scripts
+}
+
+func runServiceScripts(t *testing.T, patterns ...string) {
+	t.Helper()
 	testscript.Run(t, testscript.Params{
-		Files:               scripts,
+		Files:               findScripts(t, "service", patterns),
 		Setup:               briefCommandsBy(t, os.Getenv(plainVariable)),
 		UpdateScripts:       golden.Updating(),
 		RequireExplicitExec: true,

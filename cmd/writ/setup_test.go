@@ -26,6 +26,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // setupFolder makes a folder with alice's key. at returns the path of a file there.
@@ -58,6 +59,7 @@ func initFor(t *testing.T, at func(name string) string, url string, flags ...str
 }
 
 func TestSetupLeadsToFirstOrder(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	ready, interrupt := startPvesim(t, "--guests", "1")
 	defer interrupt()
 	at := setupFolder(t)

@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A tokenHost makes a credential for each attempt.
@@ -191,6 +192,7 @@ func TestUnsignedOpsLeaveOneCredential(t *testing.T) {
 }
 
 func TestWhenCredentialsAreRemoved(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	lost := func(*op.Launching) (string, error) { return "", errors.New("connection reset") }
 	for name, tt := range map[string]struct {
 		do    func(w *world, h *tokenHost) string // returns the credential

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A signing is one signature in a random set.
@@ -36,6 +37,7 @@ func enoughPeople(sigs []signing, people int, holds func(int) bool, requester in
 }
 
 func TestQuorumCountsDistinctPeople(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	const people = 5
 	rnd := rand.New(rand.NewPCG(1, 2))
 	signer := func(s signing) signedop.Signer {

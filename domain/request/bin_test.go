@@ -183,6 +183,7 @@ func TestGuestIsDestroyedAfterItsDaysInTheRecycleBin(t *testing.T) {
 
 // What can change while a guest is in the recycle bin, also while writ is down.
 func TestChangesInTheRecycleBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	edit := func(change func(*op.Observed)) func(*world) {
 		return func(w *world) { w.host.Change(105, change) }
 	}
@@ -469,6 +470,7 @@ func TestStartedGuestWithoutItsLineStaysProtected(t *testing.T) {
 
 // The service dies between the request and the write that marks the guest, or before it hears of that.
 func TestNextLeaderPutsGuestIntoTheRecycleBin(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	errAway := errors.New("the host is away")
 	for name, fault := range map[string]func(*hosttest.Host){"not marked": func(h *hosttest.Host) { h.Marks.Rejected = errAway }, "marked": func(h *hosttest.Host) { h.Marks.Answer = errAway }} {
 		t.Run(name, func(t *testing.T) {

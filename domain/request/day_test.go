@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/hosttest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // inWeekWorld is inBinWorld with orders that stay valid for a week after their day.
@@ -44,6 +45,7 @@ func (w *world) wantDestroyedIn(hours int) {
 }
 
 func TestNoDestroyComesAsASurprise(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	down := func(from, until time.Duration) func(*world, request.Request) {
 		return func(w *world, r request.Request) {
 			w.approveBoth(r)

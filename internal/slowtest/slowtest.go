@@ -1,6 +1,6 @@
 // Package slowtest keeps slow tests out of a plain go test ./..., which must finish within three minutes on two slow cores.
 //
-// A test is slow if it takes more than about a second of processor time. Call this package from the test function itself, not
+// A test is slow if it takes more than about a second. Call this package from the test function itself, not
 // from a helper: that is how .ci/run finds the tests that it still has to run.
 package slowtest
 

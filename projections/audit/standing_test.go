@@ -16,10 +16,12 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/domain/standing/standingtest"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
 func TestVerifyStandingOrders(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	uses, claims := uint64(0), uint64(0)
 	for seed := range uint64(3) {
 		var w *standingtest.World

@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing/standingtest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A service runs orders, requests, standing orders and the engine over one ledger and host. Guest 105 is the one
@@ -387,6 +388,7 @@ func TestAnOlderStandingOrderDoesNotOverruleARefusal(t *testing.T) {
 // The service crashes at any append while a standing order replaces an open request. Then the guest
 // is restored, people approve the old request after all, and the client retries. Only one op runs.
 func TestACrashRunsNoIntentionTwice(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for _, refused := range []bool{false, true} {
 		for _, fault := range []storetest.Fault{storetest.Lost, storetest.DoneButFailed} {
 			for n, reached := 1, true; reached; n++ {

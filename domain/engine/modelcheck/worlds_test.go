@@ -117,6 +117,7 @@ var largeWorlds = map[op.Class][]bounds{
 }
 
 func TestTwoSubmissionsOfOneWrit(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	for _, class := range optest.Classes() {
 		worlds := slices.Concat(smallWorlds[class], mediumWorlds[class])
 		if !*whole && os.Getenv("WRIT_CI") == "" {

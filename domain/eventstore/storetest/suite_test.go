@@ -12,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A mutant breaks one rule of the contract.
@@ -103,6 +104,7 @@ func (m *mutant) Subscribe(ctx context.Context, after eventstore.Cursor, filter 
 
 // Each mutant runs in its own process, because its tests must fail.
 func TestSuiteDetectsBrokenStores(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	if name := os.Getenv("STORETEST_MUTANT"); name != "" {
 		storetest.Suite{Rounds: 20, Open: func(*testing.T) eventstore.Store {
 			return &mutant{Memory: storetest.NewMemory(ledgerID), name: name}

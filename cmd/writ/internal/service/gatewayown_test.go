@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // clone lets the tool clone a guest.
@@ -135,6 +136,7 @@ func TestLateDeleteKeepsImageOfNextGuest(t *testing.T) {
 
 // A client may delete copies and empty disks of its own guests. Other disks need an approval.
 func TestClientDeletesOnlyItsOwnDisks(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newGatewayWorld(t)
 	w.addPastTask()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // How a click gets done.
@@ -30,6 +31,7 @@ type dayClick struct {
 
 // The recording has the everyday clicks in Proxmox VE's page for which administrators would otherwise need the host's own address.
 func TestRecordedWorkingDay(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	file, err := os.Open("testdata/tools/working-day.jsonl")
 	if err != nil {

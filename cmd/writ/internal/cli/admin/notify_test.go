@@ -16,6 +16,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // runNotifyTest runs writ notify test for one recipient with more keys. The files are beside the configuration.
@@ -66,6 +67,7 @@ func TestNotifyTestReportsClosedConnection(t *testing.T) {
 }
 
 func TestCollectorsGetClientCertificates(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	certFile, keyFile := writtest.Certificate(t)
 	otherCert, otherKey := writtest.Certificate(t)
