@@ -10,7 +10,8 @@ import (
 )
 
 func showVersion(c *call) {
-	c.OK(map[string]any{"version": "9.2.11", "release": "9.2", "repoid": "14a22df35955d97d"})
+	v := c.s.cluster.Version
+	c.OK(map[string]any{"version": v.String(), "release": v.Release(), "repoid": v.RepoID})
 }
 
 func (s *Sim) nodeRow(c *call, n *cluster.Node) map[string]any {
@@ -158,8 +159,9 @@ func nodeTime(c *call) {
 }
 
 func nodeStatus(c *call) {
+	v := c.s.cluster.Version
 	c.OK(map[string]any{
-		"pveversion": "pve-manager/9.2.11/14a22df35955d97d", "uptime": int(c.s.clock.Now().Sub(c.Node.Boot).Seconds()),
+		"pveversion": "pve-manager/" + v.String() + "/" + v.RepoID, "uptime": int(c.s.clock.Now().Sub(c.Node.Boot).Seconds()),
 		"loadavg": []string{"0.10", "0.08", "0.05"}, "cpu": 0.02, "wait": 0, "idle": 0, "kversion": "Linux 6.17.2-1-pve",
 		"memory": map[string]any{"total": cluster.NodeMemory, "used": 1879199744, "free": cluster.NodeMemory - 1879199744},
 		"rootfs": map[string]any{

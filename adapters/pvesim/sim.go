@@ -17,6 +17,8 @@ type Options struct {
 	Nodes []string
 	// Cluster is the name in /cluster/status of a cluster with more than one node. Default "lab".
 	Cluster string
+	// Release is the version of Proxmox VE: "9.2", the default, or "9.3".
+	Release string
 	// Now and AfterFunc are the clock; set both or neither. AfterFunc calls f once after d, never inside the call, and
 	// returns a function that stops it. The default is package time, which also works in a testing/synctest bubble.
 	Now       func() time.Time
@@ -70,6 +72,9 @@ func New(o Options) (*Sim, error) {
 	if err != nil {
 		return nil, fmt.Errorf("simulated cluster: %w", err)
 	}
+	if cl.Version, err = cluster.ParseRelease(o.Release); err != nil {
+		return nil, fmt.Errorf("simulated cluster: %w", err)
+	}
 	s := &Sim{clock: c, cluster: cl, servers: map[*cluster.Node][]*nodeListener{}}
 	s.api = cluster.NewService(cl, key, o.AuthDelay, o.OnAdmit)
 	s.api.OnRequest = o.OnRequest
@@ -84,6 +89,18 @@ func New(o Options) (*Sim, error) {
 	})
 	s.storages.AddStorage(Storage{ID: "local-lvm", Type: "lvmthin", Content: []string{"images", "rootdir"}})
 	return s, nil
+}
+
+// Upgrade moves all nodes to another release, as an upgrade of their packages does. No guest's configuration changes.
+func (s *Sim) Upgrade(release string) error {
+	version, err := cluster.ParseRelease(release)
+	if err != nil {
+		return err
+	}
+	s.clock.Lock()
+	defer s.clock.Unlock()
+	s.cluster.Version = version
+	return nil
 }
 
 // Close ends the cluster. Its timers stop, and callers in [Sim.Do] get a cut connection. Servers of [Sim.Start] must

@@ -12,6 +12,7 @@ type Cluster struct {
 	Tools
 
 	Name    string
+	Version Version
 	Nodes   map[string]*Node
 	Order   []*Node
 	Users   *UserConfig
@@ -35,7 +36,7 @@ type Tools struct {
 
 // New returns a cluster with these nodes. Their names must be valid and unique.
 func New(name string, nodes []string, t Tools) (*Cluster, error) {
-	s := &Cluster{Tools: t, Name: name, Nodes: map[string]*Node{}, Users: newUserConfig(), UserCfg: newLock(t.Clock), Started: t.Clock.Now()}
+	s := &Cluster{Tools: t, Name: name, Version: version92, Nodes: map[string]*Node{}, Users: newUserConfig(), UserCfg: newLock(t.Clock), Started: t.Clock.Now()}
 	for i, name := range nodes {
 		if !nodeName.MatchString(name) || s.Nodes[name] != nil {
 			return nil, fmt.Errorf("node name %q is invalid or given twice", name)

@@ -21,6 +21,7 @@ import (
 // Options configure the cluster.
 type Options struct {
 	Listen     string
+	Release    string
 	Nodes      []string
 	Guests     int
 	Seed       uint64
@@ -77,7 +78,7 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 		return ready, nil, console.Usagef("--guests: %d is not from 0 to 100000", f.Guests)
 	}
 	sim, err := pvesim.New(pvesim.Options{
-		Nodes: f.Nodes, Seed: f.Seed, AuthDelay: notZero(f.AuthDelay), Pace: EvenPace(f.TaskTime),
+		Nodes: f.Nodes, Release: f.Release, Seed: f.Seed, AuthDelay: notZero(f.AuthDelay), Pace: EvenPace(f.TaskTime),
 	})
 	if err != nil {
 		return ready, nil, console.Usagef("%v", err)
