@@ -7,7 +7,7 @@
 //	    ↘        ↓       ↙
 //	     stranded, or leaving → kept
 //
-// machine.go has the transitions, and [Next] picks the next step. The request desk carries the steps out. The engine
+// machine.go has the transitions, and [Next] picks the next step. Package keeper carries the steps out. The engine
 // only launches an op that the stream has released, and none that is older than a keep (bar.go). Both use the same check
 // for changes (unchanged.go).
 package bin

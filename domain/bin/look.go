@@ -7,7 +7,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A Look is what the desk knows besides the guest's stream. The host is only asked when [Next] demands it.
+// A Look is what the keeper knows besides the guest's stream. The host is only asked when [Next] demands it.
 type Look struct {
 	Op        op.Op // of the order
 	Approvals int
@@ -63,7 +63,7 @@ type Backup struct {
 	Protected bool
 }
 
-// An Action is something that the desk does.
+// An Action is something that the keeper does.
 type Action uint8
 
 // The actions.
@@ -89,7 +89,7 @@ type Step struct {
 	Params op.Params
 	Why    string // the guest isn't moving on, for people
 	At     time.Time
-	// Routine reads aren't urgent, so the desk spreads them over the day.
+	// Routine reads aren't urgent, so the keeper spreads them over the day.
 	Routine bool
 }
 

@@ -96,11 +96,11 @@ func (d *Desk) canStillRun(ctx context.Context, h History) error {
 	if !h.hasWait() {
 		return nil
 	}
-	switch g, err := d.loadGuest(ctx, bin.StreamOf(h.Order.Target)); {
+	switch g, err := d.keeper.Load(ctx, bin.StreamOf(h.Order.Target)); {
 	case err != nil || g.Request != h.Made.Nonce:
 		return err
 	case g.State == bin.StateStranded:
-		return refused(reasonNotOpen, "", "%s", d.waitOf(g).Why)
+		return refused(reasonNotOpen, "", "%s", d.keeper.WaitOf(g).Why)
 	case !g.DayIfApproved(d.cfg.Clock.Now()).Before(h.Order.ExpiresAt):
 		return refused(reasonNotOpen, "",
 			"it is too late: people get time to keep %s after a late approval, and the request expires before that. Request it again", g.Name())
@@ -116,7 +116,7 @@ func (d *Desk) advanceFor(ctx context.Context, epoch uint64, h History) {
 	if err != nil {
 		d.setProblem(n, err.Error())
 	} else if g.Request == n {
-		_, _ = d.advance(ctx, epoch, g.Stream, atOnce)
+		_, _ = d.keeper.Advance(ctx, epoch, g.Stream)
 	}
 	for _, n := range []op.Nonce{n, g.Replaces()} {
 		if n != "" {

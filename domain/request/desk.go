@@ -8,55 +8,28 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
 // An Engine runs and voids ops.
 type Engine interface {
-	RunSignedJob(ctx context.Context, sub job.Submission) job.Answer
-	Wait(ctx context.Context, n op.Nonce) job.Answer
+	keeper.Engine
 	Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer
-	// WhileIdle calls do while no op has the target and no fence protects it. Otherwise it returns the reason.
-	WhileIdle(ctx context.Context, in op.Intent, do func()) error
-	// WhileKeeping calls do while no op has the target, or a volume of that guest. Otherwise it returns the reason.
-	WhileKeeping(ctx context.Context, t op.Target, do func()) error
-	Leadership() engine.LeadershipStatus
-	// CheckClock compares the clock with the host's now, and then returns why launching is suspended, or nil.
-	CheckClock(ctx context.Context) error
-	// MaxClockSkew returns how far apart the clocks of two leaders can be.
-	MaxClockSkew() time.Duration
 }
 
 // A Host shows targets.
 type Host interface {
 	TargetReader
-	// FindGuest returns the target with a VMID; false if there is none.
-	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
-	// ReadGuest reads a guest's configuration and status.
-	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
-	// MissingFiles returns what a guest's configuration names, and its storages don't have.
-	MissingFiles(ctx context.Context, target op.Target) ([]string, error)
-	// FollowStarts reads each node's new tasks, and returns when it last saw each guest started or replaced.
-	FollowStarts(ctx context.Context) (map[int]time.Time, error)
-	Facts(ctx context.Context, target op.Target) (op.Facts, error)
+	keeper.Host
 	Plan(ctx context.Context, in op.Intent) (op.Plan, error)
 	// Unable returns the obstacles that come from how the service is set up, such as missing rights.
 	Unable(ctx context.Context, in op.Intent) op.Obstacles
-	// Running maps the VMID of each guest to whether it is running.
-	Running(ctx context.Context) (map[int]bool, error)
-	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. The target
-	// names the node where the guest was then. It returns an error if it can't find out, such as host.ErrTasksMissing.
-	Started(ctx context.Context, target op.Target, since time.Time) (string, error)
-	// FindBackup is a [host.FindBackup].
-	FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup, error)
-	// ReadOnce returns a context under which the host is asked each question once.
-	ReadOnce(ctx context.Context) context.Context
 }
 
 // A Lister lists requests. It may lag behind the ledger.
@@ -111,6 +84,7 @@ type Config struct {
 // methods may be called concurrently. Call [Desk.Reconcile] every [ReconcileEvery].
 type Desk struct {
 	cfg       Config
+	keeper    *keeper.Keeper
 	hostSlots chan struct{} // one element for each survey of the host, which is expensive
 	newest    atomic.Uint64 // position of the newest event that this process has appended
 
@@ -122,8 +96,6 @@ type Desk struct {
 	callerSlots map[string]chan struct{} // like hostSlots, for each caller
 	// assignedEpoch is the term in which all open requests were compared with the streams of their guests.
 	assignedEpoch uint64
-	guestCache    map[string]*guestEntry // by stream
-	watch         watch
 	// obstacleCache holds the obstacles that were found for readers.
 	obstacleCache map[op.Nonce]cachedObstacles
 	review        review
@@ -155,11 +127,13 @@ func NewDesk(cfg Config) (*Desk, error) {
 	if cfg.WaitingPerCaller == 0 {
 		cfg.WaitingPerCaller = 1000
 	}
-	return &Desk{
+	d := &Desk{
 		cfg: cfg, hostSlots: make(chan struct{}, maxHostReads), initLock: make(chan struct{}, 1), callerSlots: make(map[string]chan struct{}),
-		guestCache: make(map[string]*guestEntry), watch: watch{aliveAt: cfg.AliveAt}, obstacleCache: make(map[op.Nonce]cachedObstacles),
-		batches: make(map[op.Digest]time.Time),
-	}, nil
+		obstacleCache: make(map[op.Nonce]cachedObstacles),
+		batches:       make(map[op.Digest]time.Time),
+	}
+	d.keeper = d.newKeeper()
+	return d, nil
 }
 
 // hostSlotsOf returns a caller's share of hostSlots.

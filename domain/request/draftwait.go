@@ -8,14 +8,12 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
-
-// noBin is why guests stay in the recycle bin after host.proxmox.user was removed.
-const noBin = "the recycle bin needs a service user (host.proxmox.user), which this service no longer has"
 
 // A draftWait is how the guest of a new request waits.
 type draftWait struct {
@@ -33,7 +31,7 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	if !waits && in.Class != op.GuestDestroy {
 		return w, nil
 	}
-	g, err := d.loadGuest(ctx, bin.StreamOf(in.Target))
+	g, err := d.keeper.Load(ctx, bin.StreamOf(in.Target))
 	if err != nil {
 		return w, err
 	}
@@ -104,7 +102,7 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 	guest := op.Guest{Type: seen.Type, VMID: seen.VMID}
 	var why op.Obstacles
 	if !marked {
-		in := markIntent(op.Target{Node: seen.Node, Guest: &guest})
+		in := keeper.MarkIntent(op.Target{Node: seen.Node, Guest: &guest})
 		fresh, err := observe(ctx, d.cfg.Host, in) // with its pending changes
 		if err != nil {
 			return refusedOrUnavailable(err)
@@ -137,22 +135,4 @@ func (w draftWait) expect(x signedop.Expect, seen op.Observed) signedop.Expect {
 		x.Digest = seen.Digest
 	}
 	return x
-}
-
-// waitPastLastStart waits until a guest's last start lies clearly in the past. The host dates its tasks in whole seconds, by its own
-// clock. So the task that has just made the guest would look like a later one, and keep it.
-func (d *Desk) waitPastLastStart(ctx context.Context, target op.Target) {
-	if target.Guest == nil {
-		owner, err := OwnerOn(d.cfg.Host)(ctx, target.Owner())
-		if err != nil || !owner.Found {
-			return
-		}
-		target = targetOf(owner)
-	}
-	for range 6 {
-		task, err := d.cfg.Host.Started(ctx, target, d.cfg.Clock.Now().Add(-2*time.Second))
-		if task == "" || err != nil || d.cfg.Clock.Wait(ctx, time.Second) != nil {
-			return // at worst, the guest is kept
-		}
-	}
 }

@@ -74,6 +74,9 @@ const (
 	lastRetryPause  = 5 * time.Minute
 )
 
+// lastObstaclePause limits the pause between looks at a target that prevents its op.
+const lastObstaclePause = 3 * time.Hour
+
 // retryAt returns when an interrupted op is tried again.
 func retryAt(o *op.Op) time.Time {
 	pause := firstRetryPause
@@ -206,7 +209,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 		// op, instead of ending with a failure. Each look can read every guest, so the pauses grow.
 		if found := d.findObstacles(ctx, h.Made.Document); len(found) > 0 {
 			now := d.cfg.Clock.Now()
-			d.deferSubmit(n, now.Add(min(lastPause, max(time.Minute, now.Sub(h.Order.NotBefore)))))
+			d.deferSubmit(n, now.Add(min(lastObstaclePause, max(time.Minute, now.Sub(h.Order.NotBefore)))))
 			d.setProblem(n, "its day has come, but it can't run: "+found.String())
 			return h, nil
 		}

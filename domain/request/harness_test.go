@@ -17,6 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
@@ -87,7 +88,7 @@ func (w *world) start(instance string, lease time.Duration) *service {
 	s.engine, err = engine.New(w.t.Context(), engine.Config{
 		Identity: who, Store: s.store, Policies: s.book, Host: w.host, Executors: w.host.Executors(), Clock: engineClock, Draw: w.draw,
 		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.memory) }, Lease: lease, RecoverEvery: w.recoverEvery,
-		Waits: request.WaitsIn(s.store), ReadOwner: request.OwnerOn(w.host), Started: w.host.Started, FindBackup: w.host.FindBackup,
+		Waits: request.WaitsIn(s.store), ReadOwner: keeper.OwnerOn(w.host), Started: w.host.Started, FindBackup: w.host.FindBackup,
 		RollbackDetection: leader.Detection{HostTime: w.host.Time},
 	})
 	if err != nil {

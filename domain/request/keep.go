@@ -5,11 +5,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/engine/job"
-	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -21,10 +20,10 @@ func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	if err != nil {
 		return Request{}, err
 	}
-	g, err := d.loadGuest(ctx, bin.GuestStream(guest.VMID))
+	g, err := d.keeper.Load(ctx, bin.GuestStream(guest.VMID))
 	if err == nil && !g.State.Active() {
 		unknown := d.initTermBriefly(ctx, epoch) // after an upgrade, the stream may lack the guest's request
-		if g, err = d.loadGuest(ctx, g.Stream); err == nil && g.State == bin.StateNone {
+		if g, err = d.keeper.Load(ctx, g.Stream); err == nil && g.State == bin.StateNone {
 			err = unknown
 		}
 	}
@@ -34,7 +33,7 @@ func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	case g.State == bin.StateNone || *g.Order.Target.Guest != guest:
 		return Request{}, ErrNotFound
 	case g.State == bin.StateGone:
-		if seen, _ := d.readGuestBriefly(ctx, g.Order.Target); seen.Found {
+		if seen, _ := d.keeper.ReadGuestBriefly(ctx, g.Order.Target); seen.Found {
 			return Request{}, ErrNotFound // the guest that has the VMID now doesn't wait
 		}
 	}
@@ -97,125 +96,29 @@ func (d *Desk) reloadKept(ctx context.Context, n op.Nonce, stream string) (Reque
 	if err != nil || r.Wait != nil {
 		return r, err
 	}
-	g, err := d.loadGuest(ctx, stream)
+	g, err := d.keeper.Load(ctx, stream)
 	if err == nil {
-		r.Wait = d.waitOf(g)
+		r.Wait = d.keeper.WaitOf(g)
 	}
 	return r, err
 }
 
-// keepGuest keeps a guest for a caller, whichever order it has by then, and removes its marks if that is possible now.
+// keepGuest keeps a guest for a caller, whichever order it has by then, and ends the requests that the keep bars.
 func (d *Desk) keepGuest(ctx context.Context, epoch uint64, g bin.Guest, by Caller, reason string) error {
-	for {
-		e := &bin.Kept{By: by.Name, Cause: bin.KeptByPerson, Reason: reason}
-		switch {
-		case g.State == bin.StateGone:
-			return tooLate(g)
-		case g.Order.Target.Guest != nil && (g.State == bin.StateKept || !g.NeedsCare(d.cfg.Clock.Now())):
-			// writ no longer watches it, and people mean the guest that has the VMID now.
-			seen, err := d.readGuestBriefly(ctx, g.Order.Target)
-			if err != nil {
-				return unavailable("%s no longer waits, and writ can't check whether it still has its VMID: %v; try again", g.Name(), err)
-			}
-			if !seen.Found {
-				return isGone(g)
-			}
-			e.Identity = bin.IdentityOf(seen)
-		}
-		_, err := d.recordKeep(ctx, epoch, g, e)
-		if err == nil {
-			break
-		}
-		now, unread := d.loadGuest(ctx, g.Stream)
-		if unread == nil && now.Revoked >= g.Events && (now.State == bin.StateLeaving || now.State == bin.StateKept) {
-			break // Reconcile has found the void, and was faster
-		}
-		if !errors.Is(err, bin.ErrOutdated) {
-			return err
-		}
-		if g = now; unread != nil {
-			return unread
-		}
-	}
-	// The keep is on record. If a step fails from here on, the request shows why, and Reconcile tries again.
-	d.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = true })
-	if now, _ := d.advance(ctx, epoch, g.Stream, atOnce); now.State == bin.StateGone {
-		return isGone(g)
+	g, err := d.keeper.Keep(ctx, epoch, g, by.Name, reason)
+	if err != nil {
+		return err
 	}
 	// This only tidies up. The bar holds without it.
 	_ = d.initTermBriefly(ctx, epoch)
-	for _, n := range append(d.cachedOpenRequests(func(entry *cacheEntry) bool { return entry.owner == g.Order.Target.Owner() }), g.Request) {
+	owner := g.Order.Target.Owner()
+	open := d.cachedOpenRequests(func(entry *cacheEntry) bool { return entry.owner == owner })
+	for _, n := range append(open, g.Request) {
 		if _, _, err := d.endIfDue(ctx, epoch, n); err != nil {
 			d.markDirty(n)
 		}
 	}
 	return nil
-}
-
-func isGone(g bin.Guest) error {
-	return refused(reasonNotThere, "", "%s can't be kept: it was destroyed outside writ, or by another order", g.Name())
-}
-
-func tooLate(g bin.Guest) error {
-	return refused(reasonRunning, "", "too late: %s no longer waits, because its operation has run, or it was destroyed", g.Name())
-}
-
-// attemptTimeout is how long a keep waits for the end of an attempt.
-const attemptTimeout = 5 * time.Second
-
-// recordKeep voids a guest's order, and appends the keep.
-//
-// The void comes first: an older version ignores the guest's stream, and an op that has begun must not be called kept. If the
-// service dies in between, the next leader finds the void, and appends the keep.
-func (d *Desk) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin.Kept) (bin.Guest, error) {
-	// If this fails because the ledger is away, or an attempt is in flight that turns out to have no effect, none must follow.
-	d.editGuestEntry(g.Stream, func(entry *guestEntry) {
-		entry.pendingKeep, entry.pendingKeepOf, entry.woken = op.CloneOf(e), g.Request, true
-	})
-	h, err := d.load(ctx, g.Request)
-	if err == nil {
-		err = d.withdrawShutdown(ctx, epoch, h, e.By, e.Reason)
-	}
-	if err == nil {
-		err = d.void(ctx, g.Request, e.By, e.Reason)
-	}
-	if err != nil {
-		return g, err
-	}
-	d.wake(g.Stream)
-	switch o, err := d.loadOp(ctx, g.Request); {
-	case err != nil:
-		return g, unavailable("its op can't be read: %s", journal.Redacted(g.Request, err))
-	case o.State == op.StateFailedClean:
-		return g, bin.ErrOutdated // its attempt has just ended, so it isn't void yet
-	case o.State.InFlight():
-		brief, cancel := context.WithTimeout(ctx, attemptTimeout)
-		defer cancel()
-		if a := d.cfg.Engine.Wait(brief, g.Request); a.Outcome == job.Failed {
-			return g, bin.ErrOutdated
-		}
-		return g, refused(reasonRunning, "",
-			"too late: the operation on %s has begun. If it turns out to have no effect, keep the guest again to be certain", g.Name())
-	case o.State == op.StateSucceeded && o.Payload == g.Order.Document:
-		return g, refused(reasonRunning, "", "too late: enough people have signed, and its op has run")
-	}
-	// Any other op on the guest has either ended by now, or reads this stream after the keep.
-	err = d.whileKeeping(ctx, g.Order.Target, func() (err error) {
-		e.Header, e.By, e.Reason = d.guestHeader(g.Request, epoch), journal.FitName(e.By), journal.FitText(e.Reason)
-		g, err = d.appendGuest(ctx, g, e)
-		return err
-	})
-	return g, err
-}
-
-// whileKeeping calls do while no op has a target, or one of its volumes.
-func (d *Desk) whileKeeping(ctx context.Context, t op.Target, do func() error) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
-	defer cancel()
-	if busy := d.cfg.Engine.WhileKeeping(ctx, t, func() { err = do() }); busy != nil {
-		return unavailable("its own request can't run any more, but the guest isn't kept yet: %v; see writ ops ls, and try again", busy)
-	}
-	return err
 }
 
 // prepareKeep adds an open request to its guest's stream if that lacks it. It returns the guest that is kept if the request is
@@ -246,7 +149,7 @@ func (h History) endsWait(draft *Drafted, g bin.Guest) (bool, error) {
 	case g.State == bin.StateGone:
 		// A request that can still run must be voided all the same.
 		if !other && !h.Made.At.After(g.At) && (h.State != StateOpen || h.replacedIn(g) != nil) {
-			return false, tooLate(g)
+			return false, keeper.TooLate(g)
 		}
 	case h.madeWait(draft, g):
 		return g.State.Active() || !h.Made.At.After(g.Order.MadeAt), nil // a keep can be repeated
@@ -264,12 +167,12 @@ func (h History) endsWait(draft *Drafted, g bin.Guest) (bool, error) {
 // initAndLoadGuest reads the stream of a request's guest. After an upgrade, that lacks the guest's order until the leader has
 // read the open requests.
 func (d *Desk) initAndLoadGuest(ctx context.Context, h History) (bin.Guest, error) {
-	g, err := d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
+	g, err := d.keeper.Load(ctx, bin.StreamOf(h.Order.Target))
 	if epoch, standby := d.leaderEpoch(); err == nil && g.State == bin.StateNone && standby == nil {
 		if err := d.initTermBriefly(ctx, epoch); err != nil {
 			return g, err
 		}
-		return d.loadGuest(ctx, g.Stream)
+		return d.keeper.Load(ctx, g.Stream)
 	}
 	return g, err
 }

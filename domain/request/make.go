@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
@@ -134,15 +135,15 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	if err != nil {
 		return nil, false, err
 	}
-	d.heartbeat() // which has ended before this request
+	d.keeper.Heartbeat() // which has ended before this request
 	if by.HostUser != "" {
 		by.Owner = ownerOf(by.HostUser, p.Document().People)
 	}
 	if t := spec.Intent.Target; spec.Intent.About().Takes != class.TakesNothing && t.Owner() != 0 {
 		// The new order depends on whether the guest has changed, and must not be older than a keep that isn't on record yet.
 		for _, stream := range slices.Compact([]string{bin.GuestStream(t.Owner()), bin.StreamOf(t)}) {
-			if g, err := d.loadGuest(ctx, stream); err == nil && g.State.Active() {
-				_, _ = d.advance(ctx, epoch, stream, refresh) // the engine checks all that again
+			if g, err := d.keeper.Load(ctx, stream); err == nil && g.State.Active() {
+				_ = d.keeper.Refresh(ctx, epoch, stream) // the engine checks all that again
 			}
 		}
 	}
@@ -257,7 +258,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	in.Target.Node = seen.Node
 	var inBin bin.Terms
 	if terms.Undo > 0 {
-		inBin = termsOf(p, signedop.Document{
+		inBin = keeper.TermsOf(p, signedop.Document{
 			Class: in.Class, Target: in.Target, Role: terms.Role, Expect: signedop.Expect{Volumes: seen.Volumes}, SetAside: n,
 		}, facts, spec.In)
 	}
@@ -279,7 +280,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	valid := maxValid
 	if w.drafted != nil {
 		if !w.marked {
-			d.waitPastLastStart(ctx, in.Target)
+			d.keeper.WaitPastLastStart(ctx, in.Target)
 		}
 		if !w.atOnce {
 			valid = maxValidWaiting

@@ -46,15 +46,6 @@ func WaitsIn(from journal.Ledger) func(context.Context, op.Nonce) (bool, error) 
 	}
 }
 
-// loadGuest reads the stream of a guest or volume.
-func (d *Desk) loadGuest(ctx context.Context, stream string) (bin.Guest, error) {
-	g, err := bin.Load(ctx, d.cfg.Store, stream)
-	if err != nil {
-		return g, unavailable("the guest's record can't be read: %v", err)
-	}
-	return g, nil
-}
-
 // An obsolete says why a request can never run, and under which name its nonce is voided.
 type obsolete struct{ by, why string }
 
@@ -70,7 +61,7 @@ func (d *Desk) whyObsolete(ctx context.Context, h History) (*obsolete, error) {
 		streams = append(streams, bin.GuestStream(target.Owner()))
 	}
 	for i, stream := range streams {
-		g, err := d.loadGuest(ctx, stream)
+		g, err := d.keeper.Load(ctx, stream)
 		if err != nil {
 			return nil, err
 		}
@@ -126,12 +117,12 @@ func (h History) needsApproval(draft *Drafted, g bin.Guest) bool {
 // assignOrder makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.
 func (d *Desk) assignOrder(ctx context.Context, epoch uint64, h History) (bin.Guest, error) {
 	for {
-		g, err := d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
+		g, err := d.keeper.Load(ctx, bin.StreamOf(h.Order.Target))
 		if err != nil {
 			return g, err
 		}
 		if g.Request == h.Made.Nonce {
-			d.editGuestEntry(g.Stream, func(*guestEntry) {})
+			d.keeper.Track(g.Stream)
 			return g, nil
 		}
 		draft, err := d.loadDraft(ctx, h)
@@ -140,24 +131,14 @@ func (d *Desk) assignOrder(ctx context.Context, epoch uint64, h History) (bin.Gu
 		}
 		switch ready, err := d.mayAssign(ctx, h, draft, g); {
 		case errors.Is(err, errKeepPending):
-			d.wake(g.Stream)
+			d.keeper.Wake(g.Stream)
 			return g, nil
 		case !ready || err != nil:
 			return g, err
 		}
-		order := h.asOrder(draft)
-		var e bin.Event = &bin.Ordered{Order: order}
-		if g.State.Active() {
-			e = &bin.Replaced{Order: order}
-		}
-		*e.Head() = d.guestHeader(h.Made.Nonce, epoch)
-		next, err := d.appendGuest(ctx, g, e)
+		next, err := d.keeper.Assign(ctx, epoch, g, h.Made.Nonce, h.asOrder(draft))
 		if errors.Is(err, bin.ErrOutdated) {
 			continue
-		}
-		if err == nil {
-			d.wake(g.Stream)
-			d.markDirty(g.Request) // which is obsolete now
 		}
 		return next, err
 	}
@@ -173,7 +154,7 @@ func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.G
 	}
 	if h.needsApproval(draft, g) {
 		// An older version may have marked its guest all the same, and only the guest's stream removes marks.
-		if stay, err := d.loadStay(ctx, h); err != nil || stay.SetAside == nil || g.State.Active() {
+		if stay, err := d.keeper.LoadStay(ctx, h.Order); err != nil || stay.SetAside == nil || g.State.Active() {
 			return false, err
 		}
 	}
@@ -183,7 +164,7 @@ func (d *Desk) mayAssign(ctx context.Context, h History, draft *Drafted, g bin.G
 		if err != nil {
 			return false, unavailable("the op of the guest's order can't be read: %s", journal.Redacted(g.Request, err))
 		}
-		if bin.Keeps(&current) || d.cachedGuest(g.Stream).pendingKeepOf == g.Request {
+		if bin.Keeps(&current) || d.keeper.IsKeeping(g) {
 			return false, errKeepPending
 		}
 	}
@@ -233,15 +214,7 @@ func (h History) asOrder(draft *Drafted) bin.Order {
 	return o
 }
 
-func (d *Desk) guestHeader(n op.Nonce, epoch uint64) bin.Header {
-	return bin.Header{Request: n, Agent: d.cfg.Identity.Site.Agent, Instance: d.cfg.Identity.Instance, Epoch: epoch, At: d.cfg.Clock.Now().UTC()}
-}
-
-// appendGuest appends an event directly after those of g. It returns bin.ErrOutdated if another one is there.
-func (d *Desk) appendGuest(ctx context.Context, g bin.Guest, e bin.Event) (bin.Guest, error) {
-	next, err := bin.Append(ctx, d.cfg.Store, d.cfg.Clock, g, e)
-	if err != nil && !errors.Is(err, bin.ErrOutdated) {
-		return g, unavailable("the guest's record can't be written: %v; try again", err)
-	}
-	return next, err
+// wasRunning reports whether the guest was running at the request, perhaps only for a backup, and writ doesn't shut it down.
+func (h History) wasRunning() bool {
+	return h.Made.Plan.Obstacles.Has(op.FieldStatus)
 }

@@ -25,9 +25,9 @@ func (d *Desk) Reconcile(ctx context.Context) error {
 	ctx = d.reconcileBatch(ctx)
 	p, unread := d.policy(ctx) // which reads the ledger
 	if unread != nil {
-		d.markDown()
+		d.keeper.MarkDown()
 	} else {
-		d.heartbeat()
+		d.keeper.Heartbeat()
 	}
 	if err := d.initTerm(ctx, epoch); err != nil {
 		return err
@@ -35,7 +35,7 @@ func (d *Desk) Reconcile(ctx context.Context) error {
 	if unread != nil {
 		return d.reconcileRequests(ctx, epoch, 0) // some can end without a policy
 	}
-	return errors.Join(d.reconcileRequests(ctx, epoch, p.Serial()), d.reconcileGuests(ctx, epoch, p.Serial()))
+	return errors.Join(d.reconcileRequests(ctx, epoch, p.Serial()), d.keeper.Reconcile(ctx, epoch, p.Serial()))
 }
 
 func (d *Desk) reconcileRequests(ctx context.Context, epoch, policy uint64) error {
@@ -150,7 +150,7 @@ func (d *Desk) reconcileWaiting(ctx context.Context, epoch uint64, h History) er
 	}
 	_, o, err := d.endIfDue(ctx, epoch, n)
 	if err == nil && own && o.State == op.StateVoided && g.State.Active() && g.State != bin.StateLeaving {
-		d.wake(g.Stream) // a standby may have voided it
+		d.keeper.Wake(g.Stream) // a standby may have voided it
 	}
 	if err == nil {
 		d.setProblem(n, "")

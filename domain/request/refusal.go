@@ -1,18 +1,17 @@
 package request
 
 import (
-	"fmt"
-
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
 // Reasons of refusals, besides those of the gate.
 const (
 	reasonNotOpen      = "not-open"          // it has ended
-	reasonRunning      = "in-flight"         // too late: the op is on record
+	reasonRunning      = refusal.InFlight    // too late: the op is on record
 	reasonTooMany      = "too-many-requests" // of the caller, or of all
 	reasonTooLarge     = "too-large"         // for the record
-	reasonNotThere     = "not-found"         // the target
+	reasonNotThere     = refusal.NotFound    // the target
 	reasonOther        = "another-target"    // not the target that is meant
 	reasonNoIdentity   = "no-identity"       // the target can't be told from another one
 	reasonNoExecutor   = "no-executor"       // no executor for the class
@@ -25,9 +24,9 @@ const (
 )
 
 func refused(reason, field, format string, args ...any) *RefusedError {
-	return &RefusedError{Reason: reason, Field: field, Why: fmt.Sprintf(format, args...)}
+	return refusal.Refused(reason, field, format, args...)
 }
 
 func unavailable(format string, args ...any) *UnavailableError {
-	return &UnavailableError{Why: fmt.Sprintf(format, args...)}
+	return refusal.Unavailable(format, args...)
 }

@@ -7,10 +7,10 @@ package request
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
 // A State is the state of a request.
@@ -173,22 +173,10 @@ type Request struct {
 // ErrNotFound means that there is no such request, or that the caller may not see it.
 var ErrNotFound = errors.New("there is no such request")
 
-// A RefusedError is a permanent error.
-type RefusedError struct {
-	Reason string // one word for programs, such as self-approval or too-many-requests
-	Field  string // the field that is wrong; empty if none is
-	Why    string // what is wrong, and what to do
-}
-
-func (e *RefusedError) Error() string {
-	if e.Field == "" {
-		return e.Why
-	}
-	return fmt.Sprintf("%s: %s", e.Field, e.Why)
-}
-
-// An UnavailableError is temporary: another instance leads, or the host or the ledger can't be reached. Nothing was
-// done, unless Why says otherwise.
-type UnavailableError struct{ Why string }
-
-func (e *UnavailableError) Error() string { return e.Why }
+// The errors of a desk.
+type (
+	// A RefusedError is permanent.
+	RefusedError = refusal.RefusedError
+	// An UnavailableError is temporary.
+	UnavailableError = refusal.UnavailableError
+)

@@ -114,9 +114,9 @@ func (d *Desk) show(ctx context.Context, h History) Request {
 	var g bin.Guest
 	// Without its guest's record, people can still read the request.
 	if owner := h.Order.Target.Owner(); h.hasWait() {
-		g, _ = d.loadGuest(ctx, bin.StreamOf(h.Order.Target))
+		g, _ = d.keeper.Load(ctx, bin.StreamOf(h.Order.Target))
 	} else if owner != 0 && h.State == StateOpen {
-		g, _ = d.loadGuest(ctx, bin.GuestStream(owner))
+		g, _ = d.keeper.Load(ctx, bin.GuestStream(owner))
 	}
 	return d.showWith(ctx, h, g)
 }
@@ -127,7 +127,7 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 	r.RunsAt = r.NotBefore
 	owner := g
 	if h.hasWait() && h.Order.Target.Guest == nil && r.State == StateOpen {
-		owner, _ = d.loadGuest(ctx, bin.GuestStream(h.Order.Target.Owner()))
+		owner, _ = d.keeper.Load(ctx, bin.GuestStream(h.Order.Target.Owner()))
 	}
 	r.GuestInBin = mayBeMarked(owner) && owner.State != bin.StateLeaving && owner.Request != r.Nonce
 	if k := bin.Covering(owner.Keeps, bin.IdentityIn(h.Order)); k != nil && k.At.Before(r.MadeAt) {
@@ -147,13 +147,11 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 		}
 		return r
 	}
-	r.Wait, r.Replaces, r.RunsAt = d.waitOf(g), g.Replaces(), g.Day
+	r.Wait, r.Replaces, r.RunsAt = d.keeper.WaitOf(g), g.Replaces(), g.Day
 	if r.Missing != "" {
 		r.RunsAt = g.DayIfApproved(d.cfg.Clock.Now())
 	}
-	if b := d.cachedGuest(g.Stream).backup; b != nil && g.State.Active() {
-		r.NoBackup = b.None
-	}
+	r.NoBackup = d.keeper.LacksBackup(g)
 	switch {
 	case r.Wait.Why != "" && (r.State == StateOpen || g.State != bin.StateGone):
 		r.Why = r.Wait.Why
@@ -188,7 +186,7 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 	}
 	if h.inBin() {
 		// Without that record, people can still read the request.
-		if stay, err := d.loadStay(ctx, h); err == nil && stay.SetAside != nil {
+		if stay, err := d.keeper.LoadStay(ctx, h.Order); err == nil && stay.SetAside != nil {
 			r.Since = stay.SetAside.At
 		}
 	}

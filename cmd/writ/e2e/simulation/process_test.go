@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
@@ -145,7 +146,7 @@ func (s *sim) rise(i *instance) {
 		cfg.Lease = s.lease
 	}
 	if s.requests != nil {
-		cfg.Waits, cfg.ReadOwner, cfg.Started = request.WaitsIn(st), request.OwnerOn(carried), carried.Started
+		cfg.Waits, cfg.ReadOwner, cfg.Started = request.WaitsIn(st), keeper.OwnerOn(carried), carried.Started
 		p.standingOrders = standing.NewBook(st, p)
 		cfg.StandingOrders = p.standingOrders
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
@@ -56,7 +57,7 @@ func (s *Service) startEngine(ctx context.Context) error {
 		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.host),
 		Executors: s.metrics.Executors(s.host.Executors()),
 		Clock:     clock.System{}, Draw: newClaim, Log: s.opts.Log, Pending: inFlightOf(s.Store, s.inFlightView), StandingOrders: s.standingOrders,
-		Waits: request.WaitsIn(store), ReadOwner: request.OwnerOn(s.host), Started: s.host.Started, FindBackup: s.host.FindBackup,
+		Waits: request.WaitsIn(store), ReadOwner: keeper.OwnerOn(s.host), Started: s.host.Started, FindBackup: s.host.FindBackup,
 		RollbackDetection: s.rollbackDetection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
 		Timing: pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
 	})

@@ -1,4 +1,4 @@
-package request
+package keeper
 
 import (
 	"cmp"
@@ -11,9 +11,10 @@ import (
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
-// A guestEntry tells the desk when to advance a guest that waits. The guest's stream decides what happens then.
+// A guestEntry tells the keeper when to advance a guest that waits. The guest's stream decides what happens then.
 type guestEntry struct {
 	lock chan struct{} // holds one element while the guest is advanced
 
@@ -63,38 +64,32 @@ func (entry *guestEntry) updateWatch(g bin.Guest) {
 }
 
 // editGuestEntry changes a guest's cache entry. It takes a new guest up with the next Reconcile.
-func (d *Desk) editGuestEntry(stream string, change func(*guestEntry)) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.guestCache[stream] == nil {
-		d.guestCache[stream] = &guestEntry{lock: make(chan struct{}, 1), woken: true}
+func (k *Keeper) editGuestEntry(stream string, change func(*guestEntry)) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.guestCache[stream] == nil {
+		k.guestCache[stream] = &guestEntry{lock: make(chan struct{}, 1), woken: true}
 	}
-	change(d.guestCache[stream])
+	change(k.guestCache[stream])
 }
 
 // cachedGuest returns a guest's cache entry; zero if there is none.
-func (d *Desk) cachedGuest(stream string) guestEntry {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if entry := d.guestCache[stream]; entry != nil {
+func (k *Keeper) cachedGuest(stream string) guestEntry {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if entry := k.guestCache[stream]; entry != nil {
 		return *entry
 	}
 	return guestEntry{}
 }
 
-// wake makes the next Reconcile take a guest up.
-func (d *Desk) wake(stream string) {
-	d.editGuestEntry(stream, func(entry *guestEntry) { entry.woken = true })
+// Wake makes the next Reconcile take a guest up.
+func (k *Keeper) Wake(stream string) {
+	k.editGuestEntry(stream, func(entry *guestEntry) { entry.woken = true })
 }
 
-// Refresh looks at a guest that waits, and records what has become of it. It doesn't release the guest's order.
-func (d *Desk) Refresh(ctx context.Context, vmid int) error {
-	epoch, err := d.leaderEpoch()
-	if err == nil {
-		_, err = d.advance(ctx, epoch, bin.GuestStream(vmid), refresh)
-	}
-	return err
-}
+// Track makes sure that Reconcile knows a guest.
+func (k *Keeper) Track(stream string) { k.editGuestEntry(stream, func(*guestEntry) {}) }
 
 // Pauses after failures. A guest can be held for weeks, and each try can read every guest of the cluster.
 const (
@@ -123,13 +118,13 @@ func (a *advance) backOff(why string, by time.Time) {
 
 // reserveRoutineRead returns when a routine read may be made. If that is now, it returns zero, and counts the read. Guests that were
 // removed together would otherwise be checked in one burst every day.
-func (d *Desk) reserveRoutineRead(now time.Time) time.Time {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if now.Before(d.watch.routineAt) {
-		return d.watch.routineAt
+func (k *Keeper) reserveRoutineRead(now time.Time) time.Time {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if now.Before(k.watch.routineAt) {
+		return k.watch.routineAt
 	}
-	d.watch.routineAt = now.Add(min(10*time.Minute, 20*time.Hour/time.Duration(max(1, len(d.guestCache)))))
+	k.watch.routineAt = now.Add(min(10*time.Minute, 20*time.Hour/time.Duration(max(1, len(k.guestCache)))))
 	return time.Time{}
 }
 
@@ -141,23 +136,23 @@ type watch struct {
 	running   map[int]bool      // the last answer of Host.Running
 	starts    map[int]time.Time // the last answer of Host.FollowStarts
 
-	term    uint64 // in which the desk last worked
+	term    uint64 // in which the keeper last worked
 	aliveAt time.Time
 	// outage only postpones days, and DayMoved records that. A new process counts from Config.AliveAt, which is saved only after
 	// stableAfter. So a restart or another instance sees a longer outage, and gives people more time.
 	outage bin.Outage
 }
 
-// reconcileGuests takes up the guests whose time has come.
-func (d *Desk) reconcileGuests(ctx context.Context, epoch, policy uint64) error {
-	errs := []error{d.listGuests(ctx, epoch)}
-	d.watchHost(ctx)
-	for _, stream := range d.takeDueGuests(policy) {
+// Reconcile takes up the guests whose time has come.
+func (k *Keeper) Reconcile(ctx context.Context, epoch, policy uint64) error {
+	errs := []error{k.listGuests(ctx, epoch)}
+	k.watchHost(ctx)
+	for _, stream := range k.takeDueGuests(policy) {
 		if ctx.Err() != nil {
 			break
 		}
-		reported := d.cachedGuest(stream).why
-		if _, err := d.advance(ctx, epoch, stream, onTime); err != nil && err.Error() != reported {
+		reported := k.cachedGuest(stream).why
+		if _, err := k.advance(ctx, epoch, stream, onTime); err != nil && err.Error() != reported {
 			errs = append(errs, fmt.Errorf("%s: %w", stream, err))
 		}
 	}
@@ -165,36 +160,36 @@ func (d *Desk) reconcileGuests(ctx context.Context, epoch, policy uint64) error 
 }
 
 // listGuests reads the guests that need care, once in a term.
-func (d *Desk) listGuests(ctx context.Context, epoch uint64) error {
-	d.mu.Lock()
-	listed := d.watch.epoch == epoch
-	d.mu.Unlock()
+func (k *Keeper) listGuests(ctx context.Context, epoch uint64) error {
+	k.mu.Lock()
+	listed := k.watch.epoch == epoch
+	k.mu.Unlock()
 	if listed {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	streams, err := d.cfg.Guests(ctx)
+	streams, err := k.cfg.Guests(ctx)
 	if err != nil {
-		return unavailable("the guests that wait can't be listed yet: %v", err)
+		return refusal.Unavailable("the guests that wait can't be listed yet: %v", err)
 	}
 	for _, stream := range streams {
-		d.wake(stream)
+		k.Wake(stream)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.watch.epoch = epoch
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.watch.epoch = epoch
 	return nil
 }
 
 // takeDueGuests returns the guests to advance now, and marks them as seen under the policy. A new policy can move every day.
-func (d *Desk) takeDueGuests(policy uint64) []string {
-	now := d.cfg.Clock.Now()
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (k *Keeper) takeDueGuests(policy uint64) []string {
+	now := k.cfg.Clock.Now()
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	reached := func(t time.Time) bool { return !t.IsZero() && !now.Before(t) }
 	var due []string
-	for stream, entry := range d.guestCache {
+	for stream, entry := range k.guestCache {
 		if entry.woken || reached(entry.next) || reached(entry.witnessAt) || entry.policy != policy && !entry.next.IsZero() {
 			entry.policy = policy
 			due = append(due, stream)
@@ -202,7 +197,7 @@ func (d *Desk) takeDueGuests(policy uint64) []string {
 	}
 	// The longest wait comes first, so that each guest gets its turn for a routine read.
 	slices.SortFunc(due, func(a, b string) int {
-		return cmp.Or(d.guestCache[a].seenAt.Compare(d.guestCache[b].seenAt), cmp.Compare(a, b))
+		return cmp.Or(k.guestCache[a].seenAt.Compare(k.guestCache[b].seenAt), cmp.Compare(a, b))
 	})
 	return due
 }
@@ -212,74 +207,74 @@ const watchEvery = time.Minute
 
 // watchHost reads the lists of guests and tasks once for all guests, and wakes those that may be in use or gone. It only gives
 // hints: the look at the guest decides.
-func (d *Desk) watchHost(ctx context.Context) {
-	now := d.cfg.Clock.Now()
-	d.mu.Lock()
-	due := now.Sub(d.watch.listedAt).Abs() >= watchEvery &&
-		slices.ContainsFunc(slices.Collect(maps.Values(d.guestCache)), func(entry *guestEntry) bool { return entry.vmid != 0 })
+func (k *Keeper) watchHost(ctx context.Context) {
+	now := k.cfg.Clock.Now()
+	k.mu.Lock()
+	due := now.Sub(k.watch.listedAt).Abs() >= watchEvery &&
+		slices.ContainsFunc(slices.Collect(maps.Values(k.guestCache)), func(entry *guestEntry) bool { return entry.vmid != 0 })
 	if due {
-		d.watch.listedAt = now
+		k.watch.listedAt = now
 	}
-	d.mu.Unlock()
+	k.mu.Unlock()
 	if !due {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
-	starts, _ := d.cfg.Host.FollowStarts(ctx) // of the nodes that have answered
-	running, err := d.cfg.Host.Running(ctx)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, entry := range d.guestCache {
+	starts, _ := k.cfg.Host.FollowStarts(ctx) // of the nodes that have answered
+	running, err := k.cfg.Host.Running(ctx)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, entry := range k.guestCache {
 		if entry.vmid == 0 {
 			continue
 		}
 		// Only news counts. Otherwise a guest that the list lacks would be read every minute.
 		is, there := running[entry.vmid]
-		was, known := d.watch.running[entry.vmid]
-		changed := is != was || !there && (known || d.watch.running == nil)
-		if starts[entry.vmid].After(d.watch.starts[entry.vmid]) || err == nil && changed && !entry.volume {
+		was, known := k.watch.running[entry.vmid]
+		changed := is != was || !there && (known || k.watch.running == nil)
+		if starts[entry.vmid].After(k.watch.starts[entry.vmid]) || err == nil && changed && !entry.volume {
 			entry.readWanted, entry.woken, entry.retryAt = true, true, time.Time{}
 		}
 	}
-	if d.watch.starts == nil {
-		d.watch.starts = make(map[int]time.Time)
+	if k.watch.starts == nil {
+		k.watch.starts = make(map[int]time.Time)
 	}
-	if maps.Copy(d.watch.starts, starts); err == nil {
-		d.watch.running = running
+	if maps.Copy(k.watch.starts, starts); err == nil {
+		k.watch.running = running
 	}
 }
 
 // stableAfter is how long after an outage the service counts as back. A crash before that makes it one long outage.
 const stableAfter = 10 * time.Minute
 
-// markDown starts an outage: people can't keep guests now, although this process leads.
-func (d *Desk) markDown() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.watch.term = 0
+// MarkDown starts an outage: people can't keep guests now, although this process leads.
+func (k *Keeper) MarkDown() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.watch.term = 0
 }
 
-// heartbeat saves that this process works, and returns the last time in which it didn't. The caller has just read the ledger.
-func (d *Desk) heartbeat() bin.Outage {
-	now, term := d.cfg.Clock.Now().Round(0), d.cfg.Engine.Leadership() // the wall clock also counts while the machine sleeps
-	d.mu.Lock()
-	w := &d.watch
+// Heartbeat saves that this process works, and returns the last time in which it didn't. The caller has just read the ledger.
+func (k *Keeper) Heartbeat() bin.Outage {
+	now, term := k.cfg.Clock.Now().Round(0), k.cfg.Engine.Leadership() // the wall clock also counts while the machine sleeps
+	k.mu.Lock()
+	w := &k.watch
 	if !term.Leads || term.Suspended != nil {
 		w.term = 0
 	} else {
-		if w.term != term.Epoch || d.cfg.MaxPause > 0 && now.Sub(w.aliveAt) > d.cfg.MaxPause {
+		if w.term != term.Epoch || k.cfg.MaxPause > 0 && now.Sub(w.aliveAt) > k.cfg.MaxPause {
 			w.outage = bin.Outage{From: w.aliveAt, Until: now}
-			for _, entry := range d.guestCache {
+			for _, entry := range k.guestCache {
 				entry.woken = entry.woken || !entry.next.IsZero()
 			}
 		}
 		w.term, w.aliveAt = term.Epoch, now
 	}
 	outage, works := w.outage, w.term != 0
-	d.mu.Unlock()
-	if works && d.cfg.SaveAliveAt != nil && now.Sub(outage.Until) > stableAfter {
-		d.cfg.SaveAliveAt(now)
+	k.mu.Unlock()
+	if works && k.cfg.SaveAliveAt != nil && now.Sub(outage.Until) > stableAfter {
+		k.cfg.SaveAliveAt(now)
 	}
 	return outage
 }

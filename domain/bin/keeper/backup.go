@@ -1,4 +1,4 @@
-package request
+package keeper
 
 import (
 	"context"
@@ -19,7 +19,7 @@ import (
 func (a *advance) findBackup(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
-	g, doc := a.guest, a.request.Order
+	g, doc := a.guest, a.request.Document()
 	demand := g.Terms.AtLeast(a.terms.BackupDemand)
 	b := &bin.Backup{At: a.cfg.Clock.Now()}
 	found, err := a.cfg.Host.FindBackup(ctx, host.BackupQuery{
@@ -47,7 +47,7 @@ func (a *advance) protectBackup(ctx context.Context) {
 			return
 		}
 	}
-	answer := a.runForGuest(ctx, op.Intent{Class: op.BackupProtect, Target: b.Target}, a.request.Made.AskedBy)
+	answer := a.runForGuest(ctx, op.Intent{Class: op.BackupProtect, Target: b.Target}, a.guest.Order.AskedBy)
 	b.Protected = answer.Outcome == job.Succeeded
 	a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.backup, entry.protectOp = &b, answer.Nonce })
 }

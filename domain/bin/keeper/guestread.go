@@ -1,4 +1,4 @@
-package request
+package keeper
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -30,13 +31,8 @@ func targetOf(seen op.Observed) op.Target {
 	return op.Target{Node: seen.Node, Guest: &op.Guest{Type: seen.Type, VMID: seen.VMID}}
 }
 
-// wasRunning reports whether the guest was running at the request, perhaps only for a backup, and writ doesn't shut it down.
-func (h History) wasRunning() bool {
-	return h.Made.Plan.Obstacles.Has(op.FieldStatus)
-}
-
-// termsOf returns what a policy demands of a guest in the recycle bin whose day is some time away.
-func termsOf(p *gate.Policy, doc signedop.Document, facts op.Facts, left time.Duration) bin.Terms {
+// TermsOf returns what a policy demands of a guest in the recycle bin whose day is some time away.
+func TermsOf(p *gate.Policy, doc signedop.Document, facts op.Facts, left time.Duration) bin.Terms {
 	if doc.SetAside == "" || doc.AtOnce {
 		return bin.Terms{}
 	}
@@ -53,7 +49,7 @@ func (a *advance) read(ctx context.Context) (err error) {
 	defer func() {
 		if err != nil {
 			a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = entry.readWanted || a.look.Wanted })
-			err = unavailable("can't look at %s: %v", g.Name(), err)
+			err = refusal.Unavailable("can't look at %s: %v", g.Name(), err)
 		}
 	}()
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
@@ -108,10 +104,10 @@ func (a *advance) obstacles(seen op.Observed) op.Obstacles {
 	case g.State == bin.StateLeaving || g.State == bin.StateKept:
 		return host.QuickObstacles(op.Intent{Class: op.GuestKeep, Target: g.Order.Target}, seen)
 	case g.InBin() && g.State != bin.StateDue:
-		return host.QuickObstacles(markIntent(g.Order.Target), seen)
+		return host.QuickObstacles(MarkIntent(g.Order.Target), seen)
 	}
 	seen.Protection = seen.Protection && !g.InBin() // which writ itself lifts
-	why := host.QuickObstacles(a.request.Order.Intent(), seen)
+	why := host.QuickObstacles(a.request.Document().Intent(), seen)
 	if !seen.Quorate || !seen.NodeOnline {
 		why = append(why, op.Obstaclef("node", "%s is not online, or not quorate", seen.Node))
 	}
@@ -128,7 +124,7 @@ func (a *advance) checkStarts(ctx context.Context, seen *bin.Seen) error {
 	if last.OffAt.IsZero() {
 		// Version 7bebeb9 recorded its checks with the stay. The first event there is none: the guest may have been used
 		// before it was marked.
-		stay, err := a.loadStay(ctx, a.request)
+		stay, err := a.LoadStay(ctx, a.request.Document())
 		if last = first; err != nil {
 			return err
 		} else if stay.Node != "" && (stay.SetAside == nil || stay.OffAt.After(stay.SetAside.At) || stay.OffAt.Before(first.OffAt)) {
@@ -156,17 +152,17 @@ func (a *advance) checkStarts(ctx context.Context, seen *bin.Seen) error {
 // offSince returns when the guest began to wait for its order: at the request, or at the launch of its shutdown. The shutdown's
 // end can be recorded much later, after an outage.
 func (a *advance) offSince(ctx context.Context) (bin.Check, error) {
-	h := a.request
-	since := bin.Check{OffAt: h.Made.At}
-	if h.Order.Target.Guest != nil {
-		since.Node = h.Order.Target.Node
+	doc := a.request.Document()
+	since := bin.Check{OffAt: a.guest.Order.MadeAt}
+	if doc.Target.Guest != nil {
+		since.Node = doc.Target.Node
 	}
-	if h.Order.After == "" {
+	if doc.After == "" {
 		return since, nil
 	}
-	stop, err := a.loadOp(ctx, h.Order.After)
+	stop, err := a.loadOp(ctx, doc.After)
 	if err != nil {
-		return since, fmt.Errorf("the shutdown can't be read: %s", journal.Redacted(h.Order.After, err))
+		return since, fmt.Errorf("the shutdown can't be read: %s", journal.Redacted(doc.After, err))
 	}
 	if stop.Launching != nil {
 		since = bin.Check{OffAt: stop.Launching.At, Node: stop.Launching.Node}
@@ -174,21 +170,11 @@ func (a *advance) offSince(ctx context.Context) (bin.Check, error) {
 	return since, nil
 }
 
-// loadStay reads since when the guest of a request is in the recycle bin.
-func (d *Desk) loadStay(ctx context.Context, h History) (bin.Stay, error) {
-	stay, err := bin.LoadStay(ctx, d.cfg.Store, cmp.Or(h.Order.SetAside, h.Made.Nonce))
-	if err != nil {
-		return stay, unavailable("the record of the recycle bin can't be read: %v", err)
-	}
-	return stay, nil
-}
-
 // survey looks at the order's target as the engine will.
 func (a *advance) survey(ctx context.Context) error {
-	ctx = host.ShareSurveys(ctx, batchBegan(ctx, a.request))
-	seen, obstacles, err := a.observeFor(ctx, a.request.Order, hostTimeout)
+	seen, obstacles, err := a.request.Survey(ctx, hostTimeout)
 	if err != nil {
-		return unavailable("its day has come, but %s can't be read: %v", a.guest.Name(), err)
+		return refusal.Unavailable("its day has come, but %s can't be read: %v", a.guest.Name(), err)
 	}
 	a.look.Survey = &bin.Seen{Observed: seen, Obstacles: obstacles}
 	return nil
@@ -206,21 +192,39 @@ func (a *advance) missingFiles(ctx context.Context) []string {
 	return journal.FitLines(missing)
 }
 
-// readGuestBriefly reads the guest that has the VMID of a target now, for a person who is waiting.
-func (d *Desk) readGuestBriefly(ctx context.Context, t op.Target) (op.Observed, error) {
+// ReadGuestBriefly reads the guest that has the VMID of a target now, for a person who is waiting.
+func (k *Keeper) ReadGuestBriefly(ctx context.Context, t op.Target) (op.Observed, error) {
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
-	return d.cfg.Host.ReadGuest(ctx, t)
+	return k.cfg.Host.ReadGuest(ctx, t)
 }
 
 // isGoneAtKeep looks at a kept guest or volume that has no marks, and sets a guest's identity. It is also kept while the host is
 // away, so [bin.Next] doesn't depend on this look.
 func (a *advance) isGoneAtKeep(ctx context.Context, e *bin.MarksRemoved) bool {
 	if a.guest.Order.Target.Guest == nil {
-		seen, _, err := a.observeFor(ctx, a.request.Order, shortHostTimeout)
+		seen, _, err := a.request.Survey(ctx, shortHostTimeout)
 		return err == nil && !seen.Found && seen.NodeOnline
 	}
-	seen, err := a.readGuestBriefly(ctx, a.guest.Order.Target)
+	seen, err := a.ReadGuestBriefly(ctx, a.guest.Order.Target)
 	e.Identity = bin.IdentityOf(seen)
 	return err == nil && !seen.Found
+}
+
+// WaitPastLastStart waits until a guest's last start lies clearly in the past. The host dates its tasks in whole seconds, by its own
+// clock. So the task that has just made the guest would look like a later one, and keep it.
+func (k *Keeper) WaitPastLastStart(ctx context.Context, target op.Target) {
+	if target.Guest == nil {
+		owner, err := OwnerOn(k.cfg.Host)(ctx, target.Owner())
+		if err != nil || !owner.Found {
+			return
+		}
+		target = targetOf(owner)
+	}
+	for range 6 {
+		task, err := k.cfg.Host.Started(ctx, target, k.cfg.Clock.Now().Add(-2*time.Second))
+		if task == "" || err != nil || k.cfg.Clock.Wait(ctx, time.Second) != nil {
+			return // at worst, the guest is kept
+		}
+	}
 }

@@ -1,4 +1,4 @@
-package request
+package keeper
 
 import (
 	"cmp"
@@ -11,17 +11,18 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
 // A guest goes into the recycle bin without an approval, because that only marks a stopped guest, and one click reverts it.
-// Both are ops, bound to the digest of the configuration that the desk has just read.
+// Both are ops, bound to the digest of the configuration that the keeper has just read.
 
 // fenceDuration is how long a guest stays protected after the request to destroy it got lost. The host starts accepted
 // requests sooner, even if a clock is set in between.
 const fenceDuration = 15 * time.Minute
 
-// markIntent returns an intent to mark a guest, with placeholders for the parameters. It only serves to look at the guest.
-func markIntent(t op.Target) op.Intent {
+// MarkIntent returns an intent to mark a guest, with placeholders for the parameters. It only serves to look at the guest.
+func MarkIntent(t op.Target) op.Intent {
 	return op.Intent{Class: op.GuestSetAside, Target: t, Params: op.Params{
 		SetAside: strings.Repeat("0", op.MinNonceDigits), Digest: strings.Repeat("0", 40), Day: "2000-01-01",
 	}}
@@ -30,7 +31,7 @@ func markIntent(t op.Target) op.Intent {
 // mark puts the guest into the recycle bin, or protects it again after a failed destroy.
 func (a *advance) mark(ctx context.Context) error {
 	seen, day := a.look.Guest, a.guest.DayIfApproved(a.cfg.Clock.Now())
-	if opID, ok := a.changeMarks(ctx, op.GuestSetAside, op.Params{Day: day.UTC().Format(time.DateOnly)}, a.request.Made.AskedBy); ok {
+	if opID, ok := a.changeMarks(ctx, op.GuestSetAside, op.Params{Day: day.UTC().Format(time.DateOnly)}, a.guest.Order.AskedBy); ok {
 		a.look.Autostart = seen.Config.Autostart
 		return a.recordMarks(ctx, opID, seen.Node)
 	}
@@ -55,12 +56,12 @@ func (a *advance) changeMarks(ctx context.Context, class op.Class, p op.Params, 
 	return answer.OpID, true
 }
 
-// runForGuest runs an op that only the desk can order, waits for its end, and adds a failure to the look.
+// runForGuest runs an op that only the keeper can order, waits for its end, and adds a failure to the look.
 func (a *advance) runForGuest(ctx context.Context, in op.Intent, by string) job.Answer {
 	ctx, cancel := context.WithTimeout(ctx, hostTimeout)
 	defer cancel()
 	in.Params.SetAside = string(a.guest.Order.SetAside)
-	answer := a.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: in, SubmittedBy: by, Recycling: &a.request.Order})
+	answer := a.cfg.Engine.RunSignedJob(ctx, job.Submission{Intent: in, SubmittedBy: by, Recycling: new(a.request.Document())})
 	if answer.Outcome == job.InFlight {
 		answer = a.cfg.Engine.Wait(ctx, answer.Nonce)
 	}
@@ -79,7 +80,7 @@ func (a *advance) recordMarks(ctx context.Context, opID, node string) error {
 		Agent: a.cfg.Identity.Site.Agent, Instance: a.cfg.Identity.Instance, Epoch: a.epoch, At: a.cfg.Clock.Now().UTC(),
 	})
 	if err != nil {
-		return unavailable("the record of the recycle bin can't be written: %v", err)
+		return refusal.Unavailable("the record of the recycle bin can't be written: %v", err)
 	}
 	return nil
 }
@@ -113,11 +114,11 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 	return err
 }
 
-// fencedUntil returns until when a lost request to destroy a guest may still arrive, even one that people have voided since.
-func (d *Desk) fencedUntil(ctx context.Context, vmid int, own *op.Op) (time.Time, error) {
-	nonces, err := d.cfg.OnGuest(ctx, vmid, d.cfg.Clock.Now().Add(-fenceDuration))
+// FencedUntil returns until when a lost request to destroy a guest may still arrive, even one that people have voided since.
+func (k *Keeper) FencedUntil(ctx context.Context, vmid int, own *op.Op) (time.Time, error) {
+	nonces, err := k.cfg.OnGuest(ctx, vmid, k.cfg.Clock.Now().Add(-fenceDuration))
 	if err != nil {
-		return time.Time{}, unavailable("can't check for lost requests: %v", err)
+		return time.Time{}, refusal.Unavailable("can't check for lost requests: %v", err)
 	}
 	fences := []time.Time{{}}
 	addFence := func(o *op.Op) {
@@ -127,9 +128,9 @@ func (d *Desk) fencedUntil(ctx context.Context, vmid int, own *op.Op) (time.Time
 	}
 	addFence(own) // the list may lag behind
 	for _, n := range nonces {
-		o, err := d.loadOp(ctx, n)
+		o, err := k.loadOp(ctx, n)
 		if err != nil && !isCorrupt(err) {
-			return time.Time{}, unavailable("can't check for lost requests: an op can't be read")
+			return time.Time{}, refusal.Unavailable("can't check for lost requests: an op can't be read")
 		}
 		addFence(&o)
 	}

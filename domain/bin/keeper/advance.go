@@ -1,4 +1,4 @@
-package request
+package keeper
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
 // An urgency is why a guest is taken up.
@@ -27,21 +28,32 @@ const maxSteps = 30
 
 // An advance carries out the steps of one guest, until it has to wait. [bin.Next] decides each step.
 type advance struct {
-	*Desk
+	*Keeper
 
 	epoch   uint64
 	urgency urgency
 	guest   bin.Guest
-	request History
+	request Request
 	policy  *gate.Policy
 	look    bin.Look
 	terms   bin.Terms // of the policy
 }
 
+// Advance moves a guest on as far as possible after a person has acted on it, and returns its state.
+func (k *Keeper) Advance(ctx context.Context, epoch uint64, stream string) (bin.Guest, error) {
+	return k.advance(ctx, epoch, stream, atOnce)
+}
+
+// Refresh looks at a guest, and records what has become of it. It doesn't release the guest's order.
+func (k *Keeper) Refresh(ctx context.Context, epoch uint64, stream string) error {
+	_, err := k.advance(ctx, epoch, stream, refresh)
+	return err
+}
+
 // advance moves a guest on as far as possible, and returns its state.
-func (d *Desk) advance(ctx context.Context, epoch uint64, stream string, u urgency) (g bin.Guest, err error) {
+func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urgency) (g bin.Guest, err error) {
 	var turn chan struct{}
-	d.editGuestEntry(stream, func(entry *guestEntry) {
+	k.editGuestEntry(stream, func(entry *guestEntry) {
 		turn = entry.lock
 		if entry.readWanted = entry.readWanted || u == refresh; u == atOnce {
 			entry.failures, entry.retryAt = 0, time.Time{}
@@ -52,9 +64,9 @@ func (d *Desk) advance(ctx context.Context, epoch uint64, stream string, u urgen
 	case turn <- struct{}{}:
 		defer func() { <-turn }()
 	case <-ctx.Done():
-		return bin.New(stream), unavailable("writ is still busy with the guest: try again")
+		return bin.New(stream), refusal.Unavailable("writ is still busy with the guest: try again")
 	}
-	a := &advance{Desk: d, epoch: epoch, urgency: u, guest: bin.New(stream)}
+	a := &advance{Keeper: k, epoch: epoch, urgency: u, guest: bin.New(stream)}
 	if err = a.run(ctx); err != nil {
 		a.backOff(err.Error(), time.Time{})
 	}
@@ -119,7 +131,7 @@ func (a *advance) postpone(step bin.Step) bool {
 
 // gather reads the guest's stream, and all else that the ledger says about it.
 func (a *advance) gather(ctx context.Context) error {
-	g, err := a.loadGuest(ctx, a.guest.Stream)
+	g, err := a.Load(ctx, a.guest.Stream)
 	if err != nil {
 		return err
 	}
@@ -129,27 +141,26 @@ func (a *advance) gather(ctx context.Context) error {
 	if a.guest = g; g.State == bin.StateNone || g.State == bin.StateGone {
 		return nil
 	}
-	if a.request, err = a.load(ctx, g.Request); err != nil {
+	if a.request, err = a.cfg.Desk.Request(ctx, g.Request); err != nil {
 		return err
 	}
-	if a.policy, err = a.Desk.policy(ctx); err != nil {
-		return err
+	if a.policy, err = a.cfg.Policies.Current(ctx); err != nil {
+		return refusal.Unavailable("the policy can't be read: %v", err)
 	}
-	h, l, now := a.request, &a.look, a.cfg.Clock.Now()
+	l, now := &a.look, a.cfg.Clock.Now()
 	if l.Op, err = a.loadOp(ctx, g.Request); err != nil {
-		return unavailable("its op can't be read: %s", journal.Redacted(g.Request, err))
+		return refusal.Unavailable("its op can't be read: %s", journal.Redacted(g.Request, err))
 	}
-	l.Approvals = len(h.Approvals)
-	if l.ApprovedAt, err = a.approvedSince(ctx, h, g, a.policy, now); err != nil {
+	if l.Approvals, l.ApprovedAt, err = a.request.Approvals(ctx, g, a.policy); err != nil {
 		return err
 	}
 	if g.State == bin.StateEntering {
-		if l.AwaitsStop, err = a.awaitsShutdown(ctx, h); err != nil {
+		if l.AwaitsStop, err = a.request.AwaitsShutdown(ctx); err != nil {
 			return err
 		}
 	}
-	if l.MarkedAt = g.MarkedAt; l.MarkedAt.IsZero() && h.inBin() {
-		stay, err := a.loadStay(ctx, h)
+	if l.MarkedAt = g.MarkedAt; l.MarkedAt.IsZero() && g.Order.SetAside != "" {
+		stay, err := a.LoadStay(ctx, a.request.Document())
 		if err != nil {
 			return err
 		}
@@ -158,7 +169,7 @@ func (a *advance) gather(ctx context.Context) error {
 		}
 	}
 	if g.InBin() && (g.State == bin.StateLeaving || g.State == bin.StateDue && g.Order.AtOnce) {
-		if l.FencedUntil, err = a.fencedUntil(ctx, g.Order.Target.Owner(), &l.Op); err != nil {
+		if l.FencedUntil, err = a.FencedUntil(ctx, g.Order.Target.Owner(), &l.Op); err != nil {
 			return err
 		}
 	}
@@ -173,13 +184,13 @@ func (a *advance) gather(ctx context.Context) error {
 // gatherService adds what this process knows.
 func (a *advance) gatherService(ctx context.Context) {
 	l, entry := &a.look, a.cachedGuest(a.guest.Stream)
-	l.Wanted, l.SeenAt, l.Backup, l.Outage, l.Halted, l.Frozen = entry.readWanted, entry.seenAt, entry.backup, a.heartbeat(), "", ""
+	l.Wanted, l.SeenAt, l.Backup, l.Outage, l.Halted, l.Frozen = entry.readWanted, entry.seenAt, entry.backup, a.Heartbeat(), "", ""
 	if l.Keep = nil; entry.pendingKeepOf == a.guest.Request {
 		l.Keep = op.CloneOf(entry.pendingKeep)
 	}
-	if _, err := a.acceptingEpoch(); err != nil {
+	if err := a.cfg.Desk.Halted(); err != nil {
 		l.Halted = err.Error()
-	} else if a.request.inBin() && !a.cfg.Bin {
+	} else if a.guest.Order.SetAside != "" && !a.cfg.Bin {
 		l.Halted = noBin
 	}
 	if a.guest.State == bin.StateDue {
@@ -199,7 +210,7 @@ func (a *advance) gatherTerms(now time.Time) {
 	case g.Began != nil:
 		facts = g.Began.Facts
 	}
-	a.terms = termsOf(a.policy, a.request.Order, facts, g.Day.Sub(now))
+	a.terms = TermsOf(a.policy, a.request.Document(), facts, g.Day.Sub(now))
 }
 
 // carryOut takes a step, and adds its result to the look.
@@ -224,7 +235,7 @@ func (a *advance) carryOut(ctx context.Context, step bin.Step) error {
 	if needsClock(step.Event) {
 		// A clock that was set forward would bring the day forward. And the next check for starts begins at the recorded time.
 		if err := a.cfg.Engine.CheckClock(ctx); err != nil {
-			return unavailable("can't confirm the time: %v", err)
+			return refusal.Unavailable("can't confirm the time: %v", err)
 		}
 	}
 	err := a.record(ctx, step.Event)
@@ -281,7 +292,7 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 		return err
 	}
 	if g.State != a.guest.State {
-		a.markDirty(g.Request) // it may end now
+		a.cfg.Desk.Recheck(g.Request) // it may end now
 	}
 	if e.Type() == bin.TypeMarksRemoved {
 		a.look = bin.Look{}
@@ -293,7 +304,7 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 // launch hands a released order to the engine. The op's record then shows what became of it.
 func (a *advance) launch(ctx context.Context) error {
 	a.look = bin.Look{}
-	answer, err := a.runOp(ctx, a.request)
+	answer, err := a.request.Submit(ctx)
 	switch answer.Outcome { //nolint:exhaustive // the others are in the op's record
 	case job.QueueFull, job.Unavailable, job.Corrupt, job.RefusedByGate:
 		a.look.Failure = journal.FitText(fmt.Sprintf("its operation could not be submitted yet: %s", answer.Detail))

@@ -1,0 +1,123 @@
+package keeper
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
+)
+
+// Keep keeps a guest for a caller, whichever order it has by then, and removes its marks if that is possible now.
+func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason string) (bin.Guest, error) {
+	for {
+		e := &bin.Kept{By: by, Cause: bin.KeptByPerson, Reason: reason}
+		switch {
+		case g.State == bin.StateGone:
+			return g, TooLate(g)
+		case g.Order.Target.Guest != nil && (g.State == bin.StateKept || !g.NeedsCare(k.cfg.Clock.Now())):
+			// writ no longer watches it, and people mean the guest that has the VMID now.
+			seen, err := k.ReadGuestBriefly(ctx, g.Order.Target)
+			if err != nil {
+				return g, refusal.Unavailable("%s no longer waits, and writ can't check whether it still has its VMID: %v; try again", g.Name(), err)
+			}
+			if !seen.Found {
+				return g, isGone(g)
+			}
+			e.Identity = bin.IdentityOf(seen)
+		}
+		_, err := k.recordKeep(ctx, epoch, g, e)
+		if err == nil {
+			break
+		}
+		now, unread := k.Load(ctx, g.Stream)
+		if unread == nil && now.Revoked >= g.Events && (now.State == bin.StateLeaving || now.State == bin.StateKept) {
+			break // Reconcile has found the void, and was faster
+		}
+		if !errors.Is(err, bin.ErrOutdated) {
+			return g, err
+		}
+		if g = now; unread != nil {
+			return g, unread
+		}
+	}
+	// The keep is on record. If a step fails from here on, the request shows why, and Reconcile tries again.
+	k.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = true })
+	if now, _ := k.advance(ctx, epoch, g.Stream, atOnce); now.State == bin.StateGone {
+		return g, isGone(g)
+	}
+	return g, nil
+}
+
+// IsKeeping reports whether a keep of a guest's present order has begun, and may not be on record.
+func (k *Keeper) IsKeeping(g bin.Guest) bool {
+	return k.cachedGuest(g.Stream).pendingKeepOf == g.Request
+}
+
+func isGone(g bin.Guest) error {
+	return refusal.Refused(refusal.NotFound, "", "%s can't be kept: it was destroyed outside writ, or by another order", g.Name())
+}
+
+// TooLate returns the refusal to keep a guest that is gone.
+func TooLate(g bin.Guest) error {
+	return refusal.Refused(refusal.InFlight, "", "too late: %s no longer waits, because its operation has run, or it was destroyed", g.Name())
+}
+
+// attemptTimeout is how long a keep waits for the end of an attempt.
+const attemptTimeout = 5 * time.Second
+
+// recordKeep voids a guest's order, and appends the keep.
+//
+// The void comes first: an older version ignores the guest's stream, and an op that has begun must not be called kept. If the
+// service dies in between, the next leader finds the void, and appends the keep.
+func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin.Kept) (bin.Guest, error) {
+	// If this fails because the ledger is away, or an attempt is in flight that turns out to have no effect, none must follow.
+	k.editGuestEntry(g.Stream, func(entry *guestEntry) {
+		entry.pendingKeep, entry.pendingKeepOf, entry.woken = op.CloneOf(e), g.Request, true
+	})
+	request, err := k.cfg.Desk.Request(ctx, g.Request)
+	if err == nil {
+		err = request.Void(ctx, epoch, e.By, e.Reason)
+	}
+	if err != nil {
+		return g, err
+	}
+	k.Wake(g.Stream)
+	switch o, err := k.loadOp(ctx, g.Request); {
+	case err != nil:
+		return g, refusal.Unavailable("its op can't be read: %s", journal.Redacted(g.Request, err))
+	case o.State == op.StateFailedClean:
+		return g, bin.ErrOutdated // its attempt has just ended, so it isn't void yet
+	case o.State.InFlight():
+		brief, cancel := context.WithTimeout(ctx, attemptTimeout)
+		defer cancel()
+		if a := k.cfg.Engine.Wait(brief, g.Request); a.Outcome == job.Failed {
+			return g, bin.ErrOutdated
+		}
+		return g, refusal.Refused(refusal.InFlight, "",
+			"too late: the operation on %s has begun. If it turns out to have no effect, keep the guest again to be certain", g.Name())
+	case o.State == op.StateSucceeded && o.Payload == g.Order.Document:
+		return g, refusal.Refused(refusal.InFlight, "", "too late: enough people have signed, and its op has run")
+	}
+	// Any other op on the guest has either ended by now, or reads this stream after the keep.
+	err = k.whileKeeping(ctx, g.Order.Target, func() (err error) {
+		e.Header, e.By, e.Reason = k.guestHeader(g.Request, epoch), journal.FitName(e.By), journal.FitText(e.Reason)
+		g, err = k.appendGuest(ctx, g, e)
+		return err
+	})
+	return g, err
+}
+
+// whileKeeping calls do while no op has a target, or one of its volumes.
+func (k *Keeper) whileKeeping(ctx context.Context, t op.Target, do func() error) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
+	defer cancel()
+	if busy := k.cfg.Engine.WhileKeeping(ctx, t, func() { err = do() }); busy != nil {
+		return refusal.Unavailable("its own request can't run any more, but the guest isn't kept yet: %v; see writ ops ls, and try again", busy)
+	}
+	return err
+}

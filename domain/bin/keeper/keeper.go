@@ -1,0 +1,194 @@
+// Package keeper runs the recycle bin. It reads the guests that wait, and carries out the steps that [bin.Next] decides.
+//
+// The request desk collects the signatures for a guest's order. The keeper reaches it through [Desk] and [Request].
+package keeper
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// An Engine runs ops.
+type Engine interface {
+	RunSignedJob(ctx context.Context, sub job.Submission) job.Answer
+	Wait(ctx context.Context, n op.Nonce) job.Answer
+	// WhileIdle calls do while no op has the target and no fence protects it. Otherwise it returns the reason.
+	WhileIdle(ctx context.Context, in op.Intent, do func()) error
+	// WhileKeeping calls do while no op has the target, or a volume of that guest. Otherwise it returns the reason.
+	WhileKeeping(ctx context.Context, t op.Target, do func()) error
+	Leadership() engine.LeadershipStatus
+	// CheckClock compares the clock with the host's now, and then returns why launching is suspended, or nil.
+	CheckClock(ctx context.Context) error
+	// MaxClockSkew returns how far apart the clocks of two leaders can be.
+	MaxClockSkew() time.Duration
+}
+
+// A Host shows guests.
+type Host interface {
+	// FindGuest returns the target with a VMID; false if there is none.
+	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
+	// ReadGuest reads a guest's configuration and status.
+	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
+	// MissingFiles returns what a guest's configuration names, and its storages don't have.
+	MissingFiles(ctx context.Context, target op.Target) ([]string, error)
+	// FollowStarts reads each node's new tasks, and returns when it last saw each guest started or replaced.
+	FollowStarts(ctx context.Context) (map[int]time.Time, error)
+	Facts(ctx context.Context, target op.Target) (op.Facts, error)
+	// Running maps the VMID of each guest to whether it is running.
+	Running(ctx context.Context) (map[int]bool, error)
+	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. The target
+	// names the node where the guest was then. It returns an error if it can't find out, such as host.ErrTasksMissing.
+	Started(ctx context.Context, target op.Target, since time.Time) (string, error)
+	// FindBackup is a [host.FindBackup].
+	FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup, error)
+	// ReadOnce returns a context under which the host is asked each question once.
+	ReadOnce(ctx context.Context) context.Context
+}
+
+// A Desk has the requests.
+type Desk interface {
+	// Request reads a request that must exist.
+	Request(ctx context.Context, n op.Nonce) (Request, error)
+	// Recheck tells the desk that a request may end now.
+	Recheck(n op.Nonce)
+	// Halted returns why no op may start, or nil.
+	Halted() error
+}
+
+// A Request is the order of a guest, as it was when the desk read it.
+type Request interface {
+	Document() signedop.Document
+	// Approvals returns the number of approvals, and since when they have been enough; zero if they are too few.
+	Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) (n int, enoughSince time.Time, err error)
+	// AwaitsShutdown reports whether the guest's shutdown has not succeeded yet.
+	AwaitsShutdown(ctx context.Context) (bool, error)
+	// Survey looks at the target as the engine will, and returns what would prevent the op.
+	Survey(ctx context.Context, timeout time.Duration) (op.Observed, op.Obstacles, error)
+	// Submit hands the writ to the engine.
+	Submit(ctx context.Context) (job.Answer, error)
+	// Void makes sure that neither the op nor the guest's shutdown runs, unless it is on record already.
+	Void(ctx context.Context, epoch uint64, by, reason string) error
+}
+
+// Config is what a keeper needs. Only the members that say so are optional.
+type Config struct {
+	Identity journal.Identity
+	Store    eventstore.Store
+	Policies engine.Policies
+	Engine   Engine
+	Host     Host
+	Desk     Desk
+	Clock    journal.Clock
+	// OnGuest lists all ops on a guest that are in flight, or have ended since a time. It may lag behind the ledger.
+	OnGuest func(ctx context.Context, vmid int, since time.Time) ([]op.Nonce, error)
+	// Guests lists at least the streams of all guests that need care (bin.Guest.NeedsCare).
+	Guests func(ctx context.Context) ([]string, error)
+	// Witness leaves an entry for an event in the host's register. It may be repeated. Optional.
+	Witness func(ctx context.Context, stream string, revision uint64) error
+	// AliveAt is when the service last worked before this process, and SaveAliveAt saves that for the next one. Optional: without
+	// them, every restart counts as a long outage.
+	AliveAt     time.Time
+	SaveAliveAt func(now time.Time)
+	// MaxPause is the longest time without work that is no outage, such as that of a machine that was suspended. Optional.
+	MaxPause time.Duration
+	// Bin: this service has a recycle bin, which needs a service user.
+	Bin bool
+	// Frozen returns why nothing may be destroyed unattended, or nil.
+	Frozen func(ctx context.Context) error
+}
+
+// A Keeper moves the guests that wait from state to state. Only the leader may call the methods that take an epoch. All methods
+// may be called concurrently.
+type Keeper struct {
+	cfg Config
+
+	mu         sync.Mutex             // guards what follows
+	guestCache map[string]*guestEntry // by stream
+	watch      watch
+}
+
+// How long the host and the list of guests may take. The short timeout applies while a person is waiting.
+const (
+	hostTimeout      = time.Minute
+	shortHostTimeout = 10 * time.Second
+	listTimeout      = 10 * time.Second
+)
+
+// noBin is why guests stay in the recycle bin after host.proxmox.user was removed.
+const noBin = "the recycle bin needs a service user (host.proxmox.user), which this service no longer has"
+
+// New returns a keeper.
+func New(cfg Config) *Keeper {
+	return &Keeper{cfg: cfg, guestCache: make(map[string]*guestEntry), watch: watch{aliveAt: cfg.AliveAt}}
+}
+
+// Load reads the stream of a guest or volume.
+func (k *Keeper) Load(ctx context.Context, stream string) (bin.Guest, error) {
+	g, err := bin.Load(ctx, k.cfg.Store, stream)
+	if err != nil {
+		return g, refusal.Unavailable("the guest's record can't be read: %v", err)
+	}
+	return g, nil
+}
+
+// LoadStay reads since when the guest of a document is in the recycle bin.
+func (k *Keeper) LoadStay(ctx context.Context, doc signedop.Document) (bin.Stay, error) {
+	stay, err := bin.LoadStay(ctx, k.cfg.Store, cmp.Or(doc.SetAside, doc.Nonce))
+	if err != nil {
+		return stay, refusal.Unavailable("the record of the recycle bin can't be read: %v", err)
+	}
+	return stay, nil
+}
+
+// Assign makes a request the order of a guest. It returns bin.ErrOutdated if the stream has changed since g was read.
+func (k *Keeper) Assign(ctx context.Context, epoch uint64, g bin.Guest, n op.Nonce, order bin.Order) (bin.Guest, error) {
+	var e bin.Event = &bin.Ordered{Order: order}
+	if g.State.Active() {
+		e = &bin.Replaced{Order: order}
+	}
+	*e.Head() = k.guestHeader(n, epoch)
+	next, err := k.appendGuest(ctx, g, e)
+	if err == nil {
+		k.Wake(g.Stream)
+		k.cfg.Desk.Recheck(g.Request) // which is obsolete now
+	}
+	return next, err
+}
+
+func (k *Keeper) guestHeader(n op.Nonce, epoch uint64) bin.Header {
+	who := k.cfg.Identity
+	return bin.Header{Request: n, Agent: who.Site.Agent, Instance: who.Instance, Epoch: epoch, At: k.cfg.Clock.Now().UTC()}
+}
+
+// appendGuest appends an event directly after those of g. It returns bin.ErrOutdated if another one is there.
+func (k *Keeper) appendGuest(ctx context.Context, g bin.Guest, e bin.Event) (bin.Guest, error) {
+	next, err := bin.Append(ctx, k.cfg.Store, k.cfg.Clock, g, e)
+	if err != nil && !errors.Is(err, bin.ErrOutdated) {
+		return g, refusal.Unavailable("the guest's record can't be written: %v; try again", err)
+	}
+	return next, err
+}
+
+// loadOp reads an op. If there is none, it is absent, which is no error.
+func (k *Keeper) loadOp(ctx context.Context, n op.Nonce) (op.Op, error) {
+	return journal.LoadOp(ctx, k.cfg.Store, k.cfg.Store.LedgerID(), n)
+}
+
+func isCorrupt(err error) bool {
+	var corrupt *op.CorruptStreamError
+	return errors.As(err, &corrupt)
+}

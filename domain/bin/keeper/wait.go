@@ -1,0 +1,64 @@
+package keeper
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+)
+
+// A Wait is the recorded state of a guest that waits, or has waited, for a request. All interfaces show this, and derive none.
+type Wait struct {
+	State bin.State
+	At    time.Time // since when it has that state
+	// Day is when the op runs at the earliest. A late approval moves it: see Request.RunsAt.
+	Day   time.Time
+	Cause bin.Cause // why it was stranded or kept, or why its day has moved
+	// Why says that for people, or why the guest isn't moving on; empty if all is well.
+	Why string
+	// Remark is the part of Why that follows the recorded reason.
+	Remark string
+	// ProtectedUntil is set while a kept guest stays protected against a lost request.
+	ProtectedUntil time.Time
+	// Missing is what a kept guest's configuration names, and its storages have lost.
+	Missing []string
+}
+
+// WaitOf returns the wait of a guest.
+func (k *Keeper) WaitOf(g bin.Guest) *Wait {
+	entry := k.cachedGuest(g.Stream)
+	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause}
+	says := []string{g.Reason}
+	switch g.State { //nolint:exhaustive // the others have nothing to add
+	case bin.StateEntering, bin.StateWaiting, bin.StateDue:
+		if says = append(says, entry.why); entry.why == "" && entry.backup != nil {
+			says = append(says, entry.backup.Lacks)
+		}
+	case bin.StateStranded:
+		says[0] += ". It stays until you request it again, or keep it"
+	case bin.StateLeaving:
+		if says = append(says, entry.why); entry.failures == 0 && !entry.woken {
+			w.ProtectedUntil = entry.next // only shown; bin.Next decides by the fences on record
+		}
+	case bin.StateKept:
+		if w.Missing = g.Left.Missing; g.Left.Protected {
+			says = append(says, "it is still protected, because people may rely on that")
+		}
+		if len(w.Missing) > 0 {
+			says = append(says, "its storage has lost "+strings.Join(w.Missing, ", "))
+		}
+	}
+	join := func(texts ...string) string {
+		return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), "; ")
+	}
+	w.Remark = join(says[1:]...)
+	w.Why = join(says[0], w.Remark)
+	return w
+}
+
+// LacksBackup reports whether the last search has found no backup of a guest that needs one.
+func (k *Keeper) LacksBackup(g bin.Guest) bool {
+	b := k.cachedGuest(g.Stream).backup
+	return b != nil && b.None && g.State.Active()
+}

@@ -1,0 +1,80 @@
+package request
+
+import (
+	"context"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/bin/keeper"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/host"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// newKeeper returns the keeper of the guests that wait for the desk's requests.
+func (d *Desk) newKeeper() *keeper.Keeper {
+	c := d.cfg
+	return keeper.New(keeper.Config{
+		Identity: c.Identity, Store: c.Store, Policies: c.Policies, Engine: c.Engine, Host: c.Host, Clock: c.Clock,
+		Desk: keepersDesk{d}, OnGuest: c.OnGuest, Guests: c.Guests, Witness: c.Witness, Bin: c.Bin, Frozen: c.Frozen,
+		AliveAt: c.AliveAt, SaveAliveAt: c.SaveAliveAt, MaxPause: c.MaxPause,
+	})
+}
+
+// Refresh looks at a guest that waits, and records what has become of it. It doesn't release the guest's order.
+func (d *Desk) Refresh(ctx context.Context, vmid int) error {
+	epoch, err := d.leaderEpoch()
+	if err != nil {
+		return err
+	}
+	return d.keeper.Refresh(ctx, epoch, bin.GuestStream(vmid))
+}
+
+// A keepersDesk implements keeper.Desk.
+type keepersDesk struct{ desk *Desk }
+
+func (k keepersDesk) Request(ctx context.Context, n op.Nonce) (keeper.Request, error) {
+	h, err := k.desk.load(ctx, n)
+	return guestOrder{k.desk, h}, err
+}
+
+func (k keepersDesk) Recheck(n op.Nonce) { k.desk.markDirty(n) }
+
+func (k keepersDesk) Halted() error {
+	_, err := k.desk.acceptingEpoch()
+	return err
+}
+
+// A guestOrder implements keeper.Request.
+type guestOrder struct {
+	desk    *Desk
+	history History
+}
+
+func (o guestOrder) Document() signedop.Document { return o.history.Order }
+
+func (o guestOrder) Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) (int, time.Time, error) {
+	since, err := o.desk.approvedSince(ctx, o.history, g, p, o.desk.cfg.Clock.Now())
+	return len(o.history.Approvals), since, err
+}
+
+func (o guestOrder) AwaitsShutdown(ctx context.Context) (bool, error) {
+	return o.desk.awaitsShutdown(ctx, o.history)
+}
+
+func (o guestOrder) Survey(ctx context.Context, timeout time.Duration) (op.Observed, op.Obstacles, error) {
+	return o.desk.observeFor(host.ShareSurveys(ctx, batchBegan(ctx, o.history)), o.history.Order, timeout)
+}
+
+func (o guestOrder) Submit(ctx context.Context) (job.Answer, error) {
+	return o.desk.runOp(ctx, o.history)
+}
+
+func (o guestOrder) Void(ctx context.Context, epoch uint64, by, reason string) error {
+	if err := o.desk.withdrawShutdown(ctx, epoch, o.history, by, reason); err != nil {
+		return err
+	}
+	return o.desk.void(ctx, o.history.Made.Nonce, by, reason)
+}
