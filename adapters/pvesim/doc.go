@@ -17,6 +17,9 @@
 //     other types
 //   - volumes with a plugin's names: a Type that Proxmox VE doesn't have, such as "linstor", and Volume.VMID as owner
 //   - a disk that a destroy leaves behind: [Sim.EditStorage] with Disabled or Offline, or [FaultVolumeStuck]
+//   - a removal that fails after the volume's snapshots are gone: [cluster.VolumeBusy] on LVM-thin, ZFS or RBD
+//   - ZFS: [Sim.AddZFS]; a hold: [cluster.SnapshotHeld]; a pool that isn't imported: [Sim.EditStorage] with Offline
+//   - thin volumes that no storage lists: [Sim.AddDiskPool] with Volumes and Used
 //   - a full /etc/pve/user.cfg: [Sim.FillUserConfig]
 //   - a listed task that never began: [FaultNoWorker]
 //   - a request that arrives after its client has gone: [FaultHold] at [PointArrival] with ClientGone and Delay

@@ -115,6 +115,30 @@ func (s *Sim) DropVolumeSnapshot(node, volid, name string) (found bool) {
 	return v != nil && v.DropSnapshot(name)
 }
 
+// VolumeSnapshots returns the snapshots that a volume really has, oldest first. The API only shows those of the config.
+func (s *Sim) VolumeSnapshots(node, volid string) []string {
+	s.clock.Lock()
+	defer s.clock.Unlock()
+	if _, v := s.storages.Volume(s.cluster.Nodes[node], volid); v != nil {
+		return slices.Clone(v.Snapshots)
+	}
+	return nil
+}
+
+// AddZFS gives every node the pool rpool, with the storage local-zfs on it, as the installer does.
+func (s *Sim) AddZFS() {
+	s.clock.Do(func() {
+		for _, n := range s.cluster.Order {
+			h := s.storages.HardwareOf(n)
+			if h.Pool(storage.PoolZFS, "", "rpool") == nil {
+				pool := DiskPool{Node: n.Name, Kind: storage.PoolZFS, Name: "rpool", Size: 1 << 40, Members: []string{"/dev/sda3"}}
+				h.Pools = append(h.Pools, &pool)
+			}
+		}
+		s.storages.AddStorage(Storage{ID: "local-zfs", Type: "zfspool", Pool: "rpool/data", Content: []string{"images", "rootdir"}})
+	})
+}
+
 // AddDisk adds a disk or replaces the one at its path.
 func (s *Sim) AddDisk(d Disk) error {
 	return s.onHardware("add disk "+d.DevPath, d.Node, func(h *storage.Hardware) error {

@@ -71,7 +71,7 @@ func TestPoolsAreListedByKind(t *testing.T) {
 	r.diskPool(pvesim.DiskPool{Kind: storage.PoolZFS, Name: "tank", Members: []string{"/dev/sde", "/dev/sdf"}})
 	for path, want := range map[string]string{
 		"/directory": `[{"device":"/dev/sdc","options":"defaults","path":"/mnt/pve/d-1","type":"ext4","unitfile":"/etc/systemd/system/mnt-pve-d\\x2d1.mount"}]`,
-		"/lvmthin": `[{"ctime":1795416000,"lv":"data","lv_size":1048576,"lv_state":"a","lv_type":"t","metadata_size":1024,"metadata_used":1,` +
+		"/lvmthin": `[{"ctime":"1795416000","lv":"data","lv_size":1048576,"lv_state":"a","lv_type":"t","metadata_size":1024,"metadata_used":1,` +
 			`"used":1024,"vg":"vg1"}]`,
 	} {
 		check(t, path, string(r.call("GET", disksPath+path, admin, "").Body), `{"data":`+want+`}`)

@@ -157,3 +157,19 @@ func TestPvesimRejectsInvalidFlags(t *testing.T) {
 		})
 	}
 }
+
+func TestPvesimAddsZFSOnRequest(t *testing.T) {
+	t.Parallel()
+	for flag, want := range map[string]bool{"--zfs": true, "--zfs=false": false} {
+		ready, interrupt := startPvesim(t, "--http", flag)
+		resp, err := http.Get(ready.URL + "/sim/storages") //nolint:noctx // the server ends with the test
+		must(t, err)
+		body, err := io.ReadAll(resp.Body)
+		must(t, err)
+		resp.Body.Close()
+		if got := strings.Contains(string(body), `"id":"local-zfs","type":"zfspool"`); got != want {
+			t.Errorf("%s: storages %s, want local-zfs: %t", flag, body, want)
+		}
+		interrupt()
+	}
+}

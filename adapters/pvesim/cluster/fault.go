@@ -50,6 +50,10 @@ const (
 	TaskForget FaultKind = "task-forget"
 	// VolumeStuck makes it fail with Text to free a volume that matches Volume.
 	VolumeStuck FaultKind = "volume-stuck"
+	// VolumeBusy keeps a volume that matches Volume open. It can't be removed then, but its snapshots can.
+	VolumeBusy FaultKind = "volume-busy"
+	// SnapshotHeld puts a ZFS hold on the snapshot named Snapshot of a volume that matches Volume.
+	SnapshotHeld FaultKind = "snapshot-held"
 )
 
 // The points at which Hold can hold a request.
@@ -76,6 +80,8 @@ type Fault struct {
 	Stage    string `json:"stage,omitempty"`
 	// Volume is a pattern of volume ids, as in path.Match.
 	Volume string `json:"volume,omitempty"`
+	// Snapshot selects a snapshot of the volume, for SnapshotHeld.
+	Snapshot string `json:"snapshot,omitempty"`
 	// Times is how often the fault occurs; 0 means once, negative always.
 	Times int `json:"times,omitempty"`
 
@@ -94,7 +100,7 @@ type Fault struct {
 func (f *Fault) check() error {
 	kinds := []FaultKind{
 		FaultAnswer, FaultCut, FaultHold, FaultActiveLock, FaultNoWorker, FaultBadUPID, FaultRepeat, TaskHold, TaskDelay,
-		TaskFail, TaskKill, TaskForget, VolumeStuck,
+		TaskFail, TaskKill, TaskForget, VolumeStuck, VolumeBusy, SnapshotHeld,
 	}
 	if !slices.Contains(kinds, f.Kind) {
 		return fmt.Errorf("inject fault: kind %q is unknown: use one of %v", f.Kind, kinds)
@@ -104,6 +110,9 @@ func (f *Fault) check() error {
 	}
 	if f.Kind == FaultHold && !slices.Contains([]string{PointArrival, PointQueue, PointFork, PointLock, PointReply}, f.Point) {
 		return fmt.Errorf("inject fault: kind %q needs a point, not %q", f.Kind, f.Point)
+	}
+	if f.Kind == SnapshotHeld && f.Snapshot == "" {
+		return fmt.Errorf("inject fault: kind %q needs a snapshot", f.Kind)
 	}
 	if _, err := path.Match(f.Volume, ""); err != nil {
 		return fmt.Errorf("inject fault: volume pattern %q: %w", f.Volume, err)
@@ -325,17 +334,34 @@ func (l *Faults) OnTask(t FaultTask, stage string, kinds ...FaultKind) *Injected
 
 // Stuck returns the error of a VolumeStuck fault for the volume, or "".
 func (l *Faults) Stuck(volid string) string {
+	in := l.onVolume(VolumeStuck, volid, "")
+	switch {
+	case in == nil:
+		return ""
+	case in.Fault.Text != "":
+		return in.Fault.Text
+	}
+	return "unlink '" + volid + "' failed - Operation not permitted"
+}
+
+// Busy reports whether a VolumeBusy fault strikes the volume.
+func (l *Faults) Busy(volid string) bool { return l.onVolume(VolumeBusy, volid, "") != nil }
+
+// Held reports whether a SnapshotHeld fault strikes a snapshot of the volume.
+func (l *Faults) Held(volid, snapshot string) bool {
+	return l.onVolume(SnapshotHeld, volid, snapshot) != nil
+}
+
+// onVolume strikes with the first matching fault and returns it, or nil.
+func (l *Faults) onVolume(kind FaultKind, volid, snapshot string) *InjectedFault {
 	for _, in := range l.faults {
-		if in.left == 0 || in.Fault.Kind != VolumeStuck {
+		if in.left == 0 || in.Fault.Kind != kind || in.Fault.Snapshot != snapshot {
 			continue
 		}
 		if ok, err := path.Match(in.Fault.Volume, volid); err == nil && (ok || in.Fault.Volume == "") {
 			in.Strike()
-			if in.Fault.Text != "" {
-				return in.Fault.Text
-			}
-			return "unlink '" + volid + "' failed - Operation not permitted"
+			return in
 		}
 	}
-	return ""
+	return nil
 }

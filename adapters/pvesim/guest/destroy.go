@@ -199,9 +199,8 @@ func (d *destroy) remove(t *cluster.Task, volid string) string {
 	case v.LinkedClones > 0:
 		return "base volume '" + volid + "' is still in use by linked clones"
 	}
-	failure := d.s.cluster.Faults.Stuck(volid)
+	failure := st.Remove(t, v)
 	if failure == "" {
-		v.Drop()
 		d.s.RecordEffect(t, cluster.VolumeFreed, d.g, volid)
 	}
 	return failure

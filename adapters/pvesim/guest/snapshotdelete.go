@@ -111,11 +111,10 @@ func (j *snapshotJob) freeMemory(t *cluster.Task, volid string) string {
 	if text := j.s.storages.Usable(storage.StorageOf(volid), t.Node); text != "" {
 		return j.ignoreIfForced(t, text)
 	}
-	if _, v := j.s.storages.Volume(t.Node, volid); v != nil {
-		if text := j.s.cluster.Faults.Stuck(volid); text != "" {
+	if st, v := j.s.storages.Volume(t.Node, volid); v != nil {
+		if text := st.Remove(t, v); text != "" {
 			return j.ignoreIfForced(t, text)
 		}
-		v.Drop()
 		j.effect(t, cluster.VolumeFreed, g, volid)
 	}
 	return ""
@@ -134,9 +133,13 @@ func (j *snapshotJob) deleteVolumeSnapshot(t *cluster.Task, d cluster.Drive) str
 	switch unusable := j.s.storages.Usable(storage.StorageOf(d.VolID), t.Node); {
 	case unusable != "":
 		return j.ignoreIfForced(t, unusable)
-	case v == nil || !v.DropSnapshot(j.name):
+	case v == nil || !slices.Contains(v.Snapshots, j.name):
 		return j.ignoreIfForced(t, st.NoSnapshotToDelete(t, d.VolID, j.name))
 	}
+	if text := st.Held(v, j.name); text != "" {
+		return j.ignoreIfForced(t, text)
+	}
+	v.DropSnapshot(j.name)
 	j.effect(t, cluster.VolumeSnapshotDeleted, g, d.VolID)
 	return ""
 }

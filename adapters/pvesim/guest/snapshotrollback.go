@@ -118,14 +118,14 @@ func (j *snapshotJob) rollBackVolume(t *cluster.Task, d cluster.Drive) string {
 		return text
 	}
 	st, v := j.s.storages.Volume(t.Node, d.VolID)
-	if v == nil || !slices.Contains(v.Snapshots, j.name) {
-		return st.NoSnapshotToApply(t, d.VolID, j.name)
+	failure, lost := st.RollBack(t, v, d.VolID, j.name)
+	switch {
+	case lost:
+		j.effect(t, cluster.VolumeFreed, g, d.VolID)
+	case failure == "":
+		j.effect(t, cluster.VolumeRolledBack, g, d.VolID)
 	}
-	if text := st.RollbackBlocked(v, d.VolID, j.name); text != "" { // again, as Storage.pm#volume_snapshot_rollback does
-		return text
-	}
-	j.effect(t, cluster.VolumeRolledBack, g, d.VolID)
-	return ""
+	return failure
 }
 
 // applySnapshot restores the config. It keeps description and unused disks, marks drives as unused that the snapshot

@@ -251,10 +251,9 @@ func (s *Storages) FreeVolume(t *cluster.Task, volid string, gone func(v *Volume
 		return "proxmox-backup-client failed: Error: cannot remove protected snapshot"
 	}
 	v.activated = true
-	if text := s.cluster.Faults.Stuck(volid); text != "" {
+	if text := st.Remove(t, v); text != "" {
 		return text
 	}
-	v.Drop()
 	gone(v)
 	if st.Type == "lvm" && st.SafeRemove {
 		// A second task overwrites the data, which have another name until then.

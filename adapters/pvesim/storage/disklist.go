@@ -2,6 +2,7 @@ package storage
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
@@ -182,7 +183,7 @@ func listThinPools(c *call) {
 	for _, p := range c.s.HardwareOf(c.Node).poolsOfKind(PoolLVMThin) {
 		out = append(out, map[string]any{
 			"lv": p.Name, "vg": p.VG, "lv_size": p.Size, "lv_state": "a", "lv_type": "t", "used": p.Used,
-			"metadata_size": p.Size / 1024, "metadata_used": p.Used / 1024, "ctime": c.s.cluster.Started.Unix(),
+			"metadata_size": p.Size / 1024, "metadata_used": p.Used / 1024, "ctime": strconv.FormatInt(c.s.cluster.Started.Unix(), 10),
 		})
 	}
 	c.OK(out)

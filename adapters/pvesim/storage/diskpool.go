@@ -76,6 +76,7 @@ func (r *poolRemoval) destroy(t *cluster.Task) string {
 	if p != nil {
 		members = r.members(t, p)
 		r.dropVolumes(t)
+		r.dropUnlisted(t, p)
 		h.Pools = slices.DeleteFunc(h.Pools, func(o *DiskPool) bool {
 			return o == p || r.kind == PoolLVM && o.Kind == PoolLVMThin && o.VG == r.name
 		})
@@ -163,6 +164,18 @@ func (r *poolRemoval) dropVolumes(t *cluster.Task) {
 				r.s.tasks.Record(t, cluster.Effect{Kind: cluster.VolumeDeleted, VMID: v.VMID, Volume: st.VolID(v), Device: r.device()})
 			}
 		}
+	}
+}
+
+// dropUnlisted removes the thin volumes that no storage lists.
+func (r *poolRemoval) dropUnlisted(t *cluster.Task, p *DiskPool) {
+	if r.kind != PoolLVMThin {
+		return
+	}
+	for i := range p.Volumes {
+		name := "unlisted-" + strconv.Itoa(i)
+		t.Print(removedLine(name))
+		r.s.tasks.Record(t, cluster.Effect{Kind: cluster.VolumeDeleted, Volume: r.vg + "/" + name, Device: r.device()})
 	}
 }
 

@@ -58,7 +58,8 @@ type DiskPool struct {
 	Used int64  `json:"used,omitempty"`
 	// Members are its disks or partitions. A thin pool has none, because its volume group is a pool too.
 	Members []string `json:"members,omitempty"`
-	// Volumes is the number of logical volumes besides thin pools and the volumes of storages.
+	// Volumes is the number of logical volumes besides thin pools and the volumes of storages. Those of a thin pool
+	// are thin volumes that no storage lists.
 	Volumes int `json:"volumes,omitempty"`
 }
 
@@ -115,12 +116,14 @@ func (s *Storages) logicalVolumes(n *cluster.Node, vg *DiskPool) int {
 	count := vg.Volumes
 	for _, p := range s.HardwareOf(n).Pools {
 		if p.Kind == PoolLVMThin && p.VG == vg.Name {
-			count++
+			count += 1 + p.Volumes
 		}
 	}
 	for _, st := range s.Stores {
 		if st.VG == vg.Name && (st.Type == "lvm" || st.Type == "lvmthin") {
-			count += len(st.VolumesOn(n, 0))
+			for _, v := range st.VolumesOn(n, 0) {
+				count += 1 + len(v.Snapshots)
+			}
 		}
 	}
 	return count
@@ -131,13 +134,17 @@ func (s *Storages) missingDevice(n *cluster.Node, st *Definition) string {
 	h := s.HardwareOf(n)
 	switch {
 	case st.Type == "zfspool" && st.Pool != "" && h.Pool(PoolZFS, "", topOf(st.Pool)) == nil:
-		return "could not activate storage '" + st.ID + "', zfs error: cannot import '" + topOf(st.Pool) + "': no such pool available"
+		return notImported(st.ID, st.Pool)
 	case st.Type == "lvm" && st.VG != "" && h.Pool(PoolLVM, "", st.VG) == nil:
 		return "no such volume group '" + st.VG + "'"
 	case st.Type == "lvmthin" && st.ThinPool != "" && h.Pool(PoolLVMThin, st.VG, st.ThinPool) == nil:
 		return "no such logical volume " + st.VG + "/" + st.ThinPool
 	}
 	return ""
+}
+
+func notImported(store, dataset string) string {
+	return "could not activate storage '" + store + "', zfs error: cannot import '" + topOf(dataset) + "': no such pool available"
 }
 
 // topOf returns the pool of a dataset.

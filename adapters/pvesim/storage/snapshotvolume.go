@@ -48,8 +48,43 @@ func (st *Storage) RollbackBlocked(v *Volume, volid, name string) string {
 	return ""
 }
 
-// NoSnapshotToApply returns the error of a rollback without the snapshot.
-func (st *Storage) NoSnapshotToApply(t *cluster.Task, volid, name string) string {
+// RollBack rolls a volume back, or returns an error. Lost reports that the volume is gone. V is nil if the volume is missing.
+// (pve-storage: PVE::Storage#volume_snapshot_rollback)
+func (st *Storage) RollBack(t *cluster.Task, v *Volume, volid, name string) (failure string, lost bool) {
+	switch {
+	case st.Type == "lvmthin":
+		return st.rollBackThin(t, v, volid, name)
+	case v == nil || !slices.Contains(v.Snapshots, name):
+		return st.noSnapshotToApply(t, volid, name), false
+	}
+	return st.RollbackBlocked(v, volid, name), false
+}
+
+// rollBackThin removes the volume, and makes a new one from the snapshot. It doesn't look for the snapshot first.
+// (pve-storage: LvmThinPlugin#volume_snapshot_rollback)
+func (st *Storage) rollBackThin(t *cluster.Task, v *Volume, volid, name string) (failure string, lost bool) {
+	group := st.group()
+	if v == nil {
+		path := group + "/" + NameOf(volid)
+		return "lvremove '" + path + "' error:   Failed to find logical volume \"" + path + "\"", false
+	}
+	if text := st.busy(v); text != "" {
+		return text, false
+	}
+	t.Print(removedLine(v.name))
+	if !slices.Contains(v.Snapshots, name) {
+		v.Drop()
+		origin := thinSnapshot(v.name, name)
+		return "lvm rollback '" + group + "/" + origin + "' error:   Snapshot origin LV " + origin +
+			" not found in Volume group " + group + ".", true
+	}
+	t.Print(`  Logical volume "` + v.name + `" created.`)
+	v.CTime = t.Node.Now().Unix()
+	return "", false
+}
+
+// noSnapshotToApply returns the error of a rollback without the snapshot.
+func (st *Storage) noSnapshotToApply(t *cluster.Task, volid, name string) string {
 	if st.FileBased() {
 		t.Print("qemu-img: Could not apply snapshot '" + name + "': Failed to load snapshot: No such file or directory")
 		return "command '/usr/bin/qemu-img snapshot -a " + name + " " + st.FilePath(volid) + "' failed: exit code 1"
@@ -62,6 +97,10 @@ func (st *Storage) NoSnapshotToDelete(t *cluster.Task, volid, name string) strin
 	if st.FileBased() {
 		t.Print("qemu-img: Could not delete snapshot '" + name + "': snapshot not found")
 		return "command '/usr/bin/qemu-img snapshot -d " + name + " " + st.FilePath(volid) + "' failed: exit code 1"
+	}
+	if st.Type == "lvmthin" {
+		path := st.group() + "/" + thinSnapshot(NameOf(volid), name)
+		return "lvremove snapshot '" + path + "' error:   Failed to find logical volume \"" + path + "\""
 	}
 	return "zfs error: could not find any snapshots to destroy; check snapshot names."
 }

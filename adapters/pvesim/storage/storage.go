@@ -27,7 +27,7 @@ type Definition struct {
 	Nodes    []string `json:"nodes,omitempty"`
 	Shared   bool     `json:"shared,omitempty"`
 	Disabled bool     `json:"disabled,omitempty"`
-	// Offline storages are enabled but unreachable.
+	// Offline storages are enabled but unreachable. The pool of a ZFS storage is not imported then.
 	Offline bool `json:"offline,omitempty"`
 	// VG, ThinPool and Pool identify the [DiskPool] of lvm, lvmthin and zfspool storages, which must exist on the node. A
 	// storage without them is always available.
@@ -167,6 +167,8 @@ func (st *Storage) Unreachable(n *cluster.Node) string {
 		return st.s.missingDevice(n, &st.Definition)
 	case st.Type == "dir" || st.Type == "btrfs":
 		return "unable to activate storage '" + st.ID + "' - directory '" + st.Path + "' does not exist or is unreachable"
+	case st.Type == "zfspool":
+		return notImported(st.ID, st.group())
 	default:
 		return "storage '" + st.ID + "' is not online"
 	}

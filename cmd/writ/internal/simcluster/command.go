@@ -47,6 +47,7 @@ Started again with the same folder, it uses the same address, and all guests exi
 	fl.StringVar(&dir, "dir", "", "folder for a configuration, token secret, password and certificate authority (default: a new temporary one)")
 	fl.StringSliceVar(&f.Nodes, "nodes", []string{"pve1"}, "names of the nodes")
 	fl.StringVar(&f.Release, "release", "9.2", "version of Proxmox VE to behave as: 9.2 or 9.3")
+	fl.BoolVar(&f.ZFS, "zfs", false, "add the ZFS storage local-zfs to the storages local and local-lvm")
 	fl.BoolVar(&f.ListenEach, "listen-each", false, "let every node listen, on the ports after the first or on free ones")
 	fl.IntVar(&f.Guests, "guests", 3, "how many guests to begin with, from VMID 100 on, every third a container")
 	fl.Uint64Var(&f.Seed, "seed", 1, "what UUIDs and the like are made from: the same seed, the same cluster")

@@ -25,6 +25,7 @@ type Options struct {
 	Nodes      []string
 	Guests     int
 	Seed       uint64
+	ZFS        bool
 	PlainHTTP  bool
 	ListenEach bool
 	TaskTime   time.Duration
@@ -89,6 +90,9 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 			_ = end() // the caller gets no stop
 		}
 	}()
+	if f.ZFS {
+		sim.AddZFS()
+	}
 	if err := SeedGuests(sim, f.Nodes, f.Guests); err != nil {
 		return ready, nil, err
 	}
