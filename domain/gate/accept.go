@@ -34,6 +34,12 @@ func AcceptStandingOrder(now time.Time, p *Policy, site Site, u *signedop.Unprov
 	if err := CheckStandingOrder(order); err != nil {
 		return refuseSigned(p, Malformed, err.Error())
 	}
+	if p != nil && order.SignedAt.After(now.Add(p.skew)) {
+		// It would lift keeps that its signers can't have known.
+		return refuseSigned(p, NotYetValid, fmt.Sprintf(
+			"signed_at: %s is in the future, now it is %s: correct the signer's clock, and sign it again",
+			stamp(order.SignedAt), stamp(now)))
+	}
 	valid := now
 	if valid.Before(order.NotBefore) {
 		valid = order.NotBefore // it may be recorded before it is valid

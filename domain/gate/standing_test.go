@@ -225,6 +225,12 @@ func TestAcceptStandingOrder(t *testing.T) {
 			u.standing.ExpiresAt = u.standing.NotBefore.Add(90 * 24 * time.Hour)
 		}},
 		{"for a class that the role lets no program order", gate.RoleNotPermitted, func(u *underOrder) { u.standing.Classes = append(u.standing.Classes, op.SnapshotRollback) }},
+		{"that lifts keeps", gate.Signed, func(u *underOrder) {
+			u.standing.Kept, u.standing.SignedAt = []signedop.GuestIdentity{*otherGuest()}, now
+		}},
+		{"that lifts keeps in the future", gate.NotYetValid, func(u *underOrder) {
+			u.standing.Kept, u.standing.SignedAt = []signedop.GuestIdentity{*otherGuest()}, now.Add(time.Hour)
+		}},
 		{"too few have signed", gate.QuorumNotMet, func(u *underOrder) { u.signedBy = u.signedBy[1:] }},
 		{"a range of numbers that is none", gate.Malformed, func(u *underOrder) { u.standing.On.VMIDs = []string{"120-100"} }},
 	} {

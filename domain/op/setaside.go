@@ -15,6 +15,9 @@ func BinStream(setAside Nonce) string { return BinPrefix + string(setAside) }
 // RequestPrefix and an op's nonce make the name of the stream of its request.
 const RequestPrefix = "request-"
 
+// StandingPrefix and a standing order's nonce make the name of its stream.
+const StandingPrefix = "standing-"
+
 // SetAside records that a guest is in the recycle bin: it is stopped, protected and marked. The time until it may be
 // destroyed begins here. So this is recorded after the host has confirmed the marks.
 type SetAside struct {

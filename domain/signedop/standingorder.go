@@ -1,6 +1,7 @@
 package signedop
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -37,6 +38,10 @@ type StandingOrder struct {
 	Only Only `json:"only,omitzero"`
 	// Guests count as the client's own, although it didn't create them through the service.
 	Guests []GuestIdentity `json:"guests,omitzero"`
+	// Kept lists guests that the order covers although people have kept them. It only lifts the keeps from before SignedAt.
+	Kept []GuestIdentity `json:"kept,omitzero"`
+	// SignedAt is when the order was written, in UTC and whole seconds. Only an order with Kept has it.
+	SignedAt time.Time `json:"signed_at,omitzero"`
 	// Limits all apply. At least one is required.
 	Limits []Limit `json:"limits"`
 	Role   string  `json:"role"` // the signers' role
@@ -139,10 +144,7 @@ func (s StandingOrder) Check() error {
 			return malformed(fmt.Sprintf("classes[%d]", i), "%s is listed twice", c)
 		}
 	}
-	if err := s.checkTargets(); err != nil {
-		return err
-	}
-	return s.checkLimits()
+	return cmp.Or(s.checkTargets(), s.checkKept(), s.checkLimits())
 }
 
 func (s StandingOrder) checkTargets() error {
@@ -169,17 +171,35 @@ func (s StandingOrder) checkTargets() error {
 		return malformed("on", "missing: say on which targets, or that only the client's own guests are meant")
 	case s.Guests != nil && !s.Only.Own:
 		return malformed("guests", "these count as the client's own, which has a meaning only with only.own")
-	case s.Guests != nil && len(s.Guests) == 0:
-		return malformed("guests", "given but empty: list some, or leave it out")
-	case len(s.Guests) > MaxListItems:
-		return malformed("guests", "%d guests, at most %d are allowed", len(s.Guests), MaxListItems)
 	}
-	for i, g := range s.Guests {
+	return checkGuests("guests", s.Guests)
+}
+
+func (s StandingOrder) checkKept() error {
+	switch {
+	case s.Kept == nil && s.SignedAt.IsZero():
+		return nil
+	case s.Kept == nil:
+		return malformed("signed_at", "only a standing order with kept has it")
+	case s.SignedAt.IsZero():
+		return malformed("signed_at", "missing: it says which keeps of the guests in kept are lifted")
+	}
+	return cmp.Or(checkGuests("kept", s.Kept), checkWholeSeconds("signed_at", s.SignedAt))
+}
+
+func checkGuests(field string, guests []GuestIdentity) error {
+	switch {
+	case guests != nil && len(guests) == 0:
+		return malformed(field, "given but empty: list some, or leave it out")
+	case len(guests) > MaxListItems:
+		return malformed(field, "%d guests, at most %d are allowed", len(guests), MaxListItems)
+	}
+	for i, g := range guests {
 		if err := g.check(); err != nil {
-			return malformed(fmt.Sprintf("guests[%d]", i), "%v", err)
+			return malformed(fmt.Sprintf("%s[%d]", field, i), "%v", err)
 		}
-		if slices.ContainsFunc(s.Guests[:i], func(o GuestIdentity) bool { return o.VMID == g.VMID }) {
-			return malformed(fmt.Sprintf("guests[%d].vmid", i), "%d is listed twice", g.VMID)
+		if slices.ContainsFunc(guests[:i], func(o GuestIdentity) bool { return o.VMID == g.VMID }) {
+			return malformed(fmt.Sprintf("%s[%d].vmid", field, i), "%d is listed twice", g.VMID)
 		}
 	}
 	return nil
@@ -208,7 +228,7 @@ func (s StandingOrder) Encode() ([]byte, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
-	s.NotBefore, s.ExpiresAt = s.NotBefore.UTC(), s.ExpiresAt.UTC()
+	s.NotBefore, s.ExpiresAt, s.SignedAt = s.NotBefore.UTC(), s.ExpiresAt.UTC(), s.SignedAt.UTC()
 	data, err := json.Marshal(s)
 	if err != nil {
 		return nil, malformed("standing order", "%v", err)

@@ -1,6 +1,7 @@
 package signedop_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -107,6 +108,7 @@ func unfreezes() docKind {
 
 func standingOrderCases() []malformedCase {
 	const limits = `"limits":[{"ops":10,"per":"1h"},{"ops":100}]`
+	const kept = `"kept":[{"smbios_uuid":"5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e","type":"qemu","vmid":105}],`
 	return []malformedCase{
 		{"an unknown member", `{"audience"`, `{"also":1,"audience"`, "also", "no such member"},
 		{"an unknown member within", `{"own":true}`, `{"mine":true,"own":true}`, "only.mine", "no such member"},
@@ -128,6 +130,8 @@ func standingOrderCases() []malformedCase {
 		{"a machine without its UUID", `"smbios_uuid":"5c6f0a1e-7b2d-4c3f-8a4e-9d0b1c2f3a5e",`, ``, "guests[0]", "smbios_uuid"},
 		{"a container without an address", `"macs":["BC:24:11:0A:1B:2C"],`, ``, "guests[1]", "at least one"},
 		{"a VMID twice", `"vmid":106`, `"vmid":105`, "guests[1].vmid", "twice"},
+		{"kept guests without a time", limits, kept + limits, "signed_at", "missing"},
+		{"a time without kept guests", `"version"`, `"signed_at":"2026-11-23T09:00:00Z","version"`, "signed_at", "only a standing order with kept"},
 		{"a client that is none", `terraform@pve!ci`, `terraform@pve!`, "client", "not the name of a program"},
 		{"a token as the person who asks", `"requested_by":"alice"`, `"requested_by":"ci@pve!x"`, "requested_by", "not a name"},
 		{"a change of direction", `nightly`, "nightly\u202e", "reason", "U+202E"},
@@ -251,6 +255,32 @@ func TestGuestIdentities(t *testing.T) {
 	} {
 		if id, err := signedop.IdentityOf(seen); err == nil {
 			t.Errorf("%s has the identity %+v, want none", name, id)
+		}
+	}
+}
+
+func TestStandingOrderListsKeptGuestsByIdentity(t *testing.T) {
+	s := standingOrder()
+	s.Kept, s.SignedAt = s.Guests, s.NotBefore
+	raw, err := signedop.SealStandingOrder(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	u, err := signedop.ParseStandingOrder(raw)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := u.Unverified(); len(got.Kept) != 2 || !got.Kept[1].Same(s.Kept[1]) || !got.SignedAt.Equal(s.SignedAt) {
+		t.Errorf("got %+v at %s", got.Kept, got.SignedAt)
+	}
+	for field, kept := range map[string][]signedop.GuestIdentity{
+		"kept":         {},
+		"kept[0]":      {{Type: op.QEMU, VMID: 105}},
+		"kept[1].vmid": {s.Guests[0], s.Guests[0]},
+	} {
+		s.Kept = kept
+		if bad, ok := errors.AsType[*signedop.MalformedError](s.Check()); !ok || bad.Field != field {
+			t.Errorf("got %v, want an error about %s", bad, field)
 		}
 	}
 }

@@ -25,7 +25,7 @@ const (
 	// Register is the stream that lists all standing orders, and holds their freezes.
 	Register = "standing"
 	// StreamPrefix and an order's nonce make the name of its stream.
-	StreamPrefix = "standing-"
+	StreamPrefix = op.StandingPrefix
 )
 
 // Stream returns the name of a standing order's stream.
