@@ -43,8 +43,10 @@ func (g Guest) approvedLate(at time.Time) bool {
 // Otherwise a service that is restarted every night would never destroy anything.
 func (g Guest) hitBy(o Outage) bool {
 	long := o.Until.Sub(o.From) > g.noticePeriod()/24
-	return !g.Order.AtOnce && o.Until.Add(g.noticePeriod()).After(g.Day) && o.Until.After(g.Order.MadeAt) &&
-		(long || g.State == StateWaiting && !o.Until.Before(g.Day))
+	coveredDay := g.State == StateWaiting && !o.Until.Before(g.Day)
+	counts := o.Until.After(g.Order.MadeAt) && (long || coveredDay)
+	endedLate := o.Until.Add(g.noticePeriod()).After(g.Day)
+	return counts && endedLate && !g.Order.AtOnce
 }
 
 // laterDay returns the event that moves the guest's day; nil if the day stays.
@@ -53,7 +55,8 @@ func (g Guest) laterDay(l Look, policy Terms, now time.Time) *DayMoved {
 	e := &DayMoved{Terms: g.Terms, Day: roundUpToSecond(now.Add(g.noticePeriod()))}
 	switch full := g.Began.Since.Add(g.Terms.Undo()); {
 	case g.Terms.Undo() > 0 && full.After(g.Day):
-		e.Day, e.Cause, e.Reason = roundUpToSecond(full), MovedByUndo, "the policy now demands "+text.DurationInWords(g.Terms.Undo())+" in the recycle bin"
+		e.Day = roundUpToSecond(full)
+		e.Cause, e.Reason = MovedByUndo, "the policy now demands "+text.DurationInWords(g.Terms.Undo())+" in the recycle bin"
 	case l.Approved() && g.approvedLate(l.ApprovedAt):
 		e.Cause, e.Reason = MovedByApproval, "it was approved late"
 	case g.hitBy(l.Outage):

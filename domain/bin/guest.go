@@ -116,7 +116,8 @@ func (g Guest) Apply(e Event) (Guest, error) {
 	if err != nil {
 		return g, err
 	}
-	if next.Events++; state != g.State {
+	next.Events++
+	if state != g.State {
 		next.At = head.At
 	}
 	next.State = state
@@ -180,7 +181,8 @@ func (g *Guest) applyToOrder(e Event) error {
 		}
 		g.Revoked = g.Events
 	case *MarksRemoved:
-		if g.Left = e; e.Identity.Type != "" {
+		g.Left = e
+		if e.Identity.Type != "" {
 			k := g.Keeps[len(g.Keeps)-1]
 			k.Identity = e.Identity
 			g.addKeep(k)

@@ -15,10 +15,14 @@ func (g Guest) leave(l Look, now time.Time) Step {
 	case g.Order.SetAside == "":
 		return record(&MarksRemoved{})
 	case now.Before(l.FencedUntil):
-		return Step{Why: "it stays protected until " + formatTime(l.FencedUntil) + ", as a lost request to destroy it may still arrive", At: l.FencedUntil}
+		why := "it stays protected until " + formatTime(l.FencedUntil) + ", as a lost request to destroy it may still arrive"
+		return Step{Why: why, At: l.FencedUntil}
 	case l.Guest == nil:
 		return Step{Do: Read}
-	case g.isGone(l.Guest.Observed) && !(l.Unmarked && l.Guest.Found): // it may have been known only by its line
+	}
+	justUnmarked := l.Unmarked && l.Guest.Found // it may have been known only by its line
+	switch {
+	case g.isGone(l.Guest.Observed) && !justUnmarked:
 		return record(&Vanished{})
 	case l.Guest.Observed.Identity().Blank(): // its backup may bring the marks back
 		return Step{Do: Hold, Why: "it is being restored, or its restore has failed"}
@@ -29,24 +33,53 @@ func (g Guest) leave(l Look, now time.Time) Step {
 	return record(&MarksRemoved{Identity: IdentityOf(l.Guest.Observed), Protected: l.Guest.Protection && !l.MarkedAt.IsZero()})
 }
 
-// unmark returns the step that removes a guest's marks; false if it has none.
+// A removal says what an op must do to give a kept guest its old configuration.
+type removal struct {
+	leaveProtected bool
+	autostart      bool // turn it on again
+}
+
+// removalOf returns which marks a kept guest must lose; false if it has none.
 //
 // writ's line shows that the marks are its own. Without the line, people may have removed it and rely on the protection, or
 // have restored another configuration. Then only their own keep removes the protection.
-func (g Guest) unmark(l Look) (s Step, marked bool) {
-	seen, byPerson := l.Guest.Observed, g.Cause == KeptByPerson
-	line, was := g.hasBinNote(seen), Fingerprint{Config: g.Order.Config}
+func (g Guest) removalOf(l Look) (removal, bool) {
+	seen := l.Guest.Observed
+	was := Fingerprint{Config: g.Order.Config}
 	if g.Began != nil {
 		was = g.Began.Fingerprint
 	}
-	own := line || g.State == StateLeaving && !l.MarkedAt.IsZero() && !l.Unmarked && (byPerson || seen.Config.Fingerprint == was.Config)
-	leaveProtected := g.State == StateLeaving && g.Cause == KeptUnprotected || !line && was.Line && !byPerson
-	autostart := (g.Autostart || l.Autostart) && !seen.Config.Autostart
-	if !own || !line && !autostart && (!seen.Protection || leaveProtected) {
-		if !seen.Config.FenceLine || l.Unmarked || g.isGone(seen) {
-			return s, false
-		}
-		leaveProtected, autostart = true, false // only that line goes
+	leaving := g.State == StateLeaving
+	keptByPerson := g.Cause == KeptByPerson
+	hasLine := g.hasBinNote(seen)
+	lostLine := was.Line && !hasLine
+
+	markedOnRecord := leaving && !l.MarkedAt.IsZero() && !l.Unmarked
+	sameConfig := seen.Config.Fingerprint == was.Config
+	ownsMarks := markedOnRecord && (keptByPerson || sameConfig)
+
+	peopleUnprotected := leaving && g.Cause == KeptUnprotected // so any protection is theirs now
+	peopleMayRelyOnIt := lostLine && !keptByPerson
+	hadAutostart := g.Autostart || l.Autostart
+	r := removal{leaveProtected: peopleUnprotected || peopleMayRelyOnIt, autostart: hadAutostart && !seen.Config.Autostart}
+	liftsProtection := seen.Protection && !r.leaveProtected
+
+	switch {
+	case hasLine:
+		return r, true
+	case ownsMarks && (r.autostart || liftsProtection):
+		return r, true
+	case seen.Config.FenceLine && !l.Unmarked && !g.isGone(seen):
+		return removal{leaveProtected: true}, true // only the line of a fence goes
+	}
+	return removal{}, false
+}
+
+// unmark returns the step that removes a guest's marks; false if it has none.
+func (g Guest) unmark(l Look) (s Step, marked bool) {
+	r, marked := g.removalOf(l)
+	if !marked {
+		return s, false
 	}
 	if why := cmp.Or(l.Failure, l.Halted, l.Guest.Obstacles.String()); why != "" {
 		s = Step{Do: Hold, Why: "it still has the marks of the recycle bin, which can't be removed yet: " + why}
@@ -56,10 +89,10 @@ func (g Guest) unmark(l Look) (s Step, marked bool) {
 		return s, true
 	}
 	s.Do = Unmark
-	if leaveProtected {
+	if r.leaveProtected {
 		s.Params.LeaveProtected = new(true)
 	}
-	if autostart && !seen.Config.StartedAtBoot {
+	if r.autostart && !l.Guest.Config.StartedAtBoot {
 		s.Params.Autostart = new(true)
 	}
 	return s, true

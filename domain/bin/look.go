@@ -53,6 +53,9 @@ type Seen struct {
 	Gap         bool
 }
 
+// check returns what a look proves if it has found no start.
+func (s *Seen) check() Check { return Check{OffAt: s.At, Node: s.Node} }
+
 // A Backup is the result of a search for the backup that a guest needs.
 type Backup struct {
 	At    time.Time
@@ -62,6 +65,9 @@ type Backup struct {
 	Target    op.Target // the backup that was found
 	Protected bool
 }
+
+// searchedSince reports whether there was a search, and it isn't older than a time.
+func (b *Backup) searchedSince(t time.Time) bool { return b != nil && !b.At.Before(t) }
 
 // An Action is something that the keeper does.
 type Action uint8

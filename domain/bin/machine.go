@@ -36,7 +36,7 @@ func (s State) Active() bool { return s != StateNone && s != StateKept && s != S
 // transitions defines which events may follow which, for the whole program.
 //
 // Released and GuestKept compete for one revision, so exactly one of them wins. A guest can only be kept while it is being
-// destroyed once its op can't run any more, which the stream doesn't show: see request.Desk.Keep.
+// destroyed once its op can't run any more, which the stream doesn't show: see keeper.Keeper.Keep.
 func transitions() fsm.Events {
 	on := func(typ string, to State, from ...State) fsm.EventDesc {
 		e := fsm.EventDesc{Name: typ, Dst: string(to)}

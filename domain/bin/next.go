@@ -76,53 +76,6 @@ func (g Guest) strand(l Look, cause Cause, format string, args ...any) Event {
 	return &Stranded{Cause: cause, Reason: fmt.Sprintf(format, args...), MarkedAt: l.MarkedAt}
 }
 
-// followOp returns the step that the record of the order's op demands, if any.
-func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
-	o := l.Op
-	own := !o.Pinned || o.Payload == g.Order.Document
-	cause, failure := StrandedRefused, ""
-	switch {
-	case o.State.InFlight():
-		return Step{At: now.Add(soon)}, true
-	case Keeps(&o):
-		return record(keptBy(o.Voided)), true
-	case l.Keep != nil && o.State != op.StateSucceeded:
-		return record(l.Keep), true
-	case !own:
-		failure = "another order was submitted with its nonce"
-	case o.State == op.StateSucceeded && g.State == StateDestroying:
-		return record(&Destroyed{OpID: o.OpID}), true
-	case o.State == op.StateSucceeded: // an older version has launched it
-		return record(&Vanished{}), true
-	case o.State == op.StateVoided && !now.Before(g.Order.ExpiresAt) && g.State != StateDestroying:
-		return Step{}, false // see expire
-	case o.State == op.StateVoided:
-		failure = cmp.Or(o.Voided.Reason, "its order is void")
-	case o.Failed != nil && (o.State == op.StateFailed || o.Failed.Kind != op.KindInterrupted):
-		cause, failure = StrandedFailed, "its operation has failed: "+o.Failed.Message
-	case g.State == StateDestroying && o.Failed != nil && o.Attempt >= g.Attempt:
-		return record(&Interrupted{Reason: "its operation could not start yet, and is tried again: " + o.Failed.Message}), true
-	case g.State == StateDestroying:
-		return record(&Interrupted{Reason: cmp.Or(l.Failure, "its operation was not submitted yet")}), true
-	}
-	switch {
-	case failure == "" || g.State == StateStranded:
-		return Step{}, false
-	case g.State != StateDestroying:
-		return record(g.strand(l, cause, "%s", failure)), true
-	}
-	// The attempt has removed the guest's protection, which would count as a keep by people.
-	if g.InBin() && o.Launching != nil && now.Sub(o.Since) < checkEvery && l.Failure == "" && l.Halted == "" {
-		if l.Guest == nil {
-			return Step{Do: Read}, true
-		}
-		if seen := l.Guest; !g.isGone(seen.Observed) && len(seen.Obstacles) == 0 && seen.Started == "" && g.hasBinNote(seen.Observed) == g.Began.Fingerprint.Line {
-			return Step{Do: Mark}, true
-		}
-	}
-	return record(&Failed{Reason: failure}), true
-}
-
 // judge returns the event that a look at the guest demands; nil if there is none.
 func (g Guest) judge(l Look) Event {
 	seen := l.Guest
@@ -130,17 +83,19 @@ func (g Guest) judge(l Look) Event {
 		return nil
 	}
 	neverOff := g.Order.Running && g.Check.OffAt.IsZero()
+	marked := !l.MarkedAt.IsZero() || g.hasBinNote(seen.Observed)
 	switch {
 	case g.isGone(seen.Observed):
 		return &Vanished{}
 	case l.AwaitsStop:
 		return nil
-	case (!l.MarkedAt.IsZero() || g.hasBinNote(seen.Observed)) && !seen.Protection:
+	case marked && !seen.Protection:
 		return &Kept{By: ByHand, Cause: KeptUnprotected, Reason: g.Name() + " is in use again, " + op.SoItWasKept}
 	case g.isRunning(seen.Observed) && !neverOff:
 		return &Kept{By: ByBin, Cause: KeptStarted, Reason: g.Name() + " is in use again, " + op.SoItWasKept}
 	case seen.Started != "":
-		return &Kept{By: ByBin, Cause: KeptStarted, Reason: fmt.Sprintf("%s was started or replaced since, %s (%s)", g.guestName(), op.SoItWasKept, seen.Started)}
+		reason := fmt.Sprintf("%s was started or replaced since, %s (%s)", g.guestName(), op.SoItWasKept, seen.Started)
+		return &Kept{By: ByBin, Cause: KeptStarted, Reason: reason}
 	case g.State == StateStranded:
 		return nil
 	case seen.HistoryLost != "":
@@ -197,13 +152,9 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 		return g.mark(l, now)
 	}
 	e := &Began{
-		Check: Check{seen.At, seen.Node}, Terms: g.Terms.stricter(policy), Fingerprint: fingerprintOf(seen.Observed), Since: now.UTC(), Day: g.Day,
+		Check: seen.check(), Terms: g.Terms.stricter(policy), Fingerprint: fingerprintOf(seen.Observed),
+		Since: g.daysCountFrom(l, now), Day: g.Day,
 		MarkedAt: l.MarkedAt, Autostart: g.Autostart || l.Autostart, Facts: seen.Facts.ForRecord(),
-	}
-	if since, ok := g.Continues(seen.Observed); ok && !seen.Gap {
-		e.Since = since
-	} else if g.Began == nil && g.InBin() && !g.Restart && !seen.Gap {
-		e.Since = l.MarkedAt
 	}
 	if g.hasBinNote(seen.Observed) {
 		e.Autostart = seen.Config.StartedAtBoot
@@ -214,6 +165,21 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 		e.Day = roundUpToSecond(now.Add(g.noticePeriod()))
 	}
 	return record(e)
+}
+
+// daysCountFrom returns since when the days of a wait count that begins now.
+func (g Guest) daysCountFrom(l Look, now time.Time) time.Time {
+	since, continues := g.Continues(l.Guest.Observed)
+	firstWait := g.Began == nil && !g.Restart
+	switch {
+	case l.Guest.Gap: // it may have been used
+		return now.UTC()
+	case continues:
+		return since
+	case firstWait && g.InBin():
+		return l.MarkedAt
+	}
+	return now.UTC()
 }
 
 // mark puts the guest into the recycle bin.
@@ -234,7 +200,7 @@ func (g Guest) mark(l Look, now time.Time) Step {
 // wait checks a guest daily until its day has come and it is approved.
 func (g Guest) wait(l Look, demand gate.Backup, now time.Time) Step {
 	if seen := l.Guest; seen != nil && seen.At.After(g.Check.OffAt) && !l.Op.FenceStands() {
-		return record(&Unchanged{Check: Check{seen.At, seen.Node}})
+		return record(&Unchanged{Check: seen.check()})
 	}
 	l.SeenAt = later(l.SeenAt, g.Check.OffAt)
 	s := g.lookDaily(l, now)
@@ -242,7 +208,9 @@ func (g Guest) wait(l Look, demand gate.Backup, now time.Time) Step {
 		s.At = g.Day
 	}
 	// People learn of a missing backup in time to make one. Their nightly job has its chance first.
-	if s.Do == Idle && demand != gate.BackupNone && now.Sub(g.Began.Since) >= checkEvery && (l.Backup == nil || now.Sub(l.Backup.At) >= checkEvery) {
+	expectsBackup := demand != gate.BackupNone && now.Sub(g.Began.Since) >= checkEvery
+	searchedToday := l.Backup != nil && now.Sub(l.Backup.At) < checkEvery
+	if s.Do == Idle && expectsBackup && !searchedToday {
 		s.Do, s.Routine = FindBackup, true
 	}
 	return s
@@ -264,51 +232,4 @@ func (g Guest) lookDaily(l Look, now time.Time) Step {
 		s.At = g.Order.ExpiresAt
 	}
 	return s
-}
-
-// release lets the order of a due guest run. The people who approved it aren't watching any more. So the guest is held until
-// the op can succeed, instead of letting it fail. The cheap checks come first.
-func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
-	held := func(obstacles op.Obstacles) Step {
-		return Step{Do: Hold, Why: "its day has come, but it can't run: " + obstacles.String()}
-	}
-	switch seen := l.Guest; {
-	case l.Frozen != "" && g.InBin() && !g.Order.AtOnce:
-		s := g.wait(l, demand.Backup, now)
-		s.Why, s.At = "its day has come, but nothing is destroyed unattended: "+l.Frozen, now.Add(soon)
-		return s
-	case l.Op.FenceStands() || now.Before(l.FencedUntil):
-		return Step{Why: "a lost request may still arrive, so it waits for a few minutes", At: now.Add(soon)}
-	case seen == nil:
-		return Step{Do: Read}
-	case seen.At.Sub(g.Check.OffAt) >= checkEvery/2: // it may be held for days
-		return record(&Unchanged{Check: Check{seen.At, seen.Node}})
-	case len(seen.Obstacles) > 0:
-		return held(seen.Obstacles)
-	case demand.Backup != gate.BackupNone && (l.Backup == nil || l.Backup.At.Before(seen.At)):
-		return Step{Do: FindBackup}
-	case demand.Backup != gate.BackupNone && l.Backup.Lacks != "":
-		return Step{Do: Hold, Why: l.Backup.Lacks}
-	case l.Survey == nil:
-		return Step{Do: Survey}
-	}
-	obstacles := l.Survey.Obstacles
-	if g.Order.Target.Guest != nil && l.Survey.Found {
-		if change := g.Changed(l.Survey.Observed); change != "" && !obstacles.Has(op.FieldProtection) {
-			return record(g.strand(l, StrandedChanged, "%s is not as it was: %s", g.Name(), change))
-		}
-	}
-	switch {
-	case obstacles.Has(op.FieldExpect, op.FieldClones, op.FieldUsers): // people use it
-		return record(g.strand(l, StrandedChanged, "%s is not as it was: %s", g.Name(), obstacles.String()))
-	case len(obstacles) > 0:
-		return held(obstacles)
-	case !demand.ProtectBackup || l.Backup.Protected:
-	case l.Failure != "":
-		return held(op.Obstacles{{Text: "its backup can't be protected: " + l.Failure}})
-	default:
-		// This comes last. A guest that is held for days gets a new backup every night, and only a few can be protected.
-		return Step{Do: Protect}
-	}
-	return record(&Released{Check: Check{l.Guest.At, l.Guest.Node}, Attempt: l.Op.Attempt + 1})
 }

@@ -55,7 +55,8 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 	var turn chan struct{}
 	k.editGuestEntry(stream, func(entry *guestEntry) {
 		turn = entry.lock
-		if entry.readWanted = entry.readWanted || u == refresh; u == atOnce {
+		entry.readWanted = entry.readWanted || u == refresh
+		if u == atOnce {
 			entry.failures, entry.retryAt = 0, time.Time{}
 		}
 	})
@@ -107,11 +108,13 @@ func (a *advance) run(ctx context.Context) error {
 func (a *advance) postpone(step bin.Step) bool {
 	stream, now := a.guest.Stream, a.cfg.Clock.Now()
 	_, releases := step.Event.(*bin.Released)
+	preparesRelease := step.Do == bin.Survey || step.Do == bin.FindBackup || step.Do == bin.Protect
+	needsOnlyLedger := step.Do == bin.Record && !needsClock(step.Event)
 	var until time.Time
 	switch entry := a.cachedGuest(stream); {
-	case a.urgency == refresh && (releases || step.Do == bin.Survey || step.Do == bin.FindBackup || step.Do == bin.Protect):
+	case a.urgency == refresh && (releases || preparesRelease):
 		until = now.Add(hostTimeout) // the new order replaces this one by then
-	case a.urgency != onTime || step.Do == bin.Record && !needsClock(step.Event):
+	case a.urgency != onTime || needsOnlyLedger:
 		return false
 	case now.Before(entry.retryAt):
 		until = entry.retryAt
@@ -138,7 +141,8 @@ func (a *advance) gather(ctx context.Context) error {
 	if g.Events != a.guest.Events { // what was seen before is about another state
 		a.look = bin.Look{}
 	}
-	if a.guest = g; g.State == bin.StateNone || g.State == bin.StateGone {
+	a.guest = g
+	if g.State == bin.StateNone || g.State == bin.StateGone {
 		return nil
 	}
 	if a.request, err = a.cfg.Desk.Request(ctx, g.Request); err != nil {
@@ -159,7 +163,8 @@ func (a *advance) gather(ctx context.Context) error {
 			return err
 		}
 	}
-	if l.MarkedAt = g.MarkedAt; l.MarkedAt.IsZero() && g.Order.SetAside != "" {
+	l.MarkedAt = g.MarkedAt
+	if l.MarkedAt.IsZero() && g.Order.SetAside != "" {
 		stay, err := a.LoadStay(ctx, a.request.Document())
 		if err != nil {
 			return err
@@ -168,7 +173,8 @@ func (a *advance) gather(ctx context.Context) error {
 			l.MarkedAt = stay.SetAside.At
 		}
 	}
-	if g.InBin() && (g.State == bin.StateLeaving || g.State == bin.StateDue && g.Order.AtOnce) {
+	emptiesBin := g.State == bin.StateDue && g.Order.AtOnce
+	if g.InBin() && (g.State == bin.StateLeaving || emptiesBin) {
 		if l.FencedUntil, err = a.FencedUntil(ctx, g.Order.Target.Owner(), &l.Op); err != nil {
 			return err
 		}
@@ -184,8 +190,10 @@ func (a *advance) gather(ctx context.Context) error {
 // gatherService adds what this process knows.
 func (a *advance) gatherService(ctx context.Context) {
 	l, entry := &a.look, a.cachedGuest(a.guest.Stream)
-	l.Wanted, l.SeenAt, l.Backup, l.Outage, l.Halted, l.Frozen = entry.readWanted, entry.seenAt, entry.backup, a.Heartbeat(), "", ""
-	if l.Keep = nil; entry.pendingKeepOf == a.guest.Request {
+	l.Wanted, l.SeenAt, l.Backup = entry.readWanted, entry.seenAt, entry.backup
+	l.Outage = a.Heartbeat()
+	l.Keep, l.Halted, l.Frozen = nil, "", ""
+	if entry.pendingKeepOf == a.guest.Request {
 		l.Keep = op.CloneOf(entry.pendingKeep)
 	}
 	if err := a.cfg.Desk.Halted(); err != nil {
@@ -270,7 +278,8 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 		g, err = a.recordKeep(ctx, a.epoch, g, e)
 		a.look = bin.Look{} // a guest-set-aside may have ended meanwhile
 	case *bin.MarksRemoved:
-		if e.Missing = a.missingFiles(ctx); g.Order.SetAside == "" && a.isGoneAtKeep(ctx, e) {
+		e.Missing = a.missingFiles(ctx)
+		if g.Order.SetAside == "" && a.isGoneAtKeep(ctx, e) {
 			return a.record(ctx, &bin.Vanished{})
 		}
 		g, err = write()

@@ -58,7 +58,8 @@ func (entry *guestEntry) schedule(g bin.Guest, s bin.Step) {
 
 // updateWatch sets whether the host's lists matter for a guest.
 func (entry *guestEntry) updateWatch(g bin.Guest) {
-	if entry.vmid = 0; g.State.Active() && !entry.next.IsZero() {
+	entry.vmid = 0
+	if g.State.Active() && !entry.next.IsZero() {
 		entry.vmid, entry.volume = g.Order.Target.Owner(), g.Order.Target.Guest == nil
 	}
 }
@@ -108,7 +109,8 @@ func (a *advance) backOff(why string, by time.Time) {
 		if a.look.Survey != nil && len(a.look.Survey.Obstacles) > 0 {
 			longest, entry.failures = lastSurveyPause, max(entry.failures+1, surveyPauses)
 		}
-		if entry.retryAt = now.Add(min(longest, firstPause<<min(entry.failures, 16))); by.After(now) && by.Before(entry.retryAt) {
+		entry.retryAt = now.Add(min(longest, firstPause<<min(entry.failures, 16)))
+		if by.After(now) && by.Before(entry.retryAt) {
 			entry.retryAt = by
 		}
 		entry.failures, entry.next, entry.why = entry.failures+1, entry.retryAt, why
@@ -190,7 +192,9 @@ func (k *Keeper) takeDueGuests(policy uint64) []string {
 	reached := func(t time.Time) bool { return !t.IsZero() && !now.Before(t) }
 	var due []string
 	for stream, entry := range k.guestCache {
-		if entry.woken || reached(entry.next) || reached(entry.witnessAt) || entry.policy != policy && !entry.next.IsZero() {
+		scheduled := reached(entry.next) || reached(entry.witnessAt)
+		newPolicy := entry.policy != policy && !entry.next.IsZero()
+		if entry.woken || scheduled || newPolicy {
 			entry.policy = policy
 			due = append(due, stream)
 		}
@@ -232,15 +236,19 @@ func (k *Keeper) watchHost(ctx context.Context) {
 		// Only news counts. Otherwise a guest that the list lacks would be read every minute.
 		is, there := running[entry.vmid]
 		was, known := k.watch.running[entry.vmid]
-		changed := is != was || !there && (known || k.watch.running == nil)
-		if starts[entry.vmid].After(k.watch.starts[entry.vmid]) || err == nil && changed && !entry.volume {
+		vanished := !there && (known || k.watch.running == nil)
+		listed := err == nil && !entry.volume
+		changed := listed && (is != was || vanished)
+		started := starts[entry.vmid].After(k.watch.starts[entry.vmid])
+		if started || changed {
 			entry.readWanted, entry.woken, entry.retryAt = true, true, time.Time{}
 		}
 	}
 	if k.watch.starts == nil {
 		k.watch.starts = make(map[int]time.Time)
 	}
-	if maps.Copy(k.watch.starts, starts); err == nil {
+	maps.Copy(k.watch.starts, starts)
+	if err == nil {
 		k.watch.running = running
 	}
 }
@@ -263,7 +271,8 @@ func (k *Keeper) Heartbeat() bin.Outage {
 	if !term.Leads || term.Suspended != nil {
 		w.term = 0
 	} else {
-		if w.term != term.Epoch || k.cfg.MaxPause > 0 && now.Sub(w.aliveAt) > k.cfg.MaxPause {
+		paused := k.cfg.MaxPause > 0 && now.Sub(w.aliveAt) > k.cfg.MaxPause
+		if w.term != term.Epoch || paused {
 			w.outage = bin.Outage{From: w.aliveAt, Until: now}
 			for _, entry := range k.guestCache {
 				entry.woken = entry.woken || !entry.next.IsZero()

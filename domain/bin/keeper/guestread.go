@@ -65,7 +65,8 @@ func (a *advance) read(ctx context.Context) (err error) {
 			return err
 		}
 		// The wait of an unprotected guest doesn't begin with this look: the guest is marked and read again, or it is kept.
-		if g.InBin() && (g.State == bin.StateEntering && seen.Protection || g.State == bin.StateDue) {
+		begins := g.State == bin.StateEntering && seen.Protection
+		if g.InBin() && (begins || g.State == bin.StateDue) {
 			if seen.Facts, err = a.cfg.Host.Facts(ctx, targetOf(seen.Observed)); err != nil {
 				return err
 			}
@@ -83,13 +84,16 @@ func (a *advance) readGuest(ctx context.Context) (seen op.Observed, err error) {
 		return OwnerOn(a.cfg.Host)(ctx, target.Owner())
 	}
 	target.Node = cmp.Or(g.Check.Node, target.Node)
-	if g.Order.SetAside == "" || g.State == bin.StateWaiting || g.State == bin.StateDue || g.State == bin.StateStranded && !g.MarkedAt.IsZero() {
+	strandedInBin := g.State == bin.StateStranded && !g.MarkedAt.IsZero()
+	marksAreSettled := g.State == bin.StateWaiting || g.State == bin.StateDue || strandedInBin
+	if g.Order.SetAside == "" || marksAreSettled {
 		return a.cfg.Host.ReadGuest(ctx, target)
 	}
 	// An op that marks or unmarks the guest outlives its caller's timeout, and a crash of the leader.
 	idle, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
-	if busy := a.cfg.Engine.WhileIdle(idle, op.Intent{Target: target}, func() { seen, err = a.cfg.Host.ReadGuest(idle, target) }); busy != nil || err != nil {
+	busy := a.cfg.Engine.WhileIdle(idle, op.Intent{Target: target}, func() { seen, err = a.cfg.Host.ReadGuest(idle, target) })
+	if busy != nil || err != nil {
 		return seen, cmp.Or(busy, err)
 	}
 	return seen, a.findMarkOps(ctx, seen)

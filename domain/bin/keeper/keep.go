@@ -16,10 +16,11 @@ import (
 func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason string) (bin.Guest, error) {
 	for {
 		e := &bin.Kept{By: by, Cause: bin.KeptByPerson, Reason: reason}
+		unwatched := g.State == bin.StateKept || !g.NeedsCare(k.cfg.Clock.Now())
 		switch {
 		case g.State == bin.StateGone:
 			return g, TooLate(g)
-		case g.Order.Target.Guest != nil && (g.State == bin.StateKept || !g.NeedsCare(k.cfg.Clock.Now())):
+		case g.Order.Target.Guest != nil && unwatched:
 			// writ no longer watches it, and people mean the guest that has the VMID now.
 			seen, err := k.ReadGuestBriefly(ctx, g.Order.Target)
 			if err != nil {
@@ -35,15 +36,17 @@ func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason
 			break
 		}
 		now, unread := k.Load(ctx, g.Stream)
-		if unread == nil && now.Revoked >= g.Events && (now.State == bin.StateLeaving || now.State == bin.StateKept) {
+		kept := now.State == bin.StateLeaving || now.State == bin.StateKept
+		if unread == nil && kept && now.Revoked >= g.Events {
 			break // Reconcile has found the void, and was faster
 		}
 		if !errors.Is(err, bin.ErrOutdated) {
 			return g, err
 		}
-		if g = now; unread != nil {
+		if unread != nil {
 			return g, unread
 		}
+		g = now
 	}
 	// The keep is on record. If a step fails from here on, the request shows why, and Reconcile tries again.
 	k.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = true })

@@ -89,8 +89,12 @@ func (a *advance) recordMarks(ctx context.Context, opID, node string) error {
 // writ's line in the notes, only they show whose protection it is.
 func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 	g, l := a.guest, &a.look
-	unexplained := l.MarkedAt.IsZero() && seen.InBin != "" || g.Began == nil && seen.Protection && seen.InBin == ""
-	if !seen.Found || l.Unmarked || !unexplained && (g.State != bin.StateLeaving || seen.InBin != "") {
+	hasLine := seen.InBin != ""
+	unexplainedLine := hasLine && l.MarkedAt.IsZero()
+	unexplainedProtection := !hasLine && seen.Protection && g.Began == nil
+	mayBeUnmarked := !hasLine && g.State == bin.StateLeaving
+	inDoubt := unexplainedLine || unexplainedProtection || mayBeUnmarked
+	if !seen.Found || l.Unmarked || !inDoubt {
 		return nil
 	}
 	nonces, err := a.cfg.OnGuest(ctx, seen.VMID, g.OrderedAt.Add(-a.cfg.Engine.MaxClockSkew()))
@@ -105,7 +109,9 @@ func (a *advance) findMarkOps(ctx context.Context, seen op.Observed) error {
 		default:
 			// The notes have no line that says it. Older versions always wrote both.
 			sent, _ := url.ParseQuery(o.Launching.Request.Query)
-			l.Autostart = l.Autostart || sent.Has("onboot") && !sent.Has("description")
+			if sent.Has("onboot") && !sent.Has("description") {
+				l.Autostart = true
+			}
 			if err := a.recordMarks(ctx, o.OpID, seen.Node); err != nil {
 				return err
 			}

@@ -32,17 +32,20 @@ func (k *Keeper) WaitOf(g bin.Guest) *Wait {
 	says := []string{g.Reason}
 	switch g.State { //nolint:exhaustive // the others have nothing to add
 	case bin.StateEntering, bin.StateWaiting, bin.StateDue:
-		if says = append(says, entry.why); entry.why == "" && entry.backup != nil {
+		says = append(says, entry.why)
+		if entry.why == "" && entry.backup != nil {
 			says = append(says, entry.backup.Lacks)
 		}
 	case bin.StateStranded:
 		says[0] += ". It stays until you request it again, or keep it"
 	case bin.StateLeaving:
-		if says = append(says, entry.why); entry.failures == 0 && !entry.woken {
+		says = append(says, entry.why)
+		if entry.failures == 0 && !entry.woken {
 			w.ProtectedUntil = entry.next // only shown; bin.Next decides by the fences on record
 		}
 	case bin.StateKept:
-		if w.Missing = g.Left.Missing; g.Left.Protected {
+		w.Missing = g.Left.Missing
+		if g.Left.Protected {
 			says = append(says, "it is still protected, because people may rely on that")
 		}
 		if len(w.Missing) > 0 {

@@ -1,0 +1,88 @@
+package bin
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// followOp returns the step that the record of the order's op demands, if any.
+func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
+	o := &l.Op
+	succeeded := o.State == op.StateSucceeded && g.isOwnOp(o)
+	destroying := g.State == StateDestroying
+	cause, failure := g.failureOf(o, now)
+	switch {
+	case o.State.InFlight():
+		return Step{At: now.Add(soon)}, true
+	case Keeps(o):
+		return record(keptBy(o.Voided)), true
+	case l.Keep != nil && o.State != op.StateSucceeded:
+		return record(l.Keep), true
+	case succeeded && destroying:
+		return record(&Destroyed{OpID: o.OpID}), true
+	case succeeded: // an older version has launched it
+		return record(&Vanished{}), true
+	case destroying && failure == "":
+		return record(g.interruption(l)), true
+	case destroying:
+		return g.endFailedDestroy(l, failure, now), true
+	case failure != "" && g.State != StateStranded:
+		return record(g.strand(l, cause, "%s", failure)), true
+	}
+	return Step{}, false
+}
+
+// isOwnOp reports whether an op with the order's nonce is that of the order's document, or can still become that.
+func (g Guest) isOwnOp(o *op.Op) bool { return !o.Pinned || o.Payload == g.Order.Document }
+
+// failureOf returns why the order's op can never succeed; empty if it can, or if [Guest.expire] gives the reason.
+func (g Guest) failureOf(o *op.Op, now time.Time) (Cause, string) {
+	voided := o.State == op.StateVoided
+	expired := !now.Before(g.Order.ExpiresAt) && g.State != StateDestroying
+	failedForGood := o.Failed != nil && (o.State == op.StateFailed || o.Failed.Kind != op.KindInterrupted)
+	switch {
+	case !g.isOwnOp(o):
+		return StrandedRefused, "another order was submitted with its nonce"
+	case voided && expired:
+		return "", ""
+	case voided:
+		return StrandedRefused, cmp.Or(o.Voided.Reason, "its order is void")
+	case failedForGood:
+		return StrandedFailed, "its operation has failed: " + o.Failed.Message
+	}
+	return "", ""
+}
+
+// interruption returns the event for a released order that can be tried again.
+func (g Guest) interruption(l Look) *Interrupted {
+	if attempted := l.Op.Failed != nil && l.Op.Attempt >= g.Attempt; attempted {
+		return &Interrupted{Reason: "its operation could not start yet, and is tried again: " + l.Op.Failed.Message}
+	}
+	return &Interrupted{Reason: cmp.Or(l.Failure, "its operation was not submitted yet")}
+}
+
+// endFailedDestroy protects the guest again, and then records the failure. The attempt has removed the guest's protection, which
+// would count as a keep by people.
+func (g Guest) endFailedDestroy(l Look, failure string, now time.Time) Step {
+	mayBeUnprotected := g.InBin() && l.Op.Launching != nil
+	recent := now.Sub(l.Op.Since) < checkEvery
+	canMark := l.Failure == "" && l.Halted == ""
+	if mayBeUnprotected && recent && canMark {
+		if l.Guest == nil {
+			return Step{Do: Read}
+		}
+		if g.canBeMarkedAgain(l.Guest) {
+			return Step{Do: Mark}
+		}
+	}
+	return record(&Failed{Reason: failure})
+}
+
+// canBeMarkedAgain reports whether a guest whose destroy has failed is still unused, and lacks only its protection.
+func (g Guest) canBeMarkedAgain(seen *Seen) bool {
+	sameNotes := g.hasBinNote(seen.Observed) == g.Began.Fingerprint.Line
+	unused := seen.Started == "" && sameNotes
+	return !g.isGone(seen.Observed) && len(seen.Obstacles) == 0 && unused
+}

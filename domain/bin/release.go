@@ -1,0 +1,67 @@
+package bin
+
+import (
+	"time"
+
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// release lets the order of a due guest run. The people who approved it aren't watching any more. So the guest is held until
+// the op can succeed, instead of letting it fail. The cheap checks come first.
+func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
+	seen := l.Guest
+	unattended := g.InBin() && !g.Order.AtOnce
+	mayBeFenced := l.Op.FenceStands() || now.Before(l.FencedUntil)
+	needsBackup := demand.Backup != gate.BackupNone
+	switch {
+	case l.Frozen != "" && unattended:
+		s := g.wait(l, demand.Backup, now)
+		s.Why, s.At = "its day has come, but nothing is destroyed unattended: "+l.Frozen, now.Add(soon)
+		return s
+	case mayBeFenced:
+		return Step{Why: "a lost request may still arrive, so it waits for a few minutes", At: now.Add(soon)}
+	case seen == nil:
+		return Step{Do: Read}
+	case seen.At.Sub(g.Check.OffAt) >= checkEvery/2: // it may be held for days
+		return record(&Unchanged{Check: seen.check()})
+	case len(seen.Obstacles) > 0:
+		return held(seen.Obstacles.String())
+	case needsBackup && !l.Backup.searchedSince(seen.At):
+		return Step{Do: FindBackup}
+	case needsBackup && l.Backup.Lacks != "":
+		return Step{Do: Hold, Why: l.Backup.Lacks}
+	case l.Survey == nil:
+		return Step{Do: Survey}
+	}
+	if change := g.changeIn(l.Survey); change != "" {
+		return record(g.strand(l, StrandedChanged, "%s is not as it was: %s", g.Name(), change))
+	}
+	lacksProtection := demand.ProtectBackup && !l.Backup.Protected
+	switch {
+	case len(l.Survey.Obstacles) > 0:
+		return held(l.Survey.Obstacles.String())
+	case lacksProtection && l.Failure != "":
+		return held("its backup can't be protected: " + l.Failure)
+	case lacksProtection:
+		// This comes last. A guest that is held for days gets a new backup every night, and only a few can be protected.
+		return Step{Do: Protect}
+	}
+	return record(&Released{Check: seen.check(), Attempt: l.Op.Attempt + 1})
+}
+
+func held(why string) Step { return Step{Do: Hold, Why: "its day has come, but it can't run: " + why} }
+
+// changeIn returns the change that a survey shows; empty if there is none.
+func (g Guest) changeIn(survey *Seen) string {
+	isGuest := g.Order.Target.Guest != nil && survey.Found
+	if isGuest && !survey.Obstacles.Has(op.FieldProtection) {
+		if change := g.Changed(survey.Observed); change != "" {
+			return change
+		}
+	}
+	if survey.Obstacles.Has(op.FieldExpect, op.FieldClones, op.FieldUsers) { // people use it
+		return survey.Obstacles.String()
+	}
+	return ""
+}
