@@ -113,8 +113,8 @@ func (c *call) resource(g *guest.Guest) map[string]any {
 	if p := c.Node.Users().PoolOf[g.VMID]; p != "" && c.Can("/pool/"+p, "Pool.Audit") {
 		m["pool"] = p
 	}
-	if c.s.guests.HAManaged(g.VMID) {
-		m["hastate"] = c.s.guests.HA[g.VMID]
+	if state, there := c.s.guests.HA[g.VMID]; there {
+		m["hastate"] = state
 	}
 	st := c.s.guests.LastStatus(g)
 	if st == nil {

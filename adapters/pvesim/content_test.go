@@ -239,7 +239,7 @@ func TestContentByKindOfStorage(t *testing.T) {
 	r.vm(105, 0, func(g *pvesim.Guest) { g.Kind, g.Disks = pvesim.LXC, []string{"tank:1"} })
 	r.volume(pvesim.Volume{VolID: "pbs:backup/ct/105/2026-01-02T03:04:05Z", VMID: 105, Size: 9, Content: "backup", Format: "pbs-ct"})
 	cases := []struct{ path, want string }{
-		{"tank/content", `[{"content":"rootdir","format":"subvol","size":1073741824,"vmid":105,"volid":"tank:subvol-105-disk-0"}]`},
+		{"tank/content", `[{"content":"rootdir","format":"subvol","name":"subvol-105-disk-0","parent":null,"size":1073741824,"vmid":105,"volid":"tank:subvol-105-disk-0"}]`},
 		{"tank/content?content=images", `[]`},
 		{"tank/content?vmid=106", `[]`},
 		{"pbs/content?vmid=105", `[{"content":"backup","ctime":1767323045,"format":"pbs-ct","size":9,"subtype":"lxc","vmid":105,"volid":"pbs:backup/ct/105/2026-01-02T03:04:05Z"}]`},

@@ -34,7 +34,7 @@ func TestSingleVolumes(t *testing.T) {
 	}
 	for path, want := range map[string]string{
 		"tank/content/vm-105-disk-9":      "zfs error: cannot open 'tank/vm-105-disk-9': dataset does not exist",
-		"local-lvm/content/vm-105-disk-9": "can't get size of '/dev/local-lvm/vm-105-disk-9'",
+		"local-lvm/content/vm-105-disk-9": `can't get size of '/dev/local-lvm/vm-105-disk-9':   Failed to find logical volume "local-lvm/vm-105-disk-9"`,
 		"dir/content/105/vm-105-disk-0":   "unable to parse volume filename 'vm-105-disk-0'",
 		"tank/content/disk-0":             "unable to parse zfs volume name 'disk-0'",
 		"nope/content/disk-0":             "storage 'nope' does not exist",

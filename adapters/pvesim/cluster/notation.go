@@ -65,7 +65,7 @@ func FormatSize(size int64) string {
 		shift uint
 		name  string
 	}{{40, "T"}, {30, "G"}, {20, "M"}, {10, "K"}} {
-		if size > 0 && size%(1<<u.shift) == 0 {
+		if size%(1<<u.shift) == 0 {
 			return strconv.FormatInt(size>>u.shift, 10) + u.name
 		}
 	}

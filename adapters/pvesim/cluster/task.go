@@ -258,7 +258,21 @@ func (t *Task) failAt(st Stage, text string) {
 	if st.Cleanup != nil {
 		st.Cleanup(t)
 	}
-	t.fail(text)
+	if t.Alive {
+		t.fail(text)
+	}
+}
+
+// KilledInCleanup reports whether a fault kills the worker during [Stage.Cleanup]. The host kills a worker that is still
+// running 5 s after it was stopped.
+func (t *Task) KilledInCleanup() bool {
+	return t.s.cluster.Faults.OnTask(t.target(), StageCleanup, TaskKill) != nil
+}
+
+// BreakPipe ends the task of a command whose caller has gone.
+func (t *Task) BreakPipe() {
+	t.Print("TASK ERROR: broken pipe ")
+	t.finish("broken pipe ")
 }
 
 // fail ends the task with an error on one line.

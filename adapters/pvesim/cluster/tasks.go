@@ -98,6 +98,7 @@ const (
 	StageVolume    = "volume:"
 	StageRecord    = "record:"
 	StageFinish    = "finish"
+	StageCleanup   = "cleanup" // of a VM's migration that has failed or was stopped; only for TaskKill
 )
 
 // Limits of Proxmox VE's task lists.

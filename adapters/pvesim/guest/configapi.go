@@ -177,7 +177,7 @@ func (c *call) applyConfig(kind cluster.GuestKind) string {
 		}
 		switch {
 		case v != "" && g.waits(k, v):
-			g.Conf.Defer(k, cluster.PendingChange{Value: c.s.allocated(g.Node, g, v)})
+			g.Conf.Defer(k, cluster.PendingChange{Value: c.s.allocated(g.Node, g, k, v)})
 			continue
 		case k == "description":
 			v = strings.TrimRight(cluster.ShownDescription(kind, v), "\n")

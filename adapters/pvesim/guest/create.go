@@ -121,7 +121,7 @@ func (s *Guests) build(t *cluster.Task, g *Guest, set map[string]string, startIt
 		switch {
 		case ok && cluster.DriveKey.MatchString(k):
 			format := cluster.Option(v, "format")
-			v = s.allocated(t.Node, g, v)
+			v = s.allocated(t.Node, g, k, v)
 			if st := s.storages.Stores[store]; st.FileBased() {
 				volid, _, _ := strings.Cut(v, ",")
 				t.Print(formatting(st.FilePath(volid), format, size))

@@ -29,13 +29,17 @@ func plainDrive(kind cluster.GuestKind, value, store string) string {
 
 // allocated makes the new disk that a drive requests and returns the drive with its volume. A drive with an existing
 // volume is returned unchanged.
-func (s *Guests) allocated(n *cluster.Node, g *Guest, value string) string {
+func (s *Guests) allocated(n *cluster.Node, g *Guest, key, value string) string {
 	store, size, ok := storage.ParseAllocation(g.Kind, value)
 	st := s.storages.Stores[store]
 	if !ok || st == nil {
 		return value
 	}
-	volid := s.storages.Allocate(st, n, g.Kind, g.VMID, cluster.Option(value, "format"), size)
+	format := cluster.Option(value, "format")
+	if fixed := firmwareSize(key, value); fixed != 0 {
+		size = st.Rounded(fixed, format)
+	}
+	volid := s.storages.Allocate(st, n, g.Kind, g.VMID, format, size)
 	options := []string{"size=" + cluster.FormatSize(size)}
 	_, given, _ := strings.Cut(value, ",")
 	for _, option := range strings.FieldsFunc(given, func(r rune) bool { return r == ',' }) {
@@ -47,6 +51,28 @@ func (s *Guests) allocated(n *cluster.Node, g *Guest, value string) string {
 	return volid + "," + strings.Join(options, ",")
 }
 
+// firmwareSize returns the size of the data in an EFI or TPM disk, or 0 for any other drive.
+func firmwareSize(key, drive string) int64 {
+	switch {
+	case key == "tpmstate0":
+		return 4 << 20
+	case key != "efidisk0":
+		return 0
+	case cluster.Option(drive, "efitype") == "4m":
+		return 528 << 10
+	}
+	return 128 << 10
+}
+
+// withSize returns a drive with another size.
+func withSize(drive string, size int64) string {
+	option := "size=" + cluster.FormatSize(size)
+	if old := cluster.Option(drive, "size"); old != "" {
+		return strings.Replace(drive, "size="+old, option, 1)
+	}
+	return drive + "," + option
+}
+
 // putDrive sets a drive of an existing guest. The replaced disk becomes an unused one.
 func (s *Guests) putDrive(g *Guest, key, value string) string {
 	store, _, isNew := storage.ParseAllocation(g.Kind, value)
@@ -56,7 +82,7 @@ func (s *Guests) putDrive(g *Guest, key, value string) string {
 		}
 	}
 	before, _, _ := strings.Cut(g.Conf.Values[key], ",")
-	g.Conf.Values[key] = s.allocated(g.Node, g, value)
+	g.Conf.Values[key] = s.allocated(g.Node, g, key, value)
 	if s.storages.OwnerOf(g.Node, before) == g.VMID {
 		g.Conf.AddUnused(before)
 	}
@@ -125,11 +151,11 @@ func (c *call) resize(t *cluster.Task, kind cluster.GuestKind) string {
 		t.Print("Image resized.")
 	}
 	// The volume grows before the config changes.
-	v.Size = size
+	v.Size = st.Rounded(size, v.Format)
 	if text := unwritable(t.Node, kind, g.VMID, t.PID); text != "" {
 		return text
 	}
-	g.Conf.Values[disk] = strings.Replace(drive, "size="+cluster.Option(drive, "size"), "size="+cluster.FormatSize(size), 1)
+	g.Conf.Values[disk] = withSize(drive, size)
 	c.s.NoteStatus(g)
 	return ""
 }
@@ -216,10 +242,8 @@ func (c *call) moveDisk(t *cluster.Task, kind cluster.GuestKind, key, target str
 		return s.storages.MissingVolume(t.Node, volid)
 	}
 	moved := s.storages.Allocate(s.storages.Stores[target], t.Node, kind, g.VMID, c.Params["format"], v.Size)
-	g.Conf.Values[key] = strings.TrimSuffix(moved+","+options, ",")
-	if cluster.Option(options, "size") == "" {
-		g.Conf.Values[key] += ",size=" + cluster.FormatSize(v.Size)
-	}
+	_, made := s.storages.Volume(t.Node, moved)
+	g.Conf.Values[key] = withSize(strings.TrimSuffix(moved+","+options, ","), made.Size)
 	switch {
 	case !c.On("delete"):
 		g.Conf.AddUnused(volid)

@@ -150,22 +150,7 @@ func (s *Guests) MoveAtOnce(g *Guest, n *cluster.Node) {
 
 // Move moves a guest to another node. Its local volumes are made there, with their snapshots. If a replication job
 // copies it to that node, the job is reversed and the old volumes become the copies.
-func (s *Guests) Move(g *Guest, n *cluster.Node) {
-	replicated := s.reverseReplication(g, n)
-	for _, volid := range g.Disks() {
-		if st, v := s.storages.Volume(g.Node, volid); v != nil && !st.ClusterWide {
-			moved := *v
-			moved.CTime = 0
-			if !replicated || !isReplicable(st) {
-				v.Drop()
-			}
-			s.storages.PutVolume(st, n, moved.VolumeInfo)
-			_, there := s.storages.Volume(n, volid)
-			there.Snapshots = moved.Snapshots
-		}
-	}
-	s.MoveConfig(g, n)
-}
+func (s *Guests) Move(g *Guest, n *cluster.Node) { s.moveTo(g, n, nil) }
 
 // MoveConfig moves a guest's config without its disks, like HA recovery or mv in /etc/pve. No task is listed.
 func (s *Guests) MoveConfig(g *Guest, n *cluster.Node) {

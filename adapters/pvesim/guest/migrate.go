@@ -21,7 +21,7 @@ func (s *Guests) migrationMethods() []cluster.Method {
 		cluster.Post(path, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Handle: s.with(migrate), Params: map[string]cluster.Param{
 			"target": cluster.Required(node), "online": cluster.BooleanParam, "with-local-disks": cluster.BooleanParam, "with-conntrack-state": cluster.BooleanParam,
 			"force": cluster.BooleanParam, "migration_type": cluster.EnumParam("secure", "insecure"), "migration_network": cluster.StringParam,
-			"bwlimit": cluster.NaturalParam,
+			"bwlimit": cluster.NaturalParam, "targetstorage": cluster.StringParam,
 		}}),
 	}
 }
@@ -99,8 +99,9 @@ func migrate(c *call) {
 		c.Fail(g.Locked())
 	case g.Running && !c.On("online"):
 		c.Fail("can't migrate running VM without --online")
+	case c.refusesStorages(c.Params["targetstorage"], target):
 	default:
-		stages := s.migrationStages(cluster.QEMU, vmid, target)
+		stages := s.migrationStages(cluster.QEMU, vmid, target, parseStorageMap(c.Params["targetstorage"]))
 		if !c.On("with-local-disks") {
 			stages = slices.Insert(stages, 2, cluster.Instant(cluster.StagePrepare, 0, s.refuseLocalDisks(vmid))) // after the lock
 		}
@@ -110,7 +111,7 @@ func migrate(c *call) {
 
 // migrationStages returns the stages of a migration, which moves volumes and memory under the migration lock and then
 // the config.
-func (s *Guests) migrationStages(kind cluster.GuestKind, vmid int, to *cluster.Node) []cluster.Stage {
+func (s *Guests) migrationStages(kind cluster.GuestKind, vmid int, to *cluster.Node, onto storageMap) []cluster.Stage {
 	lock := flockStage(cluster.StageMigration, Migration, vmid, cluster.LockFailure(migrationPath(vmid)))
 	move := cluster.Instant(cluster.StageAct, s.cluster.Pace.Power, func(t *cluster.Task) string {
 		g := s.GuestOn(t.Node, kind, vmid)
@@ -121,11 +122,16 @@ func (s *Guests) migrationStages(kind cluster.GuestKind, vmid int, to *cluster.N
 			return g.Locked()
 		case !t.Node.Quorate:
 			return noQuorum
+		case !s.canCopyDisks(t, g, onto):
+			return "migration aborted"
 		}
-		s.Move(g, to)
+		s.moveTo(g, to, onto)
 		return ""
 	})
 	move.Cleanup = func(t *cluster.Task) {
+		if len(onto) > 0 {
+			return // only copies on the same storage are simulated
+		}
 		if g := s.GuestOn(t.Node, cluster.QEMU, vmid); g != nil && g.Locked() == "" && t.Node.Quorate {
 			s.abortMigration(t, g, to)
 		}
@@ -138,6 +144,7 @@ func (s *Guests) migrationStages(kind cluster.GuestKind, vmid int, to *cluster.N
 func (s *Guests) abortMigration(t *cluster.Task, g *Guest, to *cluster.Node) {
 	say := func(text string) { t.Print(t.Node.Now().Format("2006-01-02 15:04:05 ") + text) }
 	say("starting migration of VM " + t.ID + " to node '" + to.Name + "' (192.0.2.12)")
+	var copies []string
 	for _, volid := range g.Disks() {
 		st, v := s.storages.Volume(g.Node, volid)
 		if _, there := s.storages.Volume(to, volid); v == nil || st.ClusterWide || there != nil {
@@ -145,9 +152,17 @@ func (s *Guests) abortMigration(t *cluster.Task, g *Guest, to *cluster.Node) {
 		}
 		s.storages.PutVolume(st, to, v.VolumeInfo)
 		say("volume '" + volid + "' is '" + volid + "' on the target")
-		defer s.storages.FreeAsRoot(to, volid, v.VMID)
+		copies = append(copies, volid)
 	}
 	say("aborting phase 1 - cleanup resources")
+	if len(copies) > 0 && t.KilledInCleanup() {
+		t.Kill()
+		s.storages.FreeWithoutCaller(to, copies[0], g.VMID)
+		return
+	}
+	for _, volid := range slices.Backward(copies) {
+		s.storages.FreeAsRoot(to, volid, g.VMID)
+	}
 	t.Unwind = func(string) string { return "migration aborted" }
 }
 

@@ -21,6 +21,7 @@ func (s *Guests) restartMigrationMethods() []cluster.Method {
 		cluster.Post("/nodes/{node}/lxc/{vmid}/migrate",
 			cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Handle: s.with(migrateContainer), Params: map[string]cluster.Param{
 				"target": target, "online": cluster.BooleanParam, "restart": cluster.BooleanParam, "timeout": cluster.IntegerParam, "bwlimit": cluster.NaturalParam,
+				"target-storage": cluster.StringParam,
 			}}),
 		cluster.Post("/nodes/{node}/migrateall",
 			cluster.Method{Protected: true, Params: ofNode, Handle: s.with(func(c *call) { c.migrateMany("migrateall", c.Node, true) })}),
@@ -47,13 +48,16 @@ func (c *call) migrationTarget(from *cluster.Node) *cluster.Node {
 
 // migrateContainer is POST migrate (pve-container: PVE::API2::LXC#migrate_vm).
 func migrateContainer(c *call) {
-	if target := c.migrationTarget(c.Node); target != nil && c.theGuest(cluster.LXC) != nil {
-		c.s.tasks.Fork(c.Call, cluster.LXC.MigrationTask(), strconv.Itoa(c.VMID()), c.s.containerMigration(c.VMID(), target, c.On("restart"))...)
+	target := c.migrationTarget(c.Node)
+	if target == nil || c.theGuest(cluster.LXC) == nil || c.refusesStorages(c.Params["target-storage"], target) {
+		return
 	}
+	stages := c.s.containerMigration(c.VMID(), target, parseStorageMap(c.Params["target-storage"]), c.On("restart"))
+	c.s.tasks.Fork(c.Call, cluster.LXC.MigrationTask(), strconv.Itoa(c.VMID()), stages...)
 }
 
 // containerMigration returns the stages of a container's migration. A running container stops first, and starts on the target.
-func (s *Guests) containerMigration(vmid int, to *cluster.Node, restart bool) []cluster.Stage {
+func (s *Guests) containerMigration(vmid int, to *cluster.Node, onto storageMap, restart bool) []cluster.Stage {
 	stopped := false
 	stop := cluster.Instant(cluster.StageStop, 0, func(t *cluster.Task) string {
 		switch g := s.GuestOn(t.Node, cluster.LXC, vmid); {
@@ -72,7 +76,7 @@ func (s *Guests) containerMigration(vmid int, to *cluster.Node, restart bool) []
 		}
 		return ""
 	})
-	return append(slices.Insert(s.migrationStages(cluster.LXC, vmid, to), 2, stop), start)
+	return append(slices.Insert(s.migrationStages(cluster.LXC, vmid, to, onto), 2, stop), start)
 }
 
 // migrateMany starts a migration for each guest of a node, or with nil of the cluster. Unlike the host's, its task doesn't wait
@@ -102,11 +106,11 @@ func (c *call) migrateMany(taskType string, from *cluster.Node, online bool) {
 			switch {
 			case g.Node == target, from != nil && g.Node != from, len(listed) > 0 && !slices.Contains(listed, id):
 			case g.Kind == cluster.LXC:
-				s.tasks.Spawn(g.Node, g.Kind.MigrationTask(), id, t.User, s.containerMigration(vmid, target, online)...)
+				s.tasks.Spawn(g.Node, g.Kind.MigrationTask(), id, t.User, s.containerMigration(vmid, target, nil, online)...)
 			case g.Running && (!online || !c.On("with-local-disks") && len(s.localDisks(g)) > 0):
 				t.Warn("VM " + id + " is running, and can't be migrated with these options")
 			default:
-				s.tasks.Spawn(g.Node, g.Kind.MigrationTask(), id, t.User, s.migrationStages(g.Kind, vmid, target)...)
+				s.tasks.Spawn(g.Node, g.Kind.MigrationTask(), id, t.User, s.migrationStages(g.Kind, vmid, target, nil)...)
 			}
 		}
 		return ""

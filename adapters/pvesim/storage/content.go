@@ -84,6 +84,9 @@ func showVolume(c *call) {
 		_, rest, _ := strings.Cut(volid, ":")
 		c.Fail("zfs error: cannot open '" + st.group() + "/" + rest + "': dataset does not exist")
 		return
+	case v == nil && st.isLVM():
+		c.Fail("can't get size of '" + st.FilePath(volid) + "':   Failed to find logical volume \"" + st.group() + "/" + NameOf(volid) + `"`)
+		return
 	case v == nil:
 		c.Fail("can't get size of '" + st.FilePath(volid) + "'")
 		return
@@ -191,6 +194,27 @@ func (s *Storages) FreeAsRoot(n *cluster.Node, volid string, owner int) {
 	s.tasks.Spawn(n, "imgdel", strconv.Itoa(owner)+"@"+store, "root@pam", s.deletionStages(store, volid)...)
 }
 
+// FreeWithoutCaller is [Storages.FreeAsRoot] for a caller that is killed meanwhile. The task's log doesn't name the volume.
+func (s *Storages) FreeWithoutCaller(n *cluster.Node, volid string, owner int) {
+	broken := cluster.Instant(cluster.StageFree+"0", 0, func(t *cluster.Task) string {
+		t.BreakPipe()
+		return ""
+	})
+	s.tasks.Spawn(n, "imgdel", strconv.Itoa(owner)+"@"+StorageOf(volid), "root@pam", s.tasks.StartStage(), broken)
+}
+
+// subvolumeOf returns the path of the btrfs subvolume that holds a disk, or "" if the disk is a plain file.
+func (st *Storage) subvolumeOf(volid string) string {
+	name, _ := st.Parse(NameOf(volid))
+	if st.Type != "btrfs" || name.Content != "images" {
+		return ""
+	}
+	if name.format != "raw" && name.format != "subvol" {
+		return ""
+	}
+	return strings.TrimSuffix(st.FilePath(volid), ".raw")
+}
+
 func (s *Storages) deletionStages(store, volid string) []cluster.Stage {
 	return []cluster.Stage{
 		s.tasks.StartStage(),
@@ -223,8 +247,8 @@ func (s *Storages) deletionStages(store, volid string) []cluster.Stage {
 	}
 }
 
-// FreeVolume deletes a volume like vdisk_free and then calls gone. A missing volume is only an error on thick LVM and on backup
-// servers.
+// FreeVolume deletes a volume like vdisk_free and then calls gone. A missing volume is only an error on thick LVM, RBD, btrfs
+// and backup servers.
 // (pve-storage: PVE::Storage#vdisk_free and free_image of each plugin)
 func (s *Storages) FreeVolume(t *cluster.Task, volid string, gone func(v *Volume)) (failure string) {
 	store, name, _ := strings.Cut(volid, ":")
@@ -234,6 +258,10 @@ func (s *Storages) FreeVolume(t *cluster.Task, volid string, gone func(v *Volume
 	st, v := s.Volume(t.Node, volid)
 	lv := st.group() + "/" + name
 	switch {
+	case v == nil && st.subvolumeOf(volid) != "":
+		return "command 'btrfs subvolume delete -- " + st.subvolumeOf(volid) + "' failed: ERROR: Could not statfs: No such file or directory"
+	case v == nil && st.Type == "rbd":
+		return "rbd error: rbd: error opening image " + name + ": (2) No such file or directory"
 	case v == nil && st.FileBased():
 		t.Print("disk image '" + st.FilePath(volid) + "' does not exist")
 		return ""

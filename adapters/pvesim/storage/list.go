@@ -141,8 +141,8 @@ func (s *Storages) contentRow(st *Storage, v *Volume) map[string]any {
 	if v.VMID != 0 {
 		m["vmid"] = v.VMID
 	}
-	if st.Type != "zfspool" && st.Type != "rbd" {
-		m["ctime"] = v.CTime
+	if at := st.listedCTime(v); at != nil {
+		m["ctime"] = at
 	}
 	if v.Content == "images" || v.Content == "rootdir" {
 		m["content"] = "images"
@@ -155,6 +155,12 @@ func (s *Storages) contentRow(st *Storage, v *Volume) map[string]any {
 		if v.Parent != "" {
 			_, name, _ := strings.Cut(v.Parent, ":")
 			m["parent"] = "../" + name
+		}
+		if st.Type == "zfspool" || st.Type == "rbd" {
+			m["name"], m["parent"] = v.name[strings.LastIndexByte(v.name, '/')+1:], nil
+			if v.Parent != "" {
+				m["parent"] = NameOf(v.Parent) + "@__base__"
+			}
 		}
 	}
 	if v.Content == "backup" {
@@ -181,13 +187,6 @@ const verifiedBy = "UPID:pbs:000004D2:0001E240:00000007:6B03E461:verificationjob
 func (s *Storages) isActive(st *Storage, v *Volume) bool {
 	owner, _ := s.cluster.FindGuest(v.VMID)
 	return st.Type != "lvm" || v.Format != "qcow2" || owner.Running || v.activated
-}
-
-// logicalSize returns the size of a logical volume for a qcow2 image, whose tables take 10 bytes for each cluster of 64 KiB.
-func logicalSize(image int64) int64 {
-	const cluster, extent = 64 << 10, 4 << 20
-	n := image + image/cluster*10 + 4*cluster
-	return (n + extent - 1) / extent * extent
 }
 
 // subtype returns the kind of guest in a backup.

@@ -185,7 +185,9 @@ func (s *Storages) Allocate(st *Storage, n *cluster.Node, kind cluster.GuestKind
 	}
 	for i := 0; ; i++ {
 		name := fmt.Sprintf("vm-%d-disk-%d", vmid, i)
-		if st.Type == "zfspool" && kind == cluster.LXC {
+		// A mount point of size 0 is a folder without a limit.
+		folder := st.Type == "zfspool" || (st.FileBased() && size == 0)
+		if folder && kind == cluster.LXC {
 			name, format = fmt.Sprintf("subvol-%d-disk-%d", vmid, i), "subvol"
 		}
 		volid := st.ID + ":" + name
@@ -200,7 +202,7 @@ func (s *Storages) Allocate(st *Storage, n *cluster.Node, kind cluster.GuestKind
 		if st.BackendOn(n).Volumes[NameOf(volid)] != nil {
 			continue
 		}
-		s.PutVolume(st, n, VolumeInfo{VolID: volid, VMID: vmid, Size: size, Content: content, Format: format})
+		s.PutVolume(st, n, VolumeInfo{VolID: volid, VMID: vmid, Size: st.Rounded(size, format), Content: content, Format: format})
 		return volid
 	}
 }
@@ -210,11 +212,14 @@ func ParseAllocation(kind cluster.GuestKind, spec string) (store string, size in
 	first, _, _ := strings.Cut(spec, ",")
 	store, gib, found := strings.Cut(first, ":")
 	n, err := strconv.ParseFloat(gib, 64)
-	if !found || err != nil || n <= 0 {
+	if !found || err != nil || n < 0 {
 		return "", 0, false
 	}
 	if kind == cluster.LXC {
 		return store, int64(n*1024) << 20, true // rounded down to MiB
+	}
+	if n == 0 {
+		return "", 0, false
 	}
 	return store, int64(math.Ceil(n*1024*1024)) << 10, true // rounded up to KiB
 }
