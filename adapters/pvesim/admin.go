@@ -57,6 +57,9 @@ func (s *Sim) serveAdmin(w http.ResponseWriter, r *http.Request) {
 		"POST /sim/locks":             adminWrite(s.adminLock),
 		"DELETE /sim/locks/{id}":      adminFind(s.adminUnlock),
 
+		"POST /sim/upgrade": adminChange(s.adminUpgrade),
+		"POST /sim/options": adminChange(s.adminSetOptions),
+
 		"POST /sim/users":    adminChange(s.adminPassword),
 		"POST /sim/tokens":   adminChange(s.adminExpireToken),
 		"GET /sim/user.cfg":  func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, s.UserConfig()) },

@@ -240,3 +240,22 @@ func (s *Sim) adminFillUserConfig(_ *http.Request, in adminUserConfig) error {
 	s.FillUserConfig(in.Free)
 	return nil
 }
+
+type adminRelease struct {
+	Release string `json:"release"`
+}
+
+func (s *Sim) adminUpgrade(_ *http.Request, in adminRelease) error {
+	if in.Release == "" {
+		return errors.New(`release is missing: send {"release": "9.3"}`)
+	}
+	return s.Upgrade(in.Release)
+}
+
+// adminSetOptions sets options of the datacenter. An empty value removes one.
+func (s *Sim) adminSetOptions(_ *http.Request, options map[string]string) error {
+	for name, value := range options {
+		s.SetOption(name, value)
+	}
+	return nil
+}

@@ -55,26 +55,6 @@ func clusterStatus(c *call) {
 	c.OK(out)
 }
 
-func nextID(c *call) {
-	if c.Has("vmid") {
-		if _, taken := c.Node.Exists(c.VMID()); taken {
-			c.FailParam("vmid", "VM "+strconv.Itoa(c.VMID())+" already exists")
-			return
-		}
-		c.OK(strconv.Itoa(c.VMID()))
-		return
-	}
-	id := c.s.guests.NextID()
-	if c.Node.View != nil {
-		for id = cluster.MinVMID; ; id++ {
-			if _, taken := c.Node.Exists(id); !taken {
-				break
-			}
-		}
-	}
-	c.OK(strconv.Itoa(id))
-}
-
 // clusterResources combines current values (VMID, node, lock, tags, pool) with those of the last broadcast (name,
 // status, sizes).
 func clusterResources(c *call) {
@@ -109,6 +89,9 @@ func (c *call) resource(g *guest.Guest) map[string]any {
 		if v := g.Conf.Values[k]; v != "" {
 			m[k] = v
 		}
+	}
+	if uid, rtime := g.Registration(); uid != "" {
+		m["uid"], m["rtime"] = uid, rtime
 	}
 	if p := c.Node.Users().PoolOf[g.VMID]; p != "" && c.Can("/pool/"+p, "Pool.Audit") {
 		m["pool"] = p
@@ -218,7 +201,6 @@ func (c *call) members(p *cluster.Pool) []map[string]any {
 }
 
 func (s *Sim) methods() []cluster.Method {
-	optVMID := cluster.Param{Kind: "integer", Check: cluster.CheckVMID}
 	return []cluster.Method{
 		cluster.Get("/version", cluster.Method{Handle: s.with(showVersion)}),
 		cluster.Get("/nodes", cluster.Method{Handle: s.with(listNodes)}),
@@ -232,7 +214,6 @@ func (s *Sim) methods() []cluster.Method {
 		cluster.Get("/cluster/resources", cluster.Method{
 			Params: map[string]cluster.Param{"type": cluster.EnumParam("vm", "storage", "node", "sdn")}, Handle: s.with(clusterResources),
 		}),
-		cluster.Get("/cluster/nextid", cluster.Method{Params: map[string]cluster.Param{"vmid": optVMID}, Handle: s.with(nextID)}),
 		cluster.Get("/pools",
 			cluster.Method{Params: map[string]cluster.Param{
 				"poolid": cluster.StringParam, "type": {Kind: "string", Enum: []string{"qemu", "lxc", "storage"}, Requires: "poolid"},

@@ -38,6 +38,7 @@ func (s *Sim) DestroyGuest(vmid int) (found bool) {
 	if g == nil {
 		return false
 	}
+	s.cluster.RecordUsedVMID(vmid)
 	g.Stop()
 	for _, volid := range g.Disks() {
 		if _, v := s.storages.Volume(g.Node, volid); v != nil {
@@ -65,7 +66,11 @@ func (s *Sim) EditGuest(vmid int, values map[string]string) (found bool) {
 	for k, v := range values {
 		g.Conf.Set(k, v)
 	}
-	s.guests.NoteStatus(g)
+	if _, byHand := values["meta"]; byHand || len(values) == 0 { // the API can't set meta
+		s.guests.NoteStatus(g)
+	} else {
+		s.guests.NoteWrite(g)
+	}
 	return true
 }
 
@@ -189,6 +194,7 @@ func (s *Sim) DropSnapshot(vmid int, name string) (found bool) {
 		}
 	}
 	g.Conf.DropSnapshot(name)
+	s.guests.NoteWrite(g)
 	s.guests.RecordSnapshotEffect(nil, cluster.SnapshotDeleted, g, "", name)
 	return true
 }

@@ -1,8 +1,6 @@
 package pvesim
 
 import (
-	"maps"
-	"slices"
 	"strconv"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
@@ -48,7 +46,6 @@ var architecture = cluster.EnumParam("x86_64", "aarch64")
 // pageMethods returns further methods that only the web page calls.
 func (s *Sim) pageMethods() []cluster.Method {
 	out := []cluster.Method{
-		cluster.Get("/cluster/options", cluster.Method{Handle: s.with(clusterOptions)}),
 		cluster.Get("/cluster/config/nodes", cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(func(c *call) { c.OK(c.s.corosyncNodes()) })}),
 		cluster.Get("/cluster/config/join", cluster.Method{
 			Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Params: map[string]cluster.Param{"node": cluster.InPath["node"]}, Handle: s.with(joinInformation),
@@ -64,19 +61,6 @@ func (s *Sim) pageMethods() []cluster.Method {
 		out = append(out, cluster.Get(r.path, cluster.Method{Perm: r.perm, Params: r.params, Handle: func(c *cluster.Call) { c.OK(r.data) }}))
 	}
 	return out
-}
-
-// clusterOptions returns the default options and the tags in use.
-func clusterOptions(c *call) {
-	tags := map[string]bool{}
-	for vmid, g := range c.s.guests.Guests {
-		if c.Can("/vms/"+strconv.Itoa(vmid), "VM.Audit") {
-			for _, tag := range cluster.SplitList(g.Conf.Values["tags"]) {
-				tags[tag] = true
-			}
-		}
-	}
-	c.OK(row{"description": "", "mac_prefix": "BC:24:11", "allowed-tags": append([]string{}, slices.Sorted(maps.Keys(tags))...)})
 }
 
 // corosyncNodes returns the nodes in corosync.conf, which a single host doesn't have.

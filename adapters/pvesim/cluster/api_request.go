@@ -265,7 +265,7 @@ func (c *Call) execute() {
 	if c.recordIndex >= 0 {
 		c.s.requests[c.recordIndex].Executed = true
 	}
-	params, errs, fatal := Parameters{Known: c.m.Params, Also: c.m.Also}.Validate(c.vars, c.raw)
+	params, errs, fatal := Parameters{Known: c.m.Params, Also: c.m.Also, Version: c.s.cluster.Version}.Validate(c.vars, c.raw)
 	if fatal != "" {
 		c.Fail(fatal)
 		return

@@ -13,6 +13,7 @@ type Cluster struct {
 
 	Name    string
 	Version Version
+	Options map[string]string // of the datacenter, as in its file
 	Nodes   map[string]*Node
 	Order   []*Node
 	Users   *UserConfig
@@ -22,6 +23,8 @@ type Cluster struct {
 	// FindGuest and ListGuests return the current location of guests. Package guest sets them.
 	FindGuest  func(vmid int) (GuestRef, bool)
 	ListGuests func() map[int]GuestRef
+
+	usedVMIDs map[int]bool
 }
 
 // Tools are shared by all parts of the simulation.
@@ -37,6 +40,7 @@ type Tools struct {
 // New returns a cluster with these nodes. Their names must be valid and unique.
 func New(name string, nodes []string, t Tools) (*Cluster, error) {
 	s := &Cluster{Tools: t, Name: name, Version: version92, Nodes: map[string]*Node{}, Users: newUserConfig(), UserCfg: newLock(t.Clock), Started: t.Clock.Now()}
+	s.Options, s.usedVMIDs = map[string]string{}, map[int]bool{}
 	for i, name := range nodes {
 		if !nodeName.MatchString(name) || s.Nodes[name] != nil {
 			return nil, fmt.Errorf("node name %q is invalid or given twice", name)

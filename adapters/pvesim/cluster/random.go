@@ -12,6 +12,7 @@ type Random struct {
 	*rand.Rand
 
 	order *rand.Rand // separate, so that reading lists doesn't change later ids
+	uids  *rand.Rand // separate, so that a seed has the same other ids in every release
 }
 
 // NewRandom returns a source.
@@ -19,6 +20,7 @@ func NewRandom(seed uint64) *Random {
 	return &Random{
 		Rand:  rand.New(rand.NewPCG(seed, 0x70766573696d)), //nolint:gosec // reproducible, nothing real is protected
 		order: rand.New(rand.NewPCG(seed, 0x6f72646572)),   //nolint:gosec // as above
+		uids:  rand.New(rand.NewPCG(seed, 0x756964)),       //nolint:gosec // as above
 	}
 }
 
@@ -35,6 +37,16 @@ func (s *Random) Key() []byte {
 func (s *Random) UUID() string {
 	a, b := s.Uint64(), s.Uint64()
 	return fmt.Sprintf("%08x-%04x-4%03x-%04x-%012x", uint32(a>>32), uint16(a>>16), a&0xfff, 0x8000|b>>50, b&0xffffffffffff)
+}
+
+// UID returns the uid of a guest.
+func (s *Random) UID() string {
+	const alphabet = "abcdefghijklmnopqrstuvwxyz234567"
+	uid := make([]byte, 20)
+	for i := range uid {
+		uid[i] = alphabet[s.uids.IntN(len(alphabet))]
+	}
+	return string(uid)
 }
 
 // MAC returns an address with Proxmox VE's default prefix.

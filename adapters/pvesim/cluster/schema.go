@@ -16,6 +16,7 @@ import (
 type Param struct {
 	Kind     string // string, boolean, integer
 	required bool
+	since93  bool
 	Min, Max *int
 	MaxLen   int // characters; 0: no limit
 	Enum     []string
@@ -55,6 +56,12 @@ func EnumParam(values ...string) Param { return Param{Kind: "string", Enum: valu
 // Required makes a parameter mandatory.
 func Required(p Param) Param {
 	p.required = true
+	return p
+}
+
+// Since93 makes a parameter unknown to earlier releases.
+func Since93(p Param) Param {
+	p.since93 = true
 	return p
 }
 
@@ -170,6 +177,8 @@ type Parameters struct {
 	Known map[string]Param
 	// Also accepts further names, such as the numbered keys of a configuration.
 	Also func(name string) (Param, bool)
+	// Version is that of the host.
+	Version Version
 }
 
 // Validate merges path variables and parameters and returns the errors of all of them, or the text of an exception.
@@ -198,7 +207,7 @@ func (s Parameters) Validate(vars map[string]string, raw map[string]Value) (para
 			p, known = s.Also(name)
 		}
 		switch {
-		case !known:
+		case !known, p.since93 && !s.Version.Since93():
 			errs[name] = unknownParam
 			continue
 		case v.Form == "null" && s.Also == nil:

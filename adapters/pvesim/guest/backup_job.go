@@ -173,9 +173,10 @@ func (d *dump) lock(t *cluster.Task) string {
 	if text := cmp.Or(d.g.Locked(), unwritable(t.Node, d.g.Kind, d.vmid, t.PID)); text != "" {
 		return text
 	}
-	d.archive = storage.Archive{Kind: d.g.Kind, Config: maps.Clone(d.g.Conf.Values)}
 	d.g.Conf.Values["lock"] = "backup"
-	s.guests.NoteStatus(d.g)
+	s.guests.NoteWrite(d.g)
+	d.archive = storage.Archive{Kind: d.g.Kind, Config: maps.Clone(d.g.Conf.Values)}
+	delete(d.archive.Config, "lock")
 	d.locked = true
 	return ""
 }
@@ -275,6 +276,9 @@ func (d *dump) notes(t *cluster.Task) string {
 		return ""
 	}
 	t.Print("INFO: adding notes to backup")
+	if uid, _ := d.g.Registration(); uid != "" {
+		template = strings.ReplaceAll(template, "{{uid}}", uid)
+	}
 	return strings.NewReplacer("{{guestname}}", d.g.Title(), "{{node}}", t.Node.Name, "{{vmid}}", strconv.Itoa(d.vmid), "{{cluster}}",
 		d.b.s.cluster.Name, `\n`, "\n", `\\`, `\`).Replace(template)
 }

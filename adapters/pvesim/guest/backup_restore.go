@@ -25,6 +25,10 @@ type restore struct {
 	live    bool
 	given   map[string]string // config keys of the request
 
+	allowMismatch bool
+	formerUID     string // of the guest before the restore locked it
+	adopts        bool   // the guest may get the backup's uid
+
 	overwrites bool // a guest of this kind was on the node when the request came
 	header     storage.Archive
 	disks      []targetDisk
@@ -56,6 +60,7 @@ func (c *backupCall) restoring(kind cluster.GuestKind, archive string) *restore 
 	return &restore{
 		s: c.s, c: c, kind: kind, vmid: c.VMID(), archive: archive, store: c.Params["storage"], pool: c.Params["pool"],
 		unique: c.On("unique"), startIt: c.On("start"), live: c.On("live-restore"), given: given, overwrites: c.s.guests.GuestOn(c.Node, kind, c.VMID()) != nil,
+		allowMismatch: c.On("allow-identity-mismatch"),
 	}
 }
 
@@ -114,14 +119,18 @@ func (r *restore) lockConfig(force bool) string {
 	switch {
 	case g == nil && s.guests.Guests[r.vmid] != nil:
 		return "close (rename) atomic file '/etc/pve/" + r.kind.File(n.Name, r.vmid) + "' failed: File exists"
+	case g == nil && s.cluster.RefuseVMID(r.vmid) != "":
+		return s.cluster.RefuseVMID(r.vmid)
 	case g == nil:
 		s.guests.Insert(n, r.kind, r.vmid, map[string]string{"lock": "create"})
 		return ""
 	case g.Locked() != "":
 		return g.Locked()
 	}
+	r.formerUID, _ = g.Registration()
+	s.cluster.RecordUsedVMID(r.vmid)
 	g.Conf.Values["lock"] = "create"
-	s.guests.NoteStatus(g)
+	s.guests.NoteWrite(g)
 	return ""
 }
 
@@ -201,9 +210,9 @@ func (r *restore) finish(t *cluster.Task, values map[string]string) string {
 		return unwritable(t.Node, r.kind, r.vmid, t.PID)
 	}
 	r.overwritten(t, g) // for a config that only had a lock
-	g.Conf = cluster.GuestConfig{Values: values}
 	g.Running = false
-	r.s.guests.NoteStatus(g)
+	r.s.guests.ReplaceConfig(g, cluster.GuestConfig{Values: values})
+	r.adoptIdentity(t, g)
 	r.s.guests.RecordEffect(t, cluster.GuestRestored, g, "")
 	if r.pool != "" {
 		r.s.cluster.Users.SetPool(r.vmid, r.pool)

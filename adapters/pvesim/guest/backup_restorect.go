@@ -122,6 +122,9 @@ func (r *restore) readCT(t *cluster.Task) string {
 		return "ERROR: archive contains no configuration file"
 	}
 	r.header = *a
+	if failure := r.checkIdentity(t); failure != "" {
+		return failure
+	}
 	g := r.guest(t.Node)
 	rights := &cluster.Rights{Config: t.Node.Users(), ID: t.User}
 	privileged := r.header.Config["unprivileged"] != "1"
@@ -211,8 +214,7 @@ func (r *restore) stubCT(t *cluster.Task) string {
 		return unwritable(t.Node, cluster.LXC, r.vmid, t.PID)
 	}
 	r.overwritten(t, g)
-	g.Conf = cluster.GuestConfig{Values: map[string]string{"lock": "create"}}
-	r.s.guests.NoteStatus(g)
+	r.s.guests.ReplaceConfig(g, cluster.GuestConfig{Values: map[string]string{"lock": "create"}})
 	return ""
 }
 

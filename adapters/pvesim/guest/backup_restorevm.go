@@ -95,6 +95,10 @@ func (r *restore) readVM(t *cluster.Task, resume func(string)) {
 		return
 	}
 	r.header = *a
+	if failure := r.checkIdentity(t); failure != "" {
+		resume(failure)
+		return
+	}
 	if failure := r.planDisksOfVM(t); failure != "" {
 		resume(failure)
 		return
@@ -165,11 +169,10 @@ func (r *restore) stubVM(t *cluster.Task, locked bool) string {
 	if r.overwrites {
 		r.overwritten(t, g)
 	}
-	g.Conf = cluster.GuestConfig{Values: map[string]string{"memory": "128"}} // a new guest loses its lock, too
+	r.s.guests.ReplaceConfig(g, cluster.GuestConfig{Values: map[string]string{"memory": "128"}}) // a new guest loses its lock, too
 	if locked {
 		g.Conf.Values["lock"] = "create"
 	}
-	r.s.guests.NoteStatus(g)
 	var plan []cluster.Stage
 	for i, volid := range doomed {
 		plan = append(plan, cluster.Instant(cluster.StageFree+strconv.Itoa(i), r.s.cluster.Pace.Volume, func(t *cluster.Task) string {

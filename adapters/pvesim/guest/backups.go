@@ -264,6 +264,7 @@ func (s *Backups) AddBackup(vmid int, store string) (storage.VolumeInfo, error) 
 		return storage.VolumeInfo{}, fmt.Errorf("add backup of guest %d on %s: no such guest, or no storage for backups", vmid, store)
 	}
 	d := &dump{b: &backup{s: s, store: store, params: map[string]string{"compress": "zstd"}}, vmid: vmid, begun: g.Node.Now()}
+	s.guests.keepRegistered(g) // a backup writes its lock
 	d.archive = storage.Archive{Kind: g.Kind, Config: maps.Clone(g.Conf.Values)}
 	delete(d.archive.Config, "lock")
 	for _, x := range drivesIn(g.Kind, d.archive.Config) {

@@ -11,8 +11,8 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 )
 
-// cloneJob copies a VM. The copy of a template is linked unless a full one is requested. It keeps the original's meta
-// and has its own UUID, generation id and MACs.
+// cloneJob copies a VM. The copy of a template is linked unless a full one is requested. It keeps the original's creation
+// time and has its own uid, UUID, generation id and MACs.
 // (qemu-server: PVE::API2::Qemu#clone_vm)
 type cloneJob struct {
 	s              *Guests
@@ -106,7 +106,7 @@ func (j *cloneJob) refusal(n *cluster.Node) string {
 	if _, taken := n.Exists(j.to); taken {
 		return "unable to create VM " + strconv.Itoa(j.to) + ": config file already exists"
 	}
-	return ""
+	return j.s.cluster.RefuseVMID(j.to)
 }
 
 func (j *cloneJob) isFull(g *Guest) bool {
@@ -163,8 +163,7 @@ func (j *cloneJob) prepare(t *cluster.Task) string {
 		})
 	}
 	t.Prepend(append(plan, cluster.Stage{Name: cluster.StageFinish, Cleanup: j.undo, Do: func(*cluster.Task) string {
-		j.g.Conf = cluster.GuestConfig{Values: maps.Clone(values)}
-		j.s.NoteStatus(j.g)
+		j.s.ReplaceConfig(j.g, cluster.GuestConfig{Values: maps.Clone(values)})
 		if j.target != nil {
 			j.s.MoveConfig(j.g, j.target)
 		}

@@ -200,7 +200,7 @@ func (c *call) applyConfig(kind cluster.GuestKind) string {
 		lacks := func(path, privilege string) string { return c.Rights().All(path, privilege) }
 		c.unapplied = g.applyPending(lacks, func(volid string) { c.s.recordEffectOfCall(c.Auth, cluster.VolumeFreed, g, volid) })
 	}
-	c.s.NoteStatus(g)
+	c.s.NoteWrite(g)
 	switch {
 	case g.inBin() && !wasInBin:
 		c.s.recordEffectOfCall(c.Auth, cluster.GuestSetAside, g, "")

@@ -64,6 +64,10 @@ func createGuest(kind cluster.GuestKind) func(*call) {
 			c.Fail("unable to create VM " + strconv.Itoa(vmid) + " - " + old.Locked())
 			return
 		}
+		if text := s.cluster.RefuseVMID(vmid); text != "" && old == nil {
+			c.Fail("unable to create " + kind.Word() + " " + strconv.Itoa(vmid) + " - " + text)
+			return
+		}
 		set, _ := c.changes()
 		if kind == cluster.LXC && set["rootfs"] == "" {
 			set["rootfs"] = cmp.Or(c.Params["storage"], "local") + ":4"
@@ -112,7 +116,7 @@ func (s *Guests) build(t *cluster.Task, g *Guest, set map[string]string, startIt
 	if g.Kind == cluster.QEMU {
 		s.qemuDefaults(t.Node, &d, values)
 	} else {
-		values["arch"], values["ostype"], values["memory"], values["swap"] = "amd64", "debian", "512", "512"
+		s.lxcDefaults(t.Node, &d, values)
 	}
 	boot := ""
 	for _, k := range slices.SortedFunc(maps.Keys(set), cluster.ByDriveOrder) {
@@ -153,8 +157,7 @@ func (s *Guests) build(t *cluster.Task, g *Guest, set map[string]string, startIt
 			values["boot"] = " "
 		}
 	}
-	g.Conf = cluster.GuestConfig{Values: values}
-	s.NoteStatus(g)
+	s.ReplaceConfig(g, cluster.GuestConfig{Values: values})
 	if startIt {
 		g.Start()
 	}
@@ -187,7 +190,7 @@ func formatting(path, format string, size int64) string {
 // restoreOptions are the request's keys that aren't config keys.
 var restoreOptions = []string{
 	"node", "vmid", "archive", "ostemplate", "restore", "force", "unique", "pool", "start", "storage", "bwlimit", "live-restore",
-	"import-working-storage", "ignore-unpack-errors", "password", "ssh-public-keys",
+	"import-working-storage", "ignore-unpack-errors", "password", "ssh-public-keys", "allow-identity-mismatch",
 }
 
 // MayCreate returns why the caller may not make or overwrite the guest, or "". VM.Backup is enough to restore over a

@@ -24,6 +24,10 @@ func destroyGuest(kind cluster.GuestKind) func(*call) {
 			c.Fail(text)
 			return
 		}
+		if text := s.recordDestroyed(c.Node, kind, vmid); text != "" {
+			c.Fail(text)
+			return
+		}
 		stages := []cluster.Stage{s.tasks.StartStage(), lockStage(kind, vmid), cluster.Instant(cluster.StageCheck, 0, d.check)}
 		c.s.tasks.Fork(c.Call, kind.Prefix()+"destroy", strconv.Itoa(vmid), stages...)
 	}
@@ -213,8 +217,7 @@ func (d *destroy) empty(t *cluster.Task) string {
 		return text
 	}
 	d.g.KeepIdentity()
-	d.g.Conf = cluster.GuestConfig{Values: map[string]string{"lock": "destroyed"}}
-	d.s.NoteStatus(d.g)
+	d.s.ReplaceConfig(d.g, cluster.GuestConfig{Values: map[string]string{"lock": "destroyed"}})
 	d.s.RecordEffect(t, cluster.ConfigEmptied, d.g, "")
 	return ""
 }

@@ -156,7 +156,7 @@ func (c *call) resize(t *cluster.Task, kind cluster.GuestKind) string {
 		return text
 	}
 	g.Conf.Values[disk] = withSize(drive, size)
-	c.s.NoteStatus(g)
+	c.s.NoteWrite(g)
 	return ""
 }
 
@@ -253,7 +253,7 @@ func (c *call) moveDisk(t *cluster.Task, kind cluster.GuestKind, key, target str
 		v.Drop()
 		s.RecordEffect(t, cluster.VolumeFreed, g, volid)
 	}
-	s.NoteStatus(g)
+	s.NoteWrite(g)
 	return ""
 }
 
@@ -282,8 +282,8 @@ func (c *call) reassignDisk(from *Guest, taskType, key, targetKey string) {
 				to.Conf.Values[targetKey] = strings.TrimSuffix(s.storages.Allocate(st, t.Node, to.Kind, to.VMID, v.Format, v.Size)+","+options, ",")
 				v.Drop()
 				delete(from.Conf.Values, key)
-				s.NoteStatus(from)
-				s.NoteStatus(to)
+				s.NoteWrite(from)
+				s.NoteWrite(to)
 				return ""
 			}))
 	}

@@ -1,6 +1,7 @@
 package guest
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -26,6 +27,7 @@ type Guest struct {
 	since          int64     // of running
 	deaf           bool      // ignores shutdown requests
 	formerIdentity [2]string // UUID and name before the config was emptied
+	pendingUID     string    // of the backup whose restore hasn't finished
 }
 
 // Description describes a guest to make or an existing one.
@@ -45,6 +47,9 @@ type Description struct {
 	// UUID and GenID (smbios1 and vmgenid of VMs) are generated if empty.
 	UUID  string `json:"uuid,omitempty"`
 	GenID string `json:"vmgenid,omitempty"`
+	// UID and RTime are meta's uid and rtime. The Sim assigns them, as 9.3.
+	UID   string `json:"uid,omitempty"`
+	RTime int64  `json:"rtime,omitempty"`
 	// Created is meta's ctime; zero means now.
 	Created     int64    `json:"created,omitempty"`
 	Tags        []string `json:"tags,omitempty"`
@@ -130,7 +135,7 @@ func (s *Guests) initialConfig(n *cluster.Node, d *Description) (map[string]stri
 		s.qemuDefaults(n, d, v)
 		set("name", d.Name)
 	} else {
-		v["arch"], v["ostype"], v["memory"], v["swap"] = "amd64", "debian", "512", "512"
+		s.lxcDefaults(n, d, v)
 		set("hostname", d.Name)
 	}
 	for i, spec := range d.Disks {
@@ -182,6 +187,13 @@ func (s *Guests) qemuDefaults(n *cluster.Node, d *Description, v map[string]stri
 	v["memory"] = "512"
 }
 
+func (s *Guests) lxcDefaults(n *cluster.Node, d *Description, v map[string]string) {
+	v["arch"], v["ostype"], v["memory"], v["swap"] = "amd64", "debian", "512", "512"
+	if s.cluster.Version.Since93() {
+		v["meta"] = "ctime=" + strconv.FormatInt(cmp.Or(d.Created, n.Now().Unix()), 10)
+	}
+}
+
 func netConfig(kind cluster.GuestKind, i int, mac string) string {
 	if kind == cluster.LXC {
 		return fmt.Sprintf("name=eth%d,bridge=vmbr0,hwaddr=%s,type=veth", i, mac)
@@ -209,8 +221,9 @@ func (s *Guests) Insert(n *cluster.Node, kind cluster.GuestKind, vmid int, value
 	s.lastInstance++
 	g := &Guest{s: s, Instance: s.lastInstance, Kind: kind, VMID: vmid, Node: n, Conf: cluster.GuestConfig{Values: values}}
 	s.Guests[vmid] = g
+	s.cluster.RecordUsedVMID(vmid)
 	n.RefreshAfterWrite()
-	s.NoteStatus(g)
+	s.NoteWrite(g)
 	return g
 }
 
@@ -312,9 +325,8 @@ func (g *Guest) Describe() Description {
 	if v["tags"] != "" {
 		d.Tags = cluster.SplitList(v["tags"])
 	}
-	if _, at, ok := strings.Cut(v["meta"], "ctime="); ok {
-		d.Created, _ = strconv.ParseInt(at, 10, 64)
-	}
+	d.Created, _ = strconv.ParseInt(cluster.Option(v["meta"], "ctime"), 10, 64)
+	d.UID, d.RTime = g.Registration()
 	for i := range g.Conf.Snapshots {
 		d.Snapshots = append(d.Snapshots, g.Conf.Snapshots[i].Name)
 	}

@@ -20,6 +20,7 @@ func (s *Guests) guestMethods(kind cluster.GuestKind) []cluster.Method {
 	made := map[string]cluster.Param{
 		"vmid": cluster.Required(cluster.Param{Kind: "integer", Check: cluster.CheckVMID}), "pool": cluster.StringParam,
 		"start": cluster.BooleanParam, "storage": cluster.StringParam, "bwlimit": cluster.NaturalParam,
+		"allow-identity-mismatch": cluster.Since93(cluster.BooleanParam),
 	}
 	list, kill := map[string]cluster.Param{}, map[string]cluster.Param{"purge": cluster.BooleanParam, "destroy-unreferenced-disks": cluster.BooleanParam}
 	change := map[string]cluster.Param{"digest": {Kind: "string", MaxLen: 40}, "delete": cluster.StringListParam, "revert": cluster.StringListParam}

@@ -83,6 +83,7 @@ func (s *Guests) moveTo(g *Guest, n *cluster.Node, onto storageMap) {
 		g.renameVolume(volid, made.VolID)
 	}
 	s.MoveConfig(g, n)
+	s.keepRegistered(g) // the target writes the config to unlock it
 }
 
 // correctSizes updates a VM's config before its migration. A local disk gets the size that its storage lists, and an EFI or TPM

@@ -43,6 +43,7 @@ func (j *snapshotJob) markDelete(t *cluster.Task) string {
 		return text
 	}
 	g.Conf.Values["lock"] = "snapshot-delete"
+	j.s.keepRegistered(g)
 	return ""
 }
 

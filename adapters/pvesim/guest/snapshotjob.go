@@ -70,6 +70,7 @@ func (s *Guests) AddSnapshot(g *Guest, name, description string) {
 		}
 	}
 	g.Conf.Values["parent"] = name
+	s.keepRegistered(g)
 }
 
 // create writes the section and the lock, takes a snapshot of each volume, and then removes lock and snapstate and
@@ -109,6 +110,7 @@ func (j *snapshotJob) prepareCreate(t *cluster.Task) string {
 	sn := g.Conf.TakeSnapshot(j.name, j.comment, "prepare", t.Node.Now().Unix())
 	sn.VMState = memory
 	g.Conf.Values["lock"] = "snapshot"
+	j.s.keepRegistered(g)
 
 	var plan []cluster.Stage
 	if memory != "" {

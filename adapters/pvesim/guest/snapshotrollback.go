@@ -96,6 +96,7 @@ func (j *snapshotJob) markRollback(t *cluster.Task) string {
 		return text
 	}
 	g.Conf.Values["lock"] = "rollback"
+	j.s.keepRegistered(g)
 	var plan []cluster.Stage
 	for i, d := range cluster.Drives(sn.Values) {
 		plan = append(plan, cluster.Instant(cluster.StageVolume+strconv.Itoa(i), j.s.cluster.Pace.Volume,
@@ -155,11 +156,10 @@ func (j *snapshotJob) applySnapshot(t *cluster.Task) string {
 	if id := values["vmgenid"]; id != "" && id != "0" {
 		values["vmgenid"] = j.s.cluster.Random.UUID()
 	}
-	g.Conf.Values, g.Conf.Pending = values, nil
+	j.s.ReplaceConfig(g, cluster.GuestConfig{Values: values, Snapshots: g.Conf.Snapshots})
 	for _, d := range cluster.Drives(old) {
 		g.Conf.AddUnused(d.VolID)
 	}
-	j.s.NoteStatus(g)
 	j.effect(t, cluster.GuestRolledBack, g, "")
 	if sn.VMState != "" {
 		j.s.StartGuest(t, g)

@@ -76,6 +76,9 @@ func guestCurrent(kind cluster.GuestKind) func(*call) {
 			ha["managed"], ha["state"] = 1, c.s.HA[g.VMID]
 		}
 		m["ha"] = ha
+		if uid, _ := g.Registration(); uid != "" {
+			m["uid"] = uid
+		}
 		c.OK(m)
 	}
 }

@@ -64,7 +64,7 @@ func (s *Guests) templatePlan(t *cluster.Task, g *Guest, only string) string {
 		return text
 	}
 	g.Conf.Values["template"] = "1"
-	s.NoteStatus(g)
+	s.NoteWrite(g)
 	var plan []cluster.Stage
 	for i, d := range cluster.Drives(g.Conf.Values) {
 		if only != "" && d.Key != only || storage.IsBase(d.VolID) {

@@ -1,0 +1,135 @@
+package guest
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+)
+
+// This file has the identity that hosts give a guest since 9.3: the members uid and rtime of its key meta.
+// (pve-guest-common: PVE::GuestIdentity)
+
+// A registration is a guest's uid, and the time in milliseconds at which the guest got it.
+type registration struct {
+	uid   string // empty: the guest has none
+	rtime int64
+}
+
+func registrationIn(values map[string]string) registration {
+	rtime, _ := strconv.ParseInt(cluster.Option(values["meta"], "rtime"), 10, 64)
+	return registration{uid: cluster.Option(values["meta"], "uid"), rtime: rtime}
+}
+
+// storeIn puts the registration into a config. The other members of meta stay, and all are sorted.
+func (r registration) storeIn(values map[string]string) {
+	members := slices.DeleteFunc(strings.Split(values["meta"], ","), func(member string) bool {
+		return member == "" || strings.HasPrefix(member, "uid=") || strings.HasPrefix(member, "rtime=")
+	})
+	members = append(members, "uid="+r.uid, "rtime="+strconv.FormatInt(r.rtime, 10))
+	slices.Sort(members)
+	values["meta"] = strings.Join(members, ",")
+}
+
+// register gives the guest a uid, from now on.
+func (g *Guest) register(uid string) {
+	registration{uid: uid, rtime: g.Node.Now().UnixMilli()}.storeIn(g.Conf.Values)
+}
+
+// Registration returns the guest's uid and rtime. The uid is empty if it has none.
+func (g *Guest) Registration() (uid string, rtime int64) {
+	r := registrationIn(g.Conf.Values)
+	return r.uid, r.rtime
+}
+
+// NoteWrite must be called when the host has written a guest's config. Since 9.3, that gives the guest a uid if it has none.
+// Older hosts can't parse a meta that has one, and drop the whole key.
+func (s *Guests) NoteWrite(g *Guest) {
+	s.keepRegistered(g)
+	s.NoteStatus(g)
+}
+
+func (s *Guests) keepRegistered(g *Guest) {
+	registered := registrationIn(g.Conf.Values).uid != ""
+	switch knows := s.cluster.Version.Since93(); {
+	case knows && !registered:
+		g.register(s.cluster.Random.UID())
+	case !knows && registered:
+		delete(g.Conf.Values, "meta")
+	}
+}
+
+// ReplaceConfig writes a whole new config. The guest keeps its own uid, whichever the new values have.
+func (s *Guests) ReplaceConfig(g *Guest, conf cluster.GuestConfig) {
+	if own := registrationIn(g.Conf.Values); own.uid != "" {
+		own.storeIn(conf.Values)
+	}
+	g.Conf = conf
+	s.NoteWrite(g)
+}
+
+// uidHolder returns the guest with a uid, or nil.
+func (s *Guests) uidHolder(uid string) *Guest {
+	for _, g := range s.Guests {
+		if registrationIn(g.Conf.Values).uid == uid {
+			return g
+		}
+	}
+	return nil
+}
+
+// checkIdentity compares the backup's uid with that of the guest which the restore overwrites, before any disk is touched.
+func (r *restore) checkIdentity(t *cluster.Task) (failure string) {
+	g, backup := r.guest(t.Node), registrationIn(r.header.Config).uid
+	if g == nil || backup == "" || !r.s.cluster.Version.Since93() {
+		return ""
+	}
+	r.adopts = r.formerUID == "" || g.pendingUID == backup
+	switch word := r.kind.Word(); {
+	case r.adopts:
+		g.pendingUID = backup
+	case backup == r.formerUID:
+	case r.allowMismatch:
+		t.Print(fmt.Sprintf("guest identity: ignoring backup uid %s, %s %d keeps uid %s", backup, word, r.vmid, r.formerUID))
+	default:
+		return fmt.Sprintf("backup belongs to another guest: its uid '%s' differs from uid '%s' of the existing %s %d"+
+			" - use 'allow-identity-mismatch' to overwrite the %s anyway", backup, r.formerUID, word, r.vmid, word)
+	}
+	return ""
+}
+
+// adoptIdentity ends a restore. A guest that had no uid before gets the backup's, unless another guest has that one.
+func (r *restore) adoptIdentity(t *cluster.Task, g *Guest) {
+	if !r.s.cluster.Version.Since93() {
+		return
+	}
+	g.pendingUID = ""
+	own, backup := registrationIn(g.Conf.Values).uid, registrationIn(r.header.Config).uid
+	wanted := r.adopts && !r.unique
+	switch holder := r.s.guests.uidHolder(backup); {
+	case !wanted && r.formerUID != "":
+		t.Print("guest identity: kept uid " + own)
+	case !wanted:
+		t.Print("guest identity: new uid " + own)
+	case holder != nil:
+		t.Print(fmt.Sprintf("guest identity: backup uid %s is in use by guest %d, keeping uid %s", backup, holder.VMID, own))
+	default:
+		g.register(backup)
+		t.Print("guest identity: adopted uid " + backup + " from the backup")
+	}
+}
+
+// recordDestroyed records the VMID as used before a destroy starts. Only with next-id's unique does a failure stop the destroy.
+func (s *Guests) recordDestroyed(n *cluster.Node, kind cluster.GuestKind, vmid int) (failure string) {
+	if n.Quorate {
+		s.cluster.RecordUsedVMID(vmid)
+		return ""
+	}
+	if !s.cluster.NextIDRule().Unique {
+		return ""
+	}
+	return fmt.Sprintf("unable to destroy %s %d - unable to record guest ID %d as used - cfs-lock 'file-virtual-guest_used-guest-ids' error: no quorum!",
+		kind.Word(), vmid, vmid)
+}
