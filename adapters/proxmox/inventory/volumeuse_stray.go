@@ -13,13 +13,9 @@ import (
 // all storages for such disks (qemu-server QemuServer.pm#destroy_vm, pve-container
 // LXC.pm#destroy_lxc_container). Own are those that the guest refers to.
 func (g *Storages) stray(ctx context.Context, node string, guest op.Guest, own []string) ([]string, error) {
-	content := "images"
-	if guest.Type == op.LXC {
-		content = "rootdir"
-	}
 	var found []string
 	for _, s := range g.rows {
-		if bool(s.Disabled) || !s.On(node) || !slices.Contains(strings.Split(s.Content, ","), content) {
+		if bool(s.Disabled) || !s.On(node) || !op.HoldsDisks(s.Content, guest.Type) {
 			continue
 		}
 		// The host looks for them after it has removed the guest's own disks. If it can't list a storage

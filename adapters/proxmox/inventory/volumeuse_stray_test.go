@@ -88,3 +88,33 @@ func TestOneDiskUnderTwoNamesIsNotStray(t *testing.T) {
 		o.Play().Want(t, "none", op.EffectDone)
 	}
 }
+
+func TestPlanShowsUnreferencedDisksOnNewContentTypes(t *testing.T) {
+	const stray = "narrow:vm-107-disk-7"
+	for _, c := range []struct {
+		kind    pvesim.Kind
+		content string
+		taken   bool
+	}{
+		{pvesim.QEMU, "vm-vol", true},
+		{pvesim.QEMU, "vm-state", true},
+		{pvesim.QEMU, "ct-vol", false},
+		{pvesim.LXC, "ct-vol", true},
+		{pvesim.LXC, "vm-vol", false},
+	} {
+		t.Run(string(c.kind)+" on "+c.content, func(t *testing.T) {
+			r := proxmoxtest.NewClassRig(t, true, func(o *pvesim.Options) { o.Release = "9.3" })
+			r.Sim.AddStorage(pvesim.Storage{ID: "narrow", Type: "zfspool", Content: []string{c.content}})
+			r.Guest(c.kind)
+			r.Volume(pvesim.Volume{VolID: stray, VMID: 107, Size: 1 << 30})
+			in := destroyWithStray(c.kind)
+			if p := r.Plan(in); proxmoxtest.TakesAway(p, stray) != c.taken {
+				t.Errorf("plan: got %s, want %s taken away: %v", proxmoxtest.Told(p), stray, c.taken)
+			}
+			r.Order(in).Play().Want(t, "none", op.EffectDone)
+			if left := slices.ContainsFunc(r.Sim.Volumes(), func(v pvesim.Volume) bool { return v.VolID == stray }); left == c.taken {
+				t.Errorf("the host left the disk: got %v, want %v", left, !c.taken)
+			}
+		})
+	}
+}

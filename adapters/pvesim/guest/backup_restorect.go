@@ -81,7 +81,7 @@ func (r *restore) checkStores(c *backupCall) bool {
 			c.Fail(text)
 			return false
 		}
-		if !slices.Contains(r.s.storages.Stores[id].Content, "rootdir") {
+		if !r.s.storages.Stores[id].Allows("rootdir") {
 			c.FailParam("storage", "storage '"+id+"' does not support container directories")
 			return false
 		}

@@ -129,7 +129,7 @@ func (r *restore) planDisksOfVM(t *cluster.Task) string {
 		switch {
 		case st == nil:
 			return "storage '" + sl.store + "' does not exist"
-		case !slices.Contains(st.Content, "images"):
+		case !st.Allows("images"):
 			return "Content type 'images' is not available on storage '" + sl.store + "'"
 		}
 		if t.User != cluster.RootUser {

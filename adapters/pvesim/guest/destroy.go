@@ -140,7 +140,7 @@ func (d *destroy) findStray(t *cluster.Task) string {
 	var plan []cluster.Stage
 	for _, id := range slices.Sorted(maps.Keys(d.s.storages.Stores)) {
 		st := d.s.storages.Stores[id]
-		if st.Disabled || len(st.Nodes) > 0 && !slices.Contains(st.Nodes, t.Node.Name) || !slices.Contains(st.Content, content) {
+		if st.Disabled || len(st.Nodes) > 0 && !slices.Contains(st.Nodes, t.Node.Name) || !st.Allows(content) {
 			continue
 		}
 		if text := st.Unreachable(t.Node); text != "" {

@@ -54,7 +54,7 @@ func nodeStorages(c *call) {
 		st := c.s.Stores[id]
 		elsewhere := len(st.Nodes) > 0 && !slices.Contains(st.Nodes, c.Node.Name)
 		if elsewhere || !c.s.MaySeeStorage(c.Call, id) || c.Has("storage") && c.Params["storage"] != id || c.On("enabled") && st.Disabled ||
-			c.Has("content") && !slices.ContainsFunc(cluster.SplitList(c.Params["content"]), func(w string) bool { return slices.Contains(st.Content, w) }) {
+			c.Has("content") && !slices.ContainsFunc(cluster.SplitList(c.Params["content"]), st.Allows) {
 			continue
 		}
 		m := st.figures(c.Node)
@@ -85,6 +85,10 @@ func storageContent(c *call) {
 	out := []map[string]any{}
 	for _, v := range st.VolumesOn(c.Node, c.VMID()) {
 		row := c.s.contentRow(st, v)
+		if c.s.cluster.Version.Since93() {
+			content, _ := row["content"].(string)
+			row["vtype"] = volumeType(content, v.name)
+		}
 		if c.Has("content") && row["content"] != c.Params["content"] || !c.seesVolume(st, v) {
 			continue
 		}
