@@ -23,7 +23,7 @@ func callNeeds(in op.Intent) ([]need, error) {
 		return needs
 	}
 	switch {
-	case c.IsJob():
+	case c.IsJob(), c.Topic == class.VMIDReuse:
 		return []need{needAny("/", "Sys.Modify")}, nil
 	case c.Storage() != "":
 		return []need{needAny("/storage", "Datastore.Allocate")}, nil

@@ -38,6 +38,12 @@ func readOld(ctx context.Context, s Session, c op.Call) (digest string, err erro
 			c.Old.Set(name, now[name])
 		}
 		return now["digest"], err
+	case c.Topic == class.VMIDReuse:
+		now, err = readSettings(ctx, s, c.At)
+		if option, shown := now["next-id"]; shown {
+			c.Old.Set("next-id", option)
+		}
+		return "", err
 	case c.Storage() == "":
 		return "", nil
 	case c.Method != http.MethodPost:

@@ -54,9 +54,9 @@ func TestPlanPassesQueryAsIntent(t *testing.T) {
 		"class=snapshot-rollback&type=qemu&vmid=105&snapshot=before&start=true": {
 			Class: op.SnapshotRollback, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Snapshot: "before", Start: &yes},
 		},
-		"class=restore-overwrite&type=qemu&vmid=105&archive=local:backup/a&storage=tank&unique=true": {
+		"class=restore-overwrite&type=qemu&vmid=105&archive=local:backup/a&storage=tank&unique=true&allow_identity_mismatch=true": {
 			Class: op.RestoreOverwrite, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
-			Params: op.Params{Archive: "local:backup/a", Storage: "tank", Unique: &yes},
+			Params: op.Params{Archive: "local:backup/a", Storage: "tank", Unique: &yes, AllowIdentityMismatch: &yes},
 		},
 		"class=volume-delete&node=pve1&volume=tank:vm-105-disk-1": {
 			Class: op.VolumeDelete, Target: op.Target{Node: "pve1", Volume: "tank:vm-105-disk-1"},

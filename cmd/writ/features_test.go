@@ -98,6 +98,7 @@ func TestNewMembersHaveFeatures(t *testing.T) {
 		"document.params.destroy_unreferenced_disks": "comes with OpStarted.intent.params",
 		"document.params.force_stop":                 "comes with OpStarted.intent.params",
 		"document.params.start":                      "comes with OpStarted.intent.params",
+		"document.params.allow_identity_mismatch":    "comes with OpStarted.intent.params",
 		"document.params.overrule_shutdown":          "comes with OpStarted.intent.params",
 		"document.params.call":                       "as above",
 		"document.params.caller":                     "as above",
@@ -167,14 +168,16 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	}
 	apart := []string{
 		"document.at_once", "document.signed_at", // found in OpStarted.envelope
-		"document.params.start",                                                                         // comes with OpStarted.intent.params
+		"document.params.start", "document.params.allow_identity_mismatch", // comes with OpStarted.intent.params
 		"document.params.call", "document.params.caller", "document.params.form", "document.params.old", // as above
 		"PolicyLoaded.policy.benign.*.on.topics",                                                                      // no valid policy has it
 		"document.params.autostart", "ClientOrdered.intent.params.autostart", "ClientRefused.intent.params.autostart", // only the desk orders that class
 	}
 	for _, member := range slices.Sorted(maps.Keys(now)) {
 		typ, path, _ := strings.Cut(member, ".")
-		isNewer := func(f *feature.Feature) bool { return f.Since == feature.AfterThirdRelease }
+		isNewer := func(f *feature.Feature) bool {
+			return f.Since == feature.AfterThirdRelease || f.Since == feature.AfterFourthRelease
+		}
 		if !slices.Contains(apart, member) && !slices.ContainsFunc(feature.Of(typ, withMember(path)), isNewer) {
 			t.Errorf("%s: the third release can't read it, and no feature says so", member)
 		}

@@ -32,11 +32,12 @@ const (
 	DiskReassign   Topic = "disk-reassign"
 	NodeReboot     Topic = "node-reboot"
 	Restart        Topic = "restart"
+	VMIDReuse      Topic = "vmid-reuse"
 )
 
 // Topics returns all topics, in the order of the documentation.
 func Topics() []Topic {
-	return []Topic{Retention, StorageRemoval, Unprotection, DiskReassign, NodeReboot, Restart}
+	return []Topic{Retention, StorageRemoval, Unprotection, DiskReassign, NodeReboot, Restart, VMIDReuse}
 }
 
 // A Call is a call of the host's API that people can approve as a host-call. Calls are read-only.
@@ -109,6 +110,11 @@ var calls = []Call{
 	{
 		Topic: Restart, Method: "POST", Path: "/cluster/bulk-action/guest/migrate", Open: true,
 		Title: "Migrate several guests", Headline: "RESTART CONTAINERS to migrate several guests", Losses: restartLosses,
+	},
+	{
+		Topic: VMIDReuse, Method: "PUT", Path: "/cluster/options", May: map[string]string{"next-id": "", "delete": "next-id"},
+		Title: "Turn off a safeguard against reused VMIDs", Headline: "TURN OFF A SAFEGUARD against reused VMIDs (next-id)",
+		Losses: []string{"a new guest that gets the VMID of a destroyed one: a late request for the old guest can hit it"},
 	},
 }
 

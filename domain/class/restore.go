@@ -10,7 +10,7 @@ var restoreOverwrite = Description{
 		VM: {
 			Method: "POST", Path: "/nodes/{node}/qemu",
 			Must: map[string]string{"vmid": "{vmid}", "force": "1", "archive": "{archive}"},
-			May:  map[string]string{"storage": "{storage}", "unique": "{unique}", "start": "{start}"},
+			May:  map[string]string{"storage": "{storage}", "unique": "{unique}", "start": "{start}", "allow-identity-mismatch": "{allow_identity_mismatch}"},
 			Task: "qmrestore", Protection: Respected,
 		},
 		// The protection is only checked before the worker waits for the lock and reads storages
@@ -18,7 +18,7 @@ var restoreOverwrite = Description{
 		Container: {
 			Method: "POST", Path: "/nodes/{node}/lxc",
 			Must: map[string]string{"vmid": "{vmid}", "force": "1", "storage": "{storage}", "ostemplate": "{archive}", "restore": "1"},
-			May:  map[string]string{"unique": "{unique}", "start": "{start}"},
+			May:  map[string]string{"unique": "{unique}", "start": "{start}", "allow-identity-mismatch": "{allow_identity_mismatch}"},
 			Task: "vzrestore", Protection: ReadEarly,
 		},
 	},
@@ -30,6 +30,7 @@ var restoreOverwrite = Description{
 		{Name: "storage", On: []Kind{Container}, Required: true},
 		{Name: "unique"},
 		{Name: "start"},
+		{Name: "allow_identity_mismatch"},
 	},
 	Expects:       ArchiveThere,
 	Needs:         []Condition{Unprotected, Unlocked, Stopped, OutsideHA, NoClones, DisksNotShared, DisksRemovable, DisksInPlace},

@@ -32,6 +32,9 @@ type Feature struct {
 // AfterThirdRelease is the Since of the features that commit 7bebeb9 lacks, although it calls itself 0.1.0.
 const AfterThirdRelease = "0.1.0, after commit 7bebeb9"
 
+// AfterFourthRelease is the Since of the features that commit 338f3d93 lacks, although it calls itself 0.1.0.
+const AfterFourthRelease = "0.1.0, after commit 338f3d93"
+
 // A mark shows that an event has a feature.
 type mark struct {
 	typ  string                    // of the event
@@ -143,6 +146,9 @@ func namesNoStorage(v jsontext.Value) bool {
 	return json.Unmarshal(v, &in) == nil && in.Class == op.RestoreOverwrite && in.Params.Storage == ""
 }
 
+// changeOptions is the call of the topic vmid-reuse.
+const changeOptions = "PUT /cluster/options"
+
 // All returns every feature.
 func All() []Feature { return slices.Clone(features) }
 
@@ -226,6 +232,14 @@ var features = append([]Feature{
 		ordered("start"),
 		inRequest(func(_ request.Made, d signedop.Document) bool { return d.Params.Start != nil }),
 	)},
+	{"identity-mismatch", AfterFourthRelease, "a restore with the parameter allow_identity_mismatch", append(
+		ordered("allow_identity_mismatch"),
+		inRequest(func(_ request.Made, d signedop.Document) bool { return d.Params.AllowIdentityMismatch != nil }),
+	)},
+	{"vmid-reuse", AfterFourthRelease, "a policy with the topic vmid-reuse, or such a call", []mark{
+		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics.*", string(class.VMIDReuse)),
+		value(client.TypeOrdered, "intent.params.call", changeOptions), value(client.TypeRefused, "intent.params.call", changeOptions),
+	}},
 	{"missing-disks", "0.1.0", "an op on a guest with disks that no node has", []mark{member(op.TypeLaunching, "observed.disks")}},
 	{"passkeys", "0.1.0", "a policy with passkeys or off_web", []mark{
 		value(gate.TypeLoaded, "policy.people.*.keys.*.format", "webauthn"),

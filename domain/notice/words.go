@@ -37,6 +37,8 @@ func objectOf(d signedop.Document) (object, means string) {
 		return "a snapshot of " + nameOf(d), ""
 	case d.Class == op.SnapshotRollback && d.Params.Snapshot != "":
 		means = " to “" + d.Params.Snapshot + "”"
+	case d.Params.AllowIdentityMismatch != nil && *d.Params.AllowIdentityMismatch:
+		means = " with a backup that may belong to another guest"
 	case d.Class == op.RestoreOverwrite:
 		means = " with a backup"
 	}

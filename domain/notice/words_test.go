@@ -136,3 +136,17 @@ func TestRequestersWordsStayQuoted(t *testing.T) {
 		}
 	}
 }
+
+func TestNoticeSaysThatBackupMayBeOfAnotherGuest(t *testing.T) {
+	r, d := requestFor(1, "")
+	d.Class = op.RestoreOverwrite
+	for allowed, want := range map[bool]string{
+		false: "Replace web-1 with a backup?",
+		true:  "Replace web-1 with a backup that may belong to another guest?",
+	} {
+		d.Params.AllowIdentityMismatch = &allowed
+		if got := notice.OfRequest(r, d).Title; !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -30,6 +30,8 @@ type Params struct {
 	Start    *bool  `json:"start,omitempty" doc:"restore-overwrite, snapshot-rollback: start the guest afterwards."`
 	Timeout  *int   `json:"timeout,omitempty" minimum:"1" maximum:"86400" doc:"guest-shutdown, guest-reboot: seconds that the guest has to shut down."`
 
+	AllowIdentityMismatch *bool `json:"allow_identity_mismatch,omitempty" doc:"restore-overwrite: restore the backup even if it belongs to another guest, which Proxmox VE refuses since 9.3."`
+
 	CleanupDisks  *bool `json:"cleanup_disks,omitempty" doc:"storage-wipe of a pool: also wipe its disks."`
 	CleanupConfig *bool `json:"cleanup_config,omitempty" doc:"storage-wipe of a pool: also remove the storages defined on it."`
 

@@ -56,6 +56,7 @@ func intentWords(in op.Intent) string {
 		{"force", p.Force},
 		{"unique", p.Unique},
 		{"start", p.Start},
+		{"allow_identity_mismatch", p.AllowIdentityMismatch},
 		{"cleanup_disks", p.CleanupDisks},
 		{"cleanup_config", p.CleanupConfig},
 		{"destroy_unreferenced_disks", p.DestroyUnreferencedDisks},

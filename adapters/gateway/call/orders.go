@@ -25,6 +25,9 @@ func asOp(c op.Class) rule {
 // offByDefault are parameters that ops don't have. 0 is their default.
 var offByDefault = map[string]bool{"skiplock": true, "force": true, "keepActive": true}
 
+// omittedIfOff are parameters that ops only have if they are on, so that older versions of writ and of the host understand the others.
+var omittedIfOff = map[string]bool{"start": true, "allow-identity-mismatch": true}
+
 func (m matched) intent(c op.Class) (op.Intent, error) {
 	on, r, values := m.template(c)
 	if on == 0 {
@@ -43,7 +46,7 @@ func (m matched) intent(c op.Class) (op.Intent, error) {
 		case len(m.Params[name]) != 1:
 			return op.Intent{}, fmt.Errorf("%s: give it once", clip(name))
 		case !known && offByDefault[name] && value == "0":
-		case name == "start" && value == "0": // older versions can read the op without it
+		case omittedIfOff[name] && value == "0":
 		case !known:
 			return op.Intent{}, fmt.Errorf("%s: nothing can be ordered with this parameter: leave it out", clip(name))
 		case isField:

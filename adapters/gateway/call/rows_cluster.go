@@ -85,7 +85,7 @@ var clusterRows = map[string]rule{
 	"DELETE /cluster/notifications/matchers/{name}":                       passes,
 	"PUT /cluster/notifications/matchers/{name}":                          passes,
 	"POST /cluster/notifications/targets/{name}/test":                     passes,
-	"PUT /cluster/options":                                                passes,
+	"PUT /cluster/options":                                                changesOptions,
 	"POST /cluster/qemu/custom-cpu-models":                                passes,
 	"DELETE /cluster/qemu/custom-cpu-models/{cputype}":                    passes,
 	"PUT /cluster/qemu/custom-cpu-models/{cputype}":                       passes,

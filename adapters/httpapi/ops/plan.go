@@ -47,6 +47,7 @@ type planInput struct {
 	Storage                  string `query:"storage" maxLength:"100" doc:"Same as the operation's parameter of this name."`
 	Unique                   string `query:"unique" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	Start                    string `query:"start" enum:"true,false" doc:"Same as the operation's parameter of this name."`
+	AllowIdentityMismatch    string `query:"allow_identity_mismatch" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	Timeout                  int    `query:"timeout" minimum:"1" maximum:"86400" doc:"Same as the operation's parameter of this name."`
 	CleanupDisks             string `query:"cleanup_disks" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	CleanupConfig            string `query:"cleanup_config" enum:"true,false" doc:"Same as the operation's parameter of this name."`
@@ -61,7 +62,7 @@ func (in *planInput) intent() (op.Intent, *route.Problem) {
 			Purge: boolOf(in.Purge), Force: boolOf(in.Force), Unique: boolOf(in.Unique), Start: boolOf(in.Start),
 			CleanupDisks: boolOf(in.CleanupDisks), CleanupConfig: boolOf(in.CleanupConfig),
 			DestroyUnreferencedDisks: boolOf(in.DestroyUnreferencedDisks), ForceStop: boolOf(in.ForceStop), OverruleShutdown: boolOf(in.OverruleShutdown),
-			Snapshot: in.Snapshot, Archive: in.Archive, Storage: in.Storage,
+			Snapshot: in.Snapshot, Archive: in.Archive, Storage: in.Storage, AllowIdentityMismatch: boolOf(in.AllowIdentityMismatch),
 		},
 	}
 	if in.Timeout != 0 {

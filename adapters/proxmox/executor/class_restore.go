@@ -32,6 +32,7 @@ func restoreDriver() *Driver {
 			}
 			setBool(query, "unique", in.Params.Unique)
 			setBool(query, "start", in.Params.Start)
+			setBool(query, "allow-identity-mismatch", in.Params.AllowIdentityMismatch)
 			return op.Request{Method: http.MethodPost, Path: guestsPath(seen.Node, g.Type), Query: query.Encode()}
 		},
 		ExtraRights: archivedRights,

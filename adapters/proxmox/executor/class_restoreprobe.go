@@ -22,6 +22,7 @@ var restoreTaskTexts = api.WholeTexts(
 	`unable to restore CT [0-9]+ - volume '[^'\n]+' does not exist`,
 	`unable to restore CT [0-9]+ - ERROR: archive contains no configuration file`,
 	`unable to restore CT [0-9]+ - can't overwrite running container`,
+	otherGuestsBackup,
 	`can't lock file '/var/lock/qemu-server/lock-[0-9]+\.conf' - got timeout`,
 	`can't lock file '/run/lock/lxc/pve-config-[0-9]+\.lock' - got timeout`,
 )
@@ -32,7 +33,12 @@ var lateRestoreTexts = api.WholeTexts(
 	`(?:unable to restore CT [0-9]+ - )?volume '[^'\n]+' does not exist`,
 	`unable to restore CT [0-9]+ - ERROR: archive contains no configuration file`,
 	`Permission check failed [^\n]*`,
+	otherGuestsBackup,
 )
+
+// otherGuestsBackup is how 9.3 refuses a backup with another uid. It should come before any change (pve-guest-common
+// GuestIdentity.pm#prepare_restore), but that is only confirmed for containers. So it counts as late, and the guest's state decides.
+const otherGuestsBackup = `(?:unable to restore (?:VM|CT) [0-9]+ - )?backup belongs to another guest: [^\n]*`
 
 // probeRestore finds out what a restore did. The host first locks the guest (create). For a machine, it then replaces the
 // configuration by a stub and removes the disks one by one. For a container, it creates the new volumes before it removes the

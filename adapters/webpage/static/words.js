@@ -41,6 +41,7 @@ function objectText(op) {
 function means(op) {
   const { snapshot } = op.params ?? {};
   if (op.class === 'snapshot-rollback') return snapshot ? ` to “${snapshot}”` : ' to a snapshot';
+  if (op.params?.allow_identity_mismatch) return ' with a backup that may belong to another guest';
   return op.class === 'restore-overwrite' ? ' with a backup' : '';
 }
 

@@ -47,3 +47,21 @@ func TestBothFormsOfTheBinsWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestIdentityMismatchIsOnlySentIfSigned(t *testing.T) {
+	const plain = "archive=local%3Abackup%2Fa.vma&force=1&vmid=105"
+	for _, signed := range []bool{false, true} {
+		in := op.Intent{Class: op.RestoreOverwrite, Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}}}
+		in.Params.Archive = "local:backup/a.vma"
+		if signed {
+			in.Params.AllowIdentityMismatch = &signed
+		}
+		for query, sent := range map[string]bool{plain: false, "allow-identity-mismatch=1&" + plain: true} {
+			l := &op.Launching{Node: "pve1", Observed: op.Observed{Node: "pve1"}}
+			l.Request = op.Request{Method: "POST", Path: "/nodes/pve1/qemu", Query: query}
+			if why := RequestMismatch(&op.Started{Intent: in}, l); (why == "") != (sent == signed) {
+				t.Errorf("signed %v, sent %v: got the finding %q", signed, sent, why)
+			}
+		}
+	}
+}

@@ -3,7 +3,7 @@
 
 export const classes = [
   {"name":"guest-destroy","on":["qemu","lxc"],"params":[{"name":"purge","loss":"its places in backup jobs, replication and HA (purge)"},{"name":"force","on":["lxc"],"loss":"whatever it is doing: a running container is stopped first (force)"},{"name":"destroy_unreferenced_disks","loss":"disks that its configuration does not name, as far as they are listed here (destroy_unreferenced_disks)"}],"order":"Destroy","outcome":"destroyed","headline":"DESTROY {target}","losses":["its configuration and snapshots","{volumes}"],"takes":true},
-  {"name":"restore-overwrite","on":["qemu","lxc"],"params":[{"name":"archive","required":true},{"name":"storage","on":["qemu"]},{"name":"storage","required":true,"on":["lxc"]},{"name":"unique"},{"name":"start"}],"expects":"archive","order":"Replace","outcome":"replaced","headline":"RESTORE A BACKUP OVER {target}","losses":["its configuration and snapshots","{volumes}","all of this even if the restore of {archive} fails half-way"],"takes":true,"restores":true},
+  {"name":"restore-overwrite","on":["qemu","lxc"],"params":[{"name":"archive","required":true},{"name":"storage","on":["qemu"]},{"name":"storage","required":true,"on":["lxc"]},{"name":"unique"},{"name":"start"},{"name":"allow_identity_mismatch"}],"expects":"archive","order":"Replace","outcome":"replaced","headline":"RESTORE A BACKUP OVER {target}","losses":["its configuration and snapshots","{volumes}","all of this even if the restore of {archive} fails half-way"],"takes":true,"restores":true},
   {"name":"snapshot-rollback","on":["qemu","lxc"],"params":[{"name":"snapshot","required":true},{"name":"start"}],"expects":"snapshot","order":"Roll back","outcome":"rolled back","headline":"ROLL BACK to snapshot {snapshot}: {target}","losses":["everything written to its disks, and every change of its configuration, since snapshot {snapshot}","whatever it is doing: a running guest is stopped first, as by pulling the plug"],"takes":true},
   {"name":"snapshot-delete","on":["qemu","lxc"],"params":[{"name":"snapshot","required":true}],"expects":"snapshot","order":"Delete","outcome":"deleted","part":"snapshot","headline":"DELETE SNAPSHOT {snapshot} of {target}","losses":["the way back to snapshot {snapshot}"],"takes":true},
   {"name":"volume-delete","on":["volume"],"params":[],"expects":"volume","order":"Delete","outcome":"deleted","headline":"DELETE {target}","losses":["volume {volume} with all that is on it; the host does not ask whether something uses it"],"takes":true},
@@ -42,6 +42,7 @@ export const calls = [
   {"headline":"RESTART {target} to migrate it","losses":["whatever it is doing: it is shut down, and started on the other node"],"may":null,"method":"POST","must":null,"open":true,"path":"/nodes/{node}/lxc/{vmid}/migrate","title":"Migrate container {vmid} with a restart"},
   {"headline":"RESTART CONTAINERS to migrate the guests of node {node}","losses":["whatever the running containers are doing: each is shut down, and started on the other node"],"may":null,"method":"POST","must":null,"open":true,"path":"/nodes/{node}/migrateall","title":"Migrate the guests of node {node}"},
   {"headline":"RESTART CONTAINERS to migrate several guests","losses":["whatever the running containers are doing: each is shut down, and started on the other node"],"may":null,"method":"POST","must":null,"open":true,"path":"/cluster/bulk-action/guest/migrate","title":"Migrate several guests"},
+  {"headline":"TURN OFF A SAFEGUARD against reused VMIDs (next-id)","losses":["a new guest that gets the VMID of a destroyed one: a late request for the old guest can hit it"],"may":{"delete":"next-id","next-id":""},"method":"PUT","must":null,"open":false,"path":"/cluster/options","title":"Turn off a safeguard against reused VMIDs"},
 ];
 
 // What each parameter is, and what the command line says of it.
@@ -57,6 +58,7 @@ export const parameters = {
   unique: { is: "truth", doc: "restore-overwrite: give the guest a new identity and new MAC addresses." },
   start: { is: "truth", doc: "restore-overwrite, snapshot-rollback: start the guest afterwards." },
   timeout: { is: "whole", doc: "guest-shutdown, guest-reboot: seconds that the guest has to shut down." },
+  allow_identity_mismatch: { is: "truth", doc: "restore-overwrite: restore the backup even if it belongs to another guest, which Proxmox VE refuses since 9.3." },
   cleanup_disks: { is: "truth", doc: "storage-wipe of a pool: also wipe its disks." },
   cleanup_config: { is: "truth", doc: "storage-wipe of a pool: also remove the storages defined on it." },
   call: { is: "text", doc: "host-call: the method and path of the call." },

@@ -10,7 +10,8 @@ import { classOf, paramOf } from './intent.js';
 export function orderWords(order) {
   if (order.class === 'host-call') return callWords(order);
   const about = classOf(order), say = text => text.replace(/\{(\w+)\}/g, (all, name) => named(order, name) ?? all);
-  const headline = (say(about.headline) || `${order.class}: ${targetWords(order)}`) + (order.params.start ? ', and start it afterwards' : '');
+  const headline = (say(about.headline) || `${order.class}: ${targetWords(order)}`) +
+    (order.params.allow_identity_mismatch ? ', even if the backup belongs to another guest' : '') + (order.params.start ? ', and start it afterwards' : '');
   const losses = about.losses.flatMap(loss => loss === '{volumes}' ? lostVolumes(order.expect.volumes ?? []) : say(loss));
   for (const name of Object.keys(parameters)) {
     const { loss } = paramOf(order, name) ?? {};
@@ -48,9 +49,10 @@ const poolWords = ({ kind, name, volume_group: group }) => `${kind} pool ${group
 
 const lostVolumes = volumes => volumes.length > 0 ? volumes.map(v => `volume ${v}`) : ['no volume: the guest is expected to have none'];
 
-const restored = ({ archive, storage, unique }) => [
+const restored = ({ archive, storage, unique, allow_identity_mismatch: anyGuest }) => [
   `the guest that is in ${archive}, ${storage ? `its volumes on storage ${storage}` : 'each volume on the storage that it was on'}`,
   ...(unique ? ['with an identity and MAC addresses of its own (unique)'] : []),
+  ...(anyGuest ? ["possibly another guest's data: the host's check for that is turned off (allow_identity_mismatch)"] : []),
 ];
 
 // expectationWords lists what binds the order to what the signers saw, as names and values.

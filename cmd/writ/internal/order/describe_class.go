@@ -24,6 +24,9 @@ func inWords(d signedop.Document) (headline string, losses []string) {
 	if headline == "" {
 		headline = string(d.Class) + ": " + guestWords(d.Target, d.Expect.Name)
 	}
+	if isTrue(d.Params.AllowIdentityMismatch) {
+		headline += ", even if the backup belongs to another guest"
+	}
 	if isTrue(d.Params.Start) {
 		headline += ", and start it afterwards"
 	}
@@ -95,6 +98,9 @@ func describeRestored(w io.Writer, p op.Params) {
 	fmt.Fprintf(w, "\n  In its place:\n    - the guest that is in %s, %s\n", p.Archive, volumes)
 	if isTrue(p.Unique) {
 		fmt.Fprint(w, "    - with an identity and MAC addresses of its own (unique)\n")
+	}
+	if isTrue(p.AllowIdentityMismatch) {
+		fmt.Fprint(w, "    - possibly another guest's data: the host's check for that is turned off (allow_identity_mismatch)\n")
 	}
 }
 

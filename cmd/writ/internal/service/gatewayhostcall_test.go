@@ -31,7 +31,7 @@ func newCallSite(t *testing.T, nodes ...string) *gatewayWorld {
 	policy, err := os.ReadFile(w.conf.Policy.Path)
 	if err == nil {
 		wider := strings.NewReplacer("on: {vmids: [100-9999]}", "on: {vmids: [100-9999]}, undo: 14d", "quorum: 1,", "quorum: 1, resolve: true,",
-			"allow: [", "allow: [{classes: [host-call], on: {topics: [retention, storage-removal, protection, disk-reassign, node-reboot, restart]}}, ")
+			"allow: [", "allow: [{classes: [host-call], on: {topics: [retention, storage-removal, protection, disk-reassign, node-reboot, restart, vmid-reuse]}}, ")
 		err = os.WriteFile(w.conf.Policy.Path, []byte(wider.Replace(string(policy))), 0o600)
 	}
 	if err != nil {
