@@ -217,6 +217,11 @@ func createToken(c *accessCall) {
 		return
 	}
 	full := c.Params["userid"] + "!" + name
+	wanted := cluster.Token{Comment: c.Params["comment"], Privsep: c.Params["privsep"] != "0", Expire: c.newExpiry()}
+	if refusal := c.refuseToken(nil, wanted); refusal != "" {
+		c.Fail("generating token failed: " + refusal)
+		return
+	}
 	text := ""
 	var t *cluster.Token
 	c.s.cluster.WriteUsers(c.Node, func() {
@@ -227,7 +232,8 @@ func createToken(c *accessCall) {
 		case owner.Tokens[name] != nil:
 			text = "Token already exists."
 		default:
-			t = &cluster.Token{Secret: c.s.cluster.Random.UUID(), Comment: c.Params["comment"], Privsep: c.Params["privsep"] != "0", Expire: int64(c.Int("expire", 0))}
+			t = &wanted
+			t.Secret = c.s.cluster.Random.UUID()
 			c.s.cluster.Users.PutToken(full, *t)
 		}
 	}, func(lockErr string) {
@@ -240,7 +246,8 @@ func createToken(c *accessCall) {
 }
 
 func updateToken(c *accessCall) {
-	c.changeToken("updating token info failed: ", func(t *cluster.Token) any {
+	c.changeToken("updating token info failed: ", func(t *cluster.Token) (any, string) {
+		was := *t
 		if c.Has("comment") {
 			t.Comment = c.Params["comment"]
 		}
@@ -260,6 +267,9 @@ func updateToken(c *accessCall) {
 				t.Privsep = true
 			}
 		}
+		if refusal := c.refuseToken(&was, *t); refusal != "" {
+			return nil, refusal
+		}
 		out := c.echo(t)
 		if c.On("regenerate") {
 			t.Secret = c.s.cluster.Random.UUID()
@@ -267,19 +277,19 @@ func updateToken(c *accessCall) {
 			out["full-tokenid"] = c.Params["userid"] + "!" + c.Params["tokenid"]
 		}
 		c.s.cluster.Users.PutToken(t.ID, *t)
-		return out
+		return out, ""
 	})
 }
 
 func deleteToken(c *accessCall) {
-	c.changeToken("deleting token failed: ", func(t *cluster.Token) any {
+	c.changeToken("deleting token failed: ", func(t *cluster.Token) (any, string) {
 		c.s.cluster.Users.RemoveToken(t.ID)
-		return nil
+		return nil, ""
 	})
 }
 
 // changeToken writes an existing token. Only failures under the lock get the prefix.
-func (c *accessCall) changeToken(prefix string, write func(*cluster.Token) any) {
+func (c *accessCall) changeToken(prefix string, write func(*cluster.Token) (out any, refusal string)) {
 	u := c.theUser(c.Node.Users())
 	if u == nil {
 		return
@@ -297,7 +307,7 @@ func (c *accessCall) changeToken(prefix string, write func(*cluster.Token) any) 
 			return
 		}
 		changed := *t
-		out = write(&changed)
+		out, text = write(&changed)
 	}, func(lockErr string) {
 		if text += lockErr; text != "" {
 			c.Fail(prefix + text)

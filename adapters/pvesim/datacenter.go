@@ -17,6 +17,7 @@ var optionFormats = map[string]map[string]cluster.Param{
 		"lower": cluster.IntegerParam, "upper": cluster.IntegerParam,
 		"enforce": cluster.Since93(cluster.BooleanParam), "unique": cluster.Since93(cluster.BooleanParam),
 	},
+	"token-policy": tokenPolicyFormat,
 }
 
 func (s *Sim) datacenterMethods() []cluster.Method {
@@ -24,6 +25,7 @@ func (s *Sim) datacenterMethods() []cluster.Method {
 	for name := range optionFormats {
 		options[name] = cluster.StringParam
 	}
+	options["token-policy"] = cluster.Since93(cluster.StringParam)
 	return []cluster.Method{
 		cluster.Get("/cluster/options", cluster.Method{Handle: s.with(showOptions)}),
 		cluster.Put("/cluster/options", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Modify"), Params: options, Handle: s.with(setOptions)}),

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
@@ -23,6 +24,9 @@ type Setup struct {
 	Prefix string
 	// OnlyAdd changes nothing that exists. It is for a policy that allows nothing, which doesn't show which rights are needed.
 	OnlyAdd bool
+	// TokenPolicy and Now decide when the API token expires, and whether it is renewed.
+	TokenPolicy TokenPolicy
+	Now         time.Time
 
 	attempts map[string]string // roles of attempts' tokens, each with its privilege
 }
@@ -150,7 +154,7 @@ func (s Setup) Steps(have *Access) []Step {
 			out = append(out, modifyRole(role, want))
 		}
 	}
-	user, name, _ := strings.Cut(s.Reader, "!")
+	user, _, _ := strings.Cut(s.Reader, "!")
 	for _, u := range []string{user, s.Launcher} {
 		if _, there := have.Users[u]; u == "" || there {
 			continue
@@ -160,13 +164,7 @@ func (s Setup) Steps(have *Access) []Step {
 			out = append(out, setPassword(u))
 		}
 	}
-	t, there := have.Users[user].Tokens[name]
-	switch {
-	case !there:
-		out = append(out, addToken(user, name))
-	case !t.Separated && !s.OnlyAdd:
-		out = append(out, separateToken(user, name))
-	}
+	out = append(out, s.tokenSteps(have)...)
 	for _, e := range s.Entries {
 		if !slices.Contains(have.ACL, e) && contested[e.Role] == nil {
 			out = append(out, grant(e))
@@ -244,13 +242,6 @@ func setPassword(user string) Step {
 	s := addUser(user)
 	s.Command, s.Password = "pveum passwd "+api.ShellQuote(user), user
 	return s
-}
-
-func addToken(user, name string) Step {
-	return Step{
-		Command: fmt.Sprintf("pveum user token add %s %s --privsep 1", api.ShellQuote(user), name),
-		Method:  http.MethodPost, Path: api.TokensPath(user) + "/" + name, Params: url.Values{"privsep": {"1"}}, Token: user + "!" + name,
-	}
 }
 
 // RemoveToken removes a token with its rights.

@@ -217,6 +217,7 @@ func Remedy(err error) string {
 	switch {
 	case answered && answer.Status == http.StatusUnauthorized:
 		return "the host does not take the API token: compare host.proxmox.token_id with what pveum user token list USER shows, and its secret.\n" +
+			"If the token has expired, writ setup renews it.\n" +
 			"The secret of a token that is there can't be shown again: remove the token, and create it again with the commands of writ doctor"
 	case answered || asked && broke.Written:
 		return "see what the host logs: journalctl -u pveproxy -u pvedaemon"

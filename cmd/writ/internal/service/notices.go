@@ -156,7 +156,7 @@ func (s *Service) noticeOfRequest(ctx context.Context, n op.Nonce, of func(reque
 // noticesNow returns notifications about the current state.
 func (s *Service) noticesNow(ctx context.Context) []notice.Notice {
 	now := clock.System{}.Now()
-	var all []notice.Notice
+	all := s.hostTokenNotices(now)
 	if err := s.engine.Suspended(); err != nil {
 		all = append(all, notice.OfSuspension(err, now))
 	}

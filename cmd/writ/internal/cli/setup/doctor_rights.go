@@ -52,7 +52,10 @@ func (dr *doctor) checkRights(ctx context.Context) {
 		dr.checkPrivileges(ctx, have)
 		dr.checkReads(ctx)
 	}
-	dr.addCommands(have)
+	if have != nil {
+		dr.checkTokenTerm(ctx)
+	}
+	dr.addCommands(ctx, have)
 }
 
 // checkWipeRights only expects the rights to wipe pools if an administrator has granted them.
@@ -78,14 +81,18 @@ func (dr *doctor) addCommandsUnseen(ctx context.Context) {
 	if user := dr.conf.Host.Proxmox.User; user != "" && !dr.lacks(pvehost.PasswordFileKey) && !dr.host.Access.RefusesLogin(ctx) {
 		there.Users = map[string]access.User{user: {Enabled: true}}
 	}
-	dr.addCommands(there)
+	dr.addCommands(ctx, there)
 	dr.diagnosis.FromNothing = true
 }
 
 // addCommands adds the commands. If the policy allows nothing, they only add what is necessary for
 // reading, and remove nothing.
-func (dr *doctor) addCommands(have *access.Access) {
+func (dr *doctor) addCommands(ctx context.Context, have *access.Access) {
 	setup := dr.host.Access.Setup(dr.classes)
+	setup.Now = dr.now()
+	if !dr.hostUnasked {
+		setup.TokenPolicy, _ = dr.host.Access.TokenPolicy(ctx) // if it is unknown, pveum names what it demands
+	}
 	if have != nil {
 		dr.checkSharedRoles(setup.Contested(have))
 	}

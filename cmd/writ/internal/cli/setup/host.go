@@ -7,11 +7,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -62,9 +59,12 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 		if err != nil {
 			return nil, nil, err
 		}
-		if id, secret, signOut, err = ownToken(ctx, person, f.admin, a.Now()); err != nil {
+		// The host logs all changes under this token's name.
+		token, err := person.TemporaryToken(ctx, f.admin, "writ-setup-", a.Now(), tokenLife)
+		if err != nil {
 			return nil, nil, err
 		}
+		id, secret, signOut = token.ID, token.Secret, token.Remove
 	}
 	as := proxmox.Config{BaseURL: p.URL, TokenID: id, Secret: secret, CAPEM: ca, Fingerprints: p.Fingerprints}
 	reader, err := proxmox.New(as, nil)
@@ -85,7 +85,7 @@ func (a *app) withPassword(ctx context.Context, url string, conf *tls.Config, f 
 		person, err := access.AdministratorWithPassword(ctx, url, conf, f.admin, password)
 		switch {
 		case errors.Is(err, access.ErrSecondFactor):
-			return nil, console.Usagef("%w: make an API token for it, without privilege separation, and give --admin-token and --admin-token-secret-file", err)
+			return nil, console.Usagef("%w: make an API token with all of its rights, and give --admin-token and --admin-token-secret-file", err)
 		case errors.Is(err, access.ErrWrongPassword) && f.adminPassword == "" && try < tries:
 			a.say("%v", err)
 		case errors.Is(err, access.ErrWrongPassword) && f.adminPassword != "":
@@ -120,32 +120,6 @@ func (a *app) adminPassword(ctx context.Context, f setupFlags) (api.Secret, erro
 			return "", console.Usagef("the password of %s is needed, or --admin-token", f.admin)
 		}
 	}
-}
-
-// ownToken creates a token for all changes, so that the host logs them under its name.
-func ownToken(ctx context.Context, person *access.Administrator, owner string, now time.Time) (id string, secret api.Secret, leave func(), err error) {
-	var random [4]byte
-	_, _ = rand.Read(random[:])
-	name := "writ-setup-" + hex.EncodeToString(random[:])
-	path := api.TokensPath(owner) + "/" + name
-	var made struct {
-		Value string `json:"value"`
-	}
-	err = person.Do(ctx, http.MethodPost, path, url.Values{"privsep": {"0"}, "expire": {strconv.FormatInt(now.Add(tokenLife).Unix(), 10)}}, &made)
-	if err != nil {
-		return "", "", nil, fmt.Errorf("make a token for this: %w", err)
-	}
-	done := false
-	return owner + "!" + name, api.Secret(made.Value), func() {
-		if done {
-			return
-		}
-		done = true
-		// Also after an interrupt. If this fails, the token expires.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
-		defer cancel()
-		_ = person.Do(ctx, http.MethodDelete, path, nil, nil)
-	}, nil
 }
 
 // setupHost creates the users, roles and token that the service needs, and saves their secrets.
@@ -193,7 +167,12 @@ func (a *app) hostSteps(ctx context.Context, c *config.Config, host *setupSessio
 	if err != nil {
 		return nil, err
 	}
-	return append(steps, service.Access.Setup(classes).Steps(have)...), nil
+	setup := service.Access.Setup(classes)
+	setup.Now = a.Now()
+	if setup.TokenPolicy, err = host.reader.Access.TokenPolicy(ctx); err != nil {
+		return nil, fmt.Errorf("read the datacenter's token policy: %w", err)
+	}
+	return append(steps, setup.Steps(have)...), nil
 }
 
 // access reads the host's users, tokens and roles.
@@ -221,10 +200,14 @@ func (a *app) changeHost(ctx context.Context, p config.Proxmox, host *setupSessi
 			return console.ExitWith(console.ExitFailed)
 		}
 	}
+	hadSecret := !files.Missing(p.TokenSecretFile)
 	if err := host.takeAll(ctx, p, steps); err != nil {
 		return err
 	}
 	a.say("Changed.")
+	if slices.ContainsFunc(steps, func(s access.Step) bool { return s.Token != "" }) && hadSecret {
+		a.say("The API token has a new secret. If the service is running, restart it.")
+	}
 	return nil
 }
 

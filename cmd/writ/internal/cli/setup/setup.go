@@ -176,7 +176,7 @@ func newSetupCmd(a *app) *cobra.Command {
 	fl.StringVar(&f.vmids, "vmids", allGuests, "guests that they may order things for, as a number or range")
 	fl.StringVar(&f.admin, "admin", "root@pam", "administrator of the host who signs in for this")
 	fl.StringVar(&f.adminPassword, "admin-password-file", "", "file with their password alone")
-	fl.StringVar(&f.adminToken, "admin-token", "", "API token of an administrator, in place of a password: user@realm!name, without privilege separation")
+	fl.StringVar(&f.adminToken, "admin-token", "", "API token of an administrator, in place of a password: user@realm!name, with all of its rights")
 	fl.StringVar(&f.adminSecret, "admin-token-secret-file", "", "file with its secret alone")
 	fl.BoolVar(&f.yes, "yes", false, "make the changes without asking")
 	fl.BoolVar(&f.undo, "undo", false, "remove what setup made on the host")

@@ -1,0 +1,61 @@
+package service
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/access"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/notice"
+)
+
+// hostTokenEvery is how often the service reads when its API token expires.
+const hostTokenEvery = time.Hour
+
+// hostToken is the term of the API token, as it was last read. An expired token can't read it again.
+type hostToken struct {
+	term atomic.Pointer[access.TokenTerm] // nil until it was read
+}
+
+// dueAt returns the token's expiry if the token should be renewed.
+func (t *hostToken) dueAt(now time.Time) (expires time.Time, due bool) {
+	term := t.term.Load()
+	if term == nil || !term.Due(now) {
+		return time.Time{}, false
+	}
+	return term.Expires, true
+}
+
+// watchHostToken warns in time of an API token that expires. Each instance may have its own.
+func (s *Service) watchHostToken(ctx context.Context) error {
+	ctx = s.untilClosed(ctx)
+	s.running.Go(func() {
+		for {
+			s.checkHostToken(ctx)
+			if (clock.System{}).Wait(ctx, hostTokenEvery) != nil {
+				return
+			}
+		}
+	})
+	return nil
+}
+
+func (s *Service) checkHostToken(ctx context.Context) {
+	// The check of readiness reports a host that doesn't answer, and doctor a token that can't see itself.
+	if term, err := s.host.Access.TokenTerm(ctx); err == nil {
+		s.hostToken.term.Store(&term)
+	}
+	if expires, due := s.hostToken.dueAt(clock.System{}.Now()); due {
+		s.opts.Log.Warn("the API token for Proxmox VE expires; run writ setup to renew it", "token", s.host.Credential(), "expires", expires)
+	}
+}
+
+// hostTokenNotices returns the reminder to renew the API token, if that is due.
+func (s *Service) hostTokenNotices(now time.Time) []notice.Notice {
+	expires, due := s.hostToken.dueAt(now)
+	if !due {
+		return nil
+	}
+	return []notice.Notice{notice.OfExpiringToken(s.host.Credential(), expires, now)}
+}
