@@ -22,6 +22,8 @@ type Attempt struct {
 	Planned bool
 	// OffSince is set if the guest must not have been started since then.
 	OffSince time.Time
+	// OrderedAt is when people ordered the op; zero if they didn't. A volume without a creation time must be older.
+	OrderedAt time.Time
 	// Survey is what was observed of the target and everything around it. With a survey, Observe only takes a
 	// last look at the target itself.
 	Survey *op.Observed

@@ -61,6 +61,33 @@ type ListedVolume struct {
 	// Expected is the size that the volume must have: the one in the guest's configuration. Missing if that
 	// states none, or a fixed one.
 	Expected int64 `json:"expected_size,omitzero"` // bytes
+	// StableCTime: only a new volume has another CTime. Elsewhere, ordinary work changes it. Never recorded.
+	StableCTime bool `json:"-"`
+	// Shared: all nodes list the same volume, so a migration doesn't copy it. Never recorded.
+	Shared bool `json:"-"`
+}
+
+// DriveSizes are the sizes that a guest's configuration states for its volumes.
+type DriveSizes interface {
+	// SizeOf returns the size of a volume in bytes; 0 if it is unknown.
+	SizeOf(volid string) int64
+	// FingerprintWith returns the ConfigSeen.Fingerprint that the configuration would have with other sizes for some volumes.
+	FingerprintWith(sizes map[string]int64) string
+}
+
+// SizeStep is the largest step to which storages round the size of a volume by default: an extent of LVM.
+const SizeStep = 4 << 20
+
+// IsRoundedUp reports whether a storage can have made one size from another by rounding up to a power of two.
+func IsRoundedUp(from, to int64) bool {
+	step := min(to&-to, SizeStep) // the largest that divides it
+	return from > 0 && to > from && to-from < step
+}
+
+// IsSimilarSize reports whether two sizes can be those of one disk on different storages. Storages round up, and some keep
+// metadata in the volume.
+func IsSimilarSize(before, now int64) bool {
+	return max(before, now)-min(before, now) < SizeStep+before/4096
 }
 
 // TypeVolumesSeen is the type of the one event in a stream of VolumesStream.

@@ -29,6 +29,8 @@ type Observed struct {
 	Protection bool   `json:"protection,omitzero"`
 	Template   bool   `json:"template,omitzero"`
 	HAManaged  bool   `json:"ha_managed,omitzero"`
+	// HAIgnored: the guest has an HA resource in the state "ignored". Only set for a destroy, and never recorded.
+	HAIgnored bool `json:"-"`
 	// Uptime is in seconds.
 	Uptime int64 `json:"uptime,omitzero"`
 	// PID is the process of a running guest, if the host reports it. The same PID on the same node means the
@@ -81,6 +83,8 @@ type ConfigSeen struct {
 	// recycle bin: protection, autostart and writ's line in the notes.
 	Fingerprint string
 	Autostart   bool
+	// Drives has the sizes that the configuration states; nil if it wasn't read.
+	Drives DriveSizes
 	// StartedAtBoot: writ's line in the notes says that the guest had autostart before it went into the recycle bin.
 	StartedAtBoot bool
 	// NotesFull: the notes have no room for that line.
@@ -107,7 +111,7 @@ type SnapshotSeen struct {
 // VolumeSeen is the observed state of a volume or backup.
 type VolumeSeen struct {
 	ID    string `json:"id"`
-	Size  int64  `json:"size"`           // bytes
+	Size  int64  `json:"size"`           // bytes; 0: unknown, such as for a mount point without a limit
 	CTime int64  `json:"ctime,omitzero"` // UNIX seconds; 0 where the storage has none (ZFS, RBD)
 	// Content is the storage's content type: images, rootdir, backup, iso, …
 	Content   string `json:"content,omitempty"`
@@ -119,6 +123,8 @@ type VolumeSeen struct {
 	// clone or a replication job. Neither is recorded.
 	Guests     []VolumeUser `json:"-"`
 	OtherUsers bool         `json:"-"`
+	// Recreated is why it may not be the volume that was ordered. Only set if it has no CTime, and never recorded.
+	Recreated string `json:"-"`
 }
 
 // A VolumeUser is a guest whose configuration names a volume.

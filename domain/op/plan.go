@@ -61,8 +61,8 @@ type Plan struct {
 type PlanItem struct {
 	Kind PlanKind `json:"kind"`
 	Name string   `json:"name"`
-	// Size is the provisioned size in bytes, nil if unknown. The used size is left out, because it changes all
-	// the time.
+	// Size is the provisioned size in bytes. The used size is left out, because it changes all the time. A missing volume has
+	// none. 0 means unknown: the host reports it for a mount point without a limit, whatever that holds.
 	Size *int64 `json:"size,omitempty"`
 	// Time is when a snapshot or backup was created, in UNIX seconds of the host's clock.
 	Time int64  `json:"time,omitzero"`
