@@ -84,7 +84,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ReplyError(w, c.Format, http.StatusBadRequest, err.Error(), nil)
 		return
 	}
-	if g.refuseClone(w, r, c) || g.hideRemoved(w, r, c) {
+	if g.refuseClone(w, r, c) || g.hideRemoved(w, r, c) || g.refuseAttachment(w, r, c) {
 		return
 	}
 	if c.Reads() {

@@ -2,20 +2,18 @@ package bin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// A keep bars every earlier order that takes data from the guest or its volumes, and every op under a standing order. The
-// bar depends only on the streams, and survives the guest's later states.
+// A keep bars every earlier order that takes data from the guest or its volumes, and every op under a standing order that
+// doesn't lift it. The bar depends only on the streams, and survives the guest's later states.
 
 // A Keep is a GuestKept on record.
 type Keep struct {
@@ -44,7 +42,7 @@ func Covering(keeps []Keep, id Identity) *Keep {
 func (k Keep) Refusal(doc signedop.Document) string {
 	kept := fmt.Sprintf("it was kept at %s (%s)", formatTime(k.At), k.Reason)
 	if doc.StandingOrder != "" {
-		return kept + ", so no standing order covers it: people must approve this"
+		return kept + ", and the standing order doesn't lift that keep: people must approve this"
 	}
 	return kept + ", and this was ordered before that: if you still want it, order it again"
 }
@@ -53,21 +51,26 @@ func (k Keep) Refusal(doc signedop.Document) string {
 // they have removed its protection, and no order may use the gap. Wanted says that there is another sign: the guest was started,
 // or its order voided. For a volume, seen is its owner.
 func (g Guest) KeepPending(seen op.Observed, wanted bool) bool {
+	if !g.Holds(seen) {
+		return false
+	}
 	marked := !g.MarkedAt.IsZero() || g.hasBinNote(seen)
-	wasOff := marked || !g.Check.OffAt.IsZero() // the host may have forgotten the start, or its node may be off
-	return g.State.Active() && g.State != StateLeaving && !g.isGone(seen) && (wanted || marked && !seen.Protection || wasOff && g.isRunning(seen))
+	unprotected := marked && !seen.Protection
+	wasOff := marked || !g.Check.OffAt.IsZero()
+	runsAgain := wasOff && g.isRunning(seen) // the host may have forgotten the start, or its node may be off
+	return wanted || unprotected || runsAgain
 }
 
-// CanBeBarred reports whether a keep can bar an order.
+// CanBeBarred reports whether a keep can bar an order. It also bars a standing order's ops that only stop the guest.
 func CanBeBarred(doc signedop.Document) bool {
-	in := doc.Intent()
-	return (in.Target.Guest != nil || in.Target.Volume != "") && (doc.StandingOrder != "" || in.Class == op.HostCall || in.About().Takes != class.TakesNothing)
+	if doc.Target.Guest == nil && doc.Target.Volume == "" {
+		return false
+	}
+	return doc.StandingOrder != "" || CanBeHeld(doc.Intent())
 }
 
-// KeepsAfter returns the keeps that bar an order if they are about its guest.
-//
-// Requests and ops are compared by their positions in the ledger, which no clock can change. Only a signed file has nothing
-// but its time, in whole seconds. A file of the same second counts as older.
+// KeepsAfter returns the keeps that bar an order if they are about its guest. For an op under a standing order, these are all
+// keeps: see [Keep.LiftedBy].
 func (g Guest) KeepsAfter(ctx context.Context, from journal.Ledger, doc signedop.Document) ([]Keep, error) {
 	if g.State == StateLeaving {
 		// People may have changed the guest's identity, which is only recorded with MarksRemoved.
@@ -78,25 +81,36 @@ func (g Guest) KeepsAfter(ctx context.Context, from journal.Ledger, doc signedop
 	if len(g.Keeps) == 0 || doc.StandingOrder != "" {
 		return g.Keeps, nil
 	}
-	requested, isRequest, err := positionOf(ctx, from, op.RequestPrefix+string(doc.Nonce), 0)
-	if err != nil {
-		return nil, err
-	}
-	submitted, isOp, err := positionOf(ctx, from, doc.Nonce.Stream(), 0)
+	given, err := originOf(ctx, from, doc)
 	if err != nil {
 		return nil, err
 	}
 	var after []Keep
 	for _, k := range g.Keeps {
-		kept, found, err := positionOf(ctx, from, g.Stream, k.Revision)
+		kept, err := k.momentIn(ctx, from, g.Stream)
 		if err != nil {
 			return nil, err
 		}
-		if !found || isRequest && requested < kept || isOp && submitted < kept || !isRequest && !doc.OrderedAt().After(k.At) {
+		if given.isBefore(kept) {
 			after = append(after, k)
 		}
 	}
 	return after, nil
+}
+
+// LiftedBy reports whether a standing order covers a guest despite one of its keeps. The order must list the guest under kept, and
+// people must have signed and added it after the keep. So it never lifts a later keep.
+func (k Keep) LiftedBy(ctx context.Context, from journal.Ledger, order signedop.StandingOrder, guest signedop.GuestIdentity) (bool, error) {
+	if !slices.ContainsFunc(order.Kept, guest.Same) {
+		return false, nil
+	}
+	added, recorded, err := positionOf(ctx, from, op.StandingPrefix+string(order.Nonce), 0)
+	if err != nil || !recorded {
+		return false, err
+	}
+	kept, err := k.momentIn(ctx, from, GuestStream(guest.VMID))
+	given := origin{position: added, recorded: true, signedAt: order.SignedAt}
+	return !given.isBefore(kept), err
 }
 
 // KeptSince returns the guests and volumes that were kept after a request was made.
@@ -132,22 +146,14 @@ func WithEvent(ctx context.Context, from journal.Ledger, typ string, after event
 	return all, nil
 }
 
-func positionOf(ctx context.Context, from journal.Ledger, stream string, revision uint64) (eventstore.Position, bool, error) {
-	for e, err := range from.ReadStream(ctx, eventstore.StreamID(stream), eventstore.Revision(revision)) {
-		if errors.Is(err, eventstore.ErrStreamNotFound) {
-			break
-		}
-		return e.Position, err == nil, err
-	}
-	return 0, false, nil
-}
-
 // releasedFor is how long after the desk's last check the engine may take up a released op.
 const releasedFor = 10 * time.Minute
 
 // HasReleased reports whether the stream lets an op run now.
 func (g Guest) HasReleased(n op.Nonce, now time.Time) bool {
-	return g.State == StateDestroying && g.Request == n && now.Sub(g.Check.OffAt) <= releasedFor
+	released := g.State == StateDestroying && g.Request == n
+	checkIsFresh := now.Sub(g.Check.OffAt) <= releasedFor
+	return released && checkIsFresh
 }
 
 // Wants reports whether the guest's state calls for an op that marks it, removes its marks, or protects its backup.

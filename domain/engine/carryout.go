@@ -38,6 +38,8 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 		return e.readStanding(ctx, c)
 	case job.ReadGuestRecord:
 		return e.readGuestRecord(ctx, c)
+	case job.ReadNewWaits:
+		return e.readNewWaits(ctx, c)
 	case job.ReadFacts:
 		f, err := e.cfg.Host.Facts(ctx, c.Target)
 		return job.FactsRead{Facts: f, Err: err}

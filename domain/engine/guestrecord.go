@@ -13,16 +13,17 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // readGuestRecord reads what the ledger says about an op's guest.
 func (e *Engine) readGuestRecord(ctx context.Context, c job.ReadGuestRecord) job.GuestRecordRead {
 	if c.Document.Class == op.StorageWipe {
-		name, err := e.keptBeforeWipe(ctx, c.Document)
+		r, err := e.readBeforeWipe(ctx, c.Document)
 		if err != nil {
 			return job.GuestRecordRead{Err: errors.New(journal.Redacted(c.Document.Nonce, err))}
 		}
-		return job.GuestRecordRead{Kept: name}
+		return r
 	}
 	g, err := e.loadGuest(ctx, c.Owner, c.Document.Target)
 	if err != nil || c.Marking {
@@ -59,22 +60,47 @@ func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner b
 		}
 	}
 	for _, g := range streams {
-		keeps, err := g.KeepsAfter(ctx, e.cfg.Store, doc)
-		if r.Keeps = append(r.Keeps, keeps...); err != nil {
+		if err := e.readKeeps(ctx, doc, g, r); err != nil {
 			return err
 		}
-		if g.State.Active() && g.State != bin.StateLeaving && g.Request != doc.Nonce && bin.CanBeBarred(doc) {
-			wanted, err := e.isWanted(ctx, g, r.Owner)
-			if r.Others = append(r.Others, job.OtherWait{Guest: g, Wanted: wanted}); err != nil {
-				return err
-			}
-		}
 	}
-	if !waits {
-		return nil
+	if !waits { // a volume's wait doesn't strand its owner, whose day people have approved, too
+		volumes, err := bin.WaitingVolumes(ctx, e.cfg.Store, doc.Intent(), doc.Expect.Volumes)
+		if err != nil {
+			return err
+		}
+		streams = append(streams, volumes...)
+	}
+	if r.Holds, err = e.holdsAgainst(ctx, doc, streams); err != nil || !waits {
+		return err
 	}
 	r.Wait = &own
 	return e.checkReleased(ctx, own, doc.Nonce, r.Owner)
+}
+
+// readKeeps adds the keeps in a stream that can bar an order, and the signs of one that isn't on record yet.
+func (e *Engine) readKeeps(ctx context.Context, doc signedop.Document, g bin.Guest, r *job.GuestRecordRead) error {
+	keeps, err := e.keepsAgainst(ctx, doc, g, r.Owner)
+	if err != nil {
+		return err
+	}
+	r.Keeps = append(r.Keeps, keeps...)
+	waitsForAnother := g.IsHeld() && g.Request != doc.Nonce
+	if !waitsForAnother || !bin.CanBeBarred(doc) {
+		return nil
+	}
+	wanted, err := e.isWanted(ctx, g, r.Owner)
+	r.Others = append(r.Others, job.OtherWait{Guest: g, Wanted: wanted})
+	return err
+}
+
+// keepsAgainst returns the keeps in a stream that bar an order if they are about its guest.
+func (e *Engine) keepsAgainst(ctx context.Context, doc signedop.Document, g bin.Guest, owner op.Observed) ([]bin.Keep, error) {
+	keeps, err := g.KeepsAfter(ctx, e.cfg.Store, doc)
+	if err != nil || g.Order.Target.Guest == nil { // standing orders only list guests
+		return keeps, err
+	}
+	return e.withoutLifted(ctx, keeps, doc, owner)
 }
 
 // loadGuest reads a guest's stream, unless a keep is about to be recorded there.

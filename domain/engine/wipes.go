@@ -8,45 +8,65 @@ import (
 	"slices"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// Storages can be defined so that no list shows a guest's disk on a pool. So every keep bars every earlier wipe.
+// Storages can be defined so that no list shows a guest's disk on a pool. So every keep bars, and every wait holds, every earlier
+// wipe.
 
-// keptBeforeWipe returns the name of any guest or volume that was kept after a wipe was ordered, or whose keep isn't on record
-// yet; empty if there is none. Wipes are rare, so it reads the streams of all guests.
-func (e *Engine) keptBeforeWipe(ctx context.Context, doc signedop.Document) (string, error) {
+// readBeforeWipe looks for any guest or volume that stops a wipe. Wipes are rare, so it reads the streams of all guests.
+func (e *Engine) readBeforeWipe(ctx context.Context, doc signedop.Document) (r job.GuestRecordRead, _ error) {
 	e.mu.Lock()
 	e.wipes[doc.Nonce] = true
 	keeping := len(e.keeping) > 0
 	e.mu.Unlock()
 	if keeping {
-		return "", errors.New("a guest is being kept")
+		return r, errors.New("a guest is being kept")
 	}
 	all, err := bin.WithEvent(ctx, e.cfg.Store, bin.TypeOrdered, eventstore.Cursor{})
+	if err != nil {
+		return r, err
+	}
 	for _, g := range all {
-		if kept, err := e.isKeptAfter(ctx, g, doc); kept || err != nil {
-			return g.Name(), err
+		kept, held, err := e.stopsWipe(ctx, g, doc)
+		switch {
+		case err != nil:
+			return r, err
+		case kept:
+			return job.GuestRecordRead{Kept: g.Name()}, nil
+		case held:
+			r.Held = &g
 		}
 	}
-	return "", err
+	return r, nil
 }
 
-func (e *Engine) isKeptAfter(ctx context.Context, g bin.Guest, doc signedop.Document) (bool, error) {
-	keeps, err := g.KeepsAfter(ctx, e.cfg.Store, doc)
-	kept := slices.ContainsFunc(keeps, func(k bin.Keep) bool { return !k.Gone })
-	if kept || err != nil || !g.State.Active() || g.State == bin.StateLeaving {
-		return kept, err
+// stopsWipe reports whether a guest was kept after a wipe was ordered, even if that isn't on record yet, and whether its wait
+// holds the wipe.
+func (e *Engine) stopsWipe(ctx context.Context, g bin.Guest, doc signedop.Document) (kept, held bool, err error) {
+	counts := func(k bin.Keep) bool { return !k.Gone }
+	mayBeLifted := doc.StandingOrder != "" && slices.ContainsFunc(g.Keeps, counts)
+	var owner op.Observed
+	if g.IsHeld() || mayBeLifted {
+		if owner, err = e.cfg.ReadOwner(ctx, g.Order.Target.Owner()); err != nil {
+			return false, false, err
+		}
 	}
-	owner, err := e.cfg.ReadOwner(ctx, g.Order.Target.Owner())
-	if err != nil {
-		return false, err
+	keeps, err := e.keepsAgainst(ctx, doc, g, owner)
+	kept = slices.ContainsFunc(keeps, counts)
+	if kept || err != nil || !g.Holds(owner) {
+		return kept, false, err
 	}
 	wanted, err := e.isWanted(ctx, g, owner)
-	return g.KeepPending(owner, wanted), err
+	if err != nil {
+		return false, false, err
+	}
+	held, err = g.HoldsAgainst(ctx, e.cfg.Store, doc)
+	return g.KeepPending(owner, wanted), held, err
 }
 
 // checkWipes returns an error if a wipe has read the keeps, and may still be announced. One that is announced comes before the

@@ -127,13 +127,18 @@ func lacksUUID(d signedop.Document) bool {
 	return d.Target.Guest != nil && d.Target.Guest.Type == op.QEMU && d.Expect.SMBIOSUUID == ""
 }
 
-// listsGeneration reports whether the envelope of a standing order names a guest by its generation id.
-func listsGeneration(v jsontext.Value) bool {
-	var raw []byte
-	var envelope struct {
-		Payload []byte `json:"payload"`
-	}
-	return json.Unmarshal(v, &raw) == nil && json.Unmarshal(raw, &envelope) == nil && has(envelope.Payload, []string{"guests", "*", "vmgenid"}, nil)
+// inStandingOrder is the mark of a standing order with a member.
+func inStandingOrder(path string) mark {
+	return mark{standing.TypeMade, []string{"envelope"}, []byte(`"envelope":`), func(v jsontext.Value) bool {
+		var raw []byte
+		var envelope struct {
+			Payload []byte `json:"payload"`
+		}
+		if json.Unmarshal(v, &raw) != nil || json.Unmarshal(raw, &envelope) != nil {
+			return false
+		}
+		return has(envelope.Payload, strings.Split(path, "."), nil)
+	}}
 }
 
 func signedTogether(u *signedop.Unverified) bool {
@@ -207,9 +212,10 @@ var features = append([]Feature{
 		member(client.TypeMadeGuest, "guest.vmgenid"), member(client.TypeSawGuests, "guests.*.vmgenid"),
 		member(client.TypeOrdered, "guest.vmgenid"), member(client.TypeRefused, "guest.vmgenid"),
 		member(standing.TypeUsed, "own.guest.vmgenid"),
-		{standing.TypeMade, []string{"envelope"}, []byte(`"envelope":`), listsGeneration},
+		inStandingOrder("guests.*.vmgenid"),
 	}},
 	{"guest-state", AfterThirdRelease, "the state of a guest that waits, such as a keep that bars earlier orders", []mark{{typ: bin.TypeOrdered}}},
+	{"lifted-keep", AfterFourthRelease, "a standing order that lists guests under kept", []mark{inStandingOrder("kept")}},
 	{"bin-marks", AfterThirdRelease, "an op that marks or unmarks a guest in the recycle bin, and writes only the options that change", append(
 		parameter("autostart"),
 		mark{op.TypeLaunching, []string{}, []byte(strconv.Quote(string(op.GuestSetAside))), lacksFormerOption},

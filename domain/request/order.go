@@ -78,8 +78,26 @@ func (d *Desk) whyObsolete(ctx context.Context, h History) (*obsolete, error) {
 		if k := bin.Covering(keeps, bin.IdentityIn(h.Order)); k != nil {
 			return &obsolete{bin.ByBin, fmt.Sprintf("%s was kept after this was requested: %s", g.Name(), k.Reason)}, nil
 		}
+		if no, err := d.whyHeld(ctx, h, g); no != nil || err != nil {
+			return no, err
+		}
 	}
 	return nil, nil //nolint:nilnil // it isn't
+}
+
+// whyHeld returns why a wait that began after a request rules it out; nil if it doesn't. A request with a wait of its own may be
+// about to become the guest's order, so only the engine decides about that one.
+func (d *Desk) whyHeld(ctx context.Context, h History, g bin.Guest) (*obsolete, error) {
+	if h.hasWait() || g.Order.Identity.Other(bin.IdentityIn(h.Order)) {
+		return nil, nil //nolint:nilnil // it doesn't
+	}
+	switch held, err := g.HoldsAgainst(ctx, d.cfg.Store, h.Order); {
+	case err != nil:
+		return nil, unavailable("the guest's record can't be read: %s", journal.Redacted(h.Made.Nonce, err))
+	case held:
+		return &obsolete{bin.ByBin, g.HoldRefusal(h.Order)}, nil
+	}
+	return nil, nil //nolint:nilnil // it doesn't
 }
 
 // replacedIn returns why a request with a wait is not its guest's order any more, or can't become it.

@@ -147,6 +147,8 @@ type Request struct {
 	Replaces op.Nonce
 	// GuestInBin: the target is a guest that another request has put into the recycle bin, or belongs to one.
 	GuestInBin bool
+	// GuestWaits is the same for a guest that waits outside the recycle bin.
+	GuestWaits bool
 	// KeptAt is when the target's guest was last kept; zero if it never was.
 	KeptAt time.Time
 	// Document is exactly what people sign: the payload of the writ.

@@ -130,6 +130,7 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 		owner, _ = d.keeper.Load(ctx, bin.GuestStream(h.Order.Target.Owner()))
 	}
 	r.GuestInBin = mayBeMarked(owner) && owner.State != bin.StateLeaving && owner.Request != r.Nonce
+	r.GuestWaits = r.State == StateOpen && !r.GuestInBin && h.takesFromWaiting(owner)
 	if k := bin.Covering(owner.Keeps, bin.IdentityIn(h.Order)); k != nil && k.At.Before(r.MadeAt) {
 		r.KeptAt = k.At
 	}
@@ -159,6 +160,13 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 		r.Why = runsOnItsDay
 	}
 	return r
+}
+
+// takesFromWaiting reports whether a request would take data from a guest that waits for the day of another request.
+func (h History) takesFromWaiting(g bin.Guest) bool {
+	waitsForAnother := g.IsHeld() && g.Request != h.Made.Nonce
+	sameGuest := !g.Order.Identity.Other(bin.IdentityIn(h.Order))
+	return waitsForAnother && sameGuest && bin.CanBeHeld(h.Order.Intent())
 }
 
 // showRequest returns what a request's own stream and its op say.

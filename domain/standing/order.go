@@ -38,6 +38,7 @@ func (d *Desk) Order(ctx context.Context, a Asked) (job.Answer, error) {
 		return job.Answer{}, unavailable("%v; nothing was done", err)
 	}
 	var usable []op.Nonce
+	lifted := false
 	for _, order := range orders {
 		h, err := d.cfg.Book.History(ctx, order)
 		if err != nil {
@@ -46,13 +47,20 @@ func (d *Desk) Order(ctx context.Context, a Asked) (job.Answer, error) {
 		if use := h.Use(a.Nonce); use > 0 {
 			return d.submitCounted(ctx, a.Client, order, use, a.Nonce)
 		}
-		if h.Made != nil && h.Made.At.After(a.Since) {
+		lifts, err := d.liftsAll(ctx, h, a.Keeps)
+		if err != nil {
+			return job.Answer{}, unavailable("the guest's keep can't be read: %s; nothing was done", journal.Redacted(order, err))
+		}
+		lifted = lifted || lifts
+		if lifts && h.Made.At.After(a.Since) {
 			usable = append(usable, order)
 		}
 	}
 	switch {
 	case len(orders) == 0:
 		return job.Answer{}, fmt.Errorf("%w for %s", ErrNone, a.Client)
+	case len(a.Keeps) > 0 && !lifted:
+		return job.Answer{}, ErrKept
 	case len(usable) == 0:
 		return job.Answer{}, fmt.Errorf("%w: none was added since people were asked for it", ErrNotCovered)
 	}
@@ -79,6 +87,23 @@ func (d *Desk) Order(ctx context.Context, a Asked) (job.Answer, error) {
 		return d.submit(ctx, a.Client, *doc)
 	}
 	return job.Answer{}, fmt.Errorf("%w: %s", ErrNotCovered, strings.Join(why, "; "))
+}
+
+// liftsAll reports whether a standing order is on record, and lifts all of some keeps.
+func (d *Desk) liftsAll(ctx context.Context, h History, keeps []Kept) (bool, error) {
+	if h.Made == nil {
+		return false, nil
+	}
+	for _, k := range keeps {
+		guest, err := signedop.IdentityOf(k.Guest)
+		if err != nil {
+			return false, nil //nolint:nilerr // no standing order can list such a guest
+		}
+		if lifted, err := k.LiftedBy(ctx, d.cfg.Store, h.Order.Unverified(), guest); !lifted || err != nil {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // A candidate is an op that a client wants, and what was read to decide on it.

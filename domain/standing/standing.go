@@ -26,6 +26,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -48,6 +49,15 @@ type Asked struct {
 	// Since is when people were asked to approve this op, which they haven't. Only standing orders
 	// that were added later apply. Zero: people were not asked.
 	Since time.Time
+	// Keeps bar the op. Only standing orders that lift all of them apply.
+	Keeps []Kept
+}
+
+// A Kept is a keep, and the guest that it covers.
+type Kept struct {
+	bin.Keep
+
+	Guest op.Observed // as it is now; zero for the keep of a volume, which no standing order lifts
 }
 
 // An OwnGuest is the place of the event by which a client made a guest.
@@ -62,6 +72,9 @@ var ErrNotCovered = errors.New("no standing order covers it")
 
 // ErrNone is an ErrNotCovered: the client has no standing order at all.
 var ErrNone = fmt.Errorf("%w: there is none", ErrNotCovered)
+
+// ErrKept is an ErrNotCovered: none of the client's standing orders lifts the guest's keep.
+var ErrKept = fmt.Errorf("%w: the guest was kept", ErrNotCovered)
 
 // A NotReadyError says that the client may order the op, but the target's state prevents it, such as
 // a running guest. Nothing was counted or done.

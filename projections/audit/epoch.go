@@ -17,6 +17,7 @@ const (
 	notedVoid       = "writs taken back at an instance that did not lead"
 	notedMissing    = "volumes that were missing before their op began, which no signed plan shows"
 	notedClosed     = "the ledger has moved to another store, which has what came after"
+	notedHeld       = "ops that took data from a waiting guest by a standing order or an earlier order, as versions up to commit 338f3d93 allowed"
 	notedCall       = "announced host-calls: writ does not verify their effect"
 )
 

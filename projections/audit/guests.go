@@ -33,6 +33,10 @@ type waitingGuest struct {
 	state   bin.Guest
 	keptAt  map[uint64]eventstore.Position // by revision
 	ended   eventstore.Position            // of the newest op that has destroyed or replaced a guest with its VMID
+
+	// The newest wait began here.
+	ordered   eventstore.Position
+	orderedAt time.Time
 }
 
 // An unreleasedLaunch is a launch that its guest's state didn't allow.
@@ -82,6 +86,9 @@ func (a *auditor) guestEvent(e *eventstore.Recorded) {
 	}
 	if h := ev.Head(); a.main.checkLed(e, h.Agent, h.Instance, h.Epoch) {
 		a.waits.writers[leaderTerm{h.Agent, h.Epoch}] = true
+	}
+	if e.Type == bin.TypeOrdered {
+		g.ordered, g.orderedAt = e.Position, ev.Head().At
 	}
 	if kept, ok := ev.(*bin.Kept); ok {
 		g.keptAt[uint64(e.Revision)] = e.Position
@@ -158,6 +165,9 @@ func (a *auditor) takeOrder(g bin.Guest, r *askedOp) (expected, found string) {
 
 // opOnGuest checks a launch against the streams of its guest, and notes when an op has ended a guest.
 func (w *opsAuditor) opOnGuest(ev *eventstore.Recorded, s *opState) {
+	if ev.Type == op.TypeSucceeded && s.held {
+		w.notes[notedHeld]++
+	}
 	switch started := s.op.Started; {
 	case ev.Type == op.TypeSucceeded && launch.TakesGuest(started.Intent):
 		if g := w.waits.streams[bin.StreamOf(started.Target)]; g != nil {
@@ -174,6 +184,7 @@ func (w *opsAuditor) opOnGuest(ev *eventstore.Recorded, s *opState) {
 		w.checkReleased(ev, s, doc)
 		if launch.TakesData(started.Intent) {
 			w.checkKeeps(ev, s, doc)
+			s.held = w.isHeld(s, doc)
 		}
 	}
 }
@@ -210,6 +221,17 @@ func (a *auditor) checkUnreleased() {
 	}
 }
 
+// isHeld reports whether an op takes data from a guest that waits for another order, by a standing order or an earlier order. That
+// is no finding: released versions allowed it, and the ledger doesn't say which version has launched an op.
+func (w *opsAuditor) isHeld(s *opState, doc signedop.Document) bool {
+	g := w.waits.streams[bin.GuestStream(doc.Target.Owner())]
+	if g == nil || !g.state.IsHeld() || g.state.Request == doc.Nonce {
+		return false
+	}
+	isGone := g.ended > g.ordered || g.state.Order.Identity.Other(bin.IdentityOf(s.op.Launching.Observed))
+	return !isGone && w.olderThan(s, doc, g.orderedAt, g.ordered) != ""
+}
+
 // checkKeeps reports a launch that takes data from a kept guest, by an order that the keep has barred. An older version
 // ignores keeps, but the data is lost all the same.
 func (w *opsAuditor) checkKeeps(ev *eventstore.Recorded, s *opState, doc signedop.Document) {
@@ -219,6 +241,9 @@ func (w *opsAuditor) checkKeeps(ev *eventstore.Recorded, s *opState, doc signedo
 	}
 	if g := w.waits.streams[bin.StreamOf(doc.Target)]; g != nil {
 		for _, k := range g.state.Keeps {
+			if w.standing.orders[doc.StandingOrder].lifts(doc, k.At, g.keptAt[k.Revision]) {
+				continue
+			}
 			if why := w.olderThan(s, doc, k.At, g.keptAt[k.Revision]); why != "" && k.Covers(bin.IdentityOf(seen)) {
 				report(k, why)
 				return
@@ -245,7 +270,7 @@ func (w *opsAuditor) checkKeeps(ev *eventstore.Recorded, s *opState, doc signedo
 	}
 }
 
-// olderThan returns why an op's order counts as older than a keep; empty if it doesn't.
+// olderThan returns why an op's order counts as older than a keep or a wait; empty if it doesn't.
 func (w *opsAuditor) olderThan(s *opState, doc signedop.Document, keptAt time.Time, kept eventstore.Position) string {
 	switch r := w.asked[doc.Nonce]; {
 	case doc.StandingOrder != "":

@@ -29,6 +29,7 @@ type opState struct {
 	volumes *op.VolumesSeen      // of the newest attempt, until its announcement; nil if not on record
 	judged  uint64               // revision of the newest event that people must have seen to settle the op
 	late    bool                 // the newest attempt was announced by a superseded instance
+	held    bool                 // the newest attempt was announced although a wait held its guest
 	first   eventstore.Position
 	last    eventstore.Position
 }

@@ -44,6 +44,7 @@ type standingOrder struct {
 	chain   chain
 	damaged bool
 	order   *signedop.Unproven[signedop.StandingOrder]
+	added   eventstore.Position
 	voided  eventstore.Position
 	uses    []gate.StandingUse
 	times   []time.Time // of the uses
@@ -149,19 +150,35 @@ func notOwn(terms signedop.StandingOrder, doc signedop.Document, own *standing.O
 	case g == nil:
 		return "no guest"
 	}
-	is := func(id signedop.GuestIdentity) bool {
-		if id.VMID != g.VMID || id.Type != g.Type {
-			return false
-		}
-		if g.Type == op.QEMU {
-			return id.SMBIOSUUID == doc.Expect.SMBIOSUUID && (id.SMBIOSUUID != "" || id.VMGenID != "" && id.VMGenID == doc.Expect.VMGenID)
-		}
-		return id.Name == doc.Expect.Name && len(id.MACs) > 0 && slices.Equal(slices.Sorted(slices.Values(id.MACs)), slices.Sorted(slices.Values(doc.Expect.MACs)))
-	}
+	is := func(id signedop.GuestIdentity) bool { return expectsGuest(doc, id) }
 	if own != nil && own.Stream == client.Stream(terms.Client) && is(own.Guest) || slices.ContainsFunc(terms.Guests, is) {
 		return ""
 	}
 	return fmt.Sprintf("%s %d, of which nothing says so", g.Type, g.VMID)
+}
+
+// expectsGuest reports whether a document is for a guest that a standing order lists.
+func expectsGuest(doc signedop.Document, id signedop.GuestIdentity) bool {
+	g := doc.Target.Guest
+	if g == nil || id.VMID != g.VMID || id.Type != g.Type {
+		return false
+	}
+	if g.Type == op.QEMU {
+		sameGeneration := id.VMGenID != "" && id.VMGenID == doc.Expect.VMGenID
+		return id.SMBIOSUUID == doc.Expect.SMBIOSUUID && (id.SMBIOSUUID != "" || sameGeneration)
+	}
+	sameMACs := slices.Equal(slices.Sorted(slices.Values(id.MACs)), slices.Sorted(slices.Values(doc.Expect.MACs)))
+	return id.Name == doc.Expect.Name && len(id.MACs) > 0 && sameMACs
+}
+
+// lifts reports whether an op's standing order lists its guest under kept, and was signed and added after a keep.
+func (o *standingOrder) lifts(doc signedop.Document, keptAt time.Time, kept eventstore.Position) bool {
+	if o == nil || o.order == nil {
+		return false
+	}
+	terms := o.order.Unverified()
+	listed := slices.ContainsFunc(terms.Kept, func(id signedop.GuestIdentity) bool { return expectsGuest(doc, id) })
+	return listed && terms.SignedAt.After(keptAt) && o.added > kept
 }
 
 // exceeding describes a target that a standing order isn't for, by the facts right before the launch; empty if it is. It

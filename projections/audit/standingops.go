@@ -246,7 +246,7 @@ func (a *auditor) standingMade(e *eventstore.Recorded, order op.Nonce, s *standi
 		bad(Contradiction, "the standing order whose stream it is", "one of nonce "+u.Nonce().Short())
 	default:
 		a.main.counts.StandingOrders++
-		s.order = u
+		s.order, s.added = u, e.Position
 		a.checkAccepted(e, ev.PolicySerial, ev.At, ev.Signers, func(at time.Time, p *gate.Policy) gate.Acceptance {
 			return gate.AcceptStandingOrder(at, p, a.snapshot.site(ev.Agent), u)
 		})

@@ -46,6 +46,7 @@ type OpRequest struct {
 	AtOnce     bool       `json:"at_once,omitzero" doc:"The request destroys a guest in the recycle bin as soon as it is approved."`
 	Replaces   string     `json:"replaces,omitempty" doc:"The nonce of the request that this one replaced. That request can no longer run."`
 	GuestInBin bool       `json:"guest_in_bin,omitzero" doc:"The target is a guest that another request has put into the recycle bin, or belongs to one."`
+	GuestWaits bool       `json:"guest_waits,omitzero" doc:"The target is a guest that waits for the day of another request outside the recycle bin, or belongs to one."`
 	KeptAt     time.Time  `json:"kept_at,omitzero" doc:"When the target's guest was last kept before this request."`
 
 	Class  string     `json:"class" doc:"This member and the next five are for display in lists. Before signing, read their values from the document."`
@@ -102,7 +103,8 @@ func requestItem(r *request.Request) OpRequest {
 		DocumentSHA256: op.DigestOf(r.Document).String(),
 		Approvals:      make([]Approval, 0, len(r.Approvals)), Needed: r.Needed, Missing: r.Missing, MaySign: append([]string{}, r.MaySign...),
 		EndedBy: r.EndedBy, Why: r.Why,
-		RunsAt: r.RunsAt.UTC(), Wait: waitOf(r.Wait), AtOnce: r.AtOnce, Replaces: string(r.Replaces), GuestInBin: r.GuestInBin, KeptAt: r.KeptAt.UTC(),
+		RunsAt: r.RunsAt.UTC(), Wait: waitOf(r.Wait), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
+		GuestInBin: r.GuestInBin, GuestWaits: r.GuestWaits, KeptAt: r.KeptAt.UTC(),
 	}
 	if !r.EndedAt.IsZero() {
 		v.EndedAt = r.EndedAt.UTC()

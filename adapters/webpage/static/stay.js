@@ -76,5 +76,9 @@ export const earlierDecisions = r => [
     title: `${targetText(r)} ${r.target.guest ? 'is' : 'belongs to a guest'} in the recycle bin`,
     more: r.at_once ? 'Once approved, it is destroyed at once, and can’t be kept any more.' : r.set_aside ? 'Once approved, this replaces the order that it has.' : 'Keeping the guest won’t bring back what this takes.',
   },
+  r.guest_waits && {
+    title: `${targetText(r)} ${r.target.guest ? 'waits' : 'belongs to a guest that waits'} for the day of another request`,
+    more: 'Keeping the guest won’t bring back what this takes.',
+  },
   r.kept_at && { title: 'The guest was kept before', more: `It was to go, and was kept on ${utcText(r.kept_at)}.` },
 ].filter(Boolean);

@@ -272,7 +272,7 @@ func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond
 			}
 		}
 		if safe && cond.Fact == NeverStarted { // unlike a move, it leaves no copy
-			if why, err := j.Orders.Kept(ctx, l.Seen); why != "" || err != nil {
+			if why, err := j.Orders.KeptOrHeld(ctx, l.Seen); why != "" || err != nil {
 				return why, err
 			}
 		}

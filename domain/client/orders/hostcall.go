@@ -146,8 +146,8 @@ func (d *Desk) checkDiskNotShared(ctx context.Context, guest op.Target, key stri
 	return nil
 }
 
-// checkKeptUntouched withdraws an approved call on a storage if it takes data from a guest that people have kept since its request. The
-// engine only bars orders that name the guest or one of its volumes.
+// checkKeptUntouched withdraws an approved call on a storage if it takes data from a guest that people have kept since its request,
+// or whose wait has begun since. The engine only stops orders that name the guest or one of its volumes.
 func (d *Desk) checkKeptUntouched(ctx context.Context, by Caller, in op.Intent, n op.Nonce) error {
 	c, _ := in.Params.ParseCall()
 	if c.Storage() == "" {
@@ -157,14 +157,28 @@ func (d *Desk) checkKeptUntouched(ctx context.Context, by Caller, in op.Intent, 
 	if err != nil {
 		return unavailable("can't check for kept guests: %v; nothing was done", err)
 	}
-	for _, g := range kept {
+	if err := d.withdrawIfTaking(ctx, by, c, n, kept, "was kept"); err != nil {
+		return err
+	}
+	waiting, err := bin.OrderedSince(ctx, d.cfg.Store, request.Stream(n), 0)
+	if err != nil {
+		return unavailable("can't check for waiting guests: %v; nothing was done", err)
+	}
+	waiting = slices.DeleteFunc(waiting, func(g bin.Guest) bool { return !g.IsHeld() })
+	return d.withdrawIfTaking(ctx, by, c, n, waiting, "began to wait")
+}
+
+// withdrawIfTaking withdraws an approved call on a storage if it takes data from one of some guests. Event is what has happened to
+// them since its request.
+func (d *Desk) withdrawIfTaking(ctx context.Context, by Caller, c op.Call, n op.Nonce, guests []bin.Guest, event string) error {
+	for _, g := range guests {
 		switch why, err := d.takesFrom(ctx, c, g); {
 		case err != nil:
 			return err
 		case why == "":
 			continue
 		}
-		reason := fmt.Sprintf("%s was kept after this was requested, and has disks or backups on storage %s", g.Name(), c.Storage())
+		reason := fmt.Sprintf("%s %s after this was requested, and has disks or backups on storage %s", g.Name(), event, c.Storage())
 		if _, err := d.cfg.Requests.Withdraw(ctx, request.Caller{Name: by.Client}, n, reason); err != nil {
 			return convertRequestError(err)
 		}

@@ -3,62 +3,83 @@ package orders
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/internal/text"
 )
 
-// A tool that finds a kept guest again repeats the mistake for which it was kept. So from then on, only people decide about the
-// guest and its volumes. The engine enforces that for ops. The desk asks people instead of letting those ops fail.
+// A tool that finds a kept guest again repeats the mistake for which it was kept. So only people decide about the guest and its
+// volumes, until they list it in a new standing order. The engine enforces that for ops. The desk asks people instead of letting
+// those ops fail.
 
 // Kept returns a warning if a guest was kept, or "".
 func (d *Desk) Kept(ctx context.Context, seen op.Observed) (string, error) {
+	k, err := d.keepOfGuest(ctx, seen)
+	return whyKept(k), err
+}
+
+// keepOfGuest returns the newest keep of a guest; nil if there is none.
+func (d *Desk) keepOfGuest(ctx context.Context, seen op.Observed) (*bin.Keep, error) {
 	if !seen.Found {
-		return "", nil
+		return nil, nil //nolint:nilnil // there is none
 	}
 	g, err := d.loadGuest(ctx, seen.VMID)
 	if err == nil {
 		g, err = d.withKeepOnHost(ctx, g, seen)
 	}
-	return whyKept(bin.Covering(g.Keeps, bin.IdentityOf(seen))), err
+	return bin.Covering(g.Keeps, bin.IdentityOf(seen)), err
 }
 
 // keepOf returns the newest keep of a call's guest, its volume or the volume's owner; nil if there is none.
 func (d *Desk) keepOf(ctx context.Context, w opCall) (*bin.Keep, error) {
+	keeps, err := d.keepsOf(ctx, w)
+	return newest(keeps), err
+}
+
+func newest(keeps []standing.Kept) *bin.Keep {
+	if len(keeps) == 0 {
+		return nil
+	}
+	k := slices.MaxFunc(keeps, func(a, b standing.Kept) int { return a.At.Compare(b.At) })
+	return &k.Keep
+}
+
+// keepsOf returns the newest keep of a call's guest, or those of its volume and of the volume's owner.
+func (d *Desk) keepsOf(ctx context.Context, w opCall) (keeps []standing.Kept, _ error) {
 	target := w.in.Target
 	if target.Owner() == 0 {
-		return nil, nil //nolint:nilnil // there is none
+		return nil, nil
 	}
 	g, err := d.loadGuest(ctx, target.Owner())
 	if err != nil {
 		return nil, err
 	}
-	if target.Guest != nil {
-		return d.keepCovering(ctx, w.by.Client, g, w.seen)
+	guest := w.seen
+	if target.Guest == nil {
+		volume, err := bin.Load(ctx, d.cfg.Store, bin.StreamOf(target))
+		if err != nil {
+			return nil, unavailable("the volume's record can't be read: %v; nothing was done", err)
+		}
+		if k := bin.Covering(volume.Keeps, bin.Identity{}); k != nil {
+			keeps = append(keeps, standing.Kept{Keep: *k})
+		}
+		if len(g.Keeps) == 0 && !g.InBin() {
+			return keeps, nil
+		}
+		if guest, err = d.readOwner(ctx, target.Owner()); err != nil {
+			return nil, err
+		}
 	}
-	volume, err := bin.Load(ctx, d.cfg.Store, bin.StreamOf(target))
-	if err != nil {
-		return nil, unavailable("the volume's record can't be read: %v; nothing was done", err)
+	k, err := d.keepCovering(ctx, w.by.Client, g, guest)
+	if k != nil {
+		keeps = append(keeps, standing.Kept{Keep: *k, Guest: guest})
 	}
-	k := bin.Covering(volume.Keeps, bin.Identity{})
-	if len(g.Keeps) == 0 && !g.InBin() {
-		return k, nil
-	}
-	var owner op.Observed
-	at, found, err := d.cfg.Host.FindGuest(ctx, target.Owner())
-	if err == nil && found {
-		owner, err = d.cfg.Host.ReadGuest(ctx, at)
-	}
-	if err != nil {
-		return nil, unavailable("guest %d can't be read: %v; nothing was done", target.Owner(), err)
-	}
-	of, err := d.keepCovering(ctx, w.by.Client, g, owner)
-	if of != nil && (k == nil || of.At.After(k.At)) {
-		k = of
-	}
-	return k, err
+	return keeps, err
 }
 
 // keepCovering returns the newest keep of a guest. A client can give its own guest another identity, but its record shows that it
@@ -72,10 +93,10 @@ func (d *Desk) keepCovering(ctx context.Context, name string, g bin.Guest, seen 
 	if k != nil || len(g.Keeps) == 0 || !seen.Found {
 		return k, nil
 	}
-	newest := g.Keeps[len(g.Keeps)-1]
+	last := g.Keeps[len(g.Keeps)-1]
 	if err := d.cfg.Book.Read(ctx, name, func(h *client.History) {
-		if own := h.Judge(client.GuestOf(seen), d.cfg.Clock.Now()).Own; own != nil && own.At.Before(newest.At) {
-			k = &newest
+		if own := h.Judge(client.GuestOf(seen), d.cfg.Clock.Now()).Own; own != nil && own.At.Before(last.At) {
+			k = &last
 		}
 	}); err != nil {
 		return nil, unavailable("%v; nothing was done", err)
@@ -128,4 +149,18 @@ func whyKept(k *bin.Keep) string {
 		by = " by " + personOf(k.By)
 	}
 	return withReason(fmt.Sprintf("CAREFUL: no standing order covers this, because %s was kept%s on %s", name, by, date(k.At)), k.Reason)
+}
+
+// maxKeepReason leaves room in a request's reason for how to lift the keep.
+const maxKeepReason = 80
+
+// whyNotLifted is whyKept for a call that a standing order could cover. It also says how to lift the keep.
+func whyNotLifted(keeps []standing.Kept) string {
+	k := newest(keeps)
+	if slices.ContainsFunc(keeps, func(k standing.Kept) bool { return !k.Guest.Found }) {
+		return whyKept(k)
+	}
+	k.Reason = text.Shorten(k.Reason, maxKeepReason)
+	guest := keeps[0].Guest
+	return fmt.Sprintf("%s. To lift that, sign a new standing order with kept: [{type: %s, vmid: %d}]", whyKept(k), guest.Type, guest.VMID)
 }

@@ -195,6 +195,9 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 	if w.kept, err = d.keepOf(ctx, w); err != nil {
 		return Task{}, err
 	}
+	if w.held, err = d.holdOn(ctx, w); err != nil {
+		return Task{}, err
+	}
 	t, meaning, err := d.findOrRecordOrder(ctx, &w)
 	if err != nil {
 		return Task{}, err
@@ -269,6 +272,8 @@ type opCall struct {
 	obstacle error
 	// kept is the newest keep of the guest, or of the volume's owner; nil if there is none.
 	kept *bin.Keep
+	// held is the wait from which the call would take data; nil if there is none.
+	held *hold
 	// askedAt is when people were asked for the same, if they are still deciding or have recently refused it. Only
 	// standing orders that were added later can let it run.
 	askedAt time.Time
@@ -322,6 +327,9 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (t Task, m clie
 			}
 			if w.kept != nil && o.At.Before(w.kept.At) && (before.Phase == Waiting || now.Before(before.approved)) {
 				break // approvals from before the keep don't count, so people are asked again
+			}
+			if w.held.stops(before) {
+				break // the same for what people said before the guest's wait began
 			}
 			if before.Phase == Waiting || now.Before(before.Until) {
 				w.refusal = cmp.Or(w.refusal, before.refusal(w.by))

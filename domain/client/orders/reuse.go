@@ -119,6 +119,13 @@ var numberIn = regexp.MustCompile(`[0-9]+`)
 // WhyVolumeUnclear returns why a call to delete a volume may mean that of another guest, or of a kept one; "" if it can't.
 // Volumes are named after the numbers of their guests.
 func (d *Desk) WhyVolumeUnclear(ctx context.Context, name string, in op.Intent) (string, error) {
+	return d.whyVolumeUnclear(ctx, name, in, d.Kept)
+}
+
+// A keepCheck returns why a guest's keep stops a call, or "".
+type keepCheck func(ctx context.Context, seen op.Observed) (string, error)
+
+func (d *Desk) whyVolumeUnclear(ctx context.Context, name string, in op.Intent, kept keepCheck) (string, error) {
 	_, volume, _ := strings.Cut(in.Target.Volume, ":")
 	for _, number := range numberIn.FindAllString(volume, -1) {
 		vmid, err := strconv.Atoi(number)
@@ -136,7 +143,7 @@ func (d *Desk) WhyVolumeUnclear(ctx context.Context, name string, in op.Intent) 
 		if err != nil {
 			return "", unavailable("guest %d can't be read: %v; nothing was done", vmid, err)
 		}
-		if why, err := d.Kept(ctx, seen); why != "" || err != nil {
+		if why, err := kept(ctx, seen); why != "" || err != nil {
 			return why, err
 		}
 		guest, m, used := client.GuestOf(seen), client.Meaning{}, false

@@ -1,6 +1,7 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -12,17 +13,42 @@ import (
 )
 
 // orderStanding lets the op run by itself if a standing order covers it, or says why none does.
+//
+// The engine would also refuse an op that a wait holds or a keep bars, but only after it has used up the order's nonce and a part
+// of the limit.
 func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m client.Meaning) (why string, covered bool, _ error) {
-	// The engine would refuse the op, but only after it has used up the order's nonce and a part of the limit.
-	if k, err := d.keepOf(ctx, w); k != nil || err != nil || w.in.Class == op.HostCall {
-		return whyKept(k), false, err
+	keeps, err := d.keepsOf(ctx, w) // first, because it may record a keep that ends the wait
+	if err != nil {
+		return "", false, err
 	}
-	var before *time.Time
+	switch held, err := d.holdOn(ctx, w); {
+	case err != nil:
+		return "", false, err
+	case held != nil:
+		return whyHeld(held.Guest), false, nil
+	case w.in.Class == op.HostCall:
+		return whyKept(newest(keeps)), false, nil
+	}
 	if w.in.Class == op.VolumeDelete {
-		if why, err := d.WhyVolumeUnclear(ctx, w.by.Client, w.in); why != "" || err != nil {
-			return why, false, err
+		// Files such as cloud-init images only have their guest's number somewhere in their names.
+		collect := func(ctx context.Context, seen op.Observed) (string, error) {
+			k, err := d.keepOfGuest(ctx, seen)
+			if k != nil {
+				keeps = append(keeps, standing.Kept{Keep: *k, Guest: seen})
+			}
+			return "", err
+		}
+		if why, err := d.whyVolumeUnclear(ctx, w.by.Client, w.in, collect); why != "" || err != nil {
+			return cmp.Or(whyKept(newest(keeps)), why), false, err
 		}
 	}
+	return d.tryStanding(ctx, w, o, m, keeps)
+}
+
+// tryStanding submits the op under a standing order, unless the client may mean another guest.
+func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m client.Meaning, keeps []standing.Kept) (why string, covered bool, _ error) {
+	kept := whyKept(newest(keeps))
+	var before *time.Time
 	if w.guest != nil {
 		other, err := d.otherUse(ctx, w, o.Nonce, *w.guest, m)
 		if err != nil {
@@ -34,7 +60,7 @@ func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m c
 				why = other.why
 			}
 			if other.meant {
-				return why, false, nil
+				return cmp.Or(kept, why), false, nil
 			}
 			if other.restored {
 				m.Own = nil
@@ -42,16 +68,23 @@ func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m c
 		}
 	}
 	if d.cfg.Standing == nil || m.Verdict != client.Means {
-		return why, false, nil
+		return cmp.Or(kept, why), false, nil
 	}
-	a := standing.Asked{Client: w.by.Client, Address: w.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: w.seen, DestroyedHere: before, Since: w.askedAt}
+	a := standing.Asked{
+		Client: w.by.Client, Address: w.by.Address, Nonce: o.Nonce, Intent: o.Intent, Seen: w.seen,
+		DestroyedHere: before, Since: w.askedAt, Keeps: keeps,
+	}
 	if m.Own != nil {
 		a.Own = &standing.OwnGuest{Stream: m.Own.Stream, Revision: m.Own.Revision}
 	}
 	answer, err := d.cfg.Standing.Order(ctx, a)
 	var notReady *standing.NotReadyError
 	switch {
-	case errors.Is(err, standing.ErrNone), errors.Is(err, standing.ErrNotCovered) && why != "":
+	case errors.Is(err, standing.ErrKept):
+		return whyNotLifted(keeps), false, nil
+	case errors.Is(err, standing.ErrNone):
+		return cmp.Or(kept, why), false, nil
+	case errors.Is(err, standing.ErrNotCovered) && why != "":
 		return why, false, nil
 	case errors.Is(err, standing.ErrNotCovered):
 		return err.Error(), false, nil

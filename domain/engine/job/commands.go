@@ -33,6 +33,13 @@ type (
 		Marking  bool              // the op marks or unmarks the guest
 	}
 
+	// ReadNewWaits looks for a guest or volume whose wait began after an attempt was claimed. Answer: NewWaitsRead.
+	ReadNewWaits struct {
+		Nonce   op.Nonce
+		Claim   uint64   // the revision of the attempt's OpStarted
+		Streams []string // of the guests and volumes that the op can take data from; nil: all
+	}
+
 	// ReadFacts asks the host for the gate's facts. Answer: FactsRead.
 	ReadFacts struct{ Target op.Target }
 
@@ -127,6 +134,7 @@ func (ReadOp) command()          {}
 func (ReadPolicy) command()      {}
 func (ReadStanding) command()    {}
 func (ReadGuestRecord) command() {}
+func (ReadNewWaits) command()    {}
 func (ReadFacts) command()       {}
 func (FindBackup) command()      {}
 func (RecordRefusal) command()   {}
@@ -170,10 +178,17 @@ type (
 		Record *op.SetAside // that the document names, if there is one
 		Wait   *bin.Guest   // nil unless the op has waited, or marks or unmarks a guest
 		Keeps  []bin.Keep   // that bar the op if they are about its guest
+		Holds  []bin.Guest  // waits that stop the op unless their guests are gone
 		Others []OtherWait
 		Kept   string      // for a wipe: any guest that was kept after its order
+		Held   *bin.Guest  // for a wipe: any guest whose wait stops it
 		Owner  op.Observed // of a volume; only read if there is a wait or a keep
 		Err    error
+	}
+	// NewWaitsRead has the name of such a guest or volume, if there is one.
+	NewWaitsRead struct {
+		Name string
+		Err  error
 	}
 	// FactsRead has Err set if the host could not be asked.
 	FactsRead struct {
@@ -265,6 +280,7 @@ func (OpRead) result()          {}
 func (PolicyRead) result()      {}
 func (StandingRead) result()    {}
 func (GuestRecordRead) result() {}
+func (NewWaitsRead) result()    {}
 func (FactsRead) result()       {}
 func (BackupFound) result()     {}
 func (RefusalRecorded) result() {}

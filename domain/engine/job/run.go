@@ -37,6 +37,7 @@ const (
 	// Announcement and launch.
 	phaseAnnounce
 	phaseReread
+	phaseNewWaits
 	phaseLastStanding
 	phaseLaunch
 )
@@ -94,6 +95,8 @@ func (j *Job) stepRun(now time.Time, in Result) Command {
 		return j.onStanding(now, in)
 	case GuestRecordRead:
 		return j.onGuestRecord(now, in)
+	case NewWaitsRead:
+		return j.onNewWaits(now, in)
 	case FactsRead:
 		return j.onFacts(now, in)
 	case BackupFound:

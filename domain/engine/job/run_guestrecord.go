@@ -57,6 +57,9 @@ func (j *Job) unmet(seen op.Observed) op.Obstacles {
 		why = append(why, op.Obstaclef("kept", "%s was kept after this was ordered, and writ can't rule out that it has data there: "+
 			"if you still want this, run writ keep for it, and order this again", j.run.guestRecord.Kept))
 	}
+	if g := j.run.guestRecord.Held; g != nil {
+		why = append(why, op.Obstaclef("waits", "writ can't rule out that a guest has data there: %s", g.HoldRefusal(j.document())))
+	}
 	guest := seen
 	if j.sub.Intent.Target.Guest == nil {
 		guest = j.run.guestRecord.Owner
@@ -66,19 +69,40 @@ func (j *Job) unmet(seen op.Observed) op.Obstacles {
 	if k := bin.Covering(j.run.guestRecord.Keeps, bin.IdentityOf(guest)); k != nil {
 		return append(op.Obstacles{op.Obstaclef("kept", "%s", k.Refusal(j.document()))}, why...)
 	}
-	for _, other := range j.run.guestRecord.Others {
-		if other.KeepPending(guest, other.Wanted) {
-			keep := "withdraw request " + other.Request.Short()
-			if g := other.Order.Target.Guest; g != nil {
-				keep = fmt.Sprintf("run writ keep --%s %d", g.Type, g.VMID)
-			}
-			why = append(why, op.Obstaclef("kept",
-				"it was unprotected, started or withdrawn while it waited, which keeps it. If you still want this, %s, and order it again", keep))
-		}
+	if pending := j.pendingKeeps(guest); len(pending) > 0 {
+		why = append(why, pending...)
+	} else {
+		why = append(j.holds(guest), why...)
 	}
 	if g := j.run.guestRecord.Wait; g != nil {
 		if change := g.Changed(guest); change != "" {
 			why = append(why, op.Obstaclef("changed", "the guest is not as it was when its wait began: %s", change))
+		}
+	}
+	return why
+}
+
+// pendingKeeps returns the keeps of a guest that aren't on record yet.
+func (j *Job) pendingKeeps(guest op.Observed) (why op.Obstacles) {
+	for _, other := range j.run.guestRecord.Others {
+		if !other.KeepPending(guest, other.Wanted) {
+			continue
+		}
+		keep := "withdraw request " + other.Request.Short()
+		if g := other.Order.Target.Guest; g != nil {
+			keep = fmt.Sprintf("run writ keep --%s %d", g.Type, g.VMID)
+		}
+		why = append(why, op.Obstaclef("kept",
+			"it was unprotected, started or withdrawn while it waited, which keeps it. If you still want this, %s, and order it again", keep))
+	}
+	return why
+}
+
+// holds returns the waits that stop the op on a guest.
+func (j *Job) holds(guest op.Observed) (why op.Obstacles) {
+	for _, wait := range j.run.guestRecord.Holds {
+		if wait.Holds(guest) {
+			why = append(why, op.Obstaclef("waits", "%s", wait.HoldRefusal(j.document())))
 		}
 	}
 	return why

@@ -195,6 +195,14 @@ func (j *Job) onReread(now time.Time, in OpRead) Command {
 	return j.announced(now)
 }
 
+// announced continues once the announcement is durable.
+func (j *Job) announced(now time.Time) Command {
+	if j.mayBeHeld() {
+		return j.readNewWaits()
+	}
+	return j.checkStandingAgain(now)
+}
+
 // launch sends the request, which is now durably announced. If the process dies here, recovery finds the op
 // launching and asks the host what happened. It never sends the request again.
 func (j *Job) launch(now time.Time) Command {

@@ -34,11 +34,11 @@ func (j *Job) onStanding(now time.Time, in StandingRead) Command {
 	}
 }
 
-// announced continues once the announcement is durable. Only then is the record of a standing order read
-// once more. So nothing is sent that was announced after the order was withdrawn or frozen, and an auditor
+// checkStandingAgain reads the record of a standing order once more, after the announcement is durable.
+// So nothing is sent that was announced after the order was withdrawn or frozen, and an auditor
 // can tell that by the positions of the events. If the op is refused here, its effect is certainly none:
 // only this job can send the request, and it hasn't.
-func (j *Job) announced(now time.Time) Command {
+func (j *Job) checkStandingAgain(now time.Time) Command {
 	if j.underStandingOrder() {
 		return j.enter(phaseLastStanding, j.readStanding())
 	}

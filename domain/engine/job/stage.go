@@ -19,7 +19,7 @@ func (j *Job) Stage() Stage {
 		return "target lock"
 	case phaseLookPolicy, phaseLookStanding, phaseLookGuestRecord, phaseLookFacts, phaseLookTarget:
 		return "second look"
-	case phaseAnnounce, phaseReread, phaseLastStanding:
+	case phaseAnnounce, phaseReread, phaseNewWaits, phaseLastStanding:
 		return "announce"
 	case phaseLaunch:
 		return "launch"

@@ -291,7 +291,7 @@ var mistakes = []mistake{
 	{
 		is:   "freeze is not checked again",
 		cost: "guests are destroyed after people have stopped all standing orders",
-		in:   "job.announced", change: alwaysFalse("underStandingOrder"),
+		in:   "job.checkStandingAgain", change: alwaysFalse("underStandingOrder"),
 		test: "TestVoidBeforeTheLaunch",
 	},
 }

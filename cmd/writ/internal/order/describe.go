@@ -289,11 +289,18 @@ func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 	describeTerm(w, "Only tags", strings.Join(s.Only.Tags, ", "))
 	describeTerm(w, "Only nodes", strings.Join(s.Only.Nodes, ", "))
 	for _, g := range s.Guests {
-		identity := strings.TrimSpace(g.SMBIOSUUID + g.VMGenID + g.Name + " " + strings.Join(g.MACs, " "))
-		describeTerm(w, "Also its own", fmt.Sprintf("%s %d (%s)", g.Type, g.VMID, identity))
+		describeTerm(w, "Also its own", listedGuest(g))
+	}
+	for _, g := range s.Kept {
+		describeTerm(w, "Lifts keep", fmt.Sprintf("%s is covered although people kept it before %s", listedGuest(g), s.SignedAt.Format(time.RFC3339)))
 	}
 	describeOrigin(w, s.Reason, s.RequestedBy, s.Role+", whose rules bound it, too", s.Audience)
 	describeTerm(w, "Valid", validity(s.NotBefore, s.ExpiresAt, now))
+}
+
+func listedGuest(g signedop.GuestIdentity) string {
+	identity := strings.TrimSpace(g.SMBIOSUUID + g.VMGenID + g.Name + " " + strings.Join(g.MACs, " "))
+	return fmt.Sprintf("%s %d (%s)", g.Type, g.VMID, identity)
 }
 
 // DescribeUnfreeze prints what happens when a freeze ends.

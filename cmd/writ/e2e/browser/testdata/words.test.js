@@ -108,6 +108,7 @@ test('approvers read earlier decisions about a guest', () => {
   assert.deepEqual(earlierDecisions(vm), []);
   const titles = earlierDecisions({ ...vm, guest_in_bin: true, kept_at: '2027-01-06T09:00:00Z' }).map(d => d.title);
   assert.deepEqual(titles, ['web-3 is in the recycle bin', 'The guest was kept before']);
+  assert.deepEqual(earlierDecisions({ ...vm, guest_waits: true }).map(d => d.title), ['web-3 waits for the day of another request']);
 });
 
 test('guests in the recycle bin', () => {

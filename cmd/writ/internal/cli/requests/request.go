@@ -225,7 +225,9 @@ func madeText(w io.Writer, r *requests.OpRequest, waits bool) {
 
 // requestedText prints a new request.
 func requestedText(w io.Writer, r *requests.OpRequest) {
-	if obstaclesText(w, r); len(r.Obstacles) > 0 || r.GuestInBin || !r.KeptAt.IsZero() {
+	obstaclesText(w, r)
+	hasNotes := r.GuestInBin || r.GuestWaits || !r.KeptAt.IsZero()
+	if len(r.Obstacles) > 0 || hasNotes {
 		fmt.Fprintln(w)
 	}
 	fmt.Fprintf(w, "requested: %s of %s, for %s\n", r.Class, apiclient.TargetText(r.Target, r.Name), r.RequestedBy)

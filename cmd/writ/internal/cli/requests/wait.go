@@ -86,6 +86,8 @@ func guestText(w io.Writer, r *requests.OpRequest) {
 func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 	var notes []string
 	switch {
+	case r.GuestWaits:
+		notes = append(notes, "The guest waits for the day of another request. Keeping it won't bring back what this takes.")
 	case !r.GuestInBin:
 	case r.AtOnce:
 		notes = append(notes, "The guest is in the recycle bin. Once approved, it is destroyed at once, and can't be kept any more.")

@@ -66,6 +66,7 @@ operations without asking. The terms are in a file:
   only: {own: true}                       # guests that it created through the gateway
   on: {pools: [ci]}                       # optional with own
   guests: [{type: qemu, vmid: 105}]       # older ones that count as its own; --config reads them
+  kept: [{type: qemu, vmid: 107}]         # guests that it covers although people have kept them
   limits: [{ops: 10, per: 1h}, {ops: 100}]
 
 writ standing add puts it in force.`

@@ -26,6 +26,7 @@ type standingTerms struct {
 	On      standingOn      `yaml:"on,omitempty"`
 	Only    standingOnly    `yaml:"only,omitempty"`
 	Guests  []standingGuest `yaml:"guests,omitempty"`
+	Kept    []standingGuest `yaml:"kept,omitempty"`
 	Limits  []standingLimit `yaml:"limits"`
 }
 
@@ -139,15 +140,15 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 	for _, l := range t.Limits {
 		s.Limits = append(s.Limits, signedop.Limit{Ops: l.Ops, Per: inOneUnit(l.Per)})
 	}
-	for _, g := range t.Guests {
-		id := signedop.GuestIdentity{Type: g.Type, VMID: g.VMID, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, Name: g.Name, MACs: g.MACs}
-		if f.host.Given() {
-			var err error
-			if id, err = a.identityOnHost(ctx, f.host, op.Guest{Type: g.Type, VMID: g.VMID}); err != nil {
-				return err
-			}
-		}
-		s.Guests = append(s.Guests, id)
+	var err error
+	if s.Guests, err = a.identities(ctx, f.host, t.Guests); err != nil {
+		return err
+	}
+	if s.Kept, err = a.identities(ctx, f.host, t.Kept); err != nil {
+		return err
+	}
+	if s.Kept != nil {
+		s.SignedAt = a.Now().UTC().Truncate(time.Second)
 	}
 	if err := s.Check(); err != nil {
 		return fmt.Errorf("%s: this can't be allowed: %w", f.standing, err)
@@ -156,6 +157,20 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 		return fmt.Errorf("%s: this can't be allowed: %w", f.standing, err)
 	}
 	return nil
+}
+
+// identities returns the identities of listed guests: from the host if its flags are given, otherwise as they are written.
+func (a *app) identities(ctx context.Context, host pvehost.Flags, guests []standingGuest) (all []signedop.GuestIdentity, err error) {
+	for _, g := range guests {
+		id := signedop.GuestIdentity{Type: g.Type, VMID: g.VMID, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, Name: g.Name, MACs: g.MACs}
+		if host.Given() {
+			if id, err = a.identityOnHost(ctx, host, op.Guest{Type: g.Type, VMID: g.VMID}); err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, id)
+	}
+	return all, nil
 }
 
 // inOneUnit converts a duration to whole minutes, hours or days, as in signed documents. It returns

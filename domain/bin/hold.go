@@ -1,0 +1,126 @@
+package bin
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// People rely on getting a waiting guest back whole. So from WaitOrdered until the guest is kept or gone, no standing order and
+// no earlier order takes the guest, its disks, snapshots or backups. Only the wait's own order does, or one that people give later.
+
+// IsHeld reports whether the stream says that the guest waits. After a keep, the bar takes over.
+func (g Guest) IsHeld() bool { return g.State.Active() && g.State != StateLeaving }
+
+// Holds reports whether the wait holds the guest that has the VMID now. The stream can take a day to learn that its guest is gone.
+func (g Guest) Holds(seen op.Observed) bool { return g.IsHeld() && !g.isGone(seen) }
+
+// CanBeHeld reports whether a wait can stop an op: the op takes data, or is a call whose effect writ doesn't know.
+func CanBeHeld(in op.Intent) bool {
+	return in.Class == op.HostCall || in.About().Takes != class.TakesNothing
+}
+
+// HoldsAgainst reports whether the wait stops an order if that is about its guest.
+func (g Guest) HoldsAgainst(ctx context.Context, from journal.Ledger, doc signedop.Document) (bool, error) {
+	switch {
+	case !g.IsHeld(), g.Request == doc.Nonce, !CanBeHeld(doc.Intent()):
+		return false, nil
+	case doc.StandingOrder != "":
+		return true, nil
+	}
+	given, err := originOf(ctx, from, doc)
+	if err != nil {
+		return false, err
+	}
+	began, err := g.waitStart(ctx, from)
+	return given.isBefore(began), err
+}
+
+// HeldSince returns when the present wait began. A newer request for the guest doesn't change that.
+func (g Guest) HeldSince(ctx context.Context, from journal.Ledger) (time.Time, error) {
+	began, err := g.waitStart(ctx, from)
+	return began.at, err
+}
+
+// waitStart finds the WaitOrdered of the present wait.
+func (g Guest) waitStart(ctx context.Context, from journal.Ledger) (moment, error) {
+	var began moment
+	for e, err := range from.ReadStream(ctx, eventstore.StreamID(g.Stream), 0) {
+		if err != nil {
+			return moment{}, err
+		}
+		if e.Type != TypeOrdered {
+			continue
+		}
+		ordered, err := Decode(e.Type, e.Data)
+		if err != nil {
+			return moment{}, err
+		}
+		began = moment{position: e.Position, recorded: true, at: ordered.Head().At}
+	}
+	return began, nil
+}
+
+// WaitText says in one clause that the guest or volume waits.
+func (g Guest) WaitText() string {
+	if g.InBin() {
+		return g.Name() + " is in the recycle bin"
+	}
+	return fmt.Sprintf("%s waits for the day of request %s", g.Name(), g.Request.Short())
+}
+
+// HoldRefusal says why an order that the wait stops doesn't run, and what to do.
+func (g Guest) HoldRefusal(doc signedop.Document) string {
+	if doc.StandingOrder != "" {
+		return g.WaitText() + ", so no standing order covers this: people must approve it"
+	}
+	return g.WaitText() + ", and this was ordered before its wait began: if you still want it, order it again"
+}
+
+// VolumeStreams returns the streams of the volumes that an op would take along with their guest.
+func VolumeStreams(in op.Intent, volumes []string) []string {
+	if takes := in.About().Takes; takes != class.TakesGuest && takes != class.TakesGuestsStead {
+		return nil
+	}
+	var streams []string
+	for _, id := range volumes {
+		if volume := (op.Target{Volume: id}); volume.Owner() != 0 {
+			streams = append(streams, StreamOf(volume))
+		}
+	}
+	return streams
+}
+
+// WaitingVolumes returns the volumes that wait for a day of their own, and that an op would take along with their guest.
+func WaitingVolumes(ctx context.Context, from journal.Ledger, in op.Intent, volumes []string) ([]Guest, error) {
+	var waiting []Guest
+	for _, stream := range VolumeStreams(in, volumes) {
+		volume, err := Load(ctx, from, stream)
+		if err != nil {
+			return nil, err
+		}
+		// A stranded volume's stream can outlive it for years, and would hold every later guest with a disk of that name.
+		if volume.IsHeld() && volume.State != StateStranded {
+			waiting = append(waiting, volume)
+		}
+	}
+	return waiting, nil
+}
+
+// OrderedSince returns the guests and volumes whose waits began after an event of an op or a request.
+func OrderedSince(ctx context.Context, from journal.Ledger, stream string, revision uint64) ([]Guest, error) {
+	position, found, err := positionOf(ctx, from, stream, revision)
+	switch {
+	case err != nil:
+		return nil, err
+	case !found:
+		return nil, fmt.Errorf("event %d of its stream is not on record", revision)
+	}
+	return WithEvent(ctx, from, TypeOrdered, eventstore.After(position))
+}
