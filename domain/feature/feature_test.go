@@ -189,3 +189,15 @@ func TestMachineWithoutUUIDIsAFeature(t *testing.T) {
 		}
 	}
 }
+
+func TestStandingOrderWithKeptGuestsIsAFeature(t *testing.T) {
+	for member, want := range map[string]bool{"kept": true, "guests": false} {
+		listed, _ := json.Marshal(map[string]any{member: []signedop.GuestIdentity{{VMID: 105}}})
+		order, _ := json.Marshal(map[string][]byte{"payload": listed})
+		data, _ := json.Marshal(map[string][]byte{"envelope": order})
+		got := feature.Of(standing.TypeMade, data)
+		if slices.ContainsFunc(got, func(f *feature.Feature) bool { return f.Name == "lifted-keep" }) != want {
+			t.Errorf("%s: got %v, want lifted-keep: %t", member, got, want)
+		}
+	}
+}

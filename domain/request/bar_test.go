@@ -154,6 +154,7 @@ func TestKeepBarsEveryEarlierWipe(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.allowAtOnce()
 				w.recycle()
+				clocktest.Pass(time.Second) // a file of the same second counts as older than the wait
 				earlier := w.signFile(wipe(), 0)
 				if keep != nil {
 					keep(w)
@@ -247,6 +248,7 @@ func TestKeepFailsWhileAVolumeOfTheGuestIsDeleted(t *testing.T) {
 		inBinWorld(t, func(t *testing.T, w *world) {
 			w.allowAtOnce()
 			r := w.request()
+			clocktest.Pass(time.Second) // a file of the same second counts as older than the wait
 			w.host.Hold = make(chan struct{})
 			a := w.engine.RunSignedJob(t.Context(), w.signFile(deleteVolume(volume).Intent, 0))
 			synctest.Wait()

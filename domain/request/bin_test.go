@@ -403,7 +403,8 @@ func TestKeepRightAfterARestart(t *testing.T) {
 func TestKeepIsRefusedWhileAnotherDestroyIsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newLaterWorld(t)
-		other, r := w.requestTwice()
+		r := w.requestIn(2 * aDay)
+		other := w.request()
 		w.host.SetBusy(errors.New("the host is busy"))
 		w.approveBoth(other)
 		_, err := w.desk.Withdraw(t.Context(), agent, r.Nonce, "we need it")

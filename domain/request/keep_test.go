@@ -226,9 +226,8 @@ func TestKeepOfAGuestThatAnotherOrderHasDestroyedFails(t *testing.T) {
 			inBinWorld(t, func(t *testing.T, w *world) {
 				w.setUndo("")
 				w.allowAtOnce()
-				file := w.signFile(destroy(105).Intent, 0)
-				w.requestIn(5 * aDay)
-				destroyed(w, file)
+				w.waitFor(destroy(105), 5*aDay)
+				destroyed(w, w.signFile(destroy(105).Intent, 0))
 				_, err := w.desk.Keep(t.Context(), desk, guest105, "we need it")
 				if _, refused := errors.AsType[*request.RefusedError](err); !refused || w.host.See(105).Found {
 					t.Errorf("got %v, and the guest exists: %t", err, w.host.See(105).Found)

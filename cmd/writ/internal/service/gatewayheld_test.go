@@ -1,0 +1,331 @@
+package service
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
+)
+
+// waits lets a person request that a machine be destroyed in two weeks. With undo in the policy, it goes into the recycle bin.
+func (w *gatewayWorld) waits(vmid int) {
+	w.t.Helper()
+	a := destroy105()
+	a.Intent.Target.Guest.VMID, a.In = vmid, 14*24*time.Hour
+	if _, err := w.service.desk.Make(w.t.Context(), request.Caller{Name: "alice"}, a); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// askedBecause returns the request of a call that must wait for people. Its reason must contain a text.
+func (w *gatewayWorld) askedBecause(a answer, why string) request.Request {
+	w.t.Helper()
+	if a.text() == "" {
+		w.t.Fatalf("got %+v, want a task that waits", a)
+	}
+	log := w.log(a.text())
+	for _, r := range w.requests() {
+		if !strings.Contains(log, "waiting for approval: writ approve "+r.Nonce.Short()) {
+			continue
+		}
+		if !strings.Contains(string(r.Document), why) {
+			w.t.Errorf("the request doesn't say %q: %s", why, r.Document)
+		}
+		return r
+	}
+	w.t.Fatalf("people aren't asked; the task's log: %s", log)
+	return request.Request{}
+}
+
+func (w *gatewayWorld) observed(vmid int) op.Observed {
+	w.t.Helper()
+	g, _ := w.sim.Guest(vmid)
+	seen, err := w.service.host.ReadGuest(w.t.Context(), op.Target{Node: g.Node, Guest: &op.Guest{Type: op.GuestType(g.Kind), VMID: vmid}})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return seen
+}
+
+// pastTheGateway orders the deletion of a snapshot under a standing order, so that only the engine can stop it.
+func (w *gatewayWorld) pastTheGateway(vmid int, snapshot string) job.Answer {
+	w.t.Helper()
+	seen := w.observed(vmid)
+	a, err := w.service.standingDesk.Order(w.t.Context(), standing.Asked{
+		Client: "terraform@pve!tf", Nonce: op.NonceOf(newClaim()), Seen: seen,
+		Intent: op.Intent{
+			Class: op.SnapshotDelete, Params: op.Params{Snapshot: snapshot},
+			Target: op.Target{Node: seen.Node, Guest: &op.Guest{Type: seen.Type, VMID: vmid}},
+		},
+	})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return w.service.engine.Wait(w.t.Context(), a.Nonce)
+}
+
+func TestStandingOrderSparesGuestThatWaitsForALaterDay(t *testing.T) {
+	t.Parallel()
+	const guest = "/nodes/pve1/qemu/105"
+	w := newGatewayWorld(t)
+	w.sim.AddSnapshot(105, "monday", "")
+	w.allow(signedop.On{VMIDs: []string{"100-9999"}}, signedop.Only{}, 50, op.GuestDestroy, op.SnapshotDelete, op.SnapshotRollback)
+	w.call(w.gateway, "GET", guest+"/config")
+	w.waits(105)
+	if got := w.pastTheGateway(105, "monday"); !strings.Contains(got.Detail, "so no standing order covers this") {
+		t.Errorf("the engine: got %s: %s", got.Outcome, got.Detail)
+	}
+	w.askedBecause(w.call(w.gateway, "POST", guest+"/snapshot/monday/rollback"), "waits for the day of request")
+	destroy := w.call(w.gateway, "DELETE", guest)
+	r := w.askedBecause(destroy, "waits for the day of request")
+	if again := w.call(w.gateway, "DELETE", guest); again.text() != destroy.text() || !r.GuestWaits {
+		t.Errorf("the retry got %+v, and guest_waits is %t; want the same task, and true", again, r.GuestWaits)
+	}
+	if got := w.approved(r, destroy.text()); got != "OK" {
+		t.Errorf("after the approval, the task is %q", got)
+	}
+	w.wantSound()
+}
+
+func TestStandingOrderSparesPartsOfGuestInRecycleBin(t *testing.T) {
+	t.Parallel()
+	const image, content = "local:iso/user-data-300.iso", "/nodes/pve1/storage/local/content/"
+	w := newRecyclingWorld(t)
+	w.addPastTask()
+	w.allowAll()
+	w.allow(signedop.On{Storages: []string{"local"}}, signedop.Only{}, 50, op.BackupDelete)
+	w.aMinuteAgo(func() {
+		w.finished(w.gateway, w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "scsi1=local-lvm:1").text())
+	})
+	w.call(w.gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1")
+	w.addFile(image)
+	w.sim.AddSnapshot(300, "monday", "")
+	backup, others := w.backUp(300), w.backUp(105)
+	w.behind.Store(0)
+	w.waits(300)
+	volumes := len(w.sim.Volumes())
+	for _, path := range []string{
+		"/nodes/pve1/qemu/300/snapshot/monday", content + backup.VolID, "/nodes/pve1/storage/local-lvm/content/" + w.value(300, "unused0"),
+	} {
+		if r := w.askedBecause(w.call(w.gateway, "DELETE", path), "is in the recycle bin"); !r.GuestInBin {
+			t.Errorf("%s: guest_in_bin is false", path)
+		}
+	}
+	if len(w.sim.Volumes()) != volumes {
+		t.Errorf("got %d of %d volumes", len(w.sim.Volumes()), volumes)
+	}
+	// The tool's own cloud-init image is an exception, and other guests aren't held.
+	for _, id := range []string{image, others.VolID} {
+		if a := w.call(w.gateway, "DELETE", content+id); a.text() == "" || w.ended(a.text()) != "OK" || w.hasVolume(id) {
+			t.Errorf("%s: got %+v, want it deleted", id, a)
+		}
+	}
+	w.wantSound()
+}
+
+// Without the wait, this needs no op at all: the tool has made the guest, which has never run.
+func TestToolNeedsApprovalForUnusedDiskOfWaitingGuest(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	w.addPastTask()
+	w.finished(w.gateway, w.call(w.gateway, "POST", "/nodes/pve1/qemu", "vmid=300", "scsi0=local-lvm:1", "scsi1=local-lvm:1").text())
+	w.call(w.gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=scsi1")
+	w.waits(300)
+	w.askedBecause(w.call(w.gateway, "PUT", "/nodes/pve1/qemu/300/config", "delete=unused0"), "waits for the day of request")
+}
+
+func TestCallFromBeforeTheWaitBecomesANewRequest(t *testing.T) {
+	t.Parallel()
+	const snapshot = "/nodes/pve1/qemu/105/snapshot/monday"
+	w := newGatewayWorld(t)
+	w.sim.AddSnapshot(105, "monday", "")
+	first := w.askedBecause(w.call(w.gateway, "DELETE", snapshot), "")
+	w.waits(105)
+	if again := w.askedBecause(w.call(w.gateway, "DELETE", snapshot), "waits for the day of request"); again.Nonce == first.Nonce {
+		t.Error("the call has joined the request from before the wait")
+	}
+}
+
+func TestApprovedRemovalOfAStorageSparesGuestThatWaitsSince(t *testing.T) {
+	t.Parallel()
+	w := newCallSite(t)
+	policy, err := os.ReadFile(w.conf.Policy.Path)
+	if err == nil {
+		err = os.WriteFile(w.conf.Policy.Path, []byte(strings.Replace(string(policy), ", undo: 14d", "", 1)), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.start()
+	alice := w.page("alice")
+	w.sign(alice.asks("DELETE", "/storage/local-lvm", ""))
+	w.waits(911)
+	alice.wantRefused("DELETE", "/storage/local-lvm", "", "target began to wait after this was requested")
+}
+
+func TestGatewayRefusesToAttachDiskOfWaitingGuest(t *testing.T) {
+	t.Parallel()
+	for name, newWorld := range map[string]func(*testing.T) *gatewayWorld{
+		"in the recycle bin": func(t *testing.T) *gatewayWorld { t.Helper(); return newRecyclingWorld(t) },
+		"for a later day":    func(t *testing.T) *gatewayWorld { t.Helper(); return newGatewayWorld(t) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const why = "no other guest can get its disks: keep it first (writ keep --qemu 911)"
+			w := newWorld(t)
+			disk, _, _ := strings.Cut(w.value(911, "scsi0"), ",")
+			w.waits(911)
+			for _, c := range [][3]string{
+				{"PUT", "/nodes/pve1/qemu/105/config", "scsi3=" + disk},
+				{"POST", "/nodes/pve1/qemu", "vmid=300&virtio0=" + disk},
+				{"POST", "/nodes/pve1/qemu/911/move_disk", "disk=scsi0&target-disk=scsi5&target-vmid=105"},
+			} {
+				if a := w.call(w.gateway, c[0], c[1], c[2]); !strings.Contains(a.Status, why) {
+					t.Errorf("%v: got %+v", c, a)
+				}
+			}
+			if a := w.callAs("nobody@pve!x", w.gateway, "PUT", "/nodes/pve1/qemu/105/config", "scsi3="+disk); !strings.HasPrefix(a.Status, "401") {
+				t.Errorf("an unknown caller got %+v", a)
+			}
+			w.keep(911)
+			if a := w.call(w.gateway, "PUT", "/nodes/pve1/qemu/105/config", "scsi3="+disk); w.value(105, "scsi3") == "" {
+				t.Errorf("after the keep: got %+v", a)
+			}
+		})
+	}
+}
+
+// lift adds a standing order for snapshots, and for more classes on the storage local, that lists a guest under kept.
+func (w *gatewayWorld) lift(guest op.Observed, signedAt time.Time, more ...op.Class) {
+	w.t.Helper()
+	id, err := signedop.IdentityOf(guest)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	on := signedop.On{VMIDs: []string{"100-9999"}}
+	if len(more) > 0 {
+		on.Storages = []string{"local"}
+	}
+	now := time.Now().UTC().Truncate(time.Second)
+	raw, err := signedop.SealStandingOrder(signedop.StandingOrder{
+		Version: 1, Nonce: op.NonceOf(newClaim()), Audience: w.service.Audience, Client: "terraform@pve!tf",
+		Classes: append(more, op.SnapshotDelete), On: on,
+		Kept: []signedop.GuestIdentity{id}, SignedAt: signedAt.Truncate(time.Second), Limits: []signedop.Limit{{Ops: 50}},
+		Role: "operator", RequestedBy: "alice", NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "rotation",
+	}, w.bob)
+	if err == nil {
+		_, err = w.service.standingDesk.Add(w.t.Context(), "laptop", raw)
+	}
+	if err != nil {
+		w.t.Fatalf("add the standing order: %v", err)
+	}
+}
+
+// soon is a time of signing that lies after everything so far, and within the allowed skew.
+func soon() time.Time { return time.Now().Add(20 * time.Second) }
+
+// newRotatingWorld returns a world with a recycle bin, in which guest 105 has the snapshots day0 to day2.
+func newRotatingWorld(t *testing.T) *gatewayWorld {
+	t.Helper()
+	w := newRecyclingWorld(t)
+	for day := range 3 {
+		w.sim.AddSnapshot(105, fmt.Sprint("day", day), "")
+	}
+	w.call(w.gateway, "GET", "/nodes/pve1/qemu/105/config")
+	return w
+}
+
+func TestStandingOrderLiftsOnlyTheKeepThatItLists(t *testing.T) {
+	t.Parallel()
+	const howToLift = "sign a new standing order with kept: [{type: qemu, vmid: 105}]"
+	for name, play := range map[string]func(*gatewayWorld){
+		"not listed": func(w *gatewayWorld) {
+			w.keptByPeople(105)
+			w.allowAll()
+		},
+		"signed before the keep": func(w *gatewayWorld) {
+			signedAt := time.Now()
+			w.keptByPeople(105)
+			w.lift(w.observed(105), signedAt)
+		},
+		"added before the keep, by a clock that is ahead": func(w *gatewayWorld) {
+			w.lift(w.observed(105), soon())
+			w.keptByPeople(105)
+		},
+		"kept again": func(w *gatewayWorld) {
+			w.keptByPeople(105)
+			w.lift(w.observed(105), soon())
+			w.keep(105)
+		},
+		"another guest with the VMID is listed": func(w *gatewayWorld) {
+			w.keptByPeople(105)
+			other := w.observed(911)
+			other.VMID = 105
+			w.lift(other, soon())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newRotatingWorld(t)
+			play(w)
+			w.askedBecause(w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105/snapshot/day0"), howToLift)
+			if got := w.pastTheGateway(105, "day1"); !strings.Contains(got.Detail, "doesn't lift that keep") {
+				t.Errorf("the engine: got %s: %s", got.Outcome, got.Detail)
+			}
+		})
+	}
+}
+
+func TestStandingOrderCoversKeptGuestThatItLists(t *testing.T) {
+	t.Parallel()
+	const snapshot = "/nodes/pve1/qemu/105/snapshot/"
+	w := newRotatingWorld(t)
+	backup := w.backUp(105)
+	w.behind.Store(0)
+	w.keptByPeople(105)
+	w.allowAll()
+	w.wantAsked(w.call(w.gateway, "DELETE", snapshot+"day0"))
+	w.lift(w.observed(105), soon(), op.BackupDelete)
+	w.allowAll() // a newer order without the list
+	for _, path := range []string{snapshot + "day0", snapshot + "day1", "/nodes/pve1/storage/local/content/" + backup.VolID} {
+		if a := w.call(w.gateway, "DELETE", path); a.text() == "" || w.ended(a.text()) != "OK" {
+			t.Errorf("%s: got %+v, want it deleted", path, a)
+		}
+	}
+	// The order doesn't lift the bar for classes that it lacks, nor the hold of a new wait.
+	w.askedBecause(w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/105"), "")
+	w.waits(105)
+	w.askedBecause(w.call(w.gateway, "DELETE", snapshot+"day2"), "is in the recycle bin")
+	w.wantSound()
+}
+
+func TestStandingOrderCoversKeptContainerThatItLists(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 300, Name: "cache", Disks: []string{"local-lvm:1"}, MACs: []string{""}, Snapshots: []string{"day0"}})
+	w.call(w.gateway, "GET", "/nodes/pve1/lxc/300/config")
+	a, alice := destroy105(), request.Caller{Name: "alice"}
+	a.Intent.Target.Guest, a.In = &op.Guest{Type: op.LXC, VMID: 300}, time.Hour
+	r, err := w.service.desk.Make(t.Context(), alice, a)
+	if err == nil {
+		_, err = w.service.desk.Withdraw(t.Context(), alice, r.Nonce, "the wrong one")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.allow(signedop.On{VMIDs: []string{"300"}}, signedop.Only{}, 5, op.SnapshotDelete)
+	w.askedBecause(w.call(w.gateway, "DELETE", "/nodes/pve1/lxc/300/snapshot/day0"), "kept: [{type: lxc, vmid: 300}]")
+	w.lift(w.observed(300), soon())
+	if a := w.call(w.gateway, "DELETE", "/nodes/pve1/lxc/300/snapshot/day0"); a.text() == "" || w.ended(a.text()) != "OK" {
+		t.Errorf("got %+v, want the snapshot deleted", a)
+	}
+	w.wantSound()
+}
