@@ -338,7 +338,7 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	g, keeps, err := d.prepareKeep(ctx, epoch, h)
 	if err == nil && keeps {
 		if err = d.keepGuest(ctx, epoch, g, by, reason); err == nil {
-			return d.reloadKept(ctx, n, g.Stream)
+			return d.showKept(ctx, h)
 		}
 	}
 	if err != nil {
@@ -369,6 +369,9 @@ func (d *Desk) Withdraw(ctx context.Context, by Caller, n op.Nonce, reason strin
 	// An approval may have made it the guest's order before it was void.
 	if g, keeps, err = d.prepareKeep(ctx, epoch, h); keeps && err == nil {
 		err = d.keepGuest(ctx, epoch, g, by, reason)
+	}
+	if err == nil {
+		err = d.confirmKept(ctx, h)
 	}
 	if err != nil {
 		return Request{}, err

@@ -9,6 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/bin/keeper"
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -47,7 +48,7 @@ func (d *Desk) Keep(ctx context.Context, by Caller, guest op.Guest, reason strin
 	if err != nil {
 		return Request{}, err
 	}
-	return d.reloadKept(ctx, g.Request, g.Stream)
+	return d.showKept(ctx, h)
 }
 
 // Void is the engine's Void. If the nonce is that of a request which has made a guest wait, it also keeps the guest.
@@ -57,27 +58,12 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 		return a
 	}
 	h, err := Load(ctx, d.cfg.Store, n)
-	if isCorrupt(err) || err == nil && (h.State == "" || !h.hasWait()) {
-		return a
-	}
-	var g bin.Guest
-	if err == nil {
-		g, err = d.initAndLoadGuest(ctx, h)
-	}
-	var draft *Drafted
-	if err == nil {
-		draft, err = d.loadDraft(ctx, h)
-	}
-	keeps := false
-	if err == nil {
-		keeps, err = h.endsWait(draft, g)
-	}
-	// The guest's stream may still lack an open request. Withdraw adds it.
-	if err == nil && !keeps && (h.State != StateOpen || h.Order.AtOnce || h.needsApproval(draft, g)) {
+	withoutWait := err == nil && (h.State == "" || !h.hasWait())
+	if isCorrupt(err) || withoutWait {
 		return a
 	}
 	if err == nil {
-		_, err = d.Withdraw(ctx, Caller{Name: by, Voids: true}, n, reason)
+		err = d.keepAfterVoid(ctx, h, by, reason)
 	}
 	switch _, final := errors.AsType[*RefusedError](err); {
 	case err == nil && a.Outcome != job.Voided:
@@ -90,13 +76,86 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 	return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: "it can't run, but its guest isn't kept yet: " + err.Error()}
 }
 
-// reloadKept returns a request whose withdrawal has kept a guest, with the guest's wait even if it had another order.
-func (d *Desk) reloadKept(ctx context.Context, n op.Nonce, stream string) (Request, error) {
-	r, err := d.reload(ctx, n)
+// keepAfterVoid keeps the guest of a request whose nonce a caller has voided.
+func (d *Desk) keepAfterVoid(ctx context.Context, h History, by, reason string) error {
+	g, err := d.initAndLoadGuest(ctx, h)
+	if err != nil {
+		return err
+	}
+	draft, err := d.loadDraft(ctx, h)
+	if err != nil {
+		return err
+	}
+	keeps, err := h.endsWait(draft, g)
+	if err != nil {
+		return err
+	}
+	// The guest's stream may still lack an open request. Withdraw adds it.
+	mayBeLacking := h.State == StateOpen && !h.leftGuestAlone(draft, g)
+	if !keeps && !mayBeLacking {
+		return d.confirmKept(ctx, h)
+	}
+	_, err = d.Withdraw(ctx, Caller{Name: by, Voids: true}, h.Made.Nonce, reason)
+	return err
+}
+
+// confirmKept is the last step of every call that takes a request back: withdraw, decline, void and keep.
+//
+// A request enters its guest's stream after it is recorded, and a keep takes two appends. So those calls have to infer whether
+// they must keep the guest. This checks the result instead: the stream must show a keep that is newer than the request.
+func (d *Desk) confirmKept(ctx context.Context, h History) error {
+	if !h.hasWait() {
+		return nil
+	}
+	h, err := d.load(ctx, h.Made.Nonce) // an approval may have arrived
+	if err != nil {
+		return err
+	}
+	draft, err := d.loadDraft(ctx, h)
+	if err != nil {
+		return err
+	}
+	g, err := d.keeper.Load(ctx, bin.StreamOf(h.Order.Target))
+	if err != nil {
+		return err
+	}
+	keeps, err := g.KeepsAfter(ctx, d.cfg.Store, h.Order)
+	switch {
+	case err != nil:
+		return unavailable("the guest's record can't be read: %s; try again", journal.Redacted(h.Made.Nonce, err))
+	case len(keeps) > 0, h.leftGuestAlone(draft, g):
+		return nil
+	case g.State == bin.StateGone:
+		return keeper.TooLate(g)
+	case g.State.Active():
+		return refused(reasonNotOpen, "", "this request can't run any more, but %s still waits, for request %s: "+
+			"to keep it, withdraw that one, or run writ keep", g.Name(), g.Request.Short())
+	}
+	return refused(reasonNotOpen, "", "this request can't run any more, but no keep of its guest is on record, so other orders "+
+		"for the guest can still run: see writ requests")
+}
+
+// leftGuestAlone reports whether a request has made no guest wait, because it wasn't approved. That is an order to empty the
+// recycle bin, or a request that needs a first approval.
+func (h History) leftGuestAlone(draft *Drafted, g bin.Guest) bool {
+	return !h.wasOrderIn(g) && (h.Order.AtOnce || h.needsApproval(draft, g))
+}
+
+// wasOrderIn reports whether a request is or was an order of a guest's newest wait.
+func (h History) wasOrderIn(g bin.Guest) bool {
+	return g.Request == h.Made.Nonce || slices.Contains(g.Replaced, h.Made.Nonce)
+}
+
+// showKept confirms that a request's guest is kept. It returns the request, with the guest's wait even if that had another order.
+func (d *Desk) showKept(ctx context.Context, h History) (Request, error) {
+	if err := d.confirmKept(ctx, h); err != nil {
+		return Request{}, err
+	}
+	r, err := d.reload(ctx, h.Made.Nonce)
 	if err != nil || r.Wait != nil {
 		return r, err
 	}
-	g, err := d.keeper.Load(ctx, stream)
+	g, err := d.keeper.Load(ctx, bin.StreamOf(h.Order.Target))
 	if err == nil {
 		r.Wait = d.keeper.WaitOf(g)
 	}
@@ -148,7 +207,8 @@ func (h History) endsWait(draft *Drafted, g bin.Guest) (bool, error) {
 	switch {
 	case g.State == bin.StateGone:
 		// A request that can still run must be voided all the same.
-		if !other && !h.Made.At.After(g.At) && (h.State != StateOpen || h.replacedIn(g) != nil) {
+		cannotRun := h.State != StateOpen || h.replacedIn(g) != nil
+		if !other && !h.Made.At.After(g.At) && cannotRun {
 			return false, keeper.TooLate(g)
 		}
 	case h.madeWait(draft, g):
@@ -180,7 +240,7 @@ func (d *Desk) initAndLoadGuest(ctx context.Context, h History) (bin.Guest, erro
 // madeWait reports whether a request belongs to a guest's newest wait.
 func (h History) madeWait(draft *Drafted, g bin.Guest) bool {
 	switch {
-	case g.Request == h.Made.Nonce || slices.Contains(g.Replaced, h.Made.Nonce):
+	case h.wasOrderIn(g):
 		return true
 	case g.State == bin.StateNone || h.Order.AtOnce:
 		return false
