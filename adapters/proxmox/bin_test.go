@@ -340,7 +340,7 @@ func TestFenceProtectsGuestInRecycleBinForGood(t *testing.T) {
 // wantStarted checks which type of task has started or replaced guest 107 since a time; empty: none has.
 func wantStarted(r *proxmoxtest.Rig, kind pvesim.Kind, since time.Time, task string) {
 	r.T.Helper()
-	got, err := r.Host.Started(r.T.Context(), proxmoxtest.Target(op.GuestType(kind), 107), since)
+	got, err := r.Host.Started(r.T.Context(), proxmoxtest.Target(op.GuestType(kind), 107), host.Since{At: since})
 	if err != nil || (got == "") != (task == "") || !strings.Contains(got, task) {
 		r.T.Errorf("got %q, %v; want %q", got, err, task)
 	}
@@ -359,7 +359,7 @@ func TestStartsWhileInRecycleBin(t *testing.T) {
 	}
 	wantStarted(r, pvesim.QEMU, since, ":qmstart:107:")
 	r.Node("pve1", pvesim.NodeControl{Up: new(bool)})
-	if started, err := r.Host.Started(t.Context(), proxmoxtest.Target(op.QEMU, 107), since); err == nil {
+	if started, err := r.Host.Started(t.Context(), proxmoxtest.Target(op.QEMU, 107), host.Since{At: since}); err == nil {
 		t.Errorf("with that node off: got %q, want an error", started)
 	}
 }

@@ -126,11 +126,11 @@ func TestBusyNodeCannotOutrunStarts(t *testing.T) {
 	since := time.Now()
 	busy(400)
 	busy(400)
-	if got, err := h.Started(t.Context(), target, since); err != nil || got != "" {
+	if got, err := h.Started(t.Context(), target, host.Since{At: since}); err != nil || got != "" {
 		t.Errorf("made right before, and not started: got %q, %v", got, err)
 	}
 	busy(600)
-	if got, err := h.Started(t.Context(), target, since); !errors.Is(err, host.ErrTasksMissing) {
+	if got, err := h.Started(t.Context(), target, host.Since{At: since}); !errors.Is(err, host.ErrTasksMissing) {
 		t.Errorf("after a gap: got %q, %v; want ErrTasksMissing", got, err)
 	}
 	since = time.Now()
@@ -140,7 +140,7 @@ func TestBusyNodeCannotOutrunStarts(t *testing.T) {
 	if starts := busy(400); starts[107].Before(since) {
 		t.Errorf("got %v, want a start after %v", starts, since)
 	}
-	if got, err := h.Started(t.Context(), target, since); err != nil || !strings.Contains(got, ":qmstart:107:") {
+	if got, err := h.Started(t.Context(), target, host.Since{At: since}); err != nil || !strings.Contains(got, ":qmstart:107:") {
 		t.Errorf("a start that the node has forgotten: got %q, %v", got, err)
 	}
 }

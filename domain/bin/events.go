@@ -91,6 +91,8 @@ type Draft struct {
 	ByTool    bool     `json:"by_tool,omitzero"`  // a program removed the guest through the gateway, and believes that it is gone
 	Config    string   `json:"config,omitempty"`  // the fingerprint of the guest's configuration
 	Autostart bool     `json:"autostart,omitzero"`
+	// NodeAhead is by how many seconds the clock of the guest's node was ahead of the service's; 0 if they agreed.
+	NodeAhead int64 `json:"node_ahead_seconds,omitzero"`
 }
 
 // Terms are what the policy demands before a guest in the recycle bin is destroyed.
@@ -231,13 +233,6 @@ type (
 type Check struct {
 	OffAt time.Time `json:"off_at"`
 	Node  string    `json:"node,omitempty"`
-}
-
-// SearchFrom returns from when to look for starts after a check. The clock that dated the check may have been up to skew ahead of
-// this one. A start right after the check would then seem to lie before it, so the searches overlap. They don't reach back
-// before the wait, because guests are often started shortly before people remove them.
-func (c Check) SearchFrom(waitBegan time.Time, skew time.Duration) time.Time {
-	return c.OffAt.Add(-min(skew, max(0, c.OffAt.Sub(waitBegan))))
 }
 
 // Type implements Event.

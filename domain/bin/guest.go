@@ -44,6 +44,7 @@ type Guest struct {
 
 	// OrderedAt is when the first request of this wait was made.
 	OrderedAt time.Time `json:"ordered_at"`
+	NodeAhead int64     `json:"node_ahead_seconds,omitzero"` // at that time: see Draft
 
 	// RemovedBy is the caller whose request began its stay in the recycle bin. Later orders don't change that.
 	RemovedBy     string `json:"removed_by,omitzero"`
@@ -102,7 +103,7 @@ func (g Guest) Apply(e Event) (Guest, error) {
 	next, head := g, e.Head()
 	switch e := e.(type) {
 	case *Ordered:
-		next = Guest{Stream: g.Stream, Events: g.Events, OrderedAt: e.MadeAt, Keeps: g.Keeps, Revoked: g.Revoked}
+		next = Guest{Stream: g.Stream, Events: g.Events, OrderedAt: e.MadeAt, NodeAhead: e.NodeAhead, Keeps: g.Keeps, Revoked: g.Revoked}
 		err = next.setOrder(head.Request, e.Order)
 	case *Replaced:
 		next.Replaced, next.Revoked = append(slices.Clip(g.Replaced), g.Request), g.Events

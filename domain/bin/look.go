@@ -21,6 +21,8 @@ type Look struct {
 	FencedUntil time.Time
 	Outage      Outage // the newest
 
+	Plan op.Plan // of the order, as its approvers see it
+
 	Halted string // why nothing may be decided or changed, such as a wrong clock
 	Frozen string // why nothing may be destroyed unattended
 
@@ -51,6 +53,8 @@ type Seen struct {
 	// HistoryLost is why the host can't show whether there is one. With Gap, it can only show the time since the newest order.
 	HistoryLost string
 	Gap         bool
+	// NodeOff is why the host can't show that yet.
+	NodeOff string
 }
 
 // check returns what a look proves if it has found no start.

@@ -12,6 +12,8 @@ import (
 const (
 	// checkEvery is the interval between looks at a guest. Most hosts keep their tasks for longer.
 	checkEvery = 24 * time.Hour
+	// nodeCheckEvery is the longest pause while a node is off.
+	nodeCheckEvery = 30 * time.Minute
 	// soon is the pause while the guest waits for something that the ledger will show.
 	soon = 2 * time.Second
 )
@@ -146,10 +148,12 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 		return Step{Why: "it waits until the guest has been shut down", At: now.Add(soon)}
 	case seen == nil:
 		return Step{Do: Read}
+	case seen.NodeOff != "":
+		return g.awaitNode(seen)
 	case !g.InBin() && len(seen.Obstacles) > 0:
 		return Step{Do: Hold, Why: seen.Obstacles.String(), At: g.Day}
 	case g.InBin() && l.MarkedAt.IsZero():
-		return g.mark(l, now)
+		return g.mark(l)
 	}
 	e := &Began{
 		Check: seen.check(), Terms: g.Terms.stricter(policy), Fingerprint: fingerprintOf(seen.Observed),
@@ -183,22 +187,25 @@ func (g Guest) daysCountFrom(l Look, now time.Time) time.Time {
 }
 
 // mark puts the guest into the recycle bin.
-func (g Guest) mark(l Look, now time.Time) Step {
+func (g Guest) mark(l Look) Step {
 	obstacles := l.Guest.Obstacles
 	why := cmp.Or(obstacles.String(), l.Failure)
-	// Most locks go soon, and so do most failures. With the line, the op that wrote it isn't settled yet.
+	// Locks and failures can pass, so they hold the guest until its order expires. With the line, the op that wrote it isn't settled yet.
 	passes := len(obstacles) == 0 || obstacles.Has(op.FieldLock) || g.hasBinNote(l.Guest.Observed)
 	switch {
 	case why == "":
 		return Step{Do: Mark}
-	case passes && now.Sub(g.At) < checkEvery:
-		return Step{Do: Hold, Why: g.Name() + " can't be put into the recycle bin yet: " + why}
+	case passes:
+		return Step{Do: Hold, Why: g.Name() + " can't be put into the recycle bin yet: " + why, At: g.Order.ExpiresAt}
 	}
 	return record(g.strand(l, StrandedUnmarked, "%s can't be put into the recycle bin: %s", g.Name(), why))
 }
 
 // wait checks a guest daily until its day has come and it is approved.
 func (g Guest) wait(l Look, demand gate.Backup, now time.Time) Step {
+	if seen := l.Guest; seen != nil && seen.NodeOff != "" {
+		return g.awaitNode(seen)
+	}
 	if seen := l.Guest; seen != nil && seen.At.After(g.Check.OffAt) && !l.Op.FenceStands() {
 		return record(&Unchanged{Check: seen.check()})
 	}
@@ -214,6 +221,12 @@ func (g Guest) wait(l Look, demand gate.Backup, now time.Time) Step {
 		s.Do, s.Routine = FindBackup, true
 	}
 	return s
+}
+
+// awaitNode holds a guest whose starts can't be ruled out yet. No check is recorded, so the next one covers the same time.
+func (g Guest) awaitNode(seen *Seen) Step {
+	why := fmt.Sprintf("writ can't check yet whether %s was used (%s). It goes on once that node is back", g.guestName(), seen.NodeOff)
+	return Step{Do: Hold, Why: why, At: seen.At.Add(nodeCheckEvery)}
 }
 
 // lookDaily reads a guest once a day, and whenever that is wanted.

@@ -1,6 +1,7 @@
 package bin
 
 import (
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
@@ -23,6 +24,8 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 		return Step{Why: "a lost request may still arrive, so it waits for a few minutes", At: now.Add(soon)}
 	case seen == nil:
 		return Step{Do: Read}
+	case seen.NodeOff != "":
+		return g.awaitNode(seen)
 	case seen.At.Sub(g.Check.OffAt) >= checkEvery/2: // it may be held for days
 		return record(&Unchanged{Check: seen.check()})
 	case len(seen.Obstacles) > 0:
@@ -34,7 +37,7 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 	case l.Survey == nil:
 		return Step{Do: Survey}
 	}
-	if change := g.changeIn(l.Survey); change != "" {
+	if change := g.changeIn(l.Survey, l.Plan); change != "" {
 		return record(g.strand(l, StrandedChanged, "%s is not as it was: %s", g.Name(), change))
 	}
 	lacksProtection := demand.ProtectBackup && !l.Backup.Protected
@@ -53,15 +56,26 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 func held(why string) Step { return Step{Do: Hold, Why: "its day has come, but it can't run: " + why} }
 
 // changeIn returns the change that a survey shows; empty if there is none.
-func (g Guest) changeIn(survey *Seen) string {
+//
+// Clones and other users that the approvers knew about are no change. They only hold the guest, as they may be about to go too.
+// New ones show that people use it.
+func (g Guest) changeIn(survey *Seen, plan op.Plan) string {
 	isGuest := g.Order.Target.Guest != nil && survey.Found
 	if isGuest && !survey.Obstacles.Has(op.FieldProtection) {
 		if change := g.Changed(survey.Observed); change != "" {
 			return change
 		}
 	}
-	if survey.Obstacles.Has(op.FieldExpect, op.FieldClones, op.FieldUsers) { // people use it
+	newlyShared := survey.Obstacles.Has(op.FieldUsers) && !plan.Obstacles.Has(op.FieldUsers)
+	isNew := func(clone string) bool { return !listsClone(plan, clone) }
+	newlyCloned := survey.Obstacles.Has(op.FieldClones) && slices.ContainsFunc(survey.Clones, isNew)
+	if survey.Obstacles.Has(op.FieldExpect) || newlyShared || newlyCloned {
 		return survey.Obstacles.String()
 	}
 	return ""
+}
+
+// listsClone reports whether a plan names a linked clone.
+func listsClone(plan op.Plan, volume string) bool {
+	return slices.ContainsFunc(plan.Remains, func(item op.PlanItem) bool { return item.Kind == op.PlanClone && item.Name == volume })
 }

@@ -42,7 +42,7 @@ type Config struct {
 	ReadOwner func(ctx context.Context, vmid int) (op.Observed, error)
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. Only ops that
 	// wait for their day need it.
-	Started func(ctx context.Context, target op.Target, since time.Time) (string, error)
+	Started func(ctx context.Context, target op.Target, since host.Since) (string, error)
 	// FindBackup is only needed if the policy demands backups of guests in the recycle bin.
 	FindBackup host.FindBackup
 	Clock      journal.Clock

@@ -149,7 +149,7 @@ func (e *Engine) findStartTask(ctx context.Context, g bin.Guest, owner op.Observ
 	if g.Began != nil {
 		since = g.Check.SearchFrom(g.Began.Since, e.MaxClockSkew())
 	}
-	return e.cfg.Started(ctx, at, since)
+	return e.cfg.Started(ctx, at, g.StartsSince(since, e.MaxClockSkew()))
 }
 
 // checkReleased returns why an op that has waited must not run now.

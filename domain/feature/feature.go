@@ -216,6 +216,10 @@ var features = append([]Feature{
 	}},
 	{"guest-state", AfterThirdRelease, "the state of a guest that waits, such as a keep that bars earlier orders", []mark{{typ: bin.TypeOrdered}}},
 	{"lifted-keep", AfterFourthRelease, "a standing order that lists guests under kept", []mark{inStandingOrder("kept")}},
+	{"node-clock", AfterFourthRelease, "a guest that waits on a node whose clock is some seconds off the service's", []mark{
+		member(request.TypeDrafted, "node_ahead_seconds"),
+		member(bin.TypeOrdered, "node_ahead_seconds"), member(bin.TypeReplaced, "node_ahead_seconds"),
+	}},
 	{"bin-marks", AfterThirdRelease, "an op that marks or unmarks a guest in the recycle bin, and writes only the options that change", append(
 		parameter("autostart"),
 		mark{op.TypeLaunching, []string{}, []byte(strconv.Quote(string(op.GuestSetAside))), lacksFormerOption},

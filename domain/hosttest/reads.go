@@ -18,6 +18,7 @@ type TaskHistory struct {
 	Starts      map[int]time.Time // the last one, by VMID
 	OnOtherNode bool              // they ran on another node than the guest's
 	Lost        bool
+	NodeOff     bool          // a node that the guest has left
 	Slow        bool          // older tasks can't be read in time
 	Retention   time.Duration // how far it goes back; 0: to the beginning
 }
@@ -33,6 +34,12 @@ func (h *Host) Time(context.Context) (time.Time, error) {
 	h.Lock()
 	defer h.Unlock()
 	return time.Now().Add(-h.ClockBehind), nil
+}
+
+// NodeTime implements request.Host.
+func (h *Host) NodeTime(ctx context.Context, _ string) (time.Time, error) {
+	now, err := h.Time(ctx)
+	return now.Truncate(time.Second), err
 }
 
 // FindGuest implements request.Host.
@@ -66,33 +73,35 @@ func (h *Host) withFingerprint(g op.Observed) op.Observed {
 	return g
 }
 
-// Running implements request.Host.
-func (h *Host) Running(context.Context) (map[int]bool, error) {
+// GuestStates implements request.Host.
+func (h *Host) GuestStates(context.Context) (map[int]host.ListedGuest, error) {
 	h.Lock()
 	defer h.Unlock()
-	running := make(map[int]bool, len(h.Guests))
+	all := make(map[int]host.ListedGuest, len(h.Guests))
 	for vmid, g := range h.Guests {
 		if g.Found {
-			running[vmid] = g.Status == "running"
+			all[vmid] = host.ListedGuest{Node: g.Node, Running: g.Status == "running"}
 		}
 	}
-	return running, nil
+	return all, nil
 }
 
 // Started implements request.Host.
-func (h *Host) Started(_ context.Context, t op.Target, since time.Time) (string, error) {
+func (h *Host) Started(_ context.Context, t op.Target, since host.Since) (string, error) {
 	h.Lock()
 	defer h.Unlock()
 	tasks := h.History
 	switch at, started := tasks.Starts[t.Guest.VMID]; {
-	case tasks.Lost, tasks.Retention > 0 && time.Since(since) > tasks.Retention:
+	case tasks.Lost, tasks.Retention > 0 && time.Since(since.At) > tasks.Retention:
 		return "", host.ErrTasksMissing
-	case tasks.Slow && time.Since(since) > time.Hour:
+	case tasks.Slow && time.Since(since.At) > time.Hour:
 		return "", context.DeadlineExceeded
 	case tasks.OnOtherNode && h.Guests[t.Guest.VMID].Node == t.Node:
 		return "", nil // only that node was asked
-	case started && !at.Before(since):
+	case started && since.Includes(at, at.Add(-h.ClockBehind)):
 		return "UPID:qmstart", nil
+	case tasks.NodeOff:
+		return "", host.ErrNodeOff
 	}
 	return "", nil
 }

@@ -42,7 +42,14 @@ func (w waitingTarget) notice(what string, at time.Time, title, text string) Not
 	}
 }
 
-// delayNotice returns the notice that the day has moved, or that the order can't run any more; nil if neither is so.
+// isHeldOnItsWayIn reports whether an obstacle has kept an entering guest out of the recycle bin for a day.
+func (w waitingTarget) isHeldOnItsWayIn(now time.Time) bool {
+	unmarked := w.SetAside != "" && w.Since.IsZero()
+	return unmarked && w.Wait.Why != "" && now.Sub(w.Wait.At) >= 24*time.Hour
+}
+
+// delayNotice returns the notice that the guest is held, that its day has moved, or that its order can't run any more; nil
+// otherwise.
 func (w waitingTarget) delayNotice(now time.Time) *Notice {
 	switch wait := w.Wait; {
 	case wait.State == bin.StateStranded:
@@ -51,6 +58,8 @@ func (w waitingTarget) delayNotice(now time.Time) *Notice {
 			title = w.name + " can't be destroyed and stays in the recycle bin"
 		}
 		return new(w.notice(string(wait.Cause)+"-stays", wait.At, title, Plain(wait.Why)))
+	case wait.State == bin.StateEntering && w.isHeldOnItsWayIn(now):
+		return new(w.notice("held", now, w.name+" has not reached the recycle bin yet", Plain(wait.Why)))
 	case wait.State == bin.StateWaiting && wait.Cause != "":
 		return new(w.notice(fmt.Sprint("moved-", wait.Day.Unix()), now, fmt.Sprintf("The day of %s has moved to %s", w.name, clockTime(wait.Day)), Plain(wait.Why)))
 	}

@@ -93,7 +93,8 @@ func TestNoticesUseEverydayWords(t *testing.T) {
 // These files write the obstacles, evidence and reasons that notices and the web page show.
 func TestRecordedTextsHaveEverydayWords(t *testing.T) {
 	for _, pattern := range []string{
-		"../bin/next.go", "../request/end.go", "../request/guestread.go", "../host/precondition*.go",
+		"../bin/next.go", "../bin/followop.go", "../bin/release.go", "../bin/keeper/starts.go",
+		"../request/end.go", "../bin/keeper/guestread.go", "../host/precondition*.go",
 		"../engine/job/run.go", "../engine/job/recovery.go", "../engine/job/lift.go", "../engine/job/status.go",
 		"../engine/recovery_mayact.go", "../../adapters/proxmox/executor/class_*.go",
 		"../../adapters/proxmox/executor/fence_lift.go", "../../adapters/proxmox/executor/fence_protect.go", "../../adapters/proxmox/inventory/*.go",

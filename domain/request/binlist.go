@@ -94,10 +94,9 @@ func (d *Desk) UpdateAndListBin(ctx context.Context, by Caller) ([]Recycled, err
 			continue
 		}
 		r := Recycled{
-			Request: d.showWith(ctx, h, g), Guest: *g.Order.Target.Guest, Node: cmp.Or(g.Check.Node, g.Order.Target.Node),
-			Name: g.Order.Identity.Name, Cause: h.Order.Reason,
+			Request: d.showWith(ctx, h, g), Guest: *g.Order.Target.Guest, Name: g.Order.Identity.Name, Cause: h.Order.Reason,
 		}
-		r.Why = r.Wait.Why
+		r.Node, r.Why = r.Wait.Node, r.Wait.Why
 		r.measure()
 		all = append(all, r)
 	}

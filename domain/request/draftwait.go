@@ -66,10 +66,11 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 		return w, err
 	}
 	// The day isn't moved into working hours: people are notified a day before, and the policy says exactly how long it takes.
-	if since, ok := g.Continues(seen); ok && w.marked {
+	repeatsRemoval := by.Tool && (spec.Kept || bin.Covering(g.Keeps, bin.IdentityOf(seen)) != nil)
+	if since, ok := d.keeper.Continues(g, seen); ok && w.marked {
 		now := d.cfg.Clock.Now()
 		undo = bin.DayInBin(since, undo, now).Sub(now)
-	} else if !w.marked && (by.Agent || by.Tool && (spec.Kept || bin.Covering(g.Keeps, bin.IdentityOf(seen)) != nil)) {
+	} else if !w.marked && (by.Agent || repeatsRemoval) {
 		undo += firstApprovalTimeout // so that its document doesn't expire too early
 	}
 	if w.wait = max(spec.In, undo); w.setAside == "" {

@@ -55,6 +55,8 @@ type guestOrder struct {
 
 func (o guestOrder) Document() signedop.Document { return o.history.Order }
 
+func (o guestOrder) Plan() op.Plan { return o.history.Made.Plan }
+
 func (o guestOrder) Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) (int, time.Time, error) {
 	since, err := o.desk.approvedSince(ctx, o.history, g, p, o.desk.cfg.Clock.Now())
 	return len(o.history.Approvals), since, err

@@ -279,8 +279,8 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	}
 	valid := maxValid
 	if w.drafted != nil {
-		if !w.marked {
-			d.keeper.WaitPastLastStart(ctx, in.Target)
+		if w.drafted.NodeAhead, err = d.keeper.PrepareWait(ctx, in.Target, w.marked); err != nil {
+			return none(refusedOrUnavailable(err))
 		}
 		if !w.atOnce {
 			valid = maxValidWaiting
@@ -293,7 +293,8 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		Class: in.Class, Target: in.Target, Params: in.Params, Expect: signedop.ExpectSeen(in, seen, spec.Strict),
 		Role: terms.Role, RequestedBy: by.Requester(), NotBefore: from, ExpiresAt: from.Add(valid), Reason: spec.Reason,
 	}
-	if doc.SetAside, doc.AtOnce = w.setAside, w.atOnce; w.setAside == "" {
+	doc.SetAside, doc.AtOnce = w.setAside, w.atOnce
+	if w.setAside == "" {
 		doc.Expect.Plan = digest.String()
 	} else {
 		doc.Expect = w.expect(doc.Expect, seen)

@@ -12,29 +12,31 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Running maps the VMID of each guest to whether it is running. A stopped machine that is being backed up runs paused, which
-// doesn't count.
-func (h *Cluster) Running(ctx context.Context) (map[int]bool, error) {
+// GuestStates returns where each guest is, and whether it is running. A stopped machine that is being backed up runs paused,
+// which doesn't count.
+func (h *Cluster) GuestStates(ctx context.Context) (map[int]host.ListedGuest, error) {
 	rows, err := listGuests[struct {
 		VMID   api.Number `json:"vmid"`
+		Node   string     `json:"node"`
 		Status string     `json:"status"` // can be ten seconds old
 		Lock   string     `json:"lock"`
 	}](ctx, h)
-	running := make(map[int]bool)
+	all := make(map[int]host.ListedGuest)
 	for _, row := range rows {
-		running[int(row.VMID)] = row.Status == "running" && row.Lock != "backup"
+		all[int(row.VMID)] = host.ListedGuest{Node: row.Node, Running: row.Status == "running" && row.Lock != "backup"}
 	}
-	return running, err
+	return all, err
 }
 
 // Started returns a task since a time that can have started or replaced a guest; empty if there is none. The target names the
-// node where the guest was then. It returns an error if it can't find out, for example because a node's history is too short.
+// node where the guest was then. It returns an error if it can't find out: host.ErrTasksMissing if a node's history is lost
+// for good, and host.ErrNodeOff while a node is off.
 //
 // It reads only the tasks that are new since the last call or FollowStarts. Nodes date tasks in whole seconds, so a task up to two
 // seconds before the time counts too, unless it was read before that time.
 //
 // Tasks also show starts while writ was down. Usage graphs reach back further, but show backups of a stopped machine as runs.
-func (h *Cluster) Started(ctx context.Context, target op.Target, since time.Time) (string, error) {
+func (h *Cluster) Started(ctx context.Context, target op.Target, since host.Since) (string, error) {
 	vmid := target.Guest.VMID
 	at, found, err := h.FindGuest(ctx, vmid)
 	if err != nil {
@@ -42,7 +44,7 @@ func (h *Cluster) Started(ctx context.Context, target op.Target, since time.Time
 	}
 	if found && at.Node == target.Node {
 		// Unless it was migrated in between, no other node matters, not even one that is off.
-		if started, moved, err := h.StartedOn(ctx, at.Node, vmid, since); err != nil || started != "" || !moved {
+		if started, moved, err := h.startedOn(ctx, at.Node, vmid, since); err != nil || started != "" || !moved {
 			return started, err
 		}
 	}
@@ -53,29 +55,36 @@ func (h *Cluster) Started(ctx context.Context, target op.Target, since time.Time
 	if _, member := state.Online[target.Node]; !member {
 		return "", fmt.Errorf("%w: the guest was migrated, and node %s, where it may have run, has left the cluster", host.ErrTasksMissing, target.Node)
 	}
+	var off error
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
 		if !state.Online[node] {
-			return "", fmt.Errorf("%w: the guest was migrated, and node %s, where it may have run, is off", host.ErrTasksMissing, node)
+			off = fmt.Errorf("%w: the guest was migrated, and may have run on %s", host.ErrNodeOff, node)
+			continue // another node may show a start
 		}
-		if started, _, err := h.StartedOn(ctx, node, vmid, since); err != nil || started != "" {
+		if started, _, err := h.startedOn(ctx, node, vmid, since); err != nil || started != "" {
 			return started, err
 		}
 	}
-	return "", nil
+	return "", off
 }
 
 // StartedOn is Started for one node. Moved reports whether the node has migrated the guest away.
 func (h *Cluster) StartedOn(ctx context.Context, node string, vmid int, since time.Time) (started string, moved bool, err error) {
+	return h.startedOn(ctx, node, vmid, host.Since{At: since})
+}
+
+func (h *Cluster) startedOn(ctx context.Context, node string, vmid int, since host.Since) (started string, moved bool, err error) {
 	complete := false
 	err = h.followStarts(ctx, node, func(n *nodeStarts) {
-		if s := n.started[vmid]; !s.at.Before(since) {
+		if s := n.started[vmid]; since.Includes(s.at, s.onNode) {
 			started = s.upid
 		}
 		at, migrated := n.moved[vmid]
-		moved, complete = migrated && !at.Before(since), n.from.IsZero() || n.from.Before(since)
+		moved = migrated && !at.Before(since.At)
+		complete = n.from.IsZero() || n.from.Before(since.At)
 	})
 	if err == nil && started == "" && !complete {
-		err = fmt.Errorf("%w: the history of node %s doesn't reach back to %s", host.ErrTasksMissing, node, since.UTC().Format(time.RFC3339))
+		err = fmt.Errorf("%w: the history of node %s doesn't reach back to %s", host.ErrTasksMissing, node, since.At.UTC().Format(time.RFC3339))
 	}
 	return started, moved, err
 }

@@ -51,7 +51,7 @@ func TestStartedMissesNoStart(t *testing.T) {
 				}
 			}
 			raw.On("GET /cluster/status", proxmoxtest.Data("["+strings.Join(status, ",")+"]"))
-			got, err := raw.Host().Started(t.Context(), proxmoxtest.Target(op.QEMU, 105), since)
+			got, err := raw.Host().Started(t.Context(), proxmoxtest.Target(op.QEMU, 105), host.Since{At: since})
 			if err != nil {
 				if got = err.Error(); !errors.Is(err, host.ErrTasksMissing) {
 					t.Errorf("got %v, want ErrTasksMissing", err)

@@ -27,7 +27,7 @@ var startTypes = []string{
 // newRows is the size of the first page when only new tasks are read.
 const newRows = 50
 
-// nodeStarts is what a node's tasks have shown so far. It outlasts the node's own history. All times are by this machine's
+// nodeStarts is what a node's tasks have shown so far. It outlasts the node's own history. Times are by this machine's
 // clock, and are the latest at which something can have happened.
 type nodeStarts struct {
 	turn chan struct{} // a lock for the other fields that callers can stop waiting for
@@ -43,6 +43,8 @@ type nodeStarts struct {
 type start struct {
 	upid string
 	at   time.Time
+	// onNode is the date in its id, by the node's clock.
+	onNode time.Time
 }
 
 // FollowStarts reads the new tasks of all nodes that are on. It returns for each VMID when a task last started or replaced
@@ -151,7 +153,7 @@ func (n *nodeStarts) note(upid string, latest func(second int64) time.Time, ende
 		// A migration moves the guest at its end, which can be hours after its start.
 		n.moved[vmid] = later(n.moved[vmid], ended)
 	case !n.running[upid] && at.After(n.started[vmid].at):
-		n.started[vmid] = start{upid, at}
+		n.started[vmid] = start{upid, at, time.Unix(int64(u.Start), 0)}
 	}
 }
 

@@ -152,6 +152,7 @@ func (a *advance) gather(ctx context.Context) error {
 		return refusal.Unavailable("the policy can't be read: %v", err)
 	}
 	l, now := &a.look, a.cfg.Clock.Now()
+	l.Plan = a.request.Plan()
 	if l.Op, err = a.loadOp(ctx, g.Request); err != nil {
 		return refusal.Unavailable("its op can't be read: %s", journal.Redacted(g.Request, err))
 	}

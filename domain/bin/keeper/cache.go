@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
 )
@@ -27,9 +28,13 @@ type guestEntry struct {
 
 	readWanted bool // see bin.Look
 	seenAt     time.Time
-	backup     *bin.Backup
-	failures   int
-	retryAt    time.Time // the host isn't asked earlier
+	node       string // where the host has last shown it
+	// historyLost is the result of the last look. It only gives a new order a later day: bin.Next sees the gap itself.
+	historyLost bool
+	clones      []int // the VMIDs of the linked clones that hold it back
+	backup      *bin.Backup
+	failures    int
+	retryAt     time.Time // the host isn't asked earlier
 
 	// protectOp is the last op that was to protect its backup. A restart forgets it, and allows one more try. That is harmless:
 	// protecting a backup twice has the same effect, and the guest stays until the host shows the protection.
@@ -108,6 +113,7 @@ func (a *advance) backOff(why string, by time.Time) {
 		longest := lastPause
 		if a.look.Survey != nil && len(a.look.Survey.Obstacles) > 0 {
 			longest, entry.failures = lastSurveyPause, max(entry.failures+1, surveyPauses)
+			entry.clones = a.watch.listedOwners(a.look.Survey.Clones)
 		}
 		entry.retryAt = now.Add(min(longest, firstPause<<min(entry.failures, 16)))
 		if by.After(now) && by.Before(entry.retryAt) {
@@ -135,8 +141,8 @@ type watch struct {
 	epoch     uint64 // of the term whose guests were listed
 	routineAt time.Time
 	listedAt  time.Time
-	running   map[int]bool      // the last answer of Host.Running
-	starts    map[int]time.Time // the last answer of Host.FollowStarts
+	guests    map[int]host.ListedGuest // the last answer of Host.GuestStates
+	starts    map[int]time.Time        // the last answer of Host.FollowStarts
 
 	term    uint64 // in which the keeper last worked
 	aliveAt time.Time
@@ -209,8 +215,8 @@ func (k *Keeper) takeDueGuests(policy uint64) []string {
 // watchEvery is the interval between reads of the host's lists.
 const watchEvery = time.Minute
 
-// watchHost reads the lists of guests and tasks once for all guests, and wakes those that may be in use or gone. It only gives
-// hints: the look at the guest decides.
+// watchHost reads the lists of guests and tasks once for all guests, and wakes those that may be in use, moved or gone. It only
+// gives hints: the look at the guest decides.
 func (k *Keeper) watchHost(ctx context.Context) {
 	now := k.cfg.Clock.Now()
 	k.mu.Lock()
@@ -226,20 +232,15 @@ func (k *Keeper) watchHost(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	starts, _ := k.cfg.Host.FollowStarts(ctx) // of the nodes that have answered
-	running, err := k.cfg.Host.Running(ctx)
+	guests, err := k.cfg.Host.GuestStates(ctx)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, entry := range k.guestCache {
 		if entry.vmid == 0 {
 			continue
 		}
-		// Only news counts. Otherwise a guest that the list lacks would be read every minute.
-		is, there := running[entry.vmid]
-		was, known := k.watch.running[entry.vmid]
-		vanished := !there && (known || k.watch.running == nil)
-		listed := err == nil && !entry.volume
-		changed := listed && (is != was || vanished)
 		started := starts[entry.vmid].After(k.watch.starts[entry.vmid])
+		changed := err == nil && k.watch.compare(entry, guests)
 		if started || changed {
 			entry.readWanted, entry.woken, entry.retryAt = true, true, time.Time{}
 		}
@@ -249,8 +250,42 @@ func (k *Keeper) watchHost(ctx context.Context) {
 	}
 	maps.Copy(k.watch.starts, starts)
 	if err == nil {
-		k.watch.running = running
+		k.watch.guests = guests
 	}
+}
+
+// compare updates a guest's entry from a new list of guests, and reports whether that has news about it. Only news counts.
+// Otherwise a guest that the list lacks would be read every minute.
+func (w *watch) compare(entry *guestEntry, guests map[int]host.ListedGuest) bool {
+	if entry.volume {
+		return false
+	}
+	is, there := guests[entry.vmid]
+	was, known := w.guests[entry.vmid]
+	vanished := !there && (known || w.guests == nil)
+	moved := there && entry.node != "" && is.Node != entry.node
+	if there {
+		entry.node = is.Node
+	}
+	hadClones := len(entry.clones) > 0
+	entry.clones = slices.DeleteFunc(slices.Clone(entry.clones), func(vmid int) bool {
+		_, listed := guests[vmid]
+		return !listed
+	})
+	freed := hadClones && len(entry.clones) == 0
+	changed := is.Running != was.Running || vanished
+	return changed || moved || freed
+}
+
+// listedOwners returns the guests that volumes are named after, unless the last list lacks them.
+func (w *watch) listedOwners(volumes []string) (vmids []int) {
+	for _, volume := range volumes {
+		vmid := op.Target{Volume: volume}.Owner()
+		if _, listed := w.guests[vmid]; listed || w.guests == nil {
+			vmids = append(vmids, vmid)
+		}
+	}
+	return vmids
 }
 
 // stableAfter is how long after an outage the service counts as back. A crash before that makes it one long outage.

@@ -3,8 +3,6 @@ package keeper
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -73,7 +71,9 @@ func (a *advance) read(ctx context.Context) (err error) {
 		}
 	}
 	a.look.Guest, a.look.Survey = seen, nil
-	a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.seenAt = seen.At })
+	a.editGuestEntry(g.Stream, func(entry *guestEntry) {
+		entry.seenAt, entry.node, entry.historyLost = seen.At, seen.Node, seen.HistoryLost != ""
+	})
 	return nil
 }
 
@@ -118,62 +118,6 @@ func (a *advance) obstacles(seen op.Observed) op.Obstacles {
 	return why
 }
 
-// checkStarts looks for a task that has started or replaced the guest since its last check.
-func (a *advance) checkStarts(ctx context.Context, seen *bin.Seen) error {
-	at, last := targetOf(seen.Observed), a.guest.Check
-	first, err := a.offSince(ctx)
-	if err != nil {
-		return err
-	}
-	if last.OffAt.IsZero() {
-		// Version 7bebeb9 recorded its checks with the stay. The first event there is none: the guest may have been used
-		// before it was marked.
-		stay, err := a.LoadStay(ctx, a.request.Document())
-		if last = first; err != nil {
-			return err
-		} else if stay.Node != "" && (stay.SetAside == nil || stay.OffAt.After(stay.SetAside.At) || stay.OffAt.Before(first.OffAt)) {
-			last = bin.Check{OffAt: stay.OffAt, Node: stay.Node}
-		}
-	}
-	began := first.OffAt
-	if earlier := a.guest.Began; earlier != nil && earlier.Since.Before(began) { // under the order that this one replaces
-		began = earlier.Since
-	}
-	at.Node = cmp.Or(last.Node, at.Node)
-	seen.Started, err = a.cfg.Host.Started(ctx, at, last.SearchFrom(began, a.cfg.Engine.MaxClockSkew()))
-	if errors.Is(err, host.ErrTasksMissing) && a.guest.State == bin.StateEntering && first.OffAt.After(last.OffAt) {
-		// The people who requested it again have looked at the guest.
-		at.Node, seen.Gap = cmp.Or(first.Node, at.Node), true
-		seen.Started, err = a.cfg.Host.Started(ctx, at, first.OffAt)
-	}
-	if errors.Is(err, host.ErrTasksMissing) {
-		seen.HistoryLost = journal.FitText(err.Error())
-		return nil
-	}
-	return err
-}
-
-// offSince returns when the guest began to wait for its order: at the request, or at the launch of its shutdown. The shutdown's
-// end can be recorded much later, after an outage.
-func (a *advance) offSince(ctx context.Context) (bin.Check, error) {
-	doc := a.request.Document()
-	since := bin.Check{OffAt: a.guest.Order.MadeAt}
-	if doc.Target.Guest != nil {
-		since.Node = doc.Target.Node
-	}
-	if doc.After == "" {
-		return since, nil
-	}
-	stop, err := a.loadOp(ctx, doc.After)
-	if err != nil {
-		return since, fmt.Errorf("the shutdown can't be read: %s", journal.Redacted(doc.After, err))
-	}
-	if stop.Launching != nil {
-		since = bin.Check{OffAt: stop.Launching.At, Node: stop.Launching.Node}
-	}
-	return since, nil
-}
-
 // survey looks at the order's target as the engine will.
 func (a *advance) survey(ctx context.Context) error {
 	seen, obstacles, err := a.request.Survey(ctx, hostTimeout)
@@ -213,22 +157,4 @@ func (a *advance) isGoneAtKeep(ctx context.Context, e *bin.MarksRemoved) bool {
 	seen, err := a.ReadGuestBriefly(ctx, a.guest.Order.Target)
 	e.Identity = bin.IdentityOf(seen)
 	return err == nil && !seen.Found
-}
-
-// WaitPastLastStart waits until a guest's last start lies clearly in the past. The host dates its tasks in whole seconds, by its own
-// clock. So the task that has just made the guest would look like a later one, and keep it.
-func (k *Keeper) WaitPastLastStart(ctx context.Context, target op.Target) {
-	if target.Guest == nil {
-		owner, err := OwnerOn(k.cfg.Host)(ctx, target.Owner())
-		if err != nil || !owner.Found {
-			return
-		}
-		target = targetOf(owner)
-	}
-	for range 6 {
-		task, err := k.cfg.Host.Started(ctx, target, k.cfg.Clock.Now().Add(-2*time.Second))
-		if task == "" || err != nil || k.cfg.Clock.Wait(ctx, time.Second) != nil {
-			return // at worst, the guest is kept
-		}
-	}
 }

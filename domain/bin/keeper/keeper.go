@@ -48,11 +48,14 @@ type Host interface {
 	// FollowStarts reads each node's new tasks, and returns when it last saw each guest started or replaced.
 	FollowStarts(ctx context.Context) (map[int]time.Time, error)
 	Facts(ctx context.Context, target op.Target) (op.Facts, error)
-	// Running maps the VMID of each guest to whether it is running.
-	Running(ctx context.Context) (map[int]bool, error)
+	// GuestStates returns the cluster's list of guests, by VMID.
+	GuestStates(ctx context.Context) (map[int]host.ListedGuest, error)
+	// NodeTime reads a node's clock, truncated to seconds.
+	NodeTime(ctx context.Context, node string) (time.Time, error)
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. The target
-	// names the node where the guest was then. It returns an error if it can't find out, such as host.ErrTasksMissing.
-	Started(ctx context.Context, target op.Target, since time.Time) (string, error)
+	// names the node where the guest was then. It returns an error if it can't find out, such as host.ErrTasksMissing
+	// or host.ErrNodeOff.
+	Started(ctx context.Context, target op.Target, since host.Since) (string, error)
 	// FindBackup is a [host.FindBackup].
 	FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup, error)
 	// ReadOnce returns a context under which the host is asked each question once.
@@ -72,6 +75,8 @@ type Desk interface {
 // A Request is the order of a guest, as it was when the desk read it.
 type Request interface {
 	Document() signedop.Document
+	// Plan returns what would be lost and what would remain, as the approvers see it.
+	Plan() op.Plan
 	// Approvals returns the number of approvals, and since when they have been enough; zero if they are too few.
 	Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) (n int, enoughSince time.Time, err error)
 	// AwaitsShutdown reports whether the guest's shutdown has not succeeded yet.

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +14,11 @@ type Wait struct {
 	State bin.State
 	At    time.Time // since when it has that state
 	// Day is when the op runs at the earliest. A late approval moves it: see Request.RunsAt.
-	Day   time.Time
+	Day time.Time
+	// Since is when its days began to count; zero until then.
+	Since time.Time
+	// Node is where the guest is, as of the last minute; empty for a volume.
+	Node  string
 	Cause bin.Cause // why it was stranded or kept, or why its day has moved
 	// Why says that for people, or why the guest isn't moving on; empty if all is well.
 	Why string
@@ -28,7 +33,10 @@ type Wait struct {
 // WaitOf returns the wait of a guest.
 func (k *Keeper) WaitOf(g bin.Guest) *Wait {
 	entry := k.cachedGuest(g.Stream)
-	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause}
+	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause, Node: k.nodeOf(g)}
+	if g.Began != nil {
+		w.Since = g.Began.Since
+	}
 	says := []string{g.Reason}
 	switch g.State { //nolint:exhaustive // the others have nothing to add
 	case bin.StateEntering, bin.StateWaiting, bin.StateDue:
@@ -58,6 +66,17 @@ func (k *Keeper) WaitOf(g bin.Guest) *Wait {
 	w.Remark = join(says[1:]...)
 	w.Why = join(says[0], w.Remark)
 	return w
+}
+
+// nodeOf returns where a guest was last seen. Only the leader watches the host.
+func (k *Keeper) nodeOf(g bin.Guest) string {
+	if g.Order.Target.Guest == nil {
+		return ""
+	}
+	if node := k.cachedGuest(g.Stream).node; node != "" && k.cfg.Engine.Leadership().Leads {
+		return node
+	}
+	return cmp.Or(g.Check.Node, g.Order.Target.Node)
 }
 
 // LacksBackup reports whether the last search has found no backup of a guest that needs one.
