@@ -134,7 +134,7 @@ func New(cfg Config) (*API, error) {
 	}
 	a.Stopping, a.stop = context.WithCancel(context.Background())
 	ops.Register(a.Routes, cfg.Engine, cfg.Ops)
-	ops.RegisterRecovery(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements)
+	ops.RegisterRecovery(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements, cfg.Ops)
 	record.Register(a.Routes, cfg.Observer, cfg.Record)
 	if cfg.Requests != nil {
 		requests.Register(a.Routes, cfg.Requests, cfg.Engine)

@@ -31,6 +31,8 @@ type Config struct {
 	Guests func(ctx context.Context) ([]Guest, error)
 	// DescribeGuest reads a guest, and returns nil if there is none; nil disables the route.
 	DescribeGuest func(ctx context.Context, vmid int) (*GuestDetail, error)
+	// ReadGuest reads a guest wherever it is now; nil lists fences whether or not their guests still exist.
+	ReadGuest func(ctx context.Context, target op.Target) (op.Observed, error)
 	// ReadTaskLog returns the lines of a host task's log; nil disables the route.
 	ReadTaskLog func(ctx context.Context, upid string) ([]string, error)
 	// Plan reads from the host what an op would destroy; nil disables the route.

@@ -28,12 +28,15 @@ type FencedGuest struct {
 	Detail       string `json:"detail" doc:"How long the guest stays protected, or what remains to be done."`
 }
 
-// fences lists guests that are protected because of ops that have ended, unless the writ has expired.
+// fences lists guests that are protected because of ops that have ended. A protection that is left to people is listed
+// until the writ has expired, or the guest is gone.
 func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, waiting map[op.Nonce]string) ([]FencedGuest, error) {
 	left, err := a.queue.LeftProtected(ctx)
 	if err != nil {
 		return nil, err
 	}
+	look, cancel := context.WithTimeout(ctx, fencedGuestsTimeout)
+	defer cancel()
 	guests := []FencedGuest{}
 	for _, it := range slices.Concat(queued, left) {
 		if it.State != op.StateFailedClean || it.Corrupt != "" || it.Nonce == "" {
@@ -47,7 +50,8 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 			return nil, err
 		}
 		leave := o.State == op.StateFailedClean && o.Released != nil && !o.Released.Lifted
-		if !o.FenceStands() && !leave || leave && a.writExpired(&o) {
+		needsPeople := leave && !a.writExpired(&o) && !a.isGone(look, &o)
+		if !o.FenceStands() && !needsPeople {
 			continue
 		}
 		g := FencedGuest{
@@ -64,6 +68,21 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 	}
 	slices.SortStableFunc(guests, func(a, b FencedGuest) int { return a.Since.Compare(b.Since) })
 	return guests, nil
+}
+
+// fencedGuestsTimeout is short, because people need the recovery queue most while the host is down.
+const fencedGuestsTimeout = 2 * time.Second
+
+// isGone reports whether the host proves that the guest of an op no longer exists.
+func (a *recoveryAPI) isGone(ctx context.Context, o *op.Op) bool {
+	if a.readGuest == nil || o.Launching == nil || o.Started.Target.Guest == nil {
+		return false
+	}
+	now, err := a.readGuest(ctx, o.Started.Target)
+	if err != nil {
+		return false
+	}
+	return !now.Found || op.CompareGuests(o.Launching.Observed.Identity(), now.Identity()).ProvenOther()
 }
 
 // writExpired reports whether the writ of an op has expired.

@@ -264,12 +264,13 @@ type recoveryAPI struct {
 	RecoveryEngine
 
 	queue       RecoveryQueue
-	settlements Settlements // may be nil
+	settlements Settlements                                           // may be nil
+	readGuest   func(context.Context, op.Target) (op.Observed, error) // may be nil
 }
 
 // RegisterRecovery adds the routes of the recovery queue.
-func RegisterRecovery(routes *route.Routes, engine RecoveryEngine, queue RecoveryQueue, settlements Settlements) {
-	a := &recoveryAPI{Routes: routes, RecoveryEngine: engine, queue: queue, settlements: settlements}
+func RegisterRecovery(routes *route.Routes, engine RecoveryEngine, queue RecoveryQueue, settlements Settlements, cfg Config) {
+	a := &recoveryAPI{Routes: routes, RecoveryEngine: engine, queue: queue, settlements: settlements, readGuest: cfg.ReadGuest}
 	a.registerRecovery()
 	a.registerSettle()
 	if settlements != nil {

@@ -24,6 +24,9 @@ type GuestWait struct {
 	Cause string    `json:"cause,omitempty" doc:"Why it was kept (person, started, unprotected, never-approved, never-stopped), was stranded (changed, expired, refused, history-lost, not-marked, failed), or got a later day (longer-undo, outage, late-approval)."`
 	Why   string    `json:"why,omitempty" doc:"The cause for people, or what is blocking the guest."`
 
+	Since time.Time `json:"since,omitzero" doc:"When the guest's days began to count. Omitted until then."`
+	Node  string    `json:"node,omitempty" doc:"The guest's present node, as of the last minute. Omitted for a volume."`
+
 	ProtectedUntil time.Time `json:"protected_until,omitzero" doc:"Set while the guest stays in the state leaving because a lost request to destroy it may still arrive. Its marks are removed at this time."`
 	Missing        []string  `json:"missing,omitempty" nullable:"false" doc:"Files that a kept guest's configuration names, but that are missing from its storages."`
 }
@@ -33,7 +36,8 @@ func waitOf(w *request.Wait) *GuestWait {
 		return nil
 	}
 	return &GuestWait{
-		State: string(w.State), At: w.At.UTC(), Day: w.Day.UTC(), Cause: string(w.Cause), Why: w.Why, ProtectedUntil: w.ProtectedUntil.UTC(), Missing: w.Missing,
+		State: string(w.State), At: w.At.UTC(), Day: w.Day.UTC(), Cause: string(w.Cause), Why: w.Why,
+		Since: w.Since.UTC(), Node: w.Node, ProtectedUntil: w.ProtectedUntil.UTC(), Missing: w.Missing,
 	}
 }
 

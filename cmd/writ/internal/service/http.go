@@ -109,6 +109,7 @@ func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
 		Ops: ops.Config{
 			Status: status.New(s.statuses), Changes: changes, RecordsChanges: s.changes != nil, Applied: appliedkeys.New(s.appliedKeys),
 			Plan: s.host.Plan, Guests: s.guests, DescribeGuest: s.describeGuest, ReadTaskLog: s.host.TaskLog, Warnings: s.requesterWarnings,
+			ReadGuest: s.host.ReadGuest,
 		},
 		Record: record.Config{
 			MaxSubscribers: c.Limits.Subscribers,

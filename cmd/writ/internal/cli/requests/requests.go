@@ -89,6 +89,9 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 			} else if left := r.ExpiresAt.Sub(now).Round(time.Minute); state == string(request.StateOpen) && left > 0 {
 				state += fmt.Sprintf(", %d:%02d h left", int(left.Hours()), int(left.Minutes())%60)
 			}
+			if r.Wait != nil && bin.State(r.Wait.State).Active() {
+				r.Target.Node = cmp.Or(r.Wait.Node, r.Target.Node) // the document names the node of that time
+			}
 			asker := console.OneLine(r.RequestedBy)
 			if r.ByAgent {
 				asker += " (AI agent)"

@@ -222,6 +222,7 @@ func (s *status) binText(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w, "\n%s in the recycle bin (writ keep GUEST):\n", console.Count(len(s.Bin), "guest is", "guests are"))
+	explained := false
 	for i := range s.Bin[:min(len(s.Bin), statusRows)] {
 		g := &s.Bin[i]
 		var fate string
@@ -232,6 +233,14 @@ func (s *status) binText(w io.Writer) {
 			fate = "is stuck"
 		default:
 			fate = "is destroyed " + destroyed(g, "")
+		}
+		if bin.State(g.Wait.State) == bin.StateDue && g.Why != "" {
+			fate = "is overdue: " + notice.Plain(g.Why)
+			if !explained { // the others are cut off, so that the status fits the screen
+				explained = true
+				console.Paragraph(w, "  "+shortTarget(g.Target, g.Name)+" "+console.OneLine(fate))
+				continue
+			}
 		}
 		printRow(w, shortTarget(g.Target, g.Name)+" "+fate)
 	}
