@@ -2,6 +2,8 @@
 
 import { textOf } from './api.js';
 import { element, icon } from './element.js';
+import { fromBase64 } from './order/bytes.js';
+import { readOrder } from './order/document.js';
 import { time, utcText } from './time.js';
 import { fullStop, noReason, targetText } from './words.js';
 
@@ -57,8 +59,50 @@ export function keeper({ post, session, signal }, draw, look) {
   };
 }
 
-// stayNote says until when a guest stays in the recycle bin, and why it can’t be destroyed yet. `keep` is a button.
-export function stayNote(g, keep) {
+// againOf returns the body of a new request in place of a stranded one. Outside the recycle bin, it waits as long as that one did.
+export function againOf(request, order) {
+  const { class: cls, target, params, set_aside } = order, again = 'Requested again: ';
+  const fits = new TextEncoder().encode(again + order.reason).length <= 1024;
+  const reason = fits && !order.reason.startsWith(again) ? again + order.reason : order.reason;
+  const body = { intent: { class: cls, target: target.guest ? { guest: target.guest } : target, params }, reason };
+  if (!set_aside) body.in = `${Math.ceil((Date.parse(request.not_before) - Date.parse(request.made_at)) / 1000)}s`;
+  else if (request.set_aside_at) body.set_aside = set_aside; // the guest may have left meanwhile
+  return body;
+}
+
+// requester makes the buttons with which a view requests stranded guests again. It then shows the request, which people sign.
+export function requester({ get, post, go, session, signal }, draw) {
+  let busy = false, said = '';
+
+  async function request(g) {
+    if (busy) return;
+    [busy, said] = [true, ''];
+    draw();
+    try {
+      const stranded = await get(`/v1/requests/${g.nonce}`);
+      if (stranded.wait?.state !== 'stranded') throw new Error('It is no longer stranded.');
+      const made = await post('/v1/requests', againOf(stranded, readOrder(fromBase64(stranded.document))));
+      go(`#/request/${made.nonce}`);
+      return;
+    } catch (problem) {
+      if (signal.aborted) return;
+      said = `${targetText(g)}: ${textOf(problem)}`;
+      if (problem.status === 0 || problem.status >= 500) said += ' Check the open requests before you ask again.';
+    }
+    busy = false;
+    draw();
+  }
+
+  return {
+    button: g => g.wait?.state === 'stranded' && session.scopes.includes('request') &&
+      element('button', { type: 'button', key: 'again', disabled: busy, 'aria-label': `Request again: ${targetText(g)}`, onclick: () => request(g) }, 'Request again'),
+    // said shows why there is no request.
+    said: () => element('p', { role: 'status', key: 'not again', hidden: !said }, said),
+  };
+}
+
+// stayNote says until when a guest stays in the recycle bin, and why it can’t be destroyed yet. `keep` and `again` are buttons.
+export function stayNote(g, keep, again) {
   const { state } = g.wait;
   const title = {
     entering: 'It is on its way into the recycle bin', waiting: ['In the recycle bin until ', time(g.destroyed_at, 'within')], due: 'Its day has come',
@@ -67,7 +111,7 @@ export function stayNote(g, keep) {
   }[state];
   const more = [missingText(g) && ['entering', 'waiting'].includes(state) ? `${missingText(g)}.` : '', fullStop(g.why ?? '')].filter(Boolean).join(' ');
   return element('section', { class: 'note quiet', key: 'stay' }, icon('bin'), element('div', {},
-    element('h2', {}, title), more && element('p', {}, more), !isLeaving(g) && keep && element('p', {}, keep)));
+    element('h2', {}, title), more && element('p', {}, more), !isLeaving(g) && (keep || again) && element('p', {}, keep, keep && again && ' ', again)));
 }
 
 // earlierDecisions lists what an approver must know about the guest of a request, as titles with more text.

@@ -5,7 +5,7 @@ import { element, renew } from '../element.js';
 import { backupFact, factList, sized, stateText } from '../facts.js';
 import { fromBase64 } from '../order/bytes.js';
 import { readOrder } from '../order/document.js';
-import { isLeaving, isMoving, keeper, missingText } from '../stay.js';
+import { isLeaving, isMoving, keeper, missingText, requester } from '../stay.js';
 import { dayText, time } from '../time.js';
 import { askerText, capital, countText, fullStop, kindText, targetText } from '../words.js';
 
@@ -14,7 +14,7 @@ const soon = 2 * 86_400_000; // ms
 export async function show(place, _params, context) {
   const { get, post, session } = context;
   const plans = new Map(); // by request: what Proxmox VE says now, or null if it can't be read
-  const keep = keeper(context, draw, look);
+  const keep = keeper(context, draw, look), again = requester(context, draw);
   let guests = [], storages = [], asking = false, requesting = false, refusal = '';
 
   context.title('Recycle bin');
@@ -74,6 +74,7 @@ export async function show(place, _params, context) {
           : waiting.length > 0 && `${one ? 'It is' : 'They are'} switched off and protected. Once approved, ${one ? 'it' : 'each'} is destroyed for good on its day${size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}` : ''}.`)),
       element('div', { class: 'column wide' },
         keep.said(),
+        again.said(),
         refused(),
         guests.length > 0 && table(),
         storages.length > 0 && element('section', { key: 'space', class: 'measure' }, element('h2', {}, 'Space that it holds'),
@@ -100,7 +101,7 @@ export async function show(place, _params, context) {
       cell('Size', g.size > 0 ? sized(g.size) : 'Unknown'),
       cell('Backup', element('span', {}, plan ? backupFact(plan) : plan === null ? stateText('look', 'Unknown') : 'Looking…')),
       cell('Requested by', askerText(g).replace(/,$/, ''), element('small', {}, `“${g.reason}”`)),
-      element('td', { role: 'cell', class: 'right' }, element('div', { class: 'decisions' }, keep.button(g),
+      element('td', { role: 'cell', class: 'right' }, element('div', { class: 'decisions' }, keep.button(g), again.button(g),
         session.scopes.includes('request') && g.since && !isLeaving(g) && !g.at_once &&
           element('button', { type: 'button', key: 'now', disabled: requesting, 'aria-label': `Destroy now: ${targetText(g)}`, onclick: () => destroyNow(g) }, 'Destroy now'))));
   }

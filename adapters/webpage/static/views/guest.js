@@ -2,14 +2,14 @@
 
 import { element, icon, renew } from '../element.js';
 import { backupFact, describe, factList, guestFacts, openInHost, trafficText, upText } from '../facts.js';
-import { isMoving, keeper, stayNote } from '../stay.js';
+import { isMoving, keeper, requester, stayNote } from '../stay.js';
 import { dayText, time } from '../time.js';
 import { askerText, capital, kindText, listText, named, newsText, orderText, outcomeOf, whyText } from '../words.js';
 
 export async function show(place, [number], context) {
   const { get, session } = context, vmid = Number(number);
   const me = session.person ?? session.name;
-  const keep = keeper(context, draw, look);
+  const keep = keeper(context, draw, look), again = requester(context, draw);
   let guest, ops, requests, stay, end, plan;
 
   await context.follow(look);
@@ -43,7 +43,8 @@ export async function show(place, [number], context) {
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, named(name, last)), element('p', { class: 'lead' }, guest ? leadOf(guest) : end ? endOf(end) : `Proxmox VE has no guest with the number ${vmid} now, or doesn’t answer.`)),
         keep.said(),
-        stay && stayNote(stay, keep.button(stay)),
+        again.said(),
+        stay && stayNote(stay, keep.button(stay), again.button(stay)),
         requests.map(r => note(r, me)),
         guest?.traffic?.length > 1 && traffic(guest),
         element('section', { key: 'history' }, element('h2', {}, 'History'),

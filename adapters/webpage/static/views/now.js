@@ -80,7 +80,8 @@ export async function show(place, _params, context) {
 // recycled lists the guests that are destroyed next.
 const recycled = (guests, keep) => element('section', { key: 'bin' }, element('h2', {}, 'Recycle bin'),
   factList(byDay(guests.filter(g => ['entering', 'waiting', 'due'].includes(g.wait.state)).slice(0, 5), g => g.destroyed_at).map(([day, of]) => [day, of.map(g => element('div', { key: g.nonce },
-    element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)), g.size > 0 && `, ${sized(g.size)}`, g.missing && [element('br'), stateText('look', missingText(g))]))])),
+    element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)), g.size > 0 && `, ${sized(g.size)}`, g.missing && [element('br'), stateText('look', missingText(g))],
+    g.wait.state === 'due' && g.why && [element('br'), element('small', {}, fullStop(g.why))]))])),
   guests.filter(g => g.wait.state === 'stranded').slice(0, 5).map(g => element('p', { key: g.nonce },
     element('a', { href: `#/guest/${g.target.guest.vmid}` }, targetText(g)), ' ', stateText('look', 'Stranded'))),
   element('p', { class: 'more' }, guests.length === 1 ? keep.button(guests[0]) : element('a', { href: '#/bin' }, `Keep one of these ${guests.length}`)));

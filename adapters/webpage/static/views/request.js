@@ -10,7 +10,7 @@ import { orderFrame } from '../order/frame.js';
 import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { decodeObstacle, isInUse } from '../phrases.js';
-import { earlierDecisions, keeper, mayWithdraw, stayNote } from '../stay.js';
+import { earlierDecisions, keeper, mayWithdraw, requester, stayNote } from '../stay.js';
 import { relativeText, time } from '../time.js';
 import { askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, quotedReason, targetText, whyText } from '../words.js';
 
@@ -23,7 +23,7 @@ export async function show(place, [nonce], context) {
   if (shutdown?.order.refused) order.refused ||= shutdown.order.refused;
   const state = { busy: '', said: '', signature: undefined };
   const me = session.person ?? session.name;
-  const keep = keeper(context, draw, look);
+  const keep = keeper(context, draw, look), again = requester(context, draw);
   const answers = decliner(draw, decline);
   let request, policy, next = [], before, guest, plan, stay;
 
@@ -74,7 +74,9 @@ export async function show(place, [nonce], context) {
         order.refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Don’t sign this'), element('p', {}, `${order.refused} Tell the people who run the service.`))),
         body,
-        stay && stayNote({ ...stay, missing: request.missing, signed: request.approvals.length }, keep.button(stay)),
+        stay && stayNote({ ...stay, missing: request.missing, signed: request.approvals.length }, keep.button(stay), again.button(stay)),
+        !stay && stranded() && element('p', { key: 'stranded' }, again.button(request)),
+        again.said(),
         request.state === 'open' && keep.said(),
         frame, shutdown?.order.signed && element('section', { key: 'shutdown' }, orderFrame(shutdown.order, { label: 'This comes first', folded: request.state !== 'open' }))),
       element('aside', { class: request.state === 'open' && 'beside', key: 'aside' },
