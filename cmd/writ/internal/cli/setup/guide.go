@@ -170,6 +170,7 @@ func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) 
 	}
 	makesGuest := !g.f.noGuest && (g.fresh || g.route != nil && g.conf.Serve.ProxmoxListen == "")
 	g.showFiles()
+	r.Affected = g.sayAffected(ctx, g.conf, g.policy)
 	if len(steps) > 0 || makesGuest {
 		g.say("\nThis will be changed on the host:\n")
 		for _, s := range steps {

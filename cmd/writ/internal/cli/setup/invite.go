@@ -34,6 +34,7 @@ type inviteResult struct {
 	Link      string   `json:"link,omitempty"`
 	Confirmed bool     `json:"confirmed"`
 	Warnings  []string `json:"warnings,omitempty"`
+	Affected  []string `json:"affected_requests,omitempty"` // by the changed policy
 }
 
 func newInviteCmd(a *app) *cobra.Command {
@@ -82,6 +83,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	console.PrintWarnings(console.SafeWriter{W: a.Err}, r.Warnings)
 	if e.policy.changed() {
 		a.say("This will be changed in %s:\n%s", e.policy.path, e.policy.difference())
+		r.Affected = a.sayAffected(ctx, e.conf, e.policy)
 	}
 	switch {
 	case f.number != "":

@@ -127,6 +127,7 @@ type setupResult struct {
 	Page     string   `json:"page,omitempty"`
 	Gateway  string   `json:"gateway,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
+	Affected []string `json:"affected_requests,omitempty"` // by the changed policy
 }
 
 func newSetupCmd(a *app) *cobra.Command {
