@@ -23,7 +23,7 @@ func callNeeds(in op.Intent) ([]need, error) {
 		return needs
 	}
 	switch {
-	case c.IsJob(), c.Topic == class.VMIDReuse:
+	case c.IsJob(), c.Topic == class.VMIDReuse, c.Path == class.MaintenancePath:
 		return []need{needAny("/", "Sys.Modify")}, nil
 	case c.Storage() != "":
 		return []need{needAny("/storage", "Datastore.Allocate")}, nil

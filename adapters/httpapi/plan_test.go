@@ -51,8 +51,8 @@ func TestPlanPassesQueryAsIntent(t *testing.T) {
 		"class=guest-shutdown&type=qemu&vmid=105&timeout=30&force_stop=false": {
 			Class: op.GuestShutdown, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Timeout: &limit, ForceStop: &no},
 		},
-		"class=snapshot-rollback&type=qemu&vmid=105&snapshot=before&start=true": {
-			Class: op.SnapshotRollback, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Snapshot: "before", Start: &yes},
+		"class=snapshot-rollback&type=qemu&vmid=105&snapshot=before&start=true&sync_time_on_resume=true": {
+			Class: op.SnapshotRollback, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}}, Params: op.Params{Snapshot: "before", Start: &yes, SyncTimeOnResume: &yes},
 		},
 		"class=restore-overwrite&type=qemu&vmid=105&archive=local:backup/a&storage=tank&unique=true&allow_identity_mismatch=true": {
 			Class: op.RestoreOverwrite, Target: op.Target{Guest: &op.Guest{Type: op.QEMU, VMID: 105}},

@@ -99,6 +99,7 @@ func TestNewMembersHaveFeatures(t *testing.T) {
 		"document.params.force_stop":                 "comes with OpStarted.intent.params",
 		"document.params.start":                      "comes with OpStarted.intent.params",
 		"document.params.allow_identity_mismatch":    "comes with OpStarted.intent.params",
+		"document.params.sync_time_on_resume":        "comes with OpStarted.intent.params",
 		"document.params.overrule_shutdown":          "comes with OpStarted.intent.params",
 		"document.params.call":                       "as above",
 		"document.params.caller":                     "as above",
@@ -168,7 +169,7 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	}
 	apart := []string{
 		"document.at_once", "document.signed_at", // found in OpStarted.envelope
-		"document.params.start", "document.params.allow_identity_mismatch", // comes with OpStarted.intent.params
+		"document.params.start", "document.params.allow_identity_mismatch", "document.params.sync_time_on_resume", // comes with OpStarted.intent.params
 		"document.params.call", "document.params.caller", "document.params.form", "document.params.old", // as above
 		"PolicyLoaded.policy.benign.*.on.topics",                                                                      // no valid policy has it
 		"document.params.autostart", "ClientOrdered.intent.params.autostart", "ClientRefused.intent.params.autostart", // only the desk orders that class

@@ -58,6 +58,9 @@ type Call struct {
 	Losses          []string
 }
 
+// MaintenancePath is the path of the call that switches HA's maintenance mode of a node.
+const MaintenancePath = "/nodes/{node}/maintenance"
+
 // Calls returns all calls that people can approve.
 func Calls() []Call { return slices.Clone(calls) }
 
@@ -110,6 +113,11 @@ var calls = []Call{
 	{
 		Topic: Restart, Method: "POST", Path: "/cluster/bulk-action/guest/migrate", Open: true,
 		Title: "Migrate several guests", Headline: "RESTART CONTAINERS to migrate several guests", Losses: restartLosses,
+	},
+	{
+		Topic: Restart, Method: "PUT", Path: MaintenancePath, Must: map[string]string{"maintenance-mode": ""},
+		Title:    "Change the maintenance mode of node {node}",
+		Headline: "RESTART CONTAINERS to {maintenance-mode} the maintenance mode of node {node}", Losses: restartLosses,
 	},
 	{
 		Topic: VMIDReuse, Method: "PUT", Path: "/cluster/options", May: map[string]string{"next-id": "", "delete": "next-id"},

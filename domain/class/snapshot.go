@@ -5,10 +5,13 @@ var snapshotClasses = []*Description{&snapshotRollback, &snapshotDelete}
 var snapshotRollback = Description{
 	Name: "snapshot-rollback",
 	Requests: map[Kind]Request{
-		VM:        {Method: "POST", Path: "/nodes/{node}/qemu/{vmid}/snapshot/{snapshot}/rollback", May: map[string]string{"start": "{start}"}, Task: "qmrollback"},
+		VM: {
+			Method: "POST", Path: "/nodes/{node}/qemu/{vmid}/snapshot/{snapshot}/rollback", Task: "qmrollback",
+			May: map[string]string{"start": "{start}", "sync-time-on-resume": "{sync_time_on_resume}"},
+		},
 		Container: {Method: "POST", Path: "/nodes/{node}/lxc/{vmid}/snapshot/{snapshot}/rollback", May: map[string]string{"start": "{start}"}, Task: "vzrollback"},
 	},
-	Params:  []Param{{Name: "snapshot", Required: true}, {Name: "start"}},
+	Params:  []Param{{Name: "snapshot", Required: true}, {Name: "start"}, {Name: "sync_time_on_resume", On: []Kind{VM}}},
 	Expects: SnapshotThere,
 	// It stops a running guest, which HA would start again in the middle.
 	Needs:         []Condition{Unlocked, NoTemplateToChange, OutsideHA, DisksNotShared, DisksInPlace, DisksComplete},

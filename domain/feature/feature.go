@@ -3,6 +3,7 @@ package feature
 import (
 	"bytes"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -154,6 +155,15 @@ func namesNoStorage(v jsontext.Value) bool {
 // changeOptions is the call of the topic vmid-reuse.
 const changeOptions = "PUT /cluster/options"
 
+// maintenanceCall marks a client's call that switches the maintenance mode of a node.
+func maintenanceCall(typ string) mark {
+	m := member(typ, "intent.params.call")
+	m.is = func(v jsontext.Value) bool { return maintenancePattern.Match(v) }
+	return m
+}
+
+var maintenancePattern = regexp.MustCompile(`^"PUT /nodes/[^/]+/maintenance"$`)
+
 // All returns every feature.
 func All() []Feature { return slices.Clone(features) }
 
@@ -246,6 +256,13 @@ var features = append([]Feature{
 		ordered("allow_identity_mismatch"),
 		inRequest(func(_ request.Made, d signedop.Document) bool { return d.Params.AllowIdentityMismatch != nil }),
 	)},
+	{"sync-time", AfterFourthRelease, "a rollback with the parameter sync_time_on_resume", append(
+		ordered("sync_time_on_resume"),
+		inRequest(func(_ request.Made, d signedop.Document) bool { return d.Params.SyncTimeOnResume != nil }),
+	)},
+	{"ha-maintenance", AfterFourthRelease, "a host-call that switches a node's maintenance mode", []mark{
+		maintenanceCall(client.TypeOrdered), maintenanceCall(client.TypeRefused),
+	}},
 	{"vmid-reuse", AfterFourthRelease, "a policy with the topic vmid-reuse, or such a call", []mark{
 		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics.*", string(class.VMIDReuse)),
 		value(client.TypeOrdered, "intent.params.call", changeOptions), value(client.TypeRefused, "intent.params.call", changeOptions),

@@ -93,6 +93,7 @@ func TestCloneIsDeep(t *testing.T) {
 		Params: op.Params{
 			AllowIdentityMismatch: &yes, Purge: &yes, Force: &yes, Unique: &yes, Timeout: &n, CleanupDisks: &yes, CleanupConfig: &yes,
 			DestroyUnreferencedDisks: &yes, ForceStop: &yes, OverruleShutdown: &yes, LeaveProtected: &yes, Autostart: &yes, Start: &yes,
+			SyncTimeOnResume: &yes,
 		},
 	}
 	var walk func(path string, a, b reflect.Value)

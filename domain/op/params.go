@@ -31,6 +31,7 @@ type Params struct {
 	Timeout  *int   `json:"timeout,omitempty" minimum:"1" maximum:"86400" doc:"guest-shutdown, guest-reboot: seconds that the guest has to shut down."`
 
 	AllowIdentityMismatch *bool `json:"allow_identity_mismatch,omitempty" doc:"restore-overwrite: restore the backup even if it belongs to another guest, which Proxmox VE refuses since 9.3."`
+	SyncTimeOnResume      *bool `json:"sync_time_on_resume,omitempty" doc:"snapshot-rollback of a virtual machine, since Proxmox VE 9.3: set its clock after a rollback with memory. Without it, the guest's agent option decides."`
 
 	CleanupDisks  *bool `json:"cleanup_disks,omitempty" doc:"storage-wipe of a pool: also wipe its disks."`
 	CleanupConfig *bool `json:"cleanup_config,omitempty" doc:"storage-wipe of a pool: also remove the storages defined on it."`

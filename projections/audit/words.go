@@ -57,6 +57,7 @@ func intentWords(in op.Intent) string {
 		{"unique", p.Unique},
 		{"start", p.Start},
 		{"allow_identity_mismatch", p.AllowIdentityMismatch},
+		{"sync_time_on_resume", p.SyncTimeOnResume},
 		{"cleanup_disks", p.CleanupDisks},
 		{"cleanup_config", p.CleanupConfig},
 		{"destroy_unreferenced_disks", p.DestroyUnreferencedDisks},

@@ -25,6 +25,7 @@ var nodeRows = map[string]rule{
 	"DELETE /nodes/{node}/firewall/rules/{pos}":          passes,
 	"PUT /nodes/{node}/firewall/rules/{pos}":             passes,
 	"POST /nodes/{node}/hosts":                           passes,
+	"PUT /nodes/{node}/maintenance":                      changesMaintenance,
 	"POST /nodes/{node}/migrateall":                      migratesMany,
 	"DELETE /nodes/{node}/network":                       passes,
 	"POST /nodes/{node}/network":                         passes,

@@ -18,7 +18,12 @@ var storageRows = map[string]rule{
 	"PUT /cluster/backup/{id}":                                changesJob,
 	"PUT /cluster/ceph/flags":                                 passes,
 	"PUT /cluster/ceph/flags/{flag}":                          passes,
+	"PUT /cluster/ceph/health-mute/{code}":                    passes,
 	"POST /cluster/ceph/restart-bulk":                         passes, // only stops daemons that Ceph can spare
+	"PUT /cluster/multipath/overrides":                        passes, // like a network's settings, it can interrupt access
+	"POST /cluster/multipath/wwid":                            passes,
+	"DELETE /cluster/multipath/wwid/{wwid}":                   passes,
+	"PUT /cluster/multipath/wwid/{wwid}":                      passes,
 	"POST /cluster/replication":                               passesUnless(removesCopies),
 	"DELETE /cluster/replication/{id}":                        passesUnless(deletesCopies),
 	"PUT /cluster/replication/{id}":                           passesUnless(removesCopies),
@@ -50,10 +55,11 @@ var storageRows = map[string]rule{
 	"DELETE /nodes/{node}/disks/lvm/{name}":                   asOp(op.StorageWipe),
 	"POST /nodes/{node}/disks/lvmthin":                        refused(noFormatting),
 	"DELETE /nodes/{node}/disks/lvmthin/{name}":               asOp(op.StorageWipe),
-	"PUT /nodes/{node}/disks/wipedisk":                        asOp(op.StorageWipe),
+	"PUT /nodes/{node}/disks/wipedisk":                        wipesDisk,
 	"POST /nodes/{node}/disks/zfs":                            refused(noFormatting),
 	"DELETE /nodes/{node}/disks/zfs/{name}":                   asOp(op.StorageWipe),
 	"POST /nodes/{node}/replication/{id}/schedule_now":        passes,
+	"DELETE /nodes/{node}/san/nvmeof/controller/{controller}": passes, // the host keeps the last path that is in use
 	"POST /nodes/{node}/storage/{storage}/content":            passes,
 	"DELETE /nodes/{node}/storage/{storage}/content/{volume}": deletesVolume,
 	"POST /nodes/{node}/storage/{storage}/content/{volume}":   refused("the copy could overwrite another volume: copy it on the node"),
@@ -73,6 +79,14 @@ const (
 	noFormatting = "it formats disks that look empty to the host: check them, and do it on the node itself"
 	cephByHand   = "data could be lost or become unavailable: do it on the node itself"
 )
+
+// wipesDisk refuses the names by which Proxmox VE 9.3 wipes a LUN of a SAN. An op can only check who uses a disk of one node.
+func wipesDisk(m matched) Verdict {
+	if disk := m.Params.Get("disk"); strings.HasPrefix(disk, "/dev/disk/") || strings.HasPrefix(disk, "/dev/mapper/") {
+		return refuse("disk: writ can't see whether other hosts use this LUN: check that, and wipe it on the node itself")
+	}
+	return asOp(op.StorageWipe)(m)
+}
 
 // deletesVolume orders the deletion of a backup or of another volume. Backups are under "backup/"
 // on every storage that can hold them. It drops the delay parameter, which is how long the caller

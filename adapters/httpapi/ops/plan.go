@@ -48,6 +48,7 @@ type planInput struct {
 	Unique                   string `query:"unique" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	Start                    string `query:"start" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	AllowIdentityMismatch    string `query:"allow_identity_mismatch" enum:"true,false" doc:"Same as the operation's parameter of this name."`
+	SyncTimeOnResume         string `query:"sync_time_on_resume" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	Timeout                  int    `query:"timeout" minimum:"1" maximum:"86400" doc:"Same as the operation's parameter of this name."`
 	CleanupDisks             string `query:"cleanup_disks" enum:"true,false" doc:"Same as the operation's parameter of this name."`
 	CleanupConfig            string `query:"cleanup_config" enum:"true,false" doc:"Same as the operation's parameter of this name."`
@@ -63,6 +64,7 @@ func (in *planInput) intent() (op.Intent, *route.Problem) {
 			CleanupDisks: boolOf(in.CleanupDisks), CleanupConfig: boolOf(in.CleanupConfig),
 			DestroyUnreferencedDisks: boolOf(in.DestroyUnreferencedDisks), ForceStop: boolOf(in.ForceStop), OverruleShutdown: boolOf(in.OverruleShutdown),
 			Snapshot: in.Snapshot, Archive: in.Archive, Storage: in.Storage, AllowIdentityMismatch: boolOf(in.AllowIdentityMismatch),
+			SyncTimeOnResume: boolOf(in.SyncTimeOnResume),
 		},
 	}
 	if in.Timeout != 0 {

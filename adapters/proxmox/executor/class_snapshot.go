@@ -24,6 +24,7 @@ func snapshotDrivers() []*Driver {
 			Compose: func(in op.Intent, seen op.Observed) op.Request {
 				query := url.Values{}
 				setBool(query, "start", in.Params.Start)
+				setBool(query, "sync-time-on-resume", in.Params.SyncTimeOnResume)
 				return op.Request{Method: http.MethodPost, Path: snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot) + "/rollback", Query: query.Encode()}
 			},
 		},

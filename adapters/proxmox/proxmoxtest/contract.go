@@ -43,6 +43,9 @@ type parameter struct {
 	Requires string   `json:"requires"`
 }
 
+// since93 are the parameters of Proxmox VE 9.3 that writ only sends if people sign them. Before 9.3, the simulator refuses them.
+var since93 = map[string]parameter{"allow-identity-mismatch": {Type: "boolean"}, "sync-time-on-resume": {Type: "boolean"}}
+
 // Contracts are checked for each request.
 var Contracts = sync.OnceValues(func() ([]contract, error) {
 	var all []contract
@@ -127,6 +130,9 @@ func (m method) complain(got Call, inPath map[string]string) string {
 	}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		p, known := m.Parameters[name]
+		if !known {
+			p, known = since93[name]
+		}
 		if !known {
 			return fmt.Sprintf("parameter %s is unknown", name)
 		}

@@ -21,7 +21,7 @@ func (s *Guests) restartMigrationMethods() []cluster.Method {
 		cluster.Post("/nodes/{node}/lxc/{vmid}/migrate",
 			cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Handle: s.with(migrateContainer), Params: map[string]cluster.Param{
 				"target": target, "online": cluster.BooleanParam, "restart": cluster.BooleanParam, "timeout": cluster.IntegerParam, "bwlimit": cluster.NaturalParam,
-				"target-storage": cluster.StringParam,
+				"target-storage": cluster.StringParam, "skip-config-check": cluster.Since93(cluster.BooleanParam),
 			}}),
 		cluster.Post("/nodes/{node}/migrateall",
 			cluster.Method{Protected: true, Params: ofNode, Handle: s.with(func(c *call) { c.migrateMany("migrateall", c.Node, true) })}),

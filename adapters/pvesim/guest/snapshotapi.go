@@ -35,10 +35,18 @@ func (s *Guests) snapshotMethods(kind cluster.GuestKind) []cluster.Method {
 			Handle: s.with(describeSnapshot(kind)),
 		}),
 		cluster.Post(one+"/rollback", cluster.Method{
-			Protected: true, Perm: anyOf("VM.Snapshot", "VM.Snapshot.Rollback"), Params: map[string]cluster.Param{"start": cluster.BooleanParam},
+			Protected: true, Perm: anyOf("VM.Snapshot", "VM.Snapshot.Rollback"), Params: rollbackParams(kind),
 			Handle: s.with(rollback(kind)),
 		}),
 	}
+}
+
+func rollbackParams(kind cluster.GuestKind) map[string]cluster.Param {
+	params := map[string]cluster.Param{"start": cluster.BooleanParam}
+	if kind == cluster.QEMU {
+		params["sync-time-on-resume"] = cluster.Since93(cluster.BooleanParam) // simulated guests have no clock
+	}
+	return params
 }
 
 func guestSnapshots(kind cluster.GuestKind) func(*call) {

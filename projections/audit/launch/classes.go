@@ -180,7 +180,7 @@ func orderedForm(p op.Params) url.Values {
 	for name, value := range map[string]*bool{
 		"purge": p.Purge, "force": p.Force, "unique": p.Unique, "cleanup-disks": p.CleanupDisks, "cleanup-config": p.CleanupConfig,
 		"destroy-unreferenced-disks": p.DestroyUnreferencedDisks, "forceStop": p.ForceStop, "overrule-shutdown": p.OverruleShutdown, "start": p.Start,
-		"allow-identity-mismatch": p.AllowIdentityMismatch,
+		"allow-identity-mismatch": p.AllowIdentityMismatch, "sync-time-on-resume": p.SyncTimeOnResume,
 	} {
 		if value != nil {
 			form.Set(name, map[bool]string{false: "0", true: "1"}[*value])

@@ -11,7 +11,9 @@ export function orderWords(order) {
   if (order.class === 'host-call') return callWords(order);
   const about = classOf(order), say = text => text.replace(/\{(\w+)\}/g, (all, name) => named(order, name) ?? all);
   const headline = (say(about.headline) || `${order.class}: ${targetWords(order)}`) +
-    (order.params.allow_identity_mismatch ? ', even if the backup belongs to another guest' : '') + (order.params.start ? ', and start it afterwards' : '');
+    (order.params.allow_identity_mismatch ? ', even if the backup belongs to another guest' : '') +
+    ({ true: ', and set its clock', false: ', without setting its clock' }[order.params.sync_time_on_resume] ?? '') +
+    (order.params.start ? ', and start it afterwards' : '');
   const losses = about.losses.flatMap(loss => loss === '{volumes}' ? lostVolumes(order.expect.volumes ?? []) : say(loss));
   for (const name of Object.keys(parameters)) {
     const { loss } = paramOf(order, name) ?? {};

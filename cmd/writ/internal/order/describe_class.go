@@ -27,6 +27,9 @@ func inWords(d signedop.Document) (headline string, losses []string) {
 	if isTrue(d.Params.AllowIdentityMismatch) {
 		headline += ", even if the backup belongs to another guest"
 	}
+	if sync := d.Params.SyncTimeOnResume; sync != nil {
+		headline += map[bool]string{true: ", and set its clock", false: ", without setting its clock"}[*sync]
+	}
 	if isTrue(d.Params.Start) {
 		headline += ", and start it afterwards"
 	}
