@@ -46,7 +46,7 @@ func (s storage) relationTo(o storage) relation {
 	case "lvm": // names are unique in a volume group, across its thin pools
 		return byName(s.VGName, o.VGName)
 	case "zfspool":
-		if s.Pool != "" && o.Pool != "" && nesting("/"+s.Pool, "/"+o.Pool) == nested {
+		if insideVolume(s.Pool, o.Pool) || insideVolume(o.Pool, s.Pool) {
 			return nested
 		}
 		return byName(s.Pool, o.Pool)
@@ -71,6 +71,14 @@ func (s storage) relationTo(o storage) relation {
 // Thin pools of one volume group share no volumes.
 func (s storage) names(o storage) bool {
 	return s.relationTo(o) > maybeSameBacking && s.ThinPool == o.ThinPool
+}
+
+// insideVolume reports whether a dataset lies in a volume of the ZFS storage on another dataset, and goes with that volume. Other
+// nested storages share nothing: each lists only the children of its own dataset (pve-storage ZFSPoolPlugin.pm#zfs_list_zvol).
+func insideVolume(dataset, parent string) bool {
+	below, ok := strings.CutPrefix(dataset, parent+"/")
+	child, _, _ := strings.Cut(below, "/")
+	return ok && VolumeOwner(child) != 0
 }
 
 // byName compares names that are unique on a node.
