@@ -53,6 +53,28 @@ func (x *planner) losePool(ctx context.Context) {
 	if p.Kind == op.ZFS || p.Kind == op.LVMThin { // a volume group with a file system is an obstacle
 		x.unplacedStorages(ctx, p)
 	}
+	if p.Kind == op.LVMThin {
+		x.unplacedVolumes(ctx, p)
+	}
+}
+
+// unplacedVolumes says if the group of a thin pool has logical volumes that may be in the pool. Those that hold data are an
+// obstacle, but an inactive pool doesn't report its data.
+func (x *planner) unplacedVolumes(ctx context.Context, p *op.PoolSeen) {
+	what := "which other logical volumes of " + p.VolumeGroup + " are in " + p.Pool.String()
+	listed := 0
+	for _, item := range x.plan.TakesAway {
+		if item.Kind == op.PlanVolume {
+			listed++
+		}
+	}
+	switch stray, err := x.host.StrayVolumes(ctx, x.seen.Node, p.VolumeGroup, listed); {
+	case err != nil:
+		x.unread(what, err)
+	case stray > 0:
+		x.addGap(what, fmt.Sprintf("the host's API only counts them (%d), and those in the pool are lost with it: "+
+			"look on the node (lvs -S pool_lv=%s %s)", stray, p.Name, p.VolumeGroup), false)
+	}
 }
 
 // unplacedStorages names the node's directory storages that may be mounted from the pool. They aren't known to be taken

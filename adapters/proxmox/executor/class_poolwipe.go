@@ -96,17 +96,34 @@ func readPool(ctx context.Context, h *inventory.Cluster, t op.Target) (*op.PoolS
 	}
 	slices.Sort(p.Users)
 	p.Users = slices.Compact(p.Users)
-	if t.Pool.Kind != op.LVM {
-		return p, nil
-	}
-	stray, err := h.StrayVolumes(ctx, t.Node, t.Pool.Name, len(p.Users))
+	unlisted, err := unlistedVolumes(ctx, h, t.Node, *t.Pool, len(p.Users))
 	if err != nil {
 		return nil, fmt.Errorf("read what lies on %s: %w", t, err)
 	}
-	if stray > 0 {
-		p.Users = append(p.Users, fmt.Sprintf("%d logical volumes of %s that are on no storage (lvs %s)", stray, t.Pool.Name, t.Pool.Name))
+	if unlisted != "" {
+		p.Users = append(p.Users, unlisted)
 	}
 	return p, nil
+}
+
+// unlistedVolumes describes the logical volumes on a pool besides the listed disks of its storages; empty if none is known.
+func unlistedVolumes(ctx context.Context, h *inventory.Cluster, node string, p op.Pool, listed int) (string, error) {
+	switch {
+	case p.Kind == op.LVM:
+		stray, err := h.StrayVolumes(ctx, node, p.Name, listed)
+		if stray == 0 {
+			return "", err
+		}
+		return fmt.Sprintf("%d logical volumes of %s that are on no storage (lvs %s)", stray, p.Name, p.Name), nil
+	case p.Kind == op.LVMThin && listed == 0:
+		// The API doesn't say which pool a logical volume is in. But only volumes use space in a pool.
+		used, err := h.UsedInThinPool(ctx, node, p)
+		if used == 0 {
+			return "", err
+		}
+		return fmt.Sprintf("thin volumes with %d bytes of data that are on no storage (lvs -S pool_lv=%s %s)", used, p.Name, p.VolumeGroup), nil
+	}
+	return "", nil
 }
 
 // samePool reads the pool once more. Since the survey, people may have defined a storage or made a disk on it.
@@ -214,7 +231,8 @@ func poolRemains(ctx context.Context, p *Probe, said string) (host.Finding, erro
 		return newFinding(op.EffectNone, nil, still, "no task of the attempt is known to have begun"), nil
 	case pool.Kind == op.ZFS && api.MatchAny(zpoolFailed, p.ExitStatus):
 		return newFinding(op.EffectPartial, nil, still+": nothing that was on it is lost", said,
-			fmt.Sprintf("its import at the start of node %s may be disabled: systemctl enable zfs-import@%s.service", p.Attempt.Node, pool.Name)), nil
+			fmt.Sprintf("its import at the start of node %s may be disabled: systemctl enable zfs-import@%s.service", p.Attempt.Node, pool.Name),
+			"some of its datasets may be unmounted: zfs mount -a"), nil
 	}
 	reasons := []string{still, said}
 	for _, more := range []string{whyMayRun, proof} {

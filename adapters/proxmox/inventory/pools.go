@@ -105,6 +105,7 @@ type thinRow struct {
 	LV   string      `json:"lv"`
 	VG   string      `json:"vg"`
 	Size *api.Number `json:"lv_size"`
+	Used api.Number  `json:"used"` // bytes; 0 while the pool is inactive
 }
 
 func (h *Cluster) thinPools(ctx context.Context, node string) (rows []thinRow, err error) {
@@ -131,6 +132,17 @@ func (h *Cluster) readThinPool(ctx context.Context, node string, p op.Pool) (*op
 		return poolSeen(p, row.Size, group.Members)
 	}
 	return nil, nil //nolint:nilnil // no such thin pool is an answer
+}
+
+// UsedInThinPool returns how many bytes the volumes of a thin pool use, including those that no storage lists.
+func (h *Cluster) UsedInThinPool(ctx context.Context, node string, p op.Pool) (int64, error) {
+	rows, err := h.thinPools(ctx, node)
+	for _, row := range rows {
+		if row.LV == p.Name && row.VG == p.VolumeGroup {
+			return int64(row.Used), nil
+		}
+	}
+	return 0, err
 }
 
 // MountFolder is where the host mounts directories on disks of their own.
