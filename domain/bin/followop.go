@@ -68,14 +68,16 @@ func (g Guest) interruption(l Look) *Interrupted {
 func (g Guest) endFailedDestroy(l Look, failure string, now time.Time) Step {
 	mayBeUnprotected := g.InBin() && l.Op.Launching != nil
 	recent := now.Sub(l.Op.Since) < checkEvery
-	canMark := l.Failure == "" && l.Halted == ""
-	if mayBeUnprotected && recent && canMark {
-		if l.Guest == nil {
-			return Step{Do: Read}
-		}
-		if g.canBeMarkedAgain(l.Guest) {
-			return Step{Do: Mark}
-		}
+	switch {
+	case !mayBeUnprotected || !recent:
+	case l.Halted != "":
+		return Step{Why: l.Halted, At: now.Add(soon)}
+	case l.Failure != "":
+		return Step{Do: Hold, Why: "its destroy has failed, and it can't be protected again yet: " + l.Failure}
+	case l.Guest == nil:
+		return Step{Do: Read}
+	case g.canBeMarkedAgain(l.Guest):
+		return Step{Do: Mark}
 	}
 	return record(&Failed{Reason: failure})
 }

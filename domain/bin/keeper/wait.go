@@ -44,6 +44,8 @@ func (k *Keeper) WaitOf(g bin.Guest) *Wait {
 		if entry.why == "" && entry.backup != nil {
 			says = append(says, entry.backup.Lacks)
 		}
+	case bin.StateDestroying:
+		says = append(says, entry.why)
 	case bin.StateStranded:
 		says[0] += ". It stays until you request it again, or keep it"
 	case bin.StateLeaving:
