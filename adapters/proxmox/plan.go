@@ -194,6 +194,7 @@ func (x *planner) readRemaining(ctx context.Context) {
 			return
 		}
 		x.otherSnapshots(ctx)
+		x.noteZFSRollback(ctx)
 	}
 	for volid, where := range x.others {
 		x.addRemaining(op.PlanItem{Kind: op.PlanVolume, Name: volid, Note: where})

@@ -264,6 +264,25 @@ func (x *planner) loseChanges(ctx context.Context) {
 	}
 }
 
+// noteZFSRollback says what limits the rollback of volumes on ZFS. A newer snapshot of the guest is an obstacle, but the API
+// doesn't show those of other programs.
+func (x *planner) noteZFSRollback(ctx context.Context) {
+	if x.in.About().Takes != class.TakesSince {
+		return
+	}
+	rows, err := x.storages(ctx)
+	if err != nil {
+		return // the search for backups reports it
+	}
+	for i := range x.plan.TakesAway {
+		item := &x.plan.TakesAway[i]
+		onZFS := func(s inventory.Storage) bool { return s.IsZFS() && strings.HasPrefix(item.Name, s.Name+":") }
+		if item.Kind == op.PlanContent && slices.ContainsFunc(rows, onZFS) {
+			addNote(item, "ZFS only rolls back to the newest snapshot, even if another program made that")
+		}
+	}
+}
+
 // loseSnapshot takes away one snapshot with its memory.
 func (x *planner) loseSnapshot(ctx context.Context) {
 	s := x.seen.Snapshot

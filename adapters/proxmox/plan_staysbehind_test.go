@@ -44,9 +44,9 @@ func TestDisksOnUnusableStorage(t *testing.T) {
 				if digestOf(t, p) == whole {
 					t.Error("digest: got that of the plan in which the disk is taken away")
 				}
-				if kind == pvesim.LXC {
+				if kind == pvesim.LXC || name == "its server away" { // which may come back
 					if !strings.Contains(p.Obstacles.String(), c.says) {
-						t.Errorf("obstacles: got %q, want the storage of the container", p.Obstacles)
+						t.Errorf("obstacles: got %q, want the storage", p.Obstacles)
 					}
 					return
 				}

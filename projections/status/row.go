@@ -256,6 +256,7 @@ const (
 	asked   = "q" // with its nonce: the document of a request that hasn't ended
 
 	unapproved = "a" // with its nonce: such a request is an AI agent's, and has no approval yet
+	byRemoval  = "r" // see removalKey
 )
 
 func opIDKey(id string) string { return byOpID + id }

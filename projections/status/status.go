@@ -117,7 +117,7 @@ type Op struct {
 // View is the projection that builds the view.
 type View struct{}
 
-const format = 11
+const format = 12
 
 // Name implements [projections.Projection].
 func (View) Name() string { return "status" }
@@ -191,6 +191,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e eventstore.R
 	if g := r.Target.Guest; g != nil {
 		view.Set(guestKey(g.VMID)+string(at), []byte(r.OpID))
 	}
+	indexRemoval(view, &r, e)
 	return nil
 }
 

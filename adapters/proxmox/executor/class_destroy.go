@@ -36,8 +36,14 @@ func destroyDriver() *Driver {
 // the guest (qemu-server API2/Qemu.pm#destroy_vm, pve-container API2/LXC.pm#destroy_vm).
 func observeDestroy(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
 	seen, err := observeRemoval(ctx, h, a)
-	if err != nil || !seen.Found || (a.Intent.Params.Purge != nil && *a.Intent.Params.Purge) {
+	if err != nil || !seen.Found {
 		return seen, err
+	}
+	if err := inventory.RequireActiveStorages(ctx, h, &seen); err != nil {
+		return op.Observed{}, fmt.Errorf("read the storages of %s: %w", a.Intent.Target, err)
+	}
+	if purge := a.Intent.Params.Purge; purge != nil && *purge {
+		return seen, nil
 	}
 	jobs, err := h.ReplicationJobs(ctx, seen.VMID)
 	if err != nil {

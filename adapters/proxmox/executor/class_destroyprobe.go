@@ -102,6 +102,11 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 	if p.taskSucceeded() {
 		return newFinding(op.EffectUnknown, nil, still, fmt.Sprintf("yet the task ended with %q", api.Clip(p.ExitStatus))), nil
 	}
+	return guestRemains(ctx, p, now, quorate, still)
+}
+
+// guestRemains decides about the announced guest after a destroy that isn't known to have succeeded. Still says where it is.
+func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, still string) (host.Finding, error) {
 	vols := p.Host.CheckVolumes(ctx, now.Node, p.Guest.VMID, p.Before.Volumes)
 	var referred, moved []string
 	for _, volid := range vols.Missing {
@@ -115,12 +120,24 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 	// A destroy doesn't change the configuration while it removes volumes. So it didn't remove those that the configuration no
 	// longer names.
 	if len(lost) > 0 {
-		return newFinding(op.EffectPartial, nil, still, "its configuration refers to volumes that are gone: "+strings.Join(lost, ", ")), nil
+		reasons := []string{still, "its configuration refers to volumes that are gone: " + strings.Join(lost, ", ")}
+		if lacks, _ := whyGuestMayLackSnapshots(ctx, p, now.Node, vols.Present); lacks != "" { // partial in any case
+			reasons = append(reasons, lacks)
+		}
+		return newFinding(op.EffectPartial, nil, reasons...), nil
 	}
 	if vols.Failed != nil {
 		return host.Finding{}, vols.Failed
 	}
-	reasons := append([]string{still}, possibleChanges(p, now, quorate)...)
+	lacks, err := whyGuestMayLackSnapshots(ctx, p, now.Node, p.Before.Volumes)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	opened, err := onlyUnprotected(ctx, p, now)
+	if err != nil {
+		return host.Finding{}, err
+	}
+	reasons := append([]string{still}, possibleChanges(p, now, quorate, opened)...)
 	if left != "" {
 		reasons = append(reasons, left)
 	}
@@ -137,24 +154,54 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 		reasons = append(reasons, stopped)
 	}
 	if len(reasons) > 1 {
-		return newFinding(op.EffectUnknown, nil, reasons...), nil
+		return changedGuest(p, quorate, reasons, lacks), nil
 	}
 	whyMayRun, proof, err := p.orphanProcesses(ctx)
 	switch {
 	case err != nil:
 		return host.Finding{}, err
 	case whyMayRun != "":
-		f := newFinding(op.EffectUnknown, nil, still, whyMayRun)
+		f := newFinding(op.EffectUnknown, nil, slices.DeleteFunc([]string{still, whyMayRun, lacks}, isEmpty)...)
 		f.MayStillAct = true
 		return f, nil
 	}
-	reasons = append(reasons,
-		"its configuration is unchanged, to the byte (digest "+now.Digest+"), and not locked",
-		fmt.Sprintf("all %d volumes that it had are there", len(p.Before.Volumes)))
+	config := "its configuration is unchanged, to the byte (digest " + now.Digest + "), and not locked"
+	if opened {
+		config = "its configuration names the same volumes, and is not locked; " + openedText
+	}
+	reasons = append(reasons, config, fmt.Sprintf("all %d volumes that it had are there", len(p.Before.Volumes)))
 	if proof != "" {
 		reasons = append(reasons, proof)
 	}
+	if lacks != "" {
+		return newFinding(op.EffectPartial, nil, append([]string{lacks}, reasons...)...), nil
+	}
 	return newFinding(op.EffectNone, nil, reasons...), nil
+}
+
+const openedText = "writ removed its protection right before the request"
+
+// onlyUnprotected reports whether writ's own write explains why a guest in the recycle bin has another digest than the announced
+// one. The digest after that write isn't on record. But a destroy doesn't write the configuration until all volumes are gone, and
+// right after the task no restore can have replaced them.
+func onlyUnprotected(ctx context.Context, p *Probe, now op.Observed) (bool, error) {
+	opened := inBin(p.Attempt) && !now.Protection
+	if !opened || p.ExitStatus == "" || !sameDisks(p.Before, now) {
+		return false, nil
+	}
+	return p.endedJustNow(ctx)
+}
+
+// changedGuest decides about a guest that may not be as it was announced. Lacks says which snapshots may be gone.
+func changedGuest(p *Probe, quorate bool, reasons []string, lacks string) host.Finding {
+	if lacks != "" {
+		reasons = append(reasons, lacks)
+	}
+	if inBin(p.Attempt) && p.ExitStatus != "" && quorate {
+		// The guest stays unprotected until the op has ended. So the op doesn't wait for people: it has certainly done a part.
+		return newFinding(op.EffectPartial, nil, append(reasons, openedText)...)
+	}
+	return newFinding(op.EffectUnknown, nil, reasons...)
 }
 
 // forcedStop returns why a destroy with force may have stopped the container; empty if it hasn't.
@@ -183,10 +230,10 @@ func forcedStop(ctx context.Context, p *Probe, now op.Observed) (string, error) 
 	return "", nil
 }
 
-// possibleChanges returns why a guest that still exists may not be untouched.
-func possibleChanges(p *Probe, now op.Observed, quorate bool) []string {
+// possibleChanges returns why a guest that still exists may not be untouched. Opened is the result of onlyUnprotected.
+func possibleChanges(p *Probe, now op.Observed, quorate, opened bool) []string {
 	var out []string
-	if now.Digest != p.Before.Digest {
+	if now.Digest != p.Before.Digest && !opened {
 		out = append(out, fmt.Sprintf("its configuration was changed: digest %s, it was %s", now.Digest, p.Before.Digest))
 	}
 	if now.Lock != "" {

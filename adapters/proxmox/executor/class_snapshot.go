@@ -177,6 +177,14 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 			return s.vanished(), nil
 		}
 	}
+	if snap != nil {
+		switch lost, err := disksLostInRollback(ctx, s, name); {
+		case err != nil:
+			return host.Finding{}, err
+		case lost != "":
+			return s.unclear(op.EffectPartial, lost, s.taskOutcome), nil
+		}
+	}
 	current := snap != nil && snap.Current && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time
 	renewed := op.CompareGuests(p.Before.Identity(), s.Now.Identity()).Renewed()
 	switch {

@@ -181,6 +181,12 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	if proof != "" {
 		reasons = append(reasons, proof)
 	}
+	switch lacks, err := whyVolumeMayLackSnapshots(ctx, p); {
+	case err != nil:
+		return host.Finding{}, err
+	case lacks != "":
+		return newFinding(op.EffectPartial, nil, append([]string{lacks}, reasons...)...), nil
+	}
 	return newFinding(op.EffectNone, nil, reasons...), nil
 }
 

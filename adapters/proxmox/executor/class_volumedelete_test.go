@@ -253,9 +253,6 @@ func TestVolumeRefused(t *testing.T) {
 			r.Volume(pvesim.Volume{VolID: "thick:vm-107-disk-9", VMID: 107})
 			return r.Order(proxmoxtest.DeletionOf("thick:vm-107-disk-9"))
 		}, func(r *proxmoxtest.ClassRig) { r.Sim.DropVolume("pve1", "thick:vm-107-disk-9") }, "none", "Failed to find logical volume"},
-		{"the program fails", (*proxmoxtest.ClassRig).Orphan, func(r *proxmoxtest.ClassRig) {
-			r.Fault(cluster.Fault{Kind: cluster.VolumeStuck, Volume: proxmoxtest.ThinDisk, Times: -1, Text: "lvremove 'pve/vm-107-disk-9' error:   Logical volume pve/vm-107-disk-9 in use."})
-		}, "none", "in use"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

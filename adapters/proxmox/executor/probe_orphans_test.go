@@ -60,7 +60,7 @@ func TestProbeAfterAKilledWorker(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			l := proxmoxtest.Launching(before, "")
 			l.At = time.Unix(1_795_162_112-60, 0)
-			r := proxmoxtest.NewRawHost(t).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
+			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
 				On(proxmoxtest.Config107, proxmoxtest.Data(config("a", "1", ""))).On(content0, listing(disk0)).On(content1, listing(disk1)).
 				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()))).
 				On(list, c.tasks).On(status, c.status)
@@ -113,7 +113,7 @@ func TestProbeAfterATaskThatNeverStarted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := proxmoxtest.Launching(before, "")
 			l.At = time.Unix(began-10, 0)
-			r := proxmoxtest.NewRawHost(t).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
+			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
 				On(proxmoxtest.Config107, proxmoxtest.Data(config("a", c.digest, ""))).On(content0, listing(disk0)).On(content1, listing(disk1)).
 				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()))).
 				On("GET /nodes/pve1/tasks?limit=500&source=all&start=0", proxmoxtest.Data(fmt.Sprintf(`[{"upid":%q,"endtime":%d}]`, upid, began))).
@@ -148,7 +148,7 @@ func TestProbeAfterAKilledWorkerFindsAnotherGuest(t *testing.T) {
 		"the task ended by itself":  {"OK", 5000, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := proxmoxtest.NewRawHost(t).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
+			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
 				On(proxmoxtest.Config107, proxmoxtest.Data(config("b", "2", ""))).On(content0, listing(disk0)).On(content1, listing(disk1)).
 				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()))).
 				On("GET /nodes/pve1/tasks?limit=500&source=all&start=0", proxmoxtest.Data(task)).

@@ -166,7 +166,7 @@ func TestProbe(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			r := proxmoxtest.NewRawHost(t)
+			r := withStorageTypes(proxmoxtest.NewRawHost(t))
 			for request, a := range untouched {
 				r.On(request, a)
 			}
@@ -315,7 +315,7 @@ func TestProbeForcedStop(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			before := before
 			before.Status = c.was
-			r := proxmoxtest.NewRawHost(t).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
+			r := withStorageTypes(proxmoxtest.NewRawHost(t)).On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).On(proxmoxtest.NextID107, proxmoxtest.Taken107).
 				On("GET /nodes/pve1/lxc/107/config", conf).On("GET /nodes/pve1/lxc/107/status/current", c.status).On(content0, listing(disk0)).
 				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix())))
 			l := proxmoxtest.Launching(before, c.query)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/removal"
 )
 
 // A Cluster reads a Proxmox VE cluster as an API token and a service user see it. Its methods may be called concurrently.
@@ -29,6 +30,8 @@ type Cluster struct {
 	// MovedBetween reports whether a recorded move proves that two storages, given by their locations, hold different files for a
 	// guest. An empty node stands for any. It is nil without a ledger.
 	MovedBetween func(ctx context.Context, vmid int, node, a, b string) (bool, error)
+	// FailedRemovals returns the attempts on record that may have removed snapshots of a VMID's volumes. It is nil without a ledger.
+	FailedRemovals func(ctx context.Context, vmid int) ([]removal.Failure, error)
 
 	userLists atomic.Bool // see lister
 	configs   configReads

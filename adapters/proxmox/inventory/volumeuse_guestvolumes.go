@@ -93,6 +93,37 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 	return seen, nil
 }
 
+// RequireActiveStorages adds a problem to seen for each volume that would stay behind only because its storage is down, such as
+// a ZFS pool that isn't imported. The host would destroy a virtual machine all the same. Such an outage usually passes, and
+// people disable a storage that is gone for good.
+func RequireActiveStorages(ctx context.Context, h *Cluster, seen *op.Observed) error {
+	if len(seen.Stays) == 0 || seen.Type != op.QEMU { // a container's destroy never leaves a volume
+		return nil
+	}
+	m, err := ReadStorages(ctx, h)
+	if err != nil {
+		return err
+	}
+	for _, p := range seen.Stays {
+		if s := m.StorageOf(p.Volume); m.isDefined(s.Name, seen.Node) && !bool(s.Disabled) {
+			p.Why += ", so the disk would stay behind; bring the storage back, or disable it to destroy the guest without this disk"
+			addProblems(seen, op.VolumeProblems{p})
+		}
+	}
+	return nil
+}
+
+// addProblems adds problems to seen that prevent a launch.
+func addProblems(seen *op.Observed, problems op.VolumeProblems) {
+	if len(problems) == 0 {
+		return
+	}
+	if seen.Disks == nil {
+		seen.Disks = new(op.DisksSeen)
+	}
+	seen.Disks.Wrong = append(seen.Disks.Wrong, problems...)
+}
+
 // addUsers adds the result of a search to seen.
 func addUsers(seen *op.Observed, uses []VolumeUse, skipped SkippedGuests) {
 	for _, u := range uses {

@@ -10,8 +10,14 @@ import (
 )
 
 // ObserveRollback adds to seen the other guests that use the disks in a snapshot. The host rolls back all of them,
-// regardless of their owner (pve-guest-common AbstractConfig.pm#snapshot_rollback).
+// regardless of their owner (pve-guest-common AbstractConfig.pm#snapshot_rollback). It also adds what their storages
+// would refuse or ruin.
 func (g *Storages) ObserveRollback(ctx context.Context, guest op.Guest, seen *op.Observed, volids []string) error {
+	problems, err := g.rollbackProblems(ctx, guest, *seen, volids)
+	if err != nil {
+		return err
+	}
+	addProblems(seen, problems)
 	uses, skipped, err := g.otherUsers(ctx, seen.Node, guest, volids)
 	if err == nil {
 		addUsers(seen, uses, skipped)

@@ -12,10 +12,12 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/removal"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
+	"github.com/writ-pve/writ/projections/status"
 )
 
 // newClaim returns 128 random bits. rand.Read never fails.
@@ -51,6 +53,9 @@ func (s *Service) startEngine(ctx context.Context) error {
 	}
 	pace.LiftFence = time.Duration(s.opts.Config.Host.Proxmox.LiftFenceAfter)
 	s.standingOrders = standing.NewBook(s.metrics.Store(s.Store), clock.System{})
+	s.host.FailedRemovals = func(ctx context.Context, vmid int) ([]removal.Failure, error) {
+		return status.New(s.statuses).FailedRemovals(ctx, s.Store, vmid)
+	}
 	store, tracer := s.traced(s.metrics.Store(s.features))
 	var err error
 	s.engine, err = engine.New(ctx, engine.Config{
