@@ -1,6 +1,8 @@
 package httpapi_test
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -42,5 +44,41 @@ func TestRecoveryListsProtectedGuests(t *testing.T) {
 	}
 	if g := got.Fenced[1]; g.Nonce != string(left.Op.Nonce) || !g.LeftToPeople || g.Detail != "qm set 105 --delete protection" {
 		t.Errorf("got %+v, want the one that is left to people", g)
+	}
+}
+
+func TestRecoveryListsAProtectionUntilItsGuestIsGone(t *testing.T) {
+	guest := op.Observed{Found: true, Type: op.QEMU, VMID: 105, Name: "web-3", SMBIOSUUID: "a", VMGenID: "a", MACs: []string{"a"}}
+	renamed, successor := guest, guest
+	renamed.Name = "shop"
+	successor.SMBIOSUUID, successor.VMGenID, successor.MACs = "b", "b", []string{"b"}
+	for name, c := range map[string]struct {
+		now    op.Observed
+		err    error
+		listed int
+	}{
+		"still there":                  {guest, nil, 1},
+		"renamed":                      {renamed, nil, 1},
+		"the host is down":             {op.Observed{}, errors.New("no route to host"), 1},
+		"destroyed":                    {op.Observed{}, nil, 0},
+		"another guest has its number": {successor, nil, 0},
+	} {
+		s := newSite(t, func(cfg *httpapi.Config) {
+			cfg.Now = clocktest.From(since.Add(time.Hour))
+			cfg.Ops.ReadGuest = func(context.Context, op.Target) (op.Observed, error) { return c.now, c.err }
+		})
+		st := viewtest.NewStory(t, s.store, viewtest.Nonce(1))
+		claim(st, signed(t, viewtest.Nonce(1), 24*time.Hour))
+		st.Append(&op.Launching{
+			Header: st.Header(), Node: "pve2", Credential: "writ@pve!x", Observed: guest,
+			Request: op.Request{Method: "DELETE", Path: "/nodes/pve2/qemu/105"},
+		})
+		st.Fenced()
+		st.Failed(op.KindNotExecuted, op.EffectNone)
+		st.Append(&op.FenceReleased{Header: st.Header(), Reason: "qm set 105 --delete protection"})
+		s.queue.left = append(s.queue.left, queued(st.Op.Nonce, op.StateFailedClean))
+		if got := getRecovery(t, s).Fenced; len(got) != c.listed {
+			t.Errorf("%s: got %+v, want %d guests", name, got, c.listed)
+		}
 	}
 }

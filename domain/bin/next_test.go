@@ -109,6 +109,7 @@ func dimensions() [][]variant {
 		guest("running", func(g *bin.Seen) { g.Status = "running" }),
 		guest("started", func(g *bin.Seen) { g.Started = "UPID:qmstart" }),
 		guest("history lost", func(g *bin.Seen) { g.HistoryLost = "too short" }),
+		guest("a node is off", func(g *bin.Seen) { g.NodeOff = "pve2" }),
 		guest("changed", func(g *bin.Seen) { g.Config.Fingerprint = "g" }),
 		guest("autostart", func(g *bin.Seen) { g.Config.Autostart = true }),
 		guest("line removed", func(g *bin.Seen) { g.InBin = "" }),

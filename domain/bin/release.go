@@ -18,7 +18,10 @@ func (g Guest) release(l Look, demand gate.BackupDemand, now time.Time) Step {
 	switch {
 	case l.Frozen != "" && unattended:
 		s := g.wait(l, demand.Backup, now)
-		s.Why, s.At = "its day has come, but nothing is destroyed unattended: "+l.Frozen, now.Add(soon)
+		s.Why = "its day has come, but nothing is destroyed unattended: " + l.Frozen
+		if s.Do != Hold { // which would read the guest each time
+			s.At = now.Add(soon)
+		}
 		return s
 	case mayBeFenced:
 		return Step{Why: "a lost request may still arrive, so it waits for a few minutes", At: now.Add(soon)}

@@ -133,3 +133,16 @@ func TestRequestsWithSimilarNoncesGetDifferentIDs(t *testing.T) {
 		t.Errorf("both have the id %s", a.ID)
 	}
 }
+
+func TestNoticeOfAGuestThatIsHeldOnItsWayIntoTheRecycleBin(t *testing.T) {
+	ordered := time.Date(2026, 12, 23, 9, 0, 0, 0, time.UTC)
+	r := request.Recycled{Guest: op.Guest{Type: op.QEMU, VMID: 110}, Name: "old-shop"}
+	r.Nonce, r.SetAside = "7865daa7f1c94e0ab2d35c6e8f901a2b", "1f2e"
+	r.Wait = &request.Wait{State: bin.StateEntering, At: ordered, Why: "it is locked"}
+	if got := notice.OfRecycled(r, ordered.Add(time.Hour)); len(got) > 0 {
+		t.Errorf("after an hour: got %+v", got)
+	}
+	if got := notice.OfRecycled(r, ordered.Add(25*time.Hour)); len(got) != 1 || !strings.Contains(got[0].Text, "it is locked") {
+		t.Errorf("after a day: got %+v", got)
+	}
+}

@@ -63,3 +63,47 @@ func TestStartedMissesNoStart(t *testing.T) {
 		})
 	}
 }
+
+// The guest has moved from pve1 to pve2, and pve1 is off.
+func TestStartedWhileANodeIsOff(t *testing.T) {
+	now := time.Now().Unix()
+	start := fmt.Sprintf(`{"upid":"UPID:pve2:00002117:00026D28:%08X:qmstart:105:root@pam:","endtime":%d,"status":"OK"}`, now-60, now-60)
+	for tasks, want := range map[string]error{"": host.ErrNodeOff, start: nil} {
+		raw := nodeWithTasks(t, "pve2", tasks)
+		raw.On("GET /cluster/status", proxmoxtest.Data(`[{"type":"cluster","quorate":1},`+
+			`{"type":"node","name":"pve1","online":0},{"type":"node","name":"pve2","online":1}]`))
+		got, err := raw.Host().Started(t.Context(), proxmoxtest.Target(op.QEMU, 105), host.Since{At: time.Now().Add(-time.Hour)})
+		if !errors.Is(err, want) || errors.Is(err, host.ErrTasksMissing) || (got == "") != (tasks == "") {
+			t.Errorf("with the tasks [%s]: got %q, %v; want %v", tasks, got, err, want)
+		}
+	}
+}
+
+// The clock that dated the request was 25 s ahead, and has been corrected since.
+func TestStartedGoesByTheNodesClock(t *testing.T) {
+	requested := time.Now().Add(-time.Hour)
+	for name, c := range map[string]struct {
+		start  time.Duration // after the request
+		onNode time.Time
+		found  bool
+	}{
+		"a start after the request":             {5 * time.Second, requested, true},
+		"a start before it":                     {-5 * time.Second, requested, false},
+		"an old start by a clock that was fast": {-10 * time.Minute, requested.Add(-time.Hour), false},
+	} {
+		at := requested.Add(c.start).Unix()
+		raw := nodeWithTasks(t, "pve1", fmt.Sprintf(`{"upid":"UPID:pve1:00002117:00026D28:%08X:qmstart:105:root@pam:","endtime":%d,"status":"OK"}`, at, at))
+		since := host.Since{At: requested.Add(25 * time.Second), Skew: time.Minute, OnNode: c.onNode}
+		if got, err := raw.Host().Started(t.Context(), proxmoxtest.Target(op.QEMU, 105), since); err != nil || (got != "") != c.found {
+			t.Errorf("%s: got %q, %v; want it found: %t", name, got, err, c.found)
+		}
+	}
+}
+
+// nodeWithTasks returns a host on which a node has guest 105, and some tasks.
+func nodeWithTasks(t *testing.T, node, tasks string) *proxmoxtest.RawHost {
+	t.Helper()
+	raw := proxmoxtest.NewRawHost(t).On(proxmoxtest.Resources, proxmoxtest.Data("["+proxmoxtest.Row("qemu", 105, node)+"]"))
+	raw.On("GET /nodes/"+node+"/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix())))
+	return raw.On("GET /nodes/"+node+"/tasks?limit=500&source=all&start=0", proxmoxtest.Data("["+tasks+"]"))
+}

@@ -73,6 +73,9 @@ func (a *advance) read(ctx context.Context) (err error) {
 	a.look.Guest, a.look.Survey = seen, nil
 	a.editGuestEntry(g.Stream, func(entry *guestEntry) {
 		entry.seenAt, entry.node, entry.historyLost = seen.At, seen.Node, seen.HistoryLost != ""
+		if seen.NodeOff != "" && g.State != bin.StateStranded {
+			entry.readWanted = true // after the pause
+		}
 	})
 	return nil
 }

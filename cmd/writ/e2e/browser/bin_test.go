@@ -230,3 +230,37 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 		t.Error("another guest was destroyed")
 	}
 }
+
+func TestRequestingAStrandedGuestAgain(t *testing.T) {
+	s := startSiteWith(t, func(s *site) []string {
+		password := simcluster.AddServiceUser(s.sim)
+		return []string{"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n")}
+	}, emptyPolicy, "alice", "bob")
+	alice, bob := s.signsIn("alice"), s.signsIn("bob")
+	s.enforce(people(bob.enrols()) + withUndo + "      - {classes: [guest-destroy], on: {vmids: [110]}}\n")
+	for _, c := range []struct {
+		vmid       int
+		wait, page string
+		then       string
+	}{
+		{104, "", "#/bin", "In the recycle bin until"},
+		{105, "", "#/guest/105", "In the recycle bin until"},
+		{106, "", "its request", "In the recycle bin until"},
+		{110, "in: '3d'", "its request", "at the earliest"},
+	} {
+		name := fmt.Sprint("shop-", c.vmid)
+		s.addGuest(pvesim.Guest{Kind: pvesim.QEMU, VMID: c.vmid, Name: name, Disks: []string{"local-lvm:4"}, MACs: []string{""}})
+		post := `fetch('/v1/requests', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: JSON.stringify({
+			intent: {class: 'guest-destroy', target: {guest: {type: 'qemu', vmid: %d}}}, reason: 'OPS-130', %s})}).then(a => a.json())`
+		first := get[string](alice, "(await "+fmt.Sprintf(post, c.vmid, c.wait)+").nonce")
+		s.sim.EditGuest(c.vmid, map[string]string{"cores": "7"})
+		// Any request makes writ look at the guest, even one that it refuses.
+		get[bool](alice, "Boolean(await "+fmt.Sprintf(post, c.vmid, "role: 'none'")+")")
+		alice.goes(strings.Replace(c.page, "its request", "#/request/"+first, 1))
+		alice.sees("its configuration has changed", "Request again")
+		alice.looks(fmt.Sprint("stranded-", c.vmid))
+		alice.clicks("Request again")
+		alice.sees("Destroy "+name+"?", "Requested again: OPS-130", "An earlier request", c.then)
+		alice.seesNo("Request again")
+	}
+}

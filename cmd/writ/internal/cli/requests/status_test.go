@@ -65,3 +65,26 @@ func TestStatusFitsOneScreen(t *testing.T) {
 		t.Errorf("want at most 24 lines that count everything:\n%s", text)
 	}
 }
+
+func TestStatusSaysWhatHoldsBackAnOverdueGuest(t *testing.T) {
+	const why = "its day has come, but it can't run: other guests have disks that stand on its own (local-lvm:vm-106-disk-0)"
+	var s status
+	target := ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100}}
+	s.addBin([]requests.RecycledGuest{{Target: target, Name: "web-1", Wait: requests.GuestWait{State: "due"}, Why: why}})
+	var screen writtest.Screen
+	s.text(&screen)
+	screen.CheckWidth(t, "status")
+	if text := screen.String(); !strings.Contains(text, "web-1 (100) is overdue") || !strings.Contains(text, "vm-106-disk-0") {
+		t.Errorf("got:\n%s", text)
+	}
+}
+
+func TestRequestsShowThePresentNodeOfAGuestThatWaits(t *testing.T) {
+	target := ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100}}
+	r := requests.OpRequest{Nonce: strings.Repeat("a", 32), State: "open", Target: target, Wait: &requests.GuestWait{State: "waiting", Node: "pve2"}}
+	var text strings.Builder
+	requestsText(&text, requests.OpRequestList{Requests: []requests.OpRequest{r}}, time.Now())
+	if !strings.Contains(text.String(), "qemu 100 on pve2") {
+		t.Errorf("got:\n%s", &text)
+	}
+}
