@@ -3,8 +3,10 @@ package status_test
 import (
 	"context"
 	"iter"
+	"log/slog"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/pebbleviews"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
@@ -103,7 +105,16 @@ func TestFailedRemovalsIgnoreEarlierGuestsOfTheVMID(t *testing.T) {
 
 // BenchmarkFailedRemovals asks about a VMID that 100,000 destroys have had. One in a thousand has failed.
 func BenchmarkFailedRemovals(b *testing.B) {
-	s := newSite(b)
+	views, err := pebbleviews.Open(b.TempDir(), pebbleviews.Options{Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = views.Close() })
+	data, err := views.View("status") // a view in memory sorts all keys for each scan
+	if err != nil {
+		b.Fatal(err)
+	}
+	s := open(b, storetest.NewMemory(ledger), data)
 	var last eventstore.Recorded
 	for n := range uint64(100_000) {
 		story := s.story(n + 1)
