@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +22,8 @@ const (
 	givenFor = time.Minute
 	// mostTried is the maximum number of VMIDs that the host is asked about, one after the other.
 	mostTried = 200
+	// mostUsedBefore is the same for VMIDs that the host has recorded as used. Those come in long runs.
+	mostUsedBefore = 2000
 )
 
 // reserve returns false if the VMID is already reserved.
@@ -51,8 +54,8 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 		g.passRefusal(w, r, first)
 		return
 	}
-	highest := 0
-	for asked := 0; asked < mostTried; vmid++ {
+	highest, asked, usedBefore := 0, 0, 0
+	for ; asked < mostTried && usedBefore < mostUsedBefore; vmid++ {
 		had, err := g.wasUsed(r.Context(), vmid)
 		if err != nil {
 			ReplyError(w, c.Format, http.StatusInternalServerError, "the VMIDs of earlier guests can't be read: "+err.Error(), nil)
@@ -67,12 +70,20 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 			}
 			continue
 		}
-		asked++
-		if !g.isFree(r, vmid) || !g.reserved.reserve(vmid, g.cfg.Now()) {
-			continue
+		allowed, refusal := g.checkVMID(r, vmid)
+		if allowed && g.reserved.reserve(vmid, g.cfg.Now()) {
+			ReplyData(w, c.Format, strconv.Itoa(vmid))
+			return
 		}
-		ReplyData(w, c.Format, strconv.Itoa(vmid))
-		return
+		// The host only gives these reasons with next-id's enforce (pve-manager API2/Cluster.pm#nextid).
+		if strings.Contains(refusal, "is not below the upper boundary") {
+			break
+		}
+		if strings.Contains(refusal, "was used before") {
+			usedBefore++
+		} else {
+			asked++
+		}
 	}
 	ReplyError(w, c.Format, http.StatusBadRequest,
 		"every free number has had a guest: choose one yourself, or raise the upper limit of next-id in the options of the datacenter", nil)
@@ -86,12 +97,13 @@ func (g *Gateway) wasUsed(ctx context.Context, vmid int) (bool, error) {
 	return g.cfg.HadOp(ctx, vmid)
 }
 
-// isFree asks the host whether a VMID is free.
-func (g *Gateway) isFree(r *http.Request, vmid int) bool {
+// checkVMID asks the host whether a new guest may have a VMID. If not, it returns the host's answer.
+func (g *Gateway) checkVMID(r *http.Request, vmid int) (allowed bool, refusal string) {
 	probe := r.Clone(r.Context())
 	probe.URL.RawQuery = "vmid=" + strconv.Itoa(vmid)
-	_, free := numberIn(g.readHost(probe))
-	return free
+	answer := g.readHost(probe)
+	_, allowed = numberIn(answer)
+	return allowed, string(answer.Body)
 }
 
 // numberIn parses the host's answer to a call for the next VMID.

@@ -94,6 +94,11 @@ func readDiskAndReceiver(ctx context.Context, s Session, c op.Call) (digest stri
 			identity = append(identity, m[1])
 		}
 	}
+	// The text must not change, and an older guest can gain a uid at any time. A container with a creation time has had its uid
+	// from the start. A machine has its UUID and generation id instead.
+	if uid, rtime := registrationIn(to["meta"]); to["rootfs"] != "" && strings.Contains(to["meta"], "ctime=") {
+		identity = append(identity, fmt.Sprintf("uid=%s rtime=%d", uid, rtime))
+	}
 	c.Old.Set(disk, from[disk])
 	c.Old.Set("target-name", to["name"]+to["hostname"])
 	c.Old.Set("target-identity", strings.TrimSpace(strings.Join(identity, " ")))

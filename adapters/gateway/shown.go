@@ -147,5 +147,22 @@ func guestInConfig(body []byte, g client.Guest) []client.Guest {
 	if g.Name == "" && !g.Identified() {
 		return nil
 	}
+	g.UID, g.RTime = registrationIn(text("meta"))
 	return []client.Guest{g}
+}
+
+// registrationIn returns the uid and rtime in a guest's option meta. The uid is empty if there is none.
+func registrationIn(meta string) (uid string, rtime int64) {
+	for member := range strings.SplitSeq(meta, ",") {
+		switch name, value, _ := strings.Cut(member, "="); name {
+		case "uid":
+			uid = value
+		case "rtime":
+			rtime, _ = strconv.ParseInt(value, 10, 64) // 0: none
+		}
+	}
+	if !op.IsUID(uid) {
+		return "", 0
+	}
+	return uid, max(0, rtime)
 }

@@ -72,7 +72,7 @@ func (g Guest) laterDay(l Look, policy Terms, now time.Time) *DayMoved {
 // Continues returns since when the days count for a new order on a guest in the recycle bin. It returns false if they start
 // again.
 func (g Guest) Continues(seen op.Observed) (since time.Time, ok bool) {
-	if g.Began == nil || g.Restart || g.Began.Fingerprint != fingerprintOf(seen) {
+	if g.Began == nil || g.Restart || !g.Began.Fingerprint.matches(seen) {
 		return time.Time{}, false
 	}
 	return g.Began.Since, true

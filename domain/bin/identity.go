@@ -13,27 +13,38 @@ type Identity struct {
 	VMGenID    string       `json:"vmgenid,omitempty"`
 	CTime      int64        `json:"ctime,omitzero"`
 	MACs       []string     `json:"macs,omitempty"`
+	UID        string       `json:"uid,omitempty"`
+	RTime      int64        `json:"rtime,omitzero"`
 }
 
 // IdentityOf returns the identity of an observed guest.
-func IdentityOf(seen op.Observed) Identity {
-	return Identity{seen.Type, seen.Name, seen.SMBIOSUUID, seen.VMGenID, seen.CTime, seen.MACs}
-}
+func IdentityOf(seen op.Observed) Identity { return identityFrom(seen.Identity()) }
 
 // IdentityIn returns the identity that a document expects; an empty one if its target is no guest.
 func IdentityIn(doc signedop.Document) Identity {
 	if doc.Target.Guest == nil {
 		return Identity{}
 	}
-	id := doc.Expect.Identity(*doc.Target.Guest)
-	return Identity{id.Type, id.Name, id.SMBIOSUUID, id.VMGenID, id.CTime, id.MACs}
+	return identityFrom(doc.Expect.Identity(*doc.Target.Guest))
+}
+
+func identityFrom(id op.Identity) Identity {
+	return Identity{
+		Type: id.Type, Name: id.Name, SMBIOSUUID: id.SMBIOSUUID, VMGenID: id.VMGenID, CTime: id.CTime, MACs: id.MACs,
+		UID: id.UID, RTime: id.RTime,
+	}
+}
+
+// full returns the identity for a comparison. It has no VMID, because the stream implies that.
+func (i Identity) full() op.Identity {
+	return op.Identity{
+		Guest: op.Guest{Type: i.Type}, Name: i.Name, SMBIOSUUID: i.SMBIOSUUID, VMGenID: i.VMGenID, CTime: i.CTime, MACs: i.MACs,
+		UID: i.UID, RTime: i.RTime,
+	}
 }
 
 func (i Identity) compare(now Identity) op.GuestComparison {
-	full := func(i Identity) op.Identity {
-		return op.Identity{Guest: op.Guest{Type: i.Type}, Name: i.Name, SMBIOSUUID: i.SMBIOSUUID, VMGenID: i.VMGenID, CTime: i.CTime, MACs: i.MACs}
-	}
-	return op.CompareGuests(full(i), full(now))
+	return op.CompareGuests(i.full(), now.full())
 }
 
 // Other reports whether o is proven to be another guest.

@@ -55,7 +55,7 @@ func (g Guest) removalOf(l Look) (removal, bool) {
 	lostLine := was.Line && !hasLine
 
 	markedOnRecord := leaving && !l.MarkedAt.IsZero() && !l.Unmarked
-	sameConfig := seen.Config.Fingerprint == was.Config
+	sameConfig := seen.Config.Matches(was.Config)
 	ownsMarks := markedOnRecord && (keptByPerson || sameConfig)
 
 	peopleUnprotected := leaving && g.Cause == KeptUnprotected // so any protection is theirs now

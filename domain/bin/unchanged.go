@@ -19,6 +19,13 @@ type Fingerprint struct {
 	Line       bool   `json:"line,omitzero"` // its notes have writ's line
 }
 
+// matches reports whether a guest is still as it was.
+func (f Fingerprint) matches(seen op.Observed) bool {
+	now := fingerprintOf(seen)
+	now.Config = f.Config // which has its own comparison
+	return now == f && seen.Config.Matches(f.Config)
+}
+
 func fingerprintOf(seen op.Observed) Fingerprint {
 	return Fingerprint{Config: seen.Config.Fingerprint, Protection: seen.Protection, Autostart: seen.Config.Autostart, Line: seen.InBin != ""}
 }
@@ -51,7 +58,7 @@ func (g Guest) Changed(seen op.Observed) string {
 	switch {
 	case seen.Found && g.Order.Target.Guest != nil && seen.Name != g.Order.Identity.Name:
 		return fmt.Sprintf("it was renamed to %q", seen.Name)
-	case now.Config != was.Config:
+	case !seen.Config.Matches(was.Config):
 		return "its configuration has changed"
 	case now.Protection != was.Protection:
 		return "its protection has changed"
@@ -85,7 +92,7 @@ func (g Guest) changedSinceRequest(seen op.Observed) string {
 		return ""
 	case o.Identity.Name != seen.Name:
 		return fmt.Sprintf("it was renamed to %q", seen.Name)
-	case o.Config != "" && o.Config != seen.Config.Fingerprint:
+	case o.Config != "" && !seen.Config.Matches(o.Config):
 		return "its configuration has changed"
 	}
 	for _, id := range seen.Volumes {

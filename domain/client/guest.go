@@ -21,11 +21,13 @@ type Guest struct {
 	VMGenID    string       `json:"vmgenid,omitempty"`     // lower case; only without a UUID
 	MACs       []string     `json:"macs,omitempty"`        // upper case
 	WritID     string       `json:"writ_id,omitempty"`
+	UID        string       `json:"uid,omitempty"` // since Proxmox VE 9.3
+	RTime      int64        `json:"rtime,omitzero"`
 }
 
 // GuestOf returns the identity of a guest that was read.
 func GuestOf(seen op.Observed) Guest {
-	g := Guest{Type: seen.Type, VMID: seen.VMID, Name: seen.Name}
+	g := Guest{Type: seen.Type, VMID: seen.VMID, Name: seen.Name, UID: seen.UID, RTime: seen.RTime}
 	switch {
 	case seen.Type != op.QEMU:
 		g.MACs, g.WritID = slices.Clone(seen.MACs), seen.WritID
@@ -45,19 +47,23 @@ func (g Guest) Compare(o Guest) op.Match {
 func (g Guest) identity() op.Identity {
 	return op.Identity{
 		Guest: op.Guest{Type: g.Type, VMID: g.VMID}, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, WritID: g.WritID, MACs: g.MACs,
+		UID: g.UID, RTime: g.RTime,
 	}
 }
 
 // hasMoreIdentityThan reports whether g has an identity that o lacks.
 func (g Guest) hasMoreIdentityThan(o Guest) bool {
-	return g.SMBIOSUUID != "" && o.SMBIOSUUID == "" || g.WritID != "" && o.WritID == "" || len(g.MACs) > 0 && len(o.MACs) == 0
+	gained := func(now, before string) bool { return now != "" && before == "" }
+	gainedID := gained(g.SMBIOSUUID, o.SMBIOSUUID) || gained(g.WritID, o.WritID) || gained(g.UID, o.UID)
+	return gainedID || (len(g.MACs) > 0 && len(o.MACs) == 0)
 }
 
 // isPlaceholder reports whether there is neither a name nor an identity. Such a guest is one that the client was
 // about to create.
 func (g Guest) isPlaceholder() bool { return g.Name == "" && !g.Identified() }
 
-// Identified reports whether more than the name is known.
+// Identified reports whether more than the name is known. A uid alone doesn't count: a guest has one while it is still
+// being made, and a restore may replace it at its end.
 func (g Guest) Identified() bool {
 	return g.SMBIOSUUID != "" || g.VMGenID != "" || g.WritID != "" || len(g.MACs) > 0
 }

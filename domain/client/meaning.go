@@ -96,6 +96,8 @@ func (g Guest) String() string {
 		name = "a guest without a name"
 	}
 	switch {
+	case g.UID != "":
+		return fmt.Sprintf("%s (uid %s since %s)", name, g.UID, formatTime(time.UnixMilli(g.RTime)))
 	case g.SMBIOSUUID != "":
 		return fmt.Sprintf("%s (UUID %s)", name, g.SMBIOSUUID)
 	case g.VMGenID != "":

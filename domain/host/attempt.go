@@ -20,6 +20,9 @@ type Attempt struct {
 	ExpiresAt time.Time
 	// Planned: a plan is expected, so Observe also returns what the op would remove (op.Observed.Plan).
 	Planned bool
+	// SignedDigest is the digest that the document expects of the guest's configuration, if any. Observe sets
+	// op.Observed.DigestBeforeUID if the guest has only gained a uid since.
+	SignedDigest string
 	// OffSince is set if the guest must not have been started since then.
 	OffSince time.Time
 	// OrderedAt is when people ordered the op; zero if they didn't. A volume without a creation time must be older.

@@ -166,7 +166,9 @@ func identityMismatch(in op.Intent, x signedop.Expect, seen op.Observed) op.Obst
 	differs(changed.Name, "name", x.Name, seen.Name)
 	differs(changed.SMBIOSUUID, "smbios_uuid", x.SMBIOSUUID, seen.SMBIOSUUID)
 	differs(changed.VMGenID, "vmgenid", x.VMGenID, seen.VMGenID)
-	differs(x.Digest != "", "digest", x.Digest, seen.Digest)
+	differs(changed.UID, "uid", x.UID, seen.UID)
+	differs(changed.RTime && !changed.UID, "rtime", strconv.FormatInt(x.RTime, 10), strconv.FormatInt(seen.RTime, 10))
+	differs(x.Digest != "" && !seen.HasDigest(x.Digest), "digest", x.Digest, seen.Digest)
 	differs(changed.WritID, "writ_id", x.WritID, seen.WritID)
 	differs(x.Status != "" && !requestedStopped(in, x), "status", x.Status, seen.Status) // otherRun says more
 	if x.CTime != nil && changed.CTime {

@@ -14,9 +14,16 @@ type Observed struct {
 	Name       string   `json:"name,omitempty"`        // name (qemu) or hostname (lxc)
 	SMBIOSUUID string   `json:"smbios_uuid,omitempty"` // qemu; lower case
 	VMGenID    string   `json:"vmgenid,omitempty"`     // qemu; lower case
-	CTime      int64    `json:"ctime,omitzero"`        // qemu: creation time of the configuration, UNIX seconds; clones copy it
+	CTime      int64    `json:"ctime,omitzero"`        // creation time of the configuration, UNIX seconds; clones copy it
 	MACs       []string `json:"macs,omitempty"`        // upper case, in order of the interfaces
 	Volumes    []string `json:"volumes,omitempty"`     // the guest's own volumes, which a destroy removes; sorted
+	// UID and RTime are the identity that Proxmox VE gives a guest since 9.3, with the first write to its configuration.
+	// RTime is when the guest got its uid in this cluster, in UNIX milliseconds.
+	UID   string `json:"uid,omitempty"`
+	RTime int64  `json:"rtime,omitzero"`
+	// DigestBeforeUID is the Digest that the configuration has without its uid and rtime. Only set if that is the digest
+	// with which the guest is compared.
+	DigestBeforeUID string `json:"digest_before_uid,omitempty"`
 	// Stray lists those Volumes that are not in the configuration. They have the guest's number, and may be
 	// left over from an earlier guest. Only set for a destroy that would remove them.
 	Stray  []string `json:"stray,omitempty"`
@@ -77,12 +84,19 @@ type Observed struct {
 	Quorate    bool `json:"quorate"`
 }
 
+// HasDigest reports whether the guest's configuration is the one with a digest, except for a uid that the host has added.
+func (o Observed) HasDigest(digest string) bool {
+	return o.Digest == digest || (o.DigestBeforeUID != "" && o.DigestBeforeUID == digest)
+}
+
 // ConfigSeen describes a guest's configuration without revealing its values.
 type ConfigSeen struct {
 	// Fingerprint is a digest of the configuration. It leaves out what backups and snapshots change, and the marks of the
 	// recycle bin: protection, autostart and writ's line in the notes.
 	Fingerprint string
-	Autostart   bool
+	// FingerprintBeforeUID is the Fingerprint without the uid and rtime. Empty if the guest has none.
+	FingerprintBeforeUID string
+	Autostart            bool
 	// Drives has the sizes that the configuration states; nil if it wasn't read.
 	Drives DriveSizes
 	// StartedAtBoot: writ's line in the notes says that the guest had autostart before it went into the recycle bin.
@@ -96,6 +110,12 @@ type ConfigSeen struct {
 	Pending []string
 	// NotBackedUp lists the guest's own volumes that backups leave out, such as "mp0 (local:subvol-105-disk-1)".
 	NotBackedUp []string
+}
+
+// Matches reports whether the configuration is the one with an earlier fingerprint. Gaining a uid is no change. If the guest had
+// one then, the fingerprint covers it.
+func (c ConfigSeen) Matches(fingerprint string) bool {
+	return c.Fingerprint == fingerprint || (c.FingerprintBeforeUID != "" && c.FingerprintBeforeUID == fingerprint)
 }
 
 // SnapshotSeen is the observed state of a snapshot.

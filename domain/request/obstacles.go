@@ -96,7 +96,7 @@ func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience t
 	case <-ctx.Done():
 		return op.Observed{}, nil, errors.New("the service is busy with other looks at the host; try again")
 	}
-	seen, err := x.Observe(ctx, host.Attempt{Intent: doc.Intent(), Planned: doc.Expect.Plan != ""})
+	seen, err := x.Observe(ctx, host.Attempt{Intent: doc.Intent(), Planned: doc.Expect.Plan != "", SignedDigest: doc.Expect.Digest})
 	if err != nil {
 		return seen, nil, err
 	}

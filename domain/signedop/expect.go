@@ -2,7 +2,9 @@ package signedop
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -22,6 +24,10 @@ type Expect struct {
 	MACs       []string `json:"macs,omitzero"`        // upper case, in order of the interfaces
 	Volumes    []string `json:"volumes,omitzero"`     // sorted volume ids without duplicates
 
+	// UID and RTime are the identity that Proxmox VE gives a guest since 9.3. RTime is in UNIX milliseconds.
+	UID   string `json:"uid,omitzero"`
+	RTime int64  `json:"rtime,omitzero"`
+
 	// Run is what a stop, shutdown or reboot ends. Documents without it are for any run.
 	Run *RunExpect `json:"run,omitzero"`
 
@@ -40,6 +46,7 @@ type Expect struct {
 // Identity returns the identity that is expected of a guest.
 func (e Expect) Identity(g op.Guest) op.Identity {
 	id := op.Identity{Guest: g, Name: e.Name, SMBIOSUUID: e.SMBIOSUUID, VMGenID: e.VMGenID, WritID: e.WritID, MACs: e.MACs}
+	id.UID, id.RTime = e.UID, e.RTime
 	if e.CTime != nil {
 		id.CTime = *e.CTime
 	}
@@ -111,8 +118,7 @@ func (e Expect) ofGuest() Expect {
 }
 
 func (e Expect) isZero() bool {
-	return e.Name == "" && e.SMBIOSUUID == "" && e.VMGenID == "" && e.Digest == "" && e.WritID == "" && e.Status == "" &&
-		e.CTime == nil && e.MACs == nil && e.Volumes == nil && e.Run == nil
+	return reflect.ValueOf(e).IsZero()
 }
 
 func (e Expect) clone() Expect {
@@ -190,6 +196,9 @@ func (e Expect) checkForm() error {
 	if e.CTime != nil && (*e.CTime < 1 || *e.CTime > maxInteger) {
 		return malformed("expect.ctime", "%d is not a time in UNIX seconds", *e.CTime)
 	}
+	if field, err := checkRegistration(e.UID, e.RTime); err != nil {
+		return malformed("expect."+field, "%v", err)
+	}
 	if err := checkList("expect.macs", e.MACs, checkMAC); err != nil {
 		return err
 	}
@@ -197,6 +206,19 @@ func (e Expect) checkForm() error {
 		return err
 	}
 	return checkSorted("expect.volumes", "volume ids", e.Volumes)
+}
+
+// checkRegistration returns what is wrong with a guest's uid or rtime, and in which of them. Both may be missing.
+func checkRegistration(uid string, rtime int64) (field string, err error) {
+	switch {
+	case uid != "" && !op.IsUID(uid):
+		return "uid", fmt.Errorf("%s is not 20 characters of a-z and 2-7", quote(uid))
+	case rtime < 0 || rtime > maxInteger:
+		return "rtime", fmt.Errorf("%d is not a time in UNIX milliseconds", rtime)
+	case rtime != 0 && uid == "":
+		return "uid", errors.New("missing: an rtime belongs to a uid")
+	}
+	return "", nil
 }
 
 func checkSorted(field, what string, items []string) error {

@@ -7,7 +7,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// ExpectSeen returns expectations that identify an observed target. Containers have no identity of their own, so their
+// ExpectSeen returns expectations that identify an observed target. Not every container has a uid, so their
 // name, MAC addresses and configuration identify them, as they do machines with neither a UUID nor a generation id. With
 // strict, any change to the guest voids the writ.
 func ExpectSeen(in op.Intent, seen op.Observed, strict bool) Expect {
@@ -46,7 +46,7 @@ func expectVolume(v *op.VolumeSeen) *VolumeExpect {
 }
 
 func expectGuest(seen op.Observed, strict bool) Expect {
-	x := Expect{Name: seen.Name, Volumes: notNil(seen.Volumes), WritID: seen.WritID}
+	x := Expect{Name: seen.Name, Volumes: notNil(seen.Volumes), WritID: seen.WritID, UID: seen.UID, RTime: seen.RTime}
 	if seen.Type == op.QEMU {
 		x.SMBIOSUUID, x.VMGenID = seen.SMBIOSUUID, seen.VMGenID
 		if seen.CTime != 0 {

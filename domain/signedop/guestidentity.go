@@ -20,11 +20,15 @@ type GuestIdentity struct {
 	// Name and MACs identify a container, which has no UUID.
 	Name string   `json:"name,omitzero"`
 	MACs []string `json:"macs,omitzero"`
+	// UID and RTime also distinguish a guest from one that was made or restored with the same values. Guests have them since
+	// Proxmox VE 9.3.
+	UID   string `json:"uid,omitzero"`
+	RTime int64  `json:"rtime,omitzero"`
 }
 
 // IdentityOf returns the identity of an observed guest, or an error if nothing identifies it.
 func IdentityOf(seen op.Observed) (GuestIdentity, error) {
-	return identityOf(op.Guest{Type: seen.Type, VMID: seen.VMID}, seen.SMBIOSUUID, seen.VMGenID, seen.Name, seen.MACs)
+	return identityOf(seen.Identity())
 }
 
 // IdentityExpected returns the identity that a document expects.
@@ -32,17 +36,18 @@ func (d Document) IdentityExpected() (GuestIdentity, error) {
 	if d.Target.Guest == nil {
 		return GuestIdentity{}, errors.New("the target is not a guest")
 	}
-	return identityOf(*d.Target.Guest, d.Expect.SMBIOSUUID, d.Expect.VMGenID, d.Expect.Name, d.Expect.MACs)
+	return identityOf(d.Expect.Identity(*d.Target.Guest))
 }
 
-func identityOf(guest op.Guest, uuid, generation, name string, macs []string) (GuestIdentity, error) {
-	g := GuestIdentity{Type: guest.Type, VMID: guest.VMID}
-	if guest.Type == op.QEMU {
-		if g.SMBIOSUUID = uuid; uuid == "" {
-			g.VMGenID = generation
-		}
-	} else {
-		g.Name, g.MACs = name, slices.Sorted(slices.Values(macs))
+func identityOf(id op.Identity) (GuestIdentity, error) {
+	g := GuestIdentity{Type: id.Type, VMID: id.VMID, UID: id.UID, RTime: id.RTime}
+	switch {
+	case id.Type != op.QEMU:
+		g.Name, g.MACs = id.Name, slices.Sorted(slices.Values(id.MACs))
+	case id.SMBIOSUUID != "":
+		g.SMBIOSUUID = id.SMBIOSUUID
+	default:
+		g.VMGenID = id.VMGenID
 	}
 	return g, g.check()
 }
@@ -53,12 +58,18 @@ func (g GuestIdentity) Same(o GuestIdentity) bool {
 }
 
 func (g GuestIdentity) identity() op.Identity {
-	return op.Identity{Guest: op.Guest{Type: g.Type, VMID: g.VMID}, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, MACs: g.MACs}
+	return op.Identity{
+		Guest: op.Guest{Type: g.Type, VMID: g.VMID}, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, MACs: g.MACs,
+		UID: g.UID, RTime: g.RTime,
+	}
 }
 
 func (g GuestIdentity) check() error {
 	if g.VMID < op.MinVMID || g.VMID > op.MaxVMID {
 		return fmt.Errorf("vmid: %d is not within %d to %d", g.VMID, op.MinVMID, op.MaxVMID)
+	}
+	if field, err := checkRegistration(g.UID, g.RTime); err != nil {
+		return fmt.Errorf("%s: %w", field, err)
 	}
 	switch g.Type {
 	case op.QEMU:

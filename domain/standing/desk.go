@@ -117,7 +117,9 @@ func (d *Desk) ownGuest(ctx context.Context, name string, at *OwnGuest) (*OwnEvi
 
 // IdentityOf returns the identity of a guest in a client's record.
 func IdentityOf(g client.Guest) (signedop.GuestIdentity, error) {
-	return signedop.IdentityOf(op.Observed{Type: g.Type, VMID: g.VMID, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, MACs: g.MACs})
+	return signedop.IdentityOf(op.Observed{
+		Type: g.Type, VMID: g.VMID, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, MACs: g.MACs, UID: g.UID, RTime: g.RTime,
+	})
 }
 
 // A Book reads and records standing orders. Its methods may be called concurrently.

@@ -112,8 +112,10 @@ func observedWords(s op.Observed) string {
 	w.add("on node", s.Node)
 	w.add("SMBIOS UUID", s.SMBIOSUUID)
 	w.add("generation id", s.VMGenID)
+	w.registration(s.UID, s.RTime)
 	w.add("writ id", s.WritID)
 	w.add("config digest", s.Digest)
+	w.add("without its uid", s.DigestBeforeUID)
 	w.add("MAC addresses", strings.Join(s.MACs, " "))
 	w.add("status", s.Status)
 	w.add("volumes", strings.Join(s.Volumes, " "))
@@ -173,11 +175,19 @@ func (w *phrase) volume(name string, v *op.VolumeSeen) {
 	w.add("used by", strings.Join(v.Users, " "))
 }
 
+func (w *phrase) registration(uid string, rtime int64) {
+	w.add("uid", uid)
+	if rtime != 0 {
+		w.add("rtime", strconv.FormatInt(rtime, 10))
+	}
+}
+
 func expectWords(x signedop.Expect) string {
 	var w phrase
 	w.add("name", x.Name)
 	w.add("SMBIOS UUID", x.SMBIOSUUID)
 	w.add("generation id", x.VMGenID)
+	w.registration(x.UID, x.RTime)
 	w.add("writ id", x.WritID)
 	w.add("config digest", x.Digest)
 	w.add("status", x.Status)

@@ -223,7 +223,8 @@ func whatToCheck(o *op.Op) []string {
 func identity(seen op.Observed) string {
 	var parts []string
 	for _, p := range []struct{ name, value string }{
-		{"name", seen.Name}, {"SMBIOS UUID", seen.SMBIOSUUID}, {"generation id", seen.VMGenID}, {"config digest", seen.Digest},
+		{"name", seen.Name}, {"SMBIOS UUID", seen.SMBIOSUUID}, {"generation id", seen.VMGenID}, {"uid", seen.UID},
+		{"config digest", seen.Digest},
 	} {
 		if p.value != "" {
 			parts = append(parts, p.name+" "+p.value)

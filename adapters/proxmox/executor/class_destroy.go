@@ -77,6 +77,7 @@ func beforeDestroyFork(a Attempt) []api.Pattern {
 	texts := []string{
 		regexp.QuoteMeta(inventory.NoConfigText(a.Node, a.Guest)),
 		`There is a replication job '[^'\n]*' for guest '` + id + `' - Please remove that first\.`,
+		`unable to destroy (?:VM|CT) ` + id + ` - unable to record guest ID ` + id + ` as used[^\n]*`, // since 9.3, with next-id's unique
 	}
 	switch a.Guest.Type {
 	case op.QEMU:

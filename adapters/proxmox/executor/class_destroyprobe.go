@@ -51,6 +51,9 @@ func probeDestroy(ctx context.Context, p *Probe) (host.Finding, error) {
 		f.Passing = true
 		return f, nil
 	}
+	if err := p.compareBeforeUID(ctx, &at.Config.Seen); err != nil {
+		return host.Finding{}, err
+	}
 	f, err := compareGuest(ctx, p, at.Config.Seen, v.Quorate)
 	if err != nil {
 		return host.Finding{}, err
@@ -173,6 +176,7 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 	if proof != "" {
 		reasons = append(reasons, proof)
 	}
+	reasons = withGainedUID(now, reasons...)
 	if lacks != "" {
 		return newFinding(op.EffectPartial, nil, append([]string{lacks}, reasons...)...), nil
 	}
@@ -233,7 +237,7 @@ func forcedStop(ctx context.Context, p *Probe, now op.Observed) (string, error) 
 // possibleChanges returns why a guest that still exists may not be untouched. Opened is the result of onlyUnprotected.
 func possibleChanges(p *Probe, now op.Observed, quorate, opened bool) []string {
 	var out []string
-	if now.Digest != p.Before.Digest && !opened {
+	if !now.HasDigest(p.Before.Digest) && !opened {
 		out = append(out, fmt.Sprintf("its configuration was changed: digest %s, it was %s", now.Digest, p.Before.Digest))
 	}
 	if now.Lock != "" {

@@ -138,13 +138,16 @@ func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 		return w, nil
 	}
 	w.now = at.Config.Seen
+	if err := p.compareBeforeUID(ctx, &w.now); err != nil {
+		return nil, err
+	}
 	evidence := op.CompareGuests(p.Before.Identity(), w.now.Identity()).Evidence()
 	switch evidence.Verdict(p.taskSucceeded()) {
 	case op.OtherGuest:
 		w.gone = fmt.Sprintf("VMID %d is now another guest: %s", p.Guest.VMID, evidence.String())
 		return w, nil
 	case op.Undecided:
-		if w.now.Digest != p.Before.Digest {
+		if !w.now.HasDigest(p.Before.Digest) {
 			w.unknown = fmt.Sprintf("it can't be told whether VMID %d is the same guest: %s", p.Guest.VMID, evidence.String())
 			return w, nil
 		}

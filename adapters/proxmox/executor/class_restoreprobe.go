@@ -96,13 +96,13 @@ func reportedRestored(s *guestResult) host.Finding {
 	switch {
 	case now.Lock == "create":
 		return s.unclear(op.EffectUnknown, "the guest is locked (create)", "yet "+s.taskOutcome)
-	case now.Digest == before.Digest && before.VMGenID != "":
+	case now.HasDigest(before.Digest) && before.VMGenID != "":
 		return s.unclear(op.EffectUnknown,
 			fmt.Sprintf("the guest is as it was, to the byte (digest %s), with the generation id that a restore renews", now.Digest), "yet "+s.taskOutcome)
-	case now.Digest == before.Digest && s.Probe.Guest.Type == op.LXC:
+	case now.HasDigest(before.Digest) && s.Probe.Guest.Type == op.LXC:
 		return s.unclear(op.EffectUnknown,
 			fmt.Sprintf("the container is as it was, to the byte (digest %s), with the volumes in whose place a restore makes others", now.Digest), "yet "+s.taskOutcome)
-	case now.Digest == before.Digest:
+	case now.HasDigest(before.Digest):
 		// New disks have the names of those that were removed before.
 		return newFinding(op.EffectDone, nil, s.taskOutcome,
 			fmt.Sprintf("the machine's configuration is as it was, to the byte (digest %s): it has no generation id, and a restore of its own backup gives it that",
@@ -215,7 +215,7 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 	case now.Lock == "create" && len(vols.Unclear) == 0 && s.taskRan():
 		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
 		return partlyRestored(s, residue, append([]string{lockedButIntactText(p, now), s.taskOutcome}, more...)...), nil
-	case len(vols.Unclear) > 0 || now.Lock != "" || now.Digest != before.Digest:
+	case len(vols.Unclear) > 0 || now.Lock != "" || !now.HasDigest(before.Digest):
 		reason := fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q", now.Digest, before.Digest, api.Clip(now.Lock))
 		return s.unclear(op.EffectUnknown, append([]string{reason, s.taskOutcome}, vols.Reasons...)...), nil
 	}

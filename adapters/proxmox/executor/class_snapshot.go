@@ -225,9 +225,9 @@ func notRolledBack(s *guestResult, restarted, stayed bool) host.Finding {
 	switch {
 	case before.Status == "running" && now.Status == "stopped" && s.taskRan():
 		return s.unclear(op.EffectPartial, "the guest was running and is stopped, as a rollback does first", s.taskOutcome+"; start it, or sign another rollback")
-	case stayed && s.taskRan() && !s.Killed && now.Digest != before.Digest:
+	case stayed && s.taskRan() && !s.Killed && !now.HasDigest(before.Digest):
 		return s.unchanged("others have changed the guest, but it has kept running, and a rollback stops it first; " + s.taskOutcome)
-	case now.Digest != before.Digest || now.Lock != "" || before.Status != now.Status:
+	case !now.HasDigest(before.Digest) || now.Lock != "" || before.Status != now.Status:
 		return s.unclear(op.EffectUnknown, fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q; %s, it was %s",
 			now.Digest, before.Digest, api.Clip(now.Lock), now.Status, before.Status))
 	case restarted && s.taskRan():

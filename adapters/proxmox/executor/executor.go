@@ -52,7 +52,11 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	}
 	d := x.driver.On(a.Intent.Target)
 	if a.Survey != nil {
-		return d.lastLook(ctx, x.host.Cluster, a.Intent, *a.Survey)
+		seen, err := d.lastLook(ctx, x.host.Cluster, a.Intent, *a.Survey)
+		if seen.DigestBeforeUID = ""; seen.Digest == a.Survey.Digest {
+			seen.DigestBeforeUID = a.Survey.DigestBeforeUID
+		}
+		return seen, err
 	}
 	if a.Intent.About().Takes == class.TakesGuest {
 		// This survey and its plan ask for several things more than once. Every answer is newer than the survey's start, from which
@@ -61,6 +65,9 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	}
 	began := time.Now()
 	seen, err := d.Observe(ctx, x.host.Cluster, a)
+	if err == nil {
+		err = x.host.CompareBeforeUID(ctx, &seen, a.SignedDigest)
+	}
 	// Only these need the time of the observation.
 	if endsRun := a.Intent.About().Requires(class.Running); err == nil && seen.Found && (a.Nonce != "" || endsRun) {
 		if seen.NodeTime, err = x.host.LookedAt(ctx, seen.Node, began); err == nil && endsRun && seen.NodeTime == 0 {

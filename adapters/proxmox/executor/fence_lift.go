@@ -41,7 +41,7 @@ func liftFence(ctx context.Context, h *Connection, t Attempt, own *op.Protection
 				State: host.NotYet, Reason: fmt.Sprintf("the clock of node %s says %s, it is due at %s", now.Node, api.FormatTime(at), api.FormatTime(notBefore)),
 			}, nil
 		}
-		err = unprotect(ctx, h, now, t.Guest, own)
+		err = unprotect(ctx, h, now, t.Guest, &op.Protection{After: now.Digest, Line: own.Line})
 		if errors.Is(err, errPending) {
 			return host.Lifting{State: host.LeftToPeople, Reason: fmt.Sprintf("%v. If it is to go: %s", err, unprotectCommand(now, own))}, nil
 		}
@@ -75,6 +75,9 @@ func checkOwnProtection(ctx context.Context, h *Connection, t Attempt, own *op.P
 	}
 	now := where.Config.Seen
 	state, err := h.Identify(ctx, h.At(now.Node))
+	if err == nil && own != nil && now.Protection {
+		err = h.CompareBeforeUID(ctx, &now, own.After)
+	}
 	switch {
 	case err != nil:
 		return op.Observed{}, host.Lifting{}, err
@@ -92,7 +95,7 @@ func checkOwnProtection(ctx context.Context, h *Connection, t Attempt, own *op.P
 	case own == nil:
 		return says(host.LeftToPeople,
 			"nothing on record says that this fence has protected the guest, so someone may want it protected. If it is to go: %s", unprotectCommand(now, nil))
-	case now.Digest != own.After:
+	case !now.HasDigest(own.After):
 		return says(host.LeftToPeople, "the guest's configuration is not the one that the fence had left, so someone may want it protected. If it is to go: %s",
 			unprotectCommand(now, own))
 	}

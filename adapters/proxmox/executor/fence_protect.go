@@ -73,7 +73,7 @@ func (f *fencing) isProtected(ctx context.Context, config *inventory.GuestConfig
 	}
 	f.digest = config.Seen.Digest
 	f.addReason("the guest is protected (protection=1); the fence stands while it stays so")
-	if rest, planned := f.recorded.Planned(); planned && f.written && rest == digestWithoutProtection(config) {
+	if rest, planned := f.recorded.Planned(); planned && f.written && sameWithoutProtection(config, rest) {
 		f.protection = &op.Protection{Before: f.recorded.Before, After: f.digest, Line: f.recorded.Line}
 	}
 	return true
@@ -104,7 +104,7 @@ func (f *fencing) onlyProtected(config *inventory.GuestConfig) bool {
 		return false
 	}
 	rest, planned := f.recorded.Planned()
-	return planned && rest == digestWithoutProtection(config) || f.recorded.After == config.Seen.Digest
+	return planned && sameWithoutProtection(config, rest) || f.recorded.After == config.Seen.Digest
 }
 
 // stayedInBin reports whether a guest without an identity is the one that openBin has unprotected: no task has made another
@@ -127,6 +127,12 @@ func planFor(config *inventory.GuestConfig) *op.Protection {
 		line = "0"
 	}
 	return op.PlanProtection(config.Seen.Digest, digestWithoutProtection(config), line)
+}
+
+// sameWithoutProtection reports whether a configuration still has an earlier digestWithoutProtection. The fence's own write may
+// have given the guest its uid.
+func sameWithoutProtection(config *inventory.GuestConfig, digest string) bool {
+	return digest == digestWithoutProtection(config) || digest == digestWithoutProtection(config.BeforeUID())
 }
 
 // digestWithoutProtection returns a digest of a configuration without its protection.

@@ -46,6 +46,9 @@ func (p *Probe) readGuest(ctx context.Context) (*guestResult, error) {
 		return s, nil
 	}
 	s.Now = at.Config.Seen
+	if err := p.compareBeforeUID(ctx, &s.Now); err != nil {
+		return nil, err
+	}
 	if err := p.Host.ReadStatus(ctx, p.Guest, &s.Now, false); err != nil {
 		return nil, err
 	}
@@ -53,6 +56,23 @@ func (p *Probe) readGuest(ctx context.Context) (*guestResult, error) {
 		s.leftover, _, err = p.orphanProcesses(ctx)
 	}
 	return s, err
+}
+
+// compareBeforeUID finds out whether the guest has only gained a uid since the announcement. Even the lock of a task that fails
+// gives it one.
+func (p *Probe) compareBeforeUID(ctx context.Context, now *op.Observed) error {
+	if p.Before.UID != "" {
+		return nil
+	}
+	return p.Host.CompareBeforeUID(ctx, now, p.Before.Digest)
+}
+
+// withGainedUID qualifies the reasons why a guest is unchanged.
+func withGainedUID(now op.Observed, reasons ...string) []string {
+	if now.DigestBeforeUID == "" {
+		return reasons
+	}
+	return append(reasons, "the one difference is the uid that the host has given it: without that, its digest is "+now.DigestBeforeUID)
 }
 
 // readSameGuest is readGuest for an op that keeps the guest's identity: another guest with the VMID means that it
@@ -117,7 +137,7 @@ func (s *guestResult) unchanged(reason string) host.Finding {
 	if s.leftover != "" {
 		return s.unclear(op.EffectUnknown, reason)
 	}
-	return newFinding(op.EffectNone, nil, reason)
+	return newFinding(op.EffectNone, nil, withGainedUID(s.Now, reason)...)
 }
 
 // reached decides about a guest that is as intended although the task doesn't report success, as another task may have

@@ -82,6 +82,9 @@ func ParseArchive(text string) (Archive, error) {
 	} else if err := c.readMachine(values); err != nil {
 		return Archive{}, err
 	}
+	if err := c.readMeta(values["meta"]); err != nil {
+		return Archive{}, err
+	}
 	c.readNetworks(c.Seen.Type, values)
 	a := Archive{Guest: c.Seen, Holds: make(map[string]string), Goes: goes}
 	for key, value := range values {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -128,14 +127,14 @@ func (h *Cluster) FindVMID(ctx context.Context, vmid int) (Placement, bool, erro
 }
 
 // VMIDFree reports whether no guest of the cluster has the VMID, which any token may ask. Half-destroyed
-// guests still have theirs.
+// guests still have theirs. The host may still forbid a free VMID for new guests.
 func (h *Cluster) VMIDFree(ctx context.Context, at api.Endpoint, vmid int) (bool, error) {
 	path := "/cluster/nextid?vmid=" + api.FormatVMID(vmid)
 	r, err := h.Get(ctx, at, path)
-	// The second wording is that of pve-manager 9.2.31 and later, according to go-proxmox (cluster.go#vmidInUse).
-	taken := []string{fmt.Sprintf("VM %d already exists", vmid), fmt.Sprintf("guest ID %d is already in use", vmid)}
-	if e := api.AsStatus(err); e != nil && e.Status == http.StatusBadRequest && slices.Contains(taken, e.ParamError("vmid")) {
-		return false, nil
+	if e := api.AsStatus(err); e != nil && e.Status == http.StatusBadRequest {
+		if free, known := freeByRefusal(vmid, e.ParamError("vmid")); known {
+			return free, nil
+		}
 	}
 	if err != nil {
 		return false, err

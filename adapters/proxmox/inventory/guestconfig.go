@@ -84,9 +84,15 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 			return GuestConfig{}, err
 		}
 	}
+	if err := c.readMeta(text["meta"]); err != nil {
+		return GuestConfig{}, err
+	}
 	c.Seen.Config = op.ConfigSeen{
 		Fingerprint: c.fingerprint(notes), Autostart: text["onboot"] == "1", StartedAtBoot: notes.Autostart, NotesFull: notes.isFull(g),
 		FenceLine: notes.Kept != "" && !notes.Stuck(),
+	}
+	if c.Seen.UID != "" {
+		c.Seen.Config.FingerprintBeforeUID = c.BeforeUID().fingerprint(notes)
 	}
 	c.readNetworks(g.Type, text)
 	c.readVolumes(g, text)
@@ -120,13 +126,6 @@ func (c *GuestConfig) readMachine(text map[string]string) error {
 		c.Seen.VMGenID = id
 	default:
 		return fmt.Errorf("the configuration's vmgenid is %q, not a UUID", api.Clip(id))
-	}
-	if s, ok := Property(text["meta"], "ctime"); ok {
-		n, err := strconv.ParseInt(s, 10, 64)
-		if err != nil {
-			return errors.New("the configuration's meta ctime is not a number of seconds")
-		}
-		c.Seen.CTime = n
 	}
 	return nil
 }

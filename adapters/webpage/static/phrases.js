@@ -14,7 +14,7 @@ export const obstaclesIn = (message = '') => message.split('; ').map(decodeObsta
 export const isUnexpected = ({ field }) => field.startsWith('expect.');
 
 // isAnotherGuest reports whether an obstacle is about which machine it is, and not only how it is configured.
-export const isAnotherGuest = ({ field }) => ['expect.smbios_uuid', 'expect.writ_id'].includes(field);
+export const isAnotherGuest = ({ field }) => ['expect.smbios_uuid', 'expect.writ_id', 'expect.uid', 'expect.rtime'].includes(field);
 
 // isInUse reports whether an obstacle is about others that use the target.
 export const isInUse = ({ field }) => ['users', 'clones'].includes(field) || field.startsWith('target.');

@@ -49,8 +49,14 @@ func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
 	if err != nil || r.Wait == nil {
 		return unavailable("number %d is in the recycle bin, and its state can't be read at the moment; try again", vmid)
 	}
+	reusable, err := d.cfg.Host.MayReuseVMID(ctx, vmid)
+	if err != nil {
+		return unavailable("number %d is in the recycle bin, and the datacenter's options can't be read: %v; try again", vmid, err)
+	}
 	var next string
 	switch {
+	case !reusable: // destroying the guest early would be of no use
+		next = "Take another number: the datacenter's option next-id forbids this one for a new guest"
 	case g.State == bin.StateDestroying, g.Order.AtOnce && g.State != bin.StateStranded, !seen.Found:
 		next = "Try again once it is gone"
 	case by.Page:

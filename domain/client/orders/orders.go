@@ -61,6 +61,8 @@ type Engine interface {
 type Host interface {
 	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
 	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
+	// MayReuseVMID reports whether the host lets a new guest have a VMID after its present guest is destroyed.
+	MayReuseVMID(ctx context.Context, vmid int) (bool, error)
 	// TaskLog returns the log of a task of the host, without the line that says how the task ended.
 	TaskLog(ctx context.Context, upid string) ([]string, error)
 }

@@ -85,6 +85,8 @@ func (w *world) Leadership() engine.LeadershipStatus {
 	return engine.LeadershipStatus{Leads: !w.follows, Epoch: 1}
 }
 
+func (*world) MayReuseVMID(context.Context, int) (bool, error) { return true, nil }
+
 func (*world) TaskLog(context.Context, string) ([]string, error) { return nil, nil }
 
 func (w *world) Protects(op.Target) string { return w.protects }

@@ -81,6 +81,8 @@ func (s *service) dies() {
 // A host has the plans that people approve, too.
 type host struct{ *hosttest.Host }
 
+func (host) MayReuseVMID(context.Context, int) (bool, error) { return true, nil }
+
 func (host) TaskLog(context.Context, string) ([]string, error) {
 	return []string{"removing the first disk", "removing the second disk"}, nil
 }

@@ -77,9 +77,14 @@ func unmetGuest(x signedop.Expect, g op.Guest, seen op.Observed) []Difference {
 	if g.VMID != seen.VMID {
 		add("vmid", strconv.Itoa(g.VMID), strconv.Itoa(seen.VMID))
 	}
+	digest := seen.Digest
+	if gainedUID := x.UID == "" && seen.UID != ""; gainedUID && seen.DigestBeforeUID != "" {
+		digest = seen.DigestBeforeUID
+	}
 	for _, f := range []struct{ field, expected, found string }{
 		{"name", x.Name, seen.Name},
-		{"digest", x.Digest, seen.Digest},
+		{"uid", x.UID, seen.UID},
+		{"digest", x.Digest, digest},
 		{"writ_id", x.WritID, seen.WritID},
 		{"status", x.Status, seen.Status},
 	} {
@@ -90,6 +95,9 @@ func unmetGuest(x signedop.Expect, g op.Guest, seen op.Observed) []Difference {
 	if g.Type == op.QEMU {
 		same("smbios_uuid", x.SMBIOSUUID, seen.SMBIOSUUID) // one that was gained or lost counts too
 		same("vmgenid", x.VMGenID, seen.VMGenID)
+	}
+	if x.RTime != 0 && x.RTime != seen.RTime {
+		add("rtime", strconv.FormatInt(x.RTime, 10), strconv.FormatInt(seen.RTime, 10))
 	}
 	if x.CTime != nil && *x.CTime != seen.CTime {
 		add("ctime", strconv.FormatInt(*x.CTime, 10), strconv.FormatInt(seen.CTime, 10))

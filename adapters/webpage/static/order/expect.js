@@ -5,7 +5,10 @@ import { Malformed, text, whole } from './strict.js';
 import { compare, isHex, isMAC, isText, isUUID } from './text.js';
 
 const volume = { size: whole, 'ctime?': whole };
-const ofGuest = { 'name?': text, 'smbios_uuid?': text, 'vmgenid?': text, 'digest?': text, 'writ_id?': text, 'status?': text, 'ctime?': whole, 'macs?': [text], 'volumes?': [text], 'run?': { started: whole, 'pid?': whole } };
+const ofGuest = {
+  'name?': text, 'smbios_uuid?': text, 'vmgenid?': text, 'digest?': text, 'writ_id?': text, 'status?': text, 'ctime?': whole,
+  'macs?': [text], 'volumes?': [text], 'uid?': text, 'rtime?': whole, 'run?': { started: whole, 'pid?': whole },
+};
 
 export const expectations = {
   ...ofGuest, 'snapshot?': { time: whole }, 'archive?': volume, 'volume?': volume, 'pool?': { size: whole, members: [text] },
@@ -45,11 +48,13 @@ function checkForms(expect) {
   const forms = {
     name: isText, smbios_uuid: isUUID, vmgenid: isUUID, digest: isHex(40), writ_id: isHex(32), plan: isHex(64),
     status: s => s === 'running' || s === 'stopped', ctime: isMoment, macs: list => list.length <= 256 && list.every(isMAC), volumes: isSorted,
+    uid: s => /^[a-z2-7]{20}$/.test(s), rtime: isMoment,
     run: ({ started, pid = 1 }) => isMoment(started) && pid >= 1,
   };
   for (const [name, right] of Object.entries(forms)) {
     if (Object.hasOwn(expect, name) && !right(expect[name])) throw new Malformed(`expect.${name}`, 'invalid value');
   }
+  if (expect.rtime && !expect.uid) throw new Malformed('expect.uid', 'missing: an rtime belongs to a uid');
 }
 
 const isMoment = seconds => seconds >= 1;

@@ -61,7 +61,9 @@ const restored = ({ archive, storage, unique, allow_identity_mismatch: anyGuest 
 export function expectationWords({ expect: x, params }) {
   const subject = (name, v) => v && [[`${name} size`, sizeWords(v.size)], [`${name} time`, v.ctime && momentWords(v.ctime)]];
   return [
-    ['name', x.name], ['SMBIOS UUID', x.smbios_uuid], ['generation id', x.vmgenid], ['writ id', x.writ_id], ['config digest', x.digest], ['status', x.status], ['running since', x.run && runWords(x.run)],
+    ['name', x.name], ['SMBIOS UUID', x.smbios_uuid], ['generation id', x.vmgenid],
+    ['uid', x.uid], ['registered', x.rtime && `${momentWords(Math.floor(x.rtime / 1000))} (rtime ${x.rtime})`],
+    ['writ id', x.writ_id], ['config digest', x.digest], ['status', x.status], ['running since', x.run && runWords(x.run)],
     ['created', x.ctime && momentWords(x.ctime)], ['MAC addresses', listWords(x.macs)], ['volumes', listWords(x.volumes)],
     ['snapshot of', x.snapshot && momentWords(x.snapshot.time)], ...subject('archive', x.archive) ?? [], ...subject('volume', x.volume) ?? [],
     ...x.pool ? [['pool size', sizeWords(x.pool.size)], ['pool on', listWords(x.pool.members)]] : [],

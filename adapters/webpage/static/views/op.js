@@ -89,7 +89,8 @@ const unknown = (item, nonce) => element('section', { class: 'note look', key: '
   element('div', {}, element('h2', {}, item.corrupt ? 'Its record is damaged' : 'The outcome is unknown'),
     element('p', {}, item.corrupt ? fullStop(item.corrupt) : ['writ can’t find out what happened. ', element('a', { href: `#/settle/${nonce}` }, 'Look, and settle it')])));
 
-const fields = { ctime: 'Created', volumes: 'Disks', 'snapshot.time': 'Snapshot made', macs: 'MAC addresses', smbios_uuid: 'SMBIOS UUID', writ_id: 'writ ID' };
+const fields = { ctime: 'Created', volumes: 'Disks', 'snapshot.time': 'Snapshot made', macs: 'MAC addresses', smbios_uuid: 'SMBIOS UUID', writ_id: 'writ ID',
+  uid: 'Unique ID', rtime: 'Registered' };
 
 const isMoment = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC$/;
 

@@ -163,6 +163,8 @@ func (f *Flags) aim(t *op.Target) error {
 type ExpectFlags struct {
 	name, smbiosUUID, vmGenID, digest, writID, status string
 	ctime, started                                    int64
+	uid                                               string
+	rtime                                             int64
 	macs, volumes                                     []string
 	noMACs, noVolumes                                 bool
 
@@ -176,7 +178,7 @@ type ExpectFlags struct {
 func ExpectFlagNames() []string {
 	return []string{
 		"expect-name", "expect-smbios-uuid", "expect-vmgenid", "expect-digest", "expect-writ-id", "expect-status", "expect-started",
-		"expect-ctime", "expect-mac", "no-macs", "expect-volume", "no-volumes",
+		"expect-uid", "expect-rtime", "expect-ctime", "expect-mac", "no-macs", "expect-volume", "no-volumes",
 		"expect-snapshot-time", "expect-size", "expect-volume-ctime", "expect-member", "expect-serial", "expect-wwn", "expect-plan",
 	}
 }
@@ -187,6 +189,8 @@ func (f *ExpectFlags) Register(cmd *cobra.Command) {
 	fl.StringVar(&f.name, "expect-name", "", "offline: the guest's name (lxc: hostname)")
 	fl.StringVar(&f.smbiosUUID, "expect-smbios-uuid", "", "offline: its SMBIOS UUID (qemu)")
 	fl.StringVar(&f.vmGenID, "expect-vmgenid", "", "offline: its generation id (qemu; required if it has one)")
+	fl.StringVar(&f.uid, "expect-uid", "", "offline: the uid in its option meta (Proxmox VE 9.3 and later)")
+	fl.Int64Var(&f.rtime, "expect-rtime", 0, "offline: the rtime in its option meta, UNIX milliseconds")
 	fl.StringVar(&f.digest, "expect-digest", "", "offline: SHA-1 of its config, as the host shows it")
 	fl.StringVar(&f.writID, "expect-writ-id", "", "offline: the marker writ-id in its description")
 	fl.StringVar(&f.status, "expect-status", "", "offline: running or stopped")
@@ -217,6 +221,7 @@ func (f ExpectFlags) Expect(in op.Intent) (signedop.Expect, error) {
 	x := signedop.Expect{
 		Name: f.name, SMBIOSUUID: strings.ToLower(f.smbiosUUID), VMGenID: strings.ToLower(f.vmGenID),
 		Digest: strings.ToLower(f.digest), WritID: strings.ToLower(f.writID), Status: f.status, Plan: strings.ToLower(f.Plan),
+		UID: strings.ToLower(f.uid), RTime: f.rtime,
 	}
 	if f.ctime != 0 {
 		x.CTime = &f.ctime

@@ -43,6 +43,9 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 	case err != nil:
 		return unseen(err)
 	}
+	if err := onHost.CompareBeforeUID(ctx, &seen, v.order.Expect.Digest); err != nil {
+		return unseen(err)
+	}
 	// Obstacles that don't depend on the expectations may be temporary.
 	passing := host.Obstacles(in, seen)
 	seen.Plan = v.order.Expect.Plan // compared below, with the list at hand

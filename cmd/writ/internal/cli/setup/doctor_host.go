@@ -55,6 +55,7 @@ func (dr *doctor) checkHost(ctx context.Context) {
 	}
 	dr.diagnosis.ok("api", "%s answers; it is node %s", first.URL, console.OrDash(first.Node))
 	dr.checkVersion(ctx)
+	dr.checkVMIDReuse(ctx)
 	dr.checkCertificates(endpoints)
 	if first.Quorate {
 		dr.diagnosis.ok("quorum", "the cluster has quorum, by node %s", console.OrDash(first.Node))
