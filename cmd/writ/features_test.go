@@ -90,6 +90,8 @@ func TestNewMembersHaveFeatures(t *testing.T) {
 		"document.expect.run":                        "found in OpStarted.envelope",
 		"document.expect.run.started":                "as above",
 		"document.expect.run.pid":                    "as above",
+		"document.expect.uid":                        "found in OpStarted.envelope",
+		"document.expect.rtime":                      "comes with the uid",
 		"document.set_aside":                         "found in OpStarted.envelope",
 		"document.at_once":                           "found in OpStarted.envelope",
 		"document.signed_at":                         "found in OpStarted.envelope",
@@ -168,8 +170,8 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 		delete(now, member)
 	}
 	apart := []string{
-		"document.at_once", "document.signed_at", // found in OpStarted.envelope
 		"document.params.start", "document.params.allow_identity_mismatch", "document.params.sync_time_on_resume", // comes with OpStarted.intent.params
+		"document.at_once", "document.signed_at", "document.expect.uid", "document.expect.rtime", // found in OpStarted.envelope
 		"document.params.call", "document.params.caller", "document.params.form", "document.params.old", // as above
 		"PolicyLoaded.policy.benign.*.on.topics",                                                                      // no valid policy has it
 		"document.params.autostart", "ClientOrdered.intent.params.autostart", "ClientRefused.intent.params.autostart", // only the desk orders that class

@@ -142,6 +142,15 @@ func inStandingOrder(path string) mark {
 	}}
 }
 
+// uidIn returns the marks of a guest's uid and rtime, which events of some types have below a path.
+func uidIn(path string, types ...string) []mark {
+	var marks []mark
+	for _, typ := range types {
+		marks = append(marks, member(typ, path+".uid"), member(typ, path+".rtime"))
+	}
+	return marks
+}
+
 func signedTogether(u *signedop.Unverified) bool {
 	return slices.ContainsFunc(u.Signatures(), func(s signedop.SignatureInfo) bool { return s.Batch != nil })
 }
@@ -267,6 +276,13 @@ var features = append([]Feature{
 		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics.*", string(class.VMIDReuse)),
 		value(client.TypeOrdered, "intent.params.call", changeOptions), value(client.TypeRefused, "intent.params.call", changeOptions),
 	}},
+	{"guest-uid", AfterFourthRelease, "the uid of a guest, which Proxmox VE assigns since 9.3", slices.Concat(
+		inDocument(func(d signedop.Document) bool { return d.Expect.UID != "" }),
+		uidIn("observed", op.TypeLaunching), uidIn("own.guest", standing.TypeUsed),
+		uidIn("identity", request.TypeDrafted, bin.TypeOrdered, bin.TypeReplaced, bin.TypeKept, bin.TypeMarksRemoved),
+		uidIn("guest", client.TypeMadeGuest, client.TypeOrdered, client.TypeRefused), uidIn("guests.*", client.TypeSawGuests),
+		[]mark{member(op.TypeLaunching, "observed.digest_before_uid"), inStandingOrder("guests.*.uid")},
+	)},
 	{"missing-disks", "0.1.0", "an op on a guest with disks that no node has", []mark{member(op.TypeLaunching, "observed.disks")}},
 	{"passkeys", "0.1.0", "a policy with passkeys or off_web", []mark{
 		value(gate.TypeLoaded, "policy.people.*.keys.*.format", "webauthn"),

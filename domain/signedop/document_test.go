@@ -112,6 +112,10 @@ func TestCheck(t *testing.T) {
 		{"a reason with a noncharacter", qemu(func(d *signedop.Document) { d.Reason = "a\U0001ffffb" }), "reason", "U+1FFFF"},
 
 		{"unknown volumes", qemu(func(d *signedop.Document) { d.Expect.Volumes = nil }), "expect.volumes", "must expect its volumes"},
+		{"a container with a uid", lxc(func(d *signedop.Document) { d.Expect.UID, d.Expect.RTime = "mfrggzdfmztwq2lknnwg", 1798000000123 }), "", ""},
+		{"a uid in upper case", qemu(func(d *signedop.Document) { d.Expect.UID = "MFRGGZDFMZTWQ2LKNNWG" }), "expect.uid", "20 characters"},
+		{"an rtime alone", qemu(func(d *signedop.Document) { d.Expect.RTime = 1798000000123 }), "expect.uid", "missing"},
+		{"a negative rtime", qemu(func(d *signedop.Document) { d.Expect.UID, d.Expect.RTime = "mfrggzdfmztwq2lknnwg", -1 }), "expect.rtime", "milliseconds"},
 		{"only a generation id", qemu(func(d *signedop.Document) { d.Expect.SMBIOSUUID = "" }), "", ""},
 		{"no SMBIOS UUID", qemu(anonymous), "expect.smbios_uuid", "must expect"},
 		{"no MAC address either", qemu(anonymous, func(d *signedop.Document) { d.Expect.MACs, d.Expect.CTime = []string{}, nil }), "expect.smbios_uuid", "MAC addresses"},

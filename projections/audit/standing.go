@@ -163,6 +163,11 @@ func expectsGuest(doc signedop.Document, id signedop.GuestIdentity) bool {
 	if g == nil || id.VMID != g.VMID || id.Type != g.Type {
 		return false
 	}
+	otherUID := id.UID != "" && doc.Expect.UID != "" && id.UID != doc.Expect.UID
+	otherRTime := id.RTime != 0 && doc.Expect.RTime != 0 && id.RTime != doc.Expect.RTime
+	if otherUID || otherRTime {
+		return false
+	}
 	if g.Type == op.QEMU {
 		sameGeneration := id.VMGenID != "" && id.VMGenID == doc.Expect.VMGenID
 		return id.SMBIOSUUID == doc.Expect.SMBIOSUUID && (id.SMBIOSUUID != "" || sameGeneration)

@@ -52,6 +52,23 @@ func TestVMIDStatusAsksQuorateNode(t *testing.T) {
 	}
 }
 
+func TestVMIDFreeAcceptsRefusalsOfFreeVMIDs(t *testing.T) {
+	for text, want := range map[string]bool{
+		`guest ID 300 was used before\n`:                                          true,
+		`guest ID 300 is below the lower boundary 1000 of the next-id range\n`:    true,
+		`guest ID 300 is not below the upper boundary 200 of the next-id range\n`: true,
+		`guest ID 3000 was used before\n`:                                         false,
+		`guest ID 300 is reserved\n`:                                              false,
+	} {
+		body := `{"data":null,"message":"Parameter verification failed.\n","errors":{"vmid":"` + text + `"}}`
+		answer := proxmoxtest.Body(400, "Parameter verification failed.", "application/json", body)
+		h := proxmoxtest.NewRawHost(t).On("GET /cluster/nextid?vmid=300", answer).Host()
+		if free, err := h.VMIDFree(t.Context(), h.Front, 300); free != want || (err == nil) != want {
+			t.Errorf("%s: got %v, %v, want free: %v, and otherwise an error", text, free, err, want)
+		}
+	}
+}
+
 func TestVMIDFreeKnowsBothWordings(t *testing.T) {
 	for text, taken := range map[string]bool{
 		"VM 300 already exists":                  true,

@@ -97,7 +97,7 @@ var mistakes = []mistake{
 	{
 		is:   "protection set by others is lifted",
 		cost: "a guest is destroyed although a user has protected it",
-		in:   "executor.isProtected", change: alwaysTrue("digestWithoutProtection"),
+		in:   "executor.isProtected", change: alwaysTrue("sameWithoutProtection"),
 		test: "TestAConfigurationThatOthersHaveLeftIsNotTheFences",
 	},
 	{

@@ -105,12 +105,14 @@ func Orders() []signedop.Document {
 	byGeneration, byConfig := vm(op.GuestDestroy, op.Params{Purge: &yes}), vm(op.GuestStop, op.Params{})
 	byGeneration.Expect.SMBIOSUUID = ""
 	byConfig.Expect = ct(op.GuestStop, op.Params{}).Expect
+	byUID := ct(op.GuestDestroy, op.Params{})
+	byUID.Expect.UID, byUID.Expect.RTime = "mfrggzdfmztwq2lknnwg", at*1000+123
 	call := func(d signedop.Document, call, form, old string) signedop.Document {
 		d.Params = op.Params{Call: call, Form: form, Old: old, Caller: "alice@pve"}
 		return d
 	}
 	node := on(op.HostCall, op.Target{Node: "pve1"}, signedop.Expect{})
-	return append(all, byGeneration, byConfig,
+	return append(all, byGeneration, byConfig, byUID,
 		call(node, "PUT /cluster/backup/nightly",
 			"comment=t%C3%A4glich&delete=node&delete=zstd&delete=script&mailto=&mode=snapshot&notes-template=a%0A%E2%80%AEb%FF&prune-backups=keep-last%3D1",
 			"mode=snapshot&node=pve1&prune-backups=keep-last%3D7"),

@@ -93,6 +93,10 @@ func describeExpectations(w io.Writer, x signedop.Expect) {
 	row("name", x.Name)
 	row("SMBIOS UUID", x.SMBIOSUUID)
 	row("generation id", x.VMGenID)
+	row("uid", x.UID)
+	if x.RTime != 0 {
+		row("registered", fmt.Sprintf("%s (rtime %d)", utc(x.RTime/1000), x.RTime))
+	}
 	row("writ id", x.WritID)
 	row("config digest", x.Digest)
 	row("status", x.Status)
@@ -300,6 +304,9 @@ func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 
 func listedGuest(g signedop.GuestIdentity) string {
 	identity := strings.TrimSpace(g.SMBIOSUUID + g.VMGenID + g.Name + " " + strings.Join(g.MACs, " "))
+	if g.UID != "" {
+		identity += fmt.Sprintf(", uid %s, rtime %d", g.UID, g.RTime)
+	}
 	return fmt.Sprintf("%s %d (%s)", g.Type, g.VMID, identity)
 }
 

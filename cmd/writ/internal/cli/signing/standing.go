@@ -56,6 +56,8 @@ type standingGuest struct {
 	VMGenID    string       `yaml:"vmgenid,omitempty"`
 	Name       string       `yaml:"name,omitempty"`
 	MACs       []string     `yaml:"macs,omitempty"`
+	UID        string       `yaml:"uid,omitempty"`
+	RTime      int64        `yaml:"rtime,omitempty"`
 }
 
 // isOther reports whether the command makes another document than a writ.
@@ -163,6 +165,7 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 func (a *app) identities(ctx context.Context, host pvehost.Flags, guests []standingGuest) (all []signedop.GuestIdentity, err error) {
 	for _, g := range guests {
 		id := signedop.GuestIdentity{Type: g.Type, VMID: g.VMID, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, Name: g.Name, MACs: g.MACs}
+		id.UID, id.RTime = g.UID, g.RTime
 		if host.Given() {
 			if id, err = a.identityOnHost(ctx, host, op.Guest{Type: g.Type, VMID: g.VMID}); err != nil {
 				return nil, err

@@ -1,0 +1,154 @@
+package service
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// Guests of a shortWaitSite wait in the recycle bin under the first VMID, and not under the second.
+const (
+	recycledVMID = 209
+	plainVMID    = 1000
+	shortWait    = 5 * time.Minute
+)
+
+// onShortWaitSite runs a test in simulated time, on release 9.2 and with a recycle bin of shortWait.
+func onShortWaitSite(t *testing.T, test func(t *testing.T, s *binSite)) {
+	t.Helper()
+	t.Parallel()
+	s, now := newBinSite(t), time.Now()
+	policy, err := os.ReadFile(s.conf.Policy.Path)
+	s.must(err)
+	rules := "undo: 5m}\n      - {classes: [guest-destroy], on: {vmids: [1000]}}"
+	s.must(os.WriteFile(s.conf.Policy.Path, []byte(strings.Replace(string(policy), "undo: 14d}", rules, 1)), 0o600))
+	synctest.Test(t, func(t *testing.T) {
+		sleep(time.Until(now.Add(time.Minute))) // the ledger was made by the real clock
+		s.tb, s.guests = t, 0
+		s.startInBubble()
+		test(t, s)
+		(&gatewayWorld{t: t, service: s.service, sim: s.sim}).wantSound()
+	})
+}
+
+// addOldGuest makes a guest with notes and snapshots, which all count for its digest.
+func (s *binSite) addOldGuest(kind pvesim.Kind, vmid int) {
+	_, err := s.sim.AddGuest(pvesim.Guest{
+		Kind: kind, VMID: vmid, Name: "old", Disks: []string{"local-lvm:1"}, MACs: []string{"BC:24:11:00:00:01"},
+		Description: "Owner: Jörg\n\n100% unused", Snapshots: []string{"second", "first"},
+	})
+	s.must(err)
+	sleep(time.Minute)
+}
+
+// orderDestroy requests and approves a destroy.
+func (s *binSite) orderDestroy(kind pvesim.Kind, vmid int) request.Request {
+	spec := destroy105()
+	spec.Intent.Target.Guest = &op.Guest{Type: op.GuestType(kind), VMID: vmid}
+	if vmid == plainVMID {
+		spec.In = shortWait
+	}
+	r, err := s.service.desk.Make(s.tb.Context(), request.Caller{Name: "bob"}, spec)
+	s.must(err)
+	return sign(s.tb, s.service, faultSigner(), r)
+}
+
+// backUp makes a backup, whose lock is a write to the guest's configuration.
+func (s *binSite) backUp(vmid int) {
+	_, err := s.sim.AddBackup(vmid, "local")
+	s.must(err)
+}
+
+// afterItsDay lets the wait end, and returns the request and whether its VMID is still in use.
+func (s *binSite) afterItsDay(r request.Request) (now request.Request, there bool) {
+	sleep(3 * shortWait)
+	now, err := s.service.desk.Get(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true}, r.Nonce)
+	s.must(err)
+	_, there = s.sim.Guest(r.Guest.VMID)
+	return now, there
+}
+
+func TestWaitingGuestSurvivesItsFirstUID(t *testing.T) {
+	t.Parallel()
+	// Each story returns the request. It upgrades the host and writes to the guest before or after that.
+	stories := map[string]func(s *binSite, order func() request.Request) request.Request{
+		"requested after the upgrade": func(s *binSite, order func() request.Request) request.Request {
+			s.must(s.sim.Upgrade("9.3"))
+			return order()
+		},
+		"requested before the upgrade": func(s *binSite, order func() request.Request) request.Request {
+			r := order()
+			s.must(s.sim.Upgrade("9.3"))
+			return r
+		},
+	}
+	for name, story := range stories {
+		for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
+			for _, vmid := range []int{recycledVMID, plainVMID} {
+				t.Run(fmt.Sprint(name, " ", kind, " ", vmid), func(t *testing.T) {
+					onShortWaitSite(t, func(t *testing.T, s *binSite) {
+						s.addOldGuest(kind, vmid)
+						r := story(s, func() request.Request { return s.orderDestroy(kind, vmid) })
+						s.backUp(vmid)
+						if now, there := s.afterItsDay(r); there {
+							t.Errorf("the guest still exists: %+v", now.Wait)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestChangeThatComesWithFirstUIDStrandsGuest(t *testing.T) {
+	onShortWaitSite(t, func(t *testing.T, s *binSite) {
+		s.addOldGuest(pvesim.LXC, recycledVMID)
+		r := s.orderDestroy(pvesim.LXC, recycledVMID)
+		s.must(s.sim.Upgrade("9.3"))
+		s.sim.EditGuest(recycledVMID, map[string]string{"memory": "1024"})
+		if now, there := s.afterItsDay(r); !there || !strings.Contains(fmt.Sprintf("%+v", now.Wait), "its configuration has changed") {
+			t.Errorf("the guest exists: %t; want it stranded: %+v", there, now.Wait)
+		}
+	})
+}
+
+func TestRecreatedContainerIsNotTheOneThatWaits(t *testing.T) {
+	onShortWaitSite(t, func(t *testing.T, s *binSite) {
+		s.must(s.sim.Upgrade("9.3"))
+		s.addOldGuest(pvesim.LXC, recycledVMID)
+		old, _ := s.sim.Guest(recycledVMID)
+		r := s.orderDestroy(pvesim.LXC, recycledVMID)
+		s.sim.DestroyGuest(recycledVMID)
+		// Even its creation time is the same, as for two clones of one template.
+		_, err := s.sim.AddGuest(pvesim.Guest{
+			Kind: pvesim.LXC, VMID: recycledVMID, Name: old.Name, Disks: []string{"local-lvm:1"}, MACs: old.MACs, Created: old.Created,
+		})
+		s.must(err)
+		if now, there := s.afterItsDay(r); !there || now.State == request.StateOpen || strings.Contains(fmt.Sprintf("%+v", now.Wait), "kept") {
+			t.Errorf("the new container exists: %t; want the old one's wait ended because it is gone: %s, %+v", there, now.State, now.Wait)
+		}
+	})
+}
+
+func TestDestroyEndsIfHostForbidsTheFreeVMID(t *testing.T) {
+	t.Parallel()
+	for _, rule := range []string{"enforce=1,unique=1", "enforce=1,lower=5000", "enforce=1,upper=200"} {
+		t.Run(rule, func(t *testing.T) {
+			onShortWaitSite(t, func(t *testing.T, s *binSite) {
+				s.must(s.sim.Upgrade("9.3"))
+				s.addOldGuest(pvesim.QEMU, recycledVMID)
+				s.sim.SetOption("next-id", rule)
+				if now, there := s.afterItsDay(s.orderDestroy(pvesim.QEMU, recycledVMID)); there || now.State != request.StateSucceeded {
+					t.Errorf("the guest exists: %t; the request is %s: %+v", there, now.State, now.Wait)
+				}
+			})
+		})
+	}
+}
