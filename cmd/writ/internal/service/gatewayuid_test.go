@@ -25,16 +25,6 @@ func (w *gatewayWorld) makeContainer(at string) {
 	w.finished(at, w.call(at, "POST", "/nodes/pve1/lxc", form).text())
 }
 
-// backUp makes a backup of a guest, and returns its volume.
-func (w *gatewayWorld) backUp(vmid int) string {
-	w.t.Helper()
-	v, err := w.sim.AddBackup(vmid, "local")
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return v.VolID
-}
-
 // destroyAndRestore replaces a machine by its backup, without the gateway.
 func (w *gatewayWorld) destroyAndRestore(vmid int, archive string) {
 	w.t.Helper()
@@ -93,7 +83,7 @@ func TestPeopleDecideAboutRestoredSuccessorOfOwnGuest(t *testing.T) {
 	w.upgradeHost()
 	w.allowOwn(5, op.GuestDestroy)
 	w.clone(301)
-	w.destroyAndRestore(301, w.backUp(301))
+	w.destroyAndRestore(301, w.backUp(301).VolID)
 	if a := w.call(w.gateway, "DELETE", "/nodes/pve1/qemu/301"); a.text() == "" || len(w.requests()) != 1 {
 		t.Errorf("got %+v, want a request for approval", a)
 	}
@@ -108,7 +98,7 @@ func TestKeptGuestStaysKeptAfterRestore(t *testing.T) {
 			if backupHasUID {
 				w.upgradeHost()
 			}
-			archive := w.backUp(105)
+			archive := w.backUp(105).VolID
 			w.upgradeHost()
 			w.sim.EditGuest(105, map[string]string{"cores": "2"}) // so that the keep has a uid
 			w.keptByPeople(105)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -67,11 +68,11 @@ func (s *binSite) backUp(vmid int) {
 }
 
 // afterItsDay lets the wait end, and returns the request and whether its VMID is still in use.
-func (s *binSite) afterItsDay(r request.Request) (now request.Request, there bool) {
+func (s *binSite) afterItsDay(r request.Request, vmid int) (now request.Request, there bool) {
 	sleep(3 * shortWait)
 	now, err := s.service.desk.Get(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true}, r.Nonce)
 	s.must(err)
-	_, there = s.sim.Guest(r.Guest.VMID)
+	_, there = s.sim.Guest(vmid)
 	return now, there
 }
 
@@ -97,7 +98,7 @@ func TestWaitingGuestSurvivesItsFirstUID(t *testing.T) {
 						s.addOldGuest(kind, vmid)
 						r := story(s, func() request.Request { return s.orderDestroy(kind, vmid) })
 						s.backUp(vmid)
-						if now, there := s.afterItsDay(r); there {
+						if now, there := s.afterItsDay(r, vmid); there {
 							t.Errorf("the guest still exists: %+v", now.Wait)
 						}
 					})
@@ -113,7 +114,7 @@ func TestChangeThatComesWithFirstUIDStrandsGuest(t *testing.T) {
 		r := s.orderDestroy(pvesim.LXC, recycledVMID)
 		s.must(s.sim.Upgrade("9.3"))
 		s.sim.EditGuest(recycledVMID, map[string]string{"memory": "1024"})
-		if now, there := s.afterItsDay(r); !there || !strings.Contains(fmt.Sprintf("%+v", now.Wait), "its configuration has changed") {
+		if now, there := s.afterItsDay(r, recycledVMID); !there || now.Wait.State != bin.StateStranded {
 			t.Errorf("the guest exists: %t; want it stranded: %+v", there, now.Wait)
 		}
 	})
@@ -131,8 +132,8 @@ func TestRecreatedContainerIsNotTheOneThatWaits(t *testing.T) {
 			Kind: pvesim.LXC, VMID: recycledVMID, Name: old.Name, Disks: []string{"local-lvm:1"}, MACs: old.MACs, Created: old.Created,
 		})
 		s.must(err)
-		if now, there := s.afterItsDay(r); !there || now.State == request.StateOpen || strings.Contains(fmt.Sprintf("%+v", now.Wait), "kept") {
-			t.Errorf("the new container exists: %t; want the old one's wait ended because it is gone: %s, %+v", there, now.State, now.Wait)
+		if now, there := s.afterItsDay(r, recycledVMID); !there || now.Wait.State != bin.StateGone {
+			t.Errorf("the new container exists: %t; want the old one's wait ended because it is gone: %+v", there, now.Wait)
 		}
 	})
 }
@@ -145,8 +146,9 @@ func TestDestroyEndsIfHostForbidsTheFreeVMID(t *testing.T) {
 				s.must(s.sim.Upgrade("9.3"))
 				s.addOldGuest(pvesim.QEMU, recycledVMID)
 				s.sim.SetOption("next-id", rule)
-				if now, there := s.afterItsDay(s.orderDestroy(pvesim.QEMU, recycledVMID)); there || now.State != request.StateSucceeded {
-					t.Errorf("the guest exists: %t; the request is %s: %+v", there, now.State, now.Wait)
+				r := s.orderDestroy(pvesim.QEMU, recycledVMID)
+				if now, there := s.afterItsDay(r, recycledVMID); there || now.Wait.State != bin.StateGone {
+					t.Errorf("the guest exists: %t; want its wait ended: %+v", there, now.Wait)
 				}
 			})
 		})
