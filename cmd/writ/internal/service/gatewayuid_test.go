@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func (w *gatewayWorld) upgradeHost() {
@@ -57,6 +58,25 @@ func TestToolThatReadContainerIsRefusedItsSuccessor(t *testing.T) {
 	w.makeContainer(w.host)
 	if a := w.call(w.gateway, "DELETE", "/nodes/pve1/lxc/300"); !strings.Contains(a.Status, "was shown ci (uid ") {
 		t.Errorf("got %+v, want a refusal with both uids", a)
+	}
+}
+
+func TestApprovalToHandOverVolumeIsNotForRecreatedContainer(t *testing.T) {
+	t.Parallel()
+	w := newCallSite(t)
+	w.upgradeHost()
+	w.makeContainer(w.host)
+	if _, err := w.sim.AddGuest(pvesim.Guest{Kind: pvesim.LXC, VMID: 301, Name: "db", Disks: []string{"local-lvm:1", "local-lvm:1"}}); err != nil {
+		t.Fatal(err)
+	}
+	w.start()
+	const path, form = "/nodes/pve1/lxc/301/move_volume", "volume=mp0&target-volume=mp0&target-vmid=300"
+	alice := w.page("alice")
+	w.sign(alice.asks("POST", path, form))
+	w.sim.DestroyGuest(300)
+	w.makeContainer(w.host)
+	if a := alice.call("POST", path, form); a.Success != 0 {
+		t.Errorf("the new container got the volume: %s", a.body)
 	}
 }
 
@@ -111,6 +131,7 @@ func TestKeptGuestStaysKeptAfterRestore(t *testing.T) {
 }
 
 func TestNextIDSkipsLongRunsThatHostHasUsed(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newGatewayWorld(t)
 	w.upgradeHost()

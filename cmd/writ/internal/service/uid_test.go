@@ -12,9 +12,10 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
-// Guests of a shortWaitSite wait in the recycle bin under the first VMID, and not under the second.
+// A guest with the first VMID waits in the recycle bin, and one with the second outside it.
 const (
 	recycledVMID = 209
 	plainVMID    = 1000
@@ -35,7 +36,10 @@ func onShortWaitSite(t *testing.T, test func(t *testing.T, s *binSite)) {
 		s.tb, s.guests = t, 0
 		s.startInBubble()
 		test(t, s)
-		(&gatewayWorld{t: t, service: s.service, sim: s.sim}).wantSound()
+		report, err := audit.Verify(t.Context(), audit.NewStoreReader(s.service.Store), audit.Options{})
+		if err != nil || !report.Sound {
+			t.Errorf("the audit: got findings %+v and %v", report.Findings, err)
+		}
 	})
 }
 
