@@ -73,7 +73,10 @@ func TestRestoreThatOnlyAddsUIDHasNoEffect(t *testing.T) {
 			r := proxmoxtest.NewClassRig(t, true)
 			o := r.Restore(kind)
 			upgrade(t, r.Sim)
-			r.Inject(cluster.Fault{Kind: cluster.TaskFail, VMID: 107, Stage: cluster.StageCheck, Text: "an error that no list has"})
+			failure := cluster.Fault{Kind: cluster.TaskFail, VMID: 107, Stage: cluster.StageCheck, Text: "an error that no list has"}
+			if _, err := r.Sim.Inject(failure); err != nil {
+				t.Fatal(err)
+			}
 			o.Play().Want(t, "none", op.EffectNone, "the one difference is the uid")
 		})
 	}
