@@ -255,6 +255,38 @@ var mistakes = []mistake{
 		test: "TestGuestsThatCannotGoAreNotPolled",
 	},
 
+	// A wait holds the whole guest.
+	{
+		is:   "wait does not hold older orders",
+		cost: "a file that was signed before deletes a disk of a guest that people can still keep",
+		in:   "job.holds", change: alwaysFalse("Holds"),
+		test: "TestWaitHoldsEarlierFiles",
+	},
+	{
+		is:   "wait does not hold standing orders",
+		cost: "a script empties a guest in the recycle bin, or destroys one before its day",
+		in:   "bin.HoldsAgainst", change: alwaysFalse("StandingOrder"),
+		test: "TestStandingOrderSparesGuestThatWaitsForALaterDay",
+	},
+	{
+		is:   "wait that begins during the second look is overlooked",
+		cost: "a guest is destroyed a moment after people were told that it waits",
+		in:   "job.announced", change: alwaysFalse("mayBeHeld"),
+		test: "TestWaitThatBeginsAfterTheSecondLookStopsTheLaunch",
+	},
+	{
+		is:   "disk of a waiting guest can be attached to another guest",
+		cost: "that guest overwrites it",
+		in:   "gateway.refuseAttachment", change: alwaysFalse("waiting"),
+		test: "TestGatewayRefusesToAttachDiskOfWaitingGuest",
+	},
+	{
+		is:   "standing order lifts later keeps",
+		cost: "a tool destroys a guest that people have just kept again",
+		in:   "bin.LiftedBy", change: replacedCall("isBefore", "(given.recorded && kept.at.IsZero())"),
+		test: "TestStandingOrderLiftsOnlyTheKeepThatItLists",
+	},
+
 	// The record, and who reads it.
 	{
 		is:   "broken chain is not detected",

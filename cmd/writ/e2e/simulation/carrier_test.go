@@ -42,6 +42,9 @@ func (x adapter) Observe(ctx context.Context, a host.Attempt) (op.Observed, erro
 
 func (x adapter) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (string, error) {
 	one := x.by.sim.launching(x.by, l)
+	if r := x.by.sim.requests; r != nil {
+		r.announced(l.Nonce, one.announced)
+	}
 	if at, ok := x.by.sim.world.looked[l.Nonce]; ok {
 		one.announced = min(one.announced, at)
 	}

@@ -44,10 +44,12 @@
 // of an op that stops or removes something is also true if other people were faster. A snapshot that the host
 // has rolled back, and a backup that others have deleted since, count as no effect.
 //
-// In requested histories (requestjudge_test.go, keepjudge_test.go):
+// In requested histories (requestjudge_test.go, keepjudge_test.go, holdjudge_test.go):
 //
-//   - After a keep, no older request or file, and no standing order, takes data from the guest. A tool's request
-//     doesn't mark it before people have approved.
+//   - After a keep, no older request or file takes data from the guest. Nor does a standing order, unless people
+//     have listed the guest in one since. A tool's request doesn't mark it before people have approved.
+//   - While a guest waits, no standing order and no other older request or file takes the guest, or its snapshots,
+//     volumes or backups. Only an op that was announced before the wait may still be launched.
 //   - Unless people empty the recycle bin, no guest is destroyed before its day, or sooner than its approver was told.
 //     No waiting guest is destroyed after it was started or changed. The host lists every task in these histories.
 //   - Each call shows a state that the guest's stream had meanwhile. A keep that succeeds is on record, and a guest
@@ -74,7 +76,7 @@
 //     only lift protection when no accepted request is delayed.
 //   - If a request is delivered twice, the first one may fail early and end the attempt, and the second one
 //     may still act. Such cases are counted. A restore that is delivered twice restores twice.
-//   - A keep can only bar a file by the clock. A file that was signed within clockError before it may still run.
+//   - A keep or a wait can only stop a file by the clock. A file that was signed within clockError before it may still run.
 //   - Two goroutines that the same event woke can make equal calls in either order. A seed whose two
 //     histories differ is therefore played again. With the race detector, histories aren't compared.
 package simulation

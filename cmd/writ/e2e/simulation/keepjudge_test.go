@@ -30,7 +30,7 @@ type recordedState struct {
 	step    int
 }
 
-// A keepRecord is a keep that became durable.
+// A keepRecord is a keep, or the start of a wait, that became durable.
 type keepRecord struct {
 	step     int
 	at       time.Time
@@ -62,10 +62,17 @@ func (r *requests) guestEvent(typ string, data []byte) {
 		s.after(s.rng.within(2*time.Second), func() { r.interfere(o.vmid) })
 	}
 	switch g := o.guest; typ {
+	case "WaitOrdered":
+		g.wait = keepRecord{s.step, s.now(), s.audience}
+		if !s.calm && s.rng.per1000(500) {
+			s.after(s.rng.within(r.undo/5), func() { r.raid(o.vmid) })
+		}
 	case "WaitBegan":
 		o.began, g.watched = s.step, true
+	case "Destroyed", "Vanished":
+		g.wait = keepRecord{}
 	case "GuestKept":
-		g.keep, g.watched = keepRecord{s.step, s.now(), s.audience}, false
+		g.keep, g.wait, g.watched = keepRecord{s.step, s.now(), s.audience}, keepRecord{}, false
 		if o.old {
 			r.reached("kept from an old ledger")
 		}
@@ -85,16 +92,30 @@ func (r *requests) stateOf(vmid int) recordedState {
 
 // bar returns the kind of an order that a keep bars; empty if none does.
 func (r *requests) bar(o *opRequest) string {
-	g := o.guest
-	if now, there := r.sim.world.pve.Guest(g.now.VMID); !there || now.Instance != g.now.Instance || g.keep.step == 0 || g.keep.audience != o.audience {
+	if o.standing && r.lifted(o.guest) {
+		return ""
+	}
+	return r.older(o, o.guest.keep)
+}
+
+// lifted reports whether people may have listed a guest in a standing order since its keep.
+func (r *requests) lifted(g *guestRecord) bool {
+	return !g.listedAt.IsZero() && g.listedAt.After(g.keep.at.Add(-clockError))
+}
+
+// older returns the kind of an order that counts as older than a keep or a wait of its guest; empty if it doesn't.
+func (r *requests) older(o *opRequest, event keepRecord) string {
+	now, there := r.sim.world.pve.Guest(o.guest.now.VMID)
+	sameGuest := there && now.Instance == o.guest.now.Instance
+	if !sameGuest || event.step == 0 || event.audience != o.audience {
 		return ""
 	}
 	switch {
 	case o.standing:
 		return "an op under a standing order"
-	case o.signedAt.IsZero() && o.step < g.keep.step:
+	case o.signedAt.IsZero() && o.step < event.step:
 		return "an older request"
-	case !o.signedAt.IsZero() && o.signedAt.Before(g.keep.at.Add(-clockError)): // a file has nothing but its time
+	case !o.signedAt.IsZero() && o.signedAt.Before(event.at.Add(-clockError)): // a file has nothing but its time
 		return "an older file"
 	}
 	return ""

@@ -45,7 +45,10 @@ const minUndo = 5 * time.Hour
 var situations = map[string]int{
 	"GuestKept person": 20, "GuestKept started": 20, "OrderReplaced": 20, "DayMoved outage": 20, "DayMoved late-approval": 20,
 	"launched from the recycle bin": 20, "old configurations compared": 20, "tried after a keep: an older file": 20,
-	"tried after a keep: a tool's request": 20,
+	"tried after a keep: a tool's request": 20, "tried during a wait: an op under a standing order": 20, "tried during a wait: an older file": 20,
+
+	"tried during a wait: guest-destroy": 200, "tried during a wait: snapshot-delete": 200, "tried during a wait: volume-delete": 200,
+	"tried during a wait: backup-delete": 200, "launched after a lifted keep": 200,
 
 	"tried after a keep: an op under a standing order": 200, "launched under a standing order": 200, "launched from a file": 200,
 	"launched after a keep": 200, "launched to empty the recycle bin": 200, "launched from an old ledger": 200,
@@ -106,7 +109,7 @@ func undoPolicy(undo time.Duration, holders ...string) gate.PolicyDocument {
 	d.Roles["operator"] = role
 	role.Allow = []gate.Rule{
 		{Classes: []op.Class{op.GuestDestroy, op.SnapshotDelete}, On: gate.On{VMIDs: []string{"100-199"}}, Standing: true},
-		{Classes: []op.Class{op.VolumeDelete}, On: gate.On{Storages: []string{disks}}},
+		{Classes: []op.Class{op.VolumeDelete, op.BackupDelete}, On: gate.On{Storages: []string{disks, backups}}, Standing: true},
 	}
 	d.Roles["urgent"] = role
 	return d

@@ -60,6 +60,8 @@ type guestRecord struct {
 	watched   bool              // its wait has begun
 	changedAt time.Time         // when it was last edited since then
 	keep      keepRecord        // the newest
+	wait      keepRecord        // the start of its present wait
+	listedAt  time.Time         // when people last signed a standing order that lists it under kept
 	// tried is when people last tried to start it or roll it back. That keeps it, even if the task fails.
 	tried int
 
@@ -166,8 +168,22 @@ func (r *requests) appended(stream string, e eventstore.Proposed) {
 		r.undos = append(r.undos, undoSince{must(time.ParseDuration(string(undo))), r.sim.now()})
 	}
 	n, isOp := op.NonceOfStream(stream)
-	if o := r.of(n); isOp && o != nil && o.guest != nil && e.Type == op.TypeStarted && !r.copying && r.bar(o) != "" {
-		r.reached("tried after a keep: " + r.bar(o))
+	if o := r.of(n); isOp && e.Type == op.TypeStarted && !r.copying {
+		r.tried(o)
+	}
+}
+
+// tried counts the ops that a keep or a wait must stop.
+func (r *requests) tried(o *opRequest) {
+	if o == nil || o.guest == nil {
+		return
+	}
+	if kind := r.bar(o); kind != "" {
+		r.reached("tried after a keep: " + kind)
+	}
+	if kind := r.hold(o); kind != "" {
+		r.reached("tried during a wait: " + kind)
+		r.reached("tried during a wait: " + string(o.doc.Class))
 	}
 }
 
@@ -299,6 +315,7 @@ func (r *requests) launched(n op.Nonce, looked int) {
 	for what, is := range map[string]bool{
 		"from the recycle bin": o.doc.SetAside != "" && !o.doc.AtOnce, "to empty the recycle bin": o.doc.AtOnce, "from an old ledger": o.old,
 		"under a standing order": o.standing, "from a file": o.envelope != nil, "after a keep": g.keep.step > 0,
+		"after a lifted keep": o.standing && r.older(o, g.keep) != "",
 	} {
 		if is {
 			r.reached("launched " + what)

@@ -80,7 +80,7 @@ func (r *requests) upgrade() {
 		i.aliveAt = time.Time{}
 	}
 	for _, g := range r.guests {
-		g.keep, g.watched, g.changedAt = keepRecord{}, false, time.Time{}
+		g.keep, g.wait, g.watched, g.changedAt = keepRecord{}, keepRecord{}, false, time.Time{}
 	}
 	for _, o := range r.all {
 		o.told, o.began = time.Time{}, 0

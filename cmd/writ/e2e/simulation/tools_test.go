@@ -38,35 +38,97 @@ func (r *requests) remove(p *process, vmid int) {
 		r.call(func(ctx context.Context) { r.make(ctx, p, tool, asked) })
 		return
 	}
-	seen, err := s.world.people.ReadGuest(context.Background(), in.Target)
-	if err != nil {
-		return
+	r.orderStanding(p, g, in, func(ctx context.Context) { r.make(ctx, p, tool, asked) })
+}
+
+// orderStanding lets the tool order an op by itself. It calls otherwise if no standing order covers the op. Unlike the gateway, it
+// doesn't check for waits and keeps first, so only the engine can stop the op.
+func (r *requests) orderStanding(p *process, g pvesim.Guest, in op.Intent, otherwise func(context.Context)) {
+	s := r.sim
+	var seen op.Observed
+	if in.Target.Guest != nil {
+		var err error
+		if seen, err = s.world.people.ReadGuest(context.Background(), in.Target); err != nil {
+			return
+		}
 	}
 	o := r.newOrder(op.NonceOf(p.draw()), in, g)
 	o.standing, o.approved = true, true
-	permit := r.standingOrder()
+	permit := must(signedop.SealStandingOrder(r.standingOrder(""), bob))
 	r.call(func(ctx context.Context) {
 		if _, err := p.standing.Add(ctx, "boss", permit); err != nil {
 			r.answered("standing order", err)
 		}
 		a, err := p.standing.Order(ctx, standing.Asked{Client: tool.Name, Nonce: o.nonce, Intent: in, Seen: seen})
 		if r.answered("ordered by the tool", err); errors.Is(err, standing.ErrNotCovered) {
-			r.make(ctx, p, tool, asked)
+			otherwise(ctx)
 		} else if err == nil {
 			s.answered(a)
 		}
 	})
 }
 
-// standingOrder returns the tool's standing order for the present ledger.
-func (r *requests) standingOrder() []byte {
+// toolClasses are what the tool's standing orders cover.
+var toolClasses = []op.Class{op.GuestDestroy, op.SnapshotDelete, op.VolumeDelete, op.BackupDelete}
+
+// standingOrder returns a standing order of the tool for the present ledger. Each name gives another one.
+func (r *requests) standingOrder(name string) signedop.StandingOrder {
 	s := r.sim
-	sum := sha256.Sum256([]byte(s.audience))
-	return must(signedop.SealStandingOrder(signedop.StandingOrder{
+	sum := sha256.Sum256([]byte(s.audience + name))
+	return signedop.StandingOrder{
 		Version: 1, Nonce: op.Nonce(fmt.Sprintf("%x", sum[:16])), Audience: agent + "/" + s.audience, Client: tool.Name,
-		Classes: []op.Class{op.GuestDestroy}, On: signedop.On{VMIDs: []string{"100-199"}}, Limits: []signedop.Limit{{Ops: 100}},
+		Classes: toolClasses, On: signedop.On{VMIDs: []string{"100-199"}, Storages: []string{disks, backups}}, Limits: []signedop.Limit{{Ops: 100}},
 		Role: "urgent", RequestedBy: "bob", NotBefore: s.start.Add(-time.Hour).UTC(), ExpiresAt: s.start.Add(150 * time.Hour).UTC(), Reason: "it tidies up",
-	}, bob))
+	}
+}
+
+// tidyUp lets the tool take a guest, or one of its snapshots, volumes or backups, under its standing order.
+func (r *requests) tidyUp(p *process, vmid int) {
+	s := r.sim
+	class := toolClasses[s.rng.upTo(len(toolClasses))]
+	in, ok := s.world.intent(class, vmid)
+	if !ok {
+		return
+	}
+	g, _ := s.world.pve.Guest(vmid)
+	r.strays[vmid] = r.strays[vmid] || class == op.VolumeDelete
+	s.tell("the tool orders", string(class), "for guest", g.Name)
+	r.orderStanding(p, g, in, func(context.Context) {})
+}
+
+// raid tries everything that could take data from a guest, now that it waits.
+func (r *requests) raid(vmid int) {
+	lead := r.sim.leader()
+	if lead == nil || r.sim.calm {
+		return
+	}
+	r.stir()
+	r.deliverFiles(lead, vmid)
+	r.tidyUp(lead.up, vmid)
+}
+
+// liftKeep lets bob sign a standing order that lists a guest under kept. The tool uses it soon afterwards.
+func (r *requests) liftKeep(p *process, vmid int) {
+	s := r.sim
+	g, ok := s.world.pve.Guest(vmid)
+	if !ok || r.old {
+		return
+	}
+	seen, unread := s.world.people.ReadGuest(context.Background(), destroyOf(g).Target)
+	id, unidentified := signedop.IdentityOf(seen)
+	if unread != nil || unidentified != nil {
+		return
+	}
+	terms := r.standingOrder(fmt.Sprint(vmid, " ", s.step))
+	terms.Kept, terms.SignedAt = []signedop.GuestIdentity{id}, s.now().UTC().Truncate(time.Second)
+	r.recordOf(g).listedAt = s.now()
+	permit := must(signedop.SealStandingOrder(terms, bob))
+	s.tell("a person lifts the keep of", g.Name)
+	r.call(func(ctx context.Context) {
+		_, err := p.standing.Add(ctx, "boss", permit)
+		r.answered("standing order", err)
+	})
+	s.after(s.rng.between(time.Minute, r.undo/5), func() { r.raid(vmid) })
 }
 
 // newOrder notes an order that has no request.
@@ -81,7 +143,7 @@ func (r *requests) newOrder(n op.Nonce, in op.Intent, g pvesim.Guest) *opRequest
 // signFile lets bob sign a file that takes data from a guest, and put it aside. Some files are post-dated.
 func (r *requests) signFile(vmid int) {
 	s, w, d := r.sim, r.sim.world, &r.sim.rng
-	class := []op.Class{op.GuestDestroy, op.GuestDestroy, op.SnapshotDelete, op.VolumeDelete}[d.upTo(4)]
+	class := []op.Class{op.GuestDestroy, op.GuestDestroy, op.SnapshotDelete, op.VolumeDelete, op.BackupDelete}[d.upTo(5)]
 	in, ok := w.intent(class, vmid)
 	if !ok {
 		return
@@ -131,6 +193,9 @@ func (r *requests) retry(vmid int) {
 	r.stir()
 	if s.rng.per1000(300) {
 		r.signFile(vmid) // which the keep doesn't bar
+	}
+	if !s.calm && s.rng.per1000(250) {
+		r.liftKeep(lead.up, vmid)
 	}
 	if r.deliverFiles(lead, vmid); s.rng.per1000(700) {
 		r.remove(lead.up, vmid)
