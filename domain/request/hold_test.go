@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 const heldBack = "ordered before its wait began"
@@ -90,6 +91,22 @@ func TestWaitHoldsEarlierFiles(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The document of such an op is always newer than the wait.
+func TestWaitHoldsOpsUnderStandingOrders(t *testing.T) {
+	inLaterWorld(t, func(t *testing.T, w *world) {
+		w.waitFor(destroy(105), 5*aDay)
+		for class, want := range map[op.Class]bool{op.GuestDestroy: true, op.SnapshotRollback: true, op.GuestStop: false} {
+			doc := signedop.Document{
+				Nonce: op.NonceOf(w.draw()), Class: class, Target: op.Target{Node: "pve1", Guest: &guest105},
+				NotBefore: time.Now(), StandingOrder: op.NonceOf(w.draw()),
+			}
+			if held, err := w.guest().HoldsAgainst(t.Context(), w.memory, doc); held != want || err != nil {
+				t.Errorf("%s: got %t, %v; want %t", class, held, err, want)
+			}
+		}
+	})
 }
 
 func TestWaitHoldsNoOtherGuestWithItsNumber(t *testing.T) {

@@ -266,7 +266,7 @@ var mistakes = []mistake{
 		is:   "wait does not hold standing orders",
 		cost: "a script empties a guest in the recycle bin, or destroys one before its day",
 		in:   "bin.HoldsAgainst", change: alwaysFalse("StandingOrder"),
-		test: "TestStandingOrderSparesGuestThatWaitsForALaterDay",
+		test: "TestWaitHoldsOpsUnderStandingOrders",
 	},
 	{
 		is:   "wait that begins during the second look is overlooked",
