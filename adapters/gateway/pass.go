@@ -79,6 +79,9 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 	if call.Uploads(r) && !g.admitUpload(w, r, c) {
 		return
 	}
+	if !g.disownAttached(w, r, c) {
+		return
+	}
 	if v.Adds != "" {
 		setParam(r, c, v.Adds)
 	}

@@ -3,6 +3,7 @@ package proxmox
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,12 +21,30 @@ func (h *Host) ReadDisk(ctx context.Context, target op.Target, key string) (op.O
 	if err != nil || !seen.Found || config.Drives[key] == "" {
 		return seen, err
 	}
-	if seen.Volume, err = h.ReadVolumeUsers(ctx, seen.Node, config.Drives[key]); err != nil || seen.Volume == nil {
+	seen.Volume, err = h.ReadVolumeUsers(ctx, seen.Node, config.Drives[key])
+	if err == nil && seen.Volume == nil {
+		seen.Volume, err = h.readUnderListedName(ctx, seen.Node, config.Drives[key])
+	}
+	if err != nil || seen.Volume == nil {
 		return seen, err
 	}
 	itself := inventory.UseText(op.Guest{Type: seen.Type, VMID: seen.VMID}, key)
 	seen.Volume.Users = slices.DeleteFunc(seen.Volume.Users, func(user string) bool { return user == itself })
 	return seen, nil
+}
+
+// readUnderListedName is ReadVolumeUsers for a volume that its storage lists under another name than the configuration's.
+func (h *Host) readUnderListedName(ctx context.Context, node, volid string) (*op.VolumeSeen, error) {
+	storage, name, _ := strings.Cut(volid, ":")
+	rows, err := h.VolumesLike(ctx, node, storage, name)
+	if inventory.IsNoStorage(err, storage) {
+		err = nil // the host can't delete anything there
+	}
+	listed := inventory.ListedName(rows, volid)
+	if err != nil || listed == volid {
+		return nil, err
+	}
+	return h.ReadVolumeUsers(ctx, node, listed)
 }
 
 // ReadVolumeUsers reads a volume and everything that uses it. It returns nil if there is no such volume.
@@ -36,6 +55,11 @@ func (h *Host) ReadVolumeUsers(ctx context.Context, node, volid string) (*op.Vol
 	}
 	seen, err := h.Executors()[op.VolumeDelete].Observe(ctx, host.Attempt{Intent: in})
 	return seen.Volume, err
+}
+
+// HasNoGuest reports whether a VMID is free, even of guests that the token may not see.
+func (h *Host) HasNoGuest(ctx context.Context, vmid int) (bool, error) {
+	return h.VMIDFree(ctx, h.Front, vmid)
 }
 
 // DisksOf lists the disks with a guest's VMID on a storage.
@@ -76,23 +100,68 @@ func (h *Host) ArchiveStorages(ctx context.Context, node, archive string) (all, 
 // restore data.
 var nonStartingTasks = []string{"qmcreate", "qmclone", "qmconfig", "qmmove", "resize", "vzclone", "vzcreate", "move_volume"}
 
+// startingTasks may start a guest with the disks that it has then.
+var startingTasks = []string{"qmstart", "qmreboot", "qmrestore", "qmrollback", "vzstart", "vzreboot", "vzrestore", "vzrollback", "vzmount", "hastart"}
+
 // NeverStarted reports whether a guest that a task made has never run since and got no disk from another guest. It
 // returns false if it can't tell, for example because the node's task list doesn't go back far enough.
-func (h *Host) NeverStarted(ctx context.Context, seen op.Observed, madeBy string) (bool, error) {
+//
+// Others are the guests that were started since, on nodes that reach seen.Volume.
+func (h *Host) NeverStarted(ctx context.Context, seen op.Observed, madeBy string) (never bool, others []int, err error) {
 	made, err := api.ParseUPID(madeBy)
-	if err != nil || made.Node != seen.Node || !slices.Contains(nonStartingTasks, made.Type) || seen.Status != "stopped" ||
-		seen.Volume == nil || seen.Volume.CTime != 0 && seen.Volume.CTime < int64(made.Start) {
-		return false, err
+	if err != nil || !isAsMade(seen, made) {
+		return false, nil, err
 	}
-	id, never := strconv.Itoa(seen.VMID), true
-	reaches, err := h.EachTask(ctx, seen.Node, int64(made.Start), func(_ inventory.TaskRow, u api.UPID) {
-		if u.Start < made.Start {
-			return
+	nodes, err := h.nodesWith(ctx, seen.Node, seen.Volume.ID)
+	if err != nil {
+		return false, nil, err
+	}
+	id := strconv.Itoa(seen.VMID)
+	never = true
+	for node, online := range nodes {
+		if !online {
+			return false, nil, nil
 		}
-		// A disk that another guest hands over has the id "107-scsi1>114-unused0".
-		if u.ID == id && !slices.Contains(nonStartingTasks, u.Type) || strings.Contains(u.ID, ">"+id+"-") {
-			never = false
+		rows := 0
+		reaches, err := h.EachTask(ctx, node, int64(made.Start), func(_ inventory.TaskRow, u api.UPID) {
+			rows++
+			vmid, _ := strconv.Atoi(u.ID)
+			handsOver := strings.Contains(u.ID, ">"+id+"-") // a disk from another guest has the id "107-scsi1>114-unused0"
+			switch {
+			case u.Start < made.Start:
+			case handsOver, u.ID == id && !slices.Contains(nonStartingTasks, u.Type):
+				never = false
+			case vmid != 0 && slices.Contains(startingTasks, u.Type):
+				others = append(others, vmid)
+			}
+		})
+		isWhole := node != seen.Node && inventory.IsWholeHistory(rows)
+		if err != nil || (!reaches && !isWhole) {
+			return false, nil, err
 		}
-	})
-	return never && reaches, err
+	}
+	slices.Sort(others)
+	return never, slices.Compact(others), nil
+}
+
+// isAsMade reports whether a guest is stopped on the node where a task made it, and its volume isn't older than that task.
+func isAsMade(seen op.Observed, made api.UPID) bool {
+	if seen.Volume == nil || !slices.Contains(nonStartingTasks, made.Type) {
+		return false
+	}
+	isOlder := seen.Volume.CTime != 0 && seen.Volume.CTime < int64(made.Start)
+	return made.Node == seen.Node && seen.Status == "stopped" && !isOlder
+}
+
+// nodesWith maps the nodes whose guests can use a volume of a node to whether they are online.
+func (h *Host) nodesWith(ctx context.Context, node, volid string) (map[string]bool, error) {
+	name, _, _ := strings.Cut(volid, ":")
+	storages, err := h.Storages(ctx)
+	i := slices.IndexFunc(storages, func(s inventory.Storage) bool { return s.Name == name })
+	if err != nil || i < 0 || !bool(storages[i].Shared) {
+		return map[string]bool{node: true}, err
+	}
+	state, err := h.State(ctx, h.Front)
+	maps.DeleteFunc(state.Online, func(other string, _ bool) bool { return !storages[i].On(other) })
+	return state.Online, err
 }

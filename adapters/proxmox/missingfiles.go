@@ -51,10 +51,11 @@ func (h *Host) lacksFile(ctx context.Context, node, volid string) (bool, error) 
 		return false, nil // a device of the node
 	}
 	rows, err := h.VolumesLike(ctx, node, storage, name)
+	listed := inventory.ListedName(rows, volid)
 	switch {
 	case inventory.IsNoStorage(err, storage):
 		return true, nil
-	case err != nil || slices.ContainsFunc(rows, func(v inventory.Volume) bool { return v.VolID == volid }):
+	case err != nil || slices.ContainsFunc(rows, func(v inventory.Volume) bool { return v.VolID == listed }):
 		return false, err
 	}
 	err = h.WouldList(ctx, node, storage, name)

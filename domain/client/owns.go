@@ -88,6 +88,17 @@ func (b *Book) ChangeOwns(ctx context.Context, client string, vmid int, madeBy s
 	return err
 }
 
+// Disown records that disks of a guest may get data from another guest, so that no client may delete them by itself any more.
+func (b *Book) Disown(ctx context.Context, vmid int, isShared func(volid string) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	owns, err := b.ownsJournal("", vmid).Read(ctx)
+	if err != nil || !slices.ContainsFunc(owns.Disks, isShared) {
+		return err
+	}
+	return b.ChangeOwns(ctx, owns.Client, vmid, owns.UPID, func(o *Owns) { o.Disks = slices.DeleteFunc(o.Disks, isShared) })
+}
+
 // of returns the newest record of a number if it is about a client's guest, or else an empty one.
 func (o Owns) of(client string, vmid int, madeBy string) Owns {
 	if o.Client != client || o.UPID != madeBy {

@@ -114,7 +114,8 @@ func TestVolumeMoved(t *testing.T) {
 				On("GET /nodes/pve1/storage/"+c.storage+"/content?vmid=200", proxmoxtest.Data(other)).
 				On("GET /access/permissions?path="+url.QueryEscape("/storage/"+c.storage), proxmoxtest.Data(`{"/storage/`+c.storage+`":{"Datastore.Allocate":1}}`)).
 				On("GET /access/permissions?path=%2Fstorage", proxmoxtest.Data(`{"/storage":{"Datastore.Audit":1}}`)).
-				On("GET /storage", proxmoxtest.Data(`[{"storage":"local-lvm","type":"lvmthin","vgname":"pve","thinpool":"data"},{"storage":"nfs","type":"nfs","shared":1}]`)).
+				On("GET /storage", proxmoxtest.Data(`[{"storage":"local-lvm","type":"lvmthin","vgname":"pve","thinpool":"data","content":"images,rootdir"},`+
+					`{"storage":"nfs","type":"nfs","shared":1,"content":"images,rootdir"}]`)).
 				On("GET /cluster/resources?type=storage", proxmoxtest.Data(`[{"storage":"`+c.storage+`","node":"pve1","status":"available","maxdisk":1}]`)).
 				On(proxmoxtest.ClusterNow, proxmoxtest.Data(proxmoxtest.Quorate)).
 				On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()))).

@@ -146,6 +146,9 @@ const (
 	rowsKept  = 450    // if a line has the usual 85 to 110 bytes. Errors and long names of tokens make it longer
 )
 
+// IsWholeHistory reports whether a node's list of tasks is so short that the node has never dropped any.
+func IsWholeHistory(rows int) bool { return rows < rowsKept }
+
 // TaskHistory finds out how far a node's list of tasks goes back. Now is by the node's clock.
 func (h *Cluster) TaskHistory(ctx context.Context, node string, now time.Time) (TaskHistory, error) {
 	var t TaskHistory

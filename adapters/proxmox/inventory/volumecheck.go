@@ -95,12 +95,18 @@ func (h *Cluster) seesDisks(ctx context.Context, storage string, vmid int) (bool
 	return onGuest["VM.Config.Disk"], err
 }
 
-// WouldListDisks returns an error unless the reader may see the disks of a guest on a storage. The error says
+// WouldListDisks returns an error unless a storage lists the disks of a guest, and the reader may see them. The error says
 // what is unknown without them.
 func (h *Cluster) WouldListDisks(ctx context.Context, storage string, vmid int, what string) error {
 	sees, err := h.seesDisks(ctx, storage, vmid)
-	if err == nil && !sees {
-		err = lacksPrivilege("%s can't be told: %s", what, h.Grant(rightsToSeeDisks(storage, vmid)))
+	switch {
+	case err != nil:
+		return err
+	case !sees:
+		return lacksPrivilege("%s can't be told: %s", what, h.Grant(rightsToSeeDisks(storage, vmid)))
 	}
-	return err
+	if err := h.listsDisksOf(ctx, storage, vmid); err != nil {
+		return fmt.Errorf("%s can't be told: %w", what, err)
+	}
+	return nil
 }

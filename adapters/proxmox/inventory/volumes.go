@@ -153,14 +153,17 @@ func backupOwner(name string) (vmid int) {
 	return vmid
 }
 
-// WouldList returns an error unless the reader may see a volume of that name on a storage, so that a missing row
-// means a missing volume (pve-storage Storage.pm#check_volume_access).
+// WouldList returns an error unless a storage lists volumes of that type, and the reader may see one of that name. Only then
+// does a missing row mean a missing volume (pve-storage Storage.pm#check_volume_access).
 func (h *Cluster) WouldList(ctx context.Context, node, storage, name string) error {
 	lacks, err := h.missingPrivileges(ctx, storage, name)
-	if err == nil && lacks != "" {
-		err = lacksPrivilege("storage %s of node %s does not list %s:%s, which says nothing: %s", storage, node, storage, name, h.Grant(lacks))
+	switch {
+	case err != nil:
+		return err
+	case lacks != "":
+		return lacksPrivilege("storage %s of node %s does not list %s:%s, which says nothing: %s", storage, node, storage, name, h.Grant(lacks))
 	}
-	return err
+	return h.listsType(ctx, storage, name)
 }
 
 // missingPrivileges returns the privileges that the reader lacks to see a volume of that name; empty if it has them.

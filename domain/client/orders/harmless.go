@@ -35,7 +35,7 @@ const (
 	Stopped      Fact = iota + 1 // the guest isn't running
 	MayUnprotect                 // it has no protection, or only the client protected it: an own guest, or a person just now
 	SoleUser                     // nothing else uses the disk
-	NeverStarted                 // the same, and it is an own guest that has never run, so that its disks hold nothing new
+	NeverStarted                 // the same, and it is an own guest, and no guest has run on the disk, so that it holds nothing new
 	OwnImage                     // the disk is a cloud-init image made for an own guest, and nothing else uses it
 	RemovedSeed                  // the disk is a cloud-init file, and only guests that the client has removed use it
 )
@@ -51,10 +51,14 @@ func (f Fact) String() string {
 // A GuestReader shows guests and their disks as they are now.
 type GuestReader interface {
 	FindGuest(ctx context.Context, vmid int) (op.Target, bool, error)
+	// HasNoGuest reports whether a VMID is free, even of guests that the reader may not see.
+	HasNoGuest(ctx context.Context, vmid int) (bool, error)
 	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
 	ReadDisk(ctx context.Context, target op.Target, key string) (op.Observed, error)
 	ReadVolumeUsers(ctx context.Context, node, volid string) (*op.VolumeSeen, error)
-	NeverStarted(ctx context.Context, seen op.Observed, madeBy string) (bool, error)
+	// NeverStarted reports whether a guest has never run since a task made it. If so, it also returns the other guests that were
+	// started since, on nodes that reach seen.Volume.
+	NeverStarted(ctx context.Context, seen op.Observed, madeBy string) (never bool, others []int, err error)
 }
 
 // A ConditionChecker checks conditions.
@@ -168,9 +172,8 @@ func (j *ConditionChecker) TakeBack(ctx context.Context, l Evidence) error {
 func (j *ConditionChecker) unmet(ctx context.Context, l *Evidence, cond Condition) (string, error) {
 	switch cond.Fact {
 	case Stopped:
-		seen, err := j.find(ctx, cond.Guest)
-		if err != nil || !seen.Found || seen.Status == "stopped" {
-			return "", err // the host says that there is none
+		if stopped, err := j.isStopped(ctx, cond.Guest.VMID); err != nil || stopped {
+			return "", err
 		}
 		return cond.Why, nil
 	case OwnImage:
@@ -203,6 +206,16 @@ func (j *ConditionChecker) unmet(ctx context.Context, l *Evidence, cond Conditio
 		return "", err
 	}
 	return j.unsafeToDelete(ctx, l, cond)
+}
+
+// isStopped reports whether no running guest has a VMID. Lists leave out the guests that writ may not see, so they can't prove
+// that there is none.
+func (j *ConditionChecker) isStopped(ctx context.Context, vmid int) (bool, error) {
+	seen, err := j.find(ctx, op.Guest{VMID: vmid})
+	if err != nil || seen.Found {
+		return seen.Status == "stopped", err
+	}
+	return j.Host.HasNoGuest(ctx, vmid)
 }
 
 // foreignProtection returns why a client may not take off a guest's protection, or "".
@@ -267,7 +280,7 @@ func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond
 		made := slices.Contains(owns.Disks, disk.ID)
 		safe := cond.Fact == SoleUser
 		if made && !safe { // otherwise another guest may have left the disk behind, or people may have attached it
-			if safe, err = j.Host.NeverStarted(ctx, l.Seen, l.Own.Task()); err != nil {
+			if safe, err = j.neverUsed(ctx, l); err != nil {
 				return "", err
 			}
 		}
@@ -284,6 +297,28 @@ func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond
 		}
 	}
 	return strings.Replace(cond.Why, VolumePlaceholder, "--volume "+disk.ID, 1), nil
+}
+
+// neverUsed reports whether no guest has run on a disk that was made for the client's own guest.
+//
+// Any guest can attach the disk and detach it again, which leaves no trace on the host. The gateway records that for calls that it
+// sees (client.Book.Disown), and the client's own guests are configured through it. Other guests that were started may have had the
+// disk.
+func (j *ConditionChecker) neverUsed(ctx context.Context, l *Evidence) (bool, error) {
+	never, others, err := j.Host.NeverStarted(ctx, l.Seen, l.Own.Task())
+	if err != nil || !never {
+		return false, err
+	}
+	for _, vmid := range others {
+		other, err := j.find(ctx, op.Guest{VMID: vmid})
+		if err != nil || !other.Found {
+			return false, err
+		}
+		if own, err := j.Book.Own(ctx, l.Client, other); err != nil || own == nil {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // whyImageNotOwn returns "" if the guest an image was made for is the client's own, and nothing else
