@@ -54,7 +54,7 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 	}
 	var result change.Result // without a status: if the client disconnects, the host may still carry out the call
 	defer func() { ended(result) }()
-	result.Status = g.cfg.Relay.Pass(w, r, func(a HostAnswer) {
+	result.Status = g.passExplained(w, r, func(a HostAnswer) {
 		if failed(a) && old != nil && !maps.Equal(old, g.settings(r, c)) {
 			// The host can answer 400 or 500 after it has written a configuration, so this must not be recorded as failed.
 			ended(change.Result{})

@@ -83,7 +83,7 @@ func (g *Gateway) hideRemoved(w http.ResponseWriter, r *http.Request, c call.Cal
 	case g.cfg.Now().Sub(all[vmid].MarkedAt) < callsFree:
 		ReplyData(w, c.Format, strconv.Itoa(vmid))
 	default:
-		return false
+		g.passExplained(w, r, func(HostAnswer) {}) // the host says that the number is taken
 	}
 	return true
 }

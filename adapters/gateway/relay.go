@@ -57,7 +57,8 @@ func NewRelay(c RelayConfig) *Relay {
 type exchange struct {
 	answer    *answerWriter
 	read      func(HostAnswer)
-	connected atomic.Bool // the host may have got the request
+	hint      func(text string) string // returns what to append to an error of the host; optional
+	connected atomic.Bool              // the host may have got the request
 	giveUp    context.CancelCauseFunc
 }
 
@@ -75,6 +76,11 @@ func (p *Relay) ServeHTTP(w http.ResponseWriter, r *http.Request) { p.Pass(w, r,
 //
 // If the body was already read, the caller must restore it and its length.
 func (p *Relay) Pass(w http.ResponseWriter, r *http.Request, read func(HostAnswer)) (status int) {
+	return p.passWithHint(w, r, read, nil)
+}
+
+// passWithHint is Pass, and appends the result of hint to an error of the host. That needs a read function.
+func (p *Relay) passWithHint(w http.ResponseWriter, r *http.Request, read func(HostAnswer), hint func(string) string) (status int) {
 	switch {
 	case r.Method == http.MethodConnect:
 		replyBare(w, http.StatusNotImplemented, "method 'CONNECT' not available")
@@ -87,7 +93,7 @@ func (p *Relay) Pass(w http.ResponseWriter, r *http.Request, read func(HostAnswe
 	began := time.Now()
 	ctx, giveUp := context.WithCancelCause(r.Context())
 	defer giveUp(nil)
-	x := &exchange{answer: &answerWriter{ResponseWriter: w}, read: read, giveUp: giveUp}
+	x := &exchange{answer: &answerWriter{ResponseWriter: w}, read: read, hint: hint, giveUp: giveUp}
 	whole := false
 	defer func() {
 		x.answer.end(whole) // the proxy panics if the host's response ends early
@@ -143,6 +149,14 @@ func (p *Relay) answered(resp *http.Response) error {
 	}
 	resp.Body = &answerBody{resp.Body, x.giveUp}
 	switch {
+	case x.hint != nil:
+		var answer HostAnswer
+		err := copyAnswer(resp, func(a HostAnswer) { answer = a })
+		if err == nil {
+			x.read(answer)
+			x.addHint(resp, answer)
+		}
+		return err
 	case x.read != nil:
 		return copyAnswer(resp, x.read)
 	case resp.StatusCode >= http.StatusBadRequest:
