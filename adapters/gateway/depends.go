@@ -1,11 +1,13 @@
 package gateway
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/retention"
 )
 
 // judge returns the final verdict on a write. It returns false if it has answered, because the host couldn't be read.
@@ -29,6 +31,12 @@ func (g *Gateway) judge(w http.ResponseWriter, r *http.Request, c call.Call) (ca
 	return v, err == nil
 }
 
+// A BackupReader reads backups and their retention as the service: callers can change jobs for guests that they can't see.
+type BackupReader interface {
+	Retention(ctx context.Context) (retention.Cluster, error)
+	HasNoBackups(ctx context.Context, storage string, vmids []int) bool
+}
+
 // A hostView reads the host for the verdict on one request.
 type hostView struct {
 	g   *Gateway
@@ -39,6 +47,16 @@ type hostView struct {
 // Settings implements call.Host.
 func (h hostView) Settings(path string) (map[string]string, error) {
 	return h.g.readSettings(h.r, path)
+}
+
+// Retention implements call.Host.
+func (h hostView) Retention() (retention.Cluster, error) {
+	return h.g.cfg.Backups.Retention(h.r.Context())
+}
+
+// HasNoBackups implements call.Host.
+func (h hostView) HasNoBackups(storage string, vmids []int) bool {
+	return h.g.cfg.Backups.HasNoBackups(h.r.Context(), storage, vmids)
 }
 
 // RunningContainers implements call.Host. It reads as the service, because callers can migrate guests that they can't see.

@@ -31,6 +31,7 @@ type Config struct {
 	// Harmless judges calls that need no op if they only affect the client's own guest.
 	Harmless *orders.ConditionChecker
 	Engine   Engine
+	Backups  BackupReader
 	// FindGuest returns a guest's type and node, or false if there is no such guest.
 	FindGuest func(ctx context.Context, vmid int) (op.Target, bool, error)
 	// RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count.
@@ -139,7 +140,7 @@ func (g *Gateway) refuse(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		return
 	}
 	g.cfg.Log.Info("the gateway refused a call", "method", c.Method, "path", c.Path, "why", v.Why)
-	ReplyError(w, c.Format, http.StatusBadRequest, v.Why, nil)
+	ReplyError(w, c.Format, http.StatusBadRequest, g.explained(r, v.Why), nil)
 }
 
 // identify returns the caller, or answers with the host's refusal.
@@ -207,7 +208,8 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		g.replyGuestMissing(w, r, c, v.Intent.Target)
 	case errors.As(err, &no):
 		g.cfg.Log.Info("an order was refused", "client", who.Client, "path", c.Path, "why", no.Why)
-		ReplyError(w, c.Format, http.StatusBadRequest, no.Why, aboutTarget(v, no.Why))
+		why := g.explained(r, no.Why)
+		ReplyError(w, c.Format, http.StatusBadRequest, why, aboutTarget(v, why))
 	case err != nil:
 		g.cfg.Log.Warn("an order could not be taken", "client", who.Client, "path", c.Path, "err", err)
 		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)

@@ -1,6 +1,8 @@
 package pvesim
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
@@ -106,19 +108,26 @@ func backupDefaults(c *call) {
 		"notification-mode": "auto", "performance": row{"max-workers": 16, "pbs-entries-max": 1048576}, "pigz": 0, "prune-backups": "keep-all=1", "quiet": 0,
 		"remove": 1, "stdexcludes": 1, "stop": 0, "stopwait": 10, "zstd": 1,
 	}
-	if id := c.Params["storage"]; id != "" {
-		if text := c.s.storages.Usable(id, c.Node); text != "" {
-			c.Fail(text)
-			return
-		}
-		st := c.s.storages.Stores[id]
-		out["storage"] = id
-		if st.Path != "" {
-			out["dumpdir"] = st.Path + "/dump"
-		}
-		if st.PruneBackups != "" {
-			out["prune-backups"] = st.PruneBackups
-		}
+	for name, value := range c.Node.BackupDefaults {
+		out[name] = value
+	}
+	// The host doesn't activate the storage for this, so it may be disabled or on other nodes.
+	id := cmp.Or(c.Params["storage"], c.Node.BackupDefaults["storage"], "local")
+	st := c.s.storages.Stores[id]
+	switch {
+	case st == nil:
+		c.Fail("storage '" + id + "' does not exist")
+		return
+	case !slices.Contains(st.Content, "backup"):
+		c.Fail("can't use storage '" + id + "' for backups - wrong content type")
+		return
+	}
+	out["storage"] = id
+	if st.Path != "" {
+		out["dumpdir"] = st.Path + "/dump"
+	}
+	if st.PruneBackups != "" {
+		out["prune-backups"] = st.PruneBackups
 	}
 	c.OK(out)
 }

@@ -217,3 +217,8 @@ func (s *Sim) DiskPools() []DiskPool {
 	}
 	return out
 }
+
+// SetBackupDefaults replaces a node's vzdump.conf.
+func (s *Sim) SetBackupDefaults(node string, options map[string]string) {
+	s.clock.Do(func() { s.cluster.Nodes[node].BackupDefaults = options })
+}

@@ -1,6 +1,7 @@
 package bin
 
 import (
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
@@ -224,10 +225,20 @@ type (
 		Identity  Identity `json:"identity,omitzero"`  // which people may have changed in the recycle bin
 		Protected bool     `json:"protected,omitzero"` // its protection stays, because people may rely on it
 		Missing   []string `json:"missing,omitempty"`  // what its configuration names, and its storages have lost
+		// Uncovered are the backup jobs that included the guest when it began to wait, and no longer do.
+		Uncovered []string `json:"uncovered,omitempty"`
 	}
 	// Vanished records that the guest no longer exists, although the stream has not released its order.
 	Vanished struct{ Header }
 )
+
+// UncoveredText tells people which backup jobs no longer cover the kept guest; empty if all still do.
+func (e *MarksRemoved) UncoveredText() string {
+	if len(e.Uncovered) == 0 {
+		return ""
+	}
+	return "it is no longer backed up by job " + strings.Join(e.Uncovered, " or ") + ": change that in Proxmox VE (Datacenter > Backup)"
+}
 
 // A Check says until when a guest had not been started, and where it was then.
 type Check struct {

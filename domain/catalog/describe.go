@@ -136,6 +136,9 @@ func marksRemoved(e *bin.MarksRemoved) string {
 	if len(e.Missing) > 0 {
 		text += "; missing: " + strings.Join(e.Missing, ", ")
 	}
+	if len(e.Uncovered) > 0 {
+		text += "; no longer in backup jobs: " + strings.Join(e.Uncovered, ", ")
+	}
 	return text
 }
 

@@ -272,6 +272,7 @@ var features = append([]Feature{
 	{"ha-maintenance", AfterFourthRelease, "a host-call that switches a node's maintenance mode", []mark{
 		maintenanceCall(client.TypeOrdered), maintenanceCall(client.TypeRefused),
 	}},
+	{"uncovered-guest", AfterFourthRelease, "a kept guest that a backup job no longer covers", []mark{member(bin.TypeMarksRemoved, "uncovered")}},
 	{"vmid-reuse", AfterFourthRelease, "a policy with the topic vmid-reuse, or such a call", []mark{
 		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics.*", string(class.VMIDReuse)),
 		value(client.TypeOrdered, "intent.params.call", changeOptions), value(client.TypeRefused, "intent.params.call", changeOptions),

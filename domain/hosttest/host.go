@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/retention"
 )
 
 // A Host has guests, and stops or removes them as soon as an op is launched. Benign ops leave them as they are.
@@ -183,6 +184,11 @@ func (h *Host) MissingFiles(_ context.Context, t op.Target) ([]string, error) {
 		return disks.Missing, nil
 	}
 	return nil, nil
+}
+
+// RetentionOf implements request.Host. The host has no backup jobs.
+func (h *Host) RetentionOf(context.Context, int) (retention.Cluster, error) {
+	return retention.Cluster{}, nil
 }
 
 // ReadOnce implements request.Host.

@@ -21,6 +21,7 @@ const (
 	PlanOtherBackup PlanKind = "other-backup" // a backup with the guest's number, but of another guest
 	PlanReplication PlanKind = "replication"  // a replication job
 	PlanBackupJob   PlanKind = "backup-job"   // a guest's entry in a backup job
+	PlanActiveJob   PlanKind = "active-job"   // a backup job that goes on while its guest waits; a note warns that it prunes
 	PlanHA          PlanKind = "ha"           // a guest's entry in HA
 	PlanMembership  PlanKind = "membership"   // a guest's membership in a resource pool
 	PlanACL         PlanKind = "acl"          // an access control entry
@@ -33,8 +34,8 @@ const (
 // PlanKinds returns all kinds, in the order of a plan's lists.
 func PlanKinds() []PlanKind {
 	return []PlanKind{
-		PlanConfig, PlanPool, PlanVolume, PlanContent, PlanSnapshot, PlanBackup, PlanOtherBackup, PlanReplication, PlanBackupJob, PlanHA,
-		PlanMembership, PlanACL, PlanClone, PlanDevice, PlanStorage, PlanGuest,
+		PlanConfig, PlanPool, PlanVolume, PlanContent, PlanSnapshot, PlanBackup, PlanOtherBackup, PlanReplication, PlanBackupJob,
+		PlanActiveJob, PlanHA, PlanMembership, PlanACL, PlanClone, PlanDevice, PlanStorage, PlanGuest,
 	}
 }
 
@@ -80,6 +81,21 @@ type PlanGap struct {
 	Why  string `json:"why"`  // and how to fix it
 	// TakenAway marks a gap in Plan.TakesAway. The plan then has no digest.
 	TakenAway bool `json:"taken_away,omitzero"`
+}
+
+// ActiveJobs returns the backup jobs that go on while the plan's guest waits. Only the plans of requests have them.
+func (p Plan) ActiveJobs() []PlanItem {
+	return slices.DeleteFunc(slices.Clone(p.Remains), func(i PlanItem) bool { return i.Kind != PlanActiveJob })
+}
+
+// PruneWarnings says which of those jobs prune the guest's backups, and how to stop each.
+func (p Plan) PruneWarnings() (warnings []string) {
+	for _, job := range p.ActiveJobs() {
+		if job.Note != "" {
+			warnings = append(warnings, job.Note)
+		}
+	}
+	return warnings
 }
 
 // Sort sorts all lists, and removes duplicates.

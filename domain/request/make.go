@@ -274,7 +274,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 	if err != nil {
 		return none(refused(reasonPlan, "", "%v. Give the service's token what it lacks", err))
 	}
-	if plan, err = fitPlan(plan); err != nil {
+	if plan, err = fitPlan(d.withActiveJobs(ctx, plan, w)); err != nil {
 		return none(err)
 	}
 	valid := maxValid
@@ -314,7 +314,9 @@ func fitPlan(p op.Plan) (op.Plan, error) {
 	}
 	all := len(p.Remains)
 	// Approvers look for the newest backups, so the oldest go first.
-	p.Remains = slices.SortedStableFunc(slices.Values(p.Remains), func(a, b op.PlanItem) int { return cmp.Compare(b.Time, a.Time) })
+	rest := slices.DeleteFunc(slices.Clone(p.Remains), func(i op.PlanItem) bool { return i.Kind == op.PlanActiveJob })
+	slices.SortStableFunc(rest, func(a, b op.PlanItem) int { return cmp.Compare(b.Time, a.Time) })
+	p.Remains = append(p.ActiveJobs(), rest...) // warnings are dropped last
 	p.Unknown = append(slices.Clone(p.Unknown), op.PlanGap{})
 	for size() > maxPlanBytes {
 		if len(p.Remains) == 0 {

@@ -1,6 +1,9 @@
 package call
 
-import "github.com/writ-pve/writ/domain/op"
+import (
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/retention"
+)
 
 // The host's page sends every field of a dialog, so some calls can only be judged by what they change.
 
@@ -8,6 +11,10 @@ import "github.com/writ-pve/writ/domain/op"
 type Host interface {
 	// Settings returns what a GET of an API path shows the caller, by name. Values that aren't strings are in JSON.
 	Settings(path string) (map[string]string, error)
+	// Retention returns everything that decides which backups the host prunes.
+	Retention() (retention.Cluster, error)
+	// HasNoBackups reports whether a storage provably has no backup under any of the VMIDs.
+	HasNoBackups(storage string, vmids []int) bool
 	// RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count.
 	RunningContainers(node string, vmids []int) ([]op.Target, error)
 	// MayReboot reports whether the caller may reboot a guest without approval.

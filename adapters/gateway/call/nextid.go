@@ -12,7 +12,7 @@ var nextIDSwitches = []string{"enforce", "unique"}
 // changesOptions needs approval to turn off a switch of next-id. The call replaces the whole option, so a switch that it leaves
 // out is off afterwards. It takes no digest, so it also turns off a switch that people turn on between the read and the call.
 func changesOptions(m matched) Verdict {
-	if !m.mentions("next-id") {
+	if !m.Params.Has("next-id") && !m.lists("delete", "next-id") {
 		return Verdict{Kind: Passes}
 	}
 	var now []string

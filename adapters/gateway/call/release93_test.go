@@ -45,7 +45,7 @@ func TestNewStorageSettingsCanBeApproved(t *testing.T) {
 		"type=iscsi&managed-multipath=1",
 		"type=nvmeof&portals=192.0.2.1,192.0.2.2&subsysnqn=nqn.2014-08.example:san&fast-io-fail-tmo=30",
 	} {
-		host{}.check(t, "POST", "/storage", "storage=new&prune-backups=keep-last=1&"+form, approval)
+		checkVerdict(t, newBackupHost(nil), "POST", "/storage", "storage=new&prune-backups=keep-last=1&"+form, approval)
 	}
 	host{}.check(t, "DELETE", "/storage/old", "digest=0123abcd", approval)
 }

@@ -152,7 +152,7 @@ const keepAll = "prune-backups=keep-all=1"
 
 // inItsMode returns the verdict on a backup that keeps older ones. In stop mode, a running guest needs an order.
 func (m matched) inItsMode(v Verdict) Verdict {
-	why := m.after(nil).stopsGuests()
+	why := stopsGuests(map[string]string{"mode": m.Params.Get("mode"), "stop": m.Params.Get("stop")})
 	if why == "" || v.Kind == Refused {
 		return v
 	}

@@ -96,6 +96,8 @@ type Node struct {
 	LastPID     int
 	Fingerprint string // certificate fingerprint
 	IP          string
+
+	BackupDefaults map[string]string // vzdump.conf
 }
 
 // view is what a node sees while its pmxcfs lags behind or is partitioned.

@@ -313,11 +313,14 @@ func (d *dump) volid(st *storage.Storage) string {
 	return fmt.Sprintf("%s:backup/vzdump-%s-%d-%s.%s", st.ID, d.archive.Kind, d.vmid, at.Format("2006_01_02-15_04_05"), d.format(st))
 }
 
-// prune removes older backups of the guest according to the retention options of the request or the storage.
+// prune removes older backups of the guest according to the retention options of the request, the storage or the node.
 func (d *dump) prune(t *cluster.Task) string {
 	keep := d.b.params["prune-backups"]
 	if keep == "" {
 		keep = d.b.s.storages.Stores[d.b.store].PruneBackups
+	}
+	if keep == "" {
+		keep = t.Node.BackupDefaults["prune-backups"]
 	}
 	if d.b.params["remove"] == "0" || keep == "" || strings.Contains(keep, "keep-all=1") {
 		return ""

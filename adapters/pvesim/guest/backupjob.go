@@ -77,6 +77,10 @@ func readBackupJob(c *call) {
 	c.FailParam("id", "No such job '"+c.Params["id"]+"'")
 }
 
+func (j backupJob) selectsNothing() bool {
+	return j["vmid"]+j["pool"]+j["exclude"] == "" && j["all"] != "1"
+}
+
 func createBackupJob(c *call) {
 	j := backupJob{"id": c.s.cluster.Random.UUID(), "enabled": "1"}
 	maps.Copy(j, c.Params)
@@ -85,7 +89,7 @@ func createBackupJob(c *call) {
 		c.Fail("Job '" + j["id"] + "' already exists")
 	case j["schedule"] == "":
 		c.FailParam("schedule", "neither 'starttime' nor 'schedule' were set")
-	case j["vmid"]+j["pool"]+j["exclude"] == "" && j["all"] != "1":
+	case j.selectsNothing():
 		c.FailParam("vmid", "property is missing")
 	default:
 		c.s.backupJobs = append(c.s.backupJobs, j)
@@ -94,11 +98,12 @@ func createBackupJob(c *call) {
 }
 
 func updateBackupJob(c *call) {
-	j := c.s.backupJob(c.Params["id"])
-	if j == nil {
+	stored := c.s.backupJob(c.Params["id"])
+	if stored == nil {
 		c.Fail("no such vzdump job")
 		return
 	}
+	j := maps.Clone(stored)
 	drop := func(names ...string) {
 		maps.DeleteFunc(j, func(name, _ string) bool { return slices.Contains(names, name) })
 	}
@@ -111,11 +116,18 @@ func updateBackupJob(c *call) {
 	switch {
 	case c.Has("vmid"):
 		drop("all", "exclude", "pool")
-	case c.On("all"):
+	case c.On("all"), c.Has("exclude") && c.Params["pool"] == "":
+		j["all"] = "1"
 		drop("vmid", "pool")
 	case j["pool"] != "":
 		drop("vmid", "all", "exclude")
 	}
+	if j.selectsNothing() {
+		c.FailParam("vmid", "property is missing")
+		return
+	}
+	clear(stored)
+	maps.Copy(stored, j)
 	c.OK(nil)
 }
 

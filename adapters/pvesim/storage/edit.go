@@ -12,6 +12,7 @@ func (s *Storages) editMethods() []cluster.Method {
 	add := map[string]cluster.Param{
 		"content": cluster.StringListParam, "nodes": cluster.StringListParam, "shared": cluster.BooleanParam, "disable": cluster.BooleanParam,
 		"prune-backups": cluster.StringParam, "max-protected-backups": cluster.IntegerParam,
+		"content-dirs": cluster.StringParam, "namespace": cluster.StringParam, "subdir": cluster.StringParam,
 	}
 	change := maps.Clone(add)
 	change["delete"], change["digest"] = cluster.StringListParam, cluster.Param{Kind: "string", MaxLen: 64}
@@ -62,6 +63,11 @@ func (c *call) define(d Definition) {
 			d.Disabled = value == "1"
 		case "prune-backups":
 			d.PruneBackups = value
+		case "content-dirs", "namespace", "subdir":
+			options := make(map[string]string)
+			maps.Copy(options, d.Options)
+			options[name] = value
+			d.Options = options
 		}
 	}
 	c.s.AddStorage(d)

@@ -57,6 +57,10 @@ export function backupWarning(plan) {
   return missing && { title: 'The backup is incomplete', more: `It lacks ${missing}.`, lacks: missing };
 }
 
+// pruneWarnings says which backup jobs delete the guest's older backups while it waits, and how to stop each.
+export const pruneWarnings = ({ remains }) => remains.filter(i => i.kind === 'active-job' && i.note)
+  .map(i => ({ title: `Job ${i.name} deletes older backups`, more: `${i.note}.` }));
+
 export function backupFact(plan) {
   const backup = backupOf(plan);
   if (backup === 'none') return stateText('look', 'None');

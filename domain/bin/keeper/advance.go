@@ -279,7 +279,7 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 		g, err = a.recordKeep(ctx, a.epoch, g, e)
 		a.look = bin.Look{} // a guest-set-aside may have ended meanwhile
 	case *bin.MarksRemoved:
-		e.Missing = a.missingFiles(ctx)
+		e.Missing, e.Uncovered = a.missingFiles(ctx), a.uncoveredJobs(ctx)
 		if g.Order.SetAside == "" && a.isGoneAtKeep(ctx, e) {
 			return a.record(ctx, &bin.Vanished{})
 		}

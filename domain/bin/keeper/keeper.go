@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/refusal"
+	"github.com/writ-pve/writ/domain/retention"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -45,6 +46,8 @@ type Host interface {
 	ReadGuest(ctx context.Context, target op.Target) (op.Observed, error)
 	// MissingFiles returns what a guest's configuration names, and its storages don't have.
 	MissingFiles(ctx context.Context, target op.Target) ([]string, error)
+	// RetentionOf reads which jobs back a guest up, and what they prune.
+	RetentionOf(ctx context.Context, vmid int) (retention.Cluster, error)
 	// FollowStarts reads each node's new tasks, and returns when it last saw each guest started or replaced.
 	FollowStarts(ctx context.Context) (map[int]time.Time, error)
 	Facts(ctx context.Context, target op.Target) (op.Facts, error)

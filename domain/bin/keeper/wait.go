@@ -61,6 +61,7 @@ func (k *Keeper) WaitOf(g bin.Guest) *Wait {
 		if len(w.Missing) > 0 {
 			says = append(says, "its storage has lost "+strings.Join(w.Missing, ", "))
 		}
+		says = append(says, g.Left.UncoveredText())
 	}
 	join := func(texts ...string) string {
 		return strings.Join(slices.DeleteFunc(texts, func(s string) bool { return s == "" }), "; ")

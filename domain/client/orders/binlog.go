@@ -60,6 +60,7 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request) ([]string, er
 		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. Approve that, or keep the guest: %s", date(day), d.cfg.Link(r.Nonce)),
 		"nothing is destroyed without approval; " + HowToKeep,
 	}
+	log = append(log, r.Plan.PruneWarnings()...)
 	for _, line := range lines {
 		log = append(log, formatMinute(line.at)+": "+line.text)
 	}
@@ -122,8 +123,9 @@ func (d *Desk) describe(e bin.Event) string {
 		return "the guest is gone, but this request didn't destroy it"
 	case *bin.MarksRemoved:
 		if len(e.Missing) > 0 {
-			return "its storages have lost " + strings.Join(e.Missing, ", ")
+			return strings.TrimSuffix("its storages have lost "+strings.Join(e.Missing, ", ")+"; "+e.UncoveredText(), "; ")
 		}
+		return e.UncoveredText()
 	case *bin.Kept:
 		if bin.IsCaller(e.By) {
 			return withReason("the guest was kept by "+personOf(e.By), e.Reason)

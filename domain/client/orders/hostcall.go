@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/retention"
 )
 
 // A host-call is an order like any other until people have approved it. Then its client repeats the call, which runs the op.
@@ -24,6 +25,10 @@ type Calls interface {
 	FrontNode(ctx context.Context) (string, error)
 	// HeldOn returns a guest's disks and backups on a storage.
 	HeldOn(ctx context.Context, guest op.Target, storage string) ([]op.VolumeSeen, error)
+	// Retention reads what decides which backups the host prunes.
+	Retention(ctx context.Context) (retention.Cluster, error)
+	// ReadOnce returns a context under which the host is asked each question once.
+	ReadOnce(ctx context.Context) context.Context
 	// ReadDisk reads a guest, with the volume under a key of its configuration and that volume's other users.
 	ReadDisk(ctx context.Context, guest op.Target, key string) (op.Observed, error)
 }
@@ -116,6 +121,7 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 	if err != nil || recycled == nil {
 		return unavailable("the recycle bin can't be read at the moment: nothing was done, try again")
 	}
+	ctx = d.cfg.Calls.ReadOnce(ctx) // the guests share jobs and storages
 	for _, vmid := range slices.Sorted(maps.Keys(recycled)) {
 		switch why, err := d.takesFrom(ctx, c, *recycled[vmid]); {
 		case err != nil:
@@ -189,21 +195,46 @@ func (d *Desk) withdrawIfTaking(ctx context.Context, by Caller, c op.Call, n op.
 
 // takesFrom returns how a call on a storage takes a disk or backup from a guest, and what to do; empty if it doesn't.
 func (d *Desk) takesFrom(ctx context.Context, c op.Call, g bin.Guest) (string, error) {
-	if g.Order.Target.Guest == nil || c.IsJob() && !c.MayCover(g.Order.Target.Owner()) {
+	if g.Order.Target.Guest == nil {
 		return "", nil
 	}
-	held, err := d.cfg.Calls.HeldOn(ctx, g.Order.Target, c.Storage())
+	storages, err := d.storagesAtRisk(ctx, c, g.Order.Target.Owner())
 	if err != nil {
-		return "", unavailable(
-			"%s is or was in the recycle bin, and may have backups there: %v. Try again when the storage is enabled and online, or make this change on a node",
-			g.Name(), err)
+		return "", unavailable("%s is or was in the recycle bin, and its retention can't be read: %v; nothing was done", g.Name(), err)
 	}
-	for _, v := range held {
-		if why := takenBy(c, v); why != "" {
-			return why, nil
+	for _, storage := range storages {
+		if storage == "" {
+			return "the job could prune its backups in a place that can't be listed: give the job a storage", nil
+		}
+		held, err := d.cfg.Calls.HeldOn(ctx, g.Order.Target, storage)
+		if err != nil {
+			return "", unavailable(
+				"%s is or was in the recycle bin, and may have backups there: %v. Try again when the storage is enabled and online, or make this change on a node",
+				g.Name(), err)
+		}
+		for _, v := range held {
+			if why := takenBy(c, v); why != "" {
+				return why, nil
+			}
 		}
 	}
 	return "", nil
+}
+
+// storagesAtRisk returns the storage that a call removes, or those on which it tightens a guest's own retention.
+func (d *Desk) storagesAtRisk(ctx context.Context, c op.Call, vmid int) ([]string, error) {
+	if c.Topic != class.Retention {
+		return []string{c.Storage()}, nil
+	}
+	cluster, err := d.cfg.Calls.Retention(ctx)
+	if err != nil {
+		return nil, err
+	}
+	change, err := cluster.Apply(c.At, c.Form)
+	if err != nil {
+		return nil, err
+	}
+	return change.TighterFor(vmid), nil
 }
 
 // takenBy returns how a call takes a volume on its storage from its guest, and what to do; empty if it doesn't.

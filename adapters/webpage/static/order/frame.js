@@ -89,7 +89,7 @@ const labels = {
 const kinds = {
   config: 'Configuration', content: 'Everything on', snapshot: 'Snapshots', backup: 'Backups', 'other-backup': 'Backups of other guests', 'disk-pool': 'Pools',
   replication: 'Replication jobs', 'backup-job': 'Its place in backup jobs', ha: 'Its place in HA', membership: 'Its place in pools', acl: 'Permissions',
-  'linked-clone': 'Linked clones', device: 'Physical disks', storage: 'Storage definitions', guest: 'Guests',
+  'active-job': 'Backup jobs that go on', 'linked-clone': 'Linked clones', device: 'Physical disks', storage: 'Storage definitions', guest: 'Guests',
 };
 
 const field = (name, value, wide) => element('div', { class: wide && 'all', key: name }, element('dt', {}, name), element('dd', {}, value));

@@ -4,7 +4,7 @@
 import { textOf } from '../api.js';
 import { decliner, mayDecline } from '../decline.js';
 import { element, icon, renew } from '../element.js';
-import { backupWarning } from '../facts.js';
+import { backupWarning, pruneWarnings } from '../facts.js';
 import { isAboutBackups } from '../phrases.js';
 import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
@@ -72,6 +72,7 @@ export async function show(place, [list], context) {
     const open = undecided();
     const title = open.length === 0 ? 'Nothing is left to sign here' : `Approve ${countText(open.length, 'request', 'requests').toLowerCase()} together?`;
     const warned = open.map(({ request }) => ({ request, warning: backupWarning(request.plan) })).filter(w => w.warning);
+    const pruned = open.flatMap(({ request }) => pruneWarnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
     const refused = all.find(({ order }) => order.refused);
     const lost = lossOfAll(open.map(({ order }) => order).filter(order => order.signed));
     context.title(title);
@@ -87,6 +88,8 @@ export async function show(place, [list], context) {
             element('h2', { key: title }, title),
             element('p', { key: `${title} more` }, `Of ${listText(warned.filter(w => w.warning.title === title).map(({ request, warning: { lacks } }) => targetText(request) + (lacks ? ` (without ${lacks})` : '')))}.`),
           ]))),
+        pruned.length > 0 && element('section', { class: 'note look', key: 'pruned' }, icon('alert'),
+          element('div', {}, element('h2', {}, 'Backup jobs delete older backups'), pruned.map(text => element('p', { key: text }, text)))),
         lost && element('section', { class: 'note harm', key: 'lost' }, icon('bin'), element('div', {}, element('h2', {}, lost))),
         open.map(o => frameOf(o, open.length > 2))),
       element('aside', { class: open.length > 0 && 'beside', key: 'aside' }, open.length > 0 && decide(open, refused)));

@@ -6,7 +6,7 @@ import { textOf } from '../static/api.js';
 import { newsOf } from '../static/views/now.js';
 import { noticesOf } from '../static/views/record.js';
 import { answerText, changeText, settingsText } from '../static/changes.js';
-import { backupOf, backupWarning, trafficText } from '../static/facts.js';
+import { backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
 import { missingIn } from '../static/phrases.js';
 import { earlierDecisions, isLeaving, keptText, missingText } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
@@ -236,4 +236,9 @@ test('who is told', () => {
     'writ_notices_sent_total{recipient="ops \\"mail\\""} 12', 'writ_notices_given_up_total{recipient="ops \\"mail\\""} 3',
     'writ_notice_waiting_seconds{recipient="chat"} 7200.5', 'writ_other{recipient="x"} 1',
   ].join('\n')), [{ recipient: 'ops "mail"', sent_total: 12, given_up_total: 3 }, { recipient: 'chat', waiting_seconds: 7200.5 }]);
+});
+
+test('only a job that prunes gets a warning', () => {
+  const remains = [{ kind: 'active-job', name: 'nightly', note: 'It prunes' }, { kind: 'active-job', name: 'plain' }, { kind: 'backup-job', name: 'other', note: 'names the number' }];
+  assert.deepEqual(pruneWarnings({ remains }), [{ title: 'Job nightly deletes older backups', more: 'It prunes.' }]);
 });

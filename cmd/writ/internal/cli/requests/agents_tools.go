@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
@@ -266,6 +267,9 @@ func viewOf(r requests.OpRequest) requestView {
 		Approvals: fmt.Sprintf("%d of %d", len(r.Approvals), r.Needed),
 		Status:    statusOf(r), Wait: waitOf(r), MaySign: r.MaySign, ExpiresAt: r.ExpiresAt, After: r.After, Obstacles: texts(r.Obstacles),
 		Untrusted: untrusted{Name: short(r.Name, maxName)},
+	}
+	if warnings := pruneWarnings(&r); r.State == "open" && len(warnings) > 0 {
+		v.Status += " Tell people: " + strings.Join(texts(warnings), ". ") + "."
 	}
 	if r.Op != nil && r.Op.Answer != nil {
 		v.Outcome = short(r.Op.Answer.Outcome+": "+r.Op.Answer.Detail, maxText)

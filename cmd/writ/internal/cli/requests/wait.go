@@ -100,6 +100,14 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		notes = append(notes, fmt.Sprintf("The guest was to go before, and was kept on %s.", r.KeptAt.Format(time.RFC3339)))
 	}
 	if r.State == "open" {
-		order.PlanTexts(w, "NOTE, the service says:", notes)
+		order.PlanTexts(w, "NOTE, the service says:", append(notes, pruneWarnings(r)...))
 	}
+}
+
+// pruneWarnings says which backup jobs prune the guest's backups while it waits, and how to stop that.
+func pruneWarnings(r *requests.OpRequest) []string {
+	if r.Plan == nil {
+		return nil
+	}
+	return r.Plan.Op().PruneWarnings()
 }

@@ -1,0 +1,163 @@
+package inventory
+
+import (
+	"context"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/retention"
+)
+
+// Retention reads everything that decides which backups the host prunes.
+func (h *Cluster) Retention(ctx context.Context) (retention.Cluster, error) {
+	ctx = h.ReadOnce(ctx)
+	jobs, err := h.settingsByID(ctx, "/cluster/backup", "id")
+	if err != nil {
+		return retention.Cluster{}, err
+	}
+	return h.readRetention(ctx, jobs, func(retention.Cluster, string) bool { return true })
+}
+
+// RetentionOf is Retention for one guest. It only reads that guest's node, and nothing more if there are no backup jobs.
+func (h *Cluster) RetentionOf(ctx context.Context, vmid int) (retention.Cluster, error) {
+	ctx = h.ReadOnce(ctx)
+	jobs, err := h.settingsByID(ctx, "/cluster/backup", "id")
+	if err != nil || len(jobs) == 0 {
+		return retention.Cluster{}, err
+	}
+	return h.readRetention(ctx, jobs, func(c retention.Cluster, node string) bool { return node == c.Guests[vmid].Node })
+}
+
+func (h *Cluster) readRetention(
+	ctx context.Context, jobs map[string]retention.Settings, needsNode func(retention.Cluster, string) bool,
+) (retention.Cluster, error) {
+	c := retention.Cluster{Jobs: jobs, Nodes: make(map[string]retention.Settings)}
+	_, err := h.Storages(ctx) // fails unless the token sees all of them
+	if err != nil {
+		return c, err
+	}
+	if c.Storages, err = h.settingsByID(ctx, "/storage", "storage"); err != nil {
+		return c, err
+	}
+	if c.Guests, err = h.guestsForJobs(ctx); err != nil {
+		return c, err
+	}
+	held, err := h.Typed().Permissions(ctx, "/pool")
+	if err != nil {
+		return c, err
+	}
+	c.PoolsHidden = !bool(held["/pool"]["Pool.Audit"])
+	state, err := h.State(ctx, h.Front)
+	for node, online := range state.Online {
+		c.Nodes[node] = nil
+		if online && needsNode(c, node) {
+			c.Nodes[node] = h.backupDefaults(ctx, node, c.Storages)
+		}
+	}
+	return c, err
+}
+
+func (h *Cluster) guestsForJobs(ctx context.Context) (map[int]retention.Guest, error) {
+	if err := h.seesAllGuests(ctx); err != nil {
+		return nil, err
+	}
+	rows, err := listGuests[struct {
+		VMID api.Number `json:"vmid"`
+		Node string     `json:"node"`
+		Pool string     `json:"pool"`
+	}](ctx, h)
+	guests := make(map[int]retention.Guest, len(rows))
+	for _, row := range rows {
+		guests[int(row.VMID)] = retention.Guest{Node: row.Node, Pool: row.Pool}
+	}
+	return guests, err
+}
+
+// backupDefaults returns a node's vzdump.conf; nil if it can't be read.
+//
+// The host shows the defaults for one storage, whose rule hides the node's (pve-manager API2/VZDump.pm#defaults). So the node's
+// rule is only known if some storage has none.
+func (h *Cluster) backupDefaults(ctx context.Context, node string, storages map[string]retention.Settings) retention.Settings {
+	read := func(query string) retention.Settings {
+		var values map[string]any
+		if h.ReadNode(ctx, node, "/nodes/"+url.PathEscape(node)+"/vzdump/defaults"+query, &values) != nil {
+			return nil
+		}
+		return settingsOf(values)
+	}
+	defaults := read("") // fails if the default storage takes no backups
+	if defaults != nil && !storages[defaults["storage"]].HasRule() {
+		return defaults
+	}
+	delete(defaults, "prune-backups")
+	delete(defaults, "maxfiles")
+	for _, name := range slices.Sorted(maps.Keys(storages)) {
+		if storages[name].HasRule() || !storages[name].TakesBackups() {
+			continue
+		}
+		if plain := read("?storage=" + url.QueryEscape(name)); plain != nil {
+			plain["storage"], plain["dumpdir"] = defaults["storage"], ""
+			return plain
+		}
+	}
+	return defaults
+}
+
+// settingsByID reads a list of jobs or storages.
+func (h *Cluster) settingsByID(ctx context.Context, path, key string) (map[string]retention.Settings, error) {
+	var rows []map[string]any
+	if err := h.ReadCluster(ctx, path, &rows); err != nil {
+		return nil, err
+	}
+	all := make(map[string]retention.Settings, len(rows))
+	for _, row := range rows {
+		s := settingsOf(row)
+		all[s[key]] = s
+	}
+	return all, nil
+}
+
+func settingsOf(values map[string]any) retention.Settings {
+	s := make(retention.Settings, len(values))
+	for name, value := range values {
+		s[name] = asParameter(value)
+	}
+	return s
+}
+
+// asParameter returns a value as a call would send it. The host shows a job's rule as an object.
+func asParameter(value any) string {
+	switch value := value.(type) {
+	case string:
+		return value
+	case float64:
+		return strconv.FormatFloat(value, 'f', -1, 64)
+	case bool:
+		return map[bool]string{false: "0", true: "1"}[value]
+	case map[string]any:
+		var parts []string
+		for _, name := range slices.Sorted(maps.Keys(value)) {
+			parts = append(parts, name+"="+asParameter(value[name]))
+		}
+		return strings.Join(parts, ",")
+	}
+	return ""
+}
+
+// HasNoBackups reports whether a storage provably has no backup under any of the VMIDs, on any node.
+func (h *Cluster) HasNoBackups(ctx context.Context, storage string, vmids []int) bool {
+	ctx = h.ReadOnce(ctx) // the guests share the storage's list
+	all, err := h.Storages(ctx)
+	all = slices.DeleteFunc(all, func(s Storage) bool { return s.Name != storage || !s.has("backup") })
+	if err != nil || len(all) == 0 {
+		return false
+	}
+	return !slices.ContainsFunc(vmids, func(vmid int) bool {
+		found, unseen, err := h.BackupsOf(ctx, "", vmid, all)
+		return err != nil || len(found) > 0 || len(unseen) > 0
+	})
+}
