@@ -74,6 +74,7 @@ type Host struct {
 	Unreachable    error // fails reads
 	Busy           error // fails Observe
 	ClockBehind    time.Duration
+	NodeOff        bool         // the cluster lists pve2 as off
 	Pool           string       // of all guests
 	Losses         op.Plan      // the plan of every op
 	SetupObstacles op.Obstacles // see Unable

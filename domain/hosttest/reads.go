@@ -86,6 +86,16 @@ func (h *Host) GuestStates(context.Context) (map[int]host.ListedGuest, error) {
 	return all, nil
 }
 
+// OfflineNodes implements request.Host.
+func (h *Host) OfflineNodes(context.Context) ([]string, error) {
+	h.Lock()
+	defer h.Unlock()
+	if h.NodeOff {
+		return []string{"pve2"}, nil
+	}
+	return nil, nil
+}
+
 // Started implements request.Host.
 func (h *Host) Started(_ context.Context, t op.Target, since host.Since) (string, error) {
 	h.Lock()

@@ -57,6 +57,42 @@ func TestNodeThatIsOffOnlyHoldsAGuest(t *testing.T) {
 	}
 }
 
+func TestHeldGuestGoesSoonAfterTheNodeIsBack(t *testing.T) {
+	for name, byTheSurvey := range map[string]bool{"its tasks are needed": false, "a survey has found an obstacle": true} {
+		t.Run(name, func(t *testing.T) {
+			inWeekWorld(t, func(_ *testing.T, w *world) {
+				setOff := func(off bool) {
+					w.host.Do(func(h *hosttest.Host) { h.NodeOff, h.History.NodeOff = off, off && !byTheSurvey })
+					w.host.Change(105, func(g *op.Observed) { g.Replication = nil })
+					if off && byTheSurvey {
+						w.host.Change(105, func(g *op.Observed) { g.Replication = []string{"to pve2, which is off"} })
+					}
+				}
+				w.recycle()
+				setOff(true)
+				w.passHours(60)
+				w.wantState(bin.StateDue, "is off")
+				setOff(false)
+				w.passMinutes(2)
+				w.wantState(bin.StateGone, "")
+			})
+		})
+	}
+}
+
+func TestHeldGuestIsTriedBeforeItsOrderExpires(t *testing.T) {
+	inBinWorld(t, func(_ *testing.T, w *world) {
+		w.makeTemplate()
+		r := w.recycle()
+		w.passHours(69)
+		w.wantState(bin.StateDue, cloneOf105)
+		w.host.Change(105, func(g *op.Observed) { g.Clones = nil }) // the clone has got a full copy
+		clocktest.Pass(time.Until(r.ExpiresAt) - 15*time.Minute)
+		w.passMinutes(10)
+		w.wantState(bin.StateGone, "")
+	})
+}
+
 func TestGuestIsNotPolledWhileANodeIsOff(t *testing.T) {
 	for name, prepare := range map[string]func(*world){
 		"due":      func(*world) {},

@@ -28,6 +28,17 @@ func (h *Cluster) GuestStates(ctx context.Context) (map[int]host.ListedGuest, er
 	return all, err
 }
 
+// OfflineNodes returns the members of the cluster that are off.
+func (h *Cluster) OfflineNodes(ctx context.Context) (offline []string, err error) {
+	state, err := h.State(ctx, h.Front)
+	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
+		if !state.Online[node] {
+			offline = append(offline, node)
+		}
+	}
+	return offline, err
+}
+
 // Started returns a task since a time that can have started or replaced a guest; empty if there is none. The target names the
 // node where the guest was then. It returns an error if it can't find out: host.ErrTasksMissing if a node's history is lost
 // for good, and host.ErrNodeOff while a node is off.

@@ -90,7 +90,7 @@ func (a *advance) run(ctx context.Context) error {
 		case a.postpone(step):
 			return nil
 		case step.Do == bin.Hold:
-			a.backOff(step.Why, step.At)
+			a.hold(ctx, step)
 			return nil
 		}
 		if err := a.carryOut(ctx, step); err != nil && !errors.Is(err, bin.ErrOutdated) {

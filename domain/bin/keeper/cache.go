@@ -31,7 +31,8 @@ type guestEntry struct {
 	node       string // where the host has last shown it
 	// historyLost is the result of the last look. It only gives a new order a later day: bin.Next sees the gap itself.
 	historyLost bool
-	clones      []int // the VMIDs of the linked clones that hold it back
+	clones      []int    // the VMIDs of the linked clones that hold it back
+	offline     []string // the nodes that were off when it was last held
 	backup      *bin.Backup
 	failures    int
 	retryAt     time.Time // the host isn't asked earlier
@@ -56,6 +57,7 @@ func (entry *guestEntry) schedule(g bin.Guest, s bin.Step) {
 	if g.State != bin.StateDue && g.State != bin.StateDestroying {
 		entry.failures, entry.retryAt = 0, time.Time{}
 	}
+	entry.clones, entry.offline = nil, nil
 	if !g.State.Active() || g.State == bin.StateEntering {
 		entry.backup = nil
 	}
@@ -141,6 +143,7 @@ type watch struct {
 	epoch     uint64 // of the term whose guests were listed
 	routineAt time.Time
 	listedAt  time.Time
+	nodesAt   time.Time                // when watchNodes last asked the host
 	guests    map[int]host.ListedGuest // the last answer of Host.GuestStates
 	starts    map[int]time.Time        // the last answer of Host.FollowStarts
 
@@ -155,6 +158,7 @@ type watch struct {
 func (k *Keeper) Reconcile(ctx context.Context, epoch, policy uint64) error {
 	errs := []error{k.listGuests(ctx, epoch)}
 	k.watchHost(ctx)
+	k.watchNodes(ctx)
 	for _, stream := range k.takeDueGuests(policy) {
 		if ctx.Err() != nil {
 			break

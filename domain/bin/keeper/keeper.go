@@ -53,6 +53,8 @@ type Host interface {
 	Facts(ctx context.Context, target op.Target) (op.Facts, error)
 	// GuestStates returns the cluster's list of guests, by VMID.
 	GuestStates(ctx context.Context) (map[int]host.ListedGuest, error)
+	// OfflineNodes returns the members of the cluster that are off.
+	OfflineNodes(ctx context.Context) ([]string, error)
 	// NodeTime reads a node's clock, truncated to seconds.
 	NodeTime(ctx context.Context, node string) (time.Time, error)
 	// Started returns a task since a time that may have started or replaced a guest; empty if there is none. The target
