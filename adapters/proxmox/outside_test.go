@@ -144,7 +144,7 @@ func lostVolumes(t *testing.T, r *proxmoxtest.Rig, node string) (lost []string) 
 func TestDeletingAMissingVolumeLosesNothing(t *testing.T) {
 	for typ, name := range map[string]string{
 		"dir": "300/vm-300-disk-0.qcow2", "nfs": "backup/vzdump-qemu-300-2026_01_02-03_04_05.vma.zst", "lvmthin": "vm-300-disk-0", "lvm": "vm-300-disk-0",
-		"pbs": "backup/vm/300/2026-01-02T03:04:05Z",
+		"pbs": "backup/vm/300/2026-01-02T03:04:05Z", "btrfs": "300/vm-300-disk-0.raw", "rbd": "vm-300-disk-0",
 	} {
 		t.Run(typ, func(t *testing.T) {
 			r := proxmoxtest.NewAttemptRig(t)
@@ -247,5 +247,29 @@ func TestAbortedMigrationLosesNothing(t *testing.T) {
 				t.Errorf("the guest's disk after a second migration: got %q, want it lost", lost)
 			}
 		})
+	}
+}
+
+func TestKilledMigrationLosesNothing(t *testing.T) {
+	r := proxmoxtest.NewAttemptRig(t)
+	r.Guest(pvesim.QEMU)
+	r.Fault(cluster.Fault{Kind: cluster.TaskFail, TaskType: "qmigrate", Stage: cluster.StageAct, Text: "received interrupt"})
+	r.Fault(cluster.Fault{Kind: cluster.TaskKill, TaskType: "qmigrate", Stage: cluster.StageCleanup})
+	r.AsRoot("POST", "/nodes/pve1/qemu/107/migrate?target=pve2")
+	rows, err := r.Host.ListTasks(t.Context(), "pve2", url.Values{"typefilter": {"imgdel"}})
+	if err != nil || len(rows) != 1 || rows[0].Status != "broken pipe " {
+		t.Fatalf("the clean-up: got %+v, %v, want one task with a broken pipe", rows, err)
+	}
+	if lost := lostVolumes(t, r, "pve2"); lost != nil {
+		t.Errorf("got %q, want no loss", lost)
+	}
+
+	migrations, err := r.Host.ListTasks(t.Context(), "pve1", url.Values{"typefilter": {"qmigrate"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Sim.ForgetTask(migrations[0].UPID)
+	if lost := lostVolumes(t, r, "pve2"); len(lost) != 1 {
+		t.Errorf("without a migration that explains it: got %q, want a loss", lost)
 	}
 }

@@ -16,11 +16,12 @@ var (
 	removedVolume = regexp.MustCompile(`^Removed volume '([^'\n]+)'$`)
 	// noSuchFile is a line of that log (pve-storage Plugin.pm#free_image).
 	noSuchFile = regexp.MustCompile(`^disk image '[^'\n]+' does not exist$`)
-	// noSuchVolume are the errors of storages that refuse to delete a missing volume: thick LVM, backup servers and Ceph.
+	// noSuchVolume are the errors of storages that refuse to delete a missing volume: thick LVM, backup servers, Ceph and btrfs.
 	noSuchVolume = api.WholeTexts(
 		`lvremove '[^'\n]+' error: +Failed to find logical volume "[^"\n]+"`,
 		`proxmox-backup-client failed: Error: snapshot (?:\S+ )?does not exist\.?`,
 		`rbd error: rbd: error opening image \S+: \(2\) No such file or directory`,
+		`command 'btrfs subvolume delete -- \S+' failed: ERROR: Could not statfs: No such file or directory`,
 	)
 )
 
@@ -41,14 +42,21 @@ func (h *Host) deletedVolume(ctx context.Context, u api.UPID, status string) (st
 		}
 		_, name, _ := strings.Cut(m[1], ":")
 		kind, _, _ := strings.Cut(name, "/")
-		if slices.Contains([]string{"iso", "vztmpl", "snippets", "import"}, kind) || h.foundNothing(ctx, storage, lines) ||
-			owned && (h.wasNoDataset(ctx, u, m[1]) || h.abortedCopy(ctx, u, owner, m[1])) {
+		if slices.Contains([]string{"iso", "vztmpl", "snippets", "import"}, kind) || h.foundNothing(ctx, storage, lines) {
+			return "", nil
+		}
+		if owned && (h.wasNoDataset(ctx, u, m[1]) || h.abortedCopy(ctx, u, owner, regexp.QuoteMeta(m[1]))) {
 			return "", nil
 		}
 		return m[1], ctx.Err()
 	}
 	if !owned {
 		return "", ctx.Err() // probably an ISO image or a template
+	}
+	// If the host kills a migration that is cleaning up, the deletion loses its caller before it has named the volume.
+	lostCaller := strings.TrimSpace(status) == "broken pipe"
+	if lostCaller && h.abortedCopy(ctx, u, owner, regexp.QuoteMeta(storage)+`:[^'\n]+`) {
+		return "", nil
 	}
 	return storage + ":? of guest " + owner, ctx.Err()
 }
@@ -67,12 +75,17 @@ func (h *Host) foundNothing(ctx context.Context, storage string, log []string) b
 const maxNodeClockSkew = 60
 
 // abortedCopy reports whether a deletion was the clean-up of a virtual machine's migration, which runs pvesm free as root on
-// its target (qemu-server QemuMigrate.pm#cleanup_remotedisks). The migration may still be running.
+// its target (qemu-server QemuMigrate.pm#cleanup_remotedisks). The migration may still be running. Volid is a regular
+// expression.
 func (h *Host) abortedCopy(ctx context.Context, deletion api.UPID, vmid, volid string) bool {
 	if deletion.User != "root@pam" {
 		return false
 	}
 	state, err := h.QuorateState(ctx)
+	if err != nil {
+		return false
+	}
+	copied, err := regexp.Compile(" is '" + volid + "' on the target")
 	if err != nil {
 		return false
 	}
@@ -89,8 +102,7 @@ func (h *Host) abortedCopy(ctx context.Context, deletion api.UPID, vmid, volid s
 			}
 			lines, _ := h.TaskLog(ctx, row.UPID)
 			log := strings.Join(lines, "\n")
-			if strings.Contains(log, " to node '"+deletion.Node+"'") && strings.Contains(log, " is '"+volid+"' on the target") &&
-				strings.Contains(log, " aborting phase ") {
+			if strings.Contains(log, " to node '"+deletion.Node+"'") && copied.MatchString(log) && strings.Contains(log, " aborting phase ") {
 				// After a second, successful migration, the same volume is the guest's disk.
 				return !slices.ContainsFunc(rows, func(r inventory.TaskRow) bool { return r.Status == "OK" && endedBetween(r, u.StartTime().Unix(), at) })
 			}
