@@ -24,12 +24,14 @@ type Recycled struct {
 	Name  string
 	Size  int64            // of its disks, in bytes; 0: unknown
 	Sizes map[string]int64 // the known sizes, by storage
-	Cause string           // the reason that the requester gave
+	// Unmeasured has the storages that hold a disk of unknown size.
+	Unmeasured map[string]bool
+	Cause      string // the reason that the requester gave
 }
 
 // measure adds the size of all volumes that the request's plan takes away.
 func (r *Recycled) measure() {
-	r.Sizes = make(map[string]int64)
+	r.Sizes, r.Unmeasured = make(map[string]int64), make(map[string]bool)
 	known := true
 	for _, item := range r.Plan.TakesAway {
 		switch storage, _, _ := strings.Cut(item.Name, ":"); {
@@ -37,6 +39,9 @@ func (r *Recycled) measure() {
 		case item.Size == nil:
 			known = false
 		default:
+			if *item.Size == 0 { // a mount point without a limit
+				known, r.Unmeasured[storage] = false, true
+			}
 			r.Size += *item.Size
 			r.Sizes[storage] += *item.Size
 		}

@@ -32,7 +32,13 @@ func (w *phrase) seconds(name string, t int64) {
 	}
 }
 
-func (w *phrase) bytes(name string, n int64) { w.add(name, strconv.FormatInt(n, 10)+" bytes") }
+func (w *phrase) bytes(name string, n int64) {
+	if n == 0 {
+		w.add(name, "unknown size")
+		return
+	}
+	w.add(name, strconv.FormatInt(n, 10)+" bytes")
+}
 
 func (w phrase) String() string {
 	if len(w) == 0 {

@@ -121,7 +121,7 @@ type Plan struct {
 type PlanItem struct {
 	Kind         string    `json:"kind" enum:"config,disk-pool,volume,content,snapshot,backup,other-backup,replication,backup-job,active-job,ha,membership,acl,linked-clone,device,storage,guest"`
 	Name         string    `json:"name"`
-	Size         *int64    `json:"size,omitempty" doc:"Bytes, as provisioned."`
+	Size         *int64    `json:"size,omitempty" doc:"Bytes, as provisioned; 0 if unknown, such as for a mount point without a limit."`
 	Made         time.Time `json:"made,omitzero" doc:"For snapshots and backups: the creation time, by the host's clock. For content: changes since this time are lost."`
 	Note         string    `json:"note,omitempty" doc:"Details, for people."`
 	Users        []string  `json:"users,omitempty" nullable:"false" doc:"Other objects that refer to this one."`

@@ -43,14 +43,15 @@ func waitOf(w *request.Wait) *GuestWait {
 
 // A StorageSpace is the size of some disks on one storage.
 type StorageSpace struct {
-	Storage string `json:"storage"`
-	Size    int64  `json:"size" doc:"In bytes, as configured. A thin disk may use less. Disks of unknown size don't count."`
+	Storage    string `json:"storage"`
+	Size       int64  `json:"size" doc:"In bytes, as configured. A thin disk may use less. Disks of unknown size don't count."`
+	Incomplete bool   `json:"incomplete,omitzero" doc:"The size of some of the disks is unknown."`
 }
 
-func spacesOf(sizes map[string]int64) []StorageSpace {
+func spacesOf(sizes map[string]int64, unmeasured map[string]bool) []StorageSpace {
 	all := make([]StorageSpace, 0, len(sizes))
 	for _, name := range slices.Sorted(maps.Keys(sizes)) {
-		all = append(all, StorageSpace{name, sizes[name]})
+		all = append(all, StorageSpace{name, sizes[name], unmeasured[name]})
 	}
 	return all
 }
@@ -95,12 +96,12 @@ func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error)
 		return nil, a.requestProblem(ctx, err)
 	}
 	out := &recycledOutput{Body: RecycledList{Guests: make([]RecycledGuest, 0, len(all))}}
-	held := make(map[string]int64)
+	held, unmeasured := make(map[string]int64), make(map[string]bool)
 	for i := range all {
 		r := &all[i]
 		g := RecycledGuest{
 			Nonce: string(r.Nonce), State: string(r.State), Target: ops.TargetOf(op.Target{Node: r.Node, Guest: &r.Guest}), Name: r.Name, Size: r.Size,
-			Wait: *waitOf(r.Wait), Storages: spacesOf(r.Sizes), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
+			Wait: *waitOf(r.Wait), Storages: spacesOf(r.Sizes, r.Unmeasured), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
 			DestroyedAt: r.RunsAt.UTC(), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent, Reason: r.Cause,
 			Signed: len(r.Approvals), Needed: r.Needed, Missing: r.Missing, NoBackup: r.NoBackup, Why: r.Why,
 		}
@@ -112,9 +113,10 @@ func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error)
 			for storage, size := range r.Sizes {
 				held[storage] += size
 			}
+			maps.Copy(unmeasured, r.Unmeasured)
 		}
 	}
-	out.Body.Storages = spacesOf(held)
+	out.Body.Storages = spacesOf(held, unmeasured)
 	return out, nil
 }
 

@@ -60,8 +60,7 @@ func (h *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescripti
 	sizes := at.Config.Sizes()
 	known := true
 	for _, v := range d.Seen.Volumes {
-		n, stated := sizes[v]
-		size, known = size+n, known && stated
+		size, known = size+sizes[v], known && sizes[v] > 0 // a mount point without a limit states 0
 	}
 	if known {
 		d.Size = &size

@@ -20,7 +20,8 @@ export const upText = ({ uptime }) => uptime > 0 ? `up ${spanText(uptime * 1000)
 export function guestFacts(guest) {
   if (!guest) return [];
   const { state, cores, memory, disks, size, tags } = guest, up = upText(guest);
-  const parts = [cores && `${cores}\u00a0core${cores === 1 ? '' : 's'}`, memory && `${sized(memory)} memory`, size && `${sized(size)} on ${disks}\u00a0disk${disks === 1 ? '' : 's'}`];
+  const onDisks = disks > 0 && `${size ? sized(size) : 'unknown size'} on ${disks}\u00a0disk${disks === 1 ? '' : 's'}`;
+  const parts = [cores && `${cores}\u00a0core${cores === 1 ? '' : 's'}`, memory && `${sized(memory)} memory`, onDisks];
   return [
     ['State', { running: stateText('look', 'Running', up && `, ${up}`), paused: stateText('look', 'Paused'), stopped: 'Switched off' }[state] ?? 'Unknown'],
     ['Traffic', trafficText(guest)], ['Size', parts.filter(Boolean).join(', ')],

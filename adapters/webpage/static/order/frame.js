@@ -3,7 +3,7 @@
 import { element } from '../element.js';
 import { time, utcText } from '../time.js';
 import { capital, named } from '../words.js';
-import { expectationWords, orderWords, roundSize } from './words.js';
+import { expectationWords, orderWords, totalSize } from './words.js';
 
 // orderTitle says in a line what the order does, with the node and the guest's name.
 function orderTitle({ target: { node }, expect: { name } }, { headline, act }) {
@@ -35,14 +35,14 @@ const maxSkew = 5 * 60_000; // ms by which an order may run before its time
 // sizes nor snapshots: `lost` is empty then.
 function losses(signed, words, lost) {
   const inBin = signed.set_aside !== undefined, waits = inBin && !signed.at_once, later = waits || Date.parse(signed.not_before) > Date.now();
-  const disks = lostDisks(signed, words, lost), bytes = disks.reduce((n, { size = 0 }) => n + size, 0);
+  const disks = lostDisks(signed, words, lost);
   const snapshots = lost.filter(i => i.kind === 'snapshot').length;
   const rest = words.losses.filter(l => !disks.some(d => l === `volume ${d.name}`))
     .flatMap(l => l === 'its configuration and snapshots' && !inBin ? [snapshots > 0 && count(snapshots, 'snapshot'), 'its configuration'] : l).filter(Boolean);
   return element('div', { key: 'lost' },
     element('h3', { class: words.takes && 'lost' }, words.takes ? ['Lost for good', later && [' ', time(signed.not_before, 'on'), ' at the earliest']] : words.changes ? 'Could be lost' : 'What this costs'),
     element('ul', { class: 'things' },
-      disks.length > 0 && element('li', {}, `${count(disks.length, 'disk')}${bytes > 0 ? ` with ${sized(bytes)}` : ''}`),
+      disks.length > 0 && element('li', {}, count(disks.length, 'disk') + withSize(disks)),
       rest.map(l => element('li', {}, capital(l)))),
     waits && element('p', {}, 'Until then it stays in the recycle bin, and one click keeps it.'),
     withoutBin(signed) && element('p', {}, withoutBin(signed)),
@@ -59,9 +59,9 @@ const theCall = ({ call, caller }, changes) => element('div', { key: 'call' },
 export function lossOfAll(orders) {
   const taking = orders.filter(({ signed }) => orderWords(signed).takes), all = taking.flatMap(({ lost = [] }) => lost);
   const disks = taking.flatMap(({ signed, lost = [] }) => lostDisks(signed, orderWords(signed), lost));
-  const bytes = disks.every(d => d.size !== undefined) ? disks.reduce((n, d) => n + d.size, 0) : 0;
+  const allSigned = disks.every(d => d.size !== undefined);
   const counts = [
-    [taking.filter(({ signed }) => signed.class === 'guest-destroy').length, 'guest'], [disks.length, 'disk', bytes > 0 && ` with ${sized(bytes)}`],
+    [taking.filter(({ signed }) => signed.class === 'guest-destroy').length, 'guest'], [disks.length, 'disk', allSigned && withSize(disks)],
     ...['snapshot', 'backup'].map(kind => [all.filter(i => i.kind === kind).length, kind]),
   ].filter(([n]) => n > 0).map(([n, one, more]) => count(n, one) + (more || ''));
   const waits = taking.every(({ signed }) => signed.set_aside !== undefined && !signed.at_once);
@@ -73,7 +73,7 @@ const lostDisks = (signed, words, lost) => disksOf(signed, lost).filter(d => los
 
 const count = (n, one) => `${n}\u00a0${one}${n === 1 ? '' : 's'}`;
 
-const sized = bytes => roundSize(bytes).replace(' ', '\u00a0');
+const withSize = disks => totalSize(disks) && ` with ${totalSize(disks)}`;
 
 // disksOf lists the volumes that the order names, and those that its list of losses has.
 function disksOf({ expect: { volumes = [] } }, lost) {
@@ -96,7 +96,7 @@ const field = (name, value, wide) => element('div', { class: wide && 'all', key:
 
 const lines = items => items.map((item, i) => [i > 0 && element('br'), item]);
 
-const thing = ({ name, size, time }) => [element('code', {}, name), size !== undefined && `, ${sized(size)}`, time && `, ${utcText(time * 1000)}`];
+const thing = ({ name, size, time }) => [element('code', {}, name), size !== undefined && `, ${totalSize([{ size }])}`, time && `, ${utcText(time * 1000)}`];
 
 function expectations(signed, lost) {
   const disks = disksOf(signed, lost), others = [...new Set(lost.map(i => i.kind))].filter(k => k !== 'volume');

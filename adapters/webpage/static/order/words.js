@@ -83,7 +83,15 @@ const momentWords = seconds => seconds > endOf9999 ? `${seconds} seconds after 1
   : `${new Date(seconds * 1000).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
 
 // sizeWords is a size to the byte, as it is compared, and as people read it.
-const sizeWords = bytes => bytes < 1024 ? `${bytes} bytes` : `${bytes} bytes (${roundSize(bytes)})`;
+const sizeWords = bytes => bytes === 0 ? 'unknown' : bytes < 1024 ? `${bytes} bytes` : `${bytes} bytes (${roundSize(bytes)})`;
+
+// totalSize formats the sum of some sizes: '4 GiB', 'at least 4 GiB' or 'unknown size'. The host reports 0 for a mount point
+// without a limit, whatever it holds. Without any size, the result is empty.
+export function totalSize(things) {
+  const bytes = things.reduce((n, { size = 0 }) => n + size, 0), incomplete = things.some(({ size }) => size === 0);
+  if (bytes === 0) return incomplete ? 'unknown size' : '';
+  return (incomplete ? 'at least ' : '') + roundSize(bytes).replace(' ', '\u00a0');
+}
 
 // roundSize formats a size, rounded for people.
 export function roundSize(bytes) {

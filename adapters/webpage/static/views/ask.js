@@ -4,7 +4,7 @@ import { textOf } from '../api.js';
 import { element, renew } from '../element.js';
 import { backupFact, factList, stateText } from '../facts.js';
 import { classes, parameters } from '../order/classes.js';
-import { roundSize } from '../order/words.js';
+import { totalSize } from '../order/words.js';
 import { decodeObstacle, isStillRunning } from '../phrases.js';
 import { dayText } from '../time.js';
 import { listText, obstacleOf, unfit } from '../words.js';
@@ -140,8 +140,8 @@ const needStopped = ['guest-destroy', 'restore-overwrite'];
 const isRunning = obstacle => isStillRunning(decodeObstacle(obstacle));
 
 function effects({ plan, shutDown, days }) {
-  const bytes = plan.takes_away.reduce((n, { size = 0 }) => n + size, 0), snapshots = plan.takes_away.filter(i => i.kind === 'snapshot').length;
-  const lost = [bytes > 0 && roundSize(bytes), snapshots > 0 && `${snapshots} snapshot${snapshots === 1 ? '' : 's'}`].filter(Boolean);
+  const size = totalSize(plan.takes_away), snapshots = plan.takes_away.filter(i => i.kind === 'snapshot').length;
+  const lost = [size === 'unknown size' ? 'Data of unknown size' : size, snapshots > 0 && `${snapshots} snapshot${snapshots === 1 ? '' : 's'}`].filter(Boolean);
   return element('section', { key: 'effects' }, element('h2', {}, 'What this would do'), factList([
     ['Guest', element('a', { href: `#/guest/${plan.target.guest.vmid}` }, plan.name || plan.target.guest.vmid), plan.name && `, number ${plan.target.guest.vmid}`],
     ['State', plan.obstacles.some(isRunning) && stateText('look', 'Running')],

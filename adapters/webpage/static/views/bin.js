@@ -78,7 +78,7 @@ export async function show(place, _params, context) {
         refused(),
         guests.length > 0 && table(),
         storages.length > 0 && element('section', { key: 'space', class: 'measure' }, element('h2', {}, 'Space that it holds'),
-          factList(storages.map(s => [s.storage, sized(s.size)])),
+          factList(storages.map(s => [s.storage, s.size === 0 ? 'Unknown' : `${s.incomplete ? 'At least ' : ''}${sized(s.size)}`])),
           element('p', { class: 'more' }, '“Destroy now” makes a request. As soon as people approve that, the guest is destroyed for good.')),
         guests.length > 0 && element('section', { key: 'keep' }, element('h2', {}, 'If you keep one'),
           element('p', { class: 'measure' }, 'It gets its autostart back, loses its protection, and stays switched off until it is started. The record says who kept it.'))));

@@ -212,6 +212,17 @@ func PrintWarnings(w io.Writer, warnings []string) {
 	}
 }
 
+// TotalBytes formats the sum of the known sizes of some disks. Incomplete means that others have an unknown size.
+func TotalBytes(known int64, incomplete bool) string {
+	switch {
+	case known == 0:
+		return "unknown"
+	case incomplete:
+		return "at least " + HumanBytes(known)
+	}
+	return HumanBytes(known)
+}
+
 // HumanBytes formats a size, rounded to a tenth of its unit.
 func HumanBytes(n int64) string {
 	const units = "KMGTPE"

@@ -148,6 +148,9 @@ func utc(seconds int64) string { return time.Unix(seconds, 0).UTC().Format(time.
 
 // sizeText formats a size exactly and rounded.
 func sizeText(n int64) string {
+	if n == 0 {
+		return "unknown"
+	}
 	if n < 1<<10 {
 		return fmt.Sprintf("%d bytes", n)
 	}

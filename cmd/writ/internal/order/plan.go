@@ -56,7 +56,11 @@ func PlanList(w io.Writer, title string, items []op.PlanItem, none string) {
 			details = append(details, "USED BY "+strings.Join(i.Users, ", "))
 		}
 		size := ""
-		if i.Size != nil {
+		switch {
+		case i.Size == nil:
+		case *i.Size == 0:
+			size = "size unknown"
+		default:
 			size = console.HumanBytes(*i.Size)
 		}
 		fmt.Fprintf(t, "    %s\t%s\t%s\t%s\n", i.Kind, i.Name, size, strings.Join(details, "; "))

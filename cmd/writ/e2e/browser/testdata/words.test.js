@@ -7,6 +7,7 @@ import { newsOf } from '../static/views/now.js';
 import { noticesOf } from '../static/views/record.js';
 import { answerText, changeText, settingsText } from '../static/changes.js';
 import { backupOf, backupWarning, pruneWarnings, trafficText } from '../static/facts.js';
+import { expectationWords, totalSize } from '../static/order/words.js';
 import { missingIn } from '../static/phrases.js';
 import { earlierDecisions, isLeaving, keptText, missingText } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
@@ -241,4 +242,13 @@ test('who is told', () => {
 test('only a job that prunes gets a warning', () => {
   const remains = [{ kind: 'active-job', name: 'nightly', note: 'It prunes' }, { kind: 'active-job', name: 'plain' }, { kind: 'backup-job', name: 'other', note: 'names the number' }];
   assert.deepEqual(pruneWarnings({ remains }), [{ title: 'Job nightly deletes older backups', more: 'It prunes.' }]);
+});
+
+test('a size of 0 is unknown', () => {
+  const disk = { size: 4 * 2 ** 30 }, folder = { size: 0 };
+  assert.equal(totalSize([disk, {}]), '4\u00a0GiB');
+  assert.equal(totalSize([disk, folder]), 'at least 4\u00a0GiB');
+  assert.equal(totalSize([folder]), 'unknown size');
+  assert.equal(totalSize([{}]), '');
+  assert.deepEqual(expectationWords({ expect: { volume: folder } }), [['volume size', 'unknown']]);
 });

@@ -63,6 +63,9 @@ func (s *server) showPlan(ctx context.Context, _ *mcp.CallToolRequest, in planIn
 func planItems(items []ops.PlanItem) []planItem {
 	out := []planItem{}
 	for _, i := range items {
+		if i.Size != nil && *i.Size == 0 {
+			i.Size = nil // unknown, and an agent would read it as empty
+		}
 		out = append(out, planItem{Kind: op.PlanKind(i.Kind), Size: i.Size, Made: i.Made, UsedBy: texts(i.Users), Untrusted: untrusted{
 			Name: short(i.Name, maxID), Notes: short(i.Note, maxNotes),
 		}})

@@ -74,7 +74,7 @@ func binText(w io.Writer, list requests.RecycledList) {
 	t = console.NewTable(w)
 	fmt.Fprintln(t, "STORAGE\tHELD BY THE BIN")
 	for _, s := range list.Storages {
-		fmt.Fprintf(t, "%s\t%s\n", s.Storage, console.HumanBytes(s.Size))
+		fmt.Fprintf(t, "%s\t%s\n", s.Storage, console.TotalBytes(s.Size, s.Incomplete))
 	}
 	_ = t.Flush()
 	fmt.Fprintln(w, "To free space now: writ bin destroy GUEST")

@@ -110,14 +110,17 @@ func obstaclesText(w io.Writer, r *requests.OpRequest) {
 // lostTotal sums up a list that may be too long for the screen.
 func lostTotal(items []op.PlanItem) string {
 	var bytes int64
+	incomplete := false
 	for _, i := range items {
 		if i.Size != nil {
-			bytes += *i.Size
+			bytes, incomplete = bytes+*i.Size, incomplete || *i.Size == 0
 		}
 	}
 	total := console.Count(len(items), "thing", "things")
 	if bytes > 0 {
-		total += " with " + console.HumanBytes(bytes)
+		total += " with " + console.TotalBytes(bytes, incomplete)
+	} else if incomplete {
+		total += " of unknown size"
 	}
 	return total
 }
