@@ -158,6 +158,7 @@ func TestRecycleBinKeepsGuestsAsTheyWere(t *testing.T) {
 					t.Error("nothing distinguishes the container from a later one")
 				}
 				want := op.ConfigSeen{Fingerprint: first.Config.Fingerprint, StartedAtBoot: first.Config.Autostart, NotesFull: lines == 0, NotBackedUp: first.Config.NotBackedUp}
+				want.Drives = seen.Config.Drives
 				if !reflect.DeepEqual(seen.Config, want) || first.Config.Autostart != (options["onboot"] == "1") {
 					t.Errorf("in the bin: got %+v after %+v, want %+v", seen.Config, first.Config, want)
 				}

@@ -135,17 +135,19 @@ func isBackupOf(guest op.Observed, a inventory.Archive) bool {
 	return a.Guest.Protection && op.CompareGuests(guest.Identity(), a.Guest.Identity()).BackupBeforeDestroy()
 }
 
-// restorable returns the guest's present volumes that a backup can restore. A resized disk isn't among them. The host
-// recreates the disk for cloud-init.
+// restorable returns the guest's present volumes that a backup can restore. A resized disk isn't among them, unless
+// a migration has only corrected its size. The host recreates the disk for cloud-init.
 func restorable(config inventory.GuestConfig, a inventory.Archive) []string {
-	sizes := config.Sizes()
+	sizes, resizable := config.Sizes(), config.ExpectedSizes()
 	saved := make(map[string]bool)
 	for _, value := range a.Holds {
 		volid := inventory.DriveVolume(value)
 		text, _ := inventory.Property(value, "size")
 		size, known := inventory.ParseSize(text)
 		now, stated := sizes[volid]
-		saved[volid] = known == stated && size == now
+		_, canGrow := resizable[volid]
+		sameSize := size == now || op.IsRoundedUp(size, now) || !canGrow
+		saved[volid] = known == stated && sameSize
 	}
 	for key, volid := range config.Drives {
 		if config.DriveOption(key, "media") == "cdrom" {

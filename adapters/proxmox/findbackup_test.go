@@ -84,6 +84,13 @@ func TestFindBackup(t *testing.T) {
 		"with a disk for cloud-init": {
 			options: map[string]string{"ide2": "local-lvm:vm-107-cloudinit,media=cdrom,size=4M"}, play: func(r *recycledRig) { r.save("pbs") },
 		},
+		"with sizes that a migration has corrected since": {
+			options: map[string]string{"scsi0": "local-lvm:vm-107-disk-0,size=65M", "scsi1": "", "tpmstate0": "local-lvm:vm-107-disk-1,size=8M"},
+			play: func(r *recycledRig) {
+				r.save("pbs")
+				r.Sim.EditGuest(107, map[string]string{"scsi0": "local-lvm:vm-107-disk-0,size=68M", "tpmstate0": "local-lvm:vm-107-disk-1,size=4M"})
+			},
+		},
 		"another storage is offline": {play: func(r *recycledRig) {
 			r.save("local")
 			r.Sim.EditStorage("pbs", func(s *pvesim.Storage) { s.Offline = true })

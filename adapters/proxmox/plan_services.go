@@ -85,7 +85,7 @@ func (x *planner) services(ctx context.Context, put putItem, failed putGap) {
 	if err := x.backupJobs(ctx, put); err != nil {
 		failed("backup jobs", err)
 	}
-	if x.seen.HAManaged {
+	if x.seen.HAManaged || x.seen.HAIgnored {
 		sid := "vm:"
 		if x.seen.Type == op.LXC {
 			sid = "ct:"

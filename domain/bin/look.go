@@ -50,6 +50,8 @@ type Seen struct {
 	Obstacles op.Obstacles
 	// Started is a task that has started or replaced the guest since its last check.
 	Started string
+	// DiskChange is a change that only the storages or their tasks show.
+	DiskChange string
 	// HistoryLost is why the host can't show whether there is one. With Gap, it can only show the time since the newest order.
 	HistoryLost string
 	Gap         bool

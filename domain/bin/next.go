@@ -111,7 +111,7 @@ func (g Guest) judge(l Look) Event {
 	} else {
 		change = g.Changed(seen.Observed)
 	}
-	if change != "" {
+	if change = cmp.Or(change, seen.DiskChange); change != "" {
 		return g.strand(l, StrandedChanged, "%s is not as it was: %s", g.guestName(), change)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package bin
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -65,7 +66,7 @@ func held(why string) Step { return Step{Do: Hold, Why: "its day has come, but i
 func (g Guest) changeIn(survey *Seen, plan op.Plan) string {
 	isGuest := g.Order.Target.Guest != nil && survey.Found
 	if isGuest && !survey.Obstacles.Has(op.FieldProtection) {
-		if change := g.Changed(survey.Observed); change != "" {
+		if change := cmp.Or(g.Changed(survey.Observed), survey.DiskChange); change != "" {
 			return change
 		}
 	}

@@ -52,14 +52,15 @@ func DisksOf(doc signedop.Document, plan op.Plan) []Disk {
 }
 
 // Changed returns how a guest differs from the one whose wait began; empty if it doesn't. For a volume, seen is its owner.
-// Sizes are only compared if the storages were asked.
+// Disks are only compared if the storages were asked. CompareDisks finds the changes that need an earlier list of them.
 func (g Guest) Changed(seen op.Observed) string {
 	was, now := g.Began.Fingerprint, fingerprintOf(seen)
+	isGuest := g.Order.Target.Guest != nil && seen.Found
 	switch {
-	case seen.Found && g.Order.Target.Guest != nil && seen.Name != g.Order.Identity.Name:
+	case isGuest && seen.Name != g.Order.Identity.Name:
 		return fmt.Sprintf("it was renamed to %q", seen.Name)
-	case !seen.Config.Matches(was.Config):
-		return "its configuration has changed"
+	case !g.hasConfig(was.Config, seen):
+		return g.configChange(seen)
 	case now.Protection != was.Protection:
 		return "its protection has changed"
 	case now.Autostart != was.Autostart:
@@ -70,15 +71,58 @@ func (g Guest) Changed(seen op.Observed) string {
 		return ""
 	}
 	for _, d := range g.Order.Disks {
-		// The host makes a cloud-init disk again whenever it needs one, such as after a migration.
-		if d.Size == 0 || strings.Contains(d.ID, "-cloudinit") {
-			continue
+		if change := d.changeIn(seen.Disks); change != "" {
+			return change
 		}
-		if seen.IsMissing(d.ID) && len(seen.Disks.NotAsked) == 0 {
-			return fmt.Sprintf("its disk %s is missing", d.ID)
+	}
+	return ""
+}
+
+// hasConfig reports whether a guest's configuration has a fingerprint. A migration or a rescan replaces each size in it with the
+// one that the storage has rounded up, which is no change.
+func (g Guest) hasConfig(fingerprint string, seen op.Observed) bool {
+	drives := seen.Config.Drives
+	if seen.Config.Fingerprint == fingerprint {
+		return true
+	}
+	if drives == nil {
+		return false
+	}
+	beforeRounding := make(map[string]int64)
+	for _, d := range g.Order.Disks {
+		if op.IsRoundedUp(d.Size, drives.SizeOf(d.ID)) {
+			beforeRounding[d.ID] = d.Size
 		}
-		if slices.ContainsFunc(seen.Disks.Volumes, func(v op.ListedVolume) bool { return v.ID == d.ID && v.Size != d.Size }) {
-			return fmt.Sprintf("its disk %s has another size", d.ID)
+	}
+	return len(beforeRounding) > 0 && drives.FingerprintWith(beforeRounding) == fingerprint
+}
+
+// configChange describes a changed configuration. People may not expect that moving a disk is a change, so it says so.
+func (g Guest) configChange(seen op.Observed) string {
+	const changed = "its configuration has changed"
+	for _, d := range g.Order.Disks {
+		if !slices.Contains(seen.Volumes, d.ID) {
+			return changed + ": its disk " + d.ID + " was moved or removed"
+		}
+	}
+	return changed
+}
+
+// changeIn returns how a list of volumes differs from what approvers saw of a disk; empty if it doesn't.
+func (d Disk) changeIn(listed *op.DisksSeen) string {
+	if d.Size == 0 || isCloudInit(d.ID) {
+		return ""
+	}
+	allNodesAsked := len(listed.NotAsked) == 0
+	if allNodesAsked && slices.Contains(listed.Missing, d.ID) {
+		return fmt.Sprintf("its disk %s is missing", d.ID)
+	}
+	for _, v := range listed.Volumes {
+		// A plan only has the listed size if the configuration states none. EFI and TPM disks state a tiny, fixed one.
+		planHasListedSize := v.Expected == 0 && d.Size > op.SizeStep
+		resized := v.Size != 0 && !op.IsSimilarSize(d.Size, v.Size)
+		if v.ID == d.ID && planHasListedSize && resized {
+			return anotherSize(d.ID)
 		}
 	}
 	return ""
@@ -92,8 +136,8 @@ func (g Guest) changedSinceRequest(seen op.Observed) string {
 		return ""
 	case o.Identity.Name != seen.Name:
 		return fmt.Sprintf("it was renamed to %q", seen.Name)
-	case o.Config != "" && !seen.Config.Matches(o.Config):
-		return "its configuration has changed"
+	case o.Config != "" && !g.hasConfig(o.Config, seen):
+		return g.configChange(seen)
 	}
 	for _, id := range seen.Volumes {
 		if !slices.ContainsFunc(o.Disks, func(d Disk) bool { return d.ID == id }) {
@@ -110,5 +154,9 @@ func (g Guest) hasBinNote(seen op.Observed) bool {
 
 // isGone reports whether the guest that waits no longer exists.
 func (g Guest) isGone(seen op.Observed) bool {
-	return g.Order.Target.Guest != nil && (!seen.Found || g.Order.Identity.Other(IdentityOf(seen)) && !g.hasBinNote(seen))
+	if g.Order.Target.Guest == nil {
+		return false
+	}
+	isAnother := g.Order.Identity.Other(IdentityOf(seen)) && !g.hasBinNote(seen)
+	return !seen.Found || isAnother
 }

@@ -55,6 +55,9 @@ var rows = []Row{
 	}, collect(notice.Approval)),
 
 	// Requests. Enough signatures make an envelope.
+	row(bin.TypeDisksListed, bin.DisksPrefix, func(e *bin.DisksListed) string {
+		return fmt.Sprintf("writ noted how the storages list the disks of guest %d, which waits", e.VMID)
+	}),
 	row(request.TypeDrafted, request.DraftPrefix, func(e *request.Drafted) string {
 		return "how the guest is before request " + e.Nonce.Short() + " makes it wait"
 	}),

@@ -75,6 +75,11 @@ func (e *Engine) readStreams(ctx context.Context, c job.ReadGuestRecord, owner b
 		return err
 	}
 	r.Wait = &own
+	if g := doc.Target.Guest; g != nil && own.Began != nil {
+		if r.Disks, err = bin.LoadDisks(ctx, e.cfg.Store, g.VMID, own.Began.Since); err != nil {
+			return err
+		}
+	}
 	return e.checkReleased(ctx, own, doc.Nonce, r.Owner)
 }
 

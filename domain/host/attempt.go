@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // An Attempt identifies one attempt of an op.
@@ -32,6 +33,14 @@ type Attempt struct {
 	Survey *op.Observed
 	// Caller sends a host-call. Without it, Observe doesn't read the old values.
 	Caller Caller
+}
+
+// OrderedAt returns Attempt.OrderedAt for a document. A program orders right before its op runs.
+func OrderedAt(doc signedop.Document) time.Time {
+	if doc.StandingOrder != "" {
+		return time.Time{}
+	}
+	return doc.OrderedAt()
 }
 
 // A TaskSearch is the result of Executor.FindTasks.

@@ -93,6 +93,9 @@ func (c *comparison) volume(what, id string, x signedop.VolumeExpect, seen *op.V
 		ctime = *x.CTime
 	}
 	c.differs(what+".ctime", moment(ctime), moment(seen.CTime))
+	if seen.Recreated != "" {
+		c.why = append(c.why, op.Obstaclef(op.FieldExpect+"."+what, "it may be a new volume with the same name: %s", seen.Recreated))
+	}
 }
 
 func (c *comparison) pool(x signedop.PoolExpect, seen op.PoolSeen) {

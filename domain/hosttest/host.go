@@ -192,6 +192,20 @@ func (h *Host) RetentionOf(context.Context, int) (retention.Cluster, error) {
 	return retention.Cluster{}, nil
 }
 
+// ListDisks implements request.Host.
+func (h *Host) ListDisks(_ context.Context, seen op.Observed) []op.ListedVolume {
+	if disks := h.See(seen.VMID).Disks; disks != nil {
+		return disks.Volumes
+	}
+	return nil
+}
+
+// MigratedFrom implements request.Host.
+func (*Host) MigratedFrom(context.Context, op.Target) (int64, error) { return 0, nil }
+
+// Recreated implements request.Host.
+func (*Host) Recreated(context.Context, op.Target, time.Time) (string, error) { return "", nil }
+
 // ReadOnce implements request.Host.
 func (h *Host) ReadOnce(ctx context.Context) context.Context { return ctx }
 

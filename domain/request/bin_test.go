@@ -253,6 +253,28 @@ func TestChangesInTheRecycleBin(t *testing.T) {
 	}
 }
 
+func TestEngineFindsDiskThatWasReplacedAfterRelease(t *testing.T) {
+	inBinWorld(t, func(t *testing.T, w *world) {
+		madeAt := func(ctime int64) {
+			w.host.Change(105, func(g *op.Observed) {
+				disk := op.ListedVolume{VolumeSeen: op.VolumeSeen{ID: g.Volumes[0], CTime: ctime}, StableCTime: true}
+				g.Disks = &op.DisksSeen{Volumes: []op.ListedVolume{disk}}
+			})
+		}
+		madeAt(1000)
+		w.host.OnFacts = func() {
+			if g, _ := bin.Load(t.Context(), w.store, bin.GuestStream(105)); g.State == bin.StateDestroying {
+				madeAt(2000)
+			}
+		}
+		r := w.recycle()
+		w.passHours(57)
+		if got := w.inBin(); w.host.Launched(r.Nonce) > 0 || !strings.Contains(got.Why, "was replaced by a new one") {
+			t.Errorf("got %+v, want the guest still there", got)
+		}
+	})
+}
+
 func TestStartedGuestLeavesTheRecycleBinWithinMinutes(t *testing.T) {
 	inBinWorld(t, func(_ *testing.T, w *world) {
 		r := w.recycle()

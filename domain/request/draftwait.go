@@ -115,6 +115,7 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 			why[len(why)-1].Text += ". With --shut-down, writ shuts it down first"
 		}
 	}
+	why = append(why, host.IgnoredByHA(spec.Intent, seen)...)
 	if lacks := seen.Config.NotBackedUp; backup != gate.BackupNone && len(lacks) > 0 {
 		why = append(why, op.Obstaclef("", "the policy demands a backup of all its disks (backup: %s), and no backup will hold %s: "+
 			"include that in backups (backup=1), or delete it, first", backup, strings.Join(lacks, ", ")))

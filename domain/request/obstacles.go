@@ -96,7 +96,9 @@ func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience t
 	case <-ctx.Done():
 		return op.Observed{}, nil, errors.New("the service is busy with other looks at the host; try again")
 	}
-	seen, err := x.Observe(ctx, host.Attempt{Intent: doc.Intent(), Planned: doc.Expect.Plan != "", SignedDigest: doc.Expect.Digest})
+	seen, err := x.Observe(ctx, host.Attempt{
+		Intent: doc.Intent(), Planned: doc.Expect.Plan != "", SignedDigest: doc.Expect.Digest, OrderedAt: host.OrderedAt(doc),
+	})
 	if err != nil {
 		return seen, nil, err
 	}

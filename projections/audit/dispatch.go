@@ -183,6 +183,10 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		if w.follow(e) {
 			decode[request.Drafted](w.tally, e, request.TypeDrafted)
 		}
+	case strings.HasPrefix(stream, bin.DisksPrefix):
+		if w.follow(e) {
+			decode[bin.DisksListed](w.tally, e, bin.TypeDisksListed)
+		}
 	case strings.HasPrefix(stream, op.VolumesPrefix):
 		a.volumesEvent(e)
 	case strings.HasPrefix(stream, op.BinPrefix):
@@ -210,7 +214,7 @@ func ours(typ string) bool {
 	case op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver,
 		op.TypeAlive, op.TypeRollbackAccepted, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
 		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
-		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, request.TypeDrafted:
+		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, bin.TypeDisksListed, request.TypeDrafted:
 		return true
 	}
 	return decodes(op.Decode, typ) || decodes(request.Decode, typ) || decodes(bin.Decode, typ) ||

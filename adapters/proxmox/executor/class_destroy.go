@@ -32,8 +32,8 @@ func destroyDriver() *Driver {
 	}
 }
 
-// observeDestroy is observeRemoval. Without purge it also reads the replication jobs, with which the host refuses to destroy
-// the guest (qemu-server API2/Qemu.pm#destroy_vm, pve-container API2/LXC.pm#destroy_vm).
+// observeDestroy is observeRemoval. It also reads the HA resource and the replication jobs, with which the host refuses to destroy
+// the guest without purge (qemu-server API2/Qemu.pm#destroy_vm, pve-container API2/LXC.pm#destroy_vm).
 func observeDestroy(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.Observed, error) {
 	seen, err := observeRemoval(ctx, h, a)
 	if err != nil || !seen.Found {
@@ -41,6 +41,9 @@ func observeDestroy(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 	}
 	if err := inventory.RequireActiveStorages(ctx, h, &seen); err != nil {
 		return op.Observed{}, fmt.Errorf("read the storages of %s: %w", a.Intent.Target, err)
+	}
+	if seen.HAIgnored, err = h.IsIgnoredByHA(ctx, seen.VMID); err != nil {
+		return op.Observed{}, fmt.Errorf("look for an HA resource of %s: %w", a.Intent.Target, err)
 	}
 	if purge := a.Intent.Params.Purge; purge != nil && *purge {
 		return seen, nil

@@ -94,6 +94,11 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 	if v.VMID == 0 {
 		return seen, nil
 	}
+	if v.CTime == 0 && !a.OrderedAt.IsZero() {
+		if v.Recreated, err = h.Recreated(ctx, t, a.OrderedAt); err != nil {
+			return op.Observed{}, fmt.Errorf("find out whether %s was recreated: %w", t, err)
+		}
+	}
 	if len(v.Users) == 0 {
 		if v.Users, err = h.Restores(ctx, v.VMID); err != nil {
 			return op.Observed{}, fmt.Errorf("look for a restore of guest %d: %w", v.VMID, err)

@@ -1,9 +1,12 @@
 package inventory
 
 import (
+	"maps"
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Sizes returns the size of each volume for which the configuration states one.
@@ -32,6 +35,28 @@ func (c GuestConfig) ExpectedSizes() map[string]int64 {
 
 func (c GuestConfig) statesSize(key string) bool {
 	return !strings.HasPrefix(key, "efidisk") && !strings.HasPrefix(key, "tpmstate") && c.DriveOption(key, "media") != "cdrom"
+}
+
+// driveSizes implements op.DriveSizes.
+type driveSizes struct {
+	config GuestConfig
+	notes  GuestNotes
+}
+
+func (d *driveSizes) SizeOf(volid string) int64 { return d.config.ExpectedSizes()[volid] }
+
+func (d *driveSizes) FingerprintWith(sizes map[string]int64) string {
+	c := d.config
+	c.Raw = maps.Clone(c.Raw)
+	for key, volid := range c.Drives {
+		size, replaced := sizes[volid]
+		if !replaced {
+			continue
+		}
+		drive := strings.Replace(c.Option(key), "size="+c.DriveOption(key, "size"), "size="+strconv.FormatInt(size, 10), 1)
+		c.Raw[key], _ = jsontext.AppendQuote(nil, drive) // an error only reports invalid UTF-8
+	}
+	return c.fingerprint(d.notes)
 }
 
 // DriveOption returns an option of a drive or mount point; empty if it isn't set.

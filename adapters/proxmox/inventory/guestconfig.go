@@ -96,6 +96,7 @@ func ParseGuestConfig(node string, g op.Guest, r api.Reply) (GuestConfig, error)
 	}
 	c.readNetworks(g.Type, text)
 	c.readVolumes(g, text)
+	c.Seen.Config.Drives = &driveSizes{c, notes}
 	c.Tags = splitTags(text["tags"])
 	return c, nil
 }

@@ -172,7 +172,7 @@ func (l *diskSearch) compare(ctx context.Context, volid string, size int64) erro
 		if list == nil {
 			l.seen.NotAsked = append(l.seen.NotAsked, p.node)
 		} else if v := list.volume(volid); v != nil {
-			there = append(there, fmt.Sprintf("%s (%d bytes)", p.node, sizeOf(v)))
+			there = append(there, fmt.Sprintf("%s (%s)", p.node, sizeInWords(sizeOf(v))))
 		}
 	}
 	slices.Sort(there)
@@ -188,19 +188,16 @@ func (l *diskSearch) compare(ctx context.Context, volid string, size int64) erro
 		return l.unlisted(ctx, at, volid)
 	}
 	now := sizeOf(here)
-	seen := op.ListedVolume{VolumeSeen: op.VolumeSeen{ID: volid, Size: now, Content: here.Content, VMID: at.owner}, Expected: size}
-	if here.CTime != nil {
-		seen.CTime = max(0, int64(*here.CTime))
-	}
+	seen := l.listed(at, volid, here)
+	seen.Expected = size
 	l.seen.Volumes = append(l.seen.Volumes, seen)
 	if others != "" {
 		// If the nodes share the storage, deleting "the other one" would delete the volume. So the message
 		// names that case first.
-		wrong("node %s has it (%d bytes), and so has node %s; if these nodes share storage %s, this is one volume: mark the storage as shared. "+
-			"Otherwise find out which volume is the guest's, move its configuration there if necessary, and delete the other one", l.node, now, others, at.storage)
+		wrong("node %s has it (%s), and so has node %s; if these nodes share storage %s, this is one volume: mark the storage as shared. "+
+			"Otherwise find out which volume is the guest's, move its configuration there if necessary, and delete the other one", l.node, sizeInWords(now), others, at.storage)
 	}
-	// Storages round up, and some keep metadata in the volume.
-	if size > 0 && now > 0 && max(now, size)-min(now, size) >= sizeStep+size/4096 {
+	if size > 0 && now > 0 && !op.IsSimilarSize(size, now) {
 		tool := map[op.GuestType]string{op.QEMU: "qm disk", op.LXC: "pct"}[l.guest.Type]
 		wrong("on node %s it has %d bytes, but the guest's configuration says %d; it was resized by hand, or is another volume of that name. If it is the right one, run %s rescan --vmid %d on node %s",
 			l.node, now, size, tool, l.guest.VMID, l.node)
@@ -221,6 +218,14 @@ func (l *diskSearch) unlisted(ctx context.Context, at diskListKey, volid string)
 	return err
 }
 
+func sizeInWords(size int64) string {
+	if size == 0 {
+		return "size unknown"
+	}
+	return fmt.Sprintf("%d bytes", size)
+}
+
+// sizeOf returns 0 if the size is unknown.
 func sizeOf(v *Volume) int64 {
 	if v.Size == nil {
 		return 0

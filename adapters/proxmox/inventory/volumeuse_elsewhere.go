@@ -9,9 +9,6 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// sizeStep is how much a volume's size can change when it is moved, because storages round up.
-const sizeStep = 4 << 20
-
 // Elsewhere returns volumes that may be v after a move: those of its size that belong to one of the
 // owners. The result is a hint for people, so storages that can't be listed are skipped.
 func (g *Storages) Elsewhere(ctx context.Context, v op.VolumeSeen, owners []int) []string {
@@ -41,7 +38,7 @@ func (g *Storages) Elsewhere(ctx context.Context, v op.VolumeSeen, owners []int)
 				if row.Size == nil || row.VMID == nil || row.Content != v.Content || int(*row.VMID) != owner {
 					continue
 				}
-				if size := int64(*row.Size); max(size, v.Size)-min(size, v.Size) < sizeStep {
+				if size := int64(*row.Size); max(size, v.Size)-min(size, v.Size) < op.SizeStep {
 					found = append(found, row.VolID+" on node "+s.node)
 				}
 			}

@@ -302,6 +302,10 @@ func queueConfig(c *call) {
 				line += " -" + k + " " + set[k]
 			}
 			t.Print(line)
-			return c.applyConfig(cluster.QEMU)
+			failure := c.applyConfig(cluster.QEMU)
+			if g := c.s.Guests[c.VMID()]; g != nil && failure == "" {
+				logNewDisks(t, g, set)
+			}
+			return failure
 		}))
 }

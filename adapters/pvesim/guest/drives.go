@@ -51,6 +51,15 @@ func (s *Guests) allocated(n *cluster.Node, g *Guest, key, value string) string 
 	return volid + "," + strings.Join(options, ",")
 }
 
+// logNewDisks names the disks that a change of the config has made.
+func logNewDisks(t *cluster.Task, g *Guest, set map[string]string) {
+	for _, d := range cluster.Drives(set) {
+		if _, _, isNew := storage.ParseAllocation(g.Kind, set[d.Key]); isNew {
+			t.Print(d.Key + ": successfully created disk '" + cmp.Or(g.Conf.Pending[d.Key].Value, g.Conf.Values[d.Key]) + "'")
+		}
+	}
+}
+
 // firmwareSize returns the size of the data in an EFI or TPM disk, or 0 for any other drive.
 func firmwareSize(key, drive string) int64 {
 	switch {

@@ -278,6 +278,10 @@ func (a *advance) record(ctx context.Context, e bin.Event) (err error) {
 	case *bin.Kept:
 		g, err = a.recordKeep(ctx, a.epoch, g, e)
 		a.look = bin.Look{} // a guest-set-aside may have ended meanwhile
+	case *bin.Began:
+		if err = a.recordFirstList(ctx, e); err == nil {
+			g, err = write()
+		}
 	case *bin.MarksRemoved:
 		e.Missing, e.Uncovered = a.missingFiles(ctx), a.uncoveredJobs(ctx)
 		if g.Order.SetAside == "" && a.isGoneAtKeep(ctx, e) {

@@ -70,6 +70,9 @@ func (a *advance) read(ctx context.Context) (err error) {
 			}
 		}
 	}
+	if err := a.checkStorages(ctx, seen); err != nil {
+		return err
+	}
 	a.look.Guest, a.look.Survey = seen, nil
 	a.editGuestEntry(g.Stream, func(entry *guestEntry) {
 		entry.seenAt, entry.node, entry.historyLost = seen.At, seen.Node, seen.HistoryLost != ""
@@ -127,7 +130,11 @@ func (a *advance) survey(ctx context.Context) error {
 	if err != nil {
 		return refusal.Unavailable("its day has come, but %s can't be read: %v", a.guest.Name(), err)
 	}
-	a.look.Survey = &bin.Seen{Observed: seen, Obstacles: obstacles}
+	survey := &bin.Seen{Observed: seen, Obstacles: obstacles}
+	if err := a.checkSurveyedDisks(ctx, survey); err != nil {
+		return refusal.Unavailable("its day has come, but the disks of %s can't be checked: %v", a.guest.Name(), err)
+	}
+	a.look.Survey = survey
 	return nil
 }
 

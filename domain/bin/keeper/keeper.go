@@ -48,6 +48,13 @@ type Host interface {
 	MissingFiles(ctx context.Context, target op.Target) ([]string, error)
 	// RetentionOf reads which jobs back a guest up, and what they prune.
 	RetentionOf(ctx context.Context, vmid int) (retention.Cluster, error)
+	// ListDisks returns a guest's volumes as its node lists them. It leaves out those that it can't list.
+	ListDisks(ctx context.Context, seen op.Observed) []op.ListedVolume
+	// MigratedFrom returns when a migration last took a guest away from the target's node, in UNIX seconds by that node's clock;
+	// 0 if none did.
+	MigratedFrom(ctx context.Context, target op.Target) (int64, error)
+	// Recreated returns why a volume without a creation time may be newer than a time; empty if nothing suggests that.
+	Recreated(ctx context.Context, target op.Target, since time.Time) (string, error)
 	// FollowStarts reads each node's new tasks, and returns when it last saw each guest started or replaced.
 	FollowStarts(ctx context.Context) (map[int]time.Time, error)
 	Facts(ctx context.Context, target op.Target) (op.Facts, error)

@@ -175,10 +175,11 @@ type (
 	}
 	// GuestRecordRead has Err set if the op must not run now, or that isn't known.
 	GuestRecordRead struct {
-		Record *op.SetAside // that the document names, if there is one
-		Wait   *bin.Guest   // nil unless the op has waited, or marks or unmarks a guest
-		Keeps  []bin.Keep   // that bar the op if they are about its guest
-		Holds  []bin.Guest  // waits that stop the op unless their guests are gone
+		Record *op.SetAside     // that the document names, if there is one
+		Wait   *bin.Guest       // nil unless the op has waited, or marks or unmarks a guest
+		Disks  []bin.ListedDisk // as recorded for that wait
+		Keeps  []bin.Keep       // that bar the op if they are about its guest
+		Holds  []bin.Guest      // waits that stop the op unless their guests are gone
 		Others []OtherWait
 		Kept   string      // for a wipe: any guest that was kept after its order
 		Held   *bin.Guest  // for a wipe: any guest whose wait stops it

@@ -75,7 +75,7 @@ func (j *Job) unmet(seen op.Observed) op.Obstacles {
 		why = append(j.holds(guest), why...)
 	}
 	if g := j.run.guestRecord.Wait; g != nil {
-		if change := g.Changed(guest); change != "" {
+		if change := cmp.Or(g.Changed(guest), bin.DiskChange(j.run.guestRecord.Disks, guest)); change != "" {
 			why = append(why, op.Obstaclef("changed", "the guest is not as it was when its wait began: %s", change))
 		}
 	}

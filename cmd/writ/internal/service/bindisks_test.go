@@ -1,0 +1,392 @@
+package service
+
+import (
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+// A diskSite is a service in simulated time, with two nodes and every type of storage. Its tests make guest 105.
+type diskSite struct {
+	*binSite
+
+	t *testing.T
+}
+
+const (
+	diskUndo = 30 * time.Second
+	onPVE1   = "/nodes/pve1/qemu/105"
+	onPVE2   = "/nodes/pve2/qemu/105"
+)
+
+func onDiskSite(t *testing.T, name string, test func(s diskSite)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		s := diskSite{binSite: newBinSite(t)}
+		s.guests = 0
+		policy, err := os.ReadFile(s.conf.Policy.Path)
+		s.must(err)
+		roles, _, _ := strings.Cut(string(policy), "allow:")
+		rules := "allow: [{classes: [guest-destroy], on: {vmids: [105]}, undo: 30s}, {classes: [volume-delete], on: {storages: [local-zfs, rbd]}}]\n"
+		s.must(os.WriteFile(s.conf.Policy.Path, []byte(roles+rules), 0o600))
+		now := time.Now()
+		synctest.Test(t, func(t *testing.T) {
+			sleep(time.Until(now.Add(time.Minute))) // the ledger was made by the real clock
+			s.t, s.tb = t, t
+			s.startInBubble()
+			s.sim.AddZFS()
+			content := []string{"images", "rootdir"}
+			s.sim.AddStorage(pvesim.Storage{ID: "thick", Type: "lvm", Content: content})
+			s.sim.AddStorage(pvesim.Storage{ID: "san", Type: "lvm", Content: content, Shared: true})
+			s.sim.AddStorage(pvesim.Storage{ID: "rbd", Type: "rbd", Content: content})
+			test(s)
+		})
+	})
+}
+
+// call sends a request to the host as root, with pairs of names and values. It then lets two seconds pass, because the host's
+// times are whole seconds.
+func (s diskSite) call(method, path string, params ...string) {
+	s.t.Helper()
+	query := make(url.Values)
+	for i := 0; i < len(params); i += 2 {
+		query.Set(params[i], params[i+1])
+	}
+	ticket, csrf := s.sim.Ticket("root@pam")
+	reply := s.sim.Do(s.t.Context(), pvesim.Request{
+		Method: method, Path: "/api2/json" + path, Query: query.Encode(),
+		Header: http.Header{"Cookie": {"PVEAuthCookie=" + ticket}, "Csrfpreventiontoken": {csrf}},
+	})
+	if reply.Status != http.StatusOK {
+		s.t.Fatalf("%s %s: got %d %s %s", method, path, reply.Status, reply.Reason, reply.Body)
+	}
+	sleep(2 * time.Second)
+}
+
+func (s diskSite) createVM(drives ...string) {
+	s.t.Helper()
+	s.call("POST", "/nodes/pve1/qemu", append([]string{"vmid", "105", "name", "web"}, drives...)...)
+}
+
+func (s diskSite) migrateAndBack() {
+	s.t.Helper()
+	s.call("POST", onPVE1+"/migrate", "target", "pve2")
+	s.call("POST", onPVE2+"/migrate", "target", "pve1")
+}
+
+// setVolume puts a new volume in the place of an old one, without a task. A zero time means now.
+func (s diskSite) setVolume(node, volid string, size, ctime int64) {
+	s.t.Helper()
+	sleep(2 * time.Second)
+	s.sim.DropVolume(node, volid)
+	s.must(s.sim.AddVolume(pvesim.Volume{VolID: volid, Node: node, VMID: 105, Size: size, CTime: ctime}))
+}
+
+func (s diskSite) approve(spec request.Spec) request.Request {
+	s.t.Helper()
+	r, err := s.service.desk.Make(s.t.Context(), loadCaller, spec)
+	s.must(err)
+	return sign(s.t, s.service, faultSigner(), r)
+}
+
+// remove puts the guest into the recycle bin, and approves its destroy.
+func (s diskSite) remove() {
+	s.t.Helper()
+	s.approve(destroy105())
+	s.wantState(bin.GuestStream(105), bin.StateWaiting, "")
+	sleep(2 * time.Second)
+}
+
+// check is the guest's daily check.
+func (s diskSite) check() { s.must(s.service.desk.Refresh(s.t.Context(), 105)) }
+
+// forgetList leaves the guest without a list of its disks, as older versions did.
+func (s diskSite) forgetList() {
+	s.must(bin.RecordDisks(s.t.Context(), s.service.Store, clock.System{}, &bin.DisksListed{VMID: 105}))
+}
+
+func (s diskSite) wantState(stream string, state bin.State, reason string) {
+	s.t.Helper()
+	g, err := bin.Load(s.t.Context(), s.service.Store, stream)
+	s.must(err)
+	if g.State != state || !strings.Contains(g.Reason, reason) {
+		s.t.Fatalf("got %s (%s), want %s (%s)", g.State, g.Reason, state, reason)
+	}
+}
+
+// wantOnItsDay checks that the guest is stranded for a reason; without one, that it is destroyed.
+func (s diskSite) wantOnItsDay(stranded string) {
+	s.t.Helper()
+	sleep(diskUndo + 10*time.Second)
+	state := bin.StateGone
+	if stranded != "" {
+		state = bin.StateStranded
+	}
+	s.wantState(bin.GuestStream(105), state, stranded)
+	if _, exists := s.sim.Guest(105); exists != (stranded != "") {
+		s.t.Errorf("the guest exists: got %v", exists)
+	}
+}
+
+func TestRoundedSizesDontStrandGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	for name, create := range map[string]func(diskSite){
+		"LVM-thin":     func(s diskSite) { s.createVM("scsi0", "local-lvm:0.01") },
+		"ZFS":          func(s diskSite) { s.createVM("scsi0", "local-zfs:0.01") },
+		"qcow2 on LVM": func(s diskSite) { s.createVM("scsi0", "thick:0.0625,format=qcow2") },
+		"EFI disk that was migrated to LVM-thin": func(s diskSite) {
+			s.createVM("efidisk0", "local:1,efitype=4m")
+			s.call("POST", onPVE1+"/migrate", "target", "pve2", "targetstorage", "local-lvm")
+		},
+	} {
+		onDiskSite(t, name, func(s diskSite) {
+			create(s)
+			s.remove()
+			s.check()
+			s.wantOnItsDay("")
+		})
+		onDiskSite(t, name+", removed by an older version", func(s diskSite) {
+			create(s)
+			s.remove()
+			s.forgetList()
+			s.wantOnItsDay("")
+		})
+	}
+}
+
+func TestMovesOfDisksInBin(t *testing.T) {
+	const moved = "its disk local-lvm:vm-105-disk-0 was moved or removed"
+	for name, c := range map[string]struct {
+		path     string
+		params   []string
+		stranded string
+	}{
+		"migration":                    {"/migrate", []string{"target", "pve2"}, ""},
+		"migration to another storage": {"/migrate", []string{"target", "pve2", "targetstorage", "thick"}, moved},
+		"move that deletes the source": {"/move_disk", []string{"disk", "scsi0", "storage", "local-zfs", "delete", "1"}, moved},
+		"move that keeps the source":   {"/move_disk", []string{"disk", "scsi0", "storage", "local-zfs"}, "its configuration has changed"},
+		"reassignment":                 {"/move_disk", []string{"disk", "scsi0", "target-vmid", "100", "target-disk", "scsi1"}, moved},
+	} {
+		onDiskSite(t, name, func(s diskSite) {
+			// A migration corrects both sizes in the configuration.
+			s.createVM("scsi0", "local-lvm:0.01", "efidisk0", "local-lvm:1,efitype=4m")
+			s.remove()
+			s.call("POST", onPVE1+c.path, c.params...)
+			s.wantOnItsDay(c.stranded)
+		})
+	}
+}
+
+func TestReplacedOrResizedDiskStrandsGuest(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	const gib, replaced, resized = 1 << 30, "was replaced by a new one", "has another size"
+	replace := func(s diskSite, volid string) { s.setVolume("pve1", volid, gib, 0) }
+	for name, c := range map[string]struct {
+		storage  string
+		change   func(s diskSite, volid string)
+		stranded string
+	}{
+		"replaced on LVM-thin": {"local-lvm", replace, replaced},
+		"replaced on LVM":      {"thick", replace, replaced},
+		"a file's time":        {"local", replace, ""},
+		"grown by 1 MiB on ZFS": {"local-zfs", func(s diskSite, volid string) {
+			s.setVolume("pve1", volid, gib+1<<20, 0)
+		}, resized},
+		"resized through the host": {"local-lvm", func(s diskSite, _ string) {
+			s.call("PUT", onPVE1+"/resize", "disk", "scsi0", "size", "+1M")
+		}, "its configuration has changed"},
+		"migrated and back": {"local-lvm", func(s diskSite, _ string) { s.migrateAndBack() }, ""},
+		"replaced after a migration": {"local-lvm", func(s diskSite, volid string) {
+			s.call("POST", onPVE1+"/migrate", "target", "pve2")
+			s.check()
+			s.setVolume("pve2", volid, gib, 0)
+		}, replaced},
+		"replaced after a migration and back": {"local-lvm", func(s diskSite, volid string) {
+			s.migrateAndBack()
+			s.check()
+			replace(s, volid)
+		}, replaced},
+		"replaced on a shared storage, which no migration copies": {"san", func(s diskSite, volid string) {
+			s.call("POST", onPVE1+"/migrate", "target", "pve2")
+			replace(s, volid)
+		}, replaced},
+		"replaced without an earlier list": {"local-lvm", func(s diskSite, volid string) {
+			replace(s, volid)
+			s.forgetList()
+		}, ""},
+		"replaced after the first check of a newer version": {"local-lvm", func(s diskSite, volid string) {
+			s.forgetList()
+			s.check()
+			replace(s, volid)
+		}, replaced},
+	} {
+		onDiskSite(t, name, func(s diskSite) {
+			s.createVM("scsi0", c.storage+":1")
+			g, _ := s.sim.Guest(105)
+			s.remove()
+			c.change(s, g.Disks[0])
+			s.wantOnItsDay(c.stranded)
+		})
+	}
+	onDiskSite(t, "the daily check finds it, and a new request starts again", func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:1")
+		s.remove()
+		replace(s, "local-lvm:vm-105-disk-0")
+		s.check()
+		s.wantState(bin.GuestStream(105), bin.StateStranded, replaced)
+		s.remove()
+		s.wantOnItsDay("")
+	})
+}
+
+func TestIgnoredHAResourceIsFoundAtRequest(t *testing.T) {
+	onDiskSite(t, "only purge removes it", func(s diskSite) {
+		s.createVM()
+		s.sim.SetHA(105, "ignored")
+		spec := destroy105()
+		if _, err := s.service.desk.Make(s.t.Context(), loadCaller, spec); err == nil || !strings.Contains(err.Error(), "in the state ignored") {
+			s.t.Fatalf("without purge: got %v, want a refusal that names the state", err)
+		}
+		spec.Intent.Params.Purge = new(true)
+		lost := s.approve(spec).Plan.TakesAway
+		if last := lost[len(lost)-1]; last.Kind != op.PlanHA {
+			s.t.Errorf("with purge: got %+v, want the HA resource among the losses", lost)
+		}
+		s.wantOnItsDay("")
+	})
+	onDiskSite(t, "added later, it holds the guest", func(s diskSite) {
+		s.createVM()
+		s.remove()
+		s.sim.SetHA(105, "ignored")
+		sleep(diskUndo + 10*time.Second)
+		s.wantState(bin.GuestStream(105), bin.StateDue, "")
+	})
+}
+
+func TestMountPointWithoutLimitHasUnknownSize(t *testing.T) {
+	onDiskSite(t, "ZFS", func(s diskSite) {
+		s.call("POST", "/nodes/pve1/lxc", "vmid", "105", "hostname", "files", "ostemplate", "local:vztmpl/x.tar.gz",
+			"rootfs", "local-lvm:1", "mp0", "local-zfs:0,mp=/data")
+		spec := destroy105()
+		spec.Intent.Target.Guest.Type = op.LXC
+		s.approve(spec)
+		all, err := s.service.desk.UpdateAndListBin(s.t.Context(), request.Caller{Name: "test", ReadsAll: true})
+		s.must(err)
+		if g := all[0]; g.Size != 0 || !g.Unmeasured["local-zfs"] || g.Unmeasured["local-lvm"] {
+			s.t.Errorf("got size %d, unknown on %v, want an unknown size on local-zfs", g.Size, g.Unmeasured)
+		}
+		d, _, err := s.service.host.DescribeGuest(s.t.Context(), 105)
+		if err != nil || d.Size != nil {
+			s.t.Errorf("the guest's size: got %v, %v, want none", d.Size, err)
+		}
+		s.wantOnItsDay("")
+	})
+}
+
+func deletionOf(volid string) request.Spec {
+	return request.Spec{Intent: op.Intent{Class: op.VolumeDelete, Target: op.Target{Node: "pve1", Volume: volid}}, Reason: "left over"}
+}
+
+func TestRecreatedVolumeIsNotDeleted(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	const zfs, rbd, gib = "local-zfs:vm-105-disk-0", "rbd:vm-105-disk-0", 1 << 30
+	free := func(s diskSite, node, volid string) {
+		storage, _, _ := strings.Cut(volid, ":")
+		s.call("DELETE", "/nodes/"+node+"/storage/"+storage+"/content/"+volid)
+	}
+	for name, c := range map[string]struct {
+		volid   string
+		owned   bool // guest 105 exists at the request
+		change  func(diskSite)
+		refusal string
+	}{
+		"nothing happened": {zfs, true, func(diskSite) {}, ""},
+		"its owner was edited, and lost another volume": {zfs, true, func(s diskSite) {
+			s.call("POST", onPVE1+"/config", "scsi1", "local-zfs:1")
+			s.call("PUT", onPVE1+"/config", "delete", "scsi1")
+			free(s, "pve1", "local-zfs:vm-105-disk-1")
+		}, ""},
+		"its owner was destroyed": {zfs, true, func(s diskSite) { s.call("DELETE", onPVE1) }, ""},
+		"a new guest has made it": {zfs, false, func(s diskSite) {
+			free(s, "pve1", zfs)
+			s.createVM("scsi0", "local-zfs:1")
+			s.call("PUT", onPVE1+"/config", "delete", "scsi0")
+		}, "is a new guest"},
+		"a new guest has it, without any task": {zfs, false, func(s diskSite) {
+			s.setVolume("pve1", zfs, gib, 0)
+			_, err := s.sim.AddGuest(pvesim.Guest{VMID: 105, Node: "pve1"})
+			s.must(err)
+		}, "is a new guest"},
+		"a new container has it": {zfs, false, func(s diskSite) {
+			s.setVolume("pve1", zfs, gib, 0)
+			s.call("POST", "/nodes/pve1/lxc", "vmid", "105", "ostemplate", "local:vztmpl/x.tar.gz")
+		}, "created or restored its owner"},
+		"a clone has taken its owner's place": {zfs, true, func(s diskSite) {
+			s.call("DELETE", onPVE1)
+			s.setVolume("pve1", zfs, gib, 0)
+			s.call("POST", "/nodes/pve1/qemu/100/clone", "newid", "105")
+		}, "destroyed an earlier guest"},
+		"its owner has made it again": {zfs, true, func(s diskSite) {
+			s.sim.DropVolume("pve1", zfs)
+			s.call("POST", onPVE1+"/config", "scsi0", "local-zfs:1")
+			s.call("PUT", onPVE1+"/config", "delete", "scsi0")
+		}, "a task has created it"},
+		"deleted through another node of Ceph": {rbd, false, func(s diskSite) {
+			free(s, "pve2", rbd)
+			s.setVolume("pve1", rbd, gib, 0)
+		}, "a task has deleted it"},
+		"the history is too short": {zfs, true, func(s diskSite) {
+			sleep(2 * time.Second)
+			for range 1500 {
+				s.must(s.sim.MoveGuest(100, "pve2"))
+				s.must(s.sim.MoveGuest(100, "pve1"))
+			}
+		}, "don't reach back"},
+	} {
+		onDiskSite(t, name, func(s diskSite) {
+			if c.owned {
+				s.createVM()
+			}
+			s.setVolume("pve1", c.volid, gib, 0)
+			r, err := s.service.desk.Make(s.t.Context(), loadCaller, deletionOf(c.volid))
+			s.must(err)
+			sleep(2 * time.Second)
+			c.change(s)
+			sign(s.t, s.service, faultSigner(), r)
+			a := s.service.engine.Wait(s.t.Context(), r.Nonce)
+			if (a.Outcome == job.Succeeded) != (c.refusal == "") || !strings.Contains(a.Detail, c.refusal) {
+				s.t.Errorf("got %v (%s), want the refusal %q", a.Outcome, a.Detail, c.refusal)
+			}
+			if exists := s.sim.DropVolume("pve1", c.volid); exists != (c.refusal != "") {
+				s.t.Errorf("the volume exists: got %v", exists)
+			}
+		})
+	}
+	for name, state := range map[string]bin.State{"while it waits": bin.StateStranded, "waits, and stays the same": bin.StateGone} {
+		onDiskSite(t, name, func(s diskSite) {
+			s.setVolume("pve1", zfs, gib, 0)
+			spec := deletionOf(zfs)
+			spec.In = diskUndo
+			s.approve(spec)
+			sleep(2 * time.Second)
+			if state == bin.StateStranded {
+				free(s, "pve1", zfs)
+				s.setVolume("pve1", zfs, gib, 0)
+			}
+			sleep(diskUndo + 10*time.Second)
+			s.wantState(bin.StreamOf(spec.Intent.Target), state, "")
+		})
+	}
+}
