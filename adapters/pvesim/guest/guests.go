@@ -150,7 +150,7 @@ func (s *Guests) MoveAtOnce(g *Guest, n *cluster.Node) {
 
 // Move moves a guest to another node. Its local volumes are made there, with their snapshots. If a replication job
 // copies it to that node, the job is reversed and the old volumes become the copies.
-func (s *Guests) Move(g *Guest, n *cluster.Node) { s.moveTo(g, n, nil) }
+func (s *Guests) Move(g *Guest, n *cluster.Node) { s.moveTo(g, n, nil, false) }
 
 // MoveConfig moves a guest's config without its disks, like HA recovery or mv in /etc/pve. No task is listed.
 func (s *Guests) MoveConfig(g *Guest, n *cluster.Node) {

@@ -125,7 +125,7 @@ func (s *Guests) migrationStages(kind cluster.GuestKind, vmid int, to *cluster.N
 		case !s.canCopyDisks(t, g, onto):
 			return "migration aborted"
 		}
-		s.moveTo(g, to, onto)
+		s.moveTo(g, to, onto, true)
 		return ""
 	})
 	move.Cleanup = func(t *cluster.Task) {

@@ -61,8 +61,8 @@ func (s *Guests) canCopyDisks(t *cluster.Task, g *Guest, onto storageMap) bool {
 	return true
 }
 
-// moveTo is [Guests.Move] with other storages on the target.
-func (s *Guests) moveTo(g *Guest, n *cluster.Node, onto storageMap) {
+// moveTo is [Guests.Move] with other storages on the target. With rename, a disk whose name is taken there gets the next free one.
+func (s *Guests) moveTo(g *Guest, n *cluster.Node, onto storageMap, rename bool) {
 	replicated := s.reverseReplication(g, n)
 	if g.Kind == cluster.QEMU {
 		s.correctSizes(g)
@@ -74,10 +74,15 @@ func (s *Guests) moveTo(g *Guest, n *cluster.Node, onto storageMap) {
 		}
 		to := s.targetStorage(from, onto)
 		made := to.Imported(from, v)
-		if !replicated || !isReplicable(from) {
+		isReplica := replicated && isReplicable(from)
+		if !isReplica {
 			v.Drop()
 		}
-		s.storages.PutVolume(to, n, made)
+		if _, taken := s.storages.Volume(n, made.VolID); taken != nil && rename && !isReplica {
+			made.VolID = s.storages.Allocate(to, n, g.Kind, g.VMID, made.Format, made.Size)
+		} else {
+			s.storages.PutVolume(to, n, made)
+		}
 		_, there := s.storages.Volume(n, made.VolID)
 		there.Snapshots = v.Snapshots
 		g.renameVolume(volid, made.VolID)

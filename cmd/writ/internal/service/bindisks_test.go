@@ -187,6 +187,19 @@ func TestMovesOfDisksInBin(t *testing.T) {
 			s.wantOnItsDay(c.stranded)
 		})
 	}
+	onDiskSite(t, "migration on a shared storage", func(s diskSite) {
+		s.createVM("scsi0", "san:1")
+		s.remove()
+		s.call("POST", onPVE1+"/migrate", "target", "pve2")
+		s.wantOnItsDay("")
+	})
+	onDiskSite(t, "migration to a node that has the disk's name", func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:1")
+		s.remove()
+		s.setVolume("pve2", "local-lvm:vm-105-disk-0", 1<<30, 0)
+		s.call("POST", onPVE1+"/migrate", "target", "pve2")
+		s.wantOnItsDay(moved)
+	})
 }
 
 func TestReplacedOrResizedDiskStrandsGuest(t *testing.T) {
