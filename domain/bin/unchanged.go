@@ -82,7 +82,7 @@ func (g Guest) Changed(seen op.Observed) string {
 // one that the storage has rounded up, which is no change.
 func (g Guest) hasConfig(fingerprint string, seen op.Observed) bool {
 	drives := seen.Config.Drives
-	if seen.Config.Fingerprint == fingerprint {
+	if seen.Config.Matches(fingerprint) {
 		return true
 	}
 	if drives == nil {
@@ -94,7 +94,7 @@ func (g Guest) hasConfig(fingerprint string, seen op.Observed) bool {
 			beforeRounding[d.ID] = d.Size
 		}
 	}
-	return len(beforeRounding) > 0 && drives.FingerprintWith(beforeRounding) == fingerprint
+	return len(beforeRounding) > 0 && drives.MatchesWith(beforeRounding, fingerprint)
 }
 
 // configChange describes a changed configuration. People may not expect that moving a disk is a change, so it says so.

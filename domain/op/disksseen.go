@@ -71,8 +71,8 @@ type ListedVolume struct {
 type DriveSizes interface {
 	// SizeOf returns the size of a volume in bytes; 0 if it is unknown.
 	SizeOf(volid string) int64
-	// FingerprintWith returns the ConfigSeen.Fingerprint that the configuration would have with other sizes for some volumes.
-	FingerprintWith(sizes map[string]int64) string
+	// MatchesWith is ConfigSeen.Matches for the configuration with other sizes for some volumes.
+	MatchesWith(sizes map[string]int64, fingerprint string) bool
 }
 
 // SizeStep is the largest step to which storages round the size of a volume by default: an extent of LVM.

@@ -45,7 +45,7 @@ type driveSizes struct {
 
 func (d *driveSizes) SizeOf(volid string) int64 { return d.config.ExpectedSizes()[volid] }
 
-func (d *driveSizes) FingerprintWith(sizes map[string]int64) string {
+func (d *driveSizes) MatchesWith(sizes map[string]int64, fingerprint string) bool {
 	c := d.config
 	c.Raw = maps.Clone(c.Raw)
 	for key, volid := range c.Drives {
@@ -56,7 +56,7 @@ func (d *driveSizes) FingerprintWith(sizes map[string]int64) string {
 		drive := strings.Replace(c.Option(key), "size="+c.DriveOption(key, "size"), "size="+strconv.FormatInt(size, 10), 1)
 		c.Raw[key], _ = jsontext.AppendQuote(nil, drive) // an error only reports invalid UTF-8
 	}
-	return c.fingerprint(d.notes)
+	return c.fingerprint(d.notes) == fingerprint || c.BeforeUID().fingerprint(d.notes) == fingerprint
 }
 
 // DriveOption returns an option of a drive or mount point; empty if it isn't set.

@@ -187,6 +187,14 @@ func TestMovesOfDisksInBin(t *testing.T) {
 			s.wantOnItsDay(c.stranded)
 		})
 	}
+	onDiskSite(t, "migration after the host's upgrade, which adds a uid", func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:0.01")
+		s.remove()
+		s.must(s.sim.Upgrade("9.3"))
+		s.call("POST", onPVE1+"/migrate", "target", "pve2")
+		s.call("POST", onPVE2+"/snapshot", "snapname", "last")
+		s.wantOnItsDay("")
+	})
 	onDiskSite(t, "migration on a shared storage", func(s diskSite) {
 		s.createVM("scsi0", "san:1")
 		s.remove()

@@ -298,7 +298,7 @@ func TestClickOnRemoveCostsFewRequests(t *testing.T) {
 	for _, c := range []struct {
 		undo        string
 		first, next int // the next click shares the survey
-	}{{"", 100, 24}, {"14d", 153, 77}} {
+	}{{"", 100, 24}, {"14d", 157, 81}} {
 		s := newLoadSite(t, clickGuests, c.undo)
 		s.inBubble(t, func(t *testing.T) {
 			gateway := s.startGateway()
