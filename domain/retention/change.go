@@ -38,8 +38,9 @@ func (c Cluster) Apply(path string, form map[string][]string) (Change, error) {
 	ch.id = cmp.Or(strings.TrimPrefix(strings.TrimPrefix(path, "/storage"), "/"), params["storage"])
 	ch.Old = c.Storages[ch.id]
 	ch.New = update(ch.Old, params)
-	if ch.New["content"] == "" && ch.New["type"] == "pbs" {
-		ch.New["content"] = "backup" // the only type that takes backups by default
+	takesBackupsByDefault := ch.New["type"] == "pbs" || ch.New["type"] == "cephfs"
+	if ch.New["content"] == "" && takesBackupsByDefault {
+		ch.New["content"] = "backup"
 	}
 	ch.after.Storages = with(c.Storages, ch.id, ch.New)
 	return ch, nil

@@ -261,4 +261,6 @@ func TestStorageIsJudgedByEffectiveRetention(t *testing.T) {
 	checkVerdict(t, h, "POST", "/storage", "storage=new&prune-backups=keep-last=1", approval)
 	checkVerdict(t, h, "POST", "/storage", "storage=removed&content=backup", approval)
 	checkVerdict(t, h, "POST", "/storage", "storage=removed&type=pbs", approval)
+	checkVerdict(t, h, "POST", "/storage", "storage=removed&type=cephfs", approval)
+	checkVerdict(t, h, "POST", "/storage", "storage=removed&type=dir", passes)
 }
