@@ -125,6 +125,16 @@ func (w opCall) repeatsDestroyOfKept(before Task) bool {
 	return before.Order.At.Before(w.kept.At) && !before.untried && before.Phase != Running
 }
 
+// isBarredByKeep reports whether an earlier order was open or approved when its guest was kept.
+func (w opCall) isBarredByKeep(before Task, now time.Time) bool {
+	if w.kept == nil || !before.Order.At.Before(w.kept.At) {
+		return false
+	}
+	// The keep withdraws open requests. Only of a destroy does that mean that people have refused it.
+	endedSince := before.Phase == Ended && !before.EndAt.Before(w.kept.At) && w.in.Class != op.GuestDestroy
+	return before.Phase == Waiting || now.Before(before.approved) || endedSince
+}
+
 // refusalByKeep returns the answer to such a tool, or "" once people can be asked again.
 func refusalByKeep(k *bin.Keep, now time.Time) string {
 	switch {

@@ -327,7 +327,7 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (t Task, m clie
 				w.refusal = cmp.Or(w.refusal, refusalByKeep(w.kept, now))
 				break
 			}
-			if w.kept != nil && o.At.Before(w.kept.At) && (before.Phase == Waiting || now.Before(before.approved)) {
+			if w.isBarredByKeep(before, now) {
 				break // approvals from before the keep don't count, so people are asked again
 			}
 			if w.held.stops(before) {

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // waits lets a person request that a machine be destroyed in two weeks. With undo in the policy, it goes into the recycle bin.
@@ -133,6 +134,7 @@ func TestStandingOrderSparesPartsOfGuestInRecycleBin(t *testing.T) {
 
 // Without the wait, this needs no op at all: the tool has made the guest, which has never run.
 func TestToolNeedsApprovalForUnusedDiskOfWaitingGuest(t *testing.T) {
+	slowtest.OnlyInCI(t) // the request waits until the creation lies clearly in the past
 	t.Parallel()
 	w := newGatewayWorld(t)
 	w.addPastTask()
@@ -149,9 +151,14 @@ func TestCallFromBeforeTheWaitBecomesANewRequest(t *testing.T) {
 	w.sim.AddSnapshot(105, "monday", "")
 	first := w.askedBecause(w.call(w.gateway, "DELETE", snapshot), "")
 	w.waits(105)
-	if again := w.askedBecause(w.call(w.gateway, "DELETE", snapshot), "waits for the day of request"); again.Nonce == first.Nonce {
+	during := w.call(w.gateway, "DELETE", snapshot)
+	if again := w.askedBecause(during, "waits for the day of request"); again.Nonce == first.Nonce {
 		t.Error("the call has joined the request from before the wait")
 	}
+	// The keep withdraws that request, which the tool must not get as a refusal for the next hour.
+	w.keep(105)
+	w.ended(during.text())
+	w.askedBecause(w.call(w.gateway, "DELETE", snapshot), "was kept by bob")
 }
 
 func TestApprovedRemovalOfAStorageSparesGuestThatWaitsSince(t *testing.T) {
