@@ -104,7 +104,7 @@ func (f *fencing) onlyProtected(config *inventory.GuestConfig) bool {
 		return false
 	}
 	rest, planned := f.recorded.Planned()
-	return planned && sameWithoutProtection(config, rest) || f.recorded.After == config.Seen.Digest
+	return (planned && sameWithoutProtection(config, rest)) || f.recorded.After == config.Seen.Digest
 }
 
 // stayedInBin reports whether a guest without an identity is the one that openBin has unprotected: no task has made another

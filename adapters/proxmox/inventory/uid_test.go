@@ -1,6 +1,9 @@
 package inventory_test
 
 import (
+	"crypto/sha1"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
@@ -65,5 +68,37 @@ func TestBackupOfContainerHasUID(t *testing.T) {
 	a, err := inventory.ParseArchive("meta: ctime=1798000000,rtime=1798000000123,uid=abcdefghijklmnopqrst\nrootfs: local:107/a.raw\n")
 	if got := a.Guest; err != nil || got.UID != "abcdefghijklmnopqrst" || got.RTime != 1798000000123 {
 		t.Errorf("got %+v and %v, want its uid and rtime", got, err)
+	}
+}
+
+// The first container and its earlier digest are those of a real host.
+func TestCompareBeforeUIDFindsEarlierDigest(t *testing.T) {
+	const (
+		meta    = "meta: rtime=1798000000000,uid=abcdefghijklmnopqrst\n"
+		file    = "arch: amd64\nhostname: ct200\nmemory: 64\n" + meta + "ostype: unmanaged\nrootfs: lab:200/vm-200-disk-0.raw,size=51M\nswap: 0\n"
+		rawFile = file + "lxc.environment.runtime: A=1\nlxc.environment.runtime: B=2\nlxc.mount.entry: /a b none\n"
+		options = `"hostname":"ct200","arch":"amd64","rootfs":"lab:200/vm-200-disk-0.raw,size=51M","memory":64,"ostype":"unmanaged","swap":0,` +
+			`"meta":"rtime=1798000000000,uid=abcdefghijklmnopqrst",`
+		rawOptions = options + `"env":"A=1\u0000B=2","lxc":[["lxc.mount.entry","/a b none"]],`
+		recorded   = "0cd7d3d43a624d72dc2037daad66c2019d2f7d17"
+	)
+	digestOf := func(text string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(text))) }
+	for name, c := range map[string]struct {
+		file, options, earlier string
+		same                   bool
+	}{
+		"as recorded":      {file, options, recorded, true},
+		"with raw options": {rawFile, rawOptions, digestOf(strings.Replace(rawFile, meta, "", 1)), true},
+		"a changed file":   {rawFile, rawOptions, recorded, false},
+		"a hidden change":  {file + "\n[pve:pending]\ndelete: cores\n", options, recorded, false},
+	} {
+		now := digestOf(c.file)
+		h := proxmoxtest.NewRawHost(t).
+			On("GET /nodes/pve1/lxc/200/config", proxmoxtest.Data(`{`+c.options+`"digest":"`+now+`"}`)).
+			On("GET /nodes/pve1/lxc/200/snapshot", proxmoxtest.Data(`[{"name":"current"}]`)).Host()
+		seen := op.Observed{Node: "pve1", Type: op.LXC, VMID: 200, UID: "abcdefghijklmnopqrst", Digest: now}
+		if err := h.CompareBeforeUID(t.Context(), &seen, c.earlier); err != nil || seen.HasDigest(c.earlier) != c.same {
+			t.Errorf("%s: got %+v and %v, want it unchanged: %t", name, seen, err, c.same)
+		}
 	}
 }
