@@ -273,7 +273,7 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 	}
 	x := doc.Expect
 	row.ID, row.Reason = audit.SafeLine(e.OpID), text(doc.Reason)
-	row.Name, row.Identity = audit.SafeLine(cmp.Or(x.Name, e.Facts.Name)), identity(x.SMBIOSUUID, x.WritID, x.MACs)
+	row.Name, row.Identity = audit.SafeLine(cmp.Or(x.Name, e.Facts.Name)), identity(x.Identity(op.Guest{}))
 	row.Ended, row.Outcome, row.Evidence = time.Time{}, Unsettled, ""
 	if launch.TakesGuest(e.Intent) {
 		row.Backups = new(Backups)
@@ -287,13 +287,13 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 }
 
 // identity tells a guest from others that had its number.
-func identity(uuid, writID string, macs []string) string {
-	return audit.SafeLine(cmp.Or(uuid, writID, strings.Join(macs, " ")))
+func identity(id op.Identity) string {
+	return audit.SafeLine(cmp.Or(id.SMBIOSUUID, id.UID, id.WritID, strings.Join(id.MACs, " ")))
 }
 
 func (row *Operation) launched(in op.Intent, e *op.Launching) {
 	seen := e.Observed
-	row.Name, row.Identity = cmp.Or(audit.SafeLine(seen.Name), row.Name), cmp.Or(identity(seen.SMBIOSUUID, seen.WritID, seen.MACs), row.Identity)
+	row.Name, row.Identity = cmp.Or(audit.SafeLine(seen.Name), row.Name), cmp.Or(identity(seen.Identity()), row.Identity)
 	if seen.Disk != nil {
 		row.Identity = audit.SafeLine(cmp.Or(seen.Disk.Serial, seen.Disk.WWN))
 	}

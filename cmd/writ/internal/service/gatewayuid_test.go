@@ -72,11 +72,12 @@ func TestApprovalToHandOverVolumeIsNotForRecreatedContainer(t *testing.T) {
 	w.start()
 	const path, form = "/nodes/pve1/lxc/301/move_volume", "volume=mp0&target-volume=mp0&target-vmid=300"
 	alice := w.page("alice")
-	w.sign(alice.asks("POST", path, form))
+	first := alice.asks("POST", path, form)
+	w.sign(first)
 	w.sim.DestroyGuest(300)
 	w.makeContainer(w.host)
-	if a := alice.call("POST", path, form); a.Success != 0 {
-		t.Errorf("the new container got the volume: %s", a.body)
+	if second := alice.asks("POST", path, form); second.Nonce == first.Nonce {
+		t.Error("the approval for the old container counts for the new one")
 	}
 }
 
