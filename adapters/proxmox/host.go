@@ -55,8 +55,8 @@ func New(c Config, log *slog.Logger) (*Host, error) {
 		cluster.Signer = new(inventory.Signer)
 	}
 	l := executor.NewLauncher(&executor.Connection{Cluster: cluster, Service: service}, c.LaunchTimeout, c.WipePassword, log)
-	l.Digest = func(ctx context.Context, in op.Intent, seen op.Observed) (string, error) {
-		return planDigest(ctx, cluster, in, seen)
+	l.Digest = func(ctx context.Context, a host.Attempt, seen op.Observed) (string, error) {
+		return planDigest(ctx, cluster, a, seen)
 	}
 	return &Host{
 		Cluster: cluster, Access: &access.Reader{Cluster: cluster, Service: service, RolePrefix: c.RolePrefix}, service: service, launcher: l,

@@ -86,7 +86,8 @@ var noTargetGap = op.PlanGap{
 
 // planDigest returns the digest of what an op would take away from an observed target. It doesn't read the rest of the
 // plan.
-func planDigest(ctx context.Context, h *inventory.Cluster, in op.Intent, seen op.Observed) (string, error) {
+func planDigest(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen op.Observed) (string, error) {
+	in := a.Intent
 	p := op.Plan{Class: in.Class, Target: in.Target.Clone()}
 	x := &planner{host: h, in: in, seen: seen, plan: &p}
 	x.readLosses(ctx)
@@ -94,7 +95,28 @@ func planDigest(ctx context.Context, h *inventory.Cluster, in op.Intent, seen op
 	if err != nil {
 		return "", fmt.Errorf("read what %s of %s would take away: %w", in.Class, in.Target, err)
 	}
+	if before, err := withListedFirmwareSizes(p, seen).Digest(); err == nil && before.String() == a.SignedPlan {
+		return a.SignedPlan, nil
+	}
 	return d.String(), nil
+}
+
+// withListedFirmwareSizes returns a plan as it was before the guest's first migration. An EFI or TPM disk states its listed size
+// until a migration replaces that with the size of its data (qemu-server QemuServer.pm#update_efidisk_size).
+func withListedFirmwareSizes(p op.Plan, seen op.Observed) op.Plan {
+	if seen.Disks == nil {
+		return p
+	}
+	p.TakesAway = slices.Clone(p.TakesAway)
+	for i, item := range p.TakesAway {
+		for _, v := range seen.Disks.Volumes {
+			statesFixedSize := v.Expected == 0 && item.Size != nil
+			if v.ID == item.Name && statesFixedSize && op.IsRoundedUp(*item.Size, v.Size) {
+				p.TakesAway[i].Size = &v.Size
+			}
+		}
+	}
+	return p
 }
 
 // A planner fills in a plan. Reads that fail leave a gap in it.

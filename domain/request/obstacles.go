@@ -97,7 +97,8 @@ func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience t
 		return op.Observed{}, nil, errors.New("the service is busy with other looks at the host; try again")
 	}
 	seen, err := x.Observe(ctx, host.Attempt{
-		Intent: doc.Intent(), Planned: doc.Expect.Plan != "", SignedDigest: doc.Expect.Digest, OrderedAt: host.OrderedAt(doc),
+		Intent: doc.Intent(), Planned: doc.Expect.Plan != "", SignedPlan: doc.Expect.Plan,
+		SignedDigest: doc.Expect.Digest, OrderedAt: host.OrderedAt(doc),
 	})
 	if err != nil {
 		return seen, nil, err

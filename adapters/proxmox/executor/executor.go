@@ -24,7 +24,7 @@ type Launcher struct {
 	Timeout time.Duration
 	log     *slog.Logger
 	// Digest returns the digest of what an op would remove from an observed target.
-	Digest func(ctx context.Context, in op.Intent, seen op.Observed) (string, error)
+	Digest func(ctx context.Context, a host.Attempt, seen op.Observed) (string, error)
 
 	mu       sync.Mutex
 	launched map[string]bool // guarded by mu: op ids whose request was sent
@@ -77,7 +77,7 @@ func (x *executor) Observe(ctx context.Context, a host.Attempt) (op.Observed, er
 	if err != nil || !a.Planned || !seen.Found {
 		return seen, err
 	}
-	if seen.Plan, err = x.host.Digest(ctx, a.Intent, seen); err != nil {
+	if seen.Plan, err = x.host.Digest(ctx, a, seen); err != nil {
 		return op.Observed{}, err
 	}
 	return seen, nil

@@ -26,7 +26,7 @@ func (x callExecutor) Observe(ctx context.Context, a host.Attempt) (op.Observed,
 		return seen, err
 	}
 	if a.Planned {
-		if seen.Plan, err = x.host.Digest(ctx, a.Intent, seen); err != nil {
+		if seen.Plan, err = x.host.Digest(ctx, a, seen); err != nil {
 			return op.Observed{}, err
 		}
 	}

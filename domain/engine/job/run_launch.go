@@ -255,7 +255,7 @@ func (j *Job) attempt() host.Attempt {
 	return host.Attempt{
 		Nonce: j.op.Nonce, Number: j.op.Attempt, Intent: j.sub.Intent, Earlier: earlier, ExpiresAt: doc.ExpiresAt,
 		Planned: doc.Expect.Plan != "", SignedDigest: doc.Expect.Digest, OffSince: j.run.offSince, Caller: j.sub.Caller,
-		OrderedAt: host.OrderedAt(doc),
+		SignedPlan: doc.Expect.Plan, OrderedAt: host.OrderedAt(doc),
 	}
 }
 

@@ -39,7 +39,11 @@ func onDiskSite(t *testing.T, name string, test func(s diskSite)) {
 		policy, err := os.ReadFile(s.conf.Policy.Path)
 		s.must(err)
 		roles, _, _ := strings.Cut(string(policy), "allow:")
-		rules := "allow: [{classes: [guest-destroy], on: {vmids: [105]}, undo: 30s}, {classes: [volume-delete], on: {storages: [local-zfs, rbd]}}]\n"
+		rules := `allow:
+      - {classes: [guest-destroy], on: {vmids: [105]}, undo: 30s}
+      - {classes: [guest-destroy], on: {vmids: [106]}}
+      - {classes: [volume-delete], on: {storages: [local-zfs, rbd]}}
+`
 		s.must(os.WriteFile(s.conf.Policy.Path, []byte(roles+rules), 0o600))
 		now := time.Now()
 		synctest.Test(t, func(t *testing.T) {
@@ -208,6 +212,26 @@ func TestMovesOfDisksInBin(t *testing.T) {
 		s.call("POST", onPVE1+"/migrate", "target", "pve2")
 		s.wantOnItsDay(moved)
 	})
+}
+
+func TestMigrationBeforeLaterDay(t *testing.T) {
+	for key, c := range map[string]struct {
+		drive string
+		state bin.State
+	}{
+		"efidisk0": {"local-lvm:1,efitype=4m", bin.StateGone},
+		"scsi0":    {"local-lvm:0.01", bin.StateStranded}, // people have signed the size that the migration corrects
+	} {
+		onDiskSite(t, key, func(s diskSite) {
+			s.call("POST", "/nodes/pve1/qemu", "vmid", "106", key, c.drive)
+			spec := destroy105()
+			spec.Intent.Target.Guest.VMID, spec.In = 106, diskUndo
+			s.approve(spec)
+			s.call("POST", "/nodes/pve1/qemu/106/migrate", "target", "pve2")
+			sleep(diskUndo + 10*time.Second)
+			s.wantState(bin.GuestStream(106), c.state, "")
+		})
+	}
 }
 
 func TestReplacedOrResizedDiskStrandsGuest(t *testing.T) {
