@@ -315,7 +315,7 @@ func TestShowPlan(t *testing.T) {
 	p.Remains = []op.PlanItem{backup}
 	b.Reset()
 	order.ShowPlan(console.SafeWriter{W: &b}, p)
-	for text, there := range map[string]bool{"No digest": true, "Digest of": false, "No backup": false, "It is unknown": false, "local:backup/a  0 B": true} {
+	for text, there := range map[string]bool{"No digest": true, "Digest of": false, "No backup": false, "It is unknown": false, "local:backup/a  size unknown": true} {
 		if strings.Contains(b.String(), text) != there {
 			t.Errorf("got\n%s\nwant %q in it: %t", b.String(), text, there)
 		}
