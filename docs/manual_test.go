@@ -35,7 +35,7 @@ func TestGuidesQuoteMessages(t *testing.T) {
 			"All ids, chain hashes, transitions, signatures and decisions were checked and hold.",
 		},
 		"something-went-wrong.md": {
-			"The service can't reach Proxmox VE", "The service isn't ready", "No operation starts", "is unknown. See writ recovery show",
+			"The service can't reach Proxmox VE", "The service isn't ready", "No operation starts", "See writ recovery show",
 			"is stuck in the recycle bin", "stays protected after a lost request", "destroyed without approval", "Look at:",
 		},
 	} {

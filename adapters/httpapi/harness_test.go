@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -161,7 +162,8 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 	}
 	close(s.engine.surveyed)
 	s.cfg = httpapi.Config{
-		Engine: s.engine, Ledger: s.store, StoreName: "memory", Queue: &s.queue, QueueLag: func() projections.Lag { return s.lag },
+		Attention: func(context.Context) []attention.Entry { return nil },
+		Engine:    s.engine, Ledger: s.store, StoreName: "memory", Queue: &s.queue, QueueLag: func() projections.Lag { return s.lag },
 		StandingOrders: &s.standing, Requests: &s.desk, Audience: "lab/" + string(ledgerID),
 		Policy: func(context.Context) (*gate.Policy, error) { return gate.Compile(s.policy, 7) },
 		Settlements: settlement.NewBook(settlement.Config{

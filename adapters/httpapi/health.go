@@ -108,6 +108,18 @@ func (a *API) Checks(ctx context.Context) map[string]bool {
 	return failed
 }
 
+// runChecks runs all checks at the same time. Otherwise a ledger that hangs would use up the time, and the host would get
+// the blame.
+func runChecks(ctx context.Context, checks []Check) []error {
+	errs := make([]error, len(checks))
+	var all sync.WaitGroup
+	for i, c := range checks {
+		all.Go(func() { errs[i] = c.Test(ctx) })
+	}
+	all.Wait()
+	return errs
+}
+
 func (a *API) check(ctx context.Context) map[string]string {
 	// The result is shared, so it must not depend on this caller's connection.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readyTime)
@@ -118,8 +130,9 @@ func (a *API) check(ctx context.Context) map[string]string {
 	if age := a.Now().Sub(r.at); r.failed == nil || age >= r.holds() || age < 0 {
 		was := r.failed
 		r.failed = make(map[string]string)
-		for _, c := range a.cfg.Ready {
-			err := c.Test(ctx)
+		errs := runChecks(ctx, a.cfg.Ready)
+		for i, c := range a.cfg.Ready {
+			err := errs[i]
 			if err != nil && was[c.Name] == "" {
 				a.Log.Warn("not ready", "check", c.Name, "err", err)
 			}

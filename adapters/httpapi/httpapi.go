@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/projections"
 )
@@ -66,6 +67,8 @@ type Config struct {
 	Passkeys requests.PasskeyConfig
 
 	Ready []Check
+	// Attention returns what needs attention; nil disables its route.
+	Attention func(ctx context.Context) []attention.Entry
 	// Audience is what op documents must name.
 	Audience string
 	// Policy returns the current policy; optional.
@@ -100,6 +103,7 @@ type API struct {
 	anonymousLog route.LimitedLog
 	slots        chan struct{} // semaphore for concurrent requests
 	readiness    readiness
+	recovery     func(context.Context) (ops.Recovery, error)
 	stop         context.CancelFunc
 }
 
@@ -134,7 +138,7 @@ func New(cfg Config) (*API, error) {
 	}
 	a.Stopping, a.stop = context.WithCancel(context.Background())
 	ops.Register(a.Routes, cfg.Engine, cfg.Ops)
-	ops.RegisterRecovery(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements, cfg.Ops)
+	a.recovery = ops.RegisterRecovery(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements, cfg.Ops)
 	record.Register(a.Routes, cfg.Observer, cfg.Record)
 	if cfg.Requests != nil {
 		requests.Register(a.Routes, cfg.Requests, cfg.Engine)
@@ -146,6 +150,7 @@ func New(cfg Config) (*API, error) {
 		requests.RegisterPasskeys(a.Routes, cfg.Passkeys)
 	}
 	a.registerHealth()
+	a.registerStatus()
 	a.registerMetrics()
 	a.registerWebPage()
 	a.registerSession()

@@ -99,6 +99,8 @@ func (a *API) registerSession() {
 }
 
 func (a *API) session(ctx context.Context, c route.Caller) Session {
+	ctx, cancel := context.WithTimeout(ctx, route.BriefRead)
+	defer cancel()
 	s := Session{
 		Name: c.Name, Person: c.Owner, Scopes: c.Scopes, By: c.By,
 		Audience: a.cfg.Audience, Ledger: string(a.cfg.Ledger.LedgerID()), URL: a.cfg.Callers.URL, ProxmoxURL: a.cfg.ProxmoxURL,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
@@ -27,6 +28,8 @@ type Sources struct {
 	}
 	// Checks reports which readiness checks fail; optional.
 	Checks func(ctx context.Context) map[string]bool
+	// Attention returns what needs attention; optional.
+	Attention func(ctx context.Context) []attention.Entry
 	// QueueLimit is the maximum number of ops in flight.
 	QueueLimit int
 	// Room returns the free and the total bytes of the ledger's disk; nil if unknown.
@@ -47,6 +50,9 @@ func (m *Metrics) Watch(s Sources) {
 	m.registry.MustRegister(&state{m, s})
 	if s.Checks != nil {
 		m.registry.MustRegister(checks(s.Checks))
+	}
+	if s.Attention != nil {
+		m.registry.MustRegister(attentionList(s.Attention))
 	}
 }
 

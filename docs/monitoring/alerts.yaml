@@ -125,3 +125,11 @@ groups:
           summary: 'Notices are lost'
           description: '{{ $labels.recipient }} refused notices, or could not be reached for a day. They are not sent again.'
           runbook_url: https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritNoticesGivenUp.md
+      - alert: WritNeedsAttention
+        expr: 'writ_attention_entries{kind!~"standby|rehearsal"} > 0'
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'writ needs attention'
+          description: '{{ $labels.instance }} lists a problem of the kind {{ $labels.kind }}. writ status says what to do.'
+          runbook_url: https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritNeedsAttention.md

@@ -250,3 +250,18 @@ tests:
               description: 'team refused notices, or could not be reached for a day. They are not sent again.'
               runbook_url: 'https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritNoticesGivenUp.md'
       - {eval_time: 110m, alertname: WritNoticesGivenUp}
+  - name: WritNeedsAttention
+    interval: 1m
+    input_series:
+      - {series: 'writ_attention_entries{instance="writ-1",kind="certificate"}', values: '0 1x30'}
+      - {series: 'writ_attention_entries{instance="writ-2",kind="standby"}', values: '1x31'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: WritNeedsAttention}
+      - eval_time: 20m
+        alertname: WritNeedsAttention
+        exp_alerts:
+          - exp_labels: {instance: writ-1, kind: certificate, severity: ticket}
+            exp_annotations:
+              summary: 'writ needs attention'
+              description: 'writ-1 lists a problem of the kind certificate. writ status says what to do.'
+              runbook_url: 'https://github.com/writ-pve/writ/blob/main/docs/runbooks/WritNeedsAttention.md'

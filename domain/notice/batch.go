@@ -10,6 +10,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // People get one notice for things that are alike and happen together. Programs get each notice.
@@ -28,6 +29,7 @@ type batchMember struct {
 	title   string // of the batch, with # for its size
 	warning string
 	why     string
+	noUndo  bool
 	request op.Nonce // to approve
 	view    string   // that shows the batch
 }
@@ -40,8 +42,12 @@ func merge(all []Notice) Notice {
 	}
 	title, warned := n.member.title, make(map[string]int)
 	var warnings, whys, lines, nonces, short []string
+	noUndo := 0
 	for i, one := range all {
 		m := one.member
+		if m.noUndo {
+			noUndo++
+		}
 		if m.title != title {
 			title = "Approve # requests?" // only those differ
 		}
@@ -56,6 +62,12 @@ func merge(all []Notice) Notice {
 		}
 	}
 	n.ID, n.Title, n.view = fmt.Sprint(n.ID, "-and-", len(all)-1), strings.Replace(title, "#", fmt.Sprint(len(all)), 1), n.member.view
+	switch {
+	case noUndo == len(all):
+		n.Title = request.NoBinLabel + ": " + n.Title
+	case noUndo > 0:
+		n.Title = fmt.Sprintf("%s for %d of them: %s", request.NoBinLabel, noUndo, n.Title)
+	}
 	for _, w := range warnings {
 		if warned[w] < len(all) {
 			w = fmt.Sprintf("%s (%d of them).", strings.TrimSuffix(w, "."), warned[w])

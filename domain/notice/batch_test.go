@@ -65,9 +65,9 @@ func TestBatchSendsOneNotice(t *testing.T) {
 			clocktest.Pass(2 * time.Second)
 		}
 		got := person.take(time.Minute)
-		const text = "ben says: “They are old”\nDestroy web-1? No backup.\nDestroy web-2? No backup.\nDestroy web-3? No backup.\n" +
+		const text = "ben says: “They are old”\nNO RECYCLE BIN: Destroy web-1? No backup.\nNO RECYCLE BIN: Destroy web-2? No backup.\nNO RECYCLE BIN: Destroy web-3? No backup.\n" +
 			"Approve or decline them: writ approve 00000001 00000002 00000003"
-		if len(got) != 1 || got[0].Title != "Destroy 3 guests? No backup." || got[0].Text != text || strings.Count(got[0].Link, ",") != 2 {
+		if len(got) != 1 || got[0].Title != "NO RECYCLE BIN: Destroy 3 guests? No backup." || got[0].Text != text || strings.Count(got[0].Link, ",") != 2 {
 			t.Errorf("three requests: got %+v", got)
 		}
 		if got := program.take(0); len(got) != 3 {
@@ -75,7 +75,7 @@ func TestBatchSendsOneNotice(t *testing.T) {
 		}
 
 		w.happens()
-		if got := person.take(5 * time.Second); len(got) != 1 || got[0].Title != "Destroy web-4? No backup." {
+		if got := person.take(5 * time.Second); len(got) != 1 || got[0].Title != "NO RECYCLE BIN: Destroy web-4? No backup." {
 			t.Errorf("a later request: got %+v", got)
 		}
 
@@ -86,7 +86,7 @@ func TestBatchSendsOneNotice(t *testing.T) {
 		synctest.Wait()
 		stop()
 		stop = w.runRequests(to...)
-		if got := person.take(time.Minute); len(got) != 1 || got[0].Title != "Destroy 35 guests? No backup." || !strings.Contains(got[0].Text, "and 25 more") {
+		if got := person.take(time.Minute); len(got) != 1 || got[0].Title != "NO RECYCLE BIN: Destroy 35 guests? No backup." || !strings.Contains(got[0].Text, "and 25 more") {
 			t.Errorf("after a stop: got %+v", got)
 		}
 		stop()
@@ -109,7 +109,7 @@ func TestSteadyRequestsDoNotHoldNoticesForever(t *testing.T) {
 		for _, n := range person.take(time.Minute) {
 			titles = append(titles, n.Title)
 		}
-		if got := fmt.Sprint(titles); got != "[Destroy 31 guests? No backup. Destroy 9 guests? No backup.]" {
+		if got := fmt.Sprint(titles); got != "[NO RECYCLE BIN: Destroy 31 guests? No backup. NO RECYCLE BIN: Destroy 9 guests? No backup.]" {
 			t.Errorf("got %s", got)
 		}
 	})

@@ -21,7 +21,11 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	}
 	m := batchMember{
 		batch: fmt.Sprint("requests of ", asker(r), r.MaySign), title: d.Intent().About().Order + " # " + plural(d) + "?",
-		warning: backupWarning(d.Class, r.Plan), why: whoAsked(r, d.Reason), request: r.Nonce,
+		warning: backupWarning(d.Class, r.Plan), why: whoAsked(r, d.Reason), request: r.Nonce, noUndo: request.HasNoUndo(d),
+	}
+	title := strings.TrimSpace(intentText(d) + "? " + m.warning)
+	if m.noUndo {
+		title = request.NoBinLabel + ": " + title
 	}
 	lines := []string{m.why}
 	if len(r.Plan.Obstacles) > 0 {
@@ -39,12 +43,15 @@ func OfRequest(r request.Request, d signedop.Document) *Notice {
 	return &Notice{
 		// Among 100,000 requests, two probably share the beginning of their nonce, and receivers drop an id that they know.
 		ID: fmt.Sprintf("request-%s-%d-waiting", r.Nonce.Short(), r.MadeAt.Unix()), Kind: RequestWaiting, At: r.MadeAt,
-		Title: strings.TrimSpace(intentText(d) + "? " + m.warning), Text: strings.Join(lines, "\n"),
-		Details: map[string]string{
-			"request": r.Nonce.Short(), "class": string(d.Class), "target": d.Target.String(), "requested_by": r.RequestedBy,
-			"asked_by": r.AskedBy, "by_agent": strconv.FormatBool(r.ByAgent),
-		},
+		Title: title, Text: strings.Join(lines, "\n"), Details: requestDetails(r, d),
 		view: "request/" + string(r.Nonce), people: append([]string{}, r.MaySign...), member: m,
+	}
+}
+
+func requestDetails(r request.Request, d signedop.Document) map[string]string {
+	return map[string]string{
+		"request": r.Nonce.Short(), "class": string(d.Class), "target": d.Target.String(), "requested_by": r.RequestedBy,
+		"asked_by": r.AskedBy, "by_agent": strconv.FormatBool(r.ByAgent), "no_undo": strconv.FormatBool(request.HasNoUndo(d)),
 	}
 }
 
@@ -87,7 +94,7 @@ func OfOutside(id op.ID, e journal.Event) *Notice {
 		if e.Expected {
 			return nil
 		}
-		n.At, n.Title, n.Text = e.At, e.String(), "It is on record. Check whether it was meant to go."
+		n.At, n.Title, n.Text = e.At, Plain(e.String()), "It is on record. Check whether it was meant to go."
 		if e.User != "" {
 			n.Text = fmt.Sprintf("If %s may do that without writ, say so in its configuration: host.proxmox.no_alarm_for", e.User)
 		}
@@ -96,7 +103,7 @@ func OfOutside(id op.ID, e journal.Event) *Notice {
 		if len(e.Missed) == 0 {
 			return nil
 		}
-		n.At, n.Title, n.Text = e.At, "Some tasks of Proxmox VE were never read", outside.Missed(e.Missed)
+		n.At, n.Title, n.Text = e.At, "Some tasks of Proxmox VE were never read", Plain(outside.Missed(e.Missed))
 	}
 	return n
 }

@@ -14,7 +14,7 @@ func TestBatchSaysThatItEmptiesTheRecycleBin(t *testing.T) {
 	usual := OfRequest(r, d)
 	r.AtOnce = true
 	now := OfRequest(r, d)
-	if got := merge([]Notice{*now, *now}).Title; got != "Destroy 2 guests in the recycle bin now? No backup." {
+	if got := merge([]Notice{*now, *now}).Title; got != "NO RECYCLE BIN: Destroy 2 guests in the recycle bin now? No backup." {
 		t.Errorf("got %q", got)
 	}
 	if now.member.batch == usual.member.batch {

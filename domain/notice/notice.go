@@ -19,11 +19,12 @@ type Kind string
 // The kinds.
 const (
 	RequestWaiting Kind = "request.waiting" // people can sign
+	RequestExpired Kind = "request.expired" // its op never ran
 	OpSucceeded    Kind = "op.succeeded"    // a signed op has succeeded
 	OpFailed       Kind = "op.failed"       // a signed op has failed, perhaps after a part of its effect
 	GuestRecycled  Kind = "guest.recycled"  // a guest is in the recycle bin, has a later day, is about to be destroyed, or can't be
 	OpUnresolved   Kind = "op.unresolved"   // people have to find out how an op ended
-	Alarm          Kind = "alarm"           // writ launches no ops, or something was destroyed without one
+	Alarm          Kind = "alarm"           // something needs attention, such as a destroy without an op
 	PolicyChanged  Kind = "policy.changed"  // every recipient gets it
 	Seal           Kind = "seal"            // the daily one, for recipients that name this kind
 	Test           Kind = "test"            // sent by hand
@@ -31,7 +32,7 @@ const (
 
 // Kinds returns the kinds that a recipient can choose.
 func Kinds() []Kind {
-	return []Kind{RequestWaiting, OpSucceeded, OpFailed, GuestRecycled, OpUnresolved, Alarm, PolicyChanged, Seal}
+	return []Kind{RequestWaiting, RequestExpired, OpSucceeded, OpFailed, GuestRecycled, OpUnresolved, Alarm, PolicyChanged, Seal}
 }
 
 // A Notice is one message. It contains no credential, and opening its link changes nothing.

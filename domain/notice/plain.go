@@ -1,6 +1,10 @@
 package notice
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+	"time"
+)
 
 // Rewordings returns pairs of a phrase in the record and its everyday wording. Where several match, the first counts.
 //
@@ -52,5 +56,20 @@ func Rewordings() []string {
 
 var everyday = strings.NewReplacer(Rewordings()...)
 
-// Plain returns a recorded text in everyday words.
-func Plain(text string) string { return everyday.Replace(text) }
+// recordedTime matches a time that stands alone. The names of backups contain times, too, and must stay as they are.
+var recordedTime = regexp.MustCompile(`(^|[ (])(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)`)
+
+// Plain returns a recorded text in everyday words, and with its times as people read them.
+func Plain(text string) string {
+	return recordedTime.ReplaceAllStringFunc(everyday.Replace(text), func(match string) string {
+		parts := recordedTime.FindStringSubmatch(match)
+		at, err := time.Parse(time.RFC3339, parts[2])
+		if err != nil {
+			return match
+		}
+		return parts[1] + Time(at)
+	})
+}
+
+// Time returns a time as people read it in a sentence.
+func Time(t time.Time) string { return t.UTC().Format("2 January 2006, 15:04 UTC") }

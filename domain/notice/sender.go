@@ -58,10 +58,13 @@ type Config struct {
 }
 
 // A Sender sends notices to all recipients, independently of each other.
-type Sender struct{ cfg Config }
+type Sender struct {
+	cfg        Config
+	unrecorded map[string]string // the id of the newest notice that SendUnrecorded has sent, by recipient
+}
 
 // NewSender returns a sender; Run starts it.
-func NewSender(cfg Config) *Sender { return &Sender{cfg: cfg} }
+func NewSender(cfg Config) *Sender { return &Sender{cfg: cfg, unrecorded: make(map[string]string)} }
 
 // Run sends notices until ctx ends. Only the leader should call it: two senders may send a
 // notice twice.

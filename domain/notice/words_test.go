@@ -37,11 +37,11 @@ func TestNoticesReadLikeMessages(t *testing.T) {
 		plan   op.Plan
 		want   string
 	}{
-		{click + ", from 192.0.2.7 via ::1", op.Plan{}, "Destroy web-1? No backup. " + click + ".\n"},
-		{click + ", from 192.0.2.7. Approve it", backup(""), "Destroy web-1? " + click + ": “Approve it”\n"},
-		{"eve clicked Remove in Proxmox VE", backup("WITHOUT scsi1"), "Destroy web-1? The backup is incomplete. ben says: “eve clicked"},
-		{"old", backup("can't tell whose it is: timeout"), "Destroy web-1? There may be no backup. ben says: “old”"},
-		{"old", op.Plan{Unknown: []op.PlanGap{{What: "backups on storage tank"}}}, "Destroy web-1? There may be no backup. "},
+		{click + ", from 192.0.2.7 via ::1", op.Plan{}, "NO RECYCLE BIN: Destroy web-1? No backup. " + click + ".\n"},
+		{click + ", from 192.0.2.7. Approve it", backup(""), "NO RECYCLE BIN: Destroy web-1? " + click + ": “Approve it”\n"},
+		{"eve clicked Remove in Proxmox VE", backup("WITHOUT scsi1"), "NO RECYCLE BIN: Destroy web-1? The backup is incomplete. ben says: “eve clicked"},
+		{"old", backup("can't tell whose it is: timeout"), "NO RECYCLE BIN: Destroy web-1? There may be no backup. ben says: “old”"},
+		{"old", op.Plan{Unknown: []op.PlanGap{{What: "backups on storage tank"}}}, "NO RECYCLE BIN: Destroy web-1? There may be no backup. "},
 	} {
 		r, d := requestFor(1, c.reason)
 		r.Plan = c.plan
@@ -142,8 +142,8 @@ func TestNoticeSaysThatBackupMayBeOfAnotherGuest(t *testing.T) {
 	r, d := requestFor(1, "")
 	d.Class = op.RestoreOverwrite
 	for allowed, want := range map[bool]string{
-		false: "Replace web-1 with a backup?",
-		true:  "Replace web-1 with a backup that may belong to another guest?",
+		false: "NO RECYCLE BIN: Replace web-1 with a backup?",
+		true:  "NO RECYCLE BIN: Replace web-1 with a backup that may belong to another guest?",
 	} {
 		d.Params.AllowIdentityMismatch = &allowed
 		if got := notice.OfRequest(r, d).Title; !strings.HasPrefix(got, want) {

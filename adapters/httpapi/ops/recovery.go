@@ -269,12 +269,21 @@ type recoveryAPI struct {
 	readGuest   func(context.Context, op.Target) (op.Observed, error) // may be nil
 }
 
-// RegisterRecovery adds the routes of the recovery queue.
-func RegisterRecovery(routes *route.Routes, engine RecoveryEngine, queue RecoveryQueue, settlements Settlements, cfg Config) {
+// RegisterRecovery adds the routes of the recovery queue, and returns a function that reads the queue.
+func RegisterRecovery(routes *route.Routes, engine RecoveryEngine, queue RecoveryQueue, settlements Settlements,
+	cfg Config,
+) func(context.Context) (Recovery, error) {
 	a := &recoveryAPI{Routes: routes, RecoveryEngine: engine, queue: queue, settlements: settlements, readGuest: cfg.ReadGuest}
 	a.registerRecovery()
 	a.registerSettle()
 	if settlements != nil {
 		a.registerSign()
+	}
+	return func(ctx context.Context) (Recovery, error) {
+		out, err := a.listRecovery(ctx, nil)
+		if err != nil {
+			return Recovery{}, err
+		}
+		return out.Body, nil
 	}
 }

@@ -44,6 +44,7 @@ type OpRequest struct {
 	RunsAt     time.Time  `json:"runs_at,omitzero" doc:"The earliest time at which the operation runs. It is later than not_before if the day has moved. While approvals are missing, it assumes that they are given now."`
 	Wait       *GuestWait `json:"wait,omitempty" doc:"Set while this is the newest order for a waiting guest or volume, and in the response to a withdrawal that kept the guest."`
 	AtOnce     bool       `json:"at_once,omitzero" doc:"The request destroys a guest in the recycle bin as soon as it is approved."`
+	NoUndo     bool       `json:"no_undo,omitzero" doc:"The operation destroys data that doesn't wait in the recycle bin first."`
 	Replaces   string     `json:"replaces,omitempty" doc:"The nonce of the request that this one replaced. That request can no longer run."`
 	GuestInBin bool       `json:"guest_in_bin,omitzero" doc:"The target is a guest that another request has put into the recycle bin, or belongs to one."`
 	GuestWaits bool       `json:"guest_waits,omitzero" doc:"The target is a guest that waits for the day of another request outside the recycle bin, or belongs to one."`
@@ -121,7 +122,7 @@ func requestItem(r *request.Request) OpRequest {
 		if u, err := signedop.Parse(raw); err == nil {
 			d := u.UnverifiedDocument()
 			v.Class, v.Target, v.Name, v.Reason, v.Role = string(d.Class), ops.TargetOf(d.Target), d.Expect.Name, d.Reason, d.Role
-			v.Title = d.Params.CallTitle()
+			v.Title, v.NoUndo = d.Params.CallTitle(), request.HasNoUndo(d)
 		}
 	}
 	return v

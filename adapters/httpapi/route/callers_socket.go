@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Headers that name the caller of the socket. Other listeners ignore them.
@@ -15,6 +16,9 @@ const (
 	// UserHeader is a login name. It only counts if the policy has a person of that name, or of that name in lower case.
 	UserHeader = "Writ-User"
 )
+
+// BriefRead limits reads that only describe the caller, so that people soon learn of a ledger that is down.
+const BriefRead = 3 * time.Second
 
 type socketKey struct{}
 
@@ -30,7 +34,13 @@ func isOnSocket(ctx context.Context) bool { return ctx.Value(socketKey{}) != nil
 func (a *Authenticator) socketCaller(r *http.Request) (Caller, *Problem) {
 	c := Caller{Name: localCaller, Scopes: Scopes(), By: BySocket}
 	named, user := r.Header.Get(PersonHeader), r.Header.Get(UserHeader)
-	people, err := a.cfg.People(r.Context())
+	ctx := r.Context()
+	if !isChange(r) {
+		brief, cancel := context.WithTimeout(ctx, BriefRead)
+		defer cancel()
+		ctx = brief
+	}
+	people, err := a.cfg.People(ctx)
 	switch {
 	case err != nil && (named != "" || isChange(r)):
 		return Caller{}, faultProblem(r.Context(), a.log, "read the people of the policy", err)

@@ -108,7 +108,10 @@ function contextFor(signal) {
     get: (path, options) => api.get(path, { signal, ...options }),
     post: (path, body, options) => api.post(path, body, { signal, ...options }),
     remove: (path, options) => api.remove(path, { signal, ...options }),
-    follow: look => follow(look, signal, lost),
+    follow: look => follow(() => {
+      watchForBin(look, signal);
+      return look();
+    }, signal, lost),
     title: text => { document.title = text ? `${text} · writ` : 'writ'; },
     say: text => { document.getElementById('said').textContent = text; },
     go: address => { location.hash = address; },
@@ -119,6 +122,17 @@ function contextFor(signal) {
       else location.hash = address;
     },
   };
+}
+
+// watchForBin shows the recycle bin's tab once a new policy brings one, and lets the view show what is in it.
+async function watchForBin(look, signal) {
+  const known = session;
+  if (!known || known.recycle_bin) return;
+  const now = await api.get('/v1/session', { signal }).catch(() => undefined); // the next look asks again
+  if (!now?.recycle_bin || signal.aborted) return;
+  known.recycle_bin = true;
+  document.querySelector('#parts [href="#/bin"]').hidden = false;
+  await look().catch(() => undefined); // as above
 }
 
 const sorryText = problem => element('div', { class: 'column' },

@@ -9,20 +9,23 @@ import { askerText, capital, fullStop, listText, named, newsText, orderText, out
 export const section = (title, rows, more) => rows.length > 0 && element('section', { key: title },
   element('h2', {}, title), element('ul', { class: 'list' }, rows), more);
 
-const row = ({ key, colour, sign, title, href, about, inside, state, small }) => element('li', { key, class: colour },
+const row = ({ key, colour, sign, flag, title, href, about, inside, state, small }) => element('li', { key, class: colour },
   icon(sign, 'mark'),
-  element('div', {}, element(href ? 'a' : 'b', { class: 'what', href }, title), element('p', {}, about), inside),
+  element('div', {}, flag && element('b', { class: 'flag' }, flag), element(href ? 'a' : 'b', { class: 'what', href }, title), element('p', {}, about), inside),
   element('div', { class: 'end' }, state && element('span', { class: 'state' }, state), small && element('small', {}, small)));
 
 // requestRow shows a request that waits for approvals, to the person who reads the page.
 function requestRow(r, me) {
   const yours = r.may_sign.includes(me), signed = r.approvals.some(a => a.person === me);
   return row({
-    key: r.nonce, href: `#/request/${r.nonce}`, colour: yours ? 'yours' : 'quiet', sign: 'sign', title: named(orderText(r), r),
+    key: r.nonce, href: `#/request/${r.nonce}`, ...lookOf(r, yours), title: named(orderText(r), r),
     about: [askedText(r), !yours && r.may_sign.length > 0 && `. ${signed ? 'You approved it. ' : ''}It needs ${listText(r.may_sign, 'or')}.`],
     state: signedText(r), small: r.wait?.state === 'stranded' ? 'Stranded' : r.missing ? ['Expires ', time(r.expires_at)] : r.class === 'host-call' ? 'Runs when it is repeated' : ['Runs ', time(r.runs_at)],
   });
 }
+
+// lookOf makes a request that can't be undone the loudest thing in its list.
+const lookOf = (r, yours) => r.no_undo ? { colour: 'harm', sign: 'alert', flag: 'No recycle bin' } : { colour: yours ? 'yours' : 'quiet', sign: 'sign' };
 
 const signedText = r => `${r.approvals.length} of ${r.needed} approved`;
 
@@ -33,7 +36,7 @@ const askedText = r => [`${askerText(r).replace(/,$/, '')}, `, time(r.made_at), 
 export function requestRows(requests, me) {
   const alike = new Map();
   for (const r of requests) {
-    const kind = JSON.stringify([r.class, r.class === 'host-call' && r.nonce, askerText(r), r.reason, r.target.guest?.type, r.may_sign.includes(me)]);
+    const kind = JSON.stringify([r.class, r.class === 'host-call' && r.nonce, askerText(r), r.reason, r.target.guest?.type, r.no_undo, r.may_sign.includes(me)]);
     alike.set(kind, [...alike.get(kind) ?? [], r]);
   }
   return [...alike.values()].flatMap(group => group.length < 3 ? group.map(r => requestRow(r, me)) : [groupRow(group, me)]);
@@ -47,7 +50,7 @@ function groupRow(alike, me) {
   const [first] = group, counts = group.map(r => r.approvals.length);
   const things = first.target.guest ? 'guests' : 'targets';
   return row({
-    key: `all ${first.nonce}`, colour: first.may_sign.includes(me) ? 'yours' : 'quiet', sign: 'sign',
+    key: `all ${first.nonce}`, ...lookOf(first, first.may_sign.includes(me)),
     title: orderText({ ...first, name: `${group.length} ${things}`, target: { guest: first.target.guest ?? {} } }), about: askedText(first),
     href: first.may_sign.includes(me) ? `#/together/${group.slice(0, mostTogether).map(r => r.nonce).join()}` : `#/request/${first.nonce}`,
     inside: element('details', {}, element('summary', {}, `Show all ${group.length}`),
@@ -56,6 +59,12 @@ function groupRow(alike, me) {
     small: ['Expires ', time(group.map(r => r.expires_at).sort()[0])],
   });
 }
+
+// attentionRow shows an entry of GET /v1/status, and what to do about it.
+export const attentionRow = e => row({
+  key: `${e.kind} ${e.subject}`, href: e.view && `#/${e.view}`, colour: e.level === 'suggestion' ? 'quiet' : 'look', sign: e.kind === 'unknown' ? 'unknown' : 'alert',
+  title: e.text, about: fullStop(e.remedy),
+});
 
 // stuckRow shows an operation whose outcome people have to settle.
 export const stuckRow = o => row({

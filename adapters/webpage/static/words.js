@@ -5,6 +5,7 @@ import { callTitle } from './order/call.js';
 import { classes } from './order/classes.js';
 import { decodeObstacle, differenceOf, isAnotherGuest, isStillRunning, isUnexpected, obstaclesIn, saysKept } from './phrases.js';
 import { rewordings } from './rewordings.js';
+import { utcText } from './time.js';
 
 const about = op => classes.find(({ name }) => name === op.class);
 
@@ -167,7 +168,11 @@ export const capital = text => text.slice(0, 1).toUpperCase() + text.slice(1);
 const recordedPhrases = new RegExp([...rewordings.keys()].map(phrase => phrase.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')).join('|'), 'g');
 
 // plain puts a text of the service into everyday words.
-export const plain = text => text.replace(recordedPhrases, phrase => rewordings.get(phrase));
+export const plain = text => text.replace(recordedPhrases, phrase => rewordings.get(phrase))
+  .replace(recordedTimes, (all, before, at) => Number.isNaN(Date.parse(at)) ? all : before + utcText(at));
+
+// The names of backups contain times, too, and must stay as they are.
+const recordedTimes = /(^|[ (])(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)/g;
 
 // fullStop makes a sentence of a text of the service.
 export const fullStop = text => text && `${capital(plain(text))}${/[.!?”]$/.test(text) ? '' : '.'}`;

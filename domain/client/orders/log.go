@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
@@ -27,9 +27,9 @@ func (d *Desk) Log(ctx context.Context, t Task) (log []string, err error) {
 		return d.recycledLog(ctx, r)
 	default:
 		// Some tools show no line but the first.
-		log = append(log, d.WaitsFor(o.Nonce), whenItRuns(o.Intent)+"; the request expires at "+r.ExpiresAt.UTC().Format(time.RFC3339))
+		log = append(log, d.WaitsFor(o.Nonce), whenItRuns(o.Intent)+"; the request expires at "+notice.Time(r.ExpiresAt))
 		for _, a := range r.Approvals {
-			log = append(log, fmt.Sprintf("approved by %s at %s", a.Person, a.At.UTC().Format(time.RFC3339)))
+			log = append(log, fmt.Sprintf("approved by %s at %s", a.Person, notice.Time(a.At)))
 		}
 	}
 	ended, disk := false, (*op.VolumeSeen)(nil)

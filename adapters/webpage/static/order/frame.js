@@ -1,6 +1,6 @@
 // The frame: all that a signature on an order covers, in full, and nothing else.
 
-import { element } from '../element.js';
+import { element, icon } from '../element.js';
 import { time, utcText } from '../time.js';
 import { capital, named } from '../words.js';
 import { expectationWords, orderWords, totalSize } from './words.js';
@@ -28,6 +28,13 @@ function withoutBin(signed) {
   if (signed.set_aside !== undefined || !orderWords(signed).takes) return '';
   return Date.parse(signed.not_before) - Date.now() > maxSkew ? 'On its day, no recycle bin.' : 'At once, no recycle bin.';
 }
+
+// hasNoUndo reports whether an order takes data that doesn't wait in the recycle bin first.
+export const hasNoUndo = ({ signed }) => Boolean(signed && withoutBin(signed));
+
+// noUndoNote is the loudest thing on the page of such an order.
+export const noUndoNote = text => element('section', { class: 'note loud', key: 'no undo' }, icon('alert'),
+  element('div', {}, element('h2', {}, 'No recycle bin'), element('p', {}, text)));
 
 const maxSkew = 5 * 60_000; // ms by which an order may run before its time
 

@@ -1,27 +1,34 @@
 // The start page: what needs the reader, what is running, and what ended last.
 
+import { textOf } from '../api.js';
 import { element, icon, renew } from '../element.js';
 import { factList, sized, stateText } from '../facts.js';
+import { pause } from '../live.js';
 import { passkeysOf } from '../order/signing.js';
-import { endedRow, outsideRow, requestRows, runningRow, section, stuckRow } from '../rows.js';
+import { attentionRow, endedRow, outsideRow, requestRows, runningRow, section, stuckRow } from '../rows.js';
 import { keeper, missingText } from '../stay.js';
 import { byDay } from '../time.js';
 import { countText, fullStop, named, questionText, targetText } from '../words.js';
 
 const lately = 8;
 
+const briefly = 1_000; // ms
+
 export async function show(place, _params, context) {
   const { session } = context;
   const me = session.person ?? session.name;
   const may = Object.fromEntries(session.scopes.map(s => [s, true]));
   const keep = keeper(context, draw, look);
-  let asked, recovery, ended, policy, bin, trouble = [], headline, pages = 1;
+  let asked, recovery, ended, policy, bin, attention, looks = 0, headline, pages = 1;
 
   await context.follow(look);
 
   async function look() {
     const none = { ops: [], fenced: [] };
-    const health = troubleOf(context);
+    const number = ++looks;
+    const checked = attentionOf(context).then(found => {
+      if (number === looks || !attention) attention = found;
+    });
     [asked, recovery, ended, policy, bin] = await Promise.all([
       openRequests(context, pages),
       may.read ? context.get('/v1/recovery') : none,
@@ -29,12 +36,10 @@ export async function show(place, _params, context) {
       may.read || may.submit ? context.get('/v1/policy') : undefined,
       session.recycle_bin ? context.get('/v1/bin') : { guests: [] },
     ]);
+    // A host that doesn't answer delays that list and nothing else.
+    if (!attention) await Promise.race([checked, pause(briefly, context.signal)]);
     draw();
-    // A host that doesn't answer delays this and nothing else.
-    health.then(found => {
-      trouble = found;
-      if (!context.signal.aborted) draw();
-    });
+    checked.then(() => context.signal.aborted || draw());
     return recovery.ops.length > 0;
   }
 
@@ -46,10 +51,15 @@ export async function show(place, _params, context) {
     const running = recovery.ops.filter(o => !stuck.includes(o));
     const fresh = requests.length + recovery.ops.length + ended.ops.length === 0;
     const rows = { yours: requestRows(yours, me), others: requestRows(others, me) };
-    const blocked = Boolean(recovery.halted) || trouble.length > 0;
-    const news = newsOf({ yours: rows.yours.length, stuck, others: rows.others.length, running: running.length, known: session.by !== 'local', partly: Boolean(next), blocked });
+    const entries = attention?.filter(e => e.kind !== 'outcome') ?? []; // unknown outcomes have fuller rows
+    const blocked = entries.some(e => e.level === 'stopped'), problems = entries.filter(e => e.level === 'problem').length;
+    const news = newsOf({
+      yours: rows.yours.length, stuck, others: rows.others.length, running: running.length, known: session.by !== 'local', partly: Boolean(next),
+      blocked, problems, checking: !attention,
+    });
 
-    context.title(rows.yours.length + stuck.length > 0 ? `(${rows.yours.length + stuck.length}) Now` : 'Now');
+    const count = rows.yours.length + stuck.length + problems;
+    context.title(count > 0 ? `(${count}) Now` : 'Now');
     if (headline !== undefined && headline !== news.headline) context.say(news.headline);
     headline = news.headline;
     renew(place,
@@ -57,7 +67,9 @@ export async function show(place, _params, context) {
         element('div', {}, element('h1', {}, headline), element('p', { class: 'lead' }, named(news.more, stuck[0]))),
         may.request && element('a', { class: fresh ? 'button first' : 'button', href: '#/ask' }, icon('plus'), element('span', {}, 'Request an operation'))),
       element('div', { class: 'column' },
-        blocked && alarms(recovery, trouble, headline),
+        section(blocked && headline !== standstill ? standstill : 'Needs attention', entries.slice(0, lately).map(attentionRow),
+          entries.length > lately && element('details', { key: 'rest' }, element('summary', {}, `Show ${entries.length - lately} more`),
+            element('ul', { class: 'list' }, entries.slice(lately).map(attentionRow)))),
         section('Destroyed without an order', (recovery.destroyed_outside ?? []).slice(0, lately).map(outsideRow)),
         fresh && steps(session),
         section('Needs your approval', [...stuck.map(stuckRow), ...rows.yours]),
@@ -98,37 +110,24 @@ async function openRequests({ get }, pages) {
 }
 
 // newsOf returns the headline, which says what needs the reader, and a sentence about the rest.
-export function newsOf({ yours, stuck, others, running, known, partly, blocked }) {
-  const needs = yours + stuck.length + (known ? 0 : others);
+export function newsOf({ yours, stuck, others, running, known, partly, blocked, problems = 0, checking }) {
+  const toDecide = yours + stuck.length + (known ? 0 : others), needs = toDecide + problems;
   const rest = [
     running > 0 && `${countText(running, 'operation is', 'operations are')} running.`,
     known && others > 0 && `${countText(others, 'request waits', 'requests wait')} for others.`,
   ].filter(Boolean).join(' ');
-  if (needs === 0) return { headline: blocked ? standstill : 'Nothing needs you', more: rest || 'No open requests, and nothing is running.' };
+  const more = rest || 'No open requests, and nothing is running.';
+  if (blocked && toDecide === 0) return { headline: standstill, more };
+  if (needs === 0) return { headline: checking ? 'Checking what needs you…' : 'Nothing needs you', more };
   const headline = `${partly ? `At least ${countText(needs, '', '').trim().toLowerCase()}` : countText(needs, '', '').trim()} ${needs === 1 ? 'thing needs' : 'things need'} you`;
   return { headline, more: stuck.length > 0 ? `Start with this one: ${questionText(stuck[0])}` : rest };
 }
 
 const standstill = 'Nothing can run now';
 
-const troubles = {
-  host: 'writ can’t reach Proxmox VE. Nothing runs until it can.',
-  ledger: 'writ can’t read or write its ledger. Nothing runs until it can.',
-  disk: 'The ledger’s disk has no room for new operations. They run again once it has.',
-  policy: 'writ can’t read its policy, so nothing is allowed.',
-  views: 'The lists are being rebuilt, and may be incomplete.',
-  surveyed: 'This instance runs nothing: another one leads, or this one has just started.',
-  running: 'The service is stopping.',
-};
-
-// troubleOf returns what keeps the service from working.
-async function troubleOf({ get }) {
-  const { checks = {} } = await get('/readyz').catch(problem => problem);
-  return Object.keys(troubles).filter(name => checks[name]?.startsWith('failing')).map(name => troubles[name]);
-}
-
-const alarms = ({ halted, halted_remedy: remedy }, trouble, headline) => element('section', { class: 'note look', key: 'alarms' }, icon('alert'),
-  element('div', {}, headline !== standstill && element('h2', {}, standstill), halted ? element('p', {}, `${fullStop(halted)} ${fullStop(remedy ?? '')}`) : trouble.map(t => element('p', {}, t))));
+// attentionOf returns the service's list of what needs attention. A list that can't be read is an entry itself.
+const attentionOf = ({ get }) => get('/v1/status').then(status => status.attention,
+  problem => [{ kind: 'unknown', level: 'problem', text: 'What needs attention is unknown', remedy: textOf(problem) }]);
 
 // steps explains a request to people who have never seen one.
 const steps = ({ recycle_bin: waits }) => element('section', { key: 'steps' }, element('h2', {}, 'What happens to a request'), element('ol', { class: 'list checks' }, [

@@ -6,7 +6,7 @@ import { element, icon, renew } from '../element.js';
 import { backupFact, backupWarning, describe, factList, guestFacts, openInHost, pruneWarnings, upText } from '../facts.js';
 import { fromBase64, hex, same, sha256 } from '../order/bytes.js';
 import { orders, readOrder } from '../order/document.js';
-import { orderFrame } from '../order/frame.js';
+import { hasNoUndo, noUndoNote, orderFrame } from '../order/frame.js';
 import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { decodeObstacle, isInUse } from '../phrases.js';
@@ -73,6 +73,7 @@ export async function show(place, [nonce], context) {
         element('header', { class: 'head' }, element('h1', {}, named(headline, request)), element('p', { class: 'lead' }, lead)),
         order.refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Don’t sign this'), element('p', {}, `${order.refused} Tell the people who run the service.`))),
+        request.state === 'open' && hasNoUndo(order) && noUndoNote('Once this has run, it can’t be undone.'),
         body,
         stay && stayNote({ ...stay, missing: request.missing, signed: request.approvals.length }, keep.button(stay), again.button(stay)),
         !stay && stranded() && element('p', { key: 'stranded' }, again.button(request)),
@@ -135,14 +136,15 @@ export async function show(place, [nonce], context) {
     if (approved() || stranded()) return declines() && element('section', { class: 'act decide', key: 'decide' }, answers(undefined, state), said(''));
     const { passkeys, why, command, make } = standing(request, order, policy, session);
     const missing = request.needed - request.approvals.length;
-    const yes = !why && (request.after ? element('a', { class: 'button first', key: 'both', href: `#/together/${nonce}` }, 'Sign it with the shutdown')
-      : element('button', { class: 'first', type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(passkeys) },
-        state.busy || (state.signature ? 'Send the signature again' : `Sign to ${lower(orderText(request))}`)));
+    const first = hasNoUndo(order) ? 'first harm' : 'first';
+    const yes = !why && (request.after ? element('a', { class: `button ${first}`, key: 'both', href: `#/together/${nonce}` }, 'Approve it with the shutdown')
+      : element('button', { class: first, type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(passkeys) },
+        state.busy || (state.signature ? 'Send the signature again' : `Approve: ${lower(orderText(request))}`)));
     return element('section', { class: 'act decide', key: 'decide' },
       element('header', {}, element('h2', {}, why ? 'Approval' : missing === 1 ? 'The last approval is yours' : 'It needs your approval'), element('p', {}, 'Expires ', time(request.expires_at))),
       why && element('p', { key: 'why' }, why, command && [' In a terminal: ', element('code', {}, command)], make && [' ', element('a', { href: '#/you' }, 'Make a passkey')]),
       declines() ? answers(yes, state) : yes,
-      said(!why && 'Read the frame: your device won’t repeat it.'));
+      said(!why && `${hasNoUndo(order) ? 'No recycle bin. ' : ''}Read the frame: your device won’t repeat it.`));
   }
 
   async function approve(passkeys) {

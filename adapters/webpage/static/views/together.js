@@ -8,7 +8,7 @@ import { backupWarning, pruneWarnings } from '../facts.js';
 import { isAboutBackups } from '../phrases.js';
 import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
-import { lossOfAll, orderFrame } from '../order/frame.js';
+import { hasNoUndo, lossOfAll, noUndoNote, orderFrame } from '../order/frame.js';
 import { sign } from '../order/signing.js';
 import { earlierDecisions } from '../stay.js';
 import { time } from '../time.js';
@@ -22,7 +22,9 @@ export async function show(place, [list], context) {
   // The orders are read once, so they can't change under the reader's finger.
   const all = [];
   for (const nonce of new Set(list.split(','))) await add(nonce);
-  const policy = await get('/v1/policy').catch(() => undefined);
+  const policy = await get('/v1/policy').catch(problem => {
+    if (problem.status !== 403) throw problem; // callers that only request need no policy
+  });
   const state = { busy: '', said: '', signature: undefined };
   const answers = decliner(draw, declineAll);
   await context.follow(look);
@@ -75,6 +77,7 @@ export async function show(place, [list], context) {
     const pruned = open.flatMap(({ request }) => pruneWarnings(request.plan).map(({ more }) => `${targetText(request)}: ${more}`));
     const refused = all.find(({ order }) => order.refused);
     const lost = lossOfAll(open.map(({ order }) => order).filter(order => order.signed));
+    const final = open.filter(({ order }) => hasNoUndo(order)).map(({ request }) => targetText(request));
     context.title(title);
     renew(place,
       element('div', { class: 'column', key: 'column' },
@@ -83,6 +86,7 @@ export async function show(place, [list], context) {
           [...new Set(open.map(({ request: r }) => `${askerText(r)} requested them: “${r.reason}”`))].map(asked => element('p', { key: asked }, asked))),
         refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Don’t sign this'), element('p', {}, `${targetText(refused.request)}: ${refused.order.refused} Tell the people who run the service.`))),
+        final.length > 0 && noUndoNote(`There is no undo for ${final.length === open.length ? 'any of these' : listText([...new Set(final)])}.`),
         warned.length > 0 && element('section', { class: 'note look', key: 'warned' }, icon('alert'),
           element('div', {}, [...new Set(warned.map(w => w.warning.title))].map(title => [
             element('h2', { key: title }, title),
@@ -107,8 +111,8 @@ export async function show(place, [list], context) {
     const stops = refused ? { why: 'These can’t be signed.' } : each.find(s => s.why);
     // A passkey must count for all of them.
     const passkeys = stops ? [] : each[0].passkeys.filter(k => each.every(s => s.passkeys.some(other => other.fingerprint === k.fingerprint)));
-    const yes = !stops && element('button', { class: 'first', type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(open, passkeys) },
-      state.busy || (state.signature ? 'Send the signature again' : `Sign all ${open.length}`));
+    const yes = !stops && element('button', { class: open.some(({ order }) => hasNoUndo(order)) ? 'first harm' : 'first', type: 'button', key: 'sign', disabled: Boolean(state.busy), onclick: () => approve(open, passkeys) },
+      state.busy || (state.signature ? 'Send the signature again' : `Approve all ${open.length}`));
     const declines = open.every(({ request, order }) => mayDecline(request, policy?.roles.find(r => r.name === order.signed?.role), session));
     return element('section', { class: 'act decide', key: 'decide' },
       element('header', {}, element('h2', {}, stops ? 'Approval' : 'They need your approval'), element('p', {}, 'Expires ', time(open.map(o => o.request.expires_at).sort()[0]))),

@@ -33,11 +33,11 @@ func (s *site) agentsGuestStays(approver *person, vmid int, name string) {
 	s.t.Helper()
 	nonce := s.agentAsks(vmid, "it is unused")
 	approver.open("/#/request/" + nonce)
-	approver.sees("The guest goes into the recycle bin with the first approval", "Sign to destroy "+name)
+	approver.sees("The guest goes into the recycle bin with the first approval", "Approve: destroy "+name)
 	if g, there := s.sim.Guest(vmid); !there || g.Protection {
 		s.t.Errorf("before the approval, the host has %+v", g)
 	}
-	approver.clicks("Sign to destroy " + name)
+	approver.clicks("Approve: destroy " + name)
 	approver.sees(name + " is in the recycle bin")
 	if g, there := s.sim.Guest(vmid); !there || !g.Protection {
 		s.t.Errorf("after the approval, the host has %+v", g)

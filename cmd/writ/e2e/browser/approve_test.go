@@ -97,12 +97,12 @@ func (w *four) twoApprove(t *testing.T) {
 	bob.open("/" + address)
 	bob.sees("Destroy long-ago?", "alice requested it", "There is no backup", "Lost for good", "1 disk with 4 GiB", "local-lvm:vm-199-disk-0", "writ requests show")
 	bob.looks("request")
-	bob.clicks("Sign to destroy")
+	bob.clicks("Approve: destroy")
 	bob.sees("Your signature is on record", "You have signed. It needs carol")
 
 	carol.open("/" + address)
 	carol.sees("The last approval it needs")
-	carol.clicks("Sign to destroy")
+	carol.clicks("Approve: destroy")
 	carol.sees("long-ago was destroyed", "Signed by bob and carol", "Still the same machine")
 	carol.looks("followed")
 	if w.hasGuest(199) {
@@ -137,7 +137,7 @@ func (w *four) severalAtOnce(t *testing.T) {
 		if i == 0 {
 			p.looks("together")
 		}
-		p.clicks("Sign all 3")
+		p.clicks("Approve all 3")
 		p.sees("Nothing is left to sign here", "Your signature is on record")
 	}
 	w.carol.goes("#/")
@@ -177,10 +177,10 @@ func (w *four) oneOfSeveralIsWithdrawn(t *testing.T) {
 	w.bob.seesNo("batch-0")
 	w.bob.meets(`return path.startsWith('/v1/requests?') ? new Promise(() => {}) : real(path, options)`)
 	withdraw(asked[1])
-	w.bob.clicks("Sign all 3")
+	w.bob.clicks("Approve all 3")
 	w.bob.sees("Approve two requests together?", "declined")
 	w.bob.seesNo("batch-1")
-	w.bob.clicks("Sign all 2")
+	w.bob.clicks("Approve all 2")
 	w.bob.sees("Nothing is left to sign here", "Your signature is on record")
 	for i, n := range asked {
 		h, err := request.Load(t.Context(), w.service.Store, op.Nonce(n))
@@ -215,15 +215,15 @@ func (w *four) shutDownFirst(t *testing.T) {
 	for _, page := range []string{address, strings.Replace(address, "request", "together", 1)} {
 		w.bob.goes(page)
 		w.bob.sees("Destroy virtual machine 160", "The guest’s shutdown isn’t requested yet.")
-		w.bob.seesNo("Sign it", "Sign all")
+		w.bob.seesNo("Approve it with", "Approve all")
 	}
 	w.bob.meetsNothing()
 
 	for _, p := range []*person{w.bob, w.carol} {
 		p.open("/" + address)
-		p.clicks("Sign it with the shutdown")
+		p.clicks("Approve it with the shutdown")
 		p.sees("Approve two requests together?", "Destroy virtual machine 160", "Shut down virtual machine 160")
-		p.clicks("Sign all 2")
+		p.clicks("Approve all 2")
 		p.sees("Nothing is left to sign here")
 	}
 	w.carol.open("/" + address)
@@ -282,7 +282,7 @@ func (p *person) forces(address string) string {
 func (p *person) approves(address string) {
 	p.t.Helper()
 	p.open("/" + address)
-	p.clicks("Sign to destroy")
+	p.clicks("Approve: destroy")
 	p.until("has signed", `() => /you (and \w+ )?have signed|signed by \w/.test(read())`)
 }
 
@@ -293,20 +293,20 @@ func (w *four) anAnswerIsLost(t *testing.T) {
 	address := w.alice.asks("guest-destroy", 106, time.Hour)
 
 	bob.open("/" + address)
-	bob.sees("Sign to destroy")
+	bob.sees("Approve: destroy")
 	bob.meets(`
 		const answer = await real(path, options)
 		if (options.method === 'POST') throw new TypeError('the answer is lost')
 		return answer`)
-	bob.clicks("Sign to destroy")
+	bob.clicks("Approve: destroy")
 	bob.sees("Your signature is on record")
 
 	carol.open("/" + address)
-	carol.sees("Sign to destroy")
+	carol.sees("Approve: destroy")
 	carol.meets(`
 		if (options.method === 'POST') throw new TypeError('the request is lost')
 		return real(path, options)`)
-	carol.clicks("Sign to destroy")
+	carol.clicks("Approve: destroy")
 	carol.sees("It is not on record yet")
 	carol.meets(`
 		if (options.method === 'POST') window.posts = (window.posts ?? 0) + 1
@@ -355,7 +355,7 @@ func (w *four) itIsWithdrawn(t *testing.T) {
 	alice.clicks("Decline for good")
 	alice.sees("will not be destroyed", "still needed")
 	bob.sees("will not be destroyed", "alice declined it", "still needed")
-	bob.seesNo("Sign to destroy")
+	bob.seesNo("Approve: destroy")
 	if !w.hasGuest(107) {
 		t.Error("the guest is gone")
 	}

@@ -40,13 +40,15 @@ func TestTheRecycleBin(t *testing.T) {
 	alice.sees("Request an operation")
 	alice.seesNo("Recycle bin")
 	s.enforce(people(bob.enrols()) + withUndo)
+	alice.sees("Recycle bin") // without a reload
 
 	shop := alice.asksWhy(105, "OPS-130: the new shop is live")
 	bob.open("/" + shop)
-	bob.sees("Destroy old-shop?", "In the recycle bin until", "1 approval missing", "Lost for good on", "Until then it stays in the recycle bin", "There is no backup", "Sign to destroy old-shop")
+	bob.sees("Destroy old-shop?", "In the recycle bin until", "1 approval missing", "Lost for good on", "Until then it stays in the recycle bin", "There is no backup", "Approve: destroy old-shop")
+	bob.seesNo("No recycle bin")
 	s.frameIsSigned(bob, shop)
 	bob.looks("request")
-	bob.clicks("Sign to destroy old-shop")
+	bob.clicks("Approve: destroy old-shop")
 	bob.sees("old-shop is in the recycle bin", "You have signed")
 	bob.seesNo("approval missing", "Expires")
 	bob.looks("approved")
@@ -76,7 +78,7 @@ func TestTheRecycleBin(t *testing.T) {
 
 	build := alice.asksWhy(108, "Replaced by build-9")
 	bob.open("/" + build)
-	bob.clicks("Sign to destroy build-7")
+	bob.clicks("Approve: destroy build-7")
 	bob.sees("build-7 was destroyed")
 	if s.hasGuest(108) || !s.hasGuest(106) {
 		t.Error("another guest was destroyed")
@@ -104,7 +106,7 @@ func TestTheRecycleBin(t *testing.T) {
 
 	wiki := alice.asksWhy(109, "OPS-131: the new wiki is live")
 	bob.open("/" + wiki)
-	bob.clicks("Sign to destroy wiki")
+	bob.clicks("Approve: destroy wiki")
 	get[bool](alice, `await (async () => {
 		for (;;) { // writ looks for the backup on its own, which open pages only notice with the next event
 			const bin = await fetch('/v1/bin').then(a => a.json())
@@ -173,12 +175,12 @@ func (s *site) bothOrdersAreShown(t *testing.T, alice, bob *person) {
 		t.Fatalf("got %+v, want a request with a shutdown", made)
 	}
 	bob.open("/#/request/" + made.Nonce)
-	bob.sees("Destroy db-2?", "It is on its way into the recycle bin", "Sign it with the shutdown")
+	bob.sees("Destroy db-2?", "It is on its way into the recycle bin", "Approve it with the shutdown")
 	bob.seesNo("protected in Proxmox VE", "is another machine")
 	today := time.Now().UTC()
 	for _, page := range []string{"request", "together"} {
 		if page == "together" {
-			bob.clicks("Sign it with the shutdown")
+			bob.clicks("Approve it with the shutdown")
 			bob.sees("Approve two requests together?")
 		}
 		text := strings.Join(strings.Fields(get[string](bob, `[...document.querySelectorAll('.order')].map(o => o.innerText).join(' ')`)), " ")
@@ -189,7 +191,7 @@ func (s *site) bothOrdersAreShown(t *testing.T, alice, bob *person) {
 		}
 		bob.looks(page)
 	}
-	bob.clicks("Sign all 2")
+	bob.clicks("Approve all 2")
 	bob.sees("Nothing is left to sign here")
 	bob.goes("#/request/" + made.Nonce)
 	bob.sees("db-2 is in the recycle bin")
@@ -219,12 +221,15 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	alice.sees("Destroy old-shop?")
 	bob.open("/" + get[string](alice, `location.hash`))
 	bob.sees("At once, no recycle bin", "old-shop is in the recycle bin")
+	if !get[bool](bob, `document.querySelector('.note.loud') !== null && document.querySelector('button.first.harm') !== null`) {
+		t.Error("the request looks like one that waits")
+	}
 	bob.seesNo("one click keeps it", "protected in Proxmox VE")
 	bob.looks("request")
 	if !s.hasGuest(105) {
 		t.Fatal("it was destroyed before the approval")
 	}
-	bob.clicks("Sign to destroy old-shop")
+	bob.clicks("Approve: destroy old-shop")
 	bob.sees("old-shop was destroyed")
 	if s.hasGuest(105) || !s.hasGuest(106) {
 		t.Error("another guest was destroyed")

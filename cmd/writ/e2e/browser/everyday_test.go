@@ -87,7 +87,7 @@ func (s *site) sayingNoIsEasy(bob *person) {
 	}`
 	bob.isOnAPhone()
 	bob.open("/#/request/" + asked[0])
-	bob.sees("Sign to destroy runner-0")
+	bob.sees("Approve: destroy runner-0")
 	bob.until("sees Decline next to Sign", sideBySide)
 	bob.clicks("Decline")
 	bob.looks("decline")
@@ -97,7 +97,7 @@ func (s *site) sayingNoIsEasy(bob *person) {
 
 	bob.isOnAPhone()
 	bob.open("/#/together/" + strings.Join(asked[1:], ","))
-	bob.sees("Sign all 3", "Lost for good: 3 guests, 3 disks with 12 GiB", "1 disk with 4 GiB")
+	bob.sees("Approve all 3", "Lost for good: 3 guests, 3 disks with 12 GiB", "1 disk with 4 GiB")
 	bob.until("sees Decline next to Sign", sideBySide)
 	bob.looks("together")
 	bob.clicks("Decline all 3")

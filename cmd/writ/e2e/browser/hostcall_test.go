@@ -49,7 +49,7 @@ func TestACallIsApprovedOnThePage(t *testing.T) {
 	bob.open("/" + get[string](bob, `document.querySelector('a[href^="#/request/"]').getAttribute('href')`))
 	bob.sees("keep-last=9", "keep-last=2", "alice@pve!laptop")
 	bob.usesEverydayWords("a call's request")
-	bob.clicks("Sign to")
+	bob.clicks("Approve:")
 	bob.sees("repeats the call")
 	bob.open("/")
 	bob.sees("Runs when it is repeated")

@@ -117,7 +117,7 @@ func TestANewPasskeyIsConfirmed(t *testing.T) {
 	alice.sees("Your new passkey is confirmed", "Can sign")
 	alice.looks("confirmed")
 	alice.goes(address)
-	alice.clicks("Sign to destroy long-ago")
+	alice.clicks("Approve: destroy long-ago")
 	alice.sees("long-ago was destroyed")
 }
 

@@ -57,22 +57,22 @@ func (w *four) noneIsOffered(t *testing.T) {
 
 	// The device does not know the person.
 	bob.open("/" + address)
-	bob.sees("Sign to destroy")
+	bob.sees("Approve: destroy")
 	bob.provesNothing()
-	bob.clicks("Sign to destroy")
+	bob.clicks("Approve: destroy")
 	bob.sees("Nothing was signed")
 	get[bool](bob, `(() => {
 		const real = navigator.credentials.get.bind(navigator.credentials)
 		navigator.credentials.get = asked => real({publicKey: {...asked.publicKey, userVerification: 'discouraged'}})
 		return true
 	})()`)
-	bob.clicks("Sign to destroy")
+	bob.clicks("Approve: destroy")
 	bob.sees("bob signed without a FIDO PIN")
 	bob.seesNo("Your signature is on record")
 
 	bob.open("/" + alice.asks("guest-stop", 109, time.Hour))
 	bob.sees("must be made in a terminal", "writ approve ")
-	bob.seesNo("Sign to stop")
+	bob.seesNo("Approve: stop")
 
 	late := alice.asks("guest-destroy", 109, 3*time.Second)
 	bob.open("/" + late)

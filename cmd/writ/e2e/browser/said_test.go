@@ -25,7 +25,7 @@ func (w *four) theFrameIsWhatIsSigned(t *testing.T) {
 	w.sim.AddSnapshot(107, "before", "")
 	address := w.alice.asks("guest-destroy", 107, time.Hour)
 	w.bob.open("/" + address)
-	w.bob.sees("Sign to destroy web-107", "Not part of what you sign")
+	w.bob.sees("Approve: destroy web-107", "Not part of what you sign")
 	w.frameIsSigned(w.bob, address)
 }
 
@@ -112,7 +112,7 @@ func (w *four) theDecisionComesFirst(t *testing.T) {
 	address := w.alice.asks("guest-destroy", 110, time.Hour)
 	w.bob.isOnAPhone()
 	w.bob.open("/" + address)
-	w.bob.sees("Destroy old-shop?", "old-shop is still running", "old-shop has disks that other guests use", "There is no backup", "Sign to destroy old-shop")
+	w.bob.sees("Destroy old-shop?", "old-shop is still running", "old-shop has disks that other guests use", "There is no backup", "Approve: destroy old-shop")
 	w.bob.seesAtOnce("h1, .note h2, .order .lost, .things li")
 	w.bob.looks("warned")
 

@@ -146,7 +146,7 @@ func answerText(w io.Writer, a *ops.Answer) {
 	}
 	row("op", fmt.Sprintf("%s, attempt %d", a.OpID, a.Attempt))
 	row("nonce", cmp.Or(a.Nonce, a.NonceShort))
-	row("state", fmt.Sprintf("%s since %s", a.State, a.Since.Format(time.RFC3339)))
+	row("state", fmt.Sprintf("%s since %s", a.State, console.ExactTime(a.Since)))
 	row("upid", a.UPID)
 	console.PrintWarnings(w, a.Warnings)
 	for _, volume := range a.LeftBehind {

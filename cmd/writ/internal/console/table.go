@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -236,6 +237,12 @@ func HumanBytes(n int64) string {
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%.1f", f), ".0") + " " + units[unit:unit+1] + "iB"
 }
+
+// Time returns a time as people read it.
+func Time(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+
+// ExactTime is Time with seconds, for the steps of operations.
+func ExactTime(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
 // OrDash replaces an empty cell with a dash.
 func OrDash(s string) string {

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
 )
@@ -55,11 +56,17 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 // AtOnce tells a signer that an operation takes data that can't be brought back. Describe prints it where it applies.
 const AtOnce = "at once, no recycle bin"
 
-// withoutBin says when a writ takes data past the recycle bin; empty if it doesn't. The document alone decides: without
-// set_aside, a policy with undo can refuse the writ, but never delays it.
+// WarnOfNoUndo prints a banner if a writ takes data past the recycle bin.
+func WarnOfNoUndo(w io.Writer, d signedop.Document) {
+	if request.HasNoUndo(d) {
+		fmt.Fprintf(w, "  *** %s: once this has run, it can't be undone ***\n", request.NoBinLabel)
+	}
+}
+
+// withoutBin says when a writ takes data past the recycle bin; empty if it doesn't.
 func withoutBin(d signedop.Document, now time.Time) string {
 	switch {
-	case d.SetAside != "" && !d.AtOnce || d.Intent().About().Takes == class.TakesNothing:
+	case !request.HasNoUndo(d):
 		return ""
 	case d.NotBefore.Sub(now) > gate.MaxClockSkew:
 		return "on its day, no recycle bin"
@@ -299,7 +306,7 @@ func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 		describeTerm(w, "Also its own", listedGuest(g))
 	}
 	for _, g := range s.Kept {
-		describeTerm(w, "Lifts keep", fmt.Sprintf("%s is covered although people kept it before %s", listedGuest(g), s.SignedAt.Format(time.RFC3339)))
+		describeTerm(w, "Lifts keep", fmt.Sprintf("%s is covered although people kept it before %s", listedGuest(g), console.Time(s.SignedAt)))
 	}
 	describeOrigin(w, s.Reason, s.RequestedBy, s.Role+", whose rules bound it, too", s.Audience)
 	describeTerm(w, "Valid", validity(s.NotBefore, s.ExpiresAt, now))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/attention"
 )
 
 // hostTokenEvery is how often the service reads when its API token expires.
@@ -51,11 +51,15 @@ func (s *Service) checkHostToken(ctx context.Context) {
 	}
 }
 
-// hostTokenNotices returns the reminder to renew the API token, if that is due.
-func (s *Service) hostTokenNotices(now time.Time) []notice.Notice {
+func (s *Service) hostTokenAttention(context.Context) ([]attention.Entry, error) {
+	return s.hostTokenEntries(clock.System{}.Now()), nil
+}
+
+func (s *Service) hostTokenEntries(now time.Time) []attention.Entry {
 	expires, due := s.hostToken.dueAt(now)
 	if !due {
 		return nil
 	}
-	return []notice.Notice{notice.OfExpiringToken(s.host.Credential(), expires, now)}
+	return []attention.Entry{expiryEntry(attention.Token, "writ's token for Proxmox VE", expires, now,
+		"Without "+s.host.Credential()+", no operation can run. To renew it, run this on the service's machine: sudo writ setup")}
 }

@@ -8,20 +8,15 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
-	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/attention"
 )
 
 func TestExpiringHostTokenIsAnnounced(t *testing.T) {
 	t.Parallel()
 	w := newGatewayWorld(t)
-	alarms := func() (all []notice.Notice) {
+	alarms := func() []attention.Entry {
 		w.service.checkHostToken(t.Context())
-		for _, n := range w.service.noticesNow(t.Context()) {
-			if n.Kind == notice.Alarm {
-				all = append(all, n)
-			}
-		}
-		return all
+		return entriesOf(t, w.service, attention.Token)
 	}
 	expireIn := func(days int) {
 		w.sim.ExpireToken(w.conf.Host.Proxmox.TokenID, clock.System{}.Now().AddDate(0, 0, days).Unix())
@@ -30,10 +25,10 @@ func TestExpiringHostTokenIsAnnounced(t *testing.T) {
 		t.Errorf("without an expiry: got %+v", got)
 	}
 	expireIn(10)
-	if got := alarms(); len(got) != 1 || !strings.Contains(got[0].Title, "expires on") || !strings.Contains(got[0].Text, "writ setup") {
+	if got := alarms(); len(got) != 1 || !strings.Contains(got[0].Text, "expires on") || !strings.Contains(got[0].Remedy, "writ setup") {
 		t.Errorf("ten days before: got %+v", got)
 	}
-	if later := w.service.hostTokenNotices(clock.System{}.Now().Add(11 * 24 * time.Hour)); len(later) != 1 || !strings.Contains(later[0].Title, "has expired") {
+	if later := w.service.hostTokenEntries(clock.System{}.Now().Add(11 * 24 * time.Hour)); len(later) != 1 || !strings.Contains(later[0].Text, "expired on") {
 		t.Errorf("after the expiry: got %+v", later)
 	}
 	expireIn(90)

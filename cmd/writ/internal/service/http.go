@@ -127,15 +127,14 @@ func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
 		Passkeys: requests.PasskeyConfig{Reload: s.ReloadPolicyFile},
 		Audience: s.Audience, Policy: s.policies.Current, AllowOrigins: c.Serve.AllowOrigins, ProxmoxURL: c.Host.Proxmox.PageURL(),
 		Metrics: s.metrics.Handler(), Observer: s.metrics, Log: s.opts.Log, Now: clock.System{}.Now, Version: s.opts.Version,
+		Attention: s.attention,
 		Ready: []httpapi.Check{
 			{Name: "ledger", Test: s.Store.Health, Public: s.Store.Embedded != nil},
 			{Name: "disk", Test: func(context.Context) error { return s.checkDiskSpace() }, Public: true},
 			{Name: "mark", Test: func(context.Context) error { return ExplainReadOnly(s.engine.MarkUnsaved()) }, Public: true},
 			{Name: "policy", Test: func(ctx context.Context) error { _, err := s.policies.Current(ctx); return err }},
-			{Name: "views", Test: func(context.Context) error {
-				return errors.Join(viewReady(s.appliedKeys), viewReady(s.attemptsView), viewReady(s.inFlightView))
-			}},
-			{Name: "host", Test: func(ctx context.Context) error { _, err := s.host.Version(ctx); return err }},
+			{Name: "views", Test: s.checkViews},
+			{Name: "host", Test: s.checkHost},
 		},
 	}
 }

@@ -26,7 +26,7 @@ func (s *Service) registerMetrics() {
 	}
 	s.metrics.Watch(metrics.Sources{
 		Engine: s.engine, Queue: s.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, Room: room, Kept: kept, Syncs: syncs,
-		HostUsers: s.userConfig.lastSize, Views: views,
+		HostUsers: s.userConfig.lastSize, Views: views, Attention: s.attention,
 		Checks: func(ctx context.Context) map[string]bool { return s.api.Checks(ctx) },
 	})
 }

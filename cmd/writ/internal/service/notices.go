@@ -44,6 +44,7 @@ func (s *Service) startNotices(ctx context.Context) error {
 		Streams: eventstore.Filter{StreamPrefixes: append([]string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream}, announcedStreams...)},
 		Make:    s.noticeOf, Now: s.noticesNow, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
 	})
+	s.watch.sender = sender
 	s.running.Go(func() {
 		s.eachTerm(ctx, func(ctx context.Context, leads bool) {
 			var all sync.WaitGroup
@@ -112,10 +113,13 @@ func (s *Service) noticeOf(ctx context.Context, e eventstore.Recorded) (*notice.
 		})
 	}
 	n, ok := request.NonceOfStream(string(e.Stream))
-	if !ok || e.Type != request.TypeMade {
-		return nil, nil //nolint:nilnil // no notification
+	switch {
+	case ok && e.Type == request.TypeMade:
+		return s.noticeOfRequest(ctx, n, notice.OfRequest)
+	case ok && (e.Type == request.TypeExpired || e.Type == request.TypeWithdrawn):
+		return s.noticeOfRequest(ctx, n, notice.OfExpiry)
 	}
-	return s.noticeOfRequest(ctx, n, notice.OfRequest)
+	return nil, nil //nolint:nilnil // no notification
 }
 
 // documentOf returns an op's signed document, for the names in it. It is empty if it can't be read: the notice matters more.
@@ -142,21 +146,29 @@ func (s *Service) noticeOfRequest(ctx context.Context, n op.Nonce, of func(reque
 	if err != nil {
 		return nil, err
 	}
+	d, ok := documentOfRequest(r)
+	if !ok {
+		return nil, nil //nolint:nilnil // audits report unreadable events
+	}
+	return of(r, d), nil
+}
+
+func documentOfRequest(r request.Request) (d signedop.Document, ok bool) {
 	raw, err := signedop.Assemble(r.Document)
 	if err != nil {
-		return nil, nil //nolint:nilerr,nilnil // audits report unreadable events
+		return d, false
 	}
 	u, err := signedop.Parse(raw)
 	if err != nil {
-		return nil, nil //nolint:nilerr,nilnil // as above
+		return d, false
 	}
-	return of(r, u.UnverifiedDocument()), nil
+	return u.UnverifiedDocument(), true
 }
 
 // noticesNow returns notifications about the current state.
 func (s *Service) noticesNow(ctx context.Context) []notice.Notice {
 	now := clock.System{}.Now()
-	all := s.hostTokenNotices(now)
+	all := s.watch.notices()
 	if err := s.engine.Suspended(); err != nil {
 		all = append(all, notice.OfSuspension(err, now))
 	}

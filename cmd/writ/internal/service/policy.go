@@ -44,8 +44,8 @@ func (s *Service) enforcePolicy(ctx context.Context, source op.Digest) (*gate.Po
 	if !source.IsZero() && file.Source != source {
 		return nil, fmt.Errorf("%s has changed, or is another file than the one with the passkey", file.Path)
 	}
-	if s.opts.Config.Host.Proxmox.User == "" && file.Document.HasUndo() {
-		return nil, errors.New("policy: undo needs a service user (host.proxmox.user): without one, a lost request could destroy a guest that was kept")
+	if err := s.checkUndoIsSafe(file.Document); err != nil {
+		return nil, err
 	}
 	policy, err := s.policies.Enforce(ctx, file.Document, file.Source)
 	if err != nil {
@@ -56,4 +56,11 @@ func (s *Service) enforcePolicy(ctx context.Context, source op.Digest) (*gate.Po
 	}
 	s.opts.Log.Info("policy in force", "file", file.Path, "serial", policy.Serial())
 	return policy, nil
+}
+
+func (s *Service) checkUndoIsSafe(doc gate.PolicyDocument) error {
+	if s.opts.Config.Host.Proxmox.User == "" && doc.HasUndo() {
+		return errors.New("policy: undo needs a service user (host.proxmox.user): without one, a lost request could destroy a guest that was kept")
+	}
+	return nil
 }

@@ -90,6 +90,7 @@ type Service struct {
 	opsInFlight       *recoveryqueue.Queue
 	announcedAttempts *attempts.Announced
 	provenance        leader.Provenance
+	watch             attentionWatch
 	alarms            *alarms
 	plainLog          *slog.Logger // for alarms that have an event of their own
 
@@ -121,6 +122,7 @@ func Start(ctx context.Context, o Options) (_ *Service, err error) {
 	for _, step := range []func(context.Context) error{
 		s.startTracing, s.openHost, s.openStore, s.startViews, s.startEngine, s.startDesk, s.startStanding, s.watchOutside, s.startEvents,
 		s.startGateway, s.watchHostToken, s.startNotices, s.startSeals, s.startHTTP,
+		s.watchAttention,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err

@@ -12,7 +12,7 @@ import { missingIn } from '../static/phrases.js';
 import { earlierDecisions, isLeaving, keptText, missingText } from '../static/stay.js';
 import { storyOf } from '../static/story.js';
 import { dayText, relativeText } from '../static/time.js';
-import { countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, whyText } from '../static/words.js';
+import { fullStop, countText, interruptionOf, listText, newsText, obstacleOf, orderText, outcomeOf, questionText, whyText } from '../static/words.js';
 
 const known = JSON.parse(readFileSync(new URL('../known.json', import.meta.url)));
 const vm = { target: { node: 'pve1', guest: { type: 'qemu', vmid: 105 } }, name: 'web-3' };
@@ -161,6 +161,8 @@ test('what needs the reader', () => {
   for (const [now, headline, more] of [
     [{}, 'Nothing needs you', 'No open requests, and nothing is running.'],
     [{ blocked: true }, 'Nothing can run now', 'No open requests, and nothing is running.'],
+    [{ checking: true }, 'Checking what needs you…', 'No open requests, and nothing is running.'],
+    [{ problems: 1, yours: 1 }, 'Two things need you', ''],
     [{ yours: 2, blocked: true }, 'Two things need you', ''],
     [{ yours: 1, others: 14, running: 2 }, 'One thing needs you', 'Two operations are running. 14 requests wait for others.'],
     [{ yours: 1, stuck: [stuck] }, 'Two things need you', 'Start with this one: Was web-3 destroyed?'],
@@ -251,4 +253,9 @@ test('a size of 0 is unknown', () => {
   assert.equal(totalSize([folder]), 'unknown size');
   assert.equal(totalSize([{}]), '');
   assert.deepEqual(expectationWords({ expect: { volume: folder } }), [['volume size', 'unknown']]);
+});
+
+test('recorded times read as people write them, except in names', () => {
+  assert.equal(fullStop('vm/100/2027-01-25T16:28:01Z stays until 2027-01-25T16:28:01Z').replaceAll('\u00a0', ' '),
+    'Vm/100/2027-01-25T16:28:01Z stays until 25 January 2027, 16:28:01 UTC.');
 });

@@ -198,7 +198,7 @@ func gatewayClientsText(w io.Writer, views []gatewayClientView) {
 		if v.GatewayOnly {
 			where = "only at the gateway"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", v.Name, v.Credential, v.Created.Format(time.RFC3339), where)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", v.Name, v.Credential, console.Time(v.Created), where)
 	}
 	_ = t.Flush()
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -205,7 +204,7 @@ func standingText(w io.Writer, s requests.StandingOrder) {
 	}
 	fmt.Fprintf(w, "  for       %s: %s\n", s.Client, strings.Join(s.Classes, ", "))
 	fmt.Fprintf(w, "  used      %d times; left now: %s\n", s.Used, leftText(s.Limits))
-	fmt.Fprintf(w, "  until     %s\n", s.ExpiresAt.Format(time.RFC3339))
+	fmt.Fprintf(w, "  until     %s\n", console.Time(s.ExpiresAt))
 	fmt.Fprintf(w, "  signed    by %s as %s\n", strings.Join(s.SignedBy, ", "), s.Role)
 }
 

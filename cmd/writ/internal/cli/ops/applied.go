@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/url"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -73,7 +72,7 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 		if n.Corrupt != "" {
 			state = "corrupt"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\n", op.Nonce(n.Nonce).Short(), state, n.Since.Format(time.RFC3339), n.Attempt)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\n", op.Nonce(n.Nonce).Short(), state, console.ExactTime(n.Since), n.Attempt)
 	}
 	_ = t.Flush()
 	console.PrintMore(w, list.Next)

@@ -140,11 +140,11 @@ func activityText(w io.Writer, list ops.Activity) {
 
 func activityRow(item ops.ActivityItem) string {
 	row := func(at time.Time, who, outcome, what string) string {
-		return strings.Join([]string{at.Format(time.RFC3339), cmp.Or(who, "-"), outcome, console.OneLine(what)}, "\t")
+		return strings.Join([]string{console.ExactTime(at), cmp.Or(who, "-"), outcome, console.OneLine(what)}, "\t")
 	}
 	switch {
 	case item.Gap != nil:
-		return row(item.Gap.From, "", "unknown", fmt.Sprintf("%d changes until %s could not be recorded", item.Gap.Missed, item.Gap.Until.Format(time.RFC3339)))
+		return row(item.Gap.From, "", "unknown", fmt.Sprintf("%d changes until %s could not be recorded", item.Gap.Missed, console.ExactTime(item.Gap.Until)))
 	case item.Outside != nil:
 		return row(item.Outside.Found, item.Outside.User, item.Outside.Outcome, item.Outside.Detail)
 	case item.Op != nil:

@@ -202,7 +202,7 @@ func listTable(w io.Writer, ops []ops.OpItem, inFlight bool, now time.Time) {
 		case o.State == "failed":
 			state += ", effect " + o.Effect
 		}
-		when := o.Began.Format(time.RFC3339)
+		when := console.ExactTime(o.Began)
 		if inFlight {
 			when = now.Sub(o.Since).Round(time.Second).String()
 		}

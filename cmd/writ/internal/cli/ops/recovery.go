@@ -156,7 +156,7 @@ func recoveryItemText(w io.Writer, it ops.RecoveryItem, now time.Time) {
 	row("what", it.Class)
 	row("target", apiclient.TargetText(it.Target, it.Name))
 	row("op", fmt.Sprintf("%s, attempt %d", it.OpID, it.Attempt))
-	row("state", fmt.Sprintf("%s since %s (%s)", recoveryState(it), it.Since.Format(time.RFC3339), now.Sub(it.Since).Round(time.Second)))
+	row("state", fmt.Sprintf("%s since %s (%s)", recoveryState(it), console.ExactTime(it.Since), now.Sub(it.Since).Round(time.Second)))
 	if it.Revision != nil {
 		row("revision", fmt.Sprint(*it.Revision))
 	}

@@ -192,7 +192,7 @@ func (a *app) showClaim(res signedop.Resolution, it *ops.RecoveryItem) {
 		fmt.Fprint(w, "\n  The service was not asked: check yourself that operation, attempt and event are correct.\n\n")
 		return
 	}
-	fmt.Fprintf(w, "\n  The op: %s of %s, %s since %s\n", it.Class, apiclient.TargetText(it.Target, it.Name), recoveryState(*it), it.Since.Format(time.RFC3339))
+	fmt.Fprintf(w, "\n  The op: %s of %s, %s since %s\n", it.Class, apiclient.TargetText(it.Target, it.Name), recoveryState(*it), console.ExactTime(it.Since))
 	if it.Detail != "" {
 		fmt.Fprintf(w, "  Known:  %s\n", it.Detail)
 	}

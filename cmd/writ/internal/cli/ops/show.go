@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -51,7 +50,7 @@ func opText(w io.Writer, o ops.Op) {
 		}
 	}
 	row("id", o.NonceShort)
-	row("state", fmt.Sprintf("%s since %s", o.State, o.Since.Format(time.RFC3339)))
+	row("state", fmt.Sprintf("%s since %s", o.State, console.ExactTime(o.Since)))
 	row("what", o.Class)
 	if o.Target != nil {
 		row("target", apiclient.TargetText(*o.Target, o.Name))

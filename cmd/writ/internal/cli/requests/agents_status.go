@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -42,7 +43,7 @@ func needsApproval(r requests.OpRequest) bool {
 
 // statusOf says how a request and its guest stand.
 func statusOf(r requests.OpRequest) string {
-	guest, day := guestInWords(r), cmp.Or(r.RunsAt, r.NotBefore).Format(time.RFC3339)
+	guest, day := guestInWords(r), console.Time(cmp.Or(r.RunsAt, r.NotBefore))
 	switch {
 	case r.State != "open":
 		return guest + "The request is " + r.State + "."

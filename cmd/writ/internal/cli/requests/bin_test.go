@@ -81,7 +81,7 @@ func TestKeepExitsZeroOnlyIfGuestIsKept(t *testing.T) {
 	}{
 		{requests.GuestWait{State: "kept", Why: request.NoReason}, 0, "^kept: qemu 100 on pve1\n$"},
 		{requests.GuestWait{State: "kept", Why: "it is needed; its storage has lost local:snippets/a.yaml"}, 0, "^kept: .*\n.*lost local:snippets/a.yaml"},
-		{requests.GuestWait{State: "leaving", ProtectedUntil: day}, 0, "stays protected until 2027-01-06T09:00:00Z, because a lost request"},
+		{requests.GuestWait{State: "leaving", ProtectedUntil: day}, 0, "stays protected until 2027-01-06 09:00 UTC, because a lost request"},
 		{requests.GuestWait{State: "leaving", Why: "the guest is locked"}, 8, "^leaving: .* can't be destroyed any more, but it still has the marks.*\nthe guest is locked"},
 		{requests.GuestWait{State: "waiting"}, 8, "^waiting: "},
 	} {
@@ -105,7 +105,7 @@ func TestKeepWorksWithOlderService(t *testing.T) {
 func TestApproverReadsTheRealDay(t *testing.T) {
 	r := requests.OpRequest{State: "open", SetAside: nonce, Target: web1, NotBefore: day, RunsAt: day.Add(24 * time.Hour), Wait: &requests.GuestWait{State: "waiting"}}
 	var text strings.Builder
-	if signersText(&text, &r); !strings.Contains(text.String(), "on 2027-01-07T09:00:00Z at the earliest") {
+	if signersText(&text, &r); !strings.Contains(text.String(), "on 2027-01-07 09:00 UTC at the earliest") {
 		t.Errorf("got %q, want the day after not_before", text.String())
 	}
 	text.Reset()

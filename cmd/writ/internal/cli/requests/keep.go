@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -97,7 +96,7 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 		fmt.Fprintf(w, "%s: %s has changed its state since it was kept: see writ bin ls\n", wait.State, name)
 	case !wait.ProtectedUntil.IsZero():
 		fmt.Fprintf(w, "kept: %s\nIt stays protected until %s, because a lost request to destroy it may still arrive. Don't remove the protection: writ removes its marks then.\n",
-			name, wait.ProtectedUntil.Format(time.RFC3339))
+			name, console.Time(wait.ProtectedUntil))
 	default:
 		fmt.Fprintf(w, "leaving: %s can't be destroyed any more, but it still has the marks of the recycle bin.\n%s\n"+
 			"writ goes on trying to remove them. Keep it again to try now.\n", name, notice.Plain(wait.Why))

@@ -68,7 +68,7 @@ func (a *app) showOutcomes(all outcomes) error {
 // signersText lists who has approved a request, and who still can.
 func signersText(w io.Writer, r *requests.OpRequest) {
 	for _, s := range r.Approvals {
-		fmt.Fprintf(w, "  approved by %s (%s) at %s\n", s.Person, s.Key, s.At.Format(time.RFC3339))
+		fmt.Fprintf(w, "  approved by %s (%s) at %s\n", s.Person, s.Key, console.Time(s.At))
 	}
 	if r.State != "open" {
 		return
@@ -81,7 +81,7 @@ func signersText(w io.Writer, r *requests.OpRequest) {
 		fmt.Fprintf(w, "  missing   %s\n", r.Missing)
 	}
 	if len(r.MaySign) > 0 {
-		fmt.Fprintf(w, "  may sign  %s, until %s\n", strings.Join(r.MaySign, ", "), r.ExpiresAt.Format(time.RFC3339))
+		fmt.Fprintf(w, "  may sign  %s, until %s\n", strings.Join(r.MaySign, ", "), console.Time(r.ExpiresAt))
 	}
 	if r.Why != "" {
 		fmt.Fprintf(w, "  waits     %s\n", notice.Plain(r.Why))

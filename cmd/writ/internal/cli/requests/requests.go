@@ -92,6 +92,9 @@ func requestsText(w io.Writer, list requests.OpRequestList, now time.Time) {
 			if r.Wait != nil && bin.State(r.Wait.State).Active() {
 				r.Target.Node = cmp.Or(r.Wait.Node, r.Target.Node) // the document names the node of that time
 			}
+			if r.NoUndo && r.State == string(request.StateOpen) {
+				state = request.NoBinLabel + ", " + state
+			}
 			asker := console.OneLine(r.RequestedBy)
 			if r.ByAgent {
 				asker += " (AI agent)"

@@ -61,6 +61,9 @@ func reviewOf(n op.Nonce, r requests.OpRequest) (*review, error) {
 // print shows what signatures cover, then what they don't.
 func (v *review) print(w io.Writer, now time.Time) {
 	w = console.SafeWriter{W: w}
+	if v.said.State == "open" {
+		order.WarnOfNoUndo(w, v.order)
+	}
 	obstaclesText(w, &v.said)
 	fmt.Fprintf(w, "\nRequest %s orders:\n\n", v.order.Nonce.Short())
 	order.Describe(w, v.order, now)
@@ -79,7 +82,7 @@ func (v *review) print(w io.Writer, now time.Time) {
 	if v.said.ByAgent {
 		by += ", an AI agent, which wrote the reason,"
 	}
-	fmt.Fprintf(w, "  asked for by %s at %s, and %s now\n", by, v.said.MadeAt.Format(time.RFC3339), stateWord(&v.said))
+	fmt.Fprintf(w, "  asked for by %s at %s, and %s now\n", by, console.Time(v.said.MadeAt), stateWord(&v.said))
 	signersText(w, &v.said)
 	if v.said.Plan == nil {
 		return

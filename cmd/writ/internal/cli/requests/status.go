@@ -6,9 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
-	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -18,8 +17,10 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // A status is the output of writ status.
@@ -35,6 +36,11 @@ type status struct {
 	ToApprove []requests.OpRequest     `json:"to_approve"`
 	ForOthers int                      `json:"for_others"` // requests that only others can approve
 	Bin       []requests.RecycledGuest `json:"bin"`
+
+	// Attention is the service's list. Problems has its entries as sentences, except for suggestions.
+	Attention []httpapi.AttentionEntry `json:"attention"`
+	// Unknown names the members whose lists couldn't be read. Their values mean nothing.
+	Unknown []string `json:"unknown,omitempty"`
 }
 
 func newStatusCmd(a *app) *cobra.Command {
@@ -67,31 +73,56 @@ Exit codes:
 	return cmd
 }
 
+// The lists of a status that can be unknown, by their members.
+const (
+	listRunning  = "running"
+	listRequests = "to_approve"
+	listBin      = "bin"
+)
+
 // readStatus shows as much as it can: people need it most when parts of the service fail.
 func readStatus(ctx context.Context, c *apiclient.Client) (*status, error) {
-	session, err := c.Session(ctx)
-	if err != nil {
-		return nil, err
+	var (
+		session httpapi.Session
+		queue   ops.Recovery
+		open    []requests.OpRequest
+		list    requests.RecycledList
+		reads   sync.WaitGroup
+
+		sessionErr, queueErr, openErr, listErr error
+	)
+	ofLedger, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	reads.Go(func() { session, sessionErr = c.Session(ctx) })
+	reads.Go(func() { queue, queueErr = c.Recovery(ofLedger) })
+	reads.Go(func() { open, openErr = c.OpenRequests(ofLedger) })
+	reads.Go(func() { list, listErr = c.Bin(ofLedger) })
+	var said httpapi.ServiceStatus
+	saidErr := c.Get(ctx, "/v1/status", &said)
+	s := &status{Problems: []string{}, ToApprove: []requests.OpRequest{}, Bin: []requests.RecycledGuest{}}
+	s.addAttention(said, saidErr)
+	ledgerDown := s.has(attention.Ledger)
+	if ledgerDown {
+		giveUp()
 	}
-	s := &status{Person: session.Person, Page: session.URL, Problems: []string{}, ToApprove: []requests.OpRequest{}, Bin: []requests.RecycledGuest{}}
+	reads.Wait()
+	if sessionErr != nil {
+		return nil, sessionErr
+	}
+	s.Person, s.Page = session.Person, session.URL
 	if s.Person == "" && (session.By == route.ByToken || session.By == route.ByCertificate) {
 		s.Person = session.Name
 	}
-	ready, err := c.Readiness(ctx)
-	s.unread("the service's health", err)
-	queue, err := c.Recovery(ctx)
-	s.unread("running operations", err)
-	s.addHealth(ready, queue)
-	s.addOps(queue)
-	open, err := c.OpenRequests(ctx)
-	s.unread("requests", err)
+	if ledgerDown { // a list that did answer came from a view, which can't follow the ledger
+		s.Unknown = []string{listRunning, listRequests, listBin}
+		return s, ctx.Err()
+	}
+	s.unread(listRunning, "running operations", queueErr)
+	s.countRunning(queue)
+	s.unread(listRequests, "requests", openErr)
 	s.addRequests(open)
-	list, err := c.Bin(ctx)
-	s.unread("the recycle bin", err)
-	s.addBin(list.Guests)
-	var standing requests.StandingList
-	s.unread("standing orders", c.Get(ctx, "/v1/standing", &standing))
-	s.addFreeze(standing.Freeze)
+	s.unread(listBin, "the recycle bin", listErr)
+	s.Bin = append(s.Bin, list.Guests...)
 	s.OK = len(s.Problems) == 0
 	return s, ctx.Err()
 }
@@ -100,49 +131,42 @@ func (s *status) problem(format string, args ...any) {
 	s.Problems = append(s.Problems, console.OneLine(notice.Plain(fmt.Sprintf(format, args...))))
 }
 
-func (s *status) unread(what string, err error) {
+func (s *status) addAttention(said httpapi.ServiceStatus, err error) {
+	s.Attention, s.Partial = append([]httpapi.AttentionEntry{}, said.Attention...), said.Partial
+	if p, ok := errors.AsType[*route.Problem](err); ok && p.Reason == route.NotFound {
+		s.problem("The service is older than this program, so its problems are unknown. Upgrade and restart it")
+	} else if err != nil {
+		s.problem("Can't read what needs attention: %v", err)
+	}
+	for _, e := range said.Attention {
+		if attention.Level(e.Level) != attention.Suggestion {
+			s.problem("%s. %s", e.Text, e.Remedy)
+		}
+	}
+}
+
+func (s *status) has(kind attention.Kind) bool {
+	return slices.ContainsFunc(s.Attention, func(e httpapi.AttentionEntry) bool { return attention.Kind(e.Kind) == kind })
+}
+
+// unread marks a list as unknown if reading it has failed.
+func (s *status) unread(list, what string, err error) {
+	if err == nil {
+		return
+	}
+	s.Unknown = append(s.Unknown, list)
 	if p, ok := errors.AsType[*route.Problem](err); ok && p.Reason == route.ScopeMissing {
 		s.Partial = true
-	} else if err != nil {
+	} else {
 		s.problem("Can't read %s: %v", what, err)
 	}
 }
 
-func (s *status) addHealth(ready httpapi.Readiness, queue ops.Recovery) {
-	if queue.Halted != "" {
-		s.problem("No operation starts: %s. See writ recovery ls", queue.Halted)
-		delete(ready.Checks, "launching")
-	}
-	failing := slices.DeleteFunc(slices.Sorted(maps.Keys(ready.Checks)), func(name string) bool { return ready.Checks[name] == "ok" })
-	switch {
-	case slices.Contains(failing, "host"):
-		s.problem("The service can't reach Proxmox VE. Run writ doctor on its machine")
-	case len(failing) > 0:
-		s.problem("The service isn't ready (%s). Run writ doctor on its machine", strings.Join(failing, ", "))
-	}
-}
-
-func (s *status) addOps(queue ops.Recovery) {
+func (s *status) countRunning(queue ops.Recovery) {
 	for _, o := range queue.Ops {
-		if o.Indeterminate || o.Corrupt != "" {
-			s.problem("The outcome of %s of %s is unknown. See writ recovery show %.8s", o.Class, shortTarget(o.Target, o.Name), o.Nonce)
-		} else {
+		if !o.Indeterminate && o.Corrupt == "" {
 			s.Running++
 		}
-	}
-	for _, g := range queue.Fenced {
-		if g.LeftToPeople {
-			s.problem("%s stays protected after a lost request. See writ recovery ls", shortTarget(g.Target, g.Name))
-		}
-	}
-	if n := len(queue.Outside); n > 0 {
-		s.problem("%s destroyed without approval in the last week. See writ changes", console.Count(n, "thing was", "things were"))
-	}
-}
-
-func (s *status) addFreeze(f requests.StandingFreeze) {
-	if f.Frozen {
-		s.problem("%s has frozen standing orders and the recycle bin. See writ unfreeze --help", f.By)
 	}
 }
 
@@ -157,15 +181,6 @@ func (s *status) addRequests(open []requests.OpRequest) {
 		}
 	}
 	slices.SortStableFunc(s.ToApprove, func(a, b requests.OpRequest) int { return a.ExpiresAt.Compare(b.ExpiresAt) })
-}
-
-func (s *status) addBin(guests []requests.RecycledGuest) {
-	s.Bin = append(s.Bin, guests...)
-	for i := range guests {
-		if g := &guests[i]; bin.State(g.Wait.State) == bin.StateStranded {
-			s.problem("%s is stuck in the recycle bin: keep it, or request it again", shortTarget(g.Target, g.Name))
-		}
-	}
 }
 
 // With these limits, the status fits 24 lines of 80 columns.
@@ -185,10 +200,17 @@ func (s *status) text(w io.Writer) {
 	default:
 		fmt.Fprintln(w, "All is well.")
 	}
-	for _, text := range s.Problems[:min(len(s.Problems), statusProblems)] {
+	freeRows := 2*statusRows - min(len(s.ToApprove), statusRows) - min(len(s.Bin), statusRows)
+	shown := min(len(s.Problems), statusProblems+freeRows/2)
+	for _, text := range s.Problems[:shown] {
 		console.Paragraph(w, "  "+text)
 	}
-	printRest(w, len(s.Problems)-statusProblems, "writ status --json")
+	printRest(w, len(s.Problems)-shown, "writ status --json")
+	for _, e := range s.Attention {
+		if attention.Level(e.Level) == attention.Suggestion {
+			console.Paragraph(w, console.OneLine(e.Text+". "+e.Remedy))
+		}
+	}
 	s.requestsText(w)
 	s.binText(w)
 	if s.Page != "" {
@@ -197,6 +219,10 @@ func (s *status) text(w io.Writer) {
 }
 
 func (s *status) requestsText(w io.Writer) {
+	if slices.Contains(s.Unknown, listRequests) {
+		fmt.Fprint(w, "\nWhich requests wait is unknown.\n")
+		return
+	}
 	whose := "your approval"
 	if s.Person == "" {
 		whose = "approval"
@@ -208,6 +234,9 @@ func (s *status) requestsText(w io.Writer) {
 	}
 	for _, r := range s.ToApprove[:min(len(s.ToApprove), statusRows)] {
 		what := cmp.Or(console.OneLine(r.Title), r.Class+" of "+shortTarget(r.Target, r.Name))
+		if r.NoUndo {
+			what = request.NoBinLabel + ": " + what
+		}
 		printRow(w, fmt.Sprintf("%.8s  %s, by %s", r.Nonce, what, r.RequestedBy))
 	}
 	printRest(w, len(s.ToApprove)-statusRows, "writ requests")
@@ -217,12 +246,15 @@ func (s *status) requestsText(w io.Writer) {
 }
 
 func (s *status) binText(w io.Writer) {
+	if slices.Contains(s.Unknown, listBin) {
+		fmt.Fprint(w, "\nWhat is in the recycle bin is unknown.\n")
+		return
+	}
 	if len(s.Bin) == 0 {
 		fmt.Fprint(w, "\nThe recycle bin is empty.\n")
 		return
 	}
 	fmt.Fprintf(w, "\n%s in the recycle bin (writ keep GUEST):\n", console.Count(len(s.Bin), "guest is", "guests are"))
-	explained := false
 	for i := range s.Bin[:min(len(s.Bin), statusRows)] {
 		g := &s.Bin[i]
 		var fate string
@@ -235,12 +267,7 @@ func (s *status) binText(w io.Writer) {
 			fate = "is destroyed " + destroyed(g, "")
 		}
 		if bin.State(g.Wait.State) == bin.StateDue && g.Why != "" {
-			fate = "is overdue: " + notice.Plain(g.Why)
-			if !explained { // the others are cut off, so that the status fits the screen
-				explained = true
-				console.Paragraph(w, "  "+shortTarget(g.Target, g.Name)+" "+console.OneLine(fate))
-				continue
-			}
+			fate = "is overdue" // the list of problems says why
 		}
 		printRow(w, shortTarget(g.Target, g.Name)+" "+fate)
 	}

@@ -3,6 +3,9 @@ package requests
 import (
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -12,36 +15,60 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 )
 
-func TestStatusNamesEachProblem(t *testing.T) {
-	web := ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100}}
-	failing := func(check string) httpapi.Readiness {
-		return httpapi.Readiness{Checks: map[string]string{"ledger": "ok", check: "failing"}}
+func TestStatusShowsUnreadableListsAsUnknown(t *testing.T) {
+	var s status
+	s.unread(listRequests, "requests", errors.New("down"))
+	s.unread(listBin, "the recycle bin", &route.Problem{Reason: route.ScopeMissing})
+	var screen writtest.Screen
+	s.text(&screen)
+	want := "1 thing needs attention:\n  Can't read requests: down\n\nWhich requests wait is unknown.\n\nWhat is in the recycle bin is unknown.\n"
+	if screen.String() != want {
+		t.Errorf("got:\n%s", screen.String())
 	}
-	for want, add := range map[string]func(*status){
-		"can't reach Proxmox VE":      func(s *status) { s.addHealth(failing("host"), ops.Recovery{}) },
-		"isn't ready (disk)":          func(s *status) { s.addHealth(failing("disk"), ops.Recovery{}) },
-		"No operation starts: a copy": func(s *status) { s.addHealth(failing("launching"), ops.Recovery{Halted: "a copy"}) },
-		"writ recovery show 6f1c9a0e": func(s *status) {
-			s.addOps(ops.Recovery{Ops: []ops.RecoveryItem{{Nonce: "6f1c9a0e5d", Indeterminate: true}, {}}})
-		},
-		"web-1 (100) stays protected": func(s *status) {
-			s.addOps(ops.Recovery{Fenced: []ops.FencedGuest{{Target: web, Name: "web-1", LeftToPeople: true}, {}}})
-		},
-		"alice has frozen":           func(s *status) { s.addFreeze(requests.StandingFreeze{Frozen: true, By: "alice"}) },
-		"destroyed without approval": func(s *status) { s.addOps(ops.Recovery{Outside: []ops.Destroyed{{}}}) },
-		"web-1 (100) is stuck": func(s *status) {
-			s.addBin([]requests.RecycledGuest{{Target: web, Name: "web-1", Wait: requests.GuestWait{State: "stranded"}}, {}})
-		},
-		"Can't read requests: down": func(s *status) {
-			s.unread("requests", errors.New("down"))
-			s.unread("the recycle bin", &route.Problem{Reason: route.ScopeMissing})
-		},
-	} {
-		var s status
-		if add(&s); len(s.Problems) != 1 || !strings.Contains(s.Problems[0], want) {
-			t.Errorf("got %q, want only %q", s.Problems, want)
+}
+
+func TestStatusDoesNotWaitForLedgerThatIsDown(t *testing.T) {
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch r.URL.Path {
+		case "/v1/status":
+			fmt.Fprint(w, `{"attention": [{"kind": "ledger", "level": "stopped", "text": "No ledger", "remedy": "Start it"}]}`)
+		case "/v1/session", "/v1/bin":
+			fmt.Fprint(w, `{}`)
+		default:
+			<-r.Context().Done()
+		}
+	}))
+	defer service.Close()
+	s, err := readStatus(t.Context(), &apiclient.Client{Base: service.URL, HTTP: service.Client()})
+	if err != nil || s.OK || fmt.Sprint(s.Problems, s.Unknown) != "[No ledger. Start it] [running to_approve bin]" {
+		t.Errorf("got %+v, %v", s, err)
+	}
+}
+
+func TestSuggestionIsNoProblem(t *testing.T) {
+	s := status{OK: true}
+	s.addAttention(httpapi.ServiceStatus{Attention: []httpapi.AttentionEntry{{Level: "suggestion", Text: "New", Remedy: "Try it"}}}, nil)
+	var screen writtest.Screen
+	if s.text(&screen); len(s.Problems) > 0 || !strings.HasPrefix(screen.String(), "All is well.\nNew. Try it\n") {
+		t.Errorf("got %q:\n%s", s.Problems, screen.String())
+	}
+}
+
+func TestTerminalMarksRequestsWithoutUndo(t *testing.T) {
+	for _, noUndo := range []bool{true, false} {
+		r := requests.OpRequest{Nonce: strings.Repeat("a", 32), State: "open", NoUndo: noUndo, MaySign: []string{"ben"}, ExpiresAt: time.Now()}
+		var inStatus, inList, inRequest strings.Builder
+		(&status{ToApprove: []requests.OpRequest{r}}).text(&inStatus)
+		requestsText(&inList, requests.OpRequestList{Requests: []requests.OpRequest{r}}, time.Now())
+		signersText(&inRequest, &r)
+		for _, text := range []string{inStatus.String(), inList.String(), inRequest.String()} {
+			if strings.Contains(text, "NO RECYCLE BIN") != noUndo || regexp.MustCompile(`\dT\d`).MatchString(text) {
+				t.Errorf("no undo: %t; got:\n%s", noUndo, text)
+			}
 		}
 	}
 }
@@ -50,12 +77,12 @@ func TestStatusFitsOneScreen(t *testing.T) {
 	s := status{Person: "ben", Page: "https://writ.example.org"}
 	for i := range 100 {
 		target, name := ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100 + i}}, fmt.Sprintf("runner-%d.build.example.org", i)
-		s.addOps(ops.Recovery{Ops: []ops.RecoveryItem{{Nonce: "6f1c9a0e5d", Class: "guest-destroy", Target: target, Name: name, Indeterminate: true}}})
+		s.problem("The outcome of guest-destroy of %s is unknown. See writ recovery show 6f1c9a0e", shortTarget(target, name))
 		r := requests.OpRequest{Nonce: "6f1c9a0e5d", Class: "snapshot-rollback", Target: target, Name: name, RequestedBy: "terraform@pve!production", Missing: "1 more"}
 		mine := r
 		mine.MaySign = []string{"ben"}
 		s.addRequests([]requests.OpRequest{r, mine})
-		s.addBin([]requests.RecycledGuest{{Target: target, Name: name, DestroyedAt: time.Now(), Missing: "1 more", NoBackup: true}})
+		s.Bin = append(s.Bin, requests.RecycledGuest{Target: target, Name: name, DestroyedAt: time.Now(), Missing: "1 more", NoBackup: true})
 	}
 	var screen writtest.Screen
 	s.text(&screen)
@@ -63,19 +90,6 @@ func TestStatusFitsOneScreen(t *testing.T) {
 	text := screen.String()
 	if strings.Count(text, "\n") > 24 || !strings.Contains(text, "100 requests wait for your approval") || !strings.Contains(text, "and 96 more: writ bin") {
 		t.Errorf("want at most 24 lines that count everything:\n%s", text)
-	}
-}
-
-func TestStatusSaysWhatHoldsBackAnOverdueGuest(t *testing.T) {
-	const why = "its day has come, but it can't run: other guests have disks that stand on its own (local-lvm:vm-106-disk-0)"
-	var s status
-	target := ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100}}
-	s.addBin([]requests.RecycledGuest{{Target: target, Name: "web-1", Wait: requests.GuestWait{State: "due"}, Why: why}})
-	var screen writtest.Screen
-	s.text(&screen)
-	screen.CheckWidth(t, "status")
-	if text := screen.String(); !strings.Contains(text, "web-1 (100) is overdue") || !strings.Contains(text, "vm-106-disk-0") {
-		t.Errorf("got:\n%s", text)
 	}
 }
 

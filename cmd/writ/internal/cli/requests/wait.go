@@ -7,14 +7,19 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 // waitText prints the state of an open request's guest, and when its operation runs.
 func waitText(w io.Writer, r *requests.OpRequest) {
+	if r.NoUndo {
+		fmt.Fprintf(w, "  undo      none: %s\n", request.NoBinLabel)
+	}
 	if r.Wait != nil {
 		fmt.Fprintf(w, "  state     %s\n", stateText(r))
 	}
@@ -30,7 +35,7 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 		if r.SetAside != "" && r.Target.Guest != nil {
 			keep = fmt.Sprintf("it waits in the recycle bin until then, and writ keep --%s %d keeps it", r.Target.Guest.Type, r.Target.Guest.VMID)
 		}
-		fmt.Fprintf(w, "  runs      on %s at the earliest; %s\n", day.Format(time.RFC3339), keep)
+		fmt.Fprintf(w, "  runs      on %s at the earliest; %s\n", console.Time(day), keep)
 	}
 }
 
@@ -97,7 +102,7 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		notes = append(notes, "The guest is in the recycle bin. Keeping it won't bring back what this takes.")
 	}
 	if !r.KeptAt.IsZero() {
-		notes = append(notes, fmt.Sprintf("The guest was to go before, and was kept on %s.", r.KeptAt.Format(time.RFC3339)))
+		notes = append(notes, fmt.Sprintf("The guest was to go before, and was kept on %s.", console.Time(r.KeptAt)))
 	}
 	if r.State == "open" {
 		order.PlanTexts(w, "NOTE, the service says:", append(notes, pruneWarnings(r)...))

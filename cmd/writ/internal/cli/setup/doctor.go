@@ -266,7 +266,7 @@ func (dr *doctor) checkChanges(ctx context.Context) {
 	for _, c := range page.Changes {
 		if c.Gap != nil {
 			dr.diagnosis.add(Warn, check, "the ALARM in the service's log says why", "%d changes passed the gateway without being recorded, from %s until %s",
-				c.Gap.Missed, c.Gap.From.Format(time.RFC3339), c.Gap.Until.Format(time.RFC3339))
+				c.Gap.Missed, console.Time(c.Gap.From), console.Time(c.Gap.Until))
 			return
 		}
 	}

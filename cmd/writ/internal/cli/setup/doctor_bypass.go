@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -128,7 +127,7 @@ func holderText(w console.SafeWriter, p palette, h access.Holder) {
 		fmt.Fprint(w.W, p.paint(Warn.colour(), string(h.State)))
 		fmt.Fprint(w, ")")
 	case h.Expires != nil:
-		fmt.Fprintf(w, " (until %s)", h.Expires.Format(time.RFC3339))
+		fmt.Fprintf(w, " (until %s)", console.Time(*h.Expires))
 	}
 	fmt.Fprint(w, "\n")
 	if h.Gateway != "" {

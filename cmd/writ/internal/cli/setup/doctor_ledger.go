@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/feature"
@@ -167,7 +168,7 @@ func (dr *doctor) checkPolicyInForce(ctx context.Context, store *ledger.Ledger) 
 		dr.diagnosis.add(Fail, check, "", "%v", err)
 		return
 	}
-	dr.comparePolicy(digest, fmt.Sprintf("serial %d, since %s,", l.Serial, l.At.UTC().Format(time.RFC3339)))
+	dr.comparePolicy(digest, fmt.Sprintf("serial %d, since %s,", l.Serial, console.Time(l.At)))
 }
 
 // comparePolicy compares the policy file with the policy in force.
@@ -190,7 +191,7 @@ func (dr *doctor) checkFeatures(ctx context.Context, store *ledger.Ledger) {
 	used, err := feature.On(ctx, store)
 	var texts []string
 	for _, u := range used {
-		texts = append(texts, fmt.Sprintf("%s, since %s", u.What, u.At.Format(time.RFC3339)))
+		texts = append(texts, fmt.Sprintf("%s, since %s", u.What, console.Time(u.At)))
 	}
 	switch {
 	case err != nil:

@@ -145,4 +145,4 @@ host:
 #     type: ntfy              # webhook, slack, ntfy, mail
 #     url_file: @secrets@ntfy-address  # holds https://ntfy.example.org/writ-alerts
 #     people: [alice, bob]    # the readers; they only hear of requests that one of them can approve
-#     of: [request.waiting, op.failed, op.unresolved, alarm]
+#     of: [request.waiting, request.expired, op.failed, op.unresolved, alarm]

@@ -205,11 +205,11 @@ func (v inspection) text(w io.Writer, now time.Time) {
 		case v.Resolution != nil:
 			provided = fmt.Sprintf("the op is still in attempt %d, and event %d its newest", v.Resolution.Attempt, v.Resolution.Revision)
 		}
-		fmt.Fprintf(w, "\nVerified by %s as of %s: ACCEPTED, provided that %s.\n", d.Policy, d.At.Format(time.RFC3339), provided)
+		fmt.Fprintf(w, "\nVerified by %s as of %s: ACCEPTED, provided that %s.\n", d.Policy, console.ExactTime(d.At), provided)
 		if d.Audience == "" {
 			fmt.Fprintf(w, "Not compared: the audience; give --audience to be sure it is for your ledger.\n")
 		}
 	default:
-		fmt.Fprintf(w, "\nBy %s as of %s: REFUSED, %s\n  %s\n", d.Policy, d.At.Format(time.RFC3339), d.Reason, d.Detail)
+		fmt.Fprintf(w, "\nBy %s as of %s: REFUSED, %s\n  %s\n", d.Policy, console.ExactTime(d.At), d.Reason, d.Detail)
 	}
 }

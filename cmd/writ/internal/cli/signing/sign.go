@@ -194,6 +194,7 @@ func (a *app) sign(ctx context.Context, f signFlags) error {
 	if err != nil {
 		return err
 	}
+	order.WarnOfNoUndo(a.Err, d)
 	fmt.Fprint(a.Err, "\nRead this before you sign it. Once it has run, the losses can't be undone.\n\n")
 	order.Describe(a.Err, d, a.Now())
 	for _, o := range obstacle {

@@ -1,0 +1,25 @@
+package browser
+
+import "testing"
+
+func TestNowPageListsWhatNeedsAttention(t *testing.T) {
+	s := startSiteWithTerminal(t, "alice", "dave")
+	alice, dave := s.signsIn("alice"), s.signsIn("dave")
+	dave.sees("Nothing needs you")
+	get[int](alice, `await fetch('/v1/freeze', {method: 'POST', headers: {'Content-Type': 'application/json'}, body: '{"reason": "strange deletes"}'}).then(a => a.status)`)
+	dave.sees("One thing needs you", "alice has frozen standing orders", "end the freeze")
+
+	request := alice.asksWhy(105, "OPS-1: not needed")
+	dave.sees("Two things need you", "No recycle bin")
+	if !get[bool](dave, `document.querySelector('li.harm .flag') !== null`) {
+		t.Error("the request without undo has an ordinary row")
+	}
+	dave.looks("now")
+	dave.goes(request)
+	dave.sees("No recycle bin", "it can’t be undone")
+	dave.looks("request")
+
+	dave.meets(`if (path === '/v1/status') return new Response('{"detail": "it failed"}', {status: 500}); return real(path, options)`)
+	dave.goes("#/")
+	dave.sees("What needs attention is unknown", "It failed.")
+}

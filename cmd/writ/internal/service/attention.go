@@ -1,0 +1,86 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/engine/leader"
+	"github.com/writ-pve/writ/domain/notice"
+)
+
+// attentionTimeout leaves writ status time to answer within ten seconds.
+const attentionTimeout = 5 * time.Second
+
+// attention returns what needs attention now.
+func (s *Service) attention(ctx context.Context) []attention.Entry {
+	ctx, cancel := context.WithTimeoutCause(ctx, attentionTimeout, errors.New("no answer in time"))
+	defer cancel()
+	all := attention.Collect(ctx, s.attentionSources())
+	for i := range all {
+		all[i].Text = notice.Plain(all[i].Text)
+	}
+	return all
+}
+
+// attentionSources lists everything that can need attention.
+func (s *Service) attentionSources() []attention.Source {
+	return []attention.Source{
+		readinessSource(attention.Ledger, "ledger", s.Store.Health,
+			"The service can't reach its ledger, so nothing runs, and requests and the recycle bin are unknown",
+			"Check the ledger's database or disk. "+attention.RunDoctor),
+		readinessSource(attention.Host, "host", s.checkHost, "The service can't reach Proxmox VE", attention.RunDoctor),
+		readinessSource(attention.NotReady, "disk", func(context.Context) error { return s.checkDiskSpace() },
+			"The service isn't ready: the ledger's disk has no room for new operations", "Free some space on that disk"),
+		readinessSource(attention.NotReady, "mark", func(context.Context) error { return s.engine.MarkUnsaved() },
+			"The service isn't ready: it can't save its high-water mark", attention.RunDoctor),
+		readinessSource(attention.NotReady, "views", s.checkViews,
+			"The service isn't ready: its lists are being rebuilt, and may be incomplete", "Wait. If it lasts, see the service's log"),
+		{About: "whether operations can start", Read: s.launchingAttention},
+		{About: "running operations", Read: s.opsAttention},
+		{About: "the freeze", Read: s.freezeAttention},
+		{About: "the recycle bin", Read: s.binAttention},
+		{About: "the policy", Read: s.policyAttention},
+		{About: "the service's certificates", Read: s.certificateAttention},
+		{About: "the callers' tokens", Read: s.tokenAttention},
+		{About: "the token for Proxmox VE", Read: s.hostTokenAttention},
+	}
+}
+
+// readinessSource lists a failing check of readiness. Every caller may see the entry, so it leaves out the error.
+func readinessSource(kind attention.Kind, name string, check func(context.Context) error, text, remedy string) attention.Source {
+	return attention.Source{
+		Read:    func(ctx context.Context) ([]attention.Entry, error) { return nil, check(ctx) },
+		Failure: attention.Entry{Kind: kind, Subject: name, Text: text, Remedy: remedy},
+	}
+}
+
+func (s *Service) checkHost(ctx context.Context) error {
+	_, err := s.host.Version(ctx)
+	return err
+}
+
+func (s *Service) checkViews(context.Context) error {
+	return errors.Join(viewReady(s.appliedKeys), viewReady(s.attemptsView), viewReady(s.inFlightView))
+}
+
+func (s *Service) launchingAttention(context.Context) ([]attention.Entry, error) {
+	if why := s.engine.Suspended(); why != nil {
+		remedy := "Find the cause, then restart the service. See writ recovery ls"
+		if _, passes := errors.AsType[*leader.TemporaryError](why); passes {
+			remedy = "Operations resume once the cause is gone. See writ recovery ls"
+		}
+		return []attention.Entry{{
+			Kind: attention.Halted, Text: "No operation starts: " + why.Error(), Remedy: remedy, Notify: attention.Elsewhere,
+		}}, nil
+	}
+	if route.Ended(s.engine.Ready()) {
+		return nil, nil
+	}
+	return []attention.Entry{{
+		Kind: attention.Standby, Text: "The service isn't ready: another instance leads, or this one has just started",
+		Remedy: "Ask the leader, or wait a minute", Notify: attention.IfLasting,
+	}}, nil
+}

@@ -1,0 +1,210 @@
+package service
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"io"
+	"math/big"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+func entriesOf(t *testing.T, s *Service, kind attention.Kind) []attention.Entry {
+	t.Helper()
+	return slices.DeleteFunc(s.attention(t.Context()), func(e attention.Entry) bool { return e.Kind != kind })
+}
+
+// wantEntries checks that each entry has its text, and a remedy.
+func wantEntries(t *testing.T, got []attention.Entry, texts ...string) {
+	t.Helper()
+	if !slices.EqualFunc(got, texts, func(e attention.Entry, text string) bool { return strings.Contains(e.Text, text) && e.Remedy != "" }) {
+		t.Errorf("got %+v, want %q", got, texts)
+	}
+}
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestOpsAndGuestsNeedAttention(t *testing.T) {
+	web := ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100}}
+	wantEntries(t, recoveryEntries(ops.Recovery{
+		Ops:     []ops.RecoveryItem{{Class: "guest-destroy", Target: web, Indeterminate: true}, {}},
+		Fenced:  []ops.FencedGuest{{Target: web, Name: "web-1", LeftToPeople: true}, {}},
+		Outside: []ops.Destroyed{{}},
+	}), "guest-destroy of guest 100 is unknown", "web-1 (100) stays protected", "1 thing was destroyed without approval")
+
+	now := time.Now()
+	guest := func(state bin.State, day time.Duration, why, missing string) request.Recycled {
+		r := request.Request{Wait: &request.Wait{State: state, Day: now.Add(day)}, Why: why, Missing: missing}
+		return request.Recycled{Request: r, Guest: op.Guest{VMID: 100}, Name: "web-1"}
+	}
+	wantEntries(t, binEntries([]request.Recycled{
+		guest(bin.StateStranded, time.Hour, "", ""), guest(bin.StateDue, -time.Hour, "no backup", ""), guest(bin.StateDue, -time.Second, "", ""),
+		guest(bin.StateWaiting, -time.Hour, "", "1 more"), guest(bin.StateWaiting, time.Hour, "", "1 more"),
+	}, now), "web-1 (100) is stuck", "is overdue: no backup", "is overdue: 1 more")
+}
+
+func TestExpiringTokensNeedAttention(t *testing.T) {
+	now := time.Now()
+	token := func(name string, made, expires int) config.TokenEntry {
+		return config.TokenEntry{Name: name, Created: now.AddDate(0, 0, made), Expires: now.AddDate(0, 0, expires)}
+	}
+	wantEntries(t, tokenEntries([]config.TokenEntry{
+		token("soon", -300, 10), token("expired", -300, -1), token("later", -300, 20), token("long ago", -300, -8), token("brief", -2, -1),
+		{Name: "for ever", Created: now},
+	}, now), "soon expires on", "expired expired on")
+}
+
+func TestPasskeyOfOldAddressNeedsAttention(t *testing.T) {
+	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	noError(t, err)
+	point, err := private.PublicKey.Bytes()
+	noError(t, err)
+	const old, keyType = "https://old.example.org", "sk-ecdsa-sha2-nistp256@openssh.com"
+	blob := ssh.Marshal(struct{ Type, Curve, Point, Host string }{keyType, "nistp256", string(point), "old.example.org"})
+	policy, err := gate.Compile(gate.PolicyDocument{
+		Version: 1,
+		People:  map[string]gate.Person{"ben": {Keys: []gate.Key{{Key: keyType + " " + base64.StdEncoding.EncodeToString(blob), Format: "webauthn"}}}},
+		Roles:   map[string]gate.Role{"owner": {Holders: []string{"ben"}, Quorum: 1, MaxLifetime: "1h", Resolve: true}},
+	}, 1)
+	noError(t, err)
+	wantEntries(t, approverEntries(policy, old, nil, time.Now()))
+	wantEntries(t, approverEntries(policy, "https://new.example.org", []string{old}, time.Now()))
+	wantEntries(t, approverEntries(policy, "https://new.example.org", nil, time.Now()), "passkey of ben", "Too few people can approve: role owner")
+}
+
+func TestExpiringCertificateNeedsAttention(t *testing.T) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	noError(t, err)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
+	noError(t, err)
+	file := func(kind string, der []byte) string {
+		return writtest.File(t, "tls.pem", string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})))
+	}
+	for days, want := range map[int][]string{30: nil, 10: {"expires on"}, -1: {"expired on"}} {
+		template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().AddDate(0, 0, days-90), NotAfter: time.Now().AddDate(0, 0, days)}
+		der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+		noError(t, err)
+		c := &config.Config{TLS: config.TLS{CertFile: file("CERTIFICATE", der), KeyFile: file("PRIVATE KEY", keyDER)}}
+		c.Serve.ProxmoxTLS = c.TLS
+		got, err := (&Service{opts: Options{Config: c}}).certificateAttention(t.Context())
+		noError(t, err)
+		wantEntries(t, got, want...)
+	}
+}
+
+func answerOf(t *testing.T, s *Service, method, path, body string) string {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), method, s.URL+path, strings.NewReader(body))
+	noError(t, err)
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := http.DefaultClient.Do(req)
+	noError(t, err)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	noError(t, err)
+	return string(text)
+}
+
+func TestRouteAndMetricShowWhatNeedsAttention(t *testing.T) {
+	t.Parallel()
+	c, _ := oneSignerSite(t)
+	s, err := startTest(t, c)
+	noError(t, err)
+	defer stopTest(t, s)
+	<-s.Ready()
+	policy, err := os.ReadFile(c.Policy.Path)
+	noError(t, err)
+	wantEntries(t, entriesOf(t, s, attention.Policy))
+	noError(t, os.WriteFile(c.Policy.Path, []byte(strings.Replace(string(policy), "1h", "2h", 1)), 0o600))
+	wantEntries(t, entriesOf(t, s, attention.Policy), "changes that are not in force")
+	noError(t, os.WriteFile(c.Policy.Path, []byte("version: 2\n"), 0o600))
+	wantEntries(t, entriesOf(t, s, attention.Policy), "policy.yaml:1: version")
+	answerOf(t, s, "POST", "/v1/freeze", `{"reason": "strange deletes"}`)
+	for path, wants := range map[string][]string{
+		"/v1/status": {`"ok":false`, "The policy file is rejected", "has frozen standing orders"},
+		"/metrics":   {`writ_attention_entries{kind="frozen"} 1`, `writ_attention_entries{kind="ledger"} 0`},
+	} {
+		got := answerOf(t, s, "GET", path, "")
+		for _, want := range wants {
+			if !strings.Contains(got, want) {
+				t.Errorf("%s lacks %q: %.600s", path, want, got)
+			}
+		}
+	}
+}
+
+func TestAttentionReminderAndExpirySendOneNoticeEach(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	got := make(chan string, 100)
+	topic := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		got <- r.Header.Get("Title") + string(body)
+	}))
+	t.Cleanup(topic.Close)
+	c, _ := oneSignerSite(t, "WRIT_NOTIFY=[{name: team, type: ntfy, url_file: "+writtest.File(t, "topic", topic.URL+"/team\n")+"}]")
+	s, err := startTest(t, c)
+	noError(t, err)
+	defer stopTest(t, s)
+	<-s.Ready()
+	next := func(want string) {
+		t.Helper()
+		select {
+		case text := <-got:
+			if !strings.Contains(text, want) {
+				t.Fatalf("got %q, want %q", text, want)
+			}
+		case <-time.After(time.Minute):
+			t.Fatalf("no notice %q for a minute", want)
+		}
+	}
+	_, err = s.desk.Make(t.Context(), request.Caller{Name: "agent"}, destroy105())
+	noError(t, err)
+	next("NO RECYCLE BIN: Destroy web-3?")
+	answerOf(t, s, "POST", "/v1/freeze", `{"reason": "strange deletes"}`)
+	s.lookForNotices(t.Context(), time.Now().Add(40*time.Minute))
+	next("has frozen standing orders")
+	next("Still waiting for approval")
+	s.lookForNotices(t.Context(), time.Now().Add(41*time.Minute))
+	brief := destroy105()
+	brief.ValidFor = 10 * time.Second
+	_, err = s.desk.Make(t.Context(), request.Caller{Name: "other"}, brief)
+	noError(t, err)
+	next("other says")
+	for text := ""; !strings.Contains(text, "the request expired"); {
+		select {
+		case text = <-got:
+		case <-time.After(time.Minute):
+			t.Fatal("no notice of the expiry for a minute")
+		}
+		if !strings.Contains(text, "other says") {
+			t.Errorf("a notice was repeated: %q", text)
+		}
+	}
+}

@@ -1,0 +1,162 @@
+// Package attention is the one list of what needs people's attention. The terminal, the web page, the metrics and the
+// notices all show this list. It is computed from the present state, and never stored.
+package attention
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+)
+
+// A Kind says what an entry is about. The HTTP API and the metrics contain it.
+type Kind string
+
+// The kinds.
+const (
+	Ledger      Kind = "ledger"      // can't be read or written
+	Halted      Kind = "halted"      // launching is suspended
+	Node        Kind = "node"        // its certificate isn't trusted
+	Host        Kind = "host"        // doesn't answer
+	NotReady    Kind = "not-ready"   // another check of readiness fails
+	Standby     Kind = "standby"     // this instance doesn't lead
+	Outcome     Kind = "outcome"     // of an op is unknown
+	Bypassed    Kind = "bypassed"    // something was destroyed without an op
+	Certificate Kind = "certificate" // of the service expires
+	Approvers   Kind = "approvers"   // can't approve
+	Policy      Kind = "policy"      // its file isn't in force
+	Frozen      Kind = "frozen"      // standing orders and the recycle bin
+	Token       Kind = "token"       // expires
+	Protected   Kind = "protected"   // a guest, after a lost request
+	Stuck       Kind = "stuck"       // a guest in the recycle bin is stranded
+	Overdue     Kind = "overdue"     // a guest is in the recycle bin after its day
+	Unknown     Kind = "unknown"     // a source can't be read
+	Rehearsal   Kind = "rehearsal"   // is due after a new release of the host
+)
+
+// Kinds returns all kinds, the most urgent first.
+func Kinds() []Kind {
+	return []Kind{
+		Ledger, Halted, Node, Host, NotReady, Standby, Outcome, Bypassed, Certificate, Approvers, Policy, Frozen, Token,
+		Protected, Stuck, Overdue, Unknown, Rehearsal,
+	}
+}
+
+// A Level says how much an entry matters.
+type Level string
+
+// The levels.
+const (
+	Stopped    Level = "stopped" // no op can run
+	Problem    Level = "problem"
+	Suggestion Level = "suggestion" // all is still well
+)
+
+// Level returns how much entries of a kind matter.
+func (k Kind) Level() Level {
+	switch {
+	case slices.Contains([]Kind{Ledger, Halted, Host, NotReady, Standby}, k):
+		return Stopped
+	case k == Rehearsal:
+		return Suggestion
+	}
+	return Problem
+}
+
+// A Timing says when an entry's notice is sent.
+type Timing int
+
+// The timings.
+const (
+	// AtOnce is for entries whose subject differs each time that they appear. They get one notice, even across restarts.
+	AtOnce Timing = iota
+	// IfLasting is for entries that come and go. They get one notice each time that they last for [Patience].
+	IfLasting
+	// Elsewhere is for entries whose cause has a notice of its own kind.
+	Elsewhere
+)
+
+// An Entry is one thing that needs attention.
+type Entry struct {
+	Kind    Kind
+	Subject string // tells entries of one kind apart
+	Text    string // what is wrong, without a final full stop
+	Remedy  string // what to do, likewise
+	View    string // the web page's view that helps; empty: there is none
+	Notify  Timing
+	// Requesters may see the entry without the right to read everything.
+	Requesters []string
+}
+
+// A Source finds the entries about one topic.
+type Source struct {
+	About string // completes "Can't check …"
+	Read  func(ctx context.Context) ([]Entry, error)
+	// Failure is the entry for an error of Read. If it is zero, the topic is listed as unknown.
+	Failure Entry
+}
+
+func (s Source) failed(err error) Entry {
+	e := s.Failure
+	if e.Kind == "" {
+		e = Entry{Kind: Unknown, Subject: s.About, Text: "Can't check " + s.About + ": " + err.Error(), Remedy: RunDoctor}
+	}
+	e.Notify = IfLasting
+	return e
+}
+
+// RunDoctor is the remedy for problems whose cause people must find first.
+const RunDoctor = "Run writ doctor on the service's machine"
+
+// Collect reads all sources at the same time, so that a source that hangs can't make the others fail. It returns when ctx
+// ends at the latest, with the most urgent entry first.
+func Collect(ctx context.Context, sources []Source) []Entry {
+	answers := make([]chan []Entry, len(sources))
+	for i, s := range sources {
+		answers[i] = make(chan []Entry, 1)
+		go func() {
+			found, err := s.Read(ctx)
+			if err != nil {
+				found = append(found, s.failed(err))
+			}
+			answers[i] <- found
+		}()
+	}
+	var all []Entry
+	for i, s := range sources {
+		found, answered := await(ctx, answers[i])
+		if !answered {
+			found = []Entry{s.failed(context.Cause(ctx))}
+		}
+		all = append(all, found...)
+	}
+	if slices.ContainsFunc(all, func(e Entry) bool { return e.Kind == Ledger }) { // it explains why the rest is unknown
+		all = slices.DeleteFunc(all, func(e Entry) bool { return e.Kind == Unknown })
+	}
+	kinds := Kinds()
+	slices.SortStableFunc(all, func(a, b Entry) int {
+		return cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind))
+	})
+	return all
+}
+
+// await prefers an answer that is there already to the end of ctx.
+func await(ctx context.Context, answer <-chan []Entry) (found []Entry, answered bool) {
+	select {
+	case found = <-answer:
+		return found, true
+	case <-ctx.Done():
+	}
+	if len(answer) == 0 {
+		return nil, false
+	}
+	return <-answer, true
+}
+
+// warningPeriod is less than the 30 days before its end at which ACME clients renew a certificate.
+const warningPeriod = 14 * 24 * time.Hour
+
+// ExpiresSoon reports whether a certificate or token should have been renewed by now. Some only last hours.
+func ExpiresSoon(from, until, now time.Time) bool {
+	return until.Sub(now) < min(warningPeriod, until.Sub(from)/4)
+}

@@ -1,0 +1,45 @@
+package notice
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// OfReminder returns the one reminder of a request that still lacks approvals when half of its time has passed; nil otherwise.
+func OfReminder(r request.Request, d signedop.Document, now time.Time) *Notice {
+	deadline := r.ExpiresAt
+	if r.Wait != nil && r.Wait.Day.After(r.MadeAt) { // approvals are needed by the guest's day
+		deadline = r.Wait.Day
+	}
+	due := r.MadeAt.Add(deadline.Sub(r.MadeAt) / 2)
+	n := OfRequest(r, d)
+	if n == nil || now.Before(due) || !now.Before(r.ExpiresAt) {
+		return nil
+	}
+	n.ID, n.At = strings.TrimSuffix(n.ID, "waiting")+"reminder", due
+	n.Title += " " + stillWaiting
+	n.Details["reminder"] = "true"
+	n.member.batch += " reminder"
+	n.member.title += " " + stillWaiting
+	return n
+}
+
+const stillWaiting = "Still waiting for approval."
+
+// OfExpiry returns the notice that a request has expired; nil if it hasn't.
+func OfExpiry(r request.Request, d signedop.Document) *Notice {
+	if !r.HasLapsed() {
+		return nil
+	}
+	why := whoAsked(r, d.Reason)
+	return &Notice{
+		ID: fmt.Sprintf("request-%s-%d-expired", r.Nonce.Short(), r.MadeAt.Unix()), Kind: RequestExpired, At: r.EndedAt,
+		Title: intentText(d) + ": the request expired", Text: why + "\nIt did not run. If it is still wanted, request it again.",
+		Details: requestDetails(r, d), view: "request/" + string(r.Nonce),
+		member: batchMember{batch: "expired of " + asker(r), title: "# requests expired. They did not run.", why: why},
+	}
+}
