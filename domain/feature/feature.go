@@ -277,6 +277,11 @@ var features = append([]Feature{
 		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics.*", string(class.VMIDReuse)),
 		value(client.TypeOrdered, "intent.params.call", changeOptions), value(client.TypeRefused, "intent.params.call", changeOptions),
 	}},
+	{"all-storages", AfterFourthRelease, "a policy with a rule for all storages", []mark{
+		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.storages.*", gate.AllStorages),
+		value(gate.TypeLoaded, "policy.benign.*.on.storages.*", gate.AllStorages),
+		value(gate.TypeLoaded, "policy.without_approval.*.on.storages.*", gate.AllStorages),
+	}},
 	{"guest-uid", AfterFourthRelease, "the uid of a guest, which Proxmox VE assigns since 9.3", slices.Concat(
 		inDocument(func(d signedop.Document) bool { return d.Expect.UID != "" }),
 		uidIn("observed", op.TypeLaunching), uidIn("own.guest", standing.TypeUsed),

@@ -53,6 +53,7 @@ func TestFeaturesOfPolicies(t *testing.T) {
 		},
 		"rsa-keys":                func(d *gate.PolicyDocument, _ *gate.Role) { d.People["alice"].Keys[0].Key = "ssh-rsa AAAA alice" },
 		"standing-orders-allowed": func(_ *gate.PolicyDocument, r *gate.Role) { r.Allow[0].Standing = true },
+		"all-storages":            func(_ *gate.PolicyDocument, r *gate.Role) { r.Allow[0].On.Storages = []string{gate.AllStorages} },
 		"recycle-bin":             func(_ *gate.PolicyDocument, r *gate.Role) { r.Allow[0].Undo = "14d" },
 		"lifetime-in-days":        func(_ *gate.PolicyDocument, r *gate.Role) { r.MaxLifetime = "1d12h" },
 	} {

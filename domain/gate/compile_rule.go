@@ -64,7 +64,7 @@ func (c *compiler) scope(path string, said Rule, misplaced func(op.Class) string
 	s.topics = c.topics(path, said)
 	s.vmids = c.vmids(path+".on.vmids", said.On.VMIDs)
 	s.pools = c.labels(path+".on.pools", said.On.Pools, checkPool)
-	s.stores = c.labels(path+".on.storages", said.On.Storages, checkLabel)
+	s.stores = c.labels(path+".on.storages", said.On.Storages, checkStorage)
 	for _, name := range c.labels(path+".only.names", said.Only.Names, checkPattern) {
 		text, prefix := strings.CutSuffix(name, "*")
 		s.names = append(s.names, namePattern{text: text, prefix: prefix})
@@ -204,7 +204,12 @@ func checkCaller(s string) error {
 	return signedop.CheckName(s)
 }
 
-func checkLabel(s string) error { return checkChars(s, "") }
+func checkStorage(s string) error {
+	if s == AllStorages {
+		return nil
+	}
+	return checkChars(s, "")
+}
 
 func checkTag(s string) error { return checkChars(s, "+") }
 

@@ -25,6 +25,14 @@ type scope struct {
 	nodes    []string
 }
 
+// AllStorages in a rule's storages stands for every storage, including those that are added later.
+const AllStorages = "*"
+
+// hasStorage reports whether the rule covers a storage.
+func (s scope) hasStorage(name string) bool {
+	return slices.Contains(s.stores, name) || slices.Contains(s.stores, AllStorages)
+}
+
 type vmidRange struct{ first, last int }
 
 func (r vmidRange) contains(vmid int) bool { return r.first <= vmid && vmid <= r.last }
@@ -115,7 +123,7 @@ func (s scope) on(c op.Class, t op.Target, facts op.Facts) (by, not string) {
 	if guest && facts.Pool != "" && slices.Contains(s.pools, facts.Pool) {
 		return "pool " + facts.Pool, ""
 	}
-	other := slices.IndexFunc(facts.Storages, func(name string) bool { return !slices.Contains(s.stores, name) })
+	other := slices.IndexFunc(facts.Storages, func(name string) bool { return !s.hasStorage(name) })
 	if len(facts.Storages) > 0 && other < 0 && facts.StoragesUnclear == "" {
 		return "storages " + strings.Join(facts.Storages, ", "), ""
 	}
@@ -138,7 +146,7 @@ func (s scope) on(c op.Class, t op.Target, facts op.Facts) (by, not string) {
 		misses = append(misses, "it has no volume on any storage")
 	default:
 		miss := fmt.Sprintf("storage %s is not in %s", quote(facts.Storages[other]), quoteAll(s.stores))
-		if slices.ContainsFunc(facts.Storages, func(name string) bool { return slices.Contains(s.stores, name) }) {
+		if slices.ContainsFunc(facts.Storages, s.hasStorage) {
 			miss += " (the rule must name all storages that its volumes are on, and all names of each)"
 		}
 		misses = append(misses, miss)

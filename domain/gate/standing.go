@@ -283,6 +283,9 @@ func (p *Policy) permitStanding(now time.Time, site Site, a *Authenticated, fact
 
 // scopeOf compiles the targets of a standing order like a rule of a policy.
 func scopeOf(order signedop.StandingOrder) (scope, error) {
+	if slices.Contains(order.On.Storages, AllStorages) { // nobody is asked, so the signers must have seen each storage
+		return scope{}, fmt.Errorf("on.storages: %s is only allowed in a policy: name the storages", quote(AllStorages))
+	}
 	rule := Rule{
 		Classes: order.Classes, On: On{VMIDs: order.On.VMIDs, Pools: order.On.Pools, Storages: order.On.Storages},
 		Only: Only{Names: order.Only.Names, Tags: order.Only.Tags, Nodes: order.Only.Nodes},

@@ -86,7 +86,8 @@ func (s scope) mayOverlap(o scope) bool {
 	share := func(a, b []string) bool {
 		return slices.ContainsFunc(a, func(name string) bool { return slices.Contains(b, name) })
 	}
-	return differentKinds(s, o) || differentKinds(o, s) || share(s.pools, o.pools) || share(s.stores, o.stores) ||
+	shareStorage := slices.ContainsFunc(s.stores, o.hasStorage) || slices.ContainsFunc(o.stores, s.hasStorage)
+	return differentKinds(s, o) || differentKinds(o, s) || share(s.pools, o.pools) || shareStorage ||
 		slices.ContainsFunc(s.vmids, func(a vmidRange) bool {
 			return slices.ContainsFunc(o.vmids, func(b vmidRange) bool { return a.first <= b.last && b.first <= a.last })
 		})
