@@ -31,6 +31,7 @@ type Administrator struct {
 var (
 	ErrWrongPassword = errors.New("the host refuses this password")
 	ErrSecondFactor  = errors.New("has a second factor")
+	ErrWrongCode     = errors.New("the host refuses this code")
 )
 
 // timeout is more than the host's own 30 seconds.
@@ -38,7 +39,7 @@ const timeout = 45 * time.Second
 
 func connect(base string, conf *tls.Config) *Administrator {
 	return &Administrator{
-		base: strings.TrimRight(base, "/") + "/api2/json", as: http.Header{},
+		base: strings.TrimSuffix(strings.TrimRight(base, "/"), "/api2/json") + "/api2/json", as: http.Header{},
 		client: &http.Client{
 			Timeout: timeout, Transport: &http.Transport{TLSClientConfig: conf, DisableKeepAlives: true},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -53,23 +54,28 @@ func AdministratorWithToken(base string, conf *tls.Config, id string, secret api
 	return a
 }
 
-// AdministratorWithPassword logs a user in.
+// AdministratorWithPassword logs a user in. If the user has a second factor, the error is a *SecondFactorError.
 func AdministratorWithPassword(ctx context.Context, base string, conf *tls.Config, user string, password api.Secret) (*Administrator, error) {
-	a := connect(base, conf)
+	return connect(base, conf).logIn(ctx, user, url.Values{"password": {string(password)}}, ErrWrongPassword)
+}
+
+// logIn gets a ticket. It wraps the error wrong if the host refuses the proof.
+func (a *Administrator) logIn(ctx context.Context, user string, proof url.Values, wrong error) (*Administrator, error) {
+	proof.Set("username", user)
 	var answer struct {
 		Ticket  string `json:"ticket"`
 		CSRF    string `json:"CSRFPreventionToken"`
 		NeedTFA int    `json:"NeedTFA"`
 	}
-	err := a.Do(ctx, http.MethodPost, "/access/ticket", url.Values{"username": {user}, "password": {string(password)}}, &answer)
+	err := a.Do(ctx, http.MethodPost, "/access/ticket", proof, &answer)
 	var refused *refusalError
 	switch {
 	case errors.As(err, &refused) && refused.code == http.StatusUnauthorized:
-		return nil, fmt.Errorf("%w for %s", ErrWrongPassword, user)
+		return nil, fmt.Errorf("%w for %s", wrong, user)
 	case err != nil:
 		return nil, fmt.Errorf("sign in as %s: %w", user, err)
-	case answer.NeedTFA != 0 || strings.HasPrefix(answer.Ticket, "PVE:!tfa!"):
-		return nil, fmt.Errorf("%s %w", user, ErrSecondFactor)
+	case answer.NeedTFA != 0 || strings.HasPrefix(answer.Ticket, challengePrefix):
+		return nil, &SecondFactorError{login: a, user: user, challenge: answer.Ticket}
 	case answer.Ticket == "" || answer.CSRF == "":
 		return nil, errors.New("the host's answer holds no ticket")
 	}
