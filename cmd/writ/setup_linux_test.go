@@ -129,8 +129,8 @@ func TestSetupInteractive(t *testing.T) {
 	must(t, err)
 	password, address := string(bytes.TrimSpace(root)), strings.TrimPrefix(host.URL, "https://")
 	questions := []question{
-		{"Address of one node", []string{"my server", "ftp://" + address, interrupt, " " + address + "/ ", host.URL}},
-		{"Is it the same?", []string{interrupt, "y"}},
+		{"Address of one node", []string{"my server", "ftp://" + address, interrupt, " " + address + "/ ", host.URL, host.URL + "/api2/json"}},
+		{"Is it the same?", []string{interrupt, "y", "y"}},
 		{"Password of root@pam", []string{"wrong", interrupt, "", password, password, password, password, password, password}},
 		{"Your name", []string{"Alice Smith", interrupt, "alice", "alice", "alice", "alice", "alice"}},
 		{"How long do removed guests", []string{"a while", interrupt, "", "", "", "1 week"}},

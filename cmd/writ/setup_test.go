@@ -235,7 +235,7 @@ func TestSetupErrorsNameFlags(t *testing.T) {
 		"admin": "root@pam", "admin-password-file": ready.RootFile, "vmids": "100-199",
 	}
 	wrong := map[string][]string{
-		"config": {at("site/other.yaml")}, "url": {"", "my server", "ftp://127.0.0.1", ready.URL + "/x", "http://192.0.2.1:8006"}, "fingerprint": {"AA:BB"}, "within": {"100"},
+		"config": {at("site/other.yaml")}, "url": {"", "my server", "ftp://127.0.0.1", ready.URL + "/x", "http://192.0.2.1:8006"}, "fingerprint": {"AA:BB"}, "within": {"100", "qemu/999"},
 		"person": {"Alice Smith"}, "key": {"", at("none.pub"), at("key"), "ssh-rsa AAAA alice"}, "vmids": {"all", "1-9"},
 		"admin": {"root"}, "admin-password-file": {at("none"), at("wrong")}, "admin-token": {"root"}, "admin-token-secret-file": {at("none")},
 		"recycle-bin": {"1 month"}, "approve-stop": {"perhaps"}, "complete-policy": {"perhaps"}, "wipe-rights": {"perhaps"}, "certificate": {at("none"), "http://writ.example.org"}, "notices": {"pigeon"},
@@ -269,6 +269,9 @@ func TestSetupErrorsNameFlags(t *testing.T) {
 			var out, errs bytes.Buffer
 			if code := run(t.Context(), args, strings.NewReader(""), &out, &errs); code == 0 || !strings.Contains(errs.String(), "--"+flag) {
 				t.Errorf("--%s %q: exit code %d, and the flag is not named:\n%s", flag, value, code, errs.String())
+			}
+			if _, err := os.Stat(at("site")); err == nil {
+				t.Errorf("--%s %q: files were written", flag, value)
 			}
 			must(t, os.RemoveAll(at("site")))
 		}
@@ -307,7 +310,7 @@ func TestSetupSendsNothingToUnconfirmedHost(t *testing.T) {
 	}
 }
 
-// Administrators with a second factor need a token.
+// Without a terminal, administrators with a second factor need a token.
 func TestSetupWithToken(t *testing.T) {
 	t.Parallel()
 	ready, interrupt := startPvesim(t, "--guests", "1")

@@ -124,8 +124,8 @@ func (g *guide) askStop(ctx context.Context) error {
 }
 
 // askGaps completes a new policy. For an older one it asks first.
-func (g *guide) askGaps(ctx context.Context, storages []string) error {
-	gaps := g.policy.gaps(storages)
+func (g *guide) askGaps(ctx context.Context) error {
+	gaps := g.policy.gaps()
 	if can, err := g.canChange("complete-policy", g.f.completePolicy); !can || len(gaps) == 0 {
 		return err
 	}
@@ -134,7 +134,8 @@ func (g *guide) askGaps(ctx context.Context, storages []string) error {
 		for _, gap := range gaps {
 			classes = append(classes, gap.rule.Classes...)
 		}
-		g.say("These can't be approved everywhere, so their buttons in Proxmox VE can fail:\n  %s", strings.Trim(yamlList(classes), "[]"))
+		g.say("These can't be approved everywhere, or not on storages that are added later.\n"+
+			"So their buttons in Proxmox VE can fail:\n  %s", strings.Trim(yamlList(classes), "[]"))
 	}
 	fill, err := g.yesOrNo(ctx, g.asks && !g.fresh, "complete-policy", g.f.completePolicy, "Add them to the policy", g.fresh)
 	if fill {
@@ -154,18 +155,36 @@ func (g *guide) askKey(ctx context.Context) (err error) {
 	}
 	// Root must not run a package's service itself: the service's user couldn't read what it writes.
 	canEnrol := g.CanAsk() && page != "" && (g.route != nil || g.conf.TokensFile != "") && g.f.start == "" && (g.systemd || g.f.config != config.PackagedPath)
+	canEnrol = canEnrol && !g.route.isOwn()
 	if g.f.key == "" && canEnrol && hostOf(page) != "localhost" {
 		g.needsPasskey = true
 		return nil
 	}
-	if g.key, err = g.publicKey(ctx, g.f.key, canEnrol); err != nil {
+	var instead string
+	if canEnrol {
+		instead = passkeyInstead
+	} else if g.CanAsk() && g.f.start == "" && personalFolder() != "" {
+		instead = newKeyInstead
+	}
+	if g.key, err = g.publicKey(ctx, g.f.key, instead); err != nil {
 		return err
 	}
-	if g.needsPasskey = g.key == passkeyInstead; g.needsPasskey {
-		g.key = ""
+	switch g.key {
+	case passkeyInstead:
+		g.needsPasskey, g.key = true, ""
 		return nil
+	case newKeyInstead:
+		return g.planKey(ctx)
 	}
+	return g.useKeyFile()
+}
+
+// useKeyFile gives the first person the public key g.key.
+func (g *guide) useKeyFile() error {
 	line, _, err := readPublicKey(g.key)
+	if isClusterKey(line, nil) {
+		g.say("Warning: this key is %s.", clusterKeyText)
+	}
 	g.policy.addKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
 	return err
 }

@@ -55,6 +55,7 @@ func (dr *doctor) checkPolicy() []Finding {
 			}
 		}
 	}
+	dr.warnOfClusterKeys(d, doc.People)
 	for _, shortage := range policy.Shortages(now) {
 		d.add(Fail, "keys", "enrol keys, or change the role", "%s", shortage)
 	}
@@ -102,6 +103,12 @@ func reachOf(doc gate.PolicyDocument) map[op.Class]access.Reach {
 	}
 	for _, rule := range doc.Benign {
 		add(rule.Classes, rule.On)
+	}
+	for c, r := range all {
+		if slices.Contains(r.Storages, gate.AllStorages) {
+			r.Storages = nil // the rights are then on /storage, where new storages inherit them
+			all[c] = r
+		}
 	}
 	return all
 }

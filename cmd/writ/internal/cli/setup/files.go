@@ -15,8 +15,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
-// setupFiles creates configuration, policy and ledger, unless they exist.
-func (a *app) setupFiles(ctx context.Context, f setupFlags) error {
+// setupFiles creates configuration, policy and ledger, unless they exist. It signs in first, to save only what the host confirms.
+func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) error {
 	text, err := os.ReadFile(f.config)
 	if err == nil && !files.Holds(f.config, config.Shipped) {
 		return a.keepConfig(ctx, f, string(text))
@@ -35,8 +35,8 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags) error {
 			return err
 		}
 	}
-	if !a.CanAsk() { // the new policy needs a key
-		if _, err := a.publicKey(ctx, f.key, false); err != nil {
+	if !a.CanAsk() && !f.undo { // the new policy needs a key
+		if _, err := a.publicKey(ctx, f.key, ""); err != nil {
 			return err
 		}
 	}
@@ -48,14 +48,23 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags) error {
 	if err != nil {
 		return err
 	}
-	if f.within != "" || a.CanAsk() && !f.findsSelf(a.Console) && !isThisNode(shown) {
-		if f.within, err = a.askWithin(ctx, f.within); err != nil {
+	host, err := login.try(ctx, url, fingerprint)
+	if err != nil {
+		return err
+	}
+	asksWithin := a.CanAsk() && !f.findsSelf(a.Console) && !isThisNode(shown)
+	if f.within != "" || asksWithin {
+		if f.within, err = a.askWithin(ctx, host, f.within); err != nil {
 			return err
 		}
 	}
-	m, err = a.initialize(ctx, filepath.Dir(f.config), initFlags{agent: "lab", url: url, fingerprint: fingerprint, within: f.within})
-	if err != nil {
+	wanted := initFlags{agent: "lab", url: url, fingerprint: fingerprint, within: f.within, keepsLedger: true}
+	if m, err = a.initialize(ctx, filepath.Dir(f.config), wanted); err != nil {
 		return err
+	}
+	if m.ledgerWasThere {
+		a.say("Made %s for the ledger of an earlier installation, %s.\nIts record, its tokens and its sign-ins stay: see writ token ls.", m.Config, m.Store)
+		return nil
 	}
 	a.say("Made the ledger %s, and %s.", m.Audience, m.Config)
 	return nil
@@ -69,7 +78,7 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags, text string) error {
 		return err
 	}
 	p := c.Host.Proxmox
-	if url, err := nodeURL(f.url); f.url != "" && (err != nil || url != strings.TrimSuffix(p.URL, "/")) {
+	if url, err := nodeURL(f.url); f.url != "" && (err != nil || url != withoutAPIPath(p.URL)) {
 		return console.Usagef("--url: %s is there and names %s: change host.proxmox.url there, or leave --url out", f.config, p.URL)
 	}
 	a.say("The configuration %s is there. Its host is %s.", f.config, p.URL)
@@ -144,9 +153,17 @@ func (a *app) chooseHost(ctx context.Context, f setupFlags) (url string, shown *
 	return url, shown, err
 }
 
+// withoutAPIPath removes what tools and browsers add to a node's address.
+func withoutAPIPath(address string) string {
+	if i := strings.IndexAny(address, "#?"); i >= 0 {
+		address = address[:i]
+	}
+	return strings.TrimSuffix(strings.TrimRight(address, "/"), "/api2/json")
+}
+
 // nodeURL completes the name or address of a machine to the URL of its API.
 func nodeURL(typed string) (string, error) {
-	typed = strings.TrimRight(strings.TrimSpace(typed), "/")
+	typed = withoutAPIPath(strings.TrimSpace(typed))
 	if strings.ContainsAny(typed, " \t") {
 		return "", fmt.Errorf("%q is not an address", typed)
 	}

@@ -34,6 +34,7 @@ type guide struct {
 
 	person       string
 	key          string            // the person's public SSH key, as a file or line; may be empty
+	newKey       *newKey           // nil unless setup makes that key
 	needsPasskey bool              // without one the person has no key, so the policy is written with it
 	route        *pageRoute        // nil if the page stays as it is
 	secrets      map[string]string // by path
@@ -43,22 +44,21 @@ type guide struct {
 	warnings []string
 }
 
-func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags) (err error) {
+func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, login *hostLogin) (err error) {
 	g := &guide{app: a, f: f, conf: c, asks: f.asks(a.Console), systemd: runsInSystemd(ctx, f.config), secrets: make(map[string]string)}
 	if g.policy, err = readPolicyDraft(c.Policy.Path); err != nil {
 		return err
 	}
 	doc := g.policy.document()
 	g.fresh = len(doc.People) == 0 && len(doc.Roles) == 0
-	host, leave, err := a.signIn(ctx, c, f)
+	host, err := login.at(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer leave()
 	if err := a.setupNodes(ctx, f.config, c.Host.Proxmox, host); err != nil {
 		return err
 	}
-	return g.run(ctx, host, leave)
+	return g.run(ctx, host, login.leave)
 }
 
 func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err error) {
@@ -87,7 +87,7 @@ func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err 
 	if g.conf.Serve.ProxmoxListen != "" {
 		r.Gateway = g.conf.Host.Proxmox.WebURL
 	}
-	if changed && !g.systemd || !changed && !g.isRunning(ctx) {
+	if changed && !g.systemd || !changed && !isRunning(ctx, g.conf) {
 		r.Next = startCommands(g.f)
 	}
 	if r.Gateway == "" && r.Guest != 0 {
@@ -106,14 +106,10 @@ func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err 
 
 // ask collects the answers.
 func (g *guide) ask(ctx context.Context, host *setupSession) error {
-	storages, err := host.storages(ctx)
-	if err != nil {
-		return err
-	}
 	if err := g.findSelf(ctx, host); err != nil {
 		return err
 	}
-	questions := []func(context.Context) error{g.askPerson, g.askRecycleBin, g.askStop, func(ctx context.Context) error { return g.askGaps(ctx, storages) }}
+	questions := []func(context.Context) error{g.askPerson, g.askRecycleBin, g.askStop, g.askGaps}
 	if g.f.start == "" { // otherwise the service runs elsewhere, such as in a container
 		questions = append(questions, g.askPage, g.askNotices)
 	}
@@ -128,16 +124,6 @@ func (g *guide) ask(ctx context.Context, host *setupSession) error {
 		}
 	}
 	return errors.Join(g.policy.err, g.checkConfig())
-}
-
-func (s *setupSession) storages(ctx context.Context) ([]string, error) {
-	rows, err := s.reader.Typed().Storages(ctx)
-	var names []string
-	for _, row := range rows {
-		names = append(names, row.Storage)
-	}
-	slices.Sort(names)
-	return names, err
 }
 
 // checkConfig loads the changed configuration from a file beside the real one, because its paths start there.
@@ -209,6 +195,9 @@ func (g *guide) showFiles() {
 	if g.needsPasskey {
 		g.say("\nThe passkey of %s will be added once you have made it.", g.person)
 	}
+	if g.newKey != nil {
+		g.say("\nThe new key of %s will be written to %s.", g.person, g.newKey.path)
+	}
 	for _, path := range slices.Sorted(maps.Keys(g.secrets)) {
 		g.say("\nThe secret for notices will be written to %s.", path)
 	}
@@ -223,6 +212,11 @@ func (g *guide) showFiles() {
 // writeFiles writes the configuration after the files that it names.
 func (g *guide) writeFiles() (err error) {
 	folder := filepath.Dir(g.f.config)
+	if g.newKey != nil {
+		if err := g.newKey.write(g.person); err != nil {
+			return err
+		}
+	}
 	for path, secret := range g.secrets {
 		if filepath.Base(filepath.Dir(path)) == credentialsFolder { // systemd passes these on
 			err = writeSecret(path, secret)
@@ -285,7 +279,8 @@ func (g *guide) bringUp(ctx context.Context) error {
 // enrol gives the person a passkey for a new page.
 func (g *guide) enrol(ctx context.Context) error {
 	page := g.conf.Serve.LinkedPage()
-	offers := g.route != nil && hostOf(page) != "localhost" && g.person != "" && !hasPasskey(g.policy.document().People[g.person], page)
+	suitsPhones := g.route != nil && !g.route.own && hostOf(page) != "localhost"
+	offers := suitsPhones && g.person != "" && !hasPasskey(g.policy.document().People[g.person], page)
 	if !g.needsPasskey && !offers {
 		return nil
 	}
@@ -325,6 +320,9 @@ func (g *guide) lastWords(w io.Writer, r setupResult, changed bool) {
 	switch {
 	case r.Gateway != "" && r.Guest != 0:
 		fmt.Fprintf(w, "\nOpen %s and click Remove on the test guest, %d.\n", r.Gateway, r.Guest)
+		if g.key != "" {
+			fmt.Fprintf(w, "Then approve it here: writ approve %d --key %s\n", r.Guest, privateKey(g.key))
+		}
 	case r.Gateway != "" && changed:
 		fmt.Fprintf(w, "\nUse Proxmox VE at %s.\n", r.Gateway)
 	case r.Guest != 0:

@@ -85,7 +85,7 @@ func (a *app) withPassword(ctx context.Context, url string, conf *tls.Config, f 
 		person, err := access.AdministratorWithPassword(ctx, url, conf, f.admin, password)
 		switch {
 		case errors.Is(err, access.ErrSecondFactor):
-			return nil, console.Usagef("%w: make an API token with all of its rights, and give --admin-token and --admin-token-secret-file", err)
+			return a.withSecondFactor(ctx, err)
 		case errors.Is(err, access.ErrWrongPassword) && f.adminPassword == "" && try < tries:
 			a.say("%v", err)
 		case errors.Is(err, access.ErrWrongPassword) && f.adminPassword != "":

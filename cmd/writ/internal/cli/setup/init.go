@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -35,6 +37,8 @@ type initResult struct {
 
 	ordersAlone string // the same in a sentence
 	simulated   bool   // the host is simulated and ready
+
+	ledgerWasThere bool
 }
 
 // initFlags describe a new ledger.
@@ -48,6 +52,7 @@ type initFlags struct {
 	within      string // the guest that the service runs in, as qemu/100
 	pvesim      string // folder of a simulated cluster, which is the host
 	person, key string // the first person and the file of their public key
+	keepsLedger bool   // an existing ledger gets new files, as after a purge of the package
 
 	host config.Proxmox // how to reach the simulated cluster
 }
@@ -132,6 +137,9 @@ func (a *app) initialize(ctx context.Context, dir string, f initFlags) (m initRe
 	m.Store = filepath.Join(state, config.LedgerFolder)
 	// Check all first, so that a folder in use stays unchanged.
 	taken := []string{m.Store, config.DefaultHighWater(m.Store)}
+	if m.ledgerWasThere = f.keepsLedger && files.Stat(m.Store) != nil; m.ledgerWasThere {
+		taken = nil
+	}
 	if isShipped(m) {
 		write = func(path string, data []byte, _ fs.FileMode) error { return files.Replace(path, data) }
 	} else {
@@ -157,19 +165,17 @@ func (a *app) initialize(ctx context.Context, dir string, f initFlags) (m initRe
 			return m, err
 		}
 	}
-	var id [8]byte
-	_, _ = rand.Read(id[:])
-	m.Ledger = hex.EncodeToString(id[:])
+	if m.ledgerWasThere {
+		m.Ledger, err = readLedgerID(state)
+	} else {
+		m.Ledger, err = createLedger(ctx, state, f.db)
+	}
+	if err != nil {
+		return m, err
+	}
 	m.Audience = f.agent + "/" + m.Ledger
-	if err := ledger.Create(ctx, m.Store, eventstore.LedgerID(m.Ledger), f.db); err != nil {
-		return m, err
-	}
-	made := []string{config.DefaultHighWater(config.LedgerFolder), config.LedgerFolder}
 	if f.db.Connection != "" {
-		made, m.Store = made[:1], "EventStoreDB"
-	}
-	if err := files.GiveToOwnerOf(state, made...); err != nil {
-		return m, err
+		m.Store = "EventStoreDB"
 	}
 	fill := f.fill(m.Ledger)
 	if err := write(m.Policy, []byte(fill.Replace(initPolicy)), 0o600); err != nil {
@@ -185,6 +191,31 @@ func (a *app) initialize(ctx context.Context, dir string, f initFlags) (m initRe
 		return m, err
 	}
 	return m, nil
+}
+
+// createLedger creates a ledger with its high-water mark in the folder state, and returns its id.
+func createLedger(ctx context.Context, state string, db config.EventStoreDB) (string, error) {
+	var random [8]byte
+	_, _ = rand.Read(random[:])
+	id := hex.EncodeToString(random[:])
+	if err := ledger.Create(ctx, filepath.Join(state, config.LedgerFolder), eventstore.LedgerID(id), db); err != nil {
+		return "", err
+	}
+	made := []string{config.DefaultHighWater(config.LedgerFolder)}
+	if db.Connection == "" {
+		made = append(made, config.LedgerFolder)
+	}
+	return id, files.GiveToOwnerOf(state, made...)
+}
+
+// readLedgerID returns the id of the ledger in the folder state.
+func readLedgerID(state string) (string, error) {
+	store, err := ledger.OpenEmbedded(filepath.Join(state, config.LedgerFolder), 0, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return "", fmt.Errorf("%w\nIf a service is running, stop it. To begin with a new ledger, move what is in %s elsewhere", err, state)
+	}
+	id := string(store.LedgerID())
+	return id, errors.Join(store.Close(), files.GiveToOwnerOf(state, config.LedgerFolder))
 }
 
 // isShipped reports whether both files are those of the package.

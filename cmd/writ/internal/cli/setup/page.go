@@ -30,6 +30,9 @@ type pageRoute struct {
 	pair   tls.Certificate
 
 	proxy string // the page's address at a proxy on this machine
+
+	own    bool   // the certificate is from the cluster's own authority, so phones make no passkeys
+	nodeIP string // with own: the node's address in that certificate; may be empty
 }
 
 func (r *pageRoute) isTailscale() bool { return r != nil && r.source != nil && r.source.CertFile == "" }
@@ -46,7 +49,8 @@ To approve on a phone, the page needs a certificate that phones trust:
   node           the trusted certificate of this node of Proxmox VE
   FILE           a certificate that you have, such as fullchain.pem
   https://NAME   the address of a proxy on this machine that has one
-  none           no phone for now
+  own            no phone for now: the certificate that this node made for itself
+  none           no phone for now, and only this machine reaches the page
 `
 
 const withoutPhoneText = `Without a certificate you can approve in the terminal, and on the page in a
@@ -116,6 +120,9 @@ func (g *guide) findRoute(ctx context.Context) string {
 	if pair, err := nodeSource().read(ctx); err == nil && trusted(pair, g.Now()) {
 		return "node"
 	}
+	if _, err := g.ownRoute(ctx); err == nil {
+		return ownCertificate
+	}
 	return none
 }
 
@@ -128,10 +135,12 @@ func (g *guide) chooseRoute(ctx context.Context, typed string) (*pageRoute, erro
 		return &pageRoute{listen: loopback, name: "localhost"}, nil
 	case word == "tailscale":
 		return g.tailscaleRoute(ctx)
+	case word == ownCertificate:
+		return g.ownRoute(ctx)
 	case word == "node":
 		r, err := g.certificateRoute(ctx, nodeSource())
 		if errors.Is(err, os.ErrNotExist) || err == nil && !trusted(r.pair, g.Now()) {
-			return nil, errors.New("this machine is not a node with a trusted pveproxy-ssl.pem. On a node, order one under System, Certificates, ACME")
+			return nil, errors.New("this machine is not a node with a trusted pveproxy-ssl.pem. On a node, order one under System, Certificates, ACME, or answer own")
 		}
 		return r, err
 	case strings.Contains(word, "://"):
@@ -170,7 +179,7 @@ func (g *guide) filesRoute(ctx context.Context, typed string) (*pageRoute, error
 		return nil, err
 	}
 	if _, err := files.ReadCertificates(cert); err != nil {
-		return nil, fmt.Errorf("%w. Name a certificate's file, or answer tailscale, node, https://NAME or none", err)
+		return nil, fmt.Errorf("%w. Name a certificate's file, or answer tailscale, node, own, https://NAME or none", err)
 	}
 	key := g.f.certificateKey
 	if key == "" {
@@ -291,6 +300,9 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 		}
 		g.say("Let the proxy forward all paths, and WebSockets:\n\n  %s  to  %s\n  %s  to  %s\n", page, origin("http", loopback, port), gateway,
 			origin("http", loopback, secondPort))
+	case r.own:
+		gateway = origin(scheme, cmp.Or(r.nodeIP, r.name), secondPort) // people reach a stock node by its address
+		g.say(ownCertificateText, page, r.name)
 	case r.source == nil:
 		g.say("%s", withoutPhoneText)
 	case !trusted(r.pair, g.Now()):

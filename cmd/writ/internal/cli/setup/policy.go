@@ -25,7 +25,7 @@ func (a *app) setupPolicy(ctx context.Context, path string, f setupFlags) (priva
 		a.say("The policy %s names people or roles already and stays as it is.", path)
 		return privateKey(f.key), nil
 	}
-	key, err := a.publicKey(ctx, f.key, false)
+	key, err := a.publicKey(ctx, f.key, "")
 	if err != nil {
 		return "", err
 	}
@@ -61,30 +61,40 @@ func privateKey(public string) string {
 	return files.ShellQuote(strings.TrimSuffix(public, ".pub"))
 }
 
-// passkeyInstead is the answer of a user who wants no SSH key.
-const passkeyInstead = "passkey"
+// Answers of a user who has no SSH key.
+const (
+	passkeyInstead = "passkey"
+	newKeyInstead  = "new"
+)
 
-// usualKey returns the file of the user's public key, or "".
+// usualKey returns the file of the user's public key, or "". It never returns the cluster's own key.
 func usualKey() string {
+	home := personalFolder()
+	if home == "" {
+		return ""
+	}
 	for _, name := range []string{"id_ed25519.pub", "id_ed25519_sk.pub", "id_rsa.pub"} {
-		if home := personalFolder(); home != "" && files.Stat(filepath.Join(home, ".ssh", name)) != nil {
-			return filepath.Join(home, ".ssh", name)
+		path := filepath.Join(home, ".ssh", name)
+		if line, _, _ := readPublicKey(path); files.Stat(path) != nil && !isClusterKey(line, nil) {
+			return path
 		}
 	}
 	return ""
 }
 
-// publicKey asks for the user's public key.
-func (a *app) publicKey(ctx context.Context, given string, orPasskey bool) (string, error) {
-	home, usual, question := personalFolder(), usualKey(), "Your public SSH key: its file, or the line itself"
+// publicKey asks for the user's public key. It also accepts the answer instead, unless that is empty.
+func (a *app) publicKey(ctx context.Context, given, instead string) (string, error) {
+	home, usual := personalFolder(), usualKey()
 	if given == "" && !a.CanAsk() {
 		given = usual
 	}
-	if orPasskey {
-		usual, question = cmp.Or(usual, passkeyInstead), "Your public SSH key, or passkey to make one in a browser on this machine"
-	}
-	return a.answer(ctx, "key", given, question, usual, func(typed string) (string, error) {
-		if orPasskey && typed == passkeyInstead {
+	question := map[string]string{
+		"":             "Your public SSH key: its file, or the line itself",
+		passkeyInstead: "Your public SSH key, or passkey to make one in a browser on this machine",
+		newKeyInstead:  "Your public SSH key: its file, the line itself, or new to make one",
+	}[instead]
+	return a.answer(ctx, "key", given, question, cmp.Or(usual, instead), func(typed string) (string, error) {
+		if instead != "" && typed == instead {
 			return typed, nil
 		}
 		if typed == "" {

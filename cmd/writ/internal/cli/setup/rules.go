@@ -185,7 +185,7 @@ type gap struct {
 
 // gaps returns the rules that it takes to cover every class that needs approval. Storages and the cluster's settings
 // belong to no guest, so they are left out if the everyday role only has some guests.
-func (p policyDraft) gaps(storages []string) []gap {
+func (p policyDraft) gaps() []gap {
 	like, found := p.everydayRule()
 	if !found {
 		return nil
@@ -216,11 +216,10 @@ func (p policyDraft) gaps(storages []string) []gap {
 			if allowed {
 				continue
 			}
-		case !everywhere || !slices.ContainsFunc(storages, func(s string) bool { return !slices.Contains(covered[c], s) }):
+		case !everywhere || slices.Contains(covered[c], gate.AllStorages):
 			continue
 		default:
-			// All storages, because a target with several of them needs them in one rule.
-			g.rule = gate.Rule{On: gate.On{Storages: storages}}
+			g.rule = gate.Rule{On: gate.On{Storages: []string{gate.AllStorages}}}
 			if _, there := doc.Roles[ownerRole]; there && c == op.StorageWipe {
 				g.role = ownerRole
 			}

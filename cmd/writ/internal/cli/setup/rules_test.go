@@ -23,7 +23,7 @@ func defaultPolicy(t *testing.T, vmids string) policyDraft {
 	p.addRoles("alice", vmids)
 	p.setRecycleBin(usualRecycleBin)
 	p.setStopNeedsApproval(false)
-	p.fill(p.gaps([]string{"local", "local-lvm"}))
+	p.fill(p.gaps())
 	p.addKey("alice", gate.Key{Key: newAlice(t).line, Format: "ssh"})
 	must(t, p.write())
 	return p
@@ -58,11 +58,12 @@ func TestPolicyCoversEveryClassOfGateway(t *testing.T) {
 			t.Errorf("no role allows %s", c)
 		}
 	}
-	if gaps := p.gaps([]string{"local", "local-lvm"}); len(gaps) > 0 {
+	if gaps := p.gaps(); len(gaps) > 0 {
 		t.Errorf("a second run would add %+v", gaps)
 	}
-	if gaps := p.gaps([]string{"local", "local-lvm", "new"}); len(gaps) != 2 {
-		t.Errorf("for a new storage: got %+v, want rules for deleting and wiping", gaps)
+	p.text = strings.ReplaceAll(p.text, `storages: ["*"]`, "storages: [local, local-lvm]")
+	if gaps := p.gaps(); len(gaps) != 2 {
+		t.Errorf("for a policy that lists its storages: got %+v, want rules for deleting and wiping", gaps)
 	}
 }
 

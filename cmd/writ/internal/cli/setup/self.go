@@ -14,8 +14,29 @@ import (
 )
 
 // askWithin asks for the guest in which the service runs. It returns "" if there is none.
-func (a *app) askWithin(ctx context.Context, given string) (string, error) {
-	return a.answer(ctx, "within", given, "If writ runs in a guest of that cluster, which one, such as qemu/100", none, parseWithin)
+func (a *app) askWithin(ctx context.Context, host *setupSession, given string) (string, error) {
+	const question = "If writ runs in a guest of that cluster, which one, such as qemu/100"
+	return a.answer(ctx, "within", given, question, none, func(typed string) (string, error) {
+		id, err := parseWithin(typed)
+		if err != nil || id == "" {
+			return id, err
+		}
+		guests, err := host.guests(ctx)
+		if err == nil && !slices.ContainsFunc(guests, func(g listedGuest) bool { return g.ID == id }) {
+			err = fmt.Errorf("the cluster has no guest %s", id)
+		}
+		return id, err
+	})
+}
+
+type listedGuest struct {
+	ID   string `json:"id"` // such as qemu/100
+	Node string `json:"node"`
+}
+
+func (s *setupSession) guests(ctx context.Context) (guests []listedGuest, err error) {
+	err = s.Do(ctx, http.MethodGet, "/cluster/resources", url.Values{"type": {"vm"}}, &guests)
+	return guests, err
 }
 
 func parseWithin(typed string) (string, error) {
@@ -38,7 +59,7 @@ func (g *guide) findSelf(ctx context.Context, host *setupSession) error {
 	}
 	if len(found) == 0 && err != nil {
 		g.say("Not every guest could be read: %v", err)
-		named, err := g.askWithin(ctx, "")
+		named, err := g.askWithin(ctx, host, "")
 		if err != nil || named == "" {
 			return err
 		}
@@ -55,11 +76,8 @@ func (g *guide) findSelf(ctx context.Context, host *setupSession) error {
 
 // guestsWith returns the guests that have the MAC address of one of these devices, and the error of an unreadable guest.
 func (s *setupSession) guestsWith(ctx context.Context, devices []net.Interface) (found []string, unread error) {
-	var guests []struct {
-		ID   string `json:"id"` // such as qemu/100
-		Node string `json:"node"`
-	}
-	if err := s.Do(ctx, http.MethodGet, "/cluster/resources", url.Values{"type": {"vm"}}, &guests); err != nil {
+	guests, err := s.guests(ctx)
+	if err != nil {
 		return nil, err
 	}
 	for _, guest := range guests {

@@ -20,8 +20,9 @@ import (
 
 const setupLong = `Sets writ up for a Proxmox VE host, from nothing to an approval on your phone. It asks
 
-  1. for the host, unless this machine is a node, and for an administrator's password, which is
-     not stored. Nothing is sent before you have confirmed the host's certificate
+  1. for the host, unless this machine is a node, and for an administrator's password and
+     second factor, which are not stored. Nothing is sent before you have confirmed the host's
+     certificate, and nothing is saved before the host has accepted the login
   2. for your name, the recycle bin, and whether stopping a guest needs approval
   3. for a certificate that phones trust, and where notices go
 
@@ -36,8 +37,9 @@ port without --certificate or --gateway-port. If you also leave out the flags fo
 stopping and notices, a new policy has no recycle bin, and you start the service yourself.
 
 With --undo it removes what it created on the host, unless an operation or a fence still needs it:
-users, tokens, roles, and the virtual machine for the first order if it is unchanged. Stop the
-service first. The ledger stays.`
+users, tokens, roles, and the virtual machine for the first order if it is unchanged. Guests in the
+recycle bin come first: it offers to keep them, which needs the running service. For the rest, stop
+the service. The ledger stays.`
 
 type setupFlags struct {
 	config                  string
@@ -82,7 +84,7 @@ func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.StringVar(&f.wipeRights, "wipe-rights", "",
 		"whether writ gets the rights to wipe pools, which are nearly an administrator's: yes or no (default: unchanged, at first no)")
 	fl.StringVar(&f.certificate, "certificate", "",
-		"turn on page and gateway, with a certificate from: tailscale, node, a file, a proxy's https:// address, or none")
+		"turn on page and gateway, with a certificate from: tailscale, node, own, a file, a proxy's https:// address, or none")
 	fl.StringVar(&f.certificateKey, "certificate-key", "", "file with the certificate's private key (default: found beside it)")
 	fl.StringVar(&f.name, "name", "", "this machine's name in the certificate, if that has several or a wildcard")
 	fl.BoolVar(&f.changeName, "change-name", false, "move the page to another address, although people's passkeys stop working")
@@ -204,7 +206,9 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 	if err := a.checkFlags(ctx, &f); err != nil {
 		return err
 	}
-	if err := a.setupFiles(ctx, f); err != nil {
+	login := &hostLogin{app: a, f: f}
+	defer login.leave()
+	if err := a.setupFiles(ctx, f, login); err != nil {
 		return err
 	}
 	c, err := config.Load(f.config, os.Environ())
@@ -219,18 +223,17 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 		}
 	}
 	if f.guided(a.Console) {
-		return a.guideThrough(ctx, c, f)
+		return a.guideThrough(ctx, c, f, login)
 	}
 	key, err := a.setupPolicy(ctx, c.Policy.Path, f)
 	if err != nil {
 		return err
 	}
 	r := setupResult{Config: f.config, Policy: c.Policy.Path}
-	host, leave, err := a.signIn(ctx, c, f)
+	host, err := login.at(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer leave()
 	if err := a.setupNodes(ctx, f.config, c.Host.Proxmox, host); err != nil {
 		return err
 	}
@@ -242,7 +245,7 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 			return err
 		}
 	}
-	leave()
+	login.leave()
 	if err := runDoctor(ctx, a.Console, doctorOptions{Config: f.config}); err != nil {
 		return err
 	}

@@ -91,10 +91,10 @@ func (g *guide) start(ctx context.Context) (stop func(), err error) {
 	return stop, err
 }
 
-func (g *guide) isRunning(ctx context.Context) bool {
+func isRunning(ctx context.Context, conf *config.Config) bool {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	c, err := apiclient.Local(g.conf)
+	c, err := apiclient.Local(conf)
 	if err == nil {
 		_, err = c.Readiness(ctx)
 	}
@@ -127,8 +127,9 @@ func (g *guide) checkPage(ctx context.Context) error {
 	if r := g.route; r != nil && r.source != nil && !trusted(r.pair, g.Now()) { // people were warned of that already
 		transport.TLSClientConfig = &tls.Config{RootCAs: chainOf(r.pair), MinVersion: tls.VersionTLS12}
 	}
-	if g.route.isTailscale() {
-		// Only the phone needs to resolve the name. This machine can't if Tailscale has no network device, or leaves DNS alone.
+	if g.route.isTailscale() || g.route.isOwn() {
+		// Only people's devices need to resolve the name. This machine can't if Tailscale has no network device, or leaves DNS
+		// alone. A node's own certificate takes its domain from resolv.conf, which /etc/hosts may not share.
 		transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, g.conf.Listen)
 		}

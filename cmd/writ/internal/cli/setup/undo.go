@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -20,13 +21,24 @@ import (
 // undo removes what setup made on the host for this ledger: users, tokens, roles, and the guest for the first order. It
 // holds the ledger meanwhile, so that no service can start an operation that would need them.
 func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
+	login := &hostLogin{app: a, f: f}
+	defer login.leave()
+	// A purge of the package removes the configuration, but neither the ledger nor its users on the host.
+	if files.Holds(f.config, config.Shipped) && files.Stat(filepath.Join(packagedState, config.LedgerFolder)) != nil {
+		if err := a.setupFiles(ctx, f, login); err != nil {
+			return err
+		}
+	}
 	c, err := config.Load(f.config, os.Environ())
 	if err != nil {
 		return err
 	}
+	if err := a.keepGuestsInBin(ctx, c, f.yes); err != nil {
+		return err
+	}
 	store, err := ledger.Open(ctx, c, slog.New(slog.DiscardHandler))
 	if err != nil {
-		return fmt.Errorf("%w\nIf the service is running, stop it first", err)
+		return fmt.Errorf("%w\nIf the service is running, stop it first, and run writ setup --undo again", err)
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
 	unfinished, err := service.UnfinishedOps(ctx, store, c.Store.Views)
@@ -40,12 +52,14 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 		}
 		return errors.New("nothing was removed: start the service, and settle these first (writ recovery ls)")
 	}
+	if err := a.checkBinIsEmpty(ctx, store); err != nil {
+		return err
+	}
 
-	host, leave, err := a.signIn(ctx, c, f)
+	host, err := login.at(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer leave()
 	have, err := host.access(ctx)
 	if err != nil {
 		return err

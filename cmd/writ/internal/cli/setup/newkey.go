@@ -1,0 +1,84 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"errors"
+	"path/filepath"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/order"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/signedop"
+)
+
+// A newKey is an SSH key for the first person that isn't written yet.
+type newKey struct {
+	path       string // of the private key
+	line       string // the public key
+	private    ed25519.PrivateKey
+	passphrase []byte
+}
+
+// planKey gives the first person a new key, or the one that an earlier setup has made for them.
+func (g *guide) planKey(ctx context.Context) error {
+	path := filepath.Join(personalFolder(), ".ssh", "writ_"+g.person)
+	g.key = path + ".pub"
+	if files.Stat(path) != nil && files.Stat(g.key) != nil {
+		g.say("%s is there already, so it is used again.", path)
+		return g.useKeyFile()
+	}
+	if err := files.CheckNew(path, g.key); err != nil {
+		return err
+	}
+	passphrase, err := g.askPassphrase(ctx)
+	if err != nil {
+		return err
+	}
+	if len(passphrase) == 0 {
+		g.say("Without a passphrase, every program that can read the key can approve.\nTo add one later: ssh-keygen -p -f %s", files.ShellQuote(path))
+	}
+	public, private, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		return err
+	}
+	line, err := order.PublicLine(public, g.person)
+	if err != nil {
+		return err
+	}
+	g.newKey = &newKey{path: path, line: line, private: private, passphrase: passphrase}
+	g.policy.addKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
+	return nil
+}
+
+func (g *guide) askPassphrase(ctx context.Context) ([]byte, error) {
+	for range tries {
+		first, err := g.AskSecret(ctx, "Passphrase for the new key (empty for none): ")
+		if err != nil || len(first) == 0 {
+			return nil, err
+		}
+		second, err := g.AskSecret(ctx, "The same passphrase again: ")
+		if err != nil || bytes.Equal(first, second) {
+			return first, err
+		}
+		g.say("The passphrases differ.")
+	}
+	return nil, errors.New("the passphrases differ, so no key was made")
+}
+
+// write creates both files of the key. Behind sudo, they belong to the user.
+func (k *newKey) write(person string) error {
+	folder, name := filepath.Dir(k.path), filepath.Base(k.path)
+	if err := files.MakeFolder(folder); err != nil {
+		return err
+	}
+	if err := order.WritePrivateKey(k.path, k.private, person, k.passphrase); err != nil {
+		return err
+	}
+	if err := files.WriteNew(k.path+".pub", []byte(k.line+"\n"), 0o644); err != nil {
+		return err
+	}
+	return files.GiveToOwnerOf(folder, name, name+".pub")
+}

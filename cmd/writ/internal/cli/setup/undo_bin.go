@@ -1,0 +1,90 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/journal"
+)
+
+// keepGuestsInBin offers to keep the guests in the recycle bin, if the service is running. Without its users on the host, writ
+// could neither destroy them nor remove their marks. Setup doesn't start the service for this, because that would destroy the
+// guests whose day has come.
+func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) error {
+	if !isRunning(ctx, c) {
+		return nil
+	}
+	service, err := apiclient.Local(c)
+	if err != nil {
+		return err
+	}
+	list, err := service.Bin(ctx)
+	if err != nil {
+		return fmt.Errorf("nothing was removed: read the recycle bin: %w", err)
+	}
+	if len(list.Guests) == 0 {
+		return nil
+	}
+	a.say("These guests are in the recycle bin:\n")
+	for i := range list.Guests {
+		a.say("  %s", apiclient.TargetText(list.Guests[i].Target, list.Guests[i].Name))
+	}
+	a.say("\nA guest that is kept loses the marks of the recycle bin, and stays switched off.")
+	if !yes {
+		if ok, err := a.Confirm(ctx, "Keep them all?"); err != nil {
+			return err
+		} else if !ok {
+			return errors.New("nothing was removed: first keep each guest (writ keep), or destroy it (writ bin destroy)")
+		}
+	}
+	var failed []error
+	for i := range list.Guests {
+		failed = append(failed, a.keepGuest(ctx, service, &list.Guests[i]))
+	}
+	if err := errors.Join(failed...); err != nil {
+		return fmt.Errorf("%w\nNothing was removed. Run writ setup --undo again once writ bin lists no guest", err)
+	}
+	a.say("\nThe recycle bin is empty. Now stop the service, and run writ setup --undo again.")
+	return console.ExitWith(console.ExitFailed)
+}
+
+func (a *app) keepGuest(ctx context.Context, service *apiclient.Client, g *requests.RecycledGuest) error {
+	name := apiclient.TargetText(g.Target, g.Name)
+	path := fmt.Sprintf("/v1/bin/%s/%d/keep", g.Target.Guest.Type, g.Target.Guest.VMID)
+	kept, failure := apiclient.Post[requests.OpRequest](ctx, service, path, map[string]string{"reason": "writ is being removed"}, "")
+	switch {
+	case failure.Problem != nil:
+		return fmt.Errorf("keep %s: %s", name, failure.Problem.Detail)
+	case kept == nil:
+		return fmt.Errorf("keep %s: %s", name, failure.Error)
+	case kept.Wait != nil && bin.State(kept.Wait.State) != bin.StateKept:
+		return fmt.Errorf("%s still has the marks of the recycle bin: %s", name, kept.Wait.Why)
+	}
+	a.say("Kept %s.", name)
+	return nil
+}
+
+// checkBinIsEmpty asks the ledger itself, which the caller holds, so no guest can enter the recycle bin afterwards.
+func (a *app) checkBinIsEmpty(ctx context.Context, store journal.Ledger) error {
+	guests, err := bin.WithEvent(ctx, store, bin.TypeOrdered, eventstore.Cursor{})
+	if err != nil {
+		return fmt.Errorf("nothing was removed: the ledger doesn't show what is in the recycle bin: %w", err)
+	}
+	guests = slices.DeleteFunc(guests, func(g bin.Guest) bool { return !g.InBin() })
+	if len(guests) == 0 {
+		return nil
+	}
+	a.say("These guests are in the recycle bin, and would stay protected for good:\n")
+	for i := range guests {
+		a.say("  %s", guests[i].Name())
+	}
+	return errors.New("nothing was removed: start the service, and run writ setup --undo again, which then offers to keep them")
+}
