@@ -1,0 +1,54 @@
+package packaging_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+)
+
+// A purge leaves the ledger, and writ's users on the host. Setup can both use and remove them afterwards.
+func TestSetupAfterPurge(t *testing.T) {
+	deb, dir := newPackage(t, packages(t)), t.TempDir()
+	sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sim.Close()
+	sim.SetPassword("root@pam", "secret")
+	host, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer host.Close()
+	password, key := filepath.Join(dir, "password"), filepath.Join(dir, "key")
+	if err := os.WriteFile(password, []byte("secret\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	setup := func(more ...string) string {
+		return sh(t, "writ", append([]string{"setup", "--url", host.URL, "--admin-password-file", password, "--yes"}, more...)...)
+	}
+	reinstall := func() {
+		sh(t, "dpkg", "--purge", "writ")
+		sh(t, "dpkg", "-i", deb)
+	}
+	sh(t, "dpkg", "-i", deb)
+	sh(t, "writ", "keygen", "--out", key, "--person", "alice", "--no-passphrase")
+	first := []string{"--person", "alice", "--key", key + ".pub", "--no-guest"}
+	setup(first...)
+
+	reinstall()
+	if said := setup(first...); !strings.Contains(said, "ledger of an earlier installation") || !strings.Contains(said, "has all users") {
+		t.Errorf("want the same ledger, and the same users on the host:\n%s", said)
+	}
+	r := serve(t, []string{"WRIT_LISTEN=127.0.0.1:0"}, true) // as the user writ, who must still own the ledger
+	r.get(t, "/v1/ops")
+	r.stop(t)
+
+	reinstall()
+	if said := setup("--undo"); !strings.Contains(said, "pveum user delete") {
+		t.Errorf("--undo after a purge:\n%s", said)
+	}
+}
