@@ -57,6 +57,8 @@ func (s *Sim) serveAdmin(w http.ResponseWriter, r *http.Request) {
 		"POST /sim/locks":             adminWrite(s.adminLock),
 		"DELETE /sim/locks/{id}":      adminFind(s.adminUnlock),
 
+		"POST /sim/nodes/{node}/certificate": adminWrite(s.adminRenew),
+
 		"POST /sim/upgrade": adminChange(s.adminUpgrade),
 		"POST /sim/options": adminChange(s.adminSetOptions),
 

@@ -52,6 +52,7 @@ func (s *Sim) pageMethods() []cluster.Method {
 		cluster.Get("/cluster/config/join", cluster.Method{
 			Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Params: map[string]cluster.Param{"node": cluster.InPath["node"]}, Handle: s.with(joinInformation),
 		}),
+		cluster.Get("/nodes/{node}/certificates/info", cluster.Method{Handle: s.with(listCertificates)}),
 		cluster.Get("/nodes/{node}/network", cluster.Method{Params: map[string]cluster.Param{"type": cluster.StringParam}, Handle: s.with(listNetworks)}),
 		cluster.Get("/nodes/{node}/vzdump/defaults",
 			cluster.Method{Params: map[string]cluster.Param{"storage": cluster.InPath["storage"]}, Handle: s.with(backupDefaults)}),

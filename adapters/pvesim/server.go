@@ -120,7 +120,7 @@ func startListeners(l listenConfig, nodes []string, handler func(node string) ht
 				_ = sv.Close()
 				return nil, err
 			}
-			sv.Fingerprints[name] = n.fingerprint
+			sv.Fingerprints[name] = fingerprintOf(n.tls.Load().Certificates[0].Certificate[0])
 		}
 		if err := n.Open(); err != nil {
 			_ = sv.Close()
@@ -268,36 +268,46 @@ func readAuthority(both []byte) (*authority, error) {
 	return &authority{cert: pair.Leaf, key: key, pem: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]})}, nil
 }
 
+// certify gives a node a certificate of this authority, with the names that Proxmox VE puts into it.
 func (a *authority) certify(ns *nodeListener, name, host string) error {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return fmt.Errorf("make key of node %s: %w", name, err)
-	}
-	tmpl := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name + ".sim"},
-		NotBefore: certFrom, NotAfter: certUntil, DNSNames: []string{name, name + ".sim", "localhost"},
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}
-	if ip := net.ParseIP(host); ip != nil {
-		tmpl.IPAddresses = append(tmpl.IPAddresses, ip)
-	} else if host != "" {
-		tmpl.DNSNames = append(tmpl.DNSNames, host)
-	}
-	der, err := x509.CreateCertificate(rand.Reader, tmpl, a.cert, &key.PublicKey, a.key)
+	pair, err := issue(a, ownNames(name, host))
 	if err != nil {
 		return fmt.Errorf("make certificate of node %s: %w", name, err)
 	}
-	// Only HTTP/1, like the real server.
-	ns.tls = &tls.Config{
-		MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
-		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
-	}
-	sum := sha256.Sum256(der)
-	pairs := make([]string, len(sum))
-	for i, b := range sum {
-		pairs[i] = fmt.Sprintf("%02X", b)
-	}
-	ns.fingerprint = strings.Join(pairs, ":")
+	ns.authority = a
+	ns.show(pair)
 	return nil
+}
+
+func ownNames(node, host string) []string {
+	return []string{node + ".sim", node, "localhost", "127.0.0.1", "::1", host}
+}
+
+// issue makes a server's certificate for DNS names and IP addresses. Without an authority it is self-signed.
+func issue(by *authority, names []string) (*tls.Certificate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	tmpl := &x509.Certificate{
+		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: names[0]},
+		NotBefore: certFrom, NotAfter: certUntil, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}
+	for _, name := range names {
+		if ip := net.ParseIP(name); ip != nil {
+			tmpl.IPAddresses = append(tmpl.IPAddresses, ip)
+		} else if name != "" {
+			tmpl.DNSNames = append(tmpl.DNSNames, name)
+		}
+	}
+	if by == nil {
+		by = &authority{cert: tmpl, key: key}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, tmpl, by.cert, &key.PublicKey, by.key)
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, err
+}
+
+func fingerprintOf(der []byte) string {
+	sum := sha256.Sum256(der)
+	return strings.ReplaceAll(fmt.Sprintf("% X", sum), " ", ":")
 }

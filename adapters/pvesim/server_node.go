@@ -2,24 +2,26 @@ package pvesim
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"io"
 	"log"
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // nodeListener is the listener of a node.
 type nodeListener struct {
-	addr        string // with the real port, once open
-	handler     http.Handler
-	tls         *tls.Config // nil for plain HTTP
-	fingerprint string
-	pipes       *pipes // nil for a socket
-	busy        inFlight
-	conns       connAges
+	addr      string // with the real port, once open
+	handler   http.Handler
+	tls       atomic.Pointer[tls.Config] // nil for plain HTTP
+	authority *authority                 // the cluster's; nil for plain HTTP
+	pipes     *pipes                     // nil for a socket
+	busy      inFlight
+	conns     connAges
 
 	mu   sync.Mutex // guards srv and done
 	srv  *http.Server
@@ -78,8 +80,11 @@ func (ns *nodeListener) Open() error {
 		return err
 	}
 	ns.addr = l.Addr().String()
-	if ns.tls != nil {
-		l = tls.NewListener(l, ns.tls)
+	if ns.tls.Load() != nil {
+		l = tls.NewListener(l, &tls.Config{
+			MinVersion:         tls.VersionTLS12,
+			GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return ns.tls.Load(), nil },
+		})
 	}
 	srv := &http.Server{
 		Handler: http.HandlerFunc(ns.serve), IdleTimeout: idle, ReadHeaderTimeout: idle,
@@ -94,6 +99,16 @@ func (ns *nodeListener) Open() error {
 		_ = srv.Serve(hostListener{l}) // returns ErrServerClosed
 	}()
 	return nil
+}
+
+// show makes new connections get a certificate. As after a restart of pveproxy, earlier TLS sessions can't be resumed.
+func (ns *nodeListener) show(pair *tls.Certificate) {
+	// Only HTTP/1, like the real server.
+	conf := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}, Certificates: []tls.Certificate{*pair}}
+	var key [32]byte
+	_, _ = rand.Read(key[:])
+	conf.SetSessionTicketKeys([][32]byte{key})
+	ns.tls.Store(conf)
 }
 
 func (ns *nodeListener) listen() (net.Listener, error) {
