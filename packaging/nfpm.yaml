@@ -25,6 +25,8 @@ contents:
   - {src: "source/packaging/writ.service", dst: /lib/systemd/system/writ.service, file_info: {mode: 0644}, packager: deb}
   - {src: "source/packaging/writ-certificate.*", dst: /usr/lib/systemd/system/, file_info: {mode: 0644}, packager: rpm}
   - {src: "source/packaging/writ-certificate.*", dst: /lib/systemd/system/, file_info: {mode: 0644}, packager: deb}
+  - {src: "source/packaging/writ-trust.*", dst: /usr/lib/systemd/system/, file_info: {mode: 0644}, packager: rpm}
+  - {src: "source/packaging/writ-trust.*", dst: /lib/systemd/system/, file_info: {mode: 0644}, packager: deb}
   - {src: "source/packaging/sysusers.conf", dst: /usr/lib/sysusers.d/writ.conf, file_info: {mode: 0644}}
   - {src: "source/cmd/writ/internal/config/shipped.yaml", dst: /etc/writ/writ.yaml, type: "config|noreplace", file_info: {mode: 0644}}
   - {src: "source/cmd/writ/internal/cli/setup/shipped_policy.yaml", dst: /etc/writ/policy.yaml, type: "config|noreplace", file_info: {mode: 0644}}

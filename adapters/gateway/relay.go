@@ -10,6 +10,7 @@ import (
 	"net/http/httptrace"
 	"net/http/httputil"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -204,7 +205,22 @@ func (p *Relay) failed(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	p.conf.Log.Warn("no response from the host", "method", r.Method, "path", r.URL.Path, "err", err)
 	x.answer.reason = safeText("writ got no answer from Proxmox VE: " + err.Error())
-	w.WriteHeader(status) // some tools take an error with a body for a success
+	if !opensPage(r) {
+		w.WriteHeader(status) // some tools take an error with a body for a success
+		return
+	}
+	text := x.answer.reason + "\n" // browsers don't show the reason phrase
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Content-Length", strconv.Itoa(len(text)))
+	w.WriteHeader(status)
+	_, _ = io.WriteString(w, text) // fails only if the client has disconnected
+}
+
+// opensPage reports whether a browser opens a page of the host, and doesn't call its API.
+func opensPage(r *http.Request) bool {
+	wantsPage := r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
+	return wantsPage && !strings.HasPrefix(r.URL.Path, "/api2/")
 }
 
 type discard struct{}

@@ -2,6 +2,7 @@ package proxmox
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -74,6 +75,8 @@ type Config struct {
 	// Fingerprints are the SHA-256 fingerprints of the only certificates to trust, as Proxmox VE shows them. Every
 	// node has its own certificate. Don't combine this with CAPEM.
 	Fingerprints []string
+	// TLSAt, if set, decides instead of these two which certificates each address may show.
+	TLSAt func(address string) *tls.Config `json:"-"`
 
 	// PollTimeout limits each read, and LaunchTimeout each request that changes something, from the dial to the end of
 	// the answer. Values must be longer than 30 seconds. A deadline of the context applies too.

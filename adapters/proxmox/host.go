@@ -39,7 +39,7 @@ func New(c Config, log *slog.Logger) (*Host, error) {
 		return nil, fmt.Errorf("configure proxmox: %w", err)
 	}
 	client, err := api.NewClient(api.Options{
-		BaseURL: c.BaseURL, Nodes: c.Nodes, TokenID: c.TokenID, Secret: c.Secret, TLS: tlsConf,
+		BaseURL: c.BaseURL, Nodes: c.Nodes, TokenID: c.TokenID, Secret: c.Secret, TLS: tlsConf, TLSAt: c.TLSAt,
 		PollTimeout: c.PollTimeout, ReadOnly: c.ForSigner, Dial: c.Dial, Carrier: c.Carrier, Observe: c.Observe,
 	})
 	if err != nil {

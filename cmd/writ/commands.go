@@ -26,6 +26,7 @@ var groups = []struct {
 	{"Everyday:", []string{"approve", "bin", "changes", "decline", "keep", "ops", "plan", "request", "requests", "status"}},
 	{"Set-up:", []string{
 		"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "serve", "setup", "token",
+		"trust",
 	}},
 	{"Operations:", []string{"applied", "cosign", "freeze", "recovery", "sign", "standing", "store", "submit", "void"}},
 	{"Auditors:", []string{"audit", "events", "inspect"}},

@@ -185,8 +185,8 @@ func TestSetupConfiguresEveryNode(t *testing.T) {
 			c, err := config.Load(at("site/writ.yaml"), nil)
 			must(t, err)
 			p := c.Host.Proxmox
-			if len(p.Nodes) != 2 || p.Nodes["pve1"] != ready.URLs["pve1"] || p.Nodes["pve2"] != ready.URLs["pve2"] || len(p.Fingerprints) != 2 {
-				t.Errorf("got nodes %v and fingerprints %v, want those of pve1 and pve2", p.Nodes, p.Fingerprints)
+			if len(p.Nodes) != 2 || p.Nodes["pve1"] != ready.URLs["pve1"] || p.Nodes["pve2"] != ready.URLs["pve2"] || !p.FollowsRenewals() {
+				t.Errorf("got nodes %v and the trust file %q, want pve1 and pve2 with a trust file", p.Nodes, p.TrustFile)
 			}
 		})
 	}

@@ -172,7 +172,7 @@ func TestLookAtSeats(t *testing.T) {
 		t.Fatalf("got %+v, want pve1 at all three", endpoints)
 	}
 	c := endpoints[0].Certificate
-	if c == nil || !c.Pinned || c.Fingerprint != r.Conf.Fingerprints[0] || !endpoints[0].Quorate || !endpoints[0].Online["pve2"] {
+	if c == nil || c.Fingerprint != r.Conf.Fingerprints[0] || !endpoints[0].Quorate || !endpoints[0].Online["pve2"] {
 		t.Errorf("got %+v with %+v, want the pinned certificate, a quorum and both nodes", endpoints[0], c)
 	}
 	r.Conf.Fingerprints = []string{strings.Repeat("00:", 31) + "00"}

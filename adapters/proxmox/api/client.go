@@ -26,8 +26,23 @@ type Client struct {
 	Front Endpoint
 	Nodes map[string]Endpoint
 
-	reads, writes *http.Transport
-	readOnly      bool
+	pools    map[string]pools // by address, because each may have its own certificates
+	readOnly bool
+}
+
+// pools hold the connections to one address.
+type pools struct{ reads, writes *http.Transport }
+
+func newPools(o Options, address string) pools {
+	conf := o.TLS
+	if o.TLSAt != nil {
+		conf = o.TLSAt(address)
+	}
+	p := pools{newTransport(conf.Clone(), o.Dial, readConnect), newTransport(conf.Clone(), o.Dial, launchConnect)}
+	// On a used connection that has died, a request may be lost or not. One that changes something gets a new
+	// connection.
+	p.writes.DisableKeepAlives = true
+	return p
 }
 
 // Endpoint is the API of one node.
@@ -35,6 +50,7 @@ type Endpoint struct {
 	URL    *url.URL
 	reads  *pve.Client // sends only GET
 	writes *pve.Client // sends only an announced request
+	pools  pools
 }
 
 // Options are the API's address and credentials.
@@ -44,6 +60,8 @@ type Options struct {
 	TokenID string            // user@realm!name
 	Secret  Secret
 	TLS     *tls.Config
+	// TLSAt, if set, replaces TLS for each address, which is a URL's host and port.
+	TLSAt func(address string) *tls.Config
 
 	PollTimeout time.Duration
 	// ReadOnly makes the client refuse every request except reads and logins.
@@ -59,25 +77,25 @@ type Options struct {
 func NewClient(o Options) (*Client, error) {
 	c := &Client{
 		TokenID: o.TokenID, Token: &Credential{ID: o.TokenID, Secret: o.Secret}, PollTimeout: o.PollTimeout, readOnly: o.ReadOnly,
-		Nodes:  make(map[string]Endpoint),
-		reads:  newTransport(o.TLS.Clone(), o.Dial, readConnect),
-		writes: newTransport(o.TLS.Clone(), o.Dial, launchConnect),
+		Nodes: make(map[string]Endpoint), pools: make(map[string]pools),
 	}
-	// On a used connection that has died, a request may be lost or not. One that changes something gets a new
-	// connection.
-	c.writes.DisableKeepAlives = true
-
 	connect := func(field, raw string) (Endpoint, error) {
 		base, err := parseBase(field, raw)
 		if err != nil {
 			return Endpoint{}, err
 		}
-		var reads, writes http.RoundTripper = c.reads, c.writes
+		p, known := c.pools[base.Host]
+		if !known {
+			p = newPools(o, base.Host)
+			c.pools[base.Host] = p
+		}
+		var reads, writes http.RoundTripper = p.reads, p.writes
 		if o.Carrier != nil {
 			reads, writes = o.Carrier, o.Carrier
 		}
 		return Endpoint{
 			URL:    base,
+			pools:  p,
 			reads:  libraryClient(base, &guardedTransport{base: reads, limit: maxReply, observe: o.Observe}),
 			writes: libraryClient(base, &guardedTransport{base: writes, limit: maxLaunchReply, mutating: true, observe: o.Observe}),
 		}, nil
@@ -105,8 +123,10 @@ func libraryClient(base *url.URL, t http.RoundTripper) *pve.Client {
 
 // Close closes idle connections. Current requests continue.
 func (c *Client) Close() {
-	c.reads.CloseIdleConnections()
-	c.writes.CloseIdleConnections()
+	for _, p := range c.pools {
+		p.reads.CloseIdleConnections()
+		p.writes.CloseIdleConnections()
+	}
 }
 
 // At returns the node's own endpoint if its URL is known, and otherwise the front node, which forwards requests.

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 	"time"
 )
@@ -16,10 +17,10 @@ import (
 // TLSConfig trusts the certificates with these fingerprints, or else those of the given authorities or of the
 // system's.
 func TLSConfig(capem []byte, fingerprints []string) (*tls.Config, error) {
-	conf := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
 	if len(fingerprints) > 0 {
-		return pinned(conf, fingerprints)
+		return pinned(fingerprints)
 	}
+	conf := baseTLS()
 	if len(capem) > 0 {
 		conf.RootCAs = x509.NewCertPool()
 		if !conf.RootCAs.AppendCertsFromPEM(capem) {
@@ -29,9 +30,26 @@ func TLSConfig(capem []byte, fingerprints []string) (*tls.Config, error) {
 	return conf, nil
 }
 
-// pinned trusts only the certificates with these fingerprints. This is the only place that turns off the standard
-// verification, and it replaces it in the same statement.
-func pinned(conf *tls.Config, fingerprints []string) (*tls.Config, error) {
+func baseTLS() *tls.Config {
+	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
+}
+
+// VerifiedBy trusts the chains that verify accepts. A chain begins with the server's certificate. This is the only place that
+// turns off the standard verification for requests, and it replaces it in the same statement.
+func VerifiedBy(verify func(chain []*x509.Certificate) error) *tls.Config {
+	conf := baseTLS()
+	// VerifyConnection runs in every handshake, even resumed ones, before the client sends any data.
+	conf.InsecureSkipVerify, conf.VerifyConnection = true, func(cs tls.ConnectionState) error {
+		if len(cs.PeerCertificates) == 0 {
+			return errors.New("the server showed no certificate")
+		}
+		return verify(cs.PeerCertificates)
+	}
+	return conf
+}
+
+// pinned trusts only the certificates with these fingerprints.
+func pinned(fingerprints []string) (*tls.Config, error) {
 	pins := make([][sha256.Size]byte, len(fingerprints))
 	for i, s := range fingerprints {
 		var err error
@@ -39,20 +57,36 @@ func pinned(conf *tls.Config, fingerprints []string) (*tls.Config, error) {
 			return nil, FieldError("Fingerprints", "%w", err)
 		}
 	}
-	// VerifyConnection runs in every handshake, even resumed ones, before the client sends any data.
-	conf.InsecureSkipVerify, conf.VerifyConnection = true, func(cs tls.ConnectionState) error {
-		if len(cs.PeerCertificates) == 0 {
-			return errors.New("the server showed no certificate")
-		}
-		sum := sha256.Sum256(cs.PeerCertificates[0].Raw)
+	return VerifiedBy(func(chain []*x509.Certificate) error {
+		sum := sha256.Sum256(chain[0].Raw)
 		for _, pin := range pins {
 			if subtle.ConstantTimeCompare(sum[:], pin[:]) == 1 {
 				return nil
 			}
 		}
 		return fmt.Errorf("the server's certificate has the fingerprint %s, which is not a pinned one", formatFingerprint(sum))
+	}), nil
+}
+
+// FingerprintOf returns a certificate's SHA-256 fingerprint, as Proxmox VE shows it.
+func FingerprintOf(c *x509.Certificate) string { return formatFingerprint(sha256.Sum256(c.Raw)) }
+
+// ClusterAuthority returns the certificate of the cluster's own authority, in PEM form. Every user may read it.
+func (c *Client) ClusterAuthority(ctx context.Context, node string) (string, error) {
+	var all []struct {
+		Filename string `json:"filename"`
+		PEM      string `json:"pem"`
 	}
-	return conf, nil
+	path := "/nodes/" + url.PathEscape(node) + "/certificates/info"
+	if err := c.ReadNode(ctx, node, path, &all); err != nil {
+		return "", err
+	}
+	for _, file := range all {
+		if file.Filename == "pve-root-ca.pem" && x509.NewCertPool().AppendCertsFromPEM([]byte(file.PEM)) {
+			return file.PEM, nil
+		}
+	}
+	return "", fmt.Errorf("GET %s: the answer lacks pve-root-ca.pem", path)
 }
 
 func parseFingerprint(s string) (sum [sha256.Size]byte, err error) {
@@ -76,8 +110,8 @@ type Certificate struct {
 	Subject, Issuer string
 	NotAfter        time.Time
 	Fingerprint     string
-	// Pinned means that it is trusted only for its fingerprint.
-	Pinned bool
+	// Chain is what the server has shown, beginning with this certificate.
+	Chain []*x509.Certificate
 	// Trusted means that this machine's authorities trust it.
 	Trusted bool
 }
@@ -90,7 +124,7 @@ func (c *Client) CertificateAt(ctx context.Context, at Endpoint) (*Certificate, 
 	if at.URL.Port() == "" {
 		address += map[string]string{"https": ":443", "http": ":80"}[at.URL.Scheme]
 	}
-	conn, err := c.reads.DialContext(ctx, "tcp", address)
+	conn, err := at.pools.reads.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, &ConnectError{at.URL.Host, err}
 	}
@@ -98,7 +132,7 @@ func (c *Client) CertificateAt(ctx context.Context, at Endpoint) (*Certificate, 
 	if at.URL.Scheme != "https" {
 		return nil, nil //nolint:nilnil // there is none
 	}
-	conf := c.reads.TLSClientConfig.Clone()
+	conf := at.pools.reads.TLSClientConfig.Clone()
 	conf.ServerName = at.URL.Hostname()
 	secured := tls.Client(conn, conf)
 	if err := secured.HandshakeContext(ctx); err != nil {
@@ -110,7 +144,7 @@ func (c *Client) CertificateAt(ctx context.Context, at Endpoint) (*Certificate, 
 	}
 	return &Certificate{
 		Subject: shown[0].Subject.String(), Issuer: shown[0].Issuer.String(), NotAfter: shown[0].NotAfter.UTC(),
-		Fingerprint: formatFingerprint(sha256.Sum256(shown[0].Raw)), Pinned: conf.InsecureSkipVerify,
+		Fingerprint: formatFingerprint(sha256.Sum256(shown[0].Raw)), Chain: shown,
 	}, nil
 }
 
@@ -148,6 +182,6 @@ func ShownCertificate(ctx context.Context, address string) (*Certificate, error)
 	_, unknown := shown.Verify(x509.VerifyOptions{DNSName: base.Hostname(), Intermediates: between})
 	return &Certificate{
 		Subject: shown.Subject.String(), Issuer: shown.Issuer.String(), NotAfter: shown.NotAfter.UTC(),
-		Fingerprint: formatFingerprint(sha256.Sum256(shown.Raw)), Trusted: unknown == nil,
+		Fingerprint: formatFingerprint(sha256.Sum256(shown.Raw)), Chain: chain, Trusted: unknown == nil,
 	}, nil
 }

@@ -94,6 +94,7 @@ func TestFromPackageToPhone(t *testing.T) {
 
 	m.staysAsItIs()
 	m.renewsCertificate()
+	m.followsCustomCertificate()
 }
 
 // With a configuration of its own, the service isn't systemd's. Setup runs it until the passkey is confirmed.
@@ -146,6 +147,19 @@ func (m *machine) renewsCertificate() {
 		m.t.Error("the service doesn't have the new certificate")
 	}
 	m.run("writ", "doctor") // the service still trusts the node
+}
+
+// followsCustomCertificate runs the other timer's command after the node has got a certificate that only its files vouch for.
+func (m *machine) followsCustomCertificate() {
+	if calls := m.run("cat", filepath.Join(m.dir, "calls")); !strings.Contains(calls, "enable --now writ-trust.timer") {
+		m.t.Errorf("calls of systemctl:\n%s", calls)
+	}
+	m.certify(&x509.Certificate{DNSNames: []string{"other.example.org"}}, "/etc/pve/local/pveproxy-ssl")
+	m.run("systemd-analyze", "verify", "--man=no", "/lib/systemd/system/writ-trust.timer")
+	m.run("sh", "-c", `exec $(sed -n 's/^ExecStart=//p' /lib/systemd/system/writ-trust.service)`)
+	if record := m.run("setpriv", "--reuid", "writ", "cat", "/etc/writ/host-trust.yaml"); !strings.Contains(record, "other.example.org") {
+		m.t.Errorf("the service can't know the new certificate:\n%s", record)
+	}
 }
 
 // A machine is this one, dressed as a node of Proxmox VE.

@@ -6,6 +6,7 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -56,6 +57,10 @@ type Config struct {
 	Tracing Tracing `yaml:"tracing"`
 	// Notify lists who is notified of what.
 	Notify []Notify `yaml:"notify"`
+
+	// Source is the absolute path of the file, and SourceVersion is what was read. Both are empty for a pipe.
+	Source        string      `yaml:"-"`
+	SourceVersion fs.FileInfo `yaml:"-"`
 }
 
 // A Policy names the policy file.
@@ -149,6 +154,7 @@ func Default() Config {
 // Load reads and validates the file and the environment, which has the form of os.Environ.
 func Load(path string, environ []string) (*Config, error) {
 	c := Default()
+	version := files.Stat(path) // before reading, so that a change meanwhile is noticed
 	y, err := files.ReadYAML(path, &c)
 	if errors.Is(err, os.ErrNotExist) && files.Stat(path+".txt") == nil {
 		return nil, fmt.Errorf("config %s: no such file; writ init makes one", path)
@@ -163,6 +169,9 @@ func Load(path string, environ []string) (*Config, error) {
 	dir, err := filepath.Abs(filepath.Dir(path))
 	if err != nil {
 		return nil, err
+	}
+	if version != nil && version.Mode().IsRegular() {
+		c.Source, c.SourceVersion = filepath.Join(dir, filepath.Base(path)), version
 	}
 	c.resolvePaths(dir)
 	c.takeCredentials(environ)
@@ -185,7 +194,7 @@ func (c *Config) paths() []*string {
 		&c.Serve.ProxmoxTLS.KeyFile, &c.Serve.ProxmoxClientsFile, &c.Serve.ProxmoxChanges, &c.Policy.Path, &c.TLS.CertFile, &c.TLS.KeyFile,
 		&c.TokensFile, &c.Clients.CAFile,
 		&c.Host.Proxmox.TokenSecretFile, &c.Host.Proxmox.PasswordFile, &c.Host.Proxmox.WipePasswordFile, &c.Host.Proxmox.CAFile,
-		&c.Tracing.HeadersFile, &c.Tracing.CAFile,
+		&c.Host.Proxmox.TrustFile, &c.Tracing.HeadersFile, &c.Tracing.CAFile,
 	}
 	for i := range c.Notify {
 		n := &c.Notify[i]

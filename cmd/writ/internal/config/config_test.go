@@ -63,7 +63,8 @@ func TestEveryKeyHasAVariable(t *testing.T) {
 		"WRIT_STORE_EVENTSTOREDB_CONNECTION": "esdb://n:2113", "WRIT_STORE_EVENTSTOREDB_USERNAME": "w", "WRIT_STORE_EVENTSTOREDB_PASSWORD_FILE": "/pw",
 		"WRIT_STORE_EVENTSTOREDB_LEASE": "20s", "WRIT_LIMITS_DISK_RESERVE": "3GiB", "WRIT_LIMITS_CLOCK_SKEW": "5s",
 		"WRIT_LOG_LEVEL": "debug", "WRIT_LOG_FORMAT": "json", "WRIT_NOTIFY": "[{name: team, type: ntfy, url_file: /a, of: [alarm]}]",
-		"WRIT_TRACING_ENDPOINT": "http://127.0.0.1:4318", "WRIT_TRACING_SAMPLE": "0.25", "WRIT_TRACING_HEADERS_FILE": "/h", "WRIT_TRACING_CA_FILE": "/tca",
+		"WRIT_HOST_PROXMOX_TRUST_FILE": "/trust",
+		"WRIT_TRACING_ENDPOINT":        "http://127.0.0.1:4318", "WRIT_TRACING_SAMPLE": "0.25", "WRIT_TRACING_HEADERS_FILE": "/h", "WRIT_TRACING_CA_FILE": "/tca",
 	}
 	var c Config
 	keys := environKeys(reflect.ValueOf(&c).Elem(), "")

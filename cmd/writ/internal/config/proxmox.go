@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
 // A Proxmox configures the connection to a cluster.
@@ -41,8 +43,10 @@ type Proxmox struct {
 	// raises no alarm.
 	NoAlarmFor []string `yaml:"no_alarm_for"`
 
-	CAFile string `yaml:"ca_file"`
-	// Fingerprints pin the nodes' certificates by SHA-256, as Proxmox VE shows it.
+	// TrustFile records the cluster's authority and the nodes' names, so that renewed certificates are accepted.
+	TrustFile string `yaml:"trust_file"`
+	CAFile    string `yaml:"ca_file"`
+	// Fingerprints pin the nodes' certificates by SHA-256, as Proxmox VE shows it. Then nothing else is trusted.
 	Fingerprints []string        `yaml:"fingerprints"`
 	Timeouts     ProxmoxTimeouts `yaml:"timeouts"`
 
@@ -115,6 +119,18 @@ func (p *Proxmox) checkUser() *keyError {
 		return &keyError{at + "user", "missing, and attempt_role and attempt_lease do nothing without it", "give a service user, user@realm, or leave them out"}
 	}
 	return nil
+}
+
+// FollowsRenewals reports whether the trust file is in force.
+func (p Proxmox) FollowsRenewals() bool { return p.TrustFile != "" && len(p.Fingerprints) == 0 }
+
+// TokenSecret returns the secret of the API token.
+func (p Proxmox) TokenSecret() (Secret, error) {
+	if p.TokenSecretFile == "" {
+		return p.Secret, nil
+	}
+	secret, err := files.ReadToken(p.TokenSecretFile)
+	return Secret(secret), err
 }
 
 // PageURL returns the address at which people open Proxmox VE.

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 )
 
 // A FileError is a problem with a file that the configuration names for the host.
@@ -37,13 +38,13 @@ func (e *FileError) Unwrap() error { return e.Err }
 // Open returns the configured host. It doesn't connect yet. The error lists all missing files and
 // what to do.
 func Open(c *config.Config, log *slog.Logger) (*proxmox.Host, error) {
-	return OpenObserved(c, log, nil)
+	return OpenObserved(c, log, nil, hosttrust.New(c))
 }
 
-// OpenObserved is Open with an observer of all requests.
-func OpenObserved(c *config.Config, log *slog.Logger, observe api.Observer) (*proxmox.Host, error) {
+// OpenObserved is Open with an observer of all requests, and a trust that the caller shares.
+func OpenObserved(c *config.Config, log *slog.Logger, observe api.Observer, trust *hosttrust.Trust) (*proxmox.Host, error) {
 	conf, bad := Settings(c)
-	conf.Observe = observe
+	conf.Observe, conf.TLSAt = observe, trust.TLSAt
 	if len(bad) > 0 {
 		all := make([]error, len(bad))
 		for i, b := range bad {
@@ -79,7 +80,7 @@ func Settings(c *config.Config) (proxmox.Config, []*FileError) {
 	p := c.Host.Proxmox
 	conf := proxmox.Config{
 		BaseURL: p.URL, Nodes: p.Nodes, TokenID: p.TokenID, ServiceUser: p.User, RolePrefix: p.RolePrefix, AttemptRole: p.AttemptRole,
-		AttemptLease: time.Duration(p.AttemptLease), Fingerprints: p.Fingerprints,
+		AttemptLease: time.Duration(p.AttemptLease), Fingerprints: p.Fingerprints, TLSAt: hosttrust.New(c).TLSAt,
 		PollTimeout: time.Duration(p.Timeouts.Poll), LaunchTimeout: time.Duration(p.Timeouts.Launch),
 	}
 	var bad []*FileError
@@ -166,15 +167,14 @@ func Endpoint(c *config.Config) (*url.URL, *tls.Config, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", CAFileKey, err)
 	}
-	conf, err := api.TLSConfig(authorities, c.Host.Proxmox.Fingerprints)
-	if err != nil {
+	if _, err := api.TLSConfig(authorities, c.Host.Proxmox.Fingerprints); err != nil {
 		return nil, nil, fmt.Errorf("host.proxmox: %w", err)
 	}
 	u, err := url.Parse(c.Host.Proxmox.URL)
 	if err != nil {
 		return nil, nil, errors.New("host.proxmox.url: not a URL, such as https://pve1.example:8006")
 	}
-	return &url.URL{Scheme: u.Scheme, Host: u.Host}, conf, nil
+	return &url.URL{Scheme: u.Scheme, Host: u.Host}, hosttrust.New(c).TLSAt(u.Host), nil
 }
 
 // keyOf maps fields of proxmox.Config to keys of the configuration.
@@ -214,7 +214,10 @@ func Remedy(err error) string {
 	answer, answered := errors.AsType[*api.StatusError](err)
 	broke, asked := errors.AsType[*api.RequestError](err)
 	_, connecting := errors.AsType[*api.ConnectError](err)
+	untrusted, refused := errors.AsType[*hosttrust.UntrustedError](err)
 	switch {
+	case refused && untrusted.Follows:
+		return "run " + untrusted.Command + ", and compare the certificate that it shows with the node's own: pvenode cert info"
 	case answered && answer.Status == http.StatusUnauthorized:
 		return "the host does not take the API token: compare host.proxmox.token_id with what pveum user token list USER shows, and its secret.\n" +
 			"If the token has expired, writ setup renews it.\n" +

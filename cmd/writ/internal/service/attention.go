@@ -44,6 +44,7 @@ func (s *Service) attentionSources() []attention.Source {
 		{About: "the recycle bin", Read: s.binAttention},
 		{About: "the policy", Read: s.policyAttention},
 		{About: "the service's certificates", Read: s.certificateAttention},
+		{About: "the nodes' certificates", Read: s.untrustedNodes},
 		{About: "the callers' tokens", Read: s.tokenAttention},
 		{About: "the token for Proxmox VE", Read: s.hostTokenAttention},
 	}

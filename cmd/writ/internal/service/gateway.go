@@ -46,7 +46,7 @@ func (s *Service) startGateway(ctx context.Context) error {
 		return err
 	}
 	g.clients.Store(new(named.Callers()))
-	host, known, err := pvehost.Endpoint(c)
+	host, _, err := pvehost.Endpoint(c)
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (s *Service) startGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	transport := gateway.NewTransport(known, nil)
+	transport := gateway.NewTransport(s.trust.TLSAt(host.Host), nil)
 	g.callers = gateway.NewCallers(gateway.CallersConfig{
 		Host: host, Transport: transport, Now: clock.System{}.Now,
 		Clients: func() gateway.Clients { return *g.clients.Load() }, Accepted: markKnown,

@@ -5,6 +5,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 )
 
@@ -13,8 +14,9 @@ func (s *Service) openHost(context.Context) error {
 	if s.tracer != nil {
 		observe = s.tracer.HostCall
 	}
+	s.trust = hosttrust.ForService(s.opts.Config, s.opts.Log)
 	var err error
-	if s.host, err = pvehost.OpenObserved(s.opts.Config, s.opts.Log, observe); err != nil {
+	if s.host, err = pvehost.OpenObserved(s.opts.Config, s.opts.Log, observe, s.trust); err != nil {
 		return err
 	}
 	s.closers = append(s.closers, func() error { s.host.Close(); return nil })

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/adapters/tracing"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/leader"
@@ -57,6 +58,7 @@ type Service struct {
 
 	opts         Options
 	host         *proxmox.Host
+	trust        *hosttrust.Trust
 	features     eventstore.Store // the ledger, for what older versions may not be able to read
 	policies     *engine.PolicyBook
 	engine       *engine.Engine
@@ -121,6 +123,7 @@ func Start(ctx context.Context, o Options) (_ *Service, err error) {
 	}
 	for _, step := range []func(context.Context) error{
 		s.startTracing, s.openHost, s.openStore, s.startViews, s.startEngine, s.startDesk, s.startStanding, s.watchOutside, s.startEvents,
+		s.watchNodeCertificates,
 		s.startGateway, s.watchHostToken, s.startNotices, s.startSeals, s.startHTTP,
 		s.watchAttention,
 	} {

@@ -42,8 +42,7 @@ func (s certificateSource) read(ctx context.Context) (tls.Certificate, error) {
 	if s.CertFile != "" {
 		return files.ReadKeyPair(s.CertFile, s.KeyFile)
 	}
-	// Tailscale returns a stored certificate while that is valid, and renews it in the background towards its end. So a
-	// daily call is enough.
+	// Tailscale returns a stored certificate while that is valid, and renews it in the background towards its end.
 	both, err := tailscale(ctx, 3*time.Minute, "cert", "--cert-file=-", "--key-file=-", s.Name)
 	if err != nil {
 		return tls.Certificate{}, err

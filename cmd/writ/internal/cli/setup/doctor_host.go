@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 )
 
@@ -92,8 +93,17 @@ func versionNumbers(v string) (major, minor int) {
 	return major, minor
 }
 
+// offerRenewals offers the trust file to a configuration that pins certificates.
+func (dr *doctor) offerRenewals() {
+	if len(dr.conf.Host.Proxmox.Fingerprints) > 0 {
+		dr.diagnosis.add(Warn, "certificate", "let writ follow renewals: "+hosttrust.Command(dr.conf),
+			"host.proxmox.fingerprints: nothing runs, and the gateway is down, once a node renews its certificate")
+	}
+}
+
 func (dr *doctor) checkCertificates(endpoints []inventory.EndpointCheck) {
-	seen := make(map[string]bool)
+	seen, trust, follows := make(map[string]bool), hosttrust.New(dr.conf), dr.conf.Host.Proxmox.FollowsRenewals()
+	dr.offerRenewals()
 	for _, s := range endpoints {
 		c := s.Certificate
 		if c == nil || seen[c.Fingerprint] {
@@ -103,17 +113,16 @@ func (dr *doctor) checkCertificates(endpoints []inventory.EndpointCheck) {
 			continue
 		}
 		seen[c.Fingerprint] = true
-		how := "trusted by the system's authorities"
-		switch {
-		case c.Pinned:
-			how = "trusted by its fingerprint"
-		case dr.conf.Host.Proxmox.CAFile != "":
-			how = "trusted by " + dr.conf.Host.Proxmox.CAFile
+		basis, err := trust.Check(hosttrust.AddressOf(s.URL), c.Chain)
+		if err != nil {
+			dr.diagnosis.add(Fail, "certificate", pvehost.Remedy(err), "%v", err)
+			continue
 		}
+		how := "trusted by " + string(basis)
 		left := c.NotAfter.Sub(dr.now())
 		until := c.NotAfter.Format(time.DateOnly)
 		switch {
-		case c.Pinned:
+		case basis == hosttrust.ByPin && !follows:
 			// A pinned certificate doesn't expire, but its renewal changes the fingerprint.
 			dr.diagnosis.ok("certificate", "%s: %s, until it is renewed (%s)", s.URL, how, until)
 		case left < certificateSoon:

@@ -13,13 +13,14 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 )
 
 // setupFiles creates configuration, policy and ledger, unless they exist. It signs in first, to save only what the host confirms.
 func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) error {
-	text, err := os.ReadFile(f.config)
+	_, err := os.Stat(f.config)
 	if err == nil && !files.Holds(f.config, config.Shipped) {
-		return a.keepConfig(ctx, f, string(text))
+		return a.keepConfig(ctx, f)
 	}
 	if filepath.Base(f.config) != config.FileName {
 		return console.Usagef("--config: the file must be called %s", config.FileName)
@@ -58,21 +59,21 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) er
 			return err
 		}
 	}
-	wanted := initFlags{agent: "lab", url: url, fingerprint: fingerprint, within: f.within, keepsLedger: true}
+	wanted := initFlags{agent: "lab", url: url, within: f.within, keepsLedger: true}
 	if m, err = a.initialize(ctx, filepath.Dir(f.config), wanted); err != nil {
 		return err
 	}
 	if m.ledgerWasThere {
 		a.say("Made %s for the ledger of an earlier installation, %s.\nIts record, its tokens and its sign-ins stay: see writ token ls.", m.Config, m.Store)
-		return nil
+	} else {
+		a.say("Made the ledger %s, and %s.", m.Audience, m.Config)
 	}
-	a.say("Made the ledger %s, and %s.", m.Audience, m.Config)
-	return nil
+	return a.pinHost(ctx, f.config, shown)
 }
 
 // keepConfig uses an existing configuration. If it doesn't identify the host, as after writ init,
-// the fingerprint is added.
-func (a *app) keepConfig(ctx context.Context, f setupFlags, text string) error {
+// people confirm its certificate.
+func (a *app) keepConfig(ctx context.Context, f setupFlags) error {
 	c, err := config.Load(f.config, os.Environ())
 	if err != nil {
 		return err
@@ -82,7 +83,7 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags, text string) error {
 		return console.Usagef("--url: %s is there and names %s: change host.proxmox.url there, or leave --url out", f.config, p.URL)
 	}
 	a.say("The configuration %s is there. Its host is %s.", f.config, p.URL)
-	if p.CAFile != "" {
+	if p.CAFile != "" && !p.FollowsRenewals() {
 		return nil
 	}
 	shown, err := api.ShownCertificate(ctx, p.URL)
@@ -92,22 +93,13 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags, text string) error {
 	if len(p.Fingerprints) > 0 {
 		return a.followCertificate(ctx, f, p, shown)
 	}
-	if shown.Trusted {
+	if _, err := hosttrust.ForAdministrator(c).Check(hosttrust.AddressOf(p.URL), shown.Chain); err == nil {
 		return nil
 	}
-	fingerprint, err := a.confirmHost(ctx, p.URL, f.fingerprint, shown)
-	if err != nil {
+	if _, err := a.confirmHost(ctx, p.URL, f.fingerprint, shown); err != nil {
 		return err
 	}
-	known := strings.Replace(text, unknownCertificate, certificateSection(config.Proxmox{Fingerprints: []string{fingerprint}}), 1)
-	if known == text {
-		return fmt.Errorf("%s does not say how to know the host: write below host.proxmox:\n\n    fingerprints: [%q]", f.config, fingerprint)
-	}
-	if err := files.Replace(f.config, []byte(known)); err != nil {
-		return err
-	}
-	a.say("Put the fingerprint into %s.", f.config)
-	return nil
+	return a.pinHost(ctx, f.config, shown)
 }
 
 // followCertificate accepts a host's new certificate, such as the one that people have just ordered for their phones.

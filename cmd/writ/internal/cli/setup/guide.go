@@ -310,7 +310,7 @@ func (g *guide) lastWords(w io.Writer, r setupResult, changed bool) {
 		headline = "Nothing needs to change."
 	}
 	if r := g.route; r != nil && r.source != nil && !g.systemd {
-		fmt.Fprintf(w, "\nTo renew the certificate's copy, run this daily:\n\n  writ setup --renew-certificate --config %s\n", files.ShellQuote(g.f.config))
+		fmt.Fprintf(w, "\nTo renew the certificate's copy, run this every 15 minutes:\n\n  writ setup --renew-certificate --config %s\n", files.ShellQuote(g.f.config))
 	}
 	if len(r.Next) == 0 {
 		fmt.Fprintf(w, "\n%s\n", headline)

@@ -14,6 +14,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -296,8 +297,8 @@ func TestSetupFollowsNewCertificateOfHost(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "", "--yes")
-	pin := s.config().Host.Proxmox.Fingerprints[0]
-	must(t, os.WriteFile(s.path("writ.yaml"), []byte(strings.Replace(read(t, s.path("writ.yaml")), pin, strings.Repeat("AA:", 31)+"AA", 1)), 0o600))
+	pin := s.flags[slices.Index(s.flags, "--fingerprint")+1]
+	s.pin(strings.Repeat("AA:", 31) + "AA")
 	s.setup(0, "another certificate", "--yes")
 	if got := s.config().Host.Proxmox.Fingerprints; len(got) != 1 || got[0] != pin {
 		t.Errorf("got %v, want %s", got, pin)

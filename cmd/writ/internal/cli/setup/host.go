@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -41,10 +42,8 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 	if err != nil {
 		return nil, nil, err
 	}
-	conf, err := api.TLSConfig(ca, p.Fingerprints)
-	if err != nil {
-		return nil, nil, err
-	}
+	trust := hosttrust.ForAdministrator(c)
+	conf := trust.TLSAt(hosttrust.AddressOf(p.URL))
 	signOut := func() {}
 	var secret api.Secret
 	id := f.adminToken
@@ -66,7 +65,7 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 		}
 		id, secret, signOut = token.ID, token.Secret, token.Remove
 	}
-	as := proxmox.Config{BaseURL: p.URL, TokenID: id, Secret: secret, CAPEM: ca, Fingerprints: p.Fingerprints}
+	as := proxmox.Config{BaseURL: p.URL, TokenID: id, Secret: secret, CAPEM: ca, Fingerprints: p.Fingerprints, TLSAt: trust.TLSAt}
 	reader, err := proxmox.New(as, nil)
 	if err != nil {
 		signOut()

@@ -48,7 +48,6 @@ type initFlags struct {
 	db          config.EventStoreDB
 	sharedToken bool
 	url         string // of the host's API; empty: for people to fill in
-	fingerprint string // of its certificate
 	within      string // the guest that the service runs in, as qemu/100
 	pvesim      string // folder of a simulated cluster, which is the host
 	person, key string // the first person and the file of their public key

@@ -104,7 +104,8 @@ host:
     # WRIT_HOST_PROXMOX_WIPE_PASSWORD. Everyone who can read it controls the cluster. Without it,
     # writ doesn't wipe disks.
     # wipe_password_file: @secrets@proxmox-root-password
-    # The host's certificate, unless the system trusts it; one of the two:
+    # The nodes' certificates. writ setup and writ trust set trust_file, which follows renewals.
+    # Without it, unless the system trusts them, give one of these two.
     # ca_file: pve-root-ca.pem
     @certificate@
     # timeouts:

@@ -3,6 +3,7 @@ package setup
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"net"
@@ -15,11 +16,20 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 )
 
-// setupNodes puts the addresses of all nodes of a cluster into the configuration. Without its own, a
-// node can't confirm that a lost request is void.
+// setupNodes records the nodes' addresses, and which certificates they may show.
 func (a *app) setupNodes(ctx context.Context, path string, p config.Proxmox, host *setupSession) error {
+	if err := a.addNodes(ctx, path, p, host); err != nil {
+		return err
+	}
+	return a.recordTrust(ctx, path, host)
+}
+
+// addNodes puts the addresses of all nodes of a cluster into the configuration. Without its own, a
+// node can't confirm that a lost request is void.
+func (a *app) addNodes(ctx context.Context, path string, p config.Proxmox, host *setupSession) error {
 	nodes, err := host.reader.Typed().Members(ctx)
 	if err != nil || len(nodes) < 2 {
 		return err
@@ -33,7 +43,7 @@ func (a *app) setupNodes(ctx context.Context, path string, p config.Proxmox, hos
 			nodes[i].SSLFingerprint = c.SSLFingerprint
 		}
 	}
-	reached := config.Proxmox{CAFile: p.CAFile, Fingerprints: slices.Clone(p.Fingerprints), Nodes: maps.Clone(p.Nodes)}
+	reached := config.Proxmox{TrustFile: p.TrustFile, CAFile: p.CAFile, Fingerprints: slices.Clone(p.Fingerprints), Nodes: maps.Clone(p.Nodes)}
 	if reached.Nodes == nil {
 		reached.Nodes = make(map[string]string)
 	}
@@ -58,16 +68,28 @@ func (s *setupSession) reach(ctx context.Context, reached *config.Proxmox, nodes
 	conf := s.conf
 	conf.Nodes, failed = make(map[string]string), make(map[string]string)
 	fingerprints := make(map[string]string)
+	var listed hosttrust.Record // by the node that is trusted
 	for _, n := range nodes {
 		if reached.Nodes[n.Name] != "" {
 			continue
 		}
 		conf.Nodes[n.Name] = addressOf(conf.BaseURL, n)
-		if len(conf.Fingerprints) > 0 && n.SSLFingerprint != "" { // told by a node that is known
+		address := hosttrust.AddressOf(conf.Nodes[n.Name])
+		listed.Nodes = append(listed.Nodes, hosttrust.Node{Address: address, PublicName: hosttrust.NameIn(address), Fingerprint: n.SSLFingerprint})
+		if len(reached.Fingerprints) > 0 && n.SSLFingerprint != "" { // told by a node that is known
 			fingerprints[n.Name] = n.SSLFingerprint
 		}
 	}
 	conf.Fingerprints = slices.AppendSeq(slices.Clone(conf.Fingerprints), maps.Values(fingerprints))
+	conf.TLSAt = nil
+	if reached.FollowsRenewals() {
+		conf.TLSAt = func(address string) *tls.Config {
+			if address == hosttrust.AddressOf(conf.BaseURL) {
+				return s.conf.TLSAt(address)
+			}
+			return listed.TLSAt(address)
+		}
+	}
 	reader, err := proxmox.New(conf, nil)
 	if err != nil {
 		return nil, err
@@ -119,7 +141,7 @@ func (a *app) writeNodes(path string, before, after config.Proxmox) error {
 	}
 	text := string(data)
 	for _, section := range []func(config.Proxmox) string{func(p config.Proxmox) string { return nodesSection(p.Nodes) }, certificateSection} {
-		if !strings.Contains(text, section(before)) {
+		if section(before) != section(after) && !strings.Contains(text, section(before)) {
 			a.say("The nodes have addresses of their own. Write below host.proxmox in %s:\n\n    %s\n    %s\n", path, nodesSection(after.Nodes),
 				certificateSection(after))
 			return nil

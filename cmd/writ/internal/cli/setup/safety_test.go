@@ -87,8 +87,8 @@ func TestSetupRejectsUnconfirmedCertificateOfHost(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	s.setup(0, "", "--yes")
-	pin, other := s.config().Host.Proxmox.Fingerprints[0], strings.Repeat("AA:", 31)+"AA"
-	s.edit("writ.yaml", pin, other)
+	other := strings.Repeat("AA:", 31) + "AA"
+	s.pin(other)
 	before := s.files()
 	s.setup(1, "shows another certificate", "--yes", "--fingerprint", other)
 	s.setup(2, "can't be confirmed", "--yes", "--fingerprint", "")

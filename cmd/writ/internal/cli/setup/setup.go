@@ -91,7 +91,7 @@ func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.StringVar(&f.gatewayURL, "gateway-url", "", "the proxy's address for the gateway (default: its name, with port 8443)")
 	fl.IntVar(&f.pagePort, "page-port", 0, "port of the page (default: the first free one from 7420)")
 	fl.IntVar(&f.gatewayPort, "gateway-port", 0, "port of the gateway (default: the first free one from 8006)")
-	fl.BoolVar(&f.renew, "renew-certificate", false, "only renew the service's copy of the certificate, as a package's timer does daily")
+	fl.BoolVar(&f.renew, "renew-certificate", false, "only renew the service's copy of the certificate, as a package's timer does")
 	fl.StringVar(&f.notices, "notices", "", "where notices go: ntfy, the address of an ntfy topic, a mail address, or none")
 	fl.StringVar(&f.noticesSecret, "notices-secret-file", "", "file with the token of ntfy, or the password of --mail-user")
 	fl.StringVar(&f.mailServer, "mail-server", "", "host and port of the mail server (default: localhost:25)")

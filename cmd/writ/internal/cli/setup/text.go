@@ -44,9 +44,6 @@ func (f initFlags) fill(ledger string) *strings.Replacer {
 			URL: cmp.Or(f.url, "https://127.0.0.1:8006"), TokenID: on.reader, TokenSecretFile: secrets + "proxmox-token-secret",
 			User: on.launcher, PasswordFile: secrets + "proxmox-password", RolePrefix: on.roles,
 		}
-		if f.fingerprint != "" {
-			host.Fingerprints = []string{f.fingerprint}
-		}
 	}
 	self := noGuestOfItsOwn
 	if f.within != "" {

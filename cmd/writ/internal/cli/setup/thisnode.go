@@ -41,7 +41,7 @@ func isThisNode(shown *api.Certificate) bool {
 }
 
 // findThisNode returns the address of the API if this machine is a node, or "". It prefers a name that the node has a trusted
-// certificate for, because a pinned fingerprint would stop working when ACME renews that.
+// certificate for, because links to Proxmox VE use this address.
 func findThisNode(ctx context.Context) (string, *api.Certificate) {
 	if files.Stat(nodeFolder) == nil {
 		return "", nil

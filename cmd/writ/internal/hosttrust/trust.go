@@ -1,0 +1,206 @@
+// Package hosttrust decides which certificates the nodes of Proxmox VE may show, and follows their renewals.
+//
+// With host.proxmox.trust_file, a node may show a certificate of the cluster's authority for its name in the cluster, a
+// public one for its recorded name, or one that an administrator, the files on this node or a trusted node vouch for. A
+// certificate never counts because a server shows it.
+package hosttrust
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"maps"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+)
+
+// A Trust checks the certificates of a configuration's nodes. It follows changes of the files. Its methods may be called
+// concurrently.
+type Trust struct {
+	conf   *config.Config
+	memory string       // the file with what nodes have vouched for; empty if it doesn't count
+	log    *slog.Logger // only the service has one, and only the service writes the memory
+
+	mu        sync.Mutex // guards the fields below; the maps are by address
+	rules     *rules
+	vouched   map[string]string // fingerprints that replace those of the record
+	confirmed map[string]string // fingerprints that the caller of Confirm answers for
+	refused   map[string][]*x509.Certificate
+
+	asking sync.Mutex           // lets one handshake at a time ask other nodes, and guards the field below
+	asked  map[string]time.Time // when they were last asked in vain, by address and fingerprint
+}
+
+// New returns the trust of a command that sends the service's credentials.
+func New(c *config.Config) *Trust { return &Trust{conf: c, memory: memoryPath(c)} }
+
+// ForService returns a trust that also remembers across restarts what nodes have vouched for.
+func ForService(c *config.Config, log *slog.Logger) *Trust {
+	return &Trust{conf: c, memory: memoryPath(c), log: log}
+}
+
+// ForAdministrator returns the trust of a command that sends an administrator's password, or writes the record. It ignores
+// the service's memory. Otherwise the service's user could choose the server that gets root's password.
+func ForAdministrator(c *config.Config) *Trust { return &Trust{conf: c} }
+
+// An UntrustedError is the refusal of a node's certificate.
+type UntrustedError struct {
+	Node, Address string // the node's name may be unknown
+	Fingerprint   string
+	Command       string // that fixes it
+	Follows       bool   // the configuration follows renewals
+	Cause         error
+}
+
+// Problem says what is wrong.
+func (e *UntrustedError) Problem() string {
+	if e.Node == "" {
+		return "writ can't trust the certificate of the node at " + e.Address
+	}
+	return fmt.Sprintf("writ can't trust the certificate of node %s at %s", e.Node, e.Address)
+}
+
+func (e *UntrustedError) Error() string {
+	return fmt.Sprintf("%s. To fix that, run on writ's machine: %s (%v)", e.Problem(), e.Command, e.Cause)
+}
+
+// Unwrap returns the cause.
+func (e *UntrustedError) Unwrap() error { return e.Cause }
+
+// Command returns the command that makes writ trust the nodes of a configuration.
+func Command(c *config.Config) string {
+	if c.Source == "" || c.Source == config.PackagedPath {
+		return "sudo writ trust"
+	}
+	return "writ trust --config " + files.ShellQuote(c.Source)
+}
+
+// TLSAt returns the TLS settings for a node's address.
+func (t *Trust) TLSAt(address string) *tls.Config {
+	return api.VerifiedBy(func(chain []*x509.Certificate) error {
+		_, err := t.Check(address, chain)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if delete(t.refused, address); err != nil {
+			t.refused[address] = chain
+		}
+		return err
+	})
+}
+
+// Check returns why the node at an address may show a chain, or an *UntrustedError. It may ask other nodes.
+func (t *Trust) Check(address string, chain []*x509.Certificate) (Basis, error) {
+	basis, refusal := t.known(address, chain)
+	if refusal != nil && refusal.Follows {
+		t.askOthers(refusal)
+		basis, refusal = t.known(address, chain)
+	}
+	if refusal != nil {
+		return "", refusal
+	}
+	return basis, nil
+}
+
+// Knows reports whether a chain is trusted without asking other nodes.
+func (t *Trust) Knows(address string, chain []*x509.Certificate) bool {
+	_, refusal := t.known(address, chain)
+	return refusal == nil
+}
+
+// known is Check without asking other nodes.
+func (t *Trust) known(address string, chain []*x509.Certificate) (Basis, *UntrustedError) {
+	t.mu.Lock()
+	r, n, confirmed := t.refresh(), t.node(address), t.confirmed[address]
+	t.mu.Unlock()
+	shown := api.FingerprintOf(chain[0])
+	if shown == confirmed {
+		return ByPin, nil
+	}
+	basis, err := r.check(n, chain)
+	if err != nil {
+		return "", &UntrustedError{
+			Node: n.Node, Address: address, Fingerprint: shown, Command: Command(t.conf), Follows: r.keys.FollowsRenewals(), Cause: err,
+		}
+	}
+	return basis, nil
+}
+
+// refresh returns the rules in force. The caller holds mu.
+func (t *Trust) refresh() *rules {
+	old := t.rules
+	if old == nil {
+		t.rules = readRules(t.conf.Host.Proxmox, t.conf.SourceVersion).current(t.conf.Source)
+		t.confirmed, t.refused = make(map[string]string), make(map[string][]*x509.Certificate)
+	} else {
+		t.rules = old.current(t.conf.Source)
+	}
+	if old == nil || (old != t.rules && !reflect.DeepEqual(old.record, t.rules.record)) {
+		t.vouched = readMemory(t.memory, t.rules.record)
+	}
+	return t.rules
+}
+
+// node returns what is known about an address. The caller holds mu, and has called refresh.
+func (t *Trust) node(address string) Node {
+	n := t.rules.record.At(address)
+	n.Node = cmp.Or(t.configuredName(address), n.Node)
+	n.Fingerprint = cmp.Or(t.vouched[address], n.Fingerprint)
+	return n
+}
+
+// configuredName returns the node that host.proxmox.nodes has at an address, or "".
+func (t *Trust) configuredName(address string) string {
+	nodes := t.conf.Host.Proxmox.Nodes
+	for _, name := range slices.Sorted(maps.Keys(nodes)) {
+		if AddressOf(nodes[name]) == address {
+			return name
+		}
+	}
+	return ""
+}
+
+// Nodes returns what is known about each configured https address, that of host.proxmox.url first.
+func (t *Trust) Nodes() []Node {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.refresh()
+	p := t.conf.Host.Proxmox
+	var all []Node
+	for _, url := range append([]string{p.URL}, slices.Sorted(maps.Values(p.Nodes))...) {
+		if n := t.node(AddressOf(url)); n.Address != "" && !slices.Contains(all, n) {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// Confirm makes this Trust accept a certificate at an address, whatever the configuration says. The caller must have
+// compared the fingerprint with a source other than the server.
+func (t *Trust) Confirm(address, fingerprint string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.refresh()
+	t.confirmed[address] = fingerprint
+}
+
+// Untrusted returns the nodes whose last certificate was refused, and would still be refused.
+func (t *Trust) Untrusted() []*UntrustedError {
+	t.mu.Lock()
+	refused := maps.Clone(t.refused)
+	t.mu.Unlock()
+	var all []*UntrustedError
+	for _, address := range slices.Sorted(maps.Keys(refused)) {
+		if _, refusal := t.known(address, refused[address]); refusal != nil {
+			all = append(all, refusal)
+		}
+	}
+	return all
+}
