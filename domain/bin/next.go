@@ -153,7 +153,7 @@ func (g Guest) enter(l Look, policy Terms, now time.Time) Step {
 	case !g.InBin() && len(seen.Obstacles) > 0:
 		return Step{Do: Hold, Why: seen.Obstacles.String(), At: g.Day}
 	case g.InBin() && l.MarkedAt.IsZero():
-		return g.mark(l)
+		return g.mark(l, now)
 	}
 	e := &Began{
 		Check: seen.check(), Terms: g.Terms.stricter(policy), Fingerprint: fingerprintOf(seen.Observed),
@@ -187,15 +187,17 @@ func (g Guest) daysCountFrom(l Look, now time.Time) time.Time {
 }
 
 // mark puts the guest into the recycle bin.
-func (g Guest) mark(l Look) Step {
+func (g Guest) mark(l Look, now time.Time) Step {
 	obstacles := l.Guest.Obstacles
 	why := cmp.Or(obstacles.String(), l.Failure)
-	// Locks and failures can pass, so they hold the guest until its order expires. With the line, the op that wrote it isn't settled yet.
-	passes := len(obstacles) == 0 || obstacles.Has(op.FieldLock) || g.hasBinNote(l.Guest.Observed)
+	// Locks and failures can pass, so they hold the guest until its order expires.
+	passes := len(obstacles) == 0 || obstacles.Has(op.FieldLock)
+	// The op that wrote the line may still turn out to have succeeded. If people have settled it otherwise, it never will.
+	mayBeMarked := g.hasBinNote(l.Guest.Observed) && now.Sub(g.At) < checkEvery
 	switch {
 	case why == "":
 		return Step{Do: Mark}
-	case passes:
+	case passes || mayBeMarked:
 		return Step{Do: Hold, Why: g.Name() + " can't be put into the recycle bin yet: " + why, At: g.Order.ExpiresAt}
 	}
 	return record(g.strand(l, StrandedUnmarked, "%s can't be put into the recycle bin: %s", g.Name(), why))

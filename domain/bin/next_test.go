@@ -252,3 +252,15 @@ func TestOnlyProofMakesAnotherGuest(t *testing.T) {
 		}
 	}
 }
+
+// People have settled the op that marked it as unknown, so no success will ever be on record.
+func TestMarksWithoutARecordStrandAGuestAfterADay(t *testing.T) {
+	g := guestsInEachState(t)[bin.StateEntering]
+	seen := &bin.Seen{Observed: asItWas(), Obstacles: op.Obstacles{{Field: op.FieldProtection, Text: "the guest is protected"}}}
+	if step := bin.Next(g, bin.Look{Guest: seen}, terms, g.At.Add(time.Hour)); step.Do != bin.Hold {
+		t.Errorf("after an hour: got %+v, want it held", step)
+	}
+	if step := bin.Next(g, bin.Look{Guest: seen}, terms, g.At.Add(aDay)); step.Event == nil || step.Event.Type() != bin.TypeStranded {
+		t.Errorf("after a day: got %+v, want it stranded", step)
+	}
+}
