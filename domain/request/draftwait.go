@@ -27,7 +27,7 @@ type draftWait struct {
 // draftWait decides how the guest of a new request waits, or refuses the request. Terms are those of the request's role.
 func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent, seen op.Observed, terms bin.Terms) (draftWait, error) {
 	w, undo := draftWait{wait: spec.In}, terms.Undo()
-	waits := undo > 0 || spec.In > 0 && canWait(in)
+	waits := undo > 0 || (spec.In > 0 && canWait(in))
 	if !waits && in.Class != op.GuestDestroy {
 		return w, nil
 	}

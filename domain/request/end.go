@@ -25,12 +25,15 @@ func (d *Desk) endFor(h History, epoch uint64, o *op.Op) Event {
 	if interrupted(o) && d.cfg.Clock.Now().Before(h.Order.ExpiresAt) {
 		return nil
 	}
+	voided := o.State == op.StateVoided
+	voidedInTime := voided && o.Since.Before(h.Order.ExpiresAt)
+	keptInBin := voided && h.inBin() && bin.IsCaller(o.Voided.VoidedBy)
 	switch {
 	case o.Started != nil && o.Started.Standing != nil:
 		return &Withdrawn{Header: head, Reason: "a standing order covers it now, so it needs no approval"}
 	case o.Started != nil && o.Started.PayloadSHA256 != h.Made.DocumentSHA256:
 		return &Withdrawn{Header: head, Reason: "another order was submitted with its nonce, so it can't run any more; ask again"}
-	case o.State == op.StateVoided && (o.Since.Before(h.Order.ExpiresAt) || h.inBin() && bin.IsCaller(o.Voided.VoidedBy)):
+	case voidedInTime || keptInBin:
 		by := o.Voided.VoidedBy
 		if !bin.IsCaller(by) {
 			by = ""
@@ -40,7 +43,7 @@ func (d *Desk) endFor(h History, epoch uint64, o *op.Op) Event {
 			reason = journal.FitText(reason + ". " + o.Released.Reason)
 		}
 		return &Withdrawn{Header: head, By: by, Reason: reason}
-	case o.State == op.StateVoided && o.Started == nil:
+	case voided && o.Started == nil:
 		return &Expired{Header: head}
 	}
 	return &Submitted{Header: head, OpID: o.OpID}
@@ -109,10 +112,12 @@ func (d *Desk) endIfDue(ctx context.Context, epoch uint64, n op.Nonce) (History,
 		if _, ok := end.(*Submitted); ok && mayBeInterrupted(&o) {
 			return nil, nil
 		}
-		if end != nil && (h.inBin() || h.hasWait() && bin.Keeps(&o)) {
+		isKeep := h.hasWait() && bin.Keeps(&o)
+		if end != nil && (h.inBin() || isKeep) {
 			// It enters the stream before it can end: an older version's request may have left marks, and a void may be a keep.
 			g, err := d.assignOrder(ctx, epoch, h)
-			if listed = h.inBin() && g.Request == n && g.State.Active(); listed || err != nil {
+			listed = h.inBin() && g.Request == n && g.State.Active()
+			if listed || err != nil {
 				return nil, err
 			}
 		}
@@ -310,7 +315,10 @@ func (d *Desk) void(ctx context.Context, n op.Nonce, by, reason string) error {
 // mayDecline reports whether a caller's person holds the role that approves a request. After the request's end, the caller can
 // only repeat its own decline.
 func (d *Desk) mayDecline(ctx context.Context, by Caller, h History) bool {
-	if e, ended := h.End.(*Withdrawn); !by.Approves || by.Agent || h.State != StateOpen && (!ended || e.By != by.Name) {
+	e, withdrawn := h.End.(*Withdrawn)
+	repeats := withdrawn && e.By == by.Name
+	inTime := h.State == StateOpen || repeats
+	if !by.Approves || by.Agent || !inTime {
 		return false
 	}
 	p, err := d.policy(ctx)

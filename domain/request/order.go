@@ -29,10 +29,11 @@ const (
 func (h History) inBin() bool { return h.Order.SetAside != "" }
 
 // hasWait reports whether a guest or its volume has to stay unchanged until the request's op runs.
-func (h History) hasWait() bool { return h.inBin() || h.waits() && canWait(h.Order.Intent()) }
+func (h History) hasWait() bool { return h.inBin() || (h.waits() && canWait(h.Order.Intent())) }
 
 func canWait(in op.Intent) bool {
-	return in.NeedsStoppedGuest() || in.Class == op.VolumeDelete && in.Target.Owner() != 0
+	deletesGuestVolume := in.Class == op.VolumeDelete && in.Target.Owner() != 0
+	return in.NeedsStoppedGuest() || deletesGuestVolume
 }
 
 // WaitsIn returns engine.Config.Waits for the requests in a ledger.
@@ -53,7 +54,8 @@ type obsolete struct{ by, why string }
 // shouldn't be asked to approve it.
 func (d *Desk) whyObsolete(ctx context.Context, h History) (*obsolete, error) {
 	target := h.Order.Target
-	if target.Owner() == 0 || !h.hasWait() && !bin.CanBeBarred(h.Order) {
+	canBeRuledOut := h.hasWait() || bin.CanBeBarred(h.Order)
+	if target.Owner() == 0 || !canBeRuledOut {
 		return nil, nil //nolint:nilnil // it isn't
 	}
 	streams := []string{bin.StreamOf(target)}
@@ -102,6 +104,7 @@ func (d *Desk) whyHeld(ctx context.Context, h History, g bin.Guest) (*obsolete, 
 
 // replacedIn returns why a request with a wait is not its guest's order any more, or can't become it.
 func (h History) replacedIn(g bin.Guest) *obsolete {
+	sameStay := h.inBin() && h.Order.SetAside == g.Order.SetAside
 	switch own := g.Request == h.Made.Nonce; {
 	case !h.hasWait() || g.State == bin.StateNone, own && g.State != bin.StateGone:
 		return nil
@@ -109,7 +112,7 @@ func (h History) replacedIn(g bin.Guest) *obsolete {
 		return &obsolete{bin.ByBin, g.Name() + " was destroyed outside writ, or by another order"}
 	case !h.Made.At.After(g.Order.MadeAt):
 		return &obsolete{bin.ByNewer, fmt.Sprintf("a newer request for %s replaces it: %s", g.Name(), g.Request.Short())}
-	case h.inBin() && h.Order.SetAside == g.Order.SetAside && (!g.State.Active() || g.State == bin.StateLeaving):
+	case sameStay && (!g.State.Active() || g.State == bin.StateLeaving):
 		return &obsolete{bin.ByBin, g.Name() + " left the recycle bin while this was requested"}
 	case mayBeMarked(g) && h.Order.SetAside != g.Order.SetAside:
 		return &obsolete{bin.ByBin, fmt.Sprintf("request %s has put %s into the recycle bin at the same time", g.Request.Short(), g.Name())}
@@ -129,7 +132,8 @@ func (h History) needsApproval(draft *Drafted, g bin.Guest) bool {
 	if draft != nil {
 		repeats = draft.ByTool && (draft.Kept || bin.Covering(g.Keeps, bin.IdentityIn(h.Order)) != nil)
 	}
-	return h.inBin() && len(h.Approvals) == 0 && (h.Made.ByAgent || repeats)
+	mayBeMistaken := h.Made.ByAgent || repeats
+	return h.inBin() && len(h.Approvals) == 0 && mayBeMistaken
 }
 
 // assignOrder makes an open request its guest's order, if it is to be that, and returns the guest. It doesn't need the host.

@@ -139,24 +139,27 @@ func (d *Desk) reconcileWaiting(ctx context.Context, epoch uint64, h History) er
 	}
 	own, now := g.Request == n, d.cfg.Clock.Now()
 	_, halted := d.acceptingEpoch() // the clock may be wrong
+	awaitsFirstApproval := h.inBin() && !h.Order.AtOnce && len(h.Approvals) == 0
+	timedOut := now.Sub(h.Made.At) >= firstApprovalTimeout && halted == nil
 	switch {
 	case !now.Before(h.Order.ExpiresAt) && (!own || !h.inBin()):
 		err = d.expire(ctx, epoch, h)
-	case !own && h.inBin() && !h.Order.AtOnce && len(h.Approvals) == 0 && now.Sub(h.Made.At) >= firstApprovalTimeout && halted == nil:
+	case !own && awaitsFirstApproval && timedOut:
 		err = d.void(ctx, n, bin.ByBin, notApproved)
 	}
 	if err != nil {
 		return err
 	}
 	_, o, err := d.endIfDue(ctx, epoch, n)
-	if err == nil && own && o.State == op.StateVoided && g.State.Active() && g.State != bin.StateLeaving {
+	stillWaits := own && g.State.Active() && g.State != bin.StateLeaving
+	if err == nil && stillWaits && o.State == op.StateVoided {
 		d.keeper.Wake(g.Stream) // a standby may have voided it
 	}
 	if err == nil {
 		d.setProblem(n, "")
-		d.editCacheEntry(n, func(entry *cacheEntry) {
-			entry.isGuestOrder = own && h.Order.Target.Guest != nil && (g.State == bin.StateWaiting || g.InBin() && g.State != bin.StateEntering)
-		})
+		enteredBin := g.InBin() && g.State != bin.StateEntering
+		keeperDrives := g.State == bin.StateWaiting || enteredBin
+		d.editCacheEntry(n, func(entry *cacheEntry) { entry.isGuestOrder = own && h.Order.Target.Guest != nil && keeperDrives })
 	}
 	return err
 }
