@@ -223,7 +223,10 @@ func whatToCheck(o *op.Op) []string {
 func identity(seen op.Observed) string {
 	var parts []string
 	for _, p := range []struct{ name, value string }{
-		{"name", seen.Name}, {"SMBIOS UUID", seen.SMBIOSUUID}, {"generation id", seen.VMGenID}, {"uid", seen.UID},
+		{"name", seen.Name},
+		{"SMBIOS UUID", seen.SMBIOSUUID},
+		{"generation id", seen.VMGenID},
+		{"uid", seen.UID},
 		{"config digest", seen.Digest},
 	} {
 		if p.value != "" {

@@ -19,7 +19,7 @@ func TestApprovedCallTurnsOffNextIDSwitch(t *testing.T) {
 		t.Fatalf("a new range: got %s, want it to pass", a.body)
 	}
 	r := alice.asks("PUT", options, weaker)
-	if now := string(alice.call("GET", options, "").body); !strings.Contains(now, "enforce") {
+	if now := alice.call("GET", options, "").body; !strings.Contains(now, "enforce") {
 		t.Fatalf("options before the approval: got %s, want enforce", now)
 	}
 	w.sign(r)
@@ -27,7 +27,7 @@ func TestApprovedCallTurnsOffNextIDSwitch(t *testing.T) {
 	if o := w.endedOp(r.Nonce); o.Succeeded == nil {
 		t.Errorf("the op is %s: %+v", o.State, o.Failed)
 	}
-	if now := string(alice.call("GET", options, "").body); strings.Contains(now, "enforce") || !strings.Contains(now, "unique") {
+	if now := alice.call("GET", options, "").body; strings.Contains(now, "enforce") || !strings.Contains(now, "unique") {
 		t.Errorf("options: got %s, want unique without enforce", now)
 	}
 	w.wantSound()

@@ -33,8 +33,8 @@ func approvedByRequester(now time.Time) requests.OpRequest {
 
 func TestEffectOfAPolicyChangeOnARequest(t *testing.T) {
 	now := time.Date(2027, 1, 5, 9, 0, 0, 0, time.UTC)
-	undo := func(days time.Duration) func(policyDraft) {
-		return func(p policyDraft) { p.setRecycleBin(days * aDay) }
+	undo := func(days int) func(policyDraft) {
+		return func(p policyDraft) { p.setRecycleBin(time.Duration(days) * aDay) }
 	}
 	secondPerson := func(p policyDraft) { p.set("false", "roles", everydayRole, "requester_counts") }
 	same := func(*requests.OpRequest) {}
