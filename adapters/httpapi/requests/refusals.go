@@ -46,7 +46,7 @@ func refusedRequestStatus(reason string) int {
 	switch reason {
 	case string(gate.Malformed), string(gate.UnknownClass), string(gate.LifetimeTooLong), route.TooLarge, "no-executor", "key-used":
 		return http.StatusUnprocessableEntity
-	case "not-found", "no-identity", "plan-incomplete", "not-now":
+	case "not-found", "no-identity", "plan-incomplete", "not-now", "another-target":
 		return http.StatusPreconditionFailed
 	case "not-open", route.InFlight, string(gate.SignedAlready):
 		return http.StatusConflict

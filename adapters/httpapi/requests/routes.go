@@ -34,6 +34,8 @@ type askInput struct {
 		SetAside string      `json:"set_aside,omitempty" maxLength:"32" doc:"guest-destroy: refuse the request unless the guest is still in the recycle bin, under this set_aside."`
 		ShutDown bool        `json:"shut_down,omitempty" doc:"If the guest is running, also request its shutdown, with the parameters timeout and force_stop. The operation runs once the shutdown has succeeded. Both need signatures; the member after names the request for the shutdown."`
 		Strict   bool        `json:"strict,omitempty" doc:"Also void the order if the guest's configuration changes in any way."`
+
+		Expect *ExpectedGuest `json:"expect,omitempty" doc:"Refuse the request (another-target) unless the guest has this name and MAC address."`
 	}
 }
 
@@ -176,6 +178,9 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 		Intent: ops.IntentBody{Class: in.Body.Intent.Class, Target: ops.TargetBody(in.Body.Intent.Target), Params: in.Body.Intent.Params}.Op(),
 		Reason: in.Body.Reason, Role: in.Body.Role, Strict: in.Body.Strict, ShutDown: in.Body.ShutDown, AtOnce: in.Body.AtOnce,
 		SetAside: op.Nonce(in.Body.SetAside),
+	}
+	if in.Body.Expect != nil {
+		asked.Means = in.Body.Expect.Mismatch
 	}
 	if in.Body.ValidFor != "" {
 		var err error
