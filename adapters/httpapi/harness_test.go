@@ -26,6 +26,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/settlement"
@@ -169,6 +170,7 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 			Policy: func(context.Context) (*gate.Policy, error) { return gate.Compile(s.policy, 7) },
 		}),
 		Passkeys: requests.PasskeyConfig{Reload: func(context.Context, op.Digest) (*gate.Policy, error) { return gate.Compile(s.policy, 7) }},
+		Releases: hostversion.NewBook(s.store, clocktest.Clock{}),
 		Callers:  route.AuthConfig{SignIns: signin.NewBook(s.store, clocktest.Clock{}, "i-1")},
 		Ops: ops.Config{
 			Status: &s.status, Changes: manyChanges{}, Applied: noKeys{},

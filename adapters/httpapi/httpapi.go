@@ -64,6 +64,8 @@ type Config struct {
 	Settlements ops.Settlements
 	// Passkeys configures the routes for new passkeys; a nil Reload disables them.
 	Passkeys requests.PasskeyConfig
+	// Releases records the releases of the host; nil disables its routes.
+	Releases Releases
 
 	Ready []Check
 	// Audience is what op documents must name.
@@ -150,6 +152,7 @@ func New(cfg Config) (*API, error) {
 	a.registerWebPage()
 	a.registerSession()
 	a.registerPolicy()
+	a.registerRelease()
 	a.serveOpenAPI()
 	return a, nil
 }

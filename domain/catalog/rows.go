@@ -8,6 +8,7 @@ import (
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -190,6 +191,10 @@ var rows = []Row{
 	row(op.TypeRollbackAccepted, op.LedgerStream, func(e *op.RollbackAccepted) string {
 		return fmt.Sprintf("%s accepted an older copy of the ledger: %s", e.By, e.Reason)
 	}, collect(notice.AlarmEvent)),
+	row(hostversion.TypeSeen, hostversion.Stream, func(e *hostversion.Seen) string { return "the host runs Proxmox VE " + e.Release }),
+	row(hostversion.TypeRehearsed, hostversion.Stream, func(e *hostversion.Rehearsed) string {
+		return fmt.Sprintf("%s reports that a rehearsal has passed on Proxmox VE %s", e.By, e.Release)
+	}),
 	row(feature.TypeUsed, feature.Stream, func(e *feature.Used) string { return e.What + "; older versions can't read that" }),
 	row(op.TypeStoreClosed, op.StoreStream, func(e *op.StoreClosed) string {
 		return fmt.Sprintf("%s moved the ledger to %s", e.By, e.To)

@@ -25,13 +25,14 @@ const (
 	OpUnresolved   Kind = "op.unresolved"   // people have to find out how an op ended
 	Alarm          Kind = "alarm"           // writ launches no ops, or something was destroyed without one
 	PolicyChanged  Kind = "policy.changed"  // every recipient gets it
+	HostChanged    Kind = "host.changed"    // the host runs another major or minor version
 	Seal           Kind = "seal"            // the daily one, for recipients that name this kind
 	Test           Kind = "test"            // sent by hand
 )
 
 // Kinds returns the kinds that a recipient can choose.
 func Kinds() []Kind {
-	return []Kind{RequestWaiting, OpSucceeded, OpFailed, GuestRecycled, OpUnresolved, Alarm, PolicyChanged, Seal}
+	return []Kind{RequestWaiting, OpSucceeded, OpFailed, GuestRecycled, OpUnresolved, Alarm, PolicyChanged, HostChanged, Seal}
 }
 
 // A Notice is one message. It contains no credential, and opening its link changes nothing.

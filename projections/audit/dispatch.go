@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/feature"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -165,6 +166,8 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		w.outsideEvent(e)
 	case stream == feature.Stream:
 		w.featureEvent(e)
+	case stream == hostversion.Stream:
+		w.releaseEvent(e)
 	case stream == gate.PolicyStream:
 		a.policyEvent(e)
 	case stream == op.LedgerStream:
@@ -214,7 +217,8 @@ func ours(typ string) bool {
 	case op.TypeRefused, op.TypeRefusalsCounted, op.TypeContested, op.TypeVolumesSeen, op.TypeUPIDAdopted, op.TypeTookOver,
 		op.TypeAlive, op.TypeRollbackAccepted, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
 		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
-		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, bin.TypeDisksListed, request.TypeDrafted:
+		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, bin.TypeDisksListed, request.TypeDrafted,
+		hostversion.TypeSeen, hostversion.TypeRehearsed:
 		return true
 	}
 	return decodes(op.Decode, typ) || decodes(request.Decode, typ) || decodes(bin.Decode, typ) ||

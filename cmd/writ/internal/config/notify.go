@@ -37,8 +37,8 @@ type Notify struct {
 	// People are the readers, by their names in the policy. They are only notified of open
 	// decisions that one of them can still make. Default: of all.
 	People []string `yaml:"people"`
-	// Of selects events: request.waiting, op.succeeded, op.failed, guest.recycled, op.unresolved, alarm, seal. Default:
-	// all but seal. Every recipient gets policy.changed.
+	// Of selects events: request.waiting, op.succeeded, op.failed, guest.recycled, op.unresolved, alarm,
+	// host.changed, seal. Default: all but seal. Every recipient gets policy.changed.
 	Of []notice.Kind `yaml:"of"`
 }
 

@@ -120,7 +120,7 @@ func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
 				return made, ExplainReadOnly(err)
 			},
 		},
-		Requests: s.desk, StandingOrders: s.standingDesk,
+		Requests: s.desk, Releases: s.releases, StandingOrders: s.standingDesk,
 		Settlements: settlement.NewBook(settlement.Config{
 			Identity: s.identity(), Store: s.Store, Clock: clock.System{}, Policy: s.policies.Current,
 		}),

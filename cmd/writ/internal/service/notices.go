@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
@@ -39,9 +40,10 @@ func (s *Service) startNotices(ctx context.Context) error {
 		names = append(names, r.Name)
 	}
 	observer := s.metrics.Notices(names)
+	streams := []string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream, hostversion.Stream}
 	sender := notice.NewSender(notice.Config{
 		Store: s.Store, Recipients: recipients, Page: s.opts.Config.Serve.LinkedPage(), End: s.endOfLedger,
-		Streams: eventstore.Filter{StreamPrefixes: append([]string{op.StreamPrefix, request.StreamPrefix, bin.StreamPrefix, outside.Stream}, announcedStreams...)},
+		Streams: eventstore.Filter{StreamPrefixes: append(streams, announcedStreams...)},
 		Make:    s.noticeOf, Now: s.noticesNow, Clock: clock.System{}, Observer: observer, Log: s.opts.Log,
 	})
 	s.running.Go(func() {
@@ -94,6 +96,13 @@ func (s *Service) noticeOf(ctx context.Context, e eventstore.Recorded) (*notice.
 			return nil, nil //nolint:nilerr,nilnil // audits report unreadable events
 		}
 		return notice.OfOp(event, s.documentOf(ctx, op.HeaderOf(event).Nonce)), nil
+	}
+	if e.Type == hostversion.TypeSeen {
+		var seen hostversion.Seen
+		if op.Unmarshal(e.Data, &seen) != nil {
+			return nil, nil //nolint:nilerr,nilnil // as above
+		}
+		return notice.OfRelease(op.ID(e.ID), seen), nil
 	}
 	if string(e.Stream) == outside.Stream {
 		event, err := outside.Decode(e.Type, e.Data)

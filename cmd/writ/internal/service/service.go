@@ -85,6 +85,7 @@ type Service struct {
 	tokens            tokensInForce
 	userConfig        userConfigState
 	hostToken         hostToken
+	releases          releases
 	metrics           *metrics.Metrics
 	tracer            *tracing.Tracer // nil unless ops are traced
 	opsInFlight       *recoveryqueue.Queue
@@ -120,7 +121,7 @@ func Start(ctx context.Context, o Options) (_ *Service, err error) {
 	}
 	for _, step := range []func(context.Context) error{
 		s.startTracing, s.openHost, s.openStore, s.startViews, s.startEngine, s.startDesk, s.startStanding, s.watchOutside, s.startEvents,
-		s.startGateway, s.watchHostToken, s.startNotices, s.startSeals, s.startHTTP,
+		s.startGateway, s.watchHostToken, s.startNotices, s.startSeals, s.watchRelease, s.startHTTP,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err

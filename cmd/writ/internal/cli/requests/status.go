@@ -31,6 +31,8 @@ type status struct {
 	Person  string `json:"person,omitempty"` // empty if the service doesn't know the caller's
 	Page    string `json:"page,omitempty"`
 	Running int    `json:"running"` // operations
+	// Rehearse is the host's new release, until writ rehearse has passed on it.
+	Rehearse string `json:"rehearse,omitempty"`
 
 	ToApprove []requests.OpRequest     `json:"to_approve"`
 	ForOthers int                      `json:"for_others"` // requests that only others can approve
@@ -92,6 +94,10 @@ func readStatus(ctx context.Context, c *apiclient.Client) (*status, error) {
 	var standing requests.StandingList
 	s.unread("standing orders", c.Get(ctx, "/v1/standing", &standing))
 	s.addFreeze(standing.Freeze)
+	var host httpapi.HostRelease
+	if c.Get(ctx, "/v1/release", &host) == nil && host.RehearsalDue { // older services lack the route
+		s.Rehearse = host.Release
+	}
 	s.OK = len(s.Problems) == 0
 	return s, ctx.Err()
 }
@@ -189,6 +195,9 @@ func (s *status) text(w io.Writer) {
 		console.Paragraph(w, "  "+text)
 	}
 	printRest(w, len(s.Problems)-statusProblems, "writ status --json")
+	if s.Rehearse != "" {
+		fmt.Fprintf(w, "Proxmox VE is now at %s. To check that writ works with it: sudo writ rehearse\n", s.Rehearse)
+	}
 	s.requestsText(w)
 	s.binText(w)
 	if s.Page != "" {

@@ -47,7 +47,7 @@ func TestStatusNamesEachProblem(t *testing.T) {
 }
 
 func TestStatusFitsOneScreen(t *testing.T) {
-	s := status{Person: "ben", Page: "https://writ.example.org"}
+	s := status{Rehearse: "10.0", Person: "ben", Page: "https://writ.example.org"}
 	for i := range 100 {
 		target, name := ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100 + i}}, fmt.Sprintf("runner-%d.build.example.org", i)
 		s.addOps(ops.Recovery{Ops: []ops.RecoveryItem{{Nonce: "6f1c9a0e5d", Class: "guest-destroy", Target: target, Name: name, Indeterminate: true}}})

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox"
@@ -18,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/domain/hostversion"
 )
 
 // certificateSoon is how long before its expiry a certificate causes a warning.
@@ -71,25 +71,22 @@ func (dr *doctor) checkVersion(ctx context.Context) {
 		dr.diagnosis.add(Fail, "version", "", "%v", err)
 		return
 	}
-	major, minor := versionNumbers(v.Version)
-	switch {
-	case major == 8 && minor >= 4, major == 9:
-		dr.diagnosis.ok("version", "Proxmox VE %s", v.Version)
-	case major == 8 && minor >= 1:
-		dr.diagnosis.add(Warn, "version", "upgrade to 8.4 or 9", "Proxmox VE %s: tests run against what 8.4 and 9.2 accept", v.Version)
-	case major > 9:
-		dr.diagnosis.add(Warn, "version", "look for a newer writ", "Proxmox VE %s is newer than what this program knows", v.Version)
-	default:
-		dr.diagnosis.add(Fail, "version", "upgrade to 8.4 or 9", "Proxmox VE %s is not supported", v.Version)
-	}
+	dr.judgeVersion(v.Version)
 }
 
-func versionNumbers(v string) (major, minor int) {
-	first, rest, _ := strings.Cut(v, ".")
-	second, _, _ := strings.Cut(rest, ".")
-	major, _ = strconv.Atoi(first)
-	minor, _ = strconv.Atoi(second)
-	return major, minor
+func (dr *doctor) judgeVersion(version string) {
+	release, _ := hostversion.Parse(version) // one that doesn't parse isn't supported
+	switch {
+	case release.After(hostversion.Newest):
+		dr.diagnosis.add(Warn, "version", "run writ rehearse, and look for a newer writ",
+			"Proxmox VE %s is newer than %s, the newest release that this writ knows", version, hostversion.Newest)
+	case release.After(hostversion.Release{Major: 8, Minor: 3}):
+		dr.diagnosis.ok("version", "Proxmox VE %s", version)
+	case release.After(hostversion.Release{Major: 8, Minor: 0}):
+		dr.diagnosis.add(Warn, "version", "upgrade to 8.4 or 9", "Proxmox VE %s: tests run against what 8.4 and 9.2 accept", version)
+	default:
+		dr.diagnosis.add(Fail, "version", "upgrade to 8.4 or 9", "Proxmox VE %s is not supported", version)
+	}
 }
 
 func (dr *doctor) checkCertificates(endpoints []inventory.EndpointCheck) {

@@ -1,0 +1,74 @@
+package service
+
+import (
+	"context"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/hostversion"
+)
+
+const (
+	// releaseInterval is how often the service asks the host for its version.
+	releaseInterval = time.Minute
+	// releaseTimeout keeps a host that is down from delaying writ status.
+	releaseTimeout = 3 * time.Second
+)
+
+// releases checks the host's release before it answers from the ledger. It implements httpapi.Releases.
+type releases struct {
+	service *Service
+	book    *hostversion.Book
+}
+
+// watchRelease records each new release of the host.
+func (s *Service) watchRelease(ctx context.Context) error {
+	ctx = s.untilClosed(ctx)
+	s.releases = releases{service: s, book: hostversion.NewBook(s.Store, clock.System{})}
+	s.running.Go(func() {
+		select {
+		case <-s.engine.Ready():
+		case <-ctx.Done():
+			return
+		}
+		for {
+			s.releases.check(ctx)
+			if (clock.System{}).Wait(ctx, releaseInterval) != nil {
+				return
+			}
+		}
+	})
+	return nil
+}
+
+// check records the host's release if it is new. It ignores errors: the next check tries again, and /readyz reports a host or
+// a ledger that fails.
+func (r releases) check(ctx context.Context) {
+	e := r.service.engine
+	mayBeOldCopy := !route.Ended(e.Ready()) || e.Suspended() != nil
+	if mayBeOldCopy || !e.Leadership().Leads {
+		return
+	}
+	brief, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+	v, err := r.service.host.Version(brief)
+	if err != nil {
+		return
+	}
+	if release, err := hostversion.Parse(v.Version); err == nil {
+		_ = r.book.See(ctx, release)
+	}
+}
+
+// Read implements httpapi.Releases.
+func (r releases) Read(ctx context.Context) (hostversion.History, error) {
+	r.check(ctx)
+	return r.book.Read(ctx)
+}
+
+// Rehearse implements httpapi.Releases.
+func (r releases) Rehearse(ctx context.Context, release hostversion.Release, by string) (hostversion.History, error) {
+	r.check(ctx)
+	return r.book.Rehearse(ctx, release, by)
+}
