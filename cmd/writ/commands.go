@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/rehearse"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/signing"
@@ -25,7 +26,8 @@ var groups = []struct {
 }{
 	{"Everyday:", []string{"approve", "bin", "changes", "decline", "keep", "ops", "plan", "request", "requests", "status"}},
 	{"Set-up:", []string{
-		"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "serve", "setup", "token",
+		"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "rehearse",
+		"serve", "setup", "token",
 	}},
 	{"Operations:", []string{"applied", "cosign", "freeze", "recovery", "sign", "standing", "store", "submit", "void"}},
 	{"Auditors:", []string{"audit", "events", "inspect"}},
@@ -44,6 +46,7 @@ func newRootCmd(c *console.Console) *cobra.Command {
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "print JSON, one object a line, for programs")
 	root.AddCommand(newDemoCmd(c), newServeCmd(c), newHealthcheckCmd(c), newVersionCmd(c), newManualCmd(), setup.NewDoctorCommand(c), simcluster.NewCommand(c))
+	root.AddCommand(rehearse.NewCommand(c, root.Version))
 	root.AddCommand(slices.Concat(
 		apiclient.Commands(c), requests.Commands(c, readVersion().Version), signing.Commands(c), ops.Commands(c), setup.Commands(c), admin.Commands(c),
 	)...)

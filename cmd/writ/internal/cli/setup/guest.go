@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
@@ -113,7 +114,7 @@ func (s *setupSession) await(ctx context.Context, node, task string) error {
 			return err
 		}
 		if is.Status == "stopped" {
-			if is.Exit != "OK" {
+			if is.Exit != "OK" && !strings.HasPrefix(is.Exit, "WARNINGS") {
 				return fmt.Errorf("the task %s ended with: %s", task, is.Exit)
 			}
 			return nil

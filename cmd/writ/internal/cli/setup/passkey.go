@@ -54,7 +54,7 @@ func (e enrolment) showLink() error {
 	how := "Open this link in a browser on this machine."
 	if hostOf(link) != "localhost" {
 		how = "Scan the code with " + e.person + "'s phone, or open this link there."
-		code, err := qrText(link, console.IsColoured(e.Err))
+		code, err := QRText(link, console.IsColoured(e.Err))
 		if err != nil {
 			return err
 		}
@@ -64,8 +64,8 @@ func (e enrolment) showLink() error {
 	return nil
 }
 
-// qrText draws a QR code. Its light parts are the text, so without colours it needs a dark terminal.
-func qrText(link string, coloured bool) (string, error) {
+// QRText draws a QR code. Its light parts are the text, so without colours it needs a dark terminal.
+func QRText(link string, coloured bool) (string, error) {
 	code, err := qrcode.New(link, qrcode.Low)
 	if err != nil {
 		return "", err

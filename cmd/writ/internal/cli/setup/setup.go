@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -140,17 +139,8 @@ func newSetupCmd(a *app) *cobra.Command {
       --admin-token root@pam!setup --admin-token-secret-file secret`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := console.OneOf(cmd, "admin-password-file", "admin-token"); err != nil {
+			if err := f.checkLogin(cmd); err != nil {
 				return err
-			}
-			if (f.adminToken == "") != (f.adminSecret == "") {
-				return console.Usagef("--admin-token and --admin-token-secret-file belong together")
-			}
-			if !strings.Contains(f.admin, "@") {
-				return console.Usagef("--admin: %q names no realm: write root@pam, or alice@pve", f.admin)
-			}
-			if owner, name, _ := strings.Cut(f.adminToken, "!"); f.adminToken != "" && (!strings.Contains(owner, "@") || name == "") {
-				return console.Usagef("--admin-token: %q is not user@realm!name, such as root@pam!setup", f.adminToken)
 			}
 			if err := checkAnswerFlags(cmd); err != nil {
 				return err
@@ -175,10 +165,7 @@ func newSetupCmd(a *app) *cobra.Command {
 	fl.StringVar(&f.person, "person", "", "who may order things, by the name in the policy (default: your login name)")
 	fl.StringVar(&f.key, "key", "", "their public key, as a file or as the line in it (default: ~/.ssh/id_ed25519.pub)")
 	fl.StringVar(&f.vmids, "vmids", allGuests, "guests that they may order things for, as a number or range")
-	fl.StringVar(&f.admin, "admin", "root@pam", "administrator of the host who signs in for this")
-	fl.StringVar(&f.adminPassword, "admin-password-file", "", "file with their password alone")
-	fl.StringVar(&f.adminToken, "admin-token", "", "API token of an administrator, in place of a password: user@realm!name, with all of its rights")
-	fl.StringVar(&f.adminSecret, "admin-token-secret-file", "", "file with its secret alone")
+	f.registerLogin(fl)
 	fl.BoolVar(&f.yes, "yes", false, "make the changes without asking")
 	fl.BoolVar(&f.undo, "undo", false, "remove what setup made on the host")
 	fl.BoolVar(&f.noGuest, "no-guest", false, "make no virtual machine to try the first order on")

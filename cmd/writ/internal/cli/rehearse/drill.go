@@ -1,0 +1,336 @@
+package rehearse
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/notice"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// A drill is one run of the command.
+type drill struct {
+	*console.Console
+
+	flags    flags
+	patience time.Duration
+	service  *apiclient.Client
+	policy   policy
+	record   *record
+	host     host
+
+	guests []*guest
+	notes  []string // for the report
+
+	output sync.Mutex
+}
+
+// play takes all guests through one step before the next, so that one approval covers all of them.
+//
+// The order matters. A keep bars earlier requests, so the rollback is requested after it. A guest in the recycle bin is held,
+// and a rollback would keep it, so the guest only returns there afterwards.
+func (d *drill) play(ctx context.Context) error {
+	d.withdrawEarlierRequests(ctx)
+	d.runStep(ctx, stepMake, "Making the test guests.", d.makeGuest)
+	d.runStep(ctx, stepBin, "Putting them into the recycle bin. This needs no approval.", d.putInBin)
+	d.runStep(ctx, stepKeep, "Keeping them.", d.keep)
+	d.runStep(ctx, stepSnapshot, "Taking snapshots.", d.snapshot)
+
+	d.runStep(ctx, stepRollback, "Requesting the rollbacks.", d.requestRollback)
+	d.awaitApprovals(ctx, "rollback", "rollbacks")
+	d.runStep(ctx, stepRollback, "Waiting for the rollbacks.", d.checkRollback)
+
+	d.runStep(ctx, stepDestroy, "Requesting the removal of the test guests.", d.requestDestroy)
+	d.awaitApprovals(ctx, "destroy", "destroys")
+	d.runStep(ctx, stepDestroy, "Waiting for the destroys.", d.checkDestroy)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return d.tidyUp()
+}
+
+// concurrency limits the calls that compete for the host's locks.
+const concurrency = 4
+
+// runStep calls do for each guest that takes part in a step. The step has passed for a guest unless do returns an error, or
+// leaves a request pending.
+func (d *drill) runStep(ctx context.Context, s step, progress string, do func(context.Context, *guest) error) {
+	var all sync.WaitGroup
+	var announce sync.Once
+	slots := make(chan struct{}, concurrency)
+	for _, g := range d.guests {
+		if ctx.Err() != nil || !g.takesPart(s) {
+			continue
+		}
+		announce.Do(func() { d.say("%s", progress) })
+		slots <- struct{}{}
+		all.Go(func() {
+			defer func() { <-slots }()
+			limited, cancel := context.WithTimeout(ctx, 2*d.patience) // some steps wait twice
+			defer cancel()
+			if err := do(limited, g); ctx.Err() == nil {
+				d.judge(g, s, err)
+			}
+		})
+	}
+	all.Wait()
+}
+
+// takesPart reports whether a step is to be done for a guest. If not, it records why.
+func (g *guest) takesPart(s step) bool {
+	if _, settled := g.results[s]; settled || (g.earlier && s != stepDestroy) {
+		return false
+	}
+	why := g.allowed.skips[s]
+	switch {
+	case s == stepDestroy && g.exists: // a guest is removed whatever has happened before
+		return true
+	case why != "":
+	case g.hasFailed():
+		why = "an earlier step has failed"
+	case s == stepRollback && g.results[stepSnapshot].Result != passed:
+		why = "there is no snapshot"
+	default:
+		return true
+	}
+	g.settle(s, verdict{Result: skipped, Why: why})
+	return false
+}
+
+func (g *guest) hasFailed() bool {
+	for _, v := range g.results {
+		if v.Result == failed {
+			return true
+		}
+	}
+	return false
+}
+
+// judge records the result of a step. Details go to standard error, because they can hold names and addresses.
+func (d *drill) judge(g *guest, s step, err error) {
+	if err == nil {
+		if g.pending == nil {
+			g.settle(s, verdict{Result: passed})
+		}
+		return
+	}
+	g.pending = nil
+	v, ok := errors.AsType[*verdict](err)
+	switch {
+	case ok:
+	case errors.Is(err, errGone):
+		v = failure(errGone.Error(), "")
+	default:
+		v = failure("a call to the host has failed", err.Error())
+	}
+	g.settle(s, *v)
+	if v.Result == failed || v.detail != "" {
+		d.paragraph(fmt.Sprintf("%s on %s: %s %s: %s", g, g.Storage, s, v.Result, notice.Plain(v.Error())))
+	}
+}
+
+func (d *drill) makeGuest(ctx context.Context, g *guest) error {
+	notMade := d.host.create(ctx, g)
+	_, err := d.host.look(ctx, g) // also after an error, to remove a guest that was made all the same
+	if notMade != nil {
+		return failure("the host didn't make the guest", notMade.Error())
+	}
+	if err != nil {
+		return err
+	}
+	return d.checkDisk(ctx, g)
+}
+
+func (d *drill) checkDisk(ctx context.Context, g *guest) error {
+	there, err := d.host.hasDisk(ctx, g)
+	if err == nil && !there {
+		return failure("the storage doesn't list the guest's disk", "")
+	}
+	return err
+}
+
+func (d *drill) putInBin(ctx context.Context, g *guest) error {
+	if err := d.requestBin(ctx, g); err != nil {
+		return err
+	}
+	config, err := d.host.look(ctx, g)
+	switch {
+	case err != nil:
+		return err
+	case !config.Seen.Protection:
+		return failure("the guest in the recycle bin isn't protected on the host", "")
+	case config.Seen.InBin == "":
+		return failure("the guest's notes don't say that it is in the recycle bin", "")
+	}
+	return d.checkDisk(ctx, g)
+}
+
+func (d *drill) keep(ctx context.Context, g *guest) error {
+	if err := d.requestKeep(ctx, g); err != nil {
+		return err
+	}
+	config, err := d.host.look(ctx, g)
+	switch {
+	case err != nil:
+		return err
+	case config.Seen.Protection:
+		return failure("the kept guest is still protected on the host", "")
+	case strings.TrimSpace(config.Option("description")) != guestNotes:
+		return failure("the kept guest didn't get its notes back", "")
+	}
+	return d.checkDisk(ctx, g)
+}
+
+func (d *drill) snapshot(ctx context.Context, g *guest) error {
+	able, err := d.host.canSnapshot(ctx, g)
+	if err != nil {
+		return err
+	}
+	if !able {
+		return skip("the storage has no snapshots for this type of guest", "")
+	}
+	if err := d.host.takeSnapshot(ctx, g, d.Now()); err != nil {
+		return err
+	}
+	there, err := d.host.hasSnapshot(ctx, g)
+	if err == nil && !there {
+		return failure("the host doesn't list the snapshot", "")
+	}
+	return err
+}
+
+func (d *drill) requestRollback(ctx context.Context, g *guest) error {
+	if err := d.host.changeMemory(ctx, g); err != nil {
+		return err
+	}
+	config, err := d.host.look(ctx, g)
+	if err != nil {
+		return err
+	}
+	if config.Option("memory") != memoryAfterwards { // the rollback would seem to work without doing anything
+		return failure("the host didn't save the change that the rollback is to undo", "")
+	}
+	return d.requestApproval(ctx, g, stepRollback, order{
+		Intent: op.Intent{Class: op.SnapshotRollback, Params: op.Params{Snapshot: snapshotName}}, Reason: reasonRollback,
+	})
+}
+
+func (d *drill) checkRollback(ctx context.Context, g *guest) error {
+	if err := d.awaitOp(ctx, g); err != nil {
+		return err
+	}
+	config, err := d.host.look(ctx, g)
+	switch {
+	case err != nil:
+		return err
+	case config.Option("memory") != memoryInSnapshot:
+		return failure("the guest's configuration on the host is not that of the snapshot", "")
+	case config.Seen.Lock != "":
+		return failure("the guest is still locked", "")
+	}
+	return d.checkDisk(ctx, g)
+}
+
+// requestDestroy puts a guest into the recycle bin, if the policy has one, and requests that it is destroyed now.
+func (d *drill) requestDestroy(ctx context.Context, g *guest) error {
+	config, err := d.host.look(ctx, g)
+	if err == nil && g.allowed.hasBin && config.Seen.InBin == "" {
+		err = d.putInBin(ctx, g)
+	}
+	if why := g.allowed.skips[stepDestroy]; err == nil && why != "" {
+		return skip(why, "")
+	}
+	if err == nil {
+		err = d.requestApproval(ctx, g, stepDestroy, order{Intent: op.Intent{Class: op.GuestDestroy}, Reason: reasonDestroy, AtOnce: true})
+	}
+	if err != nil && g.earlier && d.checkGone(ctx, g) == nil {
+		return nil // people had approved its destroy before the earlier run ended
+	}
+	return err
+}
+
+func (d *drill) checkDestroy(ctx context.Context, g *guest) error {
+	notDone := d.awaitOp(ctx, g)
+	err := d.checkGone(ctx, g) // also after a failure, to know what remains
+	if notDone != nil {
+		return notDone
+	}
+	return err
+}
+
+func (d *drill) checkGone(ctx context.Context, g *guest) error {
+	switch _, err := d.host.look(ctx, g); {
+	case err == nil:
+		return failure("the guest is still on the host", "")
+	case !errors.Is(err, errGone):
+		return err
+	}
+	g.gone = true
+	left, err := d.host.hasDisk(ctx, g)
+	if err != nil || !left {
+		return err
+	}
+	// The next guest with the number gets a disk of the same name.
+	next, _, err := d.host.Reader.DescribeGuest(ctx, g.Guest.VMID)
+	if err != nil || next.Seen.Found {
+		return err
+	}
+	return failure("the guest is gone, but the storage still lists its disk", strings.Join(g.volumes, ", "))
+}
+
+// tidyUp forgets the guests that are gone, and names those that remain.
+func (d *drill) tidyUp() error {
+	for _, g := range d.guests {
+		switch {
+		case g.gone:
+			if err := d.record.forget(g.entry); err != nil {
+				return err
+			}
+		case g.exists && g.inBin != "":
+			d.paragraph(fmt.Sprintf("%s remains. The next rehearsal tries to remove it. "+
+				"To let it go after its days in the recycle bin: writ approve %s", g, g.inBin.Short()))
+		case g.exists:
+			d.say("%s remains. The next rehearsal tries to remove it.", g)
+		}
+	}
+	d.say("")
+	return nil
+}
+
+// The pause between two polls doubles from the first to the longest.
+const (
+	firstPause   = 50 * time.Millisecond
+	longestPause = time.Second
+)
+
+// poll calls done until it returns true, the time is up, or ctx ends. It returns the last result.
+func (d *drill) poll(ctx context.Context, limit time.Duration, done func() bool) bool {
+	deadline := d.Now().Add(limit)
+	for pause := firstPause; !done(); pause = min(2*pause, longestPause) {
+		if d.Now().After(deadline) || (clock.System{}).Wait(ctx, pause) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// say prints progress to standard error.
+func (d *drill) say(format string, args ...any) {
+	d.output.Lock()
+	defer d.output.Unlock()
+	fmt.Fprintf(console.SafeWriter{W: d.Err}, format+"\n", args...)
+}
+
+// paragraph is say for a text that may need several lines.
+func (d *drill) paragraph(text string) {
+	d.output.Lock()
+	defer d.output.Unlock()
+	console.Paragraph(console.SafeWriter{W: d.Err}, text)
+}

@@ -1,0 +1,141 @@
+package rehearse
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// This file has every change that the administrator's session makes to a guest: it creates one, takes a snapshot, and sets the
+// memory. None of them takes data away, and the gateway would pass them all.
+
+// A host is Proxmox VE, as an administrator sees it.
+type host struct{ setup.Session }
+
+const (
+	guestNotes   = "A test guest of writ rehearse, which also removes it."
+	snapshotName = "rehearsal"
+	// The memory is changed after the snapshot, so that the rollback has something to undo. Both sizes are in MiB.
+	memoryInSnapshot = "32"
+	memoryAfterwards = "48"
+	machineDisk      = "0.01" // GiB
+)
+
+// create makes a guest. Without the parameter force, the host refuses a VMID that is in use. The network device has no bridge:
+// it only carries the MAC address.
+func (h host) create(ctx context.Context, g *guest) error {
+	form := url.Values{"vmid": {strconv.Itoa(g.Guest.VMID)}, "memory": {memoryInSnapshot}, "description": {guestNotes}}
+	if g.Pool != "" {
+		form.Set("pool", g.Pool)
+	}
+	if g.Guest.Type == op.LXC {
+		form.Set("hostname", g.Expect.Name)
+		form.Set("net0", "name=eth0,hwaddr="+g.Expect.MAC)
+		form.Set("ostemplate", g.template.ID)
+		form.Set("rootfs", fmt.Sprintf("%s:%d", g.Storage, g.template.gibibytes()))
+		form.Set("unprivileged", "1")
+		form.Set("ostype", "unmanaged") // it never starts, so the host needn't know its distribution
+	} else {
+		disk := g.Storage + ":" + machineDisk
+		if keepsFiles(g.StorageType) {
+			disk += ",format=qcow2"
+		}
+		form.Set("name", g.Expect.Name)
+		form.Set("net0", "virtio="+g.Expect.MAC+",link_down=1")
+		form.Set("scsi0", disk)
+	}
+	var task string
+	if err := h.Do(ctx, http.MethodPost, "/nodes/"+g.Node+"/"+string(g.Guest.Type), form, &task); err != nil {
+		return err
+	}
+	return h.Await(ctx, g.Node, task)
+}
+
+// errGone means that a test guest isn't on the host. Another guest may have its number.
+var errGone = errors.New("the test guest is not on the host")
+
+// look reads a test guest's configuration.
+func (h host) look(ctx context.Context, g *guest) (inventory.GuestConfig, error) {
+	at, err := h.Reader.Locate(ctx, g.Node, g.Guest)
+	if err != nil {
+		return inventory.GuestConfig{}, err
+	}
+	if g.exists = g.is(at.Config.Seen); !g.exists {
+		return inventory.GuestConfig{}, errGone
+	}
+	g.Node, g.volumes = at.Config.Seen.Node, at.Config.Seen.Volumes
+	return at.Config, nil
+}
+
+// wasUsed reports whether people have started a test guest, given it another disk, or made it a template.
+func (h host) wasUsed(ctx context.Context, seen op.Observed) (bool, error) {
+	d, _, err := h.Reader.DescribeGuest(ctx, seen.VMID)
+	return !d.LastStart.IsZero() || len(seen.Volumes) > 1 || seen.Template, err
+}
+
+// hasDisk reports whether the storage lists a volume that the guest had at the last look.
+func (h host) hasDisk(ctx context.Context, g *guest) (bool, error) {
+	rows, err := h.content(ctx, g.Node, g.Storage, url.Values{"vmid": {strconv.Itoa(g.Guest.VMID)}})
+	return slices.ContainsFunc(rows, func(v volume) bool { return slices.Contains(g.volumes, v.ID) }), err
+}
+
+func (h host) canSnapshot(ctx context.Context, g *guest) (bool, error) {
+	var answer struct {
+		Has api.Flag `json:"hasFeature"`
+	}
+	err := h.Reader.ReadNode(ctx, g.Node, api.GuestPath(g.Node, g.Guest)+"/feature?feature=snapshot", &answer)
+	return bool(answer.Has), err
+}
+
+// hasSnapshot reports whether the host lists the guest's snapshot as complete.
+func (h host) hasSnapshot(ctx context.Context, g *guest) (bool, error) {
+	type snapshot struct {
+		Name  string `json:"name"`
+		State string `json:"snapstate"`
+	}
+	var all []snapshot
+	err := h.Do(ctx, http.MethodGet, api.GuestPath(g.Node, g.Guest)+"/snapshot", nil, &all)
+	return slices.Contains(all, snapshot{Name: snapshotName}), err
+}
+
+// changeMemory sends the digest of the test guest's configuration, so the host refuses the change for any other guest.
+func (h host) changeMemory(ctx context.Context, g *guest) error {
+	config, err := h.look(ctx, g)
+	if err != nil {
+		return err
+	}
+	form := url.Values{"memory": {memoryAfterwards}, "digest": {config.Seen.Digest}}
+	return h.Do(ctx, http.MethodPut, api.GuestPath(g.Node, g.Guest)+"/config", form, nil)
+}
+
+// takeSnapshot takes a snapshot of a test guest.
+//
+// That call accepts no digest. So it is sent with a token that only has rights on this VMID, and that gets them before the guest
+// is checked. If the guest is destroyed after the check, the host removes those rights, and refuses the call for the next guest.
+func (h host) takeSnapshot(ctx context.Context, g *guest, now time.Time) error {
+	const life = 10 * time.Minute // in case the command is killed before it removes the token
+	token, err := h.GuestToken(ctx, h.User, "writ-rehearse-", g.Guest.VMID, now, life)
+	if err != nil {
+		return err
+	}
+	defer token.Remove()
+	if _, err := h.look(ctx, g); err != nil {
+		return err
+	}
+	var task string
+	form := url.Values{"snapname": {snapshotName}}
+	if err := h.As(token).Do(ctx, http.MethodPost, api.GuestPath(g.Node, g.Guest)+"/snapshot", form, &task); err != nil {
+		return err
+	}
+	return h.Await(ctx, g.Node, task)
+}

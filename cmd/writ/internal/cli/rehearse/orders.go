@@ -1,0 +1,295 @@
+package rehearse
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+)
+
+// This file has everything that the rehearsal asks of the service. Each request expects the test guest's name and MAC address,
+// and the service binds the order to the guest that it has compared with them. Everything else names a request by its nonce.
+
+// The reasons that approvers read.
+const (
+	reasonBin      = "Rehearsal of the recycle bin. You needn't approve this one."
+	reasonKeep     = "Rehearsal: keep a test guest."
+	reasonRollback = "Rehearsal: roll a test guest back."
+	reasonDestroy  = "Rehearsal: destroy a test guest."
+	reasonEnded    = "The rehearsal that requested this has ended."
+)
+
+// An order is the body of a new request.
+type order struct {
+	Intent   op.Intent              `json:"intent"`
+	Expect   requests.ExpectedGuest `json:"expect"`
+	Reason   string                 `json:"reason"`
+	ValidFor string                 `json:"valid_for,omitempty"`
+	AtOnce   bool                   `json:"at_once,omitempty"`
+}
+
+// request makes a request for a test guest.
+func (d *drill) request(ctx context.Context, g *guest, o order) (*requests.OpRequest, error) {
+	o.Intent.Target, o.Expect = g.target(), g.Expect
+	return d.post(ctx, "/v1/requests", o)
+}
+
+func (d *drill) withdraw(ctx context.Context, n op.Nonce, reason string) (*requests.OpRequest, error) {
+	return d.post(ctx, "/v1/requests/"+string(n)+"/withdraw", map[string]string{"reason": reason})
+}
+
+// post repeats a call while its obstacle may pass: the service may be restarting, or still working for an earlier run. The key
+// makes that safe.
+func (d *drill) post(ctx context.Context, path string, body any) (*requests.OpRequest, error) {
+	key := rand.Text()
+	var reply apiclient.Reply
+	var err error
+	d.poll(ctx, d.patience/6, func() bool {
+		reply, err = d.service.DoWith(ctx, http.Header{"Idempotency-Key": {key}}, http.MethodPost, path, body)
+		return err == nil && !mayPass(reply.Problem)
+	})
+	if err == nil && reply.Problem != nil {
+		return nil, refusal(reply.Problem)
+	}
+	r := new(requests.OpRequest)
+	if err == nil {
+		err = json.Unmarshal(reply.Body, r)
+	}
+	if err != nil {
+		return nil, failure("the service didn't answer", err.Error())
+	}
+	return r, nil
+}
+
+func mayPass(p *route.Problem) bool {
+	return p != nil && (p.Status == http.StatusServiceUnavailable || p.Reason == route.RateLimited || p.Reason == "not-now")
+}
+
+// refusal returns the verdict for a request that the service has refused.
+func refusal(p *route.Problem) error {
+	if slices.Contains([]gate.Reason{gate.OutOfScope, gate.RoleNotPermitted, gate.Self}, gate.Reason(p.Reason)) {
+		return skip("the policy doesn't allow it ("+p.Reason+")", p.Detail)
+	}
+	return failure("the service has refused the request ("+p.Reason+")", p.Error())
+}
+
+// follow reads a request until done accepts it.
+func (d *drill) follow(ctx context.Context, r *requests.OpRequest, done func(*requests.OpRequest) bool) (*requests.OpRequest, error) {
+	var unread error
+	ended := done(r) || d.poll(ctx, d.patience, func() bool {
+		var now requests.OpRequest
+		if now, unread = d.service.Request(ctx, op.Nonce(r.Nonce)); unread == nil {
+			r = &now
+		}
+		return done(r)
+	})
+	switch {
+	case ended:
+		return r, nil
+	case unread != nil:
+		return r, failure("the service didn't answer", unread.Error())
+	case r.Op != nil && r.Op.Answer != nil:
+		return r, failure("the operation is still "+r.Op.Answer.Outcome, r.Op.Answer.Detail)
+	case r.Wait != nil:
+		return r, waitFailure(r.Wait)
+	}
+	return r, failure("the operation didn't begin", r.Why)
+}
+
+func stateOf(r *requests.OpRequest) bin.State {
+	if r.Wait == nil {
+		return bin.StateNone
+	}
+	return bin.State(r.Wait.State)
+}
+
+// waitFailure returns the verdict for a guest that is in another state than the step should leave it in.
+func waitFailure(w *requests.GuestWait) error {
+	if w == nil {
+		return failure("the service didn't make the guest wait", "")
+	}
+	why := "the service says that the guest is " + w.State
+	if w.Cause != "" {
+		why += " (" + w.Cause + ")"
+	}
+	return failure(why, w.Why)
+}
+
+// requestBin requests a guest's removal in the ordinary way, and waits until the guest is in the recycle bin.
+func (d *drill) requestBin(ctx context.Context, g *guest) error {
+	r, err := d.request(ctx, g, order{Intent: op.Intent{Class: op.GuestDestroy}, Reason: reasonBin})
+	if err != nil {
+		return err
+	}
+	g.inBin = op.Nonce(r.Nonce)
+	r, err = d.follow(ctx, r, func(r *requests.OpRequest) bool { return r.Wait != nil && stateOf(r) != bin.StateEntering })
+	if err == nil && stateOf(r) != bin.StateWaiting {
+		return waitFailure(r.Wait)
+	}
+	return err
+}
+
+// requestKeep keeps a guest by withdrawing its request. The route of writ keep only takes a VMID.
+func (d *drill) requestKeep(ctx context.Context, g *guest) error {
+	r, err := d.withdraw(ctx, g.inBin, reasonKeep)
+	if err != nil {
+		return err
+	}
+	g.inBin = ""
+	r, err = d.follow(ctx, r, func(r *requests.OpRequest) bool { return stateOf(r) != bin.StateLeaving })
+	if err == nil && stateOf(r) != bin.StateKept {
+		return waitFailure(r.Wait)
+	}
+	return err
+}
+
+// requestApproval makes a request that people must approve. It expires when the rehearsal stops waiting.
+func (d *drill) requestApproval(ctx context.Context, g *guest, s step, o order) (err error) {
+	o.ValidFor = min(d.flags.wait, g.allowed.lifetimes[s]).Truncate(time.Second).String()
+	g.pending, err = d.request(ctx, g, o)
+	return err
+}
+
+// awaitApprovals asks people for one approval of all pending requests, and waits until they have decided.
+func (d *drill) awaitApprovals(ctx context.Context, one, many string) {
+	var nonces []string
+	for _, g := range d.guests {
+		if g.pending != nil {
+			nonces = append(nonces, g.pending.Nonce)
+		}
+	}
+	if len(nonces) == 0 || ctx.Err() != nil {
+		return
+	}
+	d.askPeople(ctx, console.Count(len(nonces), one, many), nonces)
+	// Unlike a single request, the list doesn't make the service read the host.
+	d.poll(ctx, d.flags.wait, func() bool {
+		open, err := d.service.OpenRequests(ctx)
+		if err != nil || slices.ContainsFunc(open, func(r requests.OpRequest) bool { return slices.Contains(nonces, r.Nonce) && lacksApprovals(&r) }) {
+			return false
+		}
+		return !slices.ContainsFunc(nonces, func(n string) bool { // the list may lag
+			r, err := d.service.Request(ctx, op.Nonce(n))
+			return err != nil || lacksApprovals(&r)
+		})
+	})
+}
+
+func lacksApprovals(r *requests.OpRequest) bool {
+	return request.State(r.State) == request.StateOpen && r.Missing != ""
+}
+
+func (d *drill) askPeople(ctx context.Context, what string, nonces []string) {
+	var short, people []string
+	for _, g := range d.guests {
+		if g.pending != nil {
+			short, people = append(short, op.Nonce(g.pending.Nonce).Short()), append(people, g.pending.MaySign...)
+		}
+	}
+	slices.Sort(people)
+	d.say("\nPlease approve %s with one signature. Who may: %s.", what, strings.Join(slices.Compact(people), ", "))
+	d.say("  writ approve %s", strings.Join(short, " "))
+	if session, err := d.service.Session(ctx); err == nil && session.URL != "" {
+		link := session.URL + "/#/together/" + strings.Join(nonces, ",")
+		d.say("Or on the page:\n  %s", link)
+		const mostInCode = 8 // a longer link doesn't fit 80 columns
+		if code, err := setup.QRText(link, console.IsColoured(d.Err)); err == nil && console.IsTerminal(d.Err) && len(nonces) <= mostInCode {
+			fmt.Fprint(d.Err, code)
+		}
+	}
+	d.say("")
+}
+
+// awaitOp waits for the operation of a guest's pending request.
+func (d *drill) awaitOp(ctx context.Context, g *guest) error {
+	asked := &requests.OpRequest{Nonce: g.pending.Nonce} // without a state, so it is read again
+	g.pending = nil
+	r, err := d.follow(ctx, asked, hasEnded)
+	state := request.State(r.State)
+	switch {
+	case err != nil:
+		return err
+	case succeeded(r):
+		return nil
+	case r.Op != nil && r.Op.Problem != nil:
+		return opFailure(r.Op.Problem)
+	case stateOf(r) == bin.StateStranded:
+		return waitFailure(r.Wait)
+	case state == request.StateWithdrawn && r.EndedBy != "":
+		return unapproved("people have declined it")
+	case state == request.StateWithdrawn:
+		return failure("the service has ended the request", r.Why)
+	case len(r.Approvals) < r.Needed:
+		return unapproved("it wasn't approved in time")
+	}
+	return failure("the request has expired after its approval", r.Why)
+}
+
+func succeeded(r *requests.OpRequest) bool {
+	return r.Op != nil && r.Op.Answer != nil && slices.Contains([]string{"succeeded", "already-applied"}, r.Op.Answer.Outcome)
+}
+
+// hasEnded reports whether there is nothing more to wait for, once people have had their time.
+func hasEnded(r *requests.OpRequest) bool {
+	switch request.State(r.State) {
+	case request.StateOpen:
+		return lacksApprovals(r) || stateOf(r) == bin.StateStranded
+	case request.StateSubmitted:
+		return succeeded(r) || (r.Op != nil && r.Op.Problem != nil)
+	case request.StateWithdrawn, request.StateExpired:
+		return true
+	}
+	return false
+}
+
+func opFailure(p *route.Problem) error {
+	codes := p.Reason
+	if p.Effect != "" {
+		codes += ", effect " + p.Effect
+	}
+	return failure("the operation has failed ("+codes+")", p.Detail)
+}
+
+// withdrawEarlierRequests withdraws what an interrupted run has asked people to approve. An approved rollback would take its
+// guest out of the recycle bin.
+func (d *drill) withdrawEarlierRequests(ctx context.Context) {
+	if !slices.ContainsFunc(d.guests, func(g *guest) bool { return g.earlier }) {
+		return
+	}
+	open, err := d.service.OpenRequests(ctx)
+	for _, r := range open {
+		isOwn := func(g *guest) bool { return r.Name == g.Expect.Name && r.Target.Guest != nil && r.Target.Guest.VMID == g.Guest.VMID }
+		needsPeople := r.Reason == reasonRollback || r.Reason == reasonDestroy
+		if needsPeople && lacksApprovals(&r) && slices.ContainsFunc(d.guests, isOwn) {
+			_, refused := d.withdraw(ctx, op.Nonce(r.Nonce), reasonEnded)
+			err = errors.Join(err, refused)
+		}
+	}
+	if err != nil && ctx.Err() == nil {
+		d.paragraph(fmt.Sprintf("Can't withdraw the requests of an earlier run, which expire by themselves: %v", err))
+	}
+}
+
+// reportToService ends the suggestion to rehearse.
+func (d *drill) reportToService(ctx context.Context, hostVersion string) {
+	_, f := apiclient.Post[httpapi.HostRelease](ctx, d.service, "/v1/release/rehearsals", map[string]string{"version": hostVersion}, "")
+	if f.Code != console.ExitOK {
+		d.say("The service didn't record this rehearsal, so writ status may still suggest one.\n")
+	}
+}
