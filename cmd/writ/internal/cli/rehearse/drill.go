@@ -295,7 +295,7 @@ func (d *drill) tidyUp() error {
 			}
 		case g.exists && g.inBin != "":
 			d.paragraph(fmt.Sprintf("%s remains. The next rehearsal tries to remove it. "+
-				"To let it go after its days in the recycle bin: writ approve %s", g, g.inBin.Short()))
+				"To let it go after its days in the recycle bin: writ approve %.8s", g, string(g.inBin)))
 		case g.exists:
 			d.say("%s remains. The next rehearsal tries to remove it.", g)
 		}

@@ -45,6 +45,7 @@ type guest struct {
 	entry
 
 	template template // of a container
+	bridge   string   // of a container
 	earlier  bool     // an earlier run made it
 	allowed  allowed
 	results  map[step]verdict

@@ -31,8 +31,8 @@ const (
 	machineDisk      = "0.01" // GiB
 )
 
-// create makes a guest. Without the parameter force, the host refuses a VMID that is in use. The network device has no bridge:
-// it only carries the MAC address.
+// create makes a guest. Without the parameter force, the host refuses a VMID that is in use. The network device is
+// disconnected: it only carries the MAC address.
 func (h host) create(ctx context.Context, g *guest) error {
 	form := url.Values{"vmid": {strconv.Itoa(g.Guest.VMID)}, "memory": {memoryInSnapshot}, "description": {guestNotes}}
 	if g.Pool != "" {
@@ -40,7 +40,7 @@ func (h host) create(ctx context.Context, g *guest) error {
 	}
 	if g.Guest.Type == op.LXC {
 		form.Set("hostname", g.Expect.Name)
-		form.Set("net0", "name=eth0,hwaddr="+g.Expect.MAC)
+		form.Set("net0", "name=eth0,bridge="+g.bridge+",hwaddr="+g.Expect.MAC+",link_down=1")
 		form.Set("ostemplate", g.template.ID)
 		form.Set("rootfs", fmt.Sprintf("%s:%d", g.Storage, g.template.gibibytes()))
 		form.Set("unprivileged", "1")
@@ -59,6 +59,22 @@ func (h host) create(ctx context.Context, g *guest) error {
 		return err
 	}
 	return h.Await(ctx, g.Node, task)
+}
+
+// findBridge returns an active bridge of a node; empty if it has none. If a container's network device has no bridge, the host
+// answers every change of the container with an error (pve-container LXC.pm#update_lxc_config).
+func (h host) findBridge(ctx context.Context, node string) (string, error) {
+	var bridges []struct {
+		Name   string   `json:"iface"`
+		Active api.Flag `json:"active"`
+	}
+	err := h.Do(ctx, http.MethodGet, "/nodes/"+node+"/network", url.Values{"type": {"any_bridge"}}, &bridges)
+	for _, b := range bridges {
+		if b.Active {
+			return b.Name, err
+		}
+	}
+	return "", err
 }
 
 // errGone means that a test guest isn't on the host. Another guest may have its number.

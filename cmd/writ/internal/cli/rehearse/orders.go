@@ -199,7 +199,7 @@ func (d *drill) askPeople(ctx context.Context, what string, nonces []string) {
 	var short, people []string
 	for _, g := range d.guests {
 		if g.pending != nil {
-			short, people = append(short, op.Nonce(g.pending.Nonce).Short()), append(people, g.pending.MaySign...)
+			short, people = append(short, fmt.Sprintf("%.8s", g.pending.Nonce)), append(people, g.pending.MaySign...)
 		}
 	}
 	slices.Sort(people)
@@ -274,7 +274,9 @@ func (d *drill) withdrawEarlierRequests(ctx context.Context) {
 	}
 	open, err := d.service.OpenRequests(ctx)
 	for _, r := range open {
-		isOwn := func(g *guest) bool { return r.Name == g.Expect.Name && r.Target.Guest != nil && r.Target.Guest.VMID == g.Guest.VMID }
+		isOwn := func(g *guest) bool {
+			return r.Name == g.Expect.Name && r.Target.Guest != nil && r.Target.Guest.VMID == g.Guest.VMID
+		}
 		needsPeople := r.Reason == reasonRollback || r.Reason == reasonDestroy
 		if needsPeople && lacksApprovals(&r) && slices.ContainsFunc(d.guests, isOwn) {
 			_, refused := d.withdraw(ctx, op.Nonce(r.Nonce), reasonEnded)

@@ -72,18 +72,28 @@ func (d *drill) addContainer(ctx context.Context, node string, all, chosen []sto
 	if d.flags.noContainer {
 		return nil
 	}
-	s, found := forContainer(chosen)
-	if !found {
-		d.notes = append(d.notes, "No container was tried, because none of the chosen storages holds containers.")
-		return nil
+	s, hasStorage := forContainer(chosen)
+	t, hasTemplate, err := d.host.smallestTemplate(ctx, node, all)
+	if err != nil {
+		return err
 	}
-	t, found, err := d.host.smallestTemplate(ctx, node, all)
-	if found {
-		d.addGuest(op.LXC, node, s).template = t
-	} else {
-		d.notes = append(d.notes, "No container was tried, because the node has no template.")
+	bridge, err := d.host.findBridge(ctx, node)
+	if err != nil {
+		return err
 	}
-	return err
+	const none = "No container was tried, because "
+	switch {
+	case !hasStorage:
+		d.notes = append(d.notes, none+"none of the chosen storages holds containers.")
+	case !hasTemplate:
+		d.notes = append(d.notes, none+"the node has no template.")
+	case bridge == "":
+		d.notes = append(d.notes, none+"the node has no active bridge.")
+	default:
+		g := d.addGuest(op.LXC, node, s)
+		g.template, g.bridge = t, bridge
+	}
+	return nil
 }
 
 // numberGuests gives each guest a free VMID for which the policy allows the most steps.

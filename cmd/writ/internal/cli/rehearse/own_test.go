@@ -1,0 +1,230 @@
+package rehearse
+
+import (
+	"context"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+// interruptAt runs a rehearsal that ends when the host gets its nth change of a guest, from the command or the service. The
+// change still happens. That is as good as a kill, because the command does nothing to guests or its record on its way out.
+func (w *world) interruptAt(n int) {
+	w.t.Helper()
+	ctx, kill := context.WithCancel(w.t.Context())
+	defer kill()
+	w.intercept(func(r *http.Request) {
+		if !changesGuest(r) {
+			return
+		}
+		if n--; n == 0 {
+			kill()
+		}
+	})
+	w.rehearse(ctx, oneMachine...).want(w.t, console.ExitInFlight)
+	w.intercept(nil)
+}
+
+// interruptAtApproval runs a rehearsal that ends when it asks for its nth approval.
+func (w *world) interruptAtApproval(n int, args ...string) {
+	w.t.Helper()
+	ctx, kill := context.WithCancel(w.t.Context())
+	defer kill()
+	usual := w.decide
+	w.decide = func(ids []string) {
+		if n--; n == 0 {
+			kill()
+		} else {
+			usual(ids)
+		}
+	}
+	w.rehearse(ctx, args...).want(w.t, console.ExitInFlight)
+	w.decide = usual
+}
+
+func TestNextRunRemovesGuestsOfAnInterruptedRun(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	interruptions := map[string]func(*world){
+		"first approval":  func(w *world) { w.interruptAtApproval(1, "--storage", "local-zfs") },
+		"second approval": func(w *world) { w.interruptAtApproval(2, "--storage", "local-zfs") },
+	}
+	for i, change := range []string{"create", "mark", "keep", "snapshot", "memory", "rollback", "mark again", "unprotect", "destroy"} {
+		interruptions[change] = func(w *world) { w.interruptAt(i + 1) }
+	}
+	for name, interrupt := range interruptions {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, "9.3", nil)
+			interrupt(w)
+			o := w.rehearse(t.Context(), oneMachine...)
+			if o.code != console.ExitOK || o.approvals != 2 {
+				t.Errorf("got exit code %d after %d approvals:\n%s%s", o.code, o.approvals, o.errs, o.out)
+			}
+			w.wantNothingLeft()
+			if said := w.writ("status", "--url", w.service.URL); !strings.Contains(said, "No request waits") {
+				t.Errorf("requests are left:\n%s", said)
+			}
+			for _, r := range w.sim.Requests() {
+				if r.Method == http.MethodDelete && strings.Contains(r.Path, "/nodes/") && strings.HasPrefix(r.Auth, "root@pam") {
+					t.Errorf("the administrator has sent %+v", r)
+				}
+			}
+		})
+	}
+}
+
+// addCopy makes a guest that has all that a clone of a test guest has, and its name too.
+func (w *world) addCopy(of pvesim.Guest, vmid int) pvesim.Guest {
+	w.t.Helper()
+	g, err := w.sim.AddGuest(pvesim.Guest{
+		Kind: of.Kind, VMID: vmid, Node: of.Node, Name: of.Name, Description: guestNotes, Disks: []string{"local-lvm:1"}, MACs: []string{""},
+	})
+	if err != nil {
+		w.t.Errorf("add a copy of %d: %v", of.VMID, err)
+	}
+	return g
+}
+
+func (w *world) wantUntouched(before pvesim.Guest) {
+	w.t.Helper()
+	now, _ := w.sim.Guest(before.VMID)
+	if before.VMID == 0 || !reflect.DeepEqual(now, before) {
+		w.t.Errorf("another guest was changed\nfrom %+v\n  to %+v", before, now)
+	}
+	for _, e := range w.sim.Effects() {
+		if e.Instance == before.Instance && e.Auth != "" { // the test's own changes have no caller
+			w.t.Errorf("another guest was hit: %+v", e)
+		}
+	}
+}
+
+func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	for name, prepare := range map[string]func(w *world, own pvesim.Guest) (other pvesim.Guest){
+		"a clone": func(w *world, own pvesim.Guest) pvesim.Guest { return w.addCopy(own, own.VMID+1) },
+		"a restored copy": func(w *world, own pvesim.Guest) pvesim.Guest {
+			g, err := w.sim.AddGuest(pvesim.Guest{Kind: own.Kind, VMID: own.VMID + 1, Name: own.Name, MACs: own.MACs, UUID: own.UUID, Description: guestNotes})
+			must(w.t, err)
+			return g
+		},
+		"a clone that has taken the number": func(w *world, own pvesim.Guest) pvesim.Guest {
+			w.sim.DestroyGuest(own.VMID)
+			return w.addCopy(own, own.VMID)
+		},
+		"a test guest that people use": func(w *world, own pvesim.Guest) pvesim.Guest {
+			w.sim.PowerGuest(own.VMID, true)
+			return own
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, "9.2", nil)
+			w.interruptAt(1)
+			w.awaitTestGuest()
+			own, _ := w.testGuest()
+			other, _ := w.sim.Guest(prepare(w, own).VMID)
+			rows := []string{allPassed}
+			if other.VMID != own.VMID {
+				rows = append(rows, removed)
+			}
+			w.rehearse(t.Context(), oneMachine...).want(t, console.ExitOK, rows...)
+			w.wantUntouched(other)
+		})
+	}
+}
+
+// awaitTestGuest waits until the host has executed the call that makes a guest.
+func (w *world) awaitTestGuest() {
+	w.t.Helper()
+	d := &drill{Console: &console.Console{Now: time.Now}}
+	if !d.poll(w.t.Context(), w.patience, func() bool { _, found := w.testGuest(); return found }) {
+		w.t.Fatal("no test guest was made")
+	}
+}
+
+// Each case replaces the test guest at the worst moment: after the command has checked it, and before the next call arrives.
+func TestGuestThatTakesTheNumberIsNotTouched(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	serviceReadsGuest := func(r *http.Request, _ pvesim.Guest) bool {
+		return !byAdministrator(r) && strings.Contains(r.URL.Path, "/qemu/")
+	}
+	for name, isMoment := range map[string]func(r *http.Request, own pvesim.Guest) bool{
+		"before the request for the recycle bin": serviceReadsGuest,
+		"before the snapshot": func(r *http.Request, _ pvesim.Guest) bool {
+			return r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/snapshot")
+		},
+		"before the snapshot's token gets its rights": func(r *http.Request, _ pvesim.Guest) bool {
+			return byAdministrator(r) && strings.HasSuffix(r.URL.Path, "/access/acl")
+		},
+		"before the change of memory": func(r *http.Request, _ pvesim.Guest) bool {
+			return byAdministrator(r) && r.Method == http.MethodPut && changesGuest(r)
+		},
+		"before the request for the rollback": func(r *http.Request, own pvesim.Guest) bool {
+			return own.Config["memory"] == memoryAfterwards && serviceReadsGuest(r, own)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, "9.2", nil)
+			var other pvesim.Guest
+			w.intercept(func(r *http.Request) {
+				own, made := w.testGuest()
+				if !made || other.VMID != 0 || !isMoment(r, own) {
+					return
+				}
+				w.sim.DestroyGuest(own.VMID)
+				if w.addCopy(own, own.VMID); own.Config["parent"] != "" { // a rollback would be possible
+					w.sim.AddSnapshot(own.VMID, snapshotName, "")
+				}
+				other, _ = w.sim.Guest(own.VMID)
+			})
+			o := w.rehearse(t.Context(), oneMachine...)
+			w.intercept(nil)
+			if o.code != console.ExitFailed || o.approvals != 0 {
+				t.Errorf("got exit code %d after %d approvals:\n%s%s", o.code, o.approvals, o.errs, o.out)
+			}
+			w.wantUntouched(other)
+		})
+	}
+}
+
+func TestGuestThatTakesTheNumberSurvivesAnApproval(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	for i, s := range []step{stepRollback, stepDestroy} {
+		t.Run(string(s), func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, "9.2", nil)
+			var others []pvesim.Guest
+			asked := 0
+			w.decide = func(ids []string) {
+				if asked++; asked == i+1 {
+					for _, own := range w.sim.Guests() {
+						w.sim.DestroyGuest(own.VMID)
+						w.addCopy(own, own.VMID)
+						w.sim.AddSnapshot(own.VMID, snapshotName, "")
+					}
+					others = w.sim.Guests()
+				}
+				w.try(slices.Concat([]string{"approve", "--url", w.service.URL, "--key", w.at("alice"), "--yes"}, ids)...)
+			}
+			o := w.rehearse(t.Context(), "--storage", "local-lvm", "--json")
+			if o.code != console.ExitFailed || len(others) != 2 {
+				t.Errorf("got exit code %d with %d other guests:\n%s%s", o.code, len(others), o.errs, o.out)
+			}
+			for _, other := range others {
+				w.wantUntouched(other)
+			}
+		})
+	}
+}
