@@ -267,7 +267,7 @@ func TestRehearsalUsesThePoolThatThePolicyGrants(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
 	w := newWorld(t, "9.2", nil)
-	w.sim.AddPool("test")
+	w.sim.AddPool("test", "")
 	w.changePolicy(func(doc *gate.PolicyDocument) {
 		editRules(doc, func(r *gate.Rule) { r.On = gate.On{Pools: []string{"test"}} })
 	})

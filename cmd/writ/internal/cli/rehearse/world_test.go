@@ -3,6 +3,7 @@ package rehearse
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -42,6 +43,14 @@ type world struct {
 
 	mu     sync.Mutex
 	before func(r *http.Request) // is called before the host gets a request
+}
+
+func TestMain(m *testing.M) {
+	// Rehearsals mostly wait, so more of them run at once than there are processors.
+	if err := flag.Set("test.parallel", "12"); err != nil {
+		panic(err)
+	}
+	m.Run()
 }
 
 func must(t *testing.T, err error) {
