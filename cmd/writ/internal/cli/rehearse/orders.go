@@ -178,17 +178,27 @@ func (d *drill) awaitApprovals(ctx context.Context, one, many string) {
 		return
 	}
 	d.askPeople(ctx, console.Count(len(nonces), one, many), nonces)
-	// Unlike a single request, the list doesn't make the service read the host.
-	d.poll(ctx, d.flags.wait, func() bool {
-		open, err := d.service.OpenRequests(ctx)
-		if err != nil || slices.ContainsFunc(open, func(r requests.OpRequest) bool { return slices.Contains(nonces, r.Nonce) && lacksApprovals(&r) }) {
+	d.poll(ctx, d.flags.wait, func() bool { return d.peopleHaveDecided(ctx, nonces) })
+}
+
+// peopleHaveDecided reports whether none of the requests waits for approvals. It reads the list first, because reading one open
+// request makes the service read the host. But the list may lag, so it doesn't have the last word.
+func (d *drill) peopleHaveDecided(ctx context.Context, nonces []string) bool {
+	open, err := d.service.OpenRequests(ctx)
+	if err != nil {
+		return false
+	}
+	for _, r := range open {
+		if slices.Contains(nonces, r.Nonce) && lacksApprovals(&r) {
 			return false
 		}
-		return !slices.ContainsFunc(nonces, func(n string) bool { // the list may lag
-			r, err := d.service.Request(ctx, op.Nonce(n))
-			return err != nil || lacksApprovals(&r)
-		})
-	})
+	}
+	for _, n := range nonces {
+		if r, err := d.service.Request(ctx, op.Nonce(n)); err != nil || lacksApprovals(&r) {
+			return false
+		}
+	}
+	return true
 }
 
 func lacksApprovals(r *requests.OpRequest) bool {
@@ -209,7 +219,8 @@ func (d *drill) askPeople(ctx context.Context, what string, nonces []string) {
 		link := session.URL + "/#/together/" + strings.Join(nonces, ",")
 		d.say("Or on the page:\n  %s", link)
 		const mostInCode = 8 // a longer link doesn't fit 80 columns
-		if code, err := setup.QRText(link, console.IsColoured(d.Err)); err == nil && console.IsTerminal(d.Err) && len(nonces) <= mostInCode {
+		if console.IsTerminal(d.Err) && len(nonces) <= mostInCode {
+			code, _ := setup.QRText(link, console.IsColoured(d.Err)) // the link works without it
 			fmt.Fprint(d.Err, code)
 		}
 	}
