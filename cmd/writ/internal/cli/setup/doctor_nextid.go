@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
+	"github.com/writ-pve/writ/domain/hostversion"
 )
 
 // priceOfUniqueVMIDs is what people give up with next-id's enforce and unique.
@@ -17,7 +18,7 @@ func (dr *doctor) checkVMIDReuse(ctx context.Context) {
 	if err != nil {
 		return // checkVersion has reported it
 	}
-	if major, minor := versionNumbers(v.Version); major < 9 || (major == 9 && minor < 3) {
+	if release, _ := hostversion.Parse(v.Version); !release.After(hostversion.Release{Major: 9, Minor: 2}) {
 		return
 	}
 	rule, err := dr.host.NextIDRule(ctx)
