@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -129,7 +128,6 @@ func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, "9.2", nil)
 			w.interruptAt(1)
-			w.awaitTestGuest()
 			own, _ := w.testGuest()
 			other, _ := w.sim.Guest(prepare(w, own).VMID)
 			rows := []string{allPassed}
@@ -139,15 +137,6 @@ func TestNextRunLeavesOtherGuestsAlone(t *testing.T) {
 			w.rehearse(t.Context(), oneMachine...).want(t, console.ExitOK, rows...)
 			w.wantUntouched(other)
 		})
-	}
-}
-
-// awaitTestGuest waits until the host has executed the call that makes a guest.
-func (w *world) awaitTestGuest() {
-	w.t.Helper()
-	d := &drill{Console: &console.Console{Now: time.Now}}
-	if !d.poll(w.t.Context(), w.patience, func() bool { _, found := w.testGuest(); return found }) {
-		w.t.Fatal("no test guest was made")
 	}
 }
 

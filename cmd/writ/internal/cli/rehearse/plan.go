@@ -98,11 +98,11 @@ func (d *drill) addContainer(ctx context.Context, node string, all, chosen []sto
 
 // numberGuests gives each guest a free VMID for which the policy allows the most steps.
 func (d *drill) numberGuests(ctx context.Context) error {
-	ofHost, err := d.host.nextIDRange(ctx)
+	rule, err := d.host.Reader.NextIDRule(ctx)
 	if err != nil {
 		return err
 	}
-	spans := d.policy.spans(ofHost)
+	spans := d.policy.spans(span{int(rule.Lower), int(rule.Upper) - 1})
 	for _, g := range d.guests {
 		if err := d.number(ctx, g, spans); err != nil {
 			return err
@@ -152,21 +152,6 @@ func (d *drill) freeVMID(ctx context.Context, s span) (int, error) {
 		}
 	}
 	return 0, nil
-}
-
-// nextIDRange returns the range from which the host proposes VMIDs.
-func (h host) nextIDRange(ctx context.Context) (span, error) {
-	var options struct {
-		NextID struct {
-			Lower api.Number `json:"lower"`
-			Upper api.Number `json:"upper"` // exclusive
-		} `json:"next-id"`
-	}
-	options.NextID.Lower, options.NextID.Upper = op.MinVMID, 1_000_000
-	if err := h.Reader.ReadCluster(ctx, "/cluster/options", &options); err != nil {
-		return span{}, err
-	}
-	return span{int(options.NextID.Lower), int(options.NextID.Upper) - 1}, nil
 }
 
 // accepts reports whether a new guest may have a VMID. Since 9.3, next-id can rule out free ones, too.

@@ -41,7 +41,7 @@ type world struct {
 	decide   func(ids []string)
 	patience time.Duration
 
-	mu     sync.Mutex
+	mu     sync.Mutex            // is held while the host serves a request
 	before func(r *http.Request) // is called before the host gets a request
 }
 
@@ -81,10 +81,10 @@ func newWorld(t *testing.T, release string, options map[string]string) *world {
 	api := sim.Handler()
 	server := httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		w.mu.Lock()
+		defer w.mu.Unlock()
 		if w.before != nil {
 			w.before(r)
 		}
-		w.mu.Unlock()
 		api.ServeHTTP(rw, r)
 	}))
 	t.Cleanup(server.Close)
