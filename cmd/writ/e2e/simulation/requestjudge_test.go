@@ -436,6 +436,20 @@ func (s *sim) leftProtected(vmid int) bool {
 	})
 }
 
+// settledMarking reports whether people have settled an op that was to mark a guest, without confirming its effect. The
+// record then doesn't show when its days began.
+func (s *sim) settledMarking(stay op.Nonce) bool {
+	return slices.ContainsFunc(s.copies, func(c *copyOf) bool {
+		return slices.ContainsFunc(c.nonces, func(n op.Nonce) bool {
+			o := must(journal.LoadOp(context.Background(), c.memory, ledgerID, n))
+			if o.Failed == nil || o.Failed.Resolution == nil {
+				return false
+			}
+			return o.Started.Class == op.GuestSetAside && o.Started.Intent.Params.SetAside == string(stay)
+		})
+	})
+}
+
 // newest reports whether no other request has replaced one.
 func (r *requests) newest(o *opRequest) bool {
 	return !slices.ContainsFunc(r.all, func(later *opRequest) bool {
@@ -451,6 +465,9 @@ func (r *requests) due(by time.Time) []*opRequest {
 		g := o.guest
 		// Documents without set_aside also sign what would be lost, which changes with each snapshot.
 		if g == nil || !o.binding || o.withdrawn || o.doc.After != "" || o.doc.SetAside == "" || o.audience != s.audience || o.doc.ExpiresAt.Before(by) {
+			return true
+		}
+		if s.settledMarking(o.doc.SetAside) {
 			return true
 		}
 		// What people did after the first request of a stay can keep the guest.
