@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -207,15 +208,13 @@ func (d *drill) snapshot(ctx context.Context, g *guest) error {
 }
 
 func (d *drill) requestRollback(ctx context.Context, g *guest) error {
-	if err := d.host.changeMemory(ctx, g); err != nil {
-		return err
-	}
+	answer := d.host.changeMemory(ctx, g) // for a container, the host can report an error after it has saved the change
 	config, err := d.host.look(ctx, g)
 	if err != nil {
 		return err
 	}
 	if config.Option("memory") != memoryAfterwards { // the rollback would seem to work without doing anything
-		return failure("the host didn't save the change that the rollback is to undo", "")
+		return cmp.Or[error](answer, failure("the host didn't save the change that the rollback is to undo", ""))
 	}
 	return d.requestApproval(ctx, g, stepRollback, order{
 		Intent: op.Intent{Class: op.SnapshotRollback, Params: op.Params{Snapshot: snapshotName}}, Reason: reasonRollback,

@@ -193,6 +193,33 @@ func TestFailedTaskIsReportedWithoutTheHostsWords(t *testing.T) {
 	w.wantNothingLeft()
 }
 
+func TestRollbackNeedsAChangeToUndo(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	for name, c := range map[string]struct {
+		answer cluster.Fault
+		code   int
+		row    string
+	}{
+		"an error after the change": {cluster.Fault{Status: 500, After: true}, console.ExitOK, allPassed},
+		"success without the change": {
+			cluster.Fault{Status: 200, Body: `{"data":null}`}, console.ExitFailed, "passed passed passed passed failed passed",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, "9.2", nil)
+			w.intercept(func(r *http.Request) {
+				if byAdministrator(r) && changesGuest(r) && r.Method == http.MethodPut {
+					c.answer.Kind, c.answer.Method = cluster.FaultAnswer, http.MethodPut
+					_, _ = w.sim.Inject(c.answer)
+				}
+			})
+			w.rehearse(t.Context(), oneMachine...).want(t, c.code, c.row)
+		})
+	}
+}
+
 func editRole(doc *gate.PolicyDocument, name string, change func(r *gate.Role)) {
 	r := doc.Roles[name]
 	change(&r)
