@@ -65,6 +65,8 @@ type Config struct {
 	Settlements ops.Settlements
 	// Passkeys configures the routes for new passkeys; a nil Reload disables them.
 	Passkeys requests.PasskeyConfig
+	// Releases records the releases of the host; nil disables its routes.
+	Releases Releases
 
 	Ready []Check
 	// Attention returns what needs attention; nil disables its route.
@@ -155,6 +157,7 @@ func New(cfg Config) (*API, error) {
 	a.registerWebPage()
 	a.registerSession()
 	a.registerPolicy()
+	a.registerRelease()
 	a.serveOpenAPI()
 	return a, nil
 }
