@@ -2,7 +2,9 @@
 #
 #   docker compose --profile demo up       a simulated cluster, and links that sign in to it
 #
-# For your own host, see docs/containers.md. Without --profile, .env selects the profile database.
+# For your own host, see docs/containers.md. Without --profile, .env selects the profile: at first database.
+#
+# Commands in a container reach its service through the socket, so they need neither WRIT_URL nor a token.
 
 name: writ
 
@@ -29,7 +31,7 @@ x-serve: &serve
   command: [serve, --await-files]
   stop_grace_period: 40s
   healthcheck: &asks-itself
-    test: [CMD, writ, healthcheck, --service-ca-file=/run/tls/ca.crt]
+    test: [CMD, writ, healthcheck, "--url=https://127.0.0.1:7420", --service-ca-file=/run/tls/ca.crt]
     interval: 15s
     timeout: 10s
     retries: 4
@@ -43,8 +45,6 @@ x-serve-environment: &serve-environment
   WRIT_HOST_PROXMOX_PASSWORD_FILE: /run/secrets/proxmox-password
   WRIT_TLS_CERT_FILE: /run/tls/writ.crt
   WRIT_TLS_KEY_FILE: /run/secrets/writ.key
-  WRIT_URL: https://127.0.0.1:7420
-  WRIT_TOKEN_FILE: /var/lib/writ/health.token
 
 x-site: &site
   type: bind
@@ -128,6 +128,7 @@ services:
       - setup
       - --start
       - |-
+        echo COMPOSE_PROFILES=home >>.env
         docker compose run --rm writ-home token create shell --scope read,request,submit --out shell.token
         docker compose up -d --wait writ-home
         docker compose cp writ-home:/var/lib/writ/shell.token .
@@ -140,15 +141,17 @@ services:
     profiles: [home]
     hostname: writ-home
     networks: [site]
-    ports: ["127.0.0.1:7420:7420"]
+    ports: ["127.0.0.1:7420:7420", "127.0.0.1:8007:8006"]
     healthcheck: &asks-itself-plainly
       <<: *asks-itself
-      test: [CMD, writ, healthcheck]
+      test: [CMD, writ, healthcheck, "--url=http://127.0.0.1:7420"]
     environment:
       WRIT_LISTEN: 0.0.0.0:7420 # plain HTTP: it is published on loopback alone
       WRIT_TOKENS_FILE: tokens.yaml
-      WRIT_SERVE_URL: http://localhost:7420
-      WRIT_URL: http://127.0.0.1:7420
+      WRIT_SERVE_URL: ${PAGE_URL:-http://localhost:7420}
+      WRIT_SERVE_PROXMOX_LISTEN: 0.0.0.0:8006
+      WRIT_SERVE_PROXMOX_PLAIN: "true" # the gateway, too
+      WRIT_HOST_PROXMOX_WEB_URL: ${GATEWAY_URL:-http://localhost:8007}
     volumes: ["home:/var/lib/writ"]
 
   # --- profile database: a single node ----------------------------------------------------
@@ -371,8 +374,6 @@ services:
       WRIT_HOST_PROXMOX_PASSWORD_FILE: /run/pvesim/pvesim-password
       WRIT_HOST_PROXMOX_ROLE_PREFIX: Writ
       WRIT_HOST_PROXMOX_CA_FILE: /run/pvesim/pvesim-ca.pem
-      WRIT_URL: http://127.0.0.1:7420
-      WRIT_TOKEN_FILE: /var/lib/writ/health.token
     volumes:
       - writ-sim:/var/lib/writ
       - pvesim:/run/pvesim:ro
@@ -418,7 +419,10 @@ configs:
   writ.crt: {file: secrets/writ.crt}
 
 secrets:
-  eventstore-admin-password: {file: secrets/eventstore-admin-password}
+  eventstore-admin-password:
+    file: secrets/eventstore-admin-password
+    # Compose has no other way to give a hint. It warns: "secret file NAME does not exist".
+    name: secrets/eventstore-admin-password (first choose a profile and set it up as docs/containers.md says)
   eventstore.key: {file: secrets/eventstore.key}
   node1.key: {file: secrets/node1.key}
   node2.key: {file: secrets/node2.key}

@@ -28,7 +28,7 @@ var groups = []struct {
 		"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "serve", "setup", "token",
 		"trust",
 	}},
-	{"Operations:", []string{"applied", "cosign", "freeze", "recovery", "sign", "standing", "store", "submit", "void"}},
+	{"Operations:", []string{"applied", "backup", "cosign", "freeze", "recovery", "restore", "sign", "standing", "store", "submit", "void"}},
 	{"Auditors:", []string{"audit", "events", "inspect"}},
 }
 
@@ -99,7 +99,7 @@ Nothing stays behind. --keep leaves everything running.`,
 func refuseServices(root *cobra.Command) {
 	for _, cmd := range root.Commands() {
 		switch cmd.Name() {
-		case "demo", "setup", "init", "serve":
+		case "demo", "setup", "init", "serve", "backup", "restore":
 			cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 				return errors.New(cmd.CommandPath() +
 					" does not work on Windows: the service runs on Linux. From here, ask it: writ request, writ approve, writ ops ls and others take its --url")

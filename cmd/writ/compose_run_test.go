@@ -29,13 +29,15 @@ type stage struct {
 	// moved are addresses of the compose network, each with where it is here.
 	moved map[string]string
 	uses  []func(url string) // of a service while it is running
+	// gateway is the URL of the gateway of the service that was started last.
+	gateway string
 }
 
 func newStage(t *testing.T) *stage {
 	t.Helper()
 	self, err := os.Executable()
 	must(t, err)
-	s := &stage{t: t, dir: t.TempDir(), moved: map[string]string{"0.0.0.0:7420": "127.0.0.1:0"}}
+	s := &stage{t: t, dir: t.TempDir(), moved: map[string]string{"0.0.0.0:7420": "127.0.0.1:0", "0.0.0.0:8006": "127.0.0.1:0"}}
 	s.file, _ = readCompose(t)
 	s.program = filepath.Join(s.dir, "writ") // under this name the test program is writ
 	must(t, os.Symlink(self, s.program))
@@ -137,11 +139,12 @@ func (s *stage) start(name string, environ ...string) (url string, stop func()) 
 	}
 	s.t.Cleanup(func() { _ = cmd.Process.Kill() })
 	line, err := bufio.NewReader(out).ReadBytes('\n')
-	var ready struct{ URL string }
+	var ready struct{ URL, Gateway string }
 	if err != nil || json.Unmarshal(line, &ready) != nil {
 		_ = cmd.Wait()
 		s.t.Fatalf("%s: it said %q, %v:\n%s", name, line, err, log.String())
 	}
+	s.gateway = ready.Gateway
 	return ready.URL, func() {
 		s.t.Helper()
 		_ = cmd.Process.Signal(syscall.SIGTERM)
@@ -231,8 +234,8 @@ func (s *stage) serve(name string, environ ...string) {
 	// configuration has to allow.
 	listening := s.command(name, nil, environ...)
 	for i, kv := range listening.Env {
-		if strings.HasPrefix(kv, "WRIT_LISTEN=") {
-			listening.Env[i] = "WRIT_LISTEN=" + s.file.Services[name].Environment["WRIT_LISTEN"]
+		if key, _, _ := strings.Cut(kv, "="); strings.HasSuffix(key, "_LISTEN") {
+			listening.Env[i] = key + "=" + s.file.Services[name].Environment[key]
 		}
 	}
 	if _, err := config.Load(filepath.Join(listening.Dir, config.FileName), listening.Env); err != nil {
@@ -241,13 +244,14 @@ func (s *stage) serve(name string, environ ...string) {
 
 	url, stop := s.start(name, environ...)
 	scheme, _, _ := strings.Cut(url, "://")
-	asks := s.file.Services[name].Environment["WRIT_URL"]
+	test := s.file.Services[name].Healthcheck.Test[2:]
+	asks := strings.TrimPrefix(test[1], "--url=")
 	if asks != scheme+"://127.0.0.1:7420" {
 		s.t.Errorf("%s: its health check asks %s, it answers %s", name, asks, url)
 	}
 	s.moved[asks] = url
-	test := s.file.Services[name].Healthcheck.Test[2:]
 	s.run(name, test, environ...)
+	s.run(name, []string{"ops", "ls"}, environ...) // docker compose exec needs no token
 	for _, use := range s.uses {
 		use(url)
 	}
@@ -301,6 +305,10 @@ func TestWithComposeServices(t *testing.T) {
 			if !strings.Contains(said, "has all signatures that it needs") {
 				t.Errorf("the first order is not approved:\n%s", said)
 			}
+			if ports := s.file.Services["writ-home"].Ports; s.gateway == "" || !slices.Contains(ports, "127.0.0.1:8007:8006") {
+				t.Errorf("got the gateway %q and the ports %v, want a published gateway", s.gateway, ports)
+			}
+			s.run("writ-home", []string{"backup", s.path("backup.tar.gz")})
 		})
 		s.serve("writ-home")
 		if said := s.run("writ-home", []string{"token", "create", "me", "--web"}); !strings.Contains(said, "http://localhost:7420/") {
@@ -414,8 +422,7 @@ func (s *stage) firstSteps(name, host string) {
 	if said := s.run(name, []string{"token", "create", "me", "--web"}, site...); !strings.Contains(said, "https://localhost:7420/") {
 		s.t.Errorf("%s: there is no link to the web page:\n%s", name, said)
 	}
-	s.run(name, []string{"token", "create", "health", "--scope", "read", "--out", "health.token"}, site...)
 	s.uses = append(s.uses, func(string) {
-		s.run(name, []string{"ops", "ls", "--service-ca-file", "/run/tls/ca.crt"})
+		s.run(name, []string{"ops", "ls", "--service-ca-file", "/run/tls/ca.crt"}, site...) // as older manuals say
 	})
 }

@@ -23,7 +23,7 @@ import (
 type composeFile struct {
 	Services          map[string]composeService
 	Networks, Volumes map[string]any
-	Configs, Secrets  map[string]struct{ File string }
+	Configs, Secrets  map[string]struct{ File, Name string }
 }
 
 type composeService struct {
@@ -68,6 +68,9 @@ func readCompose(t *testing.T) (c composeFile, text string) {
 	for _, s := range c.Services {
 		for i, arg := range s.Command {
 			s.Command[i] = strings.ReplaceAll(arg, "$$", "$")
+		}
+		for key, value := range s.Environment {
+			s.Environment[key] = regexp.MustCompile(`^\$\{\w+:-(.*)\}$`).ReplaceAllString(value, "$1")
 		}
 	}
 	return c, string(data)
@@ -199,6 +202,23 @@ func TestComposeProfilesAreComplete(t *testing.T) {
 		if got := strings.Join(slices.Sorted(slices.Values(strings.Fields(string(out)))), " "); err != nil || got != want {
 			t.Errorf("docker-compose %s: got %q, %v, want %q", args, got, err, want)
 		}
+	}
+}
+
+// docker compose up and down only act on the profile in .env.
+func TestComposeLeadsToTheRightProfile(t *testing.T) {
+	t.Parallel()
+	c, _ := readCompose(t)
+	if !strings.Contains(strings.Join(c.Services["setup"].Command, "\n"), "echo COMPOSE_PROFILES=home >>.env\n") {
+		t.Error("after setup, docker compose down leaves writ-home running")
+	}
+	for _, profile := range []string{"home", "cluster", "sim"} {
+		if !strings.Contains(containersPage(t), "echo COMPOSE_PROFILES="+profile+" >>.env") {
+			t.Errorf("the page doesn't select the profile %s", profile)
+		}
+	}
+	if first := c.Services["eventstore"].Secrets[0].Source; !strings.Contains(c.Secrets[first].Name, "docs/containers.md") {
+		t.Errorf("in a new clone, docker compose up misses the secret %s without a hint", first)
 	}
 }
 
@@ -337,7 +357,7 @@ func TestComposeCommandsAreValid(t *testing.T) {
 			lines[name+", health check"] = test[2:]
 		}
 	}
-	for _, m := range regexp.MustCompile(`docker compose .*\b(?:run --rm|exec) ([a-z-]+) (.+)`).FindAllStringSubmatch(text, -1) {
+	for _, m := range regexp.MustCompile(`docker compose .*\b(?:run --rm|exec)(?: -T)? ([a-z-]+) ([^<>\n`+"`"+`]+)`).FindAllStringSubmatch(text, -1) {
 		if c.Services[m[1]].Image != composeWrit {
 			t.Errorf("%s: no service of this program has the name %s", m[0], m[1])
 		}

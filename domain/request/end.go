@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
@@ -91,6 +92,8 @@ const (
 	byGate   = "(gate)"
 	byExpiry = "(expiry)"
 	byRun    = "(run)"
+	// byRestore is no keep: a guest that waits is stranded.
+	byRestore = "(restore)"
 )
 
 // endIfDue ends a request if the record of its op demands that, and returns both. While the op can still be
@@ -140,6 +143,12 @@ func (d *Desk) voidIfRuledOut(ctx context.Context, epoch uint64, h History) (op.
 		if end := d.endFor(h, epoch, &o); end != nil {
 			return o, end, nil
 		}
+		if d.predatesRestore(h) {
+			if err := d.void(ctx, n, byRestore, "writ was restored from a backup, which voids all earlier requests; make a new one"); err != nil {
+				return o, nil, err
+			}
+			continue
+		}
 		why, unrecorded := d.whyShutdownFailed(ctx, h)
 		// The shutdown's record may still be delayed. A void nonce keeps it from stopping the guest for nothing.
 		if why != "" && (!unrecorded || d.void(ctx, h.Order.After, bin.ByStop, why) == nil) {
@@ -167,6 +176,15 @@ func (d *Desk) voidIfRuledOut(ctx context.Context, epoch uint64, h History) (op.
 			return o, nil, err
 		}
 	}
+}
+
+// predatesRestore reports whether a request was made before an old copy of the ledger was accepted. The gate refuses its audience.
+func (d *Desk) predatesRestore(h History) bool {
+	if strings.HasSuffix(h.Order.Audience, "/"+d.cfg.Identity.Site.Ledger) {
+		return false
+	}
+	_, halted := d.acceptingEpoch() // then this instance may be the one with the old audience
+	return halted == nil
 }
 
 // submit hands the writ to the engine if enough people have signed it, and ends the request as the op's record then

@@ -50,7 +50,15 @@ func ListensAt(c *config.Config) string {
 // lets everyone on its machine in, and its users rely on being nameless there.
 func (f Flags) usesSocket() bool {
 	c := f.local
-	return f.person != "" || f.caFile == "" && f.certFile == "" && (c.AuthenticatesCallers() || c.TLS.CertFile != "" || strings.HasSuffix(c.Listen, ":0"))
+	switch {
+	case f.person != "":
+		return true
+	case f.certFile != "":
+		return false
+	case f.caFile != "": // it asks for the network, where a caller without a token would be turned away
+		return c.AuthenticatesCallers() && f.tokenFile == ""
+	}
+	return c.AuthenticatesCallers() || c.TLS.CertFile != "" || strings.HasSuffix(c.Listen, ":0")
 }
 
 // A socket is the way to a service on this machine.

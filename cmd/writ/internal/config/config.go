@@ -162,6 +162,11 @@ func Load(path string, environ []string) (*Config, error) {
 	if err != nil {
 		return nil, cmp.Or(checkFilledIn(path), err)
 	}
+	return c.complete(path, y, version, environ)
+}
+
+// complete adds the environment to the keys of a file, and validates the result.
+func (c *Config) complete(path string, y *files.YAMLFile, version fs.FileInfo, environ []string) (*Config, error) {
 	from, err := c.ApplyEnviron(environ)
 	if err != nil {
 		return nil, err
@@ -183,7 +188,7 @@ func Load(path string, environ []string) (*Config, error) {
 	if bad := c.check(); bad != nil {
 		return nil, bad.in(y, from)
 	}
-	return &c, nil
+	return c, nil
 }
 
 // paths returns every key that names a file or folder.

@@ -38,6 +38,8 @@ type Serve struct {
 	ProxmoxChangesRequired bool `yaml:"proxmox_changes_required"`
 	// ProxmoxProxies are the addresses or networks of reverse proxies that may name a client's address.
 	ProxmoxProxies []string `yaml:"proxmox_proxies"`
+	// ProxmoxPlain allows the gateway without TLS on any address. It is for a container whose port is only published on loopback.
+	ProxmoxPlain bool `yaml:"proxmox_plain"`
 }
 
 // EventsAccess returns the settings of the events server.

@@ -47,7 +47,7 @@ func (c *Config) checkGateway() *keyError {
 	if err := route.CheckListen(s.ProxmoxListen, true); err != nil {
 		return &keyError{"serve.proxmox_listen", err.Error(), "such as 127.0.0.1:8006"}
 	}
-	if c.gatewayTLS() == (TLS{}) && route.CheckListen(s.ProxmoxListen, false) != nil {
+	if c.gatewayTLS() == (TLS{}) && !s.ProxmoxPlain && route.CheckListen(s.ProxmoxListen, false) != nil {
 		return &keyError{
 			"serve.proxmox_listen", s.ProxmoxListen + " is not a loopback address, and without a certificate the credentials of all clients could be overheard",
 			"give serve.proxmox_tls or tls, or listen on 127.0.0.1",

@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -13,16 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/writ-pve/writ/adapters/highwater"
-	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
 	"github.com/writ-pve/writ/domain/engine/leader"
-	"github.com/writ-pve/writ/domain/op"
 )
 
 type acceptFlags struct {
@@ -86,12 +80,7 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 		return err
 	}
 	defer host.Close()
-	strangers, err := ledger.UnknownAttempts(ctx, store, func(known func(string) bool) ([]string, error) {
-		return host.ForeignAttempts(ctx, func(c string) bool {
-			_, accepted := was.Accepted[c]
-			return accepted || known(c)
-		})
-	})
+	strangers, err := ledger.LostAttempts(ctx, store, was, host)
 	if err != nil {
 		return fmt.Errorf("without the host's answer another copy may still be in use: %w", pvehost.Flags{Config: f.config}.Explain(err))
 	}
@@ -111,17 +100,9 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 	if err := service.DeleteViews(c.Store.Views); err != nil {
 		return err
 	}
-	var id [8]byte
-	_, _ = rand.Read(id[:])
-	accepted := op.RollbackAccepted{
-		Audience: hex.EncodeToString(id[:]), At: clock.System{}.Now(), By: console.UserName(), Reason: f.reason, Attempts: strangers,
-	}
-	if err := files.SameOwner(c.Store.HighWater, func() error {
-		return leader.AcceptRollback(ctx, store, highwater.At(c.Store.HighWater), c.Agent, accepted)
-	}); err != nil {
+	if done.Audience, err = ledger.AcceptRollback(ctx, store, c, f.reason, strangers); err != nil {
 		return err
 	}
-	done.Audience = c.Agent + "/" + accepted.Audience
 	return a.Show(done, func(w io.Writer) {
 		fmt.Fprintf(w, "This copy counts from now on. Its audience is %s.\nWrits that were signed for %s are void.\n\n"+
 			"Next: start the service, and sign again what is still wanted. With --config, writ sign asks the service for its audience;\n"+

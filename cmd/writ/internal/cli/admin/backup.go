@@ -30,7 +30,7 @@ copy, reads it and compares its end with the ledger's. The running service does 
 backup); if it is stopped, give --config.
 
 Never run a backup in place of an existing ledger: it doesn't know all spent nonces. To restore
-one, see writ store accept-rollback --help.`,
+one, see writ store accept-rollback --help. writ backup saves the whole installation instead.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := ""
 			switch {

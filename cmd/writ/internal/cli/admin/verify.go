@@ -13,7 +13,6 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
-	"github.com/writ-pve/writ/domain/eventstore"
 )
 
 // A storeVerifyResult is the output of store verify.
@@ -56,9 +55,12 @@ func (a *app) verifyStore(ctx context.Context, path string) (err error) {
 			return err
 		}
 	}
-	v, err := checkChains(ctx, store)
+	chains, err := ledger.CheckChains(ctx, store)
 	if err != nil {
 		return err
+	}
+	v := storeVerifyResult{
+		Ledger: string(store.LedgerID()), Events: chains.Events, Streams: chains.Streams, Broken: chains.Broken, OK: len(chains.Broken) == 0,
 	}
 	if err := a.Show(v, v.text); err != nil {
 		return err
@@ -67,41 +69,6 @@ func (a *app) verifyStore(ctx context.Context, path string) (err error) {
 		return console.ExitWith(console.ExitFailed)
 	}
 	return nil
-}
-
-const maxBroken = 100 // problems that are listed
-
-// checkChains checks each stream when its first event is read.
-func checkChains(ctx context.Context, l *ledger.Ledger) (storeVerifyResult, error) {
-	v := storeVerifyResult{Ledger: string(l.LedgerID()), OK: true}
-	for first, err := range l.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{}) {
-		if err != nil {
-			return v, err
-		}
-		v.Events++
-		if first.Revision > 0 {
-			continue
-		}
-		v.Streams++
-		check := ledger.CheckChain(l.LedgerID(), first.Stream)
-		for e, err := range l.ReadStream(ctx, first.Stream, 0) {
-			if err == nil {
-				err = check(e)
-			}
-			if err == nil {
-				continue
-			}
-			if ctx.Err() != nil {
-				return v, ctx.Err()
-			}
-			v.OK = false
-			if len(v.Broken) < maxBroken {
-				v.Broken = append(v.Broken, fmt.Sprintf("%.16s…: %v", first.Stream, err))
-			}
-			break
-		}
-	}
-	return v, nil
 }
 
 func (v storeVerifyResult) text(w io.Writer) {

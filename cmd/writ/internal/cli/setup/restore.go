@@ -1,0 +1,355 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/writ-pve/writ/adapters/pebblestore"
+	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/archive"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/domain/engine/leader"
+)
+
+const restoreLong = `Restores writ from a file of writ backup, after its machine or disk was lost. Install writ first,
+but don't run writ setup. It checks the whole file before it changes anything, never overwrites a
+ledger, and asks whether the old machine is off for good.
+
+The backup doesn't know what has run since. So everything that was signed before becomes void, open
+requests are closed, and all browsers are signed out. Guests in the recycle bin stay there until
+people decide again. Proxmox VE must be reachable.
+
+With a package, it enables and starts the service. If it fails or is interrupted, run it again.
+With - as FILE it reads standard input.`
+
+type restoreFlags struct {
+	config, state, within string
+	yes                   bool
+}
+
+func newRestoreCmd(a *app) *cobra.Command {
+	var f restoreFlags
+	cmd := &cobra.Command{
+		Use: "restore FILE", Short: "Restore writ from a file of writ backup", Long: restoreLong,
+		Example: "  sudo writ restore writ-2026-11-23-031500.tar.gz",
+		Args:    console.OneArg("the file of writ backup"),
+		RunE:    func(cmd *cobra.Command, args []string) error { return a.restore(cmd.Context(), f, args[0]) },
+	}
+	fl := cmd.Flags()
+	config.RegisterFlag(fl, &f.config)
+	fl.StringVar(&f.state, "state", "", "allow writing to this folder, if the backup has its ledger neither beside the configuration nor in a package's place")
+	fl.StringVar(&f.within, "within", "", "guest of the cluster in which the service runs now, such as qemu/100, or none (default: found by its MAC address)")
+	fl.BoolVar(&f.yes, "yes", false, "confirm that the old machine is off for good, and ask nothing")
+	return cmd
+}
+
+// A restoration prepares the ledger in a folder beside its place, and moves it there last. So no service ever sees a restored
+// ledger that still accepts old writs or sign-ins, and a restore that was killed can simply be repeated.
+type restoration struct {
+	*app
+
+	f      restoreFlags
+	backup *archive.Backup
+	conf   *config.Config
+	places []placement
+	state  string // the folder in which the ledger will be
+	work   string // the folder in which it is prepared
+	result restoreResult
+}
+
+var errRestoreDatabase = errors.New("the ledger is in EventStoreDB, which has its own tools for backups: " +
+	"see A restored EventStoreDB in docs/incidents.md")
+
+func (a *app) restore(ctx context.Context, f restoreFlags, name string) (err error) {
+	if _, err := parseWithin(f.within); f.within != "" && err != nil {
+		return console.Usagef("--within: %v", err)
+	}
+	if f.config, err = filepath.Abs(f.config); err != nil {
+		return err
+	}
+	present, _ := config.Load(f.config, os.Environ()) // a new machine has none
+	if present != nil && present.Store.Remote() {
+		return errRestoreDatabase
+	}
+	file, err := a.openBackup(name, filepath.Dir(f.config))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	r := &restoration{app: a, f: f}
+	if r.backup, err = archive.Check(ctx, fromStart(file)); err != nil {
+		return fmt.Errorf("%s: %w. Nothing was changed", name, err)
+	}
+	if err := r.plan(ctx, present); err != nil {
+		return fmt.Errorf("%w. Nothing was changed", err)
+	}
+	release, err := r.lockWorkFolder()
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := r.prepare(ctx, file); err != nil {
+		return err
+	}
+	return r.finish(ctx)
+}
+
+// openBackup opens a file that can be read twice. Standard input is copied to a file without a name.
+func (a *app) openBackup(name, folder string) (*os.File, error) {
+	if name != standardStream {
+		if info := files.Stat(name); info != nil && !info.Mode().IsRegular() {
+			return nil, fmt.Errorf("%s is not a file of writ backup. For a folder of writ store backup, "+
+				"see A copy of the ledger alone in docs/incidents.md", name)
+		}
+		return os.Open(name) //nolint:gosec // the person names the file
+	}
+	if a.CanAsk() {
+		return nil, console.Usagef("standard input is a terminal: redirect it, or name a file. With docker compose run, add -T")
+	}
+	for files.Missing(folder) {
+		folder = filepath.Dir(folder)
+	}
+	f, err := os.CreateTemp(folder, ".writ-restore-*") // /tmp is small in containers
+	if err != nil {
+		return nil, files.Error("write in", folder, err)
+	}
+	if err = os.Remove(f.Name()); err == nil {
+		_, err = io.Copy(f, a.In)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// checkNoLedger returns an error if a configuration has a ledger on this machine.
+func checkNoLedger(ctx context.Context, c *config.Config) error {
+	path := c.Store.Embedded.Path
+	switch _, err := os.Lstat(path); {
+	case err == nil:
+		return fmt.Errorf("there is a ledger in %s, and writ restore never overwrites one: it may be newer than the backup. "+
+			"If it is damaged or unused, stop the service and move that folder away", path)
+	case !errors.Is(err, fs.ErrNotExist):
+		return files.Error("look for", path, err)
+	case serviceListens(ctx, c):
+		return errors.New("the service is running: stop it first")
+	}
+	return nil
+}
+
+// lockWorkFolder keeps a second restore out. release removes the folder, unless another run can continue from it.
+func (r *restoration) lockWorkFolder() (release func(), err error) {
+	if err := r.makeState(); err != nil {
+		return nil, err
+	}
+	if err := files.MakeFolder(r.work); err != nil {
+		return nil, err
+	}
+	unlock, err := files.TryLock(filepath.Join(r.work, "lock"))
+	if err != nil {
+		return nil, fmt.Errorf("is another writ restore running? %w", err)
+	}
+	return func() {
+		_ = r.removeUnpacked() // the next restore also does that
+		if !r.hasPlacedFiles() || r.result.Restored {
+			_ = os.RemoveAll(r.work)
+		}
+		unlock()
+	}, nil
+}
+
+func (r *restoration) unpacked(folder string) string { return filepath.Join(r.work, folder) }
+
+func (r *restoration) removeUnpacked() error {
+	return errors.Join(os.RemoveAll(r.unpacked(archive.LedgerFolder)), os.RemoveAll(r.unpacked(archive.ChangesFolder)))
+}
+
+// prepare does everything except moving the ledger into its place.
+func (r *restoration) prepare(ctx context.Context, file *os.File) (err error) {
+	store, err := r.unpack(ctx, file)
+	if err != nil {
+		return fmt.Errorf("%w. Nothing was changed", err)
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	if err := r.confirm(ctx); err != nil {
+		return err
+	}
+	if err = r.placeFiles(); err == nil {
+		err = r.adopt(ctx, store)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nThe ledger is not restored yet. Fix that, and run writ restore again: it keeps your changes to %s", err, r.f.config)
+	}
+	return nil
+}
+
+// unpack returns the backup's ledger, once all of it has been checked.
+func (r *restoration) unpack(ctx context.Context, file *os.File) (*ledger.Ledger, error) {
+	if err := r.removeUnpacked(); err != nil {
+		return nil, err
+	}
+	if free, err := pebblestore.FreeSpace(r.work); err == nil && free < uint64(r.backup.FolderBytes) {
+		return nil, fmt.Errorf("the backup needs %s in %s, and %s are free", config.ByteSize(r.backup.FolderBytes), r.state, config.ByteSize(free))
+	}
+	r.say("Unpacking and checking the ledger.")
+	if _, err := archive.Unpack(ctx, fromStart(file), r.work); err != nil {
+		return nil, err
+	}
+	store, err := ledger.OpenEmbedded(r.unpacked(archive.LedgerFolder), 0, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, fmt.Errorf("the backup's ledger can't be opened: %w", err)
+	}
+	if err := r.checkLedger(ctx, store); err != nil {
+		return nil, errors.Join(fmt.Errorf("the backup's ledger can't be used: %w", err), store.Close())
+	}
+	return store, nil
+}
+
+func (r *restoration) checkLedger(ctx context.Context, store *ledger.Ledger) error {
+	if id := string(store.LedgerID()); id != r.backup.Ledger {
+		return fmt.Errorf("it is ledger %s, and the file names %.16q", id, r.backup.Ledger)
+	}
+	if err := store.Embedded.Verify(ctx); err != nil {
+		return err
+	}
+	chains, err := ledger.CheckChains(ctx, store)
+	if err != nil {
+		return err
+	}
+	if len(chains.Broken) > 0 {
+		return fmt.Errorf("a hash chain is broken: %s", chains.Broken[0])
+	}
+	r.result.Events = chains.Events
+	_, err = leader.ReadProvenance(ctx, store)
+	return err
+}
+
+// backupTime returns when the backup was made, as people read it.
+func backupTime(at time.Time) string { return at.Local().Format("2 Jan 2006 at 15:04") }
+
+func (r *restoration) confirm(ctx context.Context) error {
+	b := r.backup
+	r.say("\nThe backup is whole. It was made on %s, on the machine %s, for the host %s.\nIt restores:\n",
+		backupTime(b.MadeAt), b.Machine, r.conf.Host.Proxmox.URL)
+	r.say("  %s (%d events)", r.conf.Store.Embedded.Path, r.result.Events)
+	for _, p := range r.places {
+		r.say("  %s", p.to)
+	}
+	r.say("\nEverything that was signed before becomes void, and all browsers are signed out.\n" +
+		"If the old machine ever runs again, it can destroy guests that you have kept here.\n")
+	if r.f.yes {
+		return nil
+	}
+	off, err := r.Confirm(ctx, "Is the old machine off for good?")
+	if err == nil && !off {
+		r.say("Nothing was changed. Turn it off first, and make sure that it doesn't start at boot.")
+		return console.ExitWith(console.ExitFailed)
+	}
+	return err
+}
+
+// adopt makes the unpacked ledger the valid one, and fits the configuration to this machine.
+func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
+	if err := r.editConfig(r.dropRootPassword); err != nil {
+		return err
+	}
+	host, err := pvehost.Open(r.conf, nil)
+	if err != nil {
+		return err
+	}
+	defer host.Close()
+	r.say("Comparing the ledger with Proxmox VE.")
+	guests, err := r.compare(ctx, store, host)
+	if err != nil {
+		return fmt.Errorf("ask Proxmox VE what has happened since the backup: %w", pvehost.Flags{Config: r.f.config}.Explain(err))
+	}
+	self, err := r.chooseSelf(ctx, guests)
+	if err != nil {
+		return err
+	}
+	if err := r.editConfig(func(d *draft) { r.setSelf(d, self) }, r.fitAddresses); err != nil {
+		return err
+	}
+	if err := r.conf.EndSignIns(); err != nil {
+		return err
+	}
+	if err := r.listAccess(); err != nil {
+		return err
+	}
+	if err := service.DeleteViews(r.conf.Store.Views); err != nil {
+		return err
+	}
+	reason := "restored the backup of " + backupTime(r.backup.MadeAt)
+	r.result.Audience, err = ledger.AcceptRollback(ctx, store, r.conf, reason, r.result.Attempts)
+	return err
+}
+
+// finish moves the ledger into its place, and starts the service.
+func (r *restoration) finish(ctx context.Context) error {
+	if err := files.GiveToOwnerOf(r.state, filepath.Base(r.work)); err != nil {
+		return err
+	}
+	if err := r.moveChanges(); err != nil {
+		return err
+	}
+	// Before the ledger is there, because a restore can't be repeated after that.
+	systemd := runsInSystemd(ctx, r.f.config)
+	if systemd {
+		if err := r.enableUnits(ctx); err != nil {
+			return err
+		}
+	}
+	if err := os.Rename(r.unpacked(archive.LedgerFolder), r.conf.Store.Embedded.Path); err != nil { // fails if a ledger has appeared
+		return err
+	}
+	r.result.Restored, r.result.Ledger, r.result.MadeAt = true, r.backup.Ledger, r.backup.MadeAt
+	err := syncFolder(r.state)
+	switch {
+	case err != nil:
+	case systemd:
+		err = r.startRestored(ctx)
+		r.result.Running = err == nil
+	case inContainer():
+		r.result.Next = []string{"docker compose up -d"}
+	default:
+		r.result.Next = startCommands(setupFlags{config: r.f.config})
+	}
+	// The report can't be made again, so it is also shown after a failure.
+	return errors.Join(r.Show(r.result, r.result.text), err)
+}
+
+func (r *restoration) enableUnits(ctx context.Context) error {
+	if err := systemctl(ctx, "enable", serviceUnit); err != nil || files.Missing(filepath.Join(filepath.Dir(r.f.config), sourceName)) {
+		return err
+	}
+	return systemctl(ctx, "enable", "--now", renewalUnit)
+}
+
+func (r *restoration) startRestored(ctx context.Context) error {
+	r.say("Starting the service.")
+	if err := systemctl(ctx, "restart", serviceUnit); err != nil {
+		return err
+	}
+	client, err := apiclient.Local(r.conf)
+	if err != nil {
+		return err
+	}
+	return awaitReady(ctx, client)
+}
+
+// inContainer reports whether this program runs in writ's own image, which has no shell.
+func inContainer() bool { return files.Missing("/bin/sh") }
