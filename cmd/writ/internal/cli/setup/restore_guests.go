@@ -141,8 +141,7 @@ func (r *restoration) selfBefore() []string {
 // chooseSelf returns the guests in which the service runs now.
 func (r *restoration) chooseSelf(ctx context.Context, guests []hostGuest) ([]string, error) {
 	if r.f.within != "" {
-		named, err := parseWithin(r.f.within)
-		return strings.Fields(named), err
+		return r.askSelf(ctx, guests)
 	}
 	if files.Stat(nodeFolder) != nil {
 		return nil, nil
@@ -158,14 +157,27 @@ func (r *restoration) chooseSelf(ctx context.Context, guests []hostGuest) ([]str
 	case len(found) > 0:
 		return found, nil
 	case r.CanAsk() && !r.f.yes: // a container or a nested machine doesn't have its guest's address
-		named, err := r.askWithin(ctx, "")
-		return strings.Fields(named), err
+		return r.askSelf(ctx, guests)
 	case len(before) > 0:
 		r.warn("this machine was not found among the guests, so self.guests still has %s. If writ runs in another guest now, "+
 			"name that one in %s, and restart the service", yamlList(before), r.f.config)
 		return before, nil
 	}
 	return nil, nil
+}
+
+// askSelf returns the guest of --within, or asks for it.
+func (r *restoration) askSelf(ctx context.Context, guests []hostGuest) ([]string, error) {
+	const question = "If writ now runs in a guest of that cluster, which one, such as qemu/100"
+	named, err := r.answer(ctx, "within", r.f.within, question, none, func(typed string) (string, error) {
+		id, err := parseWithin(typed)
+		exists := slices.ContainsFunc(guests, func(g hostGuest) bool { return guestRef(g.Guest) == id })
+		if err == nil && id != "" && !exists {
+			err = fmt.Errorf("the cluster has no guest %s", id)
+		}
+		return id, err
+	})
+	return strings.Fields(named), err
 }
 
 func (r *restoration) setSelf(d *draft, guests []string) {
