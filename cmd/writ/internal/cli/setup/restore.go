@@ -264,10 +264,12 @@ func (r *restoration) confirm(ctx context.Context) error {
 
 // adopt makes the unpacked ledger the valid one, and fits the configuration to this machine.
 func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
-	if err := r.editConfig(r.dropRootPassword); err != nil {
+	if err := r.loadConfig(); err != nil {
 		return err
 	}
-	host, err := pvehost.Open(r.conf, nil)
+	withoutWipes := *r.conf
+	withoutWipes.Host.Proxmox.WipePasswordFile = ""
+	host, err := pvehost.Open(&withoutWipes, nil)
 	if err != nil {
 		return err
 	}
@@ -281,7 +283,7 @@ func (r *restoration) adopt(ctx context.Context, store *ledger.Ledger) error {
 	if err != nil {
 		return err
 	}
-	if err := r.editConfig(func(d *draft) { r.setSelf(d, self) }, r.fitAddresses); err != nil {
+	if err := r.editConfig(func(d *draft) { r.setSelf(d, self) }, r.dropRootPassword, r.fitAddresses); err != nil {
 		return err
 	}
 	if err := r.conf.EndSignIns(); err != nil {

@@ -213,8 +213,8 @@ func (r *restoration) moveChanges() error {
 	return nil
 }
 
-// editConfig changes the restored configuration, and loads it.
-func (r *restoration) editConfig(edits ...func(*draft)) error {
+// loadConfig reads the restored configuration, which people may have corrected.
+func (r *restoration) loadConfig() error {
 	c, err := config.Load(r.f.config, os.Environ())
 	if err != nil {
 		return err
@@ -223,6 +223,10 @@ func (r *restoration) editConfig(edits ...func(*draft)) error {
 		return errors.New("the section store of the configuration differs from the backup's: change it after the restore")
 	}
 	r.conf = c
+	return nil
+}
+
+func (r *restoration) editConfig(edits ...func(*draft)) error {
 	d, err := readDraft(r.f.config)
 	if err != nil {
 		return err
@@ -233,8 +237,7 @@ func (r *restoration) editConfig(edits ...func(*draft)) error {
 	if err := d.write(); err != nil {
 		return err
 	}
-	r.conf, err = config.Load(r.f.config, os.Environ())
-	return err
+	return r.loadConfig()
 }
 
 // dropRootPassword lets the service start without the password that backups leave out.
