@@ -151,6 +151,9 @@ func (d *Desk) reconcileWaiting(ctx context.Context, epoch uint64, h History) er
 	_, o, err := d.endIfDue(ctx, epoch, n)
 	if err == nil && own && o.State == op.StateVoided && g.State.Active() && g.State != bin.StateLeaving {
 		d.keeper.Wake(g.Stream) // a standby may have voided it
+		if o.Voided.VoidedBy == byRestore && g.State != bin.StateStranded {
+			_ = d.keeper.Refresh(ctx, epoch, g.Stream) // people may have kept it since the backup; the daily look also finds that
+		}
 	}
 	if err == nil {
 		d.setProblem(n, "")

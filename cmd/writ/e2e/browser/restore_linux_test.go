@@ -10,6 +10,7 @@ import (
 func TestRestoreOnNewMachine(t *testing.T) {
 	m := newMachine(t)
 	m.run("dpkg", "-i", m.deb)
+	systemd := filepath.Join(m.dir, "systemctl")
 	key, file := filepath.Join(m.dir, "key"), filepath.Join(m.dir, "backup.tar.gz")
 	m.run("writ", "keygen", "--out", key, "--person", "alice", "--no-passphrase")
 	setup := m.atTerminal("writ", "setup", "--yes", "--certificate", "node", "--key", key+".pub", "--within", "qemu/100")
@@ -21,10 +22,10 @@ func TestRestoreOnNewMachine(t *testing.T) {
 		t.Errorf("a backup by the service's user: got %v, want that only root can make it:\n%s", err, out)
 	}
 	m.run("writ", "backup", file)
-	m.run("systemctl", "stop", "writ")
+	m.run(systemd, "stop", "writ")
 	m.run("writ", "backup", m.dir)
-	m.run("systemctl", "start", "writ") // root has left no file that the service can't open
-	m.run("systemctl", "stop", "writ")
+	m.run(systemd, "start", "writ") // root has left no file that the service can't open
+	m.run(systemd, "stop", "writ")
 	owners := func() string { return m.run("sh", "-c", `find /etc/writ -printf '%p %u %g %m\n' | sort`) }
 	before := owners()
 
@@ -47,7 +48,7 @@ func TestRestoreOnNewMachine(t *testing.T) {
 	if !strings.Contains(calls, "enable writ.service") || !strings.Contains(calls, "enable --now writ-certificate.timer") {
 		t.Errorf("after a reboot, the service or its timer would be off:\n%s", calls)
 	}
-	m.run("systemctl", "restart", "writ")
+	m.run(systemd, "restart", "writ")
 	m.run("writ", "doctor")
 	m.run("writ", "audit", "verify")
 }
