@@ -154,6 +154,9 @@ func (d *Desk) reconcileWaiting(ctx context.Context, epoch uint64, h History) er
 	stillWaits := own && g.State.Active() && g.State != bin.StateLeaving
 	if err == nil && stillWaits && o.State == op.StateVoided {
 		d.keeper.Wake(g.Stream) // a standby may have voided it
+		if o.Voided.VoidedBy == byRestore && g.State != bin.StateStranded {
+			_ = d.keeper.Refresh(ctx, epoch, g.Stream) // people may have kept it since the backup; the daily look also finds that
+		}
 	}
 	if err == nil {
 		d.setProblem(n, "")
