@@ -145,8 +145,8 @@ func (t *Trust) remember(under Record, accepted *UntrustedError, voucher string)
 	if t.log == nil {
 		return
 	}
-	t.log.Info("a node has a new certificate, and another node vouches for it",
-		"node", accepted.Node, "found", accepted.Fingerprint, "by", voucher)
+	t.log.Info("a node's new certificate is trusted",
+		"node", accepted.Node, "reason", "the node at "+voucher+" lists the fingerprint "+accepted.Fingerprint)
 	text, err := yaml.Dump(m)
 	if err == nil {
 		err = files.Replace(t.memory, text)
