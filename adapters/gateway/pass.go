@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/domain/client"
@@ -104,6 +105,9 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 		return
 	}
 	if changes {
+		if g.refuseNewIdentity(w, r, c, *at.Guest) {
+			return
+		}
 		g.awaitNewGuest(r.Context(), at.Guest.VMID)
 		changed, err := g.cfg.TaskWatcher.Changes(r.Context(), who.Client, at)
 		if err != nil {
@@ -247,8 +251,13 @@ func changedBy(c call.Call) (at op.Target, identity bool) {
 			return name == "hostname" || name == "description" || networkIn.MatchString(name)
 		}
 	}
-	names := strings.FieldsFunc(c.Params.Get("delete"), func(r rune) bool { return strings.ContainsRune(", ;\x00", r) })
-	return at, slices.ContainsFunc(slices.AppendSeq(names, maps.Keys(c.Params)), known)
+	return at, slices.ContainsFunc(slices.AppendSeq(deletedBy(c), maps.Keys(c.Params)), known)
+}
+
+// deletedBy returns the settings that a call removes. The host splits the list at commas, semicolons, white space and zero bytes.
+func deletedBy(c call.Call) []string {
+	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(",;\x00", r) }
+	return strings.FieldsFunc(strings.Join(c.Params["delete"], ","), isSeparator)
 }
 
 // takenWords are in the host's error for a VMID that another guest has. Some tools treat that as success, and the

@@ -2,6 +2,7 @@ package service
 
 import (
 	"fmt"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -335,4 +336,88 @@ func TestStandingOrderCoversKeptContainerThatItLists(t *testing.T) {
 		t.Errorf("got %+v, want the snapshot deleted", a)
 	}
 	w.wantSound()
+}
+
+// Without a uid, a guest with only new values would count as its own successor, which no wait holds.
+func TestToolCannotGiveWaitingGuestAnotherIdentity(t *testing.T) {
+	t.Parallel()
+	const container, machine = "/nodes/pve1/lxc/300", "/nodes/pve1/qemu/911"
+	const newMAC = "net0=name%3Deth0,hwaddr%3DBC:24:11:00:00:02"
+	for release, refuses := range map[string]bool{"9.2": true, "9.3": false} {
+		t.Run(release, func(t *testing.T) {
+			t.Parallel()
+			w := newGatewayWorld(t)
+			w.addPastTask()
+			if release == "9.3" {
+				w.upgradeHost()
+				w.call(w.host, "PUT", machine+"/config", "cores=2") // which gives it a uid
+			}
+			w.allowOwn(5, op.GuestDestroy)
+			w.aMinuteAgo(func() { w.makeContainer(w.gateway) })
+			w.waits(911)
+			a := destroy105()
+			a.Intent.Target.Guest, a.In = &op.Guest{Type: op.LXC, VMID: 300}, time.Hour
+			if _, err := w.service.desk.Make(t.Context(), request.Caller{Name: "alice"}, a); err != nil {
+				t.Fatal(err)
+			}
+			for _, c := range []struct {
+				guest, form string
+				changes     bool
+			}{
+				{container, "hostname=ci", false},
+				{machine, "smbios1=" + url.QueryEscape(w.value(911, "smbios1")), false},
+				{container, "delete=hostname", true},
+				{container, "hostname=other&" + newMAC, true},
+				{machine, "delete=smbios1", true},
+				{machine, "vmgenid=1&smbios1=uuid%3D11111111-2222-3333-4444-555555555555", true},
+			} {
+				got := w.call(w.gateway, "PUT", c.guest+"/config", c.form)
+				if refused := strings.Contains(got.Status, "keep it first"); refused != (refuses && c.changes) {
+					t.Errorf("%s: got %+v", c.form, got)
+				}
+			}
+			w.askedBecause(w.call(w.gateway, "DELETE", container), "waits for the day of request")
+		})
+	}
+}
+
+func TestKeptBindsToUID(t *testing.T) {
+	t.Parallel()
+	const guest = "/nodes/pve1/qemu/105"
+	w := newRotatingWorld(t)
+	w.keptByPeople(105)
+	w.upgradeHost()
+	backup := w.backUp(105) // which gives it a uid
+	w.behind.Store(0)
+	w.call(w.gateway, "GET", guest+"/config")
+	w.lift(w.observed(105), soon())
+	if a := w.call(w.gateway, "DELETE", guest+"/snapshot/day0"); a.text() == "" || w.ended(a.text()) != "OK" {
+		t.Fatalf("got %+v, want the snapshot deleted", a)
+	}
+	// The copy has the same UUID and uid, and only another rtime.
+	w.destroyAndRestore(105, backup.VolID)
+	w.sim.AddSnapshot(105, "later", "")
+	if got := w.pastTheGateway(105, "later"); !strings.Contains(got.Detail, "doesn't lift that keep") {
+		t.Errorf("for the restored copy, got %s: %s", got.Outcome, got.Detail)
+	}
+	w.wantSound()
+}
+
+func TestWipeBecomesARequestWhileAGuestWaits(t *testing.T) {
+	t.Parallel()
+	w := newGatewaySite(t)
+	w.editPolicy(func(text string) string {
+		return strings.Replace(text, "backup-delete]", "backup-delete, storage-wipe]", 1)
+	})
+	if err := w.sim.AddDiskPool(pvesim.DiskPool{Node: "pve1", Kind: "zfs", Name: "tank", Size: 1 << 40}); err != nil {
+		t.Fatal(err)
+	}
+	w.sim.AddStorage(pvesim.Storage{ID: "tank", Type: "zfspool", Pool: "tank", Content: []string{"images"}})
+	w.start()
+	const pool = "/nodes/pve1/disks/zfs/tank?cleanup-config=1"
+	before := w.askedBecause(w.call(w.gateway, "DELETE", pool), "")
+	w.waits(105)
+	if during := w.askedBecause(w.call(w.gateway, "DELETE", pool), "waits for the day of request"); during.Nonce == before.Nonce {
+		t.Error("the call has joined the request from before the wait")
+	}
 }
