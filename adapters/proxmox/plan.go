@@ -95,10 +95,25 @@ func planDigest(ctx context.Context, h *inventory.Cluster, a host.Attempt, seen 
 	if err != nil {
 		return "", fmt.Errorf("read what %s of %s would take away: %w", in.Class, in.Target, err)
 	}
-	if before, err := withListedFirmwareSizes(p, seen).Digest(); err == nil && before.String() == a.SignedPlan {
-		return a.SignedPlan, nil
+	unrounded := withSizesBeforeRounding(p, a.SignedSizes)
+	for _, earlier := range []op.Plan{unrounded, withListedFirmwareSizes(unrounded, seen)} {
+		if before, err := earlier.Digest(); err == nil && before.String() == a.SignedPlan {
+			return a.SignedPlan, nil
+		}
 	}
 	return d.String(), nil
+}
+
+// withSizesBeforeRounding returns a plan as it was before a migration or a rescan replaced the signed sizes with those that the
+// storage has rounded up.
+func withSizesBeforeRounding(p op.Plan, signed map[string]int64) op.Plan {
+	p.TakesAway = slices.Clone(p.TakesAway)
+	for i, item := range p.TakesAway {
+		if size := signed[item.Name]; item.Size != nil && op.IsRoundedUp(size, *item.Size) {
+			p.TakesAway[i].Size = &size
+		}
+	}
+	return p
 }
 
 // withListedFirmwareSizes returns a plan as it was before the guest's first migration. An EFI or TPM disk states its listed size

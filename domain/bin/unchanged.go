@@ -51,6 +51,15 @@ func DisksOf(doc signedop.Document, plan op.Plan) []Disk {
 	return disks
 }
 
+// SizesOf returns the sizes of disks by their ids.
+func SizesOf(disks []Disk) map[string]int64 {
+	sizes := make(map[string]int64, len(disks))
+	for _, d := range disks {
+		sizes[d.ID] = d.Size
+	}
+	return sizes
+}
+
 // Changed returns how a guest differs from the one whose wait began; empty if it doesn't. For a volume, seen is its owner.
 // Disks are only compared if the storages were asked. CompareDisks finds the changes that need an earlier list of them.
 func (g Guest) Changed(seen op.Observed) string {

@@ -21,8 +21,10 @@ type Attempt struct {
 	ExpiresAt time.Time
 	// Planned: a plan is expected, so Observe also returns what the op would remove (op.Observed.Plan).
 	Planned bool
-	// SignedPlan is the digest of that plan. Observe returns it if only a migration has corrected the size of an EFI disk.
+	// SignedPlan is the digest of that plan. Observe returns it if only a migration has corrected the sizes of disks.
 	SignedPlan string
+	// SignedSizes are the sizes of the volumes in that plan, if they are on record. They only count if they yield its digest.
+	SignedSizes map[string]int64
 	// SignedDigest is the digest that the document expects of the guest's configuration, if any. Observe sets
 	// op.Observed.DigestBeforeUID if the guest has only gained a uid since.
 	SignedDigest string

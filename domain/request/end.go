@@ -212,7 +212,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	if h.waits() {
 		// The people who approved it aren't watching any more. So the request stays open until the target allows the
 		// op, instead of ending with a failure. Each look can read every guest, so the pauses grow.
-		if found := d.findObstacles(ctx, h.Made.Document); len(found) > 0 {
+		if found := d.findObstacles(ctx, h.Made.Document, h.Made.Plan); len(found) > 0 {
 			now := d.cfg.Clock.Now()
 			d.deferSubmit(n, now.Add(min(lastObstaclePause, max(time.Minute, now.Sub(h.Order.NotBefore)))))
 			d.setProblem(n, "its day has come, but it can't run: "+found.String())

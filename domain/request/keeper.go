@@ -67,7 +67,7 @@ func (o guestOrder) AwaitsShutdown(ctx context.Context) (bool, error) {
 }
 
 func (o guestOrder) Survey(ctx context.Context, timeout time.Duration) (op.Observed, op.Obstacles, error) {
-	return o.desk.observeFor(host.ShareSurveys(ctx, batchBegan(ctx, o.history)), o.history.Order, timeout)
+	return o.desk.observeFor(host.ShareSurveys(ctx, batchBegan(ctx, o.history)), o.history.Order, o.Plan(), timeout)
 }
 
 func (o guestOrder) Submit(ctx context.Context) (job.Answer, error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -39,7 +40,7 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	}
 	look, done := d.joinReview(ctx, r)
 	defer done()
-	found := d.findObstacles(look, r.Document)
+	found := d.findObstacles(look, r.Document, r.Plan)
 	if r.After != "" {
 		found = found.Without(op.FieldStatus)
 	}
@@ -63,7 +64,7 @@ func (d *Desk) Obstacles(ctx context.Context, r Request) op.Obstacles {
 	return found
 }
 
-func (d *Desk) findObstacles(ctx context.Context, document []byte) op.Obstacles {
+func (d *Desk) findObstacles(ctx context.Context, document []byte, plan op.Plan) op.Obstacles {
 	raw, err := signedop.Assemble(document)
 	if err != nil {
 		return nil // impossible: the history was checked
@@ -75,15 +76,17 @@ func (d *Desk) findObstacles(ctx context.Context, document []byte) op.Obstacles 
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	doc := u.UnverifiedDocument()
-	_, found, err := d.observeFor(ctx, doc, shortHostTimeout)
+	_, found, err := d.observeFor(ctx, doc, plan, shortHostTimeout)
 	if err != nil {
 		return op.Obstacles{op.Obstaclef("unknown", "the target can't be read: %v", err)}
 	}
 	return append(found, d.cfg.Host.Unable(ctx, doc.Intent())...)
 }
 
-// observeFor surveys the target of a document, and returns what would prevent its op.
-func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience time.Duration) (op.Observed, op.Obstacles, error) {
+// observeFor surveys the target of a document, and returns what would prevent its op. Plan is what its approvers see.
+func (d *Desk) observeFor(
+	ctx context.Context, doc signedop.Document, plan op.Plan, patience time.Duration,
+) (op.Observed, op.Obstacles, error) {
 	x := d.cfg.Host.Executors()[doc.Class]
 	if x == nil {
 		return op.Observed{}, op.Obstacles{op.Obstaclef("class "+string(doc.Class), "nothing here carries it out")}, nil
@@ -97,7 +100,7 @@ func (d *Desk) observeFor(ctx context.Context, doc signedop.Document, patience t
 		return op.Observed{}, nil, errors.New("the service is busy with other looks at the host; try again")
 	}
 	seen, err := x.Observe(ctx, host.Attempt{
-		Intent: doc.Intent(), Planned: doc.Expect.Plan != "", SignedPlan: doc.Expect.Plan,
+		Intent: doc.Intent(), Planned: doc.Expect.Plan != "", SignedPlan: doc.Expect.Plan, SignedSizes: bin.SizesOf(bin.DisksOf(doc, plan)),
 		SignedDigest: doc.Expect.Digest, OrderedAt: host.OrderedAt(doc),
 	})
 	if err != nil {

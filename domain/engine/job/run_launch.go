@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
@@ -252,10 +253,14 @@ func (j *Job) attempt() host.Attempt {
 	if s := j.op.Started; s != nil && s.Keyless {
 		doc.ExpiresAt = s.At.Add(KeylessLifetime).Truncate(time.Second)
 	}
+	var sizes map[string]int64
+	if g := j.run.guestRecord.Wait; g != nil {
+		sizes = bin.SizesOf(g.Order.Disks)
+	}
 	return host.Attempt{
 		Nonce: j.op.Nonce, Number: j.op.Attempt, Intent: j.sub.Intent, Earlier: earlier, ExpiresAt: doc.ExpiresAt,
 		Planned: doc.Expect.Plan != "", SignedDigest: doc.Expect.Digest, OffSince: j.run.offSince, Caller: j.sub.Caller,
-		SignedPlan: doc.Expect.Plan, OrderedAt: host.OrderedAt(doc),
+		SignedPlan: doc.Expect.Plan, SignedSizes: sizes, OrderedAt: host.OrderedAt(doc),
 	}
 }
 

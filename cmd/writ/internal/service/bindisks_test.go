@@ -215,21 +215,20 @@ func TestMovesOfDisksInBin(t *testing.T) {
 }
 
 func TestMigrationBeforeLaterDay(t *testing.T) {
-	for key, c := range map[string]struct {
-		drive string
-		state bin.State
-	}{
-		"efidisk0": {"local-lvm:1,efitype=4m", bin.StateGone},
-		"scsi0":    {"local-lvm:0.01", bin.StateStranded}, // people have signed the size that the migration corrects
+	const efi, rounded = "local-lvm:1,efitype=4m", "local-lvm:0.01"
+	for name, drives := range map[string][]string{
+		"an EFI disk":    {"efidisk0", efi},
+		"a rounded disk": {"scsi0", rounded},
+		"both":           {"efidisk0", efi, "scsi0", rounded},
 	} {
-		onDiskSite(t, key, func(s diskSite) {
-			s.call("POST", "/nodes/pve1/qemu", "vmid", "106", key, c.drive)
+		onDiskSite(t, name, func(s diskSite) {
+			s.call("POST", "/nodes/pve1/qemu", append([]string{"vmid", "106"}, drives...)...)
 			spec := destroy105()
 			spec.Intent.Target.Guest.VMID, spec.In = 106, diskUndo
 			s.approve(spec)
 			s.call("POST", "/nodes/pve1/qemu/106/migrate", "target", "pve2")
 			sleep(diskUndo + 10*time.Second)
-			s.wantState(bin.GuestStream(106), c.state, "")
+			s.wantState(bin.GuestStream(106), bin.StateGone, "")
 		})
 	}
 }
