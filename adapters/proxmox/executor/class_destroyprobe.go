@@ -267,7 +267,7 @@ func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (ho
 		}
 	}
 	look := slices.DeleteFunc(freedVolumes(p), func(volid string) bool { return slices.Contains(taken, volid) })
-	vols := p.Host.CheckVolumes(ctx, p.Before.Node, p.Guest.VMID, look)
+	vols := p.Host.FindLeftovers(ctx, p.Before.Node, p.Guest.VMID, look)
 	residue := vols.Present
 	reasons := append([]string{reason}, vols.Reasons...)
 	if len(residue) > 0 && taken == nil {

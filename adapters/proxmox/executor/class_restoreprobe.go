@@ -119,7 +119,7 @@ func withOldVolumes(ctx context.Context, s *guestResult, f host.Finding) host.Fi
 		return f
 	}
 	old := slices.DeleteFunc(slices.Clone(s.Probe.Before.Volumes), func(volid string) bool { return slices.Contains(s.Now.Volumes, volid) })
-	vols := s.Probe.Host.CheckVolumes(ctx, s.Now.Node, s.Probe.Guest.VMID, old)
+	vols := s.Probe.Host.FindLeftovers(ctx, s.Now.Node, s.Probe.Guest.VMID, old)
 	elsewhere, why := notRemoved(ctx, s.Probe, old, true)
 	f.Evidence.Reasons = slices.Concat(f.Evidence.Reasons, why)
 	if left := slices.Concat(vols.Present, vols.Unusable, elsewhere); len(left) > 0 {

@@ -12,9 +12,10 @@ import (
 
 // withStorageTypes adds the answers that a probe needs to rule out lost snapshots of guest 107.
 func withStorageTypes(r *proxmoxtest.RawHost) *proxmoxtest.RawHost {
+	const disks = `"content":"images,rootdir"`
 	none := proxmoxtest.Data(`[{"name":"current"}]`)
 	return r.On("GET /access/permissions?path=%2Fstorage", may("/storage", "Datastore.Audit")).
-		On("GET /storage", proxmoxtest.Data(`[{"storage":"local-lvm","type":"lvmthin"},{"storage":"local","type":"dir"}]`)).
+		On("GET /storage", proxmoxtest.Data(`[{"storage":"local-lvm","type":"lvmthin",`+disks+`},{"storage":"local","type":"dir",`+disks+`}]`)).
 		On("GET /nodes/pve1/qemu/107/snapshot", none).On("GET /nodes/pve1/lxc/107/snapshot", none)
 }
 
@@ -123,5 +124,19 @@ func TestFailedDestroyFromBinEnds(t *testing.T) {
 			r.Sim.EditGuest(107, c.meanwhile)
 			o.Settle(upid, err).Want(t, "none", c.want, "writ removed its protection")
 		})
+	}
+}
+
+func TestUnlistedDiskDoesNotCountAsLost(t *testing.T) {
+	for content, wantMissing := range map[string]bool{"rootdir": true, "images": false, "iso": false} {
+		r, disk := newStoragesRig(t, "local")
+		r.Sim.EditStorage("local", func(s *pvesim.Storage) { s.Content = []string{content} })
+		r.Fault(cluster.Fault{
+			Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/pve1/storage/local/content", Status: 200, Body: `{"data":[]}`,
+		})
+		got := r.Host.CheckVolumes(t.Context(), "pve1", 107, []string{disk})
+		if missing, unclear := len(got.Missing) == 1, len(got.Unclear) == 1; missing != wantMissing || unclear == wantMissing {
+			t.Errorf("with the content %s: got %+v", content, got)
+		}
 	}
 }

@@ -72,7 +72,8 @@ func TestProbe(t *testing.T) {
 		rights0: may("/storage/local-lvm", "Datastore.Allocate"), rights1: may("/storage/local", "Datastore.Audit"),
 		rightsVM: may("/vms/107", "VM.Config.Disk", "VM.Audit"),
 		"GET /access/permissions?path=%2Fstorage": may("/storage", "Datastore.Audit"),
-		"GET /storage": proxmoxtest.Data(`[{"storage":"local","type":"dir","shared":1},{"storage":"local-lvm","type":"lvm","shared":1}]`),
+		"GET /storage": proxmoxtest.Data(`[{"storage":"local","type":"dir","shared":1,"content":"images,rootdir"},` +
+			`{"storage":"local-lvm","type":"lvm","shared":1,"content":"images,rootdir"}]`),
 	}
 	forbidden := proxmoxtest.Refusal(403, "Permission check failed (/vms/107, VM.Audit)")
 	cases := []struct {

@@ -20,9 +20,30 @@ type VolumeCheck struct {
 	Failed   error // the first unanswered request; retrying may help
 }
 
-// CheckVolumes looks for volumes of a guest as seen from a node. Volumes on storages that can't be read are
-// unclear.
+// CheckVolumes looks for volumes of a guest as seen from a node. Volumes are unclear if their storage can't be read, or doesn't
+// list their content type.
 func (h *Cluster) CheckVolumes(ctx context.Context, node string, vmid int, volids []string) VolumeCheck {
+	p := h.FindLeftovers(ctx, node, vmid, volids)
+	unlisted := p.Missing
+	p.Missing = nil
+	for _, volid := range unlisted {
+		storage, name, _ := strings.Cut(volid, ":")
+		err := h.listsType(ctx, storage, name)
+		if err == nil {
+			p.Missing = append(p.Missing, volid)
+			continue
+		}
+		if p.Failed == nil && api.Unanswered(err) {
+			p.Failed = err
+		}
+		p.Unclear = append(p.Unclear, volid)
+		p.Reasons = append(p.Reasons, fmt.Sprintf("%s on node %s: %v", volid, node, err))
+	}
+	return p
+}
+
+// FindLeftovers is CheckVolumes for volumes that should be gone. It doesn't read content types, so Missing proves nothing.
+func (h *Cluster) FindLeftovers(ctx context.Context, node string, vmid int, volids []string) VolumeCheck {
 	var p VolumeCheck
 	byStorage := make(map[string][]string)
 	var order []string
