@@ -67,6 +67,8 @@ func TestVerifyAcceptsOnlyKeepsThatTheStandingOrderLifts(t *testing.T) {
 			s.order.Kept[0].SMBIOSUUID = "00000000-7a3b-4d1c-9e2f-0a1b2c3d4e5f"
 			s.add()
 		}, 1},
+		"for another uid":   {func(s scene) { s.keep(); signNow(s); s.order.Kept[0].UID = strings.Repeat("b", 20); s.add() }, 1},
+		"for another rtime": {func(s scene) { s.keep(); signNow(s); s.order.Kept[0].RTime++; s.add() }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var w *standingtest.World
@@ -79,6 +81,7 @@ func TestVerifyAcceptsOnlyKeepsThatTheStandingOrderLifts(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+				f.Host.Change(105, func(g *op.Observed) { g.UID, g.RTime = strings.Repeat("a", 20), 1_798_000_000_000 })
 				destroy := f.Destroy(105, &own)
 				guest, err := signedop.IdentityOf(destroy.Seen)
 				if err != nil {
