@@ -25,6 +25,8 @@ func callNeeds(in op.Intent) ([]need, error) {
 	switch {
 	case c.IsJob(), c.Topic == class.VMIDReuse, c.Path == class.MaintenancePath:
 		return []need{needAny("/", "Sys.Modify")}, nil
+	case c.JoinedPool() != "":
+		return []need{needAny("/pool/"+c.JoinedPool(), "Pool.Allocate")}, nil
 	case c.Storage() != "":
 		return []need{needAny("/storage", "Datastore.Allocate")}, nil
 	case in.Target.Volume != "":

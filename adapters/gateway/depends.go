@@ -34,6 +34,7 @@ func (g *Gateway) judge(w http.ResponseWriter, r *http.Request, c call.Call) (ca
 // A BackupReader reads backups and their retention as the service: callers can change jobs for guests that they can't see.
 type BackupReader interface {
 	Retention(ctx context.Context) (retention.Cluster, error)
+	RetentionOfPool(ctx context.Context, pool string) (retention.Cluster, error)
 	HasNoBackups(ctx context.Context, storage string, vmids []int) bool
 }
 
@@ -52,6 +53,11 @@ func (h hostView) Settings(path string) (map[string]string, error) {
 // Retention implements call.Host.
 func (h hostView) Retention() (retention.Cluster, error) {
 	return h.g.cfg.Backups.Retention(h.r.Context())
+}
+
+// RetentionOfPool implements call.Host.
+func (h hostView) RetentionOfPool(pool string) (retention.Cluster, error) {
+	return h.g.cfg.Backups.RetentionOfPool(h.r.Context(), pool)
 }
 
 // HasNoBackups implements call.Host.

@@ -82,6 +82,14 @@ var calls = []Call{
 		Title: "Change the retention of storage {storage}", Headline: "CHANGE THE RETENTION of storage {storage}", Losses: retentionLosses,
 	},
 	{
+		Topic: Retention, Method: "PUT", Path: "/pools", Must: map[string]string{"poolid": "", "vms": ""}, Open: true,
+		Title: "Add guests to pool {poolid}", Headline: "ADD GUESTS TO POOL {poolid}, whose backup job deletes backups", Losses: poolLosses,
+	},
+	{
+		Topic: Retention, Method: "PUT", Path: "/pools/{id}", Must: map[string]string{"vms": ""}, Open: true,
+		Title: "Add guests to pool {id}", Headline: "ADD GUESTS TO POOL {id}, whose backup job deletes backups", Losses: poolLosses,
+	},
+	{
 		Topic: StorageRemoval, Method: "DELETE", Path: "/storage/{storage}",
 		Title: "Remove storage {storage}", Headline: "REMOVE STORAGE {storage} from the cluster",
 		Losses: []string{
@@ -129,6 +137,7 @@ var calls = []Call{
 var (
 	jobLosses       = []string{"older backups of its guests: each run deletes those that the job's retention, or else its storage's, doesn't keep"}
 	retentionLosses = []string{"older backups on it: after each backup, the host deletes those of that guest that the retention doesn't keep"}
+	poolLosses      = []string{"older backups of these guests: each run of the pool's job deletes those that its retention doesn't keep"}
 	restartLosses   = []string{"whatever the running containers are doing: each is shut down, and started on the other node"}
 )
 

@@ -164,14 +164,16 @@ func namesNoStorage(v jsontext.Value) bool {
 // changeOptions is the call of the topic vmid-reuse.
 const changeOptions = "PUT /cluster/options"
 
-// maintenanceCall marks a client's call that switches the maintenance mode of a node.
-func maintenanceCall(typ string) mark {
-	m := member(typ, "intent.params.call")
-	m.is = func(v jsontext.Value) bool { return maintenancePattern.Match(v) }
-	return m
+// clientCalls marks the host-calls of clients whose method and path match a pattern.
+func clientCalls(pattern string) (marks []mark) {
+	call := regexp.MustCompile(`^"` + pattern + `"$`)
+	for _, typ := range []string{client.TypeOrdered, client.TypeRefused} {
+		m := member(typ, "intent.params.call")
+		m.is = func(v jsontext.Value) bool { return call.Match(v) }
+		marks = append(marks, m)
+	}
+	return marks
 }
-
-var maintenancePattern = regexp.MustCompile(`^"PUT /nodes/[^/]+/maintenance"$`)
 
 // All returns every feature.
 func All() []Feature { return slices.Clone(features) }
@@ -269,9 +271,8 @@ var features = append([]Feature{
 		ordered("sync_time_on_resume"),
 		inRequest(func(_ request.Made, d signedop.Document) bool { return d.Params.SyncTimeOnResume != nil }),
 	)},
-	{"ha-maintenance", AfterFourthRelease, "a host-call that switches a node's maintenance mode", []mark{
-		maintenanceCall(client.TypeOrdered), maintenanceCall(client.TypeRefused),
-	}},
+	{"ha-maintenance", AfterFourthRelease, "a host-call that switches a node's maintenance mode", clientCalls(`PUT /nodes/[^/]+/maintenance`)},
+	{"pool-member", AfterFourthRelease, "a host-call that adds guests to a pool", clientCalls(`PUT /pools(/[^/]+)?`)},
 	{"uncovered-guest", AfterFourthRelease, "a kept guest that a backup job no longer covers", []mark{member(bin.TypeMarksRemoved, "uncovered")}},
 	{"vmid-reuse", AfterFourthRelease, "a policy with the topic vmid-reuse, or such a call", []mark{
 		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics.*", string(class.VMIDReuse)),

@@ -174,9 +174,20 @@ func vmidsIn(lists []string) (vmids []int) {
 // IsJob reports whether the call adds or changes a backup job.
 func (c Call) IsJob() bool { return strings.HasPrefix(c.Path, "/cluster/backup") }
 
-// Storage returns the storage that the call removes, or whose backups it lets the host prune; empty for other topics.
+// JoinedPool returns the pool to which the call adds guests; empty for other calls.
+func (c Call) JoinedPool() string {
+	if !strings.HasPrefix(c.Path, "/pools") {
+		return ""
+	}
+	return cmp.Or(c.Named["id"], c.Form.Get("poolid"))
+}
+
+// Storage returns the storage that the call removes, or whose backups it lets the host prune. It is empty for other topics, and for
+// a pool, whose jobs the call doesn't name.
 func (c Call) Storage() string {
 	switch {
+	case c.JoinedPool() != "":
+		return ""
 	case c.IsJob():
 		return cmp.Or(c.Setting("storage"), "local") // the host's default
 	case c.Topic == class.Retention, c.Topic == class.StorageRemoval:

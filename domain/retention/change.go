@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// A Change is a call that adds or changes a backup job or a storage, with the cluster before and after it.
+// A Change is a call that adds or changes a backup job or a storage, or adds guests to a pool, with the cluster before and after it.
 type Change struct {
 	before, after Cluster
-	isJob         bool
+	isJob, isPool bool
 	id            string
 	// Old and New are the settings of the job or storage. Old is nil if the call adds it.
 	Old, New Settings
@@ -18,11 +18,14 @@ type Change struct {
 	SetsRule bool
 }
 
-// Apply returns what a POST or PUT of /cluster/backup or /storage changes. The error says that the call's rule is invalid.
+// Apply returns what a POST or PUT of /cluster/backup, /storage or /pools changes. The error says that the call's rule is invalid.
 func (c Cluster) Apply(path string, form map[string][]string) (Change, error) {
 	params := make(Settings, len(form))
 	for name, values := range form {
 		params[name] = strings.Join(values, ",")
+	}
+	if rest, isPool := strings.CutPrefix(path, "/pools"); isPool {
+		return c.Join(cmp.Or(strings.TrimPrefix(rest, "/"), params["poolid"]), params["vms"]), nil
 	}
 	if _, err := parseRule(params.ruleText()); err != nil {
 		return Change{}, err
@@ -44,6 +47,18 @@ func (c Cluster) Apply(path string, form map[string][]string) (Change, error) {
 	}
 	ch.after.Storages = with(c.Storages, ch.id, ch.New)
 	return ch, nil
+}
+
+// Join returns what adding a list of guests to a pool changes. Only AddedGuests and TighterFor apply to it.
+func (c Cluster) Join(pool, vmids string) Change {
+	c.PoolsHidden = false // a guest whose pool can't be read then counts as new in this one
+	ch := Change{before: c, after: c, isPool: true}
+	ch.after.Guests = make(map[int]Guest, len(c.Guests))
+	maps.Copy(ch.after.Guests, c.Guests)
+	for _, vmid := range (Settings{"vms": vmids}).vmids("vms") {
+		ch.after.Guests[vmid] = Guest{Node: c.Guests[vmid].Node, Pool: pool}
+	}
+	return ch
 }
 
 func with(all map[string]Settings, id string, s Settings) map[string]Settings {
@@ -162,7 +177,7 @@ func (ch Change) SelectsMore() bool {
 
 // vmids returns the guests' numbers, and the free ones that the job names. Those may have the backups of earlier guests.
 func (ch Change) vmids() []int {
-	all := slices.Concat(slices.Collect(maps.Keys(ch.before.Guests)), ch.New.vmids("vmid"), ch.Old.vmids("exclude"))
+	all := slices.Concat(slices.Collect(maps.Keys(ch.after.Guests)), ch.New.vmids("vmid"), ch.Old.vmids("exclude"))
 	slices.Sort(all)
 	return slices.Compact(all)
 }
@@ -172,7 +187,8 @@ func (ch Change) vmids() []int {
 func (ch Change) TighterFor(vmid int) (storages []string) {
 	after := ch.after.Runs(vmid)
 	isInJob := slices.ContainsFunc(after, func(run Run) bool { return run.Storage == ch.id })
-	if !ch.isJob && !isInJob && ch.tightensStorageOn(ch.before.Guests[vmid].Node) {
+	isStorage := !ch.isJob && !ch.isPool
+	if isStorage && !isInJob && ch.tightensStorageOn(ch.before.Guests[vmid].Node) {
 		storages = append(storages, ch.id)
 	}
 	for _, run := range tighterRuns(ch.before.Runs(vmid), after) {

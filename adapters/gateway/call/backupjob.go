@@ -1,6 +1,12 @@
 package call
 
-import "github.com/writ-pve/writ/domain/retention"
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/domain/retention"
+)
 
 // changesJob judges a new or changed backup job. It needs approval if the job may delete backups that were kept so far.
 //
@@ -14,13 +20,33 @@ func changesJob(m matched) Verdict {
 		case why != "" && change.SwitchesOn(), change.Tightens():
 			return m.hostCall()
 		}
-		for storage, vmids := range change.AddedGuests() {
-			if !h.HasNoBackups(storage, vmids) {
-				return m.hostCall()
-			}
-		}
-		return Verdict{Kind: Passes}
+		return m.judgeAddedGuests(h, change)
 	})
+}
+
+// changesPool judges a change of a pool's members. Guests that join a pool also join its backup jobs.
+func changesPool(m matched) Verdict {
+	if !m.Params.Has("vms") || slices.Equal(m.Params["delete"], []string{"1"}) {
+		return Verdict{Kind: Passes}
+	}
+	pool := cmp.Or(m.named["poolid"], m.Params.Get("poolid"))
+	return m.depends(func(h Host) (Verdict, error) {
+		cluster, err := h.RetentionOfPool(pool)
+		if err != nil {
+			return Verdict{}, err
+		}
+		return m.judgeAddedGuests(h, cluster.Join(pool, strings.Join(m.Params["vms"], ","))), nil
+	})
+}
+
+// judgeAddedGuests lets guests join a job that prunes only if they provably have no backups on its storage.
+func (m matched) judgeAddedGuests(h Host, change retention.Change) Verdict {
+	for storage, vmids := range change.AddedGuests() {
+		if !h.HasNoBackups(storage, vmids) {
+			return m.hostCall()
+		}
+	}
+	return Verdict{Kind: Passes}
 }
 
 // stopsGuests returns the objection to a backup that stops guests or other backups, or "".

@@ -13,6 +13,8 @@ type Host interface {
 	Settings(path string) (map[string]string, error)
 	// Retention returns everything that decides which backups the host prunes.
 	Retention() (retention.Cluster, error)
+	// RetentionOfPool is Retention if a backup job selects a pool, and empty otherwise.
+	RetentionOfPool(pool string) (retention.Cluster, error)
 	// HasNoBackups reports whether a storage provably has no backup under any of the VMIDs.
 	HasNoBackups(storage string, vmids []int) bool
 	// RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count.

@@ -35,6 +35,8 @@ func (host) Retention() (retention.Cluster, error) {
 	return retention.Cluster{}, errors.New("can't read the jobs")
 }
 
+func (h host) RetentionOfPool(string) (retention.Cluster, error) { return h.Retention() }
+
 func (host) HasNoBackups(string, []int) bool { return false }
 
 func (host) MayReboot(guest op.Target) (bool, error) { return guest.Guest.VMID == 301, nil }

@@ -17,6 +17,8 @@ type backupHost struct {
 
 func (h backupHost) Retention() (retention.Cluster, error) { return h.cluster, nil }
 
+func (h backupHost) RetentionOfPool(string) (retention.Cluster, error) { return h.cluster, nil }
+
 func (backupHost) HasNoBackups(storage string, vmids []int) bool {
 	return storage != "" && !slices.ContainsFunc(vmids, func(vmid int) bool { return vmid <= 103 || vmid == 900 })
 }
@@ -263,4 +265,32 @@ func TestStorageIsJudgedByEffectiveRetention(t *testing.T) {
 	checkVerdict(t, h, "POST", "/storage", "storage=removed&type=pbs", approval)
 	checkVerdict(t, h, "POST", "/storage", "storage=removed&type=cephfs", approval)
 	checkVerdict(t, h, "POST", "/storage", "storage=removed&type=dir", passes)
+}
+
+func TestJoiningPoolIsJudgedByItsJobs(t *testing.T) {
+	h := newBackupHost(map[string]retention.Settings{
+		"shop":     with(pruningJob, "vmid", "", "pool", "shop"),
+		"archive":  with(pruningJob, "vmid", "", "pool", "archive", "prune-backups", "keep-all=1"),
+		"disabled": with(pruningJob, "vmid", "", "pool", "old", "enabled", "0"),
+		"listed":   with(pruningJob, "vmid", "101"),
+	})
+	for _, hidden := range []bool{false, true} {
+		h.cluster.PoolsHidden = hidden
+		for _, c := range []struct{ pool, form, want string }{
+			{"shop", "vms=100&allow-move=1", approval},
+			{"shop", "vms=104,0103&delete=0", approval},
+			{"shop", "vms=900", approval}, // an earlier guest's backups
+			{"shop", "vms=104", passes},
+			{"shop", "vms=101", passes}, // another job prunes it as much
+			{"shop", "vms=100&delete=1", passes},
+			{"shop", "comment=web&storage=plain", passes},
+			{"archive", "vms=100", passes},
+			{"old", "vms=100", passes},
+			{"new", "vms=100", passes},
+		} {
+			checkVerdict(t, h, "PUT", "/pools/"+c.pool, c.form, c.want)
+			checkVerdict(t, h, "PUT", "/pools", c.form+"&poolid="+c.pool, c.want)
+		}
+	}
+	host{}.check(t, "PUT", "/pools/shop", "vms=104", "can't read the jobs")
 }

@@ -135,9 +135,9 @@ var clusterRows = map[string]rule{
 	"PUT /cluster/sdn/zones/{zone}":                                       passes,
 	"DELETE /pools":                                                       passes,
 	"POST /pools":                                                         passes,
-	"PUT /pools":                                                          passes,
+	"PUT /pools":                                                          changesPool,
 	"DELETE /pools/{poolid}":                                              passes,
-	"PUT /pools/{poolid}":                                                 passes,
+	"PUT /pools/{poolid}":                                                 changesPool,
 }
 
 const (

@@ -32,6 +32,18 @@ func (h *Cluster) RetentionOf(ctx context.Context, vmid int) (retention.Cluster,
 	return h.readRetention(ctx, jobs, func(c retention.Cluster, node string) bool { return node == c.Guests[vmid].Node })
 }
 
+// RetentionOfPool is Retention if a backup job selects a pool. Otherwise it reads nothing more, and returns an empty cluster.
+func (h *Cluster) RetentionOfPool(ctx context.Context, pool string) (retention.Cluster, error) {
+	ctx = h.ReadOnce(ctx)
+	jobs, err := h.settingsByID(ctx, "/cluster/backup", "id")
+	for _, job := range jobs {
+		if job["pool"] == pool {
+			return h.readRetention(ctx, jobs, func(retention.Cluster, string) bool { return true })
+		}
+	}
+	return retention.Cluster{}, err
+}
+
 func (h *Cluster) readRetention(
 	ctx context.Context, jobs map[string]retention.Settings, needsNode func(retention.Cluster, string) bool,
 ) (retention.Cluster, error) {

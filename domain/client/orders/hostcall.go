@@ -114,7 +114,7 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 	if c.Topic == class.DiskReassign {
 		return d.checkDiskNotShared(ctx, in.Target, cmp.Or(c.Form.Get("disk"), c.Form.Get("volume")))
 	}
-	if c.Storage() == "" || d.cfg.Recycled == nil {
+	if !reachesStorages(c) || d.cfg.Recycled == nil {
 		return nil
 	}
 	recycled, err := d.cfg.Recycled(ctx)
@@ -131,6 +131,19 @@ func (d *Desk) checkBinUntouched(ctx context.Context, in op.Intent) error {
 		}
 	}
 	return nil
+}
+
+// reachesStorages reports whether a call can take disks or backups from guests other than its target.
+func reachesStorages(c op.Call) bool {
+	return c.Topic == class.Retention || c.Topic == class.StorageRemoval
+}
+
+// dataAtRisk says what such a call can take from a guest.
+func dataAtRisk(c op.Call) string {
+	if pool := c.JoinedPool(); pool != "" {
+		return "backups that a job of pool " + pool + " would prune"
+	}
+	return "disks or backups on storage " + c.Storage()
 }
 
 // checkDiskNotShared refuses to reassign a disk that another guest has, too. The host would rename it, and that guest may be in the recycle
@@ -156,7 +169,7 @@ func (d *Desk) checkDiskNotShared(ctx context.Context, guest op.Target, key stri
 // or whose wait has begun since. The engine only stops orders that name the guest or one of its volumes.
 func (d *Desk) checkKeptUntouched(ctx context.Context, by Caller, in op.Intent, n op.Nonce) error {
 	c, _ := in.Params.ParseCall()
-	if c.Storage() == "" {
+	if !reachesStorages(c) {
 		return nil
 	}
 	kept, err := bin.KeptSince(ctx, d.cfg.Store, n)
@@ -184,7 +197,7 @@ func (d *Desk) withdrawIfTaking(ctx context.Context, by Caller, c op.Call, n op.
 		case why == "":
 			continue
 		}
-		reason := fmt.Sprintf("%s %s after this was requested, and has disks or backups on storage %s", g.Name(), event, c.Storage())
+		reason := fmt.Sprintf("%s %s after this was requested, and has %s", g.Name(), event, dataAtRisk(c))
 		if _, err := d.cfg.Requests.Withdraw(ctx, request.Caller{Name: by.Client}, n, reason); err != nil {
 			return convertRequestError(err)
 		}

@@ -65,6 +65,33 @@ func TestGuestInBinOnlyBlocksItsOwnRetention(t *testing.T) {
 	w.wantSound()
 }
 
+func TestJoiningPoolOfPruningJobNeedsApproval(t *testing.T) {
+	t.Parallel()
+	w := newBackupSite(t)
+	w.sim.AddPool("shop", "")
+	w.addJob("nightly", "pool=shop&"+keepThree)
+	// The simulator can't change pools.
+	w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "PUT", Path: "/pools", Status: 200, Body: `{"data":null,"success":1}`, Times: -1})
+	w.start()
+	alice := w.page("alice")
+	alice.do("PUT", "/pools", "poolid=shop&vms=100") // it has no backup
+	alice.do("PUT", "/pools", "poolid=other&vms=105")
+
+	r := alice.asks("PUT", "/pools", "poolid=shop&vms=105")
+	w.sign(r)
+	alice.do("PUT", "/pools", "poolid=shop&vms=105")
+	if o := w.endedOp(r.Nonce); o.Succeeded == nil {
+		t.Errorf("the op is %s: %+v", o.State, o.Failed)
+	}
+
+	w.sign(alice.asks("PUT", "/pools/shop", "vms=911"))
+	w.remove(911)
+	alice.wantRefused("PUT", "/pools/shop", "vms=911", "the host could prune its backup")
+	w.keep(911)
+	alice.wantRefused("PUT", "/pools/shop", "vms=911", "was kept after this was requested, and has backups that a job of pool shop")
+	w.wantSound()
+}
+
 func TestAddingGuestToJobNeedsProofOfNoBackup(t *testing.T) {
 	t.Parallel()
 	w := newBackupSite(t, "pve1", "pve2")
