@@ -187,6 +187,30 @@ func TestNewMembersSinceThirdReleaseHaveFeatures(t *testing.T) {
 	}
 }
 
+// The fourth release also reads the streams of guests strictly. testdata/released/4/members.txt has what it added.
+func TestNewMembersSinceFourthReleaseHaveFeatures(t *testing.T) {
+	t.Parallel()
+	fourth := releasedMembers(t, "1", "2", "3", "4")
+	now := currentMembers(fourth)
+	for _, member := range fourth {
+		if !now[member] {
+			t.Errorf("%s: the fourth release wrote it, and it can't be read any more", member)
+		}
+		delete(now, member)
+	}
+	apart := []string{
+		"document.params.allow_identity_mismatch", "document.params.sync_time_on_resume", // comes with OpStarted.intent.params
+		"document.expect.uid", "document.expect.rtime", // found in OpStarted.envelope
+	}
+	isNewer := func(f *feature.Feature) bool { return f.Since == feature.AfterFourthRelease }
+	for _, member := range slices.Sorted(maps.Keys(now)) {
+		typ, path, _ := strings.Cut(member, ".")
+		if !slices.Contains(apart, member) && !slices.ContainsFunc(feature.Of(typ, withMember(path)), isNewer) {
+			t.Errorf("%s: the fourth release can't read it, and no feature says so", member)
+		}
+	}
+}
+
 // Releases ignore unknown streams, but reject an unknown event in a stream that they know.
 func TestNewEventTypesHaveFeatures(t *testing.T) {
 	t.Parallel()
