@@ -47,3 +47,13 @@ func TestGuidesQuoteMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstLimitationPointsToRehearsal(t *testing.T) {
+	_, limitations, _ := strings.Cut(readText(t, "../README.md"), "## Limitations of this version\n\n* ")
+	first, _, _ := strings.Cut(limitations, "\n* ")
+	for _, want := range []string{"has run on", "writ rehearse"} {
+		if !strings.Contains(first, want) {
+			t.Errorf("the README's first limitation lacks %q: %s", want, first)
+		}
+	}
+}

@@ -222,7 +222,7 @@ func TestNewEventTypesHaveFeatures(t *testing.T) {
 		}
 	}
 	var released []string
-	for _, release := range []string{"1", "2", "3"} {
+	for _, release := range []string{"1", "2", "3", "4"} {
 		released = append(released, releasedMembers(t, release)...)
 		streams := make(map[string]bool)
 		for _, row := range catalog.Rows() {
