@@ -60,8 +60,11 @@ var everyday = strings.NewReplacer(Rewordings()...)
 var recordedTime = regexp.MustCompile(`(^|[ (])(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z)`)
 
 // Plain returns a recorded text in everyday words, and with its times as people read them.
-func Plain(text string) string {
-	return recordedTime.ReplaceAllStringFunc(everyday.Replace(text), func(match string) string {
+func Plain(text string) string { return PlainTimes(everyday.Replace(text)) }
+
+// PlainTimes only rewords the times of a recorded text.
+func PlainTimes(text string) string {
+	return recordedTime.ReplaceAllStringFunc(text, func(match string) string {
 		parts := recordedTime.FindStringSubmatch(match)
 		at, err := time.Parse(time.RFC3339, parts[2])
 		if err != nil {

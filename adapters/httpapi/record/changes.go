@@ -9,9 +9,11 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/standing"
 )
 
 const (
@@ -40,7 +42,7 @@ type changesOutput struct{ Body Changed }
 func (a *api) registerChanges() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "await-change", Path: ChangesPath, Summary: "Wait until an operation or a request changes",
-		Description: "Responds when any operation or request has changed since the cursor, or after 25 s with the same cursor. " +
+		Description: "Responds when an operation, a request, a standing order or the policy has changed since the cursor, or after 25 s with the same cursor. " +
 			"It doesn't say what has changed. Programs that show lists can wait here instead of polling.",
 	}, Changed{}, "The current cursor.", nil, route.ScopeRead, route.ScopeRequest), a.awaitChange)
 }
@@ -92,7 +94,7 @@ func (a *api) awaitChange(ctx context.Context, in *changesInput) (*changesOutput
 
 // watchChanges follows the ledger until ctx ends.
 func (a *api) watchChanges(ctx context.Context) {
-	of := eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, outside.Stream}}
+	of := eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, outside.Stream, gate.PolicyStream, standing.Register}}
 	for ctx.Err() == nil {
 		from, _ := a.changes.state()
 		for n, err := range a.Ledger.Subscribe(ctx, from, of) {

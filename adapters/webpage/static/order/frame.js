@@ -32,9 +32,8 @@ function withoutBin(signed) {
 // hasNoUndo reports whether an order takes data that doesn't wait in the recycle bin first.
 export const hasNoUndo = ({ signed }) => Boolean(signed && withoutBin(signed));
 
-// noUndoNote is the loudest thing on the page of such an order.
-export const noUndoNote = text => element('section', { class: 'note loud', key: 'no undo' }, icon('alert'),
-  element('div', {}, element('h2', {}, 'No recycle bin'), element('p', {}, text)));
+// noUndoBand is the first and loudest thing on the page of such an order.
+export const noUndoBand = text => element('p', { class: 'band', key: 'no undo' }, icon('alert'), ` No recycle bin${text}`);
 
 const maxSkew = 5 * 60_000; // ms by which an order may run before its time
 

@@ -29,7 +29,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
   const midnight = days => new Date(new Date().setHours(0, 0, 0, 0) - (days - 1) * day).toISOString();
   const filters = () => ({ search: wanted, person, from: span === 'all' ? '' : midnight(daysOf[span] ?? 30) });
   const ask = (path, filters) => get(`${path}?${new URLSearchParams(Object.entries(filters).filter(([, value]) => value))}`);
-  let items = [], more, counts, chartOf, inBin, recorded = false;
+  let items = [], more, counts, chartOf, inBin, recorded = false, lags = false;
   // Readers who come back to this list see as much of it as before.
   let wants = history.state?.wants ?? atOnce;
 
@@ -40,7 +40,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const [list, matching, all, bin] = await Promise.all([read(), plain ? lately : ask('/v1/ops/counts', filters()), lately, context.session.recycle_bin && get('/v1/bin')]);
     [items, counts, chartOf, inBin] = [list, matching, all, bin?.guests.length ?? 0];
     draw();
-    return items.some(i => (i.op ?? i.change)?.outcome === 'running');
+    return lags || items.some(i => (i.op ?? i.change)?.outcome === 'running');
   }
 
   // read returns as many items as the reader wants. A page can be short, or even empty, without being the last one.
@@ -51,6 +51,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
       const page = await ask('/v1/activity', { ...filters(), kind, [outcome === recycled ? 'class' : 'outcome']: outcome, limit: Math.min(wants - found.length, most), cursor: next });
       found.push(...page.items);
       next = page.next;
+      lags = page.caught_up === false;
       recorded ||= page.records_changes || page.items.some(i => !i.op);
     } while (next && found.length < wants);
     more = Boolean(next);
@@ -73,7 +74,8 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const people = [...new Set([...counts.people, ...items.map(i => i.change ? callerText(i.change) : i.destroyed_outside?.user), person])].filter(Boolean).sort();
     context.title('Activity');
     renew(place,
-      element('header', { class: 'head wide brief' }, element('h1', {}, headline), element('p', { class: 'lead' }, recorded ? 'Everything that writ did, and what other tools changed.' : 'Everything that writ did, and what it refused to do.')),
+      element('header', { class: 'head wide brief' }, element('h1', {}, lags ? 'This list is incomplete' : headline),
+        element('p', { class: 'lead' }, lags ? 'It lags behind the record, so operations may be missing.' : recorded ? 'Everything that writ did, and what other tools changed.' : 'Everything that writ did, and what it refused to do.')),
       element('div', { class: 'column wide activity' },
         chartOf.groups.length > 0 && chart(chartOf, Date.parse(midnight(30))),
         element('section', { 'aria-label': 'Find' },

@@ -10,7 +10,7 @@ export async function show(place, [number], context) {
   const { get, session } = context, vmid = Number(number);
   const me = session.person ?? session.name;
   const keep = keeper(context, draw, look), again = requester(context, draw);
-  let guest, ops, requests, stay, end, plan;
+  let guest, ops, requests, stay, end, plan, complete;
 
   await context.follow(look);
   askHost();
@@ -23,12 +23,12 @@ export async function show(place, [number], context) {
   }
 
   async function look() {
-    const [now, { ops: all }, { requests: open }, { guests }] = await Promise.all([describe(get, vmid), get(`/v1/ops?vmid=${vmid}&limit=200`), get('/v1/requests?state=open&limit=200'), get('/v1/bin')]);
+    const [now, { ops: all, caught_up: caughtUp }, { requests: open }, { guests }] = await Promise.all([describe(get, vmid), get(`/v1/ops?vmid=${vmid}&limit=200`), get('/v1/requests?state=open&limit=200'), get('/v1/bin')]);
     const here = ({ target }) => target.guest?.vmid === vmid;
     const gone = !now && all[0]?.class === 'guest-destroy' && all[0].outcome === 'done' ? all[0] : undefined;
     // People can also sign an operation without a request.
     end = gone && { ...gone, request: await get(`/v1/requests/${gone.nonce}`).catch(() => undefined) };
-    [guest, ops, requests, stay] = [now, all, open.filter(here), guests.find(here)];
+    [guest, ops, requests, stay, complete] = [now, all, open.filter(here), guests.find(here), caughtUp];
     draw();
     return Boolean(stay) && isMoving(stay);
   }
@@ -48,7 +48,7 @@ export async function show(place, [number], context) {
         requests.map(r => note(r, me)),
         guest?.traffic?.length > 1 && traffic(guest),
         element('section', { key: 'history' }, element('h2', {}, 'History'),
-          own.length > 0 ? element('ol', { class: 'story' }, own.map(line)) : element('p', {}, 'writ has done nothing with it.'),
+          own.length > 0 ? element('ol', { class: 'story' }, own.map(line)) : element('p', {}, complete ? 'writ has done nothing with it.' : 'Unknown: the list of operations lags behind the record.'),
           own.length > 0 && !last.identity && element('p', { key: 'mixed', class: 'under' }, `This ${kindText(last)} has no unique ID. Earlier ones with its number and name can be in this list.`),
           own.length < ops.length && element('p', { class: 'more' }, element('a', { href: `#/ops/${vmid}` }, 'Earlier guests with this number')))),
       guest && element('aside', {},

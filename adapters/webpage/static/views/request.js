@@ -6,7 +6,7 @@ import { element, icon, renew } from '../element.js';
 import { backupFact, backupWarning, describe, factList, guestFacts, openInHost, pruneWarnings, upText } from '../facts.js';
 import { fromBase64, hex, same, sha256 } from '../order/bytes.js';
 import { orders, readOrder } from '../order/document.js';
-import { hasNoUndo, noUndoNote, orderFrame } from '../order/frame.js';
+import { hasNoUndo, noUndoBand, orderFrame } from '../order/frame.js';
 import { lostItems, planDigest } from '../order/plan.js';
 import { passkeysOf, sign } from '../order/signing.js';
 import { decodeObstacle, isInUse } from '../phrases.js';
@@ -70,10 +70,9 @@ export async function show(place, [nonce], context) {
     const frame = order.signed && orderFrame(order, { seals: seals(request, me), folded: request.state !== 'open', label: { open: approved() ? 'What was signed' : 'What you sign', submitted: 'What was signed' }[request.state] ?? 'The order' });
     renew(place,
       element('div', { class: 'column', key: 'column' },
-        element('header', { class: 'head' }, element('h1', {}, named(headline, request)), element('p', { class: 'lead' }, lead)),
+        element('header', { class: 'head' }, request.state === 'open' && hasNoUndo(order) && noUndoBand(', no undo'), element('h1', {}, named(headline, request)), element('p', { class: 'lead' }, lead)),
         order.refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Don’t sign this'), element('p', {}, `${order.refused} Tell the people who run the service.`))),
-        request.state === 'open' && hasNoUndo(order) && noUndoNote('Once this has run, it can’t be undone.'),
         body,
         stay && stayNote({ ...stay, missing: request.missing, signed: request.approvals.length }, keep.button(stay), again.button(stay)),
         !stay && stranded() && element('p', { key: 'stranded' }, again.button(request)),
@@ -144,7 +143,7 @@ export async function show(place, [nonce], context) {
       element('header', {}, element('h2', {}, why ? 'Approval' : missing === 1 ? 'The last approval is yours' : 'It needs your approval'), element('p', {}, 'Expires ', time(request.expires_at))),
       why && element('p', { key: 'why' }, why, command && [' In a terminal: ', element('code', {}, command)], make && [' ', element('a', { href: '#/you' }, 'Make a passkey')]),
       declines() ? answers(yes, state) : yes,
-      said(!why && `${hasNoUndo(order) ? 'No recycle bin. ' : ''}Read the frame: your device won’t repeat it.`));
+      said(!why && 'Read the frame: your device won’t repeat it.'));
   }
 
   async function approve(passkeys) {

@@ -8,7 +8,7 @@ import { backupWarning, pruneWarnings } from '../facts.js';
 import { isAboutBackups } from '../phrases.js';
 import { base64 } from '../order/bytes.js';
 import { batchOf, batches } from '../order/document.js';
-import { hasNoUndo, lossOfAll, noUndoNote, orderFrame } from '../order/frame.js';
+import { hasNoUndo, lossOfAll, noUndoBand, orderFrame } from '../order/frame.js';
 import { sign } from '../order/signing.js';
 import { earlierDecisions } from '../stay.js';
 import { time } from '../time.js';
@@ -81,12 +81,12 @@ export async function show(place, [list], context) {
     context.title(title);
     renew(place,
       element('div', { class: 'column', key: 'column' },
-        element('header', { class: 'head' }, element('h1', {}, title),
+        element('header', { class: 'head' }, final.length > 0 && noUndoBand(final.length === open.length ? ', no undo' : ` for ${listText([...new Set(final)])}`),
+          element('h1', {}, title),
           element('p', { class: 'lead' }, open.length > 0 ? `One signature approves exactly these, and nothing else. ${open.length > 2 ? 'Open each to read its whole order.' : ''}` : [state.said && `${state.said} `, element('a', { href: '#/' }, 'Back to the start')]),
           [...new Set(open.map(({ request: r }) => `${askerText(r)} requested them: “${r.reason}”`))].map(asked => element('p', { key: asked }, asked))),
         refused && element('section', { class: 'note harm', role: 'alert', key: 'refused' }, icon('alert'),
           element('div', {}, element('h2', {}, 'Don’t sign this'), element('p', {}, `${targetText(refused.request)}: ${refused.order.refused} Tell the people who run the service.`))),
-        final.length > 0 && noUndoNote(`There is no undo for ${final.length === open.length ? 'any of these' : listText([...new Set(final)])}.`),
         warned.length > 0 && element('section', { class: 'note look', key: 'warned' }, icon('alert'),
           element('div', {}, [...new Set(warned.map(w => w.warning.title))].map(title => [
             element('h2', { key: title }, title),

@@ -16,10 +16,15 @@ func TestNowPageListsWhatNeedsAttention(t *testing.T) {
 	}
 	dave.looks("now")
 	dave.goes(request)
-	dave.sees("No recycle bin", "it can’t be undone")
+	dave.sees("No recycle bin, no undo")
 	dave.looks("request")
 
 	dave.meets(`if (path === '/v1/status') return new Response('{"detail": "it failed"}', {status: 500}); return real(path, options)`)
 	dave.goes("#/")
 	dave.sees("What needs attention is unknown", "It failed.")
+
+	dave.meets(`const answer = await real(path, options)
+		return path.startsWith('/v1/activity') ? Response.json({...await answer.json(), caught_up: false}) : answer`)
+	dave.goes("#/ops")
+	dave.sees("This list is incomplete")
 }

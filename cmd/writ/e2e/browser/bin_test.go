@@ -221,7 +221,7 @@ func TestDestroyingAGuestInTheBinNow(t *testing.T) {
 	alice.sees("Destroy old-shop?")
 	bob.open("/" + get[string](alice, `location.hash`))
 	bob.sees("At once, no recycle bin", "old-shop is in the recycle bin")
-	if !get[bool](bob, `document.querySelector('.note.loud') !== null && document.querySelector('button.first.harm') !== null`) {
+	if !get[bool](bob, `document.querySelector('.band') !== null && document.querySelector('button.first.harm') !== null`) {
 		t.Error("the request looks like one that waits")
 	}
 	bob.seesNo("one click keeps it", "protected in Proxmox VE")

@@ -146,7 +146,7 @@ func activityRow(item ops.ActivityItem) string {
 	case item.Gap != nil:
 		return row(item.Gap.From, "", "unknown", fmt.Sprintf("%d changes until %s could not be recorded", item.Gap.Missed, console.ExactTime(item.Gap.Until)))
 	case item.Outside != nil:
-		return row(item.Outside.Found, item.Outside.User, item.Outside.Outcome, item.Outside.Detail)
+		return row(item.Outside.Found, item.Outside.User, item.Outside.Outcome, notice.PlainTimes(item.Outside.Detail))
 	case item.Op != nil:
 		o := item.Op
 		what := o.Class + " of " + apiclient.TargetText(o.Target, o.Name)
