@@ -178,6 +178,12 @@ var rows = []Row{
 	row(signin.TypeSignedOut, signin.StreamPrefix, func(e *signin.SignedOut) string {
 		return e.Caller + " has signed out of the web page"
 	}),
+	row(signin.TypePasskeySignedIn, signin.PasskeyPrefix, func(e *signin.PasskeySignedIn) string {
+		return e.Person + " has signed in to the web page with the passkey " + e.Key
+	}),
+	row(signin.TypePasskeySignedOut, signin.PasskeyPrefix, func(e *signin.PasskeySignedOut) string {
+		return e.Person + " has signed out of the web page"
+	}),
 
 	// The service and its ledger.
 	row(gate.TypeLoaded, gate.PolicyStream, func(e *gate.Loaded) string {

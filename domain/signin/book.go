@@ -3,6 +3,8 @@
 // A person signs in with a link that works once. Each link has its own stream, whose first event
 // says that the link was used. Only one append can create a stream, so only one browser can sign
 // in with a link, whichever instances are asked.
+//
+// A person who has a passkey signs a challenge instead, which has its own stream in the same way.
 package signin
 
 import (

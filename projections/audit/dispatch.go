@@ -156,6 +156,8 @@ func (a *auditor) route(e *eventstore.Recorded) {
 		w.noticeEvent(e)
 	case strings.HasPrefix(stream, signin.StreamPrefix):
 		w.signInEvent(e)
+	case strings.HasPrefix(stream, signin.PasskeyPrefix):
+		w.passkeyEvent(e)
 	case strings.HasPrefix(stream, settlement.StreamPrefix):
 		w.settlementEvent(e)
 	case client.IsStream(stream):
@@ -218,7 +220,7 @@ func ours(typ string) bool {
 		op.TypeAlive, op.TypeRollbackAccepted, op.TypeStoreClosed, op.TypeSetAside, bin.TypeStayedOff, gate.TypeLoaded,
 		notice.TypeSent, notice.TypeGivenUp, notice.TypeRead, notice.TypeAlarm, feature.TypeUsed, settlement.TypeSigned,
 		seal.TypeSealed, signin.TypeSignedIn, signin.TypeSignedOut, bin.TypeDisksListed, request.TypeDrafted,
-		hostversion.TypeSeen, hostversion.TypeRehearsed:
+		hostversion.TypeSeen, hostversion.TypeRehearsed, signin.TypePasskeySignedIn, signin.TypePasskeySignedOut:
 		return true
 	}
 	return decodes(op.Decode, typ) || decodes(request.Decode, typ) || decodes(bin.Decode, typ) ||

@@ -111,6 +111,30 @@ func (w *opsAuditor) signInEvent(e *eventstore.Recorded) {
 	}
 }
 
+// passkeyEvent checks that a challenge signed at most one browser in, and that the person signed out at most once.
+func (w *opsAuditor) passkeyEvent(e *eventstore.Recorded) {
+	if !w.follow(e) {
+		return
+	}
+	ok, revision := false, eventstore.Revision(0)
+	switch e.Type {
+	case signin.TypePasskeySignedIn:
+		_, ok = decode[signin.PasskeySignedIn](w.tally, e, e.Type)
+	case signin.TypePasskeySignedOut:
+		_, ok = decode[signin.PasskeySignedOut](w.tally, e, e.Type)
+		revision = 1
+	default:
+		w.find(UnknownEvent, e, "", "an event about sign-ins with a passkey", e.Type)
+	}
+	switch {
+	case !ok:
+	case e.Revision != revision:
+		w.find(Contradiction, e, "", "one sign-in with a challenge, and one end of it", fmt.Sprintf("%s at revision %d", e.Type, e.Revision))
+	default:
+		w.counts.SignIns++
+	}
+}
+
 // clientEvent checks a record of what a client of the gateway made, saw or ordered.
 func (w *opsAuditor) clientEvent(e *eventstore.Recorded) {
 	if !w.follow(e) {

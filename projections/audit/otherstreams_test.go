@@ -23,6 +23,7 @@ func TestAuditChecksOtherStreams(t *testing.T) {
 	alarm := event{notice.AlarmStream, notice.TypeAlarm, notice.RaisedAlarm{Message: "launching is stopped"}}
 	tasks := event{outside.Stream, outside.TypeTasksRead, outside.TasksRead{}}
 	in := event{link, signin.TypeSignedIn, signin.SignedIn{Caller: "alice"}}
+	tap := event{signin.PasskeyPrefix + op.DigestOf([]byte("challenge")).String(), signin.TypePasskeySignedIn, signin.PasskeySignedIn{Person: "alice"}}
 	for name, tt := range map[string]struct {
 		first, next event
 		want        audit.Kind // empty: no finding
@@ -43,6 +44,7 @@ func TestAuditChecksOtherStreams(t *testing.T) {
 		"outside: unknown type":    {tasks, event{outside.Stream, "Created", outside.Destroyed{}}, audit.UnknownEvent},
 		"sign-in: signed out":      {in, event{link, signin.TypeSignedOut, signin.SignedOut{Caller: "alice"}}, ""},
 		"sign-in: link used twice": {in, event{link, signin.TypeSignedIn, signin.SignedIn{Caller: "mallory"}}, audit.Contradiction},
+		"passkey: replayed":        {tap, tap, audit.Contradiction},
 		"sign-in: malformed":       {in, event{link, signin.TypeSignedOut, []int{1}}, audit.BadEvent},
 		"sign-in: unknown type":    {in, event{link, "SignedOff", signin.SignedOut{}}, audit.UnknownEvent},
 		"sign-in: without a link":  {in, event{signin.StreamPrefix + "alice", signin.TypeSignedIn, signin.SignedIn{}}, audit.BadStream},

@@ -1,0 +1,95 @@
+// Package keyuse finds when each key was last used. The result is only for display.
+package keyuse
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/domain/signin"
+	"github.com/writ-pve/writ/domain/standing"
+)
+
+// A Reader reads the ledger when it is asked, and continues where it stopped. Its methods may be called concurrently.
+type Reader struct {
+	ledger eventstore.Reader
+
+	lock   chan struct{} // guards the fields below
+	cursor eventstore.Cursor
+	last   map[string]time.Time
+	// signedEarlier has the ops whose signatures were recorded before their start, which may be weeks later.
+	signedEarlier map[op.Nonce]bool
+}
+
+// NewReader returns the reader of a ledger.
+func NewReader(ledger eventstore.Reader) *Reader {
+	return &Reader{ledger: ledger, lock: make(chan struct{}, 1), last: map[string]time.Time{}, signedEarlier: map[op.Nonce]bool{}}
+}
+
+// LastUses returns when the service last accepted a signature or sign-in of each key, by fingerprint.
+func (r *Reader) LastUses(ctx context.Context) (map[string]time.Time, error) {
+	select {
+	case r.lock <- struct{}{}:
+		defer func() { <-r.lock }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	filter := eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, standing.Register, signin.PasskeyPrefix}}
+	for e, err := range r.ledger.ReadAll(ctx, r.cursor, filter) {
+		if err != nil {
+			return nil, err
+		}
+		if mayNameKeys(e) {
+			r.note(e)
+		}
+		r.cursor = eventstore.After(e.Position)
+	}
+	return maps.Clone(r.last), nil
+}
+
+func mayNameKeys(e eventstore.Recorded) bool {
+	switch e.Type {
+	case request.TypeApproved, signin.TypePasskeySignedIn, op.TypeStarted, standing.TypeMade, standing.TypeUsed, standing.TypeUnfrozen:
+		return true
+	case op.TypeSucceeded, op.TypeFailed:
+		return bytes.Contains(e.Data, []byte(`"resolution"`))
+	}
+	return false
+}
+
+func (r *Reader) note(e eventstore.Recorded) {
+	var said struct {
+		At         time.Time   `json:"at"`
+		Nonce      op.Nonce    `json:"nonce"`
+		Attempt    int         `json:"attempt"`
+		Key        string      `json:"key"`
+		Signers    []op.Signer `json:"signers"`
+		Resolution struct {
+			Signers []op.Signer `json:"signers"`
+		} `json:"resolution"`
+	}
+	if json.Unmarshal(e.Data, &said) != nil {
+		return // the audit reports damaged events
+	}
+	switch e.Type {
+	case request.TypeApproved, standing.TypeUsed:
+		r.signedEarlier[said.Nonce] = true
+	case op.TypeStarted:
+		if r.signedEarlier[said.Nonce] || said.Attempt > 1 {
+			delete(r.signedEarlier, said.Nonce)
+			return
+		}
+	}
+	if said.Key != "" {
+		r.last[said.Key] = said.At
+	}
+	for _, s := range append(said.Signers, said.Resolution.Signers...) {
+		r.last[s.Key] = said.At
+	}
+}
