@@ -173,7 +173,11 @@ func newSite(t *testing.T, opts ...func(*httpapi.Config)) *site {
 		}),
 		Passkeys: requests.PasskeyConfig{Reload: func(context.Context, op.Digest) (*gate.Policy, error) { return gate.Compile(s.policy, 7) }},
 		Releases: hostversion.NewBook(s.store, clocktest.Clock{}),
-		Callers:  route.AuthConfig{SignIns: signin.NewBook(s.store, clocktest.Clock{}, "i-1")},
+		Callers: route.AuthConfig{
+			SignIns:  signin.NewBook(s.store, clocktest.Clock{}, "i-1"),
+			Passkeys: signin.NewPasskeys(s.store, clocktest.Clock{}, "i-1", "lab/"+string(ledgerID)),
+		},
+		LastUses: func(context.Context) (map[string]time.Time, error) { return nil, s.away },
 		Ops: ops.Config{
 			Status: &s.status, Changes: manyChanges{}, Applied: noKeys{},
 			Guests: func(context.Context) ([]ops.Guest, error) {

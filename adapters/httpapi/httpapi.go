@@ -76,6 +76,9 @@ type Config struct {
 	// Policy returns the current policy; optional.
 	Policy func(ctx context.Context) (*gate.Policy, error)
 
+	// LastUses returns when each key was last used, by fingerprint; nil disables the routes for people.
+	LastUses func(ctx context.Context) (map[string]time.Time, error)
+
 	// WebPage holds the files of the web page by path; optional. They need no authentication.
 	WebPage map[string]http.Handler
 	// ProxmoxURL is where people open Proxmox VE.
@@ -158,6 +161,7 @@ func New(cfg Config) (*API, error) {
 	a.registerSession()
 	a.registerPolicy()
 	a.registerRelease()
+	a.registerPeople()
 	a.serveOpenAPI()
 	return a, nil
 }

@@ -78,7 +78,7 @@ var sections = []section{
 	{"standing orders", "Signed permissions for programs.", []string{"/v1/standing", "/v1/freeze"}},
 	{"recovery", "Operations in flight, and those that people must settle.", []string{"/v1/recovery"}},
 	{"record", "Follow, verify and copy the ledger.", []string{"/v1/events", "/v1/changes", "/v1/audit", "/v1/store"}},
-	{"callers", "Sessions, roles and keys.", []string{"/v1/session", "/v1/policy", "/v1/passkeys"}},
+	{"callers", "Sessions, roles and keys.", []string{"/v1/session", "/v1/policy", "/v1/people", "/v1/passkeys"}},
 	{"service", "The health of the service, and the release of its host.", []string{statusPath, healthPath, readyPath, metricsPath, "/v1/release"}},
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/signin"
 )
 
 // A PolicySummary lists the roles and keys of the current policy.
@@ -34,6 +35,7 @@ type PolicyRole struct {
 	RequesterCounts bool     `json:"requester_counts,omitzero" doc:"The requester's own signature counts."`
 	Resolves        bool     `json:"resolves,omitzero" doc:"The role may settle operations with an unknown outcome."`
 	Unfreezes       *bool    `json:"unfreezes,omitzero" nullable:"false" doc:"The role may end a freeze. Older versions leave this out."`
+	DestroysAtOnce  bool     `json:"destroys_at_once,omitzero" doc:"A rule of the role destroys guests without the recycle bin."`
 	MaxLifetime     string   `json:"max_lifetime" example:"24h" doc:"How long its documents may be valid."`
 }
 
@@ -79,6 +81,9 @@ func summaryOf(p *gate.Policy, now time.Time) PolicySummary {
 		s.Roles = append(s.Roles, PolicyRole{
 			Name: name, Holders: r.Holders, Quorum: r.Quorum, OffWeb: r.OffWeb, PIN: r.FIDO.PIN, Touch: r.FIDO.Touch,
 			RequesterCounts: r.RequesterCounts, Resolves: r.Resolve, Unfreezes: &r.Unfreeze, MaxLifetime: r.MaxLifetime,
+			DestroysAtOnce: slices.ContainsFunc(r.Allow, func(rule gate.Rule) bool {
+				return slices.Contains(rule.Classes, op.GuestDestroy) && rule.Undo == ""
+			}),
 		})
 	}
 	for _, person := range slices.Sorted(maps.Keys(doc.People)) {
@@ -106,15 +111,6 @@ func viewKey(k gate.Key, now time.Time) (PolicyKey, bool) {
 	if len(k.Origins) > 0 {
 		v.Origins = k.Origins
 	}
-	for _, word := range append(words[2:], strings.Fields(k.Comment)...) {
-		if id, ok := strings.CutPrefix(word, idMark); ok && format == signedop.WebAuthn {
-			v.Credential = id
-		}
-	}
-	passed := func(at string) bool {
-		t, err := time.Parse(time.RFC3339, at)
-		return err == nil && !now.Before(t)
-	}
-	v.Counts = (k.NotBefore == "" || passed(k.NotBefore)) && !passed(k.NotAfter) && !passed(k.RevokedAt)
+	v.Credential, v.Counts = signin.CredentialOf(k), stateOf(k, now) == KeyValid
 	return v, true
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/domain/signin"
 )
 
 const sessionPath = "/v1/session"
@@ -51,6 +52,23 @@ type signInInput struct {
 	}
 }
 
+// A SignInChallenge is what a passkey signs to sign in.
+type SignInChallenge struct {
+	Challenge string `json:"challenge" doc:"A random value in hex. It works once, within five minutes, at the instance that made it."`
+}
+
+type challengeOutput struct{ Body SignInChallenge }
+
+type passkeySignInInput struct {
+	sender
+
+	Body struct {
+		Challenge  string `json:"challenge" minLength:"1" maxLength:"256"`
+		Credential string `json:"credential" maxLength:"1400" doc:"The passkey's credential id, in base64url."`
+		Signature  []byte `json:"signature" doc:"The last field of an SSHSIG in the namespace writ-sign-in@v1, in base64."`
+	}
+}
+
 type signOutInput struct{ sender }
 
 type signOutOutput struct {
@@ -86,7 +104,7 @@ func (a *API) registerSession() {
 	signOut := a.Get(huma.Operation{
 		OperationID: "sign-out", Path: sessionPath, Summary: "Sign out", DefaultStatus: http.StatusNoContent,
 		Description: "Ends this browser's session. Tokens stay valid.",
-	}, Session{}, "", map[int]string{409: "The caller didn't sign in with a link, so there is no session to end."}, route.Scopes()...)
+	}, Session{}, "", map[int]string{409: "The caller didn't sign in with a link or a passkey, so there is no session to end."}, route.Scopes()...)
 	signOut.Method = http.MethodDelete
 	signOut.Responses["204"] = &huma.Response{Description: "The browser is signed out."}
 	huma.Register(a.API, signOut, func(ctx context.Context, in *signOutInput) (*signOutOutput, error) {
@@ -95,6 +113,41 @@ func (a *API) registerSession() {
 			return nil, p
 		}
 		return &signOutOutput{SetCookie: cookie}, nil
+	})
+	if a.cfg.Callers.Passkeys != nil {
+		a.registerPasskeySignIn()
+	}
+}
+
+func (a *API) registerPasskeySignIn() {
+	challenge := a.Get(huma.Operation{
+		OperationID: "sign-in-challenge", Path: sessionPath + "/challenge", Summary: "Get a challenge for a sign-in with a passkey",
+		Description: "The service stores nothing until a passkey has signed the challenge.",
+	}, SignInChallenge{}, "A new challenge.", nil)
+	challenge.Middlewares = nil
+	for _, status := range []string{"401", "403", "429"} {
+		delete(challenge.Responses, status)
+	}
+	huma.Register(a.API, challenge, func(context.Context, *struct{}) (*challengeOutput, error) {
+		return &challengeOutput{Body: SignInChallenge{Challenge: a.cfg.Callers.Passkeys.Challenge()}}, nil
+	})
+	signIn := a.Post(huma.Operation{
+		OperationID: "sign-in-with-passkey", Path: sessionPath + "/passkey", Summary: "Sign a browser in with a passkey",
+		Description: "The response sets a cookie with the scopes of the person's token. The signature approves nothing.",
+	}, Session{}, map[int]string{200: "The browser is signed in."}, map[int]string{
+		401: "No valid passkey made the signature, or the passkey is older than the person's token.",
+		403: "The request didn't come from the service's own page.",
+		410: "The challenge was already used, has expired, or is from another instance.",
+	})
+	signIn.Middlewares = huma.Middlewares{a.fromPage, a.BufferBody}
+	delete(signIn.Responses, "429")
+	huma.Register(a.API, signIn, func(ctx context.Context, in *passkeySignInInput) (*signInOutput, error) {
+		proof := signin.Proof{Challenge: in.Body.Challenge, Credential: in.Body.Credential, Signature: in.Body.Signature}
+		cookie, c, p := a.Callers.SignInWithPasskey(in.r, proof)
+		if p != nil {
+			return nil, p
+		}
+		return &signInOutput{SetCookie: cookie, Body: a.session(ctx, c)}, nil
 	})
 }
 

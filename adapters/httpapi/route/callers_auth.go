@@ -17,6 +17,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/signin"
 )
 
 // This file authenticates callers by token, certificate or cookie, and checks their scopes.
@@ -34,6 +35,8 @@ type AuthConfig struct {
 
 	// SignIns keeps sessions of the web page; nil disables sign-in.
 	SignIns SignIns
+	// Passkeys keeps the sessions that begin with a passkey; optional. It needs SignIns.
+	Passkeys *signin.Passkeys
 	// ReadTokens calls SetTokens if the tokens have changed; optional. People may open a link before the
 	// service has noticed it.
 	ReadTokens func()
@@ -74,7 +77,8 @@ type Caller struct {
 	Until  time.Time // when the session or token expires; zero if unknown
 	Link   op.Digest // of a browser's session
 
-	nameless *Problem // see CheckRequester
+	byPasskey bool     // the session began with a passkey, and Link is the digest of its challenge
+	nameless  *Problem // see CheckRequester
 }
 
 // Methods of authentication.

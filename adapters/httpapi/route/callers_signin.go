@@ -69,7 +69,10 @@ func (a *Authenticator) cookieOf(r *http.Request) string {
 // signedIn returns the caller of a session. Its link must still belong to a token, so revoking the token also
 // ends the session.
 func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Problem) {
-	ended := NewProblem(http.StatusUnauthorized, Unauthorized, "your session has ended; create a new sign-in link with: writ token create YOU --web")
+	if rest, ok := strings.CutPrefix(cookie, passkeyMark); ok {
+		return a.signedInWithPasskey(r, rest)
+	}
+	ended := sessionEnded()
 	digest, secret, _ := strings.Cut(cookie, ".")
 	var link op.Digest
 	if link.UnmarshalText([]byte(digest)) != nil {
@@ -79,13 +82,15 @@ func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Probl
 	if t == nil || !t.Expires.IsZero() && !a.now().Before(t.Expires) {
 		return Caller{}, ended
 	}
-	if isChange(r) && r.Header.Get("Origin") == "" {
-		return Caller{}, NewProblem(http.StatusForbidden, WrongOrigin,
-			"a change that is authenticated by cookie needs the Origin header of the service's own page; programs must send a token")
+	if p := requireOrigin(r); p != nil {
+		return Caller{}, p
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), signInTimeout)
 	defer cancel()
 	in, err := a.cfg.SignIns.Find(ctx, link, op.DigestOf([]byte(secret)))
+	if err == nil {
+		err = a.checkNoKeyLost(ctx, t, in.At)
+	}
 	switch {
 	case errors.Is(err, signin.ErrNotSignedIn), err == nil && in.Caller != t.Name:
 		return Caller{}, ended
@@ -93,6 +98,20 @@ func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Probl
 		return Caller{}, faultProblem(ctx, a.log, "read the session", err)
 	}
 	return callerOfLink(t, link, in.ExpiresAt), nil
+}
+
+func sessionEnded() *Problem {
+	return NewProblem(http.StatusUnauthorized, Unauthorized,
+		"your session has ended; sign in with a passkey, or create a new sign-in link with: writ token create YOU --web")
+}
+
+// requireOrigin rejects a change that has a cookie, but doesn't say which page sent it.
+func requireOrigin(r *http.Request) *Problem {
+	if isChange(r) && r.Header.Get("Origin") == "" {
+		return NewProblem(http.StatusForbidden, WrongOrigin,
+			"a change that is authenticated by cookie needs the Origin header of the service's own page; programs must send a token")
+	}
+	return nil
 }
 
 func callerOfLink(t *Token, link op.Digest, until time.Time) Caller {
@@ -171,11 +190,15 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 // SignOut ends a session, and returns the header that deletes its cookie.
 func (a *Authenticator) SignOut(ctx context.Context, r *http.Request, c Caller) (cookie string, p *Problem) {
 	if c.By != BySignIn {
-		return "", NewProblem(http.StatusConflict, Conflict, "you didn't sign in with a link, so there is no session to end")
+		return "", NewProblem(http.StatusConflict, Conflict, "you didn't sign in with a link or a passkey, so there is no session to end")
 	}
 	ctx, cancel := context.WithTimeout(ctx, signInTimeout)
 	defer cancel()
-	if err := a.cfg.SignIns.SignOut(ctx, c.Name, c.Link); err != nil {
+	signOut := a.cfg.SignIns.SignOut
+	if c.byPasskey {
+		signOut = a.cfg.Passkeys.SignOut
+	}
+	if err := signOut(ctx, c.Name, c.Link); err != nil {
 		return "", faultProblem(ctx, a.log, "sign out", err)
 	}
 	a.log.Info("signed out of the web page", "caller", c.Name)

@@ -54,6 +54,8 @@ type Token struct {
 	Owner string
 	// Expires is when the token expires; zero means never.
 	Expires time.Time
+	// Created is when the token was made. Passkeys that the policy had before then can't sign in.
+	Created time.Time
 	// Links let the caller sign in to the web page. A token with links may have no SHA256.
 	Links []Link
 }

@@ -34,6 +34,7 @@ const (
 	WrongOrigin    = "wrong-origin"     // a foreign web page sent the request
 	LinkUsed       = "link-used"        // the sign-in link was already used
 	LinkExpired    = "link-expired"     // the sign-in link is too old
+	ChallengeGone  = "challenge-gone"   // the challenge of a sign-in has expired, or was already used
 	Busy           = "busy"             // too many concurrent requests
 	Stopping       = "stopping"         // the service is stopping
 	QueueFull      = "queue-full"       // too many ops in flight

@@ -87,11 +87,7 @@ func (c *Config) AllTokens() ([]route.Token, error) {
 			return nil, err
 		}
 		for _, t := range f.Tokens {
-			entry := route.Token{Name: t.Name, SHA256: t.SHA256, Scopes: t.Scopes, Owner: t.Owner, Expires: t.Expires}
-			for _, l := range t.Links {
-				entry.Links = append(entry.Links, route.Link{SHA256: l.SHA256, Made: l.Created})
-			}
-			tokens = append(tokens, entry)
+			tokens = append(tokens, t.Token())
 		}
 	}
 	if err := route.CheckCallers(tokens, c.CertificateClients()); err != nil {

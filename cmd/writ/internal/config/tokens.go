@@ -25,12 +25,21 @@ type TokenEntry struct {
 	Name    string        `yaml:"name"`
 	SHA256  op.Digest     `yaml:"sha256,omitempty"` // zero if the caller only has links
 	Scopes  []route.Scope `yaml:"scopes,flow"`
-	Created time.Time     `yaml:"created"`
+	Created time.Time     `yaml:"created"`           // not rounded, because it decides which passkeys can sign in
 	Expires time.Time     `yaml:"expires,omitempty"` // zero: never
 	// Owner is the person for whom the caller acts. Without it, older versions can read the file.
 	Owner string `yaml:"owner,omitempty"`
 	// Links sign browsers in to the web page as this caller.
 	Links []LinkEntry `yaml:"links,omitempty"`
+}
+
+// Token returns the entry as the service uses it.
+func (t TokenEntry) Token() route.Token {
+	token := route.Token{Name: t.Name, SHA256: t.SHA256, Scopes: t.Scopes, Owner: t.Owner, Created: t.Created, Expires: t.Expires}
+	for _, l := range t.Links {
+		token.Links = append(token.Links, route.Link{SHA256: l.SHA256, Made: l.Created})
+	}
+	return token
 }
 
 // A LinkEntry is a link that works once, within ten minutes. It stays while the browser that used

@@ -79,7 +79,8 @@ func (s *Service) freezeAttention(ctx context.Context) ([]attention.Entry, error
 	return []attention.Entry{{
 		Kind: attention.Frozen, Subject: fmt.Sprint(r.Frozen.Freeze, " ", r.Frozen.At.Unix()),
 		Text:   r.Frozen.By + " has frozen standing orders and the recycle bin",
-		Remedy: "When the danger is over, end the freeze. See writ unfreeze --help",
+		Remedy: "When the danger is over, end the freeze on the web page, or see writ freeze --help",
+		View:   "freeze",
 	}}, nil
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/keyuse"
 	"github.com/writ-pve/writ/domain/settlement"
 	"github.com/writ-pve/writ/domain/signin"
 	"github.com/writ-pve/writ/projections/appliedkeys"
@@ -50,6 +51,7 @@ func (s *Service) startHTTP(ctx context.Context) error {
 			return err
 		}
 		conf.Callers.SignIns = signin.NewBook(s.Store, clock.System{}, c.Instance)
+		conf.Callers.Passkeys = signin.NewPasskeys(s.Store, clock.System{}, c.Instance, s.Audience)
 		if c.TokensFile != "" {
 			conf.Callers.ReadTokens = s.readTokensAgain
 		}
@@ -125,6 +127,7 @@ func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
 			Identity: s.identity(), Store: s.Store, Clock: clock.System{}, Policy: s.policies.Current,
 		}),
 		Passkeys: requests.PasskeyConfig{Reload: s.ReloadPolicyFile},
+		LastUses: keyuse.NewReader(s.Store).LastUses,
 		Audience: s.Audience, Policy: s.policies.Current, AllowOrigins: c.Serve.AllowOrigins, ProxmoxURL: c.Host.Proxmox.PageURL(),
 		Metrics: s.metrics.Handler(), Observer: s.metrics, Log: s.opts.Log, Now: clock.System{}.Now, Version: s.opts.Version,
 		Attention: s.attention,

@@ -42,7 +42,7 @@ func (s *Service) enforcePolicy(ctx context.Context, source op.Digest) (*gate.Po
 		return nil, fmt.Errorf("policy: %w", err)
 	}
 	if !source.IsZero() && file.Source != source {
-		return nil, fmt.Errorf("%s has changed, or is another file than the one with the passkey", file.Path)
+		return nil, fmt.Errorf("%s has changed, or is another file than the one that the command has written", file.Path)
 	}
 	if err := s.checkUndoIsSafe(file.Document); err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ func newFreezeCmd(a *app) *cobra.Command {
 operations that people approve still run, and tasks on the host continue. The token needs the scope
 void. Each freeze has to be ended separately.
 
-To end it:
+To end it, click the freeze on the web page, or run:
 
   writ sign --unfreeze NUMBER ...   in a role with unfreeze: true
   writ unfreeze freeze-NUMBER.unfreeze` + standingExitCodes,

@@ -30,7 +30,7 @@ func (a *app) createLink(f tokenFlags, c *config.Config, entry config.TokenEntry
 		return err
 	}
 	var link string
-	until := entry.Created.Add(route.LinkLifetime)
+	until := entry.Created.Truncate(time.Second).Add(route.LinkLifetime)
 	entry, err = c.AddLink(page, entry, func(made string) error {
 		if link = made; f.out == "" {
 			return nil

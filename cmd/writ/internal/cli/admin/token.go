@@ -68,7 +68,7 @@ type tokenView struct {
 }
 
 func viewToken(t config.TokenEntry, now time.Time) tokenView {
-	v := tokenView{Name: t.Name, Scopes: t.Scopes, Owner: t.Owner, Created: t.Created.UTC(), Browsers: len(t.Links)}
+	v := tokenView{Name: t.Name, Scopes: t.Scopes, Owner: t.Owner, Created: t.Created.UTC().Truncate(time.Second), Browsers: len(t.Links)}
 	if t.SHA256 != (op.Digest{}) {
 		v.SHA256 = t.SHA256.String()
 	}
@@ -91,8 +91,8 @@ If a script requests operations for a person, name the person with --owner. They
 requester, so they can't approve these requests unless the role allows that.
 
 With --web it prints a link that signs a person in to the web page. The link works once, for ten
-minutes, and the browser stays signed in for 30 days. Another browser needs another link. Revoking
-the name signs all of them out. The default scopes are read, submit, request, resolve and void.`,
+minutes, and the browser stays signed in for 30 days. Another browser needs another link, or a
+passkey. Revoking the name signs all of them out. The default scopes are read, submit, request, resolve and void.`,
 		Example: `  writ token create controller --scope submit,read --out controller.token
   writ token create prometheus --scope read --expires 365d
   writ token create bot --scope request --owner alice --out bot.token
@@ -137,12 +137,12 @@ func (a *app) createToken(f tokenFlags, name string) error {
 	if err := files.CheckNew(f.out); err != nil {
 		return err
 	}
-	entry := config.TokenEntry{Name: name, Owner: f.owner, Created: a.Now().UTC().Truncate(time.Second)}
+	entry := config.TokenEntry{Name: name, Owner: f.owner, Created: a.Now().UTC()}
 	for _, s := range f.scopes {
 		entry.Scopes = append(entry.Scopes, route.Scope(s))
 	}
 	if f.expires > 0 {
-		entry.Expires = entry.Created.Add(f.expires)
+		entry.Expires = entry.Created.Truncate(time.Second).Add(f.expires)
 	}
 	if err := route.CheckScopes(entry.Scopes); err != nil && len(f.scopes) > 0 {
 		return console.Usagef("--scope: %v", err)
@@ -263,8 +263,9 @@ func newTokenRevokeCmd(a *app) *cobra.Command {
 	var f tokenFlags
 	cmd := &cobra.Command{
 		Use: "revoke NAME", Short: "Revoke a caller's token", Args: console.OneArg("the caller's name"),
-		Long: `Revokes a caller's token and signs out all browsers that used links of the caller. Without any
-tokens, the service only accepts client certificates.`,
+		Long: `Revokes a caller's token and signs out all of the caller's browsers. Passkeys that the person has
+now can't sign in again, even after a new link. They can still approve: to retire a lost device,
+run writ people revoke. Without any tokens, the service only accepts client certificates.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			c, err := config.LoadWithTokensFile(f.config)
 			if err != nil {
