@@ -26,8 +26,8 @@ var groups = []struct {
 }{
 	{"Everyday:", []string{"approve", "bin", "changes", "decline", "keep", "ops", "plan", "request", "requests", "status"}},
 	{"Set-up:", []string{
-		"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "policy", "pvesim", "rehearse",
-		"serve", "setup", "token", "trust",
+		"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "people", "policy", "pvesim",
+		"rehearse", "serve", "setup", "token", "trust",
 	}},
 	{"Operations:", []string{"applied", "backup", "cosign", "freeze", "recovery", "restore", "sign", "standing", "store", "submit", "void"}},
 	{"Auditors:", []string{"audit", "events", "inspect"}},

@@ -34,7 +34,7 @@ import (
 
 const (
 	nodeName    = "pve1.writ.test"
-	mostAnswers = 10
+	mostAnswers = 11
 )
 
 // The README's path, on a machine that plays a node with a trusted certificate. People only type answers: the test edits
@@ -74,6 +74,7 @@ func TestFromPackageToPhone(t *testing.T) {
 
 	invite := m.atTerminal("writ", "invite", "ben")
 	invite.answers("second person", "yes")
+	invite.answers(`May ben approve "Destroy now" [no]`, "")
 	ben := invite.enrols()
 	if screen := invite.ends(); !strings.Contains(screen, "ben can now approve as operator.") || !strings.Contains(screen, "no user named ben") || strings.Contains(screen, "no user named alice") {
 		t.Errorf("got\n%s", screen)

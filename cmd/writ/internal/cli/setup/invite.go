@@ -25,7 +25,7 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-type inviteFlags struct{ config, role, number, secondPerson string }
+type inviteFlags struct{ config, role, number, secondPerson, destroyNow, retireOld string }
 
 // An inviteResult is the output of invite.
 type inviteResult struct {
@@ -33,6 +33,7 @@ type inviteResult struct {
 	Roles     []string `json:"roles"` // that the person holds, once the passkey is confirmed
 	Link      string   `json:"link,omitempty"`
 	Confirmed bool     `json:"confirmed"`
+	Retired   []string `json:"retired_keys,omitempty"` // once the passkey is confirmed
 	Warnings  []string `json:"warnings,omitempty"`
 	Affected  []string `json:"affected_requests,omitempty"` // by the changed policy
 }
@@ -42,8 +43,11 @@ func newInviteCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "invite PERSON", Short: "Let a colleague approve on their phone",
 		Long: `Shows a sign-in link and its QR code, waits for the number of the person's new passkey, and adds
-the person to the everyday role. That role can't empty the recycle bin. A person who already
-holds a role only gets another passkey, such as for a new phone.
+the person to the everyday role. That role can't empty the recycle bin. If the owner needs a
+second person for that, the command asks whether this person may approve it.
+
+A person who already holds a role only gets another passkey, such as for a new phone. The command
+then offers to retire their old passkeys.
 
 Use the person's user name in Proxmox VE, without the realm: writ recognises their own clicks by
 it. Hear the number from them face to face or on the phone, because the maker of the passkey can
@@ -59,6 +63,8 @@ Without a terminal it takes two steps: the first prints the link, and the second
 	fl.StringVar(&f.role, "role", "", "the everyday role, if it has another name than "+everydayRole)
 	fl.StringVar(&f.number, "number", "", "the number that the person's page shows for their new passkey")
 	fl.StringVar(&f.secondPerson, "second-person", "", "whether another person than the requester must approve from now on: yes or no")
+	fl.StringVar(&f.destroyNow, "destroy-now", "", "whether the person joins the role "+ownerRole+", which empties the recycle bin: yes or no")
+	fl.StringVar(&f.retireOld, "retire-old", "", "whether the new passkey replaces the person's other passkeys: yes or no")
 	return cmd
 }
 
@@ -78,18 +84,29 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err != nil {
 		return err
 	}
+	owner, err := e.askDestroyNow(ctx, f.destroyNow, role != "" || second)
+	if err != nil {
+		return err
+	}
+	joined := role != "" || owner
+	retired, err := e.askRetireOld(ctx, f.retireOld, !joined)
+	if err != nil {
+		return err
+	}
 	doc := e.policy.document()
-	r := inviteResult{Person: e.person, Roles: rolesOf(doc, e.person), Warnings: e.hostWarnings(ctx, doc.Roles[role], second)}
+	r := inviteResult{Person: e.person, Roles: rolesOf(doc, e.person), Retired: retired, Warnings: e.hostWarnings(ctx, doc.Roles[role], second)}
+	r.Warnings = append(r.Warnings, e.ownerWarnings()...)
+	r.Warnings = append(r.Warnings, e.retirementWarnings(retired)...)
 	console.PrintWarnings(console.SafeWriter{W: a.Err}, r.Warnings)
 	if e.policy.changed() {
 		a.say("This will be changed in %s:\n%s", e.policy.path, e.policy.difference())
-		r.Affected = a.sayAffected(ctx, e.conf, e.policy)
+		r.Affected = append(a.sayAffected(ctx, e.conf, e.policy), a.sayLostApprovals(ctx, e.conf, retired)...)
 	}
 	switch {
 	case f.number != "":
 		err = e.confirm(ctx, f.number)
-	case e.onlyLacksRole(role):
-		err = e.writeRole(ctx, f.config)
+	case joined && e.hasPasskey():
+		err = e.writeRole(ctx)
 	case a.CanAsk():
 		err = e.await(ctx)
 	default:
@@ -100,7 +117,7 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if r.Confirmed = err == nil; err != nil && !errors.Is(err, errLater) {
 		return err
 	}
-	return a.Show(r, func(w io.Writer) { r.text(w, f, second) })
+	return a.Show(r, func(w io.Writer) { r.text(w, f, second, owner) })
 }
 
 // openEnrolment checks everything that could fail after a person has made a passkey.
@@ -118,11 +135,7 @@ func (a *app) openEnrolment(ctx context.Context, configPath, person string) (e e
 	if err := errors.Join(e.policy.check(), files.CheckWritable(filepath.Dir(e.policy.path))); err != nil {
 		return e, err
 	}
-	for known := range e.policy.document().People {
-		if strings.EqualFold(known, person) {
-			e.person = known
-		}
-	}
+	e.person = e.policy.spellingOf(person)
 	if err := e.checkCaller(); err != nil {
 		return e, err
 	}
@@ -132,36 +145,42 @@ func (a *app) openEnrolment(ctx context.Context, configPath, person string) (e e
 	return e, err
 }
 
-// checkCaller rejects the name of another person's token. The link would sign in with that token's scopes, and requests would
-// count as its owner's.
+// checkCaller rejects the name of a program's or another person's token. The person would sign in with that token's scopes,
+// the record couldn't tell the two apart, and revoking either would lock out both.
 func (e enrolment) checkCaller() error {
+	inConfig := slices.ContainsFunc(e.conf.Tokens, func(t config.Token) bool { return t.Name == e.person })
+	if inConfig || slices.ContainsFunc(e.conf.Clients.Certificates, func(c config.Client) bool { return c.Name == e.person }) {
+		return console.Usagef("%s is the name of a caller in the configuration: choose another name, or rename that caller", e.person)
+	}
 	file, err := config.ReadTokens(e.conf.TokensFile)
 	if err != nil {
 		return err
 	}
 	for _, t := range file.Tokens {
-		if t.Name == e.person && t.Owner != "" && t.Owner != e.person {
+		switch {
+		case t.Name != e.person || t.Token().IsPersonal():
+		case t.Owner != "" && t.Owner != e.person:
 			return console.Usagef("%[1]s is the name of a token that belongs to %[2]s: choose another name, or run writ token revoke %[1]s", t.Name, t.Owner)
+		default:
+			return console.Usagef("%[1]s is the name of a program's token: choose another name, or run writ token revoke %[1]s. "+
+				"If %[1]s uses that token in person, first run writ token create %[1]s --web", t.Name)
 		}
 	}
 	return nil
 }
 
-// onlyLacksRole reports whether the person has just joined a role, and already has a passkey, as after writ passkey confirm.
-func (e enrolment) onlyLacksRole(joined string) bool {
+// hasPasskey reports whether the person keeps a passkey for the page, as after writ passkey confirm.
+func (e enrolment) hasPasskey() bool {
 	page, _ := e.conf.PageURL()
-	return joined != "" && hasPasskey(e.policy.document().People[e.person], page)
+	return hasPasskey(e.policy.document().People[e.person], page)
 }
 
-func (e enrolment) writeRole(ctx context.Context, configPath string) error {
+func (e enrolment) writeRole(ctx context.Context) error {
 	if err := e.policy.write(); err != nil {
 		return err
 	}
-	if runsInSystemd(ctx, configPath) {
-		return systemctl(ctx, "reload", serviceUnit)
-	}
-	e.say("To put that in force, send the service SIGHUP.")
-	return nil
+	_, err := putInForce(ctx, e.conf, e.policy)
+	return err
 }
 
 func rolesOf(doc gate.PolicyDocument, person string) []string {
@@ -219,6 +238,76 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	return second, nil
 }
 
+// ownerNeedsSecondPerson reports whether the owners can't approve each other's requests to empty the recycle bin.
+func (e enrolment) ownerNeedsSecondPerson() bool {
+	doc := e.policy.document()
+	owner := doc.Roles[ownerRole]
+	emptiesBin := doc.HasUndo() && destroysAtOnce(owner)
+	return emptiesBin && !owner.RequesterCounts && len(owner.Holders) <= owner.Quorum
+}
+
+// askDestroyNow reports whether the person joins the owner's role. That takes an explicit yes.
+func (e enrolment) askDestroyNow(ctx context.Context, given string, mayAsk bool) (bool, error) {
+	owner, there := e.policy.document().Roles[ownerRole]
+	if slices.Contains(owner.Holders, e.person) {
+		return false, nil
+	}
+	asks := mayAsk && e.CanAsk() && e.ownerNeedsSecondPerson()
+	if asks && given == "" {
+		e.say("\"Destroy now\" skips the recycle bin. To approve it, %s needs the role %s,\nwith all of its other rights.", e.person, ownerRole)
+	}
+	joins, err := e.yesOrNo(ctx, asks, "destroy-now", given, fmt.Sprintf(`May %s approve "Destroy now"`, e.person), false)
+	if err != nil || !joins {
+		return false, err
+	}
+	if !there {
+		return false, console.Usagef("--destroy-now: the policy has no role %s: edit %s", ownerRole, e.policy.path)
+	}
+	e.policy.add(yamlWord(e.person), "roles", ownerRole, "holders")
+	return true, nil
+}
+
+func (e enrolment) ownerWarnings() []string {
+	holders := e.policy.document().Roles[ownerRole].Holders
+	if !e.ownerNeedsSecondPerson() || slices.Contains(holders, e.person) {
+		return nil
+	}
+	return []string{fmt.Sprintf(`no second person can approve a "Destroy now" of %s, so their page hides that button. `+
+		"To let %[2]s approve it: writ invite %[2]s --destroy-now yes", strings.Join(holders, " or "), e.person)}
+}
+
+// askRetireOld revokes the person's passkeys in the draft, if they agree, and returns the fingerprints. The draft is only
+// written with the new passkey, so an invitation that is never used locks no one out.
+func (e enrolment) askRetireOld(ctx context.Context, given string, mayAsk bool) (retired []string, err error) {
+	old := slices.DeleteFunc(e.policy.keysOf(e.person), func(k listedKey) bool {
+		return k.Format != signedop.WebAuthn.String() || !k.isValid(e.Now())
+	})
+	question := "Retire the old passkey once the new one is confirmed"
+	if len(old) > 1 {
+		question = fmt.Sprintf("Retire all %d old passkeys once the new one is confirmed", len(old))
+	}
+	retires, err := e.yesOrNo(ctx, mayAsk && e.CanAsk() && len(old) > 0, "retire-old", given, question, false)
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range old {
+		if retires {
+			e.policy.revoke(e.person, k, e.Now())
+			retired = append(retired, k.fingerprint)
+		} else if mayAsk {
+			e.say("The %s stays valid. To retire it: writ people revoke %s %s", k, e.person, shortKey(k.fingerprint))
+		}
+	}
+	return retired, nil
+}
+
+func (e enrolment) retirementWarnings(retired []string) []string {
+	if len(retired) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("until the new passkey is confirmed, the old one still works. If it is lost, first run writ people revoke %s", e.person)}
+}
+
 // hostWarnings names people whose clicks writ can't recognise as their own.
 func (e enrolment) hostWarnings(ctx context.Context, role gate.Role, second bool) []string {
 	users, err := hostUsers(ctx, e.conf)
@@ -253,9 +342,12 @@ func hostUsers(ctx context.Context, c *config.Config) ([]string, error) {
 	return slices.Collect(maps.Keys(have.Users)), nil
 }
 
-func (r inviteResult) text(w io.Writer, f inviteFlags, second bool) {
+func (r inviteResult) text(w io.Writer, f inviteFlags, second, owner bool) {
 	if r.Confirmed {
 		fmt.Fprintf(w, "%s can now approve as %s.\n", r.Person, strings.Join(r.Roles, ", "))
+		if len(r.Retired) > 0 {
+			fmt.Fprintf(w, "Only the new passkey works now. All browsers of %s are signed out: sign in with it.\n", r.Person)
+		}
 		return
 	}
 	if r.Link != "" {
@@ -267,6 +359,12 @@ func (r inviteResult) text(w io.Writer, f inviteFlags, second bool) {
 	}
 	if second {
 		command += " --second-person yes"
+	}
+	if owner {
+		command += " --destroy-now yes"
+	}
+	if len(r.Retired) > 0 {
+		command += " --retire-old yes"
 	}
 	if f.config != config.DefaultPath() {
 		command += " --config " + files.ShellQuote(f.config)

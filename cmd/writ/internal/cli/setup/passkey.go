@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
-	"time"
 
 	"github.com/skip2/go-qrcode"
 
@@ -38,7 +37,7 @@ func (e enrolment) newLink() (link string, err error) {
 	if err != nil {
 		return "", err
 	}
-	_, err = e.conf.AddLink(page, config.TokenEntry{Name: e.person, Created: e.Now().UTC().Truncate(time.Second)}, func(made string) error {
+	_, err = e.conf.AddLink(page, config.TokenEntry{Name: e.person, Created: e.Now().UTC()}, func(made string) error {
 		link = made + "/you"
 		return nil
 	})

@@ -1,0 +1,367 @@
+//go:build unix
+
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hiddeco/sshsig"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/signedop/passkeytest"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+const teamPage = "https://writ.example.org"
+
+const teamPolicy = `version: 1
+people:
+  alice:
+    keys:
+      - key: KEY # on her desk
+        format: ssh
+roles:
+  operator:
+    holders: [alice]
+    quorum: 1
+    requester_counts: true
+    max_lifetime: 24h
+    allow: [{classes: [guest-destroy], on: {vmids: [100-199]}, undo: 14d}]
+  owner:
+    holders: [alice]
+    quorum: 1
+    requester_counts: true
+    max_lifetime: 24h
+    unfreeze: true
+    allow: [{classes: [guest-destroy], on: {vmids: [100-199]}}]
+`
+
+// A team is a running service, whose administrator uses the commands. At first it has alice, with an SSH key.
+type team struct {
+	t       *testing.T
+	conf    *config.Config
+	service *service.Service // nil while it is stopped
+}
+
+func newTeam(t *testing.T) *team {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "") //nolint:usetesting // the path of a socket must be short
+	must(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	path := sitetest.New(t, dir)
+	for _, v := range append(clusterWithServiceUser(t), "WRIT_TOKENS_FILE=tokens.yaml", "WRIT_SERVE_URL="+teamPage, "WRIT_CONFIG="+path, "SUDO_USER=alice") {
+		name, value, _ := strings.Cut(v, "=")
+		t.Setenv(name, value)
+	}
+	key, _ := newKeyPair(t)
+	must(t, os.WriteFile(filepath.Join(dir, "policy.yaml"), []byte(strings.Replace(teamPolicy, "KEY", strings.TrimSpace(read(t, key+".pub")), 1)), 0o600))
+	m := &team{t: t}
+	m.conf, err = config.Load(path, os.Environ())
+	must(t, err)
+	t.Cleanup(m.stop)
+	m.start()
+	return m
+}
+
+// clusterWithServiceUser starts a simulated cluster, and returns the variables that connect a service with a recycle bin to it.
+func clusterWithServiceUser(t *testing.T) []string {
+	t.Helper()
+	sim, err := pvesim.New(pvesim.Options{AuthDelay: -1})
+	must(t, err)
+	t.Cleanup(sim.Close)
+	sim.AddUser("writ@pve", "")
+	sim.Grant("/", "writ@pve", "Administrator", true)
+	_, err = sim.AddToken("writ@pve!writ", pvesim.Token{Secret: "secret"})
+	must(t, err)
+	password := simcluster.AddServiceUser(sim)
+	host, err := sim.Start(pvesim.Listen{Addr: "127.0.0.1:0", Plain: true})
+	must(t, err)
+	t.Cleanup(func() { _ = host.Close() })
+	return []string{
+		"WRIT_LISTEN=127.0.0.1:0", "WRIT_HOST_PROXMOX_URL=" + host.URL, "WRIT_HOST_PROXMOX_TOKEN_SECRET_FILE=" + writtest.File(t, "secret", "secret\n"),
+		"WRIT_HOST_PROXMOX_USER=" + simcluster.ServiceUser, "WRIT_HOST_PROXMOX_PASSWORD_FILE=" + writtest.File(t, "password", password+"\n"),
+	}
+}
+
+// newKeyPair makes an SSH key. Its public half is in the file with .pub appended.
+func newKeyPair(t *testing.T) (file, fingerprint string) {
+	t.Helper()
+	file = setupFolder(t)("key")
+	key, err := signedop.ParseKey(read(t, file+".pub"), signedop.SSH)
+	must(t, err)
+	return file, key.Fingerprint
+}
+
+func (m *team) start() {
+	m.t.Helper()
+	var err error
+	m.service, err = start(m.t, m.conf, nil)
+	must(m.t, err)
+	select {
+	case <-m.service.Ready():
+	case <-time.After(20 * time.Second):
+		m.t.Fatal("the service does not become ready")
+	}
+}
+
+func (m *team) stop() {
+	if m.service != nil {
+		stop(m.t, m.service)
+		m.service = nil
+	}
+}
+
+// do runs a command, and checks its exit code and output.
+func (m *team) do(line string, code int, texts ...string) string {
+	m.t.Helper()
+	said, got := runs(m.t, strings.Fields(line)...)
+	if got != code || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(said, text) }) {
+		m.t.Fatalf("writ %s: exit code %d, want %d and %q:\n%s", line, got, code, texts, said)
+	}
+	return said
+}
+
+func (m *team) policy() gate.PolicyDocument {
+	return config.PolicyInForce(m.conf.Policy.Path).Document()
+}
+
+// A device is a browser with a passkey.
+type device struct {
+	*team
+
+	key    *passkeytest.Passkey
+	cookie *http.Cookie
+}
+
+func (m *team) newDevice() *device {
+	key, err := passkeytest.New("writ.example.org", teamPage)
+	must(m.t, err)
+	return &device{team: m, key: key}
+}
+
+func (d *device) keyName() string { return strings.TrimPrefix(d.key.Key().Fingerprint, "SHA256:")[:8] }
+
+func (d *device) call(method, path string, body any, status int) []byte {
+	d.t.Helper()
+	var sent []byte
+	if body != nil {
+		sent, _ = json.Marshal(body)
+	}
+	r, err := http.NewRequestWithContext(d.t.Context(), method, d.service.URL+path, bytes.NewReader(sent))
+	must(d.t, err)
+	r.Header.Set("Content-Type", "application/json")
+	r.Header.Set("Origin", teamPage)
+	if d.cookie != nil {
+		r.AddCookie(d.cookie)
+	}
+	resp, err := http.DefaultClient.Do(r)
+	must(d.t, err)
+	defer resp.Body.Close()
+	answer, err := io.ReadAll(resp.Body)
+	if must(d.t, err); resp.StatusCode != status {
+		d.t.Fatalf("%s %s: got %d %s, want %d", method, path, resp.StatusCode, answer, status)
+	}
+	for _, c := range resp.Cookies() {
+		if c.Value != "" { // a thief would keep a cookie that the service deletes
+			d.cookie = c
+		}
+	}
+	return answer
+}
+
+func (d *device) wantSession(status int) {
+	d.t.Helper()
+	d.call("GET", "/v1/session", nil, status)
+}
+
+func (d *device) usesLink(output string) {
+	d.t.Helper()
+	d.call("POST", "/v1/session", map[string]string{"secret": regexp.MustCompile(`writ_[\w-]+`).FindString(output)}, http.StatusOK)
+}
+
+func (d *device) proof() map[string]any {
+	d.t.Helper()
+	var made httpapi.SignInChallenge
+	must(d.t, json.Unmarshal(d.call("GET", "/v1/session/challenge", nil, http.StatusOK), &made))
+	blob, err := d.key.SignAs(signedop.SignInSSHNamespace, signedop.SignInMessage(made.Challenge))
+	must(d.t, err)
+	sig, err := sshsig.ParseSignature(blob)
+	must(d.t, err)
+	return map[string]any{"challenge": made.Challenge, "credential": "abc", "signature": ssh.Marshal(sig.Signature)}
+}
+
+func (d *device) signsIn(status int) []byte {
+	d.t.Helper()
+	return d.call("POST", "/v1/session/passkey", d.proof(), status)
+}
+
+// invite takes both steps of an invitation, the second as the first prints it. It returns the device and the output.
+func (m *team) invite(personAndFlags string) (*device, string) {
+	m.t.Helper()
+	first, d := m.do("invite "+personAndFlags, 0), m.newDevice()
+	d.usesLink(first)
+	test, err := d.key.SignAs(signedop.NewPasskeySSHNamespace, []byte(signedop.NewPasskeyMessage))
+	must(m.t, err)
+	var made requests.NewPasskey
+	body := map[string]any{"key": d.key.Line(), "credential": "abc", "origin": teamPage, "signature": test}
+	must(m.t, json.Unmarshal(d.call("POST", "/v1/passkeys", body, http.StatusOK), &made))
+	second := regexp.MustCompile(`invite \w+ --number NUMBER.*`).FindString(first)
+	return d, m.do(strings.Replace(second, "NUMBER", made.Number, 1), 0, "can now approve")
+}
+
+func TestPasskeySignsInUntilItsTokenIsRevoked(t *testing.T) {
+	m := newTeam(t)
+	m.do("token create alice --web --scope read,submit", 0)
+	phone, _ := m.invite("alice")
+	phone.cookie = nil
+	phone.wantSession(http.StatusUnauthorized)
+	m.newDevice().signsIn(http.StatusUnauthorized)
+	proof := phone.proof()
+	if got := phone.call("POST", "/v1/session/passkey", proof, http.StatusOK); !bytes.Contains(got, []byte(`"person":"alice","scopes":["read","submit"]`)) {
+		t.Errorf("got %s", got)
+	}
+	m.newDevice().call("POST", "/v1/session/passkey", proof, http.StatusGone)
+	phone.call("POST", "/v1/freeze", map[string]string{"reason": "a test"}, http.StatusForbidden)
+	phone.call("DELETE", "/v1/session", nil, http.StatusNoContent)
+	phone.wantSession(http.StatusUnauthorized)
+	phone.signsIn(http.StatusOK)
+	if got := phone.call("GET", "/v1/audit/report", nil, http.StatusOK); !bytes.Contains(got, []byte(`"findings":[]`)) {
+		t.Errorf("the audit: %s", got)
+	}
+
+	m.do("token revoke alice", 0)
+	phone.signsIn(http.StatusUnauthorized)
+	phone.wantSession(http.StatusUnauthorized)
+	m.newDevice().usesLink(m.do("token create alice --web", 0))
+	phone.signsIn(http.StatusUnauthorized)
+	phone.wantSession(http.StatusUnauthorized)
+	m.do("people", 0, "valid, can't sign in")
+	newer, _ := m.invite("alice")
+	newer.signsIn(http.StatusOK)
+	phone.signsIn(http.StatusUnauthorized)
+}
+
+func TestPeopleRevokeRetiresOneDevice(t *testing.T) {
+	m := newTeam(t)
+	phone, _ := m.invite("alice")
+	tablet, said := m.invite("alice")
+	if !strings.Contains(said, "writ people revoke alice "+phone.keyName()) {
+		t.Errorf("invite doesn't offer to retire the old passkey:\n%s", said)
+	}
+	ben, _ := m.invite("ben")
+	phone.signsIn(http.StatusOK)
+	list := m.do("people", 0, "operator, owner", "SSH key")
+	for key, use := range map[string]string{phone.keyName(): ".* UTC", tablet.keyName(): ".* never"} {
+		if !regexp.MustCompile(regexp.QuoteMeta(key) + use).MatchString(list) {
+			t.Errorf("%s lacks %q:\n%s", key, use, list)
+		}
+	}
+
+	before := read(t, m.conf.Policy.Path)
+	m.do("people revoke alice --yes", 2, "writ people revoke alice "+tablet.keyName())
+	m.do("people revoke alice "+ben.keyName()+" --yes", 2, "exactly one key of alice")
+	m.do("people revoke carol --yes", 2, "no person")
+	m.do("people revoke alice "+phone.keyName(), 2, "revoked_at", "All browsers of alice will be signed out", "--yes")
+	if read(t, m.conf.Policy.Path) != before {
+		t.Fatal("the policy was changed without consent")
+	}
+	m.do("people revoke Alice "+phone.key.Key().Fingerprint+" --yes", 0, "is revoked")
+	phone.wantSession(http.StatusUnauthorized)
+	tablet.wantSession(http.StatusUnauthorized) // it used a link
+	ben.wantSession(http.StatusOK)
+	phone.signsIn(http.StatusUnauthorized)
+	tablet.signsIn(http.StatusOK)
+	if got := read(t, m.conf.Policy.Path); !strings.Contains(got, "# on her desk") {
+		t.Errorf("a comment is lost:\n%s", got)
+	}
+
+	newer, _ := m.invite("alice --retire-old yes")
+	tablet.wantSession(http.StatusUnauthorized)
+	tablet.signsIn(http.StatusUnauthorized)
+	newer.signsIn(http.StatusOK)
+	if m.policy().People["alice"].Keys[0].RevokedAt != "" {
+		t.Error("the SSH key was retired too")
+	}
+}
+
+func TestPeopleRemoveLowersNoQuorum(t *testing.T) {
+	m := newTeam(t)
+	ben, _ := m.invite("ben --second-person yes")
+	m.do("token create bot --scope request --owner ben", 0)
+	m.do("token create prometheus --scope read", 0)
+	m.do("people remove ben --yes", 0, "tokens will be revoked: ben, bot", "role operator can no longer be met for requests of alice")
+	ben.wantSession(http.StatusUnauthorized)
+	ben.signsIn(http.StatusUnauthorized)
+	if said := m.do("people", 0) + m.do("token ls", 0, "prometheus"); strings.Contains(said, "ben") {
+		t.Errorf("got\n%s", said)
+	}
+	m.do("people remove ben --yes", 2, "no person")
+
+	m.do("people remove alice --yes", 0, "the role owner has too few other holders", "role owner requires 1 people, but only 0")
+	m.do("people", 0, "revoked")
+	if role := m.policy().Roles["operator"]; role.RequesterCounts || role.Quorum != 1 {
+		t.Errorf("the role was loosened: %+v", role)
+	}
+}
+
+func TestPeopleChangesFailUnlessInForce(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	m := newTeam(t)
+	key, fingerprint := newKeyPair(t)
+	name := strings.TrimPrefix(fingerprint, "SHA256:")[:8]
+	m.do("people add-key alice "+key+" --yes", 2, "private key")
+	m.do("people add-key alice "+key+".pub --yes", 0, "This will be changed", "alice can now sign")
+	m.do("people", 0, name)
+	m.do("people add-key ben "+key+".pub --yes", 1, "a key belongs to one person")
+	other, _ := newKeyPair(t)
+	m.do("people add-key ben "+other+".pub --yes", 0, "ben holds no role")
+
+	m.stop()
+	path := m.conf.Policy.Path
+	m.conf.Policy.Path = writtest.File(t, "policy.yaml", read(t, path)) // the service will read another file than the command
+	m.do("people revoke alice "+name+" --yes", 1, "NOT in force", "start the service")
+	m.start()
+	m.do("people revoke alice "+name+" --yes", 1, "NOT in force", "another file")
+	must(t, os.WriteFile(m.conf.Policy.Path, []byte(read(t, path)), 0o600))
+	m.do("people revoke alice "+name+" --yes", 0, "needs no change")
+	m.do("people add-key alice "+key+".pub --yes", 2, "is revoked")
+}
+
+func TestInviteLoosensNoRoleUnasked(t *testing.T) {
+	m := newTeam(t)
+	_, said := m.invite("ben --second-person yes")
+	owner := m.policy().Roles["owner"]
+	if !strings.Contains(said, `no second person can approve a "Destroy now" of alice`) || len(owner.Holders) != 1 || owner.RequesterCounts {
+		t.Errorf("the owner's role is %+v after\n%s", owner, said)
+	}
+	m.do("invite ben --destroy-now yes", 0, "ben can now approve as operator, owner.")
+	m.do("people --json", 0, `"name":"ben","roles":["operator","owner"]`)
+	if m.policy().Roles["owner"].RequesterCounts {
+		t.Error("owners can approve their own requests again")
+	}
+
+	for _, flags := range []string{"carol --scope read,backup", "dave --scope request --owner dave"} {
+		m.do("token create "+flags, 0)
+		m.do("invite "+strings.Fields(flags)[0], 2, "a program's token")
+	}
+}
