@@ -27,8 +27,10 @@ import * as now from './views/now.js';
 import * as activity from './views/activity.js';
 import * as ask from './views/ask.js';
 import * as bin from './views/bin.js';
+import * as freeze from './views/freeze.js';
 import * as guest from './views/guest.js';
 import * as op from './views/op.js';
+import * as people from './views/people.js';
 import * as record from './views/record.js';
 import * as request from './views/request.js';
 import * as settle from './views/settle.js';
@@ -36,10 +38,10 @@ import * as together from './views/together.js';
 import * as signIn from './views/sign-in.js';
 import * as you from './views/you.js';
 
-const views = { '': now, ops: activity, bin, op, guest, record, ask, request, together, settle, you, enrol: you, 'sign-in': signIn };
+const views = { '': now, ops: activity, bin, op, guest, record, ask, request, together, settle, freeze, people, you, enrol: you, 'sign-in': signIn };
 
 // Which link of the navigation a view belongs to.
-const partOf = { op: 'ops', guest: 'ops', record: 'ops', ask: '', settle: '', request: '', together: '', enrol: 'you' };
+const partOf = { op: 'ops', guest: 'ops', record: 'ops', ask: '', settle: '', request: '', together: '', freeze: '', people: 'you', enrol: 'you' };
 
 let session;
 let leave = new AbortController();
@@ -89,7 +91,7 @@ async function open(place, name, params, signal) {
       session = undefined;
       signIn.wanted.keep(location.hash);
     }
-    renew(place, problem.status === 401 ? signIn.signInText() : sorryText(problem));
+    renew(place, problem.status === 401 ? signIn.signInText(contextFor(signal)) : sorryText(problem));
     return problem;
   }
 }

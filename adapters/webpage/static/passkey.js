@@ -1,5 +1,5 @@
 // Makes passkeys and signs with them, so that stock OpenSSH can verify it: the signature is an SSHSIG
-// (OpenSSH: PROTOCOL.sshsig, PROTOCOL.u2f). A passkey signs orders here, and never a log-in.
+// (OpenSSH: PROTOCOL.sshsig, PROTOCOL.u2f). Each purpose has its own namespace, so a sign-in approves nothing.
 
 import { base64, bytesOf, fromBase64, join, sha256 } from './order/bytes.js';
 
@@ -59,13 +59,28 @@ export async function testPasskey({ key, credential }) {
   return base64(signature);
 }
 
+// proveWithPasskey signs a challenge of the service with any passkey of this site. The page makes the signed bytes itself, in
+// a namespace that approves nothing. Whatever the service sends as the challenge, it can't get an order signed this way.
+export async function proveWithPasskey(challenge, signal) {
+  const message = bytesOf(`Sign in to writ. It approves nothing.\n${challenge}`);
+  const { credential, signature } = await assertion({ credentials: [], namespace: 'writ-sign-in@v1', message, signal });
+  return { challenge, credential, signature: base64(signature) };
+}
+
 // signWithPasskey signs a message with one of a person's passkeys, and returns the key's fingerprint and
 // the SSHSIG. keys are lines of public keys. credentials are their ids at the browser; without any, the
 // browser offers all passkeys that it has. signal aborts the question.
 export async function signWithPasskey({ keys, credentials = [], namespace, message, signal }) {
+  const { signed, signature, data, r, s } = await assertion({ credentials, namespace, message, signal });
+  const blob = await madeBy(keys, data, r, s);
+  return { key: await fingerprint(blob), signature: join(bytesOf('SSHSIG'), number(1), string(blob), signed, string(signature)) };
+}
+
+// assertion asks the browser for a signature, and returns the parts of an SSHSIG that need no public key.
+async function assertion({ credentials, namespace, message, signal }) {
   const hash = await crypto.subtle.digest('SHA-512', message);
   const signed = join(string(namespace), string(''), string('sha512'));
-  const { response } = await navigator.credentials.get({
+  const { response, rawId } = await navigator.credentials.get({
     signal,
     publicKey: {
       challenge: join(bytesOf('SSHSIG'), signed, string(hash)), // itself, not a hash of it
@@ -76,11 +91,10 @@ export async function signWithPasskey({ keys, credentials = [], namespace, messa
   const authenticator = new Uint8Array(response.authenticatorData); // 32 bytes of hash, flags, counter, extensions
   const client = new Uint8Array(response.clientDataJSON);
   const [r, s] = integers(new Uint8Array(response.signature));
-  const blob = await madeBy(keys, join(authenticator, await sha256(client)), r, s);
   // The origin as the JSON has it, escapes and all: OpenSSH compares bytes.
   const origin = /"origin":"([^"]*)"/.exec(new TextDecoder().decode(client))?.[1] ?? '';
   const signature = join(string(signatureType), string(join(string(r), string(s))), authenticator.slice(32, 37), string(origin), string(client), string(authenticator.slice(37)));
-  return { key: await fingerprint(blob), signature: join(bytesOf('SSHSIG'), number(1), string(blob), signed, string(signature)) };
+  return { credential: urlBase64(rawId), signed, signature, data: join(authenticator, await sha256(client)), r, s };
 }
 
 // integers returns r and s of an ECDSA signature in DER, whose integers have the form that OpenSSH wants.

@@ -73,6 +73,15 @@ export function readResolution(payload) {
   return document;
 }
 
+// The end of a freeze. The page writes this document itself, and never reads one from elsewhere.
+export const unfreezes = { type: 'application/vnd.writ.unfreeze.v1+json', namespace: 'writ-unfreeze@v1' };
+
+export function readUnfreeze(payload) {
+  const document = read('unfreeze', payload, { ...frame, freeze: whole });
+  checkFrame(document);
+  return document;
+}
+
 // payloadOf returns a document's canonical bytes.
 export const payloadOf = document => bytesOf(canonical(document));
 

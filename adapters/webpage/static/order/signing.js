@@ -30,3 +30,12 @@ export async function sign(kind, payload, passkeys, signal) {
     throw err;
   }
 }
+
+// mayDestroyNow reports whether a person's "Destroy now" can get its approvals. If no role destroys at once, they may
+// still ask: the refusal shows the lines that the policy lacks.
+export function mayDestroyNow(policy, person) {
+  const roles = policy.roles.filter(r => r.destroys_at_once);
+  const hasKey = holder => policy.keys.some(k => k.person === holder && k.counts);
+  const approvers = role => role.holders.filter(hasKey).filter(holder => role.requester_counts || holder !== person);
+  return roles.length === 0 || roles.some(role => approvers(role).length >= role.quorum);
+}

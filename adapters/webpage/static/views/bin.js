@@ -5,6 +5,7 @@ import { element, renew } from '../element.js';
 import { backupFact, factList, sized, stateText } from '../facts.js';
 import { fromBase64 } from '../order/bytes.js';
 import { readOrder } from '../order/document.js';
+import { mayDestroyNow } from '../order/signing.js';
 import { isLeaving, isMoving, keeper, missingText, requester } from '../stay.js';
 import { dayText, time } from '../time.js';
 import { askerText, capital, countText, fullStop, kindText, targetText } from '../words.js';
@@ -16,15 +17,23 @@ export async function show(place, _params, context) {
   const plans = new Map(); // by request: what Proxmox VE says now, or null if it can't be read
   const keep = keeper(context, draw, look), again = requester(context, draw);
   let guests = [], storages = [], asking = false, requesting = false, refusal = '';
+  let offersNow = false;
 
   context.title('Recycle bin');
   await context.follow(look);
 
   async function look() {
     ({ guests, storages } = await get('/v1/bin'));
+    offersNow = session.scopes.includes('request') && await canBeApproved();
     draw();
     findBackups();
     return guests.some(isMoving);
+  }
+
+  // canBeApproved is true if the reader can't read the policy: the request then shows who is missing.
+  async function canBeApproved() {
+    const readsPolicy = session.scopes.includes('read') || session.scopes.includes('submit');
+    return !readsPolicy || mayDestroyNow(await get('/v1/policy'), session.person ?? session.name);
   }
 
   // findBackups asks for one guest after the other, because each answer takes the host some work. What couldn't be read
@@ -79,7 +88,7 @@ export async function show(place, _params, context) {
         guests.length > 0 && table(),
         storages.length > 0 && element('section', { key: 'space', class: 'measure' }, element('h2', {}, 'Space that it holds'),
           factList(storages.map(s => [s.storage, s.size === 0 ? 'Unknown' : `${s.incomplete ? 'At least ' : ''}${sized(s.size)}`])),
-          element('p', { class: 'more' }, '“Destroy now” makes a request. As soon as people approve that, the guest is destroyed for good.')),
+          offersNow && element('p', { class: 'more' }, '“Destroy now” makes a request. As soon as people approve that, the guest is destroyed for good.')),
         guests.length > 0 && element('section', { key: 'keep' }, element('h2', {}, 'If you keep one'),
           element('p', { class: 'measure' }, 'It gets its autostart back, loses its protection, and stays switched off until it is started. The record says who kept it.'))));
   }
@@ -102,7 +111,7 @@ export async function show(place, _params, context) {
       cell('Backup', element('span', {}, plan ? backupFact(plan) : plan === null ? stateText('look', 'Unknown') : 'Looking…')),
       cell('Requested by', askerText(g).replace(/,$/, ''), element('small', {}, `“${g.reason}”`)),
       element('td', { role: 'cell', class: 'right' }, element('div', { class: 'decisions' }, keep.button(g), again.button(g),
-        session.scopes.includes('request') && g.since && !isLeaving(g) && !g.at_once &&
+        offersNow && g.since && !isLeaving(g) && !g.at_once &&
           element('button', { type: 'button', key: 'now', disabled: requesting, 'aria-label': `Destroy now: ${targetText(g)}`, onclick: () => destroyNow(g) }, 'Destroy now'))));
   }
 }

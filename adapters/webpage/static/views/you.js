@@ -65,13 +65,14 @@ export async function show(place, _params, context) {
     renew(place,
       element('div', { class: 'column' },
         element('header', { class: 'head' }, element('h1', {}, headline),
-          element('p', { class: 'lead' }, state.made ? 'It can sign once the people who maintain the policy have confirmed that it is yours.' : 'A passkey on your phone, computer or security key approves orders. It opens nothing.')),
+          element('p', { class: 'lead' }, state.made ? 'It can sign once the people who maintain the policy have confirmed that it is yours.' : 'A passkey on your phone, computer or security key approves orders, and signs you in.')),
         state.made && made(keys.length > 0), passkeys(keys)),
       element('aside', {},
         element('section', {}, element('h2', {}, local ? 'Local access' : session.name), factList([
           ['Signed in', local ? 'Not needed: this service has no tokens' : session.until ? ['Until ', time(session.until, 'within')] : 'Yes'], ['Roles', listText(roles)],
         ])),
         element('section', {}, element('h2', {}, 'What you can do'), element('ul', { class: 'plain' }, Object.keys(can).filter(s => session.scopes.includes(s)).map(s => element('li', {}, can[s])))),
+        policy && element('section', {}, element('h2', {}, 'Everyone'), element('p', {}, element('a', { href: '#/people' }, 'People and their keys'))),
         session.by === 'sign-in' && element('section', { class: 'act' }, element('button', { type: 'button', onclick: signOut }, 'Sign out'))));
   }
 
@@ -82,7 +83,7 @@ export async function show(place, _params, context) {
       lacks ? element('p', { key: 'lacks', class: 'after' }, lacks) : element('form', { key: 'make', class: 'after', onsubmit: event => { event.preventDefault(); make(); } },
         local && element('label', {}, 'Your name, as the policy has it', element('input', { name: 'person', autocomplete: 'off', maxlength: 64, required: true, oninput: event => { state.person = event.target.value.trim(); draw(); } })),
         element('p', {}, element('button', { class: !has && 'first', disabled: state.busy || !isName(state.person) }, has ? 'Make another passkey' : 'Make a passkey')),
-        element('p', { class: 'under' }, 'Your device calls it “', `${state.person || 'NAME'}: orders that destroy`, '”, and asks twice: to make it, and to try it. If you ever see these words when you only want to look or log in, cancel.')),
+        element('p', { class: 'under' }, 'Your device calls it “', `${state.person || 'NAME'}: orders that destroy`, '”, and asks twice: to make it, and to try it. If you ever see these words on another site, cancel.')),
       element('p', { role: 'status', key: 'said', class: 'after' }, state.said));
   }
 

@@ -1,0 +1,99 @@
+// Ends a freeze with a passkey. The page writes the document itself, for the freeze that it shows.
+
+import { textOf } from '../api.js';
+import { element, renew } from '../element.js';
+import { base64, bytesOf, hex } from '../order/bytes.js';
+import { payloadOf, readUnfreeze, unfreezes } from '../order/document.js';
+import { passkeysOf, sign } from '../order/signing.js';
+import { canonical } from '../order/strict.js';
+import { time } from '../time.js';
+import { listText } from '../words.js';
+
+const validFor = 600; // seconds, unless the role allows less
+
+export async function show(place, _params, context) {
+  const { get, post, session } = context;
+  const me = session.person ?? session.name;
+  const local = session.by === 'local'; // callers aren't told apart; the key shows who has signed
+  const state = { busy: false, said: '', ended: false };
+  let freeze, policy;
+
+  context.title('Freeze');
+  await context.follow(async () => {
+    [{ freeze }, policy] = await Promise.all([get('/v1/standing'), get('/v1/policy')]);
+    draw();
+    return true; // /v1/changes doesn't report freezes
+  });
+
+  function draw() {
+    if (!freeze.frozen) {
+      renew(place, element('div', { class: 'column' },
+        element('header', { class: 'head' }, element('h1', {}, state.ended ? 'The freeze has ended' : 'Nothing is frozen'),
+          element('p', { class: 'lead' }, 'Standing orders work, and guests in the recycle bin are destroyed on their day.')),
+        element('p', {}, element('a', { href: '#/' }, 'Back to the start'))));
+      return;
+    }
+    renew(place, element('div', { class: 'column', key: 'frozen' },
+      element('header', { class: 'head' }, element('h1', {}, 'End the freeze?'),
+        element('p', { class: 'lead' }, `${freeze.by} froze writ `, time(freeze.at, 'within'), `: “${freeze.reason}”`)),
+      element('article', { class: 'order' },
+        element('header', {}, element('small', {}, 'What you sign'), `Freeze ${freeze.freeze} ends`),
+        element('div', {}, element('h3', { class: 'lost' }, 'Guests can be destroyed again'),
+          element('p', { class: 'ink' }, 'Programs can use their standing orders, and guests in the recycle bin are destroyed on their day. That may be at once.'),
+          session.recycle_bin && element('p', {}, element('a', { href: '#/bin' }, 'Check the recycle bin first')))),
+      decide(),
+      element('p', { role: 'status', key: 'said', class: 'after' }, state.said)));
+  }
+
+  function decide() {
+    const roles = policy.roles.filter(r => r.unfreezes), mine = roles.filter(r => local || r.holders.includes(me));
+    const byOne = mine.filter(r => r.quorum === 1 && !r.off_web);
+    const role = byOne.find(r => r.requester_counts) ?? byOne[0];
+    const no = (...why) => element('p', { key: 'no' }, why);
+    if (roles.length === 0) return no('No role can end a freeze. Add unfreeze: true to a role of the policy.');
+    if (mine.length === 0) return no(`Only ${listText([...new Set(roles.flatMap(r => r.holders))], 'or')} can end it.`);
+    if (!role) return no('Your role needs more than one passkey for this. Sign in the terminal: ', element('code', {}, `writ sign --unfreeze ${freeze.freeze}`));
+    const { keys, lacks } = passkeysOf(policy, local ? role.holders : [me]);
+    if (lacks) return no(lacks);
+    const others = [...new Set(policy.keys.map(k => k.person))].filter(person => person !== me);
+    const number = freeze.freeze;
+    // The key makes a newer freeze clear the form, so that no reason is signed for a freeze that the reader hasn't seen.
+    return element('form', { key: `end-${number}`, onsubmit: event => { event.preventDefault(); end(number, role, keys, new FormData(event.target)); } },
+      element('label', {}, 'Why can it end?', element('input', { name: 'why', required: true, maxlength: 1024, autocomplete: 'off' }),
+        element('span', { class: 'hint' }, 'One line, for the record')),
+      !role.requester_counts && element('label', {}, 'Who asked you to end it?',
+        element('select', { name: 'asked', required: true }, element('option', { value: '' }, 'Choose'), others.map(name => element('option', { value: name }, name))),
+        element('span', { class: 'hint' }, `The role ${role.name} needs a second person`)),
+      element('p', {}, element('button', { class: 'first', disabled: state.busy }, 'End the freeze')));
+  }
+
+  async function end(number, role, keys, form) {
+    if (state.busy) return;
+    Object.assign(state, { busy: true, said: 'Waiting for your passkey…' });
+    draw();
+    try {
+      const now = Math.floor(Date.now() / 1000);
+      const payload = payloadOf({
+        version: 1, nonce: hex(crypto.getRandomValues(new Uint8Array(16))), audience: session.audience, freeze: number, role: role.name,
+        requested_by: form.get('asked') ?? me, reason: form.get('why').trim(),
+        not_before: instant(now), expires_at: instant(now + Math.min(validFor, secondsOf(role.max_lifetime))),
+      });
+      readUnfreeze(payload); // an invalid reason fails before the passkey is asked
+      const { key, signature } = await sign(unfreezes, payload, keys, context.signal);
+      const envelope = { payload: base64(payload), payloadType: unfreezes.type, signatures: [{ keyid: key, sig: signature }] };
+      freeze = await post('/v1/freeze/end', { envelope: base64(bytesOf(canonical(envelope))) });
+      Object.assign(state, { ended: true, said: freeze.frozen ? 'A newer freeze is in force.' : '' });
+    } catch (problem) {
+      state.said = textOf(problem);
+    }
+    state.busy = false;
+    if (!context.signal.aborted) draw();
+  }
+}
+
+const instant = seconds => new Date(seconds * 1000).toISOString().replace('.000Z', 'Z');
+
+const units = { s: 1, m: 60, h: 3_600, d: 86_400, w: 604_800 };
+
+// secondsOf reads a duration of the policy, such as 1h30m.
+const secondsOf = text => [...text.matchAll(/([\d.]+)([smhdw])/g)].reduce((sum, [, n, unit]) => sum + Math.floor(n * units[unit]), 0);
