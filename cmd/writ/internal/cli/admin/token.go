@@ -214,9 +214,9 @@ func untilText(v tokenView) string {
 	case v.Expires == nil:
 		return "until it is revoked"
 	case v.Expired:
-		return "no more: it expired at " + v.Expires.Format(time.RFC3339)
+		return "no more: it expired at " + console.Time(*v.Expires)
 	}
-	return "until " + v.Expires.Format(time.RFC3339)
+	return "until " + console.Time(*v.Expires)
 }
 
 func newTokenLsCmd(a *app) *cobra.Command {
@@ -250,7 +250,7 @@ func tokensText(w io.Writer, views []tokenView, inline int) {
 		t := console.NewTable(w)
 		fmt.Fprintln(t, "NAME\tSCOPES\tMADE\tGOOD\tBROWSERS\tOWNER")
 		for _, v := range views {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\n", v.Name, scopesText(v.Scopes), v.Created.Format(time.RFC3339), untilText(v), v.Browsers, cmp.Or(v.Owner, "-"))
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\n", v.Name, scopesText(v.Scopes), console.Time(v.Created), untilText(v), v.Browsers, cmp.Or(v.Owner, "-"))
 		}
 		_ = t.Flush()
 	}

@@ -115,5 +115,5 @@ func lastUseText(k httpapi.PersonKey, known bool) string {
 	case k.LastUsed.IsZero():
 		return "never"
 	}
-	return minuteText(k.LastUsed)
+	return console.Time(k.LastUsed)
 }
