@@ -65,7 +65,7 @@ type Config struct {
 	Settlements ops.Settlements
 	// Passkeys configures the routes for new passkeys; a nil Reload disables them.
 	Passkeys requests.PasskeyConfig
-	// Releases records the releases of the host; nil disables its routes.
+	// Releases records the releases of the host; nil disables its route.
 	Releases Releases
 
 	Ready []Check

@@ -12,7 +12,6 @@ import (
 
 // Releases is the record of the host's releases. *hostversion.Book implements it.
 type Releases interface {
-	Read(ctx context.Context) (hostversion.History, error)
 	Rehearse(ctx context.Context, r hostversion.Release, by string) (hostversion.History, error)
 }
 
@@ -39,22 +38,10 @@ func (a *API) registerRelease() {
 	if a.cfg.Releases == nil {
 		return
 	}
-	huma.Register(a.API, a.Get(huma.Operation{
-		OperationID: "release", Path: "/v1/release", Summary: "Show the host's release",
-		Description: "Also says whether a rehearsal is due, because the major or minor version of Proxmox VE has changed.",
-	}, HostRelease{}, "The release.", nil, route.ScopeRead), a.getRelease)
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "report-rehearsal", Path: "/v1/release/rehearsals", Summary: "Report that a rehearsal has passed",
 		Description: "writ rehearse calls this. It only ends the suggestion to rehearse. It is safe to retry.",
 	}, HostRelease{}, map[int]string{200: "The release."}, nil, route.ScopeRequest), a.reportRehearsal)
-}
-
-func (a *API) getRelease(ctx context.Context, _ *struct{}) (*releaseOutput, error) {
-	h, err := a.cfg.Releases.Read(ctx)
-	if err != nil {
-		return nil, a.Fault(ctx, "read the host's release", err)
-	}
-	return releaseOf(h), nil
 }
 
 func (a *API) reportRehearsal(ctx context.Context, in *rehearsalInput) (*releaseOutput, error) {

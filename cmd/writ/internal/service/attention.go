@@ -47,6 +47,7 @@ func (s *Service) attentionSources() []attention.Source {
 		{About: "the nodes' certificates", Read: s.untrustedNodes},
 		{About: "the callers' tokens", Read: s.tokenAttention},
 		{About: "the token for Proxmox VE", Read: s.hostTokenAttention},
+		{About: "the host's release", Read: s.releases.attention},
 	}
 }
 

@@ -20,11 +20,13 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
+	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -207,4 +209,19 @@ func TestAttentionReminderAndExpirySendOneNoticeEach(t *testing.T) {
 			t.Errorf("a notice was repeated: %q", text)
 		}
 	}
+}
+
+func TestNewReleaseOfHostSuggestsRehearsal(t *testing.T) {
+	t.Parallel()
+	c, _, sim := oneSignerSimulated(t, pvesim.Options{})
+	s, err := startTest(t, c)
+	noError(t, err)
+	defer stopTest(t, s)
+	<-s.Ready()
+	wantEntries(t, entriesOf(t, s, attention.Rehearsal))
+	noError(t, sim.Upgrade("9.3"))
+	wantEntries(t, entriesOf(t, s, attention.Rehearsal), "Proxmox VE is now at 9.3")
+	_, err = s.releases.Rehearse(t.Context(), hostversion.Release{Major: 9, Minor: 3}, "bob")
+	noError(t, err)
+	wantEntries(t, entriesOf(t, s, attention.Rehearsal))
 }

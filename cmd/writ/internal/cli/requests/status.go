@@ -32,8 +32,6 @@ type status struct {
 	Person  string `json:"person,omitempty"` // empty if the service doesn't know the caller's
 	Page    string `json:"page,omitempty"`
 	Running int    `json:"running"` // operations
-	// Rehearse is the host's new release, until writ rehearse has passed on it.
-	Rehearse string `json:"rehearse,omitempty"`
 
 	ToApprove []requests.OpRequest     `json:"to_approve"`
 	ForOthers int                      `json:"for_others"` // requests that only others can approve
@@ -125,10 +123,6 @@ func readStatus(ctx context.Context, c *apiclient.Client) (*status, error) {
 	s.addRequests(open)
 	s.unread(listBin, "the recycle bin", listErr)
 	s.Bin = append(s.Bin, list.Guests...)
-	var host httpapi.HostRelease
-	if c.Get(ctx, "/v1/release", &host) == nil && host.RehearsalDue { // older services lack the route
-		s.Rehearse = host.Release
-	}
 	s.OK = len(s.Problems) == 0
 	return s, ctx.Err()
 }
@@ -216,9 +210,6 @@ func (s *status) text(w io.Writer) {
 		if attention.Level(e.Level) == attention.Suggestion {
 			console.Paragraph(w, console.OneLine(e.Text+". "+e.Remedy))
 		}
-	}
-	if s.Rehearse != "" {
-		fmt.Fprintf(w, "Proxmox VE is now at %s. To check that writ works with it: sudo writ rehearse\n", s.Rehearse)
 	}
 	s.requestsText(w)
 	s.binText(w)

@@ -74,7 +74,9 @@ func TestTerminalMarksRequestsWithoutUndo(t *testing.T) {
 }
 
 func TestStatusFitsOneScreen(t *testing.T) {
-	s := status{Rehearse: "10.0", Person: "ben", Page: "https://writ.example.org"}
+	s := status{Person: "ben", Page: "https://writ.example.org", Attention: []httpapi.AttentionEntry{
+		{Level: "suggestion", Text: "Proxmox VE is now at 10.0", Remedy: "To check that writ works with it: sudo writ rehearse"},
+	}}
 	for i := range 100 {
 		target, name := ops.Target{Node: "pve1", Guest: &ops.GuestBody{Type: "qemu", VMID: 100 + i}}, fmt.Sprintf("runner-%d.build.example.org", i)
 		s.problem("The outcome of guest-destroy of %s is unknown. See writ recovery show 6f1c9a0e", shortTarget(target, name))
