@@ -18,7 +18,8 @@ Phones can't make passkeys with it, so you approve in the terminal. To add the
 phone later, get a trusted certificate, and run writ setup again.
 
 writ's page will be at %s
-Your workstation must know the name %s, from DNS or its hosts file.`
+Your workstation must know the name %s, from DNS or its hosts file.
+For a link that signs you in there, run: writ token create %s --web`
 
 // ownRoute lets workstations reach a node that has no trusted certificate.
 func (g *guide) ownRoute(ctx context.Context) (*pageRoute, error) {

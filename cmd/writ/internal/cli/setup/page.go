@@ -302,7 +302,7 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 			origin("http", loopback, secondPort))
 	case r.own:
 		gateway = origin(scheme, cmp.Or(r.nodeIP, r.name), secondPort) // people reach a stock node by its address
-		g.say(ownCertificateText, page, r.name)
+		g.say(ownCertificateText, page, r.name, cmp.Or(g.person, "NAME"))
 	case r.source == nil:
 		g.say("%s", withoutPhoneText)
 	case !trusted(r.pair, g.Now()):
