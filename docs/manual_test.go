@@ -29,6 +29,7 @@ func TestGuidesQuoteMessages(t *testing.T) {
 			"(writ approve ID):", "in the recycle bin (writ keep GUEST):", "at once, no recycle bin", "HELD BY THE BIN",
 			"To free space now: writ bin destroy GUEST", "waiting for approval", "waits for approval",
 		},
+		"a-year-with-writ.md":      {"All is well.", "NO RECYCLE BIN", "off for good"},
 		"terraform-and-ansible.md": {"at the gateway. It doesn't work at the host.", "nothing is destroyed without approval"},
 		"auditors.md": {
 			"Completeness was not checked", "sha256 of all lines but the last", "approved by a second person",
