@@ -45,8 +45,10 @@ func TestRestoreOnNewMachine(t *testing.T) {
 		t.Errorf("got the files\n%swant\n%s", after, before)
 	}
 	calls := m.run("cat", filepath.Join(m.dir, "calls"))
-	if !strings.Contains(calls, "enable writ.service") || !strings.Contains(calls, "enable --now writ-certificate.timer") {
-		t.Errorf("after a reboot, the service or its timer would be off:\n%s", calls)
+	for _, want := range []string{"enable writ.service", "enable --now writ-certificate.timer", "enable --now writ-trust.timer"} {
+		if !strings.Contains(calls, want) {
+			t.Errorf("a reboot needs %q, and the calls of systemctl were:\n%s", want, calls)
+		}
 	}
 	m.run(systemd, "restart", "writ")
 	m.run("writ", "doctor")

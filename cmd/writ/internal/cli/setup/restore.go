@@ -335,7 +335,10 @@ func (r *restoration) finish(ctx context.Context) error {
 }
 
 func (r *restoration) enableUnits(ctx context.Context) error {
-	if err := systemctl(ctx, "enable", serviceUnit); err != nil || files.Missing(filepath.Join(filepath.Dir(r.f.config), sourceName)) {
+	if err := systemctl(ctx, "enable", serviceUnit); err != nil {
+		return err
+	}
+	if err := enableTrustTimer(ctx, r.f.config); err != nil || files.Missing(filepath.Join(filepath.Dir(r.f.config), sourceName)) {
 		return err
 	}
 	return systemctl(ctx, "enable", "--now", renewalUnit)
