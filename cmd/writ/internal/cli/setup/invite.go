@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -132,7 +131,7 @@ func (a *app) openEnrolment(ctx context.Context, configPath, person string) (e e
 	if e.policy, err = readPolicyDraft(e.conf.Policy.Path); err != nil {
 		return e, err
 	}
-	if err := errors.Join(e.policy.check(), files.CheckWritable(filepath.Dir(e.policy.path))); err != nil {
+	if err := errors.Join(e.policy.check(), checkPolicyWritable(e.policy.path)); err != nil {
 		return e, err
 	}
 	e.person = e.policy.spellingOf(person)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -111,7 +110,7 @@ func (a *app) openChange(configPath, person string) (c *personChange, err error)
 		return nil, err
 	}
 	c.result.Person = c.policy.spellingOf(person)
-	return c, errors.Join(c.policy.check(), files.CheckWritable(filepath.Dir(c.policy.path)))
+	return c, errors.Join(c.policy.check(), checkPolicyWritable(c.policy.path))
 }
 
 func (c *personChange) unknownPerson() error {
