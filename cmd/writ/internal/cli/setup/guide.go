@@ -37,8 +37,9 @@ type guide struct {
 	newKey       *newKey           // nil unless setup makes that key
 	needsPasskey bool              // without one the person has no key, so the policy is written with it
 	route        *pageRoute        // nil if the page stays as it is
-	secrets      map[string]string // by path
-	testsNotices bool
+	secrets      map[string]string // of notices, by path
+	// withoutNotices is the configuration without the answer about notices; empty unless that answer names a recipient.
+	withoutNotices string
 
 	service  *apiclient.Client // nil unless setup has started it
 	warnings []string
@@ -126,20 +127,24 @@ func (g *guide) ask(ctx context.Context, host *setupSession) error {
 	return errors.Join(g.policy.err, g.checkConfig())
 }
 
-// checkConfig loads the changed configuration from a file beside the real one, because its paths start there.
 func (g *guide) checkConfig() error {
 	if g.config.err != nil || !g.config.changed() {
 		return g.config.err
 	}
+	if _, err := g.loadDraft(); err != nil {
+		return fmt.Errorf("nothing was changed, because these answers don't fit the rest of the configuration: %w", err)
+	}
+	return nil
+}
+
+// loadDraft loads the changed configuration from a file beside the real one, because its paths start there.
+func (g *guide) loadDraft() (*config.Config, error) {
 	trial := fmt.Sprintf("%s.new-%d", g.f.config, os.Getpid())
 	if err := files.WriteNew(trial, []byte(g.config.text), 0o600); err != nil {
-		return err
+		return nil, err
 	}
-	_, err := config.Load(trial, os.Environ())
-	if err != nil {
-		err = fmt.Errorf("nothing was changed, because these answers don't fit the rest of the configuration: %w", err)
-	}
-	return errors.Join(err, os.Remove(trial))
+	c, err := config.Load(trial, os.Environ())
+	return c, errors.Join(err, os.Remove(trial))
 }
 
 // change shows everything that would change, and changes it if the user agrees.
@@ -149,9 +154,7 @@ func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) 
 		return false, err
 	}
 	if !g.config.changed() && !g.policy.changed() && len(steps)+len(g.secrets) == 0 && g.route == nil {
-		if g.testsNotices {
-			g.testNotices(ctx)
-		}
+		g.testNotices(ctx)
 		return false, nil
 	}
 	makesGuest := !g.f.noGuest && (g.fresh || g.route != nil && g.conf.Serve.ProxmoxListen == "")
@@ -174,6 +177,7 @@ func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) 
 			return false, console.ExitWith(console.ExitFailed)
 		}
 	}
+	g.testNotices(ctx)
 	// The host first: a policy that is in force before its rights would let people approve what can't run.
 	if err := host.takeAll(ctx, g.conf.Host.Proxmox, steps); err != nil {
 		return false, err
@@ -256,9 +260,6 @@ func (g *guide) bringUp(ctx context.Context) error {
 		return err
 	}
 	defer stop()
-	if g.testsNotices {
-		g.testNotices(ctx)
-	}
 	page := g.conf.Serve.LinkedPage()
 	if g.service != nil && page != "" {
 		if err := g.checkPage(ctx); err != nil {

@@ -236,6 +236,9 @@ func TestSetupSendsTestNotice(t *testing.T) {
 	defer ntfy.Close()
 	s := newSite(t)
 	s.setup(1, "the test notice was not sent", "--yes", "--notices", ntfy.URL+"/mine")
+	if n := s.config().Notify; len(n) != 0 || !files.Missing(s.path("ntfy-address")) {
+		t.Errorf("a recipient that refused the test was saved: %+v", n)
+	}
 	s.setup(0, "Sent a test notice.", "--yes", "--notices", ntfy.URL+"/mine", "--notices-secret-file", writtest.File(t, "token", "tk_1\n"))
 	if body := <-got; !strings.Contains(body, `"topic":"mine"`) || strings.Contains(s.files(), "/mine") || len(s.config().Notify) != 1 {
 		t.Errorf("got the notice %s, and\n%s", body, s.files())
@@ -243,8 +246,8 @@ func TestSetupSendsTestNotice(t *testing.T) {
 	ntfy.Close() // no mail server is there either
 	s.setup(1, "the test notice was not sent", "--yes", "--notices", "Ops <ops@example.org>", "--mail-server", ntfy.Listener.Addr().String(),
 		"--mail-user", "writ@example.org", "--notices-secret-file", writtest.File(t, "password", "a b\n"))
-	if n := s.config().Notify; len(n) != 1 || n[0].Mail.To[0] != "ops@example.org" || n[0].Mail.From != "writ@example.org" || read(t, n[0].SecretFile) != "a b\n" {
-		t.Errorf("got %+v", n)
+	if n := s.config().Notify; len(n) != 1 || n[0].Type != "ntfy" || !files.Missing(s.path("mail-password")) {
+		t.Errorf("got %+v, want the recipient that works", n)
 	}
 	s.setup(0, "", "--yes", "--notices", "none")
 	if n := s.config().Notify; len(n) != 0 {

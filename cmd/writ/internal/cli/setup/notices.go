@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net"
 	"net/mail"
@@ -53,7 +54,9 @@ func (g *guide) askNotices(ctx context.Context) error {
 	} else if to != none {
 		entry, err = g.mailEntry(ctx, to)
 	}
-	g.testsNotices = entry != ""
+	if entry != "" {
+		g.withoutNotices = g.config.text // no later question changes the configuration
+	}
 	switch i := slices.IndexFunc(g.conf.Notify, func(n config.Notify) bool { return n.Name == recipientName }); {
 	case i < 0 && entry != "":
 		g.config.add(entry, "notify")
@@ -154,20 +157,50 @@ func (g *guide) secretFile(name, secret string) string {
 	return name
 }
 
-// testNotices sends a test to the new recipient. If that fails, everything else still works.
+// testNotices sends a test to the recipient that was named, and drops that answer if the test fails. A recipient that
+// works is then not replaced by one that doesn't.
 func (g *guide) testNotices(ctx context.Context) {
-	c, err := config.Load(g.f.config, os.Environ())
-	var recipients []notice.Recipient
-	if err == nil {
-		c.Notify = slices.DeleteFunc(c.Notify, func(n config.Notify) bool { return n.Name != recipientName })
-		recipients, err = c.Recipients(g.Now)
+	if g.withoutNotices == "" {
+		return
 	}
-	for _, r := range recipients {
-		err = r.Send(ctx, notice.OfTest(c.Agent, r.Name, g.Now()), c.Serve.LinkedPage())
-	}
-	if err != nil {
-		g.warn("the test notice was not sent: %v\nRun writ setup again to correct it. If the server demands a token, add --notices-secret-file", err)
+	if err := g.sendTestNotice(ctx); err != nil {
+		g.config.text = g.withoutNotices
+		clear(g.secrets)
+		g.warn("the test notice was not sent, so the answer about notices was not saved: %v\n"+
+			"Run writ setup again to correct it. If the server demands a token, add --notices-secret-file", err)
 		return
 	}
 	g.say("Sent a test notice.")
+}
+
+func (g *guide) sendTestNotice(ctx context.Context) (err error) {
+	c, err := g.loadDraft()
+	if err != nil {
+		return err
+	}
+	c.Notify = slices.DeleteFunc(c.Notify, func(n config.Notify) bool { return n.Name != recipientName })
+	// The new secrets aren't in their files yet. Only this user can read the folder.
+	folder, err := os.MkdirTemp("", "writ-setup-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
+	for path, secret := range g.secrets {
+		staged := filepath.Join(folder, filepath.Base(path))
+		if err := files.WriteNew(staged, []byte(secret+"\n"), 0o600); err != nil {
+			return err
+		}
+		for i := range c.Notify {
+			for _, file := range []*string{&c.Notify[i].URLFile, &c.Notify[i].SecretFile} {
+				if filepath.Base(*file) == filepath.Base(path) {
+					*file = staged
+				}
+			}
+		}
+	}
+	recipients, err := c.Recipients(g.Now)
+	for _, r := range recipients {
+		err = r.Send(ctx, notice.OfTest(c.Agent, r.Name, g.Now()), c.Serve.LinkedPage())
+	}
+	return err
 }

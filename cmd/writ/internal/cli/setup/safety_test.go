@@ -193,7 +193,11 @@ func newMailServer(t *testing.T) (address string, mail <-chan string) {
 			if reply, envelope = "250 ok", envelope+line+"\n"; err != nil {
 				return
 			}
-			switch line {
+			switch verb, _, _ := strings.Cut(line, " "); verb {
+			case "EHLO":
+				reply = "250-ok\r\n250 AUTH PLAIN"
+			case "AUTH":
+				reply = "235 ok"
 			case "DATA":
 				_ = c.PrintfLine("354 go on")
 				text, _ := c.ReadDotBytes()
@@ -204,6 +208,18 @@ func newMailServer(t *testing.T) (address string, mail <-chan string) {
 		}
 	}()
 	return l.Addr().String(), got
+}
+
+func TestSetupSavesLoginAtMailServer(t *testing.T) {
+	t.Parallel()
+	server, _ := newMailServer(t)
+	s := newSite(t)
+	s.setup(0, "Sent a test notice.", "--yes", "--notices", "Ops <ops@example.org>", "--mail-server", server,
+		"--mail-user", "writ@example.org", "--notices-secret-file", writtest.File(t, "password", "a b\n"))
+	n := s.config().Notify[0]
+	if n.Mail.To[0] != "ops@example.org" || n.Mail.From != "writ@example.org" || read(t, n.SecretFile) != "a b\n" {
+		t.Errorf("got %+v", n)
+	}
 }
 
 func TestSetupSendsTestMail(t *testing.T) {
