@@ -2,13 +2,19 @@ package httpapi_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/writ-pve/writ/adapters/httpapi"
+	"github.com/writ-pve/writ/adapters/httpapi/requests"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/attention"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/projections"
 )
 
 func TestStatusShowsWhatCallerMaySee(t *testing.T) {
@@ -44,4 +50,30 @@ func TestHangingLedgerDoesNotFailCheckOfHost(t *testing.T) {
 			t.Errorf("got %v, want only the ledger to fail", failed)
 		}
 	})
+}
+
+// A silentLedger is down, and its views haven't noticed.
+type silentLedger struct{ route.Ledger }
+
+func (silentLedger) Head(context.Context, eventstore.StreamID) (eventstore.Recorded, error) {
+	return eventstore.Recorded{}, errors.New("connection refused")
+}
+
+type emptyDesk struct{ requests.Desk }
+
+func (emptyDesk) List(context.Context, request.Caller, request.Query) (request.Page, error) {
+	return request.Page{}, nil
+}
+
+func TestListsAreNotEmptyButUnknownWithoutLedger(t *testing.T) {
+	s := newSite(t, func(c *httpapi.Config) { c.Ledger, c.Requests = silentLedger{c.Ledger}, emptyDesk{c.Requests} })
+	if s.api.IsCurrent(t.Context(), projections.Lag{CaughtUp: true}) || !newSite(t).api.IsCurrent(t.Context(), projections.Lag{CaughtUp: true}) {
+		t.Error("want a view to be current only while the ledger answers")
+	}
+	for _, path := range []string{"/v1/ops", "/v1/applied", "/v1/ops/counts"} {
+		if body := s.do(get(path)).Body.String(); !strings.Contains(body, `"caught_up":false`) {
+			t.Errorf("%s: got %s", path, body)
+		}
+	}
+	wantStatus(t, s.do(get("/v1/requests?state=open")), 503)
 }

@@ -79,7 +79,9 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 	if err != nil {
 		return nil, a.Fault(ctx, "list applied nonces", err)
 	}
-	out := &appliedListOutput{Body: AppliedList{AsOf: a.AsOf(page.Lag), CaughtUp: page.Lag.CaughtUp, Nonces: make([]SpentNonce, 0, len(page.Entries))}}
+	out := &appliedListOutput{Body: AppliedList{
+		AsOf: a.AsOf(page.Lag), CaughtUp: a.IsCurrent(ctx, page.Lag), Nonces: make([]SpentNonce, 0, len(page.Entries)),
+	}}
 	for _, e := range page.Entries {
 		out.Body.Nonces = append(out.Body.Nonces, SpentNonce{
 			Nonce: string(e.Nonce), Applied: e.Applied(), State: stateName(e.State), OpID: e.OpID, Attempt: e.Attempt, Since: e.At.UTC(), Corrupt: e.Corrupt,

@@ -44,7 +44,8 @@ func (a *api) registerCounts() {
 			return nil, a.Fault(ctx, "count ops", err)
 		}
 		out := &countsOutput{Body: OpCounts{
-			AsOf: a.AsOf(c.Lag), CaughtUp: c.Lag.CaughtUp, Complete: c.Complete, Groups: make([]OpGroup, 0, len(c.Groups)), People: append([]string{}, c.People...),
+			AsOf: a.AsOf(c.Lag), CaughtUp: a.IsCurrent(ctx, c.Lag), Complete: c.Complete,
+			Groups: make([]OpGroup, 0, len(c.Groups)), People: append([]string{}, c.People...),
 		}}
 		for _, g := range c.Groups {
 			out.Body.Groups = append(out.Body.Groups, OpGroup{Day: g.Day, Class: string(g.Class), Outcome: string(g.Outcome), Ops: g.Ops})

@@ -138,7 +138,7 @@ func (a *api) listOps(ctx context.Context, in *opsInput) (*opListOutput, error) 
 	case err != nil:
 		return nil, a.Fault(ctx, "list ops", err)
 	}
-	out := &opListOutput{Body: OpList{AsOf: a.AsOf(page.Lag), CaughtUp: page.Lag.CaughtUp, Ops: make([]OpItem, 0, len(page.Ops))}}
+	out := &opListOutput{Body: OpList{AsOf: a.AsOf(page.Lag), CaughtUp: a.IsCurrent(ctx, page.Lag), Ops: make([]OpItem, 0, len(page.Ops))}}
 	for i := range page.Ops {
 		out.Body.Ops = append(out.Body.Ops, itemOf(&page.Ops[i]))
 	}

@@ -269,6 +269,11 @@ func (a *api) listRequests(ctx context.Context, in *requestsInput) (*requestsLis
 	if err != nil {
 		return nil, a.requestProblem(ctx, err)
 	}
+	if len(page.Requests) == 0 { // otherwise they were just read from the ledger
+		if err := a.CheckLedger(ctx); err != nil {
+			return nil, a.Fault(ctx, "list the requests", err)
+		}
+	}
 	out := &requestsListOutput{Body: OpRequestList{Requests: make([]OpRequest, 0, len(page.Requests)), Next: page.Next}}
 	for i := range page.Requests {
 		out.Body.Requests = append(out.Body.Requests, requestItem(&page.Requests[i]))

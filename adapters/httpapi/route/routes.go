@@ -5,6 +5,7 @@ package route
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -144,6 +146,21 @@ func anyOf(scopes []Scope) []map[string][]string {
 // Fault returns the problem for a failed read.
 func (a *Routes) Fault(ctx context.Context, what string, err error) *Problem {
 	return faultProblem(ctx, a.Log, what, err)
+}
+
+// CheckLedger returns an error if the ledger doesn't answer. A view can't tell that from a ledger without new events.
+func (a *Routes) CheckLedger(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, BriefRead)
+	defer cancel()
+	if _, err := a.Ledger.Head(ctx, op.LedgerStream); !errors.Is(err, eventstore.ErrStreamNotFound) {
+		return err
+	}
+	return nil
+}
+
+// IsCurrent reports whether a view has caught up with a ledger that still answers.
+func (a *Routes) IsCurrent(ctx context.Context, lag projections.Lag) bool {
+	return lag.CaughtUp && a.CheckLedger(ctx) == nil
 }
 
 // Ended reports whether a channel is closed.

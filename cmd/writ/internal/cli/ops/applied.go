@@ -61,6 +61,10 @@ func appliedText(w io.Writer, list ops.AppliedList) {
 	if !list.CaughtUp {
 		fmt.Fprintln(w, "The list lags behind the ledger: writs may be missing.")
 	}
+	if len(list.Nonces) == 0 && !list.CaughtUp {
+		fmt.Fprintln(w, unknownList)
+		return
+	}
 	if len(list.Nonces) == 0 {
 		fmt.Fprintln(w, "No writ has run.")
 		return

@@ -169,12 +169,17 @@ func pointInTime(typed string, now time.Time) (string, error) {
 	return at.UTC().Format(time.RFC3339Nano), nil
 }
 
+// unknownList stands in for an empty list that lags behind the ledger.
+const unknownList = "Whether there are any is unknown. See writ status"
+
 func listText(w io.Writer, list ops.OpList, inFlight bool, now time.Time) {
 	w = console.SafeWriter{W: w}
 	if !list.CaughtUp {
 		fmt.Fprintln(w, "The list lags behind the ledger: ops may be missing.")
 	}
 	switch {
+	case len(list.Ops) == 0 && !list.CaughtUp:
+		fmt.Fprintln(w, unknownList)
 	case len(list.Ops) == 0 && inFlight:
 		fmt.Fprintln(w, "No op is in flight.\nwrit ops --all lists those that have ended.")
 	case len(list.Ops) == 0:
