@@ -248,6 +248,7 @@ func (r *requests) keepAll(lead *instance, listed []request.Recycled) {
 		})
 		switch g, there := s.world.pve.Guest(l.Guest.VMID); {
 		case !there || g.Lock != "":
+		case err != nil && r.wasReplaced(l.Request.Nonce, g): // the keep has found that out
 		case err != nil:
 			s.wrong("guest %s can't be kept: %v", g.Name, err)
 		case hasLine(g) || g.Protection && !strings.Contains(got.Wait.Why, "protected"):
@@ -259,4 +260,11 @@ func (r *requests) keepAll(lead *instance, listed []request.Recycled) {
 		}
 	}
 	s.run(s.now().Add(30*time.Second), nil)
+}
+
+// wasReplaced reports whether a request is for an earlier guest with the VMID of this one.
+func (r *requests) wasReplaced(n op.Nonce, now pvesim.Guest) bool {
+	return slices.ContainsFunc(r.all, func(o *opRequest) bool {
+		return o.nonce == n && o.guest != nil && o.guest.now.Instance != now.Instance
+	})
 }
