@@ -2,6 +2,7 @@ package request_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
@@ -47,6 +48,8 @@ type world struct {
 	// building: the list of open requests isn't complete yet.
 	building bool
 	frozen   error // why nothing is destroyed unattended
+	// audience replaces the ledger's id, as after an accepted rollback.
+	audience string
 	// onPolicyRead runs after each read of the policy.
 	onPolicyRead func()
 
@@ -77,7 +80,7 @@ func newWorld(t *testing.T) *world {
 func (w *world) start(instance string, lease time.Duration) *service {
 	w.t.Helper()
 	s := &service{store: storetest.NewFaulty(w.memory)}
-	who := journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: instance}
+	who := journal.Identity{Site: gate.Site{Agent: "lab", Ledger: cmp.Or(w.audience, string(ledgerID))}, Instance: instance}
 	s.book = engine.NewPolicyBook(w.memory, who, clocktest.Clock{})
 	w.enforce(s)
 	var engineClock journal.Clock = clocktest.Clock{}
@@ -150,6 +153,18 @@ func (w *world) restart() {
 	w.store.Cut()
 	go w.stop() // what it does from now on reaches nothing
 	w.service = w.start("node-b", 0)
+}
+
+// acceptRollback restarts the service with a new audience, as after a restore.
+func (w *world) acceptRollback() {
+	w.t.Helper()
+	w.store.Cut()
+	w.audience = "0123456789abcdef"
+	accepted := func(uint64) ([]byte, error) { return op.Marshal(op.RollbackAccepted{Audience: w.audience}) }
+	if _, err := journal.NewAppender(w.memory, op.LedgerStream).Append(w.t.Context(), string(ledgerID), op.TypeRollbackAccepted, accepted); err != nil {
+		w.t.Fatal(err)
+	}
+	w.restart()
 }
 
 // enforce puts the world's policy in force.

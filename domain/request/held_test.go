@@ -128,6 +128,27 @@ func TestLockOnTheWayIntoTheRecycleBinOnlyHoldsAGuest(t *testing.T) {
 	})
 }
 
+// People may have kept the guest since the backup.
+func TestRequestFromBeforeARestoreMarksNoGuest(t *testing.T) {
+	inWeekWorld(t, func(t *testing.T, w *world) {
+		r := w.make(claude, destroy(105))
+		w.host.Change(105, func(g *op.Observed) { g.Lock = "backup" })
+		w.approveBoth(r)
+		w.passHours(3)
+		w.wantState(bin.StateEntering, "")
+		w.acceptRollback()
+		w.host.Change(105, func(g *op.Observed) { g.Lock = "" })
+		_ = w.desk.Refresh(t.Context(), 105) // before the desk has closed the request
+		w.passHours(3)
+		w.wantState(bin.StateStranded, "restored from a backup")
+		w.host.Change(105, func(g *op.Observed) {
+			if g.Protection {
+				t.Error("the guest was put into the recycle bin")
+			}
+		})
+	})
+}
+
 const cloneOf105 = "local-lvm:base-105-disk-0/vm-106-disk-0"
 
 // makeTemplate gives guest 105 a linked clone, guest 106, which the plans of new requests name.

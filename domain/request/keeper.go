@@ -62,6 +62,8 @@ func (o guestOrder) Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) 
 	return len(o.history.Approvals), since, err
 }
 
+func (o guestOrder) PredatesRestore() bool { return o.desk.predatesRestore(o.history) }
+
 func (o guestOrder) AwaitsShutdown(ctx context.Context) (bool, error) {
 	return o.desk.awaitsShutdown(ctx, o.history)
 }

@@ -201,6 +201,9 @@ func (a *advance) gatherService(ctx context.Context) {
 		l.Halted = err.Error()
 	} else if a.guest.Order.SetAside != "" && !a.cfg.Bin {
 		l.Halted = noBin
+	} else if a.guest.State == bin.StateEntering && a.request.PredatesRestore() {
+		// People may have kept the guest since the backup, so it isn't marked. The desk is about to void the request.
+		l.Halted = "its request was made before writ was restored from a backup"
 	}
 	if a.guest.State == bin.StateDue {
 		if err := a.cfg.Frozen(ctx); err != nil {

@@ -91,6 +91,8 @@ type Request interface {
 	Plan() op.Plan
 	// Approvals returns the number of approvals, and since when they have been enough; zero if they are too few.
 	Approvals(ctx context.Context, g bin.Guest, p *gate.Policy) (n int, enoughSince time.Time, err error)
+	// PredatesRestore reports whether the request was made before an old copy of the ledger was accepted.
+	PredatesRestore() bool
 	// AwaitsShutdown reports whether the guest's shutdown has not succeeded yet.
 	AwaitsShutdown(ctx context.Context) (bool, error)
 	// Survey looks at the target as the engine will, and returns what would prevent the op.
