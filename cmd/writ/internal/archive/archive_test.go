@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -47,6 +48,36 @@ func TestUnpackReturnsWhatWasWritten(t *testing.T) {
 	must(t, err)
 	if want := []string{filepath.Join(into, "changes", "day"), filepath.Join(into, "ledger", "000001.sst")}; !slices.Equal(got, want) {
 		t.Errorf("unpacked %q, want %q", got, want)
+	}
+}
+
+func TestBackupRejectsServicesLinksToOtherUsersFiles(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root gives files to others")
+	}
+	const service = 64_900
+	for _, c := range []struct {
+		linker, owner int
+		accepted      bool
+	}{{service, 0, false}, {service, service + 1, false}, {service, service, true}, {0, service, true}} {
+		state, target := t.TempDir(), t.TempDir()
+		secret, folder, file := filepath.Join(target, "key"), filepath.Join(state, "changes"), filepath.Join(state, "tokens.yaml")
+		must(t, os.WriteFile(secret, []byte("secret"), 0o600))
+		for link, to := range map[string]string{folder: target, file: secret} {
+			must(t, errors.Join(os.Symlink(to, link), os.Lchown(link, c.linker, c.linker), os.Chown(to, c.owner, c.owner)))
+		}
+		info, err := os.Stat(state)
+		must(t, err)
+		_, readErr := ReadFile(file, info)
+		for what, err := range map[string]error{
+			"file":    readErr,
+			"ledger":  Write(t.Context(), io.Discard, Manifest{}, nil, folder, t.TempDir()),
+			"changes": Write(t.Context(), io.Discard, Manifest{}, nil, t.TempDir(), folder+"/"),
+		} {
+			if (err == nil) != c.accepted {
+				t.Errorf("%s, %+v: got %v", what, c, err)
+			}
+		}
 	}
 }
 

@@ -84,6 +84,13 @@ func (w writer) addFolder(ctx context.Context, as, folder string) error {
 		return err
 	}
 	defer root.Close()
+	opened, err := root.Stat(".")
+	if err == nil {
+		err = checkLink(folder, opened)
+	}
+	if err != nil {
+		return err
+	}
 	return fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
 			err = w.copyFile(ctx, path.Join(as, name), root, name)
@@ -93,6 +100,23 @@ func (w writer) addFolder(ctx context.Context, as, folder string) error {
 		}
 		return nil
 	})
+}
+
+// checkLink rejects what was opened through a user's link to another user's file. The service could otherwise have root pack
+// any file, and would own the copy after a restore. The check follows the opening, so exchanging the link doesn't defeat it.
+func checkLink(name string, opened fs.FileInfo) error {
+	entry, err := os.Lstat(filepath.Clean(name))
+	if err != nil || os.SameFile(entry, opened) {
+		return err
+	}
+	if entry.Mode()&fs.ModeSymlink == 0 {
+		return fmt.Errorf("%s was replaced while it was being read: try again", name)
+	}
+	linker, _ := ownerOf(entry)
+	if owner, _ := ownerOf(opened); linker != 0 && linker != owner {
+		return fmt.Errorf("%s is a link of user %d to a file of user %d. If you made it, give it to root with chown -h", name, linker, owner)
+	}
+	return nil
 }
 
 func (w writer) copyFile(ctx context.Context, as string, root *os.Root, name string) error {
@@ -131,11 +155,22 @@ func ReadFile(name string, service fs.FileInfo) (File, error) {
 	if !info.Mode().IsRegular() || info.Size() > maxFilesBytes {
 		return File{}, fmt.Errorf("read %s: it is not a regular file of at most %d bytes", name, maxFilesBytes)
 	}
+	opened, err := os.Open(name) //nolint:gosec // the configuration names the file
+	if err != nil {
+		return File{}, err
+	}
+	defer opened.Close()
+	if info, err = opened.Stat(); err == nil {
+		err = checkLink(name, info)
+	}
+	if err != nil {
+		return File{}, err
+	}
 	f := File{Path: name, Mode: info.Mode().Perm()}
 	user, group := ownerOf(info)
 	servicesUser, servicesGroup := ownerOf(service)
 	f.ServiceOwns, f.ServiceGroup = user == servicesUser, group == servicesGroup
-	f.Data, err = os.ReadFile(name) //nolint:gosec // the configuration names the file
+	f.Data, err = io.ReadAll(opened)
 	return f, err
 }
 

@@ -116,7 +116,7 @@ func (r *restoration) planFiles() error {
 		case !slices.Contains(named, to):
 			r.warn("%s was not restored, because neither the configuration nor this environment names it", f.Path)
 		case r.mayWrite(to):
-			r.places = append(r.places, placement{f, to})
+			r.places = append(r.places, r.keptFromService(placement{f, to}))
 		case files.Missing(to):
 			missing = append(missing, files.ShellQuote(archive.FilesFolder+f.Path))
 		}
@@ -126,6 +126,18 @@ func (r *restoration) planFiles() error {
 			"and put them back first:\n\n  tar -xzf FILE -C / --strip-components=1 %s\n\nThen run writ restore again", strings.Join(missing, " "))
 	}
 	return nil
+}
+
+// keptFromService gives root the files of a package that decide whom writ trusts. On the old machine, root may have been the
+// service's user. Here the service must only read them, or root's timers would refuse to run.
+func (r *restoration) keptFromService(p placement) placement {
+	folder := filepath.Dir(r.f.config)
+	deciding := []string{r.f.config, r.conf.Policy.Path, r.conf.Host.Proxmox.TrustFile, filepath.Join(folder, sourceName)}
+	if r.isPackaged() && p.ServiceOwns && slices.Contains(deciding, p.to) {
+		p.ServiceOwns, p.ServiceGroup = false, true
+		p.Mode |= 0o040
+	}
+	return p
 }
 
 // placedMark returns the file that records which backup's files are in place, and its text for this backup.

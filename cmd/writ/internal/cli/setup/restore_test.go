@@ -2,12 +2,15 @@ package setup
 
 import (
 	"net"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/archive"
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
@@ -21,6 +24,30 @@ func TestRestoreFindsItsGuestByMACAddress(t *testing.T) {
 		devices := []net.Interface{{Name: "lo"}, {HardwareAddr: net.HardwareAddr{0xbc, 0x24, 0x11, 0, 0, last}}}
 		if got := g.hasDevice(devices); got != want {
 			t.Errorf("%s: got %t, want %t", devices[1].HardwareAddr, got, want)
+		}
+	}
+}
+
+func TestRestoreInPackageKeepsPolicyAndTrustFromService(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("packages are for Linux")
+	}
+	const tokens = packagedState + "/tokens.yaml"
+	r := &restoration{f: restoreFlags{config: config.PackagedPath}, state: packagedState, work: packagedState + "/work"}
+	r.conf, r.backup = &config.Config{TokensFile: tokens}, &archive.Backup{Manifest: archive.Manifest{Config: config.PackagedPath}}
+	r.conf.Store.Embedded.Path = packagedState + "/ledger"
+	r.conf.Policy.Path, r.conf.Host.Proxmox.TrustFile = "/etc/writ/policy.yaml", "/etc/writ/host-trust.yaml"
+	for _, path := range backedUpFiles(r.conf, config.PackagedPath) { // of a service that ran as root
+		r.backup.Contents = append(r.backup.Contents, archive.File{Path: path, Mode: 0o600, ServiceOwns: true})
+	}
+	must(t, r.planFiles())
+	if len(r.places) != 5 {
+		t.Fatalf("got %+v, want five files", r.places)
+	}
+	for _, p := range r.places {
+		onlyReads := !p.ServiceOwns && p.ServiceGroup && p.Mode == 0o640
+		if onlyReads == (p.to == tokens) {
+			t.Errorf("got %+v, want that the service only owns its tokens, and can read the rest", p)
 		}
 	}
 }

@@ -295,7 +295,11 @@ func (a *app) trustThisNode(ctx context.Context, c *config.Config) error {
 	if !p.FollowsRenewals() { // fingerprints and ca_file keep their meaning
 		return nil
 	}
-	if err := files.CheckOnlyRootWrites(c.Source); err != nil {
+	record := p.TrustFile
+	if files.Missing(record) {
+		record = filepath.Dir(record)
+	}
+	if err := files.CheckOnlyRootWrites(c.Source, record); err != nil {
 		return fmt.Errorf("%w: that user could have root overwrite any file. Let only root write there", err)
 	}
 	r := a.reviewCertificates(ctx, c)

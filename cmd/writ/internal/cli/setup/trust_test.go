@@ -271,6 +271,20 @@ func TestFilesOfThisNodeVouch(t *testing.T) {
 	r.wantRefused("a certificate that isn't in the node's files", "node pve1")
 }
 
+func TestTimerRejectsTrustFileThatServiceCanChange(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root gives files to others")
+	}
+	s, state := site{t: t, dir: t.TempDir()}, t.TempDir()
+	text := "agent: lab\nstore: {embedded: {path: ledger}}\npolicy: {path: policy.yaml}\nhost:\n  proxmox:\n" +
+		"    url: http://127.0.0.1:1\n    token_id: a@pve!b\n    token_secret_file: token\n" +
+		"    trust_file: " + filepath.Join(state, hosttrust.FileName) + "\n"
+	must(t, os.WriteFile(s.path("writ.yaml"), []byte(text), 0o600))
+	s.trust(0, "", "--this-node")
+	must(t, os.Chown(state, 64_900, 64_900))
+	s.trust(1, "another user than root can change", "--this-node")
+}
+
 func TestFingerprintsKeepTheirMeaning(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
