@@ -86,16 +86,18 @@ type RecycledGuest struct {
 type RecycledList struct {
 	Guests   []RecycledGuest `json:"guests" nullable:"false" doc:"Sorted by day, earliest first."`
 	Storages []StorageSpace  `json:"storages" nullable:"false" doc:"The space that these guests use on each storage, excluding guests in the state leaving."`
+	Partial  bool            `json:"partial,omitzero" doc:"The caller lacks the scope read, so the list only has the guests of its own requests."`
 }
 
 type recycledOutput struct{ Body RecycledList }
 
 func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error) {
-	all, err := a.desk.UpdateAndListBin(ctx, requester(ctx))
+	caller := requester(ctx)
+	all, err := a.desk.UpdateAndListBin(ctx, caller)
 	if err != nil {
 		return nil, a.requestProblem(ctx, err)
 	}
-	out := &recycledOutput{Body: RecycledList{Guests: make([]RecycledGuest, 0, len(all))}}
+	out := &recycledOutput{Body: RecycledList{Guests: make([]RecycledGuest, 0, len(all)), Partial: !caller.ReadsAll}}
 	held, unmeasured := make(map[string]int64), make(map[string]bool)
 	for i := range all {
 		r := &all[i]

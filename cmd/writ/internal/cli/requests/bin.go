@@ -45,10 +45,18 @@ the recycle bin, switched off and protected. Until its day, you can keep a guest
 	return console.ListByDefault(cmd)
 }
 
+// emptyBinText doesn't call the recycle bin empty if the caller only sees a part of it.
+func emptyBinText(partial bool) string {
+	if partial {
+		return "None of your requests has a guest in the recycle bin."
+	}
+	return "The recycle bin is empty."
+}
+
 func binText(w io.Writer, list requests.RecycledList) {
 	w = console.SafeWriter{W: w}
 	if len(list.Guests) == 0 {
-		fmt.Fprintln(w, "The recycle bin is empty.")
+		fmt.Fprintln(w, emptyBinText(list.Partial))
 		return
 	}
 	t := console.NewTable(w)

@@ -251,7 +251,7 @@ func (s *status) binText(w io.Writer) {
 		return
 	}
 	if len(s.Bin) == 0 {
-		fmt.Fprint(w, "\nThe recycle bin is empty.\n")
+		fmt.Fprintf(w, "\n%s\n", emptyBinText(s.Partial))
 		return
 	}
 	fmt.Fprintf(w, "\n%s in the recycle bin (writ keep GUEST):\n", console.Count(len(s.Bin), "guest is", "guests are"))
