@@ -172,6 +172,7 @@ linters:
             - github.com/writ-pve/writ/domain/eventstore$
             - github.com/writ-pve/writ/domain/feature$
             - github.com/writ-pve/writ/domain/gate$
+            - github.com/writ-pve/writ/domain/hostversion$
             - github.com/writ-pve/writ/domain/notice$
             - github.com/writ-pve/writ/domain/op$
             - github.com/writ-pve/writ/domain/outside$

@@ -14,8 +14,8 @@ func TestRequestGetsOneReminder(t *testing.T) {
 	r, d := requestFor(1, "old")
 	r.MadeAt = time.Date(2027, 1, 25, 0, 0, 0, 0, time.UTC)
 	r.ExpiresAt = r.MadeAt.Add(24 * time.Hour)
-	after := func(hours time.Duration) *notice.Notice {
-		return notice.OfReminder(r, d, r.MadeAt.Add(hours*time.Hour))
+	after := func(hours int) *notice.Notice {
+		return notice.OfReminder(r, d, r.MadeAt.Add(time.Duration(hours)*time.Hour))
 	}
 	if after(11) != nil || after(24) != nil {
 		t.Error("got a reminder before half of the time, or after the expiry")

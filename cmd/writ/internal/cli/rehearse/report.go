@@ -52,8 +52,10 @@ func (v *verdict) Error() string {
 }
 
 func failure(why, detail string) *verdict { return &verdict{Result: failed, Why: why, detail: detail} }
-func skip(why, detail string) *verdict    { return &verdict{Result: skipped, Why: why, detail: detail} }
-func unapproved(why string) *verdict      { return &verdict{Result: skipped, Why: why, unapproved: true} }
+
+func skip(why, detail string) *verdict { return &verdict{Result: skipped, Why: why, detail: detail} }
+
+func unapproved(why string) *verdict { return &verdict{Result: skipped, Why: why, unapproved: true} }
 
 // A report is the output of the command. It has no names, numbers of guests, or addresses.
 type report struct {

@@ -88,7 +88,7 @@ func (a *app) publicKey(ctx context.Context, given, instead string) (string, err
 	if given == "" && !a.CanAsk() {
 		given = usual
 	}
-	question := map[string]string{
+	question := map[string]string{ //nolint:gosec // no credentials
 		"":             "Your public SSH key: its file, or the line itself",
 		passkeyInstead: "Your public SSH key, or passkey to make one in a browser on this machine",
 		newKeyInstead:  "Your public SSH key: its file, the line itself, or new to make one",
