@@ -69,7 +69,7 @@ func (d *fakeDesk) List(_ context.Context, by request.Caller, q request.Query) (
 	return request.Page{Requests: []request.Request{r}, Next: d.next}, err
 }
 
-func (d *fakeDesk) UpdateAndListBin(_ context.Context, by request.Caller) ([]request.Recycled, error) {
+func (d *fakeDesk) UpdateAndListBin(_ context.Context, by request.Caller) ([]request.Recycled, int, error) {
 	r, err := d.called("bin", by)
 	r.Since = since.Add(time.Second)
 	var all []request.Recycled
@@ -80,7 +80,7 @@ func (d *fakeDesk) UpdateAndListBin(_ context.Context, by request.Caller) ([]req
 			Size: 1 << 30, Sizes: map[string]int64{"zfs": 1 << 28, "ceph": 3 << 28},
 		})
 	}
-	return all, err
+	return all, 2, err
 }
 
 func (d *fakeDesk) UsesBin(context.Context) bool { return d.answer.SetAside != "" }
@@ -339,6 +339,9 @@ func TestListBin(t *testing.T) {
 	list := decode[requests.RecycledList](t, w)
 	if want := []requests.StorageSpace{{Storage: "ceph", Size: 6 << 28}, {Storage: "zfs", Size: 2 << 28}}; !slices.Equal(list.Storages, want) {
 		t.Errorf("got the space %v, want %v: a kept guest frees none", list.Storages, want)
+	}
+	if list.Unreadable != 2 {
+		t.Errorf("got %d unreadable guests, want 2", list.Unreadable)
 	}
 	got := list.Guests
 	if len(got) != 3 || got[1].Wait.State != "stranded" || !got[0].DestroyedAt.Equal(s.desk.answer.RunsAt) || len(got[0].Storages) != 2 ||

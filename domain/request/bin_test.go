@@ -103,7 +103,7 @@ func (w *world) reconcileUntilIdle() {
 // inBin returns guest 105 as the recycle bin lists it; nil if it isn't there.
 func (w *world) inBin() *request.Recycled {
 	w.t.Helper()
-	all, err := w.desk.UpdateAndListBin(w.t.Context(), desk)
+	all, _, err := w.desk.UpdateAndListBin(w.t.Context(), desk)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -70,17 +70,18 @@ func (d *Desk) UsesBin(ctx context.Context) bool {
 
 // UpdateAndListBin returns the guests in the recycle bin that the caller may see, the next to be destroyed first. On the leader, it
 // first records what Reconcile would record soon: orders that their guests' streams lack, and destroys that have succeeded.
-func (d *Desk) UpdateAndListBin(ctx context.Context, by Caller) ([]Recycled, error) {
+//
+// It also counts the guests whose record is corrupt. They may be in the recycle bin, and may be any caller's.
+func (d *Desk) UpdateAndListBin(ctx context.Context, by Caller) (all []Recycled, unreadable int, _ error) {
 	if epoch, err := d.leaderEpoch(); err == nil {
 		if err := d.initTermBriefly(ctx, epoch); err != nil { // after an upgrade, the streams lack the guests
-			return nil, err
+			return nil, 0, err
 		}
 	}
 	streams, err := d.cfg.Guests(ctx)
 	if err != nil {
-		return nil, unavailable("the guests that wait can't be listed yet: %v", err)
+		return nil, 0, unavailable("the guests that wait can't be listed yet: %v", err)
 	}
-	var all []Recycled
 	for _, stream := range streams {
 		var h History
 		g, err := bin.Load(ctx, d.cfg.Store, stream)
@@ -92,9 +93,10 @@ func (d *Desk) UpdateAndListBin(ctx context.Context, by Caller) ([]Recycled, err
 		}
 		switch {
 		case isCorrupt(err):
-			continue // Reconcile and the audit report it
+			unreadable++
+			continue
 		case err != nil:
-			return nil, unavailable("the recycle bin can't be read: %v", err)
+			return nil, 0, unavailable("the recycle bin can't be read: %v", err)
 		case h.State == "" || !by.mayRead(h):
 			continue
 		}
@@ -108,7 +110,7 @@ func (d *Desk) UpdateAndListBin(ctx context.Context, by Caller) ([]Recycled, err
 	slices.SortFunc(all, func(a, b Recycled) int {
 		return cmp.Or(a.Wait.Day.Compare(b.Wait.Day), cmp.Compare(a.Guest.VMID, b.Guest.VMID))
 	})
-	return all, nil
+	return all, unreadable, nil
 }
 
 // KeepFirst rewords the obstacles of an op on a guest in the recycle bin. Its protection is writ's own, and people who removed

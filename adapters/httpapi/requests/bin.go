@@ -87,17 +87,20 @@ type RecycledList struct {
 	Guests   []RecycledGuest `json:"guests" nullable:"false" doc:"Sorted by day, earliest first."`
 	Storages []StorageSpace  `json:"storages" nullable:"false" doc:"The space that these guests use on each storage, excluding guests in the state leaving."`
 	Partial  bool            `json:"partial,omitzero" doc:"The caller lacks the scope read, so the list only has the guests of its own requests."`
+
+	Unreadable int `json:"unreadable,omitzero" doc:"How many guests have a corrupt record. They may be in the recycle bin, but are not listed."`
 }
 
 type recycledOutput struct{ Body RecycledList }
 
 func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error) {
 	caller := requester(ctx)
-	all, err := a.desk.UpdateAndListBin(ctx, caller)
+	all, unreadable, err := a.desk.UpdateAndListBin(ctx, caller)
 	if err != nil {
 		return nil, a.requestProblem(ctx, err)
 	}
 	out := &recycledOutput{Body: RecycledList{Guests: make([]RecycledGuest, 0, len(all)), Partial: !caller.ReadsAll}}
+	out.Body.Unreadable = unreadable
 	held, unmeasured := make(map[string]int64), make(map[string]bool)
 	for i := range all {
 		r := &all[i]

@@ -22,7 +22,7 @@ type Desk interface {
 	Get(ctx context.Context, by request.Caller, n op.Nonce) (request.Request, error)
 	List(ctx context.Context, by request.Caller, q request.Query) (request.Page, error)
 	Obstacles(ctx context.Context, r request.Request) op.Obstacles
-	UpdateAndListBin(ctx context.Context, by request.Caller) ([]request.Recycled, error)
+	UpdateAndListBin(ctx context.Context, by request.Caller) (all []request.Recycled, unreadable int, err error)
 	UsesBin(ctx context.Context) bool
 }
 

@@ -17,13 +17,13 @@ export async function show(place, _params, context) {
   const plans = new Map(); // by request: what Proxmox VE says now, or null if it can't be read
   const keep = keeper(context, draw, look), again = requester(context, draw);
   let guests = [], storages = [], asking = false, requesting = false, refusal = '';
-  let offersNow = false, partial = false;
+  let offersNow = false, partial = false, unreadable = 0;
 
   context.title('Recycle bin');
   await context.follow(look);
 
   async function look() {
-    ({ guests, storages, partial } = await get('/v1/bin'));
+    ({ guests, storages, partial, unreadable = 0 } = await get('/v1/bin'));
     offersNow = session.scopes.includes('request') && await canBeApproved();
     draw();
     findBackups();
@@ -76,13 +76,16 @@ export async function show(place, _params, context) {
   function draw() {
     const waiting = guests.filter(g => !isLeaving(g)), size = waiting.every(g => g.size > 0) ? waiting.reduce((n, g) => n + g.size, 0) : 0;
     const one = waiting.length === 1;
-    const none = partial ? 'None of your requests has a guest in the recycle bin' : 'The recycle bin is empty';
+    const none = unreadable > 0 ? 'What is in the recycle bin is unknown'
+      : partial ? 'None of your requests has a guest in the recycle bin' : 'The recycle bin is empty';
     renew(place,
       element('header', { class: 'head wide' },
         element('h1', {}, guests.length === 0 ? none : waiting.length > 0 ? `${countText(waiting.length, 'guest', 'guests')} can still be kept` : 'Recycle bin'),
         element('p', { class: 'lead' }, guests.length === 0 ? 'Guests that people want destroyed wait here first, if the policy says so.'
           : waiting.length > 0 && `${one ? 'It is' : 'They are'} switched off and protected. Once approved, ${one ? 'it' : 'each'} is destroyed for good on its day${size > 0 ? `, which frees ${sized(size)}${one ? '' : ' in all'}` : ''}.`)),
       element('div', { class: 'column wide' },
+        unreadable > 0 && element('p', { key: 'unreadable' }, stateText('look', `${capital(countText(unreadable, 'guest has', 'guests have'))} a damaged record`),
+          ', and may be in the recycle bin. To find out more, run ', element('code', {}, 'writ audit verify'), '.'),
         keep.said(),
         again.said(),
         refused(),

@@ -28,3 +28,10 @@ func TestNowPageListsWhatNeedsAttention(t *testing.T) {
 	dave.goes("#/ops")
 	dave.sees("This list is incomplete")
 }
+
+func TestBinWithUnreadableGuestIsNotEmpty(t *testing.T) {
+	alice := startSite(t, emptyPolicy, "alice").signsIn("alice")
+	alice.meets(`if (path === '/v1/bin') return Response.json({guests: [], storages: [], unreadable: 1}); return real(path, options)`)
+	alice.goes("#/bin")
+	alice.sees("What is in the recycle bin is unknown", "One guest has a damaged record")
+}

@@ -39,7 +39,7 @@ func TestAPageElsewhereGetsNothing(t *testing.T) {
 	// What a page may send without asking first: the service turns it away, and alice stays signed in.
 	get[string](p, `fetch("`+s.url+`/v1/session", {credentials: "include", mode: "no-cors", method: "POST", body: "{}"}).then(() => "sent", () => "not sent")`)
 	p.open("/")
-	p.sees("alice", "Nothing needs you")
+	p.sees("alice", "No one can approve")
 
 	// The browser logs why it blocked the other page.
 	p.mu.Lock()

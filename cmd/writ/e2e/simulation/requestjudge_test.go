@@ -386,7 +386,7 @@ func (r *requests) rest() {
 	r.stir()
 	s.run(s.now().Add(time.Minute), nil)
 	r.listedAt = s.step
-	if r.await(func(ctx context.Context) { listed, err = lead.up.desk.UpdateAndListBin(ctx, boss) }); err != nil {
+	if r.await(func(ctx context.Context) { listed, _, err = lead.up.desk.UpdateAndListBin(ctx, boss) }); err != nil {
 		s.wrong("the recycle bin can't be listed: %v", err)
 	}
 	if left := lead.copy.inFlight(); len(left) > 0 {

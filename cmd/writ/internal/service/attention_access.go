@@ -71,8 +71,16 @@ func (s *Service) policyFileEntries(inForce *gate.Policy) []attention.Entry {
 }
 
 // approverEntries lists the people whose passkeys don't work on the page, and the roles that can't be met without those keys.
+// It also lists a policy that lets no one approve.
 func approverEntries(policy *gate.Policy, page string, otherPages []string, now time.Time) (all []attention.Entry) {
 	doc := policy.Document()
+	if !slices.ContainsFunc(slices.Collect(maps.Values(doc.Roles)), func(r gate.Role) bool { return len(r.Allow) > 0 }) {
+		all = append(all, attention.Entry{
+			Kind: attention.Approvers, Subject: "no role", Notify: attention.IfLasting, // a new installation begins like this
+			Text:   "No one can approve: the policy has no role that allows anything",
+			Remedy: "Add people and a role to the policy file, and " + reloadRemedy,
+		})
+	}
 	usable := make(map[string]gate.Person, len(doc.People))
 	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
 		keys := slices.Clone(doc.People[name].Keys)

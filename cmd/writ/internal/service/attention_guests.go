@@ -85,8 +85,16 @@ func (s *Service) freezeAttention(ctx context.Context) ([]attention.Entry, error
 }
 
 func (s *Service) binAttention(ctx context.Context) ([]attention.Entry, error) {
-	guests, err := s.desk.UpdateAndListBin(ctx, request.Caller{Name: "status", ReadsAll: true})
-	return binEntries(guests, clock.System{}.Now()), err
+	guests, unreadable, err := s.desk.UpdateAndListBin(ctx, request.Caller{Name: "status", ReadsAll: true})
+	all := binEntries(guests, clock.System{}.Now())
+	if unreadable > 0 {
+		all = append(all, attention.Entry{
+			Kind: attention.Unknown, Subject: fmt.Sprint("corrupt guests ", unreadable), View: "bin", Notify: attention.IfLasting,
+			Text:   console.Count(unreadable, "guest has", "guests have") + " a damaged record, and may be in the recycle bin",
+			Remedy: "Run writ audit verify, and compare the ledger with a backup",
+		})
+	}
+	return all, err
 }
 
 func binEntries(guests []request.Recycled, now time.Time) (all []attention.Entry) {

@@ -25,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/hostversion"
 	"github.com/writ-pve/writ/domain/op"
@@ -71,6 +72,26 @@ func TestOpsAndGuestsNeedAttention(t *testing.T) {
 	}, now), "web-1 (100) is stuck", "is overdue: no backup", "is overdue: 1 more")
 }
 
+func TestGuestWithCorruptStreamNeedsAttention(t *testing.T) {
+	onDiskSite(t, "in the recycle bin", func(s diskSite) {
+		s.createVM("scsi0", "local-lvm:1")
+		s.remove()
+		want := func(texts ...string) {
+			got, err := s.service.binAttention(s.t.Context())
+			s.must(err)
+			wantEntries(s.t, got, texts...)
+		}
+		want()
+		stream := eventstore.StreamID(bin.GuestStream(105))
+		head, err := s.service.Store.Head(s.t.Context(), stream)
+		s.must(err)
+		junk := eventstore.Proposed{ID: eventstore.EventID{1}, Type: "GuestTeleported", Data: []byte("{}"), Metadata: []byte("{}")}
+		_, err = s.service.Store.Append(s.t.Context(), stream, eventstore.At(head.Revision), junk)
+		s.must(err)
+		want("1 guest has a damaged record")
+	})
+}
+
 func TestExpiringTokensNeedAttention(t *testing.T) {
 	now := time.Now()
 	token := func(name string, made, expires int) config.TokenEntry {
@@ -92,12 +113,21 @@ func TestPasskeyOfOldAddressNeedsAttention(t *testing.T) {
 	policy, err := gate.Compile(gate.PolicyDocument{
 		Version: 1,
 		People:  map[string]gate.Person{"ben": {Keys: []gate.Key{{Key: keyType + " " + base64.StdEncoding.EncodeToString(blob), Format: "webauthn"}}}},
-		Roles:   map[string]gate.Role{"owner": {Holders: []string{"ben"}, Quorum: 1, MaxLifetime: "1h", Resolve: true}},
+		Roles: map[string]gate.Role{"owner": {
+			Holders: []string{"ben"}, Quorum: 1, MaxLifetime: "1h",
+			Allow: []gate.Rule{{Classes: []op.Class{op.GuestDestroy}, On: gate.On{VMIDs: []string{"100"}}}},
+		}},
 	}, 1)
 	noError(t, err)
 	wantEntries(t, approverEntries(policy, old, nil, time.Now()))
 	wantEntries(t, approverEntries(policy, "https://new.example.org", []string{old}, time.Now()))
 	wantEntries(t, approverEntries(policy, "https://new.example.org", nil, time.Now()), "passkey of ben", "Too few people can approve: role owner")
+}
+
+func TestEmptyPolicyNeedsAttention(t *testing.T) {
+	policy, err := gate.Compile(gate.PolicyDocument{Version: 1}, 1)
+	noError(t, err)
+	wantEntries(t, approverEntries(policy, "", nil, time.Now()), "No one can approve")
 }
 
 func TestExpiringCertificateNeedsAttention(t *testing.T) {

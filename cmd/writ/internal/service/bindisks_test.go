@@ -326,7 +326,7 @@ func TestMountPointWithoutLimitHasUnknownSize(t *testing.T) {
 		spec := destroy105()
 		spec.Intent.Target.Guest.Type = op.LXC
 		s.approve(spec)
-		all, err := s.service.desk.UpdateAndListBin(s.t.Context(), request.Caller{Name: "test", ReadsAll: true})
+		all, _, err := s.service.desk.UpdateAndListBin(s.t.Context(), request.Caller{Name: "test", ReadsAll: true})
 		s.must(err)
 		if g := all[0]; g.Size != 0 || !g.Unmeasured["local-zfs"] || g.Unmeasured["local-lvm"] {
 			s.t.Errorf("got size %d, unknown on %v, want an unknown size on local-zfs", g.Size, g.Unmeasured)

@@ -183,7 +183,7 @@ func (s *binSite) fill() {
 // wantFull checks the states of the guests in the recycle bin.
 func (s *binSite) wantFull() {
 	s.tb.Helper()
-	all, err := s.service.desk.UpdateAndListBin(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true})
+	all, _, err := s.service.desk.UpdateAndListBin(s.tb.Context(), request.Caller{Name: "test", ReadsAll: true})
 	s.must(err)
 	got, why := make(map[bin.State]int), make(map[op.Guest]string)
 	for i := range all {

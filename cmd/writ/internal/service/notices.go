@@ -198,7 +198,7 @@ func (s *Service) recycled(ctx context.Context, now time.Time) []request.Recycle
 	s.bin.mu.Lock()
 	defer s.bin.mu.Unlock()
 	if now.Sub(s.bin.at).Abs() >= time.Minute {
-		if all, err := s.desk.UpdateAndListBin(ctx, request.Caller{Name: "notify", ReadsAll: true}); err == nil {
+		if all, _, err := s.desk.UpdateAndListBin(ctx, request.Caller{Name: "notify", ReadsAll: true}); err == nil {
 			s.bin.at, s.bin.guests = now, all
 		}
 	}

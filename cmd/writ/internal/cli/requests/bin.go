@@ -53,10 +53,18 @@ func emptyBinText(partial bool) string {
 	return "The recycle bin is empty."
 }
 
+func unreadableText(guests int) string {
+	return console.Count(guests, "guest has", "guests have") + " a damaged record, and may be in the recycle bin. See writ audit verify"
+}
+
 func binText(w io.Writer, list requests.RecycledList) {
 	w = console.SafeWriter{W: w}
-	if len(list.Guests) == 0 {
+	if list.Unreadable > 0 {
+		console.Paragraph(w, unreadableText(list.Unreadable))
+	} else if len(list.Guests) == 0 {
 		fmt.Fprintln(w, emptyBinText(list.Partial))
+	}
+	if len(list.Guests) == 0 {
 		return
 	}
 	t := console.NewTable(w)

@@ -123,6 +123,9 @@ func readStatus(ctx context.Context, c *apiclient.Client) (*status, error) {
 	s.addRequests(open)
 	s.unread(listBin, "the recycle bin", listErr)
 	s.Bin = append(s.Bin, list.Guests...)
+	if list.Unreadable > 0 && len(list.Guests) == 0 { // the service's list says why
+		s.Unknown = append(s.Unknown, listBin)
+	}
 	s.OK = len(s.Problems) == 0
 	return s, ctx.Err()
 }

@@ -30,6 +30,10 @@ func (a *app) keepGuestsInBin(ctx context.Context, c *config.Config, yes bool) e
 	if err != nil {
 		return fmt.Errorf("nothing was removed: read the recycle bin: %w", err)
 	}
+	if list.Unreadable > 0 {
+		a.say("Warning: %s a damaged record, and may keep the marks of the recycle bin. Check in Proxmox VE.",
+			console.Count(list.Unreadable, "guest has", "guests have"))
+	}
 	if len(list.Guests) == 0 {
 		return nil
 	}
