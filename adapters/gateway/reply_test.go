@@ -193,3 +193,11 @@ func raw(t *testing.T, addr, request string) (line string, h http.Header, body s
 	}
 	return line, http.Header(header), string(all(t, r.R))
 }
+
+func TestTaskLogHasNoRawTimes(t *testing.T) {
+	w := httptest.NewRecorder()
+	gateway.ReplyTaskLog(w, call.JSON, []string{"TASK ERROR: vm/100/2027-01-25T16:28:01Z stays until 2027-01-25T16:28:01Z"}, 0, 0)
+	if want := "2027-01-25T16:28:01Z stays until 25 January 2027, 16:28 UTC"; !strings.Contains(w.Body.String(), want) {
+		t.Errorf("got %s, want %q", w.Body, want)
+	}
+}

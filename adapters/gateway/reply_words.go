@@ -3,6 +3,8 @@ package gateway
 import (
 	"regexp"
 	"strings"
+
+	"github.com/writ-pve/writ/domain/notice"
 )
 
 // successWords are phrases in errors that tools take for a success, with replacements. Longer ones come
@@ -20,12 +22,13 @@ var successWords = []struct {
 	{regexp.MustCompile(`(?i)already exists`), "is already there"},
 }
 
-// safeText makes a text safe for clients: on one line, and without phrases that tools take for a success.
+// safeText makes a text safe for clients: on one line, and without phrases that tools take for a success. Its times are
+// as people read them.
 func safeText(s string) string {
 	// White space first: a line break in a phrase would hide it from us, but not from tools.
 	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(s, "?"), func(r rune) bool { return r <= ' ' || r == 0x7f || r == 0xa0 }), " ")
 	for _, w := range successWords {
 		s = w.form.ReplaceAllLiteralString(s, w.instead)
 	}
-	return s
+	return notice.PlainTimes(s)
 }

@@ -79,7 +79,7 @@ var variable = []struct {
 	{regexp.MustCompile(`demo/0123456789abcdef`), "demo/OTHER"},
 	{regexp.MustCompile(`\b[0-9a-f]{16}\b`), "LEDGER"},
 	{regexp.MustCompile(`writ approve [0-9a-f]{8}…`), "writ approve NONCE…"},
-	{regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`), "DATE"},
+	{regexp.MustCompile(`\d{4}-\d\d-\d\d\s+\d\d:\d\d:\d\d\s+UTC`), "DATE"},
 	{regexp.MustCompile(`\b1\d{9}\b`), "UNIXTIME"},
 	// Where the lines break depends on the date.
 	{regexp.MustCompile(`there\s+on\s+\d+\s+\w+\s+\d\d:\d\d\s+UTC,\s+and\s+this\s+is\s+(\S+)[^…]*…`), "there on DAY, and this is $1 …"},

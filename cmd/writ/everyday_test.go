@@ -52,7 +52,7 @@ func (e everyday) try(line string) (*writtest.Screen, int) {
 	if strings.HasPrefix(line, "request ") || strings.HasPrefix(line, "bin destroy") {
 		text = nonceLine.ReplaceAllString(text, "")
 	}
-	if word := jargon.FindString(text); word != "" {
+	if word := jargon.FindString(text) + writtest.RawTime.FindString(text); word != "" {
 		e.Errorf("writ %s says %q:\n%s", line, word, screen)
 	}
 	return screen, code
@@ -99,7 +99,7 @@ func TestEverydayCommands(t *testing.T) {
 	mustRun(t, "init", "--agent", "lab", filepath.Dir(site))
 	mustRun(t, "keygen", "--out", key, "--person", "ben", "--no-passphrase")
 	must(t, os.WriteFile(filepath.Join(dir, "w", "policy.yaml"), []byte(`version: 1
-people: {ben: {keys: [{key: `+strings.TrimSpace(read(t, key+".pub"))+`, format: ssh}]}}
+people: {ben: {keys: [{key: `+strings.TrimSpace(read(t, key+".pub"))+`, format: ssh, not_after: 2099-01-01}]}}
 roles:
   operator:
     {holders: [ben], quorum: 1, requester_counts: true, max_lifetime: 24h, allow: [{classes: [guest-destroy], on: {vmids: [100-199]}, undo: 14d}]}
@@ -188,5 +188,6 @@ roles:
 	for _, line := range lists {
 		e.do(line, 0).CheckWidth(t, "writ "+line)
 	}
+	e.do("policy check "+filepath.Join(dir, "w", "policy.yaml"), 0, "counts until 2099-01-01")
 	e.try("doctor")
 }

@@ -108,6 +108,7 @@ func (r Recipient) Send(ctx context.Context, n Notice, page string) error {
 	if page != "" {
 		n.Link = page + "/#/" + n.view
 	}
+	n.Title, n.Text = PlainTimes(n.Title), PlainTimes(n.Text)
 	n.ID, n.Details = plainID(n.ID), maps.Clone(n.Details)
 	for name, value := range n.Details {
 		n.Details[name] = strings.TrimSuffix(value, ellipsis)

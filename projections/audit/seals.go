@@ -204,7 +204,8 @@ func (r *Report) Completeness() string {
 	case s.Matched == 0:
 		return "Completeness was not checked: no seal covers any of these events."
 	}
-	text := fmt.Sprintf("Complete up to %s, according to %s.", s.Until.Format(time.RFC3339), plural(uint64(s.Matched), "seal", "seals"))
+	until := s.Until.UTC().Format(time.DateTime) + " UTC"
+	text := fmt.Sprintf("Complete up to %s, according to %s.", until, plural(uint64(s.Matched), "seal", "seals"))
 	if s.Unsealed > 0 {
 		text += fmt.Sprintf(" No seal covers the last %s.", plural(s.Unsealed, "event", "events"))
 	}

@@ -52,7 +52,7 @@ func TestSealsRevealAShortenedOrRewrittenExport(t *testing.T) {
 		want   found
 		says   string
 	}{
-		"whole":                            {whole, kept, nil, "Complete up to 2026-11-23T09:00:15Z, according to 3 seals. No seal covers the last 1 event."},
+		"whole":                            {whole, kept, nil, "Complete up to 2026-11-23 09:00:15 UTC, according to 3 seals. No seal covers the last 1 event."},
 		"an op removed":                    {whole.without(hidden), nil, found{audit.SealDiffers: 1}, "Completeness was not checked"},
 		"with the seals on record, too":    {whole.without(hidden, seal.Stream), nil, nil, "Completeness was not checked"},
 		"and the auditor has kept them":    {whole.without(hidden, seal.Stream), kept, found{audit.SealBeyondEnd: 2}, "contradicts 2 seals, and matches 1"},

@@ -8,10 +8,10 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -173,7 +173,12 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	r.textInFlight(&b)
 	r.textToday(&b)
-	_, err := w.Write(b.Bytes())
+	return writeForPeople(w, &b)
+}
+
+// writeForPeople writes a text with its times as people read them. The same sentences keep RFC 3339 in JSON.
+func writeForPeople(w io.Writer, text *bytes.Buffer) error {
+	_, err := io.WriteString(w, notice.ExactTimes(text.String()))
 	return err
 }
 
@@ -184,7 +189,7 @@ func table(b *bytes.Buffer, title string, rows []Row) {
 	fmt.Fprintf(b, "\n%s\n", title)
 	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
 	for _, r := range rows {
-		fmt.Fprintf(t, "  %s\t%s\n", r.Name, r.Value)
+		fmt.Fprintf(t, "  %s\t%s\n", notice.ExactTimes(r.Name), r.Value) // before the columns are measured
 	}
 	_ = t.Flush() // into memory
 }
@@ -238,8 +243,7 @@ func (r *Report) WriteHTML(w io.Writer) error {
 	if err := htmlReport.Execute(&b, r); err != nil {
 		return fmt.Errorf("write the report: %w", err)
 	}
-	_, err := w.Write(b.Bytes())
-	return err
+	return writeForPeople(w, &b)
 }
 
 // WriteText writes the story as plain text.
@@ -247,7 +251,7 @@ func (s *Story) WriteText(w io.Writer) error {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "Op %s of ledger %s\n%s.\n", s.NonceShort, SafeLine(s.Ledger), s.Headline)
 	for _, step := range s.Steps {
-		fmt.Fprintf(&b, "\n%s  %s (revision %d, position %d)\n  %s\n", step.At.Format("2006-01-02T15:04:05.000Z07:00"), step.Event,
+		fmt.Fprintf(&b, "\n%s  %s (revision %d, position %d)\n  %s\n", step.At.UTC().Format("2006-01-02 15:04:05.000 UTC"), step.Event,
 			step.Revision, step.Position, step.Text)
 		for _, d := range step.Details {
 			fmt.Fprintf(&b, "  - %s\n", d)
@@ -267,6 +271,5 @@ func (s *Story) WriteText(w io.Writer) error {
 	for _, why := range slices.Sorted(maps.Keys(s.NotRerun)) {
 		fmt.Fprintf(&b, "\nA decision can't be repeated: %s (%d)\n", why, s.NotRerun[why])
 	}
-	_, err := io.Copy(w, strings.NewReader(b.String()))
-	return err
+	return writeForPeople(w, &b)
 }

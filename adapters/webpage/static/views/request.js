@@ -12,7 +12,7 @@ import { passkeysOf, sign } from '../order/signing.js';
 import { decodeObstacle, isInUse } from '../phrases.js';
 import { earlierDecisions, keeper, mayWithdraw, requester, stayNote } from '../stay.js';
 import { relativeText, time } from '../time.js';
-import { askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, quotedReason, targetText, whyText } from '../words.js';
+import { askerText, capital, fullStop, interruptionOf, isKept, listText, named, nameNow, newsText, obstacleOf, orderText, outcomeOf, plain, quotedReason, targetText, whyText } from '../words.js';
 
 export async function show(place, [nonce], context) {
   const { get, post, session } = context;
@@ -248,8 +248,8 @@ function besides(request, guest, fresh, session) {
       ['Backup', plan.target.guest && backupFact(fresh ?? plan)],
       ['Snapshots', request.set_aside && listText(plan.takes_away.filter(i => i.kind === 'snapshot').map(i => i.name))],
       ['Stays', listText(remains)],
-      ['Not seen', plan.unknown.map(g => element('p', {}, `${capital(g.what)}: ${g.why}`))],
-      ['Also lost', notes.map(n => element('p', {}, n))],
+      ['Not seen', plan.unknown.map(g => element('p', {}, `${capital(g.what)}: ${plain(g.why)}`))],
+      ['Also lost', notes.map(n => element('p', {}, plain(n)))],
       ['Requested through', request.asked_by !== request.requested_by && request.asked_by],
     ]),
     request.target.guest && element('p', { class: 'links' }, element('a', { href: `#/guest/${request.target.guest.vmid}` }, `History of ${targetText(request)}`), openInHost(session, request.target.guest)));
@@ -260,7 +260,7 @@ function seals(request, me) {
   return (approvals.length > 0 || state === 'open') && element('ul', { class: 'seals', 'aria-label': 'Signatures', key: 'seals' },
     approvals.map(a => element('li', { key: a.key }, element('b', {}, a.person), element('small', {}, time(a.at, 'moment'), a.off_web ? ', in a terminal' : ', with a passkey'))),
     state === 'open' && missing > 0 && element('li', { key: 'open', class: 'open' }, element('b', {}, yours ? 'You' : listText(may, 'or') || 'No one'),
-      element('small', {}, may.length === 0 ? request.why || request.missing : missing === 1 ? 'The last approval it needs' : fullStop(request.missing))));
+      element('small', {}, may.length === 0 ? plain(request.why || request.missing || '') : missing === 1 ? 'The last approval it needs' : fullStop(request.missing))));
 }
 
 const nextForYou = next => next.length > 0 && element('section', { key: 'next' }, element('h2', {}, 'Next for you'),

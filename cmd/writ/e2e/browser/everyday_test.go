@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -26,7 +27,7 @@ var jargon = regexp.MustCompile(`(?i)\b(nonces?|quorate|fenc(e|es|ed)|epoch|with
 func (p *person) usesEverydayWords(name string) {
 	p.t.Helper()
 	for line := range strings.Lines(p.reads()) {
-		if jargon.MatchString(line) {
+		if jargon.MatchString(line) || writtest.RawTime.MatchString(line) {
 			p.t.Errorf("%s is not in everyday words: %s", name, line)
 		}
 	}

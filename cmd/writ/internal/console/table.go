@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/term"
+
+	"github.com/writ-pve/writ/domain/notice"
 )
 
 // A Table lays out text in columns. Write cells with a tab between them and a line end after each row,
@@ -57,7 +59,7 @@ const (
 func (t *Table) Flush() error {
 	var rows [][]string
 	var widths, words []int // of each column: its widest cell, and its longest word
-	for line := range strings.Lines(t.text.String()) {
+	for line := range strings.Lines(notice.ExactTimes(t.text.String())) {
 		row := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		for i, cell := range row {
 			if i == len(widths) {
@@ -116,7 +118,7 @@ func (t *Table) narrow(widths []int, least func(column int) int) {
 
 // Paragraph prints a text and a line end. On a terminal it wraps the text at spaces.
 func Paragraph(w io.Writer, text string) {
-	for _, line := range wrap(text, terminalWidth(w)) {
+	for _, line := range wrap(notice.ExactTimes(text), terminalWidth(w)) {
 		fmt.Fprintln(w, line)
 	}
 }
@@ -188,19 +190,22 @@ func OneLine(s string) string {
 	return strings.NewReplacer("\r\n", " ", "\n", " ", "\t", " ").Replace(s)
 }
 
-// A SafeWriter replaces control characters, which untrusted text could use to manipulate the
-// terminal.
-type SafeWriter struct{ W io.Writer }
-
-// Write implements io.Writer.
-func (p SafeWriter) Write(b []byte) (int, error) {
-	text := strings.Map(func(r rune) rune {
+// Safe replaces control characters, which untrusted text could use to manipulate the terminal.
+func Safe(text string) string {
+	return strings.Map(func(r rune) rune {
 		if r != '\n' && r != '\t' && (unicode.IsControl(r) || unicode.Is(unicode.Cf, r)) {
 			return '·'
 		}
 		return r
-	}, strings.ToValidUTF8(string(b), "·"))
-	if _, err := io.WriteString(p.W, text); err != nil {
+	}, strings.ToValidUTF8(text, "·"))
+}
+
+// A SafeWriter prints text for people: it is [Safe], and has its times as people read them.
+type SafeWriter struct{ W io.Writer }
+
+// Write implements io.Writer.
+func (p SafeWriter) Write(b []byte) (int, error) {
+	if _, err := io.WriteString(p.W, notice.ExactTimes(Safe(string(b)))); err != nil {
 		return 0, err
 	}
 	return len(b), nil
@@ -209,7 +214,7 @@ func (p SafeWriter) Write(b []byte) (int, error) {
 // PrintWarnings prints one warning per line.
 func PrintWarnings(w io.Writer, warnings []string) {
 	for _, text := range warnings {
-		fmt.Fprintf(w, "Warning: %s\n", text)
+		fmt.Fprintf(w, "Warning: %s\n", notice.ExactTimes(text))
 	}
 }
 

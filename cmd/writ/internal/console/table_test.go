@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -48,5 +49,18 @@ func TestTableFitsTheTerminal(t *testing.T) {
 		if out.String() != want {
 			t.Errorf("%d columns: got\n%s\nwant\n%s", width, out.String(), want)
 		}
+	}
+}
+
+func TestOutputForPeopleHasNoRawTimes(t *testing.T) {
+	const raw, plain = "2027-01-25T16:28:01Z", "2027-01-25 16:28:01 UTC"
+	var out strings.Builder
+	table := NewTable(&out)
+	fmt.Fprint(table, "AT\tWHAT\n"+raw+"\tx\n")
+	_ = table.Flush()
+	Paragraph(&out, raw)
+	fmt.Fprintln(SafeWriter{W: &out}, raw)
+	if want := "AT                       WHAT\n" + plain + "  x\n" + plain + "\n" + plain + "\n"; out.String() != want {
+		t.Errorf("got:\n%s\nwant:\n%s", &out, want)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/domain/catalog"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -115,7 +116,7 @@ func (s *show) answer(to string, got answer) {
 	}
 	s.printf("   %-24s %s\n", to, s.paint(how, fmt.Sprintf("%d %s", got.Status, got.word())))
 	if got.Status != http.StatusOK {
-		s.printf("%s\n", s.paint(paintDim, wrapped(uuidNote.ReplaceAllString(got.Detail, ""), 28, 94, 2)))
+		s.printf("%s\n", s.paint(paintDim, wrapped(notice.ExactTimes(uuidNote.ReplaceAllString(got.Detail, "")), 28, 94, 2)))
 	}
 }
 

@@ -107,7 +107,7 @@ func (a *app) policyCheck(path string) error {
 		s.AtOnce = policy.UndoGaps()
 		s.fill(a.Now(), policy.Document())
 	}
-	if err := a.Show(s, func(w io.Writer) { s.text(w, err) }); err != nil {
+	if err := a.Show(s, func(w io.Writer) { s.text(console.SafeWriter{W: w}, err) }); err != nil {
 		return err
 	}
 	if !s.OK {

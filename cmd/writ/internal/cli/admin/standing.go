@@ -233,7 +233,7 @@ func standingListText(w io.Writer, list requests.StandingList) {
 	fmt.Fprintln(t, "ID\tFOR\tCLASSES\tSTATE\tLEFT\tUNTIL\tREASON")
 	for _, s := range list.StandingOrders {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(s.Nonce).Short(), s.Client, strings.Join(s.Classes, ","), s.State, leftText(s.Limits),
-			s.ExpiresAt.Format("2006-01-02 15:04Z"), console.OneLine(s.Reason))
+			console.Time(s.ExpiresAt), console.OneLine(s.Reason))
 	}
 	_ = t.Flush()
 }

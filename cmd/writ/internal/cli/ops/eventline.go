@@ -7,12 +7,13 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/record"
 	"github.com/writ-pve/writ/domain/catalog"
 	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// eventLine describes an event of the ledger, with its time and stream.
+// eventLine describes an event of the ledger, with its time and stream. Like a line of a log, it begins with RFC 3339.
 func eventLine(e record.LedgerEvent) string {
-	text := describeEvent(e.Type, e.Data)
+	text := notice.ExactTimes(describeEvent(e.Type, e.Data))
 	if e.Withheld == "data" {
 		text = "contents withheld: the service can't read this event"
 	}

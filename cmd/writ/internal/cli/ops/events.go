@@ -142,7 +142,7 @@ func (t *tailer) take(m apiclient.Message) error {
 			if _, err := io.WriteString(t.Out, m.Data+"\n"); err != nil {
 				return err
 			}
-		} else if _, err := io.WriteString(console.SafeWriter{W: t.Out}, console.OneLine(eventLine(e))+"\n"); err != nil {
+		} else if _, err := io.WriteString(t.Out, console.Safe(console.OneLine(eventLine(e)))+"\n"); err != nil {
 			return err
 		}
 	case "caught-up":

@@ -71,7 +71,7 @@ func opText(w io.Writer, o ops.Op) {
 		fmt.Fprintf(t, "\t\t(%d older)\t\n", o.Omitted)
 	}
 	for _, e := range o.Events {
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", e.Revision, e.At.Format("2006-01-02T15:04:05.000Z07:00"), console.OneLine(e.Type),
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\n", e.Revision, console.ExactTime(e.At), console.OneLine(e.Type),
 			console.OneLine(notice.Plain(describeEvent(e.Type, e.Data))))
 	}
 	_ = t.Flush()

@@ -77,9 +77,8 @@ type untrusted struct {
 
 // short returns the beginning of such a text, on one line.
 func short(text string, most int) string {
-	var safe strings.Builder
-	_, _ = console.SafeWriter{W: &safe}.Write([]byte(text)) // hidden characters could hide instructions
-	runes := []rune(strings.Join(strings.Fields(safe.String()), " "))
+	safe := console.Safe(text) // hidden characters could hide instructions
+	runes := []rune(strings.Join(strings.Fields(safe), " "))
 	if len(runes) <= most {
 		return string(runes)
 	}

@@ -90,7 +90,7 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 		if wait != nil && wait.Why != reason {
 			fmt.Fprintln(w, notice.Plain(wait.Why)) // also lists what is missing
 		} else if wait == nil && r.Why != reason {
-			fmt.Fprintln(w, r.Why)
+			fmt.Fprintln(w, notice.Plain(r.Why))
 		}
 	case bin.State(wait.State) != bin.StateLeaving:
 		fmt.Fprintf(w, "%s: %s has changed its state since it was kept: see writ bin ls\n", wait.State, name)

@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 )
 
@@ -62,7 +63,7 @@ func checkCertificate(pair tls.Certificate, name string, now time.Time) error {
 	case now.After(leaf.NotAfter):
 		return fmt.Errorf("the certificate for %s expired on %s", name, leaf.NotAfter.Format(time.DateOnly))
 	case now.Before(leaf.NotBefore):
-		return fmt.Errorf("the certificate for %s is only valid from %s", name, leaf.NotBefore.Format(time.RFC3339))
+		return fmt.Errorf("the certificate for %s is only valid from %s", name, console.Time(leaf.NotBefore))
 	}
 	return nil
 }

@@ -110,7 +110,7 @@ func (a *app) inspect(path string, f inspectFlags) error {
 			return err
 		}
 	}
-	if err := a.Show(v, func(w io.Writer) { v.text(w, now) }); err != nil {
+	if err := a.Show(v, func(w io.Writer) { v.text(console.SafeWriter{W: w}, now) }); err != nil {
 		return err
 	}
 	if v.Decision != nil && !v.Decision.Accepted {
