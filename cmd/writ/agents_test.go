@@ -209,7 +209,8 @@ func TestToolsOnlyAsk(t *testing.T) {
 	if err != nil || len(list.Tools) != len(tools) {
 		t.Fatalf("got %d tools, %v; want %d", len(list.Tools), err, len(tools))
 	}
-	needed := []string{"DELETE /v1/session"} // every caller may sign out
+	// Every caller may sign out, and learn what stops all operations, as /readyz shows everyone.
+	needed := []string{"DELETE /v1/session", "GET /v1/status"}
 	for _, tool := range list.Tools {
 		want := tools[tool.Name]
 		if _, text := callTool[object](t, c, tool.Name, want.args); strings.HasPrefix(text, "error") {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -246,6 +248,13 @@ func encode(b []byte, v reflect.Value) []byte {
 		}
 		for i := range v.Len() {
 			b = encode(b, v.Index(i))
+		}
+	case reflect.Map: // with strings as keys
+		keys := v.MapKeys()
+		slices.SortFunc(keys, func(x, y reflect.Value) int { return strings.Compare(x.String(), y.String()) })
+		b = binary.AppendUvarint(b, uint64(len(keys)))
+		for _, key := range keys {
+			b = encode(encode(b, key), v.MapIndex(key))
 		}
 	case reflect.Struct:
 		m := encodings[v.Type()]
