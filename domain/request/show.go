@@ -69,7 +69,7 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 		h, err := Load(ctx, d.cfg.Store, n)
 		switch {
 		case isCorrupt(err):
-			continue // Reconcile and the audit report it
+			continue // see CountDamaged
 		case err != nil:
 			return Page{}, unavailable("the requests can't be read: %v", err)
 		case h.State == "" || !by.mayRead(h):
@@ -82,6 +82,23 @@ func (d *Desk) List(ctx context.Context, by Caller, q Query) (Page, error) {
 	}
 	slices.SortStableFunc(page.Requests, func(a, b Request) int { return closed(a) - closed(b) })
 	return page, nil
+}
+
+// CountDamaged counts the open requests whose records can't be read. No list shows them.
+func (d *Desk) CountDamaged(ctx context.Context) (damaged int, _ error) {
+	nonces, err := d.cfg.Requests.Open(ctx)
+	if err != nil {
+		return 0, unavailable("the open requests can't be listed: %v", err)
+	}
+	for _, n := range nonces {
+		switch _, err := Load(ctx, d.cfg.Store, n); {
+		case isCorrupt(err):
+			damaged++
+		case err != nil:
+			return 0, unavailable("the requests can't be read: %v", err)
+		}
+	}
+	return damaged, nil
 }
 
 // Nonces is List for a caller that may see all requests, and needn't read them. The list lags behind their ops.

@@ -41,6 +41,7 @@ func (s *Service) attentionSources() []attention.Source {
 		{About: "whether operations can start", Read: s.launchingAttention},
 		{About: "running operations", Read: s.opsAttention},
 		{About: "the freeze", Read: s.freezeAttention},
+		{About: "open requests", Read: s.requestsAttention},
 		{About: "the recycle bin", Read: s.binAttention},
 		{About: "the policy", Read: s.policyAttention},
 		{About: "the service's certificates", Read: s.certificateAttention},

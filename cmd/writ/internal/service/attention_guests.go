@@ -84,6 +84,20 @@ func (s *Service) freezeAttention(ctx context.Context) ([]attention.Entry, error
 	}}, nil
 }
 
+func (s *Service) requestsAttention(ctx context.Context) ([]attention.Entry, error) {
+	damaged, err := s.desk.CountDamaged(ctx)
+	if damaged == 0 {
+		return nil, err
+	}
+	return []attention.Entry{{
+		Kind: attention.Unknown, Subject: fmt.Sprint("corrupt requests ", damaged), View: "record", Notify: attention.IfLasting,
+		Text:   console.Count(damaged, "request has", "requests have") + " a damaged record, which no list shows",
+		Remedy: compareWithBackup,
+	}}, nil
+}
+
+const compareWithBackup = "Run writ audit verify, and compare the ledger with a backup"
+
 func (s *Service) binAttention(ctx context.Context) ([]attention.Entry, error) {
 	guests, unreadable, err := s.desk.UpdateAndListBin(ctx, request.Caller{Name: "status", ReadsAll: true})
 	all := binEntries(guests, clock.System{}.Now())
@@ -91,7 +105,7 @@ func (s *Service) binAttention(ctx context.Context) ([]attention.Entry, error) {
 		all = append(all, attention.Entry{
 			Kind: attention.Unknown, Subject: fmt.Sprint("corrupt guests ", unreadable), View: "bin", Notify: attention.IfLasting,
 			Text:   console.Count(unreadable, "guest has", "guests have") + " a damaged record, and may be in the recycle bin",
-			Remedy: "Run writ audit verify, and compare the ledger with a backup",
+			Remedy: compareWithBackup,
 		})
 	}
 	return all, err

@@ -92,6 +92,26 @@ func TestGuestWithCorruptStreamNeedsAttention(t *testing.T) {
 	})
 }
 
+func TestRequestWithCorruptStreamNeedsAttention(t *testing.T) {
+	t.Parallel()
+	w := newRecyclingWorld(t)
+	w.remove(105)
+	want := func(texts ...string) {
+		got, err := w.service.requestsAttention(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantEntries(t, got, texts...)
+	}
+	want()
+	stream := eventstore.StreamID(request.StreamPrefix + string(w.requests()[0].Nonce))
+	junk := eventstore.Proposed{ID: eventstore.EventID{1}, Type: "RequestTeleported", Data: []byte("{}"), Metadata: []byte("{}")}
+	if _, err := w.service.Store.Append(t.Context(), stream, eventstore.At(0), junk); err != nil {
+		t.Fatal(err)
+	}
+	want("1 request has a damaged record")
+}
+
 func TestExpiringTokensNeedAttention(t *testing.T) {
 	now := time.Now()
 	token := func(name string, made, expires int) config.TokenEntry {
