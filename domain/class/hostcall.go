@@ -26,6 +26,7 @@ type Topic string
 
 // The topics.
 const (
+	Shell          Topic = "shell"
 	Retention      Topic = "retention"
 	StorageRemoval Topic = "storage-removal"
 	Unprotection   Topic = "protection"
@@ -37,7 +38,7 @@ const (
 
 // Topics returns all topics, in the order of the documentation.
 func Topics() []Topic {
-	return []Topic{Retention, StorageRemoval, Unprotection, DiskReassign, NodeReboot, Restart, VMIDReuse}
+	return []Topic{Retention, StorageRemoval, Unprotection, DiskReassign, NodeReboot, Restart, VMIDReuse, Shell}
 }
 
 // A Call is a call of the host's API that people can approve as a host-call. Calls are read-only.
@@ -97,6 +98,9 @@ var calls = []Call{
 			"its password, permissions and encryption key: encrypted backups can't be read without a copy of that key",
 		},
 	},
+	opensShell("termproxy", map[string]string{"cmd": ""}),
+	opensShell("vncshell", map[string]string{"cmd": "", "websocket": ""}),
+	opensShell("spiceshell", map[string]string{"cmd": "", "proxy": ""}),
 	unprotects("PUT", "qemu"), unprotects("POST", "qemu"), unprotects("PUT", "lxc"),
 	{
 		Topic: Unprotection, Method: "PUT", Path: "/nodes/{node}/storage/{storage}/content/{volume}", Must: map[string]string{"protected": "0"},

@@ -278,6 +278,11 @@ var features = append([]Feature{
 		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics.*", string(class.VMIDReuse)),
 		value(client.TypeOrdered, "intent.params.call", changeOptions), value(client.TypeRefused, "intent.params.call", changeOptions),
 	}},
+	{"shell", AfterFourthRelease, "a policy with the topic shell, or a request for a shell", append(
+		clientCalls(`POST /nodes/[^/]+/(termproxy|vncshell|spiceshell)`),
+		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics.*", string(class.Shell)),
+		value(gate.TypeLoaded, "policy.without_approval.*.on.topics.*", string(class.Shell)),
+	)},
 	{"all-storages", AfterFourthRelease, "a policy with a rule for all storages", []mark{
 		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.storages.*", gate.AllStorages),
 		value(gate.TypeLoaded, "policy.benign.*.on.storages.*", gate.AllStorages),

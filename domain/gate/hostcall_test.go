@@ -108,7 +108,7 @@ func TestHostCallsAlwaysNeedApproval(t *testing.T) {
 	doc.Benign = []gate.BenignRule{{Callers: []string{"ci"}, Classes: []op.Class{op.GuestStart}, On: on}, {Callers: []string{"ci"}, Classes: []op.Class{op.HostCall}, On: on}}
 	doc.WithoutApproval = []gate.PowerRule{{Classes: []op.Class{op.GuestStop}, On: on}, {Classes: []op.Class{op.HostCall}, On: on}}
 	_, err := gate.Compile(doc, 1)
-	for _, want := range []string{"benign[0].on.topics", "benign[1].classes[0]", "without_approval[0].on.topics", "without_approval[1].classes[0]"} {
+	for _, want := range []string{"benign[0].on.topics", "benign[1].classes[0]", "without_approval[0].on.topics", "without_approval[1].on.topics[0]"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want a problem with %s", err, want)
 		}

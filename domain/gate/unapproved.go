@@ -7,10 +7,10 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// A PowerRule lets calls that stop or restart guests pass the gateway without approval. They don't become ops: the host gets
-// them with the caller's own credential.
+// A PowerRule lets calls that stop or restart guests, or shells on nodes, pass the gateway without approval. They don't become
+// ops: the host gets them with the caller's own credential.
 type PowerRule struct {
-	// Classes are some of PowerClasses, at least one.
+	// Classes are some of PowerClasses, at least one. A rule for shells has only host-call.
 	Classes []op.Class `json:"classes" yaml:"classes"`
 	// On and Only are as in a Rule.
 	On   On   `json:"on" yaml:"on"`
@@ -26,7 +26,12 @@ func PowerClasses() []op.Class {
 func (c *compiler) powerRules(rules []PowerRule) {
 	for i, said := range rules {
 		rule := Rule{Classes: said.Classes, On: said.On, Only: said.Only}
-		c.policy.power = append(c.policy.power, c.scope(fmt.Sprintf("without_approval[%d]", i), rule, func(class op.Class) string {
+		path := fmt.Sprintf("without_approval[%d]", i)
+		if said.IsForShells() {
+			c.shellRule(path, rule)
+			continue
+		}
+		c.policy.power = append(c.policy.power, c.scope(path, rule, func(class op.Class) string {
 			if slices.Contains(PowerClasses(), class) {
 				return ""
 			}

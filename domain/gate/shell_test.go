@@ -1,0 +1,63 @@
+package gate_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+func withShellRule(only gate.Only, topics ...class.Topic) gate.PolicyDocument {
+	doc := document()
+	doc.WithoutApproval = []gate.PowerRule{{Classes: []op.Class{op.HostCall}, On: gate.On{Topics: topics}, Only: only}}
+	return doc
+}
+
+func TestShellsPassOnlyWherePolicyListsThem(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		doc        gate.PolicyDocument
+		pve1, pve2 bool
+	}{
+		"no rule":       {document(), false, false},
+		"a role's rule": {documentWith(callRule(class.Shell)), false, false},
+		"all nodes":     {withShellRule(gate.Only{}, class.Shell), true, true},
+		"one node":      {withShellRule(gate.Only{Nodes: []string{"pve2"}}, class.Shell), false, true},
+	} {
+		p, err := gate.Compile(c.doc, 1)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if p.ShellPasses("pve1") != c.pve1 || p.ShellPasses("pve2") != c.pve2 || p.MayPass(op.HostCall) {
+			t.Errorf("%s: got %t and %t, want %t and %t", name, p.ShellPasses("pve1"), p.ShellPasses("pve2"), c.pve1, c.pve2)
+		}
+	}
+}
+
+func TestNoOtherTopicPassesWithoutApproval(t *testing.T) {
+	t.Parallel()
+	for _, topic := range class.Topics() {
+		if _, err := gate.Compile(withShellRule(gate.Only{}, topic), 1); (err == nil) != (topic == class.Shell) {
+			t.Errorf("%s: got %v", topic, err)
+		}
+	}
+	for want, doc := range map[string]gate.PolicyDocument{
+		"on.topics: missing": withShellRule(gate.Only{}),
+		"only.nodes":         withShellRule(gate.Only{Tags: []string{"test"}}, class.Shell),
+	} {
+		if _, err := gate.Compile(doc, 1); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestMissingTopics(t *testing.T) {
+	t.Parallel()
+	all := class.Topics()
+	if got := documentWith(callRule(all[1:]...)).MissingTopics(); !slices.Equal(got, all[:1]) {
+		t.Errorf("got %v, want %v", got, all[:1])
+	}
+}
