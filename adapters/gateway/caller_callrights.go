@@ -23,7 +23,7 @@ func callNeeds(in op.Intent) ([]need, error) {
 		return needs
 	}
 	switch {
-	case c.IsJob(), c.Topic == class.VMIDReuse, c.Path == class.MaintenancePath:
+	case c.IsJob(), c.Topic == class.VMIDReuse, c.Topic == class.CephCopies, c.Path == class.MaintenancePath:
 		return []need{needAny("/", "Sys.Modify")}, nil
 	case c.JoinedPool() != "":
 		return []need{needAny("/pool/"+c.JoinedPool(), "Pool.Allocate")}, nil
@@ -39,7 +39,13 @@ func callNeeds(in op.Intent) ([]need, error) {
 		return guests("VM.Config.Disk"), nil
 	case c.Topic == class.Restart:
 		return guests("VM.Migrate"), nil
-	case c.Topic == class.NodeReboot:
+	case c.Topic == class.ReplicationRemoval:
+		n := needAny("/storage", "Datastore.Allocate") // Proxmox VE 8 has no VM.Replicate
+		for _, guest := range guests("VM.Replicate") {
+			n.ways = append(guest.ways, n.ways...)
+		}
+		return []need{n}, nil
+	case c.StopsNode():
 		return []need{needAny("/nodes/"+in.Target.Node, "Sys.PowerMgmt")}, nil
 	}
 	return nil, errUnknownNeeds

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
 	"github.com/writ-pve/writ/domain/op"
@@ -73,4 +74,52 @@ func (h hostView) RunningContainers(node string, vmids []int) ([]op.Target, erro
 // MayReboot implements call.Host.
 func (h hostView) MayReboot(guest op.Target) (bool, error) {
 	return h.g.needsNoApproval(h.r.Context(), h.r, h.who, op.Intent{Class: op.GuestReboot, Target: guest})
+}
+
+// MayStop implements call.Host.
+func (h hostView) MayStop(guest op.Target) (bool, error) {
+	return h.g.needsNoApproval(h.r.Context(), h.r, h.who, op.Intent{Class: op.GuestStop, Target: guest})
+}
+
+// MayShutDown implements call.Host.
+func (h hostView) MayShutDown(vmid int) (bool, error) {
+	guest, found, err := h.g.cfg.FindGuest(h.r.Context(), vmid)
+	if err != nil || !found {
+		return false, err
+	}
+	in := op.Intent{Class: op.GuestShutdown, Target: guest, Params: op.Params{ForceStop: new(true)}}
+	return h.g.needsNoApproval(h.r.Context(), h.r, h.who, in)
+}
+
+// BulkGuests implements call.Host. It reads as the service, because callers can stop guests that they can't see.
+func (h hostView) BulkGuests(listed []int) ([]op.Observed, error) {
+	if err := h.g.cfg.Callers.mayPowerMany(h.r.Context(), h.r, listed); err != nil {
+		return nil, err
+	}
+	guests, err := h.g.cfg.BulkGuests(h.r.Context())
+	if len(listed) > 0 {
+		guests = slices.DeleteFunc(guests, func(g op.Observed) bool { return !slices.Contains(listed, g.VMID) })
+	}
+	return guests, err
+}
+
+// MakesGuest implements call.Host.
+func (h hostView) MakesGuest(upid string) bool { return h.g.cfg.TaskWatcher.Follows(upid) }
+
+// mayPowerMany checks the right that the host demands for a bulk action: on all guests, or on each listed one.
+func (c *Callers) mayPowerMany(ctx context.Context, r *http.Request, listed []int) error {
+	const privilege = "VM.PowerMgmt"
+	who, err := c.credentialOf(r.Header)
+	if err != nil {
+		return err
+	}
+	if err := c.holdsAny(ctx, who, needAny("/", privilege), make(map[string]map[string]bool)); err == nil || len(listed) == 0 {
+		return err
+	}
+	for _, vmid := range listed {
+		if err := c.MayOnGuest(ctx, r, vmid, privilege); err != nil {
+			return err
+		}
+	}
+	return nil
 }

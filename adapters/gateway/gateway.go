@@ -36,6 +36,8 @@ type Config struct {
 	FindGuest func(ctx context.Context, vmid int) (op.Target, bool, error)
 	// RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count.
 	RunningContainers func(ctx context.Context, node string, vmids []int) ([]op.Target, error)
+	// BulkGuests lists all guests by VMID, each with its node, and whether it is a template or managed by HA.
+	BulkGuests func(ctx context.Context) ([]op.Observed, error)
 	// ArchiveStorages lists the storages to which a backup's disks are restored by default, and those that the node
 	// lacks.
 	ArchiveStorages func(ctx context.Context, node, archive string) (all, lacking []string, err error)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"path"
 	"regexp"
 	"slices"
@@ -44,6 +45,10 @@ func readOld(ctx context.Context, s Session, c op.Call) (digest string, err erro
 			c.Old.Set("next-id", option)
 		}
 		return "", err
+	case c.Topic == class.ReplicationRemoval:
+		return "", readNamed(ctx, s, c.At, c.Old, "target")
+	case c.Topic == class.CephCopies:
+		return "", readNamed(ctx, s, c.At+"/status", c.Old, "size", "min_size", "crush_rule")
 	case c.Storage() == "":
 		return "", nil
 	case c.Method != http.MethodPost:
@@ -68,6 +73,18 @@ func readOld(ctx context.Context, s Session, c op.Call) (digest string, err erro
 		c.Old.Set(op.OldRetention, retention)
 	}
 	return "", err
+}
+
+// readNamed adds some settings of an object to old.
+func readNamed(ctx context.Context, s Session, at string, old url.Values, names ...string) error {
+	now, err := readSettings(ctx, s, at)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		old.Set(name, now[name])
+	}
+	return nil
 }
 
 // identityIn finds what identifies a guest in the values of its configuration.

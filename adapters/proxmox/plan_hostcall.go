@@ -8,12 +8,12 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// hostCall lists the guests that a node's reboot stops, and what is on a storage that is removed. A host-call itself destroys
+// hostCall lists the guests that a node's reboot or shutdown stops, and what is on a storage that is removed. A host-call itself destroys
 // nothing, so the digest covers neither.
 func (x *planner) hostCall(ctx context.Context) {
 	c, _ := x.in.Params.ParseCall() // the intent is valid
 	switch c.Topic {                //nolint:exhaustive // the words of the others say it all
-	case class.NodeReboot:
+	case class.NodeReboot, class.NodeShutdown:
 		guests, err := x.host.NamedGuests(ctx)
 		if err != nil {
 			x.unread("the guests of the node", err)

@@ -196,7 +196,7 @@ func TestBackupRemovesOldOnesOnlyIfRetentionSaysSo(t *testing.T) {
 		more    string
 		backups int
 		deleted int
-	}{{"", 1, 0}, {"", 2, 0}, {"&prune-backups=keep-last%3D1&remove=0", 3, 0}, {"&prune-backups=keep-last%3D1", 1, 3}, {"&protected=1", 2, 3}} {
+	}{{"", 1, 0}, {"", 2, 0}, {"&prune-backups=keep-last%3D3&remove=0", 3, 0}, {"&prune-backups=keep-last%3D1", 1, 3}, {"&protected=1", 2, 3}} {
 		check(t, c.more+": exit", r.exit(r.dumps("vmid=105&storage=local"+c.more)), "OK")
 		check(t, c.more+": backups", r.disks()-1, c.backups)
 		check(t, c.more+": deleted", r.count(cluster.BackupDeleted), c.deleted)
@@ -205,6 +205,16 @@ func TestBackupRemovesOldOnesOnlyIfRetentionSaysSo(t *testing.T) {
 	rows, _ := r.call("GET", content+"local/content?content=backup", admin, "").Data.([]any)
 	m, _ := rows[1].(map[string]any)
 	check(t, "protected", m["protected"], any(1.0))
+}
+
+func TestBackupWithoutPruningStopsAtTheLimit(t *testing.T) {
+	r := newRig(t, pvesim.Pace{})
+	r.vm(105, 1)
+	for _, want := range []string{"OK", "OK", "job errors"} {
+		check(t, "exit", r.exit(r.dumps("vmid=105&storage=local&remove=0&prune-backups=keep-last%3D1,keep-daily%3D1")), want)
+		r.clock.Advance(time.Minute)
+	}
+	check(t, "backups", r.disks()-1, 2)
 }
 
 func TestBackupWaitsForTheOneBefore(t *testing.T) {

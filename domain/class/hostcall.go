@@ -34,11 +34,18 @@ const (
 	NodeReboot     Topic = "node-reboot"
 	Restart        Topic = "restart"
 	VMIDReuse      Topic = "vmid-reuse"
+
+	NodeShutdown       Topic = "node-shutdown"
+	ReplicationRemoval Topic = "replication-removal"
+	CephCopies         Topic = "ceph-copies"
 )
 
 // Topics returns all topics, in the order of the documentation.
 func Topics() []Topic {
-	return []Topic{Retention, StorageRemoval, Unprotection, DiskReassign, NodeReboot, Restart, VMIDReuse, Shell}
+	return []Topic{
+		Retention, StorageRemoval, Unprotection, DiskReassign, NodeReboot, NodeShutdown, ReplicationRemoval, CephCopies,
+		Restart, VMIDReuse, Shell,
+	}
 }
 
 // A Call is a call of the host's API that people can approve as a host-call. Calls are read-only.
@@ -47,7 +54,7 @@ type Call struct {
 	// Method and Path are as in Proxmox VE's schema. {volume} matches the rest of a path.
 	Method, Path string
 	// Must are the required parameters, and May the optional ones, each with its only value or "" for any. Others are only
-	// allowed if the call is Open.
+	// allowed if the call is Open. Calls with the same method and path differ in a required value.
 	Must, May map[string]string
 	Open      bool
 	// Digest: the host accepts the digest of the configuration that the call changes.
@@ -112,6 +119,21 @@ var calls = []Call{
 		Topic: NodeReboot, Method: "POST", Path: "/nodes/{node}/status", Must: map[string]string{"command": "reboot"},
 		Title: "Reboot node {node}", Headline: "REBOOT NODE {node}",
 		Losses: []string{"whatever its guests are doing: they are shut down, and only those that start at boot come back"},
+	},
+	{
+		Topic: NodeShutdown, Method: "POST", Path: "/nodes/{node}/status", Must: map[string]string{"command": "shutdown"},
+		Title: "Shut down node {node}", Headline: "SHUT DOWN NODE {node}",
+		Losses: []string{"whatever its guests are doing: they are shut down, and the node stays off until it is switched on again"},
+	},
+	{
+		Topic: ReplicationRemoval, Method: "DELETE", Path: "/cluster/replication/{id}", May: map[string]string{"keep": "0", "force": "0"},
+		Title: "Remove replication job {id} with its copies", Headline: "REMOVE REPLICATION JOB {id} with its copies",
+		Losses: []string{"the copies of the guest's disks on the job's target node: the guest can no longer fail over to that node"},
+	},
+	{
+		Topic: CephCopies, Method: "PUT", Path: "/nodes/{node}/ceph/pool/{name}", Open: true,
+		Title: "Keep fewer copies in Ceph pool {name}", Headline: "KEEP FEWER COPIES in Ceph pool {name}",
+		Losses: []string{"the pool's data if disks fail: Ceph keeps fewer copies (size), or accepts writes with fewer (min_size)"},
 	},
 	{
 		Topic: Restart, Method: "POST", Path: "/nodes/{node}/lxc/{vmid}/migrate", Open: true,

@@ -86,7 +86,7 @@ type Ordered struct {
 	Needless bool `json:"needless,omitzero"`
 }
 
-// Refused says that something destructive was rejected, and until when the same call gets the same answer.
+// Refused says that something destructive was rejected, and until when the same answer isn't recorded again.
 type Refused struct {
 	Header
 

@@ -164,6 +164,14 @@ func namesNoStorage(v jsontext.Value) bool {
 // changeOptions is the call of the topic vmid-reuse.
 const changeOptions = "PUT /cluster/options"
 
+// shutDownNode is the form of the call of the topic node-shutdown.
+const shutDownNode = "command=shutdown"
+
+// grantedTopic marks the policies that grant a topic.
+func grantedTopic(t class.Topic) mark {
+	return value(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics.*", string(t))
+}
+
 // clientCalls marks the host-calls of clients whose method and path match a pattern.
 func clientCalls(pattern string) (marks []mark) {
 	call := regexp.MustCompile(`^"` + pattern + `"$`)
@@ -275,13 +283,23 @@ var features = append([]Feature{
 	{"pool-member", AfterFourthRelease, "a host-call that adds guests to a pool", clientCalls(`PUT /pools(/[^/]+)?`)},
 	{"uncovered-guest", AfterFourthRelease, "a kept guest that a backup job no longer covers", []mark{member(bin.TypeMarksRemoved, "uncovered")}},
 	{"vmid-reuse", AfterFourthRelease, "a policy with the topic vmid-reuse, or such a call", []mark{
-		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics.*", string(class.VMIDReuse)),
+		grantedTopic(class.VMIDReuse),
 		value(client.TypeOrdered, "intent.params.call", changeOptions), value(client.TypeRefused, "intent.params.call", changeOptions),
 	}},
 	{"shell", AfterFourthRelease, "a policy with the topic shell, or a request for a shell", append(
 		clientCalls(`POST /nodes/[^/]+/(termproxy|vncshell|spiceshell)`),
 		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics.*", string(class.Shell)),
 		value(gate.TypeLoaded, "policy.without_approval.*.on.topics.*", string(class.Shell)),
+	)},
+	{"node-shutdown", AfterFourthRelease, "a policy with the topic node-shutdown, or such a call", []mark{
+		grantedTopic(class.NodeShutdown),
+		value(client.TypeOrdered, "intent.params.form", shutDownNode), value(client.TypeRefused, "intent.params.form", shutDownNode),
+	}},
+	{"replication-removal", AfterFourthRelease, "a policy with the topic replication-removal, or such a call", append(
+		clientCalls(`DELETE /cluster/replication/[^/]+`), grantedTopic(class.ReplicationRemoval),
+	)},
+	{"ceph-copies", AfterFourthRelease, "a policy with the topic ceph-copies, or such a call", append(
+		clientCalls(`PUT /nodes/[^/]+/ceph/pool/[^/]+`), grantedTopic(class.CephCopies),
 	)},
 	{"all-storages", AfterFourthRelease, "a policy with a rule for all storages", []mark{
 		value(gate.TypeLoaded, "policy.roles.*.allow.*.on.storages.*", gate.AllStorages),

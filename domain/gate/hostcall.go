@@ -89,9 +89,11 @@ func (s Site) signedTouchesSelf(in op.Intent, facts op.Facts) string {
 	}
 	for _, g := range s.Self {
 		switch {
+		case call.Topic == class.ReplicationRemoval && slices.Contains(call.OtherGuests(), g.VMID):
+			return fmt.Sprintf("params.call: it deletes the copies of guest %d, which writ itself runs in: do it on the node itself", g.VMID)
 		case slices.Contains(call.OtherGuests(), g.VMID):
 			return fmt.Sprintf("params.call: it affects guest %d, which writ itself runs in: leave that guest out", g.VMID)
-		case call.Topic == class.NodeReboot && slices.Contains(facts.Guests, g.VMID):
+		case call.StopsNode() && slices.Contains(facts.Guests, g.VMID):
 			return fmt.Sprintf("target.node: writ itself runs in guest %d on node %s: migrate that guest first", g.VMID, in.Target.Node)
 		case call.IsJob() && call.Setting("mode") == "stop" && call.MayCover(g.VMID):
 			return fmt.Sprintf("params.form: the job may stop guest %d, which writ itself runs in: list its guests without that one", g.VMID)

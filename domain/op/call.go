@@ -39,7 +39,11 @@ func (p Params) ParseCall() (Call, error) {
 	method, path, _ := strings.Cut(p.Call, " ")
 	c := Call{At: path}
 	for _, listed := range class.Calls() {
-		if named, ok := fitPath(listed.Path, path); ok && listed.Method == method {
+		named, ok := fitPath(listed.Path, path)
+		if !ok || listed.Method != method {
+			continue
+		}
+		if c.Topic == "" || hasRequiredValues(listed, p.Form) {
 			c.Call, c.Named = listed, named
 		}
 	}
@@ -59,7 +63,21 @@ func (p Params) ParseCall() (Call, error) {
 	return c, nil
 }
 
-var jobForm = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_:.-]{0,127}$`)
+// hasRequiredValues reports whether an encoded form has the values that tell a call from others with the same path.
+func hasRequiredValues(c class.Call, form string) bool {
+	pairs := strings.Split(form, "&")
+	for name, only := range c.Must {
+		if only != "" && !slices.Contains(pairs, name+"="+only) {
+			return false
+		}
+	}
+	return true
+}
+
+var (
+	jobForm      = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_:.-]{0,127}$`)
+	cephPoolForm = regexp.MustCompile(`^\.?[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$`)
+)
 
 // fitPath returns the values in a path. None of them needs escaping, so the host reads the path as signers do.
 func fitPath(template, path string) (map[string]string, bool) {
@@ -81,6 +99,8 @@ func fitPath(template, path string) (map[string]string, bool) {
 			valid = CheckVolumeID(part) == nil && strings.HasPrefix(part, named["storage"]+":")
 		case "{id}":
 			valid = jobForm.MatchString(part)
+		case "{name}":
+			valid = cephPoolForm.MatchString(part)
 		default:
 			if part == name {
 				continue
@@ -155,8 +175,12 @@ func (c Call) Target() Target {
 	return t
 }
 
-// OtherGuests returns the guests besides the target that the call gives a disk, or restarts.
+// OtherGuests returns the guests besides the target that the call gives a disk, restarts, or takes copies from.
 func (c Call) OtherGuests() []int {
+	if c.Topic == class.ReplicationRemoval {
+		guest, _, _ := strings.Cut(c.Named["id"], "-")
+		return vmidsIn([]string{guest})
+	}
 	return vmidsIn(slices.Concat(c.Form["target-vmid"], c.Old[OldContainers]))
 }
 
@@ -170,6 +194,9 @@ func vmidsIn(lists []string) (vmids []int) {
 	}
 	return vmids
 }
+
+// StopsNode reports whether the call reboots its node or shuts it down.
+func (c Call) StopsNode() bool { return c.Topic == class.NodeReboot || c.Topic == class.NodeShutdown }
 
 // IsJob reports whether the call adds or changes a backup job.
 func (c Call) IsJob() bool { return strings.HasPrefix(c.Path, "/cluster/backup") }

@@ -41,6 +41,24 @@ func (host) HasNoBackups(string, []int) bool { return false }
 
 func (host) MayReboot(guest op.Target) (bool, error) { return guest.Guest.VMID == 301, nil }
 
+func (host) MayStop(guest op.Target) (bool, error) { return guest.Guest.VMID < 200, nil }
+
+func (host) MayShutDown(vmid int) (bool, error) { return vmid < 200, nil }
+
+func (host) MakesGuest(upid string) bool { return strings.Contains(upid, ":912:") }
+
+// BulkGuests has guests that may be stopped below VMID 200.
+func (host) BulkGuests(listed []int) ([]op.Observed, error) {
+	return slices.DeleteFunc([]op.Observed{
+		{Type: op.QEMU, VMID: 100, Node: "pve1"},
+		{Type: op.QEMU, VMID: 201, Node: "pve1", HAManaged: true},
+		{Type: op.QEMU, VMID: 202, Node: "pve1", Template: true},
+		{Type: op.QEMU, VMID: 103, Node: "pve1"},
+		{Type: op.QEMU, VMID: 204, Node: "pve2"},
+		{Type: op.LXC, VMID: 301, Node: "pve1"},
+	}, func(g op.Observed) bool { return len(listed) > 0 && !slices.Contains(listed, g.VMID) }), nil
+}
+
 const (
 	passes   = "passes"
 	approval = "orders host-call"
@@ -71,14 +89,19 @@ func checkVerdict(t *testing.T, h call.Host, method, path, form, want string) {
 	}
 }
 
-func TestRunNowKeepsAllBackups(t *testing.T) {
+func TestBackupKeepsAllBackups(t *testing.T) {
 	h := host{"/storage/keep": {"prune-backups": "keep-last=3"}, "/storage/plain": {}}
 	for form, want := range map[string]string{
 		"all=0&vmid=100&storage=plain&prune-backups=keep-last=1":           "passes with prune-backups=keep-all=1",
 		"all=0&vmid=100&storage=plain&prune-backups=keep-last=1&remove=1":  "passes with prune-backups=keep-all=1",
 		"all=0&vmid=100&storage=plain&prune-backups=keep-last=1&mode=stop": "passes if guest 100 is stopped; else orders backup-offline",
 		"all=0&vmid=100&storage=keep":                                      "passes with prune-backups=keep-all=1",
-		"all=0&vmid=100&storage=plain":                                     "passes with remove=0",
+		"all=0&vmid=100&storage=plain":                                     "passes with prune-backups=keep-all=1",
+		"vmid=100&storage=keep&remove=1":                                   "passes with prune-backups=keep-all=1",
+		"vmid=100&storage=keep&remove=0":                                   "passes with prune-backups=keep-all=1",
+		"vmid=100&storage=keep&maxfiles=1":                                 "passes with remove=0",
+		"vmid=100&storage=keep&remove=1&mode=stop":                         "passes if guest 100 is stopped; else orders backup-offline",
+		"vmid=100&storage=forbidden&remove=1":                              "passes with remove=0",
 		"all=0&vmid=100&storage=forbidden":                                 "passes with remove=0",
 	} {
 		h.check(t, "POST", "/nodes/pve1/vzdump", form, want)
@@ -110,5 +133,44 @@ func TestMigrationNeedsApprovalOnlyToRestartContainers(t *testing.T) {
 		{ofCluster, "vms=301&vms=302&online=1", approval},
 	} {
 		host{}.check(t, "POST", c.path, "target=pve2&"+c.form, c.want)
+	}
+}
+
+func TestBulkActionsPickGuestsAsTheHostDoes(t *testing.T) {
+	const ofCluster = "/cluster/bulk-action/guest/"
+	for _, c := range []struct{ path, form, want string }{
+		{"/nodes/pve1/stopall", "", `orders guest-shutdown of each of [100 103 301] on node "pve1" force_stop=true timeout=180`},
+		{ofCluster + "shutdown", "timeout=60", `orders guest-shutdown of each of [100 103 204 301] on node "" force_stop=true timeout=60`},
+		{"/nodes/pve3/stopall", "", passes},
+		{"/nodes/pve1/stopall", "vms=", "refused: vms: choose the guests"},
+		{"/nodes/localhost/stopall", "", "refused: node"},
+		{"/nodes/pve1/suspendall", "", passes},
+		{"/nodes/pve1/suspendall", "vms=100,103,204,301", passes},
+		{"/nodes/pve1/suspendall", "vms=100,201", "refused: guest 201 can't be stopped without approval"},
+		{ofCluster + "suspend", "vms=100&to-disk=1", passes},
+		{ofCluster + "suspend", "", "refused: guest 204"},
+	} {
+		host{}.check(t, "POST", c.path, c.form, c.want)
+	}
+}
+
+func TestCephPoolNeedsApprovalOnlyForFewerCopies(t *testing.T) {
+	const pools = "/nodes/pve1/ceph/pool/"
+	h := host{
+		pools + "rbd/status": {"size": "3", "min_size": "2"}, pools + ".mgr/status": {"size": "3", "min_size": "3"}, pools + "odd/status": {},
+	}
+	for _, c := range []struct{ pool, form, want string }{
+		{"rbd", "name=rbd&size=3&min_size=2&pg_num=64", passes},
+		{"rbd", "size=4&min_size=2", passes},
+		{"rbd", "min_size=3", passes},
+		{"unread", "pg_num=64", passes},
+		{"rbd", "name=rbd&size=2&min_size=2&crush_rule=ssd&pg_autoscale_mode=on&target_size=1G&application=rbd", approval},
+		{"rbd", "min_size=1", approval},
+		{"rbd", "size=03", approval},
+		{".mgr", "size=4&min_size=3", approval}, // Ceph resets min_size to 2
+		{"odd", "size=3", approval},
+		{"unread", "size=3", "can't read"},
+	} {
+		h.check(t, "PUT", pools+c.pool, c.form, c.want)
 	}
 }

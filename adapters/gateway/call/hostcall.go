@@ -23,7 +23,7 @@ func (m matched) hostCall(restarted ...int) Verdict {
 		case name == "id" && pageJobID.MatchString(m.Params.Get(name)): // the host chooses one instead
 		case name == "exclude" && m.Params.Get(name) == "" && !m.on("all"): // signers wouldn't see what it means
 			return refuse("exclude: if it is empty, the job backs up all guests: send all=1 with it, or leave it out")
-		case !MayBeSigned(name) && (name != "command" || m.Params.Get(name) != "reboot"):
+		case !MayBeSigned(name) && (name != "command" || !isNodeCommand(m.Params.Get(name))):
 			return refuse("%s: this call needs approval, and its value may be secret, so people can't be shown it: set it in a call of its own", clip(name))
 		case (name == "content" || name == "nodes") && len(m.Params[name]) == 1: // the page repeats the host's random order
 			form.Set(name, strings.Join(slices.Sorted(strings.SplitSeq(m.Params.Get(name), ",")), ","))
@@ -59,7 +59,7 @@ var pageJobID = regexp.MustCompile(`^backup-[0-9a-f]{8}-[0-9a-f]{4}$`)
 
 // MayBeSigned reports whether the value of a parameter may be in a host-call, which people read and the ledger keeps.
 func MayBeSigned(name string) bool {
-	return hasValueOnRecord(name) || slices.Contains(plainSettings, name)
+	return hasValueOnRecord(name) || slices.Contains(plainSettings, name) || slices.Contains(cephSettings, name)
 }
 
 // plainSettings are left out of the record of changes, because some call has a secret or free text of that name. The host's
@@ -69,10 +69,15 @@ var plainSettings = []string{
 	"notification-policy", "notification-target", "pbs-change-detection-mode", "server", "smbversion", "subdir", "target-digest", "username",
 }
 
-// rebootsNode needs approval. A node that is shut down may need a person to switch it on again.
-func rebootsNode(m matched) Verdict {
-	if m.Params.Get("command") != "reboot" {
-		return refuse("command: people can only approve a reboot: shut the node down on the node itself")
+// cephSettings are the same for the dialog of a Ceph pool.
+var cephSettings = []string{"application", "crush_rule", "pg_autoscale_mode", "target_size"}
+
+func isNodeCommand(command string) bool { return command == "reboot" || command == "shutdown" }
+
+// stopsNode needs approval, for a reboot and for a shutdown.
+func stopsNode(m matched) Verdict {
+	if !isNodeCommand(m.Params.Get("command")) {
+		return refuse("command: it has to be reboot or shutdown")
 	}
 	return m.hostCall()
 }

@@ -40,7 +40,8 @@ func TestJudgeRequests(t *testing.T) {
 		{"with an odd number", "POST", tools + guest + "/status/shutdown", "timeout=+55", "refused: timeout"},
 		{"a shutdown of many", "POST", web + "/nodes/pve1/stopall", "force-stop=1&vms=911,912", `orders guest-shutdown of each of [911 912] on node "pve1" force_stop=true timeout=180`},
 		{"of many anywhere", "POST", web + "/cluster/bulk-action/guest/shutdown", "force-stop=0&timeout=60&vms=912&vms=911", `orders guest-shutdown of each of [911 912] on node "" force_stop=false timeout=60`},
-		{"of all that there are", "POST", web + "/nodes/pve1/stopall", "", "refused: vms: choose the guests"},
+		{"of all that there are", "POST", web + "/nodes/pve1/stopall", "", "orders guest-shutdown of each of [100 103 301]"},
+		{"of an empty list", "POST", tools + "/cluster/bulk-action/guest/shutdown", `{"vms":[]}`, "refused: vms: choose the guests"},
 		{"a start of many", "POST", web + "/nodes/pve1/startall", "force=1&vms=911,912", "passes"},
 		{"a start", "POST", tools + guest + "/status/start", "timeout=1800", "passes"},
 		{"a rollback", "POST", tools + guest + "/snapshot/before/rollback", "", "orders snapshot-rollback of qemu 911 (node pve1) snapshot=before"},
@@ -92,7 +93,7 @@ func TestJudgeRequests(t *testing.T) {
 		{"a disk", "PUT", tools + "/nodes/pve1/disks/wipedisk", "disk=/dev/sdb", "orders storage-wipe of disk /dev/sdb (node pve1)"},
 		{"a backup that replaces none", "POST", tools + "/nodes/pve1/vzdump", "vmid=911&remove=0&mode=snapshot", "passes"},
 		{"that does not say", "POST", tools + "/nodes/pve1/vzdump", "vmid=911", "passes with remove=0"},
-		{"that replaces others", "POST", tools + "/nodes/pve1/vzdump", "vmid=911&remove=1", "refused: remove: use remove=0"},
+		{"that replaces others", "POST", tools + "/nodes/pve1/vzdump", "vmid=911&remove=1", "passes with remove=0"},
 		{"by how many are kept", "POST", tools + "/nodes/pve1/vzdump", "vmid=911&prune-backups=keep-last%3D1", "passes with prune-backups=keep-all=1"},
 		{"that keeps all", "POST", tools + "/nodes/pve1/vzdump", "vmid=911&prune-backups=keep-all%3D1", "passes"},
 
@@ -105,6 +106,12 @@ func TestJudgeRequests(t *testing.T) {
 		{"a guest is stopped by HA", "PUT", tools + "/cluster/ha/resources/vm:911", "state=disabled", "passes if qemu 911 is stopped; else refused: state=disabled stops"},
 		{"a stopped guest joins HA", "POST", tools + "/cluster/ha/resources", "sid=ct:911&state=stopped", "passes if lxc 911 is stopped; else refused: state=stopped stops"},
 		{"by its number", "POST", tools + "/cluster/ha/resources", "sid=911&state=stopped", "passes if guest 911 is stopped"},
+		{"a guest that may be stopped", "PUT", tools + "/cluster/ha/resources/vm:100", "state=stopped", "passes"},
+		{"a replication job", "DELETE", web + "/cluster/replication//104-0", "", "orders host-call"},
+		{"without its copies", "DELETE", tools + "/cluster/replication/104-0?keep=1", "", "passes"},
+		{"a node goes off", "POST", web + "/nodes/pve2/status", "command=shutdown", "orders host-call"},
+		{"what stops a restore to a free number", "DELETE", tools + "/nodes/pve1/tasks/UPID:pve1:0000B346:0007E1CA:6B299BBF:qmrestore:912:root@pam:", "", "passes"},
+		{"what stops its destroy", "DELETE", tools + "/nodes/pve1/tasks/UPID:pve1:0000B346:0007E1CA:6B299BBF:qmdestroy:912:root@pam:", "", "refused"},
 		{"by no number", "POST", tools + "/cluster/ha/resources", "sid=vm:x&state=stopped", "refused: state=stopped"},
 		{"a file", "POST", tools + "/nodes/pve1/storage/local/upload", "any file", "passes"},
 		{"what stops a backup", "DELETE", tools + "/nodes/pve1/tasks/UPID:pve1:0000B346:0007E1CA:6B299BBF:vzdump:911:root@pam!lab:", "", "passes"},
@@ -121,7 +128,13 @@ func TestJudgeRequests(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := told(call.Judge(c)); !strings.HasPrefix(got, tt.want) {
+			v := call.Judge(c)
+			if v.Depends != nil {
+				if v, err = v.Depends(host{}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got := told(v); !strings.HasPrefix(got, tt.want) {
 				t.Errorf("%s %s %s\n got %s\nwant %s", tt.method, tt.address, tt.body, got, tt.want)
 			}
 		})

@@ -1,13 +1,5 @@
 package call
 
-import (
-	"slices"
-	"strings"
-
-	"github.com/writ-pve/writ/domain/client/orders"
-	"github.com/writ-pve/writ/domain/op"
-)
-
 // clusterRows are the calls for the whole cluster. They can interrupt networks, which destroys no data.
 var clusterRows = map[string]rule{
 	"POST /cluster/acme/account":                                          passes,
@@ -19,7 +11,7 @@ var clusterRows = map[string]rule{
 	"POST /cluster/bulk-action/guest/migrate":                             migratesMany,
 	"POST /cluster/bulk-action/guest/shutdown":                            shutsDownMany,
 	"POST /cluster/bulk-action/guest/start":                               passes,
-	"POST /cluster/bulk-action/guest/suspend":                             refused(oneByOne),
+	"POST /cluster/bulk-action/guest/suspend":                             suspendsMany,
 	"POST /cluster/config":                                                passes,
 	"POST /cluster/config/join":                                           refused(clusterByHand),
 	"DELETE /cluster/config/nodes/{node}":                                 refused(clusterByHand),
@@ -140,58 +132,4 @@ var clusterRows = map[string]rule{
 	"PUT /pools/{poolid}":                                                 changesPool,
 }
 
-const (
-	oneByOne      = "this isn't available for several guests at once: do it for each guest"
-	clusterByHand = "guests' configurations could be lost: do it on the node itself"
-)
-
-// shutsDownMany orders a shutdown for each listed guest. The host's defaults are explicit, because people approve them.
-func shutsDownMany(m matched) Verdict {
-	timeout := 180
-	in := op.Intent{
-		Class: op.GuestShutdown, Target: op.Target{Node: m.named["node"]}, Params: op.Params{ForceStop: new(m.Params.Get("force-stop") != "0"), Timeout: &timeout},
-	}
-	if m.Params.Has("timeout") {
-		var err error
-		if timeout, err = plainNumber(m.Params.Get("timeout")); err != nil {
-			return refuse("timeout: %s", err)
-		}
-		timeout = max(timeout, 1)
-	}
-	var many []int
-	for _, name := range m.list("vms") {
-		id, err := vmid(name)
-		if err != nil {
-			return refuse("vms: %s", err)
-		}
-		many = append(many, id)
-	}
-	slices.Sort(many)
-	if many = slices.Compact(many); len(many) == 0 {
-		return refuse("vms: choose the guests")
-	}
-	return Verdict{Kind: Orders, Intent: in, Many: many}
-}
-
-// stopsByHA refuses states in which HA would stop a running guest.
-func stopsByHA(m matched) Verdict {
-	state := m.Params.Get("state")
-	if slices.Contains([]string{"", "started", "enabled", "ignored"}, state) {
-		return Verdict{Kind: Passes}
-	}
-	v := refuse("state=%s stops the guest: take it out of HA first, and then stop it", clip(state))
-	sid := m.named["sid"]
-	if sid == "" {
-		sid = m.Params.Get("sid")
-	}
-	kind, number, typed := strings.Cut(sid, ":")
-	if !typed {
-		number = sid
-	}
-	guest := op.Guest{Type: map[string]op.GuestType{"vm": op.QEMU, "ct": op.LXC}[kind]}
-	var err error
-	if guest.VMID, err = vmid(number); err == nil && (guest.Type != "" || !typed) {
-		v.PassesIf = []orders.Condition{{Fact: orders.Stopped, Guest: guest, Why: v.Why}}
-	}
-	return v
-}
+const clusterByHand = "guests' configurations could be lost: do it on the node itself"

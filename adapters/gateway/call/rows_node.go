@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // nodeRows are about nodes themselves.
@@ -38,13 +39,13 @@ var nodeRows = map[string]rule{
 	"POST /nodes/{node}/services/{service}/stop":         refused("guests may depend on the service: stop it on the node"),
 	"POST /nodes/{node}/spiceshell":                      refused(noShells),
 	"POST /nodes/{node}/startall":                        passes,
-	"POST /nodes/{node}/status":                          rebootsNode,
+	"POST /nodes/{node}/status":                          stopsNode,
 	"POST /nodes/{node}/stopall":                         shutsDownMany,
 	"DELETE /nodes/{node}/subscription":                  passes,
 	"POST /nodes/{node}/subscription":                    passes,
 	"PUT /nodes/{node}/subscription":                     passes,
-	"POST /nodes/{node}/suspendall":                      refused(oneByOne),
-	"DELETE /nodes/{node}/tasks/{upid}":                  passesUnless(leavesHalfDone),
+	"POST /nodes/{node}/suspendall":                      suspendsMany,
+	"DELETE /nodes/{node}/tasks/{upid}":                  stopsTask,
 	"POST /nodes/{node}/termproxy":                       refused(noShells),
 	"PUT /nodes/{node}/time":                             passes,
 	"POST /nodes/{node}/vncshell":                        refused(noShells),
@@ -53,14 +54,26 @@ var nodeRows = map[string]rule{
 
 const noShells = "a shell on a node can bypass writ: open it on the node itself"
 
-// leavesHalfDone refuses to stop destructive tasks: they would end half-way, and some continue anyway.
-func leavesHalfDone(m matched) string {
+// stopsTask refuses to stop destructive tasks: they would end half-way, and some continue anyway. A restore to a free number
+// destroys nothing, but only the gateway that forwarded it can tell it from a restore over a guest.
+func stopsTask(m matched) Verdict {
+	upid := m.named["upid"]
 	for _, d := range class.All() {
 		for _, r := range d.Requests {
-			if d.Takes != class.TakesNothing && strings.Contains(m.named["upid"], ":"+r.Task+":") {
-				return "a " + r.Task + " would be left half done: wait until it ends"
+			if d.Takes == class.TakesNothing || !strings.Contains(upid, ":"+r.Task+":") {
+				continue
 			}
+			no := refuse("a %s would be left half done: wait until it ends, or stop it on the node itself", r.Task)
+			if d.Name != string(op.RestoreOverwrite) {
+				return no
+			}
+			return m.depends(func(h Host) (Verdict, error) {
+				if h.MakesGuest(upid) {
+					return Verdict{Kind: Passes}, nil
+				}
+				return no, nil
+			})
 		}
 	}
-	return ""
+	return Verdict{Kind: Passes}
 }

@@ -25,7 +25,7 @@ var storageRows = map[string]rule{
 	"DELETE /cluster/multipath/wwid/{wwid}":                   passes,
 	"PUT /cluster/multipath/wwid/{wwid}":                      passes,
 	"POST /cluster/replication":                               passesUnless(removesCopies),
-	"DELETE /cluster/replication/{id}":                        passesUnless(deletesCopies),
+	"DELETE /cluster/replication/{id}":                        removesReplication,
 	"PUT /cluster/replication/{id}":                           passesUnless(removesCopies),
 	"DELETE /nodes/{node}/ceph/fs/{name}":                     refused(cephByHand),
 	"POST /nodes/{node}/ceph/fs/{name}":                       passes,
@@ -43,7 +43,7 @@ var storageRows = map[string]rule{
 	"POST /nodes/{node}/ceph/osd/{osdid}/scrub":               passes,
 	"POST /nodes/{node}/ceph/pool":                            passes,
 	"DELETE /nodes/{node}/ceph/pool/{name}":                   refused(cephByHand),
-	"PUT /nodes/{node}/ceph/pool/{name}":                      passesUnless(keepsFewerCopies),
+	"PUT /nodes/{node}/ceph/pool/{name}":                      changesCephPool,
 	"POST /nodes/{node}/ceph/restart":                         passes,
 	"POST /nodes/{node}/ceph/restart-bulk":                    passes,
 	"POST /nodes/{node}/ceph/start":                           passes,
@@ -134,18 +134,21 @@ func losesKey(m matched) string {
 
 // backsUp keeps older backups. By default, the host deletes them after a new one, so a program could soon replace all good
 // backups.
+//
+// With remove=0, the host refuses to make more backups than the retention keeps. With keep-all it doesn't, but that parameter takes
+// the same right as reading the storage's settings (pve-manager VZDump.pm#exec_backup_task, API2/VZDump.pm).
 func backsUp(m matched) Verdict {
-	v := m.keepsBackups()
-	if storage := m.Params.Get("storage"); v.Adds == "remove=0" && m.Params.Has("all") && storage != "" {
-		// "Run now" of a job that prunes by its storage's retention. Reading a storage takes the same right as prune-backups.
-		return m.depends(func(h Host) (Verdict, error) {
-			if s, err := h.Settings("/storage/" + storage); err == nil && s["prune-backups"] != "" {
-				v.Adds = keepAll
-			}
-			return m.inItsMode(v), nil
-		})
+	v := m.inItsMode(m.keepsBackups())
+	isFinal := v.Kind == Refused && len(v.PassesIf) == 0
+	if isFinal || m.Params.Has("prune-backups") || m.Params.Has("maxfiles") {
+		return v
 	}
-	return m.inItsMode(v)
+	return m.depends(func(h Host) (Verdict, error) {
+		if _, err := h.Settings("/storage/" + cmp.Or(m.Params.Get("storage"), "local")); err == nil {
+			v.Adds = keepAll
+		}
+		return v, nil
+	})
 }
 
 const keepAll = "prune-backups=keep-all=1"
@@ -153,7 +156,7 @@ const keepAll = "prune-backups=keep-all=1"
 // inItsMode returns the verdict on a backup that keeps older ones. In stop mode, a running guest needs an order.
 func (m matched) inItsMode(v Verdict) Verdict {
 	why := stopsGuests(map[string]string{"mode": m.Params.Get("mode"), "stop": m.Params.Get("stop")})
-	if why == "" || v.Kind == Refused {
+	if why == "" {
 		return v
 	}
 	v.Kind, v.Why = Refused, why
@@ -173,9 +176,9 @@ func (m matched) inItsMode(v Verdict) Verdict {
 // unlikeOffline returns why a backup in stop mode can't be ordered while its guest is running, or "". An order has the
 // choices that the host's page proposes.
 func (m matched) unlikeOffline() string {
-	usual := map[string]string{"mode": "stop", "remove": "0", "all": "0", "fleecing": "enabled=0", "compress": "zstd", "notes-template": "{{guestname}}"}
+	usual := map[string]string{"mode": "stop", "all": "0", "fleecing": "enabled=0", "compress": "zstd", "notes-template": "{{guestname}}"}
 	for _, name := range slices.Sorted(maps.Keys(m.Params)) {
-		if !slices.Contains([]string{"node", "vmid", "storage", "notification-mode", "prune-backups"}, name) &&
+		if !slices.Contains([]string{"node", "vmid", "storage", "notification-mode", "prune-backups", "remove"}, name) &&
 			(usual[name] == "" || m.Params.Get(name) != usual[name]) {
 			return clip(name) + ": a backup in stop mode of a running guest can only have the default options: leave this one as it was, or shut the guest down first"
 		}
@@ -186,37 +189,66 @@ func (m matched) unlikeOffline() string {
 	return ""
 }
 
+// keepsBackups returns a verdict that turns pruning off, with a parameter that the caller surely may send.
 func (m matched) keepsBackups() Verdict {
 	switch p := m.Params; {
-	case p.Get("remove") == "0", p.Get("prune-backups") == "keep-all=1" && !p.Has("maxfiles"):
-		return Verdict{Kind: Passes}
-	case p.Has("prune-backups") && !p.Has("maxfiles"):
-		// "Run now" sends the job's retention. With remove=0 instead, the host would refuse to make more backups than that keeps.
-		return Verdict{Kind: Passes, Adds: keepAll}
-	case p.Has("remove"), p.Has("maxfiles"):
-		return refuse("remove: use remove=0, or the host deletes older backups after this one")
+	case p.Has("prune-backups") && !p.Has("maxfiles"): // "Run now" sends the job's retention
+		if p.Get("prune-backups") != "keep-all=1" {
+			return Verdict{Kind: Passes, Adds: keepAll}
+		}
+	case p.Get("remove") != "0":
+		return Verdict{Kind: Passes, Adds: "remove=0"}
 	}
-	return Verdict{Kind: Passes, Adds: "remove=0"}
+	return Verdict{Kind: Passes}
 }
 
-// deletesCopies requires keep or force. Without them, the host deletes the replicated disks.
-func deletesCopies(m matched) string {
+// removesReplication needs approval unless keep or force spares the replicated disks.
+func removesReplication(m matched) Verdict {
 	if m.on("keep") || m.on("force") {
-		return ""
+		return Verdict{Kind: Passes}
 	}
-	return "keep: use keep=1, or the copies on the other node are deleted"
+	return m.hostCall()
 }
 
 func removesCopies(m matched) string {
 	if m.Params.Has("remove_job") && m.Params.Get("remove_job") != "local" {
-		return "remove_job: it deletes the copies on the other node: use remove_job=local"
+		return "remove_job: it deletes the copies on the other node: remove the job instead, which people can approve"
 	}
 	return ""
 }
 
-func keepsFewerCopies(m matched) string {
-	if m.Params.Has("size") || m.Params.Has("min_size") {
-		return "size: change the number of a pool's copies on the node itself"
+// changesCephPool needs approval if the pool will keep or demand fewer copies. The page sends both numbers with every edit.
+//
+// Pools have no digest, so a change by others between the look and the call is overwritten.
+func changesCephPool(m matched) Verdict {
+	if !m.Params.Has("size") && !m.Params.Has("min_size") {
+		return Verdict{Kind: Passes}
 	}
-	return ""
+	return m.depends(func(h Host) (Verdict, error) {
+		old, err := h.Settings(m.Path + "/status")
+		if err != nil {
+			return Verdict{}, err
+		}
+		if m.keepsCopies(old) {
+			return Verdict{Kind: Passes}, nil
+		}
+		return m.hostCall(), nil
+	})
+}
+
+// keepsCopies reports whether a call provably lowers neither size nor min_size of a Ceph pool.
+func (m matched) keepsCopies(old map[string]string) bool {
+	readable := true
+	number := func(text string) int {
+		n, err := plainNumber(text)
+		readable = readable && err == nil
+		return n
+	}
+	oldSize, oldMin := number(old["size"]), number(old["min_size"])
+	size, minSize := number(cmp.Or(m.Params.Get("size"), old["size"])), number(cmp.Or(m.Params.Get("min_size"), old["min_size"]))
+	if size != oldSize && minSize == oldMin {
+		// A new size resets min_size to Ceph's default, and the host skips values that look unchanged (pve-manager Ceph/Tools.pm#set_pool).
+		minSize = size - size/2
+	}
+	return readable && size >= oldSize && minSize >= oldMin
 }

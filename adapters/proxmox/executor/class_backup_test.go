@@ -25,16 +25,18 @@ func TestBackupMade(t *testing.T) {
 			})
 		})
 	}
-	t.Run("earlier backups stay", func(t *testing.T) {
+	t.Run("earlier backups stay if the retention is full", func(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)
 		r.Sim.AddStorage(pvesim.Storage{ID: "local", Type: "dir", Path: "/var/lib/vz", Content: []string{"images", "backup"}, PruneBackups: "keep-last=1"})
 		o := r.Dump(pvesim.QEMU)
 		r.Node("pve1", pvesim.NodeControl{Skew: new(-time.Hour)})
 		r.Backup(107)
 		r.Node("pve1", pvesim.NodeControl{Skew: new(time.Duration(0))})
-		o.Play().Want(t, "none", op.EffectDone)
-		if got := r.Backups(); got != 2 {
-			t.Errorf("backups: got %d, want the earlier one, too", got)
+		if e := o.Play(); e.Effect == op.EffectDone {
+			t.Error("the backup was made, which only pruning allows")
+		}
+		if got := r.Backups(); got != 1 {
+			t.Errorf("backups: got %d, want the earlier one", got)
 		}
 	})
 }

@@ -161,7 +161,40 @@ func (d *dump) findGuest(t *cluster.Task) string {
 		status = "running"
 	}
 	t.Print("INFO: status = " + status)
-	return ""
+	return d.checkLimit(t)
+}
+
+// retention returns the retention options of the request, the storage or the node; empty if they keep all backups.
+func (d *dump) retention(t *cluster.Task) string {
+	keep := cmp.Or(d.b.params["prune-backups"], d.b.s.storages.Stores[d.b.store].PruneBackups, t.Node.BackupDefaults["prune-backups"])
+	if strings.Contains(keep, "keep-all=1") {
+		return ""
+	}
+	return keep
+}
+
+// checkLimit refuses a backup that may not prune, once the guest has as many as the retention keeps. Protected ones don't count.
+// (pve-manager: PVE::VZDump#exec_backup_task)
+func (d *dump) checkLimit(t *cluster.Task) string {
+	st := d.b.s.storages.Stores[d.b.store]
+	if st == nil || d.b.params["remove"] != "0" || d.b.params["protected"] == "1" {
+		return ""
+	}
+	var limit, count int
+	for _, option := range cluster.SplitList(d.retention(t)) {
+		_, number, _ := strings.Cut(option, "=")
+		limit += int(cluster.LeadingInt(number))
+	}
+	for _, v := range st.VolumesOn(t.Node, d.vmid) {
+		if v.Content == "backup" && !v.Protected {
+			count++
+		}
+	}
+	if limit == 0 || count < limit {
+		return ""
+	}
+	return fmt.Sprintf("There is a max backup limit of %d enforced by the target storage or the vzdump parameters. "+
+		"Either increase the limit or delete old backups.", limit)
 }
 
 // lock writes "lock: backup" into the config, unless the guest already has a lock.
@@ -315,14 +348,8 @@ func (d *dump) volid(st *storage.Storage) string {
 
 // prune removes older backups of the guest according to the retention options of the request, the storage or the node.
 func (d *dump) prune(t *cluster.Task) string {
-	keep := d.b.params["prune-backups"]
-	if keep == "" {
-		keep = d.b.s.storages.Stores[d.b.store].PruneBackups
-	}
-	if keep == "" {
-		keep = t.Node.BackupDefaults["prune-backups"]
-	}
-	if d.b.params["remove"] == "0" || keep == "" || strings.Contains(keep, "keep-all=1") {
+	keep := d.retention(t)
+	if d.b.params["remove"] == "0" || keep == "" {
 		return ""
 	}
 	t.Print("INFO: prune older backups with retention: " + strings.Join(cluster.SplitList(keep), ", "))

@@ -111,10 +111,45 @@ func (s *Guests) RunReplication(vmid int) (found bool) {
 	return found
 }
 
-// jobMethods returns the methods that show replication jobs.
+// replicationInPath returns the job in the call's path, or answers with an error.
+func (c *call) replicationInPath(privilege, missing string) *replicationJob {
+	id := c.Params["id"]
+	vmid, _, _ := strings.Cut(id, "-")
+	if refusal := c.Rights().All("/vms/"+vmid, privilege); refusal != "" {
+		c.Forbid(refusal)
+		return nil
+	}
+	i := slices.IndexFunc(c.s.jobs, func(r *replicationJob) bool { return r.id == id })
+	if i < 0 {
+		c.Fail(missing + " '" + id + "'")
+		return nil
+	}
+	return c.s.jobs[i]
+}
+
+func showReplication(c *call) {
+	if r := c.replicationInPath("VM.Audit", "no such replication job"); r != nil {
+		c.OK(map[string]any{"id": r.id, "type": "local", "guest": r.vmid, "target": r.target})
+	}
+}
+
+// removeReplication removes a job at once. The host only marks it, and removes it and its copies at the next run. Here the copies stay.
+// (pve-manager: PVE::API2::ReplicationConfig#delete)
+func removeReplication(c *call) {
+	if r := c.replicationInPath("VM.Replicate", "no such job"); r != nil {
+		c.s.jobs = slices.DeleteFunc(c.s.jobs, func(other *replicationJob) bool { return other == r })
+		c.OK(nil)
+	}
+}
+
+// jobMethods returns the methods that show and remove replication jobs.
 func (s *Guests) jobMethods() []cluster.Method {
 	return []cluster.Method{
 		cluster.Get("/cluster/replication", cluster.Method{Handle: s.with(listReplication)}),
+		cluster.Get("/cluster/replication/{id}", cluster.Method{Handle: s.with(showReplication)}),
+		cluster.Del("/cluster/replication/{id}", cluster.Method{
+			Protected: true, Params: map[string]cluster.Param{"keep": cluster.BooleanParam, "force": cluster.BooleanParam}, Handle: s.with(removeReplication),
+		}),
 		cluster.Get("/nodes/{node}/replication", cluster.Method{Params: map[string]cluster.Param{"guest": cluster.InPath["vmid"]}, Handle: s.with(listReplication)}),
 	}
 }

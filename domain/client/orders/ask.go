@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
@@ -38,6 +39,9 @@ func (d *Desk) askPeople(ctx context.Context, w opCall, o *client.Order, m clien
 		return refused("%s", cant)
 	}
 	refusal := refused("people can't be asked: %v", no)
+	if no.Reason == string(gate.OutOfScope) && w.guest == nil && w.in.Class != op.HostCall {
+		refusal.Why += ". If the storage is newer than the policy, sudo writ setup --complete-policy yes adds a rule for all storages"
+	}
 	if why != "" && w.guest == nil {
 		refusal.Why += ". " + why
 	}

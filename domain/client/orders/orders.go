@@ -151,8 +151,8 @@ func unavailable(format string, args ...any) *UnavailableError {
 const (
 	rememberWrong   = time.Hour // that another guest is meant
 	rememberRefusal = time.Hour // that people have refused it
-	// What the policy or the guest's state forbids is mended by people: first it is remembered
-	// for a short time, then longer, so that a controller does not fill the record.
+	// What the policy or the guest's state forbids is judged again on each call. The same reason is
+	// recorded less and less often, so that a controller does not fill the record.
 	rememberNo    = 30 * time.Second
 	maxRememberNo = 10 * time.Minute
 	rememberIdle  = time.Minute // that nothing was to be done
@@ -229,7 +229,7 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 			return t, nil // which shows what becomes of the task
 		}
 		t = d.awaitBriefly(ctx, t.Order) // programs expect the host's refusals at once
-	case t.mayRunAgain(d.cfg.Clock.Now()):
+	case t.mayRunAgain(by, d.cfg.Clock.Now()):
 		if err := d.cfg.Requests.Again(ctx, request.Caller{Name: by.Client}, t.Order.Nonce); err != nil {
 			return Task{}, convertRequestError(err)
 		}
@@ -333,11 +333,8 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (t Task, m clie
 			if w.held.stops(before) {
 				break // the same for what people said before the guest's wait began
 			}
-			if before.Phase == Waiting || now.Before(before.Until) {
-				w.refusal = cmp.Or(w.refusal, before.refusal(w.by))
-				if !before.untried {
-					w.askedAt = o.At
-				}
+			if !before.untried && (before.Phase == Waiting || now.Before(before.Until)) {
+				w.refusal, w.askedAt = cmp.Or(w.refusal, before.refusal(w.by)), o.At
 			}
 			if t.Order == nil && (before.untried || before.Phase != Ended || now.Before(before.approved) || o.Needless && now.Sub(o.At) < rememberIdle) {
 				if t = before; before.untried {

@@ -344,7 +344,7 @@ func TestATaskRunsWhileTheLedgerIsAway(t *testing.T) {
 }
 
 // A controller retries a forbidden order every ten seconds. That records only a few events, and
-// works soon after the policy allows the order.
+// works as soon as the policy allows the order.
 func TestForbiddenOrderRecordsFewEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
@@ -360,8 +360,11 @@ func TestForbiddenOrderRecordsFewEvents(t *testing.T) {
 		if err != nil || head.Revision > 160 || w.drawn != 1 {
 			t.Errorf("after a day: %d events, %d nonces, %v", head.Revision, w.drawn, err)
 		}
+		w.forbids = "another reason"
+		if _, err := w.destroy(); err == nil || !strings.Contains(err.Error(), w.forbids) {
+			t.Errorf("got %v, want the present reason", err)
+		}
 		w.forbids = ""
-		clocktest.Pass(10 * time.Minute)
 		if got, err := w.destroy(); err != nil || got.Phase != orders.Waiting {
 			t.Errorf("allowed: got %+v, %v", got, err)
 		}

@@ -157,6 +157,9 @@ func (d *Desk) runOrAsk(ctx context.Context, w opCall, o *client.Order, m client
 func (d *Desk) recordRefusal(ctx context.Context, o *client.Order, no *RefusedError) error {
 	remember := rememberNo
 	if o.Refused != nil {
+		if o.Refused.Why == no.Why && d.cfg.Clock.Now().Before(o.Refused.Until) {
+			return nil
+		}
 		remember = min(2*o.Refused.Until.Sub(o.Refused.At), maxRememberNo)
 	}
 	return d.cfg.Book.Record(ctx, o.Client, func(*client.History) (client.Event, error) {

@@ -61,7 +61,7 @@ func (t Task) refusedByState() bool { return t.Phase == Ended && t.untouched }
 // refusal returns the answer to a client that repeats an order which has ended; "" if it hasn't. People also read when to
 // try again.
 func (t Task) refusal(to Caller) string {
-	if !to.Page || t.untried || t.Until.IsZero() {
+	if !to.Page || t.Until.IsZero() {
 		return t.Exit
 	}
 	return t.Exit + ". It can be requested again after " + formatMinute(t.Until.Add(time.Minute-1))
@@ -71,9 +71,12 @@ func (t Task) refusal(to Caller) string {
 const maxBackoff = 10 * time.Minute
 
 // mayRunAgain reports whether a retry by the client starts another attempt. Each attempt is
-// recorded, so the time between them grows.
-func (t Task) mayRunAgain(now time.Time) bool {
+// recorded, so the time between a tool's attempts grows. A person's click doesn't wait.
+func (t Task) mayRunAgain(by Caller, now time.Time) bool {
 	backoff := min(time.Second<<min(t.attempts, 16), maxBackoff)
+	if by.Page {
+		backoff = 0
+	}
 	return t.refusedByState() && now.Before(t.approved) && !now.Before(t.EndAt.Add(backoff))
 }
 
@@ -193,10 +196,12 @@ func (t *Task) end(exit string, at time.Time) { t.Phase, t.Exit, t.EndAt = Ended
 
 // taskWithoutOp returns the state of an order that has no op yet.
 func (d *Desk) taskWithoutOp(ctx context.Context, t Task) Task {
+	// While an order is being judged again, its old refusal doesn't count. Ask first, as the judgement may end in a request.
+	isRefused := t.Order.Refused != nil && !d.isPreparing(t.Order.Nonce)
 	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: t.Order.Client, ReadsAll: true}, t.Order.Nonce)
 	t.untried = errors.Is(err, request.ErrNotFound)
 	switch {
-	case t.untried && t.Order.Refused != nil:
+	case t.untried && isRefused:
 		t.end(t.Order.Refused.Why, t.Order.Refused.At)
 		t.Until = t.Order.Refused.Until
 	case t.untried:

@@ -10,6 +10,7 @@ const isVMID = text => /^[1-9]\d{2,8}$/.test(text);
 const inPath = {
   node: text => isNode(text) && text !== 'localhost', vmid: isVMID, storage: isStorage,
   volume: (text, { storage }) => isVolume(text) && text.startsWith(`${storage}:`), id: text => /^[A-Za-z0-9][A-Za-z0-9_:.-]{0,127}$/.test(text),
+  name: text => /^\.?[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/.test(text),
 };
 
 // fitPath returns the values in a path, or undefined if it is another path.
@@ -43,7 +44,9 @@ function parseForm(field, text = '') {
 // parseCall returns the listed call of a host-call's parameters, with its values.
 export function parseCall(params) {
   const [, method, path] = /^(\S+) ([^]*)$/.exec(params.call ?? '') ?? [];
-  const listed = calls.find(c => c.method === method && fitPath(c.path, path));
+  const samePath = calls.filter(c => c.method === method && fitPath(c.path, path)), pairs = (params.form ?? '').split('&');
+  const hasRequiredValues = c => Object.entries(c.must ?? {}).every(([name, only]) => !only || pairs.includes(`${name}=${only}`));
+  const listed = samePath.findLast(hasRequiredValues) ?? samePath[0];
   if (!listed) throw new Malformed('params.call', 'not a call that people can approve');
   const call = { ...listed, at: path, named: fitPath(listed.path, path), form: parseForm('params.form', params.form), old: parseForm('params.old', params.old) };
   const only = new Map(Object.entries({ ...call.must, ...call.may }));

@@ -52,7 +52,7 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 		Engine:   s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, RunningContainers: s.host.RunningContainers,
 		HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: lastRecycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
 
-		Backups: s.host, Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
+		Backups: s.host, BulkGuests: s.host.BulkGuests, Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 	})
 }
 

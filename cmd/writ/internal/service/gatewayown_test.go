@@ -278,7 +278,7 @@ func TestGatewayChecksStateOfGuest(t *testing.T) {
 	}
 	a := w.call(w.gateway, "POST", "/nodes/pve1/vzdump?mode=snapshot", "vmid=911&storage=local")
 	sent := w.sim.Requests()
-	if last := sent[len(sent)-1]; !strings.HasPrefix(a.text(), "UPID:") || last.Query != "mode=snapshot&remove=0" {
+	if last := sent[len(sent)-1]; !strings.HasPrefix(a.text(), "UPID:") || last.Query != "mode=snapshot&prune-backups=keep-all%3D1" {
 		t.Errorf("backup: got %+v and request %+v, want that older backups are kept", a, last)
 	}
 }

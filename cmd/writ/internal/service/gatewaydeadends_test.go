@@ -1,0 +1,135 @@
+package service
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+)
+
+func TestStopAllWithoutListPicksGuestsAsTheHostDoes(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	w.letStopsPass("100-199")
+	for _, vmid := range []int{100, 105, 911} {
+		w.sim.PowerGuest(vmid, true)
+	}
+	w.sim.SetHA(100, "started")
+	dave := w.pageWith("ui-dave", "PVEVMUser", "/vms/105")
+	dave.wantRefused("POST", "/nodes/pve1/stopall", "", "Permission check failed (/, VM.PowerMgmt")
+	dave.wantRefused("POST", "/nodes/pve1/suspendall", "vms=911", "Permission check failed")
+	alice := w.page("ui-alice")
+	alice.wantRefused("POST", "/nodes/pve1/suspendall", "vms=911", "guest 911 can't be stopped without approval")
+	alice.call("POST", "/nodes/pve1/stopall", "")
+	w.until("the shutdown of 105, and a request", func() bool { return !w.isRunning(105) && len(w.requests()) > 0 })
+	if open := w.requests(); len(open) != 1 || open[0].Plan.Target.Guest.VMID != 911 || !w.isRunning(911) {
+		t.Errorf("got %d requests, want one for 911", len(open))
+	}
+	if !w.isRunning(100) {
+		t.Error("the guest that HA manages was shut down")
+	}
+}
+
+func TestOnlyForwardedRestoreCanBeCanceled(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	archive := url.QueryEscape(w.backUp(911).VolID)
+	alice := w.page("ui-alice")
+	direct := alice
+	direct.at = w.host
+	w.fault(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmrestore", Stage: cluster.StageExtract, Times: -1})
+	restore := func(p page, more string) (task string) {
+		upid := p.call("POST", "/nodes/pve1/qemu", "storage=local-lvm&archive="+archive+more).text()
+		return "/nodes/pve1/tasks/" + url.PathEscape(upid)
+	}
+	alice.wantRefused("DELETE", restore(direct, "&vmid=911&force=1"), "", "left half done")
+	task := restore(alice, "&vmid=320")
+	alice.do("DELETE", task, "")
+	w.until("the end of the restore", func() bool { return strings.Contains(alice.call("GET", task+"/status", "").body, `"stopped"`) })
+}
+
+func TestCallIsJudgedAgainOnceItsObstacleIsGone(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	const iso = "local:iso/tools.iso"
+	w.addFile(iso)
+	alice := w.page("ui-alice")
+	alice.do("PUT", config911, "ide2="+url.QueryEscape(iso+",media=cdrom"))
+	const path = "/nodes/pve1/storage/local/content/" + iso
+	if log := strings.Join(alice.log(alice.call("DELETE", path, "").text()), "\n"); !strings.Contains(log, "911") || len(w.requests()) != 0 {
+		t.Fatalf("while the image is in the drive, got %q and %d requests", log, len(w.requests()))
+	}
+	alice.do("PUT", config911, "ide2="+url.QueryEscape("none,media=cdrom"))
+	if alice.do("DELETE", path, ""); w.hasVolume(iso) {
+		t.Error("the image is still there")
+	}
+}
+
+func TestRefusalForUnlistedStorageNamesSetup(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	w.sim.AddStorage(pvesim.Storage{ID: "later", Type: "dir", Path: "/mnt/later", Content: []string{"iso"}})
+	w.addFile("later:iso/tools.iso")
+	alice := w.page("ui-alice")
+	upid := alice.call("DELETE", "/nodes/pve1/storage/later/content/later:iso/tools.iso", "").text()
+	if log := strings.Join(alice.log(upid), "\n"); !strings.Contains(log, "writ setup") {
+		t.Errorf("got %q", log)
+	}
+}
+
+// addCephPool makes the simulator, which has no Ceph, answer for a pool with three copies.
+func (w *gatewayWorld) addCephPool() {
+	w.answerAlways("GET", cephPool+"/status", `{"size":3,"min_size":2,"crush_rule":"replicated_rule"}`)
+	w.answerAlways("PUT", cephPool, "null")
+}
+
+const cephPool = "/nodes/pve1/ceph/pool/rbd"
+
+// answerAlways makes the simulator accept a call that it doesn't know.
+func (w *gatewayWorld) answerAlways(method, path, data string) {
+	w.fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: method, Path: path, Status: 200, Body: `{"success":1,"data":` + data + `}`, Times: -1})
+}
+
+func TestFewerCopiesOfCephPoolCanBeApproved(t *testing.T) {
+	t.Parallel()
+	w := newCallSite(t)
+	w.addCephPool()
+	w.start()
+	alice := w.page("alice")
+	const form = "name=rbd&size=2&min_size=2&pg_autoscale_mode=on&crush_rule=replicated_rule&pg_num=128"
+	r := alice.asks("PUT", cephPool, form)
+	if old := w.documentOf(r).Params.Old; !strings.HasSuffix(old, "min_size=2&size=3") {
+		t.Errorf("people sign the old values %q", old)
+	}
+	w.sign(r)
+	if alice.do("PUT", cephPool, form); w.sent("PUT", cephPool) != 1 {
+		t.Error("the call wasn't sent once")
+	}
+	w.wantSound()
+}
+
+func TestReplicationOfGuestInRecycleBinStays(t *testing.T) {
+	t.Parallel()
+	w := newCallSite(t, "pve1", "pve2")
+	w.start()
+	w.remove(105)
+	w.page("alice").wantRefused("DELETE", "/cluster/replication/"+w.sim.AddReplication(105, "pve2"), "", "is in the recycle bin")
+}
+
+// addBackups gives a guest backups of the last hours.
+func (w *gatewayWorld) addBackups(vmid int, storage string, n int) (oldest string) {
+	w.t.Helper()
+	defer w.behind.Store(0)
+	for hours := 1; hours <= n; hours++ {
+		w.behind.Store(int64(hours) * int64(time.Hour))
+		v, err := w.sim.AddBackup(vmid, storage)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		oldest = v.VolID
+	}
+	return oldest
+}
