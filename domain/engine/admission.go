@@ -62,7 +62,7 @@ func (e *Engine) enqueue(l *liveJob) bool {
 // lockTarget waits until no other op has the target, and this instance may launch.
 func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	if c.Recovering {
-		lock, locked := e.targets.LockBlocked(l.recovery.preempted, c.Key, l.recovery.onQueued)
+		lock, locked := e.targets.LockBlocked(l.recovery.preempted, c.Key, recovering, l.recovery.onQueued)
 		l.target = lock
 		return job.TargetLocked{Stopping: !locked}
 	}
@@ -84,7 +84,7 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	if err := e.suspension.Suspended(); err != nil {
 		return job.TargetLocked{NotNow: "launching is stopped: " + err.Error()}
 	}
-	lock, blocked := e.targets.Lock(t.Context(), c.Key)
+	lock, blocked := e.targets.Lock(t.Context(), c.Key, turnOf(l.job.Intent()))
 	if err := e.suspension.Suspended(); err != nil && lock != nil {
 		e.targets.Unlock(lock)
 		return job.TargetLocked{NotNow: "launching is stopped: " + err.Error()}
@@ -99,6 +99,13 @@ func (e *Engine) lockTarget(l *liveJob, c job.LockTarget) job.TargetLocked {
 	}
 	l.target = lock
 	return job.TargetLocked{Blocked: blocked}
+}
+
+func turnOf(in op.Intent) turn {
+	if overrule := in.Params.OverruleShutdown; in.Class == op.GuestStop && overrule != nil && *overrule {
+		return overruling
+	}
+	return inTurn
 }
 
 // termEnded returns why a job need not wait any more.

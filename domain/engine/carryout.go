@@ -62,6 +62,9 @@ func (e *Engine) perform(ctx context.Context, l *liveJob, cmd job.Command) job.R
 	case job.AskTask:
 		defer e.recovery.limitHostQuestions(l.recovery)()
 		t, err := e.cfg.Host.Task(ctx, c.UPID)
+		if c.Class == op.GuestShutdown && l.target != nil {
+			e.targets.Yield(l.target)
+		}
 		res := job.TaskAsked{Task: t, Err: err}
 		if x := e.cfg.Executors[c.Class]; x != nil && err == nil {
 			res.PrecedesEffect = x.PrecedesEffect(t.ExitStatus)

@@ -230,7 +230,7 @@ func (e *Engine) WhileIdle(ctx context.Context, in op.Intent, do func()) error {
 	case <-ctx.Done():
 		return errors.New("writ is still taking up what was in flight")
 	}
-	lock, blocked := e.targets.Lock(ctx, in.Target.Key())
+	lock, blocked := e.targets.Lock(ctx, in.Target.Key(), inTurn)
 	if lock == nil {
 		return errors.New(cmp.Or(blocked, "an op is at work on the guest"))
 	}

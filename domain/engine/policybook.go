@@ -22,6 +22,7 @@ type PolicyBook struct {
 
 	enforcing sync.Mutex // held by Enforce, so that the last policy on record is the last one applied
 	current   atomic.Pointer[gate.Policy]
+	seen      seenPolicy
 }
 
 // Errors of a PolicyBook.
@@ -68,6 +69,7 @@ func (b *PolicyBook) apply(doc gate.PolicyDocument, serial uint64) (*gate.Policy
 		return nil, err
 	}
 	b.current.Store(p)
+	b.seen.note(serial, p)
 	return p, nil
 }
 

@@ -8,20 +8,20 @@ import (
 )
 
 // This file runs ops on one target one after another, in order of arrival, and limits how many run
-// at a time.
+// at a time. There is one exception: a stop that overrules a shutdown joins that shutdown.
 
 // targetLocks are the locks of all targets. Their methods may be called concurrently.
 type targetLocks struct {
 	slots chan struct{} // one for each op that is running
 
 	mu      sync.Mutex // guards what follows
-	queues  map[string][]chan struct{}
+	queues  map[string][]*targetLock
 	blocked map[string]map[string]string // why targets are blocked, by target and op or task
 }
 
 // newTargetLocks returns locks that let so many ops run in parallel.
 func newTargetLocks(parallel int) *targetLocks {
-	return &targetLocks{slots: make(chan struct{}, parallel), queues: make(map[string][]chan struct{}), blocked: make(map[string]map[string]string)}
+	return &targetLocks{slots: make(chan struct{}, parallel), queues: make(map[string][]*targetLock), blocked: make(map[string]map[string]string)}
 }
 
 // A targetLock is a locked target, or a place in the queue for it.
@@ -29,12 +29,34 @@ type targetLock struct {
 	key     string
 	granted chan struct{} // closed when the target is locked
 	hasSlot bool
+	turn    turn
+
+	// These are guarded by targetLocks.mu.
+	holds  bool // granted is closed
+	yields bool // the op only waits for its shutdown to end
+	joined bool // the op shares target and slot with a shutdown
+}
+
+// A turn says how an op waits for its target.
+type turn uint8
+
+const (
+	inTurn     turn = iota
+	recovering      // no op overtakes it
+	overruling      // a stop that ends a shutdown
+)
+
+func (t *targetLock) grant() {
+	if !t.holds {
+		t.holds = true
+		close(t.granted)
+	}
 }
 
 // Lock waits for the target and a slot. It returns nil if ctx ends first, or if the target is blocked, with
 // the reason.
-func (l *targetLocks) Lock(ctx context.Context, key string) (lock *targetLock, whyBlocked string) {
-	lock, locked := l.LockBlocked(ctx, key, func() {})
+func (l *targetLocks) Lock(ctx context.Context, key string, turn turn) (lock *targetLock, whyBlocked string) {
+	lock, locked := l.LockBlocked(ctx, key, turn, func() {})
 	if !locked {
 		l.Unlock(lock)
 		return nil, ""
@@ -43,12 +65,12 @@ func (l *targetLocks) Lock(ctx context.Context, key string) (lock *targetLock, w
 		l.Unlock(lock)
 		return nil, why
 	}
-	select {
-	case l.slots <- struct{}{}:
-		lock.hasSlot = true
-	case <-ctx.Done():
-		l.Unlock(lock)
-		return nil, ""
+	if !lock.joined { // all slots may be taken by shutdowns that hang
+		select {
+		case l.slots <- struct{}{}:
+			lock.hasSlot = true
+		case <-ctx.Done():
+		}
 	}
 	// Checked again, as select picks any of several ready cases.
 	if ctx.Err() != nil {
@@ -65,20 +87,46 @@ func (l *targetLocks) Lock(ctx context.Context, key string) (lock *targetLock, w
 // LockBlocked waits for the target even if it is blocked, so that recovery can settle what blocks it. queued
 // is called as soon as the caller is in the queue. If ctx ends first, the caller keeps its place there until
 // Unlock, so that no other op gets the target before it is blocked.
-func (l *targetLocks) LockBlocked(ctx context.Context, key string, queued func()) (lock *targetLock, locked bool) {
+func (l *targetLocks) LockBlocked(ctx context.Context, key string, turn turn, queued func()) (lock *targetLock, locked bool) {
 	l.mu.Lock()
-	granted := make(chan struct{})
+	lock = &targetLock{key: key, granted: make(chan struct{}), turn: turn}
 	if len(l.queues[key]) == 0 {
-		close(granted)
+		lock.grant()
 	}
-	l.queues[key] = append(l.queues[key], granted)
+	l.queues[key] = append(l.queues[key], lock)
+	l.admitStop(key)
 	l.mu.Unlock()
 	queued()
 	select {
-	case <-granted:
+	case <-lock.granted:
 	case <-ctx.Done():
 	}
-	return &targetLock{key: key, granted: granted}, ctx.Err() == nil // again, as select picks any ready case
+	return lock, ctx.Err() == nil // again, as select picks any ready case
+}
+
+// Yield lets a stop that overrules shutdowns share a target. Call it once the shutdown has its task: the op sends nothing
+// more, so the two can't race. Other ops wait until both have ended.
+func (l *targetLocks) Yield(lock *targetLock) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lock.yields = true
+	l.admitStop(lock.key)
+}
+
+// admitStop grants a target to the first overruling stop, if a shutdown has it alone and yields. Call it with mu held.
+func (l *targetLocks) admitStop(key string) {
+	queue := l.queues[key]
+	if len(queue) < 2 || !queue[0].yields || queue[1].holds {
+		return
+	}
+	i := 1 + slices.IndexFunc(queue[1:], func(t *targetLock) bool { return t.turn != inTurn })
+	if i == 0 || queue[i].turn != overruling {
+		return
+	}
+	stop := queue[i]
+	copy(queue[2:i+1], queue[1:i])
+	queue[1], stop.joined = stop, true
+	stop.grant()
 }
 
 // Unlock releases a target, or a place in the queue for it.
@@ -86,7 +134,7 @@ func (l *targetLocks) Unlock(lock *targetLock) {
 	if lock.hasSlot {
 		<-l.slots
 	}
-	l.leaveQueue(lock.key, lock.granted)
+	l.leaveQueue(lock)
 }
 
 // Block makes Lock refuse a target because of an op or a task.
@@ -136,24 +184,16 @@ func (l *targetLocks) Busy() []string {
 	return keys
 }
 
-// leaveQueue removes an op from the queue. If it had the target, the next op gets it.
-func (l *targetLocks) leaveQueue(key string, granted chan struct{}) {
+// leaveQueue removes an op from the queue. If it had the target alone, the next op gets it.
+func (l *targetLocks) leaveQueue(lock *targetLock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	queue := l.queues[key]
-	for i, c := range queue {
-		if c != granted {
-			continue
-		}
-		queue = append(queue[:i:i], queue[i+1:]...)
-		if i == 0 && len(queue) > 0 {
-			close(queue[0])
-		}
-		break
-	}
+	queue := slices.DeleteFunc(l.queues[lock.key], func(t *targetLock) bool { return t == lock })
 	if len(queue) == 0 {
-		delete(l.queues, key)
+		delete(l.queues, lock.key)
 		return
 	}
-	l.queues[key] = queue
+	l.queues[lock.key] = queue
+	queue[0].grant()
+	l.admitStop(lock.key)
 }

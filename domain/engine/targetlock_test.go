@@ -12,19 +12,19 @@ func TestCanceledRecoveryKeepsItsPlace(t *testing.T) {
 		const guest = "qemu/104"
 		locks := newTargetLocks(2)
 		at := func() {}
-		first, _ := locks.Lock(t.Context(), guest)
+		first, _ := locks.Lock(t.Context(), guest, inTurn)
 
 		wanted, letGo := context.WithCancel(t.Context())
 		recovery, came := make(chan *targetLock), make(chan bool, 1)
 		go func() {
-			held, ok := locks.LockBlocked(wanted, guest, at)
+			held, ok := locks.LockBlocked(wanted, guest, recovering, at)
 			came <- ok
 			recovery <- held
 		}()
 		synctest.Wait()
 		next := make(chan string)
 		go func() {
-			held, why := locks.Lock(t.Context(), guest)
+			held, why := locks.Lock(t.Context(), guest, inTurn)
 			if held != nil {
 				why = "nothing: it has the target"
 			}
@@ -63,7 +63,7 @@ func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 		{"UPID:pve1", ""},
 	} {
 		locks.Unblock(guest, step.ends)
-		held, why := locks.Lock(t.Context(), guest)
+		held, why := locks.Lock(t.Context(), guest, inTurn)
 		if why != step.want {
 			t.Errorf("after %s: blocked by %q, want %q", step.ends, why, step.want)
 		}
@@ -71,4 +71,56 @@ func TestTargetStaysBlockedUntilAllReasonsAreGone(t *testing.T) {
 			locks.Unlock(held)
 		}
 	}
+}
+
+// queueFor asks for a lock in the background, and returns it when it is granted.
+func queueFor(ctx context.Context, locks *targetLocks, key string, turn turn) <-chan *targetLock {
+	got := make(chan *targetLock, 1)
+	go func() {
+		lock, _ := locks.Lock(ctx, key, turn)
+		got <- lock
+	}()
+	synctest.Wait()
+	return got
+}
+
+func TestOverrulingStopJoinsRunningShutdown(t *testing.T) {
+	for _, shutdownEndsFirst := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			const guest = "qemu/104"
+			locks := newTargetLocks(1)
+			shutdown, _ := locks.Lock(t.Context(), guest, inTurn)
+			destroy, stop := queueFor(t.Context(), locks, guest, inTurn), queueFor(t.Context(), locks, guest, overruling)
+			if len(stop) > 0 {
+				t.Fatal("the stop has the target before the shutdown has its task")
+			}
+			locks.Yield(shutdown)
+			if synctest.Wait(); len(stop) == 0 {
+				t.Fatal("the stop waits for the shutdown")
+			}
+			first, second := <-stop, shutdown
+			if shutdownEndsFirst {
+				first, second = second, first
+			}
+			locks.Unlock(first)
+			if synctest.Wait(); len(destroy) > 0 {
+				t.Fatal("a third op has the target")
+			}
+			locks.Unlock(second)
+			locks.Unlock(<-destroy)
+		})
+	}
+}
+
+func TestOverrulingStopWaitsForRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const guest = "qemu/104"
+		locks := newTargetLocks(3)
+		shutdown, _ := locks.Lock(t.Context(), guest, inTurn)
+		locks.Yield(shutdown)
+		queueFor(t.Context(), locks, guest, recovering)
+		if stop := queueFor(t.Context(), locks, guest, overruling); len(stop) > 0 {
+			t.Error("the stop overtook an op whose request may still act")
+		}
+	})
 }

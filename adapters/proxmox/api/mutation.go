@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -33,6 +34,7 @@ const (
 	RemoveToken                         // the tombstone of an attempt that can't be repeated
 	Mark                                // the guest, in its description
 	Outdate                             // the digest of the guest's configuration, by a change without effect
+	Abort                               // the task with which another attempt shuts the guest down
 )
 
 // Scope is what an attempt is about. A mutation may name nothing else.
@@ -46,6 +48,7 @@ type Scope struct {
 	Node   string
 	Guest  op.Guest // zero if the target is none
 	Fenced string   // digest of the configuration after the fence's write
+	Task   UPID     // to be aborted
 }
 
 // Form is what a request must look like: its exact method and path, or the path's pattern, all parameters of must, any
@@ -70,6 +73,18 @@ func (s Scope) TokenPath() string { return TokensPath(s.User) + "/" + s.Token }
 
 // FullToken returns the token's name with its user.
 func (s Scope) FullToken() string { return s.User + "!" + s.Token }
+
+// IsOwnShutdown reports whether a task shuts the guest down with the token of an attempt.
+func (s Scope) IsOwnShutdown(task UPID) bool {
+	user, token, _ := strings.Cut(task.User, "!")
+	isOwn := user == s.User && AttemptTokenForm.MatchString(token)
+	isShutdown := task.Type == "qmshutdown" || task.Type == "vzshutdown"
+	onGuest := task.Node == s.Node && task.ID == FormatVMID(s.Guest.VMID)
+	return isOwn && isShutdown && onGuest
+}
+
+// Path returns the path of the task in the API.
+func (u UPID) Path() string { return "/nodes/" + u.Node + "/tasks/" + url.PathEscape(u.String()) }
 
 func (s Scope) isEntry() bool { return s.User != "" && EntryTokenForm.MatchString(s.Token) }
 
@@ -144,6 +159,11 @@ func (m Mutation) Check() error {
 		return m.outdates(path)
 	case Unprotect:
 		return m.liftsOwn(path)
+	case Abort:
+		if !s.IsOwnShutdown(s.Task) {
+			return fmt.Errorf("%s is no attempt's shutdown of %s", Clip(s.Task.String()), path)
+		}
+		return m.is(http.MethodDelete, s.Task.Path(), nil, nil)
 	}
 	return fmt.Errorf("kind %d is none", m.Kind)
 }

@@ -116,6 +116,8 @@ type powerResult struct {
 	// noOrphans is why no such process can be left; empty if that is unknown.
 	noOrphans string
 	elapsed   time.Duration // since the announcement
+	// overruledBy is the task of a stop that has ended this shutdown; empty if there is none.
+	overruledBy string
 }
 
 // uptimeTolerance is the maximum error of a guest's uptime compared with this program's clock.
@@ -161,6 +163,9 @@ func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 		w.unknown = "the guest has been put under HA since, which may yet act on the request: look at its HA state and its tasks"
 	}
 	if w.restarted, w.stayed, err = sameRun(ctx, p, w.now); err != nil {
+		return nil, err
+	}
+	if w.overruledBy, err = p.overrulingStop(ctx); err != nil {
 		return nil, err
 	}
 	if w.killed {
@@ -260,6 +265,8 @@ func (w *powerResult) unclear() (host.Finding, bool) {
 		return w.p.doneBefore(w.gone), true
 	case w.gone != "":
 		return newFinding(op.EffectUnknown, nil, w.gone), true
+	case w.overruledBy != "":
+		return w.overruled(), true
 	case w.killed:
 		return w.unfinished(), true
 	}

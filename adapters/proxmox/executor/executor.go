@@ -243,6 +243,7 @@ func (x *executor) send(ctx context.Context, t Attempt, as *api.Credential, p *t
 		return "", fmt.Errorf("launch: the host answered 200, but %w; it may have started the task", err)
 	}
 	log.Info("the host has started the task", "upid", upid)
+	h.overruleOwnShutdowns(ctx, t, log)
 	return upid, nil
 }
 

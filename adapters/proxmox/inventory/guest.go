@@ -175,6 +175,23 @@ func (h *Cluster) ReadConfigOf(ctx context.Context, node string, g op.Guest, que
 	return c, err
 }
 
+// PeekConfig reads a guest's configuration with one request to the target's node. It lists no storage and asks no other node, so
+// it lacks the status, and volumes whose names don't show their owner. Seen.Found is false if the guest isn't on that node.
+func (h *Cluster) PeekConfig(ctx context.Context, target op.Target) (GuestConfig, error) {
+	g, err := GuestOf(target)
+	if err != nil {
+		return GuestConfig{}, err
+	}
+	c, err := h.readConfig(ctx, target.Node, g, "")
+	switch {
+	case IsNoGuest(err, target.Node, g), isUnknownNode(err):
+		return GuestConfig{}, nil
+	case err != nil:
+		return GuestConfig{}, fmt.Errorf("read %s: %w", target, err)
+	}
+	return c, nil
+}
+
 // ReadDigest reads the digest of a guest's configuration, which changes with any of its content.
 func (h *Cluster) ReadDigest(ctx context.Context, node string, g op.Guest) (string, error) {
 	c, err := h.readConfig(ctx, node, g, "")

@@ -89,6 +89,8 @@ type Config struct {
 	Clock    journal.Clock
 	// WithoutApproval reports whether the policy lets a call pass the gateway; nil: none passes.
 	WithoutApproval func(ctx context.Context, in op.Intent) (bool, error)
+	// PeekGuest reads only the configuration of a guest at the target's node. It is required with WithoutApproval.
+	PeekGuest func(ctx context.Context, target op.Target) (op.Observed, error)
 	// Nonces lists the requests of all callers; nil: clients only see their own tasks.
 	Nonces func(ctx context.Context, q request.Query) (page []op.Nonce, next string, err error)
 	// Calls is only required for host-calls. So is Recycled, which returns the guests in the recycle bin, if there is one.

@@ -2,37 +2,56 @@ package orders
 
 import (
 	"context"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
 
+// recordWait is how long a call that stops a guest waits for the ledger.
+const recordWait = 3 * time.Second
+
 // Passes reports whether a call that stops, shuts down, reboots or resets a guest may go to the host without approval. If not,
 // [Desk.Order] asks people, or says why it can't. The error is an *UnavailableError.
 //
 // The host can't make such a call conditional, so a guest could be replaced between this check and the call. Forward it at once.
 func (d *Desk) Passes(ctx context.Context, by Caller, in op.Intent) (bool, error) {
-	if d.cfg.WithoutApproval == nil {
+	if d.cfg.WithoutApproval == nil || !slices.Contains(gate.PowerClasses(), in.Class) {
 		return false, nil
 	}
-	switch allowed, err := d.cfg.WithoutApproval(ctx, in); {
+	allowed, err := d.cfg.WithoutApproval(ctx, in)
+	switch {
 	case err != nil:
 		return false, unavailable("the guest can't be read: %v; nothing was done", err)
-	case !allowed:
-		return false, nil
-	case by.Page && !strings.Contains(by.AuthID, "!"):
+	case allowed && by.Page && !strings.Contains(by.AuthID, "!"):
 		return true, nil // people see which guest they click on, but a token is always a tool's
+	case !d.cfg.Engine.Leadership().Leads:
+		return false, nil // only the leader knows what tools have just seen and made
 	}
-	by.Page = false
-	seen, err := d.cfg.Host.ReadGuest(ctx, in.Target)
+	// The rest needs the record, and so does an order. Without the ledger, callers must learn that soon.
+	brief, cancel := context.WithTimeout(ctx, recordWait)
+	defer cancel()
+	g, err := d.loadGuest(brief, in.Target.Owner())
+	if err != nil || !allowed {
+		return false, err
+	}
+	read := d.cfg.PeekGuest
+	if g.IsHeld() {
+		read = d.cfg.Host.ReadGuest // its status shows whether people have kept it
+	}
+	seen, err := read(ctx, in.Target)
 	if err != nil {
 		return false, unavailable("the guest can't be read: %v; nothing was done", err)
 	}
+	by.Page = false
 	if !seen.Found || seen.Node != in.Target.Node {
 		return false, nil
 	}
+	ctx, cancel = context.WithTimeout(ctx, recordWait)
+	defer cancel()
 	w := opCall{by: by, in: in, seen: seen, guest: new(client.GuestOf(seen))}
 	if k, err := d.keepOf(ctx, w); k != nil || err != nil {
 		return false, err

@@ -26,13 +26,21 @@ import (
 type gatewayBench struct {
 	client            *http.Client
 	host, plain, writ string
+	sim               *pvesim.Sim
+	service           *Service
+	calls             *hostCalls
 }
 
 const benchSecret = "aaaaaaaa-1111-4111-8111-111111111111"
 
-func newGatewayBench(b *testing.B) *gatewayBench {
+func newGatewayBench(b *testing.B, nodes ...string) *gatewayBench {
 	b.Helper()
-	sim, err := pvesim.New(pvesim.Options{})
+	calls := new(hostCalls)
+	var note func(pvesim.Request)
+	if len(nodes) > 0 { // the reads of a single node are too fast to be noted
+		note = calls.note
+	}
+	sim, err := pvesim.New(pvesim.Options{Nodes: nodes, OnRequest: note})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -86,7 +94,7 @@ func newGatewayBench(b *testing.B) *gatewayBench {
 	b.Cleanup(plain.Close)
 	return &gatewayBench{
 		client: &http.Client{Transport: &http.Transport{TLSClientConfig: anyone, MaxIdleConnsPerHost: 128}},
-		host:   host.URL, plain: plain.URL, writ: s.GatewayURL,
+		host:   host.URL, plain: plain.URL, writ: s.GatewayURL, sim: sim, service: s, calls: calls,
 	}
 }
 

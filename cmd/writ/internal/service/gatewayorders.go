@@ -31,7 +31,7 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 	}
 	desk := orders.NewDesk(ctx, orders.Config{
 		Book: book, Store: store, Engine: s.engine, Host: s.host, Requests: s.desk, Standing: s.standingDesk, Clock: clock.System{}, Draw: newClaim,
-		Calls: s.host, Recycled: recycled,
+		Calls: s.host, Recycled: recycled, PeekGuest: s.peekGuest,
 		UPID: taskOf, Link: s.whereToApprove, WithoutApproval: s.withoutApproval, Nonces: s.desk.Nonces, Log: s.opts.Log,
 	})
 	s.closers = append(s.closers, func() error { desk.Stop(); return nil })

@@ -25,16 +25,6 @@ func (s *Service) ReloadPolicyFile(ctx context.Context, source op.Digest) (*gate
 	return s.enforcePolicy(ctx, source)
 }
 
-// withoutApproval reports whether the policy in force lets a call pass the gateway.
-func (s *Service) withoutApproval(ctx context.Context, in op.Intent) (bool, error) {
-	policy, err := s.policies.Current(ctx)
-	if err != nil || !policy.MayPass(in.Class) {
-		return false, nil //nolint:nilerr // the order that follows reports what is wrong with the policy
-	}
-	facts, err := s.host.Facts(ctx, in.Target)
-	return err == nil && policy.Passes(s.identity().Site, in, facts), err
-}
-
 // enforcePolicy accepts any file if source is zero.
 func (s *Service) enforcePolicy(ctx context.Context, source op.Digest) (*gate.Policy, error) {
 	file, err := config.ReadPolicy(s.opts.Config.Policy.Path)

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -20,12 +21,20 @@ import (
 // newReplicas returns the configurations of two instances that share a ledger.
 func newReplicas(t *testing.T) (w *gatewayWorld, first, second config.Config) {
 	t.Helper()
+	w, first, second, _ = newReplicasWithOutage(t)
+	return w, first, second
+}
+
+// newReplicasWithOutage also returns a function that stops the database.
+func newReplicasWithOutage(t *testing.T) (w *gatewayWorld, first, second config.Config, outage func()) {
+	t.Helper()
 	behind := storetest.NewMemory("0000000000000000").Served()
 	server, err := config.StartEventServer("127.0.0.1:0", esdbservertest.Strict(behind, esdbservertest.Options{}), config.EventAccess{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = server.Stop(canceledContext()) })
+	outage = sync.OnceFunc(func() { _ = server.Stop(canceledContext()) })
+	t.Cleanup(outage)
 	w = newGatewaySite(t)
 	w.conf.Store.Embedded.Path, w.conf.Store.EventStoreDB.Connection = "", "esdb://"+server.Addr+"?tls=false"
 	if err := ledger.Create(t.Context(), filepath.Join(t.TempDir(), "x"), "3f9c2ab41d6e4a70", w.conf.Store.EventStoreDB); err != nil {
@@ -37,7 +46,7 @@ func newReplicas(t *testing.T) (w *gatewayWorld, first, second config.Config) {
 		c.Serve.ProxmoxChanges = filepath.Join(own, "changes")
 		return c
 	}
-	return w, instance("first"), instance("second")
+	return w, instance("first"), instance("second"), outage
 }
 
 // A tool reaches the standby. Its error must not look like a success to tools. The standby also shows the leader's tasks.

@@ -1,0 +1,71 @@
+package service
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"testing"
+	"time"
+)
+
+// stop returns how long the host takes to start a task after a click on Stop.
+func (g *gatewayBench) stop(b *testing.B, at, ticket, csrf string) time.Duration {
+	b.Helper()
+	g.sim.PowerGuest(100, true)
+	r, err := http.NewRequestWithContext(b.Context(), http.MethodPost, at+"/api2/extjs/nodes/pve1/qemu/100/status/stop", nil)
+	if err != nil {
+		b.Fatal(err)
+	}
+	r.Header.Set("X-Requested-With", "XMLHttpRequest")
+	r.Header.Set("Cookie", "PVEAuthCookie="+url.QueryEscape(ticket))
+	r.Header.Set("CSRFPreventionToken", csrf)
+	began := time.Now()
+	resp, err := g.client.Do(r)
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer resp.Body.Close()
+	var a pageAnswer
+	if err := json.NewDecoder(resp.Body).Decode(&a); err != nil || !isHostsTask(a.text()) {
+		b.Fatalf("got %+v and %v, want the host's task", a, err)
+	}
+	return time.Since(began)
+}
+
+// BenchmarkStop clicks Stop while a storage and another node hang, at the gateway and at the host in turn.
+func BenchmarkStop(b *testing.B) {
+	g := newGatewayBench(b, "pve1", "pve2")
+	policy := "version: 1\npeople: {}\nroles: {}\nwithout_approval: " + setupsPowerRule + "\n"
+	if err := os.WriteFile(g.service.opts.Config.Policy.Path, []byte(policy), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	if _, err := g.service.ReloadPolicy(b.Context()); err != nil {
+		b.Fatal(err)
+	}
+	<-g.service.Ready()
+	g.sim.AddUser("ui-alice@pve", "correct horse")
+	g.sim.Grant("/", "ui-alice@pve", "Administrator", true)
+	ticket, csrf := g.sim.Ticket("ui-alice@pve")
+	hangStorageAndNode(b, g.sim)
+	var direct, through []time.Duration
+	var reads []int
+	for b.Loop() {
+		direct = append(direct, g.stop(b, g.host, ticket, csrf))
+		g.calls.take()
+		through = append(through, g.stop(b, g.writ, ticket, csrf))
+		reads = append(reads, readsBeforeStop(g.calls.take()))
+	}
+	slices.Sort(direct)
+	slices.Sort(through)
+	slices.Sort(reads)
+	middle := len(direct) / 2
+	b.ReportMetric(float64(direct[middle].Microseconds()), "host-µs")
+	b.ReportMetric(float64(through[middle].Microseconds()), "gateway-µs")
+	b.ReportMetric(float64(slices.Max(through).Microseconds()), "slowest-gateway-µs")
+	b.ReportMetric(float64(reads[middle]), "reads")
+	if added := through[middle] - direct[middle]; added > 200*time.Millisecond || reads[middle] > mostReadsBeforeStop {
+		b.Errorf("the gateway adds %s and %d reads, want at most 0.2 s and %d", added, reads[middle], mostReadsBeforeStop)
+	}
+}

@@ -1,0 +1,241 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/adapters/gateway"
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/internal/slowtest"
+)
+
+const (
+	// setupsPowerRule is the rule that setup writes if stopping needs no approval.
+	setupsPowerRule     = "[{classes: [guest-stop, guest-shutdown, guest-reboot, guest-reset], on: {vmids: [100-999999999]}}]"
+	mostReadsBeforeStop = 4
+)
+
+// hangStorageAndNode makes node pve2 hang, and every read of a node's storages.
+func hangStorageAndNode(tb testing.TB, sim *pvesim.Sim) {
+	tb.Helper()
+	for _, path := range []string{"/nodes/*/storage", "/nodes/*/storage/**"} {
+		hold, err := sim.Inject(cluster.Fault{Kind: cluster.FaultHold, Point: cluster.PointArrival, Method: "GET", Path: path, Times: -1})
+		if err != nil {
+			tb.Fatal(err)
+		}
+		tb.Cleanup(func() { hold.Remove(); hold.Release() })
+	}
+	if err := sim.Node("pve2", pvesim.NodeControl{Proxy: cluster.Hanging, Daemon: cluster.Hanging}); err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() { _ = sim.Node("pve2", pvesim.NodeControl{Proxy: cluster.Serving, Daemon: cluster.Serving}) })
+}
+
+func isHostsTask(upid string) bool {
+	u, err := gateway.ParseUPID(upid)
+	return err == nil && !u.Ours()
+}
+
+// readsBeforeStop counts the requests that the host got before a stop.
+func readsBeforeStop(calls []string) int {
+	return slices.IndexFunc(calls, func(c string) bool { return strings.Contains(c, "/status/stop") })
+}
+
+// letPass replaces the rules under without_approval.
+func (w *gatewayWorld) letPass(rules string) {
+	w.t.Helper()
+	w.editPolicy(func(text string) string {
+		text, _, _ = strings.Cut(text, "\nwithout_approval:")
+		return text + "\nwithout_approval: " + rules + "\n"
+	})
+	if _, err := w.service.ReloadPolicy(w.t.Context()); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// stops clicks Stop on a running guest, and reports whether the host got the call.
+func (p page) stops(vmid int) bool {
+	p.w.t.Helper()
+	p.w.sim.PowerGuest(vmid, true)
+	upid := p.call("POST", fmt.Sprintf("/nodes/pve1/qemu/%d/status/stop", vmid), "").text()
+	if !isHostsTask(upid) {
+		return false
+	}
+	p.w.finished(p.w.host, upid)
+	return !p.w.isRunning(vmid)
+}
+
+func TestStopReadsOnlyWhatItsRuleNeeds(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t, "pve1", "pve2")
+	w.sim.AddPool("test", "")
+	w.sim.SetPool(105, "test")
+	alice := w.page("ui-alice")
+	w.letPass("[{classes: [guest-stop], on: {storages: [local-lvm]}}]")
+	if !alice.stops(105) {
+		t.Error("a rule for storages doesn't let the stop pass")
+	}
+	hangStorageAndNode(t, w.sim)
+	const other = ", {classes: [guest-stop], on: {storages: [tank]}}]"
+	for rules, most := range map[string]int{
+		setupsPowerRule: mostReadsBeforeStop,
+		"[{classes: [guest-stop], on: {vmids: [105]}, only: {names: [web-3]}}" + other: mostReadsBeforeStop,
+		"[{classes: [guest-stop], on: {pools: [test]}}" + other:                        mostReadsBeforeStop + 1,
+	} {
+		w.letPass(rules)
+		var reads []int
+		for range 3 { // the service's own reads can fall into the same time
+			w.calls.take()
+			if !alice.stops(105) {
+				t.Fatalf("%s: the guest is still running", rules)
+			}
+			reads = append(reads, readsBeforeStop(w.calls.take()))
+		}
+		if slices.Min(reads) > most {
+			t.Errorf("%s: got %v reads, want at most %d", rules, reads, most)
+		}
+	}
+}
+
+func TestStopNeedsApprovalIfOnlyExcludesTheGuest(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	alice := w.page("ui-alice")
+	for _, only := range []string{"names: [db]", "tags: [test]", "nodes: [pve2]"} {
+		if w.letPass("[{classes: [guest-stop], on: {vmids: [105]}, only: {" + only + "}}]"); alice.stops(105) {
+			t.Errorf("%s: the stop passed", only)
+		}
+	}
+}
+
+func TestCallsPassWhileStorageAndNodeHang(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t, "pve1", "pve2")
+	w.add(pvesim.Guest{Kind: pvesim.LXC, VMID: 120, Node: "pve1", Name: "ct", Disks: []string{"local-lvm:1"}})
+	w.letPass(setupsPowerRule)
+	alice := w.page("ui-alice")
+	hangStorageAndNode(t, w.sim)
+	const vm = "/nodes/pve1/qemu/105"
+	for _, c := range [][3]string{
+		{"POST", vm + "/status/reset"},
+		{"POST", vm + "/status/reboot"},
+		{"POST", vm + "/status/shutdown", "forceStop=1"},
+		{"POST", vm + "/status/start"},
+		{"POST", vm + "/snapshot", "snapname=before"},
+		{"PUT", vm + "/config", "cores=2"},
+		{"PUT", vm + "/config", "protection=1"},
+		{"PUT", vm + "/config", "protection=0"},
+		{"PUT", "/nodes/pve1/lxc/120/config", "hostname=other"},
+		{"POST", "/nodes/pve1/lxc/120/status/stop"},
+		{"POST", "/nodes/pve1/stopall", "vms=105"},
+		{"POST", "/cluster/bulk-action/guest/shutdown", "vms=105"},
+		{"POST", "/nodes/pve1/qemu", "vmid=130"},
+	} {
+		w.sim.PowerGuest(105, !strings.HasSuffix(c[1], "start"))
+		w.sim.PowerGuest(120, true)
+		a := alice.call(c[0], c[1], c[2])
+		if a.Success != 1 || (a.text() != "" && !isHostsTask(a.text())) {
+			t.Fatalf("%v: got %s, want the host's answer", c, a.body)
+		}
+		w.finished(w.host, a.text())
+	}
+	w.sim.PowerGuest(911, true)
+	if a := w.call(w.gateway, "POST", "/nodes/pve1/qemu/911/status/stop"); !isHostsTask(a.text()) {
+		t.Errorf("a tool's stop: got %+v, want the host's task", a)
+	}
+}
+
+func TestStopPassesAtStandby(t *testing.T) {
+	t.Parallel()
+	w, first, second := newReplicas(t)
+	w.conf = &first
+	w.start()
+	standby, err := startTest(t, &second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stopTest(t, standby)
+	w.gateway = standby.GatewayURL
+	alice := w.page("ui-alice")
+	if w.letPass(setupsPowerRule); !alice.stops(105) {
+		t.Error("the standby refuses a stop that the leader's policy lets pass")
+	}
+	if a := w.call(w.gateway, "POST", "/nodes/pve1/qemu/911/status/stop"); !strings.Contains(a.Status, "not the leader") {
+		t.Errorf("a tool's stop: got %+v, want a refusal", a)
+	}
+	if w.letPass("[]"); alice.stops(105) {
+		t.Error("the standby goes by a policy that was replaced")
+	}
+}
+
+func TestStopPassesWithoutDatabase(t *testing.T) {
+	slowtest.OnlyInCI(t)
+	t.Parallel()
+	w, first, second, outage := newReplicasWithOutage(t)
+	w.conf = &first
+	w.start()
+	w.letPass("[{classes: [guest-stop], on: {vmids: [100-199]}}]")
+	standby, err := startTest(t, &second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	leader, alice := w.service, w.page("ui-alice")
+	defer func() {
+		w.service = nil
+		_, _ = leader.Stop(canceledContext()), standby.Stop(canceledContext()) // they can't resign
+	}()
+	outage()
+	for _, alice.at = range []string{leader.GatewayURL, standby.GatewayURL} {
+		if !alice.stops(105) {
+			t.Errorf("%s: the guest is still running", alice.at)
+		}
+	}
+	for _, vmid := range []int{105, 911} { // with and without a rule
+		w.sim.PowerGuest(vmid, true)
+		began := time.Now()
+		a := w.call(w.gateway, "POST", fmt.Sprintf("/nodes/pve1/qemu/%d/status/stop", vmid))
+		if took := time.Since(began); !strings.HasPrefix(a.Status, "500") || took > 15*time.Second || !w.isRunning(vmid) {
+			t.Errorf("a tool's stop of %d: got %+v after %s, want a refusal within seconds", vmid, a, took)
+		}
+	}
+}
+
+func TestApprovedStopOverrulesOwnShutdown(t *testing.T) {
+	t.Parallel()
+	for name, hasServiceUser := range map[string]bool{"service user": true, "shared token": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newGatewaySite(t)
+			if host := &w.conf.Host.Proxmox; hasServiceUser {
+				host.User, host.PasswordFile = simcluster.ServiceUser, writtest.File(t, "password", simcluster.AddServiceUser(w.sim)+"\n")
+			}
+			w.add(pvesim.Guest{Kind: pvesim.QEMU, VMID: 110, Name: "installer", Disks: []string{"local-lvm:1"}, Running: true, Deaf: true})
+			w.start()
+			alice := w.page("ui-alice")
+			alice.call("POST", "/nodes/pve1/qemu/110/status/shutdown", "forceStop=1&timeout=600")
+			shutdown := w.requests()[0]
+			w.sign(shutdown)
+			w.until("the shutdown's task", func() bool { return len(w.sim.Running()) > 0 })
+			alice.call("POST", "/nodes/pve1/qemu/110/status/stop", "overrule-shutdown=1")
+			stop := w.requests()[0]
+			w.sign(stop)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if a := w.service.engine.Wait(ctx, stop.Nonce); a.Outcome != job.Succeeded || w.isRunning(110) {
+				t.Fatalf("the stop: got %+v", a)
+			}
+			if a := w.service.engine.Wait(ctx, shutdown.Nonce); a.Outcome != job.Failed || !strings.Contains(a.Detail, "a stop overruled that") {
+				t.Errorf("the shutdown: got %+v, want it to have ended", a)
+			}
+			w.wantSound()
+		})
+	}
+}
