@@ -33,6 +33,8 @@ func callNeeds(in op.Intent) ([]need, error) {
 		n := volumeNeed(in.Target.Volume)
 		n.ways = append(n.ways, needAny("/storage/"+in.Target.Storage(), "Datastore.Allocate").ways...)
 		return []need{n}, nil
+	case c.Topic == class.Shell:
+		return []need{needAny("/nodes/"+in.Target.Node, "Sys.Console")}, nil
 	case c.Topic == class.Unprotection:
 		return guests("VM.Config.Options"), nil
 	case c.Topic == class.DiskReassign:

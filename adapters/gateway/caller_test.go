@@ -253,6 +253,9 @@ func orderCalls() []orderCall {
 		{"PUT", "/nodes/pve1/disks/wipedisk", "disk=/dev/sdx", op.Intent{}},
 		{"POST", "/nodes/pve1/qemu", "vmid=911&force=1&storage=local-lvm&archive=" + restore.Archive, op.Intent{Target: vm, Params: restore}},
 		{"POST", "/nodes/pve1/lxc", "vmid=912&force=1&restore=1&storage=local-lvm&ostemplate=" + ctBackup, op.Intent{Target: ct, Params: op.Params{Archive: ctBackup, Storage: "local-lvm"}}},
+		hostCall("POST", "/nodes/pve1/termproxy", "", op.Target{Node: "pve1"}),
+		hostCall("POST", "/nodes/pve1/vncshell", "", op.Target{Node: "pve1"}),
+		hostCall("POST", "/nodes/pve1/spiceshell", "", op.Target{Node: "pve1"}),
 		hostCall("DELETE", "/storage/local", "", op.Target{}),
 		hostCall("DELETE", "/cluster/replication/911-0", "", op.Target{}),
 		hostCall("PUT", "/nodes/pve1/qemu/911/config", "protection=0", vm),
@@ -276,7 +279,7 @@ func TestMayRequiresHostsPrivileges(t *testing.T) {
 		for _, granted := range []string{
 			"", "VM.Allocate", "VM.PowerMgmt", "VM.Snapshot", "VM.Snapshot.Rollback", "VM.Backup", "VM.Audit", "Datastore.Allocate", "Datastore.AllocateSpace", "Sys.Modify",
 			"Datastore.AllocateSpace VM.Backup", "Sys.Modify Datastore.Allocate", "Datastore.AllocateSpace VM.Allocate", "VM.Allocate Datastore.AllocateSpace Datastore.Allocate",
-			"VM.Allocate VM.Backup Datastore.AllocateSpace", "VM.Config.Options", "Sys.PowerMgmt", "VM.Replicate",
+			"VM.Allocate VM.Backup Datastore.AllocateSpace", "VM.Config.Options", "Sys.PowerMgmt", "VM.Replicate", "Sys.Console",
 		} {
 			if strings.Contains(c.path, "replication") && slices.Contains(strings.Fields(granted), "Datastore.Allocate") {
 				continue // enough for Proxmox VE 8, but not for the simulated version

@@ -18,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/client/orders"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -49,6 +50,10 @@ type Config struct {
 	HadOp func(ctx context.Context, vmid int) (bool, error)
 	// Users lists the host's users, for the record of failed sign-ins.
 	Users func(ctx context.Context) ([]string, error)
+	// Policy returns the policy in force.
+	Policy func(ctx context.Context) (*gate.Policy, error)
+	// OwnPorts returns the node on which writ runs, or "", and the ports that people use there.
+	OwnPorts func() (node string, ports []int)
 	// Proxies are trusted to name the client's address, like those on this machine.
 	Proxies []netip.Prefix
 	// Record keeps the writes that pass, and those that are refused.
@@ -100,7 +105,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	saveOwnNotes(r, c)
 	saveOwnTags(r, c)
-	if g.keep(w, r, c) {
+	if g.keep(w, r, c) || g.refuseLockout(w, r, c) {
 		return
 	}
 	switch v, judged := g.judge(w, r, c); {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client/orders"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
@@ -23,6 +24,9 @@ const callTime = 25 * time.Second
 
 // hostCall asks people to approve a call. Once they have, the same call runs its op, and gets the host's answer.
 func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, who Caller, in op.Intent) {
+	if g.answerShell(w, r, c, who, in) {
+		return
+	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), callTime) // as for an order
 	defer cancel()
 	session, err := g.cfg.Callers.SessionOf(r)
@@ -58,6 +62,8 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 		ReplyData(w, c.Format, a.Data)
 	case a.FromAPI && a.Status <= http.StatusNotImplemented, a.Status == http.StatusUnauthorized:
 		ReplyError(w, c.Format, a.Status, a.Text(), a.Errors)
+	case err == nil && topicOf(in) == class.Shell:
+		g.refuse(w, r, c, call.Verdict{Why: "another window has opened the approved shell: try again to ask for another one"})
 	case err == nil:
 		ReplyData(w, c.Format, nil) // a concurrent repetition has run it
 	case waits:
@@ -65,7 +71,7 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 	case errors.Is(err, orders.ErrNoGuest):
 		g.replyGuestMissing(w, r, c, in.Target)
 	case no:
-		g.refuse(w, r, c, call.Verdict{Why: err.Error()})
+		g.refuse(w, r, c, call.Verdict{Why: err.Error() + g.missingTopicHint(ctx, in)})
 	default:
 		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 	}

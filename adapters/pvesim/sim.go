@@ -83,7 +83,7 @@ func New(o Options) (*Sim, error) {
 	s.guests = guest.New(cl, s.api, s.tasks, s.storages)
 	s.backups = guest.NewBackups(cl, s.api, s.tasks, s.storages, s.guests)
 	users := newAccessCalls(cl, s.api)
-	s.api.Add(s.methods(), s.datacenterMethods(), s.pageMethods(), users.Methods(),
+	s.api.Add(s.methods(), s.datacenterMethods(), s.pageMethods(), s.shellMethods(), firewallMethods(), users.Methods(),
 		s.tasks.Methods(), s.storages.Methods(), s.guests.Methods(), s.backups.Methods())
 	s.storages.AddStorage(Storage{
 		ID: "local", Type: "dir", Path: "/var/lib/vz", Content: []string{"images", "rootdir", "iso", "vztmpl", "backup", "snippets"}, PruneBackups: "keep-all=1",

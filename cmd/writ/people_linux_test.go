@@ -2,6 +2,7 @@ package main
 
 import (
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -12,7 +13,10 @@ func TestPeopleAreAskedOnTerminal(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	m := newTeam(t)
 	phone, _ := m.invite("alice")
-	before := read(t, m.conf.Policy.Path)
+	before := read(t, m.conf.Policy.Path) + "without_approval: [{classes: [host-call], on: {topics: [shell]}}]\n"
+	must(t, os.WriteFile(m.conf.Policy.Path, []byte(before), 0o600))
+	second := func(answer string) question { return question{"Must a second person", []string{answer}} }
+	shell := func(answers ...string) question { return question{"Does a shell on a node need approval", answers} }
 	later := func() question { return question{"Number on the page", []string{"later"}} }
 	for _, c := range []struct {
 		line      string
@@ -21,9 +25,9 @@ func TestPeopleAreAskedOnTerminal(t *testing.T) {
 		says      string
 	}{
 		{"invite alice", []question{{"Retire the old passkey", []string{"yes"}}, later()}, 0, "--number NUMBER --retire-old yes"},
-		{"invite ben", []question{{"Must a second person", []string{"yes"}}, {"May ben approve", []string{""}}, later()}, 0, "their page hides that button"},
-		{"invite ben", []question{{"Must a second person", []string{"yes"}}, {"May ben approve", []string{"yes"}}, later()}, 0, "yes --destroy-now yes"},
-		{"invite ben", []question{{"Must a second person", []string{""}}, {"May ben approve", nil}, later()}, 0, "The policy is unchanged"},
+		{"invite ben", []question{second("yes"), shell(""), {"May ben approve", []string{""}}, later()}, 0, "their page hides that button"},
+		{"invite ben", []question{second("yes"), shell("no"), {"May ben approve", []string{"yes"}}, later()}, 0, "yes --destroy-now yes --approve-shell no"},
+		{"invite ben", []question{second(""), shell(), {"May ben approve", nil}, later()}, 0, "The policy is unchanged"},
 		{"people remove alice", []question{{"Change it?", []string{""}}}, 1, "Nothing was changed"},
 	} {
 		screen, code := runAtTerminal(t, writCommand(t, strings.Fields(c.line)...), c.questions)

@@ -21,6 +21,7 @@ type Changes struct {
 	Refused    uint64    `json:"refused,omitzero"` // attempts, including failed sign-ins
 	From       time.Time `json:"from,omitzero"`
 	Until      time.Time `json:"until,omitzero"`
+	Shells     []Shell   `json:"shells,omitzero"`
 }
 
 // maxLine is more than any line of the record of changes.
@@ -67,9 +68,11 @@ func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.
 			c.Missed += uint64(e.Gap.Missed)
 		case e.Result != nil:
 			delete(open, e.ID)
+			c.dropRefusedShell(e.Entry)
 		case e.Call != nil:
 			c.Passed++
 			open[e.ID] = true
+			c.addShell(e.Entry)
 		}
 	}
 	c.Unanswered = uint64(len(open))
@@ -122,6 +125,9 @@ func (r *Report) ChangeRows() []Row {
 		{"recorded", fmt.Sprintf("%d, from %s to %s", c.Passed, c.From.UTC().Format(time.RFC3339), c.Until.UTC().Format(time.RFC3339))},
 		{"without the host's answer, which may have made them", fmt.Sprint(c.Unanswered)},
 		{"passed without being recorded", fmt.Sprint(c.Missed)},
+	}
+	if len(c.Shells) > 0 {
+		rows = append(rows, Row{"shells on nodes, without approval", fmt.Sprint(len(c.Shells))})
 	}
 	if c.Refused > 0 {
 		rows = append(rows, Row{"attempts that were refused", fmt.Sprint(c.Refused)})

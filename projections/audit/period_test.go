@@ -45,7 +45,17 @@ var (
 
 func handIn(t *testing.T, l audit.Ledger, s period.Scope, seals ...seal.Seal) handedIn {
 	t.Helper()
-	r, err := period.Build(t.Context(), audit.NewStoreReader(l), func(context.Context, io.Writer) error { return nil }, s, audit.Options{Seals: seals})
+	return handInWithChanges(t, l, nil, s, seals...)
+}
+
+// handInWithChanges is handIn with lines of the record of changes.
+func handInWithChanges(t *testing.T, l audit.Ledger, changed []string, s period.Scope, seals ...seal.Seal) handedIn {
+	t.Helper()
+	changes := func(_ context.Context, w io.Writer) error {
+		_, err := io.WriteString(w, strings.Join(append(chained(changed...), ""), "\n"))
+		return err
+	}
+	r, err := period.Build(t.Context(), audit.NewStoreReader(l), changes, s, audit.Options{Seals: seals})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +143,7 @@ func eventful(t *testing.T) *record {
 
 func TestPeriodReportHasDatesGuestsPeopleAndExceptions(t *testing.T) {
 	r := eventful(t)
-	h := handIn(t, r.memory, period.Scope{})
+	h := handInWithChanges(t, r.memory, []string{shellChange("a", "23", "alice@pve", "termproxy")}, period.Scope{})
 	golden.Compare(t, "testdata/period.txt", []byte(h.text))
 	golden.Compare(t, "testdata/period.csv", []byte(h.csv))
 	if !h.Audit.Sound || strings.Contains(h.text, "None on record") {

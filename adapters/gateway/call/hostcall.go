@@ -23,6 +23,8 @@ func (m matched) hostCall(restarted ...int) Verdict {
 		case name == "id" && pageJobID.MatchString(m.Params.Get(name)): // the host chooses one instead
 		case name == "exclude" && m.Params.Get(name) == "" && !m.on("all"): // signers wouldn't see what it means
 			return refuse("exclude: if it is empty, the job backs up all guests: send all=1 with it, or leave it out")
+		case slices.Contains(m.checkedValues, name):
+			form[name] = m.Params[name]
 		case !MayBeSigned(name) && (name != "command" || !isNodeCommand(m.Params.Get(name))):
 			return refuse("%s: this call needs approval, and its value may be secret, so people can't be shown it: set it in a call of its own", clip(name))
 		case (name == "content" || name == "nodes") && len(m.Params[name]) == 1: // the page repeats the host's random order

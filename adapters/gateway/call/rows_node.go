@@ -37,7 +37,7 @@ var nodeRows = map[string]rule{
 	"POST /nodes/{node}/services/{service}/restart":      passes,
 	"POST /nodes/{node}/services/{service}/start":        passes,
 	"POST /nodes/{node}/services/{service}/stop":         refused("guests may depend on the service: stop it on the node"),
-	"POST /nodes/{node}/spiceshell":                      refused(noShells),
+	"POST /nodes/{node}/spiceshell":                      opensShell,
 	"POST /nodes/{node}/startall":                        passes,
 	"POST /nodes/{node}/status":                          stopsNode,
 	"POST /nodes/{node}/stopall":                         shutsDownMany,
@@ -46,13 +46,11 @@ var nodeRows = map[string]rule{
 	"PUT /nodes/{node}/subscription":                     passes,
 	"POST /nodes/{node}/suspendall":                      suspendsMany,
 	"DELETE /nodes/{node}/tasks/{upid}":                  stopsTask,
-	"POST /nodes/{node}/termproxy":                       refused(noShells),
+	"POST /nodes/{node}/termproxy":                       opensShell,
 	"PUT /nodes/{node}/time":                             passes,
-	"POST /nodes/{node}/vncshell":                        refused(noShells),
+	"POST /nodes/{node}/vncshell":                        opensShell,
 	"POST /nodes/{node}/wakeonlan":                       passes,
 }
-
-const noShells = "a shell on a node can bypass writ: open it on the node itself"
 
 // stopsTask refuses to stop destructive tasks: they would end half-way, and some continue anyway. A restore to a free number
 // destroys nothing, but only the gateway that forwarded it can tell it from a restore over a guest.

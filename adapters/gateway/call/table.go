@@ -14,6 +14,8 @@ type matched struct {
 	Call
 	row   Row
 	named map[string]string
+	// checkedValues are parameters that a rule has found to hold no secret, although other calls have secrets of that name.
+	checkedValues []string
 }
 
 // table returns the table, which has a row for each write of Proxmox VE 8 and 9. Most commands don't need it.

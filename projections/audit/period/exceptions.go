@@ -28,6 +28,7 @@ const (
 	Rollback       Kind = "rollback"
 	Alarm          Kind = "alarm"
 	Forgotten      Kind = "forgotten"
+	Shell          Kind = "shell"
 )
 
 type heading struct {
@@ -53,6 +54,7 @@ var headings = []heading{
 		Forgotten, "Periods that the host had forgotten",
 		"Proxmox VE no longer listed its tasks of these periods. A deletion without an order may have gone unnoticed.",
 	},
+	{Shell, "Shells on nodes without approval", "The policy let people open these. Root can do anything there, and the record doesn't show what was typed."},
 }
 
 // An Exception is something that an auditor should ask about.
@@ -132,6 +134,7 @@ func (p *replay) tasksRead(e outside.TasksRead) {
 // findExceptions adds those of operations and standing orders. It runs after the last event, because keys are removed and
 // outcomes are settled later.
 func (p *replay) findExceptions() {
+	p.addShells()
 	for _, o := range p.Orders {
 		found := o.exceptions(o.Signed)
 		for _, x := range found {
@@ -153,6 +156,19 @@ func (p *replay) findExceptions() {
 	slices.SortStableFunc(p.Exceptions, func(a, b Exception) int {
 		return cmp.Or(cmp.Compare(order(a.Kind), order(b.Kind)), cmp.Compare(a.rank, b.rank), a.At.Compare(b.At))
 	})
+}
+
+// addShells lists the period's shells, also in a report about one guest: a shell reaches every guest.
+func (p *replay) addShells() {
+	if p.Audit.Changes == nil {
+		return
+	}
+	for _, s := range p.Audit.Changes.Shells {
+		if p.has(s.At) {
+			title := fmt.Sprintf("%s opened a shell on node %s", s.User, s.Node)
+			p.Exceptions = append(p.Exceptions, Exception{Kind: Shell, At: s.At, Title: title, Text: "From " + s.Address + "."})
+		}
+	}
 }
 
 func (row *Operation) mark(k Kind) {

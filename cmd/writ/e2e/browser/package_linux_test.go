@@ -74,6 +74,7 @@ func TestFromPackageToPhone(t *testing.T) {
 
 	invite := m.atTerminal("writ", "invite", "ben")
 	invite.answers("second person", "yes")
+	invite.answers("Does a shell on a node need approval [yes]", "")
 	invite.answers(`May ben approve "Destroy now" [no]`, "")
 	ben := invite.enrols()
 	if screen := invite.ends(); !strings.Contains(screen, "ben can now approve as operator.") || !strings.Contains(screen, "no user named ben") || strings.Contains(screen, "no user named alice") {

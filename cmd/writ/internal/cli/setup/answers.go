@@ -11,8 +11,8 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/gate"
-	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/internal/text"
 )
@@ -130,16 +130,20 @@ func (g *guide) askGaps(ctx context.Context) error {
 		return err
 	}
 	if !g.fresh && g.f.completePolicy == "" {
-		var classes []op.Class
+		var lacking []string
 		for _, gap := range gaps {
-			classes = append(classes, gap.rule.Classes...)
+			lacking = append(lacking, gap.names())
 		}
 		g.say("These can't be approved everywhere, or not on storages that are added later.\n"+
-			"So their buttons in Proxmox VE can fail:\n  %s", strings.Trim(yamlList(classes), "[]"))
+			"So their buttons in Proxmox VE can fail:\n  %s", strings.Join(lacking, "\n  "))
 	}
 	fill, err := g.yesOrNo(ctx, g.asks && !g.fresh, "complete-policy", g.f.completePolicy, "Add them to the policy", g.fresh)
 	if fill {
 		g.policy.fill(gaps)
+	}
+	// A person who works alone would only approve their own shells.
+	if g.fresh && !slices.Contains(g.policy.document().MissingTopics(), class.Shell) {
+		g.policy.setShellsPass(true)
 	}
 	return err
 }

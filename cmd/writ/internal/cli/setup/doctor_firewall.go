@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	hostfirewall "github.com/writ-pve/writ/domain/firewall"
 )
 
 // The gateway forwards calls with their callers' own rights, so people must keep those. Only the network can close the host's own
@@ -41,6 +43,7 @@ func (dr *doctor) proposeFirewall(ctx context.Context, emergency netip.Addr) fir
 	dr.progress("read the nodes' addresses")
 	nodes, err := dr.host.Access.NodeAddresses(ctx)
 	f := newFirewall(nodes, ownAddresses(ctx, dr.conf.Host.Proxmox), emergency)
+	f.Rules = append(f.Rules, ownPortRules(dr.conf)...)
 	if err != nil {
 		f.Missing = append(f.Missing, "add the addresses of all nodes, which can't be read: "+err.Error())
 	}
@@ -48,6 +51,14 @@ func (dr *doctor) proposeFirewall(ctx context.Context, emergency netip.Addr) fir
 		f.Missing = append(f.Missing, "set up the gateway (serve.proxmox_listen): without it, people and tools lose access to Proxmox VE")
 	}
 	return f
+}
+
+// ownPortRules returns the rules that keep writ's ports open, if this machine is a node.
+func ownPortRules(c *config.Config) []string {
+	if files.Stat(nodeFolder) == nil {
+		return nil
+	}
+	return hostfirewall.AcceptRules(c.PublicPorts())
 }
 
 // ownAddresses returns the addresses from which this machine reaches the nodes. Connecting a UDP socket only looks up the route,
@@ -103,8 +114,9 @@ func newFirewall(nodes map[string]netip.Addr, own []netip.Addr, emergency netip.
 		f.Rules = append(f.Rules, a.Address.String()+" # "+a.Of)
 	}
 	// After all rules, the firewall accepts this port from the local network, whatever policy_in says (pve-firewall
-	// Firewall.pm#enable_host_firewall). So the DROP is needed.
-	f.Rules = append(f.Rules, "", "[RULES]", "IN ACCEPT -source +writ-direct -p tcp -dport "+apiPort, "IN DROP -p tcp -dport "+apiPort)
+	// Firewall.pm#enable_host_firewall). So the DROP is needed. The set has its scope, because proxmox-firewall before 1.2.0
+	// can't parse a name without one, and then builds no rules at all.
+	f.Rules = append(f.Rules, "", "[RULES]", "IN ACCEPT -source +dc/writ-direct -p tcp -dport "+apiPort, "IN DROP -p tcp -dport "+apiPort)
 	return f
 }
 

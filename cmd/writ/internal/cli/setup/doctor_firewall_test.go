@@ -18,7 +18,7 @@ func TestFirewallAcceptsListedAddressesBeforeItDrops(t *testing.T) {
 198.51.100.7 # emergency
 
 [RULES]
-IN ACCEPT -source +writ-direct -p tcp -dport 8006
+IN ACCEPT -source +dc/writ-direct -p tcp -dport 8006
 IN DROP -p tcp -dport 8006`
 	if got := strings.Join(f.Rules, "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

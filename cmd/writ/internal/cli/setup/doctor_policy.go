@@ -65,7 +65,21 @@ func (dr *doctor) checkPolicy() []Finding {
 	for _, warning := range policy.Warnings() {
 		d.add(Warn, "policy", "change "+path+", and reload the service", "%s", warning)
 	}
+	dr.warnOfMissingTopics(d)
 	return d.Checks
+}
+
+// warnOfMissingTopics names the topics that setup would add. Other policies are written by hand, and may leave topics out on purpose.
+func (dr *doctor) warnOfMissingTopics(d *Diagnosis) {
+	policy, err := readPolicyDraft(dr.conf.Policy.Path)
+	if err != nil || dr.conf.Serve.ProxmoxListen == "" {
+		return
+	}
+	for _, g := range policy.gaps() {
+		if len(g.rule.On.Topics) > 0 {
+			d.add(Warn, "policy", "sudo writ setup --complete-policy yes", "no role allows %s, so the gateway refuses these calls", g.names())
+		}
+	}
 }
 
 // grantWipe adds the rights to wipe pools to what ReachOf has returned. It reports whether the policy allows wiping.

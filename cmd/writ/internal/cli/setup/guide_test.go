@@ -137,7 +137,7 @@ func TestSetupWithoutCertificateSaysWhatWorks(t *testing.T) {
 	c := s.config()
 	doc := config.PolicyInForce(c.Policy.Path).Document()
 	if !strings.HasPrefix(c.Serve.URL, "http://localhost:") || !strings.HasPrefix(c.Serve.ProxmoxListen, "127.0.0.1:") || c.TokensFile == "" ||
-		doc.Roles[everydayRole].Allow[0].Undo != "14d" || len(doc.WithoutApproval) != 1 {
+		doc.Roles[everydayRole].Allow[0].Undo != "14d" || len(doc.WithoutApproval) != 2 {
 		t.Errorf("got\n%s", s.files())
 	}
 }

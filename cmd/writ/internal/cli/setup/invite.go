@@ -24,7 +24,7 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-type inviteFlags struct{ config, role, number, secondPerson, destroyNow, retireOld string }
+type inviteFlags struct{ config, role, number, secondPerson, approveShell, destroyNow, retireOld string }
 
 // An inviteResult is the output of invite.
 type inviteResult struct {
@@ -62,6 +62,7 @@ Without a terminal it takes two steps: the first prints the link, and the second
 	fl.StringVar(&f.role, "role", "", "the everyday role, if it has another name than "+everydayRole)
 	fl.StringVar(&f.number, "number", "", "the number that the person's page shows for their new passkey")
 	fl.StringVar(&f.secondPerson, "second-person", "", "whether another person than the requester must approve from now on: yes or no")
+	fl.StringVar(&f.approveShell, "approve-shell", "", "whether a shell on a node needs approval from now on: yes or no")
 	fl.StringVar(&f.destroyNow, "destroy-now", "", "whether the person joins the role "+ownerRole+", which empties the recycle bin: yes or no")
 	fl.StringVar(&f.retireOld, "retire-old", "", "whether the new passkey replaces the person's other passkeys: yes or no")
 	return cmd
@@ -79,8 +80,12 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 	if err != nil {
 		return err
 	}
+	wasAlone := e.policy.document().Roles[cmp.Or(role, everydayRole)].RequesterCounts
 	second, err := e.askSecondPerson(ctx, f.secondPerson, role)
 	if err != nil {
+		return err
+	}
+	if f.approveShell, err = e.askShells(ctx, f.approveShell, wasAlone && second); err != nil {
 		return err
 	}
 	owner, err := e.askDestroyNow(ctx, f.destroyNow, role != "" || second)
@@ -364,6 +369,9 @@ func (r inviteResult) text(w io.Writer, f inviteFlags, second, owner bool) {
 	}
 	if len(r.Retired) > 0 {
 		command += " --retire-old yes"
+	}
+	if f.approveShell != "" {
+		command += " --approve-shell " + f.approveShell
 	}
 	if f.config != config.DefaultPath() {
 		command += " --config " + files.ShellQuote(f.config)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
@@ -166,12 +165,16 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 }
 
 // stopNeedsApproval reports whether people are asked before any guest is stopped.
-func (p policyDraft) stopNeedsApproval() bool { return len(p.document().WithoutApproval) == 0 }
+func (p policyDraft) stopNeedsApproval() bool {
+	return !slices.ContainsFunc(p.document().WithoutApproval, stopsGuests)
+}
+
+func stopsGuests(r gate.PowerRule) bool { return !r.IsForShells() }
 
 func (p policyDraft) setStopNeedsApproval(needs bool) {
 	switch rule, _ := p.everydayRule(); {
 	case needs:
-		p.set("", "without_approval")
+		p.removeUnapproved(stopsGuests)
 	case p.stopNeedsApproval():
 		p.add(ruleText(gate.PowerClasses(), rule), "without_approval")
 	}
@@ -183,7 +186,16 @@ type gap struct {
 	rule gate.Rule
 }
 
-// gaps returns the rules that it takes to cover every class that needs approval. Storages and the cluster's settings
+// names lists the gap's classes, with the topics of host-call.
+func (g gap) names() string {
+	names := strings.Trim(yamlList(g.rule.Classes), "[]")
+	if len(g.rule.On.Topics) > 0 {
+		names += " with the topics " + strings.Trim(yamlList(g.rule.On.Topics), "[]")
+	}
+	return names
+}
+
+// gaps returns the rules that it takes to cover every class and topic that needs approval. Storages and the cluster's settings
 // belong to no guest, so they are left out if the everyday role only has some guests.
 func (p policyDraft) gaps() []gap {
 	like, found := p.everydayRule()
@@ -206,10 +218,12 @@ func (p policyDraft) gaps() []gap {
 		g := gap{everydayRole, gate.Rule{On: like.On, Only: like.Only}}
 		switch {
 		case c == op.HostCall:
-			if allowed || !everywhere {
+			missing := doc.MissingTopics()
+			hasTopics := slices.ContainsFunc(doc.Roles[everydayRole].Allow, func(r gate.Rule) bool { return len(r.On.Topics) > 0 })
+			if len(missing) == 0 || (!everywhere && !hasTopics) {
 				continue
 			}
-			g.rule = gate.Rule{On: gate.On{Topics: class.Topics()}}
+			g.rule = gate.Rule{On: gate.On{Topics: missing}}
 		case c.Benign() || c.OrderedBy() != "":
 			continue
 		case c.ActsOnGuest():

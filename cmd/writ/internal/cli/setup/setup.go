@@ -79,7 +79,7 @@ func (f setupFlags) guided(c *console.Console) bool {
 func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.StringVar(&f.recycleBin, "recycle-bin", "", "how long removed guests can be kept, such as 14d, or none")
 	fl.StringVar(&f.approveStop, "approve-stop", "", "whether stopping or rebooting a guest needs approval: yes or no")
-	fl.StringVar(&f.completePolicy, "complete-policy", "", "whether to add the classes and storages that the policy lacks: yes or no")
+	fl.StringVar(&f.completePolicy, "complete-policy", "", "whether to add the classes, topics and storages that the policy lacks: yes or no")
 	fl.StringVar(&f.wipeRights, "wipe-rights", "",
 		"whether writ gets the rights to wipe pools, which are nearly an administrator's: yes or no (default: unchanged, at first no)")
 	fl.StringVar(&f.certificate, "certificate", "",

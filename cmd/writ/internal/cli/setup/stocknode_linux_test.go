@@ -16,9 +16,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -121,7 +123,7 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	host, s := playStockNode(t), newSite(t)
 	screen := pressEnter(t, s.without("--key")[1:])
-	for _, want := range []string{"Certificate [own]", "Phones can't make passkeys", "to make one [new]", "Without a passphrase", "All is set up."} {
+	for _, want := range []string{"Certificate [own]", "Phones can't make passkeys", "to make one [new]", "Without a passphrase", "IN ACCEPT -p tcp", "All is set up."} {
 		if !strings.Contains(screen, want) {
 			t.Errorf("want %q in\n%s", want, screen)
 		}
@@ -136,6 +138,11 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	}
 	if !strings.HasPrefix(read(t, c.TLS.CertFile), read(t, filepath.Join(nodeFolder, "pve-ssl.pem"))) {
 		t.Error("the service doesn't have the node's certificate")
+	}
+	doctorOnly := func(c *console.Console) []*cobra.Command { return []*cobra.Command{NewDoctorCommand(c)} }
+	_, said := writtest.Run(t, doctorOnly, "doctor", "--bypass", "--config", s.path("writ.yaml"))
+	if want := "IN ACCEPT -p tcp -dport " + strings.TrimPrefix(c.Serve.ProxmoxListen, "0.0.0.0:"); !strings.Contains(said, want) {
+		t.Errorf("want %q in\n%s", want, said)
 	}
 	key := filepath.Join(filepath.Dir(nodeKeyFile), "writ_alice")
 	signer, err := ssh.ParsePrivateKey([]byte(read(t, key)))

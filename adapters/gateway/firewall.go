@@ -1,0 +1,113 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/adapters/gateway/call"
+	"github.com/writ-pve/writ/domain/firewall"
+)
+
+const clusterFirewall = "/cluster/firewall"
+
+func nodeFirewall(node string) string { return "/nodes/" + node + "/firewall" }
+
+// refuseLockout refuses to turn the firewall on if it would close writ's own ports. It reports whether it has answered. It reads as
+// the caller, so the refusal reveals nothing.
+func (g *Gateway) refuseLockout(w http.ResponseWriter, r *http.Request, c call.Call) bool {
+	if c.Method != http.MethodPut || !strings.HasSuffix(c.Path, "/firewall/options") {
+		return false
+	}
+	node, ports := g.cfg.OwnPorts()
+	if node == "" || len(ports) == 0 || !mayClosePorts(c, node) {
+		return false
+	}
+	if _, ok := g.identify(w, r, c); !ok {
+		return true
+	}
+	var closed []int
+	session, err := g.cfg.Callers.SessionOf(r)
+	if err == nil {
+		closed, err = closedBy(r.Context(), session, c, node, ports)
+	}
+	switch {
+	case err != nil:
+		refuseCaller(w, c, err)
+	case len(closed) > 0:
+		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf(
+			"the firewall would close writ's ports on node %s, and lock you out. First add and enable these rules at the top of Datacenter > Firewall: %s",
+			node, strings.Join(firewall.AcceptRules(closed), "; "))})
+	default:
+		return false
+	}
+	return true
+}
+
+// mayClosePorts reports whether a call can make the node's firewall close ports, whatever the present options are. So turning the
+// firewall off never waits for a read.
+func mayClosePorts(c call.Call, node string) bool {
+	return slices.ContainsFunc([]firewall.Options{{}, {Enable: "1", PolicyIn: "ACCEPT"}, {Enable: "1", NodeEnable: "0"}}, func(o firewall.Options) bool {
+		return optionsAfter(c, node, o).ClosesPorts()
+	})
+}
+
+// optionsAfter applies a call to the options. The host deletes before it sets (pve-firewall API2/Firewall/Cluster.pm#set_options).
+func optionsAfter(c call.Call, node string, o firewall.Options) firewall.Options {
+	apply := func(name string, value *string) {
+		if c.Params.Has(name) || slices.Contains(deletedBy(c), name) {
+			*value = c.Params.Get(name)
+		}
+	}
+	switch strings.TrimSuffix(c.Path, "/options") {
+	case clusterFirewall:
+		apply("enable", &o.Enable)
+		apply("policy_in", &o.PolicyIn)
+	case nodeFirewall(node), nodeFirewall("localhost"):
+		apply("enable", &o.NodeEnable)
+	}
+	return o
+}
+
+// closedBy returns those of a node's ports that a change of the firewall's options would close.
+func closedBy(ctx context.Context, s Session, c call.Call, node string, ports []int) ([]int, error) {
+	ofCluster, err := readSettings(ctx, s, clusterFirewall+"/options")
+	if err != nil {
+		return nil, err
+	}
+	ofNode, err := readSettings(ctx, s, nodeFirewall(node)+"/options")
+	if err != nil {
+		return nil, err
+	}
+	now := firewall.Options{Enable: ofCluster["enable"], PolicyIn: ofCluster["policy_in"], NodeEnable: ofNode["enable"]}
+	if now.ClosesPorts() || !optionsAfter(c, node, now).ClosesPorts() {
+		return nil, nil
+	}
+	rules, err := readRules(ctx, s, node)
+	return firewall.Closed(rules, ports), err
+}
+
+// readRules returns the rules of a node in the host's order, with the members of groups in their place.
+func readRules(ctx context.Context, s Session, node string) ([]firewall.Rule, error) {
+	var all []firewall.Rule
+	for _, at := range []string{nodeFirewall(node), clusterFirewall} {
+		var rules []firewall.Rule
+		if err := s.Read(ctx, at+"/rules", "", &rules); err != nil {
+			return nil, err
+		}
+		for _, rule := range rules {
+			if rule.Type != "group" || !rule.Applies() {
+				all = append(all, rule)
+				continue
+			}
+			var members []firewall.Rule
+			if err := s.Read(ctx, clusterFirewall+"/groups/"+rule.Action, "", &members); err != nil {
+				return nil, err
+			}
+			all = append(all, members...)
+		}
+	}
+	return all, nil
+}

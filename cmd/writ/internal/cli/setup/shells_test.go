@@ -1,0 +1,84 @@
+package setup
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/class"
+)
+
+func TestShellsAndStopsAreSeparateAnswers(t *testing.T) {
+	p := defaultPolicy(t, allGuests)
+	p.setShellsPass(true)
+	for _, step := range []struct {
+		change        func()
+		shells, stops bool // pass
+	}{
+		{func() { p.setStopNeedsApproval(true) }, true, false},
+		{func() { p.setStopNeedsApproval(false) }, true, true},
+		{func() { p.setShellsPass(false) }, false, true},
+		{func() { p.setStopNeedsApproval(true) }, false, false},
+	} {
+		step.change()
+		must(t, p.check())
+		if p.shellsPass() != step.shells || p.stopNeedsApproval() == step.stops {
+			t.Fatalf("want shells: %t, stops: %t in\n%s", step.shells, step.stops, p.text)
+		}
+	}
+}
+
+func TestSecondPersonEndsShellsWithoutApproval(t *testing.T) {
+	for _, c := range []struct {
+		given       string
+		secondIsNew bool
+		want        string
+	}{{"", true, "yes"}, {"no", true, "no"}, {"", false, ""}, {"yes", false, "yes"}} {
+		e := enrolment{app: &app{&console.Console{Err: new(strings.Builder)}}, policy: defaultPolicy(t, allGuests)}
+		e.policy.setShellsPass(true)
+		if got, err := e.askShells(t.Context(), c.given, c.secondIsNew); err != nil || got != c.want || e.policy.shellsPass() == (got == "yes") {
+			t.Errorf("%+v: got %q, %v, and\n%s", c, got, err, e.policy.text)
+		}
+	}
+}
+
+func TestSetupOffersNewTopics(t *testing.T) {
+	t.Parallel()
+	const step = "writ setup --complete-policy yes"
+	s := newSite(t)
+	code, said := s.run("--yes", "--certificate", "none")
+	p, err := readPolicyDraft(s.path("policy.yaml"))
+	must(t, err)
+	if code != 0 || strings.Contains(said, step) || !config.PolicyInForce(p.path).ShellPasses("pve1") {
+		t.Fatalf("a new policy: exit code %d:\n%s\n%s", code, said, p.text)
+	}
+	p.setShellsPass(false)
+	p.text = strings.Replace(p.text, yamlList(class.Topics()), "[retention]", 1)
+	must(t, p.write())
+	if code, said = s.run("--yes"); code != 0 || !strings.Contains(said, step) || !strings.Contains(said, "vmid-reuse") || read(t, p.path) != p.text {
+		t.Errorf("an older policy: exit code %d, want no change, and doctor's advice:\n%s", code, said)
+	}
+	s.setup(0, "vmid-reuse", "--yes", "--complete-policy", "yes")
+	if policy := config.PolicyInForce(p.path); len(policy.Document().MissingTopics()) > 0 || policy.ShellPasses("pve1") {
+		t.Errorf("want every topic, and approval for shells, in\n%s", read(t, p.path))
+	}
+}
+
+func TestRulesKeepOwnPortsOpenOnNode(t *testing.T) {
+	defer func(folder string) { nodeFolder = folder }(nodeFolder)
+	c := &config.Config{Listen: "0.0.0.0:7420"}
+	c.Serve.ProxmoxListen = ":8007"
+	nodeFolder = t.TempDir()
+	want := []string{"IN ACCEPT -p tcp -dport 7420", "IN ACCEPT -p tcp -dport 8007"}
+	if got := ownPortRules(c); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if c.Listen = config.DefaultListen; !slices.Equal(ownPortRules(c), want[1:]) {
+		t.Errorf("with a page behind a proxy: got %q", ownPortRules(c))
+	}
+	if nodeFolder += "/missing"; len(ownPortRules(c)) > 0 {
+		t.Errorf("on another machine: got %q", ownPortRules(c))
+	}
+}
