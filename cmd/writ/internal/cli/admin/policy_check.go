@@ -223,6 +223,9 @@ func (s policySummary) text(w io.Writer, err error) {
 			fmt.Fprint(w, "\nWITHOUT APPROVAL, THROUGH THE GATEWAY (never writ's own guests)\n")
 		}
 		fmt.Fprintf(w, "  - %s\n", ruleWords(gate.Rule{Classes: r.Classes, On: r.On, Only: r.Only}))
+		if r.IsForShells() {
+			fmt.Fprint(w, "    Root in a node's shell can destroy anything, also writ's own guests.\n")
+		}
 	}
 	s.atOnceText(w)
 	for _, warning := range s.Warnings {
