@@ -184,7 +184,7 @@ func TestPagesFindResults(t *testing.T) {
 	expect(t, "the first day", r.list(t, change.Query{Limit: 5, Until: noon.Add(time.Hour)}), want[1:])
 	expect(t, "the second day", r.list(t, change.Query{Limit: 5, From: noon.Add(time.Hour)}), want[:1])
 	r.begin(t, 106)(change.Result{Status: 200, Task: "UPID:pve1:0000B346"})
-	expect(t, "one task", r.list(t, change.Query{Limit: 1, Search: "upid:PVE1:0000b3"}), []string{"106 done"})
+	expect(t, "one task", r.list(t, change.Query{Limit: 1, Search: "upid:PVE1:0000b3"}), []string{"106 started"})
 }
 
 func TestLongLinesMakeShortPages(t *testing.T) {

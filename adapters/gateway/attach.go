@@ -26,13 +26,17 @@ func (g *Gateway) refuseAttachment(w http.ResponseWriter, r *http.Request, c cal
 		if _, ok := g.identify(w, r, c); !ok {
 			return true
 		}
+		if err := g.mayAttach(r, a); err != nil {
+			refuseCaller(w, c, err)
+			return true
+		}
 		waiting, err := g.cfg.Orders.Waiting(r.Context(), a.Owner)
 		if err != nil {
 			ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 			return true
 		}
 		if waiting != nil {
-			g.refuse(w, r, c, call.Verdict{Why: whyNotAttached(a, *waiting)})
+			g.refuse(w, r, c, call.Verdict{Why: g.whyNotAttached(r, a, *waiting)})
 			return true
 		}
 	}
@@ -50,7 +54,10 @@ func (g *Gateway) ownerInBin(ctx context.Context, volume string) int {
 	return 0
 }
 
-func whyNotAttached(a call.Attachment, g bin.Guest) string {
+func (g *Gateway) whyNotAttached(r *http.Request, a call.Attachment, owner bin.Guest) string {
+	if sees, _ := g.cfg.Callers.Audits(r.Context(), r, owner.Order.Target); !sees {
+		return a.Param + ": the disk's guest waits to be destroyed, so no other guest can get it: ask an administrator"
+	}
 	return fmt.Sprintf("%s: %s, so no other guest can get its disks: keep it first (writ keep --%s %d)",
-		a.Param, g.WaitText(), g.Order.Target.Guest.Type, a.Owner)
+		a.Param, owner.WaitText(), owner.Order.Target.Guest.Type, a.Owner)
 }

@@ -13,11 +13,7 @@ import (
 
 // MayOnGuest checks with the host that the sender of a request has a privilege on a guest. If not, the error is a *Refusal.
 func (c *Callers) MayOnGuest(ctx context.Context, r *http.Request, vmid int, privilege string) error {
-	who, err := c.credentialOf(r.Header)
-	if err != nil {
-		return err
-	}
-	return c.holdsAny(ctx, who, needAny("/vms/"+strconv.Itoa(vmid), privilege), make(map[string]map[string]bool))
+	return c.meets(ctx, r, needOnGuest(vmid, privilege))
 }
 
 // auditorFor is how long the answer of Audits is remembered: the host's page asks for its list of tasks every few seconds.
@@ -28,8 +24,8 @@ const mostAudits = 1 << 16
 
 // An audit is the question whether a credential may audit an object.
 type audit struct {
-	who    [sha256.Size]byte
-	object string
+	who               [sha256.Size]byte
+	object, privilege string
 }
 
 type auditAnswer struct {
@@ -39,10 +35,6 @@ type auditAnswer struct {
 
 // Audits reports whether the sender of a request may see a target: its guest, or else its storage or node.
 func (c *Callers) Audits(ctx context.Context, r *http.Request, t op.Target) (bool, error) {
-	who, err := c.credentialOf(r.Header)
-	if err != nil {
-		return false, err
-	}
 	object, privilege := "/nodes/"+t.Node, "Sys.Audit"
 	switch storage, _, _ := strings.Cut(t.Volume, ":"); {
 	case t.Owner() != 0:
@@ -50,7 +42,16 @@ func (c *Callers) Audits(ctx context.Context, r *http.Request, t op.Target) (boo
 	case storage != "":
 		object, privilege = "/storage/"+storage, "Datastore.Audit"
 	}
-	asked := audit{who.digest(), object}
+	return c.holdsLately(ctx, r, object, privilege)
+}
+
+// holdsLately reports whether the sender of a request has a privilege to see an object. The answer can be as old as auditorFor.
+func (c *Callers) holdsLately(ctx context.Context, r *http.Request, object, privilege string) (bool, error) {
+	who, err := c.credentialOf(r.Header)
+	if err != nil {
+		return false, err
+	}
+	asked := audit{who.digest(), object, privilege}
 	c.mu.Lock()
 	known := c.audits[asked]
 	c.mu.Unlock()

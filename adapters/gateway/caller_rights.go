@@ -3,6 +3,7 @@ package gateway
 import (
 	"errors"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -106,18 +107,23 @@ func restoreNeeds(in op.Intent) ([]need, error) {
 	if in.Target.Guest == nil || in.Params.Archive == "" || in.Params.Storage == "" {
 		return nil, errUnknownNeeds
 	}
+	return slices.Insert(archiveNeeds(in), 1, needAny("/storage/"+in.Params.Storage, "Datastore.AllocateSpace")), nil
+}
+
+// archiveNeeds are the needs of a restore on its guest and its backup.
+func archiveNeeds(in op.Intent) []need {
 	vmid := strconv.Itoa(in.Target.Guest.VMID)
-	needs := []need{needAny("/vms/"+vmid, "VM.Allocate", "VM.Backup"), needAny("/storage/"+in.Params.Storage, "Datastore.AllocateSpace")}
+	needs := []need{needAny("/vms/"+vmid, "VM.Allocate", "VM.Backup")}
 	owner := ownerOf(in.Params.Archive)
 	if owner == vmid {
-		return needs, nil
+		return needs
 	}
 	storage, _, _ := strings.Cut(in.Params.Archive, ":")
 	archive := needAny("/storage/"+storage, "Datastore.Allocate")
 	if owner != "" {
 		archive.ways = append(archive.ways, backupRights(storage, owner))
 	}
-	return append(needs, archive), nil
+	return append(needs, archive)
 }
 
 // volumeNeed handles deleting a volume.

@@ -53,7 +53,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		g.order(w, r, c, v)
 		return
 	default:
-		v.Why = why
+		v.Why = g.whyUnmet(r, l, why)
 		g.refuse(w, r, c, v)
 		return
 	}

@@ -11,9 +11,13 @@ import (
 	"github.com/writ-pve/writ/domain/retention"
 )
 
-// judge returns the final verdict on a write. It returns false if it has answered, because the host couldn't be read.
+// judge returns the final verdict on a write. It returns false if it has answered, because the caller lacks rights or the
+// host couldn't be read.
 func (g *Gateway) judge(w http.ResponseWriter, r *http.Request, c call.Call) (call.Verdict, bool) {
 	v := call.Judge(c)
+	if !g.admit(w, r, c, v) {
+		return v, false
+	}
 	if v.Depends == nil {
 		return v, true
 	}
@@ -91,11 +95,9 @@ func (h hostView) MayShutDown(vmid int) (bool, error) {
 	return h.g.needsNoApproval(h.r.Context(), h.r, h.who, in)
 }
 
-// BulkGuests implements call.Host. It reads as the service, because callers can stop guests that they can't see.
+// BulkGuests implements call.Host. It reads as the service, because callers can stop guests that they can't see. admit has
+// checked their rights.
 func (h hostView) BulkGuests(listed []int) ([]op.Observed, error) {
-	if err := h.g.cfg.Callers.mayPowerMany(h.r.Context(), h.r, listed); err != nil {
-		return nil, err
-	}
 	guests, err := h.g.cfg.BulkGuests(h.r.Context())
 	if len(listed) > 0 {
 		guests = slices.DeleteFunc(guests, func(g op.Observed) bool { return !slices.Contains(listed, g.VMID) })
@@ -105,21 +107,3 @@ func (h hostView) BulkGuests(listed []int) ([]op.Observed, error) {
 
 // MakesGuest implements call.Host.
 func (h hostView) MakesGuest(upid string) bool { return h.g.cfg.TaskWatcher.Follows(upid) }
-
-// mayPowerMany checks the right that the host demands for a bulk action: on all guests, or on each listed one.
-func (c *Callers) mayPowerMany(ctx context.Context, r *http.Request, listed []int) error {
-	const privilege = "VM.PowerMgmt"
-	who, err := c.credentialOf(r.Header)
-	if err != nil {
-		return err
-	}
-	if err := c.holdsAny(ctx, who, needAny("/", privilege), make(map[string]map[string]bool)); err == nil || len(listed) == 0 {
-		return err
-	}
-	for _, vmid := range listed {
-		if err := c.MayOnGuest(ctx, r, vmid, privilege); err != nil {
-			return err
-		}
-	}
-	return nil
-}

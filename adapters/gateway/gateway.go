@@ -35,6 +35,8 @@ type Config struct {
 	Backups  BackupReader
 	// FindGuest returns a guest's type and node, or false if there is no such guest.
 	FindGuest func(ctx context.Context, vmid int) (op.Target, bool, error)
+	// VMIDs returns those of all guests.
+	VMIDs func(ctx context.Context) (map[int]bool, error)
 	// RunningContainers lists the running containers of a node, or with "" of all nodes. If vmids isn't empty, only those count.
 	RunningContainers func(ctx context.Context, node string, vmids []int) ([]op.Target, error)
 	// BulkGuests lists all guests by VMID, each with its node, and whether it is a template or managed by HA.
@@ -90,6 +92,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w = g.recordingRefusals(w, r, c)
 	if err != nil {
 		ReplyError(w, c.Format, http.StatusBadRequest, err.Error(), nil)
+		return
+	}
+	if g.refuseLongList(w, r, c) {
 		return
 	}
 	if g.refuseClone(w, r, c) || g.hideRemoved(w, r, c) || g.refuseAttachment(w, r, c) {
@@ -197,7 +202,7 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
 	var onRecord atomic.Bool
-	by, record := orderCaller(r, who), g.refusalRecorder(r, c, who, http.StatusBadRequest)
+	by, record := g.callerFor(r, who), g.refusalRecorder(r, c, who, http.StatusBadRequest)
 	by.OnRefusal = func(why string) {
 		onRecord.Store(true)
 		record(why)
@@ -243,6 +248,9 @@ func (g *Gateway) checkRights(r *http.Request, c call.Call, in *op.Intent) error
 	}
 	if in.Class != op.RestoreOverwrite || in.Params.Storage != "" {
 		return g.cfg.Callers.May(r.Context(), r, c, *in)
+	}
+	if err := g.cfg.Callers.meets(r.Context(), r, archiveNeeds(*in)...); err != nil {
+		return err
 	}
 	storages, lacking, err := g.cfg.ArchiveStorages(r.Context(), in.Target.Node, in.Params.Archive)
 	if err != nil || len(storages) == 0 {

@@ -50,7 +50,7 @@ func (g *Gateway) hostCall(w http.ResponseWriter, r *http.Request, c call.Call, 
 		return
 	}
 	in.Params.Old, in.Params.Caller = old, who.AuthID
-	n, err := g.cfg.Orders.SubmitCall(ctx, orderCaller(r, who), in, lent)
+	n, err := g.cfg.Orders.SubmitCall(ctx, g.callerFor(r, who), in, lent)
 	if err == nil {
 		err = g.cfg.Orders.AwaitCall(ctx, n)
 	}

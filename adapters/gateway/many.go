@@ -41,6 +41,11 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	by := g.callerWithSharedTask(r, c, who)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime)
 	defer cancel()
+	var err error
+	if v.Many, err = g.withoutGaps(ctx, v.Many); err != nil {
+		refuseCaller(w, c, err)
+		return
+	}
 	upids, reasons := make([]string, len(v.Many)), make([]string, len(v.Many))
 	passing := make([]int, len(v.Many))
 	places := make(chan struct{}, guestsAtOnce)
@@ -62,6 +67,9 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	all.Wait()
 	none := func(s string) bool { return s == "" }
 	upids, reasons = slices.DeleteFunc(upids, none), slices.DeleteFunc(reasons, none)
+	if more := len(reasons) - shortList; more > 0 {
+		reasons = append(reasons[:shortList], fmt.Sprintf("and %d more", more))
+	}
 	passing = slices.DeleteFunc(passing, func(vmid int) bool { return vmid == 0 })
 	if len(reasons) > 0 && len(passing)+len(upids) > 0 {
 		noteRefusal(w, http.StatusBadRequest, strings.Join(reasons, "; "))
@@ -83,6 +91,25 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 		return
 	}
 	ReplyData(w, c.Format, g.sharedUPID(ctx, who.Client, upids))
+}
+
+// shortList is how many guests a refusal names. Up to this length, a list is checked guest by guest.
+const shortList = 20
+
+// withoutGaps drops the numbers without a guest from a long list, such as a range, with one read. The host ignores them, too.
+// A short list keeps them, so that the answer names them. For the same reason, a list without any guest keeps its first number.
+func (g *Gateway) withoutGaps(ctx context.Context, vmids []int) ([]int, error) {
+	if len(vmids) <= shortList {
+		return vmids, nil
+	}
+	exists, err := g.cfg.VMIDs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(vmids, func(vmid int) bool { return exists[vmid] }) {
+		return vmids[:1], nil
+	}
+	return slices.DeleteFunc(vmids, func(vmid int) bool { return !exists[vmid] }), nil
 }
 
 // callerWithSharedTask returns the caller of orders that share a new task.
@@ -111,6 +138,9 @@ func (g *Gateway) sharedUPID(ctx context.Context, name string, upids []string) s
 
 // orderOne makes the order for one guest. It returns no task if the guest needs no approval.
 func (g *Gateway) orderOne(ctx context.Context, r *http.Request, who Caller, by orders.Caller, v call.Verdict, vmid int) (upid string, _ error) {
+	if err := g.cfg.Callers.MayOnGuest(ctx, r, vmid, "VM.PowerMgmt"); err != nil {
+		return "", err
+	}
 	at, found, err := g.cfg.FindGuest(ctx, vmid)
 	switch {
 	case err != nil:
@@ -120,10 +150,6 @@ func (g *Gateway) orderOne(ctx context.Context, r *http.Request, who Caller, by 
 	}
 	in := v.Intent.Clone()
 	in.Target = at
-	one := call.Call{Method: http.MethodPost, Path: fmt.Sprintf("/nodes/%s/%s/%d/status/shutdown", at.Node, at.Guest.Type, vmid)}
-	if err := g.cfg.Callers.May(ctx, r, one, in); err != nil {
-		return "", err
-	}
 	if passes, err := g.needsNoApproval(ctx, r, who, in); passes || err != nil {
 		return "", err
 	}

@@ -101,6 +101,10 @@ func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Cal
 	if x == nil || x.State == bin.StateStranded && x.MarkedAt.IsZero() {
 		return false
 	}
+	if err := g.cfg.Callers.MayOnGuest(r.Context(), r, at.Guest.VMID, "VM.Clone"); err != nil {
+		refuseCaller(w, c, err)
+		return true
+	}
 	fix := fmt.Sprintf("keep it first (writ keep --%s %d)", x.Order.Target.Guest.Type, at.Guest.VMID)
 	if x.State == bin.StateLeaving {
 		fix = "it was kept, so try again once it has left (writ bin ls)"
@@ -113,7 +117,7 @@ func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Cal
 func (g *Gateway) freeNumber(w http.ResponseWriter, r *http.Request, c call.Call, who Caller, vmid int) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), orderTime) // as for an order
 	defer cancel()
-	err := g.cfg.Orders.FreeNumber(ctx, orderCaller(r, who), vmid)
+	err := g.cfg.Orders.FreeNumber(ctx, g.callerFor(r, who), vmid)
 	if no, ok := errors.AsType[*orders.RefusedError](err); ok {
 		ReplyError(w, c.Format, http.StatusBadRequest, no.Why, map[string]string{"vmid": no.Why})
 	} else if err != nil {

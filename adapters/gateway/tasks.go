@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -63,7 +64,7 @@ func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 			return
 		}
 		if err == nil {
-			t = known
+			t = g.visibleTask(r, known)
 		}
 	}
 	var log []string
@@ -104,7 +105,7 @@ func intParam(c call.Call, name string, otherwise int) int {
 
 func (g *Gateway) logOf(r *http.Request, who Caller, u UPID, t orders.Task) ([]string, error) {
 	if !coversMany(u) {
-		return g.cfg.Orders.Log(r.Context(), t)
+		return g.cfg.Orders.Log(r.Context(), t, g.readerOf(r, t))
 	}
 	s, err := g.ordersSharing(r.Context(), who.Client, u)
 	if err != nil {
@@ -285,13 +286,32 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 		}
 		switch {
 		case ended:
-			row.EndTime, row.Status = t.EndAt.Unix(), safeText(t.Exit)
+			row.EndTime, row.Status = t.EndAt.Unix(), safeText(g.visibleTask(r, t).Exit)
 		case waits:
 			row.Status = "WARNINGS: " + safeText(t.Waits) // the page shows any other text as an error
 		case node != "":
 			row.Status = "RUNNING"
 		}
+		if fromPage(r) {
+			g.reword(r.Context(), &row, t)
+		}
 		rows = append(rows, row)
 	}
 	return rows, nil
 }
+
+// reword makes a row say more to people than a task of the host could. Tools get the row as it is.
+func (g *Gateway) reword(ctx context.Context, row *taskRow, t orders.Task) {
+	if title := t.Order.Intent.Params.CallTitle(); title != "" {
+		row.Type, row.ID = notInTitles.ReplaceAllString(title, " "), "" // the page shows a type that it doesn't know as it is
+	}
+	switch kept, err := g.cfg.Orders.KeptNote(ctx, t); {
+	case err != nil:
+		row.Status = "WARNINGS: writ can't read what became of the guest"
+	case kept != "":
+		row.Status = "WARNINGS: " + safeText(kept)
+	}
+}
+
+// notInTitles keeps markup out of the page. A title can have a value that the caller chose.
+var notInTitles = regexp.MustCompile(`[^A-Za-z0-9 _.,:/@-]+`)

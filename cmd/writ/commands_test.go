@@ -119,7 +119,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"keep web-1 --qemu 101":                 `writ keep takes either a guest, such as "web-1", or --qemu`,
 		"plan web-1 web-2":                      "writ plan takes at most 1 guest, got 2",
 		"bin web-1":                             `writ bin has no command "web-1"`,
-		"changes ls --outcome finished":         `--outcome "finished" is not one of running, done,`,
+		"changes ls --outcome finished":         `--outcome "finished" is not one of running, started, done,`,
 		"changes ls --state failed,done":        `--state "done" is not one of in-flight, started,`,
 		"ops ls --url http://127.0.0.1:1":       "does writ serve run there? --url names another place",
 		"audit verify --url http://127.0.0.1:1": "does writ serve run there? --url names another place",

@@ -87,13 +87,15 @@ type Result struct {
 // NoAnswer and the statuses above it are the host's for a call that may have been carried out.
 const NoAnswer = 596
 
-// Outcome returns what is known after the answer. A task can still fail later.
+// Outcome returns what is known after the answer.
 func (r Result) Outcome() Outcome {
 	switch {
 	case r.Status == 0 || r.Status >= NoAnswer || r.Status == 502 || r.Status == 504: // the last two are from proxies
 		return Unknown
 	case r.Status >= 400:
 		return Failed
+	case r.Task != "":
+		return Started
 	}
 	return Done
 }
@@ -111,7 +113,8 @@ type Outcome string
 // The outcomes.
 const (
 	Running Outcome = "running" // the host hasn't answered yet
-	Done    Outcome = "done"    // the host accepted the call
+	Started Outcome = "started" // the host started a task, which writ doesn't follow: it may have failed
+	Done    Outcome = "done"    // the host carried out the call
 	Failed  Outcome = "failed"  // the host answered with an error
 	Unknown Outcome = "unknown" // the host may have carried out the call
 	Refused Outcome = "refused" // the gateway didn't pass the call on, or a sign-in failed

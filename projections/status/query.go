@@ -263,7 +263,7 @@ func (o *Op) contains(lower string) bool {
 	if len(lower) >= minIDSearch && (strings.HasPrefix(string(o.Nonce), lower) || strings.HasPrefix(o.OpID, lower) || o.Identity == lower) {
 		return true
 	}
-	texts := append([]string{string(o.Class), o.Name, o.Node, o.Target.String(), o.Reason, o.Message}, o.people()...)
+	texts := append([]string{string(o.Class), o.Title, o.Name, o.Node, o.Target.String(), o.Reason, o.Message}, o.people()...)
 	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(strings.ToLower(text), lower) })
 }
 

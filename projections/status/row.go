@@ -39,6 +39,7 @@ type row struct {
 	Position eventstore.Position `json:"position"` // of the newest event
 
 	Class   op.Class       `json:"class,omitempty"`
+	Title   string         `json:"title,omitempty"`
 	Target  op.Target      `json:"target,omitzero"`
 	Name    string         `json:"name,omitempty"`
 	Node    string         `json:"node,omitempty"`
@@ -146,7 +147,7 @@ func (r *row) readDocument(envelope []byte) {
 		return
 	}
 	d := u.UnverifiedDocument() // the gate has verified it
-	r.Reason, r.RequestedBy = d.Reason, d.RequestedBy
+	r.Reason, r.RequestedBy, r.Title = d.Reason, d.RequestedBy, d.Params.CallTitle()
 	r.Identity = cmp.Or(d.Expect.SMBIOSUUID, d.Expect.WritID)
 }
 
@@ -206,6 +207,7 @@ func (r *row) op() Op {
 		Began: r.Began, Since: r.At, Position: r.Position, Class: r.Class, Target: r.Target, Name: r.Name, Node: r.Node, UPID: r.UPID,
 		Effect: r.Effect, Kind: r.Kind, Message: r.Message, Signers: r.Signers, Role: r.Role, Keyless: r.Keyless, Standing: r.Standing, Corrupt: r.Corrupt,
 		Reason: r.Reason, RequestedBy: r.RequestedBy, Identity: r.Identity, Outcome: r.outcome(), SetAside: r.SetAside, VoidedBy: r.VoidedBy,
+		Title: r.Title,
 	}
 }
 

@@ -100,6 +100,8 @@ type Op struct {
 	// Standing is the nonce of the standing order that allowed the op and that Signers have
 	// signed; empty if people signed the op itself.
 	Standing op.Nonce
+	// Title says what a host-call does.
+	Title string
 	// Reason and RequestedBy are from the signed document. A benign op has none, and RequestedBy is its caller.
 	Reason, RequestedBy string
 	// Identity is that of the guest which the op was for; see IdentityOf.

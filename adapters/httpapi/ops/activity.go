@@ -62,7 +62,7 @@ type ChangeItem struct {
 	Path         string        `json:"path" doc:"The path in the Proxmox VE API." example:"/nodes/pve1/qemu/105/config"`
 	Name         string        `json:"name,omitempty" doc:"The guest's name before the change, if known."`
 	Params       []ChangeParam `json:"params" nullable:"false" doc:"All parameters, by name."`
-	Outcome      string        `json:"outcome" enum:"running,done,failed,unknown,refused" doc:"done: the host accepted the call, but its task may still have failed. unknown: the host didn't respond. refused: nothing was done."`
+	Outcome      string        `json:"outcome" enum:"running,started,done,failed,unknown,refused" doc:"started: the host started a task, which writ doesn't follow, so it may have failed. unknown: the host didn't respond. refused: nothing was done."`
 	Reason       string        `json:"reason,omitempty" doc:"Why the attempt was refused."`
 	Count        int           `json:"count,omitzero" doc:"If set, the item stands for this many refusals that were only counted, and has no caller or call."`
 	Status       int           `json:"status,omitzero" doc:"The HTTP status of the response."`

@@ -31,6 +31,7 @@ type Op struct {
 	Attempt     int       `json:"attempt" doc:"The number of attempts."`
 	Since       time.Time `json:"since,omitzero" doc:"When the operation entered its state."`
 	Class       string    `json:"class,omitempty"`
+	Title       string    `json:"title,omitempty" doc:"What a host-call does, in a few words."`
 	Target      *Target   `json:"target,omitempty"`
 	Name        string    `json:"name,omitempty" doc:"The guest's name when the newest attempt began."`
 	Reason      string    `json:"reason,omitempty" doc:"Why it was ordered, as signed."`
@@ -161,7 +162,7 @@ func (b *Op) describe(o *op.Op) {
 		b.Detail = "the stream is corrupt, so the op won't run: compare the ledger with a backup or another replica"
 	}
 	if o.Started != nil {
-		b.Class = string(o.Started.Class)
+		b.Class, b.Title = string(o.Started.Class), o.Started.Intent.Params.CallTitle()
 		t := TargetOf(o.Started.Target)
 		b.Target = &t
 		b.Keyless, b.Name = o.Keyless(), o.Started.Facts.Name

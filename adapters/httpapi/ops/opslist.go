@@ -44,7 +44,7 @@ type Filter struct {
 	route.Query
 
 	State    []string `query:"state" nullable:"false" maxItems:"16" enum:"in-flight,started,launching,task-running,succeeded,failed,failed-clean,voided,corrupt" doc:"Only operations in one of these states, separated by commas. in-flight: started, but not ended. failed: with or without an effect. failed-clean: without an effect, so the same writ may run again. corrupt: the stream is damaged."`
-	Outcome  []string `query:"outcome" nullable:"false" maxItems:"7" enum:"running,done,blocked,failed,unknown,withdrawn,refused" doc:"Only operations with one of these outcomes, separated by commas. refused only applies to attempts at the gateway."`
+	Outcome  []string `query:"outcome" nullable:"false" maxItems:"8" enum:"running,started,done,blocked,failed,unknown,withdrawn,refused" doc:"Only operations with one of these outcomes, separated by commas. started and refused only apply to changes and attempts at the gateway."`
 	Class    string   `query:"class" maxLength:"64" doc:"Only operations of this class." example:"guest-destroy"`
 	VMID     int      `query:"vmid" minimum:"1" maximum:"999999999" doc:"Only operations on guests that had this number at the time."`
 	Identity string   `query:"identity" maxLength:"64" doc:"Only operations on the guest with this identity, as returned by GET /v1/guests/{vmid} and by this list. Guests without an identity never match."`
@@ -83,6 +83,7 @@ type OpItem struct {
 	Since         time.Time `json:"since,omitzero" doc:"When the operation entered its state."`
 	Outcome       string    `json:"outcome" enum:"running,done,blocked,failed,unknown,withdrawn" doc:"State and effect in one word. blocked: the target differed from what people signed, so nothing was done. unknown: includes operations in flight that people must settle."`
 	Class         string    `json:"class,omitempty"`
+	Title         string    `json:"title,omitempty" doc:"What a host-call does, in a few words."`
 	Target        Target    `json:"target"`
 	Name          string    `json:"name,omitempty" doc:"The guest's name when the newest attempt began."`
 	Identity      string    `json:"identity,omitempty" doc:"The guest's SMBIOS UUID or writ-id. It distinguishes guests that had the same number. Omitted if unknown."`
@@ -297,6 +298,7 @@ func itemOf(o *status.Op) OpItem {
 		Class: string(o.Class), Target: TargetOf(o.Target), Name: o.Name, Node: o.Node, UPID: o.UPID, Effect: string(o.Effect), Kind: string(o.Kind),
 		Detail: detailOf(o), Signers: slices.Clone(o.Signers), Role: o.Role, Keyless: o.Keyless, StandingOrder: string(o.Standing), Corrupt: o.Corrupt,
 		Outcome: string(o.Outcome), Identity: o.Identity, Reason: o.Reason, RequestedBy: o.RequestedBy, SetAside: string(o.SetAside), EndedBy: o.VoidedBy,
+		Title: o.Title,
 	}
 }
 

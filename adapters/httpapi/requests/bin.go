@@ -135,7 +135,7 @@ type keepInput struct {
 
 func (a *api) keepGuest(ctx context.Context, in *keepInput) (*requestOutput, error) {
 	r, p := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
-		r, err := a.desk.Keep(ctx, requester(ctx), op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}, in.Body.Reason)
+		r, err := a.desk.Keep(ctx, keeper(ctx), op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}, in.Body.Reason)
 		if errors.Is(err, request.ErrNotFound) {
 			err = route.NewProblem(http.StatusNotFound, route.NotFound, fmt.Sprintf("%s %d isn't in the recycle bin, or you may not see it there", in.Type, in.VMID))
 		}

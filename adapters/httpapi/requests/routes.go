@@ -170,6 +170,13 @@ func requester(ctx context.Context) request.Caller {
 	}
 }
 
+// keeper returns the caller of a keep, or of a withdrawal, which can keep a guest.
+func keeper(ctx context.Context) request.Caller {
+	by := requester(ctx)
+	by.Name = route.CallerFrom(ctx).KeeperName()
+	return by
+}
+
 func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, error) {
 	if p := route.CallerFrom(ctx).CheckRequester(); p != nil {
 		return nil, p
@@ -242,7 +249,7 @@ func (a *api) withdrawRequest(ctx context.Context, in *withdrawInput) (*requestO
 		return nil, p
 	}
 	r, p := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
-		return a.desk.Withdraw(ctx, requester(ctx), n, in.Body.Reason)
+		return a.desk.Withdraw(ctx, keeper(ctx), n, in.Body.Reason)
 	})
 	if p != nil {
 		return nil, p

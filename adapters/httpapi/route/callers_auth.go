@@ -79,6 +79,7 @@ type Caller struct {
 
 	byPasskey bool     // the session began with a passkey, and Link is the digest of its challenge
 	nameless  *Problem // see CheckRequester
+	login     string   // see KeeperName
 }
 
 // Methods of authentication.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -54,8 +55,22 @@ func (a *Authenticator) socketCaller(r *http.Request) (Caller, *Problem) {
 		c.Name, c.Owner = strings.ToLower(user), strings.ToLower(user)
 	default:
 		c.nameless = notAPerson(user, people)
+		if loginForm.MatchString(user) {
+			c.login = user
+		}
 	}
 	return c, nil
+}
+
+var loginForm = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.@\\-]{0,47}$`)
+
+// KeeperName returns the name under which the caller keeps a guest or withdraws a request. An administrator who isn't a person of
+// the policy is named by the login, in a form that no person or token can have.
+func (c Caller) KeeperName() string {
+	if c.login == "" {
+		return c.Name
+	}
+	return c.login + " (" + localCaller + ")"
 }
 
 func notAPerson(name string, people []string) *Problem {

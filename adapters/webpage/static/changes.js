@@ -46,16 +46,17 @@ export const callText = ({ method, path, params }) => [`${method} ${path}`, ...p
   `${name}${value === undefined ? '' : `=${value}`}${old === undefined ? '' : ` (was ${old})`}`)].join('\n');
 
 // answerText returns how Proxmox VE answered.
-export function answerText({ outcome, status, task }) {
+export function answerText({ outcome, status }) {
   if (outcome === 'refused') return 'Nothing was done.';
   if (outcome === 'failed') return `Proxmox VE answered with error ${status}.${status >= 500 ? ' A part may be in effect.' : ''}`;
-  if (outcome === 'done') return task ? 'Proxmox VE accepted it. Its task can have failed later.' : 'Proxmox VE accepted it.';
+  if (outcome === 'started') return 'Proxmox VE accepted it. Its task can have failed later.';
+  if (outcome === 'done') return 'Proxmox VE accepted it.';
   return outcome === 'running' ? 'Proxmox VE hasn’t answered yet.' : 'No answer of Proxmox VE is on record.';
 }
 
 // outcomeOfChange returns the word, the sign and the colour of a change’s outcome.
 export const outcomeOfChange = ({ outcome }) => ({
-  refused: { word: 'Refused', sign: 'shield', colour: 'safe' },
+  refused: { word: 'Refused', sign: 'shield', colour: 'safe' }, started: { word: 'Started', sign: 'tool', colour: 'quiet' },
   done: { word: 'Accepted', sign: 'tool', colour: 'quiet' }, failed: { word: 'Failed', sign: 'failed', colour: 'harm' }, running: { word: 'Running', sign: 'running', colour: 'quiet' },
 })[outcome] ?? { word: 'Unknown', sign: 'unknown', colour: 'look' };
 

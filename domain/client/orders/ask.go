@@ -24,7 +24,7 @@ func (d *Desk) askPeople(ctx context.Context, w opCall, o *client.Order, m clien
 			if w.guest != nil && client.GuestOf(seen).Compare(*w.guest) != op.MatchSame && seen.Digest != w.seen.Digest {
 				cant = fmt.Sprintf("guest %d has changed while it was looked at: try again", seen.VMID)
 			} else {
-				cant = d.whyCannotRun(ctx, w, host.Obstacles(o.Intent, seen))
+				cant = d.whyCannotRun(ctx, w, host.Obstacles(o.Intent, w.by.visible(seen)))
 			}
 			return cant
 		},

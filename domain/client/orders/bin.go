@@ -90,7 +90,7 @@ func (d *Desk) binRefusal(ctx context.Context, w opCall) error {
 		return unavailable("%s is in the recycle bin, and its state can't be read at the moment; nothing was done", g.Name())
 	}
 	return refused("%s is in the recycle bin, since %s removed it on %s. It is %s. See %s; %s",
-		g.Name(), personOf(g.RemovedBy), date(g.MarkedAt), stateOf(r), d.cfg.Link(r.Nonce), HowToKeep)
+		g.Name(), personOf(g.RemovedBy), date(g.MarkedAt), stateOf(r, w.by), d.cfg.Link(r.Nonce), HowToKeep)
 }
 
 // Keep keeps a guest in the recycle bin for a person who did something in the host's page, such as "clicked Start". If the guest is
@@ -122,7 +122,7 @@ func (d *Desk) clientTask(ctx context.Context, o *client.Order) Task {
 }
 
 // stateOf describes the recorded state of a request's guest.
-func stateOf(r request.Request) string {
+func stateOf(r request.Request, to Caller) string {
 	state := string(r.Wait.State)
 	switch r.Wait.State { //nolint:exhaustive // the others need no more words
 	case bin.StateWaiting:
@@ -130,7 +130,7 @@ func stateOf(r request.Request) string {
 	case bin.StateDestroying:
 		state = "being destroyed"
 	}
-	if r.Wait.Why != "" {
+	if r.Wait.Why != "" && !to.isLimited() {
 		state += " (" + r.Wait.Why + ")"
 	}
 	return state

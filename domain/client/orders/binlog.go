@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 )
 
@@ -25,8 +26,8 @@ type logLine struct {
 
 // recycledLog is the log of a task that has put its guest into the recycle bin. Although the task has ended, its log goes on until
 // the guest is kept or destroyed.
-func (d *Desk) recycledLog(ctx context.Context, r request.Request) ([]string, error) {
-	events, err := d.eventsOfStay(ctx, r)
+func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader) ([]string, error) {
+	events, err := d.eventsOfStay(ctx, r.Plan.Target, r.SetAside)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +51,7 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request) ([]string, er
 			}
 			lines = append(lines, approvalLines(newer)...)
 		}
-		if text := d.describe(e); text != "" {
+		if text := d.describe(e, reader); text != "" {
 			lines = append(lines, logLine{head.At, text})
 		}
 	}
@@ -60,7 +61,11 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request) ([]string, er
 		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. Approve that, or keep the guest: %s", date(day), d.cfg.Link(r.Nonce)),
 		"nothing is destroyed without approval; " + HowToKeep,
 	}
-	log = append(log, r.Plan.PruneWarnings()...)
+	if warnings := r.Plan.PruneWarnings(); reader.SeesJobs {
+		log = append(log, warnings...)
+	} else if len(warnings) > 0 {
+		log = append(log, "a backup job may prune its backups while it waits")
+	}
 	for _, line := range lines {
 		log = append(log, formatMinute(line.at)+": "+line.text)
 	}
@@ -77,10 +82,10 @@ func approvalLines(r request.Request) (lines []logLine) {
 	return lines
 }
 
-// eventsOfStay returns the events of a request's stay in the recycle bin.
-func (d *Desk) eventsOfStay(ctx context.Context, r request.Request) (events []bin.Event, _ error) {
+// eventsOfStay returns the events of a guest's stay in the recycle bin.
+func (d *Desk) eventsOfStay(ctx context.Context, guest op.Target, id op.Nonce) (events []bin.Event, _ error) {
 	within := false
-	for rec, err := range journal.Records(d.cfg.Store.ReadStream(ctx, eventstore.StreamID(bin.StreamOf(r.Plan.Target)), 0)) {
+	for rec, err := range journal.Records(d.cfg.Store.ReadStream(ctx, eventstore.StreamID(bin.StreamOf(guest)), 0)) {
 		if errors.Is(err, eventstore.ErrStreamNotFound) {
 			break
 		}
@@ -93,9 +98,9 @@ func (d *Desk) eventsOfStay(ctx context.Context, r request.Request) (events []bi
 		}
 		switch e := e.(type) {
 		case *bin.Ordered:
-			within = e.SetAside == r.SetAside
+			within = e.SetAside == id
 		case *bin.Replaced:
-			within = e.SetAside == r.SetAside
+			within = e.SetAside == id
 		}
 		if within {
 			events = append(events, e)
@@ -105,18 +110,24 @@ func (d *Desk) eventsOfStay(ctx context.Context, r request.Request) (events []bi
 }
 
 // describe returns an event's line in a task's log; "" if people needn't read it.
-func (d *Desk) describe(e bin.Event) string {
+func (d *Desk) describe(e bin.Event, reader Reader) string {
+	withObstacle := func(text, obstacle string) string {
+		if !reader.SeesGuests { // it can name those that use the guest's disks
+			return text
+		}
+		return withReason(text, obstacle)
+	}
 	switch e := e.(type) {
 	case *bin.Replaced:
 		return "a newer request replaces this one: " + d.cfg.Link(e.Request)
 	case *bin.Began:
 		return "the guest now waits until " + date(e.Day)
 	case *bin.DayMoved:
-		return withReason("the guest now waits until "+date(e.Day), e.Reason)
+		return withObstacle("the guest now waits until "+date(e.Day), e.Reason)
 	case *bin.Stranded:
-		return withReason("the guest won't be destroyed unless that is requested again", e.Reason)
+		return withObstacle("the guest won't be destroyed unless that is requested again", e.Reason)
 	case *bin.Failed:
-		return withReason("destroying the guest has failed", e.Reason)
+		return withObstacle("destroying the guest has failed", e.Reason)
 	case *bin.Destroyed:
 		return "the guest was destroyed"
 	case *bin.Vanished:

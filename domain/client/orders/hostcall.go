@@ -53,7 +53,7 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 		return "", refused("%v", err)
 	}
 	if err := d.checkBinUntouched(ctx, in); err != nil {
-		return "", err
+		return "", by.visibleError(in, err)
 	}
 	t, err := d.Order(ctx, by, in)
 	if err == nil {
@@ -75,7 +75,7 @@ func (d *Desk) SubmitCall(ctx context.Context, by Caller, in op.Intent, as host.
 		return "", &WaitsError{Link: d.cfg.Link(t.Order.Nonce)}
 	}
 	if err := d.checkKeptUntouched(ctx, by, in, t.Order.Nonce); err != nil {
-		return "", err
+		return "", by.visibleError(in, err)
 	}
 	return t.Order.Nonce, convertRequestError(d.cfg.Requests.RunCall(ctx, t.Order.Nonce, in, as))
 }

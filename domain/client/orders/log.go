@@ -16,7 +16,7 @@ import (
 
 // Log returns the log of a task: the request, its approvals, the log of the host's own task, and the end. Like the
 // host's logs it only grows: the host's page draws a log again only when it has more lines.
-func (d *Desk) Log(ctx context.Context, t Task) (log []string, err error) {
+func (d *Desk) Log(ctx context.Context, t Task, reader Reader) (log []string, err error) {
 	o := t.Order
 	r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: o.Client, ReadsAll: true}, o.Nonce)
 	switch {
@@ -24,7 +24,7 @@ func (d *Desk) Log(ctx context.Context, t Task) (log []string, err error) {
 	case err != nil:
 		return nil, err
 	case t.recycled:
-		return d.recycledLog(ctx, r)
+		return d.recycledLog(ctx, r, reader)
 	default:
 		// Some tools show no line but the first.
 		log = append(log, d.WaitsFor(o.Nonce), whenItRuns(o.Intent)+"; the request expires at "+notice.Time(r.ExpiresAt))
@@ -71,6 +71,9 @@ func (d *Desk) Log(ctx context.Context, t Task) (log []string, err error) {
 				log = append(log, fmt.Sprintf("if guest %d still lists the disk as unused, select it there and click Remove again: only its name is left", disk.VMID))
 			}
 		case *op.Failed:
+			if !reader.SeesGuests && namesOthers(e.Kind, e.Evidence) {
+				e.Message = inUseElsewhere
+			}
 			if ended = e.Kind != op.KindInterrupted; ended {
 				log = append(log, LastLine(e.Message))
 			} else {

@@ -67,7 +67,7 @@ func (d *Desk) FreeNumber(ctx context.Context, by Caller, vmid int) error {
 		}
 	}
 	// Some tools show only the beginning of an error, so the link comes before the state.
-	return refused("number %d isn't free: %s is in the recycle bin. %s. The guest is %s", vmid, g.Name(), next, stateOf(r))
+	return refused("number %d isn't free: %s is in the recycle bin. %s. The guest is %s", vmid, g.Name(), next, stateOf(r, by))
 }
 
 // askToDestroyNow asks people once, however often the client repeats its call. It returns what the client's owner can do.

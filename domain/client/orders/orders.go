@@ -36,6 +36,8 @@ type Caller struct {
 	Address string
 	// Page: a person clicked a button on the host's own page.
 	Page bool
+	// Limited reports whether it may not audit all guests. Answers then name none but the one that it asks about. Optional.
+	Limited func() bool
 	// Shared is the task that the orders of one call share; nil if the order has its own.
 	Shared *SharedTask
 	// OnRefusal is called if an order is refused while it is being prepared, which can be after the call has its answer. Optional.
@@ -118,12 +120,13 @@ type Desk struct {
 	// recycled says when orders have put their guests into the recycle bin; zero: never.
 	recycled map[op.Nonce]time.Time
 	origins  map[op.Nonce]origin
+	stays    map[op.Nonce]stay
 }
 
 // NewDesk returns a desk that prepares orders until Stop is called.
 func NewDesk(ctx context.Context, cfg Config) *Desk {
 	d := &Desk{cfg: cfg, busy: make(map[op.Nonce]chan struct{}), done: make(map[op.Nonce]Task), recycled: make(map[op.Nonce]time.Time)}
-	d.origins = make(map[op.Nonce]origin)
+	d.origins, d.stays = make(map[op.Nonce]origin), make(map[op.Nonce]stay)
 	d.serviceCtx, d.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return d
 }
@@ -237,6 +240,9 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		}
 		t = d.awaitBriefly(ctx, t.Order)
 	}
+	if t.namesOthers && by.isLimited() {
+		t = t.WithoutOthers()
+	}
 	if t.refusedByState() || t.Phase == Ended && d.cfg.Clock.Now().Before(t.Until) {
 		return Task{}, refused("%s", t.Exit)
 	}
@@ -335,6 +341,9 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (t Task, m clie
 			if w.held.stops(before) {
 				break // the same for what people said before the guest's wait began
 			}
+			if w.by.Page && d.isAbandoned(before, now) {
+				continue // people look for their click at the top of the list of tasks
+			}
 			if !before.untried && (before.Phase == Waiting || now.Before(before.Until)) {
 				w.refusal, w.askedAt = cmp.Or(w.refusal, before.refusal(w.by)), o.At
 			}
@@ -383,6 +392,14 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (t Task, m clie
 		}
 	}
 	return t, m, nil
+}
+
+// isAbandoned reports whether an order was refused before people were asked, or was given up then.
+func (d *Desk) isAbandoned(t Task, now time.Time) bool {
+	if !t.untried || d.isPreparing(t.Order.Nonce) {
+		return false
+	}
+	return t.Phase == Ended || now.Sub(t.Order.At) > prepareTime
 }
 
 // olderThanGuest reports whether an order is older than the guest that its client means now. That

@@ -52,6 +52,8 @@ type Task struct {
 	recycled bool
 	// untried: neither people nor a standing order have had to do with it.
 	untried bool
+	// namesOthers: see NamesOthers.
+	namesOthers bool
 }
 
 // refusedByState reports whether the op ended before it changed anything, because of the guest's
@@ -175,6 +177,7 @@ func (d *Desk) readTask(ctx context.Context, o *client.Order) Task {
 			}
 		}
 		t.end(a.Detail, a.Since)
+		t.namesOthers = namesOthers(a.Failure.Kind, a.Failure.Evidence)
 		if t.untouched = a.Failure.Effect == op.EffectNone; t.untouched && o.Intent.Class != op.HostCall { // which needs a new approval
 			t.attempts = a.Attempt
 			r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: o.Client, ReadsAll: true}, o.Nonce)

@@ -457,7 +457,7 @@ func TestTaskLogOnlyGrows(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			lines, err := s.orders.Log(t.Context(), now)
+			lines, err := s.orders.Log(t.Context(), now, orders.Reader{})
 			if err != nil || len(lines) != len(log)+len(by) || !slices.Equal(lines[:len(log)], log) {
 				t.Fatalf("got %q, %v after %q", lines, err, log)
 			}

@@ -15,10 +15,10 @@ const daysOf = { week: 7, month: 30, year: 365 };
 const recycled = 'guest-set-aside';
 
 // What the page calls the outcomes of the service.
-const outcomes = { running: 'Running', unknown: 'Unknown', blocked: 'Blocked', refused: 'Refused', failed: 'Failed', done: 'Done', withdrawn: 'Declined or kept', [recycled]: 'Recycle bin' };
+const outcomes = { running: 'Running', unknown: 'Unknown', blocked: 'Blocked', refused: 'Refused', failed: 'Failed', started: 'Started', done: 'Done', withdrawn: 'Declined or kept', [recycled]: 'Recycle bin' };
 
 // Changes have these outcomes, too. Only operations are counted.
-const shared = ['', 'running', 'unknown', 'refused', 'failed', 'done'];
+const shared = ['', 'running', 'unknown', 'refused', 'failed', 'started', 'done'];
 
 const kinds = { '': 'Everything', operation: 'Operations', change: 'Other changes' };
 
@@ -70,7 +70,7 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const found = more ? Math.max(items.length, sum(counts.groups, has(outcome))) : items.length;
     const headline = wanted ? `${atLeast(counts.complete && counted(outcome) || !more, found, 'match', 'matches')} for “${wanted}”`
       : `${atLeast(chartOf.complete, sum(week), 'operation', 'operations')} this week${blocked > 0 ? `, ${countText(blocked, '', '').trim().toLowerCase()} blocked` : ''}`;
-    const present = Object.keys(outcomes).filter(name => kind !== 'change' || shared.includes(name)).filter(name => name === outcome || !counted(name) || !counts.complete && name !== recycled && name !== 'refused' || counts.groups.some(has(name)));
+    const present = Object.keys(outcomes).filter(name => kind !== 'change' || shared.includes(name)).filter(name => name === outcome || !counted(name) || !counts.complete && name !== recycled && name !== 'refused' && name !== 'started' || counts.groups.some(has(name)));
     const people = [...new Set([...counts.people, ...items.map(i => i.change ? callerText(i.change) : i.destroyed_outside?.user), person])].filter(Boolean).sort();
     context.title('Activity');
     renew(place,

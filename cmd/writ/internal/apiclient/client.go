@@ -36,6 +36,8 @@ const MaxReplyBytes = 16 << 20
 
 // Flags name the service and the caller's credentials.
 type Flags struct {
+	namesSudoer bool // see NamingSudoer
+
 	URL, tokenFile, caFile string // an empty URL means the service of the configuration
 	certFile, keyFile      string
 	person                 string // --as

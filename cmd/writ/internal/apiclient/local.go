@@ -38,6 +38,12 @@ func (f Flags) At(c *config.Config) Flags {
 	return f
 }
 
+// NamingSudoer returns flags that tell even a service without tokens who has run sudo.
+func (f Flags) NamingSudoer() Flags {
+	f.namesSudoer = os.Getenv("SUDO_USER") != ""
+	return f
+}
+
 // ListensAt returns the address at which a configuration's service listens.
 func ListensAt(c *config.Config) string {
 	if c.TLS.CertFile != "" {
@@ -55,6 +61,8 @@ func (f Flags) usesSocket() bool {
 		return true
 	case f.certFile != "":
 		return false
+	case f.namesSudoer && f.caFile == "":
+		return true
 	case f.caFile != "": // it asks for the network, where a caller without a token would be turned away
 		return c.AuthenticatesCallers() && f.tokenFile == ""
 	}

@@ -123,7 +123,7 @@ func (s *Service) changeEvent(l changefiles.Line) *notice.Event {
 	case l.Result != nil:
 		e.Type, e.Message = "ChangeAnswered", "the host didn't answer, and may have done it"
 		switch l.Result.Outcome() {
-		case change.Done:
+		case change.Done, change.Started:
 			e.Outcome, e.Message = notice.Success, "accepted"
 			if l.Result.Task != "" {
 				e.Message += ", task " + l.Result.Task

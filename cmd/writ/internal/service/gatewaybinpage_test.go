@@ -249,7 +249,7 @@ func TestColleaguesSeeRowsOfGuestsThatTheyMayAudit(t *testing.T) {
 		t.Errorf("a colleague stops the task: got %+v", a)
 	}
 	w.keep(105)
-	if log := strings.Join(dave.log(removed), "\n"); dave.row(removed)["status"] != "OK" || !strings.Contains(log, "kept by bob: production") {
+	if log := strings.Join(dave.log(removed), "\n"); dave.row(removed)["status"] != "WARNINGS: kept by bob, not destroyed" || !strings.Contains(log, "kept by bob: production") {
 		t.Errorf("after the keep, a colleague reads\n%s", log)
 	}
 }

@@ -23,7 +23,7 @@ import (
 var anyVirtIO = regexp.MustCompile(`virtio=[^,]*`)
 
 // passed are the outcomes of calls that the host got.
-var passed = []change.Outcome{change.Running, change.Done, change.Failed, change.Unknown}
+var passed = []change.Outcome{change.Running, change.Started, change.Done, change.Failed, change.Unknown}
 
 // changes returns the calls that passed, oldest first, as "user!token client: METHOD path name=new (was old) ...: status".
 func (w *gatewayWorld) changes() (all []string) {

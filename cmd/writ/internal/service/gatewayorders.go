@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -54,7 +55,18 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 
 		Backups: s.host, BulkGuests: s.host.BulkGuests, Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 		Policy: s.policies.Current, OwnPorts: s.ownPorts,
+		VMIDs: s.vmids,
 	})
+}
+
+// vmids returns the VMIDs of all guests.
+func (s *Service) vmids(ctx context.Context) (map[int]bool, error) {
+	all, err := s.host.AllGuests(ctx)
+	exists := make(map[int]bool, len(all))
+	for _, at := range all {
+		exists[at.Guest.VMID] = true
+	}
+	return exists, err
 }
 
 // movedBetween reports whether a move through the gateway proves that two storages hold different files.
@@ -62,13 +74,22 @@ func (s *Service) movedBetween(ctx context.Context, vmid int, node, a, b string)
 	return client.MovedBetween(ctx, s.Store, clock.System{}, vmid, node, a, b)
 }
 
+// The window of a task in the host's page has the type in the task's id as its title.
+var notInTaskTypes = regexp.MustCompile(`[^A-Za-z0-9_.]+`)
+
+const maxTaskType = 60
+
 // taskOf names an operation's task as the host would.
 func taskOf(by orders.Caller, in op.Intent, at time.Time, unique [8]byte) string {
 	id := ""
 	if g := in.Target.Guest; g != nil {
 		id = strconv.Itoa(g.VMID)
 	}
-	task := cmp.Or(in.About().Requests[in.Target.Kind()].Task, string(in.Class)) // the task of a host-call isn't known in advance
+	task := cmp.Or(in.About().Requests[in.Target.Kind()].Task, string(in.Class))
+	if title := in.Params.CallTitle(); title != "" { // the task of a host-call isn't known in advance
+		task = notInTaskTypes.ReplaceAllString(title, "-")
+		task = task[:min(len(task), maxTaskType)]
+	}
 	if s := by.Shared; s != nil {
 		return front.NewSharedUPID(in.Target.Node, task, id, by.AuthID, s.ID, s.At, unique)
 	}

@@ -35,6 +35,9 @@ func newChangesLsCmd(a *app) *cobra.Command {
 Proxmox VE, the attempts that it refused, and what was destroyed without an
 order, the newest first. Filters are combined with "and".
 
+A change has the outcome "started" if Proxmox VE runs it as a task. writ doesn't
+follow those: Proxmox VE's task history says how they ended.
+
 Other changes that were made at the host's own address aren't recorded.`,
 		Example: `  writ changes ls
   writ changes ls --vmid 105 --from 7d
@@ -105,7 +108,7 @@ Other changes that were made at the host's own address aren't recorded.`,
 	return cmd
 }
 
-var outcomes = []string{"running", "done", "failed", "unknown", "blocked", "withdrawn", "refused"}
+var outcomes = []string{"running", "started", "done", "failed", "unknown", "blocked", "withdrawn", "refused"}
 
 // activity returns the next page that isn't empty, or the last one.
 func activity(ctx context.Context, c *apiclient.Client, query url.Values) (list ops.Activity, err error) {
@@ -149,7 +152,7 @@ func activityRow(item ops.ActivityItem) string {
 		return row(item.Outside.Found, item.Outside.User, item.Outside.Outcome, notice.PlainTimes(item.Outside.Detail))
 	case item.Op != nil:
 		o := item.Op
-		what := o.Class + " of " + apiclient.TargetText(o.Target, o.Name)
+		what := cmp.Or(o.Title, o.Class+" of "+apiclient.TargetText(o.Target, o.Name))
 		if len(o.Signers) > 0 {
 			what += ", approved by " + strings.Join(o.Signers, ", ")
 		}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -211,7 +212,8 @@ func listTable(w io.Writer, ops []ops.OpItem, inFlight bool, now time.Time) {
 		if inFlight {
 			when = now.Sub(o.Since).Round(time.Second).String()
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(o.Nonce).Short(), o.Class, apiclient.TargetText(o.Target, o.Name), state,
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(o.Nonce).Short(), o.Class,
+			cmp.Or(console.OneLine(o.Title), apiclient.TargetText(o.Target, o.Name)), state,
 			when, console.OneLine(notice.Plain(o.Detail)))
 	}
 	_ = t.Flush()

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -51,7 +52,7 @@ func opText(w io.Writer, o ops.Op) {
 	}
 	row("id", o.NonceShort)
 	row("state", fmt.Sprintf("%s since %s", o.State, console.ExactTime(o.Since)))
-	row("what", o.Class)
+	row("what", cmp.Or(console.OneLine(o.Title), o.Class))
 	if o.Target != nil {
 		row("target", apiclient.TargetText(*o.Target, o.Name))
 	}

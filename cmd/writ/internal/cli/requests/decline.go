@@ -83,6 +83,6 @@ Exit codes:
 
 func declinedText(w io.Writer, r *requests.OpRequest) {
 	w = console.SafeWriter{W: w}
-	fmt.Fprintf(w, "Declined: %s of %s\n", r.Class, apiclient.TargetText(r.Target, r.Name))
+	fmt.Fprintf(w, "Declined: %s\n", cmp.Or(console.OneLine(r.Title), r.Class+" of "+apiclient.TargetText(r.Target, r.Name)))
 	guestText(w, r)
 }

@@ -40,7 +40,7 @@ Exit codes:
 		Example: "  writ keep web-3\n  writ keep 110",
 		Args:    order.GuestArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, g, err := guest.open(cmd.Context(), f, args)
+			c, g, err := guest.open(cmd.Context(), f.NamingSudoer(), args)
 			if err != nil {
 				return err
 			}
