@@ -25,7 +25,7 @@ type Host interface {
 	MayStop(guest op.Target) (bool, error)
 	// MayShutDown is the same for a shutdown that ends in a stop after its timeout, as HA's does. It is false for a free VMID.
 	MayShutDown(vmid int) (bool, error)
-	// BulkGuests returns the listed guests, or without a list all guests, sorted. It fails unless the caller may stop them at the host.
+	// BulkGuests returns the listed guests, or without a list all guests, sorted.
 	BulkGuests(listed []int) ([]op.Observed, error)
 	// MakesGuest reports whether a running task is creating a guest under a free number, for a call that the gateway forwarded.
 	MakesGuest(upid string) bool

@@ -8,6 +8,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/domain/request"
 )
 
 func TestStopAllWithoutListPicksGuestsAsTheHostDoes(t *testing.T) {
@@ -66,6 +67,29 @@ func TestCallIsJudgedAgainOnceItsObstacleIsGone(t *testing.T) {
 	if alice.do("DELETE", path, ""); w.hasVolume(iso) {
 		t.Error("the image is still there")
 	}
+}
+
+func TestClickRunsApprovedOpOnceItsObstacleIsGone(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	w.sim.PowerGuest(911, true)
+	alice := w.page("ui-alice")
+	const path = "/nodes/pve1/qemu/911/status/shutdown"
+	alice.call("POST", path, "")
+	r := w.requests()[0]
+	w.sim.EditGuest(911, map[string]string{"lock": "backup"})
+	if w.sign(r); w.endedOp(r.Nonce).Failed == nil {
+		t.Fatal("the op ran although the guest is locked")
+	}
+	w.until("the end of the request", func() bool {
+		h, err := request.Load(t.Context(), w.service.Store, r.Nonce)
+		return err == nil && h.State == request.StateSubmitted
+	})
+	w.sim.EditGuest(911, map[string]string{"lock": ""})
+	if a := alice.call("POST", path, ""); a.Success != 1 {
+		t.Fatalf("got %s", a.Message)
+	}
+	w.until("the shutdown", func() bool { return !w.isRunning(911) })
 }
 
 func TestRefusalForUnlistedStorageNamesSetup(t *testing.T) {

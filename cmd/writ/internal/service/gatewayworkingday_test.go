@@ -164,7 +164,7 @@ var backupOf506 = regexp.MustCompile(`vzdump-qemu-506-[^&]*`)
 // click sends a recorded call, has it approved if it needs that, and returns how it got done.
 func (d *workingDay) click(x pageRequest, done func() bool) (how string) {
 	d.t.Helper()
-	path := strings.TrimPrefix(strings.TrimPrefix(x.Path, "/api2/json"), "/api2/extjs")
+	path := withoutAPIRoot(x.Path)
 	if strings.HasSuffix(path, "/upload") {
 		d.alice.finish(d.alice.upload(path, "pg-tools.iso", "Origin", d.gateway).text())
 		return atOnce
