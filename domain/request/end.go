@@ -271,10 +271,11 @@ func (d *Desk) runOp(ctx context.Context, h History) (job.Answer, error) {
 // Again submits the writ of a request once more, after its op has failed without an effect. A valid writ may be
 // delivered again. The gate decides again, and the nonce prevents a second run.
 func (d *Desk) Again(ctx context.Context, by Caller, n op.Nonce) error {
-	if _, err := d.acceptingEpoch(); err != nil {
+	epoch, err := d.acceptingEpoch()
+	if err != nil {
 		return err
 	}
-	h, err := d.load(ctx, n)
+	h, _, err := d.endIfDue(ctx, epoch, n) // the op may have failed only a moment ago
 	switch {
 	case err != nil:
 		return err

@@ -8,7 +8,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
-	"github.com/writ-pve/writ/domain/request"
 )
 
 func TestStopAllWithoutListPicksGuestsAsTheHostDoes(t *testing.T) {
@@ -81,10 +80,6 @@ func TestClickRunsApprovedOpOnceItsObstacleIsGone(t *testing.T) {
 	if w.sign(r); w.endedOp(r.Nonce).Failed == nil {
 		t.Fatal("the op ran although the guest is locked")
 	}
-	w.until("the end of the request", func() bool {
-		h, err := request.Load(t.Context(), w.service.Store, r.Nonce)
-		return err == nil && h.State == request.StateSubmitted
-	})
 	w.sim.EditGuest(911, map[string]string{"lock": ""})
 	if a := alice.call("POST", path, ""); a.Success != 1 {
 		t.Fatalf("got %s", a.Message)
