@@ -148,9 +148,10 @@ func TestWithAnsible(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	gone := w.destroyed()
-	if r := a.run("proxmox_kvm", map[string]any{"vmid": 913, "state": "absent", "timeout": 3}); !r.Failed || !strings.Contains(r.Msg, "Reached timeout") || w.destroyed() != gone+1 {
-		t.Errorf("a task that ends with warnings: %+v, %d guests destroyed", r, w.destroyed()-gone)
+	if r := a.run("proxmox_kvm", map[string]any{"vmid": 913, "state": "absent", "timeout": 3}); !r.Failed || !strings.Contains(r.Msg, "Reached timeout") {
+		t.Errorf("a task that ends with warnings: %+v", r)
 	}
+	w.until("the destroy, which can outlast the module's timeout", func() bool { return w.destroyed() == gone+1 })
 	if r := a.run("proxmox_kvm", map[string]any{"vmid": 913, "state": "absent"}); r.Failed || r.Changed {
 		t.Errorf("its next run: %+v", r)
 	}
