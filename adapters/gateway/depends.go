@@ -106,4 +106,4 @@ func (h hostView) BulkGuests(listed []int) ([]op.Observed, error) {
 }
 
 // MakesGuest implements call.Host.
-func (h hostView) MakesGuest(upid string) bool { return h.g.cfg.TaskWatcher.Follows(upid) }
+func (h hostView) MakesGuest(upid string) bool { return h.g.cfg.TaskWatcher.MakesUnusedGuest(upid) }

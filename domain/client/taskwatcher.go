@@ -46,6 +46,8 @@ type watchedTask struct {
 	record func(ctx context.Context, seen op.Observed, err error) error
 	// existed: the guest is older than the task, which may have changed it even if it failed.
 	existed bool
+	// live: the guest runs before the task has ended.
+	live    bool
 	pollNow chan struct{} // holds one if the task is to be asked for at once
 	done    chan struct{} // closed when the guest is on record, or was not made
 }
@@ -78,11 +80,16 @@ func (m *TaskWatcher) Stop() {
 	m.active.Wait()
 }
 
-// Begun says that the host has started a task that makes a guest for a client. NewDisks: the task also makes all
-// disks of the guest, and doesn't start it.
-func (m *TaskWatcher) Begun(client string, at op.Target, upid string, newDisks bool) {
+// A Creation says how a task makes its guest.
+type Creation struct {
+	NewDisks bool // the task also makes all disks of the guest, and doesn't start it
+	Live     bool // the guest runs while the task fills its disks
+}
+
+// Begun says that the host has started a task that makes a guest for a client.
+func (m *TaskWatcher) Begun(client string, at op.Target, upid string, how Creation) {
 	vmid := at.Guest.VMID
-	m.watch(&watchedTask{client: client, at: at, upid: upid, record: func(ctx context.Context, seen op.Observed, err error) error {
+	m.watch(&watchedTask{client: client, at: at, upid: upid, live: how.Live, record: func(ctx context.Context, seen op.Observed, err error) error {
 		if err != nil {
 			return err
 		}
@@ -98,7 +105,7 @@ func (m *TaskWatcher) Begun(client string, at op.Target, upid string, newDisks b
 			}
 			return m.book.ChangeOwns(ctx, client, vmid, upid, func(o *Owns) {
 				o.Protection = seen.Protection
-				if newDisks {
+				if how.NewDisks {
 					o.Disks = seen.Volumes
 				}
 			})
@@ -143,6 +150,12 @@ func (m *TaskWatcher) Await(ctx context.Context, vmid int) {
 
 // Follows reports whether a task makes a guest, and is still followed.
 func (m *TaskWatcher) Follows(upid string) bool { return m.find(upid) != nil }
+
+// MakesUnusedGuest reports whether a followed task makes a guest that doesn't run yet, so that canceling the task loses nothing.
+func (m *TaskWatcher) MakesUnusedGuest(upid string) bool {
+	g := m.find(upid)
+	return g != nil && !g.existed && !g.live
+}
 
 func (m *TaskWatcher) find(upid string) *watchedTask {
 	m.mu.Lock()

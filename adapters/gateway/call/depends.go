@@ -28,6 +28,7 @@ type Host interface {
 	// BulkGuests returns the listed guests, or without a list all guests, sorted.
 	BulkGuests(listed []int) ([]op.Observed, error)
 	// MakesGuest reports whether a running task is creating a guest under a free number, for a call that the gateway forwarded.
+	// It is false for a live restore: canceling that stops the guest, which loses what it has written.
 	MakesGuest(upid string) bool
 }
 

@@ -141,7 +141,7 @@ func TestBulkActionsPickGuestsAsTheHostDoes(t *testing.T) {
 	for _, c := range []struct{ path, form, want string }{
 		{"/nodes/pve1/stopall", "", `orders guest-shutdown of each of [100 103 301] on node "pve1" force_stop=true timeout=180`},
 		{ofCluster + "shutdown", "timeout=60", `orders guest-shutdown of each of [100 103 204 301] on node "" force_stop=true timeout=60`},
-		{"/nodes/pve3/stopall", "", passes},
+		{"/nodes/pve3/stopall", "", "passes with vms=999999999"},
 		{"/nodes/pve1/stopall", "vms=", "refused: vms: choose the guests"},
 		{"/nodes/localhost/stopall", "", "refused: node"},
 		{"/nodes/pve1/suspendall", "", passes},

@@ -167,7 +167,8 @@ func (m matched) makes(t op.GuestType, param, node string) Verdict {
 	if err != nil || len(m.Params[param]) != 1 {
 		return refuse("%s: %q is not a VMID", param, clip(m.Params.Get(param)))
 	}
-	return Verdict{Kind: Passes, Makes: &Making{Node: node, Guest: op.Guest{Type: t, VMID: id}, NewDisks: m.newDisks()}}
+	live := m.Params.Has("live-restore") && m.Params.Get("live-restore") != "0"
+	return Verdict{Kind: Passes, Makes: &Making{Node: node, Guest: op.Guest{Type: t, VMID: id}, NewDisks: m.newDisks(), Live: live}}
 }
 
 // newDisks reports whether a call that creates a guest also creates all of its disks, and leaves the guest stopped.

@@ -2,6 +2,7 @@ package call
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/client/orders"
@@ -37,7 +38,7 @@ func shutsDownMany(m matched) Verdict {
 			return Verdict{}, err
 		}
 		if len(guests) == 0 {
-			return Verdict{Kind: Passes}, nil
+			return forNoGuest(h)
 		}
 		v := Verdict{Kind: Orders, Intent: in}
 		for _, g := range guests {
@@ -45,6 +46,19 @@ func shutsDownMany(m matched) Verdict {
 		}
 		return v, nil
 	})
+}
+
+// forNoGuest passes a bulk action with a list that has only a free number. Without a list, the host would pick the guests itself,
+// and it can find more than the cluster's list shows: a guest keeps its HA state there for a while after it has left HA.
+func forNoGuest(h Host) (Verdict, error) {
+	guests, err := h.BulkGuests(nil)
+	free := 999_999_999 // the highest VMID
+	for _, g := range slices.Backward(guests) {
+		if g.VMID == free {
+			free--
+		}
+	}
+	return Verdict{Kind: Passes, Adds: "vms=" + strconv.Itoa(free)}, err
 }
 
 // suspendsMany passes if each machine may be stopped without approval. The host skips containers.

@@ -58,6 +58,8 @@ type Making struct {
 	Guest op.Guest
 	// NewDisks: the call also creates all disks of the guest, and doesn't start it.
 	NewDisks bool
+	// Live: the guest runs while its disks are being restored.
+	Live bool
 }
 
 // A Row is one write of Proxmox VE's API.

@@ -33,6 +33,18 @@ func TestStopAllWithoutListPicksGuestsAsTheHostDoes(t *testing.T) {
 	}
 }
 
+func TestStopAllSparesGuestThatHasJustLeftHA(t *testing.T) {
+	t.Parallel()
+	w := newGatewayWorld(t)
+	w.sim.PowerGuest(911, true)
+	alice := w.page("ui-alice")
+	w.answerAlways("GET", "/cluster/resources", `[{"type":"qemu","vmid":911,"node":"pve1","hastate":"started"}]`)
+	w.finished(w.host, alice.call("POST", "/nodes/pve1/stopall", "").text())
+	if !w.isRunning(911) {
+		t.Error("the guest was shut down without approval")
+	}
+}
+
 func TestOnlyForwardedRestoreCanBeCanceled(t *testing.T) {
 	t.Parallel()
 	w := newGatewayWorld(t)
@@ -46,6 +58,8 @@ func TestOnlyForwardedRestoreCanBeCanceled(t *testing.T) {
 		return "/nodes/pve1/tasks/" + url.PathEscape(upid)
 	}
 	alice.wantRefused("DELETE", restore(direct, "&vmid=911&force=1"), "", "left half done")
+	w.fault(cluster.Fault{Kind: cluster.TaskHold, TaskType: "qmrestore", VMID: 321, Times: -1})
+	alice.wantRefused("DELETE", restore(alice, "&vmid=321&live-restore=1"), "", "left half done")
 	task := restore(alice, "&vmid=320")
 	alice.do("DELETE", task, "")
 	w.until("the end of the restore", func() bool { return strings.Contains(alice.call("GET", task+"/status", "").body, `"stopped"`) })
