@@ -62,7 +62,7 @@ func TestFromPackageToPhone(t *testing.T) {
 	m.clicksRemove(gateway, "alice", guest)
 	alice.open("/")
 	alice.clicks("Destroy writ-first-order")
-	alice.clicks("to destroy writ-first-order")
+	alice.clicks("Approve: destroy writ-first-order")
 	alice.sees("writ-first-order is in the recycle bin", "You have signed")
 	alice.open("/#/bin")
 	alice.sees("One guest can still be kept")
