@@ -118,6 +118,11 @@ func TestVerdicts(t *testing.T) {
 	for _, path := range regexp.MustCompile(`refused: .*(?:/[a-z]+/|status/|\{).*`).FindAllString(b.String(), -1) {
 		t.Errorf("a reason has a path of the API in it: %s", path)
 	}
+	for _, advice := range regexp.MustCompile(`refused: .*\b(?:use|add|send|set|with) ([a-z_-]+)=.*`).FindAllStringSubmatch(b.String(), -1) {
+		if advice[1] != "mode" { // the dialog for backups has that field
+			t.Errorf("a reason advises a parameter that the page can't send: %s", advice[0])
+		}
+	}
 	if i := strings.IndexFunc(b.String(), func(r rune) bool { return r > '~' }); i >= 0 {
 		t.Errorf("a reason is not ASCII, as the first line of an answer has to be: %.80s", b.String()[i:])
 	}
