@@ -121,8 +121,10 @@ func (r *renewing) wantTrusted(after string) {
 func (r *renewing) wantRefused(after, node string) {
 	r.t.Helper()
 	status, body := r.call(http.MethodGet, "/api2/json/version", "*/*")
-	if !strings.HasPrefix(status, "595 ") || body != "" {
-		r.t.Fatalf("%s: the gateway answers %s %q, want 595 without a body", after, status, body)
+	// 596 means that the call first tried a connection that the renewal had closed.
+	noAnswer := strings.HasPrefix(status, "595 ") || strings.HasPrefix(status, "596 ")
+	if !noAnswer || body != "" {
+		r.t.Fatalf("%s: the gateway answers %s %q, want 595 or 596 without a body", after, status, body)
 	}
 	_, page := r.call(http.MethodGet, "/", "text/html,*/*")
 	for where, said := range map[string]string{"the status line": status, "the browser": page, "writ status": r.status()} {
