@@ -84,10 +84,10 @@ func TestFromPackageToPhone(t *testing.T) {
 	alice.open("/")
 	alice.clicks("Destroy web-1")
 	alice.sees("1 approval missing")
-	alice.seesNo("to destroy web-1")
+	alice.seesNo("Approve: destroy web-1")
 	ben.open("/")
 	ben.clicks("Destroy web-1")
-	ben.clicks("to destroy web-1")
+	ben.clicks("Approve: destroy web-1")
 	ben.sees("web-1 is in the recycle bin", "You have signed")
 	if m.answers > mostAnswers {
 		t.Errorf("the path took %d answers, want at most %d", m.answers, mostAnswers)
