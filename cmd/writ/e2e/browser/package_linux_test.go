@@ -34,7 +34,7 @@ import (
 
 const (
 	nodeName    = "pve1.writ.test"
-	mostAnswers = 11
+	mostAnswers = 12
 )
 
 // The README's path, on a machine that plays a node with a trusted certificate. People only type answers: the test edits
@@ -124,7 +124,8 @@ func TestSetupWithoutSystemd(t *testing.T) {
 // staysAsItIs runs setup again, with every default.
 func (m *machine) staysAsItIs() {
 	files := func() string {
-		return m.run("cat", "/etc/writ/writ.yaml", "/etc/writ/policy.yaml", filepath.Join(m.dir, "calls"))
+		all := m.run("cat", "/etc/writ/writ.yaml", "/etc/writ/policy.yaml", "/etc/writ/host-trust.yaml", filepath.Join(m.dir, "calls"))
+		return strings.ReplaceAll(all, "enable --now writ-trust.timer\n", "") // that changes nothing if it is enabled
 	}
 	before := files()
 	again := m.atTerminal("writ", "setup")
