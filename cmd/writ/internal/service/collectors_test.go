@@ -436,3 +436,22 @@ func TestWithRsyslogByLinesAndCertificate(t *testing.T) {
 		t.Errorf("without a certificate: got %v", err)
 	}
 }
+
+// awaitCollector waits until the collector of collect, if there is one, has its place in the ledger and in the changes. A new
+// collector misses what happens before that.
+func (w *gatewayWorld) awaitCollector() {
+	w.t.Helper()
+	if !slices.Contains(w.conf.CollectorNames(), "lake") {
+		return
+	}
+	places := []notice.Progress{notice.InLedger(w.service.Store, clock.System{}, "lake")}
+	if w.service.changes != nil {
+		places = append(places, w.service.changesFor("lake", time.Time{}).Progress)
+	}
+	for _, place := range places {
+		w.until("the collector's place", func() bool {
+			_, found, _ := place.Load(w.t.Context())
+			return found
+		})
+	}
+}
