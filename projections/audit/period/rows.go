@@ -3,9 +3,7 @@ package period
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -236,21 +234,6 @@ func (p *replay) begin(stream string, in op.Intent, at time.Time) *Operation {
 	}
 	p.Operations, p.rows[stream] = append(p.Operations, row), row
 	return row
-}
-
-// owner matches the VMID in the names that Proxmox VE gives to disks and backups.
-var owner = regexp.MustCompile(`[:/](?:(?:vm|subvol|base|basevol|vzdump-qemu|vzdump-lxc|vzdump-openvz)-|(?:vm|ct)/)(\d+)[-/]`)
-
-func vmidOf(t op.Target) int {
-	if t.Guest != nil {
-		return t.Guest.VMID
-	}
-	all := owner.FindAllStringSubmatch(t.Volume, -1)
-	if all == nil {
-		return 0
-	}
-	vmid, _ := strconv.Atoi(all[len(all)-1][1]) // a linked clone's name begins with its base's
-	return vmid
 }
 
 // claimed describes a new attempt.
