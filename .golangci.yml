@@ -137,6 +137,7 @@ linters:
           allow:
             - $gostd
             - github.com/writ-pve/writ/domain/
+            - github.com/writ-pve/writ/internal/slowtest$ # for storetest; the rule "program" denies it to the others
             - github.com/writ-pve/writ/internal/text$
             - github.com/go-json-experiment/json
             - github.com/hiddeco/sshsig$
@@ -228,7 +229,7 @@ linters:
         # The program holds no test support, and reaches Proxmox VE through one package, which never repeats a mutation.
         program:
           list-mode: lax
-          files: ["$all", "!$test", "!**/cmd/writ/e2e/**", "!**/adapters/proxmox/api/**"]
+          files: ["$all", "!$test", "!**/cmd/writ/e2e/**", "!**/adapters/proxmox/api/**", "!**/{proxmoxtest,storetest}/**"]
           deny:
             - {pkg: github.com/luthermonson/go-proxmox, desc: only adapters/proxmox/api may use it}
             - {pkg: github.com/writ-pve/writ/adapters/esdbserver/esdbservertest, desc: for tests only}

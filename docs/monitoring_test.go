@@ -49,12 +49,7 @@ func TestAlertsHaveTestsAndRunbooks(t *testing.T) {
 	if err != nil || len(pages) != len(alerts) || len(alerts) == 0 {
 		t.Errorf("%d pages for %d alerts (error %v)", len(pages), len(alerts), err)
 	}
-	if _, err := exec.LookPath("promtool"); err != nil {
-		if os.Getenv("WRIT_CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip("promtool is missing (Debian: prometheus)")
-	}
+	slowtest.Program(t, "promtool") // Debian has it in the package prometheus
 	for _, check := range [][]string{{"test", "rules", "alerts_test.yaml"}, {"check", "config", "--syntax-only", "prometheus.yaml"}} {
 		cmd := exec.Command("promtool", check...)
 		cmd.Dir = "monitoring"

@@ -7,16 +7,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // The example files, as systemd combines them with the unit and with what an image for LXC adds to every service.
 func TestDropInsTakeEffect(t *testing.T) {
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		if os.Getenv("WRIT_CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip("systemd-analyze is not here")
-	}
+	slowtest.Program(t, "systemd-analyze")
 	dir := t.TempDir()
 	unit, err := os.ReadFile("writ.service")
 	if err != nil {

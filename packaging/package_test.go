@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // packagesVariable names a folder with the Debian package, and with the program of the first
@@ -312,12 +313,7 @@ func repository(t *testing.T) string {
 
 // The unit keeps the service in a narrow space: 0 is none at all, 10 all of the machine.
 func TestTheUnitIsHardened(t *testing.T) {
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		if os.Getenv("WRIT_CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip("systemd-analyze is not here")
-	}
+	slowtest.Program(t, "systemd-analyze")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "systemd-analyze", "security", "--offline=true", "--threshold=20", "writ.service").CombinedOutput()

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A workflow is one of GitHub Actions.
@@ -133,9 +135,7 @@ func TestReleaseTagNamesItsCommit(t *testing.T) {
 		t.Errorf("got %v at %s, want %s without changes", err, git("log", "-1", "--oneline"), released)
 	}
 
-	if os.Getenv("WRIT_TEST_LONG") == "" {
-		t.Skip("compiles the tag as go install does: WRIT_TEST_LONG=1")
-	}
+	slowtest.OnlyInLongRun(t) // compiles the tag as go install does
 	const module = "github.com/writ-pve/writ"
 	modules := strings.TrimSpace(sh(t, "go", "env", "GOMODCACHE"))
 	into := t.TempDir()

@@ -16,14 +16,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Release files can be reproduced at another time, in another folder, and with another umask, time zone and
 // language.
 func TestReleaseIsReproducible(t *testing.T) {
-	if os.Getenv("WRIT_TEST_LONG") == "" {
-		t.Skip("compiles for every system, twice: WRIT_TEST_LONG=1")
-	}
+	slowtest.OnlyInLongRun(t) // compiles for every system, twice
 	here, there := t.TempDir(), t.TempDir()
 	one, other := clone(t, "one"), clone(t, "the other place")
 	build(t, one, here, "022")

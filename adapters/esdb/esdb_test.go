@@ -111,9 +111,6 @@ func pebble(t *testing.T) eventstore.Store {
 func TestContractOverTheWire(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("slow")
-	}
 	addr, _ := serve(t, pebble(t), "")
 	if err := esdb.Create(t.Context(), options(addr), ledgerID); err != nil {
 		t.Fatal(err)

@@ -282,9 +282,6 @@ func TestInterruptedLongAppendIsCompleted(t *testing.T) {
 
 func TestAppendForgetsOldIDs(t *testing.T) {
 	slowtest.OnlyInCI(t)
-	if testing.Short() {
-		t.Skip("appends 65,536 events")
-	}
 	n := writable(t)
 	first, second := event("T", "first"), event("T", "second")
 	n.must(t, "s", anyState, first)

@@ -3,7 +3,6 @@ package esdbserver_test
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -355,9 +354,7 @@ func TestStoreSubscriptionFailureEndsSubscriptions(t *testing.T) {
 
 // Clients ping every ten seconds. By default, gRPC closes such a connection within forty seconds.
 func TestServerAcceptsKeepalivePings(t *testing.T) {
-	if os.Getenv("WRIT_TEST_LONG") == "" {
-		t.Skip("takes 45 s: WRIT_TEST_LONG=1")
-	}
+	slowtest.OnlyInLongRun(t) // takes 45 s
 	n := writable(t)
 	pinging := dial(t, n.addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 10 * time.Second, PermitWithoutStream: true}))

@@ -24,7 +24,7 @@ func TestPowerFailure(t *testing.T) {
 
 func crash(t *testing.T, unsynced int) {
 	crashes := 40
-	if testing.Short() {
+	if fewCases() {
 		crashes = 8
 	}
 	disk := vfs.NewCrashableMem()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 
@@ -101,7 +100,7 @@ func TestDamageIsDetected(t *testing.T) {
 			}
 			each := 8
 			switch {
-			case os.Getenv("WRIT_TEST_LONG") != "":
+			case slowtest.LongWanted():
 				each = 30
 			case fewCases():
 				each = 3

@@ -77,7 +77,7 @@ func TestFullDiskLosesNothing(t *testing.T) {
 	t.Parallel()
 	step, filled := 7477, 0
 	switch {
-	case os.Getenv("WRIT_TEST_LONG") != "":
+	case slowtest.LongWanted():
 		step = 1777
 	case fewCases():
 		step = 19_937

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"sync/atomic"
 	"testing"
 
@@ -13,10 +12,11 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // fewCases reports whether tests that try one fault after another only take a sample.
-func fewCases() bool { return testing.Short() || os.Getenv("WRIT_CI") == "" }
+func fewCases() bool { return !slowtest.Wanted() }
 
 // nth fails the n-th change of the disk, and all later ones if stays is set.
 type nth struct {
@@ -124,7 +124,7 @@ func TestDiskFailureLosesNothing(t *testing.T) {
 			// All changes take minutes.
 			step, first := int64(11), int64(1)
 			switch {
-			case os.Getenv("WRIT_TEST_LONG") != "":
+			case slowtest.LongWanted():
 				step = 1
 			case fewCases():
 				step = 37

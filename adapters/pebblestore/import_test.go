@@ -69,7 +69,7 @@ func sameEvents(t *testing.T, what string, got, want []eventstore.Recorded) {
 
 func TestImport(t *testing.T) {
 	many := 2500
-	if testing.Short() {
+	if fewCases() {
 		many = 400
 	}
 	for _, n := range []int{0, 1, 5, many} {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // heldSyncs blocks each fsync of the log until the test decides its result.
@@ -294,7 +294,7 @@ func (b *backlog) survives(t *testing.T, acks []acknowledged) {
 func TestDiskFailureDuringConcurrentAppends(t *testing.T) {
 	step := int64(5)
 	switch {
-	case os.Getenv("WRIT_TEST_LONG") != "": // every change, for minutes
+	case slowtest.LongWanted(): // every change, for minutes
 		step = 1
 	case fewCases():
 		step = 17

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Uses the simulator with proxmoxer, an independent client, over TLS, with password and token, for each class of
@@ -91,9 +92,7 @@ func plugDisks(t *testing.T, sim *pvesim.Sim) {
 // one. Without one, the test is skipped, or fails where all checks must run.
 func pythonWithProxmoxer(t *testing.T) string {
 	t.Helper()
-	if os.Getenv("WRIT_CI") == "" {
-		t.Skip("drives other programs: set WRIT_CI=1")
-	}
+	slowtest.OnlyInCI(t)
 	tried := []string{}
 	for _, python := range []string{"/usr/bin/python3", "python3"} {
 		path, err := exec.LookPath(python)

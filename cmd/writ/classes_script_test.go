@@ -23,6 +23,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Every class runs once from the command line to the simulated host.
@@ -69,17 +70,9 @@ func TestEveryClassHasAScript(t *testing.T) {
 // volume-deleted:local-lvm:vm-300-disk-0.
 func TestClassScript(t *testing.T) {
 	t.Parallel()
-	if os.Getenv("WRIT_CI") == "" {
-		t.Skip("orders every class on a simulated cluster: set WRIT_CI=1")
-	}
-	dir, files := filepath.Join("testdata", "classes"), []string(nil)
-	if testing.Short() {
-		// The classes differ in what they say and not in who runs beside whom.
-		dir, files = "", []string{filepath.Join(dir, "benign.txtar")}
-	}
+	slowtest.OnlyInCI(t)
 	testscript.Run(t, testscript.Params{
-		Dir:                 dir,
-		Files:               files,
+		Dir:                 filepath.Join("testdata", "classes"),
 		Setup:               briefCommandsBy(t, ""),
 		UpdateScripts:       golden.Updating(),
 		RequireExplicitExec: true,

@@ -17,6 +17,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // composeFile is docker-compose.yml as far as the tests look at it.
@@ -452,9 +453,7 @@ func TestDockerfileIsComplete(t *testing.T) {
 	if version := `org.opencontainers.image.version="` + strings.TrimSpace(number) + `"`; !bytes.Contains(text, []byte(version)) {
 		t.Errorf("the image is not labelled %s", version)
 	}
-	if os.Getenv("WRIT_TEST_LONG") == "" {
-		t.Skip("compiles everything once more, as the image does: WRIT_TEST_LONG=1")
-	}
+	slowtest.OnlyInLongRun(t) // compiles everything once more, as the image does
 	source := buildContext(t)
 	program := filepath.Join(t.TempDir(), "writ")
 	command := strings.ReplaceAll(string(build[2]), "/out/writ", program)

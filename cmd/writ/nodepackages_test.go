@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // npm lets one test install at a time: the others find what it installed.
@@ -26,8 +26,8 @@ func nodePackages(t *testing.T) string {
 	must(t, err)
 	dir, err := filepath.Abs(filepath.Join(repository, ".ci", "tools", "node", fmt.Sprintf("%.8x", sha256.Sum256(lock))))
 	must(t, err)
-	if _, err := os.Stat(dir); err != nil && os.Getenv(config.CIVariable) == "" {
-		t.Skipf("the example for Node is not run: its packages are not in %s; with %s=1 they are installed there", dir, config.CIVariable)
+	if _, err := os.Stat(dir); err != nil && !slowtest.Wanted() {
+		t.Skipf("the example for Node is not run: set %s=slow to install its packages in %s", slowtest.Variable, dir)
 	}
 	npm.Lock()
 	defer npm.Unlock()

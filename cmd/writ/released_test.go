@@ -351,9 +351,7 @@ const (
 // Those in the folder third run with the third. There are the commands of TestServiceScript, and order of TestClassScript.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	if os.Getenv(config.CIVariable) == "" {
-		t.Skip("builds other versions of the program: set WRIT_CI=1")
-	}
+	slowtest.OnlyInCI(t)
 	for release, patterns := range map[string][]string{
 		firstRelease: {"each/*", "*"}, nextRelease: {"each/*"}, thirdRelease: {"each/postdated", "third/*"},
 	} {

@@ -100,9 +100,6 @@ func writCommand(t *testing.T, args ...string) *exec.Cmd {
 //	                     FILE may be stdout
 func TestScript(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("hundreds of commands that each do one thing and end")
-	}
 	scripts := []string{"doctor", "enrol", "gateway_client", "inspect", "policy_check", "sign_host", "sign_offline", "version"}
 	if slowtest.Wanted() {
 		scripts = []string{"*"}
@@ -123,10 +120,9 @@ func TestScript(t *testing.T) {
 	})
 }
 
-// requireTools fails where a missing tool must not make a script skip: when
-// WRIT_CI is set.
+// requireTools fails if a tool is missing. At the quick level, scripts skip instead.
 func requireTools(names ...string) error {
-	if os.Getenv(config.CIVariable) == "" {
+	if !slowtest.Wanted() {
 		return nil
 	}
 	for _, name := range names {
@@ -265,9 +261,7 @@ func TestServiceScript(t *testing.T) {
 // TestLongScript runs further cases of features that TestServiceScript already covers.
 func TestLongScript(t *testing.T) {
 	t.Parallel()
-	if os.Getenv(config.CIVariable) == "" || testing.Short() {
-		t.Skip("starts dozens of services: set WRIT_CI=1")
-	}
+	slowtest.OnlyInCI(t)
 	runServiceScripts(t, "long/*")
 }
 

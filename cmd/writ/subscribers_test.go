@@ -20,6 +20,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // examples are the programs of docs/examples that follow a ledger. Each gets
@@ -102,12 +103,7 @@ func TestWithOfficialClients(t *testing.T) {
 func needTools(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		if _, err := exec.LookPath(name); err != nil {
-			if os.Getenv(config.CIVariable) != "" {
-				t.Fatal(err)
-			}
-			t.Skip(err)
-		}
+		slowtest.Program(t, name)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 
@@ -13,6 +12,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // checkParsed checks that bytes are either rejected with a short *MalformedError, or encode to the same
@@ -145,8 +145,8 @@ func FuzzParseResolutionPayload(f *testing.F) {
 	fuzzPayload(f, resolutions())
 }
 
-// After a change of any single byte (without WRIT_CI, of every 17th), a document is rejected, or is the same one with no more signers than
-// before.
+// After a change of any single byte (at the quick level, of every 17th), a document is rejected, or is the same one
+// with no more signers than before.
 func TestAnyChangedByteIsNoticed(t *testing.T) {
 	for _, k := range docKinds() {
 		t.Run(k.name, func(t *testing.T) { noSingleByteChanges(t, k) })
@@ -184,7 +184,7 @@ func noSingleByteChanges(t *testing.T, k docKind) {
 		}
 	}
 	step := 17
-	if os.Getenv("WRIT_CI") != "" {
+	if slowtest.Wanted() {
 		step = 1
 	}
 	for i := 0; i < len(raw); i += step {

@@ -11,18 +11,13 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // sshKeygen runs ssh-keygen in a folder. stdin is optional.
 func sshKeygen(t *testing.T, dir string, stdin []byte, args ...string) (string, error) {
 	t.Helper()
-	path, err := exec.LookPath("ssh-keygen")
-	if err != nil && os.Getenv("WRIT_CI") != "" {
-		t.Fatal("ssh-keygen is not installed, and the checks are to test agreement with OpenSSH")
-	}
-	if err != nil {
-		t.Skip("ssh-keygen is not installed: agreement with OpenSSH is not tested here")
-	}
+	path := slowtest.Program(t, "ssh-keygen")
 	cmd := exec.CommandContext(t.Context(), path, args...)
 	cmd.Dir = dir
 	cmd.Stdin = bytes.NewReader(stdin)

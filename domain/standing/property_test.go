@@ -2,7 +2,6 @@ package standing_test
 
 import (
 	"context"
-	"os"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -15,13 +14,14 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/domain/standing/standingtest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Crashes, takeovers and lost answers never let a standing order exceed its limits, apply while void, frozen or
 // expired, or destroy a guest that is not the client's own. The test only judges what reached the host, and the
 // positions of events.
 func TestStandingOrdersHoldInRandomLives(t *testing.T) {
-	lives, many := uint64(4), os.Getenv("WRIT_CI") != "" && !testing.Short()
+	lives, many := uint64(4), slowtest.Wanted()
 	if many {
 		lives = 12
 	}

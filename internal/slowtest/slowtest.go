@@ -1,24 +1,67 @@
-// Package slowtest keeps slow tests out of a plain go test ./..., which must finish within three minutes on two slow cores.
+// Package slowtest reads the one switch that chooses tests and their cases, the variable WRIT_TEST_LEVEL:
 //
-// A test is slow if it takes more than about a second. Call this package from the test function itself, not
-// from a helper: that is how .ci/run finds the tests that it still has to run.
+//	unset  the quick tests, which need only Go and finish within three minutes on two slow cores
+//	slow   also what CI runs for every change
+//	long   also what takes many minutes
+//
+// A test that takes more than about a second is slow, unless docs/robustness.md names it as the guard of a guarantee.
 package slowtest
 
 import (
-	"flag"
+	"fmt"
 	"os"
+	"os/exec"
 	"testing"
 )
 
-// Wanted reports whether slow tests run: in CI, and whenever -run selects tests.
-func Wanted() bool {
-	return os.Getenv("WRIT_CI") != "" || flag.Lookup("test.run").Value.String() != ""
+// Variable is the name of the switch.
+const Variable = "WRIT_TEST_LEVEL"
+
+// level must read the variable on every call. go test only notices variables that running tests read, and would
+// otherwise answer from its cache of another level.
+func level() string {
+	value := os.Getenv(Variable)
+	switch value {
+	case "", "slow", "long":
+		return value
+	default:
+		panic(fmt.Sprintf("%s is %q: set it to slow or long, or unset it for the quick tests", Variable, value))
+	}
 }
 
-// OnlyInCI skips a test unless slow tests are wanted.
+// Wanted reports whether the level is slow or long.
+func Wanted() bool { return level() != "" }
+
+// LongWanted reports whether the level is long.
+func LongWanted() bool { return level() == "long" }
+
+// OnlyInCI skips a test at the quick level.
 func OnlyInCI(tb testing.TB) {
 	tb.Helper()
 	if !Wanted() {
-		tb.Skip("takes seconds: set WRIT_CI=1, or select it with -run")
+		tb.Skipf("a slow test: set %s=slow to run it", Variable)
 	}
+}
+
+// OnlyInLongRun skips a test unless the level is long.
+func OnlyInLongRun(tb testing.TB) {
+	tb.Helper()
+	if !LongWanted() {
+		tb.Skipf("a long test: set %s=long to run it", Variable)
+	}
+}
+
+// Program returns the path of a program that a test needs. If the program is missing, the test is skipped at the
+// quick level, and fails at the others.
+func Program(tb testing.TB, name string) string {
+	tb.Helper()
+	path, err := exec.LookPath(name)
+	if err == nil {
+		return path
+	}
+	if Wanted() {
+		tb.Fatalf("install %s: %v", name, err)
+	}
+	tb.Skipf("install %s to run this test", name)
+	return ""
 }

@@ -2,7 +2,6 @@ package status_test
 
 import (
 	"math/rand/v2"
-	"os"
 	"reflect"
 	"slices"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/status"
 	"github.com/writ-pve/writ/projections/viewtest"
@@ -209,7 +209,7 @@ func (p *past) ask() status.Query {
 // Random queries on random histories return the same as a scan of the ledger.
 func TestAnswersMatchLedger(t *testing.T) {
 	seeds, asked := uint64(5), 60
-	if os.Getenv("WRIT_CI") != "" && !testing.Short() {
+	if slowtest.Wanted() {
 		seeds = 20
 	}
 	for seed := range seeds {

@@ -3,7 +3,6 @@ package proxmoxtest
 import (
 	"fmt"
 	"hash/crc32"
-	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // ClassRig carries out ops of any class on a simulated cluster, step by step like the engine, and compares the
@@ -27,10 +27,11 @@ type ClassRig struct {
 	Calls *recorder
 }
 
-// InBothModes runs a test with a shared token and with one per attempt. Without WRIT_CI, the test's name selects one of the two.
+// InBothModes runs a test with a shared token and with one per attempt.
+// At the quick level, the test's name selects one of the two.
 func InBothModes(t *testing.T, test func(t *testing.T, r *ClassRig)) {
 	t.Helper()
-	both, shared := os.Getenv("WRIT_CI") != "", crc32.ChecksumIEEE([]byte(t.Name()))%3 == 0
+	both, shared := slowtest.Wanted(), crc32.ChecksumIEEE([]byte(t.Name()))%3 == 0
 	if both || shared {
 		t.Run("shared token", func(t *testing.T) { test(t, NewClassRig(t, false)) })
 	}

@@ -15,6 +15,6 @@
 //
 // The judge doesn't use the engine. It compares the bytes on record with what happened to the target.
 //
-//	go test ./domain/engine/modelcheck          # the small worlds
-//	go test ./domain/engine/modelcheck -whole   # all worlds
+//	go test ./domain/engine/modelcheck                        # the smallest worlds
+//	WRIT_TEST_LEVEL=long go test ./domain/engine/modelcheck   # all worlds
 package modelcheck

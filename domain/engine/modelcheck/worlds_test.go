@@ -1,9 +1,7 @@
 package modelcheck_test
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,8 +10,6 @@ import (
 	"github.com/writ-pve/writ/domain/op/optest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
-
-var whole = flag.Bool("whole", false, "play the large worlds, too, and two faults for each class")
 
 // check plays a world in which nothing may go wrong.
 func check(t *testing.T, m *memo, b bounds) {
@@ -38,12 +34,9 @@ func TestAnyFaultForEveryClass(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	for _, c := range optest.Classes() {
 		t.Run(string(c), func(t *testing.T) {
-			own, shared := faults{anyFault: 1}, faults{anyFault: 1}
-			switch {
-			case *whole:
+			own, shared := faults{anyFault: 1, launch: 1}, faults{anyFault: 1}
+			if slowtest.LongWanted() {
 				own, shared = faults{anyFault: 2}, faults{anyFault: 2}
-			case os.Getenv("WRIT_CI") != "":
-				own[launch] = 1
 			}
 			check(t, newMemo(t, c), bounds{submit: [2]uint8{1, 0}, lifts: true, passes: 1, faults: own})
 			check(t, newMemo(t, c), bounds{submit: [2]uint8{1, 0}, shared: true, passes: 1, faults: shared})
@@ -57,6 +50,10 @@ var (
 	two = [2]uint8{1, 1}
 )
 
+var quickWorlds = map[op.Class][]bounds{
+	op.GuestDestroy: {{submit: one, faults: faults{launch: 1}}, {submit: one, faults: faults{crash: 1}}},
+}
+
 var smallWorlds = map[op.Class][]bounds{
 	op.GuestDestroy: {
 		{submit: one, lifts: true, passes: 1, faults: faults{launch: 1, question: 1}},
@@ -69,7 +66,6 @@ var smallWorlds = map[op.Class][]bounds{
 	},
 }
 
-// Without WRIT_CI=1, only the first small world of each class is checked, and none of these.
 var mediumWorlds = map[op.Class][]bounds{
 	op.GuestDestroy: {
 		{submit: one, lifts: true, faults: faults{crash: 1, launch: 1}},
@@ -117,13 +113,12 @@ var largeWorlds = map[op.Class][]bounds{
 }
 
 func TestTwoSubmissionsOfOneWrit(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	for _, class := range optest.Classes() {
 		worlds := slices.Concat(smallWorlds[class], mediumWorlds[class])
-		if !*whole && os.Getenv("WRIT_CI") == "" {
-			worlds = smallWorlds[class][:min(1, len(smallWorlds[class]))]
+		if !slowtest.Wanted() {
+			worlds = quickWorlds[class]
 		}
-		if *whole {
+		if slowtest.LongWanted() {
 			worlds = append(worlds, largeWorlds[class]...)
 		}
 		if len(worlds) == 0 {
@@ -166,7 +161,7 @@ func TestFlawsAreFound(t *testing.T) {
 		"host holds a request for too long":        {hostHoldsLonger, op.GuestDestroy, bounds{submit: alone, lifts: true, faults: faults{launch: 1}}, canStillAct},
 		"superseded instance lifts a newer fence":  {liftsLate, op.GuestDestroy, bounds{submit: two, lifts: true, faults: faults{takeover: 1, launch: 2}}, canStillAct},
 	} {
-		if x.flaw == liftsLate && !*whole {
+		if x.flaw == liftsLate && !slowtest.LongWanted() {
 			continue // it takes two lost launches and a takeover
 		}
 		t.Run(name, func(t *testing.T) {

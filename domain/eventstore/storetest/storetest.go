@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A Suite describes the store to test.
@@ -49,7 +50,7 @@ func (s Suite) Run(t *testing.T) {
 	if s.Rounds == 0 {
 		s.Rounds = 200
 	}
-	if testing.Short() {
+	if !slowtest.Wanted() {
 		s.Rounds = min(s.Rounds, 20)
 	}
 	t.Run("ledger id", s.ledgerID)

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // A reading is what the page makes of a payload.
@@ -267,7 +268,7 @@ func oddPayloads(t *testing.T, kind string) [][]byte {
 	}
 	slices.SortFunc(all, bytes.Compare)
 	all = slices.CompactFunc(all, bytes.Equal)
-	if os.Getenv("WRIT_TEST_LONG") == "" {
+	if !slowtest.LongWanted() {
 		r := rand.New(rand.NewPCG(1, 2)) // always the same share
 		all = slices.DeleteFunc(all, func([]byte) bool { return r.IntN(len(all)) >= 3000 })
 	}

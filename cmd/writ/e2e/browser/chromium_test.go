@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestMain(m *testing.M) {
@@ -57,9 +59,7 @@ var startChromium = sync.OnceValues(func() (context.Context, error) {
 // chromium returns the context of the one Chromium that all tests share.
 func chromium(t *testing.T) context.Context {
 	t.Helper()
-	if os.Getenv("WRIT_CI") == "" {
-		t.Skip("drives a browser: set WRIT_CI=1")
-	}
+	slowtest.OnlyInCI(t)
 	ctx, err := startChromium()
 	if err != nil {
 		t.Fatalf("no Chromium (Debian's package chromium): %v", err)

@@ -15,5 +15,5 @@
 // Nothing waits for a fixed time: sees and clicks wait until the page changes. A test fails
 // if the page writes an error to the console, throws, or breaks its Content Security Policy.
 //
-// Without WRIT_CI=1 the tests that drive Chromium are skipped.
+// The tests that drive Chromium need WRIT_TEST_LEVEL=slow.
 package browser

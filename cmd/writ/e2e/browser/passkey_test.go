@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // What the page has a passkey sign is a signature to writ and to stock OpenSSH alike, and made
@@ -57,7 +58,7 @@ func TestPasskeySignsAsOpenSSHChecks(t *testing.T) {
 func opensshAccepts(t *testing.T, person, key, namespace string, message, signature []byte) {
 	t.Helper()
 	keygen, err := exec.LookPath("ssh-keygen")
-	if err != nil && os.Getenv("WRIT_CI") == "" {
+	if err != nil && !slowtest.Wanted() {
 		t.Logf("not checked by OpenSSH: %v", err)
 		return
 	}

@@ -24,7 +24,7 @@ import (
 
 var picturesDir = flag.String("pictures", "", "make the pictures of the README again, in this folder")
 
-// TestReadmePictures makes them: WRIT_CI=1 go test ./cmd/writ/e2e/browser -run ReadmePictures -pictures "$PWD/docs/pictures"
+// TestReadmePictures makes them: WRIT_TEST_LEVEL=slow go test ./cmd/writ/e2e/browser -run ReadmePictures -pictures "$PWD/docs/pictures"
 func TestReadmePictures(t *testing.T) {
 	if *picturesDir == "" {
 		t.Skip("pictures: -pictures DIR")

@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // What the page says is made by functions that need no browser. Their tests stand in testdata
@@ -23,13 +24,7 @@ func TestWhatThePageSays(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	node, err := exec.LookPath("node")
-	if err != nil && os.Getenv("WRIT_CI") == "" {
-		t.Skipf("no Node.js: %v", err)
-	}
-	if err != nil {
-		t.Fatalf("no Node.js: %v", err)
-	}
+	node := slowtest.Program(t, "node")
 	known, err := json.Marshal(map[string]any{
 		"classes": class.Names(),
 		"written": writtenPhrases(),

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // built is the program as an operator would get it, made once for all tests.
@@ -29,9 +31,7 @@ func TestMain(m *testing.M) {
 // build returns the program.
 func build(t *testing.T) string {
 	t.Helper()
-	if os.Getenv("WRIT_CI") == "" {
-		t.Skip("builds the program and kills it: set WRIT_CI=1")
-	}
+	slowtest.OnlyInCI(t)
 	built.once.Do(func() {
 		built.dir, built.err = os.MkdirTemp("", "writ-kills-") //nolint:usetesting // it outlives the test that makes it
 		if built.err == nil {

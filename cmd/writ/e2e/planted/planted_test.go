@@ -1,9 +1,9 @@
 // Package planted checks whether the tests would catch dangerous mistakes. It has some forty of them. Each
 // would destroy data, falsify the record, or break a promise of the recycle bin.
 //
-//	WRIT_CI=1 go test ./cmd/writ/e2e/planted               checks that each mistake can still be made
-//	go test ./cmd/writ/e2e/planted -plant -timeout 30m     makes each one, and checks that its test fails
-//	go test ./cmd/writ/e2e/planted -plant -run 'Planted/expired'
+//	WRIT_TEST_LEVEL=slow go test ./cmd/writ/e2e/planted                checks that each mistake can still be made
+//	WRIT_TEST_LEVEL=long go test ./cmd/writ/e2e/planted -timeout 30m   makes each one, and checks that its test fails
+//	WRIT_TEST_LEVEL=long go test ./cmd/writ/e2e/planted -run 'Planted/expired'
 //
 // A mistake is made in a copy of one file, which go test -overlay uses for one run. The program itself has
 // no switches for this.
@@ -14,7 +14,6 @@ package planted
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -25,14 +24,10 @@ import (
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
-var plant = flag.Bool("plant", false, "make each mistake and see that its test fails")
-
 const root = "../../../.."
 
 func TestPlanted(t *testing.T) {
-	if !*plant {
-		slowtest.OnlyInCI(t)
-	}
+	slowtest.OnlyInCI(t)
 	m, err := load()
 	if err != nil {
 		t.Fatal(err)
@@ -63,7 +58,7 @@ func TestPlanted(t *testing.T) {
 			if err != nil {
 				t.Fatalf("the test for this mistake is unclear: %v. If you renamed it, rename it in mistakes_test.go", err)
 			}
-			if !*plant {
+			if !slowtest.LongWanted() {
 				return
 			}
 			t.Parallel()
@@ -88,6 +83,7 @@ func run(t *testing.T, in *pkg, test string, flags ...string) (passed bool, out 
 	args := append([]string{"test", "-vet=off", "-failfast", "-timeout=2m", "-run=^" + test + "$"}, flags...)
 	cmd := exec.CommandContext(t.Context(), "go", append(args, in.ImportPath)...)
 	cmd.Dir = root
+	cmd.Env = append(os.Environ(), slowtest.Variable+"=slow") // a skipped test would catch nothing
 	data, err := cmd.CombinedOutput()
 	return err == nil, string(data)
 }

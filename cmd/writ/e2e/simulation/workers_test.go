@@ -34,9 +34,6 @@ func share(t *testing.T) {
 	if *keep != "" {
 		sum.load(t, *keep)
 	}
-	if testing.Short() {
-		*seeds, *carried, *requested = min(*seeds, 16), min(*carried, 16), min(*requested, 4)
-	}
 	dir := t.TempDir()
 	var chunks []histories
 	for _, all := range []histories{{requestedKind, sum.First, *requested}, {playedKind, sum.First, *seeds}, {carriedKind, sum.First, *carried}} {

@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 // Config is a minimal configuration. Its host is unreachable.
@@ -64,16 +65,10 @@ func Certificate(t testing.TB) (certFile, keyFile string) {
 		File(t, "key.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})))
 }
 
-// OtherPrograms skips a test that runs third-party programs, unless WRIT_CI is set. .ci/run selects
-// these tests by the prefix TestWith.
+// OtherPrograms skips a test that runs third-party programs at the quick level, which needs only Go.
 func OtherPrograms(t testing.TB) {
 	t.Helper()
-	if !strings.HasPrefix(t.Name(), "TestWith") {
-		t.Fatal("name it TestWith…, or .ci/run never runs it")
-	}
-	if os.Getenv("WRIT_CI") == "" {
-		t.Skip("drives other programs: set WRIT_CI=1")
-	}
+	slowtest.OnlyInCI(t)
 }
 
 // Run runs a command without the rest of the program. It returns the exit code and the combined

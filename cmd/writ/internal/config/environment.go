@@ -30,7 +30,7 @@ const (
 	PathVariable      = EnvPrefix + "CONFIG"     // where the configuration is
 	URLVariable       = EnvPrefix + "URL"        // where the service is
 	TokenFileVariable = EnvPrefix + "TOKEN_FILE" // the bearer token to show it
-	CIVariable        = EnvPrefix + "CI"         // set when tests must not skip
+	CIVariable        = EnvPrefix + "CI"         // has no effect; released versions tolerate it
 	TestPrefix        = EnvPrefix + "TEST_"      // what only tests read
 )
 

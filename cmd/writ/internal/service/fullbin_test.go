@@ -32,6 +32,7 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
+	"github.com/writ-pve/writ/internal/slowtest"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/viewtest"
 )
@@ -239,9 +240,7 @@ func idleRequests(t *testing.T, full bool, days int) (rates []float64) {
 
 // The first day has most tries for the overdue guests. The daily checks begin on the second.
 func TestServiceWithFullRecycleBinStaysIdle(t *testing.T) {
-	if os.Getenv("WRIT_TEST_LONG") == "" {
-		t.Skip("simulates days: set WRIT_TEST_LONG=1")
-	}
+	slowtest.OnlyInLongRun(t) // simulates days
 	t.Parallel()
 	if full, empty := idleRequests(t, true, 2), idleRequests(t, false, 1); slices.Max(full) > maxIdle {
 		t.Errorf("got %.1f requests a minute, and %.1f with an empty recycle bin; want %d at most", full, empty, maxIdle)

@@ -199,8 +199,8 @@ func TestBatchReadsGrowWithGuestsPlusTargets(t *testing.T) {
 		{targets: 5, guests: 30, undo: "1m", surveys: 3, most: 1100},
 	} {
 		t.Run(fmt.Sprintf("%d of %d, undo %q", c.targets, c.guests, c.undo), func(t *testing.T) {
-			if c.long && os.Getenv("WRIT_TEST_LONG") == "" {
-				t.Skip("set WRIT_TEST_LONG=1")
+			if c.long {
+				slowtest.OnlyInLongRun(t)
 			}
 			s := newLoadSite(t, c.guests, c.undo)
 			s.inBubble(t, func(t *testing.T) {
