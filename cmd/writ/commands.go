@@ -9,6 +9,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/admin"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/rehearse"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
@@ -45,7 +46,7 @@ func newRootCmd(c *console.Console) *cobra.Command {
 	root.Version = readVersion().String()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "print JSON, one object a line, for programs")
-	root.AddCommand(newDemoCmd(c), newServeCmd(c), newHealthcheckCmd(c), newVersionCmd(c), newManualCmd(), setup.NewDoctorCommand(c), simcluster.NewCommand(c))
+	root.AddCommand(newDemoCmd(c), newServeCmd(c), newHealthcheckCmd(c), newVersionCmd(c), newManualCmd(), doctor.NewCommand(c), simcluster.NewCommand(c))
 	root.AddCommand(rehearse.NewCommand(c, root.Version))
 	root.AddCommand(slices.Concat(
 		apiclient.Commands(c), requests.Commands(c, readVersion().Version), signing.Commands(c), ops.Commands(c), setup.Commands(c), admin.Commands(c),

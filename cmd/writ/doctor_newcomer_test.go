@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
@@ -39,7 +39,7 @@ func (w *doctorWorld) another(flags ...string) *doctorWorld {
 
 // obey does what doctor says: the commands, and what they show or ask for goes into the
 // files that the configuration names.
-func (w *doctorWorld) obey(d setup.Diagnosis) {
+func (w *doctorWorld) obey(d doctor.Diagnosis) {
 	w.t.Helper()
 	for _, line := range d.Commands {
 		secret, err := w.sim.Pveum(line, doctorPassword)
@@ -56,8 +56,8 @@ func (w *doctorWorld) obey(d setup.Diagnosis) {
 	}
 }
 
-func has(d setup.Diagnosis, check string, state setup.State, says ...string) bool {
-	return slices.ContainsFunc(d.Checks, func(f setup.Finding) bool {
+func has(d doctor.Diagnosis, check string, state doctor.State, says ...string) bool {
+	return slices.ContainsFunc(d.Checks, func(f doctor.Finding) bool {
 		return f.Check == check && f.State == state && !slices.ContainsFunc(says, func(s string) bool { return !strings.Contains(f.Found+"\n"+f.Remedy, s) })
 	})
 }
@@ -74,9 +74,9 @@ func TestDoctorGuidesSetup(t *testing.T) {
 	if sent := w.sim.Requests()[before:]; len(sent) > 0 {
 		t.Errorf("without secrets: got %+v sent, want nothing", sent)
 	}
-	if !has(first, "secrets", setup.Fail, pvehost.TokenFileKey, "no such file", "pveum user token remove writ@pve look-") ||
-		!has(first, "secrets", setup.Fail, pvehost.PasswordFileKey, "no such file", "pveum passwd writ-", "To go without a service user") ||
-		!has(first, "api", setup.OK, "can be reached") {
+	if !has(first, "secrets", doctor.Fail, pvehost.TokenFileKey, "no such file", "pveum user token remove writ@pve look-") ||
+		!has(first, "secrets", doctor.Fail, pvehost.PasswordFileKey, "no such file", "pveum passwd writ-", "To go without a service user") ||
+		!has(first, "api", doctor.OK, "can be reached") {
 		t.Errorf("without secrets: got %+v, want to be told of both files, and that the host is there", rest(first))
 	}
 	text := w.run(console.ExitFailed, "doctor", "--config", w.file(config.FileName))
@@ -171,7 +171,7 @@ func TestDoctorWithoutHost(t *testing.T) {
 			w.examine(console.ExitOK)
 			c.spoil(w)
 			d := w.examine(console.ExitFailed)
-			if !has(d, c.check, setup.Fail, c.says...) || !has(d, "policy", setup.OK) || !has(d, "ledger", setup.OK) {
+			if !has(d, c.check, doctor.Fail, c.says...) || !has(d, "policy", doctor.OK) || !has(d, "ledger", doctor.OK) {
 				t.Errorf("got %+v, want %s to say %q, and the rest to be looked at", rest(d), c.check, c.says)
 			}
 			if (len(d.Commands) > 0) != c.setup {
@@ -207,14 +207,14 @@ func TestDoctorChecksFilesForListening(t *testing.T) {
 			for key, value := range c.environ {
 				t.Setenv(config.EnvPrefix+key, value)
 			}
-			if d := w.examine(console.ExitFailed); !has(d, "listening", setup.Fail, c.says) {
+			if d := w.examine(console.ExitFailed); !has(d, "listening", doctor.Fail, c.says) {
 				t.Errorf("got %+v, want to be told of %s", rest(d), c.says)
 			}
 		})
 	}
 	t.Run("a tokens file that does not exist yet", func(t *testing.T) {
 		t.Setenv(config.EnvPrefix+"TOKENS_FILE", "none.yaml")
-		if d := w.examine(console.ExitOK); !has(d, "listening", setup.Warn, "tokens_file: ", "none.yaml", "writ token create") {
+		if d := w.examine(console.ExitOK); !has(d, "listening", doctor.Warn, "tokens_file: ", "none.yaml", "writ token create") {
 			t.Errorf("got %+v, want a warning", rest(d))
 		}
 	})
@@ -237,7 +237,7 @@ func TestDoctorWithTwoLedgers(t *testing.T) {
 		}
 		for name, each := range map[string]*doctorWorld{"one": w, "the other": o} {
 			d := each.examine(console.ExitOK)
-			if len(d.Commands) > 0 || !has(d, "least privilege", setup.OK) {
+			if len(d.Commands) > 0 || !has(d, "least privilege", doctor.OK) {
 				t.Errorf("%s: got %q to do and %+v, want that the other's commands changed nothing", name, d.Commands, rest(d))
 			}
 		}
@@ -258,7 +258,7 @@ func TestDoctorWithSharedRoles(t *testing.T) {
 	}
 	o.obey(o.examine(console.ExitFailed)) // who has nothing yet can't know: what is there is refused
 	d := o.examine(console.ExitFailed)
-	if !has(d, "roles", setup.Warn, "WritLookGuests is given to writ@pve", "host.proxmox.role_prefix") ||
+	if !has(d, "roles", doctor.Warn, "WritLookGuests is given to writ@pve", "host.proxmox.role_prefix") ||
 		slices.ContainsFunc(d.Commands, func(c string) bool { return strings.Contains(c, "WritLookGuests") }) {
 		t.Errorf("got %+v and %q, want to be told of the role, and no command about it", rest(d), d.Commands)
 	}
@@ -268,7 +268,7 @@ func TestDoctorWithSharedRoles(t *testing.T) {
 	o.edit(config.FileName, `(?m)^    token_id: `, "    role_prefix: Writ-lab2-\n$0")
 	o.obey(o.examine(console.ExitFailed))
 	for name, each := range map[string]*doctorWorld{"the first": w, "the other": o} {
-		if d := each.examine(console.ExitOK); len(d.Commands) > 0 || !has(d, "least privilege", setup.OK) {
+		if d := each.examine(console.ExitOK); len(d.Commands) > 0 || !has(d, "least privilege", doctor.OK) {
 			t.Errorf("%s, parted: got %q to do and %+v, want all well", name, d.Commands, rest(d))
 		}
 	}

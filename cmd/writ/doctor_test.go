@@ -16,7 +16,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
-	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/golden"
@@ -143,9 +143,9 @@ func (w *doctorWorld) tell(t *testing.T, code int, args ...string) (out, errs st
 }
 
 // examine runs doctor for programs.
-func (w *doctorWorld) examine(code int, args ...string) setup.Diagnosis {
+func (w *doctorWorld) examine(code int, args ...string) doctor.Diagnosis {
 	w.t.Helper()
-	var d setup.Diagnosis
+	var d doctor.Diagnosis
 	before := len(w.sim.Requests())
 	defer func() {
 		w.t.Helper()
@@ -176,8 +176,8 @@ func (w *doctorWorld) setUp() {
 }
 
 // rest are the findings that are not well. How fast the disk is does not count.
-func rest(d setup.Diagnosis) []setup.Finding {
-	return slices.DeleteFunc(slices.Clone(d.Checks), func(f setup.Finding) bool { return f.State == setup.OK || f.Check == "fsync" })
+func rest(d doctor.Diagnosis) []doctor.Finding {
+	return slices.DeleteFunc(slices.Clone(d.Checks), func(f doctor.Finding) bool { return f.State == doctor.OK || f.Check == "fsync" })
 }
 
 func TestDoctorCommandsSetUpHost(t *testing.T) {
@@ -402,29 +402,29 @@ func TestDoctorWithRunningService(t *testing.T) {
 	s, err := start(t, c, nil)
 	w.must(err)
 	<-s.Ready() // until then it is not ready, and says so
-	findCheck := func(d setup.Diagnosis, check string) setup.Finding {
-		i := slices.IndexFunc(d.Checks, func(f setup.Finding) bool { return f.Check == check })
+	findCheck := func(d doctor.Diagnosis, check string) doctor.Finding {
+		i := slices.IndexFunc(d.Checks, func(f doctor.Finding) bool { return f.Check == check })
 		if i < 0 {
 			t.Fatalf("no check %q in %+v", check, d.Checks)
 		}
 		return d.Checks[i]
 	}
-	find := func(d setup.Diagnosis) setup.Finding { return findCheck(d, "ledger") }
-	if f := find(w.examine(console.ExitOK, "--url", s.URL)); f.State != setup.OK || !strings.Contains(f.Found, "held by the service at "+s.URL) {
+	find := func(d doctor.Diagnosis) doctor.Finding { return findCheck(d, "ledger") }
+	if f := find(w.examine(console.ExitOK, "--url", s.URL)); f.State != doctor.OK || !strings.Contains(f.Found, "held by the service at "+s.URL) {
 		t.Errorf("while it runs: got %+v, want the service's word", f)
 	}
-	if f := find(w.examine(console.ExitOK)); f.State != setup.OK {
+	if f := find(w.examine(console.ExitOK)); f.State != doctor.OK {
 		t.Errorf("through the socket: got %+v, want the service's word", f)
 	}
 	w.must(os.Remove(c.SocketPath()))
-	if f := find(w.examine(console.ExitFailed)); f.State != setup.Fail || !strings.Contains(f.Remedy, "--url") {
+	if f := find(w.examine(console.ExitFailed)); f.State != doctor.Fail || !strings.Contains(f.Remedy, "--url") {
 		t.Errorf("without a known address: got %+v, want to be told of --url", f)
 	}
 
 	original, err := os.ReadFile(w.file("policy.yaml"))
 	w.must(err)
 	w.edit("policy.yaml", `max_lifetime: 24h`, "max_lifetime: 12h")
-	if f := findCheck(w.examine(console.ExitOK, "--url", s.URL), "policy in force"); f.State != setup.Warn || !strings.Contains(f.Remedy, "reload") {
+	if f := findCheck(w.examine(console.ExitOK, "--url", s.URL), "policy in force"); f.State != doctor.Warn || !strings.Contains(f.Remedy, "reload") {
 		t.Errorf("after a change of the policy file: got %+v, want a warning that it isn't in force", f)
 	}
 	w.write("policy.yaml", string(original))
@@ -435,12 +435,12 @@ func TestDoctorWithRunningService(t *testing.T) {
 	}))
 	defer unready.Close()
 	d := w.examine(console.ExitFailed, "--url", unready.URL)
-	if f := findCheck(d, "service"); f.State != setup.Fail || !strings.Contains(f.Found, "host: failing") || find(d).State != setup.OK {
+	if f := findCheck(d, "service"); f.State != doctor.Fail || !strings.Contains(f.Found, "host: failing") || find(d).State != doctor.OK {
 		t.Errorf("without the host: got %+v and %+v, want the ledger not to be blamed", f, find(d))
 	}
 	stop(t, s)
 	d = w.examine(console.ExitOK)
-	if f := find(d); f.State != setup.OK || len(rest(d)) > 0 {
+	if f := find(d); f.State != doctor.OK || len(rest(d)) > 0 {
 		t.Errorf("once it has ended: got %+v, %+v, want all well", f, rest(d))
 	}
 	sitetest.LedgerIsFree(t, c.Store.Embedded.Path)
@@ -498,11 +498,11 @@ func TestDoctorBypass(t *testing.T) {
 func TestDoctorChecksUserConfig(t *testing.T) {
 	for name, c := range map[string]struct {
 		free, code int
-		state      setup.State
+		state      doctor.State
 		says       string
 	}{
-		"half full":   {400_000, console.ExitOK, setup.Warn, "launching stops"},
-		"nearly full": {200_000, console.ExitFailed, setup.Fail, "nothing is launched"},
+		"half full":   {400_000, console.ExitOK, doctor.Warn, "launching stops"},
+		"nearly full": {200_000, console.ExitFailed, doctor.Fail, "nothing is launched"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newDoctorWorld(t)

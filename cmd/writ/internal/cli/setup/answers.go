@@ -11,6 +11,8 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -50,7 +52,7 @@ func (g *guide) askPerson(ctx context.Context) (err error) {
 
 // canChange reports whether a question about the policy applies. Setup only knows how to change the everyday role.
 func (g *guide) canChange(flag, given string) (bool, error) {
-	_, found := g.policy.everydayRule()
+	_, found := everyday.Rule(g.policy.document())
 	if !found && given != "" {
 		return false, console.Usagef("--%s: %s has no role %s that destroys guests: make this change in an editor, as docs/policy.md says", flag,
 			g.policy.path, everydayRole)
@@ -186,8 +188,8 @@ func (g *guide) askKey(ctx context.Context) (err error) {
 // useKeyFile gives the first person the public key g.key.
 func (g *guide) useKeyFile() error {
 	line, _, err := readPublicKey(g.key)
-	if isClusterKey(line, nil) {
-		g.say("Warning: this key is %s.", clusterKeyText)
+	if thisnode.IsClusterKey(line, nil) {
+		g.say("Warning: this key is %s.", thisnode.ClusterKeyText)
 	}
 	g.policy.addKey(g.person, gate.Key{Key: line, Format: signedop.SSH.String()})
 	return err

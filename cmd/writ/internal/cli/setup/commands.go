@@ -1,5 +1,4 @@
-// Package setup has the commands that prepare a ledger, its configuration and its host, invite people, and diagnose an
-// installation.
+// Package setup has the commands that prepare a ledger, its configuration and its host, and invite people.
 package setup
 
 import (

@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -120,7 +121,7 @@ func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, erro
 	if warning := whyNotEnrolled(p, f); warning != "" {
 		warnings = append(warnings, warning)
 	}
-	if rule, _ := p.everydayRule(); f.vmids != allGuests && !slices.Contains(rule.On.VMIDs, f.vmids) {
+	if rule, _ := everyday.Rule(p.document()); f.vmids != allGuests && !slices.Contains(rule.On.VMIDs, f.vmids) {
 		warnings = append(warnings, fmt.Sprintf("--vmids: setup only uses this for a new policy. To change the guests, edit %s", p.path))
 	}
 	if guest := new(config.GuestRef); guest.UnmarshalText([]byte(f.within)) == nil && !slices.Contains(c.Self.Guests, *guest) {

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 )
 
 // A guide leads from an empty policy to the phone, or changes earlier answers. It collects all changes, shows them, and only
@@ -313,7 +314,7 @@ func (g *guide) lastWords(w io.Writer, r setupResult, changed bool) {
 	if r := g.route; r != nil && r.source != nil && !g.systemd {
 		fmt.Fprintf(w, "\nTo renew the certificate's copy, run this every 15 minutes:\n\n  writ setup --renew-certificate --config %s\n", files.ShellQuote(g.f.config))
 	}
-	if rules := ownPortRules(g.conf); len(rules) > 0 {
+	if rules := thisnode.PortRules(g.conf); len(rules) > 0 {
 		fmt.Fprintf(w, "\nProxmox VE's firewall closes writ's ports. If you use it, put this first\nin [RULES] of /etc/pve/firewall/cluster.fw:\n\n  %s\n",
 			strings.Join(rules, "\n  "))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -151,12 +152,12 @@ func (a *app) hostSteps(ctx context.Context, c *config.Config, host *setupSessio
 	if err != nil {
 		return nil, err
 	}
-	classes, had := reachOf(policy), service.Access.HasWipeRightsIn(have)
+	classes, had := doctor.ReachOf(policy), service.Access.HasWipeRightsIn(have)
 	wipes, err := a.yesOrNo(ctx, false, "wipe-rights", wipeRights, "", had)
 	if err != nil {
 		return nil, err
 	}
-	if wipes && !grantWipe(classes) && wipeRights != "" {
+	if wipes && !doctor.GrantWipe(classes) && wipeRights != "" {
 		return nil, console.Usagef("--wipe-rights: no role in %s allows %s: add --complete-policy yes", c.Policy.Path, op.StorageWipe)
 	}
 	if wipes && !had {

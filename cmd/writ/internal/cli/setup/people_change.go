@@ -17,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -200,7 +201,7 @@ func (c *personChange) addKey(_ context.Context, args []string) error {
 	if err != nil {
 		return console.Usagef("%w", err)
 	}
-	if isClusterKey(line, nil) {
+	if thisnode.IsClusterKey(line, nil) {
 		c.warn("this is the cluster's own key, which has no passphrase: anyone who is root on a node can approve with it")
 	}
 	keys := c.policy.keysOf(person)

@@ -9,12 +9,13 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
 // allGuests is the range of VMIDs in Proxmox VE.
-const allGuests = "100-999999999"
+const allGuests = everyday.AllGuests
 
 // A firstPerson is the first one in a policy.
 type firstPerson struct {

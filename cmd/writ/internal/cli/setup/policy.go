@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -75,7 +76,7 @@ func usualKey() string {
 	}
 	for _, name := range []string{"id_ed25519.pub", "id_ed25519_sk.pub", "id_rsa.pub"} {
 		path := filepath.Join(home, ".ssh", name)
-		if line, _, _ := readPublicKey(path); files.Stat(path) != nil && !isClusterKey(line, nil) {
+		if line, _, _ := readPublicKey(path); files.Stat(path) != nil && !thisnode.IsClusterKey(line, nil) {
 			return path
 		}
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/inventory"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -143,7 +143,7 @@ func (r *restoration) chooseSelf(ctx context.Context, guests []hostGuest) ([]str
 	if r.f.within != "" {
 		return r.askSelf(ctx, guests)
 	}
-	if files.Stat(nodeFolder) != nil {
+	if thisnode.IsNode() {
 		return nil, nil
 	}
 	devices, _ := net.Interfaces() // without them, people are asked

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
@@ -18,7 +19,7 @@ import (
 // The roles that setup makes. Of two roles that fit equally well, a request gets the one whose name sorts first, which
 // must be the everyday role.
 const (
-	everydayRole = "operator"
+	everydayRole = everyday.Role
 	ownerRole    = "owner"
 )
 
@@ -109,18 +110,9 @@ func destroysAtOnce(r gate.Role) bool {
 	return slices.ContainsFunc(r.Allow, func(rule gate.Rule) bool { return destroys(rule) && rule.Undo == "" })
 }
 
-// everydayRule returns the first rule by which the everyday role destroys guests. Rules that setup adds have the same scope.
-func (p policyDraft) everydayRule() (gate.Rule, bool) {
-	rules := p.document().Roles[everydayRole].Allow
-	if i := slices.IndexFunc(rules, destroys); i >= 0 {
-		return rules[i], true
-	}
-	return gate.Rule{}, false
-}
-
 // recycleBin returns how long the everyday role keeps guests in the recycle bin.
 func (p policyDraft) recycleBin() time.Duration {
-	rule, _ := p.everydayRule()
+	rule, _ := everyday.Rule(p.document())
 	stay, _ := text.ParseDuration(rule.Undo) // without undo it is 0
 	return stay
 }
@@ -172,7 +164,7 @@ func (p policyDraft) stopNeedsApproval() bool {
 func stopsGuests(r gate.PowerRule) bool { return !r.IsForShells() }
 
 func (p policyDraft) setStopNeedsApproval(needs bool) {
-	switch rule, _ := p.everydayRule(); {
+	switch rule, _ := everyday.Rule(p.document()); {
 	case needs:
 		p.removeUnapproved(stopsGuests)
 	case p.stopNeedsApproval():
@@ -198,7 +190,7 @@ func (g gap) names() string {
 // gaps returns the rules that it takes to cover every class and topic that needs approval. Storages and the cluster's settings
 // belong to no guest, so they are left out if the everyday role only has some guests.
 func (p policyDraft) gaps() []gap {
-	like, found := p.everydayRule()
+	like, found := everyday.Rule(p.document())
 	if !found {
 		return nil
 	}
@@ -211,16 +203,15 @@ func (p policyDraft) gaps() []gap {
 			}
 		}
 	}
-	everywhere := slices.Equal(like.On.VMIDs, []string{allGuests}) && onlyText(like.Only) == "{}"
+	everywhere := everyday.CoversAllGuests(like)
 	var gaps []gap
 	for _, c := range op.Classes() {
 		_, allowed := covered[c]
 		g := gap{everydayRole, gate.Rule{On: like.On, Only: like.Only}}
 		switch {
 		case c == op.HostCall:
-			missing := doc.MissingTopics()
-			hasTopics := slices.ContainsFunc(doc.Roles[everydayRole].Allow, func(r gate.Rule) bool { return len(r.On.Topics) > 0 })
-			if len(missing) == 0 || (!everywhere && !hasTopics) {
+			missing := everyday.MissingTopics(doc)
+			if len(missing) == 0 {
 				continue
 			}
 			g.rule = gate.Rule{On: gate.On{Topics: missing}}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -57,7 +58,7 @@ func (s site) mayWipe(want bool) {
 	}
 	const command = "writ setup --wipe-rights yes"
 	var out strings.Builder
-	err = runDoctor(s.t.Context(), &console.Console{Out: &out, Err: io.Discard, Now: time.Now, JSON: true}, doctorOptions{Config: s.path("writ.yaml")})
+	err = doctor.Run(s.t.Context(), &console.Console{Out: &out, Err: io.Discard, Now: time.Now, JSON: true}, doctor.Options{Config: s.path("writ.yaml")})
 	if said := out.String(); err != nil || strings.Contains(said, "pveum") || strings.Contains(said, command) == want {
 		s.t.Errorf("doctor: %v\n%s", err, said)
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 )
 
 // askWithin asks for the guest in which the service runs. It returns "" if there is none.
@@ -48,7 +48,7 @@ func parseWithin(typed string) (string, error) {
 
 // findSelf protects the guest in which the service runs. It only asks if it can't read every guest.
 func (g *guide) findSelf(ctx context.Context, host *setupSession) error {
-	if !g.fresh || !g.f.findsSelf(g.Console) || len(g.conf.Self.Guests) > 0 || files.Stat(nodeFolder) != nil {
+	if !g.fresh || !g.f.findsSelf(g.Console) || len(g.conf.Self.Guests) > 0 || thisnode.IsNode() {
 		return nil
 	}
 	g.say("Looking for this machine among the guests.")

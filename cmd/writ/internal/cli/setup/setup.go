@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -233,7 +234,7 @@ func (a *app) setupAll(ctx context.Context, f setupFlags) error {
 		}
 	}
 	login.leave()
-	if err := runDoctor(ctx, a.Console, doctorOptions{Config: f.config}); err != nil {
+	if err := doctor.Run(ctx, a.Console, doctor.Options{Config: f.config}); err != nil {
 		return err
 	}
 	r.Next = append(startCommands(f), firstRequest(r.Guest, key)...)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/class"
 )
 
@@ -67,18 +68,18 @@ func TestSetupOffersNewTopics(t *testing.T) {
 }
 
 func TestRulesKeepOwnPortsOpenOnNode(t *testing.T) {
-	defer func(folder string) { nodeFolder = folder }(nodeFolder)
+	defer func(folder string) { thisnode.Folder = folder }(thisnode.Folder)
 	c := &config.Config{Listen: "0.0.0.0:7420"}
 	c.Serve.ProxmoxListen = ":8007"
-	nodeFolder = t.TempDir()
+	thisnode.Folder = t.TempDir()
 	want := []string{"IN ACCEPT -p tcp -dport 7420", "IN ACCEPT -p tcp -dport 8007"}
-	if got := ownPortRules(c); !slices.Equal(got, want) {
+	if got := thisnode.PortRules(c); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if c.Listen = config.DefaultListen; !slices.Equal(ownPortRules(c), want[1:]) {
-		t.Errorf("with a page behind a proxy: got %q", ownPortRules(c))
+	if c.Listen = config.DefaultListen; !slices.Equal(thisnode.PortRules(c), want[1:]) {
+		t.Errorf("with a page behind a proxy: got %q", thisnode.PortRules(c))
 	}
-	if nodeFolder += "/missing"; len(ownPortRules(c)) > 0 {
-		t.Errorf("on another machine: got %q", ownPortRules(c))
+	if thisnode.Folder += "/missing"; len(thisnode.PortRules(c)) > 0 {
+		t.Errorf("on another machine: got %q", thisnode.PortRules(c))
 	}
 }

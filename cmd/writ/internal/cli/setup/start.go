@@ -17,6 +17,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
@@ -153,13 +154,13 @@ func (g *guide) checkPage(ctx context.Context) error {
 // diagnose runs writ doctor, and only shows what fails.
 func (g *guide) diagnose(ctx context.Context) error {
 	var out bytes.Buffer
-	err := runDoctor(ctx, &console.Console{Out: &out, Err: io.Discard, Now: g.Now, JSON: true}, doctorOptions{Config: g.f.config})
-	var diagnosis Diagnosis
+	err := doctor.Run(ctx, &console.Console{Out: &out, Err: io.Discard, Now: g.Now, JSON: true}, doctor.Options{Config: g.f.config})
+	var diagnosis doctor.Diagnosis
 	if json.Unmarshal(out.Bytes(), &diagnosis) != nil {
 		return err
 	}
 	for _, f := range diagnosis.Checks {
-		if f.State == Fail {
+		if f.State == doctor.Fail {
 			g.warn("%s: %s\nwrit doctor says what to do", f.Check, f.Found)
 		}
 	}

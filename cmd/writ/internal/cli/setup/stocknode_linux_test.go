@@ -21,8 +21,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -30,16 +32,16 @@ import (
 // workstations reach it. Tests that call it can't run in parallel.
 func playStockNode(t *testing.T) (host string) {
 	t.Helper()
-	root, folder, keyFile := t.TempDir(), nodeFolder, nodeKeyFile
-	t.Cleanup(func() { nodeFolder, nodeKeyFile = folder, keyFile })
-	nodeFolder, nodeKeyFile = filepath.Join(root, "pve", "local"), filepath.Join(root, ".ssh", "id_rsa.pub")
+	root, folder, keyFile := t.TempDir(), thisnode.Folder, thisnode.KeyFile
+	t.Cleanup(func() { thisnode.Folder, thisnode.KeyFile = folder, keyFile })
+	thisnode.Folder, thisnode.KeyFile = filepath.Join(root, "pve", "local"), filepath.Join(root, ".ssh", "id_rsa.pub")
 	t.Setenv("HOME", root)
 	t.Setenv("SUDO_USER", "root")
 	t.Setenv("PATH", root) // without Tailscale
-	for _, path := range []string{nodeFolder, filepath.Dir(nodeKeyFile), filepath.Join(root, "pve", "nodes", "pve2")} {
+	for _, path := range []string{thisnode.Folder, filepath.Dir(thisnode.KeyFile), filepath.Join(root, "pve", "nodes", "pve2")} {
 		must(t, os.MkdirAll(path, 0o700))
 	}
-	must(t, os.WriteFile(nodeKeyFile, []byte(newRSAKey(t)+" root@pve1\n"), 0o600))
+	must(t, os.WriteFile(thisnode.KeyFile, []byte(newRSAKey(t)+" root@pve1\n"), 0o600))
 
 	host = "pve1.writ.test"
 	template := &x509.Certificate{
@@ -61,7 +63,7 @@ func playStockNode(t *testing.T) (host string) {
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	must(t, err)
 	for name, block := range map[string]*pem.Block{"pve-ssl.pem": {Type: "CERTIFICATE", Bytes: cert}, "pve-ssl.key": {Type: "PRIVATE KEY", Bytes: private}} {
-		must(t, os.WriteFile(filepath.Join(nodeFolder, name), pem.EncodeToMemory(block), 0o600))
+		must(t, os.WriteFile(filepath.Join(thisnode.Folder, name), pem.EncodeToMemory(block), 0o600))
 	}
 	return host
 }
@@ -136,15 +138,15 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 		!strings.HasPrefix(c.Serve.URL, "https://pve1.writ.test:") {
 		t.Errorf("workstations can't reach this:\n%s", s.files())
 	}
-	if !strings.HasPrefix(read(t, c.TLS.CertFile), read(t, filepath.Join(nodeFolder, "pve-ssl.pem"))) {
+	if !strings.HasPrefix(read(t, c.TLS.CertFile), read(t, filepath.Join(thisnode.Folder, "pve-ssl.pem"))) {
 		t.Error("the service doesn't have the node's certificate")
 	}
-	doctorOnly := func(c *console.Console) []*cobra.Command { return []*cobra.Command{NewDoctorCommand(c)} }
+	doctorOnly := func(c *console.Console) []*cobra.Command { return []*cobra.Command{doctor.NewCommand(c)} }
 	_, said := writtest.Run(t, doctorOnly, "doctor", "--bypass", "--config", s.path("writ.yaml"))
 	if want := "IN ACCEPT -p tcp -dport " + strings.TrimPrefix(c.Serve.ProxmoxListen, "0.0.0.0:"); !strings.Contains(said, want) {
 		t.Errorf("want %q in\n%s", want, said)
 	}
-	key := filepath.Join(filepath.Dir(nodeKeyFile), "writ_alice")
+	key := filepath.Join(filepath.Dir(thisnode.KeyFile), "writ_alice")
 	signer, err := ssh.ParsePrivateKey([]byte(read(t, key)))
 	must(t, err)
 	if !strings.Contains(s.files(), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))) || files.Stat(key).Mode().Perm() != 0o600 {
@@ -158,22 +160,22 @@ func TestSetupNeverChoosesClusterKeyAndDoctorWarnsOfIt(t *testing.T) {
 	s := newSite(t)
 	s.flags = s.without("--key")
 	s.setup(2, "--key is required", "--yes")
-	s.setup(0, "of alice is the one that the cluster's nodes use", "--yes", "--key", nodeKeyFile)
+	s.setup(0, "of alice is the one that the cluster's nodes use", "--yes", "--key", thisnode.KeyFile)
 
 	other := newRSAKey(t)
 	for line, want := range map[string]bool{
-		strings.TrimSuffix(read(t, nodeKeyFile), " root@pve1\n"): true,
+		strings.TrimSuffix(read(t, thisnode.KeyFile), " root@pve1\n"): true,
 		other + " root@pve2":   true,
 		other + " root@pve3":   true,
 		other + " root@laptop": false,
 		other:                  false,
 	} {
-		if got := isClusterKey(line, []string{"pve3"}); got != want {
+		if got := thisnode.IsClusterKey(line, []string{"pve3"}); got != want {
 			t.Errorf("…%s: got %t", line[len(line)-20:], got)
 		}
 	}
-	nodeFolder = filepath.Join(t.TempDir(), "missing")
-	if got := usualKey(); got != nodeKeyFile {
+	thisnode.Folder = filepath.Join(t.TempDir(), "missing")
+	if got := usualKey(); got != thisnode.KeyFile {
 		t.Errorf("on a machine that is no node, the default is %q", got)
 	}
 }

@@ -12,23 +12,21 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 )
 
-// Where a node of Proxmox VE has its certificates and its API. Tests use other places.
-var (
-	nodeFolder = "/etc/pve/local"
-	nodeAPI    = "https://127.0.0.1:8006"
-)
+// nodeAPI is where a node of Proxmox VE has its API. Tests use another address.
+var nodeAPI = "https://127.0.0.1:8006"
 
 // nodeSource names the certificate that an administrator or ACME has given this node.
 func nodeSource() certificateSource {
-	return certificateSource{CertFile: filepath.Join(nodeFolder, "pveproxy-ssl.pem"), KeyFile: filepath.Join(nodeFolder, "pveproxy-ssl.key")}
+	return certificateSource{CertFile: filepath.Join(thisnode.Folder, "pveproxy-ssl.pem"), KeyFile: filepath.Join(thisnode.Folder, "pveproxy-ssl.key")}
 }
 
 // isThisNode reports whether a certificate is one of this machine's own as a node. That is the comparison that people would
 // otherwise make.
 func isThisNode(shown *api.Certificate) bool {
-	for _, path := range []string{nodeSource().CertFile, filepath.Join(nodeFolder, "pve-ssl.pem")} {
+	for _, path := range []string{nodeSource().CertFile, filepath.Join(thisnode.Folder, "pve-ssl.pem")} {
 		text, _ := files.ReadCertificates(path) // other machines have no such file
 		if block, _ := pem.Decode(text); block != nil && shown != nil {
 			sum := sha256.Sum256(block.Bytes)
@@ -43,7 +41,7 @@ func isThisNode(shown *api.Certificate) bool {
 // findThisNode returns the address of the API if this machine is a node, or "". It prefers a name that the node has a trusted
 // certificate for, because links to Proxmox VE use this address.
 func findThisNode(ctx context.Context) (string, *api.Certificate) {
-	if files.Stat(nodeFolder) == nil {
+	if !thisnode.IsNode() {
 		return "", nil
 	}
 	shown, err := api.ShownCertificate(ctx, nodeAPI)

@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 )
 
 const trustLong = `Makes writ trust the certificates that the nodes have now. The service needs no restart.
@@ -365,7 +366,7 @@ const fingerprintsVariable = "WRIT_HOST_PROXMOX_FINGERPRINTS"
 
 // enableTrustTimer lets this node's files vouch for its certificates from now on.
 func enableTrustTimer(ctx context.Context, configPath string) error {
-	if files.Stat(nodeFolder) == nil || !runsInSystemd(ctx, configPath) {
+	if !thisnode.IsNode() || !runsInSystemd(ctx, configPath) {
 		return nil
 	}
 	return systemctl(ctx, "enable", "--now", trustUnit)

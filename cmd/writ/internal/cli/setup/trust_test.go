@@ -14,10 +14,12 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -145,7 +147,7 @@ func (s site) trust(wantCode int, wantText string, flags ...string) {
 
 func (s site) doctor() string {
 	s.t.Helper()
-	commands := func(c *console.Console) []*cobra.Command { return []*cobra.Command{NewDoctorCommand(c)} }
+	commands := func(c *console.Console) []*cobra.Command { return []*cobra.Command{doctor.NewCommand(c)} }
 	_, said := writtest.Run(s.t, commands, "doctor", "--config", s.path("writ.yaml"), "--json")
 	return said
 }
@@ -262,10 +264,10 @@ func TestUntrustedNodesDoNotVouchForEachOther(t *testing.T) {
 func TestFilesOfThisNodeVouch(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	r := newRenewing(t, nil, "pve1")
-	defer func(folder string) { nodeFolder = folder }(nodeFolder)
-	nodeFolder = t.TempDir()
+	defer func(folder string) { thisnode.Folder = folder }(thisnode.Folder)
+	thisnode.Folder = t.TempDir()
 	own := r.renew("pve1", selfSigned)
-	must(t, os.WriteFile(filepath.Join(nodeFolder, "pveproxy-ssl.pem"), []byte(own.PEM), 0o600))
+	must(t, os.WriteFile(filepath.Join(thisnode.Folder, "pveproxy-ssl.pem"), []byte(own.PEM), 0o600))
 	r.trust(0, "is trusted by its fingerprint", "--this-node")
 	r.wantTrusted("after the timer")
 	r.renew("pve1", stranger)

@@ -1,4 +1,4 @@
-package setup
+package doctor
 
 import (
 	"context"
@@ -68,7 +68,7 @@ func (dr *doctor) checkWipeRights(ctx context.Context, have *access.Access, logi
 		granted, _ = dr.host.Access.HasWipeRights(ctx) // checkPrivileges reports the error
 	}
 	if granted {
-		grantWipe(dr.classes)
+		GrantWipe(dr.classes)
 		return
 	}
 	dr.diagnosis.ok("wiping pools", "off, because it takes nearly an administrator's rights. To grant them:\n%s", access.GrantWipeCommand)

@@ -1,4 +1,5 @@
-package setup
+// Package doctor checks everything that a service needs, and says how to fix what is wrong. It changes nothing.
+package doctor
 
 import (
 	"context"
@@ -28,11 +29,8 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// This file checks everything that a service needs, and says how to fix what is wrong. It
-// changes nothing.
-
-// doctorOptions name the service to check.
-type doctorOptions struct {
+// Options name the service to check.
+type Options struct {
 	Config string
 	Client apiclient.Flags
 }
@@ -77,7 +75,7 @@ func (d *Diagnosis) ok(check, format string, args ...any) { d.add(OK, check, "",
 // A doctor checks one service.
 type doctor struct {
 	conf      *config.Config
-	options   doctorOptions
+	options   Options
 	now       func() time.Time
 	host      *proxmox.Host
 	progress  func(what string)
@@ -111,7 +109,7 @@ func (dr *doctor) lacks(key string) bool {
 }
 
 // open reads the configuration. If secrets are missing, the diagnosis says how to create them.
-func open(c *console.Console, o doctorOptions) (*doctor, func(), error) {
+func open(c *console.Console, o Options) (*doctor, func(), error) {
 	cfg, err := config.Load(o.Config, os.Environ())
 	if err != nil {
 		return nil, nil, err
@@ -128,8 +126,8 @@ func open(c *console.Console, o doctorOptions) (*doctor, func(), error) {
 	return dr, func() { line.end(); host.Close() }, nil
 }
 
-// runDoctor checks everything and prints the diagnosis.
-func runDoctor(ctx context.Context, c *console.Console, o doctorOptions) error {
+// Run checks everything and prints the diagnosis.
+func Run(ctx context.Context, c *console.Console, o Options) error {
 	dr, done, err := open(c, o)
 	if err != nil {
 		return err
@@ -179,9 +177,9 @@ If the service is running, doctor asks it instead of opening the ledger.
 Exit code 0: nothing fails (there may be warnings), or with --bypass the list is complete.
 Exit code 1: something fails, or the list is incomplete.`
 
-// NewDoctorCommand returns the command doctor.
-func NewDoctorCommand(c *console.Console) *cobra.Command {
-	var f doctorOptions
+// NewCommand returns the command doctor.
+func NewCommand(c *console.Console) *cobra.Command {
+	var f Options
 	var bypass bool
 	var emergency string
 	cmd := &cobra.Command{
@@ -195,11 +193,11 @@ func NewDoctorCommand(c *console.Console) *cobra.Command {
 			case err != nil:
 				return console.Usagef("%v", err)
 			case bypass:
-				return ListBypass(cmd.Context(), c, f, address)
+				return listBypass(cmd.Context(), c, f, address)
 			case address.IsValid():
 				return console.Usagef("--emergency needs --bypass")
 			}
-			return runDoctor(cmd.Context(), c, f)
+			return Run(cmd.Context(), c, f)
 		},
 	}
 	fl := cmd.Flags()

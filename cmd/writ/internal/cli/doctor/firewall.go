@@ -1,4 +1,4 @@
-package setup
+package doctor
 
 import (
 	"cmp"
@@ -13,8 +13,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
-	"github.com/writ-pve/writ/cmd/writ/internal/files"
-	hostfirewall "github.com/writ-pve/writ/domain/firewall"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 )
 
 // The gateway forwards calls with their callers' own rights, so people must keep those. Only the network can close the host's own
@@ -43,7 +42,7 @@ func (dr *doctor) proposeFirewall(ctx context.Context, emergency netip.Addr) fir
 	dr.progress("read the nodes' addresses")
 	nodes, err := dr.host.Access.NodeAddresses(ctx)
 	f := newFirewall(nodes, ownAddresses(ctx, dr.conf.Host.Proxmox), emergency)
-	f.Rules = append(f.Rules, ownPortRules(dr.conf)...)
+	f.Rules = append(f.Rules, thisnode.PortRules(dr.conf)...)
 	if err != nil {
 		f.Missing = append(f.Missing, "add the addresses of all nodes, which can't be read: "+err.Error())
 	}
@@ -51,14 +50,6 @@ func (dr *doctor) proposeFirewall(ctx context.Context, emergency netip.Addr) fir
 		f.Missing = append(f.Missing, "set up the gateway (serve.proxmox_listen): without it, people and tools lose access to Proxmox VE")
 	}
 	return f
-}
-
-// ownPortRules returns the rules that keep writ's ports open, if this machine is a node.
-func ownPortRules(c *config.Config) []string {
-	if files.Stat(nodeFolder) == nil {
-		return nil
-	}
-	return hostfirewall.AcceptRules(c.PublicPorts())
 }
 
 // ownAddresses returns the addresses from which this machine reaches the nodes. Connecting a UDP socket only looks up the route,

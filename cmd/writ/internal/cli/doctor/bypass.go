@@ -1,4 +1,4 @@
-package setup
+package doctor
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/pvehost"
 )
 
-// ListBypass lists who can destroy guests without a writ, and prints firewall rules against that. emergency may be zero.
-func ListBypass(ctx context.Context, c *console.Console, o doctorOptions, emergency netip.Addr) error {
+// listBypass lists who can destroy guests without a writ, and prints firewall rules against that. emergency may be zero.
+func listBypass(ctx context.Context, c *console.Console, o Options, emergency netip.Addr) error {
 	dr, done, err := open(c, o)
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package setup
+package doctor
 
 import (
 	"errors"
@@ -9,7 +9,9 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/everyday"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
@@ -39,7 +41,7 @@ func (dr *doctor) checkPolicy() []Finding {
 		return d.Checks
 	}
 	doc := file.Document
-	dr.classes, dr.lifetime = reachOf(doc), longestLifetime(doc)
+	dr.classes, dr.lifetime = ReachOf(doc), longestLifetime(doc)
 	if len(dr.classes) == 0 {
 		d.add(Warn, "policy", "fill in people and roles, see the comments in it", "%s allows nothing", path)
 	} else {
@@ -65,34 +67,22 @@ func (dr *doctor) checkPolicy() []Finding {
 	for _, warning := range policy.Warnings() {
 		d.add(Warn, "policy", "change "+path+", and reload the service", "%s", warning)
 	}
-	dr.warnOfMissingTopics(d)
+	dr.warnOfMissingTopics(d, doc)
 	return d.Checks
 }
 
-// warnOfMissingTopics names the topics that setup would add. Other policies are written by hand, and may leave topics out on purpose.
-func (dr *doctor) warnOfMissingTopics(d *Diagnosis) {
-	policy, err := readPolicyDraft(dr.conf.Policy.Path)
-	if err != nil || dr.conf.Serve.ProxmoxListen == "" {
-		return
-	}
-	for _, g := range policy.gaps() {
-		if len(g.rule.On.Topics) > 0 {
-			d.add(Warn, "policy", "sudo writ setup --complete-policy yes", "no role allows %s, so the gateway refuses these calls", g.names())
-		}
-	}
-}
-
-// grantWipe adds the rights to wipe pools to what ReachOf has returned. It reports whether the policy allows wiping.
-func grantWipe(classes map[op.Class]access.Reach) bool {
+// GrantWipe adds the rights to wipe pools to what ReachOf has returned. It reports whether the policy allows wiping.
+func GrantWipe(classes map[op.Class]access.Reach) bool {
 	r, allowed := classes[op.StorageWipe]
-	if r.Withheld = false; allowed {
+	if allowed {
+		r.Withheld = false
 		classes[op.StorageWipe] = r
 	}
 	return allowed
 }
 
-// reachOf returns the targets that a policy allows for each class. It withholds the rights to wipe pools.
-func reachOf(doc gate.PolicyDocument) map[op.Class]access.Reach {
+// ReachOf returns the targets that a policy allows for each class. It withholds the rights to wipe pools.
+func ReachOf(doc gate.PolicyDocument) map[op.Class]access.Reach {
 	all := make(map[op.Class]access.Reach)
 	add := func(classes []op.Class, on gate.On) {
 		for _, c := range classes {
@@ -160,4 +150,32 @@ func forClasses(classes []op.Class) string {
 		return "every class"
 	}
 	return classList(classes)
+}
+
+// warnOfMissingTopics names the topics that setup would add.
+func (dr *doctor) warnOfMissingTopics(d *Diagnosis, doc gate.PolicyDocument) {
+	if dr.conf.Serve.ProxmoxListen == "" {
+		return
+	}
+	var topics []string
+	for _, topic := range everyday.MissingTopics(doc) {
+		topics = append(topics, string(topic))
+	}
+	if len(topics) > 0 {
+		d.add(Warn, "policy", "sudo writ setup --complete-policy yes",
+			"no role allows %s with the topics %s, so the gateway refuses these calls", op.HostCall, strings.Join(topics, ", "))
+	}
+}
+
+// warnOfClusterKeys adds a warning for each key of a node that can approve.
+func (dr *doctor) warnOfClusterKeys(d *Diagnosis, people map[string]gate.Person) {
+	nodes := slices.Collect(maps.Keys(dr.conf.Host.Proxmox.Nodes))
+	for _, name := range slices.Sorted(maps.Keys(people)) {
+		for _, k := range people[name].Keys {
+			if config.WhyKeyDoesNotCount(dr.now(), k) == "" && thisnode.IsClusterKey(k.Key, nodes) {
+				key, _ := config.ParseKey(k)
+				d.add(Warn, "keys", "enrol a key of "+name+"'s own, and revoke this one", "key %s of %s is %s", key.Fingerprint, name, thisnode.ClusterKeyText)
+			}
+		}
+	}
 }

@@ -1,0 +1,55 @@
+// Package thisnode inspects the machine that writ runs on, which may be a node of Proxmox VE.
+package thisnode
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/firewall"
+)
+
+// Where a node has its files. Tests use other places.
+var (
+	// Folder holds the node's certificates.
+	Folder = "/etc/pve/local"
+	// KeyFile is the key that Proxmox VE makes for root on every node.
+	KeyFile = "/root/.ssh/id_rsa.pub"
+)
+
+// IsNode reports whether this machine is a node.
+func IsNode() bool { return files.Stat(Folder) != nil }
+
+// PortRules returns the firewall rules that keep writ's ports open, if this machine is a node.
+func PortRules(c *config.Config) []string {
+	if !IsNode() {
+		return nil
+	}
+	return firewall.AcceptRules(c.PublicPorts())
+}
+
+// ClusterKeyText explains why a key of the cluster shouldn't approve.
+const ClusterKeyText = "the one that the cluster's nodes use among themselves. It has no passphrase, " +
+	"so every program that runs as root there can approve"
+
+// IsClusterKey reports whether a public key is that of root on a node. Only this node's file can be compared. The keys of other
+// nodes show by their comment, root@NODE. On a machine that is no node, nodes has their names.
+func IsClusterKey(line string, nodes []string) bool {
+	words := strings.Fields(line)
+	if len(words) < 2 || words[0] != "ssh-rsa" {
+		return false
+	}
+	own, _ := files.ReadText(KeyFile, maxKeyFile) // a missing file matches no key
+	if IsNode() && slices.Contains(strings.Fields(string(own)), words[1]) {
+		return true
+	}
+	node, isRoots := strings.CutPrefix(words[len(words)-1], "root@")
+	if !isRoots || node == "" {
+		return false
+	}
+	return slices.Contains(nodes, node) || files.Stat(filepath.Join(filepath.Dir(Folder), "nodes", node)) != nil
+}
+
+const maxKeyFile = 64 << 10
