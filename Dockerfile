@@ -4,7 +4,7 @@
 #   docker build -t writ:local --build-arg COMMIT=$(git rev-parse HEAD) --build-arg DATE=$(git log -1 --format=%cI) .
 #   docker run --rm writ:local version
 #
-# Without the two the version stands alone. Docker before 23.0 also needs DOCKER_BUILDKIT=1.
+# Without these arguments, the program only knows its version number. Docker before 23.0 also needs DOCKER_BUILDKIT=1.
 
 FROM golang:1.26.8 AS build
 # Exactly this Go, no other fetched while building.
@@ -16,6 +16,8 @@ ARG DATE
 # With these caches, a new commit only compiles what it changes.
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/go/cache \
     go build -trimpath -buildvcs=false -ldflags="-s -w -X main.commit=$COMMIT -X main.date=$DATE" -o /out/writ ./cmd/writ
+RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/go/cache \
+    go run ./internal/notices ./cmd/writ >/out/NOTICES.txt
 # A new volume takes owner and mode from the folder that it covers. COPY creates its target with mode
 # 0755, and keeps the modes of what is in it.
 RUN mkdir /out/lib && mkdir -m 0700 /out/lib/writ
@@ -30,9 +32,10 @@ LABEL org.opencontainers.image.title="writ" \
       org.opencontainers.image.version="0.1.0" \
       org.opencontainers.image.revision="$COMMIT" \
       org.opencontainers.image.created="$DATE"
-# The authorities by which hosts are known whose certificates are not pinned.
+# These authorities verify hosts whose certificates aren't pinned.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /out/writ /usr/bin/writ
+COPY --from=build /out/NOTICES.txt /usr/share/doc/writ/NOTICES.txt
 COPY --from=build --chown=65532:65532 /out/lib /var/lib
 USER 65532:65532
 WORKDIR /var/lib/writ

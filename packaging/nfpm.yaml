@@ -9,8 +9,8 @@ priority: optional
 maintainer: writ <writ@writ.invalid>
 description: |
   Signed one-shot orders for destructive operations on Proxmox VE
-  writ carries out destroys, rollbacks and the like only on a signed order for one machine,
-  each at most once, and can prove what it did.
+  writ carries out destroys, rollbacks and the like only on a signed order for
+  one machine, each at most once, and can prove what it did.
 homepage: https://github.com/writ-pve/writ
 license: Apache-2.0
 
@@ -39,7 +39,11 @@ contents:
   - {src: "source/README.md", dst: /usr/share/doc/writ/README.md, file_info: {mode: 0644}}
   - {src: "source/CHANGELOG.md", dst: /usr/share/doc/writ/CHANGELOG.md, file_info: {mode: 0644}}
   - {src: "source/CONTRIBUTING.md", dst: /usr/share/doc/writ/CONTRIBUTING.md, file_info: {mode: 0644}}
-  - {src: "source/LICENSE", dst: /usr/share/doc/writ/copyright, file_info: {mode: 0644}}
+  - {src: "built/NOTICES.txt", dst: /usr/share/doc/writ/NOTICES.txt, file_info: {mode: 0644}}
+  - {src: "source/LICENSE", dst: /usr/share/doc/writ/copyright, file_info: {mode: 0644}, packager: rpm}
+  - {src: "source/packaging/copyright", dst: /usr/share/doc/writ/copyright, file_info: {mode: 0644}, packager: deb}
+  - {src: "built/changelog.Debian.gz", dst: /usr/share/doc/writ/changelog.Debian.gz, file_info: {mode: 0644}, packager: deb}
+  - {src: "source/packaging/lintian-overrides", dst: /usr/share/lintian/overrides/writ, file_info: {mode: 0644}, packager: deb}
 
 scripts:
   postinstall: source/packaging/installed

@@ -206,6 +206,9 @@ func TestInstalledAndRemoved(t *testing.T) {
 	}
 	sh(t, "test", "-s", "/usr/share/man/man1/writ-submit.1.gz")
 	sh(t, "test", "-s", "/usr/share/bash-completion/completions/writ")
+	for _, part := range []string{"The Go standard library", "github.com/looplab/fsm"} {
+		sh(t, "grep", "-q", "^==== "+part+".*: LICENSE$", "/usr/share/doc/writ/NOTICES.txt")
+	}
 	if out, err := exec.Command("writ", "serve", "--config", etc+"/writ.yaml").CombinedOutput(); err == nil || !strings.Contains(string(out), "writ setup") {
 		t.Errorf("serve before anything is filled in: %v\n%s", err, out)
 	}

@@ -141,7 +141,13 @@ func archived(t *testing.T, name string, data []byte) {
 			}
 		}
 	}
-	if !found["README.md"] || !found["docs/incidents.md"] || !found["LICENSE"] || !found["writ"] && !found["writ.exe"] {
-		t.Errorf("%s holds %v", name, found)
+	program := "writ"
+	if strings.Contains(name, "windows") {
+		program = "writ.exe"
+	}
+	for _, want := range []string{program, "README.md", "docs/incidents.md", "LICENSE", "NOTICES.txt"} {
+		if !found[want] {
+			t.Errorf("%s lacks %s", name, want)
+		}
 	}
 }

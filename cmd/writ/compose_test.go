@@ -445,6 +445,10 @@ func TestDockerfileIsComplete(t *testing.T) {
 	if build == nil {
 		t.Fatal("the Dockerfile has no go build with arguments, which the image's labels have too")
 	}
+	notices := regexp.MustCompile(`(?m)^    (go run \S+/notices .*) >/out/NOTICES.txt\n(?s:.*)^COPY --from=build /out/NOTICES.txt `).FindSubmatch(text)
+	if notices == nil {
+		t.Fatal("the image lacks the licences of the program's parts")
+	}
 	c, _ := readCompose(t)
 	args := strings.Fields(strings.ReplaceAll(string(build[1]), "ARG ", ""))
 	if passed := c.Services["writ"].Build.Args; !bytes.Equal(build[1], build[3]) || !slices.Equal(args, passed) {
@@ -456,7 +460,7 @@ func TestDockerfileIsComplete(t *testing.T) {
 	slowtest.OnlyInLongRun(t) // compiles everything once more, as the image does
 	source := buildContext(t)
 	program := filepath.Join(t.TempDir(), "writ")
-	command := strings.ReplaceAll(string(build[2]), "/out/writ", program)
+	command := strings.ReplaceAll(string(build[2]), "/out/writ", program) + "\n" + string(notices[1])
 	cmd := exec.Command("sh", "-ec", command)
 	cmd.Dir = source
 	cmd.Env = append(os.Environ(), "GOTOOLCHAIN=local", "GOFLAGS=-mod=readonly", "CGO_ENABLED=0")
