@@ -16,18 +16,20 @@ import (
 // A workflow is one of GitHub Actions.
 type workflow struct {
 	On struct {
-		Push struct{ Tags []string }
+		Push     struct{ Tags, Branches []string }
+		Schedule []struct{ Cron string }
 	}
 	Jobs map[string]struct {
 		Container   string
+		Strategy    struct{ Matrix struct{ Steps []string } }
 		Permissions map[string]string
 		Steps       []struct{ Name, Uses, Run string }
 	}
 }
 
-func readWorkflow(t *testing.T) workflow {
+func readWorkflow(t *testing.T, name string) workflow {
 	t.Helper()
-	text, err := os.ReadFile("../.github/workflows/release.yaml")
+	text, err := os.ReadFile("../.github/workflows/" + name + ".yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +41,7 @@ func readWorkflow(t *testing.T) workflow {
 }
 
 func TestPushedTagPublishesPackages(t *testing.T) {
-	w := readWorkflow(t)
+	w := readWorkflow(t, "release")
 	if len(w.On.Push.Tags) != 1 || w.On.Push.Tags[0] != "v*" {
 		t.Errorf("it begins with the tags %v", w.On.Push.Tags)
 	}
@@ -116,7 +118,7 @@ func TestReleaseTagNamesItsCommit(t *testing.T) {
 	check := func(tag string) error {
 		t.Helper()
 		git("checkout", "-q", tag)
-		for _, s := range readWorkflow(t).Jobs["build"].Steps {
+		for _, s := range readWorkflow(t, "release").Jobs["build"].Steps {
 			if s.Name == "check out the released commit" {
 				cmd := exec.CommandContext(t.Context(), "bash", "-e", "-c", s.Run)
 				cmd.Dir, cmd.Env = dir, append(os.Environ(), "GITHUB_REF_NAME="+tag)

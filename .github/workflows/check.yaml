@@ -1,0 +1,39 @@
+# Checks every push and pull request. Together, the jobs run every step of .ci/run.
+name: check
+on:
+  push:
+    branches: ['**']
+  pull_request:
+permissions:
+  contents: read
+concurrency:
+  group: check-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  check:
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [modules lint, systems, quick-tests demo, slow-tests, race, package]
+    runs-on: ubuntu-24.04
+    # .ci/run installs its programs as root on Debian. The Go is that of the Dockerfile.
+    container: golang:1.26.8-bookworm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          fetch-depth: 0 # the tests build the released versions
+          persist-credentials: false
+      - run: git config --system --add safe.directory '*' # the checkout belongs to the runner's user
+      - run: .ci/run ${{ matrix.steps }}
+
+  # This step needs the runner's Docker engine, so it runs outside a container.
+  compose:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: .ci/run compose

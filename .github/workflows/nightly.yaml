@@ -1,0 +1,26 @@
+# Runs the long steps of .ci/run every night, each time with new seeds.
+name: nightly
+on:
+  schedule:
+    - cron: '23 1 * * *'
+  workflow_dispatch:
+permissions:
+  contents: read
+
+jobs:
+  long:
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [outage idle, simulation, models, kills, planted, race-all, dockerfile reproducible, damage conformance]
+    runs-on: ubuntu-24.04
+    container: golang:1.26.8-bookworm
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --system --add safe.directory '*' # the checkout belongs to the runner's user
+      # A night uses fewer than 100,000 seeds, so no two nights share one.
+      - run: .ci/run --seed ${{ github.run_number }}00000 ${{ matrix.steps }}

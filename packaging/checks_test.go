@@ -1,0 +1,117 @@
+package packaging_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// ciRun runs .ci/run with a fake go, which prints its arguments, and fails if they contain one of the words in failing.
+func ciRun(t *testing.T, failing []string, args ...string) (output string, exitCode int) {
+	t.Helper()
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip("bash is not installed")
+	}
+	dir := t.TempDir()
+	fake := "#!/bin/sh\necho \"go $*\"\n"
+	for _, word := range failing {
+		fake += `case "$*" in *` + word + "*) exit 1 ;; esac\n"
+	}
+	// A child process writes the file. If this process did, a parallel fork could keep it open, and it couldn't be run.
+	sh(t, "sh", "-c", `printf %s "$1" >"$0" && chmod +x "$0"`, filepath.Join(dir, "go"), fake)
+	cmd := exec.CommandContext(t.Context(), "bash", append([]string{"../.ci/run"}, args...)...)
+	cmd.Env = []string{"PATH=" + dir + string(os.PathListSeparator) + os.Getenv("PATH")}
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil {
+		t.Fatal(err)
+	}
+	return string(out), cmd.ProcessState.ExitCode()
+}
+
+func listSteps(t *testing.T, args ...string) []string {
+	t.Helper()
+	out, code := ciRun(t, nil, append(args, "--list")...)
+	if code != 0 {
+		t.Fatalf("exit code %d:\n%s", code, out)
+	}
+	return slices.Sorted(slices.Values(strings.Fields(out)))
+}
+
+// stepsOf returns the steps of .ci/run that the jobs of a workflow run.
+func stepsOf(w workflow) []string {
+	var steps []string
+	for _, job := range w.Jobs {
+		for _, s := range job.Steps {
+			args, isRun := strings.CutPrefix(s.Run, ".ci/run ")
+			if !isRun {
+				continue
+			}
+			if strings.HasSuffix(args, "${{ matrix.steps }}") {
+				args = strings.Join(job.Strategy.Matrix.Steps, " ")
+			}
+			steps = append(steps, strings.Fields(args)...)
+		}
+	}
+	slices.Sort(steps)
+	return steps
+}
+
+func TestWorkflowsRunEveryStepOnce(t *testing.T) {
+	check, nightly := readWorkflow(t, "check"), readWorkflow(t, "nightly")
+	if got, want := stepsOf(check), listSteps(t); !slices.Equal(got, want) {
+		t.Errorf("a push runs %v, want %v", got, want)
+	}
+	both := slices.Concat(stepsOf(check), stepsOf(nightly))
+	slices.Sort(both)
+	if want := listSteps(t, "--long"); !slices.Equal(both, want) {
+		t.Errorf("a push and a night run %v, want %v", both, want)
+	}
+	if !slices.Equal(check.On.Push.Branches, []string{"**"}) {
+		t.Errorf("only pushes to %v are checked", check.On.Push.Branches)
+	}
+	if len(nightly.On.Schedule) != 1 {
+		t.Errorf("the nightly workflow has the schedule %v", nightly.On.Schedule)
+	}
+}
+
+func TestEveryNightHasNewSeeds(t *testing.T) {
+	steps := readWorkflow(t, "nightly").Jobs["long"].Steps
+	if last := steps[len(steps)-1].Run; !strings.Contains(last, "--seed ${{ github.run_number }}") {
+		t.Errorf("the nightly workflow runs %q", last)
+	}
+	out, _ := ciRun(t, nil, "--seed", "700000", "simulation", "kills")
+	for _, want := range []string{" -first 700000 ", " -seed 700000 "} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no test gets %q:\n%s", want, out)
+		}
+	}
+}
+
+func TestRunGoesOnAfterFailedStep(t *testing.T) {
+	out, code := ciRun(t, []string{"KeepalivePings", "e2e/kills"}, "--long", "outage", "models", "kills")
+	if code != 1 {
+		t.Errorf("exit code %d, want 1", code)
+	}
+	for _, want := range []string{"--- models: ok", "\nFAILED: outage. ", "\nFAILED: kills. ", "run: .ci/run outage kills\n"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("the output lacks %q:\n%s", want, out)
+		}
+	}
+	if strings.Contains(out, "OutageUnderLoad") {
+		t.Errorf("a step went on after its first command had failed:\n%s", out)
+	}
+}
+
+func TestRunOneStep(t *testing.T) {
+	out, code := ciRun(t, nil, "kills")
+	if code != 0 || strings.Count(out, "\n=== ") != 1 {
+		t.Errorf("exit code %d, want one step that passes:\n%s", code, out)
+	}
+	out, code = ciRun(t, nil, "kill")
+	if code != 2 || !strings.Contains(out, `There is no step "kill"`) {
+		t.Errorf("exit code %d, want a refusal that names the step:\n%s", code, out)
+	}
+}
