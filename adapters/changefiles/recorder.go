@@ -48,6 +48,7 @@ type Recorder struct {
 	minute  minute
 	failing bool
 	closing bool
+	start   change.Position // see Start
 	end     change.Position // of what is durable
 	newest  string          // digest of the line before end
 	grown   chan struct{}   // closed when end changes
@@ -228,6 +229,9 @@ func (r *Recorder) run() {
 		if err != nil {
 			r.alarm(err)
 		}
+		r.mu.Lock()
+		r.start = w.start
+		r.mu.Unlock()
 		r.wrote(batch, gap, w.end, w.prev, err)
 		if closing {
 			return
@@ -339,6 +343,13 @@ func (r *Recorder) Newest() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.newest
+}
+
+// Start returns the position before everything that this recorder writes; 0 until it has found the end of the record.
+func (r *Recorder) Start() change.Position {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.start
 }
 
 // End returns the position of the next change.

@@ -23,7 +23,8 @@ type writer struct {
 	Folder
 
 	opts  Options
-	file  *os.File // nil until the folder is read
+	file  *os.File        // nil until the folder is read
+	start change.Position // of the first entry that this writer tried to write
 	end   change.Position
 	day   change.Position // the file's
 	prev  string          // digest of the last line
@@ -60,6 +61,7 @@ func (w *writer) write(entries []change.Entry) error {
 		}
 		prev, text = change.Digest(line), append(append(text, line...), '\n')
 	}
+	w.start = cmp.Or(w.start, w.end)
 	w.dirty = true
 	if _, err := w.file.WriteAt(text, w.end.Offset()); err != nil {
 		return err

@@ -27,6 +27,17 @@ func happened(id string) notice.Event {
 	return notice.Event{
 		ID: id, Time: time.Date(2026, 12, 22, 9, 30, 0, 123456789, time.UTC), Kind: notice.Operation, Type: "OpFailed", Outcome: notice.Failure,
 		Message: "the host refused", Agent: "lab", Reason: "täglich 𝄞", Approvers: []string{"alice", "bob"},
+		GuestName: "web-1", GuestIdentity: notice.GuestIdentity{UID: "7f3a"},
+	}
+}
+
+// guestMembers is the guest of happened in every format.
+const guestMembers = `"guest_name":"web-1","guest_identity":{"uid":"7f3a"}`
+
+func wantGuest(t *testing.T, sent string) {
+	t.Helper()
+	if !strings.Contains(sent, guestMembers) {
+		t.Errorf("%s lacks %s", sent, guestMembers)
 	}
 }
 
@@ -181,6 +192,7 @@ func TestHTTPJSON(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := got() // the empty batch was not sent
+	wantGuest(t, r.body)
 	var events []map[string]any
 	if err := json.Unmarshal([]byte(r.body), &events); err != nil || len(events) != 2 || events[1]["id"] != "2" || events[0]["kind"] != "operation" {
 		t.Errorf("got %s, %v", r.body, err)
@@ -209,6 +221,7 @@ func TestSyslogByLines(t *testing.T) {
 	lines := bufio.NewScanner(c)
 	for _, want := range []notice.Event{broken, happened("2")} {
 		lines.Scan()
+		wantGuest(t, lines.Text())
 		var e notice.Event
 		if m := syslogForm.FindSubmatch(lines.Bytes()); m == nil || json.Unmarshal(m[4], &e) != nil || e.Message != want.Message {
 			t.Errorf("got the line %q, want event %s", lines.Text(), want.ID)
@@ -227,6 +240,7 @@ func TestSplunkGetsEnvelopes(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := got() // Splunk refuses an empty batch
+		wantGuest(t, r.body)
 		if r.path != path || r.header.Get("Authorization") != "Splunk TOKEN" {
 			t.Errorf("got %s with %v", r.path, r.header)
 		}

@@ -26,6 +26,9 @@ type Event struct {
 	Class  string `json:"class,omitempty"`
 	Target string `json:"target,omitempty"`
 	Node   string `json:"node,omitempty"`
+	// GuestName and GuestIdentity describe the target if it is a guest.
+	GuestName     string        `json:"guest_name,omitempty"`
+	GuestIdentity GuestIdentity `json:"guest_identity,omitzero"`
 	// Op is the id of an attempt, and Nonce the beginning of the writ's. The latter is the same
 	// for a request, its approvals and all attempts.
 	Op    string `json:"op,omitempty"`
@@ -43,6 +46,15 @@ type Event struct {
 	// Refusal says why an attempt was refused. Count is the number of refusals that have no events of their own.
 	Refusal string `json:"refusal,omitempty"`
 	Count   int    `json:"count,omitzero"`
+}
+
+// A GuestIdentity distinguishes a guest from others that have had its VMID or name.
+type GuestIdentity struct {
+	SMBIOSUUID string   `json:"smbios_uuid,omitempty"`
+	VMGenID    string   `json:"vmgenid,omitempty"`
+	UID        string   `json:"uid,omitempty"`
+	WritID     string   `json:"writ_id,omitempty"`
+	MACs       []string `json:"macs,omitempty"`
 }
 
 // An EventKind says what an event is about.

@@ -38,8 +38,9 @@ type EventTarget interface {
 	Unsure() time.Duration
 }
 
-// A Feed sends every event of its sources to a collector, in order of time and at least once. After
-// an error it goes back to the last positions that the collector is sure to have.
+// A Feed sends every event of its sources to a collector, at least once. It keeps the order of each source, and merges a
+// backlog by time. New events of different sources can overtake each other. After an error, the feed goes back to the last
+// positions that the collector is sure to have.
 type Feed struct {
 	To       Collector
 	Sources  []Source

@@ -194,6 +194,27 @@ func TestSourcesAreSentInOrderOfTime(t *testing.T) {
 	})
 }
 
+func TestBurstIsSentWithoutPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, changes, s := newWorld(t), newChanges(t), &shelf{}
+		stop := w.feedFrom(s, changes.source(), w.source())
+		defer stop()
+		answer := make(chan struct{})
+		s.set(func([]notice.Event) error {
+			<-answer
+			return nil
+		})
+		all := changes.happen(1)
+		synctest.Wait()
+		all = append(all, changes.happen(200)...) // more than the feed buffers
+		clocktest.Pass(time.Millisecond)
+		all = append(all, w.happens())
+		synctest.Wait()
+		close(answer)
+		s.want(t, "once the collector answers", all...)
+	})
+}
+
 // Hundreds of events wait while a batch is under way.
 func TestSlowCollectorGetsEventsInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

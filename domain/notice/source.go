@@ -21,9 +21,21 @@ type Happened struct {
 type Source struct {
 	// Follow returns what happened after a position, and then waits for more.
 	Follow func(ctx context.Context, after eventstore.Cursor) iter.Seq2[Happened, error]
-	// End returns the position of the newest event, where a new collector begins.
+	// End returns the position at which a new collector begins.
 	End      func(ctx context.Context) (eventstore.Cursor, error)
 	Progress Progress
+}
+
+// Enroll returns the collector's position on record. For a new collector, it first records End as that position.
+func (s Source) Enroll(ctx context.Context) (eventstore.Cursor, error) {
+	at, found, err := s.Progress.Load(ctx)
+	if err != nil || found {
+		return at, err
+	}
+	if at, err = s.End(ctx); err != nil {
+		return at, err
+	}
+	return at, s.Progress.Save(ctx, at)
 }
 
 // Progress records how far a collector is.
@@ -60,7 +72,7 @@ type batchMark struct {
 // of the others from the collector.
 func (g *runningFeed) read(ctx context.Context, s *sourceReader, after *eventstore.Cursor) {
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
-		caughtUp := false
+		caughtUp, behind := false, false
 		for h, err := range s.from(ctx, after) {
 			if ctx.Err() != nil {
 				return
@@ -78,7 +90,7 @@ func (g *runningFeed) read(ctx context.Context, s *sourceReader, after *eventsto
 			// If the collector is too slow, the channel fills, and later events get old before they are read. The source is then
 			// followed anew, which reports when it has caught up again.
 			caughtUp = caughtUp || h.CaughtUp
-			behind := caughtUp && len(s.items) >= cap(s.items)-1
+			behind = caughtUp && len(s.items) >= cap(s.items)-1
 			h.CaughtUp = caughtUp && !behind
 			select {
 			case s.items <- h:
@@ -91,6 +103,9 @@ func (g *runningFeed) read(ctx context.Context, s *sourceReader, after *eventsto
 				break
 			}
 		}
+		if behind {
+			continue // without a pause, because the other sources wait for this one; the full channel sets the pace
+		}
 		if g.Clock.Wait(ctx, pause) != nil {
 			return
 		}
@@ -101,12 +116,7 @@ func (g *runningFeed) read(ctx context.Context, s *sourceReader, after *eventsto
 func (s Source) from(ctx context.Context, after *eventstore.Cursor) iter.Seq2[Happened, error] {
 	return func(yield func(Happened, error) bool) {
 		if after == nil {
-			at, found, err := s.Progress.Load(ctx)
-			if err == nil && !found {
-				if at, err = s.End(ctx); err == nil {
-					err = s.Progress.Save(ctx, at)
-				}
-			}
+			at, err := s.Enroll(ctx)
 			if !yield(Happened{At: at}, err) || err != nil {
 				return
 			}

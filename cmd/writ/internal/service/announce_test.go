@@ -56,16 +56,6 @@ func TestBorrowedKeyIsAnnouncedAndSealed(t *testing.T) {
 	carol := w.hook(config.Notify{Name: "carol", People: []string{"carol"}, Of: []notice.Kind{notice.OpFailed}})
 	mailbox := w.hook(config.Notify{Name: "compliance", Of: []notice.Kind{notice.Seal}})
 	w.start() // the recipients get what happens from here on
-	for _, name := range []string{"lake", "carol", "compliance"} {
-		for _, err := range w.service.Store.Subscribe(t.Context(), eventstore.Cursor{}, eventstore.Filter{StreamPrefixes: []string{notice.StreamPrefix + name}}) {
-			if err != nil {
-				t.Fatal(err)
-			}
-			if _, err := w.service.Store.Head(t.Context(), eventstore.StreamID(notice.StreamPrefix+name)); err == nil {
-				break
-			}
-		}
-	}
 	stopTest(t, w.service)
 
 	// The key comes with a restart, and goes with a reload.

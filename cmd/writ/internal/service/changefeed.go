@@ -31,7 +31,7 @@ func (s *Service) changesFor(collector string, begin time.Time) notice.Source {
 			_ = clock.System{}.Wait(ctx, time.Until(begin)) // if ctx ends, the source ends with its error
 			return s.changesForCollectors(ctx, after)
 		},
-		End:      s.endOfChanges,
+		End:      s.changesAtStart,
 		Progress: sentChanges(filepath.Join(s.opts.Config.Serve.ProxmoxChanges, "sent-to-"+collector)),
 	}
 }
@@ -67,16 +67,16 @@ func positionOf(c eventstore.Cursor) change.Position {
 	return change.Position(p)
 }
 
-// endOfChanges returns the position of the next change, once the recorder has found the end of its files.
-func (s *Service) endOfChanges(ctx context.Context) (eventstore.Cursor, error) {
+// changesAtStart returns where the record of changes ended when the service started, once the recorder has found that place.
+func (s *Service) changesAtStart(ctx context.Context) (eventstore.Cursor, error) {
 	if _, err := s.changes.List(ctx, change.Query{Limit: 1}); err != nil {
 		return eventstore.Cursor{}, err
 	}
-	end := s.changes.End()
-	if end == 0 {
+	start := s.changes.Start()
+	if start == 0 {
 		return eventstore.Cursor{}, errors.New("changes can't be recorded yet")
 	}
-	return cursorOf(end), nil
+	return cursorOf(start), nil
 }
 
 // changesForCollectors returns the changes after a position in their record.

@@ -31,7 +31,7 @@ func (s *Service) feed(ctx context.Context, c notice.Collector, leads bool, obse
 	f := notice.Feed{To: c, Clock: clock.System{}, Observer: observer, Log: s.opts.Log}
 	begin := time.Now()
 	if leads {
-		f.Sources = append(f.Sources, notice.Source{Follow: s.forCollectors, End: s.endOfLedger, Progress: notice.InLedger(s.Store, clock.System{}, c.Name)})
+		f.Sources = append(f.Sources, s.ledgerFor(c.Name))
 	} else {
 		// After a start, this instance may be about to lead. Its changes must not overtake older operations.
 		begin = begin.Add(s.opts.Config.Store.LeaderLease() + time.Minute)
@@ -42,6 +42,11 @@ func (s *Service) feed(ctx context.Context, c notice.Collector, leads bool, obse
 	if len(f.Sources) > 0 {
 		f.Run(ctx)
 	}
+}
+
+// ledgerFor returns the ledger as a collector's source.
+func (s *Service) ledgerFor(name string) notice.Source {
+	return notice.Source{Follow: s.forCollectors, End: s.endOfLedger, Progress: notice.InLedger(s.Store, clock.System{}, name)}
 }
 
 // forCollectors returns what happened after a position in the ledger.
@@ -88,6 +93,9 @@ func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*noti
 		if ofOp(e, v); e.Target == "" { // the void of a writ that never ran
 			requested = op.HeaderOf(v).Nonce
 		}
+		if err := s.describeGuestOfOp(ctx, e, rec); err != nil {
+			return nil, err
+		}
 	case request.Event:
 		requested = ofRequest(e, v)
 	case bin.Event:
@@ -109,6 +117,7 @@ func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*noti
 			e.Kind = notice.Operation
 		}
 		e.Time, e.Instance, e.User, e.Message = v.Time, v.Instance, v.User, v.String()
+		e.GuestName = v.Name
 		aim(e, "", v.Target)
 	case *outside.TasksRead:
 		if len(v.Missed) == 0 {
@@ -224,6 +233,7 @@ func describeDocument(e *notice.Event, envelope []byte) {
 		d := u.UnverifiedDocument()
 		e.Reason = cmp.Or(e.Reason, d.Reason)
 		aim(e, d.Class, d.Target)
+		addExpectedGuest(e, d)
 	}
 }
 

@@ -24,9 +24,11 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
@@ -59,6 +61,8 @@ func (w *gatewayWorld) collect() (upTo func(typ string) []notice.Event) {
 	w.t.Cleanup(server.Close)
 	w.conf.Notify = append(w.conf.Notify, config.Notify{Name: "lake", Type: "http-json", URLFile: writtest.File(w.t, "lake", server.URL)})
 	return func(typ string) (all []notice.Event) {
+		w.t.Helper()
+		timeout := time.After(time.Minute)
 		for {
 			select {
 			case e := <-got:
@@ -66,8 +70,8 @@ func (w *gatewayWorld) collect() (upTo func(typ string) []notice.Event) {
 				if e.Type == typ {
 					return all
 				}
-			case <-w.t.Context().Done():
-				return all
+			case <-timeout:
+				w.t.Fatalf("the collector got no %s within a minute, only %+v", typ, all)
 			}
 		}
 	}
@@ -98,6 +102,9 @@ func TestCollectorsGetOperationsApprovalsAndAlarms(t *testing.T) {
 		types = append(types, e.Type)
 		if e.ID == "" || e.Time.IsZero() || e.Message == "" || e.Agent != w.conf.Agent || e.Instance == "" || !strings.Contains(e.Target, "105") || e.Class != "guest-destroy" || e.Nonce != all[0].Nonce {
 			t.Errorf("got incomplete event %+v", e)
+		}
+		if id := e.GuestIdentity; e.GuestName != "web-3" || id.SMBIOSUUID == "" || id.VMGenID == "" {
+			t.Errorf("%s: got the guest %q with %+v, want web-3 with its UUID and generation ID", e.Type, e.GuestName, id)
 		}
 	}
 	if want := []string{"RequestMade", "RequestApproved", "OpStarted", "OpLaunching", "OpTaskRunning", "OpSucceeded"}; !slices.Equal(slices.DeleteFunc(types, func(s string) bool { return s == "RequestSubmitted" }), want) {
@@ -217,11 +224,44 @@ func TestCollectorsGetAgentsAndTargetsOfVoids(t *testing.T) {
 	if e := guest(&bin.Kept{By: "bob", Reason: "in use"}); e == nil || e.User != "bob" || e.Reason != "in use" || e.Target != "qemu 105 (node pve1)" || e.Nonce != string(r.Nonce[:8]) {
 		t.Errorf("a keep: got %+v", e)
 	}
+	if e := guest(&bin.Destroyed{}); e.GuestName != "web-3" || e.GuestIdentity.SMBIOSUUID == "" {
+		t.Errorf("the end in the recycle bin: got %+v, want the guest's name and identity", e)
+	}
 	if e := guest(&bin.Unchanged{}); e != nil {
 		t.Errorf("a daily check: got %+v, want nothing", e)
 	}
 	if e := first(unseen.Stream()); e.Type != op.TypeVoided || e.Target != "" {
 		t.Errorf("the void of an unknown writ: got %+v", e)
+	}
+}
+
+// A writ needn't name its guest, and a container has no UUID.
+func TestCollectorsGetObservedGuest(t *testing.T) {
+	s := &Service{opts: Options{Config: new(config.Config)}, Store: &ledger.Ledger{Store: storetest.NewMemory(faultLedger)}}
+	header := op.Header{Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.LXC, VMID: 200}}}
+	seen := op.Observed{Found: true, Name: "dns-1", UID: "7f3a", WritID: "9c1e", MACs: []string{"BC:24:11:00:00:01"}}
+	var events []eventstore.Proposed
+	for i, event := range []op.Event{&op.Launching{Header: header, Observed: seen}, &op.Succeeded{Header: header}} {
+		data, err := op.Marshal(event)
+		noError(t, err)
+		events = append(events, eventstore.Proposed{ID: eventstore.EventID{1, byte(i)}, Type: event.Type(), Data: data})
+	}
+	_, err := s.Store.Append(t.Context(), "op-1", eventstore.NoStream(), events...)
+	noError(t, err)
+	succeeded, err := s.Store.Head(t.Context(), "op-1")
+	noError(t, err)
+	e, err := s.collected(t.Context(), succeeded)
+	noError(t, err)
+	want := notice.GuestIdentity{UID: seen.UID, WritID: seen.WritID, MACs: seen.MACs}
+	if e.GuestName != "dns-1" || !reflect.DeepEqual(e.GuestIdentity, want) {
+		t.Errorf("got %q with %+v, want dns-1 with %+v", e.GuestName, e.GuestIdentity, want)
+	}
+
+	data, err := op.Marshal(outside.Destroyed{Target: header.Target, Name: "dns-1"})
+	noError(t, err)
+	e, err = s.collected(t.Context(), eventstore.Recorded{Stream: outside.Stream, Type: outside.TypeDestroyed, Data: data})
+	if err != nil || e.GuestName != "dns-1" {
+		t.Errorf("a destroy without an order: got %+v, %v", e, err)
 	}
 }
 
@@ -434,24 +474,5 @@ func TestWithRsyslogByLinesAndCertificate(t *testing.T) {
 	r.upTo("Test", 1)
 	if err := test("", ""); err == nil || !strings.Contains(err.Error(), "cert_file") {
 		t.Errorf("without a certificate: got %v", err)
-	}
-}
-
-// awaitCollector waits until the collector of collect, if there is one, has its place in the ledger and in the changes. A new
-// collector misses what happens before that.
-func (w *gatewayWorld) awaitCollector() {
-	w.t.Helper()
-	if !slices.Contains(w.conf.CollectorNames(), "lake") {
-		return
-	}
-	places := []notice.Progress{notice.InLedger(w.service.Store, clock.System{}, "lake")}
-	if w.service.changes != nil {
-		places = append(places, w.service.changesFor("lake", time.Time{}).Progress)
-	}
-	for _, place := range places {
-		w.until("the collector's place", func() bool {
-			_, found, _ := place.Load(w.t.Context())
-			return found
-		})
 	}
 }

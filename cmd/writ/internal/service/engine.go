@@ -46,7 +46,13 @@ func (s *Service) startEngine(ctx context.Context) error {
 	s.policies = engine.NewPolicyBook(s.features, who, clock.System{})
 	// Only the leader may put a policy in force, and only once this copy of the ledger is known to
 	// be valid.
-	onLead := func(ctx context.Context) error { _, err := s.enforcePolicy(ctx, op.Digest{}); return err }
+	onLead := func(ctx context.Context) error {
+		if err := s.enrollInLedger(ctx); err != nil {
+			return err
+		}
+		_, err := s.enforcePolicy(ctx, op.Digest{})
+		return err
+	}
 	pace := s.opts.Pace
 	if pace == (journal.Intervals{}) {
 		pace = journal.DefaultIntervals()

@@ -69,6 +69,7 @@ func (s *Service) startGateway(ctx context.Context) error {
 		return fmt.Errorf("serve.proxmox_listen: %w", err)
 	}
 	s.recordChanges()
+	s.enrollInChanges(ctx)
 	running, end := context.WithCancel(context.WithoutCancel(ctx))
 	g.end = end
 	g.server = gateway.NewServer(running, route.CountRequests(s.gatewayHandler(running, g)), tlsConf, s.opts.Log)

@@ -96,7 +96,6 @@ func (w *gatewayWorld) start() {
 	}
 	w.service, w.gateway = s, s.GatewayURL
 	<-s.Ready()
-	w.awaitCollector()
 }
 
 // An answer is a response as a tool reads it.

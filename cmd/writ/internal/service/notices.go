@@ -17,7 +17,6 @@ import (
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/projections"
 )
 
 // leadershipCheck is how often notifications check whether this instance still leads.
@@ -75,15 +74,6 @@ func (s *Service) eachTerm(ctx context.Context, run func(ctx context.Context, le
 		end()
 		running.Wait()
 	}
-}
-
-// endOfLedger returns a position at or shortly before the newest event.
-func (s *Service) endOfLedger(ctx context.Context) (end eventstore.Cursor, err error) {
-	err = s.inFlightView.ReadCaughtUp(ctx, func(_ projections.ViewReader, applied eventstore.Cursor) error {
-		end = applied
-		return nil
-	})
-	return end, err
 }
 
 // noticeOf returns the notification for an event, or nil.

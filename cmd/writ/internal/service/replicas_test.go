@@ -102,10 +102,6 @@ func TestNextLeaderSendsCollectorsWhatIsMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stopTest(t, follower)
-	w.until("the collector's place in the standby's changes", func() bool {
-		_, found, _ := follower.changesFor("lake", time.Time{}).Progress.Load(t.Context())
-		return found
-	})
 	w.away.Store(true)
 	journal.Alarm(leader.opts.Log, "from the first leader, unsent")
 	w.call(follower.GatewayURL, "PUT", "/nodes/pve1/qemu/911/config", "memory=2048")

@@ -103,12 +103,18 @@ type Service struct {
 	closers   []func() error // in the order of starting
 }
 
-// Start starts a service. After an error nothing keeps running.
-func Start(ctx context.Context, o Options) (_ *Service, err error) {
+// newService returns a service whose parts are not started yet.
+func newService(o Options) *Service {
 	s := &Service{opts: o, plainLog: o.Log, failed: make(chan error, 4), metrics: metrics.New(o.Version, clock.System{}.Now)}
 	s.Failed = s.failed
 	s.alarms = &alarms{agent: o.Config.Agent, instance: o.Config.Instance, raised: make(chan struct{}, 1)}
 	s.opts.Log = slog.New(&alarmHandler{Handler: o.Log.Handler(), alarms: s.alarms})
+	return s
+}
+
+// Start starts a service. After an error nothing keeps running.
+func Start(ctx context.Context, o Options) (_ *Service, err error) {
+	s := newService(o)
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
