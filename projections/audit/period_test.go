@@ -77,8 +77,11 @@ func handInWithChanges(t *testing.T, l audit.Ledger, changed []string, s period.
 		}
 		h.rows = append(h.rows, row)
 	}
-	if !strings.Contains(h.text, fmt.Sprintf("%x", sha256.Sum256([]byte(h.csv)))) || !strings.HasPrefix(r.Headline(), fmt.Sprint(len(h.rows), " destructive")) {
-		t.Errorf("the page doesn't have the digest of the CSV, or the number of its %d rows: %s", len(h.rows), r.Headline())
+	if !strings.Contains(h.text, fmt.Sprintf("%x", sha256.Sum256([]byte(h.csv)))) {
+		t.Error("the page doesn't have the digest of the CSV")
+	}
+	if n := strings.Count(h.column("kind"), "operation"); !strings.HasPrefix(r.Headline(), fmt.Sprint(n, " destructive")) {
+		t.Errorf("the CSV has %d operations, and the page says: %s", n, r.Headline())
 	}
 	return h
 }
@@ -134,6 +137,9 @@ func eventful(t *testing.T) *record {
 	done := alone.run().succeeded()
 	done.Residue = []string{"local-lvm:vm-105-disk-0"}
 	alone.put(done)
+	shared := r.story("shared account", 123)
+	shared.doc.RequestedBy, shared.signers = "root", []string{"alice"}
+	shared.done()
 	at := outside.Header{At: r.tick()}
 	r.journal(outside.Stream, "lab", outside.TypeDestroyed, outside.Destroyed{Header: at, Target: target(122), Name: "mail", User: "root@pam", UPID: "UPID:pve1", Time: r.now})
 	r.journal(outside.Stream, "lab", outside.TypeTasksRead, outside.TasksRead{Header: at, Missed: []outside.Gap{{Node: "pve2", From: r.now.Add(-time.Hour), To: r.now}}})
@@ -176,7 +182,7 @@ func TestBorrowedKeyIsTheFirstException(t *testing.T) {
 	r.story("borrowed", 107).borrowed()
 	r.load(withKey("alice", "alice's laptop"))
 	h := handIn(t, r.memory, period.Scope{})
-	h.says(t, "3 destructive operations, 3 approved by a second person, 2 exceptions.", "23 November 2026, 09:00: bob got a key", "bob's key (SHA256:")
+	h.says(t, "3 destructive operations, 2 approved by a second person, 2 exceptions.", "23 November 2026, 09:00: bob got a key", "bob's key (SHA256:")
 	if x := h.Exceptions[0]; !strings.Contains(x.Title, "qemu 107") || !strings.Contains(x.Text, "under the name bob") || !strings.Contains(x.Text, "removed again") {
 		t.Errorf("got %+v first", x)
 	}
@@ -228,7 +234,7 @@ func TestUnknownRequesterIsNoSecondPerson(t *testing.T) {
 	}
 }
 
-func TestOpBelongsToThePeriodInWhichItBegan(t *testing.T) {
+func TestPeriodHasItsOwnOpsAndPolicies(t *testing.T) {
 	r := newRecord(t)
 	r.policy("100-199")
 	retried := r.story("retried", 105)
@@ -238,7 +244,7 @@ func TestOpBelongsToThePeriodInWhichItBegan(t *testing.T) {
 	retried.done()
 	r.policy("100-149")
 	early, late := handIn(t, r.memory, period.Scope{Until: border}), handIn(t, r.memory, period.Scope{From: border})
-	if got := early.column("vmid") + " " + early.column("outcome") + ", " + late.column("vmid"); got != "105 done, 106" {
+	if got := early.column("vmid") + " " + early.column("outcome") + ", " + late.column("vmid"); got != "105 done, 105|106" {
 		t.Errorf("got %s", got)
 	}
 	late.says(t, "can now approve guest-destroy on guests 100-149", "Role in policy 2")

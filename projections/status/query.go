@@ -264,6 +264,7 @@ func (o *Op) contains(lower string) bool {
 		return true
 	}
 	texts := append([]string{string(o.Class), o.Title, o.Name, o.Node, o.Target.String(), o.Reason, o.Message}, o.people()...)
+	texts = append(texts, o.Values...)
 	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(strings.ToLower(text), lower) })
 }
 

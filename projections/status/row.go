@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
+	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/op"
@@ -40,6 +41,7 @@ type row struct {
 
 	Class   op.Class       `json:"class,omitempty"`
 	Title   string         `json:"title,omitempty"`
+	Values  []string       `json:"values,omitempty"`
 	Target  op.Target      `json:"target,omitzero"`
 	Name    string         `json:"name,omitempty"`
 	Node    string         `json:"node,omitempty"`
@@ -148,6 +150,7 @@ func (r *row) readDocument(envelope []byte) {
 	}
 	d := u.UnverifiedDocument() // the gate has verified it
 	r.Reason, r.RequestedBy, r.Title = d.Reason, d.RequestedBy, d.Params.CallTitle()
+	r.Values = change.ApprovedValues(d.Params)
 	r.Identity = cmp.Or(d.Expect.SMBIOSUUID, d.Expect.WritID)
 }
 
@@ -207,7 +210,7 @@ func (r *row) op() Op {
 		Began: r.Began, Since: r.At, Position: r.Position, Class: r.Class, Target: r.Target, Name: r.Name, Node: r.Node, UPID: r.UPID,
 		Effect: r.Effect, Kind: r.Kind, Message: r.Message, Signers: r.Signers, Role: r.Role, Keyless: r.Keyless, Standing: r.Standing, Corrupt: r.Corrupt,
 		Reason: r.Reason, RequestedBy: r.RequestedBy, Identity: r.Identity, Outcome: r.outcome(), SetAside: r.SetAside, VoidedBy: r.VoidedBy,
-		Title: r.Title,
+		Title: r.Title, Values: r.Values,
 	}
 }
 

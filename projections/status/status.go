@@ -100,8 +100,9 @@ type Op struct {
 	// Standing is the nonce of the standing order that allowed the op and that Signers have
 	// signed; empty if people signed the op itself.
 	Standing op.Nonce
-	// Title says what a host-call does.
-	Title string
+	// Title says what a host-call does, and Values are its old and new values.
+	Title  string
+	Values []string
 	// Reason and RequestedBy are from the signed document. A benign op has none, and RequestedBy is its caller.
 	Reason, RequestedBy string
 	// Identity is that of the guest which the op was for; see IdentityOf.
@@ -119,7 +120,7 @@ type Op struct {
 // View is the projection that builds the view.
 type View struct{}
 
-const format = 12
+const format = 13
 
 // Name implements [projections.Projection].
 func (View) Name() string { return "status" }

@@ -101,6 +101,7 @@ type OpItem struct {
 	EndedBy       string    `json:"ended_by,omitempty" doc:"Who withdrew it. Omitted if the service did."`
 	StandingOrder string    `json:"standing_order,omitempty" doc:"The nonce of the standing order under which a program ordered the operation. signers then lists the people who signed that standing order."`
 	Corrupt       string    `json:"corrupt,omitempty" doc:"Why the operation's stream is corrupt. A corrupt operation never runs."`
+	Values        []string  `json:"values,omitempty" nullable:"false" doc:"The old and new values of a host-call, one setting each."`
 }
 
 type opListOutput struct{ Body OpList }
@@ -298,7 +299,7 @@ func itemOf(o *status.Op) OpItem {
 		Class: string(o.Class), Target: TargetOf(o.Target), Name: o.Name, Node: o.Node, UPID: o.UPID, Effect: string(o.Effect), Kind: string(o.Kind),
 		Detail: detailOf(o), Signers: slices.Clone(o.Signers), Role: o.Role, Keyless: o.Keyless, StandingOrder: string(o.Standing), Corrupt: o.Corrupt,
 		Outcome: string(o.Outcome), Identity: o.Identity, Reason: o.Reason, RequestedBy: o.RequestedBy, SetAside: string(o.SetAside), EndedBy: o.VoidedBy,
-		Title: o.Title,
+		Title: o.Title, Values: o.Values,
 	}
 }
 

@@ -1,10 +1,12 @@
 package period
 
 import (
+	"cmp"
 	"encoding/csv"
 	"io"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +17,7 @@ type column struct {
 	of   func(*Operation) string
 }
 
+// columns are a released format: add new ones at the end.
 var columns = []column{
 	{"began", func(o *Operation) string { return stamp(o.Began) }},
 	{"ended", func(o *Operation) string { return stamp(o.Ended) }},
@@ -30,7 +33,7 @@ var columns = []column{
 	{"via", func(o *Operation) string { return o.Via }},
 	{"approvers", func(o *Operation) string { return list(o.Approvers) }},
 	{"keys", func(o *Operation) string { return list(o.Keys) }},
-	{"second_person", func(o *Operation) string { return strconv.FormatBool(o.Second) }},
+	{"second_person", func(o *Operation) string { return strconv.FormatBool(o.Second()) }},
 	{"role", func(o *Operation) string { return o.Role }},
 	{"policy", func(o *Operation) string { return number(o.Policy) }},
 	{"standing_order", func(o *Operation) string {
@@ -51,6 +54,16 @@ var columns = []column{
 	}},
 	{"sealed", func(o *Operation) string { return strconv.FormatBool(o.Sealed) }},
 	{"exceptions", func(o *Operation) string { return list(o.Exceptions) }},
+	{"kind", func(o *Operation) string { return cmp.Or(string(o.kind), "operation") }},
+	{"second_person_proof", func(o *Operation) string { return string(o.Proof) }},
+	{"values", func(o *Operation) string { return strings.Join(o.Values, "; ") }},
+	{"attempts", func(o *Operation) string { return number(uint64(o.Attempts)) }},
+	{"last_attempt", func(o *Operation) string { return stamp(o.Attempted) }},
+}
+
+// noteRow returns the row for an entry of a list that is too long for the page.
+func noteRow(kind Kind, n Note) *Operation {
+	return &Operation{kind: kind, Began: n.At, Action: n.Title, Evidence: n.Text}
 }
 
 func stamp(t time.Time) string {
@@ -88,7 +101,8 @@ func neutral(cell string) string {
 	return formula.ReplaceAllString(cell, "$1'$2")
 }
 
-func (r *Report) writeCSV(w io.Writer) error {
+// writeCSV writes the operations, what was destroyed without an order, and further rows.
+func (r *Report) writeCSV(w io.Writer, further []*Operation) error {
 	if _, err := io.WriteString(w, "\ufeff"); err != nil { // without it, Excel doesn't read UTF-8
 		return err
 	}
@@ -97,7 +111,7 @@ func (r *Report) writeCSV(w io.Writer) error {
 		cells[i] = c.name
 	}
 	_ = out.Write(cells) // Error reports it
-	for _, row := range r.Operations {
+	for _, row := range slices.Concat(r.Operations, r.outside, further) {
 		for i, c := range columns {
 			cells[i] = neutral(c.of(row))
 		}

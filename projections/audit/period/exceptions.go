@@ -19,16 +19,17 @@ type Kind string
 
 // The kinds.
 const (
-	NewKey         Kind = "new-key"
-	RequesterAlone Kind = "requester-alone"
-	WithoutOrder   Kind = "without-order"
-	SettledByHand  Kind = "settled-by-hand"
-	OutcomeUnknown Kind = "outcome-unknown"
-	DisksLeft      Kind = "disks-left"
-	Rollback       Kind = "rollback"
-	Alarm          Kind = "alarm"
-	Forgotten      Kind = "forgotten"
-	Shell          Kind = "shell"
+	NewKey           Kind = "new-key"
+	RequesterAlone   Kind = "requester-alone"
+	UnknownRequester Kind = "unknown-requester"
+	WithoutOrder     Kind = "without-order"
+	SettledByHand    Kind = "settled-by-hand"
+	OutcomeUnknown   Kind = "outcome-unknown"
+	DisksLeft        Kind = "disks-left"
+	Rollback         Kind = "rollback"
+	Alarm            Kind = "alarm"
+	Forgotten        Kind = "forgotten"
+	Shell            Kind = "shell"
 )
 
 type heading struct {
@@ -44,6 +45,11 @@ var headings = []heading{
 		"An administrator can add a key under any person's name, and then approve in that name. Ask the person whether the approval is theirs.",
 	},
 	{RequesterAlone, "Approved by the requester alone", "The record doesn't show that a second person approved."},
+	{
+		UnknownRequester, "Approved by one person, for an unknown requester",
+		"The requester is a shared account such as root@pam, a program without an owner, or not a person of the policy. " +
+			"The approver may have made the request.",
+	},
 	{WithoutOrder, "Destroyed without an order", "This happened directly in Proxmox VE, without approval. It isn't among the operations below."},
 	{SettledByHand, "Settled by hand", "Proxmox VE didn't prove the outcome, so it rests on the word of people."},
 	{OutcomeUnknown, "Outcome unknown or partial", "The record doesn't show that the operation was either completed or without effect."},
@@ -64,7 +70,8 @@ type Exception struct {
 	Title, Text string
 	Op          string // the id of its operation, if it has one
 
-	rank int // within its kind, the lowest first
+	rank   int  // within its kind, the lowest first
+	marked bool // a row of the CSV has it in the column exceptions
 }
 
 // A settlement is the word of people about one attempt.
@@ -106,19 +113,40 @@ func (p *replay) alarmRaised(e notice.RaisedAlarm) {
 	p.Exceptions = append(p.Exceptions, x)
 }
 
-func (p *replay) destroyedOutside(e outside.Destroyed) {
+func (p *replay) destroyedOutside(e outside.Destroyed, number uint64) {
 	at := e.Time
 	if e.UPID == "" { // Time is when it was last seen
 		at = e.At
 	}
-	if !p.has(at) || p.VMID != 0 && vmidOf(e.Target) != p.VMID {
+	if !p.has(at) || !p.concerns(op.Intent{Target: e.Target}) {
 		return
 	}
-	x := Exception{Kind: WithoutOrder, At: at, Title: text(e.String())}
+	x := Exception{Kind: WithoutOrder, At: at, Title: text(e.String()), marked: true}
 	if e.Expected {
 		x.Text, x.rank = "The configuration expects this of the user, so there was no alarm.", 1
 	}
 	p.Exceptions = append(p.Exceptions, x)
+	p.outside = append(p.outside, outsideRow(e, x, number))
+}
+
+// outsideRow returns the CSV's row for something that was destroyed without an order.
+func outsideRow(e outside.Destroyed, x Exception, number uint64) *Operation {
+	row := &Operation{
+		Began: x.At, Ended: x.At, Action: "Destroy", Outcome: Done, Evidence: x.Title,
+		Target: audit.SafeLine(e.Target.String()), VMID: vmidOf(e.Target), Name: audit.SafeLine(e.Name),
+		Exceptions: []Kind{WithoutOrder}, kind: WithoutOrder, first: number, last: number,
+	}
+	row.Requester = audit.SafeLine(e.User)
+	if e.Replaced {
+		row.Action = "Replace with a backup:"
+	}
+	switch {
+	case e.UPID == "":
+		row.Action, row.Outcome = "Missing:", Unknown
+	case e.Failed != "": // the task may have removed all, some or nothing
+		row.Outcome = Unknown
+	}
+	return row
 }
 
 func (p *replay) tasksRead(e outside.TasksRead) {
@@ -139,6 +167,7 @@ func (p *replay) findExceptions() {
 		found := o.exceptions(o.Signed)
 		for _, x := range found {
 			x.Title = fmt.Sprintf("Standing order %s, under which %s ordered %s", o.Nonce, o.Client, count(len(o.Operations), "operation"))
+			x.marked = true
 			p.Exceptions = append(p.Exceptions, x)
 			for _, row := range o.Operations {
 				row.mark(x.Kind)
@@ -147,7 +176,7 @@ func (p *replay) findExceptions() {
 	}
 	for _, row := range p.Operations {
 		for _, x := range row.ownExceptions() {
-			x.Title, x.Op = row.What(), row.ID
+			x.Title, x.Op, x.marked = row.What(), row.ID, true
 			p.Exceptions = append(p.Exceptions, x)
 			row.mark(x.Kind)
 		}
@@ -200,16 +229,22 @@ func (a Approval) exceptions(at time.Time) (all []Exception) {
 	for _, k := range a.newKeys {
 		all = append(all, k.exception("approved a request by "+a.Requester))
 	}
+	if a.Second() || a.doubt == NewKey {
+		return all
+	}
+	x := Exception{Kind: a.doubt, At: at}
 	switch {
 	case len(a.Approvers) == 0:
-		all = append(all, Exception{Kind: RequesterAlone, At: at, Text: a.Requester + " requested it, and no approval is on record."})
-	case !a.Second && a.Requester == gate.Tokenless:
-		all = append(all, Exception{Kind: RequesterAlone, At: at, Text: "Only " + a.Approvers[0] +
-			" approved, and the record doesn't show who requested it: the caller had no token."})
-	case !a.Second:
-		all = append(all, Exception{Kind: RequesterAlone, At: at, Text: fmt.Sprintf("%s requested and approved it, as policy %d allowed.", a.Requester, a.Policy)})
+		x.Text = a.Requester + " requested it, and no approval is on record."
+	case a.Requester == gate.Tokenless:
+		x.Text = "Only " + a.Approvers[0] + " approved, and the record doesn't show who requested it: the caller had no token."
+	case a.doubt == UnknownRequester:
+		x.Text = fmt.Sprintf("Only %s approved, and the record doesn't show which person is behind the requester %s.",
+			a.Approvers[0], a.Requester)
+	default:
+		x.Text = fmt.Sprintf("%s requested and approved it, as policy %d allowed.", a.Requester, a.Policy)
 	}
-	return all
+	return append(all, x)
 }
 
 // exception ranks keys that look borrowed before those that look like a newcomer's.

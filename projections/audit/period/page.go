@@ -31,20 +31,24 @@ type Origin struct {
 
 // Write writes the CSV, and then the page, which has the CSV's digest. The page needs no scripts or other files.
 func (r *Report) Write(o Origin, create func(name string) (io.Writer, error)) error {
+	p, err := newPage(r, o)
+	if err != nil {
+		return fmt.Errorf("write %s: %w", PageFile, err)
+	}
 	w, err := create(CSVFile)
 	if err != nil {
 		return err
 	}
 	sum := sha256.New()
-	if err := r.writeCSV(io.MultiWriter(w, sum)); err != nil {
+	if err := r.writeCSV(io.MultiWriter(w, sum), p.overflow); err != nil {
 		return fmt.Errorf("write %s: %w", CSVFile, err)
 	}
 	if w, err = create(PageFile); err != nil {
 		return err
 	}
 	out := bufio.NewWriterSize(w, 64<<10)
-	//nolint:gosec // the style is the program's own
-	if err := pageTemplate.Execute(out, page{Report: r, Origin: o, CSS: template.CSS(o.Style), CSV: fmt.Sprintf("%x", sum.Sum(nil))}); err != nil {
+	p.CSV = fmt.Sprintf("%x", sum.Sum(nil))
+	if err := pageTemplate.Execute(out, p); err != nil {
 		return fmt.Errorf("write %s: %w", PageFile, err)
 	}
 	return out.Flush()
@@ -65,45 +69,88 @@ type page struct {
 	Origin Origin
 	CSS    template.CSS
 	CSV    string
+
+	Groups []group // the kinds that have exceptions
+	Lists  struct{ Changes, Powers, Operations, Orders, Declined, Freezes listing }
+
+	// overflow are the CSV's rows for the lists that the page can't show whole, unless other rows have their entries.
+	overflow []*Operation
 }
 
-// How many items the page lists, so that one kind can't bury the others.
+// maxFindings is how many findings the page lists.
+const maxFindings = 10
+
+// The kinds of rows in the CSV that are neither operations nor exceptions.
 const (
-	maxPerKind  = 100 // the CSV marks all operations with exceptions
-	maxFindings = 10
+	declinedRow = "declined"
+	freezeRow   = "freeze"
+	policyRow   = "policy-change"
 )
 
 type group struct {
 	heading
-
-	Listed        []Exception
-	Count, Others int
+	listing
 }
 
-// Groups returns the kinds that have exceptions.
-func (p page) Groups() (all []group) {
+// newPage decides what the page lists.
+func newPage(r *Report, o Origin) (*page, error) {
+	p := &page{Report: r, Origin: o, CSS: template.CSS(o.Style)} //nolint:gosec // the style is the program's own
+	var l layout
 	for _, h := range headings {
-		g := group{heading: h}
-		for _, x := range p.Exceptions {
-			switch {
-			case x.Kind != h.Kind:
-				continue
-			case x.Op != "" && len(g.Listed) >= maxPerKind:
-				g.Others++
-			default:
-				g.Listed = append(g.Listed, x)
-			}
-			g.Count++
+		p.addGroup(&l, h)
+	}
+	p.Lists.Changes = fit(&l, "change", r.Changes, roomForOthers)
+	p.Lists.Powers = fit(&l, "power", r.Powers(), roomForOthers)
+	p.Lists.Operations = fit(&l, "operation", p.listed(), roomForOperations)
+	p.Lists.Orders = fit(&l, "order", p.summed(), roomForOthers)
+	p.Lists.Declined = fit(&l, "note", r.Declined, roomForOthers)
+	p.Lists.Freezes = fit(&l, "note", r.Freezes, roomForOthers)
+
+	var changes []Note
+	for _, c := range r.Changes {
+		changes = append(changes, Note{At: c.At, Title: fmt.Sprint("Policy ", c.Policy), Text: strings.Join(c.Sentences, " ")})
+	}
+	p.addOverflow(p.Lists.Changes, policyRow, changes)
+	p.addOverflow(p.Lists.Declined, declinedRow, r.Declined)
+	p.addOverflow(p.Lists.Freezes, freezeRow, r.Freezes)
+	return p, l.err
+}
+
+func (p *page) addGroup(l *layout, h heading) {
+	var all []Exception
+	var unmarked []Note
+	for _, x := range p.Exceptions {
+		if x.Kind != h.Kind {
+			continue
 		}
-		if g.Count > 0 {
-			all = append(all, g)
+		all = append(all, x)
+		if !x.marked {
+			unmarked = append(unmarked, Note{At: x.At, Title: x.Title, Text: x.Text})
 		}
 	}
-	return all
+	if len(all) == 0 {
+		return
+	}
+	first := all[:min(len(all), maxPerKind)]
+	part := fit(l, "exception", first, roomForKind)
+	part.Count = len(all)
+	part.Omitted += len(all) - len(first)
+	p.Groups = append(p.Groups, group{h, part})
+	p.addOverflow(part, h.Kind, unmarked)
+}
+
+// addOverflow puts a whole list into the CSV if the page omits some of it.
+func (p *page) addOverflow(part listing, kind Kind, all []Note) {
+	if part.Omitted == 0 {
+		return
+	}
+	for _, n := range all {
+		p.overflow = append(p.overflow, noteRow(kind, n))
+	}
 }
 
 // Absent names the kinds that have none.
-func (p page) Absent() string {
+func (p *page) Absent() string {
 	var titles []string
 	for _, h := range headings {
 		if !slices.ContainsFunc(p.Exceptions, func(x Exception) bool { return x.Kind == h.Kind }) {
@@ -114,22 +161,22 @@ func (p page) Absent() string {
 }
 
 // Findings returns the first ones. They can name other guests, so a page about one guest only counts them.
-func (p page) Findings() []audit.Finding {
+func (p *page) Findings() []audit.Finding {
 	if p.VMID != 0 {
 		return nil
 	}
 	return p.Audit.Findings[:min(len(p.Audit.Findings), maxFindings)]
 }
 
-// Summed returns the standing orders whose operations are summed up. A page about one guest lists them singly.
-func (p page) Summed() []*StandingOrder {
+// summed returns the standing orders whose operations are summed up. A page about one guest lists them singly.
+func (p *page) summed() []*StandingOrder {
 	if p.VMID != 0 {
 		return nil
 	}
 	return p.Orders
 }
 
-// Listed returns the other operations.
-func (p page) Listed() []*Operation {
+// listed returns the other operations.
+func (p *page) listed() []*Operation {
 	return slices.DeleteFunc(slices.Clone(p.Operations), func(row *Operation) bool { return row.Order != nil && p.VMID == 0 })
 }

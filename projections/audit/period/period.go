@@ -9,7 +9,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -73,11 +72,15 @@ type Report struct {
 	Orders     []*StandingOrder // those with operations
 	Exceptions []Exception      // by kind
 	Harmless   int              // operations that need no approval, and aren't listed
+	Declined   []Note           // requests
+	Freezes    []Note
 	// Changes are those of the policy, and Policy the one at the period's end; its Serial is 0 if there was none.
 	Changes []Change
 	Policy  gate.Loaded
 	// First and Last are the times of the record's first and last event.
 	First, Last time.Time
+
+	outside []*Operation // the CSV's rows for what was destroyed without an order
 }
 
 // A replay collects a report.
@@ -90,6 +93,9 @@ type replay struct {
 	orders   map[op.Nonce]*StandingOrder
 	keys     keys
 	newest   gate.Loaded
+	freezes  []freeze
+	// newSignatures are those that new keys made for requests and ops that haven't ended.
+	newSignatures map[op.Nonce][]newKey
 	// active is the time of the newest event that an old copy of the ledger wouldn't write. A rollback loses what
 	// happened between then and its discovery.
 	active time.Time
@@ -101,6 +107,7 @@ func Build(ctx context.Context, src audit.Reader, changes func(context.Context, 
 	p := &replay{
 		Report: &Report{Scope: s}, rows: make(map[string]*Operation), damaged: make(map[string]bool),
 		requests: make(map[op.Nonce]*asked), orders: make(map[op.Nonce]*StandingOrder), keys: make(keys),
+		newSignatures: make(map[op.Nonce][]newKey),
 	}
 	var last eventstore.Recorded
 	o.Observe = func(e audit.Observed) {
@@ -117,7 +124,6 @@ func Build(ctx context.Context, src audit.Reader, changes func(context.Context, 
 		return nil, err
 	}
 	p.Last = audit.TimeOf(&last)
-	slices.SortStableFunc(p.Operations, func(a, b *Operation) int { return a.Began.Compare(b.Began) })
 	p.sumUp()
 	p.findExceptions()
 	return p.Report, nil
@@ -131,8 +137,8 @@ func (p *replay) observe(e audit.Observed) {
 		p.opEvent(e)
 	case strings.HasPrefix(stream, request.StreamPrefix):
 		p.requestEvent(rec)
-	case strings.HasPrefix(stream, standing.Register) && rec.Type == standing.TypeMade:
-		decoded(rec.Data, p.standingMade)
+	case strings.HasPrefix(stream, standing.Register):
+		p.standingEvent(rec)
 	case stream == gate.PolicyStream:
 		decoded(rec.Data, p.policyLoaded)
 	case stream == op.LedgerStream:
@@ -140,7 +146,7 @@ func (p *replay) observe(e audit.Observed) {
 	case stream == notice.AlarmStream:
 		decoded(rec.Data, p.alarmRaised)
 	case stream == outside.Stream && rec.Type == outside.TypeDestroyed:
-		decoded(rec.Data, p.destroyedOutside)
+		decoded(rec.Data, func(d outside.Destroyed) { p.destroyedOutside(d, e.Number) })
 	case stream == outside.Stream:
 		decoded(rec.Data, p.tasksRead)
 	case stream == seal.Stream:

@@ -7,12 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/domain/eventstore"
-	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/change"
 	"github.com/writ-pve/writ/domain/op"
-	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
-	"github.com/writ-pve/writ/domain/standing"
 	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/launch"
 )
@@ -45,6 +42,10 @@ type Operation struct {
 	Reason         string
 	Via            string // the program or agent that made the request for the requester
 	Order          *StandingOrder
+	Values         []string // the old and new ones of an approved call
+
+	Attempts  int
+	Attempted time.Time // when the newest attempt began
 
 	Outcome  Outcome
 	Evidence string
@@ -56,20 +57,9 @@ type Operation struct {
 	Exceptions []Kind
 
 	settlements []settlement // of all attempts
-	last        uint64       // number of its last event
-}
-
-// An Approval says who allowed something.
-type Approval struct {
-	Requester string
-	Approvers []string
-	Keys      []string // their fingerprints
-	Role      string
-	Policy    uint64
-	// Second reports whether a person other than the requester approved.
-	Second bool
-
-	newKeys []newKey
+	first, last uint64       // numbers of its events
+	listed      bool         // an attempt lies in the period
+	kind        Kind         // of a row of the CSV that is no operation
 }
 
 // Backups are those that the record shows for a guest.
@@ -79,88 +69,6 @@ type Backups struct {
 	Whole bool
 	// Checked is the backup that the policy demanded, as seen right before the launch.
 	Checked string
-}
-
-// A StandingOrder sums up the operations that a program ordered by itself.
-type StandingOrder struct {
-	Approval
-
-	Nonce, Client, Reason string
-	Signed                time.Time
-	Operations            []*Operation
-}
-
-// asked is what a request adds to its operation.
-type asked struct {
-	document  op.Digest
-	via       string
-	backups   Backups
-	approvals map[op.Signer]*newKey // nil if the key wasn't new
-}
-
-func (p *replay) requestEvent(rec *eventstore.Recorded) {
-	n, _ := request.NonceOfStream(string(rec.Stream))
-	switch rec.Type {
-	case request.TypeMade:
-		decoded(rec.Data, func(e request.Made) {
-			a := &asked{document: e.DocumentSHA256, backups: backupsOf(e.Plan), approvals: make(map[op.Signer]*newKey)}
-			if e.ByAgent {
-				a.via = "AI agent " + audit.SafeLine(e.AskedBy)
-			} else if e.AskedBy != e.RequestedBy {
-				a.via = audit.SafeLine(e.AskedBy)
-			}
-			p.requests[n] = a
-		})
-	case request.TypeApproved:
-		decoded(rec.Data, func(e request.Approved) {
-			if a, signer := p.requests[n], (op.Signer{Person: e.Person, Key: e.Key}); a != nil {
-				a.approvals[signer] = p.keys.isNew(signer, e.At)
-			}
-		})
-	case request.TypeWithdrawn, request.TypeExpired:
-		delete(p.requests, n)
-	}
-}
-
-func backupsOf(plan op.Plan) Backups {
-	b := Backups{Whole: plan.Class != "" && len(plan.Unknown) == 0}
-	for _, item := range slices.SortedStableFunc(slices.Values(plan.Remains), func(x, y op.PlanItem) int { return cmp.Compare(y.Time, x.Time) }) {
-		if item.Kind == op.PlanBackup {
-			b.Listed = append(b.Listed, audit.SafeLine(item.Name))
-		}
-	}
-	return b
-}
-
-// approval describes signatures. They count as made at a time, unless a request shows when they were: a guest in the
-// recycle bin is destroyed many days after its approval.
-func (p *replay) approval(requester string, signers []op.Signer, role string, policy uint64, at time.Time, in *asked) Approval {
-	a := Approval{Requester: audit.SafeLine(requester), Role: audit.SafeLine(role), Policy: policy}
-	for _, s := range signers {
-		a.Approvers, a.Keys = append(a.Approvers, audit.SafeLine(s.Person)), append(a.Keys, audit.SafeLine(s.Key))
-		a.Second = a.Second || !strings.EqualFold(s.Person, requester)
-		k := p.keys.isNew(s, at)
-		if in != nil && in.approvals[s] != nil {
-			k = in.approvals[s]
-		}
-		if k != nil {
-			a.newKeys = append(a.newKeys, *k)
-		}
-	}
-	if requester == gate.Tokenless && len(signers) < 2 { // the approver may have made the request
-		a.Second = false
-	}
-	return a
-}
-
-func (p *replay) standingMade(e standing.Made) {
-	if u, err := signedop.ParseStandingOrder(e.Envelope); err == nil {
-		doc := u.Unverified()
-		p.orders[e.Order] = &StandingOrder{
-			Approval: p.approval(doc.RequestedBy, e.Signers, doc.Role, e.PolicySerial, e.At, nil),
-			Nonce:    short(e.Order), Client: audit.SafeLine(doc.Client), Reason: text(doc.Reason), Signed: e.At,
-		}
-	}
 }
 
 func short(n op.Nonce) string { return audit.SafeLine(strings.TrimSuffix(n.Short(), "…")) }
@@ -176,19 +84,33 @@ func (p *replay) opEvent(e audit.Observed) {
 	row := p.rows[stream]
 	if e.Event.Type == op.TypeStarted {
 		if o.Attempt == 1 {
-			row = p.begin(stream, o.Started.Intent, o.Started.At)
+			row = p.begin(e, o.Started.Intent, o.Started.At)
 		}
 		if row != nil {
 			p.claimed(row, o.Started, e.Writ)
 		}
 	}
-	if o.State.Final() {
-		delete(p.requests, o.Nonce)
+	if row != nil {
+		p.follow(row, e)
 	}
-	if row == nil {
+	if !o.State.Final() {
 		return
 	}
+	if o.State != op.StateVoided { // a void comes before the end of its request, which still needs the document
+		p.forget(o.Nonce)
+	}
+	if row != nil && !row.listed {
+		delete(p.rows, stream)
+	}
+}
+
+// follow updates a row by an event of its op.
+func (p *replay) follow(row *Operation, e audit.Observed) {
+	o := e.Op
 	row.last = e.Number
+	if row.Outcome == Unsettled { // the event belongs to an attempt
+		p.listIfInPeriod(row, row.Attempted, o.Since)
+	}
 	switch e.Event.Type {
 	case op.TypeLaunching:
 		row.launched(o.Started.Intent, o.Launching)
@@ -204,25 +126,67 @@ func (p *replay) opEvent(e audit.Observed) {
 	}
 }
 
-// begin adds the row of an op, if it is in the scope.
-func (p *replay) begin(stream string, in op.Intent, at time.Time) *Operation {
-	vmid := vmidOf(in.Target)
-	switch {
-	case !p.has(at) || p.VMID != 0 && vmid != p.VMID:
-		return nil
-	case launch.Benign(in):
-		p.Harmless++
+// listIfInPeriod adds a row to the report if the period has some of the time for which an attempt ran.
+func (p *replay) listIfInPeriod(row *Operation, from, to time.Time) {
+	endedEarlier := from.Before(p.From) && to.Before(p.From)
+	if row.listed || endedEarlier || !p.before(from) {
+		return
+	}
+	row.listed = true
+	p.Operations = append(p.Operations, row)
+}
+
+// concerns reports whether an intent is about the report's guest or its volumes. A call can also give the guest a disk, or
+// remove the copies of its disks.
+func (s Scope) concerns(in op.Intent) bool {
+	if s.VMID == 0 || vmidOf(in.Target) == s.VMID {
+		return true
+	}
+	if in.Class != op.HostCall {
+		return false
+	}
+	c, err := in.Params.ParseCall()
+	if err != nil || c.Old.Has(op.OldContainers) { // a bulk migration takes no volume, and names other guests
+		return false
+	}
+	return slices.Contains(c.OtherGuests(), s.VMID)
+}
+
+// begin returns the row of an op that the report may list. One that began before the period can have a later attempt.
+func (p *replay) begin(e audit.Observed, in op.Intent, at time.Time) *Operation {
+	if !p.before(at) || !p.concerns(in) {
 		return nil
 	}
+	if launch.Benign(in) {
+		if p.has(at) {
+			p.Harmless++
+		}
+		return nil
+	}
+	stream := string(e.Event.Stream)
+	row := describe(in)
+	row.Began, row.first = at, e.Number
+	row.Nonce = short(op.Nonce(strings.TrimPrefix(stream, op.StreamPrefix)))
+	p.rows[stream] = row
+	return row
+}
+
+// describe returns a row that says what an intent orders.
+func describe(in op.Intent) *Operation {
 	about := in.About()
 	row := &Operation{
-		Began: at, Nonce: short(op.Nonce(strings.TrimPrefix(stream, op.StreamPrefix))), Class: audit.SafeLine(string(in.Class)),
-		Action: audit.SafeLine(cmp.Or(about.Order, string(in.Class), "Unknown operation")), Result: about.Outcome,
-		Target: audit.SafeLine(in.Target.String()), VMID: vmid,
+		Class:  audit.SafeLine(string(in.Class)),
+		Action: audit.SafeLine(cmp.Or(about.Order, string(in.Class), "Unknown operation")),
+		Result: about.Outcome,
+		Target: audit.SafeLine(in.Target.String()),
+		VMID:   vmidOf(in.Target),
 	}
 	switch {
 	case in.Class == op.HostCall:
 		row.Action, row.Target = audit.SafeLine(cmp.Or(in.Params.CallTitle(), row.Action)), ""
+		for _, value := range change.ApprovedValues(in.Params) {
+			row.Values = append(row.Values, text(value))
+		}
 	case in.Class == op.SnapshotDelete:
 		row.Action = "Delete snapshot " + audit.SafeLine(in.Params.Snapshot) + " of"
 	case in.Params.Snapshot != "":
@@ -232,7 +196,6 @@ func (p *replay) begin(stream string, in op.Intent, at time.Time) *Operation {
 	case in.Target.Node == "":
 		row.Target = ""
 	}
-	p.Operations, p.rows[stream] = append(p.Operations, row), row
 	return row
 }
 
@@ -243,19 +206,28 @@ func (p *replay) claimed(row *Operation, e *op.Started, writ *signedop.Unverifie
 		doc = writ.UnverifiedDocument()
 	}
 	in := p.requests[e.Nonce]
-	if in != nil && in.document != e.PayloadSHA256 {
+	if in != nil && in.digest != e.PayloadSHA256 {
 		in = nil
 	}
-	row.Approval = p.approval(doc.RequestedBy, e.Signers, e.Role, e.PolicySerial, e.At, in)
+	by := p.requesterNamed(doc.RequestedBy)
+	if in != nil {
+		by = in.by
+	}
+	newKeys := p.newAmong(e.Signers, e.At, p.newSignatures[e.Nonce])
+	if len(newKeys) > 0 { // a later attempt must not make them look established
+		p.newSignatures[e.Nonce] = newKeys
+	}
+	row.Approval = approvalOf(by, e.Signers, newKeys, e.Role, e.PolicySerial)
 	if e.Standing != nil {
 		// The program is never among the approvers. What matters is who asked for the standing order, and when.
-		row.Second, row.newKeys = false, nil
+		row.Proof, row.doubt, row.newKeys = "", UnknownRequester, nil
 		if row.Order = p.orders[e.Standing.Order]; row.Order != nil {
-			row.Second = row.Order.Second
+			row.Proof, row.doubt = row.Order.Proof, row.Order.doubt
 		}
 	}
 	x := doc.Expect
 	row.ID, row.Reason = audit.SafeLine(e.OpID), text(doc.Reason)
+	row.Attempts, row.Attempted = e.Attempt, e.At
 	row.Name, row.Identity = audit.SafeLine(cmp.Or(x.Name, e.Facts.Name)), identity(x.Identity(op.Guest{}))
 	row.Ended, row.Outcome, row.Evidence = time.Time{}, Unsettled, ""
 	if launch.TakesGuest(e.Intent) {
@@ -304,7 +276,7 @@ func (p *replay) settled(row *Operation, r *op.Resolved) {
 	if r == nil {
 		return
 	}
-	by := p.approval("", r.Signers, r.Role, r.PolicySerial, row.Ended, nil)
+	by := approvalOf(requester{}, r.Signers, p.newAmong(r.Signers, row.Ended, nil), r.Role, r.PolicySerial)
 	row.Evidence = fmt.Sprintf("%s said: “%s”", strings.Join(by.Approvers, ", "), text(r.Reason))
 	row.settlements = append(row.settlements, settlement{by, row.Ended, row.Evidence})
 }
@@ -312,23 +284,38 @@ func (p *replay) settled(row *Operation, r *op.Resolved) {
 // damagedEvent keeps an op in the report although its stream can't be followed. Otherwise damage could hide it.
 func (p *replay) damagedEvent(e audit.Observed) {
 	stream := string(e.Event.Stream)
-	row := p.rows[stream]
+	row, at := p.rows[stream], audit.TimeOf(e.Event)
 	if row == nil && !p.damaged[stream] {
 		var in op.Intent
 		if event, err := op.Decode(e.Event.Type, e.Event.Data); err == nil {
 			in.Class, in.Target = op.HeaderOf(event).Class, op.HeaderOf(event).Target
 		}
-		row = p.begin(stream, in, audit.TimeOf(e.Event))
+		row = p.begin(e, in, at)
 	}
-	if p.damaged[stream] = true; row != nil {
-		row.Outcome, row.Evidence, row.last = Damaged, "the audit has a finding about its events", e.Number
+	p.damaged[stream] = true
+	if row == nil {
+		return
 	}
+	from := at
+	if row.Outcome == Unsettled {
+		from = row.Attempted
+	}
+	p.listIfInPeriod(row, from, at)
+	row.Outcome, row.Evidence, row.last = Damaged, "the audit has a finding about its events", e.Number
 }
 
 // sumUp runs after the last event.
 func (p *replay) sumUp() {
+	for _, row := range p.rows {
+		if row.Outcome == Unsettled {
+			p.listIfInPeriod(row, row.Attempted, p.Last)
+		}
+	}
+	byTime := func(a, b *Operation) int { return cmp.Or(a.Began.Compare(b.Began), cmp.Compare(a.first, b.first)) }
+	slices.SortFunc(p.Operations, byTime)
+	slices.SortFunc(p.outside, byTime)
 	seals := p.Audit.Seals
-	for _, row := range p.Operations {
+	for _, row := range slices.Concat(p.Operations, p.outside) {
 		row.Sealed = seals != nil && seals.Failed == 0 && row.last <= seals.Events
 		if o := row.Order; o != nil {
 			if o.Operations = append(o.Operations, row); len(o.Operations) == 1 {
@@ -336,4 +323,5 @@ func (p *replay) sumUp() {
 			}
 		}
 	}
+	p.listFreezes()
 }

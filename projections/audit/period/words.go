@@ -32,20 +32,35 @@ func span(d time.Duration) string {
 	return count(int(d/(24*time.Hour)), "day")
 }
 
-// Second counts the operations that a person other than the requester approved.
-func (r *Report) Second() (n int) {
+func (r *Report) operationsWith(has func(*Operation) bool) (n int) {
 	for _, row := range r.Operations {
-		if row.Second {
+		if has(row) {
 			n++
 		}
 	}
 	return n
 }
 
+// Second counts the operations for which the record shows that a second person approved.
+func (r *Report) Second() int { return r.operationsWith((*Operation).Second) }
+
+// NamedInFile counts those of them whose requester is only a name in a signed file.
+func (r *Report) NamedInFile() int {
+	return r.operationsWith(func(row *Operation) bool { return row.Proof == NamedRequester })
+}
+
+// UnknownRequesters counts the operations that one person approved for an unknown requester.
+func (r *Report) UnknownRequesters() int {
+	return r.operationsWith(func(row *Operation) bool { return row.doubt == UnknownRequester })
+}
+
 // Headline sums up the report in one sentence.
 func (r *Report) Headline() string {
-	return fmt.Sprintf("%s, %d approved by a second person, %s.", count(len(r.Operations), "destructive operation"), r.Second(),
-		count(len(r.Exceptions), "exception"))
+	parts := []string{count(len(r.Operations), "destructive operation"), fmt.Sprintf("%d approved by a second person", r.Second())}
+	if n := r.UnknownRequesters(); n > 0 {
+		parts = append(parts, fmt.Sprintf("%d with an unknown requester", n))
+	}
+	return list(append(parts, count(len(r.Exceptions), "exception"))) + "."
 }
 
 // Period describes the period, with its last day if it ends at midnight.
@@ -76,13 +91,8 @@ func (r *Report) Sealed() bool {
 	return s != nil && s.Failed == 0 && s.OtherLedgers == 0 && s.Matched > 0 && r.unsealed() == 0 && (r.Until.IsZero() && s.Unsealed == 0 || !r.before(s.Until))
 }
 
-func (r *Report) unsealed() (n int) {
-	for _, row := range r.Operations {
-		if !row.Sealed {
-			n++
-		}
-	}
-	return n
+func (r *Report) unsealed() int {
+	return r.operationsWith(func(row *Operation) bool { return !row.Sealed })
 }
 
 // Coverage says how far the auditor's seals cover the period.
@@ -105,7 +115,7 @@ func (r *Report) Coverage() string {
 func (r *Report) Guests() int {
 	seen := make(map[string]bool)
 	for _, row := range r.Operations {
-		if row.Identity != "" {
+		if row.Identity != "" && row.VMID == r.VMID {
 			seen[row.Identity] = true
 		}
 	}
@@ -132,7 +142,12 @@ func (r *Report) Powers() (all []Power) {
 
 // What names the operation and its target.
 func (row *Operation) What() string {
-	if row.Name == "" {
+	switch {
+	case row.Target == "" && row.Name == "":
+		return row.Action
+	case row.Target == "":
+		return row.Action + " (" + row.Name + ")"
+	case row.Name == "":
 		return row.Action + " " + row.Target
 	}
 	return row.Action + " " + row.Name + ", " + row.Target

@@ -123,7 +123,8 @@ func TestBorrowedKeyIsAnnouncedAndSealed(t *testing.T) {
 		t.Fatalf("%s: %v", body, err)
 	}
 	page, _ := fs.ReadFile(files, "report.html")
-	for _, want := range []string{"1 destructive operation, 1 approved by a second person", "bob got a key", "Record of guest 105", "data:font/woff2", "--ink:", "from=2020-01-01"} {
+	const headline = "1 destructive operation, 0 approved by a second person, 1 with an unknown requester"
+	for _, want := range []string{headline, "bob got a key", "Record of guest 105", "data:font/woff2", "--ink:", "from=2020-01-01"} {
 		if !bytes.Contains(page, []byte(want)) || len(files.File) != 2 {
 			t.Errorf("the downloaded report lacks %q, or its CSV", want)
 		}

@@ -62,6 +62,8 @@ type reportSummary struct {
 	Exceptions   map[period.Kind]int `json:"exceptions"`
 	Sound        bool                `json:"sound"`
 	Sealed       bool                `json:"sealed"` // seals cover the whole period
+	// UnknownRequester counts operations. Exceptions counts a standing order once.
+	UnknownRequester int `json:"unknown_requester"`
 }
 
 func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
@@ -87,7 +89,7 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 	}
 	s := reportSummary{
 		Page: filepath.Join(f.out, period.PageFile), CSV: filepath.Join(f.out, period.CSVFile), Operations: len(r.Operations), SecondPerson: r.Second(),
-		Exceptions: make(map[period.Kind]int), Sound: r.Audit.Sound, Sealed: r.Sealed(),
+		Exceptions: make(map[period.Kind]int), Sound: r.Audit.Sound, Sealed: r.Sealed(), UnknownRequester: r.UnknownRequesters(),
 	}
 	for _, x := range r.Exceptions {
 		s.Exceptions[x.Kind]++

@@ -153,6 +153,9 @@ func activityRow(item ops.ActivityItem) string {
 	case item.Op != nil:
 		o := item.Op
 		what := cmp.Or(o.Title, o.Class+" of "+apiclient.TargetText(o.Target, o.Name))
+		if len(o.Values) > 0 {
+			what += " (" + strings.Join(o.Values, "; ") + ")"
+		}
 		if len(o.Signers) > 0 {
 			what += ", approved by " + strings.Join(o.Signers, ", ")
 		}

@@ -19,3 +19,11 @@ func TestRefusedAttemptsShowUserAddressAndReason(t *testing.T) {
 		}
 	}
 }
+
+func TestApprovedCallShowsItsValues(t *testing.T) {
+	o := ops.OpItem{Title: "Change backup job nightly", Values: []string{`enabled: "0" becomes "1"`}, Signers: []string{"alice"}}
+	const want = `Change backup job nightly (enabled: "0" becomes "1"), approved by alice`
+	if got := activityRow(ops.ActivityItem{Op: &o}); !strings.HasSuffix(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

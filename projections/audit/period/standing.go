@@ -1,0 +1,77 @@
+package period
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/domain/standing"
+	"github.com/writ-pve/writ/projections/audit"
+)
+
+// A StandingOrder sums up the operations that a program ordered by itself.
+type StandingOrder struct {
+	Approval
+
+	Nonce, Client, Reason string
+	Signed                time.Time
+	Operations            []*Operation
+}
+
+// A freeze stops all standing orders.
+type freeze struct {
+	began standing.Frozen
+	ended *standing.Unfrozen // nil while it lasts
+}
+
+func (p *replay) standingEvent(rec *eventstore.Recorded) {
+	switch rec.Type {
+	case standing.TypeMade:
+		decoded(rec.Data, p.standingMade)
+	case standing.TypeFrozen:
+		decoded(rec.Data, func(e standing.Frozen) { p.freezes = append(p.freezes, freeze{began: e}) })
+	case standing.TypeUnfrozen:
+		decoded(rec.Data, p.unfrozen)
+	}
+}
+
+func (p *replay) standingMade(e standing.Made) {
+	u, err := signedop.ParseStandingOrder(e.Envelope)
+	if err != nil {
+		return
+	}
+	doc := u.Unverified()
+	newKeys := p.newAmong(e.Signers, e.At, nil)
+	p.orders[e.Order] = &StandingOrder{
+		Approval: approvalOf(p.requesterNamed(doc.RequestedBy), e.Signers, newKeys, doc.Role, e.PolicySerial),
+		Nonce:    short(e.Order), Client: audit.SafeLine(doc.Client), Reason: text(doc.Reason), Signed: e.At,
+	}
+}
+
+// unfrozen ends every freeze that lasts: a second freeze replaces the first.
+func (p *replay) unfrozen(e standing.Unfrozen) {
+	for i := len(p.freezes) - 1; i >= 0 && p.freezes[i].ended == nil; i-- {
+		p.freezes[i].ended = &e
+	}
+}
+
+// listFreezes lists those that lasted for some of the period. It runs after the last event.
+func (p *replay) listFreezes() {
+	for _, f := range p.freezes {
+		endedEarlier := f.ended != nil && f.ended.At.Before(p.From)
+		if endedEarlier || !p.before(f.began.At) {
+			continue
+		}
+		said := "The record shows no end of the freeze."
+		if f.ended != nil {
+			by := approvalOf(requester{}, f.ended.Signers, nil, "", 0)
+			said = fmt.Sprintf("The freeze ended on %s, approved by %s.", when(f.ended.At), list(by.Approvers))
+		}
+		if p.VMID == 0 { // the reason can name other guests
+			said = fmt.Sprintf("Reason: “%s”. %s", text(f.began.Reason), said)
+		}
+		title := audit.SafeLine(f.began.By) + " froze all standing orders"
+		p.Freezes = append(p.Freezes, Note{At: f.began.At, Title: title, Text: said})
+	}
+}
