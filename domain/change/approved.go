@@ -23,9 +23,11 @@ func ApprovedValues(p op.Params) []string {
 	deleted := c.Deleted()
 	for _, old := range c.OldValues() {
 		name, value := old[0], old[1]
-		described := c.Form.Has(name) || slices.Contains(deleted, name)
-		unaffected := edits && name != op.OldRetention
-		if !described && !unaffected {
+		switch {
+		case c.Form.Has(name), slices.Contains(deleted, name): // Changes has it
+		case name == op.OldRetention: // it applies to a job without its own
+			values = append(values, name+" stays "+value)
+		case !edits:
 			values = append(values, name+" was "+value)
 		}
 	}

@@ -16,7 +16,7 @@ func TestApprovedValuesShowWhatACallChangesRemovesOrMoves(t *testing.T) {
 		},
 		{
 			"PUT /cluster/backup/nightly", "delete=prune-backups", "prune-backups=keep-all%3D1&storage-prune-backups=keep-last%3D2",
-			`prune-backups: "keep-all=1" is removed; storage-prune-backups was "keep-last=2"`,
+			`prune-backups: "keep-all=1" is removed; storage-prune-backups stays "keep-last=2"`,
 		},
 		{"DELETE /storage/nas", "", "server=192.0.2.9&type=nfs", `server was "192.0.2.9"; type was "nfs"`},
 		{
