@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -114,7 +113,7 @@ func restoreNeeds(in op.Intent) ([]need, error) {
 func archiveNeeds(in op.Intent) []need {
 	vmid := strconv.Itoa(in.Target.Guest.VMID)
 	needs := []need{needAny("/vms/"+vmid, "VM.Allocate", "VM.Backup")}
-	owner := ownerOf(in.Params.Archive)
+	owner := op.ParseVolumeID(in.Params.Archive).BackupID
 	if owner == vmid {
 		return needs
 	}
@@ -129,7 +128,7 @@ func archiveNeeds(in op.Intent) []need {
 // volumeNeed handles deleting a volume.
 func volumeNeed(volume string) need {
 	storage, _, _ := strings.Cut(volume, ":")
-	if owner := ownerOf(volume); owner != "" {
+	if owner := op.ParseVolumeID(volume).BackupID; owner != "" {
 		return need{ways: [][]right{backupRights(storage, owner)}}
 	}
 	return needAny("/storage/"+storage, "Datastore.Allocate")
@@ -137,17 +136,4 @@ func volumeNeed(volume string) need {
 
 func backupRights(storage, owner string) []right {
 	return []right{{"/storage/" + storage, []string{"Datastore.AllocateSpace"}}, {"/vms/" + owner, []string{"VM.Backup"}}}
-}
-
-// backupNames matches backups whose names contain their guest's VMID (pve-storage
-// Storage/Plugin.pm#parse_volname, Storage/PBSPlugin.pm).
-var backupNames = regexp.MustCompile(`^[^:]+:backup/(?:vzdump-(?:lxc|openvz|qemu)-([0-9]+)-.+|(?:vm|ct)/([0-9]+)/.+)$`)
-
-// ownerOf returns the VMID of a backup's guest, or "" if the name doesn't contain it.
-func ownerOf(volume string) string {
-	m := backupNames.FindStringSubmatch(volume)
-	if m == nil {
-		return ""
-	}
-	return m[1] + m[2]
 }

@@ -205,7 +205,7 @@ func (x *planner) noteOthers(s section, owned map[string]string) {
 		}
 		_, name, _ := strings.Cut(volid, ":")
 		note := strings.Join(s.where[volid], ", ") + " of the guest, without an owner"
-		if owner := cmp.Or(inventory.VolumeOwner(name), s.owners[volid]); owner != 0 {
+		if owner := cmp.Or(op.ParseVolumeName(name).DiskOwner, s.owners[volid]); owner != 0 {
 			note = fmt.Sprintf("%s of the guest, and counts as guest %d's", strings.Join(s.where[volid], ", "), owner)
 		}
 		x.others[volid] = note

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // A Kind is a kind of entry.
@@ -136,8 +138,9 @@ type Change struct {
 	Cursor Position
 }
 
-// guestIn finds guests in a path. Those of a task are between colons.
-var guestIn = regexp.MustCompile(`(?:/(?:qemu|lxc|replication)/|/(?:vm|ct):|:[a-z]+:|\b(?:vm|base|subvol|basevol)-|vzdump-(?:qemu|lxc)-)([0-9]+)(?:[/:-]|$)`)
+// guestIn finds a guest in the path of the guest itself, of its replication job or HA resource, or of a task. In a task's id, the
+// VMID follows the type, as in :vzdump:105:.
+var guestIn = regexp.MustCompile(`(?:/(?:qemu|lxc|replication)/|/(?:vm|ct):|:[a-z]+:)([0-9]+)(?:[/:-]|$)`)
 
 // namesGuests are the parameters that name guests, such as 104,105 or vm:105 or /vms/105.
 var namesGuests = []string{"vmid", "newid", "target-vmid", "vms", "sid", "resources", "id", "path"}
@@ -149,6 +152,9 @@ func (c *Call) Concerns(vmid int) bool {
 		if m[1] == number {
 			return true
 		}
+	}
+	if _, volume, found := strings.Cut(c.Path, "/content/"); found && op.ParseVolumeName(volume).NamedAfter == vmid {
+		return true
 	}
 	in := func(value *string) bool {
 		return value != nil && slices.Contains(strings.FieldsFunc(*value, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }), number)

@@ -2,8 +2,6 @@ package op
 
 import (
 	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/domain/class"
@@ -235,23 +233,11 @@ func (p Pool) check() error {
 // VolumeKey begins the Key of a volume.
 const VolumeKey = "volume/"
 
-// ownerForms find a guest's VMID in the name of a volume: in its folder, in the name of a disk, or in that of a backup.
-var ownerForms = []*regexp.Regexp{
-	regexp.MustCompile(`[:/]([1-9]\d{2,8})/[^/]+$`),
-	regexp.MustCompile(`[:/](?:vm|base|subvol|basevol|vzdump-qemu|vzdump-lxc)-([1-9]\d{2,8})-[^/]*$`),
-}
-
 // Owner returns the VMID of the guest that the target is, or that a volume is named after; 0 if there is none. Third-party
 // storage plugins may name volumes differently.
 func (t Target) Owner() int {
 	if t.Guest != nil {
 		return t.Guest.VMID
 	}
-	for _, form := range ownerForms {
-		if m := form.FindStringSubmatch(t.Volume); m != nil {
-			vmid, _ := strconv.Atoi(m[1]) // it has at most nine digits
-			return vmid
-		}
-	}
-	return 0
+	return ParseVolumeID(t.Volume).NamedAfter
 }

@@ -302,7 +302,7 @@ func freedVolumes(p *Probe) []string {
 	for _, line := range p.Log {
 		volid := unremovedVolume(line)
 		_, name, _ := strings.Cut(volid, ":")
-		owner := inventory.VolumeOwner(name) // 0 if unknown
+		owner := op.ParseVolumeName(name).DiskOwner // 0 if unknown
 		if volid != "" && (owner == p.Guest.VMID || owner == 0) && !slices.Contains(all, volid) {
 			all = append(all, volid)
 		}

@@ -121,7 +121,7 @@ func disksLostInRollback(ctx context.Context, s *guestResult, snapshot string) (
 			continue
 		}
 		_, name, _ := strings.Cut(volid, ":")
-		found := p.Host.CheckVolumes(ctx, s.Now.Node, inventory.VolumeOwner(name), []string{volid})
+		found := p.Host.CheckVolumes(ctx, s.Now.Node, op.ParseVolumeName(name).DiskOwner, []string{volid})
 		if found.Failed != nil {
 			return "", found.Failed
 		}

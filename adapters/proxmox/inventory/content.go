@@ -34,7 +34,7 @@ func (h *Cluster) definitionOf(ctx context.Context, storage string) (Storage, er
 func (h *Cluster) listsType(ctx context.Context, storage, name string) error {
 	kind, _, inFolder := strings.Cut(name, "/")
 	if !inFolder || !ownerless.MatchString(name) {
-		return h.listsDisksOf(ctx, storage, VolumeOwner(name))
+		return h.listsDisksOf(ctx, storage, op.ParseVolumeName(name).DiskOwner)
 	}
 	s, err := h.definitionOf(ctx, storage)
 	if err != nil || s.has(kind) {

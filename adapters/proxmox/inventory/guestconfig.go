@@ -38,9 +38,6 @@ var (
 	writIDForm = regexp.MustCompile(`(?:^|\s)writ-id:([0-9a-f]{32})(?:\s|$)`)
 	// StorageForm matches names of storages (pve-common JSONSchema.pm).
 	StorageForm = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9\-_.]*[A-Za-z0-9]$`)
-	// ownerForm finds the VMID in the last part of a volume's name, and ownerDir in its directory.
-	ownerForm = regexp.MustCompile(`^(?:vm|base|subvol|basevol)-([1-9]\d{2,8})-`)
-	ownerDir  = regexp.MustCompile(`(?:^|/)([1-9]\d{2,8})/[^/]+$`)
 )
 
 // ParseGuestConfig parses a guest's configuration. It lacks volumes that only snapshots refer to, such as
@@ -220,24 +217,6 @@ func DriveVolume(value string) string {
 		}
 	}
 	return ""
-}
-
-// VolumeOwner returns the VMID in a volume's name, such as 105 in base-100-disk-0/vm-105-disk-0; 0 if there is
-// none. Third-party storage plugins may name volumes differently.
-func VolumeOwner(name string) int {
-	m := ownerDir.FindStringSubmatch(name)
-	if m == nil {
-		last := name[strings.LastIndexByte(name, '/')+1:]
-		m = ownerForm.FindStringSubmatch(last)
-	}
-	if m == nil {
-		return 0
-	}
-	n, err := strconv.Atoi(m[1])
-	if err != nil {
-		return 0
-	}
-	return n
 }
 
 // Property returns one named part of a value such as uuid=…,base64=1.

@@ -28,7 +28,7 @@ const (
 var ownerless = regexp.MustCompile(`^(?:(?:iso|vztmpl|snippets|backup|import)/|\d+\.\d+\.\d+\.|lun\d+$)`)
 
 func ownerByName(name string, vmid int) ownership {
-	owner := VolumeOwner(name)
+	owner := op.ParseVolumeName(name).DiskOwner
 	switch {
 	case ownerless.MatchString(name):
 		return others

@@ -63,11 +63,11 @@ func (h *Cluster) claimedVolume(ctx context.Context, node, volid string, cause e
 	if claimed == nil {
 		return nil, nil //nolint:nilnil // it is missing
 	}
-	v := &op.VolumeSeen{ID: volid, Size: claimed.Size, CTime: claimed.CTime, Content: "images", VMID: VolumeOwner(name)}
+	v := &op.VolumeSeen{ID: volid, Size: claimed.Size, CTime: claimed.CTime, Content: "images", VMID: op.ParseVolumeName(name).DiskOwner}
 	if !backup {
 		return v, nil
 	}
-	v.Content, v.VMID = "backup", backupOwner(name)
+	v.Content, v.VMID = "backup", op.ParseVolumeName(name).BackupOwner
 	rows, err := h.backupNames(ctx, node, storage, v.VMID)
 	i := slices.IndexFunc(rows, func(row Volume) bool { return row.VolID == volid && row.CTime != nil })
 	if i < 0 {

@@ -5,9 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
@@ -89,7 +87,7 @@ func (h *Cluster) VolumesLike(ctx context.Context, node, storage, name string) (
 	if kind, _, inFolder := strings.Cut(name, "/"); inFolder && ownerless.MatchString(name) {
 		return h.listVolumes(ctx, node, storage, "?content="+kind)
 	}
-	if owner := VolumeOwner(name); owner != 0 {
+	if owner := op.ParseVolumeName(name).DiskOwner; owner != 0 {
 		return h.VolumesOf(ctx, node, storage, owner)
 	}
 	return h.ListVolumes(ctx, node, storage)
@@ -142,17 +140,6 @@ func (h *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.Volum
 	return nil, rows, nil
 }
 
-// backupOwnerForm finds the VMID in a backup's name, on file storages and backup servers.
-var backupOwnerForm = regexp.MustCompile(`^backup/(?:vzdump-[a-z]+-([1-9]\d{2,8})-[^/]+|(?:vm|ct)/([1-9]\d{2,8})/[^/]+)$`)
-
-// backupOwner returns the VMID in a backup's name; 0 if there is none.
-func backupOwner(name string) (vmid int) {
-	if m := backupOwnerForm.FindStringSubmatch(name); m != nil {
-		vmid, _ = strconv.Atoi(m[1] + m[2]) // at most nine digits
-	}
-	return vmid
-}
-
 // WouldList returns an error unless a storage lists volumes of that type, and the reader may see one of that name. Only then
 // does a missing row mean a missing volume (pve-storage Storage.pm#check_volume_access).
 func (h *Cluster) WouldList(ctx context.Context, node, storage, name string) error {
@@ -171,10 +158,11 @@ func (h *Cluster) missingPrivileges(ctx context.Context, storage, name string) (
 	var owner int
 	var sees bool
 	var err error
+	parsed := op.ParseVolumeName(name)
 	kind, _, inFolder := strings.Cut(name, "/")
 	switch {
 	case inFolder && kind == "backup":
-		owner = backupOwner(name)
+		owner = parsed.BackupOwner
 		if sees, err = h.SeesBackups(ctx, storage, owner); err != nil || sees {
 			return "", err
 		}
@@ -187,8 +175,8 @@ func (h *Cluster) missingPrivileges(ctx context.Context, storage, name string) (
 			return "", err
 		}
 		return fmt.Sprintf("Datastore.Audit on /storage/%s", storage), nil
-	case VolumeOwner(name) != 0:
-		owner = VolumeOwner(name)
+	case parsed.DiskOwner != 0:
+		owner = parsed.DiskOwner
 		if sees, err = h.seesDisks(ctx, storage, owner); err != nil || sees {
 			return "", err
 		}
@@ -226,7 +214,7 @@ func (h *Cluster) SeesBackups(ctx context.Context, storage string, vmid int) (bo
 // full list of the storage shows its owner and its linked clones.
 func IsNamedByPlugin(volid string) bool {
 	_, name, _ := strings.Cut(volid, ":")
-	return VolumeOwner(name) == 0 && !ownerless.MatchString(name)
+	return op.ParseVolumeName(name).DiskOwner == 0 && !ownerless.MatchString(name)
 }
 
 // ClonesOf returns the linked clones of a volume, by the parents in a list.

@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // A storage can be compared with others.
@@ -78,7 +80,7 @@ func (s storage) names(o storage) bool {
 func insideVolume(dataset, parent string) bool {
 	below, ok := strings.CutPrefix(dataset, parent+"/")
 	child, _, _ := strings.Cut(below, "/")
-	return ok && VolumeOwner(child) != 0
+	return ok && op.ParseVolumeName(child).DiskOwner != 0
 }
 
 // byName compares names that are unique on a node.

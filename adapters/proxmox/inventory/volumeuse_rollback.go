@@ -59,7 +59,7 @@ func (g *Storages) whySnapshotMayBeLost(ctx context.Context, guest op.Guest, see
 		return "", nil
 	}
 	_, name, _ := strings.Cut(volid, ":")
-	failures, err := g.host.FailedRemovals(ctx, VolumeOwner(name))
+	failures, err := g.host.FailedRemovals(ctx, op.ParseVolumeName(name).DiskOwner)
 	if err != nil {
 		return "", fmt.Errorf("look for failed removals of %s in the ledger: %w", volid, err)
 	}

@@ -92,7 +92,7 @@ func (g *Storages) otherUsers(ctx context.Context, node string, guest op.Guest, 
 	q := VolumeQuery{Node: node, VolIDs: volids, Own: &guest, SkipUnreadable: true}
 	for _, volid := range volids {
 		_, name, _ := strings.Cut(volid, ":")
-		if owner := VolumeOwner(name); owner != 0 && owner != guest.VMID {
+		if owner := op.ParseVolumeName(name).DiskOwner; owner != 0 && owner != guest.VMID {
 			q.Owners = append(q.Owners, owner)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // Storages are the storages of the cluster. They find out whether two names mean one volume. Everything is
@@ -211,7 +212,7 @@ func (g *Storages) isSame(ctx context.Context, at nodeStorage, name string, othe
 			return false, nil
 		}
 	}
-	moved, err := g.movedBetween(ctx, at, other, VolumeOwner(name))
+	moved, err := g.movedBetween(ctx, at, other, op.ParseVolumeName(name).DiskOwner)
 	return !moved && err == nil, err
 }
 

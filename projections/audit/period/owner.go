@@ -2,6 +2,7 @@ package period
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,6 +22,12 @@ var volumeNames = []*regexp.Regexp{
 	regexp.MustCompile(`^backup/[^\s_/]+/(\d+)/[^/]+$`),
 }
 
+// inPluginFolder matches a disk that a third-party plugin keeps in a folder of its own.
+var inPluginFolder = regexp.MustCompile(`^([^/]+)/(?:.*?/)??((?:vm|subvol|base|basevol)-[^/]+|\d+/[^/]+)$`)
+
+// otherContent are the folders that hold no disks.
+var otherContent = []string{"backup", "iso", "vztmpl", "snippets", "import"}
+
 // VolumeOwner returns the VMID of the guest that owns a volume, or 0. The auditor doesn't use the service's parser, so that a
 // mistake there can't hide a deletion.
 func VolumeOwner(volume string) int {
@@ -35,6 +42,9 @@ func VolumeOwner(volume string) int {
 			return 0
 		}
 		return vmid
+	}
+	if m := inPluginFolder.FindStringSubmatch(name); m != nil && !slices.Contains(otherContent, m[1]) {
+		return VolumeOwner(":" + m[2])
 	}
 	return 0
 }

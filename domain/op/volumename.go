@@ -1,0 +1,66 @@
+package op
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+)
+
+// A VolumeName is what the name of a volume says about its guest. A VMID is 0 if the name doesn't show one: third-party storage
+// plugins may name volumes by their own rules.
+//
+// This is the service's only parser of such names. The audit's report and the simulator have their own.
+type VolumeName struct {
+	// DiskOwner is the guest that Proxmox VE destroys the volume with.
+	DiskOwner int
+	// BackupOwner is the guest of which the volume is a backup.
+	BackupOwner int
+	// BackupID is the number in a backup's name, as it is written. The host checks rights on it even if it is no valid VMID.
+	BackupID string
+	// NamedAfter is the owner, or else the guest in a name such as iso/vm-105-seed.iso, which has no owner on the host. That
+	// guest's keeps and waits guard the volume. Ledgers have this number in the names of streams, so a volume that has one
+	// must keep it.
+	NamedAfter int
+}
+
+// The forms of names, after parse_volname in pve-storage's plugins. A linked clone's name begins with that of its base, so
+// only the end counts.
+var (
+	inGuestFolder = regexp.MustCompile(`(?:^|[:/])([1-9]\d{2,8})/[^/]+$`)
+	diskName      = regexp.MustCompile(`(?:^|[:/])(?:vm|base|subvol|basevol)-([1-9]\d{2,8})-[^/]*$`)
+	archiveName   = regexp.MustCompile(`(?:^|[:/])vzdump-(?:qemu|lxc|openvz)-([1-9]\d{2,8})-[^/]*$`)
+
+	backupInFolder = regexp.MustCompile(`^backup/vzdump-(?:qemu|lxc|openvz)-(\d+)-[^/]+$`)
+	backupOnServer = regexp.MustCompile(`^backup/[^\s_/]+/(\d+)/[^/]+$`)
+	notADisk       = regexp.MustCompile(`^(?:backup|iso|vztmpl|snippets|import)/`)
+)
+
+// ParseVolumeID parses an id such as local-lvm:vm-105-disk-0, or the path of a disk.
+func ParseVolumeID(id string) VolumeName {
+	if _, name, hasStorage := strings.Cut(id, ":"); hasStorage {
+		return ParseVolumeName(name)
+	}
+	return ParseVolumeName(id)
+}
+
+// ParseVolumeName parses the part of a volume's id that follows the storage.
+func ParseVolumeName(name string) VolumeName {
+	// In a directory the folder decides, whatever the file is called.
+	guest := vmidOf(cmp.Or(numberIn(name, inGuestFolder), numberIn(name, diskName)))
+	v := VolumeName{NamedAfter: cmp.Or(guest, vmidOf(numberIn(name, archiveName)))}
+	if notADisk.MatchString(name) {
+		v.BackupID = cmp.Or(numberIn(name, backupInFolder), numberIn(name, backupOnServer))
+		v.BackupOwner = vmidOf(v.BackupID)
+	} else {
+		v.DiskOwner = guest
+	}
+	return v
+}
+
+// numberIn returns the group that a form captures; empty if the name has another form.
+func numberIn(name string, form *regexp.Regexp) string {
+	if m := form.FindStringSubmatch(name); m != nil {
+		return m[1]
+	}
+	return ""
+}
