@@ -48,7 +48,7 @@ func needAny(object string, privileges ...string) need {
 // needsOf returns the rights that the host requires for a call. The op that replaces the call may require
 // others, but runs with the service's rights. Unknown calls are refused.
 func needsOf(c call.Call, in op.Intent) ([]need, error) {
-	if in.Class == op.HostCall {
+	if in.About().CarriesCall {
 		return callNeeds(in)
 	}
 	part := strings.Split(strings.TrimPrefix(c.Path, "/"), "/")

@@ -36,7 +36,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	var later *orders.UnavailableError
 	switch {
 	case err == nil && why == "":
-	case v.Kind == call.Orders && (err == nil || v.Intent.Class != op.HostCall):
+	case v.Kind == call.Orders && (err == nil || !v.Intent.About().SubmittedByCaller):
 		g.order(w, r, c, v)
 		return
 	case errors.Is(err, orders.ErrNoGuest):

@@ -190,7 +190,7 @@ func (g *Gateway) order(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	if guest := v.Intent.Target.Guest; guest != nil {
 		g.awaitNewGuest(r.Context(), guest.VMID)
 	}
-	if v.Intent.Class == op.HostCall {
+	if v.Intent.About().SubmittedByCaller {
 		g.hostCall(w, r, c, who, v.Intent)
 		return
 	}

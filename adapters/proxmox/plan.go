@@ -63,7 +63,7 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 	if half {
 		l.unsettled = unsettled.Err
 	}
-	if in.Class == op.HostCall {
+	if in.About().CarriesCall {
 		l.hostCall(ctx)
 	} else {
 		l.readLosses(ctx)

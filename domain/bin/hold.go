@@ -23,7 +23,7 @@ func (g Guest) Holds(seen op.Observed) bool { return g.IsHeld() && !g.isGone(see
 
 // CanBeHeld reports whether a wait can stop an op: the op takes data, or is a call whose effect writ doesn't know.
 func CanBeHeld(in op.Intent) bool {
-	return in.Class == op.HostCall || in.About().Takes != class.TakesNothing
+	return in.About().Unverified || in.About().Takes != class.TakesNothing
 }
 
 // HoldsAgainst reports whether the wait stops an order if that is about its guest.

@@ -24,6 +24,20 @@ type Description struct {
 	// for all other classes.
 	OrderedBy string
 
+	// CarriesCall: the op has no request of its own. It carries one of [Calls] in its parameters, exactly as people have signed it.
+	// That call determines its target, its words and the rights that it needs.
+	CarriesCall bool
+	// SubmittedByCaller: the last approval doesn't submit the op. Its client does, by repeating the call at the gateway.
+	SubmittedByCaller bool
+	// UsesCallersCredential: the request is sent as that client. writ can't revoke the credential, so there is no fence.
+	UsesCallersCredential bool
+	// Unverified: writ doesn't know the op's effect, and records the host's answer instead.
+	Unverified bool
+	// GrantedByTopic: a policy grants the op by the [Topic] of its call, and not by guests or storages.
+	GrantedByTopic bool
+	// NoStandingOrders: people approve each op.
+	NoStandingOrders bool
+
 	// Requests has the only request that an op sends, for each kind of target that the class acts on.
 	Requests map[Kind]Request
 	// Params are all parameters of the class.

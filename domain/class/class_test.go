@@ -24,7 +24,7 @@ func TestEveryClassIsDescribed(t *testing.T) {
 	}
 	braces := regexp.MustCompile(`(?:^|[^{])\{(\w+)\}`)
 	for _, d := range class.All() {
-		if d.Name == string(op.HostCall) {
+		if d.CarriesCall {
 			continue // see TestEveryCallIsDescribed
 		}
 		t.Run(d.Name+" of "+kindsOf(d), func(t *testing.T) {

@@ -8,7 +8,15 @@ var hostCall = Description{
 	Name:      "host-call",
 	Since:     "0.1.0",
 	OrderedBy: "the gateway",
-	Params:    []Param{{Name: "call", Required: true}, {Name: "caller", Required: true}, {Name: "form"}, {Name: "old"}},
+
+	CarriesCall:           true,
+	SubmittedByCaller:     true,
+	UsesCallersCredential: true,
+	Unverified:            true,
+	GrantedByTopic:        true,
+	NoStandingOrders:      true,
+
+	Params: []Param{{Name: "call", Required: true}, {Name: "caller", Required: true}, {Name: "form"}, {Name: "old"}},
 	// It may remove a protection on which a fence relies.
 	ChangesConfig: true,
 	Order:         "Carry out", Outcome: "carried out",

@@ -102,7 +102,7 @@ func (c *compiler) classes(path string, classes []op.Class, misplaced func(op.Cl
 // storages.
 func (c *compiler) needsStorages(path string, s scope) {
 	for i, class := range s.classes {
-		if class.Known() && !class.ActsOnGuest() && class != op.HostCall {
+		if class.Known() && !class.ActsOnGuest() && !class.About().GrantedByTopic {
 			c.problem(fmt.Sprintf("%s.classes[%d]", path, i), "%s can only be granted by storages, and on has none", class)
 		}
 	}

@@ -128,9 +128,9 @@ func Authenticate(now time.Time, p *Policy, site Site, s Submission) (*Authentic
 	if len(s.Envelope) == 0 {
 		return nil, p.refuse(Unsigned, fmt.Sprintf("envelope: missing, %s runs only with a signed writ", s.Intent.Class))
 	}
-	if s.Intent.Class == op.HostCall && s.Caller != s.Intent.Params.Caller {
+	if s.Intent.About().UsesCallersCredential && s.Caller != s.Intent.Params.Caller {
 		return nil, p.refuse(NotPermitted,
-			fmt.Sprintf("params.caller: only %s can run this %s, by repeating the call at the gateway", quote(s.Intent.Params.Caller), op.HostCall))
+			fmt.Sprintf("params.caller: only %s can run this %s, by repeating the call at the gateway", quote(s.Intent.Params.Caller), s.Intent.Class))
 	}
 	u := s.Parsed
 	if u == nil || !u.IsOf(s.Envelope) {

@@ -11,6 +11,8 @@ import (
 
 // Rules grant a host-call by the topic of its call, and by nothing else. Most of these calls name no guest or storage.
 
+func isGrantedByTopic(c op.Class) bool { return c.About().GrantedByTopic }
+
 // topics checks the topics of a rule.
 func (c *compiler) topics(path string, said Rule) []class.Topic {
 	var names []string
@@ -26,7 +28,7 @@ func (c *compiler) topics(path string, said Rule) []class.Topic {
 		}
 		return nil
 	})
-	calls, on := slices.Contains(said.Classes, op.HostCall), said.On
+	calls, on := slices.ContainsFunc(said.Classes, isGrantedByTopic), said.On
 	switch {
 	case calls && on.Topics == nil:
 		c.problem(path+".on.topics", "missing: %s can only be granted by topics: list some of %v", op.HostCall, class.Topics())
@@ -43,7 +45,7 @@ func (c *compiler) topics(path string, said Rule) []class.Topic {
 
 // grantsSigned describes the rule that grants an op which people sign. If there is none, granted is empty, and why explains it.
 func (r *role) grantsSigned(in op.Intent, facts op.Facts) (granted, why string) {
-	if in.Class != op.HostCall {
+	if !in.About().GrantedByTopic {
 		return r.grants(in.Class, in.Target, facts, signedByPeople)
 	}
 	call, err := in.Params.ParseCall()
@@ -72,7 +74,7 @@ func (r *role) grantsSigned(in op.Intent, facts op.Facts) (granted, why string) 
 
 // signedTouchesSelf is touchesSelf for an op that people sign. A host-call can reach more than its target.
 func (s Site) signedTouchesSelf(in op.Intent, facts op.Facts) string {
-	if in.Class != op.HostCall {
+	if !in.About().CarriesCall {
 		return s.touchesSelf(in.Class, in.Target, facts)
 	}
 	call, err := in.Params.ParseCall()

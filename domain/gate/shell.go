@@ -9,7 +9,7 @@ import (
 )
 
 // IsForShells reports whether the rule lets shells on nodes pass, and not calls that stop guests.
-func (r PowerRule) IsForShells() bool { return slices.Contains(r.Classes, op.HostCall) }
+func (r PowerRule) IsForShells() bool { return slices.ContainsFunc(r.Classes, isGrantedByTopic) }
 
 // shellRule checks a rule of without_approval that names host-call.
 func (c *compiler) shellRule(path string, rule Rule) {

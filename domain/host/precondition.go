@@ -132,11 +132,11 @@ func absent(in op.Intent, seen op.Observed) op.Obstacles {
 		there = there && seen.Pool != nil && seen.Pool.Pool == *t.Pool
 	case t.Disk != "":
 		there = there && seen.Disk != nil && seen.Disk.Path == t.Disk
-	case t.Guest == nil && in.Class != op.HostCall:
+	case t.Guest == nil && !in.About().CarriesCall:
 		there = false
 	}
 	switch {
-	case there && (t.Guest == nil || in.Class == op.HostCall) && seen.Node != t.Node: // a call's path names the node
+	case there && (t.Guest == nil || in.About().CarriesCall) && seen.Node != t.Node: // a call's path names the node
 		return op.Obstacles{op.Obstaclef("target", "signed for node %s, it was seen on %s", t.Node, seen.Node)}
 	case there:
 		return nil

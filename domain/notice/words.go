@@ -29,7 +29,7 @@ func nameOf(d signedop.Document) string {
 // objectOf returns what an op acts on, and how, such as "web-1" and " to “before”".
 func objectOf(d signedop.Document) (object, means string) {
 	switch {
-	case d.Class == op.HostCall:
+	case d.Class.About().CarriesCall:
 		return "“" + intentText(d) + "”", ""
 	case d.Class == op.SnapshotDelete && d.Params.Snapshot != "":
 		return fmt.Sprintf("snapshot “%s” of %s", d.Params.Snapshot, nameOf(d)), ""
@@ -47,7 +47,7 @@ func objectOf(d signedop.Document) (object, means string) {
 
 // intentText returns what an op is meant to do: "Destroy web-1".
 func intentText(d signedop.Document) string {
-	if d.Class == op.HostCall {
+	if d.Class.About().CarriesCall {
 		return cmp.Or(d.Params.CallTitle(), "Change Proxmox VE")
 	}
 	object, means := objectOf(d)
@@ -129,7 +129,7 @@ func whoAsked(r request.Request, reason string) string {
 // plural returns what several such ops act on.
 func plural(d signedop.Document) string {
 	switch {
-	case d.Class == op.HostCall:
+	case d.Class.About().CarriesCall:
 		return "changes"
 	case d.Class == op.SnapshotDelete:
 		return "snapshots"

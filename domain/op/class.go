@@ -48,15 +48,18 @@ func Orderable() []Class {
 	return slices.DeleteFunc(Classes(), func(c Class) bool { return c.OrderedBy() != "" })
 }
 
+// About returns the description of the class, for questions that don't depend on the target.
+func (c Class) About() *class.Description { return c.On(Target{}) }
+
 // Known reports whether the class exists.
-func (c Class) Known() bool { return c.On(Target{}).Name != "" }
+func (c Class) Known() bool { return c.About().Name != "" }
 
 // Benign reports whether operations of the class destroy nothing. They may run without a signature if a policy
 // rule allows it.
-func (c Class) Benign() bool { return c.On(Target{}).Benign }
+func (c Class) Benign() bool { return c.About().Benign }
 
 // OrderedBy returns the command that leads to such an operation, if callers can't submit it themselves.
-func (c Class) OrderedBy() string { return c.On(Target{}).OrderedBy }
+func (c Class) OrderedBy() string { return c.About().OrderedBy }
 
 // Recycles reports whether the request desk orders such operations by itself, for a guest in the recycle bin.
 func (c Class) Recycles() bool { return c.OrderedBy() != "" && c.Benign() }
@@ -64,7 +67,7 @@ func (c Class) Recycles() bool { return c.OrderedBy() != "" && c.Benign() }
 // ActsOnGuest reports whether the class acts on a guest. The targets of other classes name no guest, because a
 // VMID would not identify what they destroy.
 func (c Class) ActsOnGuest() bool {
-	d := c.On(Target{})
+	d := c.About()
 	return d.ActsOn(class.VM) || d.ActsOn(class.Container)
 }
 

@@ -35,7 +35,7 @@ func (i Intent) Check() error {
 	if err := i.Target.check(); err != nil {
 		return err
 	}
-	if i.Class == HostCall {
+	if i.About().CarriesCall {
 		return cmp.Or(i.Params.check(i.Class, i.Target), i.checkCall())
 	}
 	if err := i.checkTarget(); err != nil {

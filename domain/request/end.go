@@ -209,7 +209,7 @@ func (d *Desk) submit(ctx context.Context, epoch uint64, h History) (History, er
 	if err != nil {
 		return h, err
 	}
-	if !count.Enough || h.Order.Class == op.HostCall { // which only RunCall submits
+	if !count.Enough || h.Order.Class.About().SubmittedByCaller { // which only RunCall submits
 		d.markTooFewApprovals(h, p.Serial())
 		return h, nil
 	}

@@ -200,7 +200,7 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		return none(refused(string(gate.UnknownClass), "class", "%.64q is not one of %v", string(in.Class), op.Orderable()))
 	case in.Class.Benign():
 		return none(refused(string(gate.NotPermitted), "class", "%s is benign and takes no signatures: submit it as it is", in.Class))
-	case in.Class == op.HostCall && !spec.AtGateway:
+	case in.About().SubmittedByCaller && !spec.AtGateway:
 		return none(refused(string(gate.NotPermitted), "class", "%s can't be requested like this: send the call to the gateway", in.Class))
 	case spec.Reason == "":
 		return none(refused(reasonMalformed, "reason", "missing: people will read it before they sign"))

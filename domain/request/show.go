@@ -241,7 +241,7 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 		if count.Enough && why == "" && at.Before(r.NotBefore) {
 			r.Why = runsOnItsDay
 		}
-		if count.Enough && h.Order.Class == op.HostCall {
+		if count.Enough && h.Order.Class.About().SubmittedByCaller {
 			r.Why = awaitsCall(h)
 		}
 	case *Submitted:

@@ -138,7 +138,7 @@ func (s StandingOrder) Check() error {
 		switch {
 		case !c.Known() || c.Benign():
 			return malformed(fmt.Sprintf("classes[%d]", i), "%s is not a class that is ordered by signature", quote(string(c)))
-		case c == op.HostCall:
+		case c.About().NoStandingOrders:
 			return malformed(fmt.Sprintf("classes[%d]", i), "standing orders never cover %s: people approve each call", c)
 		case slices.Contains(s.Classes[:i], c):
 			return malformed(fmt.Sprintf("classes[%d]", i), "%s is listed twice", c)

@@ -118,7 +118,7 @@ func (x callExecutor) prepare(ctx context.Context, a host.Attempt, announced *op
 		}
 		return err
 	}
-	t := Attempt{Announced: announced, Class: op.HostCall, Target: announced.Target, Node: announced.Node}
+	t := Attempt{Announced: announced, Class: announced.Class, Target: announced.Target, Node: announced.Node}
 	if g := announced.Target.Guest; g != nil {
 		t.Guest = *g
 	}

@@ -39,7 +39,7 @@ func (d *Desk) askPeople(ctx context.Context, w opCall, o *client.Order, m clien
 		return refused("%s", cant)
 	}
 	refusal := refused("people can't be asked: %v", no)
-	if no.Reason == string(gate.OutOfScope) && w.guest == nil && w.in.Class != op.HostCall {
+	if no.Reason == string(gate.OutOfScope) && w.guest == nil && !w.in.About().GrantedByTopic {
 		refusal.Why += ". If the storage is newer than the policy, sudo writ setup --complete-policy yes adds a rule for all storages"
 	}
 	if why != "" && w.guest == nil {
@@ -63,7 +63,7 @@ func reason(w opCall, m client.Meaning, why string) string {
 	}
 	if w.by.Page {
 		did := request.Click{Person: personOf(w.by.Client), Button: buttonLabel(w.in.Class)}.String()
-		if w.in.Class == op.HostCall {
+		if w.in.About().CarriesCall {
 			did = personOf(w.by.Client) + " asked for this in Proxmox VE"
 		}
 		said = append(said, did+from)

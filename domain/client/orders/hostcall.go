@@ -264,14 +264,15 @@ func takenBy(c op.Call, v op.VolumeSeen) string {
 // waitingText describes a task whose request is open.
 func (d *Desk) waitingText(t *Task, r request.Request) {
 	t.Phase, t.Waits = Waiting, d.WaitsFor(r.Nonce)
-	if t.awaitsCall = t.Order.Intent.Class == op.HostCall && r.Missing == ""; t.awaitsCall {
+	t.awaitsCall = t.Order.Intent.About().SubmittedByCaller && r.Missing == ""
+	if t.awaitsCall {
 		t.Waits = "approved: do the same again to carry it out"
 	}
 }
 
 // whenItRuns is for the log of a task that waits for approval.
 func whenItRuns(in op.Intent) string {
-	if in.Class == op.HostCall {
+	if in.About().SubmittedByCaller {
 		return in.Params.CallTitle() + ": once it is approved, do the same again to carry it out"
 	}
 	return "it runs as soon as it is approved, whether or not you wait for it"

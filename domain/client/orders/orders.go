@@ -298,7 +298,7 @@ func (w opCall) matches(o *client.Order) bool {
 	if a.Class != b.Class || a.Target.Key() != b.Target.Key() || a.Params.Snapshot != b.Params.Snapshot || a.Params.Archive != b.Params.Archive {
 		return false
 	}
-	if a.Class == op.HostCall && !a.Params.Equal(b.Params) { // people approve one exact call
+	if a.About().CarriesCall && !a.Params.Equal(b.Params) { // people approve one exact call
 		return false
 	}
 	return w.guest == nil && o.Guest == nil && a.Target.Equal(b.Target) ||

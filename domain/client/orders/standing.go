@@ -26,7 +26,7 @@ func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m c
 		return "", false, err
 	case held != nil:
 		return whyHeld(held.Guest), false, nil
-	case w.in.Class == op.HostCall:
+	case w.in.About().NoStandingOrders:
 		return whyKept(newest(keeps)), false, nil
 	}
 	if w.in.Class == op.VolumeDelete {

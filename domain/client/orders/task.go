@@ -178,7 +178,8 @@ func (d *Desk) readTask(ctx context.Context, o *client.Order) Task {
 		}
 		t.end(a.Detail, a.Since)
 		t.namesOthers = namesOthers(a.Failure.Kind, a.Failure.Evidence)
-		if t.untouched = a.Failure.Effect == op.EffectNone; t.untouched && o.Intent.Class != op.HostCall { // which needs a new approval
+		t.untouched = a.Failure.Effect == op.EffectNone
+		if t.untouched && !o.Intent.About().SubmittedByCaller { // which needs a new approval
 			t.attempts = a.Attempt
 			r, err := d.cfg.Requests.Get(ctx, request.Caller{Name: o.Client, ReadsAll: true}, o.Nonce)
 			if err == nil && r.State == request.StateSubmitted { // or else a standing order had let it run

@@ -132,7 +132,7 @@ func (j *Job) probe() Command {
 // onProbe ends the op by what the host's state proves. The task's exit status alone proves neither success
 // nor failure.
 func (j *Job) onProbe(now time.Time, in Probed) Command {
-	if j.isHostCall() {
+	if j.sub.Intent.About().Unverified {
 		return j.endCall(now)
 	}
 	if in.Err != nil {

@@ -12,11 +12,9 @@ import (
 // that credential. The host's answer or task is the result, as writ has no probe for it. And people settle a lost reply, because
 // writ can't revoke the caller's credential to fence it.
 
-func (j *Job) isHostCall() bool { return j.sub.Intent.Class == op.HostCall }
-
 // unmetByCall returns why a host-call must not be sent, beyond the preconditions of its target.
 func (j *Job) unmetByCall(seen op.Observed) (why op.Obstacles) {
-	if !j.isHostCall() {
+	if !j.sub.Intent.About().CarriesCall {
 		return nil
 	}
 	if seen.Found && seen.Old != j.sub.Intent.Params.Old {

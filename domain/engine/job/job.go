@@ -159,7 +159,7 @@ func (j *Job) retryAdvice() string {
 	if j.op.Started != nil && (j.op.Started.Keyless || j.op.Started.Standing != nil) {
 		return "Order it again if you still want it"
 	}
-	if j.isHostCall() {
+	if j.sub.Intent.About().SubmittedByCaller {
 		return "Repeat the call"
 	}
 	return "Deliver the writ again"

@@ -90,7 +90,7 @@ func (j *Job) onReadAfterLock(in OpRead) Command {
 // what became of it.
 func (j *Job) findTask() Command {
 	switch {
-	case j.isHostCall():
+	case j.sub.Intent.About().UsesCallersCredential:
 		return j.indeterminate(lostCallReason)
 	case !j.isSynchronous():
 		return j.enter(phaseFind, FindTasks{Announced: j.op.Launching})

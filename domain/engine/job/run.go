@@ -253,8 +253,9 @@ func (j *Job) onGuestRecord(now time.Time, in GuestRecordRead) Command {
 
 // authenticate is the gate's first step. An op under a standing order comes with that order's record.
 func (j *Job) authenticate(now time.Time, standing *gate.StandingRecord) Command {
-	if j.isHostCall() && j.sub.Caller == nil {
-		return j.refuse(now, gate.Refuse(gate.NotPermitted, "intent.class: host-call can't be submitted: its caller must repeat the call at the gateway"))
+	if j.sub.Intent.About().UsesCallersCredential && j.sub.Caller == nil {
+		why := fmt.Sprintf("intent.class: %s can't be submitted: its caller must repeat the call at the gateway", j.sub.Intent.Class)
+		return j.refuse(now, gate.Refuse(gate.NotPermitted, why))
 	}
 	auth, d := gate.Authenticate(now, j.run.policy, j.identity.Site, gate.Submission{
 		Intent: j.sub.Intent, Envelope: j.sub.Envelope, Parsed: j.run.unverified, Caller: j.sub.SubmittedBy,

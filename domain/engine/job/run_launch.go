@@ -236,7 +236,7 @@ func (j *Job) onLaunch(now time.Time, in LaunchDone) Command {
 		return j.interrupted(now, "the host could not be reached: "+in.Err.Error())
 	case host.IsDefinite(in.Err):
 		return j.fail(now, op.KindRejected, op.EffectNone, "the host refused and started nothing: "+in.Err.Error(), nil)
-	case j.isHostCall() && host.IsAnswered(in.Err):
+	case j.sub.Intent.About().Unverified && host.IsAnswered(in.Err):
 		return j.fail(now, op.KindTaskFailed, op.EffectUnknown, "the host answered with an error: "+in.Err.Error()+"; "+op.NotVerified, nil)
 	default:
 		// Nothing is proven, so nothing is recorded. The op stays launching until recovery finds out.

@@ -135,7 +135,7 @@ func AnswerFor(o *op.Op) Answer {
 		switch {
 		case o.Succeeded.Resolution != nil:
 			a.Detail = "it took effect, on the word of the people who settled it"
-		case o.Started.Class == op.HostCall:
+		case o.Started.Class.About().Unverified:
 			a.Detail = "the host has reported success; " + op.NotVerified
 		case len(a.LeftBehind) > 0:
 			a.Detail = "it took effect"

@@ -17,7 +17,7 @@ const Digest = "0a0b0c0d0e0f0a0b0c0d0e0f0a0b0c0d0e0f0a0b"
 
 // Classes returns the classes that have a request of their own, which is all but host-call.
 func Classes() []op.Class {
-	return slices.DeleteFunc(op.Classes(), func(c op.Class) bool { return c == op.HostCall })
+	return slices.DeleteFunc(op.Classes(), func(c op.Class) bool { return c.About().CarriesCall })
 }
 
 // Params returns the required parameters of a class for a target, with values by name.

@@ -20,7 +20,7 @@ import (
 func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	headline, losses := inWords(d)
 	fmt.Fprintf(w, "  %s\n", headline)
-	if d.Class == op.HostCall {
+	if d.Class.About().Unverified {
 		fmt.Fprint(w, "\n  Could be lost:\n")
 	} else {
 		fmt.Fprint(w, "\n  Lost for good:\n")
@@ -32,7 +32,8 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 		describeRestored(w, d.Params)
 	}
 	describeCall(w, d.Params)
-	if d.Class != op.HostCall || d.Params.Old != "" || d.Target.Guest != nil || d.Target.Volume != "" {
+	hasExpectations := d.Params.Old != "" || d.Target.Guest != nil || d.Target.Volume != ""
+	if hasExpectations || !d.Class.About().CarriesCall {
 		describeExpectations(w, d.Expect)
 	}
 	describeOldValues(w, d.Params)

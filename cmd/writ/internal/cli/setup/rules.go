@@ -209,7 +209,7 @@ func (p policyDraft) gaps() []gap {
 		_, allowed := covered[c]
 		g := gap{everydayRole, gate.Rule{On: like.On, Only: like.Only}}
 		switch {
-		case c == op.HostCall:
+		case c.About().GrantedByTopic:
 			missing := everyday.MissingTopics(doc)
 			if len(missing) == 0 {
 				continue
