@@ -126,7 +126,8 @@ func classTable() string {
 				}
 			}
 			fence := map[class.Protection]string{class.Respected: "can be confirmed"}[r.Protection]
-			if d.AtOnce(on) {
+			// Without a task, only a change of the guest's digest can stop a lost request.
+			if _, boundToDigest := d.Param("digest", on); d.AtOnce(on) && boundToDigest {
 				fence = "can be confirmed"
 			}
 			cells := request + " | %s | " + paramsOf(d, on) + " | " + cmp.Or(fence, "never confirmed")

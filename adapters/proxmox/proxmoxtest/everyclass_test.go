@@ -20,7 +20,7 @@ import (
 func TestEveryClassHasADriver(t *testing.T) {
 	for _, c := range optest.Classes() {
 		if executor.DriverOf(c) == nil {
-			t.Errorf("%s has no driver: write one in adapters/proxmox/executor, and list it in All (driver.go)", c)
+			t.Errorf("%s has no driver: write one in adapters/proxmox/executor, and list it in drivers (class_driver.go)", c)
 		}
 	}
 }
