@@ -122,12 +122,6 @@ func (h *Host) Unable(ctx context.Context, in op.Intent) op.Obstacles {
 // Executors returns an executor for each class that this Host can carry out.
 func (h *Host) Executors() map[op.Class]host.Executor { return h.launcher.Executors() }
 
-// LaunchVerdict marks a launch's error as definite if it proves that the host started nothing and never will; see
-// executor.LaunchVerdict.
-func LaunchVerdict(announced *op.Launching, err error) error {
-	return executor.LaunchVerdict(announced, err)
-}
-
 // AttemptRoles returns the roles for attempts' tokens of all classes under their default names, each with its only
 // privilege.
 func AttemptRoles() map[string]string {

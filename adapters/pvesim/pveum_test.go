@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
 )
 
 // The API shows the results of the commands.
@@ -18,20 +19,20 @@ func TestPveum(t *testing.T) {
 		"pveum acl modify / --users carol@pve --roles PVEAuditor --propagate 1",
 		"pveum acl delete / --users carol@pve --roles PVEAuditor",
 	} {
-		if _, err := r.sim.Pveum(line, ""); err != nil {
+		if _, err := pveumtest.Run(r.sim, line, ""); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := r.sim.Pveum("pveum passwd carol@pve", "secret word"); err != nil {
+	if _, err := pveumtest.Run(r.sim, "pveum passwd carol@pve", "secret word"); err != nil {
 		t.Fatal(err)
 	}
-	secret, err := r.sim.Pveum("pveum user token add carol@pve ci --privsep 0", "")
+	secret, err := pveumtest.Run(r.sim, "pveum user token add carol@pve ci --privsep 0", "")
 	if err != nil || secret == "" {
 		t.Fatalf("make a token: got %q, %v", secret, err)
 	}
 	check(t, "log in", r.call("POST", "/access/ticket", "", "username=carol@pve&password=secret+word").Status, 200)
 	check(t, "what it may", string(r.call("GET", "/access/permissions?userid=carol@pve!ci", admin, "").Body), `{"data":{"/vms":{"VM.Audit":0}}}`)
-	if _, err := r.sim.Pveum("pveum user token modify carol@pve ci --privsep 1", ""); err != nil {
+	if _, err := pveumtest.Run(r.sim, "pveum user token modify carol@pve ci --privsep 1", ""); err != nil {
 		t.Fatal(err)
 	}
 	check(t, "what it may once separated", string(r.call("GET", "/access/permissions?userid=carol@pve!ci", admin, "").Body), `{"data":{}}`)
@@ -58,7 +59,7 @@ func TestPveumRefuses(t *testing.T) {
 		"pveum user add a;reboot":                                      "not a pveum command",
 		"rm -rf /":                                                     "not a pveum command",
 	} {
-		if _, err := r.sim.Pveum(line, ""); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := pveumtest.Run(r.sim, line, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want it to say %q", line, err, want)
 		}
 	}

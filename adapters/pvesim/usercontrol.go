@@ -141,12 +141,9 @@ func (s *Sim) UserConfigSize() int {
 // FillUserConfig grows /etc/pve/user.cfg until free bytes are left. With less than 24, all requests fail.
 func (s *Sim) FillUserConfig(free int) { s.clock.Do(func() { s.cluster.Users.Fill(free) }) }
 
-// Pveum runs a pveum command as root: role add and modify, user add, passwd (input is the password), user token add
-// and modify, acl modify and delete. Adding what exists or changing what doesn't is an error. output is the secret of
-// a new token.
-func (s *Sim) Pveum(line, input string) (output string, err error) {
-	s.clock.Do(func() { output, err = s.cluster.Users.Pveum(line, input, s.cluster.Random.UUID) })
-	return output, err
+// EditUserConfig lets a function change users, roles and permissions. newSecret makes the secret of a token.
+func (s *Sim) EditUserConfig(edit func(users *cluster.UserConfig, newSecret func() string)) {
+	s.clock.Do(func() { edit(s.cluster.Users, s.cluster.Random.UUID) })
 }
 
 // Ticket returns a login cookie and CSRF token without a password. They are valid for two hours.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
@@ -42,7 +43,7 @@ func (w *doctorWorld) another(flags ...string) *doctorWorld {
 func (w *doctorWorld) obey(d doctor.Diagnosis) {
 	w.t.Helper()
 	for _, line := range d.Commands {
-		secret, err := w.sim.Pveum(line, doctorPassword)
+		secret, err := pveumtest.Run(w.sim, line, doctorPassword)
 		if d.FromNothing && err != nil && strings.Contains(err.Error(), "already exists") {
 			continue // as is said there
 		}

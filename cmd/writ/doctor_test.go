@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -167,7 +168,7 @@ func (w *doctorWorld) examine(code int, args ...string) doctor.Diagnosis {
 func (w *doctorWorld) setUp() {
 	w.t.Helper()
 	for _, line := range w.examine(console.ExitFailed).Commands {
-		secret, err := w.sim.Pveum(line, doctorPassword)
+		secret, err := pveumtest.Run(w.sim, line, doctorPassword)
 		w.must(err)
 		if secret != "" {
 			w.write("secret", secret)

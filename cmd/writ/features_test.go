@@ -4,7 +4,6 @@ import (
 	"encoding"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -214,13 +213,6 @@ func TestNewMembersSinceFourthReleaseHaveFeatures(t *testing.T) {
 // Releases ignore unknown streams, but reject an unknown event in a stream that they know.
 func TestNewEventTypesHaveFeatures(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "upgrade.md"))
-	must(t, err)
-	for _, f := range feature.All() {
-		if !op.Class(f.Name).Known() && !strings.Contains(string(page), "`"+f.Name+"`") { // it speaks of newer classes as one
-			t.Errorf("docs/upgrade.md does not say when %s is on record", f.Name)
-		}
-	}
 	var released []string
 	for _, release := range []string{"1", "2", "3", "4"} {
 		released = append(released, releasedMembers(t, release)...)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -85,7 +86,7 @@ func TestDoctorMovesRightsOfEarlierVersions(t *testing.T) {
 	w.guest(pvesim.QEMU, 151, nil)
 	backup := w.backup(151)
 	for _, line := range commands {
-		_, err := w.sim.Pveum(line, "")
+		_, err := pveumtest.Run(w.sim, line, "")
 		w.must(err)
 	}
 	wantSaid(t, mustRun(t, doctor...), "nothing beyond that", "read the configuration of ", "user writ-launch@pve listed those of qemu/15", "user writ-launch@pve read local:backup/")

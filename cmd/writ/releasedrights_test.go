@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
@@ -87,7 +88,7 @@ func clusterWithRights(t *testing.T, r *released, commands string) (sim *pvesim.
 	keys = "url: " + server.URL
 	for line := range strings.Lines(commands) {
 		const password = "correct horse"
-		secret, err := sim.Pveum(strings.TrimSpace(line), password)
+		secret, err := pveumtest.Run(sim, strings.TrimSpace(line), password)
 		must(t, err)
 		switch w := strings.Fields(line); {
 		case w[1] == "passwd":

@@ -74,7 +74,8 @@ func TestSocketConfirmsPasskeysWithTLS(t *testing.T) {
 	var made requests.NewPasskey
 	must(json.Unmarshal(reply.Body, &made))
 	for person, want := range map[string]int{"ben": 1, "anna": 0} {
-		if waiting, err := local.WaitingPasskeys(t.Context(), person); err != nil || len(waiting) != want {
+		var waiting requests.WaitingPasskeyList
+		if err := local.Get(t.Context(), "/v1/passkeys/"+person, &waiting); err != nil || len(waiting.Passkeys) != want {
 			t.Errorf("waiting passkeys of %s: got %v, %v, want %d", person, waiting, err, want)
 		}
 	}

@@ -183,9 +183,6 @@ func clientCalls(pattern string) (marks []mark) {
 	return marks
 }
 
-// All returns every feature.
-func All() []Feature { return slices.Clone(features) }
-
 var features = append([]Feature{
 	{"fence", "0.1.0", "a fence against a request that was lost in a crash", []mark{
 		{typ: op.TypeFenced}, {typ: op.TypeFenceReleased},

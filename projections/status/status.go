@@ -38,11 +38,6 @@ const (
 	Corrupt     State = "corrupt"
 )
 
-// States returns all states.
-func States() []State {
-	return []State{Started, Launching, TaskRunning, Succeeded, FailedClean, Failed, Voided, Corrupt}
-}
-
 // InFlight returns the states of ops that have begun and not ended.
 func InFlight() []State { return []State{Started, Launching, TaskRunning} }
 

@@ -123,7 +123,7 @@ func TestCorruptOps(t *testing.T) {
 			if got := s.all(status.Query{States: []status.State{status.Voided}}); len(got) != 1 || got[0].Nonce != viewtest.Nonce(2) || got[0].Corrupt != "" {
 				t.Errorf("voided ops: got %+v, want the second one untouched", got)
 			}
-			for _, state := range status.States() {
+			for _, state := range allStates {
 				if state != status.Corrupt && state != status.Voided {
 					if got := s.all(status.Query{States: []status.State{state}}); len(got) != 0 {
 						t.Errorf("%s ops: got %+v, want none", state, got)
@@ -352,4 +352,9 @@ func FuzzApply(f *testing.F) {
 			t.Errorf("got %+v, want the op of the event", got)
 		}
 	})
+}
+
+var allStates = []status.State{
+	status.Started, status.Launching, status.TaskRunning, status.Succeeded,
+	status.FailedClean, status.Failed, status.Voided, status.Corrupt,
 }

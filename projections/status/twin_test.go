@@ -179,7 +179,7 @@ func (p *past) ask() status.Query {
 	some := func() bool { return p.rand.IntN(3) == 0 }
 	if some() {
 		for range 1 + p.rand.IntN(3) {
-			q.States = append(q.States, status.States()[p.rand.IntN(len(status.States()))])
+			q.States = append(q.States, allStates[p.rand.IntN(len(allStates))])
 		}
 	}
 	if some() {

@@ -14,6 +14,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/golden"
 )
@@ -31,7 +32,7 @@ func newBypassRig(t *testing.T) *proxmoxtest.ClassRig {
 	for _, line := range []string{
 		"pveum acl modify / --users svc@pve --roles WritLook", "pveum acl modify /vms --users svc@pve --roles WritLookGuests",
 	} {
-		if _, err := r.Sim.Pveum(line, ""); err != nil {
+		if _, err := pveumtest.Run(r.Sim, line, ""); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/op/optest"
 	"github.com/writ-pve/writ/internal/golden"
@@ -67,7 +68,7 @@ func TestSetupFromNothing(t *testing.T) {
 		t.Cleanup(fresh.Close)
 		lines := r.Host.Access.Setup(allClasses()).Commands(nil)
 		for _, line := range lines {
-			if _, err := fresh.Pveum(line, "correct horse"); err != nil {
+			if _, err := pveumtest.Run(fresh, line, "correct horse"); err != nil {
 				t.Error(err)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -82,7 +83,7 @@ func TestServiceKeepsReadingWhileRightsMove(t *testing.T) {
 	}
 	check("with the released rights")
 	for _, line := range r.Host.Access.Setup(destroys).Commands(have) {
-		_, err := r.Sim.Pveum(line, "")
+		_, err := pveumtest.Run(r.Sim, line, "")
 		r.Add(err)
 		check("after " + line)
 	}

@@ -213,7 +213,7 @@ func (x *executor) send(ctx context.Context, t Attempt, as *api.Credential, p *t
 		}
 	}
 	if err != nil {
-		proof, err := verdict(d, t, fmt.Errorf("launch as %s: %w", announced.Credential, err))
+		proof, err := Verdict(d, t, fmt.Errorf("launch as %s: %w", announced.Credential, err))
 		if p != nil && host.IsDefinite(err) {
 			p.discard(ctx) // it is unused but still valid
 		}
@@ -320,11 +320,12 @@ func (x *executor) announced(l *op.Launching) (Attempt, error) {
 	if l != nil && l.Class != x.driver.Class {
 		return Attempt{}, fmt.Errorf("class %q is not %s", api.Clip(string(l.Class)), x.driver.Class)
 	}
-	_, t, err := announcedAttempt(l)
+	_, t, err := AnnouncedAttempt(l)
 	return t, err
 }
 
-func announcedAttempt(l *op.Launching) (*Driver, Attempt, error) {
+// AnnouncedAttempt returns the driver and the attempt of an announced launch.
+func AnnouncedAttempt(l *op.Launching) (*Driver, Attempt, error) {
 	if l == nil {
 		return nil, Attempt{}, errors.New("nothing was announced")
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox/api"
 	"github.com/writ-pve/writ/domain/host"
-	"github.com/writ-pve/writ/domain/op"
 )
 
 // rule is a kind of failure that proves that the host has started nothing for the request and never will.
@@ -75,8 +74,8 @@ func onStatus(status int, proves func(Attempt, *api.StatusError) bool) func(Atte
 	}
 }
 
-// verdict marks a launch's error as definite if a rule applies, and returns the rule's source.
-func verdict(d *Driver, a Attempt, err error) (source string, marked error) {
+// Verdict marks a launch's error as definite if a rule applies, and returns the rule's source.
+func Verdict(d *Driver, a Attempt, err error) (source string, marked error) {
 	for _, r := range rules(d.Refusals) {
 		if r.proves(a, err) {
 			return r.source, host.Definite(err)
@@ -100,15 +99,3 @@ var anyForkTexts = api.WholeTexts(
 	`starting worker failed: [^\n]*`,
 	`Unable to load access control list: [^\n]*`,
 )
-
-// LaunchVerdict marks the error of an announced launch as definite if it proves that the host started nothing and
-// never will, and otherwise returns it unchanged. The executors use it, and so do callers that send an announced
-// request in other ways. Only a *StatusError or *RequestError can be definite.
-func LaunchVerdict(announced *op.Launching, err error) error {
-	d, a, bad := announcedAttempt(announced)
-	if bad != nil {
-		return err
-	}
-	_, marked := verdict(d, a, err)
-	return marked
-}

@@ -3,6 +3,7 @@ package proxmoxtest
 import (
 	"github.com/writ-pve/writ/adapters/proxmox/access"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/pveumtest"
 	"github.com/writ-pve/writ/adapters/pvesim/storage"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -17,7 +18,7 @@ func (r *ClassRig) SetUp(classes map[op.Class]access.Reach) {
 	}
 	setup := r.Host.Access.Setup(classes)
 	for _, line := range setup.Commands(have) {
-		if _, err := r.Sim.Pveum(line, "correct horse"); err != nil {
+		if _, err := pveumtest.Run(r.Sim, line, "correct horse"); err != nil {
 			r.T.Fatal(err)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/api"
+	pve "github.com/writ-pve/writ/adapters/proxmox/executor"
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -268,7 +268,11 @@ func (x executor) send(ctx context.Context, sent *sent, t *token, l *op.Launchin
 	default:
 		err = &api.RequestError{Method: "DELETE", Path: l.Request.Path, Written: !errors.Is(err, errLost), Err: err}
 	}
-	return "", proxmox.LaunchVerdict(l, err)
+	driver, attempt, invalid := pve.AnnouncedAttempt(l)
+	if invalid == nil {
+		_, err = pve.Verdict(driver, attempt, err)
+	}
+	return "", err
 }
 
 // retire voids the attempt's token, or makes a void one. It returns the comment that was there.

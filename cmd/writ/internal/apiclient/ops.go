@@ -120,20 +120,6 @@ func (c *Client) Applied(ctx context.Context, query url.Values) (ops.AppliedList
 	return list, err
 }
 
-// OpsInFlight returns all operations that are in flight or corrupt.
-func (c *Client) OpsInFlight(ctx context.Context) (ops.OpList, error) {
-	query := url.Values{"state": {UnendedStates}, "limit": {strconv.Itoa(pageOfOps)}}
-	all, err := c.Ops(ctx, query)
-	for next := all.Next; err == nil && next != ""; {
-		query.Set("cursor", next)
-		var page ops.OpList
-		page, err = c.Ops(ctx, query)
-		all.Ops, next = append(all.Ops, page.Ops...), page.Next
-	}
-	all.Next = ""
-	return all, err
-}
-
 // Recovery returns the operations in flight and why they are.
 func (c *Client) Recovery(ctx context.Context) (ops.Recovery, error) {
 	var r ops.Recovery

@@ -15,14 +15,6 @@ import (
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
-// WaitingPasskeys returns a person's passkeys that wait to be confirmed, oldest first. It leaves out their
-// numbers, which must come from the person.
-func (c *Client) WaitingPasskeys(ctx context.Context, person string) ([]requests.WaitingPasskey, error) {
-	var list requests.WaitingPasskeyList
-	err := c.Get(ctx, "/v1/passkeys/"+url.PathEscape(person), &list)
-	return list.Passkeys, err
-}
-
 // A ConfirmedPasskey is in the policy in force.
 type ConfirmedPasskey struct {
 	requests.NewPasskey

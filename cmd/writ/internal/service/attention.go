@@ -79,7 +79,7 @@ func (s *Service) launchingAttention(context.Context) ([]attention.Entry, error)
 			Kind: attention.Halted, Text: "No operation starts: " + why.Error(), Remedy: remedy, Notify: attention.Elsewhere,
 		}}, nil
 	}
-	if route.Ended(s.engine.Ready()) {
+	if route.Ended(s.Ready()) {
 		return nil, nil
 	}
 	return []attention.Entry{{

@@ -19,7 +19,7 @@ func (s *Service) watchOutside(ctx context.Context) error {
 	ctx = s.untilClosed(ctx)
 	s.running.Go(func() {
 		select {
-		case <-s.engine.Ready(): // an old copy of the ledger never gets there, and would miss its own operations
+		case <-s.Ready(): // an old copy of the ledger never gets there, and would miss its own operations
 		case <-ctx.Done():
 		}
 		s.eachTerm(ctx, func(ctx context.Context, leads bool) {

@@ -29,7 +29,7 @@ func (s *Service) watchRelease(ctx context.Context) error {
 	s.releases = releases{service: s, book: hostversion.NewBook(s.Store, clock.System{})}
 	s.running.Go(func() {
 		select {
-		case <-s.engine.Ready():
+		case <-s.Ready():
 		case <-ctx.Done():
 			return
 		}

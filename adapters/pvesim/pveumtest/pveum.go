@@ -1,4 +1,5 @@
-package cluster
+// Package pveumtest runs pveum commands against the simulator, so that tests can follow what writ tells operators to type.
+package pveumtest
 
 import (
 	"errors"
@@ -6,6 +7,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
 var shellWord = regexp.MustCompile(`^(?:'([^']*)'|([A-Za-z0-9@._/,=:-]+))(?: +|$)`)
@@ -41,15 +45,18 @@ func pveumArgs(words []string) (args []string, opts map[string]string, err error
 	return args, opts, nil
 }
 
-// Pveum runs a pveum command as root. input is the password that it asks for, and secret makes that of a new token.
-func (a *UserConfig) Pveum(line, input string, secret func() string) (output string, err error) {
+// Run runs a pveum command as root: role add and modify, user add, passwd (input is the password), user token add and modify,
+// acl modify and delete. Adding what exists or changing what doesn't is an error. output is the secret of a new token.
+func Run(sim *pvesim.Sim, line, input string) (output string, err error) {
 	words, err := shellWords(line)
 	if err != nil || len(words) == 0 || words[0] != "pveum" {
 		return "", fmt.Errorf("%q is not a pveum command", line)
 	}
 	args, opts, err := pveumArgs(words[1:])
 	if err == nil {
-		output, err = a.pveum(args, opts, input, secret)
+		sim.EditUserConfig(func(a *cluster.UserConfig, secret func() string) {
+			output, err = pveum(a, args, opts, input, secret)
+		})
 	}
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", line, err)
@@ -57,16 +64,16 @@ func (a *UserConfig) Pveum(line, input string, secret func() string) (output str
 	return output, nil
 }
 
-func (a *UserConfig) pveum(args []string, opts map[string]string, input string, secret func() string) (string, error) {
+func pveum(a *cluster.UserConfig, args []string, opts map[string]string, input string, secret func() string) (string, error) {
 	verb := strings.Join(args[:min(2, len(args))], " ")
 	switch {
 	case len(args) == 3 && (verb == "role add" || verb == "role modify"):
-		return "", a.pveumRole(args[2], verb == "role add", opts)
+		return "", pveumRole(a, args[2], verb == "role add", opts)
 	case len(args) == 3 && verb == "user add":
 		if a.Users[args[2]] != nil {
 			return "", fmt.Errorf("user '%s' already exists", args[2])
 		}
-		a.Users[args[2]] = &User{Tokens: map[string]*Token{}}
+		a.Users[args[2]] = &cluster.User{Tokens: map[string]*cluster.Token{}}
 		a.Changed()
 		return "", nil
 	case len(args) == 2 && args[0] == "passwd":
@@ -77,34 +84,34 @@ func (a *UserConfig) pveum(args []string, opts map[string]string, input string, 
 		u.Password = input
 		return "", nil
 	case len(args) == 5 && verb == "user token":
-		return a.pveumToken(args[2], args[3], args[4], opts, secret)
+		return pveumToken(a, args[2], args[3], args[4], opts, secret)
 	case len(args) == 3 && (verb == "acl modify" || verb == "acl delete"):
-		return "", a.pveumACL(args[2], verb == "acl delete", opts)
+		return "", pveumACL(a, args[2], verb == "acl delete", opts)
 	}
 	return "", errors.New("no such command")
 }
 
-func (a *UserConfig) pveumRole(name string, add bool, opts map[string]string) error {
+func pveumRole(a *cluster.UserConfig, name string, add bool, opts map[string]string) error {
 	switch {
 	case add && a.Roles[name] != nil:
 		return fmt.Errorf("role '%s' already exists", name)
 	case !add && a.Roles[name] == nil:
 		return fmt.Errorf("role '%s' does not exist", name)
-	case BuiltinRoles()[name] != nil:
+	case cluster.BuiltinRoles()[name] != nil:
 		return fmt.Errorf("auto-generated role '%s' cannot be modified", name)
 	}
-	privs := SplitList(opts["privs"])
+	privs := cluster.SplitList(opts["privs"])
 	for _, p := range privs {
 		if !a.Roles["Administrator"][p] {
 			return fmt.Errorf("invalid privilege '%s'", p)
 		}
 	}
-	a.Roles[name] = PrivilegeSet(privs)
+	a.Roles[name] = cluster.PrivilegeSet(privs)
 	a.Changed()
 	return nil
 }
 
-func (a *UserConfig) pveumToken(verb, userid, name string, opts map[string]string, secret func() string) (string, error) {
+func pveumToken(a *cluster.UserConfig, verb, userid, name string, opts map[string]string, secret func() string) (string, error) {
 	u := a.Users[userid]
 	if u == nil {
 		return "", fmt.Errorf("no such user ('%s')", userid)
@@ -112,7 +119,7 @@ func (a *UserConfig) pveumToken(verb, userid, name string, opts map[string]strin
 	t := u.Tokens[name]
 	switch {
 	case verb == "add" && t == nil:
-		made := Token{Secret: secret(), Privsep: opts["privsep"] != "0"}
+		made := cluster.Token{Secret: secret(), Privsep: opts["privsep"] != "0"}
 		a.PutToken(userid+"!"+name, made)
 		return made.Secret, nil
 	case verb == "modify" && t != nil:
@@ -124,20 +131,20 @@ func (a *UserConfig) pveumToken(verb, userid, name string, opts map[string]strin
 	return "", fmt.Errorf("token '%s' of user '%s' can't be the object of %s", name, userid, verb)
 }
 
-func (a *UserConfig) pveumACL(path string, remove bool, opts map[string]string) error {
-	if path = NormalizePath(path); path == "" {
+func pveumACL(a *cluster.UserConfig, path string, remove bool, opts map[string]string) error {
+	if path = cluster.NormalizePath(path); path == "" {
 		return errors.New("invalid ACL path")
 	}
-	who := slices.Concat(SplitList(opts["users"]), SplitList(opts["tokens"]))
+	who := slices.Concat(cluster.SplitList(opts["users"]), cluster.SplitList(opts["tokens"]))
 	if len(who) == 0 {
 		return errors.New("either 'users', 'groups' or 'tokens' is required")
 	}
-	for _, role := range SplitList(opts["roles"]) {
+	for _, role := range cluster.SplitList(opts["roles"]) {
 		if a.Roles[role] == nil {
 			return fmt.Errorf("role '%s' does not exist", role)
 		}
 		for _, id := range who {
-			userid, tok := SplitToken(id)
+			userid, tok := cluster.SplitToken(id)
 			if a.Users[userid] == nil || tok != "" && a.Token(id) == nil {
 				return fmt.Errorf("no such user or token '%s'", id)
 			}

@@ -1,0 +1,4 @@
+package feature
+
+// All returns every feature.
+func All() []Feature { return features }
