@@ -1,9 +1,9 @@
-// Package refusal has the two errors with which the request desk and the keeper of the recycle bin turn a caller down.
+// Package refusal has the two errors with which the desks and the keeper of the recycle bin turn a caller down.
 package refusal
 
 import "fmt"
 
-// Reasons that both use.
+// Reasons that the request desk and the keeper share.
 const (
 	InFlight = "in-flight" // too late: the op is on record
 	NotFound = "not-found" // the target

@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/signedop"
 )
 
@@ -52,12 +53,11 @@ type Resolution struct {
 }
 
 // A RefusedError says why a resolution was not kept.
-type RefusedError struct {
-	Reason gate.Reason
-	Detail string
-}
+type RefusedError = refusal.RefusedError
 
-func (e *RefusedError) Error() string { return e.Detail }
+func refused(reason gate.Reason, why string) error {
+	return &RefusedError{Reason: string(reason), Why: why}
+}
 
 // Config is what a Book needs.
 type Config struct {
@@ -83,21 +83,21 @@ func (b *Book) Sign(ctx context.Context, caller string, n op.Nonce, envelope []b
 	now := b.cfg.Clock.Now()
 	u, err := signedop.ParseResolution(envelope)
 	if err != nil {
-		return Resolution{}, &RefusedError{gate.Malformed, err.Error()}
+		return Resolution{}, refused(gate.Malformed, err.Error())
 	}
 	if u.Nonce() != n {
-		return Resolution{}, &RefusedError{gate.Malformed, "nonce: the resolution is about another operation"}
+		return Resolution{}, refused(gate.Malformed, "nonce: the resolution is about another operation")
 	}
 	if r, why := gate.CheckResolution(now, policy, b.cfg.Identity.Site, u.UnverifiedResolution()); r != "" {
-		return Resolution{}, &RefusedError{r, why}
+		return Resolution{}, refused(r, why)
 	}
 	signatures := gate.CountResolutionApprovals(now, policy, u).Signatures
 	if len(signatures) == 0 {
-		return Resolution{}, &RefusedError{gate.Unsigned, "the resolution has no signature"}
+		return Resolution{}, refused(gate.Unsigned, "the resolution has no signature")
 	}
 	for _, s := range signatures {
 		if s.Fault != "" {
-			return Resolution{}, &RefusedError{gate.Reason(s.Fault), s.Why}
+			return Resolution{}, refused(gate.Reason(s.Fault), s.Why)
 		}
 	}
 	kept, err := journal.New(b.cfg.Store, b.cfg.Clock, stream(n)).Update(ctx, func(s state) (journal.Event, error) {
@@ -106,10 +106,8 @@ func (b *Book) Sign(ctx context.Context, caller string, n op.Nonce, envelope []b
 		case slices.EqualFunc(s.envelopes, merged, bytes.Equal):
 			return nil, nil // on record
 		case s.events >= maxEvents:
-			return nil, &RefusedError{
-				gate.Malformed, fmt.Sprintf("%d signatures for this operation are on record, and none of them settled it: submit the resolution with all its signatures",
-					maxEvents),
-			}
+			return nil, refused(gate.Malformed, fmt.Sprintf(
+				"%d signatures for this operation are on record, and none of them settled it: submit the resolution with all its signatures", maxEvents))
 		}
 		return Signed{Envelope: envelope, HandedInBy: caller, Instance: b.cfg.Identity.Instance, At: now.UTC()}, nil
 	})

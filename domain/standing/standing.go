@@ -29,6 +29,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 )
 
 // An Asked is an op that a client wants to order on its own.
@@ -84,20 +85,13 @@ func (e *NotReadyError) Error() string { return strings.Join(e.Why, "; ") }
 
 // An UnavailableError is temporary: another instance leads, or the ledger or the host can't be
 // reached. Another try with the same nonce still counts the op once.
-type UnavailableError struct{ Why string }
-
-func (e *UnavailableError) Error() string { return e.Why }
+type UnavailableError = refusal.UnavailableError
 
 // ErrNotFound says that the ledger has no such standing order.
 var ErrNotFound = errors.New("no such standing order is on record")
 
 // A RefusedError says why a standing order, or the end of a freeze, was rejected.
-type RefusedError struct {
-	Reason string // one word for programs: one of the gate's reasons, or one of this package
-	Why    string // what is wrong, and what to do
-}
-
-func (e *RefusedError) Error() string { return e.Why }
+type RefusedError = refusal.RefusedError
 
 // An Orderer submits ops that a standing order covers; a *Desk does. Its errors are ErrNotCovered,
 // wrapped, a *NotReadyError or an *UnavailableError.

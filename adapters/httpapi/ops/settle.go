@@ -174,7 +174,7 @@ func (a *recoveryAPI) sign(ctx context.Context, in *resolveInput) (*resolutionOu
 	}
 	r, err := a.settlements.Sign(ctx, route.CallerFrom(ctx).Name, n, raw)
 	if refused, ok := errors.AsType[*settlement.RefusedError](err); ok {
-		return nil, route.NewProblem(http.StatusForbidden, string(refused.Reason), refused.Detail)
+		return nil, route.NewProblem(http.StatusForbidden, refused.Reason, refused.Why)
 	}
 	if err != nil {
 		return nil, a.Fault(ctx, "store a signed resolution", err)

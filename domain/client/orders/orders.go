@@ -24,6 +24,7 @@ import (
 	"github.com/writ-pve/writ/domain/host"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/refusal"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/standing"
 )
@@ -132,14 +133,10 @@ func NewDesk(ctx context.Context, cfg Config) *Desk {
 }
 
 // A RefusedError says why an order is refused. An immediate retry is refused too.
-type RefusedError struct{ Why string }
+type RefusedError = refusal.RefusedError
 
-func (e *RefusedError) Error() string { return e.Why }
-
-// An UnavailableError says why it can't be told or done now. Asked again, it is the same order.
-type UnavailableError struct{ Why string }
-
-func (e *UnavailableError) Error() string { return e.Why }
+// An UnavailableError is temporary. A repeated call continues the same order.
+type UnavailableError = refusal.UnavailableError
 
 // ErrNoGuest says that the host has no such guest, as a quorate cluster says.
 var ErrNoGuest = errors.New("the host has no such guest")
@@ -377,10 +374,10 @@ func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (t Task, m clie
 		made = &client.Ordered{Nonce: n, Intent: w.in, Guest: w.guest, Needless: w.needless, UPID: d.cfg.UPID(w.by, w.in, now, taskSuffix(n))}
 		return made, nil
 	})
-	var refusal *RefusedError
+	var final *RefusedError
 	switch {
-	case errors.As(err, &refusal):
-		return Task{}, m, refusal
+	case errors.As(err, &final):
+		return Task{}, m, final
 	case err != nil:
 		return Task{}, m, unavailable("the order can't be put on record: %v; nothing was done", err)
 	case no != nil:
