@@ -105,7 +105,7 @@ func (t *mailer) Send(ctx context.Context, n notice.Notice) error {
 	if err == nil || msg.IsDelivered() { // an error after the server has taken the mail doesn't matter
 		return nil
 	}
-	if finally(err) {
+	if isPermanent(err) {
 		return &notice.RefusedError{Why: fmt.Sprintf("%s refused a mail to %s: %v", t.host, t.m.To, err)}
 	}
 	return fmt.Errorf("send to %s by %s: %w", t.m.To, t.host, err)
@@ -165,9 +165,9 @@ func ownName(ctx context.Context, local net.Addr, hostname func() (string, error
 	return "localhost.localdomain"
 }
 
-// finally reports whether the server will never accept this mail for this recipient. If it refuses
+// isPermanent reports whether the server will never accept this mail for this recipient. If it refuses
 // the greeting, the sign-in or the sender, the configuration is wrong, and may be corrected.
-func finally(err error) bool {
+func isPermanent(err error) bool {
 	var refused *mail.SendError
 	if !errors.As(err, &refused) || refused.ErrorCode()/100 != 5 {
 		return false

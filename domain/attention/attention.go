@@ -68,8 +68,8 @@ type Timing int
 
 // The timings.
 const (
-	// AtOnce is for entries whose subject differs each time that they appear. They get one notice, even across restarts.
-	AtOnce Timing = iota
+	// WhenFirstSeen is for entries whose subject differs each time that they appear. They get one notice, even across restarts.
+	WhenFirstSeen Timing = iota
 	// IfLasting is for entries that come and go. They get one notice each time that they last for [Patience].
 	IfLasting
 	// Elsewhere is for entries whose cause has a notice of its own kind.

@@ -31,7 +31,7 @@ func (t *Tracker) Update(entries []Entry, now time.Time) (due []Occurrence) {
 		}
 		t.since[key] = since
 		switch {
-		case e.Notify == AtOnce:
+		case e.Notify == WhenFirstSeen:
 			due = append(due, Occurrence{e, key, since})
 		case e.Notify == IfLasting && now.Sub(since) >= Patience:
 			due = append(due, Occurrence{e, fmt.Sprint(key, " ", since.Unix()), since})

@@ -28,11 +28,11 @@ func opStarted(e *op.Started) string {
 }
 
 func opTaskRunning(e *op.TaskRunning) string {
-	atOnce := e.Class.On(e.Target).AtOnce(e.Target.Kind())
+	synchronous := e.Class.On(e.Target).Synchronous(e.Target.Kind())
 	switch {
-	case atOnce && e.Adopted:
+	case synchronous && e.Adopted:
 		return "recovery found the change at the host"
-	case atOnce:
+	case synchronous:
 		return "the host has carried it out"
 	case e.UPID == "" && e.Adopted:
 		return "people settled that the host accepted it; its task is unknown"

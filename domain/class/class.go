@@ -120,9 +120,9 @@ func Find(name string, on Kind) *Description {
 	return first
 }
 
-// AtOnce reports whether the host carries out the request before it answers, without a task. The target alone then shows what
+// Synchronous reports whether the host carries out the request before it answers, without a task. The target alone then shows what
 // became of the request.
-func (d *Description) AtOnce(k Kind) bool {
+func (d *Description) Synchronous(k Kind) bool {
 	r, acts := d.Requests[k]
 	return acts && r.Task == ""
 }

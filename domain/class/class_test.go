@@ -127,7 +127,7 @@ func classTable() string {
 			}
 			fence := map[class.Protection]string{class.Respected: "can be confirmed"}[r.Protection]
 			// Without a task, only a change of the guest's digest can stop a lost request.
-			if _, boundToDigest := d.Param("digest", on); d.AtOnce(on) && boundToDigest {
+			if _, boundToDigest := d.Param("digest", on); d.Synchronous(on) && boundToDigest {
 				fence = "can be confirmed"
 			}
 			cells := request + " | %s | " + paramsOf(d, on) + " | " + cmp.Or(fence, "never confirmed")

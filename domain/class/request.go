@@ -12,7 +12,7 @@ type Request struct {
 	Path   string
 	// Must are the required parameters, and May the optional ones. No others are allowed.
 	Must, May map[string]string
-	// Task is the type of the host's task; empty if it starts none (see [Description.AtOnce]).
+	// Task is the type of the host's task; empty if it starts none (see [Description.Synchronous]).
 	Task string
 	// Protection is how a guest's protection affects the request.
 	Protection Protection

@@ -30,7 +30,7 @@ func newStillHost(seen op.Observed) *stillHost {
 	h := &stillHost{Host: hosttest.New(), seen: seen}
 	h.Tasks["UPID"] = host.Task{Phase: host.TaskEnded, ExitStatus: "OK"}
 	h.Launcher = func(_ *hosttest.Host, l *op.Launching) (string, error) {
-		if l.Class.On(l.Target).AtOnce(l.Target.Kind()) {
+		if l.Class.On(l.Target).Synchronous(l.Target.Kind()) {
 			return "", nil
 		}
 		return "UPID", nil

@@ -256,7 +256,7 @@ func (x *executor) checkRefusal(ctx context.Context, announced *op.Launching, re
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 	defer cancel()
-	if announced.Class.On(announced.Target).AtOnce(announced.Target.Kind()) {
+	if announced.Class.On(announced.Target).Synchronous(announced.Target.Kind()) {
 		if f, err := x.Probe(ctx, announced, "", nil); err != nil || f.Evidence.Effect == op.EffectDone {
 			return fmt.Errorf("%v; yet the guest may have been changed: then the request was delivered more than once", refusal)
 		}

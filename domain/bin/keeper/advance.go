@@ -18,9 +18,9 @@ import (
 type urgency uint8
 
 const (
-	onTime  urgency = iota // by Reconcile, which spreads routine reads, and pauses after failures
-	atOnce                 // a person has acted on it
-	refresh                // a person is about to give it another order: it is looked at, but its present order isn't released
+	onTime      urgency = iota // by Reconcile, which spreads routine reads, and pauses after failures
+	personActed                // so it is taken up now
+	refresh                    // a person is about to give it another order: it is looked at, but its present order isn't released
 )
 
 // maxSteps limits the steps in a row. The longest way, from a new order to its launch, has about ten.
@@ -41,7 +41,7 @@ type advance struct {
 
 // Advance moves a guest on as far as possible after a person has acted on it, and returns its state.
 func (k *Keeper) Advance(ctx context.Context, epoch uint64, stream string) (bin.Guest, error) {
-	return k.advance(ctx, epoch, stream, atOnce)
+	return k.advance(ctx, epoch, stream, personActed)
 }
 
 // Refresh looks at a guest, and records what has become of it. It doesn't release the guest's order.
@@ -56,7 +56,7 @@ func (k *Keeper) advance(ctx context.Context, epoch uint64, stream string, u urg
 	k.editGuestEntry(stream, func(entry *guestEntry) {
 		turn = entry.lock
 		entry.readWanted = entry.readWanted || u == refresh
-		if u == atOnce {
+		if u == personActed {
 			entry.failures, entry.retryAt = 0, time.Time{}
 		}
 	})

@@ -50,7 +50,7 @@ func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason
 	}
 	// The keep is on record. If a step fails from here on, the request shows why, and Reconcile tries again.
 	k.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = true })
-	if now, _ := k.advance(ctx, epoch, g.Stream, atOnce); now.State == bin.StateGone {
+	if now, _ := k.advance(ctx, epoch, g.Stream, personActed); now.State == bin.StateGone {
 		return g, isGone(g)
 	}
 	return g, nil

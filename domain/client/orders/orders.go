@@ -192,7 +192,7 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		case by.Shared != nil && w.needless:
 			return Task{}, refused("it is not running")
 		case by.Shared == nil && !w.needless:
-			w.obstacle = d.atAGlance(ctx, w) // for several guests, the task's log says which ones can't
+			w.obstacle = d.obstacleInConfig(ctx, w) // for several guests, the task's log says which ones can't
 		}
 	}
 	var err error

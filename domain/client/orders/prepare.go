@@ -72,7 +72,7 @@ func (d *Desk) awaitPrepared(ctx context.Context, n op.Nonce) error {
 }
 
 // prepare carries an order on in the background, once for all who want the same.
-func (d *Desk) prepare(o *client.Order, wished func(ctx context.Context) (opCall, client.Meaning, error)) {
+func (d *Desk) prepare(o *client.Order, readCall func(ctx context.Context) (opCall, client.Meaning, error)) {
 	if !d.startPreparing(o.Nonce) {
 		return
 	}
@@ -80,7 +80,7 @@ func (d *Desk) prepare(o *client.Order, wished func(ctx context.Context) (opCall
 		defer d.finishPreparing(o.Nonce)
 		ctx, cancel := context.WithTimeout(d.serviceCtx, prepareTime)
 		defer cancel()
-		w, m, err := wished(ctx)
+		w, m, err := readCall(ctx)
 		if err == nil {
 			err = d.runOrAsk(ctx, w, o, m)
 		}
@@ -192,8 +192,8 @@ func (d *Desk) hasOrderedStop(ctx context.Context, w opCall) (stops bool) {
 	})
 }
 
-// atAGlance returns what keeps an op from running, as far as a guest's configuration and status show it.
-func (d *Desk) atAGlance(ctx context.Context, w opCall) error {
+// obstacleInConfig returns what keeps an op from running, as far as a guest's configuration and status show it.
+func (d *Desk) obstacleInConfig(ctx context.Context, w opCall) error {
 	obstacles := host.QuickObstacles(w.in, w.seen)
 	if len(obstacles) > 0 && obstacles[0].On(op.FieldProtection) {
 		if err := d.binRefusal(ctx, w); err != nil {

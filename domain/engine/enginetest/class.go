@@ -75,10 +75,10 @@ func (c Class) Shows(s State) bool {
 	return c.marks && s != Untouched && (c.Class != op.GuestDestroy || s == Done)
 }
 
-// AtOnce reports whether the host carries out the request before it answers. If the class is guarded, the request names the
+// Synchronous reports whether the host carries out the request before it answers. If the class is guarded, the request names the
 // guest's digest, so it fails once the configuration has changed.
-func (c Class) AtOnce() bool {
-	return c.On(op.Target{}).AtOnce(class.VM) || c.On(op.Target{}).AtOnce(class.Volume)
+func (c Class) Synchronous() bool {
+	return c.On(op.Target{}).Synchronous(class.VM) || c.On(op.Target{}).Synchronous(class.Volume)
 }
 
 // Over reports whether no request can ever act on the target again.

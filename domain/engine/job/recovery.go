@@ -103,7 +103,7 @@ func (j *Job) findTask() Command {
 
 func (j *Job) isSynchronous() bool {
 	t := j.op.Started.Target
-	return j.op.Started.Class.On(t).AtOnce(t.Kind())
+	return j.op.Started.Class.On(t).Synchronous(t.Kind())
 }
 
 func (j *Job) onTasksFound(now time.Time, in TasksFound) Command {

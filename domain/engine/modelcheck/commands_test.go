@@ -316,10 +316,10 @@ func (t turn) launchAnswer(revoke func(*state)) {
 		noAnswer.Err = host.Definite(errNoAnswer)
 	}
 	r := t.s.host.requests[i]
-	atOnce := t.s.host.class.AtOnce()
+	synchronous := t.s.host.class.Synchronous()
 	switch r.at {
 	case working, ended, childLives:
-		if atOnce {
+		if synchronous {
 			t.result("learns that it is done", job.LaunchDone{})
 			break
 		}
@@ -366,7 +366,7 @@ func (t turn) takeTask(c job.TakeTask) {
 
 // raiseFence voids the token, and then protects the guest.
 func (t turn) raiseFence(c job.RaiseFence) {
-	if t.active().stage == 0 && t.s.host.class.AtOnce() && t.s.host.class.Guarded {
+	if t.active().stage == 0 && t.s.host.class.Synchronous() && t.s.host.class.Guarded {
 		t.stage("needs no void token", 1)
 		return
 	}

@@ -79,7 +79,7 @@ func (h *fakeHost) receive(r *request) {
 	if (h.shared || h.tokens[r.attempt] == tokenValid) && !h.class.Over(h.target) && !h.holdsBack() {
 		r.at = accepted
 	}
-	if r.at == accepted && h.class.AtOnce() {
+	if r.at == accepted && h.class.Synchronous() {
 		if h.end(r, exitOK); r.exit != exitOK {
 			r.at = refused
 		}
@@ -129,7 +129,7 @@ func (h *fakeHost) change(r *request, to enginetest.State) {
 // mayAct reports whether a request of an attempt can still change the target, whatever the host and
 // people do next.
 func (h *fakeHost) mayAct(attempt uint8) bool {
-	if h.class.AtOnce() && h.class.Guarded && (h.protected || h.target != enginetest.Untouched) {
+	if h.class.Synchronous() && h.class.Guarded && (h.protected || h.target != enginetest.Untouched) {
 		return false // the digest has changed
 	}
 	return !h.class.Over(h.target) && slices.ContainsFunc(h.requests, func(r request) bool {
@@ -222,7 +222,7 @@ func (w *world) hostFaults(s *state, add func(move, *state)) {
 	atWork := func(r request) bool {
 		return r.at == working || r.at == childLives || r.at == accepted && w.flaw != liftsEarly
 	}
-	if h.protected && !h.class.AtOnce() && !w.inFlight(s) && !slices.ContainsFunc(h.requests, atWork) {
+	if h.protected && !h.class.Synchronous() && !w.inFlight(s) && !slices.ContainsFunc(h.requests, atWork) {
 		then(lifting, "people: lift the protection", func(n *state) { n.host.protected = false })
 	}
 }
@@ -338,7 +338,7 @@ func (h *fakeHost) protect(recorded *op.Fenced, lifts bool) host.Fence {
 	case h.class.Over(h.target) || h.class.Class == op.RestoreOverwrite && h.target != enginetest.Untouched:
 		return host.Fence{Gone: true, Reasons: []string{"there is no guest to protect"}}
 	}
-	if h.class.AtOnce() { // it changes the digest, for good
+	if h.class.Synchronous() { // it changes the digest, for good
 		f := host.Fence{Confirmed: true, Reasons: []string{"the configuration has changed"}}
 		if h.target == enginetest.Untouched {
 			h.protected = true

@@ -134,7 +134,7 @@ func (w *world) judgeEnd(s *state) (end, wrong string) {
 	case s.disturbed:
 	case !last.ends() && s.instances[s.leads[len(s.leads)-1]].rechecked && !w.undecided(s, last):
 		return end, "the op is left to people, but the host shows what its attempt did"
-	case (last.Type == "OpFenceReleased" || last.Effect == "none") && w.bounds.lifts && s.host.protected && !s.host.class.AtOnce():
+	case (last.Type == "OpFenceReleased" || last.Effect == "none") && w.bounds.lifts && s.host.protected && !s.host.class.Synchronous():
 		return end, "the writ can run again, but the guest is still protected"
 	}
 	return end, ""

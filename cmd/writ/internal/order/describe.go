@@ -54,8 +54,8 @@ func Describe(w io.Writer, d signedop.Document, now time.Time) {
 	describeTerm(w, "Valid", validity(d.NotBefore, d.ExpiresAt, now))
 }
 
-// AtOnce tells a signer that an operation takes data that can't be brought back. Describe prints it where it applies.
-const AtOnce = "at once, no recycle bin"
+// NoRecycleBin tells a signer that an operation takes data that can't be brought back. Describe prints it where it applies.
+const NoRecycleBin = "at once, no recycle bin"
 
 // WarnOfNoUndo prints a banner if a writ takes data past the recycle bin.
 func WarnOfNoUndo(w io.Writer, d signedop.Document) {
@@ -72,7 +72,7 @@ func withoutBin(d signedop.Document, now time.Time) string {
 	case d.NotBefore.Sub(now) > gate.MaxClockSkew:
 		return "on its day, no recycle bin"
 	}
-	return AtOnce
+	return NoRecycleBin
 }
 
 // describeOrigin prints members that all kinds of documents have.

@@ -249,7 +249,7 @@ func inWords(duration string) string {
 func (s policySummary) atOnceText(w io.Writer) {
 	for i, gap := range s.AtOnce {
 		if i == 0 {
-			fmt.Fprintf(w, "\n%s\n", strings.ToUpper(order.AtOnce))
+			fmt.Fprintf(w, "\n%s\n", strings.ToUpper(order.NoRecycleBin))
 		}
 		role := slices.IndexFunc(s.Roles, func(r roleSummary) bool { return r.Name == gap.Role })
 		rule := s.Roles[role].Allow[gap.Rule]

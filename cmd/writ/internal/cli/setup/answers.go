@@ -31,7 +31,7 @@ const usualRecycleBin = 14 * 24 * time.Hour
 func (g *guide) askPerson(ctx context.Context) (err error) {
 	if !g.fresh {
 		doc := g.policy.document()
-		for _, name := range slices.Concat([]string{g.f.person, whoSitsThere()}, doc.Roles[ownerRole].Holders, doc.Roles[everydayRole].Holders) {
+		for _, name := range slices.Concat([]string{g.f.person, currentUserName()}, doc.Roles[ownerRole].Holders, doc.Roles[everydayRole].Holders) {
 			if _, known := doc.People[name]; known {
 				g.person = name
 				break
@@ -39,7 +39,7 @@ func (g *guide) askPerson(ctx context.Context) (err error) {
 		}
 		return nil
 	}
-	usual := whoSitsThere()
+	usual := currentUserName()
 	if usual == "root" { // many people work as root
 		usual = cmp.Or(nameInKey(cmp.Or(g.f.key, usualKey())), usual)
 	}

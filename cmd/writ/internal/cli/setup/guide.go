@@ -100,7 +100,7 @@ func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err 
 		return err
 	}
 	r.Page, r.Warnings = g.conf.Serve.LinkedPage(), slices.Concat(g.warnings, ignored)
-	if err := g.Show(r, func(w io.Writer) { g.lastWords(w, r, changed) }); err != nil || len(g.warnings) == 0 {
+	if err := g.Show(r, func(w io.Writer) { g.printSummary(w, r, changed) }); err != nil || len(g.warnings) == 0 {
 		return err
 	}
 	return console.ExitWith(console.ExitFailed)
@@ -306,7 +306,7 @@ func (g *guide) warn(format string, args ...any) {
 	g.say("Warning: "+format+".", args...)
 }
 
-func (g *guide) lastWords(w io.Writer, r setupResult, changed bool) {
+func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 	headline := r.headline()
 	if len(r.Warnings) == 0 && !changed {
 		headline = "Nothing needs to change."

@@ -27,7 +27,7 @@ type firstPerson struct {
 
 // readFirstPerson reads a public key. The default name is that of the current user.
 func readFirstPerson(name, key, vmids string) (p firstPerson, err error) {
-	p = firstPerson{name: cmp.Or(name, whoSitsThere()), vmids: vmids}
+	p = firstPerson{name: cmp.Or(name, currentUserName()), vmids: vmids}
 	if err := signedop.CheckName(p.name); err != nil {
 		return p, console.Usagef("--person: %w", err)
 	}
@@ -50,7 +50,7 @@ func checkVMIDs(vmids string) error {
 	return nil
 }
 
-func whoSitsThere() string {
+func currentUserName() string {
 	return cmp.Or(os.Getenv("SUDO_USER"), console.LoginName())
 }
 

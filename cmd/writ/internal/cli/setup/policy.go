@@ -32,7 +32,7 @@ func (a *app) setupPolicy(ctx context.Context, path string, f setupFlags) (priva
 	}
 	name := f.person
 	if name == "" && a.CanAsk() {
-		usual := whoSitsThere()
+		usual := currentUserName()
 		if usual == "root" || usual == "" { // sudo hides the person's name
 			usual = cmp.Or(nameInKey(key), usual)
 		}
