@@ -48,7 +48,8 @@ func (a *API) status(ctx context.Context, _ *struct{}) (*statusOutput, error) {
 	for _, e := range a.cfg.Attention(ctx) {
 		level := e.Kind.Level()
 		isOwn := !caller.IsAgent() && slices.Contains(e.Requesters, caller.Name)
-		if s.Partial && level != attention.Stopped && !isOwn { // /readyz shows everyone what stops operations
+		isPublic := level == attention.Stopped || e.Kind == attention.Standby // as in /readyz and in refusals
+		if s.Partial && !isPublic && !isOwn {
 			continue
 		}
 		s.OK = s.OK && level == attention.Suggestion

@@ -19,7 +19,7 @@ const (
 	Node        Kind = "node"        // its certificate isn't trusted
 	Host        Kind = "host"        // doesn't answer
 	NotReady    Kind = "not-ready"   // another check of readiness fails
-	Standby     Kind = "standby"     // this instance doesn't lead
+	Standby     Kind = "standby"     // another instance leads
 	Outcome     Kind = "outcome"     // of an op is unknown
 	Bypassed    Kind = "bypassed"    // something was destroyed without an op
 	Certificate Kind = "certificate" // of the service expires
@@ -37,8 +37,8 @@ const (
 // Kinds returns all kinds, the most urgent first.
 func Kinds() []Kind {
 	return []Kind{
-		Ledger, Halted, Node, Host, NotReady, Standby, Outcome, Bypassed, Certificate, Approvers, Policy, Frozen, Token,
-		Protected, Stuck, Overdue, Unknown, Rehearsal,
+		Ledger, Halted, Node, Host, NotReady, Outcome, Bypassed, Certificate, Approvers, Policy, Frozen, Token,
+		Protected, Stuck, Overdue, Unknown, Rehearsal, Standby,
 	}
 }
 
@@ -55,9 +55,9 @@ const (
 // Level returns how much entries of a kind matter.
 func (k Kind) Level() Level {
 	switch {
-	case slices.Contains([]Kind{Ledger, Halted, Host, NotReady, Standby}, k):
+	case slices.Contains([]Kind{Ledger, Halted, Host, NotReady}, k):
 		return Stopped
-	case k == Rehearsal:
+	case k == Rehearsal || k == Standby:
 		return Suggestion
 	}
 	return Problem

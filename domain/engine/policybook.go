@@ -111,3 +111,25 @@ func (b *PolicyBook) Current(ctx context.Context) (*gate.Policy, error) {
 	}
 	return p, nil
 }
+
+// OnRecord returns the newest policy on record, whichever instance has put it in force. A standby answers by that policy.
+// Nothing signed runs under it: ops need Current.
+func (b *PolicyBook) OnRecord(ctx context.Context) (*gate.Policy, error) {
+	rec, found, err := b.journal.Head(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read stream %s: %w", gate.PolicyStream, err)
+	}
+	if !found {
+		return nil, ErrNoPolicy
+	}
+	serial := rec.Revision + 1
+	if p := b.LastSeen(); p != nil && p.Serial() == serial {
+		return p, nil
+	}
+	p := policyIn(rec)
+	b.seen.note(serial, p)
+	if p == nil {
+		return nil, fmt.Errorf("this version can't read policy %d, which is in force: upgrade this instance", serial)
+	}
+	return p, nil
+}

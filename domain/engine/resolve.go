@@ -34,10 +34,11 @@ func (e *Engine) Resolve(ctx context.Context, raw []byte, caller string) job.Ans
 	if t == nil {
 		// The first scan may be about to take up this very op. If another instance leads, it must settle the
 		// op.
-		return job.Answer{
-			Outcome: job.Unavailable,
-			Detail:  "this instance is still taking up what is in flight, or another one leads; nothing was settled, hand the resolution in again",
+		why := "this instance is still taking up what is in flight"
+		if s := e.Leadership(); !s.Leads {
+			why = "this instance is not the leader (" + s.WhoLeads() + ")"
 		}
+		return job.Answer{Outcome: job.Unavailable, Detail: why + "; nothing was settled, hand the resolution in again"}
 	}
 	policy, err := e.cfg.Policies.Current(ctx)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -14,13 +15,17 @@ import (
 type LeadershipStatus struct {
 	Leads     bool
 	Epoch     uint64
-	Suspended error // why launching is stopped, if it is
+	Suspended error  // why launching is stopped, if it is
+	Leader    string // the other instance that leads, if one is known
 }
+
+// WhoLeads names the leader in a standby's refusal.
+func (s LeadershipStatus) WhoLeads() string { return leader.WhoLeads(s.Leader) }
 
 // Leadership returns whether this instance leads.
 func (e *Engine) Leadership() LeadershipStatus {
 	epoch := e.elector.Epoch()
-	return LeadershipStatus{Leads: epoch > 0, Epoch: epoch, Suspended: e.Suspended()}
+	return LeadershipStatus{Leads: epoch > 0, Epoch: epoch, Suspended: e.Suspended(), Leader: e.elector.Leader()}
 }
 
 // AwaitLeadership waits until this instance leads. It fails if another one does, launching is suspended, or

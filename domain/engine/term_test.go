@@ -53,7 +53,7 @@ func TestStandbyAnswersButClaimsNothing(t *testing.T) {
 		d := order(web3())
 		got := b.runToEnd(signed(t, d))
 		b.wantOutcome(got, job.Unavailable)
-		if !strings.Contains(got.Detail, "another instance leads") {
+		if !strings.Contains(got.Detail, "another instance leads") || !strings.Contains(got.Detail, "the leader is node-a") {
 			t.Errorf("detail: got %q", got.Detail)
 		}
 		b.wantTypes(d.Nonce)

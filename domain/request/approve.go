@@ -100,7 +100,7 @@ func (d *Desk) canStillRun(ctx context.Context, h History) error {
 	case err != nil || g.Request != h.Made.Nonce:
 		return err
 	case g.State == bin.StateStranded:
-		return refused(reasonNotOpen, "", "%s", d.keeper.WaitOf(g).Why)
+		return refused(reasonNotOpen, "", "%s", d.keeper.WaitOf(ctx, g).Why)
 	case !g.DayIfApproved(d.cfg.Clock.Now()).Before(h.Order.ExpiresAt):
 		return refused(reasonNotOpen, "",
 			"it is too late: people get time to keep %s after a late approval, and the request expires before that. Request it again", g.Name())

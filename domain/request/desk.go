@@ -155,7 +155,7 @@ func (d *Desk) opsSince(ctx context.Context, h History) ([]op.Nonce, error) {
 func (d *Desk) leaderEpoch() (uint64, error) {
 	s := d.cfg.Engine.Leadership()
 	if !s.Leads {
-		return 0, unavailable("this instance is not the leader, and only the leader accepts requests and signatures; nothing was done")
+		return 0, unavailable("this instance is not the leader (%s), so it accepts no requests or signatures; nothing was done", s.WhoLeads())
 	}
 	return s.Epoch, nil
 }

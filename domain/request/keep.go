@@ -157,7 +157,7 @@ func (d *Desk) showKept(ctx context.Context, h History) (Request, error) {
 	}
 	g, err := d.keeper.Load(ctx, bin.StreamOf(h.Order.Target))
 	if err == nil {
-		r.Wait = d.keeper.WaitOf(g)
+		r.Wait = d.keeper.WaitOf(ctx, g)
 	}
 	return r, err
 }

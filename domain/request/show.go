@@ -165,7 +165,7 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 		}
 		return r
 	}
-	r.Wait, r.Replaces, r.RunsAt = d.keeper.WaitOf(g), g.Replaces(), g.Day
+	r.Wait, r.Replaces, r.RunsAt = d.keeper.WaitOf(ctx, g), g.Replaces(), g.Day
 	if r.Missing != "" {
 		r.RunsAt = g.DayIfApproved(d.cfg.Clock.Now())
 	}
@@ -189,12 +189,11 @@ func (h History) takesFromWaiting(g bin.Guest) bool {
 // showRequest returns what a request's own stream and its op say.
 func (d *Desk) showRequest(ctx context.Context, h History) Request {
 	d.cacheIfMissing(h)
-	entry := d.cachedRequest(h.Made.Nonce)
-	why := entry.problem
+	why := d.problemOf(h.Made.Nonce)
 	if h.State == StateOpen && (h.inBin() || len(h.Approvals) > 0) {
 		// Its end isn't recorded while its op can still be interrupted, or its guest is in the recycle bin.
 		if o, err := d.loadOp(ctx, h.Made.Nonce); err == nil {
-			if interrupted(&o) && entry.problem == "" {
+			if interrupted(&o) && why == "" {
 				why = "enough people have signed. The op could not start yet and is tried again: " + o.Failed.Cause()
 			}
 			end := d.endFor(h, 0, &o)

@@ -65,7 +65,7 @@ func (d *Desk) checkAccepting() (uint64, error) {
 	s := d.cfg.Engine.Leadership()
 	switch {
 	case !s.Leads:
-		return 0, unavailable("this instance is not the leader, and only the leader accepts this; nothing was done")
+		return 0, unavailable("this instance is not the leader (%s), so it doesn't accept this; nothing was done", s.WhoLeads())
 	case s.Suspended != nil:
 		return 0, unavailable("launching is stopped: %v; nothing was done", s.Suspended)
 	}

@@ -145,6 +145,16 @@ func (a *advance) gather(ctx context.Context) error {
 	if g.State == bin.StateNone || g.State == bin.StateGone {
 		return nil
 	}
+	if err := a.gatherLedger(ctx); err != nil {
+		return err
+	}
+	a.gatherService()
+	return nil
+}
+
+// gatherLedger adds what other streams say about the guest. It changes nothing outside the advance, so a standby may call it.
+func (a *advance) gatherLedger(ctx context.Context) (err error) {
+	g := a.guest
 	if a.request, err = a.cfg.Desk.Request(ctx, g.Request); err != nil {
 		return err
 	}
@@ -183,17 +193,22 @@ func (a *advance) gather(ctx context.Context) error {
 	if l.Guest != nil && l.Guest.Found {
 		l.Guest.Obstacles = a.obstacles(l.Guest.Observed)
 	}
-	a.gatherService(ctx)
+	l.Frozen = ""
+	if g.State == bin.StateDue {
+		if err := a.cfg.Frozen(ctx); err != nil {
+			l.Frozen = err.Error()
+		}
+	}
 	a.gatherTerms(now)
 	return nil
 }
 
 // gatherService adds what this process knows.
-func (a *advance) gatherService(ctx context.Context) {
+func (a *advance) gatherService() {
 	l, entry := &a.look, a.cachedGuest(a.guest.Stream)
 	l.Wanted, l.SeenAt, l.Backup = entry.readWanted, entry.seenAt, entry.backup
 	l.Outage = a.Heartbeat()
-	l.Keep, l.Halted, l.Frozen = nil, "", ""
+	l.Keep, l.Halted = nil, ""
 	if entry.pendingKeepOf == a.guest.Request {
 		l.Keep = op.CloneOf(entry.pendingKeep)
 	}
@@ -204,11 +219,6 @@ func (a *advance) gatherService(ctx context.Context) {
 	} else if a.guest.State == bin.StateEntering && a.request.PredatesRestore() {
 		// People may have kept the guest since the backup, so it isn't marked. The desk is about to void the request.
 		l.Halted = "its request was made before writ was restored from a backup"
-	}
-	if a.guest.State == bin.StateDue {
-		if err := a.cfg.Frozen(ctx); err != nil {
-			l.Frozen = err.Error()
-		}
 	}
 }
 

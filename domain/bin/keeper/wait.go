@@ -2,6 +2,7 @@ package keeper
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -31,8 +32,8 @@ type Wait struct {
 }
 
 // WaitOf returns the wait of a guest.
-func (k *Keeper) WaitOf(g bin.Guest) *Wait {
-	entry := k.cachedGuest(g.Stream)
+func (k *Keeper) WaitOf(ctx context.Context, g bin.Guest) *Wait {
+	entry := k.shownEntry(ctx, g)
 	w := &Wait{State: g.State, At: g.At, Day: g.Day, Cause: g.Cause, Node: k.nodeOf(g)}
 	if g.Began != nil {
 		w.Since = g.Began.Since
@@ -82,8 +83,9 @@ func (k *Keeper) nodeOf(g bin.Guest) string {
 	return cmp.Or(g.Check.Node, g.Order.Target.Node)
 }
 
-// LacksBackup reports whether the last search has found no backup of a guest that needs one.
+// LacksBackup reports whether the last search has found no backup of a guest that needs one. Only the leader searches.
 func (k *Keeper) LacksBackup(g bin.Guest) bool {
 	b := k.cachedGuest(g.Stream).backup
-	return b != nil && b.None && g.State.Active()
+	foundNone := b != nil && b.None
+	return foundNone && g.State.Active() && k.cfg.Engine.Leadership().Leads
 }

@@ -46,6 +46,7 @@ type Elector struct {
 	began    chan struct{} // closed when there is a term
 	ready    chan struct{} // of the present term, or else of the next one
 	standby  bool          // another instance leads
+	leader   string        // see Leader
 	resigned bool
 }
 
@@ -187,7 +188,7 @@ func (e *Elector) beginTerm(lead *Lead) *Term {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	t.ready = e.ready
-	e.term, e.standby = t, false
+	e.term, e.standby, e.leader = t, false, ""
 	close(e.began)
 	e.cfg.Log.Info("this instance leads", "epoch", lead.Epoch())
 	return t
@@ -203,7 +204,7 @@ func (e *Elector) runTerm(t *Term, duties []func(*Term)) {
 	t.end()
 	if superseded != nil {
 		e.mu.Lock()
-		e.term, e.standby = nil, true
+		e.term, e.standby, e.leader = nil, true, superseded.Instance
 		e.ready, e.began = make(chan struct{}), make(chan struct{})
 		e.mu.Unlock()
 		if e.cfg.Lease == 0 {

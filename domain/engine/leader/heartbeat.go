@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -13,6 +14,7 @@ import (
 // A heartbeat is the newest sign of life of a leader.
 type heartbeat struct {
 	epoch    uint64 // 0 if no instance ever led
+	instance string // that took over in this epoch
 	count    uint64 // of heartbeats on record
 	resigned bool
 }
@@ -42,6 +44,9 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 			e.cfg.Detector.SaveMark()
 		}
 		now, err := e.readHeartbeat()
+		if err == nil {
+			e.noteLeader(now)
+		}
 		switch {
 		case err != nil:
 			e.cfg.Log.Warn("it isn't known whether another instance leads; this one stands by", "err", err)
@@ -63,13 +68,16 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 func (e *Elector) readHeartbeat() (heartbeat, error) {
 	ctx, cancel := context.WithTimeout(e.stopping, e.cfg.AppendTimeout)
 	defer cancel()
-	agent := e.cfg.Identity.Site.Agent
-	took, ok, err := journal.NewAppender(e.cfg.Store, op.AgentStream(agent)).Head(ctx)
+	return readHeartbeat(ctx, e.cfg.Store, e.cfg.Identity.Site.Agent)
+}
+
+func readHeartbeat(ctx context.Context, store eventstore.Store, agent string) (heartbeat, error) {
+	took, ok, err := journal.NewAppender(store, op.AgentStream(agent)).Head(ctx)
 	if err != nil || !ok {
 		return heartbeat{}, err
 	}
-	h := heartbeat{epoch: took.Revision + 1}
-	newest, ok, err := journal.NewAppender(e.cfg.Store, op.AliveStream(agent)).Head(ctx)
+	h := heartbeat{epoch: took.Revision + 1, instance: instanceOf(took)}
+	newest, ok, err := journal.NewAppender(store, op.AliveStream(agent)).Head(ctx)
 	if err != nil || !ok {
 		return h, err
 	}
@@ -111,12 +119,15 @@ func (e *Elector) sendHeartbeat(ctx context.Context, t *Term, leaving bool) erro
 	// If one hangs, the next must still be sent within the lease.
 	ctx, cancel := context.WithTimeout(ctx, min(e.cfg.AppendTimeout, e.cfg.Lease/5))
 	defer cancel()
-	agent := e.cfg.Identity.Site.Agent
-	_, err := journal.NewAppender(e.cfg.Store, op.AliveStream(agent)).Append(ctx, agent, op.TypeAlive, func(uint64) ([]byte, error) {
-		return op.Marshal(op.Alive{
-			Agent: agent, Instance: e.cfg.Identity.Instance, Epoch: t.Epoch(), At: e.cfg.Detector.Now().UTC(), Leaving: leaving,
-		})
+	who := e.cfg.Identity
+	return appendHeartbeat(ctx, e.cfg.Store, op.Alive{
+		Agent: who.Site.Agent, Instance: who.Instance, Epoch: t.Epoch(), At: e.cfg.Detector.Now().UTC(), Leaving: leaving,
 	})
+}
+
+func appendHeartbeat(ctx context.Context, store eventstore.Store, alive op.Alive) error {
+	stream := journal.NewAppender(store, op.AliveStream(alive.Agent))
+	_, err := stream.Append(ctx, alive.Agent, op.TypeAlive, func(uint64) ([]byte, error) { return op.Marshal(alive) })
 	return err
 }
 

@@ -5,6 +5,33 @@ import "context"
 // NotLeading is why a standby does nothing.
 const NotLeading = "another instance leads: only that one claims and launches"
 
+// WhoLeads names the leader in a refusal. Leader is the result of [Elector.Leader].
+func WhoLeads(leader string) string {
+	if leader == "" {
+		return "no leader is known yet"
+	}
+	return "the leader is " + leader
+}
+
+// Leader returns the name of the other instance that leads, as the ledger last showed it. It is empty if this instance
+// leads, or if no leader is known.
+func (e *Elector) Leader() string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.leader
+}
+
+// noteLeader remembers which instance a heartbeat shows as the leader.
+func (e *Elector) noteLeader(h heartbeat) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.leader = h.instance
+	isOwnPredecessor := h.instance == e.cfg.Identity.Instance // after a crash, until the lease ends
+	if h.resigned || isOwnPredecessor {
+		e.leader = ""
+	}
+}
+
 // AwaitTerm returns the present term. If this instance is about to take over, it waits for that. If another
 // one leads, or launching is suspended, it returns why there is no term.
 func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
@@ -12,7 +39,7 @@ func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
 		// Before the checks, so that a reason that comes up after them wakes us.
 		changed := e.cfg.Suspension.changed()
 		e.mu.Lock()
-		t, began, standby := e.term, e.began, e.standby
+		t, began, standby, leader := e.term, e.began, e.standby, e.leader
 		e.mu.Unlock()
 		if t != nil {
 			return t, ""
@@ -21,7 +48,7 @@ func (e *Elector) AwaitTerm(ctx context.Context) (t *Term, why string) {
 			return nil, "launching is stopped: " + err.Error()
 		}
 		if standby {
-			return nil, NotLeading
+			return nil, NotLeading + " (" + WhoLeads(leader) + ")"
 		}
 		select {
 		case <-began:

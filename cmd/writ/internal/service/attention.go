@@ -82,8 +82,14 @@ func (s *Service) launchingAttention(context.Context) ([]attention.Entry, error)
 	if route.Ended(s.Ready()) {
 		return nil, nil
 	}
+	if name := s.engine.Leadership().Leader; name != "" {
+		return []attention.Entry{{
+			Kind: attention.Standby, Subject: name, Text: "This instance is a standby, and the leader is " + name,
+			Remedy: "Send requests and approvals to the leader", Notify: attention.Elsewhere,
+		}}, nil
+	}
 	return []attention.Entry{{
-		Kind: attention.Standby, Text: "The service isn't ready: another instance leads, or this one has just started",
-		Remedy: "Ask the leader, or wait a minute", Notify: attention.IfLasting,
+		Kind: attention.NotReady, Subject: "starting", Text: "The service isn't ready: it has just started, or is taking over",
+		Remedy: "Wait a minute. If it lasts, see the service's log", Notify: attention.IfLasting,
 	}}, nil
 }

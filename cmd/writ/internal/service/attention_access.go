@@ -25,7 +25,7 @@ import (
 const reloadRemedy = "reload the service: sudo systemctl reload writ"
 
 func (s *Service) policyAttention(ctx context.Context) ([]attention.Entry, error) {
-	policy, err := s.policies.Current(ctx)
+	policy, err := s.policyInForce(ctx)
 	switch lacksPolicy := errors.Is(err, engine.ErrNoPolicy) || errors.Is(err, engine.ErrStalePolicy); {
 	case lacksPolicy && !s.engine.Leadership().Leads:
 		return nil, nil // it loads the policy when it takes over
@@ -63,6 +63,13 @@ func (s *Service) policyFileEntries(inForce *gate.Policy) []attention.Entry {
 	written, _ := file.Document.Digest()
 	if enforced, _ := inForce.Document().Digest(); written == enforced {
 		return nil
+	}
+	if !s.engine.Leadership().Leads {
+		return []attention.Entry{{
+			Kind: attention.Policy, Subject: "standby", Notify: attention.Elsewhere,
+			Text:   "This standby's policy file differs from the policy in force, and replaces it at a takeover",
+			Remedy: "Copy the leader's policy file to " + path,
+		}}
 	}
 	return []attention.Entry{{
 		Kind: attention.Policy, Subject: "changed", Notify: attention.IfLasting,

@@ -54,7 +54,7 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 		HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: lastRecycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
 
 		Backups: s.host, BulkGuests: s.host.BulkGuests, Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
-		Policy: s.policies.Current, OwnPorts: s.ownPorts,
+		Policy: s.policyInForce, OwnPorts: s.ownPorts,
 		VMIDs: s.vmids,
 	})
 }

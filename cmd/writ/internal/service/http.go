@@ -103,7 +103,8 @@ func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
 		changes = s.changes
 	}
 	return httpapi.Config{
-		Engine: keepingEngine{s.engine, s.desk}, Ledger: s.Store.Store, StoreName: s.Store.StoreName, Queue: s.opsInFlight, QueueLag: s.inFlightView.Lag,
+		Engine: keepingEngine{s.engine, s.desk, s.opsInFlight},
+		Ledger: s.Store.Store, StoreName: s.Store.StoreName, Queue: s.opsInFlight, QueueLag: s.inFlightView.Lag,
 		Callers: route.AuthConfig{
 			Tokens: tokens, Clients: c.CertificateClients(), Identified: c.AuthenticatesCallers(),
 			People: s.people, URL: c.Serve.URL, RequestsPerSecond: float64(c.Limits.RequestsPerSecond),
@@ -124,18 +125,18 @@ func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
 		},
 		Requests: s.desk, Releases: s.releases, StandingOrders: s.standingDesk,
 		Settlements: settlement.NewBook(settlement.Config{
-			Identity: s.identity(), Store: s.Store, Clock: clock.System{}, Policy: s.policies.Current,
+			Identity: s.identity(), Store: s.Store, Clock: clock.System{}, Policy: s.policyInForce,
 		}),
 		Passkeys: requests.PasskeyConfig{Reload: s.ReloadPolicyFile},
 		LastUses: keyuse.NewReader(s.Store).LastUses,
-		Audience: s.Audience, Policy: s.policies.Current, AllowOrigins: c.Serve.AllowOrigins, ProxmoxURL: c.Host.Proxmox.PageURL(),
+		Audience: s.Audience, Policy: s.policyInForce, AllowOrigins: c.Serve.AllowOrigins, ProxmoxURL: c.Host.Proxmox.PageURL(),
 		Metrics: s.metrics.Handler(), Observer: s.metrics, Log: s.opts.Log, Now: clock.System{}.Now, Version: s.opts.Version,
 		Attention: s.attention,
 		Ready: []httpapi.Check{
 			{Name: "ledger", Test: s.Store.Health, Public: s.Store.Embedded != nil},
 			{Name: "disk", Test: func(context.Context) error { return s.checkDiskSpace() }, Public: true},
 			{Name: "mark", Test: func(context.Context) error { return ExplainReadOnly(s.engine.MarkUnsaved()) }, Public: true},
-			{Name: "policy", Test: func(ctx context.Context) error { _, err := s.policies.Current(ctx); return err }},
+			{Name: "policy", Test: func(ctx context.Context) error { _, err := s.policyInForce(ctx); return err }},
 			{Name: "views", Test: s.checkViews},
 			{Name: "host", Test: s.checkHost},
 		},

@@ -200,7 +200,7 @@ const unresolvedFor = 5 * time.Minute
 
 // resolvers returns the people who may settle operations.
 func (s *Service) resolvers(ctx context.Context) []string {
-	policy, err := s.policies.Current(ctx)
+	policy, err := s.policyInForce(ctx)
 	if err != nil {
 		return nil // notifies everyone
 	}

@@ -19,8 +19,8 @@ func (s *Service) ReloadPolicy(ctx context.Context) (*gate.Policy, error) {
 // ReloadPolicyFile is ReloadPolicy for a file whose bytes have this digest. Only callers who can read the file know it,
 // and editing the file changes it.
 func (s *Service) ReloadPolicyFile(ctx context.Context, source op.Digest) (*gate.Policy, error) {
-	if !s.engine.Leadership().Leads {
-		return nil, errors.New("this instance is not the leader: it reloads its policy when it takes over")
+	if lead := s.engine.Leadership(); !lead.Leads {
+		return nil, fmt.Errorf("this instance is not the leader (%s): it reloads its policy when it takes over", lead.WhoLeads())
 	}
 	return s.enforcePolicy(ctx, source)
 }

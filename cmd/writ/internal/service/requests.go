@@ -12,6 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections/guests"
+	"github.com/writ-pve/writ/projections/recoveryqueue"
 	"github.com/writ-pve/writ/projections/requests"
 	"github.com/writ-pve/writ/projections/status"
 )
@@ -23,7 +24,7 @@ func (s *Service) startDesk(ctx context.Context) error {
 	var err error
 	s.desk, err = request.NewDesk(request.Config{
 		Witness:  s.markOnHost,
-		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: s.policies, Engine: s.engine, Host: s.host,
+		Identity: s.identity(), Store: s.metrics.Store(s.features), Policies: sharedPolicy{s}, Engine: s.engine, Host: s.host,
 		Requests: requests.New(s.requestsView, s.Store), OnGuest: s.opsOnGuest,
 		Guests: func(ctx context.Context) ([]string, error) {
 			return guests.New(s.guestsView, s.Store).Streams(ctx, clock.System{}.Now())
@@ -78,11 +79,13 @@ func (s *Service) opsOnGuest(ctx context.Context, vmid int, since time.Time) (no
 	}
 }
 
-// A keepingEngine voids through the request desk, so that voiding a request also keeps its guest.
+// A keepingEngine voids through the request desk, so that voiding a request also keeps its guest. At a standby, it
+// takes the ops with an unknown outcome from the ledger.
 type keepingEngine struct {
 	*engine.Engine
 
-	desk *request.Desk
+	desk     *request.Desk
+	inFlight *recoveryqueue.Queue
 }
 
 func (e keepingEngine) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answer {

@@ -69,7 +69,7 @@ const maxSocketPath = 103
 
 // people returns the names of the policy's people.
 func (s *Service) people(ctx context.Context) ([]string, error) {
-	p, err := s.policies.Current(ctx)
+	p, err := s.policyInForce(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 func (s *Service) startStanding(context.Context) error {
 	var err error
 	s.standingDesk, err = standing.NewDesk(standing.Config{
-		Identity: s.identity(), Store: s.metrics.Store(s.Store), Book: s.standingOrders, Policies: s.policies, Engine: s.engine, Host: s.host,
-		Clock: clock.System{}, Room: s.checkDiskSpace,
+		Identity: s.identity(), Store: s.metrics.Store(s.Store), Book: s.standingOrders, Policies: sharedPolicy{s},
+		Engine: s.engine, Host: s.host, Clock: clock.System{}, Room: s.checkDiskSpace,
 	})
 	return err
 }

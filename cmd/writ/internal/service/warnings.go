@@ -9,7 +9,7 @@ import (
 // requesterWarnings warns if the policy doesn't know a writ's requester. The gate reports problems
 // with signatures.
 func (s *Service) requesterWarnings(ctx context.Context, envelope []byte) []string {
-	policy, err := s.policies.Current(ctx)
+	policy, err := s.policyInForce(ctx)
 	if err != nil {
 		return nil
 	}

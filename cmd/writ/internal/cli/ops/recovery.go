@@ -74,7 +74,7 @@ func printAlarms(w io.Writer, r ops.Recovery) {
 		fmt.Fprintf(w, "ALARM: nothing is launched: %s\n%s\n\n", r.Halted, r.Remedy)
 	}
 	if !r.Surveyed {
-		fmt.Fprint(w, "The service is still recovering what was in flight at its start; nothing is launched until then.\n\n")
+		fmt.Fprint(w, "This instance launches nothing: it is a standby, or is still recovering what was in flight at its start.\n\n")
 	}
 	if !r.CaughtUp {
 		fmt.Fprint(w, "The list lags behind the ledger: ops may be missing.\n\n")

@@ -1,0 +1,56 @@
+package service
+
+import (
+	"context"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/clock"
+	"github.com/writ-pve/writ/domain/engine/job"
+	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/projections/recoveryqueue"
+)
+
+// This file lets a standby read from the ledger what the leader has in memory.
+
+// policyInForce returns the policy that the leader goes by. Only the engine may use s.policies.Current, which fails at a standby.
+func (s *Service) policyInForce(ctx context.Context) (*gate.Policy, error) {
+	lead := s.engine.Leadership()
+	if lead.Leads || lead.Suspended != nil { // an old copy of the ledger doesn't show what is in force
+		return s.policies.Current(ctx)
+	}
+	return s.policies.OnRecord(ctx)
+}
+
+// A sharedPolicy gives the desks the policy in force. They check by themselves that this instance leads before they accept anything.
+type sharedPolicy struct{ service *Service }
+
+func (p sharedPolicy) Current(ctx context.Context) (*gate.Policy, error) {
+	return p.service.policyInForce(ctx)
+}
+
+// Unresolved returns the ops whose outcome is unknown.
+func (e keepingEngine) Unresolved() []job.Answer {
+	lead := e.Leadership()
+	if lead.Leads || lead.Leader == "" {
+		return e.Engine.Unresolved()
+	}
+	items, err := e.inFlight.List(context.Background()) // a local view
+	if err != nil {
+		return nil // GET /v1/recovery and writ status read the same view, and report the error
+	}
+	return unansweredOps(items, clock.System{}.Now(), lead.WhoLeads())
+}
+
+// unansweredOps returns the ops whose request has had no answer on record for longer than recovery usually takes.
+func unansweredOps(inFlight []recoveryqueue.Item, now time.Time, whoLeads string) (all []job.Answer) {
+	for _, it := range inFlight {
+		if it.State == op.StateLaunching && now.Sub(it.Since) > unresolvedFor {
+			all = append(all, job.Answer{
+				Outcome: job.Indeterminate, Nonce: it.Nonce, OpID: it.OpID, Attempt: it.Attempt, State: it.State, Since: it.Since,
+				Detail: "no answer to its request is on record: ask the leader what recovery has found (" + whoLeads + ")",
+			})
+		}
+	}
+	return all
+}

@@ -1,0 +1,38 @@
+package keeper
+
+import (
+	"context"
+	"time"
+
+	"github.com/writ-pve/writ/domain/bin"
+)
+
+// leaderPatience is how long the leader may take for a step before a standby shows the guest as held.
+const leaderPatience = time.Minute
+
+// shownEntry returns why a guest isn't moving on, for readers. A standby's cache is empty, or from a term that is over. So a
+// standby asks [bin.Next] what the leader would do by the ledger alone, and carries out nothing.
+func (k *Keeper) shownEntry(ctx context.Context, g bin.Guest) guestEntry {
+	lead := k.cfg.Engine.Leadership()
+	if lead.Leads {
+		return k.cachedGuest(g.Stream)
+	}
+	canBeHeld := g.State == bin.StateEntering || g.State == bin.StateDue || g.State == bin.StateLeaving
+	if !canBeHeld {
+		return guestEntry{}
+	}
+	a := &advance{Keeper: k, guest: g}
+	if err := a.gatherLedger(ctx); err != nil {
+		return guestEntry{why: err.Error()}
+	}
+	now := k.cfg.Clock.Now()
+	step := bin.Next(g, a.look, a.terms, now)
+	if step.Do == bin.Idle || step.Routine {
+		return guestEntry{why: step.Why, next: step.At}
+	}
+	if now.Sub(g.At) < leaderPatience {
+		return guestEntry{}
+	}
+	// The ledger shows no obstacle, so the leader has found one on the host.
+	return guestEntry{why: "something is holding it back: ask the leader what it is (" + lead.WhoLeads() + ")"}
+}
