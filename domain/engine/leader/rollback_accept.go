@@ -125,3 +125,24 @@ func readClosed(ctx context.Context, store eventstore.Reader) (*ClosedError, err
 	}
 	return &ClosedError{c}, nil
 }
+
+// Vacate ends the present term and leaves the ledger without a leader, so that the next instance needn't wait for the lease.
+// It does nothing if this identity has already done that.
+func Vacate(ctx context.Context, store eventstore.Store, who journal.Identity, clock journal.Clock) error {
+	last, err := readHeartbeat(ctx, store, who.Site.Agent)
+	if err != nil {
+		return fmt.Errorf("find the leader: %w", err)
+	}
+	if last.resigned && last.instance == who.Instance {
+		return nil
+	}
+	lead, err := TakeOver(ctx, store, who, clock)
+	if err != nil {
+		return err
+	}
+	leaving := op.Alive{Agent: who.Site.Agent, Instance: who.Instance, Epoch: lead.Epoch(), At: clock.Now().UTC(), Leaving: true}
+	if err := appendHeartbeat(ctx, store, leaving); err != nil {
+		return fmt.Errorf("resign as %s: %w", who.Instance, err)
+	}
+	return nil
+}

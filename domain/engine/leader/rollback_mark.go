@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/writ-pve/writ/domain/eventstore"
@@ -74,6 +75,18 @@ func (d *Detector) compareWithMark(ctx context.Context) error {
 		d.earliest = found.at
 	}
 	return nil
+}
+
+// CheckMark returns an error if a ledger's high-water mark shows that it may be an old copy. It is for commands: a service has
+// a [Detector]. Only HighWater and Shared of the detection are used.
+func CheckMark(ctx context.Context, store eventstore.Store, detection Detection) error {
+	seen, marked, err := detection.HighWater.Seen(ctx)
+	if err != nil {
+		return fmt.Errorf("read the high-water mark: %w", err)
+	}
+	d := NewDetector(ctx, DetectorConfig{Detection: detection, Store: store, Log: slog.New(slog.DiscardHandler)})
+	_, err = d.readFromMark(ctx, seen, marked)
+	return err
 }
 
 // An oldLedgerError says why the ledger may be an old copy.

@@ -49,6 +49,17 @@ func Move(ctx context.Context, agent string, source, target *Ledger, progress fu
 			return first, err
 		}
 	}
+	// The first service over the target leads at once, because store-copy resigns here. No service over the source can act
+	// beside it:
+	//   - Vacate takes over again, after the store is closed. That also supersedes a standby that took over during the copy.
+	//     A superseded leader sends no request, because it checks its term after each announcement.
+	//   - No instance takes over later. It appends at the epoch that it saw before it checked that the store is open. So it
+	//     either finds the store closed, or its epoch is outdated.
+	//   - What was announced earlier is in the last copy below, and the new leader recovers it as after any takeover.
+	// The resignation follows the closure, so a target that has it comes from a closed source, even after a crash.
+	if err := leader.Vacate(ctx, source, who, clock.System{}); err != nil {
+		return first, err
+	}
 	if err := notice.Continue(ctx, source, target, clock.System{}); err != nil {
 		return first, err
 	}

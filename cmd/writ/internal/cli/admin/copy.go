@@ -10,11 +10,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/writ-pve/writ/adapters/highwater"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/cmd/writ/internal/service"
+	"github.com/writ-pve/writ/domain/engine/leader"
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/projections"
 )
 
 type copyFlags struct {
@@ -39,11 +43,12 @@ func newStoreCopyCmd(a *app) *cobra.Command {
 		Short: "Move the ledger to another store",
 		Long: `Copies the ledger from the store of one configuration to that of another: from a folder to
 EventStoreDB, or back. Then it compares all events, checks every chain at the target, and closes
-the source, so that no service can use it.
+the source, so that no service can use it. The next service rebuilds its views, and leads at once.
 
 The target must be empty or contain the beginning of the same ledger: an interrupted copy resumes.
-Anything else is refused. Stop the services first. Cursors and checkpoints of the old store are
-invalid in the new one, so followers have to start from the beginning.`,
+Anything else is refused, and so is a source that is an old copy. Stop the services first. Cursors
+and checkpoints of the old store are invalid in the new one, so followers have to start from the
+beginning.`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.copyStore(cmd.Context(), f) },
 	}
@@ -86,6 +91,9 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if source.StoreName == target.StoreName && source.Embedded == nil {
 		return sameStore(f)
 	}
+	if err := checkSourceIsNewest(ctx, source, from); err != nil {
+		return fmt.Errorf("the source: %w", err)
+	}
 	if !f.yes {
 		ok, err := a.Confirm(ctx, fmt.Sprintf("Move ledger %s and close the store that it is in now?", source.LedgerID()))
 		if err != nil {
@@ -103,6 +111,12 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if err := ledger.MarkEnd(ctx, target, to.Store.HighWater); err != nil {
 		return err
 	}
+	// Their positions are those of the source. The service rebuilds them.
+	if files.Stat(to.Store.Views) != nil {
+		if err := service.ClearViews(ctx, to.Store.Views, service.ViewNames); err != nil {
+			return fmt.Errorf("the ledger has moved, but its views can't be cleared. Stop the service, and repeat this command: %w", err)
+		}
+	}
 	done := copyResult{
 		Ledger: string(source.LedgerID()), To: target.StoreName,
 		Events: report.Events, Streams: report.Streams, Copied: report.Copied, Broken: report.Broken,
@@ -115,6 +129,30 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 		}
 		fmt.Fprintf(w, "The old store is closed. Next: writ serve --config %s\n", f.to)
 	})
+}
+
+// checkSourceIsNewest rejects an old copy of the ledger. The move replaces the high-water mark and clears the views, so they
+// could not reveal it later. The host's tokens still do.
+func checkSourceIsNewest(ctx context.Context, source *ledger.Ledger, c *config.Config) error {
+	_, err := leader.ReadProvenance(ctx, source)
+	if _, closed := errors.AsType[*leader.ClosedError](err); closed {
+		return nil // the run that closed it has checked it, and may have replaced the mark
+	}
+	if err != nil {
+		return err
+	}
+	detection := leader.Detection{HighWater: highwater.At(c.Store.HighWater), Shared: c.Store.Remote()}
+	if err := leader.CheckMark(ctx, source, detection); err != nil {
+		return err
+	}
+	if files.Stat(c.Store.Views) == nil {
+		return nil
+	}
+	_, err = service.UnfinishedOps(ctx, source, c.Store.Views) // compares a view with the ledger
+	if refused, ok := errors.AsType[*projections.RefusedError](err); ok && refused.OldLedger {
+		return fmt.Errorf("%w. Put the newest copy back; or, if there is none, run writ store accept-rollback", err)
+	}
+	return nil // views that can't be read prove nothing
 }
 
 func sameStore(f copyFlags) error {
