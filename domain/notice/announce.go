@@ -2,6 +2,8 @@ package notice
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,12 +22,32 @@ func OfPolicy(id op.ID, before, now gate.Loaded) *Notice {
 	if len(changes) > 1 {
 		title += fmt.Sprintf(", and %d more", len(changes)-1)
 	}
+	// Only after the ledger's first policy. Otherwise an administrator could hide changes by loading the template in between.
+	if before.Serial == 1 && before.Policy.IsTemplate() {
+		title, changes = "The first policy is in force", outline(now.Policy)
+	}
 	return &Notice{
 		ID: "policy-" + id.String(), Kind: PolicyChanged, At: now.At, Title: title,
 		Text: fmt.Sprintf("%s\nPolicy %d has been in force since %s. If you didn't expect this, ask the administrators of writ.",
 			strings.Join(changes, "\n"), now.Serial, clockTime(now.At)),
 		Details: map[string]string{"policy": strconv.FormatUint(now.Serial, 10)}, view: "record",
 	}
+}
+
+// outline describes a new installation's policy in a few lines: the keys, and the names of the roles.
+func outline(doc gate.PolicyDocument) (lines []string) {
+	for _, name := range slices.Sorted(maps.Keys(doc.People)) {
+		for _, k := range doc.People[name].Keys {
+			lines = append(lines, fmt.Sprintf("%s has the key %s", name, gate.ShortFingerprint(k.Fingerprint())))
+		}
+	}
+	if len(doc.Roles) > 0 {
+		lines = append(lines, "Roles: "+strings.Join(slices.Sorted(maps.Keys(doc.Roles)), ", ")+".")
+	}
+	if len(doc.Unsigned()) > 0 {
+		lines = append(lines, "Some operations need no approval.")
+	}
+	return append(lines, "The report for auditors lists all rules.")
 }
 
 // OfRollback returns the alarm that people accepted an older copy of the ledger.

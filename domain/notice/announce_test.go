@@ -1,6 +1,7 @@
 package notice_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -30,5 +31,25 @@ func TestAllGetPolicyChangesAndOnlyWitnessesGetSeals(t *testing.T) {
 	})
 	if n := notice.OfSeal(op.ID{}, seal.Sealed{}); n != nil {
 		t.Errorf("people get every seal: %+v", n)
+	}
+}
+
+func TestPolicyNoticeIsShortOnlyForANewInstallation(t *testing.T) {
+	role := gate.Role{Holders: []string{"alice"}, Quorum: 1, Resolve: true, Unfreeze: true}
+	template := gate.PolicyDocument{Version: 1}
+	first := gate.Loaded{Serial: 2, Policy: gate.PolicyDocument{
+		Version: 1, People: map[string]gate.Person{"alice": {Keys: []gate.Key{{Key: "alice's"}}}},
+		Roles:  map[string]gate.Role{"operator": role, "owner": role, "resolver": role},
+		Benign: []gate.BenignRule{{Callers: []string{"ci"}}},
+	}}
+	n := notice.OfPolicy(op.ID{}, gate.Loaded{Serial: 1, Policy: template}, first)
+	const want = "alice has the key alice's…\nRoles: operator, owner, resolver.\nSome operations need no approval.\n"
+	if words := len(strings.Fields(n.Title + " " + n.Text)); words > 50 || !strings.HasPrefix(n.Text, want) {
+		t.Errorf("got %d words: %s\n%s", words, n.Title, n.Text)
+	}
+
+	n = notice.OfPolicy(op.ID{}, gate.Loaded{Serial: 7, Policy: template}, first)
+	if lines := strings.Join(gate.Diff(template, first.Policy), "\n") + "\n"; !strings.HasPrefix(n.Text, lines) {
+		t.Errorf("after a later template: got %q, want a line for each change", n.Text)
 	}
 }

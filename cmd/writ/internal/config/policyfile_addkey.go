@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
@@ -18,9 +17,6 @@ import (
 // are. The person may be new. If the file is written in another way than one key a line, the error says what to add by
 // hand.
 func AddKey(path, person string, key gate.Key) (op.Digest, error) {
-	if file, err := filepath.EvalSymlinks(path); err == nil {
-		path = file // a link to the file stays a link
-	}
 	policy, err := ReadPolicy(path)
 	if err != nil {
 		return op.Digest{}, err
@@ -46,7 +42,7 @@ func AddKey(path, person string, key gate.Key) (op.Digest, error) {
 	if err := check(path, changed, policy.Document, person, key); err != nil {
 		return op.Digest{}, err
 	}
-	return op.DigestOf([]byte(changed)), files.Replace(path, []byte(changed))
+	return op.DigestOf([]byte(changed)), ReplacePolicy(path, []byte(changed))
 }
 
 var (

@@ -1,9 +1,6 @@
 package config
 
 import (
-	"cmp"
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/writ-pve/writ/domain/gate"
@@ -20,17 +17,10 @@ func normalizeTimes(d *gate.PolicyDocument) {
 	}
 }
 
-var timeForm = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d)?(?: ?(?:Z|UTC|([+-]\d\d):?(\d\d)))?)?$`)
-
-// inUTC takes a time without an offset as UTC: the machine's zone would give one file different meanings.
 func inUTC(text string) string {
-	m := timeForm.FindStringSubmatch(strings.ToUpper(text))
-	if m == nil {
+	t, ok := gate.ParseTime(text)
+	if !ok {
 		return text
 	}
-	t, err := time.Parse(time.RFC3339, m[1]+"T"+cmp.Or(m[2], "00:00")+cmp.Or(m[3], ":00")+cmp.Or(m[4], "+00")+":"+cmp.Or(m[5], "00"))
-	if err != nil {
-		return text
-	}
-	return t.UTC().Format(time.RFC3339)
+	return t.Format(time.RFC3339Nano)
 }

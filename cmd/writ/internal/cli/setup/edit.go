@@ -73,21 +73,30 @@ func (d *draft) difference() string {
 }
 
 // write replaces the file, unless it has changed since it was read.
-func (d *draft) write() error {
+func (d *draft) write() error { return d.writeWith(replaceLinked) }
+
+// writeWith is write with another way to replace the file.
+func (d *draft) writeWith(replace func(path string, text []byte) error) error {
 	if d.err != nil || !d.changed() {
 		return d.err
 	}
 	if !files.Holds(d.path, d.before) {
 		return fmt.Errorf("%s has changed meanwhile, and was not overwritten: run the command again", d.path)
 	}
-	path, err := filepath.EvalSymlinks(d.path) // a link to the file stays a link
-	if err == nil {
-		err = files.Replace(path, []byte(d.text))
+	if err := replace(d.path, []byte(d.text)); err != nil {
+		return err
 	}
-	if err == nil {
-		d.before = d.text
+	d.before = d.text
+	return nil
+}
+
+// replaceLinked replaces a file. A link to the file stays a link.
+func replaceLinked(path string, text []byte) error {
+	file, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return err
 	}
-	return err
+	return files.Replace(file, text)
 }
 
 func (p keyPath) String() string {

@@ -120,7 +120,7 @@ func (p firstPerson) enrol(policyPath string) error {
 	if _, err := policy.Compile(1); err != nil {
 		return err
 	}
-	return files.Replace(policyPath, []byte(enrolled))
+	return config.ReplacePolicy(policyPath, []byte(enrolled))
 }
 
 // ordersAlone describes the person's rights.

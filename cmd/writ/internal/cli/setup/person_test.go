@@ -42,6 +42,9 @@ func TestRemovingOneCharacterTurnsRecycleBinOn(t *testing.T) {
 	if bytes.Contains(text, []byte("remove {}")) {
 		t.Errorf("the policy still says how to fill it in:\n%s", text)
 	}
+	if kept, _ := os.ReadDir(config.PolicyVersions(path)); len(kept) != 1 {
+		t.Errorf("got the versions %v, want only the new one", kept)
+	}
 	undo := regexp.MustCompile(`(?m)^#( *undo: )`).ReplaceAll(text, []byte("$1"))
 	if err := os.WriteFile(path, undo, 0o600); err != nil {
 		t.Fatal(err)

@@ -201,6 +201,11 @@ func (r *restoration) setAside(p placement) error {
 	if err != nil || bytes.Equal(old, p.Data) {
 		return err
 	}
+	if p.to == r.conf.Policy.Path {
+		if err := config.KeepPolicy(p.to); err != nil {
+			return err
+		}
+	}
 	aside := p.to + ".before-restore"
 	for n := 2; files.Stat(aside) != nil; n++ {
 		aside = fmt.Sprintf("%s.before-restore-%d", p.to, n)

@@ -85,7 +85,7 @@ func (p policyDraft) write() error {
 	if err := p.check(); err != nil && p.changed() {
 		return err
 	}
-	return p.draft.write()
+	return p.writeWith(config.ReplacePolicy)
 }
 
 func (p policyDraft) addRoles(person, vmids string) {
