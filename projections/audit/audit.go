@@ -87,6 +87,7 @@ func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 	a.standing.orders = make(map[op.Nonce]*standingOrder)
 	a.bin.guests, a.bin.asked = make(map[op.Nonce]*recycledGuest), make(map[string][]op.Nonce)
 	a.waits.streams, a.waits.writers = make(map[string]*waitingGuest), make(map[leaderTerm]bool)
+	a.instances = instanceSet{}
 	a.stops = make(map[uint64]eventstore.Position)
 	a.standing.made, a.takeOvers = hashSet{}, takeOvers{}
 	_, a.part = src.(*ledgerSubset)

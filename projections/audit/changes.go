@@ -27,88 +27,177 @@ type Changes struct {
 // maxLine is more than any line of the record of changes.
 const maxLine = 1 << 20
 
-// AddChanges checks the record of changes, which write copies as lines, and adds the result. Older lines may have been
-// deleted, so the first line can continue a chain.
-func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.Writer) error) error {
+// A ChangeFile is the record of changes of another instance.
+type ChangeFile struct {
+	Name  string // for findings
+	Write func(context.Context, io.Writer) error
+}
+
+// A changeRecord is what one record of changes says about itself.
+type changeRecord struct {
+	instances instanceSet
+	from      time.Time
+}
+
+// A changeAudit reads records of changes.
+type changeAudit struct {
+	*Report
+
+	counts  Changes
+	records []changeRecord    // those that have lines
+	open    map[string]bool   // calls without a result yet
+	sealed  map[string]string // the instance of each line that a seal names, by digest
+	found   map[string]bool   // those lines that were read
+	counted map[string]bool   // all lines that were read, as records can overlap; nil if there is only one record
+}
+
+// AddChanges checks the record of changes, which write copies as lines, and those of other instances. It adds the result.
+func (r *Report) AddChanges(ctx context.Context, write func(context.Context, io.Writer) error, others ...ChangeFile) error {
+	a := &changeAudit{Report: r, open: map[string]bool{}, sealed: map[string]string{}, found: map[string]bool{}}
+	if len(others) > 0 {
+		a.counted = map[string]bool{}
+	}
+	for _, s := range r.sealedChanges {
+		a.sealed[s.digest] = s.instance
+	}
+	var err error
+	for _, file := range append([]ChangeFile{{Write: write}}, others...) {
+		if err = a.read(ctx, file); err != nil {
+			break
+		}
+	}
+	a.counts.Unanswered = uint64(len(a.open))
+	if len(a.records) > 0 {
+		r.Changes = &a.counts
+	}
+	r.ChangesOf = changesOf(a.records, r.instances)
+	if err != nil {
+		err = fmt.Errorf("read the changes that passed the gateway: %w", err)
+		r.Sound, r.Complete, r.Stopped = false, false, SafeLine(err.Error())
+		return err
+	}
+	a.checkSealed()
+	return nil
+}
+
+// read checks one record. Older lines may have been deleted, so the first line can continue a chain.
+func (a *changeAudit) read(ctx context.Context, file ChangeFile) error {
 	lines, out := io.Pipe()
 	defer func() { _ = lines.Close() }() // never fails
-	go func() { _ = out.CloseWithError(write(ctx, out)) }()
-	c := &Changes{}
-	open := make(map[string]bool) // calls without a result yet
+	go func() { _ = out.CloseWithError(file.Write(ctx, out)) }()
 	in := bufio.NewScanner(lines)
 	in.Buffer(make([]byte, 64<<10), maxLine)
+	record := changeRecord{instances: instanceSet{}}
 	line, prev := uint64(0), ""
-	missing, instances := make(map[string]bool), make(map[string]bool)
-	for _, s := range r.sealedChanges {
-		missing[s.digest] = true
-	}
 	for in.Scan() {
 		line++
 		var e change.ChainedEntry
 		err := op.Unmarshal(in.Bytes(), &e)
 		switch {
 		case err != nil:
-			r.changed(line, "a line of JSON", err.Error())
+			a.changed(file.Name, line, "a line of JSON", err.Error())
 		case line > 1 && e.Prev != prev:
-			r.changed(line, "the digest of the line before, "+prev, e.Prev)
+			a.changed(file.Name, line, "the digest of the line before, "+prev, e.Prev)
 		}
 		prev = change.Digest(in.Bytes())
-		delete(missing, prev)
-		instances[e.Instance] = true
-		if c.From.IsZero() {
-			c.From = e.At
+		if instance, isSealed := a.sealed[prev]; isSealed {
+			a.found[prev] = true
+			record.instances[instance] = true // the line with its name may have expired
 		}
-		c.Until = e.At
-		switch {
-		case e.Kind == change.Denied:
-			c.Refused++
-		case e.Kind == change.MoreDenied:
-			c.Refused += uint64(e.Counted())
-		case e.Gap != nil:
-			c.Missed += uint64(e.Gap.Missed)
-		case e.Result != nil:
-			delete(open, e.ID)
-			c.dropRefusedShell(e.Entry)
-		case e.Call != nil:
-			c.Passed++
-			open[e.ID] = true
-			c.addShell(e.Entry)
+		if e.Instance != "" {
+			record.instances[e.Instance] = true
 		}
+		if record.from.IsZero() {
+			record.from = e.At
+		}
+		a.count(e.Entry, prev)
 	}
-	c.Unanswered = uint64(len(open))
 	if line > 0 {
-		r.Changes = c
+		a.records = append(a.records, record)
 	}
-	err := in.Err()
-	if errors.Is(err, bufio.ErrTooLong) {
-		r.changed(line+1, fmt.Sprintf("at most %d bytes", maxLine), "a longer line")
+	if errors.Is(in.Err(), bufio.ErrTooLong) {
+		a.changed(file.Name, line+1, fmt.Sprintf("at most %d bytes", maxLine), "a longer line")
 		return nil
 	}
-	if err != nil {
-		err = fmt.Errorf("read the changes that passed the gateway: %w", err)
-		r.Sound, r.Complete, r.Stopped = false, false, SafeLine(err.Error())
-		return err
-	}
-	// Seals also name the lines of other instances, and lines that have expired.
-	for _, s := range r.sealedChanges {
-		if missing[s.digest] && instances[s.instance] && s.at.After(c.From) {
-			r.Sound = false
-			r.FindingsByKind[SealDiffers]++
-			r.Findings = append(r.Findings, Finding{
-				Kind: SealDiffers, Stream: string(s.event.Stream), Revision: uint64(s.event.Revision), Position: uint64(s.event.Position),
-				Expected: "the changes that had passed the gateway by " + s.at.UTC().Format(time.RFC3339), Found: "their newest line is missing or was rewritten",
-			})
-			break
-		}
-	}
-	return nil
+	return in.Err()
 }
 
-func (r *Report) changed(line uint64, expected, found string) {
+// count adds a line to the counts, unless another record had it too.
+func (a *changeAudit) count(e change.Entry, digest string) {
+	c := &a.counts
+	if e.Kind == change.Answered && e.Result != nil { // even a repeated one: only this record may have its call
+		delete(a.open, e.ID)
+		c.dropRefusedShell(e)
+	}
+	if a.counted[digest] {
+		return
+	}
+	if a.counted != nil {
+		a.counted[digest] = true
+	}
+	c.extendTo(e.At)
+	switch {
+	case e.Kind == change.Denied:
+		c.Refused++
+	case e.Kind == change.MoreDenied:
+		c.Refused += uint64(e.Counted())
+	case e.Gap != nil:
+		c.Missed += uint64(e.Gap.Missed)
+	case e.Call != nil:
+		c.Passed++
+		a.open[e.ID] = true
+		c.addShell(e)
+	}
+}
+
+func (c *Changes) extendTo(at time.Time) {
+	if at.IsZero() { // of an unreadable line
+		return
+	}
+	if c.From.IsZero() || at.Before(c.From) {
+		c.From = at
+	}
+	if at.After(c.Until) {
+		c.Until = at
+	}
+}
+
+// checkSealed reports the first missing line of each instance that a seal names. Seals also name lines that have expired,
+// and those of instances whose records weren't given.
+func (a *changeAudit) checkSealed() {
+	keptSince := make(map[string]time.Time) // the beginning of each instance's newest record
+	for _, record := range a.records {
+		for instance := range record.instances {
+			if since, ok := keptSince[instance]; !ok || record.from.After(since) {
+				keptSince[instance] = record.from
+			}
+		}
+	}
+	for _, s := range a.sealedChanges {
+		since, included := keptSince[s.instance]
+		if !included || a.found[s.digest] || !s.at.After(since) {
+			continue
+		}
+		delete(keptSince, s.instance)
+		a.Sound = false
+		a.FindingsByKind[SealDiffers]++
+		a.Findings = append(a.Findings, Finding{
+			Kind: SealDiffers, Stream: string(s.event.Stream), Revision: uint64(s.event.Revision), Position: uint64(s.event.Position),
+			Expected: fmt.Sprintf("the changes that had passed the gateway of instance %s by %s",
+				SafeLine(s.instance), s.at.UTC().Format(time.RFC3339)),
+			Found: "their newest line is missing or was rewritten",
+		})
+	}
+}
+
+// changed reports an altered line. file is empty for the record that came with the ledger.
+func (r *Report) changed(file string, line uint64, expected, found string) {
 	r.Sound = false
 	r.FindingsByKind[ChangesAltered]++
 	if r.FindingsByKind[ChangesAltered] <= maxChangesAltered {
-		r.Findings = append(r.Findings, Finding{Kind: ChangesAltered, Position: line, Expected: expected, Found: strings.ToValidUTF8(found, "?")})
+		r.Findings = append(r.Findings, Finding{
+			Kind: ChangesAltered, Stream: SafeLine(file), Position: line, Expected: expected, Found: strings.ToValidUTF8(found, "?"),
+		})
 	}
 }
 

@@ -45,6 +45,7 @@ type auditor struct {
 	observe               func(Observed)
 	observed              Observed // the present event
 	alarms, policyChanges News
+	instances             instanceSet // those that events of standbys name
 
 	policies    chain
 	ledgerChain chain

@@ -41,6 +41,7 @@ func (w *opsAuditor) alarmEvent(e *eventstore.Recorded) {
 	}
 	if alarm, ok := decode[notice.RaisedAlarm](w.tally, e, notice.TypeAlarm); ok {
 		w.alarms.add(alarm.At, alarm.Message)
+		w.instances[alarm.Instance] = true
 		w.counts.Notices++
 	}
 }
@@ -59,12 +60,7 @@ func (w *opsAuditor) outsideEvent(e *eventstore.Recorded) {
 	default:
 		w.counts.Notices++
 	}
-	if d, ok := ev.(*outside.Destroyed); ok && !d.Expected {
-		w.alarms.add(d.At, d.String())
-	}
-	if t, ok := ev.(*outside.TasksRead); ok && len(t.Missed) > 0 {
-		w.alarms.add(t.At, outside.Missed(t.Missed))
-	}
+	w.alarms.addOutside(ev)
 }
 
 // noticeEvent checks a record of who was notified.
@@ -94,7 +90,9 @@ func (w *opsAuditor) signInEvent(e *eventstore.Recorded) {
 	ok := false
 	switch e.Type {
 	case signin.TypeSignedIn:
-		_, ok = decode[signin.SignedIn](w.tally, e, e.Type)
+		var in signin.SignedIn
+		in, ok = decode[signin.SignedIn](w.tally, e, e.Type)
+		w.instances[in.Instance] = true
 	case signin.TypeSignedOut:
 		_, ok = decode[signin.SignedOut](w.tally, e, e.Type)
 	default:
@@ -119,7 +117,9 @@ func (w *opsAuditor) passkeyEvent(e *eventstore.Recorded) {
 	ok, revision := false, eventstore.Revision(0)
 	switch e.Type {
 	case signin.TypePasskeySignedIn:
-		_, ok = decode[signin.PasskeySignedIn](w.tally, e, e.Type)
+		var in signin.PasskeySignedIn
+		in, ok = decode[signin.PasskeySignedIn](w.tally, e, e.Type)
+		w.instances[in.Instance] = true
 	case signin.TypePasskeySignedOut:
 		_, ok = decode[signin.PasskeySignedOut](w.tally, e, e.Type)
 		revision = 1

@@ -182,7 +182,7 @@ func TestBorrowedKeyIsTheFirstException(t *testing.T) {
 	r.story("borrowed", 107).borrowed()
 	r.load(withKey("alice", "alice's laptop"))
 	h := handIn(t, r.memory, period.Scope{})
-	h.says(t, "3 destructive operations, 2 approved by a second person, 2 exceptions.", "23 November 2026, 09:00: bob got a key", "bob's key (SHA256:")
+	h.says(t, "3 destructive operations, 2 approved by a second person, 2 exceptions.", "Policy 4, 23 November 2026, 09:00\nbob got a key", "bob's key (SHA256:")
 	if x := h.Exceptions[0]; !strings.Contains(x.Title, "qemu 107") || !strings.Contains(x.Text, "under the name bob") || !strings.Contains(x.Text, "removed again") {
 		t.Errorf("got %+v first", x)
 	}
@@ -409,6 +409,9 @@ func TestParseScope(t *testing.T) {
 	for in, want := range map[[2]string]string{
 		{"2026-10-01", "2027-01-01"}:      "1 October 2026 to 31 December 2026 inclusive",
 		{"2026-10-01T00:00:00+02:00", ""}: "30 September 2026, 22:00 to the end of the record",
+		{"2026-10-01 12:00", ""}:          "1 October 2026, 12:00 to the end of the record",
+		{"", "2026-10-01 12:00+01:00"}:    "From the beginning of the record to 1 October 2026, 11:00",
+		{"2026-10-01T08:00:00.5Z", ""}:    "1 October 2026, 08:00",
 		{"", ""}:                          "From the beginning of the record to its end",
 		{"01.10.2026", ""}:                `from: "01.10.2026" is neither a date such as 2026-10-01`,
 		{"2026-10-01", "2026-10-01"}:      "until: 2026-10-01 is not after 2026-10-01",

@@ -51,8 +51,11 @@ type Report struct {
 	Today *Today `json:"today,omitempty"`
 	// Changes is nil without a record of changes.
 	Changes *Changes `json:"changes,omitempty"`
+	// ChangesOf is nil until AddChanges has run.
+	ChangesOf *ChangesOf `json:"changes_of,omitempty"`
 
 	cut           bool
+	instances     instanceSet
 	sealedChanges []sealedChanges
 }
 
@@ -205,6 +208,7 @@ func (a *auditor) report(source string) *Report {
 		Findings: append([]Finding{}, t.sorted()...), FindingsByKind: t.kinds,
 		InFlight: append([]InFlight{}, inFlight[:min(len(inFlight), a.limit)]...), cut: a.cut,
 		Seals: seals, Alarms: a.alarms, PolicyChanges: a.policyChanges, sealedChanges: a.seals.changes,
+		instances: a.instancesOnRecord(),
 	}
 	if a.today != nil {
 		slices.SortFunc(t.today.refused, func(x, y TodayRefused) int { return cmp.Compare(x.Position, y.Position) })

@@ -134,7 +134,7 @@ func (a *auditor) policyEvent(e *eventstore.Recorded) {
 		var err error
 		if p.policy, err = gate.Compile(loaded.Policy, p.serial); err != nil {
 			bad("a policy without errors", err.Error())
-		} else if digest, err := PolicyDigest(loaded.Policy); len(a.known) > 0 && (err != nil || !slices.Contains(a.known, digest)) {
+		} else if a.isUnknown(loaded.Policy) {
 			// It decides all the same, so that the report shows what it allowed.
 			a.main.find(UnknownPolicy, e, "", "one of the policies that the auditor knows",
 				fmt.Sprintf("policy %d of %s, put in force by instance %s", p.serial, stamp(loaded.At), loaded.Instance))
@@ -160,6 +160,16 @@ func (a *auditor) policyEvent(e *eventstore.Recorded) {
 			break
 		}
 	}
+}
+
+// isUnknown reports whether the auditor has named policies, and this is none of them. The empty template needs no copy: it
+// allows nothing, and is in force while a guided setup waits for the first passkey.
+func (a *auditor) isUnknown(doc gate.PolicyDocument) bool {
+	if len(a.known) == 0 || doc.IsTemplate() {
+		return false
+	}
+	digest, err := PolicyDigest(doc)
+	return err != nil || !slices.Contains(a.known, digest)
 }
 
 // keptPolicies is the number of policies that are kept besides the newest. A decision by an older one is a finding.

@@ -140,6 +140,9 @@ func (r *Report) Omitted() int { return r.findings() - len(r.Findings) }
 
 // Where returns the place of a finding.
 func (f Finding) Where() string {
+	if f.Kind == ChangesAltered && f.Stream != "" {
+		return fmt.Sprintf("%s, line %d", f.Stream, f.Position)
+	}
 	if f.Kind == ChangesAltered {
 		return fmt.Sprintf("changes, line %d", f.Position)
 	}
@@ -162,7 +165,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	table(&b, "Checked", r.CheckedRows())
 	table(&b, "Decisions that can't be repeated from the record", r.OpenRows())
 	table(&b, "Noted", r.NoteRows())
-	table(&b, "Changes that passed the gateway", r.ChangeRows())
+	table(&b, "Changes that passed the gateway", r.ChangeRows(), r.ChangesOf.Sentences()...)
 	table(&b, "People accepted an older copy of the ledger. Later events are missing", r.RollbackRows())
 	table(&b, "Findings", r.KindRows())
 	for i, f := range r.Findings {
@@ -182,8 +185,9 @@ func writeForPeople(w io.Writer, text *bytes.Buffer) error {
 	return err
 }
 
-func table(b *bytes.Buffer, title string, rows []Row) {
-	if len(rows) == 0 {
+// table writes rows under a title, and a line for each remark.
+func table(b *bytes.Buffer, title string, rows []Row, remarks ...string) {
+	if len(rows) == 0 && len(remarks) == 0 {
 		return
 	}
 	fmt.Fprintf(b, "\n%s\n", title)
@@ -192,6 +196,9 @@ func table(b *bytes.Buffer, title string, rows []Row) {
 		fmt.Fprintf(t, "  %s\t%s\n", notice.ExactTimes(r.Name), r.Value) // before the columns are measured
 	}
 	_ = t.Flush() // into memory
+	for _, remark := range remarks {
+		fmt.Fprintf(b, "  %s\n", remark)
+	}
 }
 
 func (r *Report) textInFlight(b *bytes.Buffer) {

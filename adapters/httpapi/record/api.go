@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
+	"github.com/writ-pve/writ/projections/audit"
 	"github.com/writ-pve/writ/projections/audit/period"
 )
 
@@ -38,6 +39,7 @@ type api struct {
 
 	subscribers subscribers
 	changes     changes
+	alarms      audit.AlarmReader
 	lastAudit   atomic.Pointer[LastAudit]
 	audits      chan struct{} // semaphore for concurrent audits
 }
@@ -52,6 +54,7 @@ func Register(routes *route.Routes, observer Observer, cfg Config) {
 	a.registerEvents()
 	a.registerChanges()
 	a.registerAudit()
+	a.registerAlarms()
 	a.registerBackup()
 	a.registerRebuild()
 }

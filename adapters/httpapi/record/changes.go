@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/outside"
 	"github.com/writ-pve/writ/domain/request"
@@ -94,7 +95,9 @@ func (a *api) awaitChange(ctx context.Context, in *changesInput) (*changesOutput
 
 // watchChanges follows the ledger until ctx ends.
 func (a *api) watchChanges(ctx context.Context) {
-	of := eventstore.Filter{StreamPrefixes: []string{op.StreamPrefix, request.StreamPrefix, outside.Stream, gate.PolicyStream, standing.Register}}
+	of := eventstore.Filter{StreamPrefixes: []string{
+		op.StreamPrefix, request.StreamPrefix, outside.Stream, notice.AlarmStream, gate.PolicyStream, standing.Register,
+	}}
 	for ctx.Err() == nil {
 		from, _ := a.changes.state()
 		for n, err := range a.Ledger.Subscribe(ctx, from, of) {

@@ -29,7 +29,7 @@ type Scope struct {
 	VMID        int
 }
 
-// ParseScope parses dates in UTC or times in RFC 3339, which may be empty. Its errors begin with the name of the field.
+// ParseScope parses days or times as a policy file has them, which may be empty. Its errors begin with the name of the field.
 func ParseScope(from, until string, vmid int) (s Scope, err error) {
 	if s.From, err = parseTime("from", from); err != nil {
 		return s, err
@@ -50,10 +50,8 @@ func parseTime(field, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil
 	}
-	for _, layout := range []string{time.DateOnly, time.RFC3339} {
-		if t, err := time.Parse(layout, strings.TrimSpace(text)); err == nil {
-			return t.UTC(), nil
-		}
+	if t, ok := gate.ParseTime(text); ok {
+		return t, nil
 	}
 	return time.Time{}, fmt.Errorf("%s: %q is neither a date such as 2026-10-01 nor a time such as 2026-10-01T00:00:00+02:00", field, text)
 }
@@ -102,8 +100,11 @@ type replay struct {
 }
 
 // Build verifies a ledger, and returns its report. It fails if the ledger can't be read to its end. changes writes the
-// record of changes that passed the gateway.
-func Build(ctx context.Context, src audit.Reader, changes func(context.Context, io.Writer) error, s Scope, o audit.Options) (*Report, error) {
+// record of changes that passed the gateway, and others are those of other instances.
+func Build(
+	ctx context.Context, src audit.Reader, changes func(context.Context, io.Writer) error, s Scope, o audit.Options,
+	others ...audit.ChangeFile,
+) (*Report, error) {
 	p := &replay{
 		Report: &Report{Scope: s}, rows: make(map[string]*Operation), damaged: make(map[string]bool),
 		requests: make(map[op.Nonce]*asked), orders: make(map[op.Nonce]*StandingOrder), keys: make(keys),
@@ -118,7 +119,7 @@ func Build(ctx context.Context, src audit.Reader, changes func(context.Context, 
 	}
 	var err error
 	if p.Audit, err = audit.Verify(ctx, src, o); err == nil {
-		err = p.Audit.AddChanges(ctx, changes)
+		err = p.Audit.AddChanges(ctx, changes, others...)
 	}
 	if err != nil {
 		return nil, err

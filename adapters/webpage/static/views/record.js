@@ -3,7 +3,7 @@
 import { element, icon, renew } from '../element.js';
 import { getText, textOf } from '../api.js';
 import { factList, stateText } from '../facts.js';
-import { countText, fullStop, targetText } from '../words.js';
+import { countText, fullStop, plain, targetText } from '../words.js';
 import { spanText, time } from '../time.js';
 
 const hour = 3_600_000;
@@ -13,8 +13,10 @@ export async function show(place, _params, context) {
   const scope = { first: '', last: '', vmid: '' };
   context.title('The record');
   await context.follow(async () => {
-    const [recovery, figures] = await Promise.all([context.get('/v1/recovery'), getText('/metrics', { signal: context.signal })]);
-    state = { recovery, notices: noticesOf(figures) };
+    const [recovery, recorded, figures] = await Promise.all([
+      context.get('/v1/recovery'), context.get('/v1/audit/alarms'), getText('/metrics', { signal: context.signal }),
+    ]);
+    state = { recovery, recorded, notices: noticesOf(figures) };
     draw();
     return false;
   });
@@ -31,6 +33,7 @@ export async function show(place, _params, context) {
           report ? verdict(report) : element('p', {}, 'writ can read all of it, check every chain and signature, and repeat every decision.'),
           failure && element('p', { role: 'alert' }, textOf(failure)),
           element('p', { class: 'after' }, element('button', { class: !report && 'first', type: 'button', onclick: verify, disabled: running }, running ? 'Reading it…' : report ? 'Check it again' : 'Check it now'))),
+        element('section', { key: 'alarms' }, element('h2', {}, 'Alarms'), alarmList(state.recorded, alarms.length)),
         element('section', { key: 'report' }, element('h2', {}, 'A report for auditors'),
           element('p', {}, 'A page to print and a CSV, with the exceptions, the changes of the rules and every destructive operation. Leave a field empty for all.'),
           element('form', { class: 'after', onsubmit: download },
@@ -40,7 +43,6 @@ export async function show(place, _params, context) {
       element('aside', {},
         element('section', {}, element('h2', {}, 'Check it yourself'), element('p', {}, 'This page only repeats what the service says about itself. Verify a copy on your own machine:'),
           element('p', { class: 'after' }, element('code', { class: 'command' }, 'writ audit export --out record.jsonl\nwrit audit verify --export record.jsonl'))),
-        element('section', {}, element('h2', {}, 'Alarms'), element('p', {}, alarms.length > 0 ? `${alarms.length}` : 'None.')),
         state.notices.length > 0 && element('section', {}, element('h2', {}, 'Notices'), factList(state.notices.map(n => [n.recipient, noticeText(n)])))));
   }
 
@@ -84,7 +86,7 @@ function verdict(report) {
     element('p', {}, stateText(report.sound ? 'safe' : 'harm', report.sound ? 'Yes' : 'No'), ', checked ', time(report.at, 'within'), '. ', report.stopped && `${fullStop(report.stopped)} `,
       `${countText(counts.events, 'event was', 'events were')} read, ${countText(counts.signatures_verified, 'signature', 'signatures').toLowerCase()} verified, and ${countText(counts.claims_confirmed, 'decision', 'decisions').toLowerCase()} repeated.`),
     element('p', {}, 'Completeness was not checked: that takes seals that were kept elsewhere. ',
-      report.alarms?.count > 0 && `${countText(report.alarms.count, 'alarm is', 'alarms are')} on record: see the report for auditors.`),
+      report.alarms?.count > 0 && `${countText(report.alarms.count, 'alarm is', 'alarms are')} on record: see below.`),
     all > 0 && element('p', {}, `${countText(all, 'thing is', 'things are')} wrong:`),
     findings?.length > 0 && element('ul', { class: 'plain' }, findings.slice(0, 50).map(f => element('li', {},
       `${f.kind}, ${f.kind === 'changes-altered' ? `line ${f.position} of the changes` : `${f.stream ?? 'the record'}, event ${f.revision}`}: expected ${f.expected}, found ${f.found}`))),
@@ -92,7 +94,16 @@ function verdict(report) {
   ];
 }
 
-// alarmsOf lists the alarms: title, text and a link.
+// alarmList shows the newest alarms on record. present is the number of those at the top of the page.
+function alarmList({ count, newest }, present) {
+  if (count === 0) return element('p', {}, present > 0 ? 'Only those at the top of this page.' : 'None.');
+  return [
+    element('ul', { class: 'plain' }, newest.map(({ at, text }) => element('li', {}, element('b', {}, time(at, 'moment')), ': ', plain(text)))),
+    count > newest.length && element('p', {}, `The report for auditors has ${count - newest.length} more.`),
+  ];
+}
+
+// alarmsOf lists what is wrong now: title, text and a link.
 function alarmsOf({ halted, halted_remedy: remedy, ops, fenced }) {
   return [
     halted && ['Nothing can run now', `${fullStop(halted)} ${fullStop(remedy ?? '')}`],

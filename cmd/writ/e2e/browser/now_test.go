@@ -133,6 +133,10 @@ func TestThePageShowsWhatOthersDestroyed(t *testing.T) {
 	dave.goes("#/ops")
 	dave.sees("cache-2 was destroyed without an order", "root@pam destroyed it in Proxmox VE.")
 	dave.looks("activity")
+	dave.goes("#/record")
+	dave.sees("Alarms", "cache-2 (qemu 106, node pve1) was destroyed without an order, by root@pam")
+	dave.seesNo("None.")
+	dave.looks("record-with-alarm")
 }
 
 func TestNowPageSaysWhyNothingRuns(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"os"
 	"syscall"
@@ -103,15 +102,10 @@ func (f *auditFlags) openExport(ctx context.Context, a *app) (*auditSource, erro
 		return nil, errors.Join(fmt.Errorf("%s: %w", f.export, err), file.Close())
 	}
 	return &auditSource{source: src, close: file.Close, changes: func(_ context.Context, w io.Writer) error {
-		changes, err := os.Open(f.export + changesSuffix)
-		if errors.Is(err, fs.ErrNotExist) {
+		if files.Missing(f.export + changesSuffix) {
 			return nil
 		}
-		if err != nil {
-			return err
-		}
-		_, err = io.Copy(w, changes)
-		return errors.Join(err, changes.Close())
+		return copyFile(w, f.export+changesSuffix)
 	}}, nil
 }
 

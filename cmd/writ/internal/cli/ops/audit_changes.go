@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/projections/audit"
 )
 
 // changes writes the record of changes that passed the gateway, which may be empty.
@@ -34,6 +35,48 @@ func (a *app) changesBeside(ledger string) changes {
 		fmt.Fprintf(say, "Changes that passed the gateway are from %s.\n", folder)
 		return changefiles.At(folder).Copy(ctx, w)
 	}
+}
+
+// otherChanges returns the records that --changes names.
+func (f *evidenceFlags) otherChanges() (all []audit.ChangeFile, err error) {
+	for _, path := range f.changes {
+		write, err := changesAt(path)
+		if err != nil {
+			return nil, fmt.Errorf("--changes: %w", err)
+		}
+		all = append(all, audit.ChangeFile{Name: path, Write: write})
+	}
+	return all, nil
+}
+
+// changesAt returns the changes in a file or folder. It rejects other files before the audit, which can take long.
+func changesAt(path string) (changes, error) {
+	if info := files.Stat(path); info != nil && info.IsDir() {
+		if days, _ := fs.Glob(os.DirFS(path), "????-??-??*.jsonl"); len(days) == 0 {
+			return nil, fmt.Errorf("the folder %s has no readable changes, in files such as 2026-10-01.jsonl", path)
+		}
+		return changefiles.At(path).Copy, nil
+	}
+	file, err := os.Open(path) //nolint:gosec // the auditor names the file
+	if err != nil {
+		return nil, files.Error("read", path, err)
+	}
+	defer file.Close()
+	const beginning = `{"kind":`
+	first := make([]byte, len(beginning))
+	if _, err := io.ReadFull(file, first); err != nil || string(first) != beginning {
+		return nil, fmt.Errorf("%s is no record of changes: writ audit export --out FILE writes them to FILE%s", path, changesSuffix)
+	}
+	return func(_ context.Context, w io.Writer) error { return copyFile(w, path) }, nil
+}
+
+func copyFile(w io.Writer, path string) error {
+	file, err := os.Open(path) //nolint:gosec // the auditor names the file
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(w, file)
+	return errors.Join(err, file.Close())
 }
 
 // exportChanges writes the changes that passed the gateway, if there are any. It replaces what an interrupted export has left.

@@ -3,36 +3,38 @@ package ops
 import (
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/seal"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
 // evidenceFlags name what the auditor has kept apart from the ledger.
-type evidenceFlags struct{ seals, known []string }
+type evidenceFlags struct{ seals, known, changes []string }
 
 func (f *evidenceFlags) register(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.StringArrayVar(&f.seals, "seals", nil, "text with seals that were kept elsewhere, such as a mailbox or a collector's export; can be repeated")
-	fl.StringArrayVar(&f.known, "known-policy", nil, "policy file that you know; repeat it for each: a policy on record that is none of them is a finding")
+	fl.StringArrayVar(&f.known, "known-policy", nil,
+		"policy file that you know, or a folder of them; can be repeated. Any other policy on record is a finding")
+	fl.StringArrayVar(&f.changes, "changes", nil,
+		"changes that passed the gateway of another instance: its export's FILE-changes, or its folder; can be repeated")
 }
 
 func (f *evidenceFlags) read(a *app, o *audit.Options) error {
 	for _, path := range f.known {
-		policy, err := config.ReadPolicy(path)
+		digests, err := readKnownPolicies(path)
 		if err != nil {
 			return fmt.Errorf("policy: %w", err)
 		}
-		digest, err := audit.PolicyDigest(policy.Document)
-		if err != nil {
-			return err
-		}
-		o.Known = append(o.Known, digest)
+		o.Known = append(o.Known, digests...)
 	}
 	for _, path := range f.seals {
 		seals, err := a.readSeals(path)
@@ -42,6 +44,47 @@ func (f *evidenceFlags) read(a *app, o *audit.Options) error {
 		o.Seals = append(o.Seals, seals...)
 	}
 	return nil
+}
+
+// readKnownPolicies returns the digest of a policy file, or those of the policy files in a folder.
+func readKnownPolicies(path string) (digests []op.Digest, err error) {
+	paths := []string{path}
+	if info := files.Stat(path); info != nil && info.IsDir() {
+		if paths, err = policiesIn(path); err != nil {
+			return nil, err
+		}
+	}
+	for _, file := range paths {
+		policy, err := config.ReadPolicy(file)
+		if err != nil {
+			return nil, err
+		}
+		digest, err := audit.PolicyDigest(policy.Document)
+		if err != nil {
+			return nil, err
+		}
+		digests = append(digests, digest)
+	}
+	return digests, nil
+}
+
+// policiesIn fails for a folder without policies, which would turn the check off.
+func policiesIn(folder string) (paths []string, err error) {
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		return nil, files.Error("read", folder, err)
+	}
+	for _, entry := range entries {
+		extension := strings.ToLower(filepath.Ext(entry.Name()))
+		hidden := strings.HasPrefix(entry.Name(), ".") // macOS adds ._NAME to copies
+		if !hidden && (extension == ".yaml" || extension == ".yml") {
+			paths = append(paths, filepath.Join(folder, entry.Name()))
+		}
+	}
+	if len(paths) == 0 {
+		return nil, fmt.Errorf("the folder %s has no file whose name ends in .yaml or .yml", folder)
+	}
+	return paths, nil
 }
 
 func (a *app) readSeals(path string) ([]seal.Seal, error) {
@@ -55,7 +98,8 @@ func (a *app) readSeals(path string) ([]seal.Seal, error) {
 		return nil, files.Error("read", path, err)
 	}
 	if damaged > 0 {
-		console.PrintWarnings(a.Err, []string{fmt.Sprintf("%s: ignored %s, cut off or of a newer version", path, console.Count(damaged, "seal", "seals"))})
+		ignored := console.Count(damaged, "seal", "seals")
+		console.PrintWarnings(a.Err, []string{fmt.Sprintf("%s: ignored %s, cut off, garbled or of a newer version", path, ignored)})
 	}
 	if len(seals) == 0 {
 		return nil, fmt.Errorf("%s has no line such as writ-seal v1 LEDGER EVENTS HASH. Unpack it if it is compressed, and save mail as mbox or text", path)

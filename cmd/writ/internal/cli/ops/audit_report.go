@@ -46,7 +46,7 @@ can't be read to its end, the exit code is 1, and nothing is written.`,
 	f.auditFlags.register(cmd)
 	f.evidenceFlags.register(cmd)
 	fl := cmd.Flags()
-	fl.StringVar(&f.from, "from", "", "first day of the period in UTC, such as 2026-10-01, or a time in RFC 3339")
+	fl.StringVar(&f.from, "from", "", "first day of the period in UTC, such as 2026-10-01, or a time such as '2026-10-01 12:00+02:00'")
 	fl.StringVar(&f.until, "until", "", "first day or time after the period")
 	fl.IntVar(&f.vmid, "vmid", 0, "only the guests with this number, and their disks and backups")
 	fl.StringVar(&f.out, "out", "", "folder for the two files; an earlier report there is replaced")
@@ -108,6 +108,10 @@ func (a *app) writeReport(cmd *cobra.Command, f *auditReportFlags, scope period.
 	if err != nil {
 		return nil, err
 	}
+	others, err := f.otherChanges()
+	if err != nil {
+		return nil, err
+	}
 	src, err := f.open(cmd.Context(), a, cmd)
 	if err != nil {
 		return nil, err
@@ -122,7 +126,7 @@ func (a *app) writeReport(cmd *cobra.Command, f *auditReportFlags, scope period.
 	r, err := period.Build(cmd.Context(), src.source, func(ctx context.Context, w io.Writer) error {
 		m.End() // it says which changes it reads
 		return src.changes(ctx, w)
-	}, scope, o)
+	}, scope, o, others...)
 	if err != nil {
 		return nil, fmt.Errorf("%w. No report was written", err)
 	}
@@ -157,6 +161,7 @@ func commandLine(cmd *cobra.Command, f *auditReportFlags) string {
 	}
 	add("seals", f.seals...)
 	add("known-policy", f.known...)
+	add("changes", f.changes...)
 	add("out", f.out)
 	return strings.Join(words, " ")
 }

@@ -37,7 +37,9 @@ a shortened or rewritten record is then a finding.
 With --today it also checks which past operations a policy would have allowed.
 
 Policies aren't signed. List the policy files that you know with --known-policy; every other
-policy on record is then a finding.
+policy on record is then a finding, except for the empty one that packages install.
+
+Each instance records the changes that pass its own gateway. Add those of others with --changes.
 
 The exit code is 0 if the ledger is sound, 10 if something is wrong, and 1 if it could not be read
 completely.`,
@@ -100,6 +102,10 @@ func writeReportPage(path string, r *audit.Report) error {
 
 // verifySource opens and verifies the ledger. The report is nil if it can't be opened.
 func (a *app) verifySource(cmd *cobra.Command, f *auditVerifyFlags, o audit.Options) (_ *audit.Report, err error) {
+	others, err := f.otherChanges()
+	if err != nil {
+		return nil, err
+	}
 	src, err := f.open(cmd.Context(), a, cmd)
 	if err != nil {
 		return nil, err
@@ -113,7 +119,7 @@ func (a *app) verifySource(cmd *cobra.Command, f *auditVerifyFlags, o audit.Opti
 		return r, err
 	}
 	m.End()
-	return r, r.AddChanges(cmd.Context(), src.changes)
+	return r, r.AddChanges(cmd.Context(), src.changes, others...)
 }
 
 func (a *app) showReport(r *audit.Report) error {

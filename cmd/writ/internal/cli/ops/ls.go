@@ -16,6 +16,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/apiclient"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/internal/text"
@@ -160,14 +161,11 @@ func pointInTime(typed string, now time.Time) (string, error) {
 	if ago, err := text.ParseDuration(typed); err == nil && ago >= 0 {
 		return now.Add(-ago).UTC().Format(time.RFC3339Nano), nil
 	}
-	at, err := time.Parse(time.RFC3339Nano, typed)
-	if err != nil {
-		at, err = time.Parse(time.DateOnly, typed)
-	}
-	if err != nil {
+	at, ok := gate.ParseTime(typed)
+	if !ok {
 		return "", errors.New("not a time such as 2026-11-23 or 2026-11-23T09:00:00Z, nor a span such as 24h or 7d")
 	}
-	return at.UTC().Format(time.RFC3339Nano), nil
+	return at.Format(time.RFC3339Nano), nil
 }
 
 // unknownList stands in for an empty list that lags behind the ledger.

@@ -1,0 +1,73 @@
+package ops
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/projections/audit"
+)
+
+func emptyExport(t *testing.T) string {
+	t.Helper()
+	store := storetest.NewMemory("3f9c2ab41d6e4a70")
+	var export bytes.Buffer
+	if _, err := audit.NewExporter(&export, store.LedgerID(), eventstore.Cursor{}).Export(t.Context(), store, nil); err != nil {
+		t.Fatal(err)
+	}
+	return writtest.File(t, "ledger.ndjson", export.String())
+}
+
+func TestAuditAcceptsChangesOfSeveralInstances(t *testing.T) {
+	startOf := func(instance string) string {
+		return `{"kind":"start","at":"2026-12-23T09:00:00Z","instance":"` + instance + `","prev":""}` + "\n"
+	}
+	export, out := emptyExport(t), t.TempDir()
+	if err := os.WriteFile(export+changesSuffix, []byte(startOf("first")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	file := writtest.File(t, "second.ndjson-changes", startOf("second"))
+	folder := filepath.Dir(writtest.File(t, "2026-12-23.jsonl", startOf("third")))
+	const want = "Included: the changes of instances first, second, third."
+
+	code, said := writtest.Run(t, Commands, "audit", "verify", "--export", export, "--changes", file, "--changes", folder)
+	if code != 0 || !strings.Contains(said, want) {
+		t.Errorf("verify: exit code %d:\n%s", code, said)
+	}
+	code, said = writtest.Run(t, Commands, "audit", "report", "--export", export, "--changes", file, "--changes", folder, "--out", out)
+	page, _ := os.ReadFile(filepath.Join(out, "report.html"))
+	if code != 0 || !bytes.Contains(page, []byte(want)) || !bytes.Contains(page, []byte("--changes ")) {
+		t.Errorf("report: exit code %d, and its page lacks the instances or the flag:\n%s", code, said)
+	}
+}
+
+func TestAuditNamesEvidenceThatItCantUse(t *testing.T) {
+	export := emptyExport(t)
+	seals := writtest.File(t, "mbox", "Writ-seal v1 3f9c2ab41d6e4a70 92 f7989bb4…\n")
+	for _, c := range []struct{ flag, path, want string }{
+		{"--changes", export, "is no record of changes"},
+		{"--changes", t.TempDir(), "has no readable changes"},
+		{"--changes", export + ".gone", "no such file"},
+		{"--known-policy", t.TempDir(), "has no file whose name ends in .yaml"},
+		{"--seals", seals, "ignored 1 seal"},
+	} {
+		code, said := writtest.Run(t, Commands, "audit", "verify", "--export", export, c.flag, c.path)
+		if code == 0 || !strings.Contains(strings.Join(strings.Fields(said), " "), c.want) {
+			t.Errorf("%s %s: exit code %d, want %q:\n%s", c.flag, c.path, code, c.want, said)
+		}
+	}
+}
+
+func TestListsAcceptTimesOfThePolicy(t *testing.T) {
+	for _, typed := range []string{"2027-01-31 11:00", "2027-01-31 12:00+01:00", "2027-01-31T11:00:00Z"} {
+		if got, err := pointInTime(typed, time.Time{}); err != nil || got != "2027-01-31T11:00:00Z" {
+			t.Errorf("%s: got %s, %v", typed, got, err)
+		}
+	}
+}
