@@ -252,12 +252,14 @@ func Unchanged(a, b fs.FileInfo) bool {
 }
 
 // ShellQuote quotes a path for a shell.
-func ShellQuote(path string) string {
-	path = filepath.Clean(path)
-	if !strings.ContainsFunc(path, func(r rune) bool {
+func ShellQuote(path string) string { return ShellWord(filepath.Clean(path)) }
+
+// ShellWord quotes a text for a shell, and changes nothing in it.
+func ShellWord(word string) string {
+	if !strings.ContainsFunc(word, func(r rune) bool {
 		return !strings.ContainsRune("/._-", r) && (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z')
 	}) {
-		return path
+		return word
 	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

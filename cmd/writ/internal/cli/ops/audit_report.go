@@ -151,7 +151,7 @@ func commandLine(cmd *cobra.Command, f *auditReportFlags) string {
 	words := []string{cmd.CommandPath()}
 	add := func(flag string, values ...string) {
 		for _, v := range values {
-			words = append(words, "--"+flag, files.ShellQuote(v))
+			words = append(words, "--"+flag, files.ShellWord(v))
 		}
 	}
 	for _, flag := range []string{"from", "until", "vmid", "store", "export", "url"} {

@@ -45,3 +45,14 @@ func TestReportShowsProgressWhileItChecks(t *testing.T) {
 		t.Errorf("got %q, want a line that matches %s", shown.String(), halfWay)
 	}
 }
+
+func TestReportRepeatsItsCommandAsTyped(t *testing.T) {
+	cmd := newAuditReportCmd(&app{&console.Console{}})
+	if err := cmd.ParseFlags([]string{"--url", "https://writ.example.org", "--from", "2026-10-01 12:00"}); err != nil {
+		t.Fatal(err)
+	}
+	const want = "report --from '2026-10-01 12:00' --url 'https://writ.example.org' --out q4"
+	if got := commandLine(cmd, &auditReportFlags{out: "q4"}); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
