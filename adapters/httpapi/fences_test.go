@@ -77,8 +77,14 @@ func TestRecoveryListsAProtectionUntilItsGuestIsGone(t *testing.T) {
 		st.Failed(op.KindNotExecuted, op.EffectNone)
 		st.Append(&op.FenceReleased{Header: st.Header(), Reason: "qm set 105 --delete protection"})
 		s.queue.left = append(s.queue.left, queued(st.Op.Nonce, op.StateFailedClean))
+		if got, err := s.api.RecoveryWithoutHost(t.Context()); err != nil || len(got.Fenced) != 1 {
+			t.Errorf("%s, before the host is asked: got %+v, %v; want the guest", name, got.Fenced, err)
+		}
 		if got := getRecovery(t, s).Fenced; len(got) != c.listed {
 			t.Errorf("%s: got %+v, want %d guests", name, got, c.listed)
+		}
+		if got, err := s.api.RecoveryWithoutHost(t.Context()); err != nil || len(got.Fenced) != c.listed {
+			t.Errorf("%s, from the host's last answer: got %+v, %v; want %d guests", name, got.Fenced, err, c.listed)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -99,10 +100,21 @@ func (r *readiness) holds() time.Duration {
 	return readyAge
 }
 
-// Checks reports for each check whether it failed.
+// Checks reports for each check whether it failed, for metrics. It prefers a check's Recall to its Test.
 func (a *API) Checks(ctx context.Context) map[string]bool {
+	ctx, cancel := context.WithTimeout(ctx, readyTime)
+	defer cancel()
+	checks := slices.Clone(a.cfg.Ready)
+	for i, c := range checks {
+		if c.Recall != nil {
+			checks[i].Test = c.Recall
+		}
+	}
 	failed := make(map[string]bool)
-	for name, why := range a.check(ctx) {
+	for i, err := range runChecks(ctx, checks) {
+		failed[checks[i].Name] = err != nil
+	}
+	for name, why := range a.freeChecks() {
 		failed[name] = why != ""
 	}
 	return failed
@@ -148,8 +160,13 @@ func (a *API) check(ctx context.Context) map[string]string {
 		r.at = a.Now() // at the end, so that requests that waited for slow checks use this result
 	}
 	failed := maps.Clone(r.failed)
-	// These checks are free, so they are never cached.
-	failed["running"], failed[surveyedCheck] = "", ""
+	maps.Copy(failed, a.freeChecks())
+	return failed
+}
+
+// freeChecks returns the results of the checks that cost nothing, and so are never cached.
+func (a *API) freeChecks() map[string]string {
+	failed := map[string]string{"running": "", surveyedCheck: ""}
 	if a.Stopping.Err() != nil {
 		failed["running"] = failing
 	}

@@ -33,6 +33,8 @@ type Engine interface {
 type Check struct {
 	Name string
 	Test func(ctx context.Context) error
+	// Recall returns a recent result of Test, which metrics use instead. Optional.
+	Recall func(ctx context.Context) error
 	// Public checks show their errors to unauthenticated clients. Errors of the others may name hosts and accounts.
 	Public bool
 }
@@ -108,7 +110,8 @@ type API struct {
 	anonymousLog route.LimitedLog
 	slots        chan struct{} // semaphore for concurrent requests
 	readiness    readiness
-	recovery     func(context.Context) (ops.Recovery, error)
+	recovery     ops.RecoveryReader
+	lastRecovery ops.RecoveryReader // never calls the host
 	stop         context.CancelFunc
 }
 
@@ -143,7 +146,7 @@ func New(cfg Config) (*API, error) {
 	}
 	a.Stopping, a.stop = context.WithCancel(context.Background())
 	ops.Register(a.Routes, cfg.Engine, cfg.Ops)
-	a.recovery = ops.RegisterRecovery(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements, cfg.Ops)
+	a.recovery, a.lastRecovery = ops.RegisterRecovery(a.Routes, cfg.Engine, cfg.Queue, cfg.Settlements, cfg.Ops)
 	record.Register(a.Routes, cfg.Observer, cfg.Record)
 	if cfg.Requests != nil {
 		requests.Register(a.Routes, cfg.Requests, cfg.Engine)
@@ -211,4 +214,9 @@ func holdsNull(v any) bool {
 		return slices.ContainsFunc(v, holdsNull)
 	}
 	return false
+}
+
+// RecoveryWithoutHost is Recovery for metrics. It uses the host's last answers.
+func (a *API) RecoveryWithoutHost(ctx context.Context) (ops.Recovery, error) {
+	return a.lastRecovery(ctx)
 }

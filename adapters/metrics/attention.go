@@ -8,7 +8,7 @@ import (
 	"github.com/writ-pve/writ/domain/attention"
 )
 
-// attentionList counts what needs attention. An unresponsive host or ledger delays that, so it has its own collector.
+// attentionList counts what needs attention. An unresponsive ledger delays that, so it has its own collector.
 type attentionList func(ctx context.Context) []attention.Entry
 
 var descAttention = desc("writ_attention_entries", "Things that need attention, by kind. writ status lists them, with what to do.", "kind")

@@ -6,7 +6,7 @@
 //
 // Counters start at zero with the process. Totals over the life of a ledger come from the ledger.
 //
-// Label values come from closed sets: classes, reasons, kinds, the names of operations. Nonces and
+// Label values come from closed sets: classes, reasons, kinds, the names of operations, nodes and storages. Nonces and
 // the names of people, guests and callers are never labels.
 package metrics
 

@@ -299,10 +299,10 @@ func TestGatewayRequestsAreCounted(t *testing.T) {
 func TestMetricNamesAreStable(t *testing.T) {
 	m := metrics.New("test", time.Now)
 	s := &standing{}
-	m.Watch(metrics.Sources{
+	m.Watch(withWaiting(metrics.Sources{
 		Engine: s, Queue: s, Room: func() (uint64, uint64, error) { return 3, 7, nil }, Kept: func() (uint64, error) { return 2, nil }, Syncs: syncs, Checks: checked,
 		Views: map[string]func() projections.Lag{"keys": func() projections.Lag { return projections.Lag{} }},
-	})
+	}, nil))
 	story := viewtest.NewStory(t, m.Store(storetest.NewMemory(ledger)), viewtest.Nonce(1))
 	story.Started()
 	story.Failed(op.KindInterrupted, op.EffectNone)

@@ -10,6 +10,7 @@ import (
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/engine/job"
 	"github.com/writ-pve/writ/domain/op"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections"
 	"github.com/writ-pve/writ/projections/recoveryqueue"
 )
@@ -17,7 +18,7 @@ import (
 // scrapeTime is the timeout for reading the queue in one scrape.
 const scrapeTime = 5 * time.Second
 
-// Sources are read on every scrape. Their methods must be safe to call at any time.
+// Sources are read on every scrape. Their methods must be safe to call at any time, and must not call the host.
 type Sources struct {
 	Engine interface {
 		Unresolved() []job.Answer
@@ -30,6 +31,12 @@ type Sources struct {
 	Checks func(ctx context.Context) map[string]bool
 	// Attention returns what needs attention; optional.
 	Attention func(ctx context.Context) []attention.Entry
+	// OpenRequests returns all open requests; optional.
+	OpenRequests func(ctx context.Context) ([]request.Request, error)
+	// Bin returns all guests in the recycle bin; optional.
+	Bin func(ctx context.Context) ([]request.Recycled, error)
+	// Certificates returns the certificates on which the service depends; optional.
+	Certificates func() []Certificate
 	// QueueLimit is the maximum number of ops in flight.
 	QueueLimit int
 	// Room returns the free and the total bytes of the ledger's disk; nil if unknown.
@@ -53,6 +60,15 @@ func (m *Metrics) Watch(s Sources) {
 	}
 	if s.Attention != nil {
 		m.registry.MustRegister(attentionList(s.Attention))
+	}
+	if s.OpenRequests != nil {
+		m.registry.MustRegister(openRequests{list: s.OpenRequests, now: m.now})
+	}
+	if s.Bin != nil {
+		m.registry.MustRegister(recycleBin(s.Bin))
+	}
+	if s.Certificates != nil {
+		m.registry.MustRegister(certificates{list: s.Certificates, now: m.now})
 	}
 }
 
@@ -201,7 +217,7 @@ func boolean(b bool) float64 {
 	return 0
 }
 
-// checks collects the readiness checks. An unresponsive host delays them, so they have their own collector.
+// checks collects the readiness checks. An unresponsive ledger delays them, so they have their own collector.
 type checks func(ctx context.Context) map[string]bool
 
 var descFailing = desc("writ_check_failing", "1 if this check of GET /readyz fails. The check surveyed always fails on a standby.", "check")

@@ -78,6 +78,18 @@ func (d *Desk) UpdateAndListBin(ctx context.Context, by Caller) (all []Recycled,
 			return nil, 0, err
 		}
 	}
+	return d.listBin(ctx, by, d.recordSuccess)
+}
+
+// ListBin is UpdateAndListBin without the update. It only reads the ledger.
+func (d *Desk) ListBin(ctx context.Context, by Caller) (all []Recycled, unreadable int, _ error) {
+	return d.listBin(ctx, by, func(_ context.Context, g bin.Guest) bin.Guest { return g })
+}
+
+// listBin lists the recycle bin. It first passes each guest that is being destroyed through update.
+func (d *Desk) listBin(
+	ctx context.Context, by Caller, update func(context.Context, bin.Guest) bin.Guest,
+) (all []Recycled, unreadable int, _ error) {
 	streams, err := d.cfg.Guests(ctx)
 	if err != nil {
 		return nil, 0, unavailable("the guests that wait can't be listed yet: %v", err)
@@ -86,7 +98,7 @@ func (d *Desk) UpdateAndListBin(ctx context.Context, by Caller) (all []Recycled,
 		var h History
 		g, err := bin.Load(ctx, d.cfg.Store, stream)
 		if err == nil && g.State == bin.StateDestroying {
-			g = d.recordSuccess(ctx, g)
+			g = update(ctx, g)
 		}
 		if err == nil && g.InBin() {
 			h, err = Load(ctx, d.cfg.Store, g.Request)

@@ -73,16 +73,27 @@ func (a *recoveryAPI) fences(ctx context.Context, queued []recoveryqueue.Item, w
 // fencedGuestsTimeout is short, because people need the recovery queue most while the host is down.
 const fencedGuestsTimeout = 2 * time.Second
 
-// isGone reports whether the host proves that the guest of an op no longer exists.
+// isGone reports whether the host proves that the guest of an op no longer exists. Without readGuest, it returns the last
+// result.
 func (a *recoveryAPI) isGone(ctx context.Context, o *op.Op) bool {
-	if a.readGuest == nil || o.Launching == nil || o.Started.Target.Guest == nil {
+	if a.readGuest == nil {
+		_, gone := a.gone.Load(o.OpID)
+		return gone
+	}
+	if o.Launching == nil || o.Started.Target.Guest == nil {
 		return false
 	}
 	now, err := a.readGuest(ctx, o.Started.Target)
 	if err != nil {
 		return false
 	}
-	return !now.Found || op.CompareGuests(o.Launching.Observed.Identity(), now.Identity()).ProvenOther()
+	gone := !now.Found || op.CompareGuests(o.Launching.Observed.Identity(), now.Identity()).ProvenOther()
+	if gone {
+		a.gone.Store(o.OpID, struct{}{})
+	} else {
+		a.gone.Delete(o.OpID)
+	}
+	return gone
 }
 
 // writExpired reports whether the writ of an op has expired.

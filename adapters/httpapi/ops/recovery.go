@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -270,23 +271,34 @@ type recoveryAPI struct {
 	queue       RecoveryQueue
 	settlements Settlements                                           // may be nil
 	readGuest   func(context.Context, op.Target) (op.Observed, error) // may be nil
+	gone        *sync.Map                                             // the ids of the ops whose guests isGone has found gone
 }
 
-// RegisterRecovery adds the routes of the recovery queue, and returns a function that reads the queue.
+// A RecoveryReader reads the recovery queue.
+type RecoveryReader func(context.Context) (Recovery, error)
+
+// RegisterRecovery adds the routes of the recovery queue, and returns two readers of the queue. The second never calls the
+// host: it relies on what the host has last told the first, or a route.
 func RegisterRecovery(routes *route.Routes, engine RecoveryEngine, queue RecoveryQueue, settlements Settlements,
 	cfg Config,
-) func(context.Context) (Recovery, error) {
-	a := &recoveryAPI{Routes: routes, RecoveryEngine: engine, queue: queue, settlements: settlements, readGuest: cfg.ReadGuest}
+) (live, withoutHost RecoveryReader) {
+	a := &recoveryAPI{
+		Routes: routes, RecoveryEngine: engine, queue: queue, settlements: settlements, readGuest: cfg.ReadGuest, gone: new(sync.Map),
+	}
 	a.registerRecovery()
 	a.registerSettle()
 	if settlements != nil {
 		a.registerSign()
 	}
-	return func(ctx context.Context) (Recovery, error) {
-		out, err := a.listRecovery(ctx, nil)
-		if err != nil {
-			return Recovery{}, err
-		}
-		return out.Body, nil
+	offline := *a
+	offline.readGuest = nil
+	return a.read, offline.read
+}
+
+func (a *recoveryAPI) read(ctx context.Context) (Recovery, error) {
+	out, err := a.listRecovery(ctx, nil)
+	if err != nil {
+		return Recovery{}, err
 	}
+	return out.Body, nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/domain/attention"
 	"github.com/writ-pve/writ/domain/engine/leader"
@@ -16,9 +17,30 @@ const attentionTimeout = 5 * time.Second
 
 // attention returns what needs attention now.
 func (s *Service) attention(ctx context.Context) []attention.Entry {
+	return s.collectAttention(ctx, hostReads{
+		check: s.checkHost, recovery: s.api.Recovery, bin: s.binAttention, release: s.releases.attention,
+	})
+}
+
+// attentionWithoutHost is attention for metrics. It uses what the service already knows about the host.
+func (s *Service) attentionWithoutHost(ctx context.Context) []attention.Entry {
+	return s.collectAttention(ctx, hostReads{
+		check: s.hostHealth.recall, recovery: s.api.RecoveryWithoutHost,
+		bin: s.recordedBinAttention, release: s.releases.recordedAttention,
+	})
+}
+
+// hostReads are the sources of attention that may call the host.
+type hostReads struct {
+	check        func(context.Context) error
+	recovery     ops.RecoveryReader
+	bin, release func(context.Context) ([]attention.Entry, error)
+}
+
+func (s *Service) collectAttention(ctx context.Context, host hostReads) []attention.Entry {
 	ctx, cancel := context.WithTimeoutCause(ctx, attentionTimeout, errors.New("no answer in time"))
 	defer cancel()
-	all := attention.Collect(ctx, s.attentionSources())
+	all := attention.Collect(ctx, s.attentionSources(host))
 	for i := range all {
 		all[i].Text = notice.Plain(all[i].Text)
 	}
@@ -26,12 +48,12 @@ func (s *Service) attention(ctx context.Context) []attention.Entry {
 }
 
 // attentionSources lists everything that can need attention.
-func (s *Service) attentionSources() []attention.Source {
+func (s *Service) attentionSources(host hostReads) []attention.Source {
 	return []attention.Source{
 		readinessSource(attention.Ledger, "ledger", s.Store.Health,
 			"The service can't reach its ledger, so nothing runs, and requests and the recycle bin are unknown",
 			"Check the ledger's database or disk. "+attention.RunDoctor),
-		readinessSource(attention.Host, "host", s.checkHost, "The service can't reach Proxmox VE", attention.RunDoctor),
+		readinessSource(attention.Host, "host", host.check, "The service can't reach Proxmox VE", attention.RunDoctor),
 		readinessSource(attention.NotReady, "disk", func(context.Context) error { return s.checkDiskSpace() },
 			"The service isn't ready: the ledger's disk has no room for new operations", "Free some space on that disk"),
 		readinessSource(attention.NotReady, "mark", func(context.Context) error { return s.engine.MarkUnsaved() },
@@ -39,16 +61,16 @@ func (s *Service) attentionSources() []attention.Source {
 		readinessSource(attention.NotReady, "views", s.checkViews,
 			"The service isn't ready: its lists are being rebuilt, and may be incomplete", "Wait. If it lasts, see the service's log"),
 		{About: "whether operations can start", Read: s.launchingAttention},
-		{About: "running operations", Read: s.opsAttention},
+		{About: "running operations", Read: opsAttention(host.recovery)},
 		{About: "the freeze", Read: s.freezeAttention},
 		{About: "open requests", Read: s.requestsAttention},
-		{About: "the recycle bin", Read: s.binAttention},
+		{About: "the recycle bin", Read: host.bin},
 		{About: "the policy", Read: s.policyAttention},
 		{About: "the service's certificates", Read: s.certificateAttention},
 		{About: "the nodes' certificates", Read: s.untrustedNodes},
 		{About: "the callers' tokens", Read: s.tokenAttention},
 		{About: "the token for Proxmox VE", Read: s.hostTokenAttention},
-		{About: "the host's release", Read: s.releases.attention},
+		{About: "the host's release", Read: host.release},
 	}
 }
 
@@ -58,11 +80,6 @@ func readinessSource(kind attention.Kind, name string, check func(context.Contex
 		Read:    func(ctx context.Context) ([]attention.Entry, error) { return nil, check(ctx) },
 		Failure: attention.Entry{Kind: kind, Subject: name, Text: text, Remedy: remedy},
 	}
-}
-
-func (s *Service) checkHost(ctx context.Context) error {
-	_, err := s.host.Version(ctx)
-	return err
 }
 
 func (s *Service) checkViews(context.Context) error {

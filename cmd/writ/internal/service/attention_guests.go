@@ -16,9 +16,11 @@ import (
 
 // This file finds the operations and guests that need attention.
 
-func (s *Service) opsAttention(ctx context.Context) ([]attention.Entry, error) {
-	queue, err := s.api.Recovery(ctx)
-	return recoveryEntries(queue), err
+func opsAttention(read ops.RecoveryReader) func(context.Context) ([]attention.Entry, error) {
+	return func(ctx context.Context) ([]attention.Entry, error) {
+		queue, err := read(ctx)
+		return recoveryEntries(queue), err
+	}
 }
 
 func recoveryEntries(queue ops.Recovery) (all []attention.Entry) {
@@ -100,6 +102,17 @@ const compareWithBackup = "Run writ audit verify, and compare the ledger with a 
 
 func (s *Service) binAttention(ctx context.Context) ([]attention.Entry, error) {
 	guests, unreadable, err := s.desk.UpdateAndListBin(ctx, request.Caller{Name: "status", ReadsAll: true})
+	return allBinEntries(guests, unreadable), err
+}
+
+// recordedBinAttention is binAttention without the update, which may call the host.
+func (s *Service) recordedBinAttention(ctx context.Context) ([]attention.Entry, error) {
+	guests, unreadable, err := s.desk.ListBin(ctx, request.Caller{Name: "status", ReadsAll: true})
+	return allBinEntries(guests, unreadable), err
+}
+
+// allBinEntries adds the guests with a damaged record to binEntries.
+func allBinEntries(guests []request.Recycled, unreadable int) []attention.Entry {
 	all := binEntries(guests, clock.System{}.Now())
 	if unreadable > 0 {
 		all = append(all, attention.Entry{
@@ -108,7 +121,7 @@ func (s *Service) binAttention(ctx context.Context) ([]attention.Entry, error) {
 			Remedy: compareWithBackup,
 		})
 	}
-	return all, err
+	return all
 }
 
 func binEntries(guests []request.Recycled, now time.Time) (all []attention.Entry) {

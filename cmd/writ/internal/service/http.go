@@ -138,7 +138,7 @@ func (s *Service) apiConfig(tokens []route.Token) httpapi.Config {
 			{Name: "mark", Test: func(context.Context) error { return ExplainReadOnly(s.engine.MarkUnsaved()) }, Public: true},
 			{Name: "policy", Test: func(ctx context.Context) error { _, err := s.policyInForce(ctx); return err }},
 			{Name: "views", Test: s.checkViews},
-			{Name: "host", Test: s.checkHost},
+			{Name: "host", Test: s.checkHost, Recall: s.hostHealth.recall},
 		},
 	}
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 
 	"github.com/writ-pve/writ/adapters/metrics"
+	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/ledger"
+	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/projections"
 )
 
@@ -26,7 +28,33 @@ func (s *Service) registerMetrics() {
 	}
 	s.metrics.Watch(metrics.Sources{
 		Engine: s.engine, Queue: s.opsInFlight, QueueLimit: s.opts.Config.Limits.Queue, Room: room, Kept: kept, Syncs: syncs,
-		HostUsers: s.userConfig.lastSize, Views: views, Attention: s.attention,
+		HostUsers: s.userConfig.lastSize, Views: views, Attention: s.attentionWithoutHost,
+		OpenRequests: s.desk.ListOpen, Bin: s.binForMetrics, Certificates: s.certificates,
 		Checks: func(ctx context.Context) map[string]bool { return s.api.Checks(ctx) },
 	})
+}
+
+func (s *Service) binForMetrics(ctx context.Context) ([]request.Recycled, error) {
+	guests, _, err := s.desk.ListBin(ctx, request.Caller{Name: "metrics", ReadsAll: true})
+	return guests, err
+}
+
+// certificates returns the service's own certificates as their files hold them now, and those that the nodes have last shown.
+func (s *Service) certificates() (all []metrics.Certificate) {
+	add := func(name, certFile, keyFile string) {
+		if certFile == "" {
+			return
+		}
+		if cert, err := files.ReadKeyPair(certFile, keyFile); err == nil {
+			all = append(all, metrics.Certificate{Name: name, NotAfter: cert.Leaf.NotAfter})
+		}
+	}
+	c := s.opts.Config
+	add("api", c.TLS.CertFile, c.TLS.KeyFile)
+	add("gateway", c.Serve.ProxmoxTLS.CertFile, c.Serve.ProxmoxTLS.KeyFile)
+	add("events", c.Serve.EventsTLS.CertFile, c.Serve.EventsTLS.KeyFile)
+	for _, to := range c.Notify {
+		add("notify "+to.Name, to.CertFile, to.KeyFile)
+	}
+	return append(all, s.nodeCertificates.list()...)
 }

@@ -2,8 +2,10 @@ package service
 
 import (
 	"context"
+	"sync"
 	"time"
 
+	"github.com/writ-pve/writ/adapters/metrics"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/domain/attention"
 )
@@ -24,7 +26,42 @@ func (s *Service) watchNodeCertificates(ctx context.Context) error {
 }
 
 // lookAtNodeCertificates sends no request. s.trust notes the result of each handshake.
-func (s *Service) lookAtNodeCertificates(ctx context.Context) { s.host.CheckConnections(ctx) }
+func (s *Service) lookAtNodeCertificates(ctx context.Context) {
+	for _, c := range s.host.CheckConnections(ctx) {
+		name := "host" // at host.proxmox.url
+		if c.For != "" {
+			name = "node " + c.For
+		}
+		// After a failed handshake, the last certificate stays: it may have failed because it has expired.
+		if c.Certificate != nil {
+			s.nodeCertificates.note(name, c.Certificate.NotAfter)
+		}
+	}
+}
+
+// shownCertificates remembers when the last certificate of each node expires.
+type shownCertificates struct {
+	mu       sync.Mutex
+	notAfter map[string]time.Time // by the name in the metrics
+}
+
+func (c *shownCertificates) note(name string, notAfter time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.notAfter == nil {
+		c.notAfter = make(map[string]time.Time)
+	}
+	c.notAfter[name] = notAfter
+}
+
+func (c *shownCertificates) list() (all []metrics.Certificate) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, notAfter := range c.notAfter {
+		all = append(all, metrics.Certificate{Name: name, NotAfter: notAfter})
+	}
+	return all
+}
 
 // untrustedNodes lists the nodes whose certificates are refused.
 func (s *Service) untrustedNodes(context.Context) ([]attention.Entry, error) {

@@ -54,6 +54,7 @@ func (r releases) check(ctx context.Context) {
 	brief, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
 	v, err := r.service.host.Version(brief)
+	r.service.hostHealth.note(brief, err)
 	if err != nil {
 		return
 	}
@@ -65,6 +66,11 @@ func (r releases) check(ctx context.Context) {
 // attention suggests a rehearsal until one has passed on the host's new release.
 func (r releases) attention(ctx context.Context) ([]attention.Entry, error) {
 	r.check(ctx)
+	return r.recordedAttention(ctx)
+}
+
+// recordedAttention is attention without a new check of the host.
+func (r releases) recordedAttention(ctx context.Context) ([]attention.Entry, error) {
 	h, err := r.book.Read(ctx)
 	if err != nil || !h.RehearsalDue() {
 		return nil, err

@@ -87,6 +87,8 @@ type Service struct {
 	tokens            tokensInForce
 	userConfig        userConfigState
 	hostToken         hostToken
+	hostHealth        hostHealth
+	nodeCertificates  shownCertificates
 	releases          releases
 	metrics           *metrics.Metrics
 	tracer            *tracing.Tracer // nil unless ops are traced
@@ -130,7 +132,7 @@ func Start(ctx context.Context, o Options) (_ *Service, err error) {
 	}
 	for _, step := range []func(context.Context) error{
 		s.startTracing, s.openHost, s.openStore, s.startViews, s.startEngine, s.startDesk, s.startStanding, s.watchOutside, s.startEvents,
-		s.watchNodeCertificates, s.watchPolicy,
+		s.watchNodeCertificates, s.watchHostHealth, s.watchPolicy,
 		s.startGateway, s.watchHostToken, s.startNotices, s.startSeals, s.watchRelease, s.startHTTP,
 		s.watchAttention,
 	} {

@@ -107,7 +107,7 @@ var ownParts = map[string]*regexp.Regexp{
 }
 
 // ledgerMetrics are the metrics that don't describe the process.
-var ledgerMetrics = regexp.MustCompile(`(?m)^writ_(attention_entries|ops_in_flight|ops_corrupt)\b.*\n`)
+var ledgerMetrics = regexp.MustCompile(`(?m)^writ_(attention_entries|ops_in_flight|ops_corrupt|requests_open|bin_guests|bin_bytes)\b.*\n`)
 
 // pathsOf returns the calls that cover a route.
 func pathsOf(t *testing.T, route string, nonces []string) (paths []string) {
