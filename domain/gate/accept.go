@@ -2,6 +2,7 @@ package gate
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/writ-pve/writ/domain/op"
@@ -73,6 +74,9 @@ func (p *Policy) accept(now, valid time.Time, site Site, t terms, outcomes []sig
 		Signers: signers, Role: t.role, PolicySerial: p.Serial(), accepted: true,
 	}
 }
+
+// EnrolledKeys returns the keys that the gate verifies signatures with, including revoked and expired ones.
+func (p *Policy) EnrolledKeys() []signedop.Key { return slices.Clone(p.trustedKeys()) }
 
 func (p *Policy) trustedKeys() []signedop.Key {
 	if p == nil {

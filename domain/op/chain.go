@@ -1,9 +1,12 @@
 package op
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
+	"strconv"
 	"strings"
 )
 
@@ -87,6 +90,11 @@ func (t Tail) Check(ledger, stream string, rec Record) (Tail, error) {
 	if want := EventID(stream, rec.Revision, rec.Type, rec.Data); rec.ID != want {
 		return corrupt("event id %s does not match the event's place and bytes", rec.ID)
 	}
+	next := Tail{Next: rec.Revision + 1, Last: rec.ID, Chain: Chain(ledger, stream, rec.Revision, rec.Type, rec.Data, t.Chain)}
+	nonce, ofOp := NonceOfStream(stream)
+	if ofOp && t.isUsualMetadata(rec.Metadata, nonce, next.Chain) {
+		return next, nil
+	}
 	var meta Metadata
 	if err := Unmarshal(rec.Metadata, &meta); err != nil {
 		return corrupt("metadata: %s", clipError(err))
@@ -94,18 +102,35 @@ func (t Tail) Check(ledger, stream string, rec Record) (Tail, error) {
 	if meta.Schema != Schema {
 		return corrupt("unknown schema %d, this program supports %d", meta.Schema, Schema)
 	}
-	if want := Chain(ledger, stream, rec.Revision, rec.Type, rec.Data, t.Chain); meta.Chain != want {
-		return corrupt("broken chain: %s recorded, %s computed", meta.Chain, want)
+	if meta.Chain != next.Chain {
+		return corrupt("broken chain: %s recorded, %s computed", meta.Chain, next.Chain)
 	}
 	// The chain doesn't cover these two. A reader that follows them instead of the stream must not end up
 	// in another operation.
 	if meta.Causation != t.causation() {
 		return corrupt("metadata: $causationId is %q, but the previous event is %q", clip(meta.Causation), t.causation())
 	}
-	if n, ok := NonceOfStream(stream); ok && meta.Correlation != string(n) {
+	if ofOp && meta.Correlation != string(nonce) {
 		return corrupt("metadata: $correlationId is not the nonce")
 	}
-	return Tail{Next: rec.Revision + 1, Last: rec.ID, Chain: meta.Chain}, nil
+	return next, nil
+}
+
+// isUsualMetadata reports whether the metadata of an operation's next event is byte for byte what Seal writes.
+// Comparing is much faster than decoding.
+func (t Tail) isUsualMetadata(metadata []byte, n Nonce, chain Digest) bool {
+	want := append(make([]byte, 0, 320), `{"schema":`...)
+	want = strconv.AppendInt(want, Schema, 10)
+	want = append(want, `,"$correlationId":"`...)
+	want = append(want, n...)
+	if t.Next > 0 {
+		want = append(want, `","$causationId":"`...)
+		want = append(want, t.causation()...)
+	}
+	want = append(want, `","chain":"`...)
+	want = hex.AppendEncode(want, chain[:])
+	want = append(want, `"}`...)
+	return bytes.Equal(metadata, want)
 }
 
 // TailAfter returns the tail of a stream that ends with a record, so that a writer can continue its own

@@ -71,8 +71,27 @@ func Fold(ledger string, n Nonce, records iter.Seq2[Record, error]) (Op, error) 
 }
 
 // Apply applies the next record of the stream. After an error the operation is unchanged.
-func (o *Op) Apply(rec Record) error {
-	stream := o.Nonce.Stream()
+func (o *Op) Apply(rec Record) error { return o.ApplyDecoded(rec.Decode()) }
+
+// A DecodedRecord is a record of an operation's stream, with the result of decoding it.
+type DecodedRecord struct {
+	record Record
+	event  Event
+	err    error
+}
+
+// Decode does the part of Op.Apply that depends on no earlier record, so callers can do it ahead.
+func (r Record) Decode() DecodedRecord {
+	event, err := Decode(r.Type, r.Data)
+	return DecodedRecord{record: r, event: event, err: err}
+}
+
+// Event returns the record's unchecked event; nil if it can't be decoded.
+func (d DecodedRecord) Event() Event { return d.event }
+
+// ApplyDecoded is Apply for a record that is already decoded.
+func (o *Op) ApplyDecoded(d DecodedRecord) error {
+	stream, rec := o.Nonce.Stream(), d.record
 	tail, err := o.Tail.Check(o.Ledger, stream, rec)
 	if err != nil {
 		return err
@@ -80,12 +99,11 @@ func (o *Op) Apply(rec Record) error {
 	corrupt := func(why string) error {
 		return &CorruptStreamError{Stream: stream, Revision: rec.Revision, Why: why}
 	}
-	e, err := Decode(rec.Type, rec.Data)
-	if err != nil {
-		return corrupt(err.Error())
+	if d.err != nil {
+		return corrupt(d.err.Error())
 	}
 	next := *o
-	if err := next.happen(e); err != nil {
+	if err := next.happen(d.event); err != nil {
 		return corrupt(err.Error())
 	}
 	next.Tail = tail

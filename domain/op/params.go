@@ -140,12 +140,12 @@ func (p Params) Differs(o Params) string {
 
 // Clone returns a deep copy.
 func (p Params) Clone() Params {
+	values := reflect.ValueOf(&p).Elem()
 	for i := range paramTags {
-		switch at := p.field(i).At.(type) {
-		case **bool:
-			*at = CloneOf(*at)
-		case **int:
-			*at = CloneOf(*at)
+		if value := values.Field(i); value.Kind() == reflect.Pointer && !value.IsNil() {
+			clone := reflect.New(value.Type().Elem())
+			clone.Elem().Set(value.Elem())
+			value.Set(clone)
 		}
 	}
 	return p
@@ -154,30 +154,30 @@ func (p Params) Clone() Params {
 // check validates the parameters for a class and target.
 func (p Params) check(c Class, t Target) error {
 	d := c.On(t)
-	for i := range paramTags {
-		f := p.field(i)
-		param, taken := d.Param(f.Name, t.Kind())
+	values, kind := reflect.ValueOf(&p).Elem(), t.Kind()
+	for i, f := range paramTags {
+		given := !values.Field(i).IsZero()
+		param, taken := d.Param(f.Name, kind)
 		switch {
-		case f.given() && !taken:
+		case given && !taken:
 			return notTaken(f.Name, c)
-		case taken && param.Required && !f.given():
+		case taken && param.Required && !given:
 			return FieldErrorf("params."+f.Name, "missing, class %s requires it on this target", c)
 		}
 	}
 	if p.Timeout != nil && (*p.Timeout < 1 || *p.Timeout > maxTimeout) {
 		return FieldErrorf("params.timeout", "got %d seconds, want 1 to %d", *p.Timeout, maxTimeout)
 	}
-	for i := range paramTags {
-		f := p.field(i)
-		text, ok := f.At.(*string)
-		if !ok || *text == "" {
+	for i, f := range paramTags {
+		value := values.Field(i)
+		if value.Kind() != reflect.String || value.IsZero() {
 			continue
 		}
 		form := paramForms[f.Name]
 		if form == nil {
 			return FieldErrorf("params."+f.Name, "can't be validated, as paramForms lacks it")
 		}
-		if err := form(*text); err != nil {
+		if err := form(value.String()); err != nil {
 			return FieldErrorf("params."+f.Name, "%w", err)
 		}
 	}
@@ -190,8 +190,6 @@ func (f ParamField) Orderable() bool {
 		return d.OrderedBy == "" && slices.ContainsFunc(d.Params, func(p class.Param) bool { return p.Name == f.Name })
 	})
 }
-
-func (f ParamField) given() bool { return !reflect.ValueOf(f.At).Elem().IsZero() }
 
 // notTaken returns the error for an unsupported parameter. It names the class that supports it if there is only one.
 func notTaken(name string, c Class) error {

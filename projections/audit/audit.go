@@ -49,6 +49,9 @@ type Options struct {
 	Observe func(Observed)
 	// Progress is called now and then, by one goroutine at a time.
 	Progress func(Progress)
+	// Workers is how many goroutines decode events and verify signatures ahead of the checks. The report doesn't
+	// depend on it. 0: one for each core. With 1, the whole audit runs in the caller's goroutine.
+	Workers int
 }
 
 // Observed is an event of the replay. Its pointers are only valid during the call.
@@ -95,7 +98,7 @@ func Verify(ctx context.Context, src Reader, o Options) (*Report, error) {
 	a.ops = &opsAuditor{
 		auditor: a, tally: a.main, ops: make(map[string]*opState), retryable: make(map[uint64]retryableOp), otherStreams: make(map[string]*chain),
 	}
-	err := a.dispatch(ctx, src, o.Progress)
+	err := a.dispatch(ctx, src, o.Workers, o.Progress)
 	a.stopped = err != nil
 	r := a.report(src.Name())
 	r.Complete = err == nil && !r.cut

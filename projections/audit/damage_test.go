@@ -221,7 +221,7 @@ func TestTamperedLedger(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			l := tt.damage(t, wholeEvents(t))
-			r := verify(t, l, audit.Options{})
+			r := verifyWithOneAndMany(t, l)
 			if len(r.Findings) != 1 {
 				t.Fatalf("findings: got %+v, want one, %s", r.Findings, tt.kind)
 			}
@@ -418,7 +418,7 @@ func TestForgedEvents(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			rec := wholeRecord(t)
 			tt.forge(rec)
-			r := verify(t, rec.memory, audit.Options{})
+			r := verifyWithOneAndMany(t, rec.memory)
 			found := slices.ContainsFunc(r.Findings, func(f audit.Finding) bool {
 				return f.Kind == tt.kind && strings.Contains(f.Expected+"\n"+f.Found, tt.says)
 			})

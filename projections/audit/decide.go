@@ -34,11 +34,7 @@ const (
 // checkClaim repeats the decision about a claim.
 func (w *opsAuditor) checkClaim(ev *eventstore.Recorded, s *opState) {
 	e := s.op.Started
-	s.writ, s.allowed = nil, nil
-	if len(e.Envelope) > 0 {
-		// Parsed once, so that no decision below verifies a signature twice.
-		s.writ, _ = signedop.Parse(e.Envelope)
-	}
+	s.writ, s.allowed = w.prepared.writ, nil
 	sub := gate.Submission{Intent: e.Intent, Envelope: e.Envelope, Parsed: s.writ, Caller: e.SubmittedBy, SetAside: w.setAside(s.writ)}
 	if e.Class.Recycles() {
 		if sub.Recycling = w.recycling(e); sub.Recycling == nil && w.part {

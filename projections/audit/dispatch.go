@@ -44,6 +44,7 @@ type auditor struct {
 	seals                 *sealing
 	observe               func(Observed)
 	observed              Observed // the present event
+	prepared              prepared // of the present event
 	alarms, policyChanges News
 	instances             instanceSet // those that events of standbys name
 
@@ -72,33 +73,33 @@ type auditor struct {
 }
 
 // dispatch reads the source to its end.
-func (a *auditor) dispatch(ctx context.Context, src Reader, progress func(Progress)) error {
+func (a *auditor) dispatch(ctx context.Context, src Reader, workers int, progress func(Progress)) error {
 	if m, ok := src.(interface{ Measure() }); ok && progress != nil {
 		m.Measure()
 	}
-	tell := func() {
+	tell := func(done, total uint64) {
 		if progress != nil {
-			done, total := src.Progress()
 			progress(Progress{Events: a.main.counts.Events, Done: done, Total: total})
 		}
 	}
-	defer tell()
-	for e, err := range src.Events(ctx, eventstore.Filter{}) {
-		if err != nil {
-			if !a.damaged(err) {
-				return err
+	defer func() { tell(src.Progress()) }()
+	for next := range readAhead(ctx, src, workers) {
+		if next.err != nil {
+			if !a.damaged(next.err) {
+				return next.err
 			}
 			continue
 		}
-		a.arrived(&e)
-		a.seals.add(&e)
-		a.observed = Observed{Event: &e, Number: a.seals.now.Events}
-		a.route(&e)
+		e := &next.event
+		a.arrived(e)
+		a.seals.add(e)
+		a.observed, a.prepared = Observed{Event: e, Number: a.seals.now.Events}, next.prepared
+		a.route(e)
 		if a.observe != nil {
 			a.observe(a.observed)
 		}
 		if a.main.counts.Events%ProgressEvery == 0 {
-			tell()
+			tell(next.done, next.total)
 		}
 	}
 	return ctx.Err()

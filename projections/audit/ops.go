@@ -55,9 +55,8 @@ func (w *opsAuditor) opEvent(e *eventstore.Recorded) {
 	if s == nil {
 		return
 	}
-	rec := recordOf(e)
-	if err := s.op.Apply(rec); err != nil {
-		d := diagnoseOp(&s.op, rec, err)
+	if err := s.op.ApplyDecoded(w.prepared.record); err != nil {
+		d := diagnoseOp(&s.op, recordOf(e), err)
 		w.damage(stream, key, e, s.op.OpID, d)
 		return
 	}

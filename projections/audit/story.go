@@ -79,7 +79,7 @@ func Why(ctx context.Context, src Reader, given string) (*Story, error) {
 		}
 		return nil, ErrNotOnRecord
 	}
-	r, err := Verify(ctx, &ledgerSubset{ledger: src.LedgerID(), events: events}, Options{})
+	r, err := Verify(ctx, &ledgerSubset{ledger: src.LedgerID(), events: events}, Options{Workers: 1})
 	if err != nil {
 		return nil, err
 	}

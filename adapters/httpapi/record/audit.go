@@ -172,7 +172,8 @@ func (a *api) auditReport(context.Context, *struct{}) (*huma.StreamResponse, err
 		}
 		done := make(chan result, 1)
 		go func() {
-			r, err := audit.Verify(ctx, audit.NewStoreReader(a.Ledger), audit.Options{})
+			// One worker leaves the other cores to the ops.
+			r, err := audit.Verify(ctx, audit.NewStoreReader(a.Ledger), audit.Options{Workers: 1})
 			if err == nil {
 				err = r.AddChanges(ctx, a.Config.Changes)
 			}

@@ -110,11 +110,39 @@ func ruleOf(c op.Class, t op.Target) rule {
 	return rule{}
 }
 
+// placeholders lists names in braces, each followed by its value. A strings.Replacer takes far longer to build
+// than to use once.
+type placeholders []string
+
+// fill replaces the names in a text by their values. Names within values stay.
+func (p placeholders) fill(text string) string {
+	var filled strings.Builder
+	for text != "" {
+		skip, value := p.first(text)
+		filled.WriteString(value)
+		text = text[skip:]
+	}
+	return filled.String()
+}
+
+// first returns length and value of the name that a text begins with, or else its first byte.
+func (p placeholders) first(text string) (length int, value string) {
+	if text[0] != '{' {
+		return 1, text[:1]
+	}
+	for i := 0; i < len(p); i += 2 {
+		if strings.HasPrefix(text, p[i]) {
+			return len(p[i]), p[i+1]
+		}
+	}
+	return 1, text[:1]
+}
+
 // names returns the values of a rule's placeholders.
-func names(in op.Intent, node string) *strings.Replacer {
+func names(in op.Intent, node string) placeholders {
 	t, p := in.Target, in.Params
 	at := "/nodes/" + node
-	all := []string{"{node}", at, "{snapshot}", p.Snapshot, "{stay}", p.SetAside[:min(8, len(p.SetAside))]}
+	all := append(make(placeholders, 0, 22), "{node}", at, "{snapshot}", p.Snapshot, "{stay}", p.SetAside[:min(8, len(p.SetAside))])
 	switch {
 	case t.Guest != nil:
 		vmid, qm, mark := strconv.Itoa(t.Guest.VMID), "qm", ""
@@ -122,8 +150,8 @@ func names(in op.Intent, node string) *strings.Replacer {
 			qm, mark = "vz", " writ-id:"+p.SetAside
 		}
 		all = append(all, "{digest}", p.Digest, "{day}", p.Day, "{mark}", mark)
-		all = append(all, "{guest}", fmt.Sprintf("%s/%s/%s", at, t.Guest.Type, vmid), "{type}", string(t.Guest.Type), "{vmid}", vmid, "{qm}",
-			qm, "{storage}", p.Storage)
+		all = append(all, "{guest}", at+"/"+string(t.Guest.Type)+"/"+vmid, "{type}", string(t.Guest.Type))
+		all = append(all, "{vmid}", vmid, "{qm}", qm, "{storage}", p.Storage)
 	case t.Volume != "":
 		all = append(all, "{storage}", t.Storage(), "{volume}", t.Volume)
 	case t.Disk != "":
@@ -131,7 +159,7 @@ func names(in op.Intent, node string) *strings.Replacer {
 	case t.Pool != nil:
 		all = append(all, "{pool kind}", string(t.Pool.Kind), "{pool}", t.Pool.Name, "{volume group}", t.Pool.VolumeGroup)
 	}
-	return strings.NewReplacer(all...)
+	return all
 }
 
 // requestOf returns the only valid request for an intent.
@@ -140,7 +168,7 @@ func requestOf(in op.Intent, node string) op.Request {
 	method, path, _ := strings.Cut(r.call, " ")
 	form := orderedForm(in.Params)
 	for name, value := range r.form {
-		form.Set(name, n.Replace(value))
+		form.Set(name, n.fill(value))
 	}
 	if isSet(in.Params.LeaveProtected) {
 		form.Del("delete")
@@ -156,18 +184,19 @@ func requestOf(in op.Intent, node string) op.Request {
 			}
 		}
 	}
-	return op.Request{Method: method, Path: n.Replace(path), Query: form.Encode()}
+	return op.Request{Method: method, Path: n.fill(path), Query: form.Encode()}
 }
 
 // withoutOptional returns a query without the parameters that an op's request may have or lack.
 func withoutOptional(query string, in op.Intent, node string) string {
-	may, n := ruleOf(in.Class, in.Target).may, names(in, node)
+	may := ruleOf(in.Class, in.Target).may
 	values, err := url.ParseQuery(query)
 	if err != nil || len(may) == 0 {
 		return query
 	}
+	n := names(in, node)
 	for name, value := range may {
-		if slices.Equal(values[name], []string{n.Replace(value)}) {
+		if slices.Equal(values[name], []string{n.fill(value)}) {
 			values.Del(name)
 		}
 	}
@@ -195,7 +224,7 @@ func orderedForm(p op.Params) url.Values {
 // TaskOf returns type and id of the task that an announced request starts.
 func TaskOf(l *op.Launching) (typ, id string) {
 	t := l.Target
-	typ = names(op.Intent{Target: t}, l.Node).Replace(ruleOf(l.Class, t).task)
+	typ = names(op.Intent{Target: t}, l.Node).fill(ruleOf(l.Class, t).task)
 	switch {
 	case typ == "":
 	case t.Guest != nil:
