@@ -19,7 +19,7 @@ type hesitant struct {
 	tried map[eventstore.Position]bool
 }
 
-func (p *hesitant) Apply(ctx context.Context, view *projections.Changes, e eventstore.Recorded) error {
+func (p *hesitant) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	if e.Position%p.every == 0 && !p.tried[e.Position] {
 		p.tried[e.Position] = true
 		return errors.New("not this time")

@@ -7,7 +7,8 @@
 //
 // A [Runner] feeds one [Projection] from the ledger into one [ViewStore]. The
 // changes that an event makes are committed together with the checkpoint, so a
-// crash or a commit with an unknown outcome neither skips nor repeats an event.
+// crash or a commit with an unknown outcome neither skips nor repeats an event. A
+// [Replay] reads the ledger once for all runners whose views are empty.
 //
 // An event that can't be decoded affects only its own op: the views mark that op
 // as corrupt (see [Track]) and continue.
@@ -25,6 +26,7 @@ import (
 	"strings"
 
 	"github.com/writ-pve/writ/domain/eventstore"
+	"github.com/writ-pve/writ/domain/op"
 )
 
 // A Projection defines what a view holds. A Runner calls its methods, never
@@ -45,7 +47,23 @@ type Projection interface {
 	//
 	// Apply returns an error only if the view can't be read. The event is then
 	// applied again later.
-	Apply(ctx context.Context, view *Changes, e eventstore.Recorded) error
+	Apply(ctx context.Context, view *Changes, e Event) error
+}
+
+// An Event is an event of the ledger. Several projections may get the same one, so they must
+// not modify it, nor what DecodeOp returns.
+type Event struct {
+	eventstore.Recorded
+
+	decoded op.Event // nil unless a Replay has decoded it
+}
+
+// DecodeOp returns the result of [op.Decode] for an event of an op's stream.
+func (e Event) DecodeOp() (op.Event, error) {
+	if e.decoded != nil {
+		return e.decoded, nil
+	}
+	return op.Decode(e.Type, e.Data)
 }
 
 // A ViewReader reads a view. All methods may be called concurrently.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"maps"
 	"strings"
@@ -35,6 +36,7 @@ type Runner struct {
 	log        *slog.Logger
 	progress   progress
 	rebuild    chan struct{} // holds at most one request
+	seat       *seat         // in a Replay; nil once Run has taken it
 }
 
 // New returns a runner. The store's name becomes part of the checkpoint: positions
@@ -127,7 +129,8 @@ func (r *Runner) ReadCaughtUp(ctx context.Context, f func(view ViewReader, appli
 // A delivery is an element of a subscription.
 type delivery struct {
 	eventstore.Notice
-	err error
+	decoded op.Event // see Event
+	err     error
 }
 
 var (
@@ -138,6 +141,11 @@ var (
 // follow applies the ledger to the view, from its checkpoint until something
 // fails. It reports whether the checkpoint has advanced.
 func (r *Runner) follow(ctx context.Context) (progressed bool, err error) {
+	// Only the first attempt uses the replay. Later ones continue from the view's own checkpoint.
+	seat := r.seat
+	r.seat = nil
+	defer seat.leave()
+
 	from, err := r.open(ctx)
 	if err == nil {
 		err = r.checkLast(ctx, from)
@@ -153,9 +161,9 @@ func (r *Runner) follow(ctx context.Context) (progressed bool, err error) {
 	notices := make(chan delivery, readAhead)
 	go func() {
 		defer close(notices)
-		for n, err := range r.store.Subscribe(ctx, from.cursor(), r.projection.Filter()) {
+		for d := range r.deliveries(ctx, seat, from.cursor()) {
 			select {
-			case notices <- delivery{n, err}:
+			case notices <- d:
 			case <-ctx.Done():
 				return
 			}
@@ -167,7 +175,7 @@ func (r *Runner) follow(ctx context.Context) (progressed bool, err error) {
 		}
 	}()
 
-	b := batch{checkpoint: from, changes: newChanges(r.view)}
+	b := newBatch(from, newBuilding(r.view, from))
 	live, events := false, 0
 	for {
 		var n delivery
@@ -184,7 +192,7 @@ func (r *Runner) follow(ctx context.Context) (progressed bool, err error) {
 		case n.err != nil:
 			err = fmt.Errorf("follow the ledger: %w", n.err)
 		case n.Kind == eventstore.NewEvent:
-			err = r.apply(ctx, &b, n.Event)
+			err = r.apply(ctx, &b, Event{Recorded: n.Event, decoded: n.decoded})
 			if events++; !live && events%progressEvery == 0 {
 				r.log.InfoContext(ctx, "building the view", "events", events, "position", uint64(n.Event.Position))
 			}
@@ -214,6 +222,24 @@ func (r *Runner) follow(ctx context.Context) (progressed bool, err error) {
 	}
 }
 
+// deliveries returns what a replay has for the view, and then follows the ledger from where the
+// replay has ended. The seat may be nil.
+func (r *Runner) deliveries(ctx context.Context, seat *seat, after eventstore.Cursor) iter.Seq[delivery] {
+	return func(yield func(delivery) bool) {
+		for d := range seat.deliveries(ctx) {
+			if !yield(d) {
+				return
+			}
+			after = d.At
+		}
+		for n, err := range r.store.Subscribe(ctx, after, r.projection.Filter()) {
+			if !yield(delivery{Notice: n, err: err}) {
+				return
+			}
+		}
+	}
+}
+
 // startOver clears the view. If that fails, the request stands.
 func (r *Runner) startOver(ctx context.Context) error {
 	r.progress.opened(r.fresh()) // first, so that no reader relies on a view that is about to vanish
@@ -228,13 +254,18 @@ func (r *Runner) startOver(ctx context.Context) error {
 // A batch collects the changes of one commit.
 type batch struct {
 	checkpoint checkpoint
+	view       *building
 	changes    *Changes
 	notices    int
 	newest     eventstore.Recorded // zero without events
 }
 
+func newBatch(c checkpoint, view *building) batch {
+	return batch{checkpoint: c, view: view, changes: newChanges(view)}
+}
+
 // apply adds one event to the batch. After an error the batch is unchanged.
-func (r *Runner) apply(ctx context.Context, b *batch, e eventstore.Recorded) error {
+func (r *Runner) apply(ctx context.Context, b *batch, e Event) error {
 	if at, ok := b.checkpoint.cursor().Position(); ok && e.Position <= at {
 		return fmt.Errorf("the store delivered position %d after %d", e.Position, at)
 	}
@@ -244,7 +275,7 @@ func (r *Runner) apply(ctx context.Context, b *batch, e eventstore.Recorded) err
 	}
 	maps.Copy(b.changes.set, trial.set)
 	b.checkpoint = b.checkpoint.moved(eventstore.After(e.Position))
-	b.newest = e
+	b.newest = e.Recorded
 	return nil
 }
 
@@ -266,7 +297,8 @@ func (r *Runner) commit(ctx context.Context, b *batch, live bool) error {
 		return fmt.Errorf("commit the view: %w", err)
 	}
 	r.progress.committed(*b, live)
-	*b = batch{checkpoint: b.checkpoint, changes: newChanges(r.view)}
+	b.view.committed(changes, live)
+	*b = newBatch(b.checkpoint, b.view)
 	return nil
 }
 
@@ -295,7 +327,7 @@ type Track struct {
 // Follow returns the track after an event, and the decoded event. If the event can't
 // be decoded or is illegal in its place, the track is marked as corrupt and the event
 // is nil.
-func (t Track) Follow(rec eventstore.Recorded) (Track, op.Event) {
+func (t Track) Follow(rec Event) (Track, op.Event) {
 	if t.Corrupt != "" {
 		return t, nil
 	}
@@ -311,7 +343,7 @@ func (t Track) Follow(rec eventstore.Recorded) (Track, op.Event) {
 	return Track{State: to, Next: t.Next + 1, Attempt: h.Attempt, OpID: h.OpID, At: h.At}, e
 }
 
-func (t Track) next(rec eventstore.Recorded) (op.Event, op.State, error) {
+func (t Track) next(rec Event) (op.Event, op.State, error) {
 	nonce, ok := op.NonceOfStream(string(rec.Stream))
 	if !ok {
 		return nil, 0, errors.New("the stream's name holds no nonce")
@@ -319,7 +351,7 @@ func (t Track) next(rec eventstore.Recorded) (op.Event, op.State, error) {
 	if uint64(rec.Revision) != t.Next {
 		return nil, 0, fmt.Errorf("revision %d was expected: events are missing, or follow an end", t.Next)
 	}
-	e, err := op.Decode(rec.Type, rec.Data)
+	e, err := rec.DecodeOp()
 	if err != nil {
 		return nil, 0, err
 	}

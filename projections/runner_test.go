@@ -37,7 +37,7 @@ func (p *tally) Name() string              { return p.name }
 func (p *tally) Format() int               { return p.format }
 func (p *tally) Filter() eventstore.Filter { return p.filter }
 
-func (p *tally) Apply(ctx context.Context, view *projections.Changes, e eventstore.Recorded) error {
+func (p *tally) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	stream, _, err := view.Get(ctx, "stream/"+string(e.Stream))
 	if err != nil {
 		return err

@@ -191,8 +191,17 @@ func (s *Store) eventsAt(entries []indexEntry) (events []eventstore.Recorded, er
 		return nil, err
 	}
 	defer it.Close()
+	events = make([]eventstore.Recorded, 0, len(entries))
+	var stream eventstore.StreamID
 	for size := 0; len(events) < len(entries) && size < pageBytes; {
-		e, err := eventAt(it, entries[len(events)])
+		entry := entries[len(events)]
+		if entry.stream != stream {
+			// Without bounds, pebble first tries to reach a greater key by single steps. Streams
+			// have random names, so that would only load blocks of other streams.
+			stream = entry.stream
+			it.SetBounds(boundsOf(stream))
+		}
+		e, err := eventAt(it, entry)
 		if err != nil {
 			return events, err
 		}

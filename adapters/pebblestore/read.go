@@ -82,11 +82,17 @@ func (s *Store) exists(stream eventstore.StreamID, end eventstore.Position) erro
 
 // events returns an iterator over the events of a stream.
 func (s *Store) events(stream eventstore.StreamID) (*pebble.Iterator, error) {
-	lower := streamKey(stream)
-	upper := append([]byte(nil), lower...)
-	upper[len(upper)-1]++
+	lower, upper := boundsOf(stream)
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	return it, translate(err, stream)
+}
+
+// boundsOf returns the range of the keys of a stream's events.
+func boundsOf(stream eventstore.StreamID) (lower, upper []byte) {
+	lower = streamKey(stream)
+	upper = bytes.Clone(lower)
+	upper[len(upper)-1]++
+	return lower, upper
 }
 
 // Head implements [eventstore.Reader].

@@ -31,7 +31,7 @@ import (
 type Options struct {
 	// Logger also receives pebble's messages, most of them at debug level. Nil: nothing is logged.
 	Logger *slog.Logger
-	// CacheBytes is the memory for blocks read from disk. 0: 8 MiB.
+	// CacheBytes is the memory for blocks read from disk, besides the tables in memory. 0: 4 MiB.
 	CacheBytes int64
 	// MemTableBytes is the size of a table in memory. 0: 8 MiB.
 	MemTableBytes uint64
@@ -44,7 +44,7 @@ func (o Options) withDefaults() Options {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.CacheBytes <= 0 {
-		o.CacheBytes = 8 << 20
+		o.CacheBytes = 4 << 20
 	}
 	if o.MemTableBytes == 0 {
 		o.MemTableBytes = 8 << 20
@@ -207,8 +207,9 @@ func readFile(disk vfs.FS, name string) (string, error) {
 func (o Options) pebble(h *failstop.FS) *pebble.Options {
 	p := &pebble.Options{
 		FS: h,
-		// Pebble counts its tables in memory as part of the cache.
-		CacheSize:    o.CacheBytes + int64(o.MemTableBytes),
+		// Pebble counts two tables in memory as part of its cache: the one being written,
+		// and the one being flushed or kept for reuse.
+		CacheSize:    o.CacheBytes + 2*int64(o.MemTableBytes),
 		MemTableSize: o.MemTableBytes,
 		// Pinned, because pebble's default changes with its version. This version distinguishes
 		// damage in the middle of the log from a tail torn by a crash.
@@ -225,6 +226,10 @@ func (o Options) pebble(h *failstop.FS) *pebble.Options {
 			},
 		},
 	}
+	// Many keys are random, so each compaction rewrites most of the next level. These are twice
+	// pebble's own thresholds, which halves that work during a rebuild.
+	p.L0CompactionThreshold = 8
+	p.L0StopWritesThreshold = 24
 	for i := range p.Levels {
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}

@@ -134,7 +134,7 @@ func (View) Format() int { return 2 }
 func (View) Filter() eventstore.Filter { return projections.OpStreams() }
 
 // Apply implements [projections.Projection].
-func (View) Apply(ctx context.Context, view *projections.Changes, e eventstore.Recorded) error {
+func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	key := projections.Key(e.Stream)
 	var r row
 	data, found, err := view.Get(ctx, rows+key)

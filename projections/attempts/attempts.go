@@ -61,11 +61,11 @@ func (a *Announced) Filter() eventstore.Filter { return projections.OpStreams() 
 
 // Apply implements [projections.Projection]. An announcement that can't be decoded announces
 // nothing: its credential counts as foreign, which raises an alarm.
-func (a *Announced) Apply(_ context.Context, view *projections.Changes, e eventstore.Recorded) error {
+func (a *Announced) Apply(_ context.Context, view *projections.Changes, e projections.Event) error {
 	if e.Type != op.TypeLaunching {
 		return nil
 	}
-	ev, err := op.Decode(e.Type, e.Data)
+	ev, err := e.DecodeOp()
 	if err != nil {
 		return nil //nolint:nilerr // as above
 	}

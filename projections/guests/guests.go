@@ -43,7 +43,7 @@ func (View) Filter() eventstore.Filter {
 }
 
 // Apply implements [projections.Projection].
-func (View) Apply(ctx context.Context, view *projections.Changes, e eventstore.Recorded) error {
+func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	stream := string(e.Stream)
 	if !bin.IsStream(stream) {
 		return nil

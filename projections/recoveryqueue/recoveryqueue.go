@@ -154,7 +154,7 @@ func (q *Queue) Format() int { return 2 }
 func (q *Queue) Filter() eventstore.Filter { return projections.OpStreams() }
 
 // Apply implements [projections.Projection].
-func (q *Queue) Apply(ctx context.Context, view *projections.Changes, e eventstore.Recorded) error {
+func (q *Queue) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	key := projections.Key(e.Stream)
 	r, stands, err := find(ctx, view, key)
 	if err != nil || r.Corrupt != "" {

@@ -147,7 +147,7 @@ func (View) Filter() eventstore.Filter {
 
 // Apply implements [projections.Projection]. A request whose first event can't be decoded is in
 // no list.
-func (View) Apply(ctx context.Context, view *projections.Changes, e eventstore.Recorded) error {
+func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	n, ok := request.NonceOfStream(string(e.Stream))
 	if !ok {
 		return nil
@@ -164,7 +164,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e eventstore.R
 		return nil
 	}
 	before := r.keys()
-	r.Corrupt = r.follow(e, n) != nil
+	r.Corrupt = r.follow(e.Recorded, n) != nil
 	if data, err = op.Marshal(r); err != nil {
 		return err
 	}

@@ -25,12 +25,12 @@ func (View) Filter() eventstore.Filter { return eventstore.Filter{} }
 const key = "state"
 
 // Apply implements projections.Projection.
-func (View) Apply(ctx context.Context, view *projections.Changes, e eventstore.Recorded) error {
+func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	s, err := stateOf(view.Get(ctx, key))
 	if err != nil {
 		return err
 	}
-	s.Apply(&e)
+	s.Apply(&e.Recorded)
 	data, err := op.Marshal(s)
 	view.Set(key, data)
 	return err

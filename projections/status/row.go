@@ -79,7 +79,7 @@ func begin(e eventstore.Recorded) row {
 }
 
 // follow updates the row by an event.
-func (r *row) follow(rec eventstore.Recorded) {
+func (r *row) follow(rec projections.Event) {
 	r.Position = rec.Position
 	var e op.Event
 	if r.Track, e = r.Follow(rec); e == nil {

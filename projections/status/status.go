@@ -130,9 +130,9 @@ func (View) Filter() eventstore.Filter {
 
 // Apply implements [projections.Projection]. An event that can't be decoded marks its own
 // op as corrupt.
-func (View) Apply(ctx context.Context, view *projections.Changes, e eventstore.Recorded) error {
+func (View) Apply(ctx context.Context, view *projections.Changes, e projections.Event) error {
 	if n, ok := request.NonceOfStream(string(e.Stream)); ok {
-		follow(view, n, e)
+		follow(view, n, e.Recorded)
 		return nil
 	}
 	nonceKey := byNonce + projections.Key(e.Stream)
@@ -140,7 +140,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e eventstore.R
 	if err != nil {
 		return err
 	}
-	r := begin(e)
+	r := begin(e.Recorded)
 	if known {
 		data, found, err := view.Get(ctx, rows+string(at))
 		switch {
@@ -189,7 +189,7 @@ func (View) Apply(ctx context.Context, view *projections.Changes, e eventstore.R
 	if g := r.Target.Guest; g != nil {
 		view.Set(guestKey(g.VMID)+string(at), []byte(r.OpID))
 	}
-	indexRemoval(view, &r, e)
+	indexRemoval(view, &r, e.Recorded)
 	return nil
 }
 

@@ -119,7 +119,7 @@ func twin(t testing.TB, store eventstore.Store, q status.Query) []op.Nonce {
 			lives[rec.Stream] = l
 		}
 		var e op.Event
-		if l.track, e = l.track.Follow(rec); e == nil {
+		if l.track, e = l.track.Follow(projections.Event{Recorded: rec}); e == nil {
 			continue
 		}
 		h := op.HeaderOf(e)

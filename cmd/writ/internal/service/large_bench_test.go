@@ -3,6 +3,7 @@ package service
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"crypto/rand"
 	"errors"
 	"flag"
@@ -14,11 +15,14 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"runtime/metrics"
 	"slices"
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/secure-systems-lab/go-securesystemslib/dsse"
 
 	"github.com/writ-pve/writ/adapters/pebblestore"
 	"github.com/writ-pve/writ/adapters/pebbleviews"
@@ -50,6 +54,7 @@ func BenchmarkLargeLedger(b *testing.B) {
 	if dir == "" {
 		dir = b.TempDir()
 	}
+	var smallest rebuildCost
 	for _, ops := range largeSizes(*largeOps) {
 		l := &largeLedger{}
 		b.Run(fmt.Sprintf("ops=%d/fill", ops), func(b *testing.B) {
@@ -68,7 +73,12 @@ func BenchmarkLargeLedger(b *testing.B) {
 			{"audit", benchLargeAudit},
 			{"report", benchLargeReport},
 			{"rebuild", func(b *testing.B, work *largeLedger) {
-				benchLargeRebuild(b, work)
+				cost := benchLargeRebuild(b, work)
+				if smallest.ops == 0 {
+					smallest = cost
+				} else {
+					cost.reportAgainst(b, smallest)
+				}
 				linkFolder(b, work.config(b).Store.Views, l.config(b).Store.Views) // for a run without this part
 			}},
 			{"dedupe", benchLargeDedupe},
@@ -170,8 +180,9 @@ func (l *largeLedger) open(b *testing.B) *pebblestore.Store {
 	return store
 }
 
-// benchLargeAudit audits the whole ledger.
+// benchLargeAudit audits the whole ledger. It also reports the time for an op in bare Ed25519 verifications.
 func benchLargeAudit(b *testing.B, l *largeLedger) {
+	defer debug.SetGCPercent(debug.SetGCPercent(100)) // as in the command
 	store, err := ledger.OpenWhole(l.ledger())
 	if err != nil {
 		b.Fatal(err)
@@ -181,14 +192,49 @@ func benchLargeAudit(b *testing.B, l *largeLedger) {
 			b.Error(err)
 		}
 	})
+	before := bareVerification(b, l)
 	began, used := time.Now(), processorTime(b)
 	r, err := audit.Verify(b.Context(), audit.NewStoreReader(store), audit.Options{})
+	took, used := time.Since(began), processorTime(b)-used
 	if err != nil || !r.Sound || r.Counts.Ops.Succeeded != uint64(l.ops)*9/10 {
 		b.Fatalf("got %v and %+v, want a sound record of %d ops", err, r, l.ops)
 	}
 	ops := float64(l.ops + largeInFlight)
-	b.ReportMetric(ops/time.Since(began).Seconds(), "ops/s")
-	b.ReportMetric(float64((processorTime(b)-used).Microseconds())/ops, "cpu-µs/op")
+	bare := (before + bareVerification(b, l)) / 2
+	b.ReportMetric(ops/took.Seconds(), "ops/s")
+	b.ReportMetric(float64(used.Microseconds())/ops, "cpu-µs/op")
+	b.ReportMetric(bare.Seconds()*1e6, "µs/verification")
+	b.ReportMetric(took.Seconds()/ops/bare.Seconds(), "verifications/op")
+	b.ReportMetric(used.Seconds()/ops/bare.Seconds(), "cpu-verifications/op")
+}
+
+// bareVerification returns the median time of one Ed25519 verification of a writ, on one core. The writs differ, as
+// in an audit: the time depends on the signature.
+func bareVerification(b *testing.B, l *largeLedger) time.Duration {
+	b.Helper()
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	public, _ := key.Public().(ed25519.PublicKey)
+	messages, signatures := make([][]byte, 2000), make([][]byte, 2000)
+	for i := range messages {
+		payload, err := l.story(i).document().Encode()
+		if err != nil {
+			b.Fatal(err)
+		}
+		messages[i] = dsse.PAE(signedop.PayloadType, payload)
+		signatures[i] = ed25519.Sign(key, messages[i])
+	}
+	runtime.GC()
+	took := make([]time.Duration, len(messages))
+	for i := range took {
+		began := time.Now()
+		valid := ed25519.Verify(public, messages[i], signatures[i])
+		took[i] = time.Since(began)
+		if !valid {
+			b.Fatal("the signature is not valid")
+		}
+	}
+	slices.Sort(took)
+	return took[len(took)/2]
 }
 
 // benchLargeReport writes the report about all ops, between two audits of the same ledger.
@@ -234,9 +280,21 @@ func benchLargeReport(b *testing.B, l *largeLedger) {
 	b.ReportMetric((beforeCPU+afterCPU)/2, "cpu-s-verify")
 }
 
+// A rebuildCost is the time that a rebuild of the views took for an event, in seconds.
+type rebuildCost struct {
+	ops                int
+	elapsed, processor float64
+}
+
+func (c rebuildCost) reportAgainst(b *testing.B, smaller rebuildCost) {
+	b.Helper()
+	b.ReportMetric(c.elapsed/smaller.elapsed, fmt.Sprintf("times-that-of-%d", smaller.ops))
+	b.ReportMetric(c.processor/smaller.processor, fmt.Sprintf("cpu-times-that-of-%d", smaller.ops))
+}
+
 // benchLargeRebuild builds all views of the service from nothing, all at once,
 // as a start without them does.
-func benchLargeRebuild(b *testing.B, l *largeLedger) {
+func benchLargeRebuild(b *testing.B, l *largeLedger) rebuildCost {
 	asServed(b)
 	c := l.config(b)
 	if err := os.RemoveAll(c.Store.Views); err != nil {
@@ -257,16 +315,10 @@ func benchLargeRebuild(b *testing.B, l *largeLedger) {
 	if err := s.startViews(b.Context()); err != nil {
 		b.Fatal(err)
 	}
-	for _, v := range []struct {
-		name string
-		wait func(context.Context, eventstore.Position) error
-	}{
-		{"queue", s.inFlightView.WaitFor}, {"attempts", s.attemptsView.WaitFor}, {"keys", s.appliedKeys.WaitFor}, {"status", s.statuses.WaitFor},
-	} {
-		if err := v.wait(b.Context(), end); err != nil {
+	for _, view := range s.views() {
+		if err := view.WaitCaughtUp(b.Context()); err != nil {
 			b.Fatal(err)
 		}
-		b.ReportMetric(time.Since(began).Seconds(), "s-"+v.name)
 	}
 	took, used := time.Since(began), processorTime(b)-used
 	if err := s.close(); err != nil {
@@ -276,6 +328,7 @@ func benchLargeRebuild(b *testing.B, l *largeLedger) {
 	b.ReportMetric(float64(end)/took.Seconds(), "events/s")
 	b.ReportMetric(float64(used.Microseconds())/float64(end), "cpu-µs/event")
 	b.ReportMetric(float64(folderSize(b, c.Store.Views))/float64(l.ops), "bytes/op")
+	return rebuildCost{ops: l.ops, elapsed: took.Seconds() / float64(end), processor: used.Seconds() / float64(end)}
 }
 
 // settleViews has merged what was written last, and what opening sorts into tables: or

@@ -15,8 +15,9 @@ import (
 //
 // Unlike the other views, it is rebuilt if it holds events that the ledger lacks. It follows all streams, so it also holds
 // the alarms of an old copy that ran by mistake. That must not keep the newest copy from starting again.
-func (s *Service) startSealView(ctx context.Context, data projections.ViewStore) {
+func (s *Service) startSealView(ctx context.Context, replay *projections.Replay, data projections.ViewStore) {
 	s.sealView = projections.New(s.Store, s.Store.StoreName, data, sealview.View{}, s.opts.Log)
+	_ = replay.Add(ctx, s.sealView) // Run meets the same error
 	s.running.Go(func() {
 		err := s.sealView.Run(ctx)
 		if _, refused := errors.AsType[*projections.RefusedError](err); refused {

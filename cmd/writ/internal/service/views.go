@@ -40,6 +40,9 @@ func (s *Service) startViews(ctx context.Context) error {
 
 // startViewsIn starts each view in the store that open returns for it.
 func (s *Service) startViewsIn(ctx context.Context, open func(name string) (projections.ViewStore, error)) error {
+	replay := projections.NewReplay(s.Store)
+	// Also after an error, because the views that have started wait for it.
+	defer s.running.Go(func() { replay.Run(ctx) })
 	for _, v := range []struct {
 		as **projections.Runner
 		of projections.Projection
@@ -56,7 +59,7 @@ func (s *Service) startViewsIn(ctx context.Context, open func(name string) (proj
 		if err != nil {
 			return err
 		}
-		if *v.as, err = s.startView(ctx, data, v.of); err != nil {
+		if *v.as, err = s.startView(ctx, replay, data, v.of); err != nil {
 			return err
 		}
 		if v.to != nil {
@@ -65,7 +68,7 @@ func (s *Service) startViewsIn(ctx context.Context, open func(name string) (proj
 	}
 	data, err := open(seal.View{}.Name())
 	if err == nil {
-		s.startSealView(ctx, data)
+		s.startSealView(ctx, replay, data)
 	}
 	return err
 }
@@ -79,9 +82,11 @@ func (s *Service) views() map[string]*projections.Runner {
 }
 
 // startView keeps a view up to date until ctx ends.
-func (s *Service) startView(ctx context.Context, data projections.ViewStore, p projections.Projection) (*projections.Runner, error) {
+func (s *Service) startView(
+	ctx context.Context, replay *projections.Replay, data projections.ViewStore, p projections.Projection,
+) (*projections.Runner, error) {
 	v := projections.New(s.Store, s.Store.StoreName, data, p, s.opts.Log)
-	if err := v.Open(ctx); err != nil {
+	if err := replay.Add(ctx, v); err != nil {
 		return nil, err
 	}
 	s.running.Go(func() {
