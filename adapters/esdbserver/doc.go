@@ -10,7 +10,8 @@
 // Append, Delete and Tombstone), and Gossip for a single member. It answers BatchAppend and
 // persistent subscriptions with UNIMPLEMENTED and doesn't advertise them, so clients fall back to
 // Append or report the missing feature. It runs no projections, and rejects reads of their streams,
-// such as $ce-op, with INVALID_ARGUMENT.
+// such as $ce-op, with INVALID_ARGUMENT. It serves KurrentDB's indexes $idx-ce-… and $idx-et-… as
+// filters.
 //
 // What the protocol has and the event store lacks is stored as ordinary events, and applied by reads:
 //

@@ -11,17 +11,29 @@ import (
 	"github.com/writ-pve/writ/domain/eventstore"
 )
 
-// refuseProjected rejects the streams that EventStoreDB's system projections write. Nothing writes them here, so a subscriber
-// would catch up at once and then miss every event. A stream with such a name that a client has written is an ordinary one.
-func (s *streamsService) refuseProjected(ctx context.Context, stream eventstore.StreamID) error {
-	instead := insteadOfProjection(string(stream))
-	if instead == "" {
-		return nil
+// refuseProjected rejects a read that names a stream of EventStoreDB's system projections, or uses an index as a stream.
+// Nothing writes such streams here, so a subscriber would catch up at once and then miss every event. A stream with such
+// a name that a client has written is an ordinary one.
+func (s *streamsService) refuseProjected(ctx context.Context, r readRequest) error {
+	names := []string{string(r.stream)}
+	if r.filter != nil {
+		names = r.filter.names
 	}
-	if state, err := s.ledger.state(ctx, stream); err != nil || state.tombstoned || state.last >= 0 {
-		return err
+	for _, name := range names {
+		instead := insteadOfProjection(name)
+		if instead == "" {
+			continue
+		}
+		state, err := s.ledger.state(ctx, eventstore.StreamID(name))
+		if err != nil {
+			return err
+		}
+		if !state.tombstoned && state.last < 0 {
+			return fail(codes.InvalidArgument,
+				"%q is no stream here, because this server runs no projections; use $all %s", name, instead)
+		}
 	}
-	return fail(codes.InvalidArgument, "stream %q needs a projection, and this server runs none; use $all %s", stream, instead)
+	return nil
 }
 
 // insteadOfProjection says how to get a projection's events from $all; empty for other streams.
@@ -35,6 +47,8 @@ func insteadOfProjection(stream string) string {
 		return "with a filter for event types that match ^" + regexp.QuoteMeta(of) + "$"
 	case "$category":
 		return fmt.Sprintf("with a filter for the stream prefix %q, %s", of+"-", first)
+	case "$idx":
+		return fmt.Sprintf("with a filter that has %q as its only stream prefix", stream)
 	case "$bc":
 		return "and compare the $correlationId in each event's metadata"
 	}

@@ -28,7 +28,7 @@ func (s *streamsService) Read(req *streams.ReadReq, out streams.Streams_ReadServ
 		return err
 	}
 	ctx := out.Context()
-	if err := s.refuseProjected(ctx, r.stream); err != nil {
+	if err := s.refuseProjected(ctx, r); err != nil {
 		return readFailure(err)
 	}
 	switch {

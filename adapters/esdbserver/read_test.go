@@ -110,7 +110,7 @@ func TestReadAll(t *testing.T) {
 		"by type expression":                   {[]readOption{filtered("type", 32, 1, pattern("[12]"))}, "1 2 4 5"},
 		"backwards, by type":                   {[]readOption{fromEnd, backwards, filtered("type", 32, 1, prefix("T0"))}, "3 0"},
 		"backwards, by stream":                 {[]readOption{fromEnd, backwards, filtered("stream", 32, 1, prefix("s1")), count(2)}, "5 3"},
-		"expression with look-around":          {[]readOption{filtered("stream", 32, 1, pattern("^(?!x)"))}, "InvalidArgument"},
+		"expression with look-around":          {[]readOption{filtered("stream", 32, 1, pattern("^(?=x)"))}, "InvalidArgument"},
 		"empty filter":                         {[]readOption{filtered("stream", 32, 1, prefix())}, "InvalidArgument"},
 		"window of 0":                          {[]readOption{filtered("stream", 0, 1, prefix("s"))}, "InvalidArgument"},
 		"commit position below prepare":        {[]readOption{func(o *streams.ReadReq_Options) { fromPosition(1)(o); o.GetAll().GetPosition().PreparePosition = 2 }}, "InvalidArgument"},
