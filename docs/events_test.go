@@ -1,53 +1,54 @@
 package docs_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/writ-pve/writ/adapters/httpapi/eventschema"
 	"github.com/writ-pve/writ/domain/catalog"
 	"github.com/writ-pve/writ/domain/notice"
 	"github.com/writ-pve/writ/internal/golden"
 )
 
-// TestEventMembers compares the table of members in events.md with the golden events.
+// headers are the groups of members that many events share. events.md explains them above the table.
+var headers = []struct {
+	name    string
+	members []string
+}{
+	{"*op*", []string{"op_id", "nonce", "attempt", "class", "target"}},
+	{"*writer*", []string{"agent", "instance", "epoch", "at"}},
+}
+
+// TestEventMembers compares the table of members in events.md with the schemas.
 func TestEventMembers(t *testing.T) {
-	common := []string{"op_id", "nonce", "attempt", "class", "target", "agent", "instance", "epoch", "at"}
+	schemas, err := eventschema.All()
+	if err != nil {
+		t.Fatal(err)
+	}
 	var table strings.Builder
-	table.WriteString("| event | members |\n| --- | --- |\n")
-	for _, domain := range []string{"op", "request", "standing", "client"} {
-		files, err := filepath.Glob("../domain/" + domain + "/testdata/events/*.json")
-		if err != nil || len(files) == 0 {
-			t.Fatalf("domain/%s has no golden events (error %v)", domain, err)
-		}
-		members := make(map[string]map[string]bool)
-		for _, file := range files {
-			if strings.HasSuffix(file, ".metadata.json") {
-				continue
-			}
-			var event map[string]json.RawMessage
-			if err := json.Unmarshal([]byte(readText(t, file)), &event); err != nil {
-				t.Fatalf("%s: %v", file, err)
-			}
-			name, _, _ := strings.Cut(filepath.Base(file), ".")
-			if members[name] == nil {
-				members[name] = make(map[string]bool)
-			}
-			for member := range event {
-				if !slices.Contains(common, member) || domain != "op" && member == "nonce" {
-					members[name]["`"+member+"`"] = true
-				}
+	table.WriteString("| event | always has | may have |\n| --- | --- | --- |\n")
+	for _, typ := range catalog.Types() {
+		s := schemas[typ]
+		var always, optional, inHeaders []string
+		isOptional := func(member string) bool { return !slices.Contains(s.Required, member) }
+		for _, h := range headers {
+			if !slices.ContainsFunc(h.members, isOptional) {
+				always, inHeaders = append(always, h.name), append(inHeaders, h.members...)
 			}
 		}
-		for _, name := range slices.Sorted(maps.Keys(members)) {
-			fmt.Fprintf(&table, "| `%s` | %s |\n", name, strings.Join(slices.Sorted(maps.Keys(members[name])), ", "))
+		for _, member := range s.PropertyOrder {
+			if isOptional(member) {
+				optional = append(optional, "`"+member+"`")
+			} else if !slices.Contains(inHeaders, member) {
+				always = append(always, "`"+member+"`")
+			}
 		}
+		fmt.Fprintf(&table, "| `%s` | %s | %s |\n", typ, strings.Join(always, ", "), strings.Join(optional, ", "))
 	}
 	golden.CompareSection(t, "events.md", "members", table.String())
 }

@@ -52,6 +52,7 @@ func Register(routes *route.Routes, observer Observer, cfg Config) {
 	}
 	a.changes.moved = make(chan struct{})
 	a.registerEvents()
+	a.registerSchemas()
 	a.registerChanges()
 	a.registerAudit()
 	a.registerAlarms()

@@ -50,7 +50,7 @@ type eventsInput struct {
 	From        string   `query:"from" maxLength:"160" default:"start" doc:"Where to begin: after a cursor, at the first event (start), or near the newest event (now). With now, no event that is recorded after the request is missed."`
 	LastEventID string   `header:"Last-Event-ID" maxLength:"160" doc:"The cursor after which to resume, as sent by a browser's EventSource when it reconnects. It overrides from."`
 	Types       []string `query:"types" nullable:"false" maxItems:"32" doc:"Only events of these types, separated by commas."`
-	Streams     []string `query:"streams" nullable:"false" maxItems:"32" doc:"Only events of streams whose names begin with one of these, separated by commas, such as op-,gate-."`
+	Streams     []string `query:"streams" nullable:"false" maxItems:"32" doc:"Only events of streams whose names begin with one of these, separated by commas, such as op-,gate-. Names of projections and indexes, such as $ce-op, are rejected."`
 }
 
 func (a *api) registerEvents() {
@@ -96,9 +96,8 @@ func (a *api) events(ctx context.Context, in *eventsInput) (*huma.StreamResponse
 		}
 	}
 	for i, prefix := range in.Streams {
-		if prefix == "" || len(prefix) > eventstore.MaxNameBytes {
-			return nil, route.InvalidField(fmt.Sprintf("query.streams[%d]", i),
-				fmt.Errorf("%d bytes, but a prefix must have 1 to %d", len(prefix), eventstore.MaxNameBytes))
+		if err := checkPrefix(prefix); err != nil {
+			return nil, route.InvalidField(fmt.Sprintf("query.streams[%d]", i), err)
 		}
 		s.filter.StreamPrefixes = append(s.filter.StreamPrefixes, prefix)
 	}

@@ -14,7 +14,7 @@ type app struct{ *console.Console }
 func Commands(c *console.Console) []*cobra.Command {
 	a := &app{c}
 	events := &cobra.Command{Use: "events", Short: "Follow the ledger"}
-	events.AddCommand(newEventsTailCmd(a))
+	events.AddCommand(newEventsTailCmd(a), newEventsSchemasCmd(a))
 	return []*cobra.Command{newOpsCmd(a), newChangesCmd(a), newSubmitCmd(a), newVoidCmd(a), newRecoveryCmd(a), newAppliedCmd(a), newAuditCmd(a), events}
 }
 
