@@ -4,6 +4,8 @@
 //
 //	SUBSCRIBE_TO='esdb://reader:secret@writ.example:2113?tlsCAFile=ca.crt' subscribe-go -checkpoint ops.checkpoint
 //
+// With -request NONCE it follows one request instead, from the click to the end.
+//
 // The connection string comes from the environment because it may hold a
 // password, and everybody on a machine can read the arguments of its programs.
 //
@@ -31,14 +33,23 @@ const (
 
 func main() {
 	prefix := flag.String("prefix", "op-", "only events of streams whose names begin with this")
+	request := flag.String("request", "", "instead, only the events of the request with this nonce")
 	file := flag.String("checkpoint", "", "file that keeps how far this subscriber has come (required)")
 	flag.Parse()
 	if *file == "" {
 		fmt.Fprintln(os.Stderr, "-checkpoint is missing: name a file")
 		os.Exit(2)
 	}
+	wanted := streamsWith(*prefix)
+	if *request != "" {
+		if !wholeNonce.MatchString(*request) {
+			fmt.Fprintln(os.Stderr, "-request needs the whole nonce, with at least 32 digits")
+			os.Exit(2)
+		}
+		wanted = eventsOfRequest(*request)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) //nolint:forbidigo // the first context of the program
-	err := follow(ctx, os.Getenv("SUBSCRIBE_TO"), *prefix, checkpoint(*file))
+	err := follow(ctx, os.Getenv("SUBSCRIBE_TO"), wanted, checkpoint(*file))
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -48,7 +59,7 @@ func main() {
 
 // follow subscribes until ctx ends, again and again behind the last event that
 // was handled. It returns an error only for what trying again can't mend.
-func follow(ctx context.Context, url, prefix string, c checkpoint) error {
+func follow(ctx context.Context, url string, wanted selection, c checkpoint) error {
 	conf, err := esdb.ParseConnectionString(url)
 	if err != nil {
 		return fmt.Errorf("SUBSCRIBE_TO: %w", err)
@@ -59,7 +70,7 @@ func follow(ctx context.Context, url, prefix string, c checkpoint) error {
 		if err != nil {
 			return err
 		}
-		came, err := subscribe(ctx, conf, prefix, from, c)
+		came, err := subscribe(ctx, conf, wanted, from, c)
 		if final(err) {
 			return err
 		}
@@ -85,7 +96,7 @@ func follow(ctx context.Context, url, prefix string, c checkpoint) error {
 //
 // Each try has a client of its own: a client of version 4.2.0 whose tries to
 // connect have all failed stays dead, and answers ConnectionClosed for ever.
-func subscribe(ctx context.Context, conf *esdb.Configuration, prefix string, from esdb.AllPosition, c checkpoint) (came bool, err error) {
+func subscribe(ctx context.Context, conf *esdb.Configuration, wanted selection, from esdb.AllPosition, c checkpoint) (came bool, err error) {
 	client, err := esdb.NewClient(conf)
 	if err != nil {
 		return false, err
@@ -93,7 +104,7 @@ func subscribe(ctx context.Context, conf *esdb.Configuration, prefix string, fro
 	defer func() { _ = client.Close() }()
 	s, err := client.SubscribeToAll(ctx, esdb.SubscribeToAllOptions{
 		From:   from, // exclusive: what comes is behind it
-		Filter: &esdb.SubscriptionFilter{Type: esdb.StreamFilterType, Prefixes: []string{prefix}},
+		Filter: wanted.filter,
 	})
 	if err != nil {
 		return false, err
@@ -104,6 +115,9 @@ func subscribe(ctx context.Context, conf *esdb.Configuration, prefix string, fro
 		switch {
 		case m.EventAppeared != nil:
 			e := m.EventAppeared.OriginalEvent()
+			if !wanted.has(e) {
+				break // the next checkpoint passes it
+			}
 			if err := handle(e); err != nil {
 				return came, err
 			}

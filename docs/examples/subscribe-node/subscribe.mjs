@@ -5,6 +5,8 @@
 //   SUBSCRIBE_TO='esdb://reader:secret@writ.example:2113?tlsCAFile=ca.crt' \
 //     node subscribe.mjs ops.checkpoint [op-]
 //
+// With --request NONCE it follows one request instead, from the click to the end.
+//
 // The connection string comes from the environment because it may hold a
 // password, and everybody on a machine can read the arguments of its programs.
 //
@@ -12,15 +14,33 @@
 // event was handled, so an event whose handling was cut off comes again.
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
 import { setTimeout as wait } from "node:timers/promises";
-import { AccessDeniedError, EventStoreDBClient, START, streamNameFilter } from "@eventstore/db-client";
+import { parseArgs } from "node:util";
+import { AccessDeniedError, EventStoreDBClient, START, excludeSystemEvents, streamNameFilter } from "@eventstore/db-client";
 
 const minPause = 500; // milliseconds before the first try to subscribe again
 const maxPause = 30_000;
 
-const [file, prefix = "op-"] = process.argv.slice(2);
+const { values, positionals } = parseArgs({ options: { request: { type: "string" } }, allowPositionals: true });
+const [file, prefix = "op-"] = positionals;
+const nonce = values.request;
 if (!file) {
-  console.error("usage: node subscribe.mjs CHECKPOINT-FILE [STREAM-PREFIX]");
+  console.error("usage: node subscribe.mjs [--request NONCE] CHECKPOINT-FILE [STREAM-PREFIX]");
   process.exit(2);
+}
+// The shortened nonces of lists and messages would match no event.
+if (nonce !== undefined && !/^[0-9a-f]{32,}$/.test(nonce)) {
+  console.error("--request needs the whole nonce, with at least 32 digits");
+  process.exit(2);
+}
+
+// A request's events are in several streams, and servers can't filter by content.
+// So the server sends all events, and wanted() picks those of the request.
+function filter(options) {
+  return nonce ? excludeSystemEvents(options) : streamNameFilter({ prefixes: [prefix], ...options });
+}
+
+function wanted({ data, metadata }) {
+  return !nonce || [data?.nonce, data?.request, metadata?.$correlationId].includes(nonce);
 }
 
 const stop = new AbortController();
@@ -58,8 +78,7 @@ async function handle(event, position) {
 async function subscribe(client, fromPosition, came) {
   const subscription = client.subscribeToAll({
     fromPosition, // exclusive: what comes is behind it
-    filter: streamNameFilter({
-      prefixes: [prefix],
+    filter: filter({
       // The client tells of a checkpoint as soon as it arrives, before the events
       // that came earlier were handled. Storing it right there would skip them
       // after a crash, so it is queued behind them.
@@ -79,8 +98,10 @@ async function subscribe(client, fromPosition, came) {
         store(m.checkpoint); // nothing up to here passed the filter: need not be searched again
       } else {
         const event = m.link ?? m.event;
-        await handle(event, event.position);
-        store(event.position);
+        if (wanted(event)) {
+          await handle(event, event.position);
+          store(event.position);
+        }
       }
       came();
     }
