@@ -102,6 +102,7 @@ var ownParts = map[string]*regexp.Regexp{
 	"/v1/status":            regexp.MustCompile(`,\{"kind":"standby"[^}]*\}`),
 	"/v1/audit/changes":     regexp.MustCompile(`(?s)\n.*`), // each gateway keeps its own changes
 	"/v1/audit/report":      regexp.MustCompile(`"changes":\{.*`),
+	"/v1/audit/period":      regexp.MustCompile(`<dt>Gateway</dt>.*`),
 	"/v1/session/challenge": regexp.MustCompile(`"challenge":"\w+"`),
 	"/metrics":              regexp.MustCompile(`(?m)^writ_attention_entries\{kind="standby"\}.*\n`),
 }
