@@ -30,7 +30,8 @@ func login(c *accessCall) {
 	}
 	ticket, csrf := c.s.api.NewTicket(c.Node, userid)
 	c.OK(map[string]any{
-		"username": userid, "ticket": ticket, "CSRFPreventionToken": csrf, "clustername": c.s.cluster.Name, "cap": c.Node.Users().Capabilities(userid),
+		"username": userid, "ticket": ticket, "CSRFPreventionToken": csrf,
+		"clustername": c.s.cluster.Name, "cap": c.Node.Users().Capabilities(userid),
 	})
 }
 
@@ -106,7 +107,9 @@ func listACL(c *accessCall) {
 					continue // left over from a deleted token
 				}
 				for _, role := range slices.Sorted(maps.Keys(g[who])) {
-					out = append(out, map[string]any{"path": path, "type": kind, "ugid": who, "roleid": role, "propagate": cluster.Flag(g[who][role])})
+					out = append(out, map[string]any{
+						"path": path, "type": kind, "ugid": who, "roleid": role, "propagate": cluster.Flag(g[who][role]),
+					})
 				}
 			}
 		}
@@ -178,8 +181,10 @@ func (c *accessCall) writeACL(path string) string {
 	for _, id := range who {
 		a.ChangeRoles(path, id, func(held map[string]bool) {
 			for _, role := range roles {
-				if held[role] = propagate; c.On("delete") {
+				if c.On("delete") {
 					delete(held, role)
+				} else {
+					held[role] = propagate
 				}
 			}
 		})
@@ -225,7 +230,8 @@ func (c *accessCall) mayGrant(path, role string, propagate bool) string {
 			return "Cannot " + verb + " role '" + role + "' - requires 'Permissions.Modify' or superset of privileges."
 		}
 		if propagate && !wide && !c.On("delete") {
-			return "Cannot " + verb + " role '" + role + "' with propagation - requires 'Permissions.Modify' or propagated superset of privileges."
+			return "Cannot " + verb + " role '" + role + "' with propagation - " +
+				"requires 'Permissions.Modify' or propagated superset of privileges."
 		}
 	}
 	return ""
@@ -234,20 +240,27 @@ func (c *accessCall) mayGrant(path, role string, propagate bool) string {
 func (s *accessCalls) administerMethods() []cluster.Method {
 	mayModifyRoles := func(g *cluster.Grant) string { return g.All("/access", "Sys.Modify") }
 	return []cluster.Method{
-		cluster.Post("/access/roles", cluster.Method{Protected: true, Perm: mayModifyRoles, Handle: s.with(createRole), Params: map[string]cluster.Param{
-			"roleid": cluster.Required(cluster.StringParam), "privs": cluster.StringListParam,
-		}}),
-		cluster.Put("/access/roles/{roleid}", cluster.Method{Protected: true, Perm: mayModifyRoles, Handle: s.with(updateRole), Params: map[string]cluster.Param{
-			"privs": cluster.StringListParam,
-		}}),
+		cluster.Post("/access/roles", cluster.Method{
+			Protected: true, Perm: mayModifyRoles, Handle: s.with(createRole), Params: map[string]cluster.Param{
+				"roleid": cluster.Required(cluster.StringParam), "privs": cluster.StringListParam,
+			},
+		}),
+		cluster.Put("/access/roles/{roleid}", cluster.Method{
+			Protected: true, Perm: mayModifyRoles, Handle: s.with(updateRole), Params: map[string]cluster.Param{
+				"privs": cluster.StringListParam,
+			},
+		}),
 		cluster.Del("/access/roles/{roleid}", cluster.Method{Protected: true, Perm: mayModifyRoles, Handle: s.with(deleteRole)}),
 		cluster.Del("/access/users/{userid}", cluster.Method{Protected: true, Perm: mayAllocateUsers, Handle: s.with(deleteUser)}),
-		cluster.Post("/access/users", cluster.Method{Protected: true, Perm: mayAllocateUsers, Handle: s.with(createUser), Params: map[string]cluster.Param{
-			"userid": cluster.Required(cluster.StringParam), "password": cluster.StringParam, "comment": cluster.StringParam,
-			"enable": cluster.BooleanParam, "expire": cluster.NaturalParam,
-			"groups": cluster.StringListParam, "firstname": cluster.StringParam, "lastname": cluster.StringParam, "email": cluster.StringParam,
-			"keys": cluster.StringParam,
-		}}),
+		cluster.Post("/access/users", cluster.Method{
+			Protected: true, Perm: mayAllocateUsers, Handle: s.with(createUser), Params: map[string]cluster.Param{
+				"userid": cluster.Required(cluster.StringParam), "password": cluster.StringParam, "comment": cluster.StringParam,
+				"enable": cluster.BooleanParam, "expire": cluster.NaturalParam,
+				"groups": cluster.StringListParam, "firstname": cluster.StringParam,
+				"lastname": cluster.StringParam, "email": cluster.StringParam,
+				"keys": cluster.StringParam,
+			},
+		}),
 	}
 }
 
@@ -329,7 +342,8 @@ func createUser(c *accessCall) {
 			return "user '" + userid + "' already exists"
 		}
 		a.Users[userid] = &cluster.User{
-			Password: c.Params["password"], Disabled: c.Has("enable") && !c.On("enable"), Expire: int64(c.Int("expire", 0)), Tokens: map[string]*cluster.Token{},
+			Password: c.Params["password"], Disabled: c.Has("enable") && !c.On("enable"),
+			Expire: int64(c.Int("expire", 0)), Tokens: map[string]*cluster.Token{},
 		}
 		for _, group := range cluster.SplitList(c.Params["groups"]) {
 			if a.Groups[group] == nil {

@@ -43,7 +43,8 @@ func (s *accessCalls) changeMethods() []cluster.Method {
 	change["delete"], change["regenerate"] = cluster.StringListParam, cluster.BooleanParam
 	return []cluster.Method{
 		cluster.Post("/access/ticket", cluster.Method{Open: true, Protected: true, Handle: s.with(login), Params: map[string]cluster.Param{
-			"username": cluster.Required(cluster.StringParam), "password": cluster.Required(cluster.StringParam), "realm": cluster.StringParam,
+			"username": cluster.Required(cluster.StringParam),
+			"password": cluster.Required(cluster.StringParam), "realm": cluster.StringParam,
 			"otp": cluster.StringParam, "path": cluster.StringParam, "privs": cluster.StringParam, "new-format": cluster.BooleanParam,
 			"tfa-challenge": cluster.StringParam,
 		}}),
@@ -53,10 +54,13 @@ func (s *accessCalls) changeMethods() []cluster.Method {
 			Params: map[string]cluster.Param{"path": cluster.StringParam, "userid": cluster.StringParam}, Handle: s.with(permissions),
 		}),
 		cluster.Get("/access/acl", cluster.Method{Handle: s.with(listACL)}),
-		cluster.Put("/access/acl", cluster.Method{Protected: true, Perm: mayModifyACL, Handle: s.with(updateACL), Params: map[string]cluster.Param{
-			"path": cluster.Required(cluster.StringParam), "roles": cluster.Required(cluster.StringListParam), "users": cluster.StringListParam,
-			"groups": cluster.StringListParam, "tokens": cluster.StringListParam, "propagate": cluster.BooleanParam, "delete": cluster.BooleanParam,
-		}}),
+		cluster.Put("/access/acl",
+			cluster.Method{Protected: true, Perm: mayModifyACL, Handle: s.with(updateACL), Params: map[string]cluster.Param{
+				"path":  cluster.Required(cluster.StringParam),
+				"roles": cluster.Required(cluster.StringListParam), "users": cluster.StringListParam,
+				"groups": cluster.StringListParam, "tokens": cluster.StringListParam,
+				"propagate": cluster.BooleanParam, "delete": cluster.BooleanParam,
+			}}),
 		cluster.Get("/access/users/{userid}/token", cluster.Method{Perm: mayManageTokens, Handle: s.with(listTokens)}),
 		cluster.Get(token, cluster.Method{Perm: mayManageTokens, Handle: s.with(readToken)}),
 		cluster.Post(token, cluster.Method{Protected: true, Perm: mayManageTokens, Params: attrs, Handle: s.with(createToken)}),
@@ -68,7 +72,9 @@ func (s *accessCalls) changeMethods() []cluster.Method {
 func (s *accessCalls) readMethods() []cluster.Method {
 	return []cluster.Method{
 		cluster.Get("/access/users", cluster.Method{
-			Protected: true, Params: map[string]cluster.Param{"enabled": cluster.BooleanParam, "full": cluster.BooleanParam}, Handle: s.with(listUsers),
+			Protected: true, Params: map[string]cluster.Param{
+				"enabled": cluster.BooleanParam, "full": cluster.BooleanParam,
+			}, Handle: s.with(listUsers),
 		}),
 		cluster.Get("/access/groups", cluster.Method{Handle: s.with(listGroups)}),
 		cluster.Get("/access/roles", cluster.Method{Handle: s.with(listRoles)}),
@@ -96,7 +102,9 @@ func listUsers(c *accessCall) {
 	a, out := c.Node.Users(), []map[string]any{}
 	for _, id := range slices.Sorted(maps.Keys(a.Users)) {
 		u := a.Users[id]
-		if id != c.Auth && !seesUser(c.Rights(), id) || c.Has("enabled") && c.On("enabled") == u.Disabled {
+		visible := id == c.Auth || seesUser(c.Rights(), id)
+		filteredOut := c.Has("enabled") && c.On("enabled") == u.Disabled
+		if !visible || filteredOut {
 			continue
 		}
 		realm := id[strings.LastIndex(id, "@")+1:]

@@ -27,7 +27,7 @@ func TestAccessReads(t *testing.T) {
 			look = m
 		}
 	}
-	check(t, "a role, to anybody", look["privs"], any("Sys.Audit,VM.Audit"))
+	check(t, "a role, to any user", look["privs"], any("Sys.Audit,VM.Audit"))
 	check(t, "not one of the host's own", look["special"], any(float64(0)))
 
 	// A token without rights sees no users, not even its own.

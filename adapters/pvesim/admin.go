@@ -24,10 +24,12 @@ func (s *Sim) serveAdmin(w http.ResponseWriter, r *http.Request) {
 		"POST /sim/guests/{vmid}":   adminChange(s.adminChangeGuest),
 		"DELETE /sim/guests/{vmid}": adminFind(func(r *http.Request) bool { return s.DestroyGuest(vmidIn(r)) }),
 
-		"POST /sim/guests/{vmid}/snapshots":          adminChange(s.adminAddSnapshot),
-		"DELETE /sim/guests/{vmid}/snapshots/{name}": adminFind(func(r *http.Request) bool { return s.DropSnapshot(vmidIn(r), r.PathValue("name")) }),
-		"POST /sim/guests/{vmid}/replication":        adminWrite(s.adminReplicate),
-		"POST /sim/guests/{vmid}/replication/run":    adminFind(func(r *http.Request) bool { return s.RunReplication(vmidIn(r)) }),
+		"POST /sim/guests/{vmid}/snapshots": adminChange(s.adminAddSnapshot),
+		"DELETE /sim/guests/{vmid}/snapshots/{name}": adminFind(func(r *http.Request) bool {
+			return s.DropSnapshot(vmidIn(r), r.PathValue("name"))
+		}),
+		"POST /sim/guests/{vmid}/replication":     adminWrite(s.adminReplicate),
+		"POST /sim/guests/{vmid}/replication/run": adminFind(func(r *http.Request) bool { return s.RunReplication(vmidIn(r)) }),
 
 		"GET /sim/faults":  adminList(s.cluster.Faults.States),
 		"POST /sim/faults": adminWrite(s.adminInject),
@@ -43,13 +45,17 @@ func (s *Sim) serveAdmin(w http.ResponseWriter, r *http.Request) {
 		"DELETE /sim/storages/{id}": adminFind(func(r *http.Request) bool { s.RemoveStorage(r.PathValue("id")); return true }),
 		"GET /sim/volumes":          adminList(s.Volumes),
 		"POST /sim/volumes":         adminAdd(s.AddVolume),
-		"DELETE /sim/volumes":       adminFind(func(r *http.Request) bool { return s.DropVolume(r.FormValue("node"), r.FormValue("volid")) }),
-		"POST /sim/backups":         adminWrite(s.adminAddBackup),
-		"GET /sim/disks":            adminList(s.Disks),
-		"POST /sim/disks":           adminAdd(s.AddDisk),
-		"DELETE /sim/disks":         adminFind(func(r *http.Request) bool { return s.RemoveDisk(r.FormValue("node"), r.FormValue("devpath")) }),
-		"GET /sim/diskpools":        adminList(s.DiskPools),
-		"POST /sim/diskpools":       adminAdd(s.AddDiskPool),
+		"DELETE /sim/volumes": adminFind(func(r *http.Request) bool {
+			return s.DropVolume(r.FormValue("node"), r.FormValue("volid"))
+		}),
+		"POST /sim/backups": adminWrite(s.adminAddBackup),
+		"GET /sim/disks":    adminList(s.Disks),
+		"POST /sim/disks":   adminAdd(s.AddDisk),
+		"DELETE /sim/disks": adminFind(func(r *http.Request) bool {
+			return s.RemoveDisk(r.FormValue("node"), r.FormValue("devpath"))
+		}),
+		"GET /sim/diskpools":  adminList(s.DiskPools),
+		"POST /sim/diskpools": adminAdd(s.AddDiskPool),
 
 		"POST /sim/nodes/{node}":      adminChange(s.adminNode),
 		"POST /sim/tasks/{upid}/kill": adminFind(func(r *http.Request) bool { return s.KillTask(r.PathValue("upid")) }),

@@ -46,9 +46,12 @@ type adminNode struct {
 
 func (s *Sim) adminNode(r *http.Request, in adminNode) error {
 	states := map[string]cluster.Health{
-		"": 0, "serving": cluster.Serving, "refusing": cluster.Refusing, "no-route": cluster.NoRoute, "silent": cluster.Silent, "hanging": cluster.Hanging,
+		"": 0, "serving": cluster.Serving, "refusing": cluster.Refusing,
+		"no-route": cluster.NoRoute, "silent": cluster.Silent, "hanging": cluster.Hanging,
 	}
-	change := NodeControl{Up: in.Up, Quorate: in.Quorate, Behind: in.Behind, ReloadProxy: in.Reload, KillProxy: in.Kill, RestartDaemon: in.Restart}
+	change := NodeControl{
+		Up: in.Up, Quorate: in.Quorate, Behind: in.Behind, ReloadProxy: in.Reload, KillProxy: in.Kill, RestartDaemon: in.Restart,
+	}
 	var known bool
 	if change.Proxy, known = states[in.Proxy]; !known {
 		return fmt.Errorf("proxy: unknown state %q", in.Proxy)

@@ -21,7 +21,7 @@ const (
 // A Renewal describes a node's new certificate.
 type Renewal struct {
 	Issuer Issuer `json:"issuer"`
-	// Names are its DNS names and IP addresses. Default: those that Proxmox VE gives the node.
+	// Names are its DNS names and IP addresses. They default to the names that Proxmox VE uses for the node.
 	Names []string `json:"names"`
 	// Unlisted leaves the cluster's files as they are, as if another server had the node's address.
 	Unlisted bool `json:"unlisted"`
@@ -53,7 +53,7 @@ func PublicAuthority() ([]byte, error) {
 	return a.pem, nil
 }
 
-// Renew gives a node a new certificate, and reloads its pveproxy. The node must serve TLS.
+// Renew replaces a node's certificate and reloads its pveproxy. The node must serve TLS.
 func (s *Sim) Renew(node string, r Renewal) (Renewed, error) {
 	var listeners []*nodeListener
 	s.clock.Do(func() { listeners = s.servers[s.cluster.Nodes[node]] })

@@ -22,8 +22,13 @@ func (s *Sim) nodeRow(c *call, n *cluster.Node) map[string]any {
 	m["status"], m["level"] = "offline", ""
 	if s.cluster.Reachable(c.Node, n) {
 		m["status"] = "online"
-		m["cpu"], m["maxcpu"], m["mem"], m["maxmem"] = 0.46, 2, 1879199744, cluster.NodeMemory
-		m["disk"], m["maxdisk"], m["uptime"] = cluster.DiskUsed, cluster.NodeDisk, int(s.clock.Now().Sub(n.Boot).Seconds())
+		m["cpu"] = 0.46
+		m["maxcpu"] = 2
+		m["mem"] = 1879199744
+		m["maxmem"] = cluster.NodeMemory
+		m["disk"] = cluster.DiskUsed
+		m["maxdisk"] = cluster.NodeDisk
+		m["uptime"] = int(s.clock.Now().Sub(n.Boot).Seconds())
 	}
 	return m
 }
@@ -42,7 +47,8 @@ func clusterStatus(c *call) {
 	out := []map[string]any{}
 	if len(c.s.cluster.Order) > 1 {
 		out = append(out, map[string]any{
-			"type": "cluster", "id": "cluster", "name": c.s.cluster.Name, "nodes": len(c.s.cluster.Order), "quorate": cluster.Flag(c.Node.Quorate),
+			"type": "cluster", "id": "cluster", "name": c.s.cluster.Name,
+			"nodes": len(c.s.cluster.Order), "quorate": cluster.Flag(c.Node.Quorate),
 			"version": len(c.s.cluster.Order),
 		})
 	}
@@ -84,7 +90,9 @@ func clusterResources(c *call) {
 }
 
 func (c *call) resource(g *guest.Guest) map[string]any {
-	m := map[string]any{"id": string(g.Kind) + "/" + strconv.Itoa(g.VMID), "vmid": g.VMID, "type": string(g.Kind), "node": g.Node.Name, "status": "unknown"}
+	m := map[string]any{
+		"id": string(g.Kind) + "/" + strconv.Itoa(g.VMID), "vmid": g.VMID, "type": string(g.Kind), "node": g.Node.Name, "status": "unknown",
+	}
 	for _, k := range []string{"lock", "tags"} {
 		if v := g.Conf.Values[k]; v != "" {
 			m[k] = v
@@ -103,7 +111,11 @@ func (c *call) resource(g *guest.Guest) map[string]any {
 	if st == nil {
 		return m
 	}
-	m["name"], m["status"], m["template"], m["maxmem"], m["maxdisk"] = st.Name, st.Status, st.Template, st.MaxMemory, st.MaxDisk
+	m["name"] = st.Name
+	m["status"] = st.Status
+	m["template"] = st.Template
+	m["maxmem"] = st.MaxMemory
+	m["maxdisk"] = st.MaxDisk
 	m["maxcpu"], m["uptime"] = 1, int64(0)
 	if st.Status == "running" {
 		m["uptime"] = max(0, c.s.clock.Now().Unix()-st.Since)
@@ -119,7 +131,7 @@ func (c *call) storageResources() []map[string]any {
 	for _, n := range c.s.cluster.Order {
 		for _, id := range slices.Sorted(maps.Keys(c.s.storages.Stores)) {
 			st := c.s.storages.Stores[id]
-			if st.Disabled || len(st.Nodes) > 0 && !slices.Contains(st.Nodes, n.Name) || !c.s.storages.MaySeeStorage(c.Call, id) {
+			if st.Disabled || st.Excludes(n) || !c.s.storages.MaySeeStorage(c.Call, id) {
 				continue
 			}
 			status := "available"
@@ -148,7 +160,8 @@ func nodeStatus(c *call) {
 		"loadavg": []string{"0.10", "0.08", "0.05"}, "cpu": 0.02, "wait": 0, "idle": 0, "kversion": "Linux 6.17.2-1-pve",
 		"memory": map[string]any{"total": cluster.NodeMemory, "used": 1879199744, "free": cluster.NodeMemory - 1879199744},
 		"rootfs": map[string]any{
-			"total": cluster.NodeDisk, "used": cluster.DiskUsed, "avail": cluster.NodeDisk - cluster.DiskUsed, "free": cluster.NodeDisk - cluster.DiskUsed,
+			"total": cluster.NodeDisk, "used": cluster.DiskUsed,
+			"avail": cluster.NodeDisk - cluster.DiskUsed, "free": cluster.NodeDisk - cluster.DiskUsed,
 		},
 		"swap":    map[string]any{"total": 0, "used": 0, "free": 0},
 		"cpuinfo": map[string]any{"cpus": 2, "cores": 2, "sockets": 1, "model": "simulated"},
@@ -160,7 +173,8 @@ func listPools(c *call) {
 	a := c.Node.Users()
 	want, out := c.Params["poolid"], []map[string]any{}
 	for _, id := range slices.Sorted(maps.Keys(a.Pools)) {
-		if want != "" && id != want || !c.Can("/pool/"+id, "Pool.Audit") {
+		filteredOut := want != "" && id != want
+		if filteredOut || !c.Can("/pool/"+id, "Pool.Audit") {
 			continue
 		}
 		m := map[string]any{"poolid": id}
@@ -207,9 +221,11 @@ func (s *Sim) methods() []cluster.Method {
 		cluster.Get("/nodes/{node}/time", cluster.Method{Perm: cluster.OnNode("Sys.Audit"), Handle: s.with(nodeTime)}),
 		cluster.Get("/nodes/{node}/status", cluster.Method{Perm: cluster.OnNode("Sys.Audit"), Handle: s.with(nodeStatus)}),
 		cluster.Post("/nodes/{node}/status",
-			cluster.Method{Protected: true, Perm: cluster.OnNode("Sys.PowerMgmt"), Handle: s.with(commandNode), Params: map[string]cluster.Param{
-				"command": cluster.Required(cluster.EnumParam("reboot", "shutdown")),
-			}}),
+			cluster.Method{
+				Protected: true, Perm: cluster.OnNode("Sys.PowerMgmt"), Handle: s.with(commandNode), Params: map[string]cluster.Param{
+					"command": cluster.Required(cluster.EnumParam("reboot", "shutdown")),
+				},
+			}),
 		cluster.Get("/cluster/status", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(clusterStatus)}),
 		cluster.Get("/cluster/resources", cluster.Method{
 			Params: map[string]cluster.Param{"type": cluster.EnumParam("vm", "storage", "node", "sdn")}, Handle: s.with(clusterResources),

@@ -21,15 +21,20 @@ var optionFormats = map[string]map[string]cluster.Param{
 }
 
 func (s *Sim) datacenterMethods() []cluster.Method {
-	options := map[string]cluster.Param{"delete": cluster.StringListParam, "description": cluster.StringParam, "keyboard": cluster.StringParam}
+	options := map[string]cluster.Param{
+		"delete": cluster.StringListParam, "description": cluster.StringParam, "keyboard": cluster.StringParam,
+	}
 	for name := range optionFormats {
 		options[name] = cluster.StringParam
 	}
 	options["token-policy"] = cluster.Since93(cluster.StringParam)
 	return []cluster.Method{
 		cluster.Get("/cluster/options", cluster.Method{Handle: s.with(showOptions)}),
-		cluster.Put("/cluster/options", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Modify"), Params: options, Handle: s.with(setOptions)}),
-		cluster.Get("/cluster/nextid", cluster.Method{Params: map[string]cluster.Param{"vmid": cluster.InPath["vmid"]}, Handle: s.with(nextID)}),
+		cluster.Put("/cluster/options", cluster.Method{
+			Protected: true, Perm: cluster.OnRoot("Sys.Modify"), Params: options, Handle: s.with(setOptions),
+		}),
+		cluster.Get("/cluster/nextid",
+			cluster.Method{Params: map[string]cluster.Param{"vmid": cluster.InPath["vmid"]}, Handle: s.with(nextID)}),
 	}
 }
 
@@ -111,7 +116,7 @@ func setOptions(c *call) {
 // switchWords are the other spellings of 1 and 0 in a member.
 var switchWords = map[string]string{"on": "1", "yes": "1", "true": "1", "off": "0", "no": "0", "false": "0"}
 
-// parseOption returns an option with members as it is stored, or what is wrong with it.
+// parseOption returns the stored form of an option with members, or an error text.
 func (c *call) parseOption(name string, format map[string]cluster.Param) (text, complaint string) {
 	members := map[string]cluster.Value{}
 	for _, part := range strings.FieldsFunc(c.Params[name], func(r rune) bool { return r == ',' }) {
@@ -151,7 +156,7 @@ func nextID(c *call) {
 	c.Fail("unable to get any free VMID in range [" + strconv.Itoa(rule.Lower) + ", " + strconv.Itoa(rule.Upper) + "]")
 }
 
-// checkVMID answers whether a new guest may have a VMID. A guest that has it is reported before any rule of next-id.
+// checkVMID checks that a new guest may use a VMID. A VMID in use is reported before any rule of next-id.
 func checkVMID(c *call) {
 	vmid := strconv.Itoa(c.VMID())
 	_, taken := c.Node.Exists(c.VMID())

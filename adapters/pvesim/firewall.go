@@ -35,7 +35,9 @@ func firewallMethods() []cluster.Method {
 	)
 }
 
-func (f firewalls) optionMethods(path string, of owner, on func(...string) func(*cluster.Grant) string, params map[string]cluster.Param) []cluster.Method {
+func (f firewalls) optionMethods(
+	path string, of owner, on func(...string) func(*cluster.Grant) string, params map[string]cluster.Param,
+) []cluster.Method {
 	current := func(c *cluster.Call) row {
 		options := row{}
 		maps.Copy(options, f.options[of(c)])
@@ -62,7 +64,8 @@ func (f firewalls) ruleMethods(path string, of owner, on func(...string) func(*c
 	for _, name := range texts {
 		params[name] = cluster.StringParam
 	}
-	params["type"], params["action"] = cluster.Required(cluster.EnumParam("in", "out", "forward", "group")), cluster.Required(cluster.StringParam)
+	params["type"] = cluster.Required(cluster.EnumParam("in", "out", "forward", "group"))
+	params["action"] = cluster.Required(cluster.StringParam)
 	list := func(c *cluster.Call) {
 		all := rows{}
 		for pos, rule := range f.rules[of(c)] {

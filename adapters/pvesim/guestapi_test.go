@@ -8,8 +8,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 )
 
-// Found in use: container-digest-after-fence. protection=0 stays in the config; only deleting the key restores the
-// earlier config.
+// protection=0 stays in the config; only deleting the key restores the earlier config.
 func TestProtectionLeavesALine(t *testing.T) {
 	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
 		t.Run(string(kind), func(t *testing.T) {
@@ -68,7 +67,6 @@ func TestMachineWithoutIdentity(t *testing.T) {
 	check(t, "shown", g.UUID+g.GenID, "")
 }
 
-// Found in use: enrol-403.
 func TestConfigWriteNeedsPrivileges(t *testing.T) {
 	const all = "VM.Config.Disk|VM.Config.CPU|VM.Config.Memory|VM.Config.Network|VM.Config.Options"
 	r := newRig(t, pvesim.Pace{})

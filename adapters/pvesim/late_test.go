@@ -12,8 +12,8 @@ import (
 
 const heldUp = 45 * time.Second
 
-// Found in use: shared-token-wrong-guest-destroyed and -restored-over. A request arrived after its client had gone,
-// and acted on a later guest with the VMID. With the attempt's own token it was refused.
+// A request that arrives after its client has gone acts on a later guest with the same VMID, unless it uses the
+// attempt's own token.
 func TestLateRequestMeetsAnotherGuest(t *testing.T) {
 	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
 		for _, restore := range []bool{false, true} {
@@ -58,7 +58,6 @@ func TestLateRequestMeetsAnotherGuest(t *testing.T) {
 	}
 }
 
-// Found in use: worker-start-failed-is-listed.
 func TestWorkerWithoutItsGoAhead(t *testing.T) {
 	for _, kind := range []pvesim.Kind{pvesim.QEMU, pvesim.LXC} {
 		for _, noLog := range []bool{false, true} {
@@ -90,7 +89,6 @@ func TestWorkerWithoutItsGoAhead(t *testing.T) {
 	}
 }
 
-// Found in use: shutdown-of-just-started-guest.
 func TestPIDTellsTheRun(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.vm(102, 1, func(g *pvesim.Guest) { g.Deaf, g.Running = true, true })

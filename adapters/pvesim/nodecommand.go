@@ -14,7 +14,8 @@ const (
 
 // commandNode is POST /nodes/{node}/status. It answers at once, without a task. (pve-manager: PVE::API2::Nodes#node_cmd)
 func commandNode(c *call) {
-	s, n, reboot := c.s, c.Node, c.Params["command"] == "reboot"
+	s, n := c.s, c.Node
+	reboot := c.Params["command"] == "reboot"
 	s.clock.After(commandDelay, func() {
 		s.switchPowerLater(n, false)
 		if !reboot {

@@ -39,7 +39,8 @@ var constantReads = []struct {
 		},
 	},
 	{path: "/nodes/{node}/subscription", data: row{
-		"status": "notfound", "serverid": nil, "message": "There is no subscription key", "url": "https://www.proxmox.com/en/proxmox-virtual-environment/pricing",
+		"status": "notfound", "serverid": nil, "message": "There is no subscription key",
+		"url": "https://www.proxmox.com/en/proxmox-virtual-environment/pricing",
 	}},
 }
 
@@ -48,20 +49,27 @@ var architecture = cluster.EnumParam("x86_64", "aarch64")
 // pageMethods returns further methods that only the web page calls.
 func (s *Sim) pageMethods() []cluster.Method {
 	out := []cluster.Method{
-		cluster.Get("/cluster/config/nodes", cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(func(c *call) { c.OK(c.s.corosyncNodes()) })}),
+		cluster.Get("/cluster/config/nodes", cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(func(c *call) {
+			c.OK(c.s.corosyncNodes())
+		})}),
 		cluster.Get("/cluster/config/join", cluster.Method{
-			Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Params: map[string]cluster.Param{"node": cluster.InPath["node"]}, Handle: s.with(joinInformation),
+			Protected: true, Perm: cluster.OnRoot("Sys.Audit"),
+			Params: map[string]cluster.Param{"node": cluster.InPath["node"]}, Handle: s.with(joinInformation),
 		}),
 		cluster.Get("/nodes/{node}/certificates/info", cluster.Method{Handle: s.with(listCertificates)}),
-		cluster.Get("/nodes/{node}/network", cluster.Method{Params: map[string]cluster.Param{"type": cluster.StringParam}, Handle: s.with(listNetworks)}),
+		cluster.Get("/nodes/{node}/network",
+			cluster.Method{Params: map[string]cluster.Param{"type": cluster.StringParam}, Handle: s.with(listNetworks)}),
 		cluster.Get("/nodes/{node}/vzdump/defaults",
 			cluster.Method{Params: map[string]cluster.Param{"storage": cluster.InPath["storage"]}, Handle: s.with(backupDefaults)}),
-		cluster.Get("/nodes/{node}/ceph/status", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: func(c *cluster.Call) {
-			c.Fail("binary not installed: /usr/bin/ceph-mon")
-		}}),
+		cluster.Get("/nodes/{node}/ceph/status",
+			cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: func(c *cluster.Call) {
+				c.Fail("binary not installed: /usr/bin/ceph-mon")
+			}}),
 	}
 	for _, r := range constantReads {
-		out = append(out, cluster.Get(r.path, cluster.Method{Perm: r.perm, Params: r.params, Handle: func(c *cluster.Call) { c.OK(r.data) }}))
+		out = append(out, cluster.Get(r.path, cluster.Method{Perm: r.perm, Params: r.params, Handle: func(c *cluster.Call) {
+			c.OK(r.data)
+		}}))
 	}
 	return out
 }
@@ -89,7 +97,8 @@ func joinInformation(c *call) {
 		list[i]["pve_addr"], list[i]["pve_fp"] = n.IP, n.Fingerprint
 	}
 	c.OK(row{"nodelist": list, "preferred_node": c.Node.Name, "config_digest": "da39a3ee5e6b4b0d3255bfef95601890afd80709", "totem": row{
-		"version": "2", "ip_version": "ipv4-6", "secauth": "off", "cluster_name": c.s.cluster.Name, "config_version": strconv.Itoa(len(list)),
+		"version": "2", "ip_version": "ipv4-6", "secauth": "off",
+		"cluster_name": c.s.cluster.Name, "config_version": strconv.Itoa(len(list)),
 		"interface": row{"0": row{"linknumber": "0"}},
 	}})
 }
@@ -97,16 +106,20 @@ func joinInformation(c *call) {
 // listNetworks returns the bridge of all guests.
 func listNetworks(c *call) {
 	c.OK(rows{{
-		"iface": "vmbr0", "type": "bridge", "active": 1, "autostart": 1, "priority": 4, "bridge_fd": "0", "bridge_ports": "eno1", "bridge_stp": "off",
-		"method": "static", "method6": "manual", "address": c.Node.IP, "netmask": "24", "cidr": c.Node.IP + "/24", "families": []string{"inet"},
+		"iface": "vmbr0", "type": "bridge", "active": 1, "autostart": 1, "priority": 4,
+		"bridge_fd": "0", "bridge_ports": "eno1", "bridge_stp": "off",
+		"method": "static", "method6": "manual", "address": c.Node.IP, "netmask": "24",
+		"cidr": c.Node.IP + "/24", "families": []string{"inet"},
 	}})
 }
 
 // backupDefaults returns the options of a backup that names none.
 func backupDefaults(c *call) {
 	out := row{
-		"all": 0, "bwlimit": 0, "compress": "0", "fleecing": row{"enabled": 0}, "ionice": 7, "lockwait": 180, "mailnotification": "always", "mode": "snapshot",
-		"notification-mode": "auto", "performance": row{"max-workers": 16, "pbs-entries-max": 1048576}, "pigz": 0, "prune-backups": "keep-all=1", "quiet": 0,
+		"all": 0, "bwlimit": 0, "compress": "0", "fleecing": row{"enabled": 0},
+		"ionice": 7, "lockwait": 180, "mailnotification": "always", "mode": "snapshot",
+		"notification-mode": "auto", "performance": row{"max-workers": 16, "pbs-entries-max": 1048576},
+		"pigz": 0, "prune-backups": "keep-all=1", "quiet": 0,
 		"remove": 1, "stdexcludes": 1, "stop": 0, "stopwait": 10, "zstd": 1,
 	}
 	for name, value := range c.Node.BackupDefaults {

@@ -10,7 +10,7 @@ import (
 
 const reader = "svc@pve!look"
 
-// readWith gives the reader the role PVEAuditor, and more privileges.
+// readWith grants the reader the role PVEAuditor and the extra privileges.
 func (r *rig) readWith(privileges ...string) {
 	r.t.Helper()
 	r.sim.AddRole("More", privileges...)

@@ -268,7 +268,7 @@ func readAuthority(both []byte) (*authority, error) {
 	return &authority{cert: pair.Leaf, key: key, pem: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]})}, nil
 }
 
-// certify gives a node a certificate of this authority, with the names that Proxmox VE puts into it.
+// certify issues a certificate for a node, with the names that Proxmox VE puts into it.
 func (a *authority) certify(ns *nodeListener, name, host string) error {
 	pair, err := issue(a, ownNames(name, host))
 	if err != nil {

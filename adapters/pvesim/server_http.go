@@ -99,7 +99,8 @@ func writeReply(w http.ResponseWriter, r *http.Request, now time.Time, resp clus
 	if resp.Cut && !canHijack {
 		panic(http.ErrAbortHandler)
 	}
-	if !canHijack || resp.Status < 400 && !resp.Cut {
+	succeeded := resp.Status < 400 && !resp.Cut
+	if !canHijack || succeeded {
 		if resp.ByDaemon {
 			// The real server sends both lines and keeps the connection open.
 			h["Connection"] = []string{"Keep-Alive", "close"}
@@ -133,7 +134,8 @@ func writeRaw(w *bufio.Writer, r *http.Request, h http.Header, resp cluster.Resp
 	if !r.ProtoAtLeast(1, 1) {
 		proto = "HTTP/1.0"
 	}
-	_, _ = w.WriteString(proto + " " + strconv.Itoa(resp.Status) + " " + strings.NewReplacer("\r", " ", "\n", " ").Replace(resp.Reason) + "\r\n")
+	statusText := strings.NewReplacer("\r", " ", "\n", " ").Replace(resp.Reason)
+	_, _ = w.WriteString(proto + " " + strconv.Itoa(resp.Status) + " " + statusText + "\r\n")
 	_ = h.Write(w)
 	_, _ = w.WriteString("\r\n")
 	_, _ = w.Write(resp.Body)

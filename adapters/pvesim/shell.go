@@ -11,14 +11,19 @@ import (
 // nothing to connect to.
 func (s *Sim) shellMethods() []cluster.Method {
 	method := func(name string, more map[string]cluster.Param) cluster.Method {
-		params := map[string]cluster.Param{"cmd": cluster.EnumParam("ceph_install", "login", "upgrade"), "cmd-opts": {Kind: "string", Requires: "cmd"}}
+		params := map[string]cluster.Param{
+			"cmd": cluster.EnumParam("ceph_install", "login", "upgrade"), "cmd-opts": {Kind: "string", Requires: "cmd"},
+		}
 		maps.Copy(params, more)
 		handle := s.with(func(c *call) { openShell(c, name) })
-		return cluster.Post("/nodes/{node}/"+name, cluster.Method{Protected: true, Perm: cluster.OnNode("Sys.Console"), Params: params, Handle: handle})
+		return cluster.Post("/nodes/{node}/"+name,
+			cluster.Method{Protected: true, Perm: cluster.OnNode("Sys.Console"), Params: params, Handle: handle})
 	}
 	return []cluster.Method{
 		method("termproxy", nil),
-		method("vncshell", map[string]cluster.Param{"websocket": cluster.BooleanParam, "width": cluster.PositiveParam, "height": cluster.PositiveParam}),
+		method("vncshell", map[string]cluster.Param{
+			"websocket": cluster.BooleanParam, "width": cluster.PositiveParam, "height": cluster.PositiveParam,
+		}),
 		method("spiceshell", map[string]cluster.Param{"proxy": cluster.StringParam}),
 	}
 }

@@ -65,7 +65,8 @@ func New(o Options) (*Sim, error) {
 	}
 	c := cluster.NewScheduler(o.Now, o.AfterFunc)
 	tools := cluster.Tools{
-		Clock: c, Random: cluster.NewRandom(o.Seed), Pace: o.Pace, Faults: cluster.NewFaults(c), Effects: cluster.NewEffectLog(c), Locks: cluster.NewLockFiles(c),
+		Clock: c, Random: cluster.NewRandom(o.Seed), Pace: o.Pace, Faults: cluster.NewFaults(c),
+		Effects: cluster.NewEffectLog(c), Locks: cluster.NewLockFiles(c),
 	}
 	key := tools.Random.Key() // first, so that a seed keeps its ids
 	cl, err := cluster.New(cmp.Or(o.Cluster, "lab"), o.Nodes, tools)
@@ -86,7 +87,8 @@ func New(o Options) (*Sim, error) {
 	s.api.Add(s.methods(), s.datacenterMethods(), s.pageMethods(), s.shellMethods(), firewallMethods(), users.Methods(),
 		s.tasks.Methods(), s.storages.Methods(), s.guests.Methods(), s.backups.Methods())
 	s.storages.AddStorage(Storage{
-		ID: "local", Type: "dir", Path: "/var/lib/vz", Content: []string{"images", "rootdir", "iso", "vztmpl", "backup", "snippets"}, PruneBackups: "keep-all=1",
+		ID: "local", Type: "dir", Path: "/var/lib/vz",
+		Content: []string{"images", "rootdir", "iso", "vztmpl", "backup", "snippets"}, PruneBackups: "keep-all=1",
 	})
 	s.storages.AddStorage(Storage{ID: "local-lvm", Type: "lvmthin", Content: []string{"images", "rootdir"}})
 	return s, nil

@@ -100,8 +100,9 @@ func (s *Sim) VerifyBackup(node, volid, result string) error {
 	s.clock.Lock()
 	defer s.clock.Unlock()
 	st, v := s.storages.Volume(s.cluster.Nodes[node], volid)
-	if v == nil || st.Type != "pbs" || result != "ok" && result != "failed" {
-		return fmt.Errorf("verify %s: %q is no result, or there is no such backup on a backup server", volid, result)
+	validResult := result == "ok" || result == "failed"
+	if v == nil || st.Type != "pbs" || !validResult {
+		return fmt.Errorf("verify %s: result %q is not ok or failed, or no backup server has this backup", volid, result)
 	}
 	v.Verification = result
 	return nil
@@ -125,7 +126,7 @@ func (s *Sim) VolumeSnapshots(node, volid string) []string {
 	return nil
 }
 
-// AddZFS gives every node the pool rpool, with the storage local-zfs on it, as the installer does.
+// AddZFS adds the pool rpool and its storage local-zfs to every node, as the installer does.
 func (s *Sim) AddZFS() {
 	s.clock.Do(func() {
 		for _, n := range s.cluster.Order {
@@ -165,7 +166,8 @@ func (s *Sim) RemoveDisk(node, devpath string) (found bool) {
 // AddDiskPool adds a pool. Its members need not exist as disks.
 func (s *Sim) AddDiskPool(p DiskPool) error {
 	return s.onHardware("add pool "+p.Name, p.Node, func(h *storage.Hardware) error {
-		if !slices.Contains([]string{storage.PoolZFS, storage.PoolLVM, storage.PoolLVMThin, storage.PoolDirectory}, p.Kind) || p.Name == "" {
+		poolKinds := []string{storage.PoolZFS, storage.PoolLVM, storage.PoolLVMThin, storage.PoolDirectory}
+		if !slices.Contains(poolKinds, p.Kind) || p.Name == "" {
 			return fmt.Errorf("add pool %q: kind %q is not zfs, lvm, lvmthin or directory, or there is no name", p.Name, p.Kind)
 		}
 		if h.Pool(p.Kind, p.VG, p.Name) != nil {

@@ -36,8 +36,7 @@ acl:0:/vms/105:svc@pve,svc@pve!w-1:WritAttempt:
 `)
 }
 
-// An attempt's token has the size it had on a real host (found in use: user-cfg-full), and the counted size is always the
-// file's.
+// An attempt's token has the same size as on a real host, and the counted size always equals the file's.
 func TestSizeOfUserConfig(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.sim.AddUser("writ-launch@pve", "secret12")
@@ -75,7 +74,6 @@ func TestSizeOfUserConfig(t *testing.T) {
 	size("user added again", empty)
 }
 
-// Found in use: user-cfg-full.
 func TestUserConfigIsLimited(t *testing.T) {
 	r := newRig(t, pvesim.Pace{})
 	r.sim.FillUserConfig(100)
@@ -99,7 +97,7 @@ func TestUserConfigIsLimited(t *testing.T) {
 	check(t, "one byte more", r.call("PUT", "/access/users/svc@pve/token/w-1?expire=10", admin, "").Status, 200)
 	for _, auth := range []string{admin, "svc@pve!w-1", ""} {
 		got := r.call("GET", "/version", auth, "")
-		check(t, "anybody: "+auth, fmt.Sprint(got.Status, " ", got.Reason),
+		check(t, "any caller: "+auth, fmt.Sprint(got.Status, " ", got.Reason),
 			"500 RPCEnvironment init request failed: Unable to load access control list: No buffer space available")
 	}
 	r.sim.FillUserConfig(24)

@@ -95,12 +95,12 @@ func (s *Sim) ExpireToken(id string, expire int64) (found bool) {
 	return true
 }
 
-// Grant gives a role on a path to a user, a token ("user@realm!name") or a group ("@name").
+// Grant assigns a role on a path to a user, a token ("user@realm!name") or a group ("@name").
 func (s *Sim) Grant(path, who, role string, propagate bool) {
 	s.clock.Do(func() { s.cluster.Users.Grant(path, who, role, propagate) })
 }
 
-// Revoke removes all roles of who on a path.
+// Revoke removes all roles of a user, token or group on a path.
 func (s *Sim) Revoke(path, who string) {
 	s.clock.Do(func() {
 		s.cluster.Users.ChangeRoles(cluster.NormalizePath(path), who, func(roles map[string]bool) { clear(roles) })

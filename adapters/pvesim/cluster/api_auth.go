@@ -29,7 +29,8 @@ func (s *Service) authenticate(n *Node, req *Request, csrf bool) (auth, refusal 
 		if !ok {
 			return "", refusedAuth
 		}
-		if csrf && req.Method != http.MethodGet && !IsUpload(req.Method, req.Path) && !s.verifyCSRF(n, userid, req.Header.Get("CSRFPreventionToken")) {
+		needsCSRF := csrf && req.Method != http.MethodGet && !IsUpload(req.Method, req.Path)
+		if needsCSRF && !s.verifyCSRF(n, userid, req.Header.Get("CSRFPreventionToken")) {
 			return "", refusedCSRF
 		}
 		return userid, ""
@@ -45,7 +46,8 @@ func (s *Service) authenticate(n *Node, req *Request, csrf bool) (auth, refusal 
 	}
 	userid, _ := SplitToken(id)
 	now := n.Now().Unix()
-	if !n.Users().Users[userid].Active(now) || t.Expire != 0 && now > t.Expire {
+	expired := t.Expire != 0 && now > t.Expire
+	if expired || !n.Users().Users[userid].Active(now) {
 		return "", refusedAuth
 	}
 	return id, ""
@@ -107,7 +109,8 @@ func (s *Service) sign(text string) string {
 func (s *Service) VerifyTicket(n *Node, ticket string) (userid string, ok bool) {
 	body, sig, found := strings.Cut(ticket, "::")
 	parts := strings.Split(body, ":")
-	if !found || len(parts) != 3 || parts[0] != "PVE" || !hmac.Equal([]byte(sig), []byte(s.sign(body))) {
+	wellFormed := found && len(parts) == 3 && parts[0] == "PVE"
+	if !wellFormed || !hmac.Equal([]byte(sig), []byte(s.sign(body))) {
 		return "", false
 	}
 	if !fresh(n, parts[2]) || !n.Users().Users[parts[1]].Active(n.Now().Unix()) {

@@ -34,7 +34,7 @@ func ReadParameters(req Request) (map[string]Value, Response, bool) {
 		return nil, PlainResponse(501, "for data too large"), true
 	case writes && ctype == "application/json":
 		params, refusal, refused = readJSON(req.Body)
-	case writes && len(req.Body) > 0 && ctype != "" && ctype != "application/x-www-form-urlencoded":
+	case writes && len(req.Body) > 0 && !isForm(ctype):
 		return nil, PlainResponse(506, "upload 'Content-Type '"+req.Header.Get("Content-Type")+"' not implemented"), true
 	case writes:
 		params = decodeURLEncoded(string(req.Body))
@@ -99,9 +99,11 @@ func readJSON(body []byte) (map[string]Value, Response, bool) {
 	dec.UseNumber()
 	var top any
 	err := dec.Decode(&top)
-	if _, more := dec.Token(); err != nil || !errors.Is(more, io.EOF) || !utf8.Valid(body) || loneSurrogate.Match(body) {
-		at := fmt.Sprintf("malformed JSON string, neither tag, array, object, number, string or atom, at character offset %d (before \"%s\")%s934.",
-			len(body), "(end of string)", where)
+	_, more := dec.Token()
+	oneValue := err == nil && errors.Is(more, io.EOF)
+	if !oneValue || !utf8.Valid(body) || loneSurrogate.Match(body) {
+		const malformed = "malformed JSON string, neither tag, array, object, number, string or atom"
+		at := fmt.Sprintf("%s, at character offset %d (before \"(end of string)\")%s934.", malformed, len(body), where)
 		return nil, perlDeath(at), true
 	}
 	obj, ok := top.(map[string]any)
@@ -190,4 +192,9 @@ func withUpload(params map[string]Value, u *Upload) map[string]Value {
 	}
 	maps.Copy(all, params)
 	return all
+}
+
+// isForm reports whether the host parses a body of this content type as a form.
+func isForm(contentType string) bool {
+	return contentType == "" || contentType == "application/x-www-form-urlencoded"
 }

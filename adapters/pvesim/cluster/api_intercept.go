@@ -28,8 +28,7 @@ func (s *Service) interceptBy(faults []*InjectedFault, c *Call, n *Node, point s
 			continue
 		}
 		switch {
-		case point == PointFork &&
-			(f.Kind == FaultActiveLock || f.Kind == FaultNoWorker || f.Kind == FaultBadUPID || f.After && (f.Kind == FaultCut || f.Kind == FaultAnswer)):
+		case point == PointFork && f.strikesAtFork():
 			in.Strike()
 			c.injected = append(c.injected, in)
 		case f.Kind == FaultHold && f.Point == PointReply && point == PointFork:
@@ -69,7 +68,8 @@ func (s *Service) interceptBy(faults []*InjectedFault, c *Call, n *Node, point s
 
 // repeatAfter delivers the call a second time after it was answered.
 func (c *Call) repeatAfter(delay time.Duration) {
-	s, req, answer := c.s, c.Request, c.deliver
+	s, req := c.s, c.Request
+	answer := c.deliver
 	c.deliver = func(r Response) {
 		answer(r)
 		s.cluster.Clock.Do(func() {
@@ -136,7 +136,8 @@ func madeUp(f *Fault) Response {
 		}
 	case f.Status == 502 || f.Status == 504:
 		r.ContentType = "text/html"
-		r.Body = []byte("<html><head><title>" + strconv.Itoa(f.Status) + " " + r.Reason + "</title></head><body><h1>" + r.Reason + "</h1></body></html>\n")
+		head := "<head><title>" + strconv.Itoa(f.Status) + " " + r.Reason + "</title></head>"
+		r.Body = []byte("<html>" + head + "<body><h1>" + r.Reason + "</h1></body></html>\n")
 	case f.Status == 503:
 		r.ContentType, r.Body = "application/json;charset=UTF-8", []byte(`{"data":null}`)
 	case f.Status == 200:
@@ -154,4 +155,11 @@ func (c *Call) Armed(kind FaultKind) *InjectedFault {
 		}
 	}
 	return nil
+}
+
+// strikesAtFork reports whether the fault breaks the fork of a worker, or the reply after it.
+func (f *Fault) strikesAtFork() bool {
+	breaksFork := f.Kind == FaultActiveLock || f.Kind == FaultNoWorker || f.Kind == FaultBadUPID
+	breaksReply := f.Kind == FaultCut || f.Kind == FaultAnswer
+	return breaksFork || (f.After && breaksReply)
 }

@@ -68,7 +68,9 @@ func (s *Service) serve(req Request, reply func(Response), repeated bool) {
 	if req.Header == nil {
 		req.Header = http.Header{}
 	}
-	c := &Call{s: s, Request: req, front: front, Node: front, begun: s.cluster.Clock.Now(), deliver: reply, repeated: repeated, recordIndex: -1}
+	c := &Call{
+		s: s, Request: req, front: front, Node: front, begun: s.cluster.Clock.Now(), deliver: reply, repeated: repeated, recordIndex: -1,
+	}
 	c.recordRequest()
 	if s.OnRequest != nil {
 		s.OnRequest(req)
@@ -125,7 +127,8 @@ func (c *Call) transport() (Response, bool) {
 	}
 	format, path, ok := SplitPath(c.Request.Path)
 	if !ok {
-		return Response{Status: 500, Reason: "no such file '" + c.Request.Path + "'", Body: []byte("no such file '" + c.Request.Path + "'\n")}, true
+		reason := "no such file '" + c.Request.Path + "'"
+		return Response{Status: 500, Reason: reason, Body: []byte(reason + "\n")}, true
 	}
 	c.Path = NormalizePath(path)
 	c.format = format

@@ -29,7 +29,9 @@ type Service struct {
 // NewService returns the daemons of a cluster, without methods. An authDelay of zero is that of Proxmox VE, a
 // negative one means none. OnAdmit may be nil.
 func NewService(cl *Cluster, ticketKey []byte, authDelay time.Duration, onAdmit func(Request)) *Service {
-	return &Service{cluster: cl, AuthDelay: cmp.Or(authDelay, refusalDelay), onAdmit: onAdmit, ticket: ticketKey, workers: map[daemonOf]*workers{}}
+	return &Service{
+		cluster: cl, AuthDelay: cmp.Or(authDelay, refusalDelay), onAdmit: onAdmit, ticket: ticketKey, workers: map[daemonOf]*workers{},
+	}
 }
 
 // Add sets the methods.

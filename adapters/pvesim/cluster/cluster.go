@@ -39,7 +39,10 @@ type Tools struct {
 
 // New returns a cluster with these nodes. Their names must be valid and unique.
 func New(name string, nodes []string, t Tools) (*Cluster, error) {
-	s := &Cluster{Tools: t, Name: name, Version: version92, Nodes: map[string]*Node{}, Users: newUserConfig(), UserCfg: newLock(t.Clock), Started: t.Clock.Now()}
+	s := &Cluster{
+		Tools: t, Name: name, Version: version92, Nodes: map[string]*Node{},
+		Users: newUserConfig(), UserCfg: newLock(t.Clock), Started: t.Clock.Now(),
+	}
 	s.Options, s.usedVMIDs = map[string]string{}, map[int]bool{}
 	for i, name := range nodes {
 		if !nodeName.MatchString(name) || s.Nodes[name] != nil {

@@ -287,9 +287,18 @@ type FaultRequest struct {
 // Matches reports whether the fault selects this request.
 func (in *InjectedFault) Matches(r FaultRequest) bool {
 	f := &in.Fault
-	return in.left != 0 && (f.Method == "" || f.Method == r.Method) && (f.Node == "" || f.Node == r.Node) &&
-		(f.Auth == "" || f.Auth == r.Auth) && matchPath(f.Path, r.Path)
+	if in.left == 0 || !f.selectsCaller(r.Node, r.Auth) {
+		return false
+	}
+	return selects(f.Method, r.Method) && matchPath(f.Path, r.Path)
 }
+
+func (f *Fault) selectsCaller(node, auth string) bool {
+	return selects(f.Node, node) && selects(f.Auth, auth)
+}
+
+// selects reports whether a value passes a filter. An empty filter selects everything.
+func selects(filter, value string) bool { return filter == "" || filter == value }
 
 func matchPath(pattern, p string) bool {
 	if pattern == "" {
@@ -323,8 +332,9 @@ func (l *Faults) OnTask(t FaultTask, stage string, kinds ...FaultKind) *Injected
 		if in.left == 0 || !slices.Contains(kinds, f.Kind) {
 			continue
 		}
-		if (f.TaskType == "" || f.TaskType == t.Type) && (f.VMID == 0 || strconv.Itoa(f.VMID) == t.VMID) && (f.Stage == "" || f.Stage == stage) &&
-			(f.Node == "" || f.Node == t.Node) && (f.Auth == "" || f.Auth == t.Auth) {
+		onGuest := f.VMID == 0 || strconv.Itoa(f.VMID) == t.VMID
+		atStage := selects(f.TaskType, t.Type) && selects(f.Stage, stage)
+		if onGuest && atStage && f.selectsCaller(t.Node, t.Auth) {
 			in.Strike()
 			return in
 		}

@@ -65,7 +65,8 @@ func (c *GuestConfig) Defer(key string, change PendingChange) {
 	if c.Pending == nil {
 		c.Pending = map[string]PendingChange{}
 	}
-	if c.Pending[key] = change; change.Value == c.Values[key] {
+	c.Pending[key] = change
+	if change.Value == c.Values[key] {
 		delete(c.Pending, key)
 	}
 }
@@ -96,7 +97,8 @@ func (sn *Snapshot) Keys() map[string]string {
 		v = map[string]string{}
 	}
 	v["snaptime"] = strconv.FormatInt(sn.Time, 10)
-	for key, text := range map[string]string{"parent": sn.Parent, "description": sn.Description, "vmstate": sn.VMState, "snapstate": sn.State} {
+	members := map[string]string{"parent": sn.Parent, "description": sn.Description, "vmstate": sn.VMState, "snapstate": sn.State}
+	for key, text := range members {
 		if text != "" {
 			v[key] = text
 		}
@@ -222,7 +224,8 @@ func (c *GuestConfig) TakeSnapshot(name, description, state string, now int64) *
 func (c *GuestConfig) lasting() map[string]string {
 	v := maps.Clone(c.Values)
 	for k := range v {
-		if k == "parent" || k == "description" || k == "lock" || UnusedKey.MatchString(k) {
+		bookkeeping := k == "parent" || k == "description" || k == "lock"
+		if bookkeeping || UnusedKey.MatchString(k) {
 			delete(v, k)
 		}
 	}

@@ -18,14 +18,15 @@ func Flag(b bool) int {
 
 // SplitList splits a list at any of the separators that Proxmox VE accepts.
 func SplitList(s string) []string {
-	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r == ';' || r == ' ' || r == '\x00' })
+	return strings.FieldsFunc(s, func(r rune) bool { return strings.ContainsRune(",; \x00", r) })
 }
 
 // escape encodes a description or comment for one line of a configuration file.
 func escape(s string) string {
 	var b strings.Builder
 	for _, r := range s {
-		if r < 0x20 || r >= 0x7f || r == '%' || r == ':' {
+		printable := r >= 0x20 && r < 0x7f
+		if !printable || r == '%' || r == ':' {
 			for _, c := range []byte(string(r)) {
 				fmt.Fprintf(&b, "%%%02X", c)
 			}

@@ -70,12 +70,18 @@ const MinVMID, MaxVMID = 100, 999999999
 
 // InPath has the schemas of path variables.
 var InPath = map[string]Param{
-	"node":     {Kind: "string", Check: format(nodeName, "value does not look like a valid node name")},
-	"vmid":     {Kind: "integer", Check: CheckVMID},
-	"upid":     StringParam,
-	"userid":   {Kind: "string", Check: format(regexp.MustCompile(`^[^\s:/]+@[A-Za-z][A-Za-z0-9.\-_]+$`), "value does not look like a valid user name")},
-	"tokenid":  {Kind: "string", Check: PatternParam(regexp.MustCompile(`^[A-Za-z][A-Za-z0-9.\-_]+$`), `(?^:[A-Za-z][A-Za-z0-9\.\-_]+)`)},
-	"storage":  {Kind: "string", Check: format(regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]$`), "storage ID contains illegal characters")},
+	"node": {Kind: "string", Check: format(nodeName, "value does not look like a valid node name")},
+	"vmid": {Kind: "integer", Check: CheckVMID},
+	"upid": StringParam,
+	"userid": {
+		Kind:  "string",
+		Check: format(regexp.MustCompile(`^[^\s:/]+@[A-Za-z][A-Za-z0-9.\-_]+$`), "value does not look like a valid user name"),
+	},
+	"tokenid": {Kind: "string", Check: PatternParam(regexp.MustCompile(`^[A-Za-z][A-Za-z0-9.\-_]+$`), `(?^:[A-Za-z][A-Za-z0-9\.\-_]+)`)},
+	"storage": {
+		Kind:  "string",
+		Check: format(regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9\-_.]*[a-zA-Z0-9]$`), "storage ID contains illegal characters"),
+	},
 	"sid":      {Kind: "string", Check: checkSID},
 	"id":       StringParam,
 	"volume":   StringParam,
@@ -87,7 +93,9 @@ var nodeName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9\-]*[a-zA-Z0-9])?$`)
 
 // CheckVMID returns an error text for an invalid VMID, or "".
 func CheckVMID(text string) string {
-	if n, err := strconv.Atoi(text); err != nil || n < MinVMID || n > MaxVMID || text[0] == '0' {
+	n, err := strconv.Atoi(text)
+	inRange := err == nil && n >= MinVMID && n <= MaxVMID
+	if !inRange || text[0] == '0' {
 		return "invalid format - value does not look like a valid VM ID\n"
 	}
 	return ""
@@ -120,7 +128,8 @@ func (p Param) Complaint(v Value) string {
 	}
 	switch p.Kind {
 	case "boolean":
-		if v.Form != "" || got != "0" && got != "1" {
+		isBit := got == "0" || got == "1"
+		if v.Form != "" || !isBit {
 			return "type check ('boolean') failed - got '" + got + "'"
 		}
 	case "integer":

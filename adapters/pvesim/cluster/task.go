@@ -131,7 +131,9 @@ func (t *Task) Begin() {
 // (RESTEnvironment.pm#log_task_result).
 func (t *Task) listUnstarted(noLog bool) {
 	t.s.LogOf(t.Node).begin(t)
-	t.Alive, t.exit, t.end = false, "unexpected status", t.Node.Now().Unix()
+	t.Alive = false
+	t.exit = "unexpected status"
+	t.end = t.Node.Now().Unix()
 	t.s.clusterLog.add(t.Node, t.User, "end task "+t.UPID+" "+t.exit)
 	t.s.LogOf(t.Node).finish(t)
 	if noLog {
@@ -294,7 +296,9 @@ func (t *Task) finish(exit string) {
 	if !t.Alive {
 		return
 	}
-	t.Alive, t.exit, t.end = false, exit, t.Node.Now().Unix()
+	t.Alive = false
+	t.exit = exit
+	t.end = t.Node.Now().Unix()
 	t.epoch++
 	if t.abandon != nil {
 		t.abandon()
@@ -425,7 +429,9 @@ func (s *Tasks) Record(t *Task, e Effect) {
 		if e.Node == "" {
 			e.Node = t.Node.Name
 		}
-		e.UPID, e.Auth, e.Tag = t.UPID, t.User, t.Tag
+		e.UPID = t.UPID
+		e.Auth = t.User
+		e.Tag = t.Tag
 	}
 	s.cluster.Effects.Add(e)
 }

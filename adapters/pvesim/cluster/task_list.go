@@ -96,7 +96,8 @@ func listTasks(c *call) {
 	}
 	all := c.Can("/nodes/"+c.Node.Name, "Sys.Audit")
 	keep := slices.DeleteFunc(c.s.LogOf(c.Node).rows(source), func(r row) bool {
-		return !all && !mayList(c.Auth, r) || !c.wants(r)
+		visible := all || mayList(c.Auth, r)
+		return !visible || !c.wants(r)
 	})
 	start, limit := c.Int("start", 0), c.Int("limit", 50)
 	from := min(start, len(keep))
@@ -237,7 +238,8 @@ func clusterTasks(c *call) {
 		for i := len(c.s.LogOf(n).active) - 1; i >= 0; i-- {
 			t := c.s.LogOf(n).active[i]
 			userid, tok := SplitToken(t.User)
-			if !t.listed || !all && userid != c.Auth {
+			visible := all || userid == c.Auth
+			if !t.listed || !visible {
 				continue
 			}
 			m := map[string]any{"upid": t.UPID, "node": n.Name, "starttime": t.start, "type": t.Type, "id": t.ID, "user": userid}
@@ -247,7 +249,9 @@ func clusterTasks(c *call) {
 			if t.Alive {
 				m["pid"] = t.PID
 			} else {
-				m["endtime"], m["status"], m["saved"] = t.end, t.exit, "1"
+				m["endtime"] = t.end
+				m["status"] = t.exit
+				m["saved"] = "1"
 				if t == c.s.LogOf(n).newest {
 					m["saved"] = 1
 				}
@@ -273,7 +277,8 @@ func showClusterLog(c *call) {
 			continue
 		}
 		out = append(out, map[string]any{
-			"uid": strconv.Itoa(e.uid), "time": e.at, "pri": 6, "tag": "pvedaemon", "pid": 900 + c.s.cluster.Nodes[e.node].ID, "node": e.node,
+			"uid": strconv.Itoa(e.uid), "time": e.at, "pri": 6, "tag": "pvedaemon",
+			"pid": 900 + c.s.cluster.Nodes[e.node].ID, "node": e.node,
 			"user": e.user, "msg": e.msg, "id": strconv.Itoa(e.uid) + ":" + e.node,
 		})
 	}

@@ -152,7 +152,9 @@ func (l *TaskLog) finish(t *Task) {
 	l.newest = t
 	l.size += len(t.UPID) + len(" 00000000 ") + len(t.exit) + 1
 	if l.size > indexLimit {
-		l.index1, l.index, l.size = l.index, nil, 0
+		l.index1 = l.index
+		l.index = nil
+		l.size = 0
 	}
 	l.trim()
 }
@@ -218,6 +220,8 @@ func (s *Tasks) LogOf(n *Node) *TaskLog {
 
 // Rotate drops all finished tasks from the lists.
 func (l *TaskLog) Rotate() {
-	l.index, l.index1, l.size = nil, nil, 0
+	l.index = nil
+	l.index1 = nil
+	l.size = 0
 	l.active = slices.DeleteFunc(l.active, func(t *Task) bool { return !t.Alive })
 }

@@ -42,7 +42,7 @@ type Token struct {
 	Privsep bool
 }
 
-// Grants maps who to role to whether it propagates.
+// Grants maps a user, token or group to its roles. The value is true if the role propagates.
 type Grants map[string]map[string]bool
 
 // ACLEntry is the access control list of a path.
@@ -319,7 +319,7 @@ func (a *UserConfig) SetPool(vmid int, id string) {
 	a.Changed()
 }
 
-// Grant gives a role on a path to a user, a token or a group ("@name").
+// Grant assigns a role on a path to a user, a token or a group ("@name").
 func (a *UserConfig) Grant(path, who, role string, propagate bool) {
 	a.ChangeRoles(NormalizePath(path), who, func(roles map[string]bool) { roles[role] = propagate })
 }
@@ -337,7 +337,10 @@ func (a *UserConfig) GroupsOf(userid string) []string {
 
 // Active reports whether a user exists, is enabled and has not expired.
 func (u *User) Active(now int64) bool {
-	return u != nil && !u.Disabled && (u.Expire == 0 || now <= u.Expire)
+	if u == nil || u.Disabled {
+		return false
+	}
+	return u.Expire == 0 || now <= u.Expire
 }
 
 // TokenRows returns the user's tokens for the API, or nil, which is shown as null.
@@ -369,7 +372,9 @@ func (a *UserConfig) Capabilities(userid string) map[string]any {
 	} {
 		caps := map[string]any{}
 		for priv := range a.Privileges(userid, spec.path) {
-			if strings.HasPrefix(priv, spec.prefix) || priv == "Permissions.Modify" && area != "dc" || priv == "Group.Allocate" && area == "access" {
+			delegates := priv == "Permissions.Modify" && area != "dc"
+			managesGroups := priv == "Group.Allocate" && area == "access"
+			if strings.HasPrefix(priv, spec.prefix) || delegates || managesGroups {
 				caps[priv] = 1
 			}
 		}

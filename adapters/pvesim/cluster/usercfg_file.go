@@ -89,7 +89,8 @@ func (a *UserConfig) Text() string {
 			return strings.Compare(strconv.Itoa(Flag(x.line.propagate))+x.line.roles, strconv.Itoa(Flag(y.line.propagate))+y.line.roles)
 		})
 		for _, l := range lines {
-			b.WriteString("acl:" + strconv.Itoa(Flag(l.line.propagate)) + ":" + path + ":" + strings.Join(l.who, ",") + ":" + l.line.roles + ":\n")
+			propagate := strconv.Itoa(Flag(l.line.propagate))
+			b.WriteString("acl:" + propagate + ":" + path + ":" + strings.Join(l.who, ",") + ":" + l.line.roles + ":\n")
 		}
 	}
 	return b.String()
@@ -115,7 +116,8 @@ func (a *UserConfig) otherLines(write func(line string)) {
 		for _, vmid := range slices.Sorted(maps.Keys(p.VMs)) {
 			vms = append(vms, strconv.Itoa(vmid))
 		}
-		write("pool:" + id + ":" + escape(p.Comment) + ":" + strings.Join(vms, ",") + ":" + strings.Join(slices.Sorted(maps.Keys(p.Storages)), ",") + ":\n")
+		storages := strings.Join(slices.Sorted(maps.Keys(p.Storages)), ",")
+		write("pool:" + id + ":" + escape(p.Comment) + ":" + strings.Join(vms, ",") + ":" + storages + ":\n")
 	}
 	write("\n")
 	special := BuiltinRoles()
@@ -174,7 +176,8 @@ func (b *lineSizes) count(path, who string, roles map[string]bool, by int) {
 		m.count += by
 		m.chars += by * len(who)
 		b.acl += l.size(m)
-		if b.lines[l] = m; m.count == 0 {
+		b.lines[l] = m
+		if m.count == 0 {
 			delete(b.lines, l)
 		}
 	}
@@ -219,7 +222,8 @@ func (a *UserConfig) ChangeRoles(path, who string, change func(roles map[string]
 	change(after)
 	a.lineSizes.count(path, who, before, -1)
 	a.lineSizes.count(path, who, after, 1)
-	if g[id] = after; len(after) == 0 {
+	g[id] = after
+	if len(after) == 0 {
 		delete(g, id)
 	}
 	a.lineSizes.onUndo(func() {

@@ -34,7 +34,8 @@ func (b *backup) begin(t *cluster.Task) string {
 		return text
 	}
 	if !slices.Contains(b.s.storages.Stores[b.store].Content, "backup") {
-		return "could not get storage information for '" + b.store + "': can't use storage '" + b.store + "' for backups - wrong content type"
+		return "could not get storage information for '" + b.store + "': " +
+			"can't use storage '" + b.store + "' for backups - wrong content type"
 	}
 	t.Print("INFO: starting new backup job: " + b.commandLine(t.Node.Name))
 	if len(b.elsewhere) > 0 {
@@ -125,7 +126,8 @@ func (d *dump) mode(running bool) string {
 // mark writes the config's own lock under the config's flock, so it waits for a running destroy or restore.
 func (d *dump) mark(t *cluster.Task, resume func(string)) {
 	t.Unwind = func(text string) string { return d.unwind(t, text) }
-	if d.failed = d.findGuest(t); d.failed != "" {
+	d.failed = d.findGuest(t)
+	if d.failed != "" {
 		resume("")
 		return
 	}
@@ -290,7 +292,8 @@ func (d *dump) storeArchive(t *cluster.Task) string {
 		t.Print(fmt.Sprintf("INFO: archive file size: %dMB", d.size>>20))
 	}
 	v := storage.VolumeInfo{
-		VolID: volid, VMID: d.vmid, Size: max(d.size, 2), Content: "backup", Format: d.format(st), CTime: d.begun.Unix(), Archive: &d.archive,
+		VolID: volid, VMID: d.vmid, Size: max(d.size, 2), Content: "backup",
+		Format: d.format(st), CTime: d.begun.Unix(), Archive: &d.archive,
 		Notes: d.notes(t), Protected: d.b.params["protected"] == "1",
 	}
 	if v.Protected {
@@ -299,7 +302,9 @@ func (d *dump) storeArchive(t *cluster.Task) string {
 	d.unfinished = nil
 	s.storages.PutVolume(st, t.Node, v)
 	_, d.v = s.storages.Volume(t.Node, volid)
-	s.tasks.Record(t, cluster.Effect{Kind: cluster.BackupCreated, VMID: d.vmid, Instance: d.g.Instance, Name: d.g.Title(), UUID: d.g.UUID(), Volume: volid})
+	s.tasks.Record(t, cluster.Effect{
+		Kind: cluster.BackupCreated, VMID: d.vmid, Instance: d.g.Instance, Name: d.g.Title(), UUID: d.g.UUID(), Volume: volid,
+	})
 	return ""
 }
 
@@ -368,7 +373,8 @@ func (d *dump) end(t *cluster.Task) {
 		d.unfinished.Drop()
 	}
 	there := d.g != nil && s.guests.Guests[d.vmid] == d.g
-	if d.locked && there && d.g.Conf.Values["lock"] == "backup" && t.Node.Quorate {
+	holdsLock := d.locked && there && d.g.Conf.Values["lock"] == "backup"
+	if holdsLock && t.Node.Quorate {
 		delete(d.g.Conf.Values, "lock")
 		s.guests.NoteStatus(d.g)
 	}

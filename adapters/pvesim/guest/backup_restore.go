@@ -59,7 +59,8 @@ func (c *backupCall) restoring(kind cluster.GuestKind, archive string) *restore 
 	}
 	return &restore{
 		s: c.s, c: c, kind: kind, vmid: c.VMID(), archive: archive, store: c.Params["storage"], pool: c.Params["pool"],
-		unique: c.On("unique"), startIt: c.On("start"), live: c.On("live-restore"), given: given, overwrites: c.s.guests.GuestOn(c.Node, kind, c.VMID()) != nil,
+		unique: c.On("unique"), startIt: c.On("start"), live: c.On("live-restore"),
+		given: given, overwrites: c.s.guests.GuestOn(c.Node, kind, c.VMID()) != nil,
 		allowMismatch: c.On("allow-identity-mismatch"),
 	}
 }

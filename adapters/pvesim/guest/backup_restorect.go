@@ -196,7 +196,8 @@ func (r *restore) plan(t *cluster.Task, g *Guest) {
 				if r.lost {
 					old = r.old
 				}
-				return r.s.storages.FreeVolume(t, volid, func(*storage.Volume) { r.s.guests.RecordEffect(t, cluster.VolumeFreed, &old, volid) })
+				record := func(*storage.Volume) { r.s.guests.RecordEffect(t, cluster.VolumeFreed, &old, volid) }
+				return r.s.storages.FreeVolume(t, volid, record)
 			}))
 		}
 		plan = append(plan, cluster.Instant(cluster.StageStub, 0, r.stubCT))

@@ -27,7 +27,8 @@ func restoreVM(c *backupCall) {
 		},
 		func() string { return c.s.guests.MayCreate(c.Call, c.On("force") && r.overwrites) },
 		func() string {
-			if !r.startIt || r.c.Rights().All("/pool/"+r.pool, "VM.PowerMgmt") == "" && r.pool != "" {
+			allowedByPool := r.pool != "" && r.c.Rights().All("/pool/"+r.pool, "VM.PowerMgmt") == ""
+			if !r.startIt || allowedByPool {
 				return ""
 			}
 			return c.Rights().All("/vms/"+strconv.Itoa(r.vmid), "VM.PowerMgmt")
@@ -55,7 +56,8 @@ func restoreVM(c *backupCall) {
 	r.lockGuest(c.On("force"), func() {
 		c.s.tasks.Fork(c.Call, "qmrestore", strconv.Itoa(r.vmid), r.begin(r.unwindVM), cluster.Instant(cluster.StageCheck, 0, r.checkVM),
 			cluster.Stage{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
-				t.TakeLock(ConfigLock(t.Node, cluster.QEMU, r.vmid), restoreLockTimeout, cluster.LockFailure(flockPath(cluster.QEMU, r.vmid)), resume)
+				timedOut := cluster.LockFailure(flockPath(cluster.QEMU, r.vmid))
+				t.TakeLock(ConfigLock(t.Node, cluster.QEMU, r.vmid), restoreLockTimeout, timedOut, resume)
 			}}, cluster.Stage{Name: cluster.StageHeader, Wait: r.readVM})
 	})
 }
@@ -86,7 +88,8 @@ func (r *restore) readVM(t *cluster.Task, resume func(string)) {
 		resume("live-restore is only compatible with backup images from a Proxmox Backup Server")
 		return
 	}
-	command := "vma extract -v -r /var/tmp/vzdumptmp" + strconv.Itoa(t.PID) + ".fifo " + st.FilePath(r.archive) + " /var/tmp/vzdumptmp" + strconv.Itoa(t.PID)
+	tmp := "/var/tmp/vzdumptmp" + strconv.Itoa(t.PID)
+	command := "vma extract -v -r " + tmp + ".fifo " + st.FilePath(r.archive) + " " + tmp
 	t.Print("restore vma archive: " + command)
 	if a == nil || a.Kind != cluster.QEMU {
 		r.s.cluster.Clock.After(headerTimeout, func() {
@@ -115,7 +118,9 @@ func (r *restore) planDisksOfVM(t *cluster.Task) string {
 	for _, k := range slices.SortedFunc(maps.Keys(r.header.Config), cluster.ByDriveOrder) {
 		drive := r.header.Config[k]
 		volid, _, _ := strings.Cut(drive, ",")
-		if !cluster.DriveKey.MatchString(k) || strings.Contains(drive, "media=cdrom") || cluster.Option(drive, "backup") == "0" || !strings.Contains(volid, ":") {
+		isDisk := cluster.DriveKey.MatchString(k) && !strings.Contains(drive, "media=cdrom")
+		inArchive := cluster.Option(drive, "backup") != "0" && strings.Contains(volid, ":")
+		if !isDisk || !inArchive {
 			continue
 		}
 		sl := targetDisk{key: k, store: storage.StorageOf(volid), drive: drive, size: cluster.ParseSize(cluster.Option(drive, "size"))}
@@ -176,7 +181,8 @@ func (r *restore) stubVM(t *cluster.Task, locked bool) string {
 	var plan []cluster.Stage
 	for i, volid := range doomed {
 		plan = append(plan, cluster.Instant(cluster.StageFree+strconv.Itoa(i), r.s.cluster.Pace.Volume, func(t *cluster.Task) string {
-			if failure := r.s.storages.FreeVolume(t, volid, func(*storage.Volume) { r.s.guests.RecordEffect(t, cluster.VolumeFreed, &r.old, volid) }); failure != "" {
+			record := func(*storage.Volume) { r.s.guests.RecordEffect(t, cluster.VolumeFreed, &r.old, volid) }
+			if failure := r.s.storages.FreeVolume(t, volid, record); failure != "" {
 				t.Print(failure)
 			}
 			return ""
@@ -259,7 +265,8 @@ func (r *restore) unwindVM(t *cluster.Task, text string) string {
 			t.Print("no lock found trying to remove 'create'  lock")
 		}
 	}
-	t.Print("error before or during data restore, some or all disks were not completely restored. VM " + strconv.Itoa(r.vmid) + " state is NOT cleaned up.")
+	t.Print("error before or during data restore, some or all disks were not completely restored. " +
+		"VM " + strconv.Itoa(r.vmid) + " state is NOT cleaned up.")
 	if text == "received interrupt" {
 		return "interrupted by signal"
 	}

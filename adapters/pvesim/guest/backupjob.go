@@ -18,7 +18,8 @@ func (s *Guests) BackupJobMethods(options map[string]cluster.Param) []cluster.Me
 	create := maps.Clone(options)
 	delete(create, "stdout")
 	maps.Copy(create, map[string]cluster.Param{
-		"schedule": cluster.StringParam, "enabled": cluster.BooleanParam, "repeat-missed": cluster.BooleanParam, "comment": cluster.StringParam,
+		"schedule": cluster.StringParam, "enabled": cluster.BooleanParam,
+		"repeat-missed": cluster.BooleanParam, "comment": cluster.StringParam,
 	})
 	update := maps.Clone(create)
 	create["id"], update["delete"] = cluster.StringParam, cluster.StringListParam
@@ -151,7 +152,9 @@ func listNotBackedUp(c *call) {
 	for _, vmid := range slices.Sorted(maps.Keys(c.s.Guests)) {
 		if slices.ContainsFunc(c.s.backupJobs, func(j backupJob) bool {
 			in := func(list string) bool { return slices.Contains(cluster.SplitList(j[list]), strconv.Itoa(vmid)) }
-			return in("vmid") || j["all"] == "1" && !in("exclude") || j["pool"] != "" && j["pool"] == c.Node.Users().PoolOf[vmid]
+			byAll := j["all"] == "1" && !in("exclude")
+			byPool := j["pool"] != "" && j["pool"] == c.Node.Users().PoolOf[vmid]
+			return in("vmid") || byAll || byPool
 		}) {
 			continue
 		}

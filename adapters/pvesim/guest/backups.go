@@ -46,7 +46,8 @@ var backupParams = map[string]cluster.Param{
 	"job-id": cluster.StringParam, "lockwait": cluster.NaturalParam,
 	"mailnotification": cluster.EnumParam("always", "failure"), "mailto": cluster.StringParam,
 	"mode": cluster.EnumParam("snapshot", "suspend", "stop"), "node": cluster.StringParam,
-	"notes-template": {Kind: "string", Requires: "storage"}, "notification-mode": cluster.EnumParam("auto", "legacy-sendmail", "notification-system"),
+	"notes-template":            {Kind: "string", Requires: "storage"},
+	"notification-mode":         cluster.EnumParam("auto", "legacy-sendmail", "notification-system"),
 	"pbs-change-detection-mode": cluster.EnumParam("legacy", "data", "metadata"), "performance": cluster.StringParam,
 	"pigz": cluster.IntegerParam, "pool": cluster.StringParam,
 	"protected": {Kind: "boolean", Requires: "storage"}, "prune-backups": cluster.StringParam, "quiet": cluster.BooleanParam,
@@ -70,7 +71,8 @@ func (s *Backups) Methods() []cluster.Method {
 	return append(s.guests.BackupJobMethods(backupParams),
 		cluster.Post("/nodes/{node}/vzdump", cluster.Method{Protected: true, Params: backupParams, Handle: s.with(startBackup)}),
 		cluster.Get("/nodes/{node}/vzdump/extractconfig", cluster.Method{
-			Protected: true, Params: map[string]cluster.Param{"volume": cluster.Required(cluster.StringParam)}, Handle: s.with(extractConfig),
+			Protected: true, Params: map[string]cluster.Param{"volume": cluster.Required(cluster.StringParam)},
+			Handle: s.with(extractConfig),
 		}),
 	)
 }
@@ -145,10 +147,11 @@ func startBackup(c *backupCall) {
 	if len(b.vmids) == 1 {
 		id = strconv.Itoa(b.vmids[0])
 	}
-	c.s.tasks.Fork(c.Call, "vzdump", id, s.tasks.StartStage(), cluster.Stage{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
-		t.TakeLock(cluster.LockKey{Node: t.Node.Name, Name: "vzdump"}, backupLockTimeout,
-			func(string) string { return "can't acquire lock '/var/run/vzdump.lock' - got timeout" }, resume)
-	}}, cluster.Instant(cluster.StageJob, 0, b.begin))
+	c.s.tasks.Fork(c.Call, "vzdump", id, s.tasks.StartStage(),
+		cluster.Stage{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
+			t.TakeLock(cluster.LockKey{Node: t.Node.Name, Name: "vzdump"}, backupLockTimeout,
+				func(string) string { return "can't acquire lock '/var/run/vzdump.lock' - got timeout" }, resume)
+		}}, cluster.Instant(cluster.StageJob, 0, b.begin))
 }
 
 func (c *backupCall) backupStore() string {
@@ -280,7 +283,8 @@ func (s *Backups) AddBackup(vmid int, store string) (storage.VolumeInfo, error) 
 		CTime: d.begun.Unix(), Archive: &d.archive,
 	}
 	if _, taken := s.storages.Volume(g.Node, out.VolID); taken != nil {
-		return storage.VolumeInfo{}, fmt.Errorf("add backup of guest %d: %s already exists: names only differ by the second", vmid, out.VolID)
+		return storage.VolumeInfo{}, fmt.Errorf("add backup of guest %d: %s already exists: names only differ by the second",
+			vmid, out.VolID)
 	}
 	s.storages.PutVolume(st, g.Node, out)
 	return out, nil

@@ -41,7 +41,8 @@ func (s *Guests) cloneMethod() cluster.Method {
 		cluster.Method{Protected: true, Perm: perm, Handle: s.with(cloneGuest), Params: map[string]cluster.Param{
 			"newid": cluster.Required(cluster.InPath["vmid"]), "name": cluster.StringParam, "description": cluster.StringParam,
 			"full": cluster.BooleanParam, "pool": cluster.StringParam, "snapname": cluster.SnapshotName,
-			"storage": cluster.InPath["storage"], "target": cluster.InPath["node"], "format": cluster.EnumParam("raw", "qcow2", "vmdk"), "bwlimit": cluster.NaturalParam,
+			"storage": cluster.InPath["storage"], "target": cluster.InPath["node"],
+			"format": cluster.EnumParam("raw", "qcow2", "vmdk"), "bwlimit": cluster.NaturalParam,
 		}})
 }
 
@@ -51,7 +52,8 @@ func cloneGuest(c *call) {
 		storage: c.Params["storage"], pool: c.Params["pool"],
 	}
 	if name := c.Params["target"]; name != "" && name != "localhost" && name != c.Node.Name {
-		if j.target = c.s.cluster.Nodes[name]; j.target == nil {
+		j.target = c.s.cluster.Nodes[name]
+		if j.target == nil {
 			c.Fail("no such cluster node '" + name + "'")
 			return
 		}
@@ -136,7 +138,7 @@ func (j *cloneJob) prepare(t *cluster.Task) string {
 	for _, k := range slices.Sorted(maps.Keys(old)) { // in order, as MACs are random
 		v := old[k]
 		switch {
-		case k == "parent" || k == "template" || k == "lock" || cluster.UnusedKey.MatchString(k):
+		case k == "parent", k == "template", k == "lock", cluster.UnusedKey.MatchString(k): // not cloned
 		case strings.HasPrefix(k, "net"):
 			values[k] = macPattern.ReplaceAllString(v, j.s.cluster.Random.MAC())
 		default:
@@ -147,7 +149,8 @@ func (j *cloneJob) prepare(t *cluster.Task) string {
 	if id := values["vmgenid"]; id != "" && id != "0" {
 		values["vmgenid"] = j.s.cluster.Random.UUID()
 	}
-	if values["name"] = j.name; j.name == "" {
+	values["name"] = j.name
+	if j.name == "" {
 		values["name"] = "Copy-of-VM-" + from.Title()
 	}
 	if j.description != nil {
@@ -202,7 +205,7 @@ func (j *cloneJob) linked(t *cluster.Task, st *storage.Storage, base *storage.Vo
 	parts := strings.Split(storage.NameOf(base.VolID), "/")
 	on := parts[len(parts)-1] + "/"
 	switch {
-	case st.Type == "lvmthin" || st.Type == "btrfs" && base.Format == "raw":
+	case st.Type == "lvmthin", st.Type == "btrfs" && base.Format == "raw":
 		on, v.Parent = "", ""
 	case st.FileBased():
 		on, v.Format = strings.Join(parts[len(parts)-2:], "/")+"/", "qcow2"
@@ -221,7 +224,8 @@ func (j *cloneJob) linked(t *cluster.Task, st *storage.Storage, base *storage.Vo
 	if st.FileBased() && v.Parent != "" {
 		on = strings.TrimSuffix(on, "/")
 		t.Print(fmt.Sprintf("clone %s: images, %s, %d to %s (base=../%s)", storage.NameOf(base.VolID), file, j.to, file, on))
-		t.Print(fmt.Sprintf("Formatting '%s/images/%d/%s', fmt=qcow2 cluster_size=131072 extended_l2=on preallocation=metadata compression_type=zlib size=%d backing_file=../%s backing_fmt=%s lazy_refcounts=off refcount_bits=16",
+		t.Print(fmt.Sprintf("Formatting '%s/images/%d/%s', fmt=qcow2 cluster_size=131072 extended_l2=on preallocation=metadata "+
+			"compression_type=zlib size=%d backing_file=../%s backing_fmt=%s lazy_refcounts=off refcount_bits=16",
 			st.Path, j.to, file, base.Size, on, base.Format))
 	}
 	j.s.storages.PutVolume(st, t.Node, v)

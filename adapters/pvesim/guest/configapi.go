@@ -129,7 +129,8 @@ func (c *call) mayConfigure() bool {
 	}
 	set, del := c.changes()
 	for _, k := range append(slices.Sorted(maps.Keys(set)), del...) {
-		if (k == "lock" || k == "args") && c.Auth != cluster.RootUser && strings.Contains(c.Path, "/qemu/") {
+		rootOnly := (k == "lock" || k == "args") && strings.Contains(c.Path, "/qemu/")
+		if rootOnly && c.Auth != cluster.RootUser {
 			c.Fail("only root can set '" + k + "' config")
 			return false
 		}
@@ -214,7 +215,7 @@ func (c *call) applyConfig(kind cluster.GuestKind) string {
 	return g.missingDevice()
 }
 
-// devices are those that every node has.
+// devices lists the devices that every node has.
 var devices = []string{"/dev/null", "/dev/zero", "/dev/fuse", "/dev/kvm", "/dev/net/tun"}
 
 // missingDevice returns the error for a device of a container that its node lacks (pve-container: PVE::LXC#update_lxc_config).
@@ -244,7 +245,8 @@ func (c *call) deleteKey(g *Guest, key string) string {
 	v := g.Conf.Values[key]
 	volid, _, _ := strings.Cut(v, ",")
 	disk := v != "" && c.s.storages.OwnerOf(g.Node, volid) == g.VMID
-	if g.Kind == cluster.LXC && (key == "memory" || key == "rootfs" || key == "ostype") {
+	requiredInLXC := key == "memory" || key == "rootfs" || key == "ostype"
+	if g.Kind == cluster.LXC && requiredInLXC {
 		return "unable to delete required option '" + key + "'"
 	}
 	if disk && g.Conf.Values["protection"] == "1" {
@@ -262,9 +264,10 @@ func (c *call) deleteKey(g *Guest, key string) string {
 		return ""
 	}
 	delete(g.Conf.Values, key)
+	forced := g.Kind == cluster.QEMU && c.On("force")
 	switch {
 	case !disk:
-	case cluster.UnusedKey.MatchString(key) || g.Kind == cluster.QEMU && c.On("force"):
+	case cluster.UnusedKey.MatchString(key) || forced:
 		if g.Conf.Refers(volid) {
 			g.Conf.Values[key] = v
 			return "unable to delete '" + volid + "' - volume is still in use (snapshot?)"

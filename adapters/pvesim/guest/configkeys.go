@@ -38,12 +38,14 @@ func configSchema(kind cluster.GuestKind) func(name string) (cluster.Param, bool
 var qemuKeys = map[string]cluster.Param{
 	"acpi": cluster.BooleanParam, "agent": cluster.StringParam, "args": cluster.StringParam, "autostart": cluster.BooleanParam,
 	"balloon": cluster.NaturalParam, "bios": cluster.StringParam, "boot": cluster.StringParam,
-	"bootdisk": cluster.StringParam, "cores": cluster.PositiveParam, "cpu": cluster.StringParam, "cpulimit": cluster.StringParam, "cpuunits": cluster.IntegerParam,
+	"bootdisk": cluster.StringParam, "cores": cluster.PositiveParam, "cpu": cluster.StringParam,
+	"cpulimit": cluster.StringParam, "cpuunits": cluster.IntegerParam,
 	"description": {Kind: "string", MaxLen: 8192}, "efidisk0": cluster.StringParam, "freeze": cluster.BooleanParam,
 	"hookscript": cluster.StringParam, "hotplug": cluster.StringParam, "keyboard": cluster.StringParam, "kvm": cluster.BooleanParam,
 	"localtime": cluster.BooleanParam,
-	"lock":      cluster.EnumParam("backup", "clone", "create", "migrate", "rollback", "snapshot", "snapshot-delete", "suspending", "suspended"),
-	"machine":   cluster.StringParam, "memory": {Kind: "string", Check: checkMemory}, "name": cluster.StringParam,
+	"lock": cluster.EnumParam("backup", "clone", "create", "migrate",
+		"rollback", "snapshot", "snapshot-delete", "suspending", "suspended"),
+	"machine": cluster.StringParam, "memory": {Kind: "string", Check: checkMemory}, "name": cluster.StringParam,
 	"nameserver": cluster.StringParam, "numa": cluster.BooleanParam, "onboot": cluster.BooleanParam,
 	"ostype": cluster.StringParam, "protection": cluster.BooleanParam, "reboot": cluster.BooleanParam, "scsihw": cluster.StringParam,
 	"searchdomain": cluster.StringParam, "shares": cluster.NaturalParam, "smbios1": cluster.StringParam,
@@ -58,9 +60,11 @@ var qemuKeys = map[string]cluster.Param{
 var lxcKeys = map[string]cluster.Param{
 	"arch": cluster.StringParam, "cmode": cluster.StringParam, "console": cluster.BooleanParam, "cores": cluster.PositiveParam,
 	"cpulimit": cluster.StringParam, "cpuunits": cluster.NaturalParam,
-	"debug": cluster.BooleanParam, "description": {Kind: "string", MaxLen: 8192}, "env": cluster.StringParam, "features": cluster.StringParam,
+	"debug": cluster.BooleanParam, "description": {Kind: "string", MaxLen: 8192},
+	"env": cluster.StringParam, "features": cluster.StringParam,
 	"hookscript": cluster.StringParam, "hostname": cluster.StringParam,
-	"lock":   cluster.EnumParam("backup", "create", "destroyed", "disk", "fstrim", "migrate", "mounted", "rollback", "snapshot", "snapshot-delete"),
+	"lock": cluster.EnumParam("backup", "create", "destroyed", "disk",
+		"fstrim", "migrate", "mounted", "rollback", "snapshot", "snapshot-delete"),
 	"memory": {Kind: "integer", Min: new(16)}, "nameserver": cluster.StringParam, "onboot": cluster.BooleanParam,
 	"ostype": cluster.StringParam, "protection": cluster.BooleanParam,
 	"rootfs": cluster.StringParam, "searchdomain": cluster.StringParam, "startup": cluster.StringParam, "swap": cluster.NaturalParam,
@@ -82,10 +86,12 @@ func privFor(key string) string {
 	switch {
 	case cluster.DriveKey.MatchString(key) || cluster.UnusedKey.MatchString(key):
 		return "VM.Config.Disk"
-	case strings.HasPrefix(key, "net") || key == "nameserver" || key == "searchdomain" || key == "hostname":
+	case strings.HasPrefix(key, "net"):
 		return "VM.Config.Network"
 	}
 	switch key {
+	case "nameserver", "searchdomain", "hostname":
+		return "VM.Config.Network"
 	case "memory", "balloon", "shares", "swap":
 		return "VM.Config.Memory"
 	case "cores", "sockets", "cpu", "cpulimit", "cpuunits", "vcpus", "numa":

@@ -182,7 +182,8 @@ func (s *Guests) withMAC(kind cluster.GuestKind, v string) string {
 // formatting returns what qemu-img prints for a new image.
 func formatting(path, format string, size int64) string {
 	if format == "qcow2" {
-		return fmt.Sprintf("Formatting '%s', fmt=qcow2 cluster_size=65536 extended_l2=off preallocation=metadata compression_type=zlib size=%d lazy_refcounts=off refcount_bits=16", path, size)
+		return fmt.Sprintf("Formatting '%s', fmt=qcow2 cluster_size=65536 extended_l2=off preallocation=metadata "+
+			"compression_type=zlib size=%d lazy_refcounts=off refcount_bits=16", path, size)
 	}
 	return fmt.Sprintf("Formatting '%s', fmt=raw size=%d preallocation=off", path, size)
 }
@@ -201,7 +202,9 @@ func (s *Guests) MayCreate(c *cluster.Call, overwrites bool) string {
 	switch {
 	case pool != "" && c.Node.Users().Pools[pool] == nil:
 		return "Permission check failed (pool '" + pool + "' does not exist)"
-	case r.All(vm, "VM.Allocate") == "" || pool != "" && r.All("/pool/"+pool, "VM.Allocate") == "":
+	case r.All(vm, "VM.Allocate") == "":
+		return ""
+	case pool != "" && r.All("/pool/"+pool, "VM.Allocate") == "":
 		return ""
 	case overwrites && r.All(vm, "VM.Backup") == "":
 		return ""

@@ -18,7 +18,8 @@ func destroyGuest(kind cluster.GuestKind) func(*call) {
 			return
 		}
 		d := &destroy{
-			s: s, kind: kind, vmid: vmid, purge: c.On("purge"), unreferenced: c.On("destroy-unreferenced-disks"), skipLock: c.On("skiplock"), force: c.On("force"),
+			s: s, kind: kind, vmid: vmid, purge: c.On("purge"), unreferenced: c.On("destroy-unreferenced-disks"),
+			skipLock: c.On("skiplock"), force: c.On("force"),
 		}
 		if text := d.refuse(c.Node, s.GuestOn(c.Node, kind, vmid)); text != "" {
 			c.Fail(text)
@@ -125,7 +126,8 @@ func (d *destroy) check(t *cluster.Task) string {
 		plan = append(plan, cluster.Instant(cluster.StageStray, 0, d.findStray))
 	}
 	pause := d.s.cluster.Pace.Cleanup
-	plan = append(plan, cluster.Instant(cluster.StageZombie, pause, d.empty), cluster.Stage{Name: cluster.StageAccess, Takes: pause, Wait: d.dropAccess})
+	plan = append(plan, cluster.Instant(cluster.StageZombie, pause, d.empty))
+	plan = append(plan, cluster.Stage{Name: cluster.StageAccess, Takes: pause, Wait: d.dropAccess})
 	if d.purge {
 		plan = append(plan, cluster.Instant(cluster.StagePurge, pause, d.purgeRefs))
 	}
@@ -140,7 +142,7 @@ func (d *destroy) findStray(t *cluster.Task) string {
 	var plan []cluster.Stage
 	for _, id := range slices.Sorted(maps.Keys(d.s.storages.Stores)) {
 		st := d.s.storages.Stores[id]
-		if st.Disabled || len(st.Nodes) > 0 && !slices.Contains(st.Nodes, t.Node.Name) || !st.Allows(content) {
+		if st.Disabled || st.Excludes(t.Node) || !st.Allows(content) {
 			continue
 		}
 		if text := st.Unreachable(t.Node); text != "" {
@@ -154,7 +156,8 @@ func (d *destroy) findStray(t *cluster.Task) string {
 		}
 		slices.Sort(found)
 		for _, volid := range found {
-			plan = append(plan, cluster.Instant(cluster.StageStray+strconv.Itoa(len(plan)), d.s.cluster.Pace.Volume, func(t *cluster.Task) string {
+			stage := cluster.StageStray + strconv.Itoa(len(plan))
+			plan = append(plan, cluster.Instant(stage, d.s.cluster.Pace.Volume, func(t *cluster.Task) string {
 				if _, v := d.s.storages.Volume(t.Node, volid); v == nil {
 					return "" // it had two names
 				}

@@ -187,9 +187,11 @@ func resized(text string, now int64) int64 {
 // With target-vmid, another guest gets the disk instead.
 // (qemu-server: PVE::API2::Qemu#move_vm_disk, pve-container: PVE::API2::LXC#move_volume)
 func (s *Guests) moveDiskMethod(kind cluster.GuestKind) cluster.Method {
-	path, disk, taskType := "/move_disk", "disk", "qmmove"
+	path, disk := "/move_disk", "disk"
+	taskType := "qmmove"
 	if kind == cluster.LXC {
-		path, disk, taskType = "/move_volume", "volume", "move_volume"
+		path, disk = "/move_volume", "volume"
+		taskType = "move_volume"
 	}
 	params := map[string]cluster.Param{
 		disk: cluster.Required(cluster.StringParam), "storage": cluster.StringParam, "delete": cluster.BooleanParam,
@@ -266,7 +268,7 @@ func (c *call) moveDisk(t *cluster.Task, kind cluster.GuestKind, key, target str
 	return ""
 }
 
-// reassignDisk gives a disk to another guest of the node, under a name with that guest's number.
+// reassignDisk moves a disk to another guest of the node, and renames it after that guest's VMID.
 func (c *call) reassignDisk(from *Guest, taskType, key, targetKey string) {
 	s, id := c.s, c.Params["target-vmid"]
 	to := s.GuestOn(c.Node, from.Kind, c.Int("target-vmid", 0))
@@ -288,7 +290,8 @@ func (c *call) reassignDisk(from *Guest, taskType, key, targetKey string) {
 				if v == nil {
 					return s.storages.MissingVolume(t.Node, volid)
 				}
-				to.Conf.Values[targetKey] = strings.TrimSuffix(s.storages.Allocate(st, t.Node, to.Kind, to.VMID, v.Format, v.Size)+","+options, ",")
+				renamed := s.storages.Allocate(st, t.Node, to.Kind, to.VMID, v.Format, v.Size)
+				to.Conf.Values[targetKey] = strings.TrimSuffix(renamed+","+options, ",")
 				v.Drop()
 				delete(from.Conf.Values, key)
 				s.NoteWrite(from)

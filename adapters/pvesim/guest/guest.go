@@ -188,7 +188,10 @@ func (s *Guests) qemuDefaults(n *cluster.Node, d *Description, v map[string]stri
 }
 
 func (s *Guests) lxcDefaults(n *cluster.Node, d *Description, v map[string]string) {
-	v["arch"], v["ostype"], v["memory"], v["swap"] = "amd64", "debian", "512", "512"
+	v["arch"] = "amd64"
+	v["ostype"] = "debian"
+	v["memory"] = "512"
+	v["swap"] = "512"
 	if s.cluster.Version.Since93() {
 		v["meta"] = "ctime=" + strconv.FormatInt(cmp.Or(d.Created, n.Now().Unix()), 10)
 	}
@@ -207,7 +210,8 @@ func (s *Guests) drive(n *cluster.Node, d *Description, spec string) (string, er
 		if text := s.storages.Usable(store, n); text != "" {
 			return "", fmt.Errorf("add guest %d: disk %q: %s", d.VMID, spec, text)
 		}
-		return s.storages.Allocate(s.storages.Stores[store], n, d.Kind, d.VMID, cluster.Option(spec, "format"), size) + ",size=" + cluster.FormatSize(size), nil
+		allocated := s.storages.Allocate(s.storages.Stores[store], n, d.Kind, d.VMID, cluster.Option(spec, "format"), size)
+		return allocated + ",size=" + cluster.FormatSize(size), nil
 	}
 	_, v := s.storages.Volume(n, spec)
 	if v == nil {
@@ -254,7 +258,9 @@ func (g *Guest) Start() {
 
 // Stop ends the guest's process.
 func (g *Guest) Stop() {
-	g.Running, g.Paused, g.pid = false, false, 0
+	g.Running = false
+	g.Paused = false
+	g.pid = 0
 	g.s.NoteStatus(g)
 }
 

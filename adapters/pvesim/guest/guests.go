@@ -33,7 +33,8 @@ type Guests struct {
 func New(cl *cluster.Cluster, service *cluster.Service, tasks *cluster.Tasks, storages *storage.Storages) *Guests {
 	s := &Guests{
 		cluster: cl, api: service, tasks: tasks, storages: storages,
-		Guests: map[int]*Guest{}, freeHint: cluster.MinVMID, HA: map[int]string{}, haOptions: map[int]map[string]string{}, stats: map[int]*statusRecord{},
+		Guests: map[int]*Guest{}, freeHint: cluster.MinVMID, HA: map[int]string{},
+		haOptions: map[int]map[string]string{}, stats: map[int]*statusRecord{},
 	}
 	cl.FindGuest, cl.ListGuests = s.findGuest, s.listGuests
 	return s

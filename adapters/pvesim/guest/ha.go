@@ -66,7 +66,10 @@ func sid(kind cluster.GuestKind, vmid int) string {
 func (s *Guests) applyHAState(vmid int, patience time.Duration) {
 	s.cluster.Clock.After(s.cluster.Pace.HA, func() {
 		g := s.Guests[vmid]
-		if g == nil || !s.HAManaged(vmid) || g.Node.Down || !g.Node.Quorate {
+		if g == nil || !s.HAManaged(vmid) {
+			return
+		}
+		if g.Node.Down || !g.Node.Quorate {
 			return
 		}
 		p := &powerJob{s: s, kind: g.Kind, vmid: vmid, what: "start"}
@@ -75,7 +78,9 @@ func (s *Guests) applyHAState(vmid int, patience time.Duration) {
 			return
 		case wanted == "started":
 		case patience > 0:
-			p.what, p.force, p.patience = "shutdown", true, &patience
+			p.what = "shutdown"
+			p.force = true
+			p.patience = &patience
 		default:
 			p.what = "stop"
 		}
@@ -103,7 +108,8 @@ func (s *Guests) haMethods() []cluster.Method {
 	options := func() map[string]cluster.Param {
 		return map[string]cluster.Param{
 			"state":   cluster.EnumParam("started", "stopped", "enabled", "disabled", "ignored"),
-			"comment": {Kind: "string", MaxLen: 4096}, "group": cluster.SnapshotName, "failback": cluster.BooleanParam, "auto-rebalance": cluster.BooleanParam,
+			"comment": {Kind: "string", MaxLen: 4096}, "group": cluster.SnapshotName,
+			"failback": cluster.BooleanParam, "auto-rebalance": cluster.BooleanParam,
 			"max_relocate": cluster.NaturalParam, "max_restart": cluster.NaturalParam,
 		}
 	}
@@ -111,11 +117,13 @@ func (s *Guests) haMethods() []cluster.Method {
 	add["sid"], add["type"] = cluster.Required(cluster.InPath["sid"]), cluster.EnumParam("ct", "vm")
 	change["delete"], change["digest"] = cluster.StringListParam, cluster.Param{Kind: "string", MaxLen: 64}
 	return []cluster.Method{
-		cluster.Post("/cluster/ha/resources", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: add, Handle: s.with(addHA)}),
+		cluster.Post("/cluster/ha/resources",
+			cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: add, Handle: s.with(addHA)}),
 		cluster.Get(one, cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(haResource)}),
 		cluster.Put(one, cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: change, Handle: s.with(changeHA)}),
 		cluster.Del(one, cluster.Method{
-			Protected: true, Perm: cluster.OnRoot("Sys.Console"), Params: map[string]cluster.Param{"purge": cluster.BooleanParam}, Handle: s.with(removeHA),
+			Protected: true, Perm: cluster.OnRoot("Sys.Console"),
+			Params: map[string]cluster.Param{"purge": cluster.BooleanParam}, Handle: s.with(removeHA),
 		}),
 		cluster.Get("/cluster/ha/status/current", cluster.Method{Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(haStatus)}),
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
-// This file has the identity that hosts give a guest since 9.3: the members uid and rtime of its key meta.
+// This file implements the guest identity of 9.3 and later: the members uid and rtime of the key meta.
 // (pve-guest-common: PVE::GuestIdentity)
 
 // A registration is a guest's uid, and the time in milliseconds at which the guest got it.
@@ -33,7 +33,7 @@ func (r registration) storeIn(values map[string]string) {
 	values["meta"] = strings.Join(members, ",")
 }
 
-// register gives the guest a uid, from now on.
+// register assigns a uid to the guest, valid from now.
 func (g *Guest) register(uid string) {
 	registration{uid: uid, rtime: g.Node.Now().UnixMilli()}.storeIn(g.Conf.Values)
 }
@@ -44,7 +44,7 @@ func (g *Guest) Registration() (uid string, rtime int64) {
 	return r.uid, r.rtime
 }
 
-// NoteWrite must be called when the host has written a guest's config. Since 9.3, that gives the guest a uid if it has none.
+// NoteWrite must be called when the host has written a guest's config. Since 9.3, a write assigns a missing uid.
 // Older hosts can't parse a meta that has one, and drop the whole key.
 func (s *Guests) NoteWrite(g *Guest) {
 	s.keepRegistered(g)
@@ -130,6 +130,7 @@ func (s *Guests) recordDestroyed(n *cluster.Node, kind cluster.GuestKind, vmid i
 	if !s.cluster.NextIDRule().Unique {
 		return ""
 	}
-	return fmt.Sprintf("unable to destroy %s %d - unable to record guest ID %d as used - cfs-lock 'file-virtual-guest_used-guest-ids' error: no quorum!",
+	return fmt.Sprintf("unable to destroy %s %d - unable to record guest ID %d as used - "+
+		"cfs-lock 'file-virtual-guest_used-guest-ids' error: no quorum!",
 		kind.Word(), vmid, vmid)
 }

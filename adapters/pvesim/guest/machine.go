@@ -11,7 +11,8 @@ import (
 func (s *Guests) machineMethods() []cluster.Method {
 	return []cluster.Method{
 		cluster.Post("/nodes/{node}/qemu/{vmid}/status/reset", cluster.Method{
-			Protected: true, Perm: cluster.OnGuest("VM.PowerMgmt"), Handle: s.with(reset), Params: map[string]cluster.Param{"skiplock": cluster.BooleanParam},
+			Protected: true, Perm: cluster.OnGuest("VM.PowerMgmt"), Handle: s.with(reset),
+			Params: map[string]cluster.Param{"skiplock": cluster.BooleanParam},
 		}),
 		cluster.Post("/nodes/{node}/qemu/{vmid}/status/resume", cluster.Method{
 			Protected: true, Perm: cluster.OnGuest("VM.PowerMgmt"), Handle: s.with(resume),

@@ -16,13 +16,18 @@ func (s *Guests) migrationMethods() []cluster.Method {
 	node := cluster.InPath["node"]
 	return []cluster.Method{
 		cluster.Get(path, cluster.Method{
-			Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Params: map[string]cluster.Param{"target": node}, Handle: s.with(checkMigration),
+			Protected: true, Perm: cluster.OnGuest("VM.Migrate"),
+			Params: map[string]cluster.Param{"target": node}, Handle: s.with(checkMigration),
 		}),
-		cluster.Post(path, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Handle: s.with(migrate), Params: map[string]cluster.Param{
-			"target": cluster.Required(node), "online": cluster.BooleanParam, "with-local-disks": cluster.BooleanParam, "with-conntrack-state": cluster.BooleanParam,
-			"force": cluster.BooleanParam, "migration_type": cluster.EnumParam("secure", "insecure"), "migration_network": cluster.StringParam,
-			"bwlimit": cluster.NaturalParam, "targetstorage": cluster.StringParam,
-		}}),
+		cluster.Post(path, cluster.Method{
+			Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Handle: s.with(migrate), Params: map[string]cluster.Param{
+				"target": cluster.Required(node), "online": cluster.BooleanParam,
+				"with-local-disks": cluster.BooleanParam, "with-conntrack-state": cluster.BooleanParam,
+				"force": cluster.BooleanParam, "migration_type": cluster.EnumParam("secure", "insecure"),
+				"migration_network": cluster.StringParam,
+				"bwlimit":           cluster.NaturalParam, "targetstorage": cluster.StringParam,
+			},
+		}),
 	}
 }
 
@@ -73,9 +78,11 @@ func (s *Guests) localDisks(g *Guest) []map[string]any {
 			continue
 		}
 		out = append(out, map[string]any{
-			"drivename": key, "volid": volid, "size": v.Size, "shared": 0, "replicate": 1, "is_attached": cluster.Flag(!unused), "is_unused": cluster.Flag(unused),
-			"cdrom": cluster.Flag(cluster.Option(options, "media") == "cdrom"), "is_cloudinit": cluster.Flag(strings.Contains(volid, "cloudinit")),
-			"is_tpmstate": cluster.Flag(key == "tpmstate0"), "is_vmstate": 0,
+			"drivename": key, "volid": volid, "size": v.Size, "shared": 0, "replicate": 1,
+			"is_attached": cluster.Flag(!unused), "is_unused": cluster.Flag(unused),
+			"cdrom":        cluster.Flag(cluster.Option(options, "media") == "cdrom"),
+			"is_cloudinit": cluster.Flag(strings.Contains(volid, "cloudinit")),
+			"is_tpmstate":  cluster.Flag(key == "tpmstate0"), "is_vmstate": 0,
 		})
 	}
 	return out
@@ -83,7 +90,9 @@ func (s *Guests) localDisks(g *Guest) []map[string]any {
 
 // migrate is POST migrate (qemu-server: PVE::API2::Qemu#migrate_vm).
 func migrate(c *call) {
-	s, vmid, name := c.s, c.VMID(), c.Params["target"]
+	s := c.s
+	vmid := c.VMID()
+	name := c.Params["target"]
 	g, target := s.GuestOn(c.Node, cluster.QEMU, vmid), s.cluster.Nodes[name]
 	switch {
 	case name == c.Node.Name:
@@ -173,7 +182,8 @@ func (s *Guests) refuseLocalDisks(vmid int) func(*cluster.Task) string {
 		if g == nil || !g.Running || len(s.localDisks(g)) == 0 {
 			return ""
 		}
-		t.Print("ERROR: migration aborted (duration 00:00:00): Problem found while scanning volumes - can't live migrate attached local disks without with-local-disks option")
+		t.Print("ERROR: migration aborted (duration 00:00:00): Problem found while scanning volumes - " +
+			"can't live migrate attached local disks without with-local-disks option")
 		return "migration aborted"
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
 )
 
-// restartMigrationMethods returns the migrations that can restart containers: that of one, and those of many guests.
+// restartMigrationMethods returns the single and bulk migrations that can restart containers.
 func (s *Guests) restartMigrationMethods() []cluster.Method {
 	target := cluster.Required(cluster.InPath["node"])
 	ofNode := map[string]cluster.Param{
@@ -19,10 +19,13 @@ func (s *Guests) restartMigrationMethods() []cluster.Method {
 	ofCluster["online"] = cluster.BooleanParam
 	return []cluster.Method{
 		cluster.Post("/nodes/{node}/lxc/{vmid}/migrate",
-			cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Handle: s.with(migrateContainer), Params: map[string]cluster.Param{
-				"target": target, "online": cluster.BooleanParam, "restart": cluster.BooleanParam, "timeout": cluster.IntegerParam, "bwlimit": cluster.NaturalParam,
-				"target-storage": cluster.StringParam, "skip-config-check": cluster.Since93(cluster.BooleanParam),
-			}}),
+			cluster.Method{
+				Protected: true, Perm: cluster.OnGuest("VM.Migrate"), Handle: s.with(migrateContainer), Params: map[string]cluster.Param{
+					"target": target, "online": cluster.BooleanParam, "restart": cluster.BooleanParam,
+					"timeout": cluster.IntegerParam, "bwlimit": cluster.NaturalParam,
+					"target-storage": cluster.StringParam, "skip-config-check": cluster.Since93(cluster.BooleanParam),
+				},
+			}),
 		cluster.Post("/nodes/{node}/migrateall",
 			cluster.Method{Protected: true, Params: ofNode, Handle: s.with(func(c *call) { c.migrateMany("migrateall", c.Node, true) })}),
 		cluster.Post("/cluster/bulk-action/guest/migrate", cluster.Method{
@@ -107,7 +110,7 @@ func (c *call) migrateMany(taskType string, from *cluster.Node, online bool) {
 			case g.Node == target, from != nil && g.Node != from, len(listed) > 0 && !slices.Contains(listed, id):
 			case g.Kind == cluster.LXC:
 				s.tasks.Spawn(g.Node, g.Kind.MigrationTask(), id, t.User, s.containerMigration(vmid, target, nil, online)...)
-			case g.Running && (!online || !c.On("with-local-disks") && len(s.localDisks(g)) > 0):
+			case g.Running && !c.canMigrateLive(g, online):
 				t.Warn("VM " + id + " is running, and can't be migrated with these options")
 			default:
 				s.tasks.Spawn(g.Node, g.Kind.MigrationTask(), id, t.User, s.migrationStages(g.Kind, vmid, target, nil)...)
@@ -115,4 +118,12 @@ func (c *call) migrateMany(taskType string, from *cluster.Node, online bool) {
 		}
 		return ""
 	}))
+}
+
+// canMigrateLive reports whether the options allow a running VM to migrate.
+func (c *call) canMigrateLive(g *Guest, online bool) bool {
+	if !online {
+		return false
+	}
+	return c.On("with-local-disks") || len(c.s.localDisks(g)) == 0
 }

@@ -22,18 +22,22 @@ var (
 
 // waits reports whether a change of a key waits for a restart. The value is empty for a deletion.
 func (g *Guest) waits(key, value string) bool {
-	if g.Kind != cluster.QEMU || !g.Running || slices.Contains(fastKeys, key) || cluster.UnusedKey.MatchString(key) {
+	if g.Kind != cluster.QEMU || !g.Running {
+		return false
+	}
+	if slices.Contains(fastKeys, key) || cluster.UnusedKey.MatchString(key) {
 		return false
 	}
 	now := g.Conf.Values[key]
 	if cluster.Option(now, "media") == "cdrom" || cluster.Option(value, "media") == "cdrom" {
 		return false
 	}
-	return g.Conf.Values["hotplug"] == "0" || slices.Contains(coldKeys, key) || strings.HasPrefix(key, "ide") || strings.HasPrefix(key, "sata")
+	coldBus := strings.HasPrefix(key, "ide") || strings.HasPrefix(key, "sata")
+	return g.Conf.Values["hotplug"] == "0" || slices.Contains(coldKeys, key) || coldBus
 }
 
-// applyPending applies the waiting changes, and returns the errors by key of those that go on waiting. Lacks returns the text for
-// a missing privilege. Freed is called for each deleted volume.
+// applyPending applies the pending changes. It returns an error text, by key, for each change that stays pending.
+// lacks returns the text for a missing privilege, and freed is called for each deleted volume.
 func (g *Guest) applyPending(lacks func(path, privilege string) string, freed func(volid string)) map[string]string {
 	failed := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(g.Conf.Pending)) {
@@ -48,7 +52,9 @@ func (g *Guest) applyPending(lacks func(path, privilege string) string, freed fu
 		}
 		g.Conf.Set(key, change.Value)
 		delete(g.Conf.Pending, key)
-		if _, v := g.s.storages.Volume(g.Node, volid); own && change.Force && v != nil && !g.Conf.Refers(volid) {
+		_, v := g.s.storages.Volume(g.Node, volid)
+		forced := own && change.Force
+		if forced && v != nil && !g.Conf.Refers(volid) {
 			v.Drop()
 			freed(volid)
 		} else if own {

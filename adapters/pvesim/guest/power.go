@@ -76,7 +76,10 @@ func (p *powerJob) overruleStage() cluster.Stage {
 	return cluster.Instant(cluster.StageOverrule, 0, func(t *cluster.Task) string {
 		var upids []string
 		for _, other := range p.s.tasks.LogOf(t.Node).Running() {
-			if other.Type != p.kind.Prefix()+"shutdown" || other.ID != strconv.Itoa(p.vmid) || !p.mayOverrule && !cluster.MayRead(p.auth, other) {
+			if other.Type != p.kind.Prefix()+"shutdown" || other.ID != strconv.Itoa(p.vmid) {
+				continue
+			}
+			if !p.mayOverrule && !cluster.MayRead(p.auth, other) {
 				continue
 			}
 			upids = append(upids, other.UPID)
@@ -100,7 +103,8 @@ func (s *Guests) powerMethods(kind cluster.GuestKind) []cluster.Method {
 	if kind == cluster.QEMU {
 		node := cluster.InPath["node"]
 		params["start"] = map[string]cluster.Param{
-			"skiplock": cluster.BooleanParam, "timeout": cluster.NaturalParam, "machine": cluster.StringParam, "force-cpu": cluster.StringParam,
+			"skiplock": cluster.BooleanParam, "timeout": cluster.NaturalParam,
+			"machine": cluster.StringParam, "force-cpu": cluster.StringParam,
 			"stateuri":     {Kind: "string", MaxLen: 128},
 			"migratedfrom": node, "migration_network": cluster.StringParam, "migration_type": cluster.EnumParam("secure", "insecure"),
 			"nets-host-mtu": cluster.StringParam,

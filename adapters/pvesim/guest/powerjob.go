@@ -1,6 +1,7 @@
 package guest
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -35,7 +36,8 @@ func (p *powerJob) stages() []cluster.Stage {
 		st = append(st, cluster.Stage{Name: cluster.StageAct, Takes: takes, Wait: p.shutdown})
 	case p.what == "reboot" && p.kind == cluster.LXC:
 		p.force = true
-		st = append(st, cluster.Stage{Name: cluster.StageStop, Takes: takes, Wait: p.shutdown}, cluster.Instant(cluster.StageUp, takes, p.startAgain))
+		st = append(st, cluster.Stage{Name: cluster.StageStop, Takes: takes, Wait: p.shutdown})
+		st = append(st, cluster.Instant(cluster.StageUp, takes, p.startAgain))
 	case p.what == "reboot":
 		st = append(st, cluster.Stage{Name: cluster.StageStop, Takes: takes, Wait: p.shutdown})
 	default:
@@ -172,7 +174,7 @@ func (p *powerJob) shutdown(t *cluster.Task, resume func(string)) {
 	// lxc-stop gives up first. Then the worker watches the monitor for as long again and five seconds.
 	p.s.cluster.Clock.After(2*patience+5*time.Second, func() {
 		if t.Alive {
-			t.Print("command 'lxc-stop -n " + strconv.Itoa(p.vmid) + " --nokill --timeout " + strconv.Itoa(int(patience/time.Second)) + "' failed: exit code 1")
+			t.Print(fmt.Sprintf("command 'lxc-stop -n %d --nokill --timeout %d' failed: exit code 1", p.vmid, int(patience/time.Second)))
 		}
 		resume("container did not stop")
 	})

@@ -59,7 +59,12 @@ func listReplication(c *call) {
 	out := []map[string]any{}
 	for _, r := range c.s.jobs {
 		g := c.s.Guests[r.vmid]
-		if g == nil || c.Has("node") && g.Node != c.Node || c.Has("guest") && r.vmid != c.Int("guest", 0) || !c.Can("/vms/"+strconv.Itoa(r.vmid), "VM.Audit") {
+		if g == nil || !c.Can("/vms/"+strconv.Itoa(r.vmid), "VM.Audit") {
+			continue
+		}
+		otherNode := c.Has("node") && g.Node != c.Node
+		otherGuest := c.Has("guest") && r.vmid != c.Int("guest", 0)
+		if otherNode || otherGuest {
 			continue
 		}
 		_, num, _ := strings.Cut(r.id, "-")
@@ -148,8 +153,12 @@ func (s *Guests) jobMethods() []cluster.Method {
 		cluster.Get("/cluster/replication", cluster.Method{Handle: s.with(listReplication)}),
 		cluster.Get("/cluster/replication/{id}", cluster.Method{Handle: s.with(showReplication)}),
 		cluster.Del("/cluster/replication/{id}", cluster.Method{
-			Protected: true, Params: map[string]cluster.Param{"keep": cluster.BooleanParam, "force": cluster.BooleanParam}, Handle: s.with(removeReplication),
+			Protected: true, Params: map[string]cluster.Param{
+				"keep": cluster.BooleanParam, "force": cluster.BooleanParam,
+			}, Handle: s.with(removeReplication),
 		}),
-		cluster.Get("/nodes/{node}/replication", cluster.Method{Params: map[string]cluster.Param{"guest": cluster.InPath["vmid"]}, Handle: s.with(listReplication)}),
+		cluster.Get("/nodes/{node}/replication", cluster.Method{
+			Params: map[string]cluster.Param{"guest": cluster.InPath["vmid"]}, Handle: s.with(listReplication),
+		}),
 	}
 }

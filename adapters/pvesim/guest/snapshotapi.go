@@ -19,17 +19,24 @@ func (s *Guests) snapshotMethods(kind cluster.GuestKind) []cluster.Method {
 	if kind == cluster.QEMU {
 		take["vmstate"] = cluster.BooleanParam
 	}
-	feature := map[string]cluster.Param{"feature": cluster.Required(cluster.EnumParam("snapshot", "clone", "copy")), "snapname": cluster.SnapshotName}
+	feature := map[string]cluster.Param{
+		"feature": cluster.Required(cluster.EnumParam("snapshot", "clone", "copy")), "snapname": cluster.SnapshotName,
+	}
 	return []cluster.Method{
 		cluster.Get("/nodes/{node}/"+string(kind)+"/{vmid}/feature", cluster.Method{
 			Protected: true, Perm: cluster.OnGuest("VM.Audit"), Params: feature, Handle: s.with(guestFeature(kind)),
 		}),
 		cluster.Get(all, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Audit"), Handle: s.with(guestSnapshots(kind))}),
-		cluster.Post(all, cluster.Method{Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: take, Handle: s.with(createSnapshot(kind))}),
-		cluster.Del(one, cluster.Method{
-			Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: map[string]cluster.Param{"force": cluster.BooleanParam}, Handle: s.with(deleteSnapshot(kind)),
+		cluster.Post(all, cluster.Method{
+			Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: take, Handle: s.with(createSnapshot(kind)),
 		}),
-		cluster.Get(one+"/config", cluster.Method{Perm: anyOf("VM.Snapshot", "VM.Snapshot.Rollback", "VM.Audit"), Handle: s.with(snapshotConfig(kind))}),
+		cluster.Del(one, cluster.Method{
+			Protected: true, Perm: cluster.OnGuest("VM.Snapshot"),
+			Params: map[string]cluster.Param{"force": cluster.BooleanParam}, Handle: s.with(deleteSnapshot(kind)),
+		}),
+		cluster.Get(one+"/config", cluster.Method{
+			Perm: anyOf("VM.Snapshot", "VM.Snapshot.Rollback", "VM.Audit"), Handle: s.with(snapshotConfig(kind)),
+		}),
 		cluster.Put(one+"/config", cluster.Method{
 			Protected: true, Perm: cluster.OnGuest("VM.Snapshot"), Params: map[string]cluster.Param{"description": cluster.StringParam},
 			Handle: s.with(describeSnapshot(kind)),
@@ -70,7 +77,9 @@ func guestSnapshots(kind cluster.GuestKind) func(*call) {
 			}
 			out = append(out, m)
 		}
-		now := map[string]any{"name": "current", "description": "You are here!", "digest": g.Conf.Digest(), "running": cluster.Flag(g.Running)}
+		now := map[string]any{
+			"name": "current", "description": "You are here!", "digest": g.Conf.Digest(), "running": cluster.Flag(g.Running),
+		}
 		if p := g.Conf.Values["parent"]; p != "" {
 			now["parent"] = p
 		}
@@ -133,7 +142,8 @@ func createSnapshot(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		name := c.Params["snapname"]
 		for _, r := range reserved {
-			if name == r || r == "pending" && strings.EqualFold(name, r) {
+			ignoresCase := r == "pending"
+			if name == r || (ignoresCase && strings.EqualFold(name, r)) {
 				c.Fail("unable to use snapshot name '" + r + "' (reserved name)")
 				return
 			}
@@ -159,7 +169,8 @@ func deleteSnapshot(kind cluster.GuestKind) func(*call) {
 func rollback(kind cluster.GuestKind) func(*call) {
 	return func(c *call) {
 		j := c.snapshotJob(kind)
-		if j.start = c.On("start"); j.start {
+		j.start = c.On("start")
+		if j.start {
 			if text := c.Rights().All("/vms/"+strconv.Itoa(j.vmid), "VM.PowerMgmt"); text != "" {
 				c.Forbid(text)
 				return

@@ -75,9 +75,11 @@ func (j *snapshotJob) prepareDelete(t *cluster.Task) string {
 	var plan []cluster.Stage
 	if sn.VMState != "" {
 		volid := sn.VMState
-		plan = append(plan, cluster.Instant(cluster.StageMemory, j.s.cluster.Pace.Volume, func(t *cluster.Task) string { return j.freeMemory(t, volid) }))
+		free := func(t *cluster.Task) string { return j.freeMemory(t, volid) }
+		plan = append(plan, cluster.Instant(cluster.StageMemory, j.s.cluster.Pace.Volume, free))
 		if !j.force {
-			plan = append(plan, j.locked(cluster.StageRecord+"memory", func(t *cluster.Task) string { return j.removeKey(t, "vmstate") })...)
+			removeState := func(t *cluster.Task) string { return j.removeKey(t, "vmstate") }
+			plan = append(plan, j.locked(cluster.StageRecord+"memory", removeState)...)
 		}
 	}
 	for i, d := range cluster.Drives(sn.Values) {
@@ -86,7 +88,8 @@ func (j *snapshotJob) prepareDelete(t *cluster.Task) string {
 			Do: func(t *cluster.Task) string { return j.deleteVolumeSnapshot(t, d) },
 		})
 		if !j.force {
-			plan = append(plan, j.locked(cluster.StageRecord+strconv.Itoa(i), func(t *cluster.Task) string { return j.removeKey(t, d.Key) })...)
+			removeDrive := func(t *cluster.Task) string { return j.removeKey(t, d.Key) }
+			plan = append(plan, j.locked(cluster.StageRecord+strconv.Itoa(i), removeDrive)...)
 		}
 	}
 	covered := cluster.Drives(sn.Values)

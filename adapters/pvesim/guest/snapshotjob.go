@@ -114,11 +114,13 @@ func (j *snapshotJob) prepareCreate(t *cluster.Task) string {
 
 	var plan []cluster.Stage
 	if memory != "" {
-		plan = append(plan, cluster.Stage{Name: cluster.StageMemory, Takes: j.s.cluster.Pace.Power, Cleanup: j.undoCreate, Do: func(t *cluster.Task) string {
-			t.Print("saving VM state and RAM using storage '" + storage.StorageOf(memory) + "'")
-			t.Print("completed saving the VM state in 1s, saved 16.00 MiB")
-			return ""
-		}})
+		plan = append(plan, cluster.Stage{
+			Name: cluster.StageMemory, Takes: j.s.cluster.Pace.Power, Cleanup: j.undoCreate, Do: func(t *cluster.Task) string {
+				t.Print("saving VM state and RAM using storage '" + storage.StorageOf(memory) + "'")
+				t.Print("completed saving the VM state in 1s, saved 16.00 MiB")
+				return ""
+			},
+		})
 	}
 	for i, d := range covered {
 		plan = append(plan, cluster.Stage{

@@ -32,11 +32,15 @@ func (g *Guest) row(s *Guests) map[string]any {
 		"mem": 0, "maxmem": g.memory(), "disk": 0, "maxdisk": g.rootSize(), "netin": 0, "netout": 0, "uptime": 0,
 	}
 	if g.Running {
-		m["status"], m["pid"], m["uptime"] = "running", g.pid, s.cluster.Clock.Now().Unix()-g.since
+		m["status"] = "running"
+		m["pid"] = g.pid
+		m["uptime"] = s.cluster.Clock.Now().Unix() - g.since
 	}
 	pressure := any(nil) // cgroup v1 has none for containers
 	if g.Kind == cluster.LXC {
-		m["type"], m["diskread"], m["diskwrite"] = "lxc", 0, 0
+		m["type"] = "lxc"
+		m["diskread"] = 0
+		m["diskwrite"] = 0
 		m["swap"], m["maxswap"] = 0, cluster.LeadingInt(g.Conf.Values["swap"])<<20
 	} else {
 		m["memhost"] = 0

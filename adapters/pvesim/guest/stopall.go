@@ -12,10 +12,13 @@ import (
 // stopAllMethods returns the shutdowns of many guests.
 func (s *Guests) stopAllMethods() []cluster.Method {
 	params := map[string]cluster.Param{
-		"vms": cluster.StringListParam, "force-stop": cluster.BooleanParam, "timeout": cluster.NaturalParam, "max-workers": cluster.PositiveParam,
+		"vms": cluster.StringListParam, "force-stop": cluster.BooleanParam,
+		"timeout": cluster.NaturalParam, "max-workers": cluster.PositiveParam,
 	}
 	return []cluster.Method{
-		cluster.Post("/nodes/{node}/stopall", cluster.Method{Protected: true, Params: params, Handle: s.with(func(c *call) { c.stopAll("stopall", c.Node) })}),
+		cluster.Post("/nodes/{node}/stopall", cluster.Method{Protected: true, Params: params, Handle: s.with(func(c *call) {
+			c.stopAll("stopall", c.Node)
+		})}),
 		cluster.Post("/cluster/bulk-action/guest/shutdown",
 			cluster.Method{Protected: true, Params: params, Handle: s.with(func(c *call) { c.stopAll("bulk-shutdown", nil) })}),
 	}
@@ -37,10 +40,14 @@ func (c *call) stopAll(taskType string, on *cluster.Node) {
 		c.Forbid(refusal)
 		return
 	}
-	force, patience := !c.Has("force-stop") || c.On("force-stop"), time.Duration(c.Int("timeout", 180))*time.Second
+	force := !c.Has("force-stop") || c.On("force-stop")
+	patience := time.Duration(c.Int("timeout", 180)) * time.Second
 	s.tasks.Fork(c.Call, taskType, "", s.tasks.StartStage(), cluster.Instant(cluster.StageAct, 0, func(t *cluster.Task) string {
 		for _, vmid := range slices.Sorted(maps.Keys(s.Guests)) {
-			if g, id := s.Guests[vmid], strconv.Itoa(vmid); (on == nil || g.Node == on) && g.Running && (len(listed) == 0 || slices.Contains(listed, id)) {
+			g, id := s.Guests[vmid], strconv.Itoa(vmid)
+			inScope := on == nil || g.Node == on
+			selected := len(listed) == 0 || slices.Contains(listed, id)
+			if inScope && selected && g.Running {
 				p := &powerJob{s: s, kind: g.Kind, vmid: vmid, what: "shutdown", force: force, patience: &patience}
 				s.tasks.Spawn(g.Node, g.Kind.Prefix()+"shutdown", id, t.User, p.stages()...)
 			}

@@ -67,7 +67,8 @@ func (s *Guests) templatePlan(t *cluster.Task, g *Guest, only string) string {
 	s.NoteWrite(g)
 	var plan []cluster.Stage
 	for i, d := range cluster.Drives(g.Conf.Values) {
-		if only != "" && d.Key != only || storage.IsBase(d.VolID) {
+		otherDisk := only != "" && d.Key != only
+		if otherDisk || storage.IsBase(d.VolID) {
 			continue
 		}
 		plan = append(plan, cluster.Instant(cluster.StageVolume+strconv.Itoa(i), s.cluster.Pace.Volume,

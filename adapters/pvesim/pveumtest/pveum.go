@@ -145,12 +145,15 @@ func pveumACL(a *cluster.UserConfig, path string, remove bool, opts map[string]s
 		}
 		for _, id := range who {
 			userid, tok := cluster.SplitToken(id)
-			if a.Users[userid] == nil || tok != "" && a.Token(id) == nil {
+			unknownToken := tok != "" && a.Token(id) == nil
+			if a.Users[userid] == nil || unknownToken {
 				return fmt.Errorf("no such user or token '%s'", id)
 			}
 			a.ChangeRoles(path, id, func(roles map[string]bool) {
-				if roles[role] = opts["propagate"] != "0"; remove {
+				if remove {
 					delete(roles, role)
+				} else {
+					roles[role] = opts["propagate"] != "0"
 				}
 			})
 		}

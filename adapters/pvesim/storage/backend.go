@@ -89,7 +89,8 @@ func (s *Storages) mount(st *Definition) {
 	case "nfs":
 		s.mounts[at] = "nfs " + st.Server + ":" + path.Clean(st.Export)
 	case "cifs", "cephfs":
-		s.mounts[at] = strings.Join([]string{st.Type, st.Server, st.MonHost, cmp.Or(st.Options["share"], st.Options["fs-name"], st.ID)}, " ")
+		export := cmp.Or(st.Options["share"], st.Options["fs-name"], st.ID)
+		s.mounts[at] = strings.Join([]string{st.Type, st.Server, st.MonHost, export}, " ")
 	case "dir":
 		if _, mounted := s.fileSystemOf(at); st.Shared && !mounted {
 			s.mounts[at] = "mounted by hand at " + at
@@ -135,7 +136,8 @@ func (st *Storage) Capacity() int64 {
 // onLostShare reports whether the storage is a folder on an offline share.
 func (st *Storage) onLostShare() bool {
 	for _, share := range st.s.Stores {
-		if share.Offline && share.Type != "dir" && share.FileBased() && strings.HasPrefix(st.backing+"/", share.backing+"/") {
+		lost := share.Offline && share.Type != "dir" && share.FileBased()
+		if lost && strings.HasPrefix(st.backing+"/", share.backing+"/") {
 			return true
 		}
 	}

@@ -85,7 +85,8 @@ func showVolume(c *call) {
 		c.Fail("zfs error: cannot open '" + st.group() + "/" + rest + "': dataset does not exist")
 		return
 	case v == nil && st.isLVM():
-		c.Fail("can't get size of '" + st.FilePath(volid) + "':   Failed to find logical volume \"" + st.group() + "/" + NameOf(volid) + `"`)
+		c.Fail("can't get size of '" + st.FilePath(volid) + "':   " +
+			`Failed to find logical volume "` + st.group() + "/" + NameOf(volid) + `"`)
 		return
 	case v == nil:
 		c.Fail("can't get size of '" + st.FilePath(volid) + "'")
@@ -148,7 +149,8 @@ func editVolume(c *call) {
 func (c *call) tooManyProtected(st *Storage, v *Volume) string {
 	limit, err := strconv.Atoi(st.Options["max-protected-backups"])
 	if err != nil {
-		if limit = 5; c.Rights().All("/storage/"+st.ID, "Datastore.Allocate") == "" {
+		limit = 5
+		if c.Can("/storage/"+st.ID, "Datastore.Allocate") {
 			limit = -1
 		}
 	}
@@ -259,7 +261,8 @@ func (s *Storages) FreeVolume(t *cluster.Task, volid string, gone func(v *Volume
 	lv := st.group() + "/" + name
 	switch {
 	case v == nil && st.subvolumeOf(volid) != "":
-		return "command 'btrfs subvolume delete -- " + st.subvolumeOf(volid) + "' failed: ERROR: Could not statfs: No such file or directory"
+		return "command 'btrfs subvolume delete -- " + st.subvolumeOf(volid) + "' failed: " +
+			"ERROR: Could not statfs: No such file or directory"
 	case v == nil && st.Type == "rbd":
 		return "rbd error: rbd: error opening image " + name + ": (2) No such file or directory"
 	case v == nil && st.FileBased():
@@ -285,11 +288,12 @@ func (s *Storages) FreeVolume(t *cluster.Task, volid string, gone func(v *Volume
 	gone(v)
 	if st.Type == "lvm" && st.SafeRemove {
 		// A second task overwrites the data, which have another name until then.
-		s.tasks.Spawn(t.Node, "imgdel", "", t.User, s.tasks.StartStage(), cluster.Instant(cluster.StageZero, s.cluster.Pace.Volume, func(t *cluster.Task) string {
-			t.Print("zero-out data on image " + name + " (/dev/" + st.group() + "/del-" + name + ")")
-			t.Print("successfully removed volume " + name + " (" + st.group() + "/del-" + name + ")")
-			return ""
-		}))
+		s.tasks.Spawn(t.Node, "imgdel", "", t.User, s.tasks.StartStage(),
+			cluster.Instant(cluster.StageZero, s.cluster.Pace.Volume, func(t *cluster.Task) string {
+				t.Print("zero-out data on image " + name + " (/dev/" + st.group() + "/del-" + name + ")")
+				t.Print("successfully removed volume " + name + " (" + st.group() + "/del-" + name + ")")
+				return ""
+			}))
 	}
 	return ""
 }
@@ -325,12 +329,13 @@ func uploadFile(c *call) {
 		return
 	}
 	volid := st.ID + ":" + content + "/" + c.Params["filename"]
-	c.s.tasks.Fork(c.Call, "imgcopy", "", c.s.tasks.StartStage(), cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
-		if _, v := c.s.Volume(t.Node, volid); v != nil {
-			v.Drop()
-		}
-		c.s.PutVolume(st, t.Node, VolumeInfo{VolID: volid, Size: file.Size, Content: content, Format: content})
-		t.Print("file is " + file.SHA256)
-		return ""
-	}))
+	c.s.tasks.Fork(c.Call, "imgcopy", "", c.s.tasks.StartStage(),
+		cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
+			if _, v := c.s.Volume(t.Node, volid); v != nil {
+				v.Drop()
+			}
+			c.s.PutVolume(st, t.Node, VolumeInfo{VolID: volid, Size: file.Size, Content: content, Format: content})
+			t.Print("file is " + file.SHA256)
+			return ""
+		}))
 }

@@ -155,7 +155,8 @@ func (st *Storage) Parse(name string) (VolumeName, string) {
 		return VolumeName{Content: "images", format: "raw"}, ""
 	default:
 		m := lvmName.FindStringSubmatch(name)
-		if m == nil || st.Type == "lvm" && m[1] == "base" {
+		unsupportedBase := m != nil && st.Type == "lvm" && m[1] == "base"
+		if m == nil || unsupportedBase {
 			return VolumeName{}, "unable to parse lvm volume name '" + name + "'"
 		}
 		owner, _ := strconv.Atoi(m[2])

@@ -19,10 +19,12 @@ func listDisks(c *call) {
 			continue
 		}
 		used := h.usage(d, parts)
+		partitionable := used == "partitions" && d.GPT
+		fitsJournal := used == "" || used == "LVM" || partitionable
 		switch kind := c.Params["type"]; {
 		case kind == "unused" && used != "":
 			continue
-		case kind == "journal_disks" && used != "" && used != "LVM" && (used != "partitions" || !d.GPT):
+		case kind == "journal_disks" && !fitsJournal:
 			continue
 		}
 		out = append(out, d.row(used, c.On("skipsmart")))
@@ -193,7 +195,8 @@ func listDirectories(c *call) {
 	out := []map[string]any{}
 	for _, p := range c.s.HardwareOf(c.Node).poolsOfKind(PoolDirectory) {
 		m := map[string]any{
-			"path": "/mnt/pve/" + p.Name, "unitfile": "/etc/systemd/system/" + mountUnit(p.Name), "type": "ext4", "options": "defaults", "device": nil,
+			"path": "/mnt/pve/" + p.Name, "unitfile": "/etc/systemd/system/" + mountUnit(p.Name),
+			"type": "ext4", "options": "defaults", "device": nil,
 		}
 		if len(p.Members) > 0 {
 			m["device"] = p.Members[0]

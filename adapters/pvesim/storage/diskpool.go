@@ -42,14 +42,18 @@ func removePool(k poolKind) func(*call) {
 				return
 			}
 		}
-		r := &poolRemoval{s: c.s, poolKind: k, name: c.Params["name"], vg: c.Params["volume-group"], config: c.On("cleanup-config"), disks: c.On("cleanup-disks")}
+		r := &poolRemoval{
+			s: c.s, poolKind: k, name: c.Params["name"], vg: c.Params["volume-group"],
+			config: c.On("cleanup-config"), disks: c.On("cleanup-disks"),
+		}
 		id := r.name
 		if k.kind == PoolLVMThin {
 			id = r.vg + "-" + r.name
 		}
-		c.s.tasks.Fork(c.Call, k.task, id, c.s.tasks.StartStage(), cluster.Stage{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
-			t.TakeLock(diskLock(t.Node), cluster.LockTimeout, cluster.LockFailure("/run/lock/pve-diskmanage.lck"), resume)
-		}}, cluster.Instant(cluster.StageDestroy, c.s.cluster.Pace.Volume, r.destroy))
+		c.s.tasks.Fork(c.Call, k.task, id, c.s.tasks.StartStage(),
+			cluster.Stage{Name: cluster.StageLock, Wait: func(t *cluster.Task, resume func(string)) {
+				t.TakeLock(diskLock(t.Node), cluster.LockTimeout, cluster.LockFailure("/run/lock/pve-diskmanage.lck"), resume)
+			}}, cluster.Instant(cluster.StageDestroy, c.s.cluster.Pace.Volume, r.destroy))
 	}
 }
 
@@ -78,7 +82,8 @@ func (r *poolRemoval) destroy(t *cluster.Task) string {
 		r.dropVolumes(t)
 		r.dropUnlisted(t, p)
 		h.Pools = slices.DeleteFunc(h.Pools, func(o *DiskPool) bool {
-			return o == p || r.kind == PoolLVM && o.Kind == PoolLVMThin && o.VG == r.name
+			thinPoolInside := r.kind == PoolLVM && o.Kind == PoolLVMThin && o.VG == r.name
+			return o == p || thinPoolInside
 		})
 		r.mark(t, p)
 		r.s.tasks.Record(t, cluster.Effect{Kind: cluster.PoolDestroyed, Device: r.device()})

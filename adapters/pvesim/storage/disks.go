@@ -81,7 +81,8 @@ func (h *Hardware) Unplug(devpath string) (found bool) {
 // Pool finds a pool. Only thin pools need vg.
 func (h *Hardware) Pool(kind, vg, name string) *DiskPool {
 	for _, p := range h.Pools {
-		if p.Kind == kind && p.Name == name && (kind != PoolLVMThin || p.VG == vg) {
+		sameGroup := kind != PoolLVMThin || p.VG == vg
+		if p.Kind == kind && p.Name == name && sameGroup {
 			return p
 		}
 	}
@@ -206,10 +207,12 @@ func (s *Storages) busyDisk(n *cluster.Node, dev string) string {
 	}
 	check := func(dev string, mounted, held bool) string {
 		p := h.poolOf(dev)
+		inDirectory := p != nil && p.Kind == PoolDirectory
+		inGroup := p != nil && p.Kind == PoolLVM
 		switch {
-		case mounted || p != nil && p.Kind == PoolDirectory:
+		case mounted || inDirectory:
 			return "disk/partition '" + dev + "' is mounted"
-		case held || p != nil && p.Kind == PoolLVM && s.logicalVolumes(n, p) > 0:
+		case held, inGroup && s.logicalVolumes(n, p) > 0:
 			return "disk/partition '" + dev + "' has a holder"
 		}
 		return ""
@@ -257,7 +260,9 @@ func (s *Storages) wipeStage(name, dev string) cluster.Stage {
 		if part != nil {
 			signature, part.Used = part.Used, ""
 		} else {
-			d.Used, d.GPT, d.Partitions = "", false, nil
+			d.Used = ""
+			d.GPT = false
+			d.Partitions = nil
 		}
 		if signature != "" {
 			t.Print(erased(dev, signature))

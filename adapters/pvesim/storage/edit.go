@@ -10,14 +10,17 @@ import (
 func (s *Storages) editMethods() []cluster.Method {
 	allocate := func(g *cluster.Grant) string { return g.All("/storage", "Datastore.Allocate") }
 	add := map[string]cluster.Param{
-		"content": cluster.StringListParam, "nodes": cluster.StringListParam, "shared": cluster.BooleanParam, "disable": cluster.BooleanParam,
+		"content": cluster.StringListParam, "nodes": cluster.StringListParam,
+		"shared": cluster.BooleanParam, "disable": cluster.BooleanParam,
 		"prune-backups": cluster.StringParam, "max-protected-backups": cluster.IntegerParam,
 		"content-dirs": cluster.StringParam, "namespace": cluster.StringParam, "subdir": cluster.StringParam,
 	}
 	change := maps.Clone(add)
-	change["delete"], change["digest"] = cluster.StringListParam, cluster.Param{Kind: "string", MaxLen: 64}
-	add["storage"], add["type"], add["path"] = cluster.Required(cluster.InPath["storage"]), cluster.Required(
-		cluster.EnumParam("dir")), cluster.Required(cluster.StringParam)
+	change["delete"] = cluster.StringListParam
+	change["digest"] = cluster.Param{Kind: "string", MaxLen: 64}
+	add["storage"] = cluster.Required(cluster.InPath["storage"])
+	add["type"] = cluster.Required(cluster.EnumParam("dir"))
+	add["path"] = cluster.Required(cluster.StringParam)
 	return []cluster.Method{
 		cluster.Post("/storage", cluster.Method{Protected: true, Perm: allocate, Params: add, Handle: s.with(addStorage)}),
 		cluster.Put("/storage/{storage}", cluster.Method{Protected: true, Perm: allocate, Params: change, Handle: s.with(changeStorage)}),

@@ -19,7 +19,8 @@ func listStorages(c *call) {
 	out := []map[string]any{}
 	for _, id := range slices.Sorted(maps.Keys(c.s.Stores)) {
 		st := c.s.Stores[id]
-		if !c.s.MaySeeStorage(c.Call, id) || c.Has("type") && c.Params["type"] != st.Type {
+		otherType := c.Has("type") && c.Params["type"] != st.Type
+		if otherType || !c.s.MaySeeStorage(c.Call, id) {
 			continue
 		}
 		out = append(out, c.s.definition(st))
@@ -43,7 +44,10 @@ func (st *Storage) figures(n *cluster.Node) map[string]any {
 	}
 	if active {
 		total := st.Capacity()
-		m["total"], m["used"], m["avail"], m["used_fraction"] = total, cluster.DiskUsed, total-cluster.DiskUsed, float64(cluster.DiskUsed)/float64(total)
+		m["total"] = total
+		m["used"] = cluster.DiskUsed
+		m["avail"] = total - cluster.DiskUsed
+		m["used_fraction"] = float64(cluster.DiskUsed) / float64(total)
 	}
 	return m
 }
@@ -52,9 +56,13 @@ func nodeStorages(c *call) {
 	out := []map[string]any{}
 	for _, id := range slices.Sorted(maps.Keys(c.s.Stores)) {
 		st := c.s.Stores[id]
-		elsewhere := len(st.Nodes) > 0 && !slices.Contains(st.Nodes, c.Node.Name)
-		if elsewhere || !c.s.MaySeeStorage(c.Call, id) || c.Has("storage") && c.Params["storage"] != id || c.On("enabled") && st.Disabled ||
-			c.Has("content") && !slices.ContainsFunc(cluster.SplitList(c.Params["content"]), st.Allows) {
+		if st.Excludes(c.Node) || !c.s.MaySeeStorage(c.Call, id) {
+			continue
+		}
+		otherStorage := c.Has("storage") && c.Params["storage"] != id
+		disabled := c.On("enabled") && st.Disabled
+		otherContent := c.Has("content") && !slices.ContainsFunc(cluster.SplitList(c.Params["content"]), st.Allows)
+		if otherStorage || disabled || otherContent {
 			continue
 		}
 		m := st.figures(c.Node)
@@ -89,7 +97,8 @@ func storageContent(c *call) {
 			content, _ := row["content"].(string)
 			row["vtype"] = volumeType(content, v.name)
 		}
-		if c.Has("content") && row["content"] != c.Params["content"] || !c.seesVolume(st, v) {
+		otherContent := c.Has("content") && row["content"] != c.Params["content"]
+		if otherContent || !c.seesVolume(st, v) {
 			continue
 		}
 		out = append(out, row)
@@ -100,7 +109,11 @@ func storageContent(c *call) {
 // openingImages returns how long a content list takes: on file-based storages, the host runs qemu-img for each image.
 func (s *Storages) openingImages(c *cluster.Call) time.Duration {
 	st := s.Stores[c.Params["storage"]]
-	if s.cluster.Load.Image == 0 || st == nil || !st.FileBased() || c.Has("content") && c.Params["content"] != "images" && c.Params["content"] != "rootdir" {
+	if s.cluster.Load.Image == 0 || st == nil || !st.FileBased() {
+		return 0
+	}
+	listsImages := !c.Has("content") || c.Params["content"] == "images" || c.Params["content"] == "rootdir"
+	if !listsImages {
 		return 0
 	}
 	images := 0
@@ -190,7 +203,8 @@ const verifiedBy = "UPID:pbs:000004D2:0001E240:00000007:6B03E461:verificationjob
 // (pve-storage: LVMPlugin, list_images and free_image)
 func (s *Storages) isActive(st *Storage, v *Volume) bool {
 	owner, _ := s.cluster.FindGuest(v.VMID)
-	return st.Type != "lvm" || v.Format != "qcow2" || owner.Running || v.activated
+	qcow2OnLVM := st.Type == "lvm" && v.Format == "qcow2"
+	return !qcow2OnLVM || owner.Running || v.activated
 }
 
 // subtype returns the kind of guest in a backup.

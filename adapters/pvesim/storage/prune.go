@@ -46,7 +46,8 @@ func outdated(volumes []*Volume, keep string) []*Volume {
 	seen := map[int]int{}
 	var old []*Volume
 	for _, v := range backups {
-		if seen[v.VMID]++; seen[v.VMID] > last {
+		seen[v.VMID]++
+		if seen[v.VMID] > last {
 			old = append(old, v)
 		}
 	}
@@ -71,7 +72,8 @@ func previewPruning(c *call) {
 	volumes := st.VolumesOn(c.Node, c.VMID())
 	old, rows := outdated(volumes, c.Params["prune-backups"]), []map[string]any{}
 	for _, v := range volumes {
-		if v.Content != "backup" || c.Has("type") && c.Params["type"] != subtype(v.VolID) {
+		otherType := c.Has("type") && c.Params["type"] != subtype(v.VolID)
+		if v.Content != "backup" || otherType {
 			continue
 		}
 		row := map[string]any{"volid": st.VolID(v), "ctime": v.CTime, "type": subtype(v.VolID), "vmid": v.VMID, "mark": "keep"}
@@ -102,13 +104,14 @@ func pruneBackups(c *call) {
 		c.Forbid(refusal)
 		return
 	}
-	c.s.tasks.Fork(c.Call, "prunebackups", id, c.s.tasks.StartStage(), cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
-		if text := c.s.Usable(store, t.Node); text != "" {
-			return text
-		}
-		for _, volid := range c.s.pruneOfType(t, store, c.Params["prune-backups"], vmid, c.Params["type"]) {
-			t.Print("removing backup '" + volid + "'")
-		}
-		return ""
-	}), cluster.EndStage())
+	c.s.tasks.Fork(c.Call, "prunebackups", id, c.s.tasks.StartStage(),
+		cluster.Instant(cluster.StageAct, c.s.cluster.Pace.Volume, func(t *cluster.Task) string {
+			if text := c.s.Usable(store, t.Node); text != "" {
+				return text
+			}
+			for _, volid := range c.s.pruneOfType(t, store, c.Params["prune-backups"], vmid, c.Params["type"]) {
+				t.Print("removing backup '" + volid + "'")
+			}
+			return ""
+		}), cluster.EndStage())
 }

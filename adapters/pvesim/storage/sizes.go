@@ -33,7 +33,7 @@ func logicalSize(image int64) int64 {
 	return roundUp(image+image/cluster*10+4*cluster, lvmExtent)
 }
 
-// listedCTime returns a volume's ctime as the content list has it, or nil if the list has none.
+// listedCTime returns a volume's ctime in the content list, or nil if the list omits it.
 func (st *Storage) listedCTime(v *Volume) any {
 	switch {
 	case st.Type == "zfspool" || st.Type == "rbd":
@@ -57,7 +57,9 @@ func (st *Storage) Imported(from *Storage, v *Volume) VolumeInfo {
 			name = strconv.Itoa(v.VMID) + "/" + name + "." + v.Format
 		}
 	}
-	made.VolID, made.CTime, made.Size = st.ID+":"+name, 0, st.Rounded(v.Size, v.Format)
+	made.VolID = st.ID + ":" + name
+	made.CTime = 0
+	made.Size = st.Rounded(v.Size, v.Format)
 	return made
 }
 

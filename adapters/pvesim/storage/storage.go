@@ -154,7 +154,7 @@ func (s *Storages) Usable(name string, n *cluster.Node) string {
 		return "storage '" + name + "' does not exist"
 	case st.Disabled:
 		return "storage '" + name + "' is disabled"
-	case len(st.Nodes) > 0 && !slices.Contains(st.Nodes, n.Name):
+	case st.Excludes(n):
 		return "storage '" + name + "' is not available on node '" + n.Name + "'"
 	}
 	return st.Unreachable(n)
@@ -253,4 +253,9 @@ func (s *Storages) AllVolumes() []VolumeInfo {
 	}
 	slices.SortFunc(out, func(a, b VolumeInfo) int { return strings.Compare(a.Node+" "+a.VolID, b.Node+" "+b.VolID) })
 	return out
+}
+
+// Excludes reports whether the storage is restricted to other nodes.
+func (st *Storage) Excludes(n *cluster.Node) bool {
+	return len(st.Nodes) > 0 && !slices.Contains(st.Nodes, n.Name)
 }

@@ -22,7 +22,8 @@ type Storages struct {
 func New(cl *cluster.Cluster, tasks *cluster.Tasks) *Storages {
 	return &Storages{
 		cluster: cl, tasks: tasks,
-		Stores: map[string]*Storage{}, backends: map[backendKey]*Backend{}, mounts: map[string]string{}, hardware: map[*cluster.Node]*Hardware{},
+		Stores: map[string]*Storage{}, backends: map[backendKey]*Backend{},
+		mounts: map[string]string{}, hardware: map[*cluster.Node]*Hardware{},
 	}
 }
 
@@ -52,33 +53,46 @@ func (s *Storages) storageMethods() []cluster.Method {
 	vmid := cluster.Param{Kind: "integer", Check: cluster.CheckVMID}
 	one := "/nodes/{node}/storage/{storage}"
 	return []cluster.Method{
-		cluster.Get("/storage", cluster.Method{Params: map[string]cluster.Param{"type": cluster.StringParam}, Handle: s.with(listStorages)}),
+		cluster.Get("/storage",
+			cluster.Method{Params: map[string]cluster.Param{"type": cluster.StringParam}, Handle: s.with(listStorages)}),
 		cluster.Get("/storage/{storage}", cluster.Method{Perm: audit, Handle: s.with(readStorage)}),
 		cluster.Del("/storage/{storage}",
-			cluster.Method{Protected: true, Perm: func(g *cluster.Grant) string { return g.All("/storage", "Datastore.Allocate") }, Handle: s.with(removeStorage)}),
+			cluster.Method{
+				Protected: true, Perm: func(g *cluster.Grant) string { return g.All("/storage", "Datastore.Allocate") },
+				Handle: s.with(removeStorage),
+			}),
 		cluster.Get("/nodes/{node}/storage", cluster.Method{Protected: true, Handle: s.with(nodeStorages), Params: map[string]cluster.Param{
-			"content": cluster.StringListParam, "enabled": cluster.BooleanParam, "format": cluster.BooleanParam, "storage": cluster.StringParam,
+			"content": cluster.StringListParam, "enabled": cluster.BooleanParam,
+			"format": cluster.BooleanParam, "storage": cluster.StringParam,
 			"target": cluster.StringParam,
 		}}),
 		cluster.Get(one+"/status", cluster.Method{Protected: true, Perm: seen, Handle: s.with(storageStatus)}),
 		cluster.Get(one+"/content",
-			cluster.Method{Protected: true, Perm: seen, Handle: s.with(storageContent), Takes: s.openingImages, Params: map[string]cluster.Param{
-				"content": {Kind: "string", Check: checkContent}, "vmid": vmid,
+			cluster.Method{
+				Protected: true, Perm: seen, Handle: s.with(storageContent), Takes: s.openingImages, Params: map[string]cluster.Param{
+					"content": {Kind: "string", Check: checkContent}, "vmid": vmid,
+				},
+			}),
+		cluster.Post(one+"/upload",
+			cluster.Method{Protected: true, Perm: template, Handle: s.with(uploadFile), Params: map[string]cluster.Param{
+				"content":  cluster.Required(cluster.EnumParam("iso", "vztmpl", "import")),
+				"filename": cluster.Required(cluster.StringParam),
+				"checksum": cluster.StringParam, "checksum-algorithm": cluster.StringParam,
 			}}),
-		cluster.Post(one+"/upload", cluster.Method{Protected: true, Perm: template, Handle: s.with(uploadFile), Params: map[string]cluster.Param{
-			"content": cluster.Required(cluster.EnumParam("iso", "vztmpl", "import")), "filename": cluster.Required(cluster.StringParam),
-			"checksum": cluster.StringParam, "checksum-algorithm": cluster.StringParam,
-		}}),
 		cluster.Get(one+"/content/{volume...}", cluster.Method{Protected: true, Handle: s.with(showVolume)}),
 		cluster.Put(one+"/content/{volume...}", cluster.Method{
-			Protected: true, Handle: s.with(editVolume), Params: map[string]cluster.Param{"notes": cluster.StringParam, "protected": cluster.BooleanParam},
+			Protected: true, Handle: s.with(editVolume), Params: map[string]cluster.Param{
+				"notes": cluster.StringParam, "protected": cluster.BooleanParam,
+			},
 		}),
-		cluster.Del(one+"/content/{volume...}", cluster.Method{Protected: true, Handle: s.with(deleteVolume), Params: map[string]cluster.Param{
-			"delay": {Kind: "integer", Min: new(1), Max: new(30)},
-		}}),
-		cluster.Get(one+"/prunebackups", cluster.Method{Protected: true, Perm: seen, Handle: s.with(previewPruning), Params: map[string]cluster.Param{
-			"prune-backups": cluster.StringParam, "vmid": vmid, "type": cluster.EnumParam("qemu", "lxc"),
-		}}),
+		cluster.Del(one+"/content/{volume...}",
+			cluster.Method{Protected: true, Handle: s.with(deleteVolume), Params: map[string]cluster.Param{
+				"delay": {Kind: "integer", Min: new(1), Max: new(30)},
+			}}),
+		cluster.Get(one+"/prunebackups",
+			cluster.Method{Protected: true, Perm: seen, Handle: s.with(previewPruning), Params: map[string]cluster.Param{
+				"prune-backups": cluster.StringParam, "vmid": vmid, "type": cluster.EnumParam("qemu", "lxc"),
+			}}),
 		cluster.Del(one+"/prunebackups", cluster.Method{Protected: true, Handle: s.with(pruneBackups), Params: map[string]cluster.Param{
 			"prune-backups": cluster.StringParam, "vmid": vmid, "type": cluster.EnumParam("qemu", "lxc"),
 		}}),
@@ -94,12 +108,15 @@ func (s *Storages) diskMethods() []cluster.Method {
 	}
 	base := "/nodes/{node}/disks"
 	out := []cluster.Method{
-		cluster.Get(base+"/list", cluster.Method{Protected: true, Perm: onDisks, Handle: s.with(listDisks), Params: map[string]cluster.Param{
-			"include-partitions": cluster.BooleanParam, "skipsmart": cluster.BooleanParam, "type": cluster.EnumParam("unused", "journal_disks"),
-		}}),
-		cluster.Put(base+"/wipedisk", cluster.Method{Protected: true, Perm: rootByTicket, Handle: s.with(wipeDisk), Params: map[string]cluster.Param{
-			"disk": cluster.Required(cluster.Param{Kind: "string", Check: checkDevice}),
-		}}),
+		cluster.Get(base+"/list",
+			cluster.Method{Protected: true, Perm: onDisks, Handle: s.with(listDisks), Params: map[string]cluster.Param{
+				"include-partitions": cluster.BooleanParam, "skipsmart": cluster.BooleanParam,
+				"type": cluster.EnumParam("unused", "journal_disks"),
+			}}),
+		cluster.Put(base+"/wipedisk",
+			cluster.Method{Protected: true, Perm: rootByTicket, Handle: s.with(wipeDisk), Params: map[string]cluster.Param{
+				"disk": cluster.Required(cluster.Param{Kind: "string", Check: checkDevice}),
+			}}),
 		cluster.Get(base+"/zfs", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(listZFS)}),
 		cluster.Get(base+"/zfs/{name}", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(showZFS)}),
 		cluster.Get(base+"/lvm", cluster.Method{Protected: true, Perm: cluster.OnRoot("Sys.Audit"), Handle: s.with(listVGs)}),
