@@ -37,24 +37,27 @@ Started again with the same folder, it uses the same address, and all guests exi
 			}
 			err := f.run(cmd.Context(), c, dir)
 			if errors.Is(err, syscall.EADDRINUSE) {
-				return fmt.Errorf("%w. If a cluster runs there already, use that one or end it; --listen 127.0.0.1:0 takes another port", err)
+				return fmt.Errorf("%w. If a cluster is already running there, use it or stop it. "+
+					"To pick a free port, pass --listen 127.0.0.1:0", err)
 			}
 			return err
 		},
 	}
 	fl := cmd.Flags()
 	fl.StringVar(&f.Listen, "listen", "127.0.0.1:0",
-		"address and port of the first node; port 0 takes a free one, or that of the last time in --dir. Addresses after it, as in 127.0.0.1:8006,127.0.0.2, are those of the next nodes")
-	fl.StringVar(&dir, "dir", "", "folder for a configuration, token secret, password and certificate authority (default: a new temporary one)")
+		"address and port of the first node; port 0 picks a free port, or the one last used with --dir. "+
+			"Further addresses, as in 127.0.0.1:8006,127.0.0.2, belong to the next nodes")
+	fl.StringVar(&dir, "dir", "",
+		"folder for a configuration, token secret, password and certificate authority (default: a new temporary one)")
 	fl.StringSliceVar(&f.Nodes, "nodes", []string{"pve1"}, "names of the nodes")
 	fl.StringVar(&f.Release, "release", "9.2", "version of Proxmox VE to behave as: 9.2 or 9.3")
 	fl.BoolVar(&f.ZFS, "zfs", false, "add the ZFS storage local-zfs to the storages local and local-lvm")
 	fl.BoolVar(&f.ListenEach, "listen-each", false, "let every node listen, on the ports after the first or on free ones")
-	fl.IntVar(&f.Guests, "guests", 3, "how many guests to begin with, from VMID 100 on, every third a container")
-	fl.Uint64Var(&f.Seed, "seed", 1, "what UUIDs and the like are made from: the same seed, the same cluster")
+	fl.IntVar(&f.Guests, "guests", 3, "initial number of guests, starting at VMID 100; every third is a container")
+	fl.Uint64Var(&f.Seed, "seed", 1, "seed for UUIDs and other random values; the same seed creates the same cluster")
 	fl.BoolVar(&f.PlainHTTP, "http", false, "plain HTTP, without TLS")
 	fl.DurationVar(&f.TaskTime, "task-time", 200*time.Millisecond, "how long each stage of a task takes")
-	fl.DurationVar(&f.AuthDelay, "auth-delay", 3*time.Second, "delay before an answer with 401")
+	fl.DurationVar(&f.AuthDelay, "auth-delay", 3*time.Second, "delay before a 401 response")
 	return cmd
 }
 

@@ -25,7 +25,7 @@ import (
 func (r Ready) settings() [][2]string {
 	var all [][2]string
 	add := func(key string, value any) {
-		text, _ := json.Marshal(value) // strings, which can be written
+		text, _ := json.Marshal(value) // marshaling strings cannot fail
 		all = append(all, [2]string{key, string(text)})
 	}
 	add("url", r.URL)
@@ -87,27 +87,28 @@ func FormerAddress(dir string) string {
 	return u.Host
 }
 
-// For a cluster that was started a moment ago.
+// Await polls, because the cluster may still be starting.
 const (
-	startLooks = 50 * time.Millisecond
-	quietLooks = 20  // then a message explains the wait
-	allLooks   = 400 // 20 s
+	pollInterval = 50 * time.Millisecond
+	quietPolls   = 20  // then a message explains the wait
+	maxPolls     = 400 // 20 s
 )
 
 // Await waits for the cluster of a folder and returns its settings.
 func Await(ctx context.Context, dir string, say func(format string, args ...any)) (config.Proxmox, error) {
-	for looks := 1; ; looks++ {
+	for polls := 1; ; polls++ {
 		p, err := reach(ctx, dir)
 		if err == nil {
 			return p, nil
 		}
-		switch looks {
-		case quietLooks:
+		switch polls {
+		case quietPolls:
 			say("Waiting for the simulated cluster of the folder %s", dir)
-		case allLooks:
-			return p, fmt.Errorf("no simulated cluster answers for the folder %s: %w\nStart one: writ pvesim --dir %s", dir, err, files.ShellQuote(dir))
+		case maxPolls:
+			return p, fmt.Errorf("no simulated cluster answers for the folder %s: %w\nStart one: writ pvesim --dir %s",
+				dir, err, files.ShellQuote(dir))
 		}
-		if err := (clock.System{}).Wait(ctx, startLooks); err != nil {
+		if err := (clock.System{}).Wait(ctx, pollInterval); err != nil {
 			return p, fmt.Errorf("interrupted while waiting for the simulated cluster: %w", err)
 		}
 	}

@@ -105,7 +105,7 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 		defer sim.Close()
 		return server.Close()
 	}
-	// Only now, because a cluster that still has the address needs its files.
+	// Remove old files only after binding the address: a cluster that still holds it needs them.
 	if err := removeOld(dir); err != nil {
 		return ready, nil, err
 	}
@@ -130,7 +130,8 @@ func (f Options) Start(dir string) (ready Ready, stop func() error, err error) {
 	secrets := map[string]string{ready.SecretFile: secret + "\n", ready.PasswordFile: password + "\n", ready.RootFile: root + "\n"}
 	if len(server.CAPEM) > 0 {
 		ready.CAFile = filepath.Join(dir, CAName)
-		secrets[ready.CAFile], secrets[filepath.Join(dir, authority)] = string(server.CAPEM), string(server.Authority)
+		secrets[ready.CAFile] = string(server.CAPEM)
+		secrets[filepath.Join(dir, authority)] = string(server.Authority)
 	}
 	for path, text := range secrets {
 		if err := files.WriteNew(path, []byte(text), 0o600); err != nil {
@@ -201,7 +202,7 @@ func notZero(d time.Duration) time.Duration {
 	return d
 }
 
-// EvenPace gives every stage of a task the same duration.
+// EvenPace returns a pace at which every stage of a task takes d.
 func EvenPace(d time.Duration) pvesim.Pace {
 	return pvesim.Pace{Start: d, Volume: d, Cleanup: d, Power: d}
 }
