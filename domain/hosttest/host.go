@@ -136,7 +136,8 @@ func (h *Host) Make(vmid int) op.Observed {
 	h.made++
 	h.Guests[vmid] = op.Observed{
 		Found: true, Node: "pve1", Type: op.QEMU, VMID: vmid, Name: "ci", SMBIOSUUID: fmt.Sprintf("00000000-0000-4000-8000-%012x", h.made),
-		Volumes: []string{fmt.Sprintf("local-lvm:vm-%d-disk-0", vmid)}, Digest: fmt.Sprintf("%040x", h.made), Status: "stopped", NodeOnline: true, Quorate: true,
+		Volumes: []string{fmt.Sprintf("local-lvm:vm-%d-disk-0", vmid)},
+		Digest:  fmt.Sprintf("%040x", h.made), Status: "stopped", NodeOnline: true, Quorate: true,
 	}
 	return h.Guests[vmid]
 }
@@ -167,7 +168,10 @@ func (h *Host) Facts(_ context.Context, t op.Target) (op.Facts, error) {
 	facts := op.Facts{Found: true, Node: t.Node, Storages: []string{"local-lvm"}}
 	if t.Guest != nil {
 		g := h.Guests[t.Guest.VMID]
-		facts.Found, facts.Node, facts.Name, facts.Pool = g.Found, g.Node, g.Name, h.Pool
+		facts.Found = g.Found
+		facts.Node = g.Node
+		facts.Name = g.Name
+		facts.Pool = h.Pool
 	}
 	return facts, cmp.Or(h.Unreachable, h.fail("Facts"))
 }
@@ -215,14 +219,17 @@ func (h *Host) Executors() map[op.Class]host.Executor {
 	if h.AllClasses {
 		all[op.GuestReset], all[op.SnapshotDelete] = h, h
 		all[op.VolumeDelete], all[op.StorageWipe] = volumeDeleter{h}, volumeDeleter{h}
-		all[op.GuestSetAside], all[op.GuestKeep], all[op.BackupProtect] = marker{h}, marker{h}, backupProtector{h}
+		all[op.GuestSetAside] = marker{h}
+		all[op.GuestKeep] = marker{h}
+		all[op.BackupProtect] = backupProtector{h}
 	}
 	return all
 }
 
 // LacksIdentity implements request.TargetReader.
 func (*Host) LacksIdentity(_ context.Context, _ op.Intent, seen op.Observed) string {
-	if seen.Type == op.QEMU && seen.SMBIOSUUID == "" && seen.VMGenID == "" && len(seen.MACs) == 0 {
+	identified := seen.SMBIOSUUID != "" || seen.VMGenID != "" || len(seen.MACs) > 0
+	if seen.Type == op.QEMU && !identified {
 		return "it has no SMBIOS UUID"
 	}
 	return ""

@@ -46,8 +46,11 @@ func (h *Host) Observe(ctx context.Context, a host.Attempt) (op.Observed, error)
 
 // Request implements host.Executor.
 func (*Host) Request(a host.Attempt, seen op.Observed) (op.Request, string, error) {
-	r, p, query := a.Intent.About().Requests[class.VM], a.Intent.Params, make(url.Values)
-	names := strings.NewReplacer("{node}", seen.Node, "{vmid}", strconv.Itoa(a.Intent.Target.Guest.VMID), "{snapshot}", p.Snapshot, "{storage}", p.Storage)
+	r := a.Intent.About().Requests[class.VM]
+	p := a.Intent.Params
+	query := make(url.Values)
+	vmid := strconv.Itoa(a.Intent.Target.Guest.VMID)
+	names := strings.NewReplacer("{node}", seen.Node, "{vmid}", vmid, "{snapshot}", p.Snapshot, "{storage}", p.Storage)
 	for name, value := range r.Must {
 		query.Set(name, names.Replace(value))
 	}
@@ -105,7 +108,9 @@ func (h *Host) CarryOut(l *op.Launching, exit string) string {
 	switch vmid := l.Target.Guest.VMID; {
 	case l.Class == op.GuestStop || l.Class == op.GuestShutdown:
 		g := h.Guests[vmid]
-		g.Status, g.PID, g.Uptime = "stopped", 0, 0
+		g.Status = "stopped"
+		g.PID = 0
+		g.Uptime = 0
 		h.Guests[vmid] = g
 	case !l.Class.Benign():
 		delete(h.Guests, vmid)

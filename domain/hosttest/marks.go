@@ -51,12 +51,17 @@ func (m marker) Launch(ctx context.Context, a host.Attempt, l *op.Launching) (st
 	}
 	p, g := a.Intent.Params, m.Guests[l.Target.Guest.VMID]
 	g.Digest = fmt.Sprintf("%.40s", op.DigestOf([]byte(g.Digest)).String())
-	if g.Config.FenceLine = false; l.Class == op.GuestKeep {
+	g.Config.FenceLine = false
+	if l.Class == op.GuestKeep {
 		g.Config.Autostart = g.Config.Autostart || g.Config.StartedAtBoot || p.Autostart != nil
-		g.Protection, g.InBin, g.WritID, g.Config.StartedAtBoot = g.Protection && p.LeaveProtected != nil, "", "", false
+		g.Config.StartedAtBoot = false
+		g.Protection = g.Protection && p.LeaveProtected != nil
+		g.InBin, g.WritID = "", ""
 	} else {
 		if !g.Config.NotesFull {
-			if g.InBin, g.Config.StartedAtBoot = p.SetAside[:8], g.Config.StartedAtBoot || g.Config.Autostart; g.Type == op.LXC {
+			g.InBin = p.SetAside[:8]
+			g.Config.StartedAtBoot = g.Config.StartedAtBoot || g.Config.Autostart
+			if g.Type == op.LXC {
 				g.WritID = p.SetAside
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// Pending returns the ops of a ledger that recovery may have to continue, oldest first. It stands in for the recovery queue.
+// Pending returns the ops of a ledger that recovery may have to continue, oldest first. It replaces the recovery queue in tests.
 func Pending(ctx context.Context, ledger eventstore.Reader) ([]op.Nonce, error) {
 	var all []op.Nonce
 	last := make(map[op.Nonce]string)

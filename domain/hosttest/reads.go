@@ -11,7 +11,7 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// The reads that precede an op: those for a request, and for a guest that waits.
+// This file implements the reads that precede an op: for a request, and for a waiting guest.
 
 // A TaskHistory holds the tasks that have started guests.
 type TaskHistory struct {
@@ -68,7 +68,8 @@ func (h *Host) ReadGuest(_ context.Context, t op.Target) (op.Observed, error) {
 // withFingerprint adds the fingerprint to a guest. Tests change its other options by setting the fingerprint.
 func (h *Host) withFingerprint(g op.Observed) op.Observed {
 	if g.Found && h.Detailed {
-		g.Config.Fingerprint = op.DigestOf(fmt.Append(nil, g.Name, g.SMBIOSUUID, g.VMGenID, g.MACs, g.Volumes, g.Config.Fingerprint)).String()
+		fingerprinted := fmt.Append(nil, g.Name, g.SMBIOSUUID, g.VMGenID, g.MACs, g.Volumes, g.Config.Fingerprint)
+		g.Config.Fingerprint = op.DigestOf(fingerprinted).String()
 	}
 	return g
 }

@@ -25,7 +25,8 @@ func (h *Host) FindBackup(_ context.Context, q host.BackupQuery) (host.Backup, e
 	h.Lock()
 	defer h.Unlock()
 	b := &h.Backups
-	if b.Searches++; b.Searches == b.DeletedAt {
+	b.Searches++
+	if b.Searches == b.DeletedAt {
 		b.Newest = nil
 	}
 	switch {

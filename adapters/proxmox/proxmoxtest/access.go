@@ -49,9 +49,12 @@ func (r *ClassRig) OneOf(class op.Class) op.Intent {
 	case op.StorageWipe:
 		yes := true
 		r.Add(r.Sim.AddDisk(pvesim.Disk{Node: "pve1", DevPath: "/dev/sdb", Size: 1 << 40, Serial: "S1"}))
-		r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{Kind: storage.PoolZFS, Name: "tank", Node: "pve1", Size: 1 << 40, Members: []string{"/dev/sdb"}}))
+		r.Add(r.Sim.AddDiskPool(pvesim.DiskPool{
+			Kind: storage.PoolZFS, Name: "tank", Node: "pve1", Size: 1 << 40, Members: []string{"/dev/sdb"},
+		}))
 		return op.Intent{
-			Class: class, Target: op.Target{Node: "pve1", Pool: &op.Pool{Kind: op.ZFS, Name: "tank"}}, Params: op.Params{CleanupConfig: &yes},
+			Class: class, Target: op.Target{Node: "pve1", Pool: &op.Pool{Kind: op.ZFS, Name: "tank"}},
+			Params: op.Params{CleanupConfig: &yes},
 		}
 	case op.BackupDelete, op.BackupProtect:
 		r.Guest(pvesim.QEMU)

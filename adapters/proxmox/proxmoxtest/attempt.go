@@ -50,7 +50,7 @@ func (r *Rig) Another(change func(*proxmox.Config)) *proxmox.Host {
 	return NewHost(r.T, c)
 }
 
-// OldTask gives a node a task from before the test.
+// OldTask adds a task from before the test to a node.
 func (r *Rig) OldTask(node string) {
 	r.T.Helper()
 	if _, err := r.Sim.AddToken("root@pam!old", pvesim.Token{Secret: Secret}); err != nil {

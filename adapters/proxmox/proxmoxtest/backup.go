@@ -42,7 +42,10 @@ func (r *ClassRig) Backup(vmid int) string {
 func (r *ClassRig) Restore(kind pvesim.Kind, change ...func(*pvesim.Guest)) *Order {
 	r.T.Helper()
 	r.Guest(kind, change...)
-	r.Guest(kind, func(g *pvesim.Guest) { g.VMID, g.Name, g.Disks = 106, "saved", []string{"local-lvm:1"} })
+	r.Guest(kind, func(g *pvesim.Guest) {
+		g.VMID, g.Name = 106, "saved"
+		g.Disks = []string{"local-lvm:1"}
+	})
 	return r.Order(RestoreOf(kind, r.Backup(106)))
 }
 

@@ -93,7 +93,11 @@ func (r *ClassRig) Template() {
 	const base, clone = "local-zfs:base-100-disk-0", "local-zfs:base-100-disk-0/vm-107-disk-0"
 	r.Volume(pvesim.Volume{VolID: base, VMID: 100})
 	r.Volume(pvesim.Volume{VolID: clone, VMID: 107, Parent: base})
-	r.Guest(pvesim.QEMU, func(g *pvesim.Guest) { g.VMID, g.Name, g.Template, g.Disks = 100, "template", true, []string{base} })
+	r.Guest(pvesim.QEMU, func(g *pvesim.Guest) {
+		g.VMID, g.Name = 100, "template"
+		g.Template = true
+		g.Disks = []string{base}
+	})
 	r.VM(nil, clone)
 }
 
@@ -132,14 +136,20 @@ func Remains(p op.Plan, name string) (note string) {
 func (r *ClassRig) Neighbour(vmid int, node string, kind pvesim.Kind, drives map[string]string) {
 	r.T.Helper()
 	r.Guest(kind, func(g *pvesim.Guest) {
-		g.VMID, g.Node, g.Name, g.Running, g.Disks = vmid, node, fmt.Sprint("neighbour-", vmid), true, []string{"local:1"}
+		g.VMID = vmid
+		g.Node = node
+		g.Name = fmt.Sprint("neighbour-", vmid)
+		g.Running = true
+		g.Disks = []string{"local:1"}
 	})
 	r.Sim.EditGuest(vmid, drives)
 }
 
 // NAS makes a shared storage.
 func (r *ClassRig) NAS() {
-	r.Sim.AddStorage(pvesim.Storage{ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks", Content: []string{"images", "rootdir"}})
+	r.Sim.AddStorage(pvesim.Storage{
+		ID: "nas", Type: "nfs", Server: "nas.example", Export: "/disks", Content: []string{"images", "rootdir"},
+	})
 }
 
 // Look observes an intent's target and returns also what keeps the op from running.
@@ -207,7 +217,7 @@ func (r *ClassRig) Others() []op.Intent {
 
 const Before, Next = "before-upgrade", "next"
 
-// Live makes a guest with two snapshots and returns an intent of the class. Those for snapshots use the newer one.
+// Live creates a guest with two snapshots and returns an intent of the class. Snapshot classes use the newer one.
 func (r *ClassRig) Live(class op.Class, kind pvesim.Kind) op.Intent {
 	r.T.Helper()
 	r.Guest(kind, func(g *pvesim.Guest) {

@@ -178,11 +178,14 @@ func (p parameter) complain(text string) string {
 		if err != nil || strconv.FormatInt(n, 10) != text {
 			return "is not an integer"
 		}
-		if p.Minimum != nil && float64(n) < *p.Minimum || p.Maximum != nil && float64(n) > *p.Maximum {
+		tooSmall := p.Minimum != nil && float64(n) < *p.Minimum
+		tooLarge := p.Maximum != nil && float64(n) > *p.Maximum
+		if tooSmall || tooLarge {
 			return "is out of bounds"
 		}
 	case "string":
-		if len(text) < p.MinLen || p.MaxLen > 0 && len(text) > p.MaxLen {
+		tooLong := p.MaxLen > 0 && len(text) > p.MaxLen
+		if len(text) < p.MinLen || tooLong {
 			return "is too short or too long"
 		}
 	default:

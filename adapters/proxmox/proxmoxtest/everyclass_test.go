@@ -44,7 +44,7 @@ func TestEveryClassHasACallOfTheHost(t *testing.T) {
 	}
 }
 
-// The simulator knows the host's calls by itself.
+// The simulator implements every call that a class makes.
 func TestEveryClassIsSimulated(t *testing.T) {
 	r := NewRig(t)
 	// Nothing of these names is there, so a call that is known does nothing.

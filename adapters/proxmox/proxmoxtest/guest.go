@@ -66,8 +66,12 @@ func LaunchKind(err error) string {
 }
 
 const (
-	Quorate    = `[{"type":"cluster","name":"lab","quorate":1,"nodes":2,"version":2,"id":"cluster"},{"type":"node","name":"pve1","online":1,"local":1,"nodeid":1},{"type":"node","name":"pve2","online":1,"local":0,"nodeid":2}]`
-	NotQuorate = `[{"type":"cluster","name":"lab","quorate":0,"nodes":2,"version":2,"id":"cluster"},{"type":"node","name":"pve1","online":1,"local":1,"nodeid":1},{"type":"node","name":"pve2","online":0,"local":0,"nodeid":2}]`
+	Quorate = `[{"type":"cluster","name":"lab","quorate":1,"nodes":2,"version":2,"id":"cluster"},` +
+		`{"type":"node","name":"pve1","online":1,"local":1,"nodeid":1},` +
+		`{"type":"node","name":"pve2","online":1,"local":0,"nodeid":2}]`
+	NotQuorate = `[{"type":"cluster","name":"lab","quorate":0,"nodes":2,"version":2,"id":"cluster"},` +
+		`{"type":"node","name":"pve1","online":1,"local":1,"nodeid":1},` +
+		`{"type":"node","name":"pve2","online":0,"local":0,"nodeid":2}]`
 	Standalone = `[{"type":"node","name":"pve1","online":1,"local":1,"nodeid":0,"level":""}]`
 	Stopped    = `{"status":"stopped","qmpstatus":"stopped","ha":{"managed":0},"name":"x","vmid":107}`
 	Managed    = `{"status":"running","ha":{"managed":1,"state":"started"},"name":"x","vmid":107}`

@@ -64,7 +64,8 @@ func NewClassRig(t *testing.T, own bool, change ...func(*pvesim.Options)) *Class
 	} else {
 		all := append([]string{"VM.Config.Options", "Sys.Modify"}, sight...)
 		r.Sim.AddRole("Guests", append(all, class.Privileges()...)...)
-		r.Sim.AddRole("Cluster", "Sys.Audit", "Sys.Modify", "Sys.Syslog", "Pool.Audit", "Datastore.Audit", "Datastore.AllocateSpace", "Datastore.Allocate")
+		r.Sim.AddRole("Cluster", "Sys.Audit", "Sys.Modify", "Sys.Syslog", "Pool.Audit",
+			"Datastore.Audit", "Datastore.AllocateSpace", "Datastore.Allocate")
 		r.Host = NewHost(t, r.Conf)
 	}
 	r.OldTask("pve1")
@@ -247,9 +248,12 @@ func (o *Order) Conclude(e *Ending) {
 		o.r.T.Fatal(err)
 	}
 	e.Finding, e.Effect = f, f.Evidence.Effect
-	over := e.Upid != "" && e.Task.Phase == host.TaskEnded && e.Task.ExitStatus != "OK" || e.Fence.Confirmed
-	switch {
-	case f.MayStillAct && e.Effect != op.EffectDone, e.Upid == "" && !e.Fence.Confirmed && e.Err != nil, e.Effect == op.EffectNone && !over:
+	taskFailed := e.Upid != "" && e.Task.Phase == host.TaskEnded && e.Task.ExitStatus != "OK"
+	over := taskFailed || e.Fence.Confirmed
+	mayStillAct := f.MayStillAct && e.Effect != op.EffectDone
+	launchUnknown := e.Upid == "" && !e.Fence.Confirmed && e.Err != nil
+	mayActLater := e.Effect == op.EffectNone && !over
+	if mayStillAct || launchUnknown || mayActLater {
 		e.Effect = op.EffectUnknown
 	}
 }

@@ -19,10 +19,15 @@ func (r *ClassRig) Rich(c op.Class, kind pvesim.Kind) op.Intent {
 	about := in.About()
 	running := c == op.SnapshotRollback || about.Requires(class.Running)
 	r.Rig.Guest(kind, func(g *pvesim.Guest) {
-		g.Snapshots, g.Running, g.Pool = []string{"first", Before}, running, "team"
+		g.Snapshots = []string{"first", Before}
+		g.Running = running
+		g.Pool = "team"
 		g.Paused = about.Requires(class.Asleep)
 	})
-	r.Rig.Guest(kind, func(g *pvesim.Guest) { g.VMID, g.Name, g.Disks = 106, "neighbour", []string{"local-lvm:1"} })
+	r.Rig.Guest(kind, func(g *pvesim.Guest) {
+		g.VMID, g.Name = 106, "neighbour"
+		g.Disks = []string{"local-lvm:1"}
+	})
 	shared, foreign := "scsi5", "scsi7"
 	if kind == pvesim.LXC {
 		shared, foreign = "mp5", "mp7"
@@ -30,11 +35,16 @@ func (r *ClassRig) Rich(c op.Class, kind pvesim.Kind) op.Intent {
 	r.Sim.EditGuest(106, map[string]string{shared: shared107})
 	r.Volume(pvesim.Volume{VolID: "local-lvm:vm-107-disk-9", VMID: 107, Size: 3 << 30})
 	r.Sim.EditGuest(107, map[string]string{"unused0": "local-lvm:vm-107-disk-9", foreign: "local-lvm:vm-106-disk-0,size=1G"})
-	r.Sim.AddStorage(pvesim.Storage{ID: "vault", Type: "nfs", Path: "/mnt/pve/vault", Content: []string{"backup"}, Shared: true, Nodes: []string{"pve2"}})
-	r.Sim.AddStorage(pvesim.Storage{ID: "attic", Type: "nfs", Path: "/mnt/pve/attic", Content: []string{"backup"}, Shared: true, Disabled: true})
+	r.Sim.AddStorage(pvesim.Storage{
+		ID: "vault", Type: "nfs", Path: "/mnt/pve/vault", Content: []string{"backup"}, Shared: true, Nodes: []string{"pve2"},
+	})
+	r.Sim.AddStorage(pvesim.Storage{
+		ID: "attic", Type: "nfs", Path: "/mnt/pve/attic", Content: []string{"backup"}, Shared: true, Disabled: true,
+	})
 	own := r.Backup(107)
 	r.Add(r.Sim.AddVolume(pvesim.Volume{
-		VolID: "local:backup/vzdump-" + string(kind) + "-107-2026_11_01-02_00_00.tar.zst", Node: "pve2", VMID: 107, Size: 5, Content: "backup",
+		VolID: "local:backup/vzdump-" + string(kind) + "-107-2026_11_01-02_00_00.tar.zst",
+		Node:  "pve2", VMID: 107, Size: 5, Content: "backup",
 		Format: "tar.zst", Protected: true,
 	}))
 	r.Backup(106)

@@ -131,7 +131,8 @@ func (r *RawHost) Alone(node string, g op.Guest, config Answer) *RawHost {
 	for s, definition := range map[string]string{
 		"local": `"type":"dir","path":"/var/lib/vz"`, "lab": `"type":"dir","path":"/lab/store"`,
 		"local-lvm": `"type":"lvmthin","vgname":"pve","thinpool":"data"`, "local-zfs": `"type":"zfspool","pool":"rpool/data"`,
-		"ceph": `"type":"rbd","pool":"ceph","shared":1`, "nfs.1": `"type":"nfs","server":"nas","export":"/disks","path":"/mnt/pve/nfs.1","shared":1`,
+		"ceph":  `"type":"rbd","pool":"ceph","shared":1`,
+		"nfs.1": `"type":"nfs","server":"nas","export":"/disks","path":"/mnt/pve/nfs.1","shared":1`,
 	} {
 		defined = append(defined, fmt.Sprintf(`{"storage":%q,"content":"images",%s}`, s, definition))
 		r.On("GET /nodes/"+node+"/storage/"+s+"/status", Data(`{"active":1,"enabled":1}`))
@@ -142,7 +143,8 @@ func (r *RawHost) Alone(node string, g op.Guest, config Answer) *RawHost {
 		On("GET /access/permissions?path=%2Fstorage", Data(`{"/storage":{"Datastore.Audit":1}}`)).
 		On("GET /access/permissions?path=%2Fvms", Data(`{"/vms":{"VM.Audit":1}}`)).
 		On("GET /cluster/resources?type=storage",
-			Data(`[{"storage":"local","node":"`+node+`","status":"available","maxdisk":1},{"storage":"nfs.1","node":"`+node+`","status":"available","maxdisk":2}]`)).
+			Data(`[{"storage":"local","node":"`+node+`","status":"available","maxdisk":1},`+
+				`{"storage":"nfs.1","node":"`+node+`","status":"available","maxdisk":2}]`)).
 		On("GET /storage", Data("["+strings.Join(defined, ",")+"]")).
 		On(Resources, Data("["+Row(string(g.Type), g.VMID, node)+"]"))
 }

@@ -39,7 +39,9 @@ var (
 	DirPool  = op.Pool{Kind: op.Directory, Name: "big"}
 	AllPools = []op.Pool{ZFSPool, LVMPool, ThinPool, DirPool}
 	// TaskOf has the type and id of the task that removes each.
-	TaskOf = map[op.Pool]string{ZFSPool: "zfsremove:tank", LVMPool: "lvmremove:vg1", ThinPool: "lvmthinremove:vg2-data", DirPool: "dirremove:big"}
+	TaskOf = map[op.Pool]string{
+		ZFSPool: "zfsremove:tank", LVMPool: "lvmremove:vg1", ThinPool: "lvmthinremove:vg2-data", DirPool: "dirremove:big",
+	}
 	// StorageOn has a storage on each.
 	StorageOn = map[op.Pool]pvesim.Storage{
 		ZFSPool:  {ID: "on-tank", Type: "zfspool", Pool: "tank/vms", Content: []string{"images"}},
@@ -100,7 +102,7 @@ var OldDisk = pvesim.Disk{
 	ByIDLink: "/dev/disk/by-id/ata-Samsung_870_S4EWNX0M",
 }
 
-// WithDisk adds the disk and gives the Host the password of root@pam.
+// WithDisk adds the disk and configures the Host with the password of root@pam.
 func (r *ClassRig) WithDisk(change ...func(*pvesim.Disk)) {
 	r.T.Helper()
 	r.Sim.AddUser("root@pam", RootPassword)
@@ -126,7 +128,11 @@ func (r *ClassRig) Plug(change ...func(*pvesim.Disk)) {
 func WipeDisk() op.Intent {
 	return op.Intent{Class: op.StorageWipe, Target: op.Target{Node: "pve1", Disk: "/dev/sdb"}}
 }
-func Partitions(d *pvesim.Disk) { d.Used, d.GPT, d.Partitions = "", true, twoPartitions() }
+func Partitions(d *pvesim.Disk) {
+	d.Used = ""
+	d.GPT = true
+	d.Partitions = twoPartitions()
+}
 
 func twoPartitions() []storage.Partition {
 	return []storage.Partition{{DevPath: "/dev/sdb1", Size: 1 << 30, Used: "ext4"}, {DevPath: "/dev/sdb2", Size: 1 << 30, Used: "xfs"}}

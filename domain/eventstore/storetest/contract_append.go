@@ -160,12 +160,15 @@ func (s Suite) bytesKept(t *testing.T) {
 	}
 	// Names that a wrong encoding would confuse.
 	names := []string{"a", "a\x00", "a\x00\x00", "a\x01", "ab", "a/b", "a%2fb", "A", "ä", "a b", "a-0", "a-00"}
-	contents := [][2][]byte{{nil, nil}, {{}, {}}, {every, nil}, {nil, every}, {every, every}, {{0}, {0}}, {[]byte(`{"a":1.0,"a":2}`), []byte(" {} ")}}
+	contents := [][2][]byte{
+		{nil, nil}, {{}, {}}, {every, nil}, {nil, every}, {every, every}, {{0}, {0}}, {[]byte(`{"a":1.0,"a":2}`), []byte(" {} ")},
+	}
 	want := make(map[eventstore.StreamID][]eventstore.Proposed)
 	for _, n := range names {
 		for i, c := range contents {
 			e := event()
-			e.Type, e.Data, e.Metadata = "Type "+n, c[0], c[1]
+			e.Type = "Type " + n
+			e.Data, e.Metadata = c[0], c[1]
 			expected := eventstore.NoStream()
 			if i > 0 {
 				expected = eventstore.At(eventstore.Revision(i - 1))

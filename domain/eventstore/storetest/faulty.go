@@ -125,11 +125,15 @@ func (f *Faulty) Deliver(ctx context.Context) []error {
 func (f *Faulty) LedgerID() eventstore.LedgerID { return f.store.LedgerID() }
 
 // Append implements [eventstore.Appender].
-func (f *Faulty) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (f *Faulty) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	f.mu.Lock()
 	f.appends++
 	call := AppendCall{N: f.appends, Stream: stream, Expected: expected, Events: events}
-	before, decide, after := f.Before, f.OnAppend, f.After
+	before := f.Before
+	decide := f.OnAppend
+	after := f.After
 	f.mu.Unlock()
 	if before != nil {
 		before(call)
@@ -177,7 +181,7 @@ func (f *Faulty) Head(ctx context.Context, stream eventstore.StreamID) (eventsto
 		return eventstore.Recorded{}, read.err
 	}
 	e, err := f.store.Head(ctx, stream)
-	return e, read.say(ctx, err)
+	return e, read.explain(ctx, err)
 }
 
 // EventFrom implements [eventstore.Reader].
@@ -188,14 +192,16 @@ func (f *Faulty) EventFrom(ctx context.Context, p eventstore.Position) (eventsto
 		return eventstore.Recorded{}, read.err
 	}
 	e, err := f.store.EventFrom(ctx, p)
-	return e, read.say(ctx, err)
+	return e, read.explain(ctx, err)
 }
 
 // Newest implements [eventstore.Reader]. It has no faults of its own.
 func (f *Faulty) Newest(ctx context.Context) (eventstore.Position, error) { return f.store.Newest(ctx) }
 
 // ReadStream implements [eventstore.Reader].
-func (f *Faulty) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (f *Faulty) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	return through(ctx, f, "ReadStream", stream, func(ctx context.Context) iter.Seq2[eventstore.Recorded, error] {
 		return f.store.ReadStream(ctx, stream, from)
 	})
@@ -225,7 +231,9 @@ type reading struct {
 func (f *Faulty) begin(ctx context.Context, method string, stream eventstore.StreamID) (context.Context, *reading) {
 	f.mu.Lock()
 	f.reads++
-	n, cut, decide := f.reads, f.cut, f.OnRead
+	n := f.reads
+	cut := f.cut
+	decide := f.OnRead
 	ctx, cancel := context.WithCancelCause(ctx)
 	f.end[n] = cancel
 	f.mu.Unlock()
@@ -248,8 +256,8 @@ func (f *Faulty) begin(ctx context.Context, method string, stream eventstore.Str
 	return ctx, r
 }
 
-// say replaces the error of a read that Cut interrupted.
-func (r *reading) say(ctx context.Context, err error) error {
+// explain replaces the error of a read that Cut interrupted.
+func (r *reading) explain(ctx context.Context, err error) error {
 	if err != nil && errors.Is(context.Cause(ctx), errCut) {
 		return errCut
 	}
@@ -257,7 +265,9 @@ func (r *reading) say(ctx context.Context, err error) error {
 }
 
 // through returns the elements of a sequence until its fault, Cut, or its end.
-func through[E any](ctx context.Context, f *Faulty, method string, stream eventstore.StreamID, open func(context.Context) iter.Seq2[E, error]) iter.Seq2[E, error] {
+func through[E any](
+	ctx context.Context, f *Faulty, method string, stream eventstore.StreamID, open func(context.Context) iter.Seq2[E, error],
+) iter.Seq2[E, error] {
 	return func(yield func(E, error) bool) {
 		ctx, read := f.begin(ctx, method, stream)
 		defer read.done()
@@ -268,13 +278,14 @@ func through[E any](ctx context.Context, f *Faulty, method string, stream events
 					err = context.Cause(ctx) // ended by Cut, or by the caller
 				}
 				if err != nil {
-					yield(none, read.say(ctx, err))
+					yield(none, read.explain(ctx, err))
 					return
 				}
 				if !yield(e, nil) {
 					return
 				}
-				if read.left--; read.left == 0 && read.err != nil {
+				read.left--
+				if read.left == 0 && read.err != nil {
 					break
 				}
 			}

@@ -61,7 +61,9 @@ func (m *Memory) LedgerID() eventstore.LedgerID { return m.ledger }
 
 // Append implements [eventstore.Appender]. Its answers are definite unless the context has ended, and
 // then it appends nothing.
-func (m *Memory) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (m *Memory) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	checked := stream
 	m.mu.Lock()
 	if m.served && strings.HasPrefix(string(stream), "$") {
@@ -104,7 +106,9 @@ func (m *Memory) Append(ctx context.Context, stream eventstore.StreamID, expecte
 
 // repeated answers an append at a wrong revision. If exactly its events are on record there, the
 // answer is the first one. m.mu is held.
-func (m *Memory) repeated(stream eventstore.StreamID, expected eventstore.Expected, events []eventstore.Proposed) (eventstore.Appended, error) {
+func (m *Memory) repeated(
+	stream eventstore.StreamID, expected eventstore.Expected, events []eventstore.Proposed,
+) (eventstore.Appended, error) {
 	have := m.streams[stream]
 	wrong := &eventstore.WrongRevisionError{Stream: stream, Expected: expected, Actual: eventstore.NoStream()}
 	if len(have) > 0 {
@@ -117,7 +121,8 @@ func (m *Memory) repeated(stream eventstore.StreamID, expected eventstore.Expect
 	have = have[next : next+n]
 	for i, e := range events {
 		r := m.log[have[i]]
-		if r.ID != e.ID || r.Type != e.Type || !bytes.Equal(r.Data, e.Data) || !bytes.Equal(r.Metadata, e.Metadata) {
+		sameContent := bytes.Equal(r.Data, e.Data) && bytes.Equal(r.Metadata, e.Metadata)
+		if r.ID != e.ID || r.Type != e.Type || !sameContent {
 			return eventstore.Appended{}, wrong
 		}
 	}
@@ -132,7 +137,9 @@ func answer(last eventstore.Recorded) eventstore.Appended {
 const checkpointEvery = 128
 
 // ReadStream implements [eventstore.Reader].
-func (m *Memory) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (m *Memory) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		for r := from; ; r++ {
 			if err := ctx.Err(); err != nil {
@@ -202,7 +209,9 @@ func (m *Memory) Subscribe(ctx context.Context, after eventstore.Cursor, filter 
 			yield(eventstore.Notice{}, fmt.Errorf("follow the ledger: %w", refused))
 			return
 		}
-		seen, caughtUp, skipped := after, false, 0
+		seen := after
+		caughtUp := false
+		skipped := 0
 		for {
 			if err := ctx.Err(); err != nil {
 				yield(eventstore.Notice{}, fmt.Errorf("follow the ledger: %w", err))
@@ -276,7 +285,9 @@ func (m *Memory) EventFrom(ctx context.Context, p eventstore.Position) (eventsto
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	i := m.from(p)
-	if i == len(m.log) || m.log[i].Position != p && !m.served {
+	exact := i < len(m.log) && m.log[i].Position == p
+	servesNext := i < len(m.log) && m.served
+	if !exact && !servesNext {
 		return eventstore.Recorded{}, fmt.Errorf("read the event at %d: %w", p, eventstore.ErrNoEvent)
 	}
 	return own(m.log[i]), nil

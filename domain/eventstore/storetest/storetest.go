@@ -129,7 +129,9 @@ func several(n int) []eventstore.Proposed {
 }
 
 // settle repeats an append until the answer is definite.
-func (f *fixture) settle(stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (f *fixture) settle(
+	stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	for {
 		done, err := f.Append(f.ctx, stream, expected, events...)
 		if err == nil || eventstore.Definite(err) || f.ctx.Err() != nil {
@@ -139,7 +141,9 @@ func (f *fixture) settle(stream eventstore.StreamID, expected eventstore.Expecte
 }
 
 // add makes an append that must succeed.
-func (f *fixture) add(t *testing.T, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) eventstore.Appended {
+func (f *fixture) add(
+	t *testing.T, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) eventstore.Appended {
 	t.Helper()
 	done, err := f.settle(stream, expected, events...)
 	if err != nil {
@@ -224,8 +228,10 @@ func same(t *testing.T, what string, got, want []eventstore.Recorded) {
 	t.Helper()
 	for i := range min(len(got), len(want)) {
 		g, w := got[i], want[i]
-		if g.Stream != w.Stream || g.Revision != w.Revision || g.Position != w.Position || g.ID != w.ID || g.Type != w.Type ||
-			!bytes.Equal(g.Data, w.Data) || !bytes.Equal(g.Metadata, w.Metadata) {
+		samePlace := g.Stream == w.Stream && g.Revision == w.Revision && g.Position == w.Position
+		sameHeader := g.ID == w.ID && g.Type == w.Type
+		sameContent := bytes.Equal(g.Data, w.Data) && bytes.Equal(g.Metadata, w.Metadata)
+		if !samePlace || !sameHeader || !sameContent {
 			t.Fatalf("%s: event %d: got %s, want %s", what, i, show(g), show(w))
 		}
 	}
