@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 var outage = flag.Duration("outage", 0,
@@ -31,7 +32,7 @@ func TestOutageUnderLoad(t *testing.T) {
 		slack    = 10 * time.Second // for a busy machine
 	)
 	store := storetest.NewFaulty(storetest.NewMemory("0000000000000000").Served())
-	addr, stop := serve(t, store, "")
+	addr, stop := serve(t, store, porttest.Free(t))
 	warned := &counter{}
 	o := options(addr)
 	o.CallTimeout, o.Logger = callTime, slog.New(warned)

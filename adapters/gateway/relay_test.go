@@ -25,6 +25,7 @@ import (
 	"github.com/writ-pve/writ/adapters/gateway"
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // A rawHost sends the same bytes to each client, and keeps their requests.
@@ -278,13 +279,8 @@ func TestWritesAreNotRetried(t *testing.T) {
 }
 
 func TestUnreachableHost(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
 	var logged bytes.Buffer
-	addr := before(t, l.Addr().String(), func(c *gateway.RelayConfig) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
+	addr := before(t, porttest.Refusing(t), func(c *gateway.RelayConfig) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
 	c := dial(t, addr)
 	c.send("GET /api2/json/nodes/pve1/qemu/912/vncwebsocket?port=5900&vncticket=PVEVNC:hidden HTTP/1.1\r\nHost: x\r\nAuthorization: PVEAPIToken=a@pam!b=hidden\r\nCookie: PVEAuthCookie=hidden\r\n\r\n")
 	if line, _ := c.head(); !strings.HasPrefix(line, "HTTP/1.1 595 writ got no answer") || c.rest() != "" {

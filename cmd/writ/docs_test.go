@@ -11,8 +11,6 @@ import (
 	"go/token"
 	"io"
 	"io/fs"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -32,6 +30,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/internal/golden"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 var (
@@ -150,7 +149,7 @@ func TestReadmeCommands(t *testing.T) {
 	dir := t.TempDir()
 	shell := exec.CommandContext(t.Context(), "bash", "-e")
 	shell.Dir, shell.WaitDelay = dir, 10*time.Second
-	shell.Env = append(os.Environ(), config.ListenVariable+"="+freeAddress(t))
+	shell.Env = append(os.Environ(), config.ListenVariable+"="+porttest.Free(t))
 	shell.Cancel = func() error { return shell.Process.Signal(syscall.SIGTERM) }
 	in, err := shell.StdinPipe()
 	must(t, err)
@@ -208,21 +207,6 @@ func readmesWalk(t *testing.T) (readme, walk string) {
 		}
 	}
 	return string(data), walk
-}
-
-// freeAddress returns an unused address on this machine. Its port is below those that the system assigns, so a server that
-// asks for any port can't take it first.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	for range 100 {
-		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(10_000+rand.IntN(10_000)))
-		if l, err := net.Listen("tcp", addr); err == nil {
-			l.Close()
-			return addr
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
 }
 
 // checkDestroyedOnce asks the cluster of a folder what really happened there.

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // A teller is a service that says one thing to each request, and hangs up.
@@ -172,10 +172,7 @@ func TestPermanentErrorsAreNotRetried(t *testing.T) {
 
 func TestTailFollowsAcrossRestart(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	addr := l.Addr().String()
-	_ = l.Close()
+	addr := porttest.Refusing(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	said := &until{text: "going on in", end: cancel}

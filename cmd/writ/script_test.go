@@ -28,6 +28,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
@@ -47,6 +48,7 @@ func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	// In scripts, "writ" is this very program, signals and all.
 	testscript.Main(tests{m}, map[string]func(){"writ": func() {
+		machinetest.HideServices()
 		_ = os.Unsetenv("GOGC") // writ serve limits its memory itself
 		if slices.Contains(os.Args, "serve") || slices.Contains(os.Args, "eventstore") {
 			runtime.SetDefaultGOMAXPROCS() // see startCheaply
@@ -69,10 +71,7 @@ func (t tests) Run() int {
 	if err := os.Setenv("GOGC", "400"); err != nil {
 		panic(err)
 	}
-	// A developer's writ login must not lead tests to a real service.
-	if err := os.Setenv("XDG_CONFIG_HOME", filepath.Join(os.TempDir(), "writ-tests-have-no-login")); err != nil {
-		panic(err)
-	}
+	machinetest.Isolate()
 	return t.M.Run()
 }
 

@@ -10,10 +10,12 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestMain(m *testing.M) {
+	machinetest.Isolate()
 	code := m.Run()
 	closeChromium()
 	os.Exit(code)

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -21,6 +20,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/sitetest"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 var (
@@ -47,10 +47,7 @@ roles: {operator: {holders: [dave], quorum: 1, requester_counts: true, max_lifet
 	if text, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the service: %v\n%s", err, text)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	m.must(err)
-	addr := free.Addr().String()
-	m.must(free.Close())
+	addr := porttest.Free(t)
 	m.url = "http://localhost" + addr[strings.LastIndex(addr, ":"):]
 	serve := exec.CommandContext(t.Context(), program, "serve", "--config", conf)
 	serve.Cancel = func() error { return serve.Process.Signal(syscall.SIGTERM) }

@@ -2,7 +2,6 @@ package kills_test
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/changefiles"
 	"github.com/writ-pve/writ/domain/change"
+	"github.com/writ-pve/writ/internal/porttest"
 	"github.com/writ-pve/writ/projections/audit"
 )
 
@@ -23,12 +23,7 @@ import (
 func TestKillsWhileClientsChange(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, build(t))
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	at, folder := free.Addr().String(), filepath.Join(t.TempDir(), "changes")
-	free.Close()
+	at, folder := porttest.Free(t), filepath.Join(t.TempDir(), "changes")
 	s.env = append(s.env, "WRIT_SERVE_PROXMOX_LISTEN="+at, "WRIT_SERVE_PROXMOX_CHANGES="+folder)
 	secret, err := os.ReadFile(s.cluster.SecretFile)
 	if err != nil {

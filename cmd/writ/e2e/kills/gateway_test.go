@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/adapters/pvesim/cluster"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // A tool only knows the API of Proxmox VE. It destroys one guest, and follows the task.
@@ -112,12 +112,7 @@ func (s *site) tryGet(url string, out any) bool {
 func TestKillsWhileToolsPoll(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, build(t))
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := free.Addr().String()
-	free.Close()
+	at := porttest.Free(t)
 	s.env = append(s.env, "WRIT_SERVE_PROXMOX_LISTEN="+at)
 	secret, err := os.ReadFile(s.cluster.SecretFile)
 	if err != nil {

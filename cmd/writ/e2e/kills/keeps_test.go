@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/domain/bin"
 	"github.com/writ-pve/writ/domain/op"
 	"github.com/writ-pve/writ/domain/signedop"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // A keeping is a guest that waits, and that people keep. A signed file and a standing order could both destroy it at once.
@@ -182,7 +183,7 @@ func TestKillsWhileGuestsAreKept(t *testing.T) {
 	if err := os.WriteFile(s.path("site/policy.yaml"), []byte(policy), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	gateway := freeAddress(t)
+	gateway := porttest.Free(t)
 	s.env = append(s.env, "WRIT_SERVE_PROXMOX_LISTEN="+gateway)
 	var all []*keeping
 	var waiting []*retirement

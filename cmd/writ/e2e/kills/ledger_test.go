@@ -4,12 +4,11 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
-	"strconv"
 	"testing"
 	"time"
+
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 var ledgerKills = flag.Int("ledgerkills", 2, "how often TestLedgerKilled kills the ledger's own process")
@@ -26,24 +25,9 @@ type remoteLedger struct {
 // newRemoteLedger creates a ledger with a fixed address.
 func newRemoteLedger(t *testing.T, program string) *remoteLedger {
 	t.Helper()
-	l := &remoteLedger{t: t, program: program, dir: t.TempDir(), addr: freeAddress(t)}
+	l := &remoteLedger{t: t, program: program, dir: t.TempDir(), addr: porttest.Free(t)}
 	l.start("--create")
 	return l
-}
-
-// freeAddress returns a port outside the range for outgoing connections, so it stays free between
-// two lives.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	for range 100 {
-		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(20_000+rand.IntN(10_000)))
-		if l, err := net.Listen("tcp", addr); err == nil {
-			l.Close()
-			return addr
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
 }
 
 func (l *remoteLedger) start(more ...string) {

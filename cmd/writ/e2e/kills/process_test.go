@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -22,6 +23,7 @@ var built struct {
 }
 
 func TestMain(m *testing.M) {
+	machinetest.Isolate()
 	m.Run()
 	if built.dir != "" {
 		_ = os.RemoveAll(built.dir)

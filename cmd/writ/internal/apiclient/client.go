@@ -29,6 +29,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 )
 
 // MaxReplyBytes bounds the size of replies.
@@ -171,7 +172,7 @@ func (f Flags) connect() (*Client, error) {
 		}
 		conf.Certificates = []tls.Certificate{cert}
 	}
-	c.HTTP = newHTTP(&http.Transport{TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment})
+	c.HTTP = newHTTP(&http.Transport{TLSClientConfig: conf, Proxy: http.ProxyFromEnvironment, DialContext: machine.Dial})
 	return c, nil
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/order"
 )
 
@@ -148,7 +149,7 @@ func (l *login) chooseKey(person string, listed []httpapi.PolicyKey) (warning st
 		return slices.IndexFunc(listed, func(k httpapi.PolicyKey) bool { return k.Fingerprint == fingerprint && k.Counts })
 	}
 	if l.Key == "" && l.AgentKey == "" {
-		home, _ := os.UserHomeDir()
+		home, _ := machine.Home()
 		public, _ := filepath.Glob(filepath.Join(home, ".ssh", "*.pub"))
 		for _, path := range public {
 			path = strings.TrimSuffix(path, ".pub")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/httpapi/route"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
@@ -128,7 +129,7 @@ const (
 
 // PackagedPath is the configuration of a packaged installation, used if the working folder has
 // none.
-const PackagedPath = "/etc/writ/" + FileName
+const PackagedPath = machine.PackagedConfig
 
 // DefaultListen is the default address of the service, also for clients.
 const DefaultListen = "127.0.0.1:7420"
@@ -252,14 +253,12 @@ func DefaultPath() string {
 		return path
 	}
 	if _, err := os.Stat(FileName); err != nil {
-		if _, err := os.Stat(installed); err == nil {
-			return installed
+		if _, err := os.Stat(machine.Config); err == nil {
+			return machine.Config
 		}
 	}
 	return FileName
 }
-
-var installed = PackagedPath // tests use another file
 
 // RegisterFlag adds the flag --config.
 func RegisterFlag(fl *pflag.FlagSet, path *string) {

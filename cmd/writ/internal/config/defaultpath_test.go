@@ -4,13 +4,15 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 )
 
 func TestDefaultPath(t *testing.T) {
 	t.Setenv(PathVariable, "")
 	t.Chdir(t.TempDir())
-	installed = filepath.Join(t.TempDir(), FileName)
-	defer func() { installed = PackagedPath }()
+	defer func(path string) { machine.Config = path }(machine.Config)
+	machine.Config = filepath.Join(t.TempDir(), FileName)
 	expect := func(want string) {
 		t.Helper()
 		if got := DefaultPath(); got != want {
@@ -18,7 +20,7 @@ func TestDefaultPath(t *testing.T) {
 		}
 	}
 	expect(FileName) // neither exists
-	for _, file := range []string{installed, FileName} {
+	for _, file := range []string{machine.Config, FileName} {
 		must(t, os.WriteFile(file, nil, 0o600))
 		expect(file) // that of the working folder comes first
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 )
 
 // A FileError is a problem with a file that the configuration names for the host.
@@ -81,7 +82,7 @@ func Settings(c *config.Config) (proxmox.Config, []*FileError) {
 	conf := proxmox.Config{
 		BaseURL: p.URL, Nodes: p.Nodes, TokenID: p.TokenID, ServiceUser: p.User, RolePrefix: p.RolePrefix, AttemptRole: p.AttemptRole,
 		AttemptLease: time.Duration(p.AttemptLease), Fingerprints: p.Fingerprints, TLSAt: hosttrust.New(c).TLSAt,
-		PollTimeout: time.Duration(p.Timeouts.Poll), LaunchTimeout: time.Duration(p.Timeouts.Launch),
+		PollTimeout: time.Duration(p.Timeouts.Poll), LaunchTimeout: time.Duration(p.Timeouts.Launch), Dial: machine.Dial,
 	}
 	var bad []*FileError
 	var err error

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"testing"
 	"time"
 
@@ -12,17 +11,13 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/writ-pve/writ/domain/gate"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // EventStoreDB's official client can read the ledger, but not change it.
 func TestServiceServesEvents(t *testing.T) {
 	t.Parallel()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := free.Addr().String()
-	_ = free.Close()
+	addr := porttest.Free(t)
 	c := testConfig(t)
 	c.Serve.EventsListen = addr
 	s, err := startTest(t, c)

@@ -4,11 +4,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 )
 
 func TestFirewallDoesNotLockPeopleOut(t *testing.T) {
-	defer func(link string) { nodeLink = link }(nodeLink)
-	nodeLink = filepath.Join(t.TempDir(), "local")
+	defer func(link string) { machine.NodeFolder = link }(machine.NodeFolder)
+	machine.NodeFolder = filepath.Join(t.TempDir(), "local")
 	w := newGatewayWorld(t, "pve1", "pve2")
 	w.conf.Listen = "0.0.0.0:7420" // only the check reads it now
 	alice := w.page("alice")
@@ -24,7 +26,7 @@ func TestFirewallDoesNotLockPeopleOut(t *testing.T) {
 	}
 	passes("PUT", options, "enable=1") // writ is on no node
 	passes("PUT", options, "enable=0")
-	if err := os.Symlink("nodes/pve1", nodeLink); err != nil {
+	if err := os.Symlink("nodes/pve1", machine.NodeFolder); err != nil {
 		t.Fatal(err)
 	}
 	w.calls.take()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 )
 
 // onTheNode is where refusals send people for work that the gateway doesn't do.
@@ -32,10 +33,10 @@ var refusedOnSecondDay = map[string]string{
 // The recording has the calls of a second day in Proxmox VE's page that sent an administrator around writ. The policy lets stops pass,
 // and has every topic and storage, as setup writes it for several people.
 func TestRecordedSecondDay(t *testing.T) {
-	defer func(link string) { nodeLink = link }(nodeLink)
-	nodeLink = filepath.Join(t.TempDir(), "local")
+	defer func(link string) { machine.NodeFolder = link }(machine.NodeFolder)
+	machine.NodeFolder = filepath.Join(t.TempDir(), "local")
 	d := newSecondDay(t)
-	if err := os.Symlink("nodes/pve1", nodeLink); err != nil {
+	if err := os.Symlink("nodes/pve1", machine.NodeFolder); err != nil {
 		t.Fatal(err)
 	}
 	for run, advice := range refusedOnSecondDay {

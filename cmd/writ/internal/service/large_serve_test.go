@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -19,6 +18,7 @@ import (
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 // A servingProcess is a writ serve process.
@@ -51,14 +51,7 @@ func serveLarge(b *testing.B, l *largeLedger, cold bool) (*servingProcess, time.
 	if text, err := build.CombinedOutput(); err != nil {
 		b.Fatalf("go build: %v\n%s", err, text)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	addr := free.Addr().String()
-	if err := free.Close(); err != nil {
-		b.Fatal(err)
-	}
+	addr := porttest.Free(b)
 	p := &servingProcess{url: "http://" + addr, log: filepath.Join(dir, "log")}
 	logFile, err := os.Create(p.log)
 	if err != nil {

@@ -5,9 +5,12 @@ import (
 	"os"
 	"runtime/debug"
 	"testing"
+
+	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 )
 
 func TestMain(m *testing.M) {
+	machinetest.Isolate()
 	// Tests mostly wait, so run more of them in parallel than there are processors. Those that depend on the
 	// gateway's short timeouts run alone.
 	if err := flag.Set("test.parallel", "4"); err != nil {

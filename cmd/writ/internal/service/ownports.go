@@ -3,15 +3,14 @@ package service
 import (
 	"os"
 	"path/filepath"
-)
 
-// nodeLink leads to a node's own folder, nodes/NAME (pve-cluster pmxcfs.c). Every user can read the link. Tests use another one.
-var nodeLink = "/etc/pve/local"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
+)
 
 // ownPorts returns the node on which the service runs, or "", and the ports that people use there. The link appears once the
 // cluster's file system has started, so it is read each time.
 func (s *Service) ownPorts() (node string, ports []int) {
-	folder, err := os.Readlink(nodeLink)
+	folder, err := os.Readlink(machine.NodeFolder)
 	if err != nil {
 		return "", nil
 	}

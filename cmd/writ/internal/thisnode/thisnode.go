@@ -8,19 +8,12 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/domain/firewall"
 )
 
-// Where a node has its files. Tests use other places.
-var (
-	// Folder holds the node's certificates.
-	Folder = "/etc/pve/local"
-	// KeyFile is the key that Proxmox VE makes for root on every node.
-	KeyFile = "/root/.ssh/id_rsa.pub"
-)
-
 // IsNode reports whether this machine is a node.
-func IsNode() bool { return files.Stat(Folder) != nil }
+func IsNode() bool { return files.Stat(machine.NodeFolder) != nil }
 
 // PortRules returns the firewall rules that keep writ's ports open, if this machine is a node.
 func PortRules(c *config.Config) []string {
@@ -41,7 +34,7 @@ func IsClusterKey(line string, nodes []string) bool {
 	if len(words) < 2 || words[0] != "ssh-rsa" {
 		return false
 	}
-	own, _ := files.ReadText(KeyFile, maxKeyFile) // a missing file matches no key
+	own, _ := files.ReadText(machine.NodeKeyFile, maxKeyFile) // a missing file matches no key
 	if IsNode() && slices.Contains(strings.Fields(string(own)), words[1]) {
 		return true
 	}
@@ -49,7 +42,7 @@ func IsClusterKey(line string, nodes []string) bool {
 	if !isRoots || node == "" {
 		return false
 	}
-	return slices.Contains(nodes, node) || files.Stat(filepath.Join(filepath.Dir(Folder), "nodes", node)) != nil
+	return slices.Contains(nodes, node) || files.Stat(filepath.Join(filepath.Dir(machine.NodeFolder), "nodes", node)) != nil
 }
 
 const maxKeyFile = 64 << 10

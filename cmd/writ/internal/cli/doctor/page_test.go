@@ -13,6 +13,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/internal/porttest"
 )
 
 func newDoctor(t *testing.T, keys string) *doctor {
@@ -52,10 +53,10 @@ func TestPageMustLeadToWrit(t *testing.T) {
 		_, _ = io.WriteString(w, map[string]string{"/healthz": `{"status":"ok"}`, "/readyz": `{"ready":true,"checks":{"ledger":"ok"}}`}[r.URL.Path])
 	}))
 	defer service.Close()
-	other, untrusted, closed := httptest.NewServer(http.NotFoundHandler()), httptest.NewTLSServer(service.Config.Handler), httptest.NewServer(nil)
+	other, untrusted := httptest.NewServer(http.NotFoundHandler()), httptest.NewTLSServer(service.Config.Handler)
 	defer other.Close()
 	defer untrusted.Close()
-	closed.Close()
+	closed := &httptest.Server{URL: "http://" + porttest.Refusing(t)}
 	for _, c := range []struct {
 		listen, page *httptest.Server
 		state        State
@@ -67,7 +68,7 @@ func TestPageMustLeadToWrit(t *testing.T) {
 		{service, untrusted, Warn, "certificate"},
 		{closed, service, Warn, "while the service doesn't answer"},
 	} {
-		dr := newDoctor(t, "listen: "+c.listen.Listener.Addr().String()+"\nserve: {url: "+strings.Replace(c.page.URL, "127.0.0.1", "localhost", 1)+"}\n")
+		dr := newDoctor(t, "listen: "+strings.TrimPrefix(c.listen.URL, "http://")+"\nserve: {url: "+strings.Replace(c.page.URL, "127.0.0.1", "localhost", 1)+"}\n")
 		dr.checkPage(t.Context())
 		wantFinding(t, dr, c.state, c.found)
 	}

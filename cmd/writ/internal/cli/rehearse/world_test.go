@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/setup"
@@ -46,6 +47,7 @@ type world struct {
 }
 
 func TestMain(m *testing.M) {
+	machinetest.Isolate()
 	// Rehearsals mostly wait, so more of them run at once than there are processors.
 	if err := flag.Set("test.parallel", "12"); err != nil {
 		panic(err)

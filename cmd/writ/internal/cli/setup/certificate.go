@@ -20,6 +20,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 )
 
 // Files beside the configuration.
@@ -201,7 +202,7 @@ func tailscale(ctx context.Context, timeout time.Duration, args ...string) ([]by
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var complaint bytes.Buffer
-	cmd := exec.CommandContext(ctx, "tailscale", args...) //nolint:gosec // no shell reads the arguments
+	cmd := exec.CommandContext(ctx, machine.Tailscale, args...) //nolint:gosec // no shell reads the arguments
 	cmd.Stderr = &complaint
 	out, err := cmd.Output()
 	if err != nil {

@@ -27,6 +27,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/e2e/writtest"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/simcluster"
 	"github.com/writ-pve/writ/domain/gate"
 	"github.com/writ-pve/writ/internal/slowtest"
@@ -179,7 +180,8 @@ case "$*" in
 esac
 `
 	must(t, os.WriteFile(filepath.Join(dir, "tailscale"), []byte(script), 0o700))
-	t.Setenv("PATH", dir+":/usr/bin:/bin")
+	defer func(command string) { machine.Tailscale = command }(machine.Tailscale)
+	machine.Tailscale = filepath.Join(dir, "tailscale")
 	status := func(state, domains string) {
 		must(t, os.WriteFile(filepath.Join(dir, "status"), fmt.Appendf(nil, `{"BackendState": %q, "TailscaleIPs": ["127.0.0.7"], "CertDomains": %s}`, state, domains), 0o600))
 	}

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/writ-pve/writ/adapters/pvesim"
+	"github.com/writ-pve/writ/cmd/writ/e2e/machinetest"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
 )
 
 // Setup asks the configured service whether it is running. Without this, tests would ask whatever has the default port.
 func TestMain(m *testing.M) {
+	machinetest.Isolate()
 	if err := os.Setenv("WRIT_LISTEN", "127.0.0.1:0"); err != nil {
 		panic(err)
 	}

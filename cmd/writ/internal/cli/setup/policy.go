@@ -11,6 +11,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/signedop"
 )
@@ -142,6 +143,6 @@ func personalFolder() string {
 			return u.HomeDir
 		}
 	}
-	home, _ := os.UserHomeDir()
+	home, _ := machine.Home()
 	return home
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/domain/class"
 )
@@ -68,10 +69,10 @@ func TestSetupOffersNewTopics(t *testing.T) {
 }
 
 func TestRulesKeepOwnPortsOpenOnNode(t *testing.T) {
-	defer func(folder string) { thisnode.Folder = folder }(thisnode.Folder)
+	defer func(folder string) { machine.NodeFolder = folder }(machine.NodeFolder)
 	c := &config.Config{Listen: "0.0.0.0:7420"}
 	c.Serve.ProxmoxListen = ":8007"
-	thisnode.Folder = t.TempDir()
+	machine.NodeFolder = t.TempDir()
 	want := []string{"IN ACCEPT -p tcp -dport 7420", "IN ACCEPT -p tcp -dport 8007"}
 	if got := thisnode.PortRules(c); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
@@ -79,7 +80,7 @@ func TestRulesKeepOwnPortsOpenOnNode(t *testing.T) {
 	if c.Listen = config.DefaultListen; !slices.Equal(thisnode.PortRules(c), want[1:]) {
 		t.Errorf("with a page behind a proxy: got %q", thisnode.PortRules(c))
 	}
-	if thisnode.Folder += "/missing"; len(thisnode.PortRules(c)) > 0 {
+	if machine.NodeFolder += "/missing"; len(thisnode.PortRules(c)) > 0 {
 		t.Errorf("on another machine: got %q", thisnode.PortRules(c))
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/doctor"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/files"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
@@ -32,16 +33,15 @@ import (
 // workstations reach it. Tests that call it can't run in parallel.
 func playStockNode(t *testing.T) (host string) {
 	t.Helper()
-	root, folder, keyFile := t.TempDir(), thisnode.Folder, thisnode.KeyFile
-	t.Cleanup(func() { thisnode.Folder, thisnode.KeyFile = folder, keyFile })
-	thisnode.Folder, thisnode.KeyFile = filepath.Join(root, "pve", "local"), filepath.Join(root, ".ssh", "id_rsa.pub")
+	root, folder, keyFile := t.TempDir(), machine.NodeFolder, machine.NodeKeyFile
+	t.Cleanup(func() { machine.NodeFolder, machine.NodeKeyFile = folder, keyFile })
+	machine.NodeFolder, machine.NodeKeyFile = filepath.Join(root, "pve", "local"), filepath.Join(root, ".ssh", "id_rsa.pub")
 	t.Setenv("HOME", root)
 	t.Setenv("SUDO_USER", "root")
-	t.Setenv("PATH", root) // without Tailscale
-	for _, path := range []string{thisnode.Folder, filepath.Dir(thisnode.KeyFile), filepath.Join(root, "pve", "nodes", "pve2")} {
+	for _, path := range []string{machine.NodeFolder, filepath.Dir(machine.NodeKeyFile), filepath.Join(root, "pve", "nodes", "pve2")} {
 		must(t, os.MkdirAll(path, 0o700))
 	}
-	must(t, os.WriteFile(thisnode.KeyFile, []byte(newRSAKey(t)+" root@pve1\n"), 0o600))
+	must(t, os.WriteFile(machine.NodeKeyFile, []byte(newRSAKey(t)+" root@pve1\n"), 0o600))
 
 	host = "pve1.writ.test"
 	template := &x509.Certificate{
@@ -63,7 +63,7 @@ func playStockNode(t *testing.T) (host string) {
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	must(t, err)
 	for name, block := range map[string]*pem.Block{"pve-ssl.pem": {Type: "CERTIFICATE", Bytes: cert}, "pve-ssl.key": {Type: "PRIVATE KEY", Bytes: private}} {
-		must(t, os.WriteFile(filepath.Join(thisnode.Folder, name), pem.EncodeToMemory(block), 0o600))
+		must(t, os.WriteFile(filepath.Join(machine.NodeFolder, name), pem.EncodeToMemory(block), 0o600))
 	}
 	return host
 }
@@ -138,7 +138,7 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 		!strings.HasPrefix(c.Serve.URL, "https://pve1.writ.test:") {
 		t.Errorf("workstations can't reach this:\n%s", s.files())
 	}
-	if !strings.HasPrefix(read(t, c.TLS.CertFile), read(t, filepath.Join(thisnode.Folder, "pve-ssl.pem"))) {
+	if !strings.HasPrefix(read(t, c.TLS.CertFile), read(t, filepath.Join(machine.NodeFolder, "pve-ssl.pem"))) {
 		t.Error("the service doesn't have the node's certificate")
 	}
 	doctorOnly := func(c *console.Console) []*cobra.Command { return []*cobra.Command{doctor.NewCommand(c)} }
@@ -146,7 +146,7 @@ func TestPressingEnterOnStockNode(t *testing.T) {
 	if want := "IN ACCEPT -p tcp -dport " + strings.TrimPrefix(c.Serve.ProxmoxListen, "0.0.0.0:"); !strings.Contains(said, want) {
 		t.Errorf("want %q in\n%s", want, said)
 	}
-	key := filepath.Join(filepath.Dir(thisnode.KeyFile), "writ_alice")
+	key := filepath.Join(filepath.Dir(machine.NodeKeyFile), "writ_alice")
 	signer, err := ssh.ParsePrivateKey([]byte(read(t, key)))
 	must(t, err)
 	if !strings.Contains(s.files(), strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))) || files.Stat(key).Mode().Perm() != 0o600 {
@@ -160,11 +160,11 @@ func TestSetupNeverChoosesClusterKeyAndDoctorWarnsOfIt(t *testing.T) {
 	s := newSite(t)
 	s.flags = s.without("--key")
 	s.setup(2, "--key is required", "--yes")
-	s.setup(0, "of alice is the one that the cluster's nodes use", "--yes", "--key", thisnode.KeyFile)
+	s.setup(0, "of alice is the one that the cluster's nodes use", "--yes", "--key", machine.NodeKeyFile)
 
 	other := newRSAKey(t)
 	for line, want := range map[string]bool{
-		strings.TrimSuffix(read(t, thisnode.KeyFile), " root@pve1\n"): true,
+		strings.TrimSuffix(read(t, machine.NodeKeyFile), " root@pve1\n"): true,
 		other + " root@pve2":   true,
 		other + " root@pve3":   true,
 		other + " root@laptop": false,
@@ -174,8 +174,8 @@ func TestSetupNeverChoosesClusterKeyAndDoctorWarnsOfIt(t *testing.T) {
 			t.Errorf("…%s: got %t", line[len(line)-20:], got)
 		}
 	}
-	thisnode.Folder = filepath.Join(t.TempDir(), "missing")
-	if got := usualKey(); got != thisnode.KeyFile {
+	machine.NodeFolder = filepath.Join(t.TempDir(), "missing")
+	if got := usualKey(); got != machine.NodeKeyFile {
 		t.Errorf("on a machine that is no node, the default is %q", got)
 	}
 }

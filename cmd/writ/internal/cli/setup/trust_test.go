@@ -18,8 +18,8 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/cli/requests"
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 	"github.com/writ-pve/writ/cmd/writ/internal/hosttrust"
+	"github.com/writ-pve/writ/cmd/writ/internal/machine"
 	"github.com/writ-pve/writ/cmd/writ/internal/service"
-	"github.com/writ-pve/writ/cmd/writ/internal/thisnode"
 	"github.com/writ-pve/writ/internal/slowtest"
 )
 
@@ -264,10 +264,10 @@ func TestUntrustedNodesDoNotVouchForEachOther(t *testing.T) {
 func TestFilesOfThisNodeVouch(t *testing.T) {
 	slowtest.OnlyInCI(t)
 	r := newRenewing(t, nil, "pve1")
-	defer func(folder string) { thisnode.Folder = folder }(thisnode.Folder)
-	thisnode.Folder = t.TempDir()
+	defer func(folder string) { machine.NodeFolder = folder }(machine.NodeFolder)
+	machine.NodeFolder = t.TempDir()
 	own := r.renew("pve1", selfSigned)
-	must(t, os.WriteFile(filepath.Join(thisnode.Folder, "pveproxy-ssl.pem"), []byte(own.PEM), 0o600))
+	must(t, os.WriteFile(filepath.Join(machine.NodeFolder, "pveproxy-ssl.pem"), []byte(own.PEM), 0o600))
 	r.trust(0, "is trusted by its fingerprint", "--this-node")
 	r.wantTrusted("after the timer")
 	r.renew("pve1", stranger)

@@ -1,0 +1,43 @@
+// Package porttest provides addresses for tests that can't just listen on port 0. Don't use the address of a closed listener
+// instead: the system may give its port to the next server of any test.
+package porttest
+
+import (
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"testing"
+)
+
+// Free returns an address for a server that starts later, or restarts. Its port is below those that the system assigns.
+func Free(tb testing.TB) string {
+	tb.Helper()
+	for range 100 {
+		port := 10_000 + rand.IntN(20_000) //nolint:gosec // it is no secret
+		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+		if l, err := net.Listen("tcp", address); err == nil {
+			_ = l.Close()
+			return address
+		}
+	}
+	tb.Fatal("no port is free")
+	return ""
+}
+
+// Refusing returns an address that refuses connections until the test ends. An outgoing connection holds its port.
+func Refusing(tb testing.TB) string {
+	tb.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() { _ = l.Close() })
+	// Without a local address, the system could share the port with other connections.
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}
+	conn, err := dialer.DialContext(tb.Context(), "tcp", l.Addr().String())
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() { _ = conn.Close() })
+	return conn.LocalAddr().String()
+}
