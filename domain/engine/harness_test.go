@@ -59,6 +59,7 @@ func newWorld(t *testing.T, opts ...option) *world {
 		t: t, memory: m, store: storetest.NewFaulty(m), host: hosttest.New(), log: new(bytes.Buffer),
 		who: journal.Identity{Site: gate.Site{Agent: "lab", Ledger: string(ledgerID)}, Instance: "node-a"},
 	}
+	t.Cleanup(w.wantRecordInUTC)
 	w.host.Put(web3())
 	w.book = engine.NewPolicyBook(m, w.who, systemClock{})
 	if _, err := w.book.Enforce(context.Background(), policy(), op.Digest{}); err != nil {
@@ -213,7 +214,24 @@ func (w *world) wantTypes(n op.Nonce, want ...string) {
 	}
 }
 
-type systemClock = clocktest.Clock
+type systemClock struct{ clocktest.Clock }
+
+// Now returns local times, as the service's clock does. The zone is odd, so that wantRecordInUTC can find it.
+func (c systemClock) Now() time.Time { return c.Clock.Now().In(kathmandu) }
+
+var kathmandu = time.FixedZone("", (5*60+45)*60)
+
+// wantRecordInUTC checks that no event has a local time.
+func (w *world) wantRecordInUTC() {
+	for e, err := range w.memory.ReadAll(context.Background(), eventstore.Cursor{}, eventstore.Filter{}) {
+		if err != nil {
+			return // some tests damage the ledger
+		}
+		if bytes.Contains(e.Data, []byte("+05:45")) || bytes.Contains(e.Data, []byte("+0545")) {
+			w.t.Errorf("%s has a local time: %s", e.Type, e.Data)
+		}
+	}
+}
 
 // pass is for the test's own goroutine. Hooks use time.Sleep.
 var pass = clocktest.Pass

@@ -540,7 +540,7 @@ func TestClosedStoreIsNotRecovered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		d := leftLaunching(w)
-		if err := leader.CloseStore(context.Background(), w.memory, op.StoreClosed{To: "esdb", At: time.Now()}); err != nil {
+		if err := leader.CloseStore(context.Background(), w.memory, op.StoreClosed{To: "esdb", At: time.Now().UTC()}); err != nil {
 			t.Fatal(err)
 		}
 		w.start(recovering(w))

@@ -27,7 +27,7 @@ func (j *Job) readGuestRecord(now time.Time) Command {
 		return j.enter(phaseLookGuestRecord, ReadGuestRecord{Document: doc})
 	case doc.SetAside != "", j.MayWait && owner != 0 && (bin.CanBeBarred(doc) || doc.Intent().NeedsStoppedGuest()):
 		// The guest may have been used, and switched off again, while the op waited for it.
-		j.run.offSince = now
+		j.run.offSince = now.Round(0) // it is compared with the dates of the node's tasks
 		return j.enter(phaseLookGuestRecord, ReadGuestRecord{Document: doc, Owner: owner})
 	}
 	return j.enter(phaseLookFacts, ReadFacts{Target: j.sub.Intent.Target})

@@ -33,7 +33,7 @@ func (e *Elector) awaitLeaderFailure() (seen uint64, failed bool) {
 	since := e.cfg.Clock.Now()
 	for first := true; ; first = false {
 		// Regularly, so that a takeover has little left to read.
-		if now := e.cfg.Clock.Now(); !now.Before(compared.Add(e.cfg.Detector.cfg.Every)) {
+		if now := e.cfg.Clock.Now().Round(0); !now.Before(compared.Add(e.cfg.Detector.cfg.Every)) {
 			compared = now
 			if err := e.cfg.Detector.compareWithMark(e.stopping); err != nil && e.stopping.Err() == nil {
 				e.cfg.Log.Warn("the ledger could not be compared with its high-water mark, trying again", "err", err)

@@ -22,7 +22,8 @@ const (
 func (d *Detector) CheckHost(ctx context.Context, asked func()) {
 	var due time.Time
 	for first := true; ; {
-		if now := d.cfg.Clock.Now(); !now.Before(due) {
+		// By the wall clock, so that a machine that has slept checks at once.
+		if now := d.cfg.Clock.Now().Round(0); !now.Before(due) {
 			due = now.Add(d.cfg.Every)
 			err := d.checkHostOnce(ctx)
 			if err != nil && ctx.Err() != nil {

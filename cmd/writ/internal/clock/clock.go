@@ -9,8 +9,17 @@ import (
 // System is the machine's clock. It implements engine.Clock.
 type System struct{}
 
-// Now returns the time in UTC. The conversion drops the monotonic clock reading.
+// Now returns the time in UTC, without a monotonic reading. Expiries therefore also come closer while the machine sleeps.
 func (System) Now() time.Time { return time.Now().UTC() }
+
+// Monotonic is the clock for code that calls journal.Age, which needs both the wall clock and the monotonic one.
+//
+// Go can't keep a monotonic reading in UTC, so its times are local: convert them before you record or show them. Two of
+// them compare by the monotonic clock, which stops while the machine sleeps. Call Round(0) where sleep must count.
+type Monotonic struct{ System }
+
+// Now returns the local time with its monotonic reading.
+func (Monotonic) Now() time.Time { return time.Now() }
 
 // Wait returns after d, or when ctx ends.
 func (System) Wait(ctx context.Context, d time.Duration) error {

@@ -23,7 +23,7 @@ import (
 func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.Gateway {
 	store := s.metrics.Store(s.Store)
 	book := client.NewBook(s.identity(), store, clock.System{}, func() uint64 { return s.engine.Leadership().Epoch })
-	taskWatcher := client.NewTaskWatcher(ctx, book, s.host, clock.System{}, s.opts.Log)
+	taskWatcher := client.NewTaskWatcher(ctx, book, s.host, clock.Monotonic{}, s.opts.Log)
 	s.closers = append(s.closers, func() error { taskWatcher.Stop(); return nil })
 	var recycled, lastRecycled func(ctx context.Context) (map[int]*bin.Guest, error)
 	if s.opts.Config.Host.Proxmox.User != "" {
