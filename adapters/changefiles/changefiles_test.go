@@ -188,6 +188,7 @@ func TestPagesFindResults(t *testing.T) {
 }
 
 func TestLongLinesMakeShortPages(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	r := open(t)
 	long := strings.Repeat("x", 1000)
 	params := slices.Repeat([]change.Param{{Name: "name", Value: &long}}, 800)

@@ -15,6 +15,7 @@ import (
 	"github.com/writ-pve/writ/domain/clocktest"
 	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/eventstore/storetest"
+	"github.com/writ-pve/writ/internal/slowtest"
 )
 
 func TestReadStream(t *testing.T) {
@@ -135,6 +136,7 @@ func TestReadAll(t *testing.T) {
 // Backward reads consist of forward reads of windows. Test them with many pages, wide gaps between
 // positions, and a selective filter.
 func TestReadLongLedgerBackwards(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	store := newSystemStore()
 	n := startOver(t, store)
 	var want []string

@@ -86,6 +86,7 @@ var variable = []struct {
 }
 
 func TestDemoOutput(t *testing.T) {
+	slowtest.OnlyInCI(t)
 	t.Parallel()
 	d := newDemo(t)
 	out, _ := d.Output() // the exit code is checked below

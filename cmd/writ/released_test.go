@@ -36,13 +36,15 @@ import (
 // the service says of an old op stays as it was. testdata/released/make tells what
 // is in it, and makes what the next release writes.
 func TestReleased(t *testing.T) {
-	slowtest.OnlyInCI(t)
 	archives, err := filepath.Glob(filepath.Join("testdata", "released", "*", "*.tar.gz"))
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("no released ledger: %v", err)
 	}
 	for _, archive := range archives {
 		release, name := filepath.Base(filepath.Dir(archive)), strings.TrimSuffix(filepath.Base(archive), ".tar.gz")
+		if name != "shared" && !slowtest.Wanted() {
+			continue // the quick level opens the small ledger of each release
+		}
 		t.Run(release+"/"+name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
@@ -59,9 +61,11 @@ func TestReleased(t *testing.T) {
 			r.audit(t, "--store", r.path("ledger"))
 			t.Log("with the views that the release has built")
 			r.serve(t)
-			t.Log("with rebuilt views")
-			must(t, os.RemoveAll(r.path("ledger-views")))
-			r.serve(t)
+			if slowtest.Wanted() {
+				t.Log("with rebuilt views")
+				must(t, os.RemoveAll(r.path("ledger-views")))
+				r.serve(t)
+			}
 		})
 	}
 }

@@ -99,7 +99,7 @@ func writCommand(t *testing.T, args ...string) *exec.Cmd {
 //	                     FILE may be stdout
 func TestScript(t *testing.T) {
 	t.Parallel()
-	scripts := []string{"doctor", "enrol", "gateway_client", "inspect", "policy_check", "sign_host", "sign_offline", "version"}
+	scripts := []string{"doctor", "enrol", "gateway_client", "inspect", "policy_check", "sign_host", "sign_offline"}
 	if slowtest.Wanted() {
 		scripts = []string{"*"}
 	}
@@ -250,7 +250,7 @@ func selfSigned(t *testing.T) config.TLS {
 //	                     script
 func TestServiceScript(t *testing.T) {
 	t.Parallel()
-	scripts := []string{"life", "standing", "refuses", "plan", "tokens", "bad_config", "eventstore"}
+	scripts := []string{"bin_requests_short", "recovery_short", "life", "standing", "refuses", "tokens", "bad_config", "eventstore"}
 	if slowtest.Wanted() {
 		scripts = []string{"*"}
 	}

@@ -37,7 +37,10 @@ func enoughPeople(sigs []signing, people int, holds func(int) bool, requester in
 }
 
 func TestQuorumCountsDistinctPeople(t *testing.T) {
-	slowtest.OnlyInCI(t)
+	rounds := 40
+	if slowtest.Wanted() {
+		rounds = 400
+	}
 	const people = 5
 	rnd := rand.New(rand.NewPCG(1, 2))
 	signer := func(s signing) signedop.Signer {
@@ -52,7 +55,7 @@ func TestQuorumCountsDistinctPeople(t *testing.T) {
 	}
 	name := func(person int) string { return fmt.Sprintf("p%d", person) }
 	verdicts := make(map[bool]int)
-	for round := range 400 {
+	for round := range rounds {
 		doc := gate.PolicyDocument{Version: 1, People: make(map[string]gate.Person), Roles: make(map[string]gate.Role)}
 		role := gate.Role{
 			MaxLifetime: "24h", RequesterCounts: rnd.IntN(2) == 0,
@@ -106,7 +109,7 @@ func TestQuorumCountsDistinctPeople(t *testing.T) {
 			t.Fatalf("round %d: allowed with the signers %v, want at least %d", round, d.Signers, role.Quorum)
 		}
 	}
-	if verdicts[true] < 50 || verdicts[false] < 50 {
+	if min(verdicts[true], verdicts[false]) < rounds/8 {
 		t.Errorf("%d allowed and %d refused: the random sets don't test both", verdicts[true], verdicts[false])
 	}
 }

@@ -390,9 +390,12 @@ func TestAnOlderStandingOrderDoesNotOverruleARefusal(t *testing.T) {
 // The service crashes at any append while a standing order replaces an open request. Then the guest
 // is restored, people approve the old request after all, and the client retries. Only one op runs.
 func TestACrashRunsNoIntentionTwice(t *testing.T) {
-	slowtest.OnlyInCI(t)
-	for _, refused := range []bool{false, true} {
-		for _, fault := range []storetest.Fault{storetest.Lost, storetest.DoneButFailed} {
+	refusals, faults := []bool{false}, []storetest.Fault{storetest.DoneButFailed}
+	if slowtest.Wanted() {
+		refusals, faults = append(refusals, true), append(faults, storetest.Lost)
+	}
+	for _, refused := range refusals {
+		for _, fault := range faults {
 			for n, reached := 1, true; reached; n++ {
 				t.Run(fmt.Sprintf("refused %t, append %d, fault %d", refused, n, fault), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
