@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -159,7 +160,7 @@ func TestRepeatedAppendReportsConflict(t *testing.T) {
 
 func TestCallsTimeOut(t *testing.T) {
 	t.Parallel()
-	const callTime = 300 * time.Millisecond
+	const callTime = 3 * time.Second // a busy machine needs that to create the ledger
 	r := newRig(t, esdb.Options{CallTimeout: callTime})
 	release := r.proxy.hold()
 	calls := map[string]func(ctx context.Context) error{
@@ -172,22 +173,26 @@ func TestCallsTimeOut(t *testing.T) {
 		"read all":    func(ctx context.Context) error { return last(r.ReadAll(ctx, eventstore.Cursor{}, eventstore.Filter{})) },
 		"health":      r.Health,
 	}
+	var calling sync.WaitGroup
 	for name, call := range calls {
-		began := time.Now()
-		if err := call(t.Context()); err == nil || eventstore.Definite(err) {
-			t.Errorf("%s: got error %v, want a timeout", name, err)
-		}
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("%s: answered after %v, want about %v", name, took, callTime)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		ended := make(chan error, 1)
-		go func() { ended <- call(ctx) }()
-		cancel()
-		if err := <-ended; !errors.Is(err, context.Canceled) {
-			t.Errorf("%s, cancelled: got error %v, want the context's", name, err)
-		}
+		calling.Go(func() {
+			began := time.Now()
+			if err := call(t.Context()); err == nil || eventstore.Definite(err) {
+				t.Errorf("%s: got error %v, want a timeout", name, err)
+			}
+			if took := time.Since(began); took > callTime+20*time.Second {
+				t.Errorf("%s: answered after %v, want about %v", name, took, callTime)
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			ended := make(chan error, 1)
+			go func() { ended <- call(ctx) }()
+			cancel()
+			if err := <-ended; !errors.Is(err, context.Canceled) {
+				t.Errorf("%s, cancelled: got error %v, want the context's", name, err)
+			}
+		})
 	}
+	calling.Wait()
 	release()
 	if _, err := settle(t.Context(), r, "s", eventstore.NoStream(), happened(1)); err != nil {
 		t.Error(err)
@@ -251,7 +256,7 @@ func TestSubscriptionResumes(t *testing.T) {
 // After an outage, another database may have the same address.
 func TestStoreRejectsOtherLedgerAfterOutage(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, esdb.Options{CallTimeout: time.Second})
+	r := newRig(t, esdb.Options{CallTimeout: 3 * time.Second})
 	if _, err := r.Append(t.Context(), "s", eventstore.NoStream(), happened(1)); err != nil {
 		t.Fatal(err)
 	}

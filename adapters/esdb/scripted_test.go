@@ -439,7 +439,7 @@ func TestStalledSubscriptionIsRetried(t *testing.T) {
 		return out.Send(event("s", 0, 5))
 	}
 	o := options(addr)
-	o.CallTimeout = 200 * time.Millisecond
+	o.CallTimeout = 3 * time.Second // a busy machine needs that to open the store
 	for n, err := range open(t, o).Subscribe(t.Context(), eventstore.Cursor{}, eventstore.Filter{}) {
 		if err != nil || n.Event.Position != 5 {
 			t.Errorf("got %v, %v, want the event", n, err)

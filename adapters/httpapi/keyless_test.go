@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/writ-pve/writ/adapters/httpapi/ops"
 	"github.com/writ-pve/writ/adapters/httpapi/route"
@@ -133,7 +134,7 @@ func (w *whole) follow(query string) *listener {
 // listed waits until the list has the op, and checks that it is keyless.
 func (w *whole) listed(nonce string) {
 	w.t.Helper()
-	for w.t.Context().Err() == nil {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
 		var list ops.OpList
 		if code := w.ask("GET", "/v1/ops?state=succeeded", "", &list); code != 200 {
 			w.t.Fatalf("list: %d", code)
@@ -148,7 +149,7 @@ func (w *whole) listed(nonce string) {
 			return
 		}
 	}
-	w.t.Error("the op never stood in the list")
+	w.t.Error("the op isn't listed after a minute")
 }
 
 // auditSound checks that an audit has no findings, and counts the expected number of succeeded ops.

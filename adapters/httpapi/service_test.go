@@ -41,6 +41,7 @@ type whole struct {
 	url    string
 	signer signedop.Signer
 	api    *httpapi.API
+	began  time.Time // of all writs, so that order returns the same one again
 }
 
 // newWhole accepts changes to the policy and to the engine's configuration.
@@ -51,7 +52,7 @@ func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &whole{t: t, signer: signer, host: hosttest.New()}
+	w := &whole{t: t, signer: signer, host: hosttest.New(), began: time.Now().UTC().Truncate(time.Second)}
 	w.guest = w.host.Make(105)
 	w.host.Hold = make(chan struct{})
 	store := storetest.NewMemory(ledgerID)
@@ -133,12 +134,11 @@ func newWhole(t *testing.T, change ...func(*gate.PolicyDocument, *engine.Config)
 
 func (w *whole) order(change ...func(*signedop.Document)) []byte {
 	w.t.Helper()
-	now := time.Now().UTC().Truncate(time.Second)
 	d := signedop.Document{
 		Version: 1, Nonce: nonce, Audience: "lab/" + string(ledgerID), Class: op.GuestDestroy,
 		Target: op.Target{Node: "pve1", Guest: &op.Guest{Type: op.QEMU, VMID: 105}},
 		Expect: signedop.Expect{SMBIOSUUID: w.guest.SMBIOSUUID, Volumes: w.guest.Volumes},
-		Role:   "operator", RequestedBy: "alice", NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "retire web-3",
+		Role:   "operator", RequestedBy: "alice", NotBefore: w.began, ExpiresAt: w.began.Add(time.Hour), Reason: "retire web-3",
 	}
 	for _, c := range change {
 		c(&d)
@@ -194,12 +194,12 @@ func TestWritSubmittedManyTimesRunsOnce(t *testing.T) {
 	}
 	// The list shows the op while it is in flight.
 	var list ops.OpList
-	for len(list.Ops) == 0 {
+	for deadline := time.Now().Add(time.Minute); len(list.Ops) == 0; {
 		if w.ask("GET", "/v1/ops?state=in-flight", "", &list) != 200 {
 			t.Fatalf("list: %+v", list)
 		}
-		if t.Context().Err() != nil {
-			t.Fatal("the op never stood in the list")
+		if time.Now().After(deadline) {
+			t.Fatal("the op isn't listed after a minute")
 		}
 	}
 	if got := list.Ops[0]; got.Nonce != string(nonce) || got.Target.Guest.VMID != 105 {

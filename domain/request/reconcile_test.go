@@ -211,7 +211,7 @@ func TestRequestOfADelayedLeaderExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.reconcile(t)
-		late := requesttest.NewStory(t, w.memory, op.NonceOf(w.draw())).At(time.Now())
+		late := requesttest.NewStory(t, w.memory, op.NonceOf(w.draw())).At(time.Now().UTC())
 		late.Made("agent", "agent")
 		if page, err := w.desk.List(t.Context(), agent, request.Query{}); err != nil || len(page.Requests) != 1 {
 			t.Fatalf("got %+v, %v", page, err)

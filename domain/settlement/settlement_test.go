@@ -31,11 +31,13 @@ type world struct {
 	signers map[string]signedop.Signer
 	doc     gate.PolicyDocument
 	policy  *gate.Policy
+	began   time.Time // of all resolutions: people must sign the same bytes
 }
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
 	w := &world{t: t, memory: storetest.NewMemory("3f9c2ab41d6e4a70"), signers: make(map[string]signedop.Signer)}
+	w.began = time.Now().UTC().Truncate(time.Second)
 	w.doc = gate.PolicyDocument{Version: 1, People: make(map[string]gate.Person), Roles: map[string]gate.Role{
 		"resolver": {Holders: []string{"alice", "bob", "carol"}, Quorum: 2, MaxLifetime: "1h", Resolve: true},
 	}}
@@ -71,14 +73,13 @@ func (w *world) enforce() {
 
 func (w *world) resolution(reason string, by ...string) []byte {
 	w.t.Helper()
-	now := time.Now().UTC().Truncate(time.Second)
 	var signers []signedop.Signer
 	for _, name := range by {
 		signers = append(signers, w.signers[name])
 	}
 	raw, err := signedop.SealResolution(signedop.Resolution{
 		Version: 1, Nonce: nonce, Audience: "lab/3f9c2ab41d6e4a70", Attempt: 1, Revision: 2, Verdict: signedop.VerdictFailed, Effect: op.EffectNone,
-		Role: "resolver", RequestedBy: "dave", NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: reason,
+		Role: "resolver", RequestedBy: "dave", NotBefore: w.began, ExpiresAt: w.began.Add(time.Hour), Reason: reason,
 	}, signers...)
 	w.must(err)
 	return raw

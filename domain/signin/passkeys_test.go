@@ -150,7 +150,7 @@ func TestVerifyRejectsOtherSignatures(t *testing.T) {
 // Even a signature over the bytes of a document approves nothing, if it was made for a sign-in.
 func TestSignInIsNoApproval(t *testing.T) {
 	w := newWorld(t)
-	now := time.Now().Truncate(time.Second)
+	now := time.Now().UTC().Truncate(time.Second)
 	envelope, err := signedop.SealUnfreeze(signedop.Unfreeze{
 		Version: 1, Nonce: op.Nonce(strings.Repeat("ab", 16)), Audience: audience, Freeze: 1, Role: "owner", RequestedBy: "alice",
 		NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: "fixed",

@@ -180,8 +180,7 @@ func TestTaskHistoryIsReadByPages(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			ahead := int64(from) - time.Now().Unix()
-			r := proxmoxtest.NewRawHost(t).On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, time.Now().Unix()+ahead+15))).
+			r := proxmoxtest.NewRawHost(t).On("GET /nodes/pve1/time", proxmoxtest.Data(fmt.Sprintf(`{"time":%d}`, from+15))).
 				On("GET /cluster/log?max=5000", proxmoxtest.Data("[]"))
 			for i, p := range c.pages {
 				r.On(fmt.Sprint(list, 500*i), proxmoxtest.Data(p))

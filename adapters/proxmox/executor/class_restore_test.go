@@ -375,18 +375,19 @@ func TestRestoreBesideOthers(t *testing.T) {
 
 // The first task is refused, which proves nothing, because the second one runs.
 func TestRestoreDeliveredTwice(t *testing.T) {
+	t.Parallel()
 	r := proxmoxtest.NewClassRig(t, true)
 	o := r.Restore(pvesim.QEMU)
 	r.Sim.PowerGuest(107, true)
-	second := r.Fault(cluster.Fault{Kind: cluster.FaultRepeat, Method: "POST", Path: "/nodes/*/qemu", Delay: 300 * time.Millisecond})
+	second := r.Fault(cluster.Fault{Kind: cluster.FaultRepeat, Method: "POST", Path: "/nodes/*/qemu", Delay: 4 * time.Second})
 	upid, err := o.X.Launch(t.Context(), o.A, o.L)
 	r.Sim.PowerGuest(107, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	<-second.Reached()
-	for len(r.Tasks(o).UPIDs) < 2 {
-		if t.Context().Err() != nil {
+	for deadline := time.Now().Add(time.Minute); len(r.Tasks(o).UPIDs) < 2; {
+		if time.Now().After(deadline) {
 			t.Fatal("the second task never began")
 		}
 	}

@@ -149,7 +149,10 @@ func (f *fencing) revokeToken(ctx context.Context) bool {
 
 // awaitRevocation waits until the guest's node shows the token as dead.
 func (f *fencing) awaitRevocation(ctx context.Context, by api.Scope) error {
-	ctx, cancel := context.WithTimeout(ctx, f.host.SyncTimeout)
+	// SyncTimeout limits the polling. However short it is, the node gets the usual time for an answer.
+	polling, stop := context.WithTimeout(ctx, f.host.SyncTimeout)
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, max(f.host.SyncTimeout, inventory.DefaultSyncTimeout))
 	defer cancel()
 	at, err := f.host.DirectEndpoint(ctx, f.attempt.Node)
 	if err != nil {
@@ -172,7 +175,7 @@ func (f *fencing) awaitRevocation(ctx context.Context, by api.Scope) error {
 		default:
 			known = err
 		}
-		if inventory.Wait(ctx, pause) != nil {
+		if inventory.Wait(polling, pause) != nil {
 			return known
 		}
 	}

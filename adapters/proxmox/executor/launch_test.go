@@ -8,7 +8,6 @@ import (
 	"github.com/writ-pve/writ/adapters/proxmox"
 	"github.com/writ-pve/writ/adapters/proxmox/proxmoxtest"
 	"github.com/writ-pve/writ/domain/host"
-	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/op"
 )
 
@@ -87,9 +86,10 @@ func TestLaunchDoesNotWaitForAConnection(t *testing.T) {
 	}
 	defer func() { _ = ln.Close() }()
 	h := proxmoxtest.NewHost(t, proxmox.Config{BaseURL: "https://" + ln.Addr().String()})
+	// Reads wait for 30 s. TestLaunchConnectsWhileLookIsFresh in package api checks the exact limit.
 	began := time.Now()
 	_, err = proxmoxtest.Launch(t.Context(), h.Executors()[op.GuestDestroy], proxmoxtest.Launching(proxmoxtest.VM105, ""))
-	if took, most := time.Since(began), journal.DefaultIntervals().StaleLook; !host.IsDefinite(err) || took > most {
+	if took, most := time.Since(began), 20*time.Second; !host.IsDefinite(err) || took > most {
 		t.Errorf("got %v after %s, want a definite error within %s", err, took, most)
 	}
 }

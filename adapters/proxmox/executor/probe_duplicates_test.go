@@ -47,8 +47,8 @@ func TestProbeOfAnAttemptWithTwoTasks(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-second.Reached()
-			for len(r.Tasks(l).UPIDs) < 2 {
-				if t.Context().Err() != nil {
+			for deadline := time.Now().Add(time.Minute); len(r.Tasks(l).UPIDs) < 2; {
+				if time.Now().After(deadline) {
 					t.Fatal("the second task never began")
 				}
 			}

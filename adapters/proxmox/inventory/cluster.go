@@ -42,7 +42,7 @@ type Cluster struct {
 
 // NewCluster returns the cluster behind a client.
 func NewCluster(c *api.Client) *Cluster {
-	return &Cluster{Client: c, SyncTimeout: 30 * time.Second, direct: make(map[string]bool), starts: make(map[string]*nodeStarts)}
+	return &Cluster{Client: c, SyncTimeout: DefaultSyncTimeout, direct: make(map[string]bool), starts: make(map[string]*nodeStarts)}
 }
 
 // A State is the cluster as one of its nodes sees it.

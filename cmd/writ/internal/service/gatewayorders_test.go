@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"encoding/json"
 	"io"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"github.com/writ-pve/writ/adapters/pvesim"
 	"github.com/writ-pve/writ/cmd/writ/internal/clock"
 	"github.com/writ-pve/writ/cmd/writ/internal/config"
+	"github.com/writ-pve/writ/domain/eventstore"
 	"github.com/writ-pve/writ/domain/journal"
 	"github.com/writ-pve/writ/domain/request"
 	"github.com/writ-pve/writ/domain/signedop"
@@ -158,6 +160,26 @@ func (w *gatewayWorld) prepared(upid string, get func(path string) string) {
 	u, err := gateway.ParseUPID(upid)
 	for err == nil && u.Ours() && strings.Contains(get("/nodes/"+u.Node+"/tasks/"+upid+"/log"), "no content") {
 		err = clock.System{}.Wait(w.t.Context(), 5*time.Millisecond)
+	}
+	if err == nil && u.Ours() {
+		w.awaitListed()
+	}
+}
+
+// awaitListed waits until lists have all requests that are on record. A task's log shows its request a moment earlier.
+func (w *gatewayWorld) awaitListed() {
+	w.t.Helper()
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+	defer cancel()
+	filter := eventstore.Filter{StreamPrefixes: []string{request.StreamPrefix}}
+	for e, err := range w.service.Store.ReadAll(ctx, eventstore.Cursor{}, filter) {
+		if err == nil {
+			err = w.service.requestsView.WaitFor(ctx, e.Position)
+		}
+		if err != nil {
+			w.t.Logf("the list of requests may be behind: %v", err) // some tests break the ledger
+			return
+		}
 	}
 }
 

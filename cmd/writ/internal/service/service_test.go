@@ -132,7 +132,7 @@ func TestServiceRecoversOpsAtStart(t *testing.T) {
 	defer stopTest(t, s)
 	select {
 	case <-s.engine.Ready():
-	case <-t.Context().Done():
+	case <-time.After(time.Minute):
 		t.Fatal("recovery has not finished")
 	}
 	if a := s.engine.Wait(t.Context(), claimed.Op.Nonce); a.Outcome != job.Failed || a.Failure.Kind != op.KindInterrupted || a.Failure.Effect != op.EffectNone {
