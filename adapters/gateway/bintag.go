@@ -26,12 +26,16 @@ func tagged(x *bin.Guest) bool { return x != nil && x.Removed() }
 // showTags answers the reads from which the host's page takes tags. It reports whether it has answered.
 func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) bool {
 	at, one := guestIn(c)
-	if one = one && strings.HasSuffix(c.Path, "/status/current"); !one && c.Path != "/cluster/resources" && !listsGuests(c) ||
-		!fromBrowser(r) || c.Format == call.Foreign {
+	one = one && strings.HasSuffix(c.Path, "/status/current")
+	hasTags := one || c.Path == "/cluster/resources" || listsGuests(c)
+	if !hasTags || !fromBrowser(r) || c.Format == call.Foreign {
 		return false
 	}
 	all := g.recycled(r.Context())
-	if len(all) == 0 || one && !tagged(all[at.Guest.VMID]) {
+	if len(all) == 0 {
+		return false
+	}
+	if one && !tagged(all[at.Guest.VMID]) {
 		return false
 	}
 	a := g.readHost(r.Clone(r.Context()))
@@ -39,7 +43,11 @@ func (g *Gateway) showTags(w http.ResponseWriter, r *http.Request, c call.Call) 
 		Data jsontext.Value `json:"data"`
 	}
 	var list []jsontext.Value
-	if failed(a) || json.Unmarshal(a.Body, &answer, lenient) != nil || !one && json.Unmarshal(answer.Data, &list, lenient) != nil {
+	parsed := !failed(a) && json.Unmarshal(a.Body, &answer, lenient) == nil
+	if parsed && !one {
+		parsed = json.Unmarshal(answer.Data, &list, lenient) == nil
+	}
+	if !parsed {
 		g.passRefusal(w, r, a)
 		return true
 	}
@@ -83,7 +91,7 @@ func withoutTag(list string) (others []string, had bool) {
 	return others, len(others) < len(all)
 }
 
-// saveOwnTags removes the tag from the tags that a call gives a guest. A page that is out of date also sends it for a kept guest.
+// saveOwnTags removes the bin's tag from the tags that a call sets. An outdated page also sends it for a kept guest.
 func saveOwnTags(r *http.Request, c call.Call) {
 	others, had := withoutTag(c.Params.Get("tags"))
 	if _, one := guestIn(c); had && (one || listsGuests(c)) {

@@ -54,7 +54,10 @@ func NewCallers(c CallersConfig) *Callers {
 	if c.Accepted == nil {
 		c.Accepted = func(context.Context) {}
 	}
-	return &Callers{host: c.Host, transport: c.Transport, clients: c.Clients, accept: c.Accepted, now: c.Now, readers: make(map[[sha256.Size]byte]time.Time)}
+	return &Callers{
+		host: c.Host, transport: c.Transport, clients: c.Clients, accept: c.Accepted, now: c.Now,
+		readers: make(map[[sha256.Size]byte]time.Time),
+	}
 }
 
 // readerFor is how long a reader stays authenticated without asking the host again: tools poll their tasks

@@ -81,7 +81,8 @@ func (c *Callers) checkCredential(ctx context.Context, who credential, write boo
 	if err != nil {
 		return err
 	}
-	if got.status != want || write && got.reason != "Method '"+method+" "+path+"' not implemented" {
+	wrongReason := write && got.reason != "Method '"+method+" "+path+"' not implemented"
+	if got.status != want || wrongReason {
 		return fmt.Errorf("can't authenticate the client with the host: it answered %q", got)
 	}
 	return nil

@@ -55,6 +55,7 @@ func needsOf(c call.Call, in op.Intent) ([]need, error) {
 	if len(part) < 3 || part[0] != "nodes" {
 		return nil, errUnknownNeeds
 	}
+	namesVolume := len(part) > 5 && part[4] == "content"
 	switch kind := part[2]; {
 	case kind == "qemu" || kind == "lxc":
 		needs, err := guestNeeds(c.Method, part[3:], in)
@@ -63,8 +64,11 @@ func needsOf(c call.Call, in op.Intent) ([]need, error) {
 		}
 		return needs, err
 	case kind == "vzdump" && in.Target.Guest != nil:
-		return []need{needAny("/vms/"+strconv.Itoa(in.Target.Guest.VMID), "VM.Backup"), needAny("/storage/"+in.Params.Storage, "Datastore.AllocateSpace")}, nil
-	case kind == "storage" && len(part) > 5 && part[4] == "content" && c.Method == "DELETE":
+		return []need{
+			needOnGuest(in.Target.Guest.VMID, "VM.Backup"),
+			needAny("/storage/"+in.Params.Storage, "Datastore.AllocateSpace"),
+		}, nil
+	case kind == "storage" && namesVolume && c.Method == "DELETE":
 		return []need{volumeNeed(in.Target.Volume)}, nil
 	case kind == "disks" && len(part) == 5 && c.Method == "DELETE":
 		needs := []need{needAny("/", "Sys.Modify")}
@@ -86,6 +90,7 @@ func guestNeeds(method string, below []string, in op.Intent) ([]need, error) {
 		return restoreNeeds(in)
 	}
 	guest := "/vms/" + below[0]
+	isRollback := len(below) == 4 && below[1] == "snapshot" && below[3] == "rollback"
 	switch call := method + " " + strings.Join(below[1:], "/"); {
 	case call == "DELETE ":
 		return []need{needAny(guest, "VM.Allocate")}, nil
@@ -93,7 +98,7 @@ func guestNeeds(method string, below []string, in op.Intent) ([]need, error) {
 		return []need{needAny(guest, "VM.Config.Disk")}, nil
 	case strings.HasPrefix(call, "POST status/"):
 		return []need{needAny(guest, "VM.PowerMgmt")}, nil
-	case len(below) == 4 && below[1] == "snapshot" && below[3] == "rollback" && method == "POST":
+	case isRollback && method == "POST":
 		return []need{needAny(guest, "VM.Snapshot", "VM.Snapshot.Rollback")}, nil
 	case len(below) == 3 && below[1] == "snapshot" && method == "DELETE":
 		return []need{needAny(guest, "VM.Snapshot")}, nil

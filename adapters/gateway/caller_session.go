@@ -48,14 +48,16 @@ func (r SessionResponse) Text() string {
 // errNotSent means that no connection to the host was made.
 var errNotSent = errors.New("the host could not be reached")
 
-// Do sends a request once, without following redirects. After any error but ErrNotSent, the host may have got it.
+// Do sends a request once, without following redirects. After any error but errNotSent, the host may have received it.
 func (s Session) Do(ctx context.Context, r op.Request) (SessionResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }})
-	u, body := *s.callers.host, ""
-	if u.Path = apiRoot + r.Path; r.Method == http.MethodPost || r.Method == http.MethodPut {
+	u := *s.callers.host
+	u.Path = apiRoot + r.Path
+	body := ""
+	if r.Method == http.MethodPost || r.Method == http.MethodPut {
 		body = r.Query // the host limits and logs queries
 	} else {
 		u.RawQuery = r.Query

@@ -12,7 +12,7 @@ import (
 )
 
 // colleaguesTasks returns the tasks that a person sees in addition to those listed: the ones that wait for approval, or have put a
-// guest into the recycle bin, whoever ordered them. The person must be allowed to audit the target.
+// guest into the recycle bin, from any client. The person must be allowed to audit the target.
 func (g *Gateway) colleaguesTasks(r *http.Request, c call.Call, who Caller, node string, listed []orders.Task) []orders.Task {
 	if !fromBrowser(r) {
 		return nil
@@ -20,8 +20,10 @@ func (g *Gateway) colleaguesTasks(r *http.Request, c call.Call, who Caller, node
 	ctx := r.Context()
 	tasks, err := g.cfg.Orders.Noteworthy(ctx, func(o *client.Order) bool {
 		u, err := ParseUPID(o.UPID)
-		return err == nil && (node == "" || u.Node == node) && (!c.Params.Has("vmid") || u.ID == c.Params.Get("vmid")) &&
-			!slices.ContainsFunc(listed, func(t orders.Task) bool { return t.Order.UPID == o.UPID })
+		if err != nil || !inScope(c, node, u) {
+			return false
+		}
+		return !slices.ContainsFunc(listed, func(t orders.Task) bool { return t.Order.UPID == o.UPID })
 	})
 	tasks = slices.DeleteFunc(tasks, func(t orders.Task) bool {
 		audits := false

@@ -46,7 +46,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 		ReplyError(w, c.Format, http.StatusInternalServerError, later.Why, nil)
 		return
 	case err != nil:
-		ReplyError(w, c.Format, http.StatusInternalServerError, "the guest can't be read: "+err.Error()+"; nothing was done, try again", nil)
+		replyTryAgain(w, c, "the guest can't be read", err)
 		return
 	case removesDisk(c, l.Seen.Volume):
 		v.Intent = op.Intent{Class: op.VolumeDelete, Target: op.Target{Node: l.Seen.Node, Volume: l.Seen.Volume.ID}}
@@ -78,7 +78,7 @@ func (g *Gateway) passIf(w http.ResponseWriter, r *http.Request, c call.Call, v 
 	defer cancel()
 	err = g.cfg.Engine.WhileIdle(ctx, destroy, func() { g.forwardRemoval(w, r, c, v, l) })
 	if err != nil {
-		ReplyError(w, c.Format, http.StatusInternalServerError, "the protection can't be removed now: "+err.Error()+"; nothing was done, try again", nil)
+		replyTryAgain(w, c, "the protection can't be removed now", err)
 	}
 }
 
@@ -98,7 +98,7 @@ var unusedDisk = regexp.MustCompile(`^unused[0-9]+$`)
 // answer is lost, a later protection or disk of that name doesn't count as the client's.
 func (g *Gateway) forwardRemoval(w http.ResponseWriter, r *http.Request, c call.Call, v call.Verdict, l orders.Evidence) {
 	if err := g.cfg.Harmless.GiveUp(r.Context(), l); err != nil {
-		ReplyError(w, c.Format, http.StatusInternalServerError, "writ can't record what the client removes: "+err.Error()+"; nothing was done, try again", nil)
+		replyTryAgain(w, c, "writ can't record what the client removes", err)
 		return
 	}
 	g.forwardWrite(w, r, c, v, func(a HostAnswer) { //nolint:contextcheck // it is in the request
@@ -110,7 +110,8 @@ func (g *Gateway) forwardRemoval(w http.ResponseWriter, r *http.Request, c call.
 		ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 		defer cancel()
 		if err := g.cfg.Harmless.TakeBack(ctx, l); err != nil {
-			g.cfg.Log.Warn("a client can't remove its own protection or disks later: they aren't on record", "client", l.Client, "vmid", l.Seen.VMID, "err", err)
+			g.cfg.Log.Warn("a client can't remove its own protection or disks later: they aren't on record",
+				"client", l.Client, "vmid", l.Seen.VMID, "err", err)
 		}
 	})
 }
@@ -119,7 +120,8 @@ func (g *Gateway) noteProtection(ctx context.Context, l orders.Evidence) {
 	ctx, cancel := context.WithTimeout(ctx, recordTime)
 	defer cancel()
 	if err := g.cfg.Harmless.Protected(ctx, l); err != nil {
-		g.cfg.Log.Warn("a client can't take off its protection of a guest later: it isn't on record", "client", l.Client, "vmid", l.Seen.VMID, "err", err)
+		g.cfg.Log.Warn("a client can't take off its protection of a guest later: it isn't on record",
+			"client", l.Client, "vmid", l.Seen.VMID, "err", err)
 	}
 }
 

@@ -31,7 +31,7 @@ func (g *Gateway) judge(w http.ResponseWriter, r *http.Request, c call.Call) (ca
 	case errors.As(err, &no):
 		ReplyError(w, c.Format, no.Status, no.Text, nil)
 	case err != nil:
-		ReplyError(w, c.Format, http.StatusInternalServerError, "writ can't see what this call changes: "+err.Error()+"; nothing was done, try again", nil)
+		replyTryAgain(w, c, "writ can't see what this call changes", err)
 	}
 	return v, err == nil
 }

@@ -38,7 +38,8 @@ func (g *Gateway) refuseLockout(w http.ResponseWriter, r *http.Request, c call.C
 		refuseCaller(w, c, err)
 	case len(closed) > 0:
 		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf(
-			"the firewall would close writ's ports on node %s, and lock you out. First add and enable these rules at the top of Datacenter > Firewall: %s",
+			"the firewall would close writ's ports on node %s, and lock you out. "+
+				"First add and enable these rules at the top of Datacenter > Firewall: %s",
 			node, strings.Join(firewall.AcceptRules(closed), "; "))})
 	default:
 		return false
@@ -49,7 +50,8 @@ func (g *Gateway) refuseLockout(w http.ResponseWriter, r *http.Request, c call.C
 // mayClosePorts reports whether a call can make the node's firewall close ports, whatever the present options are. So turning the
 // firewall off never waits for a read.
 func mayClosePorts(c call.Call, node string) bool {
-	return slices.ContainsFunc([]firewall.Options{{}, {Enable: "1", PolicyIn: "ACCEPT"}, {Enable: "1", NodeEnable: "0"}}, func(o firewall.Options) bool {
+	possible := []firewall.Options{{}, {Enable: "1", PolicyIn: "ACCEPT"}, {Enable: "1", NodeEnable: "0"}}
+	return slices.ContainsFunc(possible, func(o firewall.Options) bool {
 		return optionsAfter(c, node, o).ClosesPorts()
 	})
 }

@@ -174,6 +174,11 @@ func refuseCaller(w http.ResponseWriter, c call.Call, err error) {
 	ReplyError(w, c.Format, http.StatusInternalServerError, err.Error()+"; nothing was done", nil)
 }
 
+// replyTryAgain answers a call that failed before the host received it.
+func replyTryAgain(w http.ResponseWriter, c call.Call, what string, err error) {
+	ReplyError(w, c.Format, http.StatusInternalServerError, what+": "+err.Error()+"; nothing was done, try again", nil)
+}
+
 // orderTime is the timeout for preparing an order.
 const orderTime = 2 * time.Minute
 
@@ -255,11 +260,13 @@ func (g *Gateway) checkRights(r *http.Request, c call.Call, in *op.Intent) error
 	storages, lacking, err := g.cfg.ArchiveStorages(r.Context(), in.Target.Node, in.Params.Archive)
 	if err != nil || len(storages) == 0 {
 		g.cfg.Log.Warn("the storages in a backup can't be read", "archive", in.Params.Archive, "err", err)
-		return &Refusal{Status: http.StatusBadRequest, Text: "choose a storage for the restore: the backup doesn't say where its disks were"}
+		const why = "choose a storage for the restore: the backup doesn't say where its disks were"
+		return &Refusal{Status: http.StatusBadRequest, Text: why}
 	}
 	if len(lacking) > 0 {
 		return &Refusal{Status: http.StatusBadRequest, Text: fmt.Sprintf(
-			"choose a storage for the restore: disks in the backup were on %s, which node %s doesn't have any more", strings.Join(lacking, ", "), in.Target.Node)}
+			"choose a storage for the restore: disks in the backup were on %s, which node %s doesn't have any more",
+			strings.Join(lacking, ", "), in.Target.Node)}
 	}
 	for _, storage := range storages {
 		there := in.Clone()
@@ -281,14 +288,13 @@ func aboutTarget(v call.Verdict, text string) map[string]string {
 
 // replyGuestMissing answers with the host's own error for a missing guest, which tools recognise.
 func (g *Gateway) replyGuestMissing(w http.ResponseWriter, r *http.Request, c call.Call, at op.Target) {
-	read := r.Clone(r.Context())
-	read.Method, read.Body, read.ContentLength = http.MethodGet, http.NoBody, 0
-	read.Header.Del("Content-Type")
+	read := asRead(r)
 	root := "/api2/json"
 	if c.Format == call.ExtJS {
 		root = "/api2/extjs"
 	}
-	read.URL.Path, read.URL.RawPath, read.URL.RawQuery = fmt.Sprintf("%s/nodes/%s/%s/%d/config", root, at.Node, at.Guest.Type, at.Guest.VMID), "", ""
+	read.URL.Path = fmt.Sprintf("%s/nodes/%s/%s/%d/config", root, at.Node, at.Guest.Type, at.Guest.VMID)
+	read.URL.RawPath, read.URL.RawQuery = "", ""
 	a := g.readHost(read)
 	if !failed(a) {
 		ReplyError(w, c.Format, http.StatusInternalServerError, "the guest changed meanwhile: nothing was done, try again", nil)
@@ -299,6 +305,16 @@ func (g *Gateway) replyGuestMissing(w http.ResponseWriter, r *http.Request, c ca
 	answer := beginResponse(w, a.Status, a.Reason)
 	_, _ = answer.Write(a.Body) // if that fails the client has gone
 	_ = answer.Close()
+}
+
+// asRead returns a copy of a request as a GET without a body.
+func asRead(r *http.Request) *http.Request {
+	read := r.Clone(r.Context())
+	read.Method = http.MethodGet
+	read.Body = http.NoBody
+	read.ContentLength = 0
+	read.Header.Del("Content-Type")
+	return read
 }
 
 // readHost sends a read to the host and returns the answer, without passing it to the client.

@@ -120,9 +120,11 @@ func (l *lentCredential) Send(ctx context.Context, r op.Request) (upid string, e
 	if l.ended {
 		return "", host.Unreached(errCallerLeft)
 	}
-	if l.answer, err = l.session.Do(ctx, r); errors.Is(err, errNotSent) {
+	l.answer, err = l.session.Do(ctx, r)
+	if errors.Is(err, errNotSent) {
 		return "", host.Unreached(err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return "", err
 	}
 	if err := errorIn(r, l.answer); err != nil {
@@ -145,11 +147,13 @@ func errorIn(r op.Request, a SessionResponse) error {
 		text += fmt.Sprintf("; %s: %s", name, strings.TrimSpace(a.Errors[name]))
 	}
 	err := errors.New(text)
+	lacksRights := a.Status == http.StatusUnauthorized || (a.FromAPI && a.Status == http.StatusForbidden)
+	hasBadParams := a.FromAPI && a.Status == http.StatusBadRequest && len(a.Errors) > 0
+	mayHaveWrittenSome := strings.HasSuffix(r.Path, "/config")
 	switch {
 	case a.Status == Unreachable:
 		return host.Unreached(err)
-	case a.Status == http.StatusUnauthorized, a.FromAPI && a.Status == http.StatusForbidden,
-		a.FromAPI && a.Status == http.StatusBadRequest && len(a.Errors) > 0 && !strings.HasSuffix(r.Path, "/config"):
+	case lacksRights, hasBadParams && !mayHaveWrittenSome:
 		return host.Definite(err)
 	case !a.FromAPI || a.Status > http.StatusNotImplemented:
 		return err

@@ -21,7 +21,8 @@ import (
 func (g *Gateway) keep(w http.ResponseWriter, r *http.Request, c call.Call) bool {
 	at, one := guestIn(c)
 	starts := c.Method == http.MethodPost && strings.HasSuffix(c.Path, "/status/start")
-	if !one || !starts && !unprotects(c) {
+	keeps := starts || unprotects(c)
+	if !one || !keeps {
 		return false
 	}
 	x := g.recycled(r.Context())[at.Guest.VMID]
@@ -43,7 +44,8 @@ func (g *Gateway) keep(w http.ResponseWriter, r *http.Request, c call.Call) bool
 	// Tools send protection=0 with other changes, and don't mean to keep anything.
 	if !isPerson(r, who) || !onlyUnprotects(c) {
 		g.refuse(w, r, c, call.Verdict{
-			Why: fmt.Sprintf("protection: %s is in the recycle bin: keep it first (writ keep --%s %d)", x.Name(), at.Guest.Type, at.Guest.VMID),
+			Why: fmt.Sprintf("protection: %s is in the recycle bin: keep it first (writ keep --%s %d)",
+				x.Name(), at.Guest.Type, at.Guest.VMID),
 		})
 		return true
 	}
@@ -55,7 +57,8 @@ func (g *Gateway) keep(w http.ResponseWriter, r *http.Request, c call.Call) bool
 	case err != nil:
 		ReplyError(w, c.Format, http.StatusInternalServerError, err.Error(), nil)
 	case protected != "":
-		ReplyError(w, c.Format, http.StatusBadRequest, x.Name()+" was kept, and won't be destroyed. But it is still protected: "+protected, nil)
+		why := x.Name() + " was kept, and won't be destroyed. But it is still protected: " + protected
+		ReplyError(w, c.Format, http.StatusBadRequest, why, nil)
 	default:
 		ReplyData(w, c.Format, nil)
 	}
@@ -94,7 +97,9 @@ func unprotects(c call.Call) bool {
 // onlyUnprotects reports whether such a call changes nothing else.
 func onlyUnprotects(c call.Call) bool {
 	for name := range c.Params {
-		if !slices.Contains([]string{"protection", "digest", "background_delay"}, name) && (name != "delete" || c.Params.Get(name) != "protection") {
+		changesNothingElse := slices.Contains([]string{"protection", "digest", "background_delay"}, name)
+		deletesProtection := name == "delete" && c.Params.Get(name) == "protection"
+		if !changesNothingElse && !deletesProtection {
 			return false
 		}
 	}

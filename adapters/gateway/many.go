@@ -81,7 +81,9 @@ func (g *Gateway) orderMany(w http.ResponseWriter, r *http.Request, c call.Call,
 	case len(passing) > 0:
 		// The client follows the task that waits for approval. The host's own task is in the list next to it.
 		if a := g.passSome(&discardedResponse{header: make(http.Header)}, r, c, passing); taskOf(a) == "" {
-			why := fmt.Sprintf("Proxmox VE returned no task for the guests %v, which need no approval: check whether they are running. The other guests wait for approval", passing)
+			why := fmt.Sprintf("Proxmox VE returned no task for the guests %v, which need no approval: "+
+				"check whether they are running. The other guests wait for approval",
+				passing)
 			ReplyError(w, c.Format, http.StatusBadRequest, why, map[string]string{"vms": why})
 			return
 		}
@@ -137,7 +139,9 @@ func (g *Gateway) sharedUPID(ctx context.Context, name string, upids []string) s
 }
 
 // orderOne makes the order for one guest. It returns no task if the guest needs no approval.
-func (g *Gateway) orderOne(ctx context.Context, r *http.Request, who Caller, by orders.Caller, v call.Verdict, vmid int) (upid string, _ error) {
+func (g *Gateway) orderOne(
+	ctx context.Context, r *http.Request, who Caller, by orders.Caller, v call.Verdict, vmid int,
+) (upid string, _ error) {
 	if err := g.cfg.Callers.MayOnGuest(ctx, r, vmid, "VM.PowerMgmt"); err != nil {
 		return "", err
 	}
@@ -181,7 +185,9 @@ func (s sharedOrders) upid() string {
 	if err != nil {
 		return s[0].Order.UPID
 	}
-	u.Type, u.ID, u.PStart = sharedType, "", 0
+	u.Type = sharedType
+	u.ID = ""
+	u.PStart = 0
 	if t := s[0].Order.Intent.Target; t.Volume != "" {
 		u.Type, u.ID = pruneType, t.Storage()
 	}
@@ -200,7 +206,8 @@ func (s sharedOrders) task() orders.Task {
 			failed++
 		}
 		if one.Waits != "" {
-			if waiting++; waiting == 1 {
+			waiting++
+			if waiting == 1 {
 				t.Waits = one.Waits
 			}
 		}

@@ -54,7 +54,7 @@ func (g *Gateway) nextID(w http.ResponseWriter, r *http.Request, c call.Call) {
 		g.passRefusal(w, r, first)
 		return
 	}
-	highest, asked, usedBefore := 0, 0, 0
+	var highest, asked, usedBefore int
 	for ; asked < mostTried && usedBefore < mostUsedBefore; vmid++ {
 		had, err := g.wasUsed(r.Context(), vmid)
 		if err != nil {
@@ -125,7 +125,8 @@ func numberIn(a HostAnswer) (int, bool) {
 // highestID returns the upper limit of the VMIDs that the host proposes, or the default if the client may not read it.
 func (g *Gateway) highestID(r *http.Request) int {
 	options := r.Clone(r.Context())
-	options.URL.Path, options.URL.RawPath, options.URL.RawQuery = "/api2/json/cluster/options", "", ""
+	options.URL.Path = "/api2/json/cluster/options"
+	options.URL.RawPath, options.URL.RawQuery = "", ""
 	var answer struct {
 		Data struct {
 			NextID struct {

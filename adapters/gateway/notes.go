@@ -20,7 +20,8 @@ const (
 )
 
 // hintForm also matches the line ends that browsers send.
-var hintForm = regexp.MustCompile(`(?m)^\*(?:waiting for approval|in the recycle bin): [^\r\n]* \(added by writ, not saved\)\*(?:\r?\n){0,2}`)
+var hintForm = regexp.MustCompile(
+	`(?m)^\*(?:waiting for approval|in the recycle bin): [^\r\n]* \(added by writ, not saved\)\*(?:\r?\n){0,2}`)
 
 // hints returns the texts for the notes in an answer to the host's page, if any.
 func (g *Gateway) hints(r *http.Request, c call.Call) []string {

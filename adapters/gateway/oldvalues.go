@@ -113,7 +113,9 @@ func readDiskAndReceiver(ctx context.Context, s Session, c op.Call) (digest stri
 	}
 	// The text must not change, and an older guest can gain a uid at any time. A container with a creation time has had its uid
 	// from the start. A machine has its UUID and generation id instead.
-	if uid, rtime := registrationIn(to["meta"]); to["rootfs"] != "" && strings.Contains(to["meta"], "ctime=") {
+	isContainer := to["rootfs"] != ""
+	if isContainer && strings.Contains(to["meta"], "ctime=") {
+		uid, rtime := registrationIn(to["meta"])
 		identity = append(identity, fmt.Sprintf("uid=%s rtime=%d", uid, rtime))
 	}
 	c.Old.Set(disk, from[disk])

@@ -138,7 +138,10 @@ func (g *Gateway) forwardWrite(w http.ResponseWriter, r *http.Request, c call.Ca
 }
 
 // forwardIdentityChange forwards a change of a guest's identity, and calls changed with the resulting task.
-func (g *Gateway) forwardIdentityChange(w http.ResponseWriter, r *http.Request, c call.Call, changed func(ctx context.Context, upid string), then func(HostAnswer)) {
+func (g *Gateway) forwardIdentityChange(
+	w http.ResponseWriter, r *http.Request, c call.Call, changed func(ctx context.Context, upid string),
+	then func(HostAnswer),
+) {
 	settle := func(upid string) {
 		ctx, cancel := context.WithTimeout(r.Context(), recordTime)
 		defer cancel()

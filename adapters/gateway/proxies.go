@@ -27,7 +27,11 @@ func withForwarded(r *http.Request, proxies []netip.Prefix) *http.Request {
 		own = parseAddress(local.String())
 	}
 	trusted := func(a netip.Addr) bool {
-		return a.IsValid() && (a.IsLoopback() || a == own || slices.ContainsFunc(proxies, func(p netip.Prefix) bool { return p.Contains(a) }))
+		if !a.IsValid() {
+			return false
+		}
+		isLocal := a.IsLoopback() || a == own
+		return isLocal || slices.ContainsFunc(proxies, func(p netip.Prefix) bool { return p.Contains(a) })
 	}
 	// Each proxy appends the address that it sees. Everything before the last untrusted one is the client's own text.
 	var client netip.Addr

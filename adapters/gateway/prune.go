@@ -30,7 +30,9 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 		return
 	case len(all) > signedop.MaxBatch:
 		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf(
-			"prune-backups: it would delete %d backups, and people can approve %d at once: prune one guest (vmid), or keep more at first", len(all), signedop.MaxBatch)})
+			"prune-backups: it would delete %d backups, and people can approve %d at once: "+
+				"prune one guest (vmid), or keep more at first",
+			len(all), signedop.MaxBatch)})
 		return
 	case len(all) == 0:
 		// The client expects a task. This one deletes nothing, even if a backup was made since the preview.
@@ -57,7 +59,8 @@ func (g *Gateway) prune(w http.ResponseWriter, r *http.Request, c call.Call, v c
 	orders.Wait()
 	if reasons = slices.DeleteFunc(reasons, func(s string) bool { return s == "" }); len(reasons) > 0 {
 		// A task for the others would end with OK, although these backups stay.
-		g.refuse(w, r, c, call.Verdict{Why: fmt.Sprintf("%d of %d backups can't be deleted; any others were requested. %s", len(reasons), len(all), reasons[0])})
+		why := fmt.Sprintf("%d of %d backups can't be deleted; any others were requested. %s", len(reasons), len(all), reasons[0])
+		g.refuse(w, r, c, call.Verdict{Why: why})
 		return
 	}
 	ReplyData(w, c.Format, g.sharedUPID(ctx, who.Client, upids))

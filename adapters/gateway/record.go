@@ -49,7 +49,7 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 	}
 	ended, err := g.cfg.Record.Begin(r.Context(), callRecord(r, c, who, old))
 	if err != nil {
-		ReplyError(w, c.Format, http.StatusInternalServerError, "writ can't record this change: "+err.Error()+"; nothing was done, try again", nil)
+		replyTryAgain(w, c, "writ can't record this change", err)
 		return
 	}
 	var result change.Result // without a status: if the client disconnects, the host may still carry out the call
@@ -68,7 +68,10 @@ func (g *Gateway) pass(w http.ResponseWriter, r *http.Request, c call.Call, then
 
 func callRecord(r *http.Request, c call.Call, who Caller, old map[string]string) change.Call {
 	user, token, _ := strings.Cut(who.AuthID, "!")
-	of := change.Call{User: user, Token: token, Address: addressOf(r), ForwardedFor: forwardedFor(r), Method: c.Method, Path: c.Path, Params: c.Recorded(old)}
+	of := change.Call{
+		User: user, Token: token, Address: addressOf(r), ForwardedFor: forwardedFor(r), Method: c.Method, Path: c.Path,
+		Params: c.Recorded(old),
+	}
 	if strings.HasSuffix(c.Path, "/config") {
 		of.Name = cmp.Or(old["name"], old["hostname"])
 	}
@@ -92,7 +95,8 @@ func resultOf(a HostAnswer) change.Result {
 		Success *int        `json:"success"`
 		Status  json.Number `json:"status"`
 	}
-	if a.Status == http.StatusOK && json.Unmarshal(a.Body, &extjs) == nil && extjs.Success != nil && *extjs.Success == 0 {
+	parsed := a.Status == http.StatusOK && json.Unmarshal(a.Body, &extjs) == nil
+	if parsed && extjs.Success != nil && *extjs.Success == 0 {
 		a.Status = http.StatusInternalServerError
 		if status, err := extjs.Status.Int64(); err == nil {
 			a.Status = int(status)
@@ -112,9 +116,7 @@ func (g *Gateway) settings(r *http.Request, c call.Call) map[string]string {
 // readSettings returns what a GET of a path shows the sender of a request. The path may have a query. If the host refuses, the
 // error is a *Refusal.
 func (g *Gateway) readSettings(r *http.Request, path string) (map[string]string, error) {
-	read := r.Clone(r.Context())
-	read.Method, read.Body, read.ContentLength = http.MethodGet, http.NoBody, 0
-	read.Header.Del("Content-Type")
+	read := asRead(r)
 	read.URL.RawPath = ""
 	read.URL.Path, read.URL.RawQuery, _ = strings.Cut("/api2/json"+path, "?")
 	var answer struct {

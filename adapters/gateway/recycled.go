@@ -42,7 +42,8 @@ func (g *Gateway) recycled(ctx context.Context) map[int]*bin.Guest {
 func removedBy(all map[int]*bin.Guest, who Caller) map[int]bool {
 	removed, token := make(map[int]bool), strings.Contains(who.AuthID, "!")
 	for vmid, x := range all {
-		if x.RemovedBy == who.Client && (token || x.RemovedByTool) && x.Removed() {
+		byProgram := token || x.RemovedByTool
+		if x.RemovedBy == who.Client && byProgram && x.Removed() {
 			removed[vmid] = true
 		}
 	}
@@ -62,11 +63,13 @@ func (g *Gateway) hideRemoved(w http.ResponseWriter, r *http.Request, c call.Cal
 	} else if c.Reads() && c.Path == "/cluster/nextid" {
 		vmid, _ = strconv.Atoi(c.Params.Get("vmid"))
 	}
-	if vmid == 0 && !list || fromBrowser(r) {
+	aboutGuests := list || vmid != 0
+	if !aboutGuests || fromBrowser(r) {
 		return false
 	}
 	all := g.recycled(r.Context())
-	if len(all) == 0 || !list && all[vmid] == nil {
+	mayShowRemoved := list || all[vmid] != nil
+	if len(all) == 0 || !mayShowRemoved {
 		return false
 	}
 	who, err := g.cfg.Callers.Identify(r.Context(), r)
@@ -98,7 +101,11 @@ func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Cal
 		return false
 	}
 	x := g.recycled(r.Context())[at.Guest.VMID]
-	if x == nil || x.State == bin.StateStranded && x.MarkedAt.IsZero() {
+	if x == nil {
+		return false
+	}
+	neverMarked := x.State == bin.StateStranded && x.MarkedAt.IsZero()
+	if neverMarked {
 		return false
 	}
 	if err := g.cfg.Callers.MayOnGuest(r.Context(), r, at.Guest.VMID, "VM.Clone"); err != nil {
@@ -109,7 +116,8 @@ func (g *Gateway) refuseClone(w http.ResponseWriter, r *http.Request, c call.Cal
 	if x.State == bin.StateLeaving {
 		fix = "it was kept, so try again once it has left (writ bin ls)"
 	}
-	g.refuse(w, r, c, call.Verdict{Why: x.Name() + " is in the recycle bin, and a clone would inherit its protection and the line in its notes: " + fix})
+	why := x.Name() + " is in the recycle bin, and a clone would inherit its protection and the line in its notes: " + fix
+	g.refuse(w, r, c, call.Verdict{Why: why})
 	return true
 }
 
@@ -129,17 +137,19 @@ func (g *Gateway) freeNumber(w http.ResponseWriter, r *http.Request, c call.Call
 // guestIn returns the guest that a call is about.
 func guestIn(c call.Call) (op.Target, bool) {
 	part := strings.Split(c.Path, "/")
-	if len(part) < 5 || part[1] != "nodes" || part[3] != string(op.QEMU) && part[3] != string(op.LXC) {
+	if len(part) < 5 || part[1] != "nodes" || !isGuestType(part[3]) {
 		return op.Target{}, false
 	}
 	vmid, err := strconv.Atoi(part[4])
 	return op.Target{Node: part[2], Guest: &op.Guest{Type: op.GuestType(part[3]), VMID: vmid}}, err == nil
 }
 
+func isGuestType(name string) bool { return name == string(op.QEMU) || name == string(op.LXC) }
+
 // listsGuests reports whether a call lists the guests of a node.
 func listsGuests(c call.Call) bool {
 	part := strings.Split(c.Path, "/")
-	return len(part) == 4 && part[1] == "nodes" && (part[3] == string(op.QEMU) || part[3] == string(op.LXC))
+	return len(part) == 4 && part[1] == "nodes" && isGuestType(part[3])
 }
 
 // replyRemoved answers with the host's error for a missing guest. Tools recognise its words, which ReplyError would change.

@@ -42,7 +42,9 @@ func (g *Gateway) recordingRefusals(w http.ResponseWriter, r *http.Request, c ca
 
 func (g *Gateway) recordRefusal(r *http.Request, c call.Call, status int, why string) {
 	if c.Path == "" {
-		c.Method, c.Path, why = text.Shorten(r.Method, maxRefusedText), strings.TrimPrefix(r.URL.Path, "/api2/json"), unparsed
+		c.Method = text.Shorten(r.Method, maxRefusedText)
+		c.Path = strings.TrimPrefix(r.URL.Path, "/api2/json")
+		why = unparsed
 	}
 	if status == http.StatusUnauthorized {
 		g.recordSignIn(r, c, claimedUser(r), why)
@@ -62,14 +64,16 @@ func (g *Gateway) recordRefusal(r *http.Request, c call.Call, status int, why st
 // refusalRecorder returns a function that records a refusal of a known caller. It may be called after the request has ended.
 func (g *Gateway) refusalRecorder(r *http.Request, c call.Call, who Caller, status int) func(why string) {
 	of := callRecord(r, c, who, nil)
-	of.Path, of.Params = text.Shorten(of.Path, maxRefusedText), of.Params[:min(len(of.Params), maxRefusedParams)]
+	of.Path = text.Shorten(of.Path, maxRefusedText)
+	of.Params = of.Params[:min(len(of.Params), maxRefusedParams)]
 	for _, p := range of.Params {
 		if p.Value != nil {
 			*p.Value = text.Shorten(*p.Value, maxRefusedText)
 		}
 	}
 	return func(why string) {
-		g.cfg.Record.Refuse(change.Refusal{Call: of, Status: status, Reason: text.Shorten(nonces.ReplaceAllString(why, "$1…"), maxRefusedReason)})
+		reason := text.Shorten(nonces.ReplaceAllString(why, "$1…"), maxRefusedReason)
+		g.cfg.Record.Refuse(change.Refusal{Call: of, Status: status, Reason: reason})
 	}
 }
 

@@ -67,7 +67,9 @@ var errStalled = errors.New("the host stopped in the middle of its response")
 
 type exchangeKey struct{}
 
-func exchangeOf(r *http.Request) *exchange { return r.Context().Value(exchangeKey{}).(*exchange) } //nolint:errcheck,forcetypeassert // set by Pass
+func exchangeOf(r *http.Request) *exchange {
+	return r.Context().Value(exchangeKey{}).(*exchange) //nolint:errcheck,forcetypeassert // set by Pass
+}
 
 // ServeHTTP implements http.Handler.
 func (p *Relay) ServeHTTP(w http.ResponseWriter, r *http.Request) { p.Pass(w, r, nil) }

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// An HostAnswer is a copy of the host's response.
+// A HostAnswer is a copy of the host's response.
 type HostAnswer struct {
 	Status int
 	Reason string

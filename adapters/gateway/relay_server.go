@@ -39,7 +39,7 @@ func NewServer(ctx context.Context, handler http.Handler, conf *tls.Config, log 
 }
 
 // boundBodies removes the read deadline once a request has arrived. net/http keeps reading to detect
-// disconnected clients, and would take an expired deadline for one.
+// disconnected clients, and would mistake an expired deadline for a disconnect.
 func boundBodies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		conn := http.NewResponseController(w)

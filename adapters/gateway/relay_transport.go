@@ -35,15 +35,15 @@ func NewTransport(conf *tls.Config, dial func(ctx context.Context, network, addr
 		}
 		return writeTimeoutConn{conn}, nil
 	}
-	// The host has clients leave after most answers, and a handshake that goes on from an
-	// earlier one costs a fraction.
+	// The host closes most connections after one response, and resuming a TLS session is much cheaper than a full handshake.
 	conf = conf.Clone()
 	conf.ClientSessionCache = tls.NewLRUClientSessionCache(0)
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	transport := func() *http.Transport {
 		return &http.Transport{
-			DialContext: steady, ResponseHeaderTimeout: answerWithin, TLSClientConfig: conf.Clone(), TLSHandshakeTimeout: connectWithin, Protocols: protocols,
+			DialContext: steady, ResponseHeaderTimeout: answerWithin, TLSClientConfig: conf.Clone(),
+			TLSHandshakeTimeout: connectWithin, Protocols: protocols,
 			// Responses are forwarded as they are, compressed or not.
 			DisableCompression:  true,
 			MaxIdleConnsPerHost: keptConnections, IdleConnTimeout: idleFor,

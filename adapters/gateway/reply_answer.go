@@ -36,14 +36,14 @@ func succeed(w http.ResponseWriter, f call.Format, b replyBody) {
 }
 
 // replyBare responds with an error that has a reason phrase but no body, as the host does for 401, 595 and 596.
-// Some tools take such a status with a body for a success.
+// Some tools treat such a status as a success if it has a body.
 func replyBare(w http.ResponseWriter, status int, reason string) {
 	_ = beginResponse(w, status, safeText(reason)).Close()
 }
 
 // ReplyError responds with an error. The text is in the reason phrase, which most tools show, and in the message.
 // errors describes single parameters, if any. On /api2/extjs the HTTP status is 200, and the real one is in
-// the body; a 401 is Bare there too.
+// the body; a 401 has no body there either.
 func ReplyError(w http.ResponseWriter, f call.Format, status int, text string, errors map[string]string) {
 	noteRefusal(w, status, text)
 	if status == http.StatusUnauthorized {

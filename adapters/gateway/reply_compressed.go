@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Compressed returns a writer for Data or List that compresses the response if the client accepts that, as the host does.
+// Compressed returns a writer for ReplyData or replyList that compresses the response if the client accepts that, as the host does.
 func Compressed(w http.ResponseWriter, r *http.Request) http.ResponseWriter {
 	for encoding := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
 		if strings.TrimSpace(encoding) == "gzip" {

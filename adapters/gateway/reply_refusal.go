@@ -2,7 +2,7 @@ package gateway
 
 import "net/http"
 
-// onRefusal returns a writer for which Refuse and NoteRefusal call refused, before the client gets the response.
+// onRefusal returns a writer for which ReplyError and noteRefusal call refused, before the client gets the response.
 func onRefusal(w http.ResponseWriter, refused func(status int, text string)) http.ResponseWriter {
 	return &refusalWriter{w, refused}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// An rawResponse is a response with its own reason phrase, which net/http doesn't support. So it hijacks the
+// A rawResponse is a response with its own reason phrase, which net/http doesn't support. So it hijacks the
 // connection and closes it afterwards, as the host does after an error.
 type rawResponse struct {
 	conn net.Conn

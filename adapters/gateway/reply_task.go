@@ -82,6 +82,7 @@ func replyTaskFile(w http.ResponseWriter, u UPID, lines []string) {
 	}
 	h := w.Header()
 	h.Set("Content-Type", "text/plain")
-	h.Set("Content-Disposition", fmt.Sprintf(`attachment; filename="task-%s-%s-%s.log"`, u.Node, u.Type, u.Start.UTC().Format(time.RFC3339)))
+	name := fmt.Sprintf("task-%s-%s-%s.log", u.Node, u.Type, u.Start.UTC().Format(time.RFC3339))
+	h.Set("Content-Disposition", `attachment; filename="`+name+`"`)
 	_, _ = w.Write([]byte(text.String())) // fails only if the client has disconnected
 }

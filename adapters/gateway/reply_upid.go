@@ -41,7 +41,8 @@ func NewUPID(node, taskType, id, authID string, at time.Time, unique [8]byte) st
 // and time.
 func NewSharedUPID(node, taskType, target, authID string, id uint32, at time.Time, unique [8]byte) string {
 	return UPID{
-		Node: node, PID: sharedPIDs | id>>3, PStart: uint64(binary.BigEndian.Uint32(unique[4:])), Start: at, Type: taskType, ID: target, AuthID: authID,
+		Node: node, PID: sharedPIDs | id>>3, PStart: uint64(binary.BigEndian.Uint32(unique[4:])), Start: at,
+		Type: taskType, ID: target, AuthID: authID,
 	}.String()
 }
 

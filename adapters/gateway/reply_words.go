@@ -7,7 +7,7 @@ import (
 	"github.com/writ-pve/writ/domain/notice"
 )
 
-// successWords are phrases in errors that tools take for a success, with replacements. Longer ones come
+// successWords are phrases in errors that tools mistake for a success, with replacements. Longer ones come
 // first.
 var successWords = []struct {
 	form    *regexp.Regexp
@@ -22,7 +22,7 @@ var successWords = []struct {
 	{regexp.MustCompile(`(?i)already exists`), "is already there"},
 }
 
-// safeText makes a text safe for clients: on one line, and without phrases that tools take for a success. Its times are
+// safeText makes a text safe for clients: on one line, and without phrases that tools mistake for a success. Its times are
 // as people read them.
 func safeText(s string) string {
 	// White space first: a line break in a phrase would hide it from us, but not from tools.

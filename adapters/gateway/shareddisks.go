@@ -31,7 +31,7 @@ func disksIn(volume string) []namedDisk {
 	return slices.Compact(disks)
 }
 
-// disownAttached records that a call gives a guest the disks of another one, before the host gets the call. A client may delete
+// disownAttached records that a call attaches one guest's disks to another, before the host gets the call. A client may delete
 // the unused disks of its own guest as long as they hold nothing new, and the other guest may write to them. It returns false if
 // it has answered.
 func (g *Gateway) disownAttached(w http.ResponseWriter, r *http.Request, c call.Call) bool {

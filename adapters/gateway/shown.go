@@ -22,7 +22,7 @@ func guestParser(c call.Call) func(body []byte) []client.Guest {
 	switch {
 	case c.Path == "/cluster/resources", part[0] == "pools" && len(part) <= 2:
 		return func(body []byte) []client.Guest { return guestsInList(body, "") }
-	case len(part) < 3 || part[0] != "nodes" || part[2] != string(op.QEMU) && part[2] != string(op.LXC):
+	case len(part) < 3 || part[0] != "nodes" || !isGuestType(part[2]):
 		return nil
 	}
 	kind := op.GuestType(part[2])
@@ -93,7 +93,7 @@ func (r rows) guests(all []client.Guest, kind op.GuestType) []client.Guest {
 			g.Type = kind
 		}
 		// New guests have no name there yet.
-		if g.VMID > 0 && g.Name != "" && (g.Type == op.QEMU || g.Type == op.LXC) {
+		if g.VMID > 0 && g.Name != "" && isGuestType(string(g.Type)) {
 			all = append(all, client.Guest{Type: g.Type, VMID: int(g.VMID), Name: g.Name})
 		}
 		all = g.Members.guests(all, kind)

@@ -20,10 +20,15 @@ type taskCall struct {
 	part string // status, log, or nothing
 }
 
+// inNodeTasks reports whether the parts of a path begin with nodes/{node}/tasks.
+func inNodeTasks(part []string) bool {
+	return len(part) >= 3 && part[0] == "nodes" && part[2] == "tasks"
+}
+
 // taskIn returns the task if a call is about one of ours.
 func taskIn(c call.Call) (taskCall, bool) {
 	part := strings.Split(strings.TrimPrefix(c.Path, "/"), "/")
-	if len(part) < 4 || len(part) > 5 || part[0] != "nodes" || part[2] != "tasks" {
+	if !inNodeTasks(part) || len(part) < 4 || len(part) > 5 {
 		return taskCall{}, false
 	}
 	u, err := ParseUPID(part[3])
@@ -36,7 +41,7 @@ func taskIn(c call.Call) (taskCall, bool) {
 // statusOf returns the task whose status a call reads.
 func statusOf(c call.Call) (upid string, ok bool) {
 	part := strings.Split(c.Path, "/")
-	if len(part) != 6 || part[1] != "nodes" || part[3] != "tasks" || part[5] != "status" {
+	if len(part) != 6 || !inNodeTasks(part[1:]) || part[5] != "status" {
 		return "", false
 	}
 	return part[4], true
@@ -56,7 +61,8 @@ func (g *Gateway) showTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 		var known orders.Task
 		known, err = g.findTask(r, who, asked.upid)
 		if errors.Is(err, orders.ErrNoTask) {
-			ReplyError(w, c.Format, http.StatusBadRequest, "Parameter verification failed.", map[string]string{"upid": "writ has no such task"})
+			ReplyError(w, c.Format, http.StatusBadRequest, "Parameter verification failed.",
+				map[string]string{"upid": "writ has no such task"})
 			return
 		}
 		if errors.As(err, &no) {
@@ -147,7 +153,8 @@ func (g *Gateway) stopTask(w http.ResponseWriter, r *http.Request, c call.Call, 
 	}
 	err := g.withdraw(r.Context(), who.Client, asked.upid)
 	if errors.Is(err, orders.ErrNoTask) && asked.upid.AuthID != who.AuthID {
-		err = &orders.RefusedError{Why: "only " + asked.upid.AuthID + " can stop this task here: withdraw its request in writ, with the link in the task's log"}
+		const fix = "withdraw its request in writ, with the link in the task's log"
+		err = &orders.RefusedError{Why: "only " + asked.upid.AuthID + " can stop this task here: " + fix}
 	}
 	var no *orders.RefusedError
 	switch {
@@ -173,7 +180,8 @@ func (g *Gateway) withdraw(ctx context.Context, name string, u UPID) error {
 
 func listsTasks(c call.Call) bool {
 	part := strings.Split(c.Path, "/")
-	return c.Path == "/cluster/tasks" || len(part) == 4 && part[1] == "nodes" && part[3] == "tasks"
+	ofNode := len(part) == 4 && inNodeTasks(part[1:])
+	return c.Path == "/cluster/tasks" || ofNode
 }
 
 // mostListed is the maximum number of our tasks in a list, as for the host's own.
@@ -271,8 +279,11 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 			u, _ = ParseUPID(t.Order.UPID)
 		}
 		ended := t.Phase == orders.Ended
-		if err != nil || node != "" && u.Node != node || c.Params.Has("vmid") && u.ID != c.Params.Get("vmid") ||
-			source == "archive" && !ended || source == "active" && ended {
+		wanted := source != "archive"
+		if ended {
+			wanted = source != "active"
+		}
+		if err != nil || !inScope(c, node, u) || !wanted {
 			continue
 		}
 		row := taskRow{UPID: t.Order.UPID, Node: u.Node, StartTime: u.Start.Unix(), Type: u.Type, ID: u.ID}
@@ -298,6 +309,13 @@ func (g *Gateway) ownRows(r *http.Request, c call.Call) ([]taskRow, error) {
 		rows = append(rows, row)
 	}
 	return rows, nil
+}
+
+// inScope reports whether a task is of the node and guest that a list asks for. An empty node means all nodes.
+func inScope(c call.Call, node string, u UPID) bool {
+	onNode := node == "" || u.Node == node
+	ofGuest := !c.Params.Has("vmid") || u.ID == c.Params.Get("vmid")
+	return onNode && ofGuest
 }
 
 // reword makes a row say more to people than a task of the host could. Tools get the row as it is.

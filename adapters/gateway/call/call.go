@@ -22,7 +22,8 @@ func (c Call) Reads() bool { return c.Method == "GET" }
 
 // Unprotects reports whether a change of a guest's configuration removes its protection.
 func (c Call) Unprotects() bool {
-	return c.lists("delete", "protection") || c.Params.Has("protection") && c.Params.Get("protection") != "1"
+	turnsOff := c.Params.Has("protection") && c.Params.Get("protection") != "1"
+	return turnsOff || c.lists("delete", "protection")
 }
 
 // Params are parameters as the host parses them: repeated ones are lists.
@@ -44,7 +45,8 @@ func (c Call) list(param string) []string { return splitList(c.Params.Get(param)
 
 func splitList(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool {
-		return r != '-' && r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r)
+		isAlphanumeric := unicode.IsLetter(r) || unicode.IsDigit(r)
+		return !isAlphanumeric && r != '-' && r != '_'
 	})
 }
 

@@ -42,7 +42,10 @@ func checkText(s string) error {
 		return errors.New("the value is not UTF-8")
 	}
 	for i := range len(s) {
-		if c := s[i]; c < ' ' && c != '\t' && c != '\n' && c != '\r' || c == 0x7f {
+		c := s[i]
+		isControl := c < ' ' || c == 0x7f
+		isWhiteSpace := c == '\t' || c == '\n' || c == '\r'
+		if isControl && !isWhiteSpace {
 			return errors.New("the value has a control character in it")
 		}
 	}

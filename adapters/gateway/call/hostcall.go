@@ -26,7 +26,9 @@ func (m matched) hostCall(restarted ...int) Verdict {
 		case slices.Contains(m.checkedValues, name):
 			form[name] = m.Params[name]
 		case !MayBeSigned(name) && (name != "command" || !isNodeCommand(m.Params.Get(name))):
-			return refuse("%s: this call needs approval, and its value may be secret, so people can't be shown it: set it in a call of its own", clip(name))
+			return refuse("%s: this call needs approval, and its value may be secret, so people can't be shown it: "+
+				"set it in a call of its own",
+				clip(name))
 		case (name == "content" || name == "nodes") && len(m.Params[name]) == 1: // the page repeats the host's random order
 			form.Set(name, strings.Join(slices.Sorted(strings.SplitSeq(m.Params.Get(name), ",")), ","))
 		default:
@@ -53,10 +55,10 @@ func (m matched) hostCall(restarted ...int) Verdict {
 	return Verdict{Kind: Orders, Intent: in}
 }
 
-// needsPeople is the rule for calls that always need approval.
-func needsPeople(m matched) Verdict { return m.hostCall() }
+// needsApproval is the rule for calls that always need approval.
+func needsApproval(m matched) Verdict { return m.hostCall() }
 
-// pageJobID matches the random id that the host's page gives a new backup job. The repeated call would have another one.
+// pageJobID matches the random id that the host's page generates for a new backup job. The repeated call would have another one.
 var pageJobID = regexp.MustCompile(`^backup-[0-9a-f]{8}-[0-9a-f]{4}$`)
 
 // MayBeSigned reports whether the value of a parameter may be in a host-call, which people read and the ledger keeps.
@@ -67,8 +69,9 @@ func MayBeSigned(name string) bool {
 // plainSettings are left out of the record of changes, because some call has a secret or free text of that name. The host's
 // dialogs for jobs and storages always send them, and show them to everyone who may audit those.
 var plainSettings = []string{
-	"comment", "content", "content-dirs", "domain", "exclude-path", "fingerprint", "fs-name", "mailnotification", "mailto", "monhost", "notes-template",
-	"notification-policy", "notification-target", "pbs-change-detection-mode", "server", "smbversion", "subdir", "target-digest", "username",
+	"comment", "content", "content-dirs", "domain", "exclude-path", "fingerprint", "fs-name", "mailnotification",
+	"mailto", "monhost", "notes-template", "notification-policy", "notification-target", "pbs-change-detection-mode",
+	"server", "smbversion", "subdir", "target-digest", "username",
 }
 
 // cephSettings are the same for the dialog of a Ceph pool.
@@ -98,7 +101,9 @@ func (m matched) orApproved(v Verdict) Verdict {
 		return v
 	}
 	if asked := m.hostCall(); asked.Kind == Orders {
-		v.Kind, v.Intent, v.Why = Orders, asked.Intent, ""
+		v.Kind = Orders
+		v.Intent = asked.Intent
+		v.Why = ""
 	}
 	return v
 }

@@ -79,7 +79,9 @@ func (m matched) template(c op.Class) (class.Kind, class.Request, map[string]str
 
 // fit parses a path with a template such as /nodes/{node}/qemu.
 func fit(template, path string) (map[string]string, bool) {
-	names, parts, values := strings.Split(template, "/"), strings.Split(path, "/"), map[string]string{}
+	names := strings.Split(template, "/")
+	parts := strings.Split(path, "/")
+	values := map[string]string{}
 	for i, name := range names {
 		if i >= len(parts) {
 			return nil, false

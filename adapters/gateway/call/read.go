@@ -20,9 +20,12 @@ func NeedsBody(r *http.Request) bool {
 // HTTPServer.pm#auth_handler).
 func Uploads(r *http.Request) bool {
 	t, err := readTarget(r.RequestURI)
+	if err != nil || r.Method != http.MethodPost || !t.exact {
+		return false
+	}
 	parts := strings.Split(t.path, "/")
-	return err == nil && r.Method == http.MethodPost && t.exact && len(parts) == 6 &&
-		parts[1] == "nodes" && parts[3] == "storage" && parts[5] == "upload"
+	belowStorage := len(parts) == 6 && parts[1] == "nodes" && parts[3] == "storage"
+	return belowStorage && parts[5] == "upload"
 }
 
 // Read parses a request as the host does (pve-http-server AnyEvent.pm). Body is empty unless the

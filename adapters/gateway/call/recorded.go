@@ -80,13 +80,15 @@ func (c Call) Recorded(old map[string]string) []change.Param {
 
 // Changes reports whether a write changes anything. Signing in doesn't, and needs no credential.
 func (c Call) Changes() bool {
-	return !c.Reads() && c.Path != "/access/ticket" && c.Path != "/access/vncticket" && !strings.HasPrefix(c.Path, "/access/openid/")
+	signsIn := c.Path == "/access/ticket" || c.Path == "/access/vncticket" || strings.HasPrefix(c.Path, "/access/openid/")
+	return !c.Reads() && !signsIn
 }
 
 // settingsRows are the calls whose GET returns the values that the write replaces, under the same names.
 var settingsRows = []string{
 	"/nodes/{node}/qemu/{vmid}/config", "/nodes/{node}/lxc/{vmid}/config", "/nodes/{node}/config",
-	"/nodes/{node}/qemu/{vmid}/firewall/options", "/nodes/{node}/lxc/{vmid}/firewall/options", "/nodes/{node}/firewall/options", "/cluster/firewall/options",
+	"/nodes/{node}/qemu/{vmid}/firewall/options", "/nodes/{node}/lxc/{vmid}/firewall/options",
+	"/nodes/{node}/firewall/options", "/cluster/firewall/options",
 	"/nodes/{node}/qemu/{vmid}/firewall/rules/{pos}",
 	"/nodes/{node}/lxc/{vmid}/firewall/rules/{pos}", "/nodes/{node}/firewall/rules/{pos}", "/cluster/firewall/rules/{pos}",
 	"/cluster/options", "/cluster/backup/{id}", "/cluster/ha/resources/{sid}", "/cluster/replication/{id}",

@@ -174,8 +174,10 @@ func (m matched) makes(t op.GuestType, param, node string) Verdict {
 // newDisks reports whether a call that creates a guest also creates all of its disks, and leaves the guest stopped.
 func (m matched) newDisks() bool {
 	for name := range m.Params {
-		volume := mountedVolume(m.Params.Get(name))
-		if driveName.MatchString(name) && volume != "none" && !newDisk.MatchString(volume) && !strings.Contains(m.Params.Get(name), "media=cdrom") {
+		value := m.Params.Get(name)
+		volume := mountedVolume(value)
+		isDisk := driveName.MatchString(name) && volume != "none" && !strings.Contains(value, "media=cdrom")
+		if isDisk && !newDisk.MatchString(volume) {
 			return false
 		}
 	}
@@ -199,7 +201,8 @@ func changesGuest(m matched) Verdict {
 	if m.Unprotects() {
 		all = append(all, orders.Condition{
 			Fact: orders.MayUnprotect,
-			Why:  "protection: others may have protected the guest: remove the protection in a call that changes nothing else, which people can approve",
+			Why: "protection: others may have protected the guest: " +
+				"remove the protection in a call that changes nothing else, which people can approve",
 		})
 	}
 	return m.orApproved(m.passesIf(all...))
@@ -225,7 +228,8 @@ func (m matched) passesIf(all ...orders.Condition) Verdict {
 }
 
 func destroysDisk(m matched, name string) string {
-	return name + ": the disk would be destroyed. To order that: writ request --class volume-delete --node " + m.named["node"] + " " + orders.VolumePlaceholder
+	return name + ": the disk would be destroyed. To order that: writ request --class volume-delete --node " +
+		m.named["node"] + " " + orders.VolumePlaceholder
 }
 
 // deletesDisk returns an objection to deleting a disk. Detaching one is allowed. The same call deletes a detached disk,
@@ -262,13 +266,15 @@ func movesDisk(m matched) Verdict {
 		disk = m.Params.Get("volume") // a container's
 	}
 	return m.passesIf(orders.Condition{
-		Fact: orders.SoleUser, Disk: disk, Why: "delete: the disk is missing, or has another guest's number: leave it out, and the source stays",
+		Fact: orders.SoleUser, Disk: disk,
+		Why: "delete: the disk is missing, or has another guest's number: leave it out, and the source stays",
 	})
 }
 
 // MovesDisk reports whether a call moves a guest's disk to another storage.
 func (c Call) MovesDisk() bool {
-	return (strings.HasSuffix(c.Path, "/move_disk") || strings.HasSuffix(c.Path, "/move_volume")) && c.Params.Has("storage") && !c.Params.Has("target-vmid")
+	moves := strings.HasSuffix(c.Path, "/move_disk") || strings.HasSuffix(c.Path, "/move_volume")
+	return moves && c.Params.Has("storage") && !c.Params.Has("target-vmid")
 }
 
 func deletesSource(m matched) string {

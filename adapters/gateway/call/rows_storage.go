@@ -71,7 +71,7 @@ var storageRows = map[string]rule{
 	"POST /nodes/{node}/storage/{storage}/upload": passes,
 	"POST /nodes/{node}/vzdump":                   backsUp,
 	"POST /storage":                               addsStorage,
-	"DELETE /storage/{storage}":                   needsPeople,
+	"DELETE /storage/{storage}":                   needsApproval,
 	"PUT /storage/{storage}":                      changesStorage,
 }
 
@@ -100,7 +100,8 @@ func deletesVolume(m matched) Verdict {
 	v := asOp(op.VolumeDelete)(m)
 	if made := cloudInitImage.FindStringSubmatch(name); made != nil && v.Kind == Orders {
 		if id, err := vmid(made[1]); err == nil {
-			v.PassesIf = []orders.Condition{{Fact: orders.OwnImage, Node: m.named["node"], Guest: op.Guest{Type: op.QEMU, VMID: id}, Disk: v.Intent.Target.Volume}}
+			guest := op.Guest{Type: op.QEMU, VMID: id}
+			v.PassesIf = []orders.Condition{{Fact: orders.OwnImage, Node: m.named["node"], Guest: guest, Disk: v.Intent.Target.Volume}}
 		}
 	} else if cloudInitFile.MatchString(name) && v.Kind == Orders {
 		v.PassesIf = []orders.Condition{{Fact: orders.RemovedSeed, Node: m.named["node"], Disk: v.Intent.Target.Volume}}
@@ -165,22 +166,28 @@ func (m matched) inItsMode(v Verdict) Verdict {
 		return v
 	}
 	guest := op.Guest{VMID: id} // of a type that only the host knows
-	if v.Why = m.unlikeOffline(); v.Why == "" {
+	v.Why = m.whyNotOrderable()
+	if v.Why == "" {
 		v.Kind = Orders
-		v.Intent = op.Intent{Class: op.BackupOffline, Target: op.Target{Node: m.named["node"], Guest: &guest}, Params: op.Params{Storage: m.Params.Get("storage")}}
+		v.Intent = op.Intent{
+			Class: op.BackupOffline, Target: op.Target{Node: m.named["node"], Guest: &guest},
+			Params: op.Params{Storage: m.Params.Get("storage")},
+		}
 	}
 	v.PassesIf = []orders.Condition{{Fact: orders.Stopped, Guest: guest, Why: cmp.Or(v.Why, why)}}
 	return v
 }
 
-// unlikeOffline returns why a backup in stop mode can't be ordered while its guest is running, or "". An order has the
+// whyNotOrderable returns why a backup in stop mode can't be ordered while its guest is running, or "". An order has the
 // choices that the host's page proposes.
-func (m matched) unlikeOffline() string {
+func (m matched) whyNotOrderable() string {
 	usual := map[string]string{"mode": "stop", "all": "0", "fleecing": "enabled=0", "compress": "zstd", "notes-template": "{{guestname}}"}
 	for _, name := range slices.Sorted(maps.Keys(m.Params)) {
-		if !slices.Contains([]string{"node", "vmid", "storage", "notification-mode", "prune-backups", "remove"}, name) &&
-			(usual[name] == "" || m.Params.Get(name) != usual[name]) {
-			return clip(name) + ": a backup in stop mode of a running guest can only have the default options: leave this one as it was, or shut the guest down first"
+		mayVary := slices.Contains([]string{"node", "vmid", "storage", "notification-mode", "prune-backups", "remove"}, name)
+		isDefault := usual[name] != "" && m.Params.Get(name) == usual[name]
+		if !mayVary && !isDefault {
+			return clip(name) + ": a backup in stop mode of a running guest can only have the default options: " +
+				"leave this one as it was, or shut the guest down first"
 		}
 	}
 	if !m.Params.Has("storage") {

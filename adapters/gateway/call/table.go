@@ -60,8 +60,9 @@ func newTree(parts []map[string]rule) *tree {
 func (t *tree) child(word string) *tree {
 	if name, ok := strings.CutPrefix(word, "{"); ok {
 		name = strings.TrimSuffix(name, "}")
-		if t.words != nil || t.name != "" && t.name != name {
-			panic(fmt.Sprintf("call: internal error: {%s} is not all that can stand at its place", name))
+		hasOtherName := t.name != "" && t.name != name
+		if t.words != nil || hasOtherName {
+			panic(fmt.Sprintf("call: internal error: {%s} conflicts with another row", name))
 		}
 		if t.named == nil {
 			t.name, t.named = name, &tree{}
@@ -69,7 +70,7 @@ func (t *tree) child(word string) *tree {
 		return t.named
 	}
 	if t.name != "" {
-		panic(fmt.Sprintf("call: internal error: %s and {%s} can stand at one place", word, t.name))
+		panic(fmt.Sprintf("call: internal error: %s conflicts with {%s}", word, t.name))
 	}
 	if t.words == nil {
 		t.words = map[string]*tree{}

@@ -42,7 +42,7 @@ func TestEveryWriteHasItsRow(t *testing.T) {
 		if i := slices.Index(rows, w.String()); i >= 0 {
 			rows = slices.Delete(rows, i, i+1)
 		} else {
-			t.Errorf("%s has no row: say what becomes of it", w)
+			t.Errorf("%s has no row: add a verdict for it", w)
 		}
 	}
 	for _, row := range rows {
@@ -92,7 +92,7 @@ func (w write) judge(param string) call.Verdict {
 	return call.Judge(c)
 }
 
-// The file shows for every write what becomes of it, and which parameters change that. It is there to be read by people who want to lose no data.
+// The file lists the verdict on every write, and the parameters that change it. It is meant for reviewers.
 func TestVerdicts(t *testing.T) {
 	var b strings.Builder
 	for _, w := range writes(t) {

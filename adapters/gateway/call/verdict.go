@@ -14,10 +14,10 @@ type Verdict struct {
 	Why string
 	// Intent is what a call orders, in a valid form: class, target as the call names it, and parameters.
 	Intent op.Intent
-	// Many are the guests of a call that gives the same order for each. The intent then names no guest, but can name the
+	// Many are the guests of a call that orders the same operation for each. The intent then names no guest, but can name the
 	// node on which they must be.
 	Many []int
-	// Prunes: the call gives that order for each backup that the host would prune. The intent then names only the node.
+	// Prunes: the call orders that operation for each backup that the host would prune. The intent then names only the node.
 	Prunes bool
 	// PassesIf are conditions under which the call passes after all. Checking them takes the host and the client's record.
 	// Without any, Kind is final.
