@@ -235,7 +235,7 @@ func TestDoctorFindings(t *testing.T) {
 		"a guest that is kept from it": {
 			func(w *doctorWorld) { w.sim.Grant("/vms/100", "writ-launch@pve", "NoAccess", false) },
 			console.ExitOK, "privileges warn",
-			[]string{"VM.Allocate on /vms/100 for writ-launch@pve: something else is said there"},
+			[]string{"VM.Allocate on /vms/100 for writ-launch@pve: another entry overrides it there"},
 		},
 		"a privilege that is wanted": {
 			func(w *doctorWorld) { w.sim.AddRole("WritServiceHere") },

@@ -55,7 +55,9 @@ func AdministratorWithToken(base string, conf *tls.Config, id string, secret api
 }
 
 // AdministratorWithPassword logs a user in. If the user has a second factor, the error is a *SecondFactorError.
-func AdministratorWithPassword(ctx context.Context, base string, conf *tls.Config, user string, password api.Secret) (*Administrator, error) {
+func AdministratorWithPassword(
+	ctx context.Context, base string, conf *tls.Config, user string, password api.Secret,
+) (*Administrator, error) {
 	return connect(base, conf).logIn(ctx, user, url.Values{"password": {string(password)}}, ErrWrongPassword)
 }
 

@@ -25,7 +25,7 @@ type Bypass struct {
 	// Attempts are the valid tokens of attempts. Spent counts the others.
 	Attempts []Holder `json:"attempts"`
 	Spent    int      `json:"spent_attempts"`
-	// firewallEditors are the users and tokens that can change the nodes' firewall.
+	// FirewallEditors are the users and tokens that can change the nodes' firewall.
 	FirewallEditors []string `json:"firewall_editors"`
 }
 
@@ -78,7 +78,10 @@ const (
 
 // Bypass finds who can destroy something without writ. own are the service's users.
 func (a *Access) Bypass(own []string, now time.Time) Bypass {
-	b := Bypass{Complete: true, Unread: []string{}, Holders: []Holder{}, Own: []Holder{}, Attempts: []Holder{}, FirewallEditors: a.firewallEditors(own, now)}
+	b := Bypass{
+		Complete: true, Unread: []string{}, Holders: []Holder{}, Own: []Holder{}, Attempts: []Holder{},
+		FirewallEditors: a.firewallEditors(own, now),
+	}
 	for _, user := range slices.SortedFunc(maps.Keys(a.Users), rootFirst) {
 		mine := slices.Contains(own, user)
 		u := a.Users[user]
@@ -220,11 +223,11 @@ var (
 	theUsers    = subtree{broad: "/access/groups", below: "/access/groups/", wide: true}
 	theRealms   = subtree{broad: "/access/realm"}
 	theAccess   = subtree{broad: "/access"}
-	// theList is the list of storages, not their content.
-	theList     = subtree{broad: "/storage"}
-	theMappings = subtree{broad: "/mapping/*", below: "/mapping/"}
-	theRoot     = subtree{broad: "/"}
-	everywhere  = subtree{broad: "/", below: "/", wide: true}
+	// theStorageList is the list of storages, not their content.
+	theStorageList = subtree{broad: "/storage"}
+	theMappings    = subtree{broad: "/mapping/*", below: "/mapping/"}
+	theRoot        = subtree{broad: "/"}
+	everywhere     = subtree{broad: "/", below: "/", wide: true}
 )
 
 // powerKinds lists what is destructive, by the privileges that the host's methods require. See qemu-server
@@ -242,27 +245,52 @@ func powerKinds() []powerKind {
 			name: "disks", what: "take disks off guests, and delete those on storages where they may allocate space", area: theGuests,
 			privileges: []string{"VM.Config.Disk"},
 		},
-		{name: "snapshots", what: "roll guests back, or delete their snapshots", area: theGuests, privileges: []string{"VM.Snapshot", "VM.Snapshot.Rollback"}},
-		{name: "migrate", what: "move virtual machines to another cluster and delete them here", area: theGuests, privileges: []string{"VM.Migrate"}},
+		{
+			name: "snapshots", what: "roll guests back, or delete their snapshots", area: theGuests,
+			privileges: []string{"VM.Snapshot", "VM.Snapshot.Rollback"},
+		},
+		{
+			name: "migrate", what: "move virtual machines to another cluster and delete them here", area: theGuests,
+			privileges: []string{"VM.Migrate"},
+		},
 		{
 			name: "inside", what: "run commands or write files inside virtual machines, by their agent", area: theGuests,
 			privileges: []string{"VM.GuestAgent.FileWrite", "VM.GuestAgent.Unrestricted", "VM.Monitor"},
 		},
 		{name: "volumes", what: "delete anyone's volumes and backups", area: theStorages, privileges: []string{"Datastore.Allocate"}},
 		{
-			name: "storages", what: "change storages, such as how many backups are kept there, and take them out of the configuration", area: theList,
+			name:       "storages",
+			what:       "change storages, such as how many backups are kept there, and take them out of the configuration",
+			area:       theStorageList,
 			privileges: []string{"Datastore.Allocate"},
 		},
-		{name: "pools", what: "remove ZFS pools, volume groups, thin pools, directories and Ceph pools of nodes", area: theRoot, privileges: []string{"Sys.Modify"}},
-		{name: "devices", what: "let guests have devices and folders of nodes, with what is on them", area: theMappings, privileges: []string{"Mapping.Modify"}},
-		{name: "console", what: "open a console of nodes, where root's password opens everything", area: theNodes, privileges: []string{"Sys.Console"}},
+		{
+			name: "pools", what: "remove ZFS pools, volume groups, thin pools, directories and Ceph pools of nodes",
+			area: theRoot, privileges: []string{"Sys.Modify"},
+		},
+		{
+			name: "devices", what: "let guests have devices and folders of nodes, with what is on them",
+			area: theMappings, privileges: []string{"Mapping.Modify"},
+		},
+		{
+			name: "console", what: "open a console of nodes, where root's password opens everything", area: theNodes,
+			privileges: []string{"Sys.Console"},
+		},
 		{name: "rights", what: "give themselves and others every role there", area: everywhere, privileges: []string{"Permissions.Modify"}},
 		{
-			name: "roles", what: "put every privilege into roles of the cluster's own making, those that they have among them", area: theAccess,
+			name:       "roles",
+			what:       "put every privilege into roles of the cluster's own making, those that they have among them",
+			area:       theAccess,
 			privileges: []string{"Sys.Modify"},
 		},
-		{name: "users", what: "act as others, by API tokens made for them; on /access/groups as root@pam too", area: theUsers, privileges: []string{"User.Modify"}},
-		{name: "realms", what: "change by what a realm knows its users, and so act as any of them", area: theRealms, privileges: []string{"Realm.Allocate"}},
+		{
+			name: "users", what: "act as others, by API tokens made for them; on /access/groups as root@pam too",
+			area: theUsers, privileges: []string{"User.Modify"},
+		},
+		{
+			name: "realms", what: "change by what a realm knows its users, and so act as any of them", area: theRealms,
+			privileges: []string{"Realm.Allocate"},
+		},
 	}
 }
 
@@ -286,7 +314,9 @@ func (a *Access) powersOf(who string) []GrantedPowers {
 		}
 		for _, privilege := range k.privileges {
 			for g, p := range a.objectsWith(who, privilege, k.area) {
-				p.Name, p.Privileges, p.What = k.name, []string{privilege}, k.what
+				p.Name = k.name
+				p.Privileges = []string{privilege}
+				p.What = k.what
 				if last := len(by[g]) - 1; last >= 0 && by[g][last].sameAs(p) {
 					by[g][last].Privileges = append(by[g][last].Privileges, privilege)
 					continue
@@ -317,7 +347,9 @@ func (a *Access) objectsWith(who, privilege string, in subtree) map[Grant]Power 
 			continue
 		}
 		for _, g := range here.By {
-			if p := powers[g]; !slices.Contains(wide, g) && !slices.ContainsFunc(p.On, func(above string) bool { return isBelow(object, above) }) {
+			p := powers[g]
+			coveredAbove := slices.ContainsFunc(p.On, func(above string) bool { return isBelow(object, above) })
+			if !slices.Contains(wide, g) && !coveredAbove {
 				p.On = append(p.On, object)
 				powers[g] = p
 			}

@@ -73,11 +73,14 @@ func (h *Reader) MissingPrivileges(ctx context.Context, list []Need) ([]MissingP
 // unmetBy says why some privileges on the need's object don't meet it; empty if they do.
 func (x Need) unmetBy(privileges api.Privileges) string {
 	passedOn, held := privileges[x.Privilege]
-	instead, other := privileges[x.Instead]
+	alternativePassedOn, hasAlternative := privileges[x.Instead]
+	hasAlternative = hasAlternative && x.Instead != ""
+	suffices := held && (bool(passedOn) || !x.PassedOn)
+	alternativeSuffices := hasAlternative && (bool(alternativePassedOn) || !x.PassedOn)
 	switch {
-	case held && (bool(passedOn) || !x.PassedOn), x.Instead != "" && other && (bool(instead) || !x.PassedOn):
+	case suffices, alternativeSuffices:
 		return ""
-	case held || x.Instead != "" && other:
+	case held || hasAlternative:
 		return "it is not passed on to what is below"
 	}
 	return "it is missing"
@@ -99,7 +102,7 @@ func (h *Reader) Exceptions(a *Access, list []Need) []string {
 				continue
 			}
 			if _, held := a.Privileges(who, object)[x.Privilege]; !held && x.seenOn(object) {
-				all = append(all, fmt.Sprintf("%s on %s for %s: something else is said there", x.Privilege, object, who))
+				all = append(all, fmt.Sprintf("%s on %s for %s: another entry overrides it there", x.Privilege, object, who))
 			}
 		}
 	}
@@ -109,7 +112,8 @@ func (h *Reader) Exceptions(a *Access, list []Need) []string {
 // seenOn reports whether the host checks the privilege on the object. Below the root, it checks its propagated
 // privileges only on nodes and /access.
 func (x Need) seenOn(object string) bool {
-	return x.Object != "/" || object == "/nodes" || object == "/access" || strings.HasPrefix(object, "/nodes/")
+	isNodePath := object == "/nodes" || strings.HasPrefix(object, "/nodes/")
+	return x.Object != "/" || isNodePath || object == "/access"
 }
 
 // permissionsOf returns the rights of the API token or the service user as the host computes them.
@@ -138,17 +142,21 @@ func (h *Reader) ExcessPrivileges(ctx context.Context, list []Need) ([]ExcessPri
 		if err != nil {
 			return nil, err
 		}
-		told := make(map[string][]string) // objects by privilege
+		reported := make(map[string][]string) // objects by privilege
 		for _, object := range slices.Sorted(maps.Keys(byPath)) {
 			s := ExcessPrivilege{Launch: launch, Object: object}
 			for _, p := range slices.Sorted(maps.Keys(byPath[object])) {
-				above := slices.ContainsFunc(told[p], func(o string) bool { return isBelow(object, o) })
-				if isReadOnly(p) || !isCheckedOn(p, object) || above || slices.ContainsFunc(list, func(x Need) bool {
-					return x.Launch == launch && x.Privilege == p && x.covers(object)
-				}) {
+				if isReadOnly(p) || !isCheckedOn(p, object) {
 					continue
 				}
-				told[p] = append(told[p], object)
+				reportedAbove := slices.ContainsFunc(reported[p], func(o string) bool { return isBelow(object, o) })
+				needed := slices.ContainsFunc(list, func(x Need) bool {
+					return x.Launch == launch && x.Privilege == p && x.covers(object)
+				})
+				if reportedAbove || needed {
+					continue
+				}
+				reported[p] = append(reported[p], object)
 				s.Privileges = append(s.Privileges, p)
 			}
 			if len(s.Privileges) > 0 {
@@ -161,7 +169,8 @@ func (h *Reader) ExcessPrivileges(ctx context.Context, list []Need) ([]ExcessPri
 
 // covers reports whether the need explains a privilege on the object.
 func (x Need) covers(object string) bool {
-	if x.Object == object || x.PassedOn && isBelow(object, x.Object) {
+	inherited := x.PassedOn && isBelow(object, x.Object)
+	if x.Object == object || inherited {
 		return true
 	}
 	// A pool's members aren't known here.

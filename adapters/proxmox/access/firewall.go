@@ -13,7 +13,11 @@ import (
 // Firewall.pm#rules_modify_permissions). own are the service's users, which are left out.
 func (a *Access) firewallEditors(own []string, now time.Time) []string {
 	edits := func(who string) bool {
-		return who == superuser || len(a.objectsWith(who, "Sys.Modify", theRoot))+len(a.objectsWith(who, "Sys.Modify", theNodes)) > 0 || GainsRights(a.powersOf(who))
+		modifies := func(in subtree) bool { return len(a.objectsWith(who, "Sys.Modify", in)) > 0 }
+		if who == superuser {
+			return true
+		}
+		return modifies(theRoot) || modifies(theNodes) || GainsRights(a.powersOf(who))
 	}
 	all := []string{}
 	for _, user := range slices.SortedFunc(maps.Keys(a.Users), rootFirst) {

@@ -51,12 +51,18 @@ type needs struct {
 // Needs returns exactly what the service needs for the classes of a policy.
 func Needs(mode TokenMode, classes map[op.Class]Reach) []Need {
 	n := &needs{own: mode == ModeAttempt}
-	pools := Need{Object: "/pool", Privilege: "Pool.Audit", PassedOn: true, Why: "see in which pool a guest is, without which no rule grants it by pool"}
+	pools := Need{
+		Object: "/pool", Privilege: "Pool.Audit", PassedOn: true,
+		Why: "see in which pool a guest is, without which no rule grants it by pool",
+	}
 	for _, x := range []Need{
 		{Object: "/", Privilege: "Sys.Audit", PassedOn: true, Must: true, Why: "see quorum, clocks and all tasks"},
 		{Launch: n.own, orToken: n.own, Object: "/", Privilege: "Sys.Syslog", Why: "find tasks that never got into a list"},
 		{Object: "/vms", Privilege: "VM.Audit", PassedOn: true, Must: true, Why: "see all guests, and what they refer to"},
-		{Object: "/storage", Privilege: "Datastore.Audit", PassedOn: true, Must: true, Why: "see all storages and volumes", Instead: "Datastore.Allocate"},
+		{
+			Object: "/storage", Privilege: "Datastore.Audit", PassedOn: true, Must: true,
+			Why: "see all storages and volumes", Instead: "Datastore.Allocate",
+		},
 		pools,
 	} {
 		n.add(x)
@@ -110,7 +116,8 @@ func (n *needs) addReads(d *class.Description, forPlans bool) {
 			continue
 		}
 		x := need(l.Object, l.Privilege, true, l.Why)
-		x.Must, x.Instead, x.Launch, x.orToken = l.Must, l.Instead, n.own, n.own
+		x.Must, x.Instead = l.Must, l.Instead
+		x.Launch, x.orToken = n.own, n.own
 		n.add(x, op.Class(d.Name))
 	}
 }
@@ -290,7 +297,8 @@ func (n *needs) addOptional(x Need, class op.Class) {
 // add keeps one need per privilege and object, the stricter one.
 func (n *needs) add(x Need, classes ...op.Class) {
 	i := slices.IndexFunc(n.list, func(y Need) bool {
-		return x.Launch == y.Launch && x.Object == y.Object && x.Privilege == y.Privilege && x.PassedOn == y.PassedOn
+		samePath := x.Object == y.Object && x.PassedOn == y.PassedOn
+		return samePath && x.Launch == y.Launch && x.Privilege == y.Privilege
 	})
 	if i < 0 {
 		x.Classes = append([]op.Class{}, classes...)
@@ -298,12 +306,15 @@ func (n *needs) add(x Need, classes ...op.Class) {
 		return
 	}
 	y := &n.list[i]
-	y.request, y.orToken = y.request || x.request, y.orToken && x.orToken
+	y.request = y.request || x.request
+	y.orToken = y.orToken && x.orToken
 	switch {
 	case x.Must && !y.Must:
-		y.Must, y.Why, y.Instead = true, x.Why, x.Instead
+		y.Must = true
+		y.Why = x.Why
+		y.Instead = x.Instead
 	case x.Must == y.Must && x.Instead == "":
-		y.Instead = "" // one of the two takes nothing else
+		y.Instead = "" // one of the two needs has no alternative
 	}
 	for _, c := range classes {
 		if !slices.Contains(y.Classes, c) {

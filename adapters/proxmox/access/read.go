@@ -140,7 +140,7 @@ func (h *Reader) readUsers(ctx context.Context, a *Access) error {
 	}
 	for _, row := range rows {
 		u := User{
-			Enabled: row.Enable == nil || bool(*row.Enable), // assume the worse if unknown
+			Enabled: row.Enable == nil || bool(*row.Enable), // assume the worst if unknown
 			Expire:  int64(row.Expire), Groups: SplitNames(row.Groups), Tokens: make(map[string]Token),
 		}
 		for _, t := range row.Tokens {
@@ -167,7 +167,8 @@ func ReadACL(ctx context.Context, h *inventory.Cluster, a *Access) error {
 		return err
 	}
 	for _, row := range rows {
-		if row.Kind != "user" && row.Kind != "group" && row.Kind != "token" || !strings.HasPrefix(row.Path, "/") {
+		isKnownKind := row.Kind == "user" || row.Kind == "group" || row.Kind == "token"
+		if !isKnownKind || !strings.HasPrefix(row.Path, "/") {
 			return fmt.Errorf("GET %s: an entry at %q is for a %q, which is not known", api.ACLPath, api.Clip(row.Path), api.Clip(row.Kind))
 		}
 		a.ACL = append(a.ACL, Entry{
@@ -219,7 +220,8 @@ func (h *Reader) readPools(ctx context.Context, a *Access) (hidden []string, err
 			return nil, err
 		}
 		passedOn, held := byPath[object]["Pool.Audit"]
-		if !held || object == "/pool" && !bool(passedOn) {
+		missesPools := object == "/pool" && !bool(passedOn)
+		if !held || missesPools {
 			hidden = append(hidden, object)
 		}
 	}

@@ -35,7 +35,8 @@ type Setup struct {
 // and Look or Service.
 func (h *Reader) Setup(classes map[op.Class]Reach) Setup {
 	s := Setup{
-		Reader: h.TokenID, Roles: make(map[string][]string), Prefix: h.RolePrefix, OnlyAdd: len(classes) == 0, attempts: h.AttemptRoles(classes),
+		Reader: h.TokenID, Roles: make(map[string][]string), Prefix: h.RolePrefix, OnlyAdd: len(classes) == 0,
+		attempts: h.AttemptRoles(classes),
 	}
 	if h.Service != nil {
 		s.Launcher = h.Service.User
@@ -74,7 +75,8 @@ func (s *Setup) addRoles(launch bool, list []Need) {
 		}
 	}
 	for k, privileges := range at {
-		if wide := at[aclPath{k.object, true}]; !k.passedOn {
+		if !k.passedOn {
+			wide := at[aclPath{k.object, true}]
 			maps.DeleteFunc(privileges, func(p string, _ bool) bool { return wide[p] })
 		}
 		if len(privileges) == 0 {
@@ -174,7 +176,8 @@ func (s Setup) Steps(have *Access) []Step {
 	for _, e := range slices.SortedFunc(slices.Values(have.ACL), compareEntries) {
 		// The step above replaces an entry that only propagates differently.
 		wanted := slices.ContainsFunc(s.Entries, func(w Entry) bool { w.Propagate = e.Propagate; return w == e })
-		if !wanted && !s.OnlyAdd && (e.Who == s.Launcher || e.Who == s.Reader) && e.Kind != "group" {
+		ofService := e.Kind != "group" && (e.Who == s.Launcher || e.Who == s.Reader)
+		if ofService && !wanted && !s.OnlyAdd {
 			out = append(out, Revoke(e))
 		}
 	}
@@ -192,7 +195,7 @@ func (s Setup) Contested(have *Access) map[string][]string {
 			continue // attempts' roles are the same for every ledger
 		}
 		for _, e := range have.ACL {
-			own := e.Kind != "group" && (e.Who == s.Reader || e.Who == user || e.Who == s.Launcher)
+			own := e.Kind != "group" && slices.Contains([]string{s.Reader, user, s.Launcher}, e.Who)
 			if e.Role == role && !own && !slices.Contains(all[role], e.Who) {
 				all[role] = append(all[role], e.Who)
 			}
@@ -254,7 +257,10 @@ func RemoveToken(user, name string) Step {
 
 // RemoveUser removes a user with its tokens and rights.
 func RemoveUser(user string) Step {
-	return Step{Command: "pveum user delete " + api.ShellQuote(user), Method: http.MethodDelete, Path: "/access/users/" + url.PathEscape(user)}
+	return Step{
+		Command: "pveum user delete " + api.ShellQuote(user), Method: http.MethodDelete,
+		Path: "/access/users/" + url.PathEscape(user),
+	}
 }
 
 // RemoveRole removes a role, which must have no more entries in the access control list.
@@ -271,8 +277,9 @@ func separateToken(user, name string) Step {
 
 func grant(e Entry) Step {
 	s := Step{
-		Command: fmt.Sprintf("pveum acl modify %s %s --roles %s --propagate %d", e.Path, e.subjectArgument(), e.Role, boolToInt(e.Propagate)),
-		Method:  http.MethodPut, Path: "/access/acl", Params: e.params(),
+		Command: fmt.Sprintf("pveum acl modify %s %s --roles %s --propagate %d",
+			e.Path, e.subjectArgument(), e.Role, boolToInt(e.Propagate)),
+		Method: http.MethodPut, Path: "/access/acl", Params: e.params(),
 	}
 	s.Params.Set("propagate", fmt.Sprint(boolToInt(e.Propagate)))
 	return s

@@ -134,22 +134,29 @@ type TemporaryToken struct {
 
 // TemporaryToken makes a token with all rights of its owner, who must be the administrator. Its name is the prefix and
 // some random digits. It expires after life, or sooner if the datacenter's token policy demands that.
-func (a *Administrator) TemporaryToken(ctx context.Context, owner, prefix string, now time.Time, life time.Duration) (TemporaryToken, error) {
+func (a *Administrator) TemporaryToken(
+	ctx context.Context, owner, prefix string, now time.Time, life time.Duration,
+) (TemporaryToken, error) {
 	return a.temporaryToken(ctx, owner, prefix, "/", now, life)
 }
 
 // GuestToken is TemporaryToken for a token that only has rights on one VMID. The host removes them when it destroys the guest.
-func (a *Administrator) GuestToken(ctx context.Context, owner, prefix string, vmid int, now time.Time, life time.Duration) (TemporaryToken, error) {
+func (a *Administrator) GuestToken(
+	ctx context.Context, owner, prefix string, vmid int, now time.Time, life time.Duration,
+) (TemporaryToken, error) {
 	return a.temporaryToken(ctx, owner, prefix, "/vms/"+strconv.Itoa(vmid), now, life)
 }
 
 // As returns a login at the same host with a token.
 func (a *Administrator) As(t TemporaryToken) *Administrator {
-	return &Administrator{base: a.base, client: a.client, as: http.Header{"Authorization": {"PVEAPIToken=" + t.ID + "=" + string(t.Secret)}}}
+	header := http.Header{"Authorization": {"PVEAPIToken=" + t.ID + "=" + string(t.Secret)}}
+	return &Administrator{base: a.base, client: a.client, as: header}
 }
 
 // temporaryToken makes a token with its owner's rights on an object and everything below it.
-func (a *Administrator) temporaryToken(ctx context.Context, owner, prefix, object string, now time.Time, life time.Duration) (TemporaryToken, error) {
+func (a *Administrator) temporaryToken(
+	ctx context.Context, owner, prefix, object string, now time.Time, life time.Duration,
+) (TemporaryToken, error) {
 	var options datacenterOptions
 	if err := a.Do(ctx, http.MethodGet, optionsPath, nil, &options); err != nil {
 		return TemporaryToken{}, fmt.Errorf("read the datacenter's token policy: %w", err)

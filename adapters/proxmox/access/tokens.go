@@ -67,7 +67,7 @@ func noSuchToken(by api.Scope) string {
 }
 
 // Make makes the token if its name is free in the cluster's replicated store (pve-access-control
-// API2/User.pm#generate_token). Of several callers one succeeds, and the others get ErrExists. The host shows the
+// API2/User.pm#generate_token). Of several callers one succeeds, and the others get ErrTokenExists. The host shows the
 // secret only in this answer.
 func (s *ServiceUser) Make(ctx context.Context, at api.Endpoint, by api.Scope, expire int64, comment string) (api.Secret, error) {
 	// Everything is in the query, as the host then checks the credential when it has the complete request. With a body
@@ -105,7 +105,8 @@ func (s *ServiceUser) Make(ctx context.Context, at api.Endpoint, by api.Scope, e
 // expireToken makes each node refuse the token once the change has reached it.
 func (s *ServiceUser) expireToken(ctx context.Context, at api.Endpoint, by api.Scope) error {
 	_, err := s.write(ctx, at, api.Mutation{
-		Kind: api.ExpireToken, Scope: by, Request: op.Request{Method: http.MethodPut, Path: by.TokenPath(), Query: "expire=" + strconv.Itoa(VoidExpiry)},
+		Kind: api.ExpireToken, Scope: by,
+		Request: op.Request{Method: http.MethodPut, Path: by.TokenPath(), Query: "expire=" + strconv.Itoa(VoidExpiry)},
 	})
 	return err
 }
@@ -123,7 +124,7 @@ func (s *ServiceUser) Grant(ctx context.Context, at api.Endpoint, by api.Scope, 
 // is none. A missing token alone proves nothing: a delayed request could still make it, but not with the tombstone
 // there.
 //
-// The returned Info is valid even with an error; its comment is empty if nothing was read.
+// The returned TokenInfo is valid even with an error; its comment is empty if nothing was read.
 func (s *ServiceUser) Revoke(ctx context.Context, at api.Endpoint, by api.Scope, comment string) (TokenInfo, error) {
 	t, found, err := s.Read(ctx, at, by)
 	if err != nil {

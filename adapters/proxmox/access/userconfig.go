@@ -45,7 +45,10 @@ func (h *Reader) UserConfig(ctx context.Context) (UserConfig, error) {
 	if len(u.Hidden) > 0 {
 		u.Bytes = userConfigHidden
 	}
-	for _, read := range []func(context.Context, *UserConfig) error{h.sizeOfUsers, h.sizeOfGroups, h.sizeOfRoles, h.sizeOfPools, h.sizeOfRights} {
+	parts := []func(context.Context, *UserConfig) error{
+		h.sizeOfUsers, h.sizeOfGroups, h.sizeOfRoles, h.sizeOfPools, h.sizeOfRights,
+	}
+	for _, read := range parts {
 		if err := read(ctx, &u); err != nil {
 			return u, err
 		}
@@ -66,11 +69,13 @@ func (u *UserConfig) line(fields ...string) int {
 	return n
 }
 
-// asEncoded returns a text as long as the file has it: other than plain characters take three bytes.
+// asEncoded returns a text of the length that it has in the file, where special characters take three bytes.
 func asEncoded(text string) string {
 	var b strings.Builder
 	for i := range len(text) {
-		if c := text[i]; c < ' ' || c > '~' || c == ':' || c == '%' {
+		c := text[i]
+		printable := c >= ' ' && c <= '~'
+		if !printable || c == ':' || c == '%' {
 			b.WriteString("%00")
 		} else {
 			b.WriteByte(c)
@@ -103,7 +108,8 @@ func (h *Reader) sizeOfUsers(ctx context.Context, u *UserConfig) error {
 	}
 	counted := h.Service == nil
 	for _, row := range rows {
-		u.line("user", row.User, "1", fmt.Sprint(int64(row.Expire)), asEncoded(row.First), asEncoded(row.Last), row.Email, asEncoded(row.Comment), row.Keys)
+		u.line("user", row.User, "1", fmt.Sprint(int64(row.Expire)),
+			asEncoded(row.First), asEncoded(row.Last), row.Email, asEncoded(row.Comment), row.Keys)
 		own := h.Service != nil && row.User == h.Service.User
 		counted = counted || own
 		for _, t := range row.Tokens {
@@ -144,8 +150,7 @@ func (h *Reader) sizeOfRoles(ctx context.Context, u *UserConfig) error {
 	return nil
 }
 
-// sizeOfPools takes the members of pools from the list of all that there is, in which one
-// that several nodes have stands several times.
+// sizeOfPools finds the members of pools in the cluster's list of resources. That list repeats a storage for each node.
 func (h *Reader) sizeOfPools(ctx context.Context, u *UserConfig) error {
 	pools, err := h.Typed().Pools(ctx)
 	if err != nil {
@@ -173,8 +178,7 @@ func (h *Reader) sizeOfPools(ctx context.Context, u *UserConfig) error {
 	return nil
 }
 
-// sizeOfRights counts the access control list: a line for each object and role, with all
-// who have it there.
+// sizeOfRights counts the access control list. It has one line for each object and role, which names all holders.
 func (h *Reader) sizeOfRights(ctx context.Context, u *UserConfig) error {
 	a := &Access{}
 	if err := ReadACL(ctx, h.Cluster, a); err != nil {

@@ -52,7 +52,7 @@ func TestLengthOfUserConfigThatIsHidden(t *testing.T) {
 	r.Sim.Grant("/access", "svc@pve", "NoAccess", true)
 	got, err := r.Host.Access.UserConfig(t.Context())
 	if err != nil || len(got.Hidden) == 0 || !strings.Contains(strings.Join(got.Hidden, " "), "Sys.Audit on /access") {
-		t.Errorf("got %+v, %v; want to be told what the token lacks", got, err)
+		t.Errorf("got %+v, %v; want a report of what the token lacks", got, err)
 	}
 	if got.Attempts != 10 || got.Bytes < access.UserConfigMax/4 {
 		t.Errorf("got %+v, want its own tokens, and a good deal for the rest", got)

@@ -20,7 +20,7 @@ type Archive struct {
 	// Holds are the drives and mount points in the backup, each with its value in the
 	// configuration.
 	Holds map[string]string
-	// Goes has the storage of each drive of a virtual machine, to which a restore brings it back by default.
+	// Goes maps each drive of a virtual machine to the storage that a restore uses by default.
 	Goes map[string]string
 	// Omits are the drives and mount points that the configuration names and the backup lacks.
 	Omits []string
@@ -76,7 +76,9 @@ func ParseArchive(text string) (Archive, error) {
 	if len(values) == 0 {
 		return Archive{}, errors.New("the configuration in the backup is empty")
 	}
-	c := GuestConfig{Seen: op.Observed{Type: op.QEMU, Name: values["name"], WritID: writID(values["description"]), Protection: values["protection"] == "1"}}
+	c := GuestConfig{Seen: op.Observed{
+		Type: op.QEMU, Name: values["name"], WritID: writID(values["description"]), Protection: values["protection"] == "1",
+	}}
 	if values["rootfs"] != "" { // every container has one, and no virtual machine
 		c.Seen.Type, c.Seen.Name = op.LXC, values["hostname"]
 	} else if err := c.readMachine(values); err != nil {
@@ -88,11 +90,12 @@ func ParseArchive(text string) (Archive, error) {
 	c.readNetworks(c.Seen.Type, values)
 	a := Archive{Guest: c.Seen, Holds: make(map[string]string), Goes: goes}
 	for key, value := range values {
-		media, _ := Property(value, "media")
-		if !volumeKey[a.Guest.Type].MatchString(key) || strings.HasPrefix(key, "unused") || media == "cdrom" || !strings.Contains(DriveVolume(value), ":") {
+		if !isDiskInUse(a.Guest.Type, key, value) {
 			continue // such as a bind mount, which a destroy leaves alone
 		}
-		if goes[key] != "" || a.Guest.Type == op.LXC && savesMountPoint(key, value) {
+		isSavedDrive := goes[key] != ""
+		isSavedMountPoint := a.Guest.Type == op.LXC && savesMountPoint(key, value)
+		if isSavedDrive || isSavedMountPoint {
 			a.Holds[key] = value
 		} else {
 			a.Omits = append(a.Omits, key)
@@ -100,6 +103,16 @@ func ParseArchive(text string) (Archive, error) {
 	}
 	slices.Sort(a.Omits)
 	return a, nil
+}
+
+// isDiskInUse reports whether an option attaches a disk that is on a storage.
+func isDiskInUse(typ op.GuestType, key, value string) bool {
+	if !volumeKey[typ].MatchString(key) || strings.HasPrefix(key, "unused") {
+		return false
+	}
+	media, _ := Property(value, "media")
+	onStorage := strings.Contains(DriveVolume(value), ":")
+	return onStorage && media != "cdrom"
 }
 
 // savesMountPoint reports whether backups of a container hold a volume (pve-container

@@ -27,15 +27,16 @@ type Unsearched struct {
 	Why   string // and how to fix it
 }
 
-// BackupsOf finds the backups of a VMID on some storages, on all nodes. Of the nodes that share a storage, it prefers to ask
-// one.
-func (h *Cluster) BackupsOf(ctx context.Context, node string, vmid int, storages []Storage) (found []ListedBackup, unseen []Unsearched, err error) {
+// BackupsOf finds the backups of a VMID on some storages, on all nodes. For a shared storage, it prefers the given node.
+func (h *Cluster) BackupsOf(
+	ctx context.Context, node string, vmid int, storages []Storage,
+) (found []ListedBackup, unseen []Unsearched, err error) {
 	state, err := h.State(ctx, h.Front)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, s := range storages {
-		if !slices.Contains(strings.Split(s.Content, ","), "backup") {
+		if !s.has("backup") {
 			continue
 		}
 		miss := func(why string) { unseen = append(unseen, Unsearched{"on storage " + s.Name, why}) }
@@ -57,7 +58,9 @@ func (h *Cluster) BackupsOf(ctx context.Context, node string, vmid int, storages
 	return found, unseen, nil
 }
 
-func (h *Cluster) backupsOn(ctx context.Context, s Storage, node string, state State, vmid int, sees bool) (found []ListedBackup, why string) {
+func (h *Cluster) backupsOn(
+	ctx context.Context, s Storage, node string, state State, vmid int, sees bool,
+) (found []ListedBackup, why string) {
 	if !state.Online[node] {
 		return nil, "the node is not online"
 	}

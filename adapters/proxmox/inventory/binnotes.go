@@ -22,13 +22,14 @@ const (
 	idDigits  = 8
 )
 
-// BinLine returns the line of a guest in the recycle bin. That of a container ends with a mark by which documents recognise
+// BinLine returns the line of a guest in the recycle bin. A container's line ends with a mark by which documents recognise
 // it. Virtual machines have an identity of their own.
 //
 // A backup holds the line, too. If people restore it as another guest, they also remove the line and the protection: writ
 // changes only the guest that it was ordered to.
 func BinLine(setAside string, g op.Guest, day string) string {
-	line := fmt.Sprintf("%s%.*s), can be destroyed from %s on. To keep it: writ keep --%s %d.", binStart, idDigits, setAside, day, g.Type, g.VMID)
+	const format = "%s%.*s), can be destroyed from %s on. To keep it: writ keep --%s %d."
+	line := fmt.Sprintf(format, binStart, idDigits, setAside, day, g.Type, g.VMID)
 	if g.Type == op.LXC {
 		line += idMark + setAside
 	}

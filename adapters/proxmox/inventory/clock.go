@@ -35,7 +35,7 @@ func (h *Cluster) Uptime(ctx context.Context, node string) (uint64, error) {
 }
 
 // LookedAt returns when a look began by the clock of the node that dates the op's task. It returns 0 if the
-// token may not read that clock; the service's clock must then do.
+// token may not read that clock; the caller then uses the service's clock.
 func (h *Cluster) LookedAt(ctx context.Context, node string, began time.Time) (int64, error) {
 	now, err := h.NodeTime(ctx, node)
 	if e := api.AsStatus(err); e != nil && e.Status == http.StatusForbidden {

@@ -116,7 +116,8 @@ func (h *Cluster) FindVMID(ctx context.Context, vmid int) (Placement, bool, erro
 			continue
 		}
 		if row.Type != op.QEMU && row.Type != op.LXC {
-			return Placement{}, false, fmt.Errorf("GET %s: guest %d is of type %q, neither qemu nor lxc", guestListPath, vmid, api.Clip(string(row.Type)))
+			return Placement{}, false, fmt.Errorf("GET %s: guest %d is of type %q, neither qemu nor lxc",
+				guestListPath, vmid, api.Clip(string(row.Type)))
 		}
 		if err := op.CheckNodeName(row.Node); err != nil {
 			return Placement{}, false, fmt.Errorf("GET %s: guest %d: %w", guestListPath, vmid, err)

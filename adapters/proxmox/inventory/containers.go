@@ -22,7 +22,9 @@ func (h *Cluster) RunningContainers(ctx context.Context, node string, vmids []in
 	var running []op.Target
 	stopped := make(map[string]map[int]bool) // by node
 	for _, p := range all {
-		if p.Guest.Type != op.LXC || node != "" && p.Node != node || len(vmids) > 0 && !slices.Contains(vmids, p.Guest.VMID) {
+		onNode := node == "" || p.Node == node
+		chosen := len(vmids) == 0 || slices.Contains(vmids, p.Guest.VMID)
+		if p.Guest.Type != op.LXC || !onNode || !chosen {
 			continue
 		}
 		if stopped[p.Node] == nil {

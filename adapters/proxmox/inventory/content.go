@@ -25,7 +25,9 @@ func (h *Cluster) definitionOf(ctx context.Context, storage string) (Storage, er
 	}
 	i := slices.IndexFunc(rows, func(s Storage) bool { return s.Name == storage })
 	if i < 0 {
-		return Storage{}, lacksPrivilege("token %s does not see storage %s, give it Datastore.Audit on /storage, with propagate", h.TokenID, storage)
+		return Storage{}, lacksPrivilege(
+			"token %s does not see storage %s, give it Datastore.Audit on /storage, with propagate",
+			h.TokenID, storage)
 	}
 	return rows[i], nil
 }
@@ -68,7 +70,8 @@ func (h *Cluster) listsDisksOf(ctx context.Context, storage string, vmid int) er
 }
 
 func notListed(storage, content string) error {
-	return fmt.Errorf("storage %s lacks the content %s, so it doesn't list such volumes, although they may be there: add that content to the storage",
+	return fmt.Errorf("storage %s lacks the content %s, so it doesn't list such volumes, although they may be there: "+
+		"add that content to the storage",
 		storage, content)
 }
 

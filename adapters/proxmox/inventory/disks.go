@@ -125,7 +125,8 @@ func (h *Cluster) ReadDisk(ctx context.Context, node, path string) (*Disk, error
 		return nil, fmt.Errorf("the host doesn't report the size of disk %s", path)
 	}
 	s := &Disk{ByID: disk.ByID, Seen: op.DiskSeen{
-		Path: path, Serial: emptyIfUnknown(disk.Serial), WWN: emptyIfUnknown(disk.WWN), Model: emptyIfUnknown(disk.Model), Size: int64(*disk.Size),
+		Path: path, Serial: emptyIfUnknown(disk.Serial), WWN: emptyIfUnknown(disk.WWN),
+		Model: emptyIfUnknown(disk.Model), Size: int64(*disk.Size),
 	}}
 	own := slices.DeleteFunc(slices.Clone(rows), func(r diskRow) bool { return r.Path != path && r.Parent != path })
 	groups, err := h.groupsOn(ctx, node, rows, own)
@@ -140,7 +141,7 @@ func (h *Cluster) ReadDisk(ctx context.Context, node, path string) (*Disk, error
 		}
 	}
 	for _, row := range rows {
-		if disk.isLike(row) {
+		if disk.looksLike(row) {
 			uses = append(uses, row.Path+" has the same size and serial number or WWN: signatures couldn't distinguish them")
 		}
 	}
@@ -150,11 +151,15 @@ func (h *Cluster) ReadDisk(ctx context.Context, node, path string) (*Disk, error
 	return s, nil
 }
 
-// isLike reports whether another disk can't be told from this one by what people sign. Disks in some
+// looksLike reports whether another disk matches everything that people sign about this one. Disks in some
 // enclosures, and namespaces of one controller, share a number, and with multipath one disk appears twice.
 // Then mounts and other uses only show at one of its names, and names can change at the next boot.
-func (d diskRow) isLike(other diskRow) bool {
-	if other.Parent != "" || other.Path == d.Path || other.Size != nil && *other.Size != *d.Size {
+func (d diskRow) looksLike(other diskRow) bool {
+	isOtherDisk := other.Parent == "" && other.Path != d.Path
+	if !isOtherDisk {
+		return false
+	}
+	if other.Size != nil && *other.Size != *d.Size {
 		return false
 	}
 	alike := func(a, b string) bool { return emptyIfUnknown(a) != "" && a == b }

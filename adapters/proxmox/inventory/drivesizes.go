@@ -77,7 +77,8 @@ func ParseSize(text string) (int64, bool) {
 		return whole << shift, true
 	}
 	f, err := strconv.ParseFloat(text, 64)
-	if err != nil || math.IsNaN(f) || f < 0 || f >= float64(int64(math.MaxInt64)>>shift) {
+	inRange := f >= 0 && f < float64(int64(math.MaxInt64)>>shift) // false for NaN
+	if err != nil || !inRange {
 		return 0, false
 	}
 	return int64(f * float64(int64(1)<<shift)), true

@@ -38,10 +38,13 @@ func (h *Cluster) checkEndpoints(ctx context.Context, ask bool) []EndpointCheck 
 			return s
 		}
 		state, err := h.Identify(ctx, at)
-		s.Node, s.Quorate, s.Online, s.Err = state.Local, state.Quorate, state.Online, err
+		s.Node = state.Local
+		s.Quorate = state.Quorate
+		s.Online = state.Online
+		s.Err = err
 		return s
 	}
-	// In parallel, because each one that is down takes until the timeout.
+	// In parallel, because each node that is down costs a full timeout.
 	names := append([]string{""}, slices.Sorted(maps.Keys(h.Nodes))...)
 	all := make([]EndpointCheck, len(names))
 	var asking sync.WaitGroup

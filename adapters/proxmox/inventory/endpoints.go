@@ -37,7 +37,8 @@ func (h *Cluster) DirectEndpoint(ctx context.Context, node string) (api.Endpoint
 	case err != nil:
 		return api.Endpoint{}, err
 	case state.Local != node:
-		return api.Endpoint{}, fmt.Errorf("node %s can't be asked itself: give its own URL in the configuration (at %s it is node %q that answers)",
+		return api.Endpoint{}, fmt.Errorf(
+			"node %s can't be asked itself: give its own URL in the configuration (at %s it is node %q that answers)",
 			node, at.URL.Host, state.Local)
 	}
 	return at, nil
@@ -120,7 +121,7 @@ func (h *Cluster) TimeAt(ctx context.Context, at api.Endpoint) (time.Time, error
 
 func (h *Cluster) localTime(ctx context.Context, at api.Endpoint, state State) (time.Time, error) {
 	if state.Local == "" {
-		return time.Time{}, fmt.Errorf("the node at %s does not tell its name, so its clock can't be asked for", at.URL.Host)
+		return time.Time{}, fmt.Errorf("the node at %s doesn't report its name, so its clock can't be read", at.URL.Host)
 	}
 	return h.NodeTime(ctx, state.Local)
 }

@@ -46,7 +46,9 @@ func (c *GuestConfig) plainDrive(key string) string {
 	var parts []string
 	for part := range strings.SplitSeq(c.Option(key), ",") {
 		name, value, named := strings.Cut(part, "=")
-		if !named || name == "file" || name == "volume" || name == "size" && !c.statesSize(key) {
+		isVolume := !named || name == "file" || name == "volume"
+		isUnreliableSize := name == "size" && !c.statesSize(key)
+		if isVolume || isUnreliableSize {
 			continue
 		}
 		if size, ok := ParseSize(value); ok && name == "size" {

@@ -155,7 +155,7 @@ func (h *Cluster) confirmOther(ctx context.Context, p Placement) (Location, erro
 	case err != nil:
 		return Location{}, err
 	case v.Free || !v.Quorate:
-		return Location{}, fmt.Errorf("VMID %d changes hands, or the cluster is not quorate; try again", p.Guest.VMID)
+		return Location{}, fmt.Errorf("VMID %d is being reassigned, or the cluster is not quorate; try again", p.Guest.VMID)
 	}
 	return Location{Other: p.Guest.Type}, nil
 }
@@ -230,9 +230,11 @@ func (h *Cluster) ReadStatus(ctx context.Context, g op.Guest, seen *op.Observed,
 		return fmt.Errorf("GET %s: status is %q, neither running nor stopped", path, api.Clip(status.Status))
 	}
 	if status.HA.Managed == nil {
-		return fmt.Errorf("GET %s: it is not said whether HA manages the guest", path)
+		return fmt.Errorf("GET %s: the answer doesn't say whether HA manages the guest", path)
 	}
-	seen.Status, seen.HAManaged, seen.Uptime, seen.PID = status.Status, bool(*status.HA.Managed), 0, 0
+	seen.Status = status.Status
+	seen.HAManaged = bool(*status.HA.Managed)
+	seen.Uptime, seen.PID = 0, 0
 	if seen.Status == "running" {
 		seen.Uptime, seen.PID = max(0, int64(status.Uptime)), max(0, int64(status.PID))
 		// Suspended means that the machine has put itself to sleep.
@@ -269,13 +271,18 @@ var unknownNode = api.WholeTexts(`hostname lookup '[^'\n]*' failed - [^\n]*`)
 // IsConfigConflict reports whether a write was refused because the configuration had changed.
 func IsConfigConflict(err error) bool {
 	e := api.AsStatus(err)
-	return e != nil && e.Status == http.StatusInternalServerError &&
-		(strings.HasPrefix(e.Text(), "checksum mismatch") || strings.HasPrefix(e.Text(), "detected modified configuration"))
+	if e == nil || e.Status != http.StatusInternalServerError {
+		return false
+	}
+	return strings.HasPrefix(e.Text(), "checksum mismatch") || strings.HasPrefix(e.Text(), "detected modified configuration")
 }
 
 // MayHaveWritten reports whether the host has answered a write to a configuration with an error that can come after the write:
 // 400 for a pending change that it can't apply, and 500 for a container whose device is missing. The configuration then decides.
 func MayHaveWritten(err error) bool {
 	e := api.AsStatus(err)
-	return e != nil && (e.Status == http.StatusBadRequest || e.Status == http.StatusInternalServerError) && !IsConfigConflict(err)
+	if e == nil || IsConfigConflict(err) {
+		return false
+	}
+	return e.Status == http.StatusBadRequest || e.Status == http.StatusInternalServerError
 }

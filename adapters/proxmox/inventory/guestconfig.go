@@ -113,7 +113,8 @@ func (c *GuestConfig) readMachine(text map[string]string) error {
 	if s := text["smbios1"]; s != "" {
 		// With base64=1 the other parts are encoded, but never the uuid.
 		if uuid, ok := Property(s, "uuid"); ok {
-			if c.Seen.SMBIOSUUID = strings.ToLower(uuid); !uuidForm.MatchString(c.Seen.SMBIOSUUID) {
+			c.Seen.SMBIOSUUID = strings.ToLower(uuid)
+			if !uuidForm.MatchString(c.Seen.SMBIOSUUID) {
 				return errors.New("the configuration's smbios1 uuid is not a UUID") // smbios1 may hold secrets
 			}
 		}
@@ -143,7 +144,8 @@ func (c *GuestConfig) readNetworks(typ op.GuestType, text map[string]string) {
 		for part := range strings.SplitSeq(value, ",") {
 			// A machine's interface has MODEL=MAC or macaddr=MAC, and a container's has hwaddr=MAC.
 			name, mac, ok := strings.Cut(part, "=")
-			if ok && macForm.MatchString(mac) && (typ == op.QEMU || name == "hwaddr") {
+			mayBeMAC := typ == op.QEMU || name == "hwaddr"
+			if ok && mayBeMAC && macForm.MatchString(mac) {
 				macs[n] = strings.ToUpper(mac)
 			}
 		}

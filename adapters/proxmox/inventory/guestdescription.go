@@ -60,7 +60,8 @@ func (h *Cluster) DescribeGuest(ctx context.Context, vmid int) (d GuestDescripti
 	sizes := at.Config.Sizes()
 	known := true
 	for _, v := range d.Seen.Volumes {
-		size, known = size+sizes[v], known && sizes[v] > 0 // a mount point without a limit states 0
+		size += sizes[v]
+		known = known && sizes[v] > 0 // a mount point without a limit states 0
 	}
 	if known {
 		d.Size = &size
@@ -104,7 +105,8 @@ func (h *Cluster) datesFromTasks(ctx context.Context, node string, vmid int) (cr
 	var since time.Time
 	for _, row := range rows { // newest first
 		u, err := api.ParseUPID(row.UPID)
-		if err != nil || row.Status != "OK" && !strings.HasPrefix(row.Status, "WARNINGS") {
+		succeeded := row.Status == "OK" || strings.HasPrefix(row.Status, "WARNINGS")
+		if err != nil || !succeeded {
 			continue
 		}
 		at := time.Unix(int64(u.Start), 0).UTC()
@@ -147,7 +149,9 @@ func (h *Cluster) traffic(ctx context.Context, node, guestPath string) ([]Traffi
 	}
 	days := []Traffic{}
 	for i, row := range rows {
-		if i == 0 || row.In == nil || row.Out == nil || row.Time <= rows[i-1].Time {
+		hasValues := row.In != nil && row.Out != nil
+		endsStep := i > 0 && row.Time > rows[i-1].Time
+		if !hasValues || !endsStep {
 			continue
 		}
 		n := (*row.In + *row.Out) * float64(row.Time-rows[i-1].Time)

@@ -74,7 +74,7 @@ func TestTrafficIsOfTheLast60Days(t *testing.T) {
 		}
 	}
 	describe(60)
-	// A guest from the days of Proxmox VE 8: a day can't be told from a value a week.
+	// A guest from Proxmox VE 8 has one value a week, which doesn't show single days.
 	r.Fault(cluster.Fault{
 		Kind: cluster.FaultAnswer, Method: "GET", Path: "/nodes/*/qemu/*/rrddata", Status: 200,
 		Body: `{"data":[{"time":1795000000,"netin":1,"netout":1},{"time":1795604800,"netin":1,"netout":1}]}`,

@@ -16,7 +16,9 @@ func (h *Cluster) seesAllGuests(ctx context.Context) error {
 		return err
 	}
 	if passedOn, held := byPath["/vms"]["VM.Audit"]; !held || !bool(passedOn) {
-		return lacksPrivilege("whether a guest uses it can't be told: token %s does not see all guests, give it VM.Audit on /vms, with propagate", h.TokenID)
+		return lacksPrivilege("can't check whether a guest uses it: "+
+			"token %s does not see all guests, give it VM.Audit on /vms, with propagate",
+			h.TokenID)
 	}
 	return nil
 }

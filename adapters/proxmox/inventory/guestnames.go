@@ -41,8 +41,8 @@ func (h *Cluster) NamedGuests(ctx context.Context) ([]NamedGuest, error) {
 	all := make([]NamedGuest, 0, len(rows))
 	for _, row := range rows {
 		all = append(all, NamedGuest{
-			Guest: op.Guest{Type: row.Type, VMID: int(row.VMID)}, Node: row.Node, Name: row.Name, Status: row.Status, Uptime: int64(row.Uptime),
-			Tags: splitTags(row.Tags), Lock: row.Lock,
+			Guest: op.Guest{Type: row.Type, VMID: int(row.VMID)}, Node: row.Node, Name: row.Name,
+			Status: row.Status, Uptime: int64(row.Uptime), Tags: splitTags(row.Tags), Lock: row.Lock,
 		})
 	}
 	slices.SortFunc(all, func(a, b NamedGuest) int { return cmp.Compare(a.Guest.VMID, b.Guest.VMID) })

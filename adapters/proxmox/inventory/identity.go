@@ -7,14 +7,18 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// NewIdentity returns a shell command that gives a virtual machine a generation id. A command for a UUID would have to
+// NewIdentity returns a shell command that sets a virtual machine's generation id. A command for a UUID would have to
 // repeat the rest of smbios1, which may be a secret.
 func NewIdentity(vmid int) string { return fmt.Sprintf("qm set %d --vmgenid 1", vmid) }
 
-// LacksIdentity returns why a writ can't be bound to a virtual machine, and what to do; empty if it can, or needn't be.
-// A machine that is being restored has no lock and no identity, and an order for it would hit the restored one.
+// LacksIdentity explains why a writ can't identify a virtual machine, and what to do. Otherwise it returns "".
+// A machine that is being restored has no lock and no identity, and a writ for it would hit the restored one.
 func (*Cluster) LacksIdentity(_ context.Context, in op.Intent, seen op.Observed) string {
-	if !seen.Found || in.Class.Benign() || in.Target.Guest == nil || !seen.Identity().Blank() {
+	if !seen.Found {
+		return ""
+	}
+	needsIdentity := !in.Class.Benign() && in.Target.Guest != nil
+	if !needsIdentity || !seen.Identity().Blank() {
 		return ""
 	}
 	return fmt.Sprintf("qemu %d has no UUID, generation id, MAC address or creation time that an order can be bound to. "+

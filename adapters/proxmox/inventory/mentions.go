@@ -60,7 +60,7 @@ func (h *Cluster) Mentions(ctx context.Context, g Placement, since time.Time) ([
 }
 
 // readConfigMentions returns what one configuration of a guest refers to, such as that of a
-// snapshot. Unlike Mentions it includes what is passed to LXC as it is.
+// snapshot. Unlike Mentions it includes raw LXC options.
 func (h *Cluster) readConfigMentions(ctx context.Context, g Placement, query string, since time.Time) ([]Mention, error) {
 	return h.shareRead(ctx, g, api.GuestPath(g.Node, g.Guest)+"/config"+query, since, configMentions)
 }
@@ -87,9 +87,12 @@ func (h *Cluster) sortByLastRead(guests []Placement) {
 
 func pendingPath(g Placement) string { return api.GuestPath(g.Node, g.Guest) + "/pending" }
 
+// A mentionParser extracts the mentions from the host's reply.
+type mentionParser func(op.GuestType, api.Reply) ([]Mention, error)
+
 // shareRead reads one path of a guest, unless another caller has done so since the given time
 // or is doing so.
-func (h *Cluster) shareRead(ctx context.Context, g Placement, path string, since time.Time, parse func(op.GuestType, api.Reply) ([]Mention, error)) ([]Mention, error) {
+func (h *Cluster) shareRead(ctx context.Context, g Placement, path string, since time.Time, parse mentionParser) ([]Mention, error) {
 	for {
 		r, mine := h.configs.join(path, since)
 		if mine {
@@ -149,7 +152,7 @@ func (c *configReads) slotsOf(node string) chan struct{} {
 	return c.slots[node]
 }
 
-func (h *Cluster) readMentions(ctx context.Context, g Placement, path string, parse func(op.GuestType, api.Reply) ([]Mention, error)) ([]Mention, error) {
+func (h *Cluster) readMentions(ctx context.Context, g Placement, path string, parse mentionParser) ([]Mention, error) {
 	slots := h.configs.slotsOf(g.Node)
 	select {
 	case slots <- struct{}{}:
@@ -179,7 +182,7 @@ func pendingMentions(typ op.GuestType, r api.Reply) ([]Mention, error) {
 		return nil, err
 	}
 	if len(rows) == 0 {
-		return nil, errors.New("the answer is empty, and no configuration is")
+		return nil, errors.New("the answer is empty, but a configuration never is")
 	}
 	var found []Mention
 	for _, row := range rows {
@@ -199,7 +202,7 @@ func configMentions(typ op.GuestType, r api.Reply) ([]Mention, error) {
 		return nil, err
 	}
 	if all["digest"] == nil {
-		return nil, errors.New("the answer holds no digest, as every configuration does")
+		return nil, errors.New("the answer has no digest, but every configuration has one")
 	}
 	var found []Mention
 	for key, value := range all {
@@ -211,7 +214,7 @@ func configMentions(typ op.GuestType, r api.Reply) ([]Mention, error) {
 // deviceForm finds the devices in a value.
 var deviceForm = regexp.MustCompile(`/dev/[^\s,;="'\\]+`)
 
-// pathForm finds the absolute paths in what is passed to QEMU or LXC as it is.
+// pathForm finds the absolute paths in raw QEMU or LXC options.
 var pathForm = regexp.MustCompile(`[\s="':](/[^\s,;="'\\]+)`)
 
 // mentionsAt returns what one key of a configuration refers to.
@@ -227,7 +230,7 @@ func mentionsAt(typ op.GuestType, key string, value jsontext.Value) []Mention {
 	}
 	text, err := api.Scalar(value)
 	switch {
-	case err != nil: // a list, such as of what is passed to LXC as it is
+	case err != nil: // a list, such as the raw LXC options
 	case volumeKey[typ].MatchString(key):
 		add(DriveVolume(text))
 	case key == "hookscript":
@@ -238,8 +241,7 @@ func mentionsAt(typ op.GuestType, key string, value jsontext.Value) []Mention {
 			add(volid)
 		}
 	}
-	// Devices are not only in drives: containers are given some, and what is
-	// passed to QEMU and LXC as it is can hold any.
+	// Devices also appear outside drives: in a container's device options, and in raw QEMU and LXC options.
 	for _, device := range deviceForm.FindAllString(string(value), -1) {
 		add(device)
 	}

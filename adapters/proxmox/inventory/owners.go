@@ -18,7 +18,7 @@ import (
 type ownership int
 
 const (
-	others ownership = iota // another guest's, or none's
+	others ownership = iota // another guest's, or ownerless
 	own
 	unclear // the storage must be listed
 )
@@ -134,7 +134,7 @@ func (h *Cluster) askOwner(ctx context.Context, node string, vmid int, volid str
 		rows, err = list(ctx, node, storage, 0) // another guest's, or missing
 	}
 	if err != nil {
-		return 0, fmt.Errorf("whether %s is the guest's own can't be told: %w", volid, err)
+		return 0, fmt.Errorf("can't check whether %s is the guest's own: %w", volid, err)
 	}
 	if i := slices.IndexFunc(rows, named); i >= 0 {
 		if rows[i].VMID == nil {

@@ -191,7 +191,9 @@ func (h *Cluster) getConfig(ctx context.Context, node string, g op.Guest, path s
 	case h.Signer != nil:
 		return reply, fmt.Errorf("%w: the role PVEAuditor can't show a container with environment variables", err)
 	}
-	return reply, fmt.Errorf("%w: the container has environment variables, give %s VM.Audit and VM.Config.Options on /vms/%d", err, r, g.VMID)
+	return reply, fmt.Errorf(
+		"%w: the container has environment variables, give %s VM.Audit and VM.Config.Options on /vms/%d",
+		err, r, g.VMID)
 }
 
 // logReader returns the reader of the cluster's log: the service user, unless the token may see all of it.

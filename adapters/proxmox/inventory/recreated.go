@@ -37,7 +37,8 @@ func (h *Cluster) Recreated(ctx context.Context, target op.Target, since time.Ti
 	}
 	s.shared = storages.Everywhere(s.storage)
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
-		reachesVolume, hasOwner := s.shared || node == target.Node, exists && node == at.Node
+		reachesVolume := s.shared || node == target.Node
+		hasOwner := exists && node == at.Node
 		if !state.Online[node] || (!reachesVolume && !hasOwner) {
 			continue
 		}
@@ -77,7 +78,7 @@ type recreation struct {
 	ownerExists    bool
 }
 
-// newOwner says so if the identity of the volume's owner is newer than a time.
+// newOwner returns a reason if the volume's owner was created after a time.
 func (s recreation) newOwner(ctx context.Context, at Placement, from int64) (string, error) {
 	config, err := s.host.readConfig(ctx, at.Node, at.Guest, "")
 	if err != nil || config.Seen.CTime <= from {
@@ -92,7 +93,8 @@ func (s recreation) findTask(ctx context.Context, node string, from int64) (stri
 	var tasks []api.UPID
 	rows, bytes := 0, 0
 	reaches, err := s.host.EachTask(ctx, node, from, func(row TaskRow, u api.UPID) {
-		rows, bytes = rows+1, bytes+len(row.UPID)+len(" 6B03E1E0 \n")+len(row.Status)
+		rows++
+		bytes += len(row.UPID) + len(" 6B03E1E0 \n") + len(row.Status) // its line in the node's index
 		if row.End == nil || int64(*row.End) > from {
 			tasks = append(tasks, u)
 		}

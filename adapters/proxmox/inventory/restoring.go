@@ -19,7 +19,8 @@ func (h *Cluster) Restores(ctx context.Context, vmid int) (running []string, err
 	rows, err := h.ListTasks(ctx, at.Node, url.Values{"source": {"active"}, "typefilter": {"qmrestore"}, "vmid": {api.FormatVMID(vmid)}})
 	for _, row := range rows {
 		if row.End == nil {
-			running = append(running, fmt.Sprintf("%s is being restored by a task that may be making it: wait for the end of %s", at, api.Clip(row.UPID)))
+			const format = "%s is being restored by a task that may be making it: wait for the end of %s"
+			running = append(running, fmt.Sprintf(format, at, api.Clip(row.UPID)))
 		}
 	}
 	return running, err

@@ -64,7 +64,8 @@ func (h *Cluster) Started(ctx context.Context, target op.Target, since host.Sinc
 		return "", err
 	}
 	if _, member := state.Online[target.Node]; !member {
-		return "", fmt.Errorf("%w: the guest was migrated, and node %s, where it may have run, has left the cluster", host.ErrTasksMissing, target.Node)
+		return "", fmt.Errorf("%w: the guest was migrated, and node %s, where it may have run, has left the cluster",
+			host.ErrTasksMissing, target.Node)
 	}
 	var off error
 	for _, node := range slices.Sorted(maps.Keys(state.Online)) {
@@ -95,7 +96,8 @@ func (h *Cluster) startedOn(ctx context.Context, node string, vmid int, since ho
 		complete = n.from.IsZero() || n.from.Before(since.At)
 	})
 	if err == nil && started == "" && !complete {
-		err = fmt.Errorf("%w: the history of node %s doesn't reach back to %s", host.ErrTasksMissing, node, since.At.UTC().Format(time.RFC3339))
+		err = fmt.Errorf("%w: the history of node %s doesn't reach back to %s",
+			host.ErrTasksMissing, node, since.At.UTC().Format(time.RFC3339))
 	}
 	return started, moved, err
 }

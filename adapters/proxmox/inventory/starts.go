@@ -118,7 +118,10 @@ func (h *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) er
 		}
 		return at
 	}
-	last, oldest, size, running := "", seen, 0, make(map[string]bool)
+	last := ""
+	oldest := seen
+	size := 0
+	running := make(map[string]bool)
 	for _, row := range rows {
 		size += len(row.UPID) + len(" 6B03E1E0 \n") + len(row.Status) // its line in the node's index
 		ended := seen
@@ -126,7 +129,8 @@ func (h *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) er
 			running[row.UPID] = true
 		} else {
 			ended = latest(int64(*row.End))
-			last, oldest = cmp.Or(last, row.UPID), ended
+			last = cmp.Or(last, row.UPID)
+			oldest = ended
 		}
 		if startsOrMoves(row) {
 			n.note(row.UPID, latest, ended)
@@ -139,7 +143,9 @@ func (h *Cluster) readStarts(ctx context.Context, node string, n *nodeStarts) er
 		}
 		n.last = ""
 	}
-	n.read, n.last, n.running = began, cmp.Or(last, n.last), running
+	n.read = began
+	n.last = cmp.Or(last, n.last)
+	n.running = running
 	return nil
 }
 
@@ -179,7 +185,8 @@ func (h *Cluster) tasksAbove(ctx context.Context, node, last string) (rows []Tas
 		if i := slices.IndexFunc(page, func(row TaskRow) bool { return row.UPID == last && row.End != nil }); i >= 0 {
 			return append(rows, page[:i]...), true, nil
 		}
-		if rows = append(rows, page...); len(page) < limit {
+		rows = append(rows, page...)
+		if len(page) < limit {
 			break
 		}
 	}

@@ -48,7 +48,8 @@ func (s Storage) On(node string) bool {
 // location returns the storage's name, type and what its definition says about where its volumes are.
 func (s Storage) location() string {
 	return strings.Join(slices.DeleteFunc([]string{
-		s.Name, s.Type, s.Server, s.Monitors, s.Export, s.Share, s.Volume, s.FSName, s.Folder, s.Path, s.Target, s.Pool, s.Namespace, s.VGName, s.ThinPool,
+		s.Name, s.Type, s.Server, s.Monitors, s.Export, s.Share, s.Volume, s.FSName,
+		s.Folder, s.Path, s.Target, s.Pool, s.Namespace, s.VGName, s.ThinPool,
 	}, func(part string) bool { return part == "" }), " ")
 }
 
@@ -109,10 +110,12 @@ func (h *Cluster) StoragesOn(ctx context.Context, node string, p op.Pool) ([]str
 	if err != nil {
 		return nil, err
 	}
+	isDataset := func(s Storage) bool { return s.Type == "zfspool" && isUnder(s.Pool, p.Name) }
 	// A ZFS pool can be mounted elsewhere than under its name.
 	folders := []string{"/" + p.Name}
 	for _, s := range rows {
-		if p.Kind == op.ZFS && s.Type == "zfspool" && s.On(node) && isUnder(s.Pool, p.Name) && s.Mount != "" {
+		isMounted := s.On(node) && s.Mount != ""
+		if p.Kind == op.ZFS && isDataset(s) && isMounted {
 			folders = append(folders, strings.TrimRight(s.Mount, "/"))
 		}
 	}
@@ -121,19 +124,19 @@ func (h *Cluster) StoragesOn(ctx context.Context, node string, p op.Pool) ([]str
 		if !s.On(node) {
 			continue
 		}
-		var lies bool
+		var onPool bool
 		switch p.Kind {
 		case op.ZFS:
-			lies = s.Type == "zfspool" && isUnder(s.Pool, p.Name) ||
-				s.Path != "" && slices.ContainsFunc(folders, func(folder string) bool { return isUnder(s.Path, folder) })
+			isFolder := s.Path != "" && slices.ContainsFunc(folders, func(folder string) bool { return isUnder(s.Path, folder) })
+			onPool = isDataset(s) || isFolder
 		case op.LVM:
-			lies = s.VGName == p.Name // including thin pools
+			onPool = s.VGName == p.Name // including thin pools
 		case op.LVMThin:
-			lies = s.VGName == p.VolumeGroup && s.ThinPool == p.Name
+			onPool = s.VGName == p.VolumeGroup && s.ThinPool == p.Name
 		case op.Directory:
-			lies = isUnder(s.Path, MountFolder+p.Name)
+			onPool = isUnder(s.Path, MountFolder+p.Name)
 		}
-		if lies {
+		if onPool {
 			on = append(on, s.Name)
 		}
 	}

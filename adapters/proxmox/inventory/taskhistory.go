@@ -36,7 +36,8 @@ func (t TaskFilter) Matches(u api.UPID) bool {
 	if u.Type != t.Type || u.ID != t.ID || u.User != t.User {
 		return false
 	}
-	return t.Own || u.Node == t.Node && int64(u.Start) >= t.From
+	startedSince := u.Node == t.Node && int64(u.Start) >= t.From
+	return t.Own || startedSince
 }
 
 // A TaskRow is a task as lists show it.
@@ -186,7 +187,8 @@ func (h *Cluster) EndedAfter(ctx context.Context, node, last string) (rows []Tas
 				return rows, true, nil
 			}
 			if !known[row.UPID] {
-				known[row.UPID], rows = true, append(rows, row)
+				known[row.UPID] = true
+				rows = append(rows, row)
 			}
 		}
 		if len(page) < limit {

@@ -124,10 +124,10 @@ func (h *Cluster) WouldListDisks(ctx context.Context, storage string, vmid int, 
 	case err != nil:
 		return err
 	case !sees:
-		return lacksPrivilege("%s can't be told: %s", what, h.Grant(rightsToSeeDisks(storage, vmid)))
+		return lacksPrivilege("can't check %s: %s", what, h.Grant(rightsToSeeDisks(storage, vmid)))
 	}
 	if err := h.listsDisksOf(ctx, storage, vmid); err != nil {
-		return fmt.Errorf("%s can't be told: %w", what, err)
+		return fmt.Errorf("can't check %s: %w", what, err)
 	}
 	return nil
 }

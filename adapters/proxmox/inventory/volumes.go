@@ -118,7 +118,8 @@ func (h *Cluster) ReadVolume(ctx context.Context, node, volid string) (*op.Volum
 		size, known := row.Bytes()
 		if !known && SizeVaries(volid) {
 			return nil, nil, fmt.Errorf(
-				"storage %s of node %s doesn't report the size of %s, which is not active: upgrade libpve-storage-perl on the node to 9.1.5 or later",
+				"storage %s of node %s doesn't report the size of %s, which is not active: "+
+					"upgrade libpve-storage-perl on the node to 9.1.5 or later",
 				storage, node, volid)
 		}
 		if !known {
@@ -148,7 +149,8 @@ func (h *Cluster) WouldList(ctx context.Context, node, storage, name string) err
 	case err != nil:
 		return err
 	case lacks != "":
-		return lacksPrivilege("storage %s of node %s does not list %s:%s, which says nothing: %s", storage, node, storage, name, h.Grant(lacks))
+		return lacksPrivilege("storage %s of node %s does not list %s:%s, which says nothing: %s",
+			storage, node, storage, name, h.Grant(lacks))
 	}
 	return h.listsType(ctx, storage, name)
 }
@@ -171,7 +173,8 @@ func (h *Cluster) missingPrivileges(ctx context.Context, storage, name string) (
 		}
 	case inFolder && (kind == "iso" || kind == "vztmpl"):
 		held, err := h.ListerRights(ctx, "/storage/"+storage)
-		if err != nil || held["Datastore.Allocate"] || held["Datastore.AllocateSpace"] || held["Datastore.Audit"] {
+		seesImages := held["Datastore.Allocate"] || held["Datastore.AllocateSpace"] || held["Datastore.Audit"]
+		if err != nil || seesImages {
 			return "", err
 		}
 		return fmt.Sprintf("Datastore.Audit on /storage/%s", storage), nil
@@ -203,8 +206,11 @@ func rightsToSeeBackups(storage string, vmid int) string {
 // if the VMID is 0.
 func (h *Cluster) SeesBackups(ctx context.Context, storage string, vmid int) (bool, error) {
 	held, err := h.ListerRights(ctx, "/storage/"+storage)
-	if err != nil || held["Datastore.Allocate"] || vmid == 0 || !held["Datastore.AllocateSpace"] {
+	if err != nil || held["Datastore.Allocate"] {
 		return held["Datastore.Allocate"], err
+	}
+	if vmid == 0 || !held["Datastore.AllocateSpace"] {
+		return false, nil
 	}
 	onGuest, err := h.ListerRights(ctx, "/vms/"+api.FormatVMID(vmid))
 	return onGuest["VM.Backup"], err

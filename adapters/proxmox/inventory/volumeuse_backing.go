@@ -118,7 +118,7 @@ func (s storage) folder() string {
 	switch {
 	case s.Path != "":
 		return path.Clean(s.Path)
-	case s.Type == "nfs" || s.Type == "cifs" || s.Type == "cephfs" || s.Type == "glusterfs":
+	case slices.Contains([]string{"nfs", "cifs", "cephfs", "glusterfs"}, s.Type):
 		return MountFolder + s.Name
 	}
 	return ""

@@ -30,11 +30,17 @@ func ChangedVolumes(ctx context.Context, h *Cluster, node string, guest op.Guest
 		now := list.volume(was.ID)
 		switch {
 		case now == nil:
-			note(was.ID, "node %s had it a moment ago, and doesn't list it any more; find out what removed it before you order this again", node)
+			note(was.ID, "node %s had it a moment ago, and doesn't list it any more; "+
+				"find out what removed it before you order this again",
+				node)
 		case sizeOf(now) != was.Size && sizeOf(now) > 0 && was.Size > 0: // some are only known while the volume is active
-			note(was.ID, "on node %s it has %d bytes, and had %d a moment ago; find out what changed it before you order this again", node, sizeOf(now), was.Size)
+			note(was.ID, "on node %s it has %d bytes, and had %d a moment ago; "+
+				"find out what changed it before you order this again",
+				node, sizeOf(now), was.Size)
 		case was.StableCTime && ctimeOf(now) != was.CTime:
-			note(was.ID, "on node %s it was replaced by a new volume a moment ago; find out what did that before you order this again", node)
+			note(was.ID, "on node %s it was replaced by a new volume a moment ago; "+
+				"find out what did that before you order this again",
+				node)
 		}
 	}
 	for _, volid := range before.Missing {

@@ -26,6 +26,11 @@ func (p diskListKey) compare(q diskListKey) int {
 	return cmp.Or(cmp.Compare(p.node, q.node), cmp.Compare(p.storage, q.storage), cmp.Compare(p.owner, q.owner))
 }
 
+// hasSameDisks reports whether two lists are of the same storage and owner, on any nodes.
+func (p diskListKey) hasSameDisks(q diskListKey) bool {
+	return p.storage == q.storage && p.owner == q.owner
+}
+
 // Disks looks for a guest's volumes on the node that will carry out an op. A guest's configuration can
 // move to another node without its disks. There, the same volume names mean other volumes or none.
 // Names, sizes and times can't tell two volumes apart, so Disks asks all nodes that don't share the
@@ -91,7 +96,8 @@ func (l *diskSearch) listAll(ctx context.Context, volids []string, here bool) er
 			online = state.Online
 		}
 		for other, on := range online {
-			if p.node = other; other == l.node || !l.byName(p.storage).On(other) {
+			p.node = other
+			if other == l.node || !l.byName(p.storage).On(other) {
 				continue
 			}
 			l.lists[p] = nil
@@ -156,7 +162,8 @@ func (l *diskSearch) isReplicable(storage string) bool { return l.byName(storage
 // the guest may run on the target, but then the target has the copy.
 func (l *diskSearch) isReplica(p diskListKey, copied bool) bool {
 	return l.isReplicable(p.storage) && slices.ContainsFunc(l.jobs, func(job ReplicationJob) bool {
-		return job.Target == p.node || copied && job.Target == l.node
+		runsOnTarget := copied && job.Target == l.node
+		return job.Target == p.node || runsOnTarget
 	})
 }
 
@@ -166,7 +173,7 @@ func (l *diskSearch) compare(ctx context.Context, volid string, size int64) erro
 	here := l.lists[at].volume(volid)
 	var there []string
 	for p, list := range l.lists {
-		if p.node == l.node || p.storage != at.storage || p.owner != at.owner || l.isReplica(p, here != nil) {
+		if p.node == l.node || !p.hasSameDisks(at) || l.isReplica(p, here != nil) {
 			continue
 		}
 		if list == nil {
@@ -182,7 +189,9 @@ func (l *diskSearch) compare(ctx context.Context, volid string, size int64) erro
 	}
 	switch {
 	case here == nil && others != "":
-		wrong("node %s does not have it, but node %s does; move the guest's configuration back there, or the volume to node %s", l.node, others, l.node)
+		wrong("node %s does not have it, but node %s does; "+
+			"move the guest's configuration back there, or the volume to node %s",
+			l.node, others, l.node)
 		return nil
 	case here == nil:
 		return l.unlisted(ctx, at, volid)
@@ -195,11 +204,15 @@ func (l *diskSearch) compare(ctx context.Context, volid string, size int64) erro
 		// If the nodes share the storage, deleting "the other one" would delete the volume. So the message
 		// names that case first.
 		wrong("node %s has it (%s), and so has node %s; if these nodes share storage %s, this is one volume: mark the storage as shared. "+
-			"Otherwise find out which volume is the guest's, move its configuration there if necessary, and delete the other one", l.node, sizeInWords(now), others, at.storage)
+			"Otherwise find out which volume is the guest's, "+
+			"move its configuration there if necessary, and delete the other one",
+			l.node, sizeInWords(now), others, at.storage)
 	}
 	if size > 0 && now > 0 && !op.IsSimilarSize(size, now) {
 		tool := map[op.GuestType]string{op.QEMU: "qm disk", op.LXC: "pct"}[l.guest.Type]
-		wrong("on node %s it has %d bytes, but the guest's configuration says %d; it was resized by hand, or is another volume of that name. If it is the right one, run %s rescan --vmid %d on node %s",
+		wrong("on node %s it has %d bytes, but the guest's configuration says %d; "+
+			"it was resized by hand, or is another volume of that name. "+
+			"If it is the right one, run %s rescan --vmid %d on node %s",
 			l.node, now, size, tool, l.guest.VMID, l.node)
 	}
 	return nil

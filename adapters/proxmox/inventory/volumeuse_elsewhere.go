@@ -35,7 +35,8 @@ func (g *Storages) Elsewhere(ctx context.Context, v op.VolumeSeen, owners []int)
 			}
 			asked[s.storage] = g.Everywhere(s.storage)
 			for _, row := range rows {
-				if row.Size == nil || row.VMID == nil || row.Content != v.Content || int(*row.VMID) != owner {
+				isOwners := row.VMID != nil && int(*row.VMID) == owner
+				if !isOwners || row.Size == nil || row.Content != v.Content {
 					continue
 				}
 				if size := int64(*row.Size); max(size, v.Size)-min(size, v.Size) < op.SizeStep {

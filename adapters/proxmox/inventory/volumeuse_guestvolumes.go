@@ -25,7 +25,8 @@ func (e *UnsettledError) Unwrap() error { return e.Err }
 // includes disks that have the guest's number but aren't in its configuration.
 func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observed, config GuestConfig, stray bool) (op.Observed, error) {
 	volids, ownerErrors, err := h.OwnVolumes(ctx, g, config)
-	if err != nil || len(volids) == 0 && !stray {
+	nothingToCheck := len(volids) == 0 && !stray
+	if err != nil || nothingToCheck {
 		return seen, err
 	}
 	for _, volid := range slices.Sorted(maps.Keys(ownerErrors)) {
@@ -61,7 +62,8 @@ func ObserveVolumes(ctx context.Context, h *Cluster, g op.Guest, seen op.Observe
 			seen.Stays = append(seen.Stays, op.VolumeProblem{Volume: volid, Why: why})
 		}
 		// A guest may have moved, without its disks, to a node that lacks their storage.
-		if why == "" || !m.Everywhere(storage) && !m.byName(storage).On(seen.Node) {
+		mayBeLeftBehind := !m.Everywhere(storage) && !m.byName(storage).On(seen.Node)
+		if why == "" || mayBeLeftBehind {
 			look = append(look, volid)
 		}
 	}

@@ -22,14 +22,16 @@ func GuestsOnPool(ctx context.Context, h *Cluster, node string, p op.PoolSeen) (
 	holds := func(place string) bool { return m.onPool(node, p, devicePath(place)) }
 	var likely, disks []string
 	for _, s := range m.rows {
-		if s.Type != "dir" || !s.On(node) || !holds(s.Path) || slices.Contains(p.Storages, s.Name) {
+		isFolderOnPool := s.Type == "dir" && s.On(node) && holds(s.Path)
+		if !isFolderOnPool || slices.Contains(p.Storages, s.Name) {
 			continue
 		}
 		// A snapshot's memory, or the disk of a guest that has moved, is in no configuration of this node.
 		rows, err := h.ListVolumes(ctx, node, s.Name)
-		if likely = append(likely, s.Name); err != nil {
+		if err != nil {
 			return nil, err
 		}
+		likely = append(likely, s.Name)
 		for _, row := range rows {
 			if row.Content == "images" || row.Content == "rootdir" {
 				disks = append(disks, row.VolID)
@@ -48,7 +50,8 @@ func GuestsOnPool(ctx context.Context, h *Cluster, node string, p op.PoolSeen) (
 		}
 		storage, _, _ := strings.Cut(r.Value, ":")
 		isDisk := op.Target{Volume: r.Value}.Owner() != 0
-		if slices.Contains(p.Storages, storage) || isDisk && slices.Contains(likely, storage) {
+		isLikelyOnPool := isDisk && slices.Contains(likely, storage)
+		if slices.Contains(p.Storages, storage) || isLikelyOnPool {
 			return here || m.Everywhere(storage)
 		}
 		return isDisk && here && !m.isDefined(storage, node)
@@ -75,11 +78,15 @@ func (g *Storages) onPool(node string, p op.PoolSeen, place string) bool {
 		if slices.Contains(p.Storages, s.Name) && (under(s.folder()) || under(s.Mount)) {
 			return true
 		}
-		remote = remote || s.On(node) && s.Server+s.Monitors != "" && under(s.folder())
+		hasServer := s.Server != "" || s.Monitors != ""
+		if hasServer && s.On(node) && under(s.folder()) {
+			remote = true
+		}
 	}
 	switch p.Kind {
 	case op.ZFS:
-		return anyZvol.MatchString(place) || !remote && hasComponent(place, p.Name)
+		namesPool := !remote && hasComponent(place, p.Name)
+		return anyZvol.MatchString(place) || namesPool
 	case op.LVM:
 		return inGroup(place, p.Name)
 	case op.LVMThin:
@@ -102,7 +109,8 @@ func hasComponent(place, pool string) bool {
 func inGroup(device, group string) bool {
 	// A second dash belongs to the name of another group.
 	name, mapped := strings.CutPrefix(device, "/dev/mapper/"+escapeDashes(group)+"-")
-	return mapped && !strings.HasPrefix(name, "-") || isUnder(device, "/dev/"+group) || anyLogicalVolume.MatchString(device)
+	mappedInGroup := mapped && !strings.HasPrefix(name, "-")
+	return mappedInGroup || isUnder(device, "/dev/"+group) || anyLogicalVolume.MatchString(device)
 }
 
 // overlap reports whether two devices are the same, or one is a partition of the other.

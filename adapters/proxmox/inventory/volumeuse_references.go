@@ -45,12 +45,12 @@ var detachedKey = regexp.MustCompile(`^unused\d+$`)
 
 // A referenceSearch is for guests that refer to something.
 type referenceSearch struct {
-	Refers  func(r Reference) bool
-	Nodes   []string // whose guests must be read; nil for all
-	others  bool     // also read guests of other nodes that are online
-	owners  []int    // also search the snapshots of these guests
-	raw     bool     // also search raw LXC options, which takes another read
-	present bool     // skip the guests that can't be read, and return them
+	Refers         func(r Reference) bool
+	Nodes          []string // whose guests must be read; nil for all
+	others         bool     // also read guests of other nodes that are online
+	owners         []int    // also search the snapshots of these guests
+	raw            bool     // also search raw LXC options, which takes another read
+	skipUnreadable bool     // and return those guests
 }
 
 func (s referenceSearch) needs(node string) bool {
@@ -84,7 +84,7 @@ func isRefused(err error) bool {
 
 // UnreadableGuests reads all guests as a search does, and returns those that it skips.
 func UnreadableGuests(ctx context.Context, h *Cluster) (SkippedGuests, error) {
-	_, skipped, err := findReferences(ctx, h, referenceSearch{Refers: func(Reference) bool { return false }, present: true})
+	_, skipped, err := findReferences(ctx, h, referenceSearch{Refers: func(Reference) bool { return false }, skipUnreadable: true})
 	return skipped, err
 }
 
@@ -121,8 +121,9 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 	}
 	for _, g := range guests {
 		if s.isBusyOwner(g) {
-			found = append(found,
-				Reference{Guest: g, where: "locked (" + api.Clip(g.Lock) + ") by a task that may be making it: wait for its end, or unlock the guest if none is running"})
+			where := "locked (" + api.Clip(g.Lock) + ") by a task that may be making it: " +
+				"wait for its end, or unlock the guest if none is running"
+			found = append(found, Reference{Guest: g, where: where})
 		}
 	}
 	state, err := h.State(ctx, h.Front)
@@ -131,16 +132,20 @@ func findReferences(ctx context.Context, h *Cluster, s referenceSearch) (found [
 	}
 	var away []Placement
 	guests = slices.DeleteFunc(guests, func(g Placement) bool {
-		off := !state.Online[g.Node]
+		if state.Online[g.Node] {
+			return !s.others && !s.needs(g.Node)
+		}
 		// The guest that a volume is named for most likely uses it.
-		if off && (s.needs(g.Node) || s.others && slices.Contains(s.owners, g.Guest.VMID)) {
+		isLikelyUser := s.others && slices.Contains(s.owners, g.Guest.VMID)
+		if s.needs(g.Node) || isLikelyUser {
 			away = append(away, g)
 		}
-		return off || !s.others && !s.needs(g.Node)
+		return true
 	})
-	if len(away) > 0 && !s.present {
+	if len(away) > 0 && !s.skipUnreadable {
 		return nil, SkippedGuests{},
-			fmt.Errorf("whether a guest uses it can't be told: %s can't be read, as their nodes are off: turn them on", strings.Join(offlineTexts(away), "; "))
+			fmt.Errorf("can't check whether a guest uses it: %s can't be read, as their nodes are off: turn them on",
+				strings.Join(offlineTexts(away), "; "))
 	}
 	l.away, l.found = away, found
 	h.sortByLastRead(guests)
@@ -187,7 +192,8 @@ func (l *runningSearch) read(ctx context.Context, g Placement) {
 	l.mu.Lock()
 	skip := l.failed != nil
 	if l.off[g.Node] {
-		l.away, skip = append(l.away, g), true
+		l.away = append(l.away, g)
+		skip = true
 	}
 	l.mu.Unlock()
 	if skip {
@@ -204,13 +210,18 @@ func (l *runningSearch) read(ctx context.Context, g Placement) {
 	if IsNoGuest(err, g.Node, g.Guest) {
 		named, err = l.follow(ctx, g.Guest.VMID)
 	}
-	off := err != nil && l.present && api.Unanswered(err) && (!l.needs(g.Node) || l.isOff(ctx, g.Node))
+	unanswered := err != nil && api.Unanswered(err)
+	off := false
+	if unanswered && l.skipUnreadable {
+		off = !l.needs(g.Node) || l.isOff(ctx, g.Node)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case off:
-		l.off[g.Node], l.away = true, append(l.away, g)
-	case l.present && isRefused(err):
+		l.off[g.Node] = true
+		l.away = append(l.away, g)
+	case l.skipUnreadable && isRefused(err):
 		l.refused = append(l.refused, g)
 	case isRefused(err) && l.host.Signer.tolerates(err, "whether "+g.String()+" uses it"):
 	case err != nil && l.failed == nil:
@@ -285,7 +296,8 @@ func (l *runningSearch) ownersListed(ctx context.Context, guests []Placement, ow
 		case err != nil:
 			return err
 		case !free:
-			return lacksPrivilege("whether guest %d uses it can't be told: VMID %d is in use and token %s does not see by whom, give it VM.Audit on /vms/%d",
+			return lacksPrivilege("can't check whether guest %d uses it: "+
+				"VMID %d is in use and token %s does not see by whom, give it VM.Audit on /vms/%d",
 				vmid, vmid, l.host.TokenID, vmid)
 		}
 	}

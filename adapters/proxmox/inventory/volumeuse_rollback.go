@@ -102,7 +102,9 @@ func (g *Storages) concerns(f removal.Failure, node, volid string) bool {
 
 // blockedByNewerSnapshots returns the ZFS volumes that have a newer snapshot (pve-storage
 // ZFSPoolPlugin.pm#volume_rollback_is_possible). The API doesn't show snapshots that were made outside Proxmox VE.
-func (g *Storages) blockedByNewerSnapshots(ctx context.Context, guest op.Guest, seen op.Observed, volids []string) (op.VolumeProblems, error) {
+func (g *Storages) blockedByNewerSnapshots(
+	ctx context.Context, guest op.Guest, seen op.Observed, volids []string,
+) (op.VolumeProblems, error) {
 	if len(volids) == 0 {
 		return nil, nil
 	}

@@ -65,7 +65,10 @@ func (g *Storages) isDefined(name, node string) bool {
 // because its folder lies inside a shared file system.
 func (g *Storages) Everywhere(name string) bool {
 	s := g.byName(name)
-	return bool(s.Shared) || s.folder() != "" && slices.ContainsFunc(g.rows, func(o storage) bool {
+	if s.Shared {
+		return true
+	}
+	return s.folder() != "" && slices.ContainsFunc(g.rows, func(o storage) bool {
 		return bool(o.Shared) && o.folder() != "" && isUnder(s.folder(), o.folder())
 	})
 }
@@ -107,7 +110,7 @@ func (g *Storages) whyUnusable(ctx context.Context, at nodeStorage) (string, err
 		return "", err
 	}
 	if status.Active == nil {
-		return "", fmt.Errorf("GET %s: it is not said whether the storage is active", path)
+		return "", fmt.Errorf("GET %s: the answer doesn't say whether the storage is active", path)
 	}
 	if !*status.Active {
 		return fmt.Sprintf("storage %s is not active on node %s", at.storage, at.node), nil
@@ -208,7 +211,11 @@ func (g *Storages) isSame(ctx context.Context, at nodeStorage, name string, othe
 		return false, nil
 	case mine.CTime != nil && theirs.CTime != nil:
 		apart := time.Duration(max(*mine.CTime, *theirs.CTime)-min(*mine.CTime, *theirs.CTime)) * time.Second
-		if apart > copyAge || apart > 0 && ownerless.MatchString(name) {
+		neverWritten := ownerless.MatchString(name)
+		if apart > copyAge {
+			return false, nil
+		}
+		if neverWritten && apart > 0 {
 			return false, nil
 		}
 	}

@@ -25,7 +25,9 @@ func (g *Storages) stray(ctx context.Context, node string, guest op.Guest, own [
 			return nil, err
 		case why != "":
 			return nil, fmt.Errorf(
-				"the host would stop half-way, as it looks for unreferenced disks everywhere and %s: disable the storage, or leave destroy_unreferenced_disks out", why)
+				"the host would stop half-way, as it looks for unreferenced disks everywhere and %s: "+
+					"disable the storage, or leave destroy_unreferenced_disks out",
+				why)
 		}
 		what := fmt.Sprintf("which disks of guest %d storage %s has", guest.VMID, s.Name)
 		if err := g.host.WouldListDisks(ctx, s.Name, guest.VMID, what); err != nil {

@@ -63,7 +63,7 @@ func (g *Storages) Users(ctx context.Context, q VolumeQuery) ([]VolumeUse, Skipp
 		return nil, SkippedGuests{}, nil
 	}
 	s := referenceSearch{
-		Nodes: []string{q.Node}, owners: q.Owners, present: q.SkipUnreadable,
+		Nodes: []string{q.Node}, owners: q.Owners, skipUnreadable: q.SkipUnreadable,
 		others: len(q.Owners) > 0, // a guest may have moved to another node without the volume
 	}
 	paths := make(map[string]string)
@@ -157,7 +157,8 @@ func (g *Storages) refersToSame(ctx context.Context, r Reference, node, volid st
 	k := own.relationTo(theirs)
 	at := nodeStorage{r.Guest.Node, other}
 	apart := r.Guest.Node != node && !g.Everywhere(own.Name) && !g.Everywhere(theirs.Name)
-	if apart && k == sameBacking && theirs.On(node) && !ownerless.MatchString(name) {
+	isSameStorageHere := k == sameBacking && theirs.On(node)
+	if apart && isSameStorageHere && !ownerless.MatchString(name) {
 		if why := g.whyDiskMayBeLeft(ctx, at, r.Value); why != "" {
 			return true, why
 		}
@@ -186,7 +187,9 @@ func (g *Storages) refersToSame(ctx context.Context, r Reference, node, volid st
 		return true, err.Error()
 	case same && apart:
 		return true, fmt.Sprintf(
-			"nodes %s and %s list the same: if they share storage %s, mark it as shared; if this is a copy, it is too new to be told from the disk: remove it on the node", node, at.node, storage)
+			"nodes %s and %s list the same: if they share storage %s, mark it as shared; "+
+				"if this is a copy, it is too new to distinguish from the disk: remove it on the node",
+			node, at.node, storage)
 	}
 	return same, ""
 }
