@@ -97,7 +97,8 @@ func (c *client) change(ctx context.Context, stream eventstore.StreamID, typ str
 	for failures := 1; ; failures++ {
 		err := c.tryChange(ctx, stream, typ, edit)
 		var wrong *eventstore.WrongRevisionError
-		if err == nil || permanent(err) && !errors.As(err, &wrong) {
+		isFinal := err == nil || permanent(err)
+		if isFinal && !errors.As(err, &wrong) {
 			return err
 		}
 		// Another client changed it, or the outcome is unknown: read it again.

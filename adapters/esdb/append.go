@@ -14,7 +14,9 @@ import (
 )
 
 // append sends an append once. It never retries.
-func (c *client) append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events []eventstore.Proposed) (eventstore.Appended, error) {
+func (c *client) append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events []eventstore.Proposed,
+) (eventstore.Appended, error) {
 	done, err := c.send(ctx, stream, expected, events)
 	var wrong *eventstore.WrongRevisionError
 	if err != nil && !errors.As(err, &wrong) {
@@ -23,7 +25,9 @@ func (c *client) append(ctx context.Context, stream eventstore.StreamID, expecte
 	return done, err
 }
 
-func (c *client) send(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events []eventstore.Proposed) (eventstore.Appended, error) {
+func (c *client) send(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events []eventstore.Proposed,
+) (eventstore.Appended, error) {
 	ctx, cancel := c.call(ctx)
 	defer cancel()
 	l, err := c.acquire(ctx)
@@ -74,7 +78,12 @@ func (c *client) awaitVisible(ctx context.Context, l *nodeConn, stream eventstor
 	defer cancel()
 	for pause := time.Millisecond; ; pause *= 2 {
 		head, err := c.headOver(ctx, l, stream)
-		if err == nil && head.Revision >= want || err != nil && !errors.Is(err, eventstore.ErrStreamNotFound) || c.wait(ctx, pause) != nil {
+		isVisible := err == nil && head.Revision >= want
+		readFailed := err != nil && !errors.Is(err, eventstore.ErrStreamNotFound)
+		if isVisible || readFailed {
+			return
+		}
+		if c.wait(ctx, pause) != nil {
 			return
 		}
 	}
@@ -87,7 +96,10 @@ const visibleWithin = time.Second
 // whose events are on record but no longer readable. lookUp reads whether exactly these events are at
 // their place. If not, the stream was deleted or truncated, and repeating the append would not help.
 // If the read fails, lookUp returns unclear.
-func (c *client) lookUp(ctx context.Context, l *nodeConn, stream eventstore.StreamID, expected eventstore.Expected, events []eventstore.Proposed, unclear error) (eventstore.Appended, error) {
+func (c *client) lookUp(
+	ctx context.Context, l *nodeConn, stream eventstore.StreamID, expected eventstore.Expected,
+	events []eventstore.Proposed, unclear error,
+) (eventstore.Appended, error) {
 	gone := &eventstore.CorruptError{
 		Stream: stream,
 		Why:    fmt.Sprintf("an append at %s is on record but can't be read: the stream was deleted or truncated", expected),
@@ -104,7 +116,9 @@ func (c *client) lookUp(ctx context.Context, l *nodeConn, stream eventstore.Stre
 		}
 		for i, e := range p.events {
 			w := events[i]
-			if e.ID != w.ID || e.Type != w.Type || !bytes.Equal(e.Data, w.Data) || !bytes.Equal(e.Metadata, w.Metadata) {
+			isSameEvent := e.ID == w.ID && e.Type == w.Type
+			isSameContent := bytes.Equal(e.Data, w.Data) && bytes.Equal(e.Metadata, w.Metadata)
+			if !isSameEvent || !isSameContent {
 				return eventstore.Appended{}, gone
 			}
 			done = eventstore.Appended{Revision: e.Revision, Position: e.Position}
@@ -121,7 +135,9 @@ var errNoPosition = errors.New("a success without a position")
 // checkAppendReply returns the outcome that an answer proves. Only two answers are definite: success
 // with the right revision and a position, and a wrong expected revision. After any other answer the
 // outcome is unknown.
-func checkAppendReply(stream eventstore.StreamID, expected eventstore.Expected, n int, reply *streams.AppendResp) (eventstore.Appended, error) {
+func checkAppendReply(
+	stream eventstore.StreamID, expected eventstore.Expected, n int, reply *streams.AppendResp,
+) (eventstore.Appended, error) {
 	switch r := reply.GetResult().(type) {
 	case *streams.AppendResp_Success_:
 		revision, ok := r.Success.GetCurrentRevisionOption().(*streams.AppendResp_Success_CurrentRevision)
@@ -134,7 +150,10 @@ func checkAppendReply(stream eventstore.StreamID, expected eventstore.Expected, 
 			// to another request.
 			return eventstore.Appended{}, &eventstore.CorruptError{
 				Stream: stream,
-				Why:    fmt.Sprintf("an append at %s was answered with revision %d instead of %d: the stream was deleted or truncated", expected, got, want),
+				Why: fmt.Sprintf(
+					"an append at %s was answered with revision %d instead of %d: the stream was deleted or truncated",
+					expected, got, want,
+				),
 			}
 		}
 		// Position 0 belongs to the database's own first record.

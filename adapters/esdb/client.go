@@ -59,7 +59,9 @@ func (c *client) acquire(ctx context.Context) (*nodeConn, error) {
 	c.dropConn()
 	if c.attempt == nil {
 		c.attempt = &connectAttempt{done: make(chan struct{})}
-		a, pause, hint := c.attempt, backoffAfter(c.failures), c.hint
+		a := c.attempt
+		pause := backoffAfter(c.failures)
+		hint := c.hint
 		c.hint = ""
 		c.dialling.Go(func() { c.run(a, pause, hint) }) //nolint:contextcheck // it outlives this caller
 	}
@@ -88,7 +90,8 @@ func (c *client) run(a *connectAttempt, pause time.Duration, hint string) {
 	defer cancel()
 	stop := c.onEnd(cancel)
 	defer stop()
-	if a.err = c.wait(ctx, pause); a.err == nil {
+	a.err = c.wait(ctx, pause)
+	if a.err == nil {
 		a.conn, a.err = c.connect(ctx, hint)
 	}
 	c.mu.Lock()
@@ -241,8 +244,8 @@ func (c *client) wait(ctx context.Context, pause time.Duration) error {
 }
 
 // maxCallsPerConn limits the subscriptions that share a connection. EventStoreDB runs 100 calls on a
-// connection, and silently queues further ones. Subscriptions don't end by themselves, so they have
-// separate connections, where they can't block appends.
+// connection, and silently queues further ones. Subscriptions never finish, so they have separate
+// connections, where they can't block appends.
 const maxCallsPerConn = 80
 
 // A connPool holds the connections for subscriptions, and for reads of the whole ledger, which last as

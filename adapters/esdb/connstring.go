@@ -100,7 +100,9 @@ func cutCredentials(s string) (bare, user string, password Secret, err error) {
 	}
 	at := strings.LastIndexByte(authority, '@')
 	if strings.Contains(tail, "@") {
-		return "", "", "", errors.New("there is an @ after the host: write / ? # @ in a password as %2F %3F %23 %40, and @ in a setting as %40")
+		return "", "", "", errors.New(
+			"there is an @ after the host: write / ? # @ in a password as %2F %3F %23 %40, and @ in a setting as %40",
+		)
 	}
 	if at < 0 {
 		return scheme + "://" + rest, "", "", nil
@@ -164,11 +166,17 @@ func parseBare(s string) (*target, error) {
 func checkSafe(c *esdb.Configuration, t *target) error {
 	switch {
 	case c.NodePreference != esdb.NodePreferenceLeader:
-		return fmt.Errorf("nodePreference %s: remove it, because only the leader's reads include every acknowledged append", c.NodePreference)
+		return fmt.Errorf(
+			"nodePreference %s: remove it, because only the leader's reads include every acknowledged append",
+			c.NodePreference,
+		)
 	case c.SkipCertificateVerification:
 		return errors.New("tlsVerifyCert=false would accept any server: set tlsCAFile instead")
 	case c.KeepAliveInterval < 10*time.Second || c.KeepAliveTimeout <= 0:
-		return errors.New("keepAliveInterval must be at least 10000 and keepAliveTimeout above 0 (milliseconds), to detect dead connections")
+		return errors.New(
+			"keepAliveInterval must be at least 10000 and keepAliveTimeout above 0 (milliseconds), " +
+				"to detect dead connections",
+		)
 	case t.callTimeout <= 0:
 		// The parser ignores invalid values.
 		return errors.New("defaultDeadline must be a number of milliseconds above 0")

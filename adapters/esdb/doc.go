@@ -15,7 +15,7 @@
 // # Connections
 //
 // Appends and short reads share one connection ([nodeConn]). Subscriptions use others, with some dozens on
-// each ([connPool]). gRPC may not redial a connection by itself: when one ends, the package dials a new
+// each ([connPool]). gRPC must not redial a connection: when one ends, the package dials a new
 // one, and before any call uses it, the node must lead and must return the record of this ledger, with its
 // id and store. Otherwise an append that expects no stream could end up in another ledger that has the
 // same address after an outage. The package reconnects for as long as there are callers, with a backoff of

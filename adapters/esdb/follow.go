@@ -107,7 +107,8 @@ func (f *follower) run(ctx context.Context) error {
 		if f.finite && time.Since(failingSince) > f.store.client.target.callTimeout {
 			return err
 		}
-		if failures++; failures == 1 {
+		failures++
+		if failures == 1 {
 			f.store.log.WarnContext(ctx, "eventstoredb: subscription interrupted, resuming", "err", err)
 		}
 		if err := f.store.client.wait(ctx, backoffAfter(failures)); err != nil {
@@ -197,11 +198,16 @@ func (f *follower) subscribeOnce(ctx context.Context) error {
 // start position. Positions always come from events, so this is not the database that returned the event.
 func (f *follower) refused(err error) error {
 	p, ok := f.at.Position()
-	if !ok || f.since.IsZero() || f.moved || !noSuchPosition(err) {
+	failedAtStart := !f.since.IsZero() && !f.moved
+	if !ok || !failedAtStart || !noSuchPosition(err) {
 		return err
 	}
 	return &eventstore.CorruptError{
-		Why: fmt.Sprintf("there is no event at position %d, where the subscription continues: the database is an older copy, or another one", p),
+		Why: fmt.Sprintf(
+			"there is no event at position %d, where the subscription continues: "+
+				"the database is an older copy, or another one",
+			p,
+		),
 	}
 }
 
@@ -214,7 +220,10 @@ func (f *follower) checkLastEvent(ctx context.Context) error {
 	}
 	gone := &eventstore.CorruptError{
 		Stream: f.last.Stream,
-		Why:    fmt.Sprintf("revision %d at position %d was read before and is now missing: the database is an older copy", f.last.Revision, f.last.Position),
+		Why: fmt.Sprintf(
+			"revision %d at position %d was read before and is now missing: the database is an older copy",
+			f.last.Revision, f.last.Position,
+		),
 	}
 	var corrupt *eventstore.CorruptError
 	p, err := f.store.page(ctx, f.last.Stream, f.last.Revision, 1)

@@ -48,7 +48,10 @@ var sixteenHex = regexp.MustCompile(`^[0-9a-f]{16}$`)
 func (id identity) check() error {
 	switch {
 	case id.OldestWriter > format:
-		return fmt.Errorf("the ledger needs a version of writ that writes format %d, and this one writes %d: install a newer one", id.OldestWriter, format)
+		return fmt.Errorf(
+			"the ledger needs a version of writ that writes format %d, and this one writes %d: install a newer one",
+			id.OldestWriter, format,
+		)
 	case id.Format < 1 || !sixteenHex.MatchString(id.Ledger) || !sixteenHex.MatchString(id.Store):
 		return &eventstore.CorruptError{Stream: LedgerStream, Why: "revision 0 is not the record of a ledger"}
 	}
@@ -139,7 +142,9 @@ func (c *client) readIdentity(ctx context.Context, l *nodeConn) (identity, error
 	}
 	e := page.events[0] // pageOver never returns an empty page from revision 0
 	if e.Type != ledgerCreated {
-		return identity{}, &eventstore.CorruptError{Stream: LedgerStream, Why: fmt.Sprintf("revision 0 is %.60q, not %s", e.Type, ledgerCreated)}
+		return identity{}, &eventstore.CorruptError{
+			Stream: LedgerStream, Why: fmt.Sprintf("revision 0 is %.60q, not %s", e.Type, ledgerCreated),
+		}
 	}
 	var id identity
 	if err := json.Unmarshal(e.Data, &id); err != nil {

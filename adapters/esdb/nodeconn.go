@@ -197,7 +197,8 @@ func (t *target) askSeed(ctx context.Context, name, addr string) (string, error)
 	}
 	for _, m := range info.GetMembers() {
 		at := m.GetHttpEndPoint()
-		if m.GetState() == gossip.MemberInfo_Leader && m.GetIsAlive() && at.GetAddress() != "" && at.GetPort() > 0 {
+		isLiveLeader := m.GetState() == gossip.MemberInfo_Leader && m.GetIsAlive()
+		if isLiveLeader && at.GetAddress() != "" && at.GetPort() > 0 {
 			return net.JoinHostPort(at.GetAddress(), strconv.FormatUint(uint64(at.GetPort()), 10)), nil
 		}
 	}

@@ -54,7 +54,10 @@ func (c *client) pageOver(ctx context.Context, l *nodeConn, stream eventstore.St
 		if e.Revision != next {
 			return false, &eventstore.CorruptError{
 				Stream: stream,
-				Why:    fmt.Sprintf("revision %d is missing, the next readable one is %d: the stream was deleted or truncated", next, e.Revision),
+				Why: fmt.Sprintf(
+					"revision %d is missing, the next readable one is %d: the stream was deleted or truncated", next,
+					e.Revision,
+				),
 			}
 		}
 		next++
@@ -140,7 +143,9 @@ func allFrom(at eventstore.Cursor) *streams.ReadReq_Options_AllOptions {
 	}}}
 }
 
-func (c *client) newest(ctx context.Context, l *nodeConn, o *streams.ReadReq_Options) (e eventstore.Recorded, found, missing bool, err error) {
+func (c *client) newest(
+	ctx context.Context, l *nodeConn, o *streams.ReadReq_Options,
+) (e eventstore.Recorded, found, missing bool, err error) {
 	err = c.read(ctx, l, o, func(r eventstore.Recorded) (bool, error) {
 		e, found = r, true
 		return false, nil
@@ -150,7 +155,10 @@ func (c *client) newest(ctx context.Context, l *nodeConn, o *streams.ReadReq_Opt
 
 // read makes one read, and calls one for each event until that returns false. It sets missing if the stream
 // doesn't exist.
-func (c *client) read(ctx context.Context, l *nodeConn, o *streams.ReadReq_Options, one func(eventstore.Recorded) (bool, error), missing *bool) error {
+func (c *client) read(
+	ctx context.Context, l *nodeConn, o *streams.ReadReq_Options, one func(eventstore.Recorded) (bool, error),
+	missing *bool,
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends a call that has more events
 	began := l.now()

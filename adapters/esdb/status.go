@@ -31,7 +31,8 @@ func (e *callError) Error() string {
 	case codes.Unauthenticated:
 		return e.why + " (user or password is wrong or missing)"
 	case codes.PermissionDenied:
-		return e.why + " (the account needs permission to read $all and to write streams: an administrator of the database grants it with writ store allow-account)"
+		return e.why + " (the account needs permission to read $all and to write streams: " +
+			"an administrator of the database grants it with writ store allow-account)"
 	}
 	return e.why
 }
@@ -118,7 +119,10 @@ func first(md metadata.MD, key string) string {
 
 func leaderIn(trailer metadata.MD) string {
 	host, port := first(trailer, "leader-endpoint-host"), first(trailer, "leader-endpoint-port")
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" || len(host) > 255 {
+	n, err := strconv.ParseUint(port, 10, 16)
+	isPort := err == nil && n != 0
+	isHost := host != "" && len(host) <= 255
+	if !isPort || !isHost {
 		return ""
 	}
 	return net.JoinHostPort(host, port)
@@ -131,16 +135,21 @@ func noSuchPosition(err error) bool {
 	if !errors.As(err, &call) {
 		return false
 	}
-	return call.code == codes.InvalidArgument || call.code == codes.Unknown && strings.Contains(call.why, "InvalidPosition")
+	isFromSubscription := call.code == codes.InvalidArgument
+	isFromRead := call.code == codes.Unknown && strings.Contains(call.why, "InvalidPosition")
+	return isFromSubscription || isFromRead
 }
 
 // permanent reports whether a retry would fail in the same way.
 func permanent(err error) bool {
 	var corrupt *eventstore.CorruptError
 	var odd *replyError
-	if errors.As(err, &corrupt) || errors.As(err, &odd) || errors.Is(err, eventstore.ErrClosed) ||
-		errors.Is(err, eventstore.ErrStreamNotFound) || errors.Is(err, eventstore.ErrNoEvent) || errors.Is(err, context.Canceled) ||
-		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errTimeout) || errors.Is(err, errDeleted) {
+	switch {
+	case errors.As(err, &corrupt), errors.As(err, &odd), errors.Is(err, errDeleted):
+		return true
+	case errors.Is(err, eventstore.ErrClosed), errors.Is(err, eventstore.ErrStreamNotFound), errors.Is(err, eventstore.ErrNoEvent):
+		return true
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded), errors.Is(err, errTimeout):
 		return true
 	}
 	var call *callError

@@ -46,7 +46,10 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		case s.id == identity{}:
 			s.id = id // first connection; Open has not returned yet
 		case s.id != id:
-			return fmt.Errorf("the node holds ledger %s in store %s, want ledger %s in store %s", id.Ledger, id.Store, s.id.Ledger, s.id.Store)
+			return fmt.Errorf(
+				"the node holds ledger %s in store %s, want ledger %s in store %s", id.Ledger, id.Store, s.id.Ledger,
+				s.id.Store,
+			)
 		}
 		return nil
 	}
@@ -90,7 +93,9 @@ func (s *Store) Health(ctx context.Context) error {
 }
 
 // Append implements [eventstore.Appender]. It never retries.
-func (s *Store) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (s *Store) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	if err := checkAppend(stream, expected, events); err != nil {
 		return eventstore.Appended{}, err
 	}
@@ -119,7 +124,9 @@ func checkAppend(stream eventstore.StreamID, expected eventstore.Expected, event
 const maxNumber = math.MaxInt64
 
 // ReadStream implements [eventstore.Reader]. It resumes if a connection ends.
-func (s *Store) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (s *Store) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		fail := func(err error) { yield(eventstore.Recorded{}, fmt.Errorf("read %s: %w", stream, err)) }
 		for at := from; ; {

@@ -55,7 +55,7 @@ var errReadOnly = accessDenied("this server is read-only")
 
 // receiveAppend reads the whole call, but keeps no more than an append may hold.
 func receiveAppend(in streams.Streams_AppendServer) (r appendRequest, err error) {
-	content, types, received := 0, 0, 0
+	var content, types, received int // bytes
 	tooLarge := func() bool { return content > eventstore.MaxEventBytes || content+types > maxAppendBytes }
 	for n := 0; ; n++ {
 		req, receiveErr := in.Recv()
@@ -234,7 +234,9 @@ func (s *streamsService) delete(ctx context.Context, o writeOptions, hasExpectat
 }
 
 // delete appends the event that deletes a stream, and returns its position.
-func (w *writer) delete(ctx context.Context, stream eventstore.StreamID, expected expectation, permanently bool) (position eventstore.Position, err error) {
+func (w *writer) delete(
+	ctx context.Context, stream eventstore.StreamID, expected expectation, permanently bool,
+) (position eventstore.Position, err error) {
 	id, err := uuid.NewRandom()
 	if err != nil {
 		return 0, err
@@ -247,7 +249,9 @@ func (w *writer) delete(ctx context.Context, stream eventstore.StreamID, expecte
 	return position, err
 }
 
-func (w *writer) tryDelete(ctx context.Context, stream eventstore.StreamID, expected expectation, e eventstore.Proposed, permanently bool) (eventstore.Position, error) {
+func (w *writer) tryDelete(
+	ctx context.Context, stream eventstore.StreamID, expected expectation, e eventstore.Proposed, permanently bool,
+) (eventstore.Position, error) {
 	v, err := w.decide(ctx, stream, expected, []eventstore.Proposed{e})
 	switch {
 	case err != nil:

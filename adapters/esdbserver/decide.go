@@ -32,7 +32,9 @@ type verdict struct {
 
 // decide checks an append in the same order as EventStoreDB, and like it compares events by id
 // only. The caller holds the stream's lock.
-func (w *writer) decide(ctx context.Context, stream eventstore.StreamID, expected expectation, events []eventstore.Proposed) (verdict, error) {
+func (w *writer) decide(
+	ctx context.Context, stream eventstore.StreamID, expected expectation, events []eventstore.Proposed,
+) (verdict, error) {
 	s, err := w.state(ctx, stream)
 	v := verdict{state: s}
 	if err != nil {
@@ -79,15 +81,20 @@ func (w *writer) byRecentIDs(ctx context.Context, stream eventstore.StreamID, v 
 	if err != nil || !ok {
 		return v, err
 	}
-	v.is, v.revision, v.position = verdictRepeated, e.Revision, e.Position
+	v.is = verdictRepeated
+	v.revision = e.Revision
+	v.position = e.Position
 	return v, nil
 }
 
 // byRevision decides an append that expects an older revision: it is a repetition if its events
 // follow that revision. If it expects no stream, they may also be the first events after the
 // stream was deleted and recreated.
-func (w *writer) byRevision(ctx context.Context, stream eventstore.StreamID, v verdict, expected expectation, events []eventstore.Proposed) (verdict, error) {
+func (w *writer) byRevision(
+	ctx context.Context, stream eventstore.StreamID, v verdict, expected expectation, events []eventstore.Proposed,
+) (verdict, error) {
 	v.is = verdictWrong
+	recreates := expected == expectNoStream && v.state.deleted()
 	places := []uint64{uint64(expected + 1)}
 	if tb := v.state.meta.truncateBefore; expected == expectNoStream && tb > 0 && !v.state.deleted() {
 		places = append(places, tb)
@@ -98,12 +105,14 @@ func (w *writer) byRevision(ctx context.Context, stream eventstore.StreamID, v v
 		case err != nil:
 			return v, err
 		case n > 0 && n == len(events):
-			v.is, v.revision, v.position = verdictRepeated, last.Revision, last.Position
+			v.is = verdictRepeated
+			v.revision = last.Revision
+			v.position = last.Position
 			return v, nil
 		case n > 0 && n%eventstore.MaxAppendEvents == 0 && int64(last.Revision) == v.state.last:
 			v.is, v.written = verdictWrite, n // put was interrupted
 			return v, nil
-		case n == 0 && len(events) > 0 && expected == expectNoStream && v.state.deleted():
+		case n == 0 && len(events) > 0 && recreates:
 			v.is = verdictWrite
 		}
 	}
@@ -112,7 +121,9 @@ func (w *writer) byRevision(ctx context.Context, stream eventstore.StreamID, v v
 
 // matching counts the events that a stream already holds from a revision on, and returns the last
 // of them.
-func (w *writer) matching(ctx context.Context, stream eventstore.StreamID, from uint64, events []eventstore.Proposed) (n int, last eventstore.Recorded, err error) {
+func (w *writer) matching(
+	ctx context.Context, stream eventstore.StreamID, from uint64, events []eventstore.Proposed,
+) (n int, last eventstore.Recorded, err error) {
 	for e, err := range w.ledger.store.ReadStream(ctx, stream, eventstore.Revision(from)) {
 		if err != nil {
 			return n, last, err

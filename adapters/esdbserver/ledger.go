@@ -62,7 +62,9 @@ func (l *ledger) before(ctx context.Context, before eventstore.Position, filter 
 }
 
 // window returns the newest page of a window, in order. full reports whether the window holds more.
-func (l *ledger) window(ctx context.Context, low, before eventstore.Position, filter eventstore.Filter) (page []eventstore.Recorded, full bool, err error) {
+func (l *ledger) window(
+	ctx context.Context, low, before eventstore.Position, filter eventstore.Filter,
+) (page []eventstore.Recorded, full bool, err error) {
 	for e, err := range l.store.ReadAll(ctx, cursor(low), filter) {
 		if err != nil {
 			return nil, false, err
@@ -132,7 +134,9 @@ func (l *ledger) state(ctx context.Context, stream eventstore.StreamID) (streamS
 		return s, err
 	}
 	if ok {
-		s.last, s.newest, s.tombstoned = int64(head.Revision), head, isTombstone(head)
+		s.last = int64(head.Revision)
+		s.newest = head
+		s.tombstoned = isTombstone(head)
 	}
 	if of, is := owner(stream); is {
 		// In a metadata stream, only the newest event is visible.
@@ -173,13 +177,16 @@ func (l *ledger) event(ctx context.Context, stream eventstore.StreamID, r events
 }
 
 // forwards returns the events from one revision to another, inclusive, that are not older than since.
-func (l *ledger) forwards(ctx context.Context, stream eventstore.StreamID, from, to uint64, since time.Time) iter.Seq2[eventstore.Recorded, error] {
+func (l *ledger) forwards(
+	ctx context.Context, stream eventstore.StreamID, from, to uint64, since time.Time,
+) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		if from > to {
 			return
 		}
 		for e, err := range l.store.ReadStream(ctx, stream, eventstore.Revision(from)) {
-			if errors.Is(err, eventstore.ErrStreamNotFound) || err == nil && uint64(e.Revision) > to {
+			isPastEnd := err == nil && uint64(e.Revision) > to
+			if isPastEnd || errors.Is(err, eventstore.ErrStreamNotFound) {
 				return
 			}
 			if err == nil && e.RecordedAt.Before(since) {
@@ -194,7 +201,9 @@ func (l *ledger) forwards(ctx context.Context, stream eventstore.StreamID, from,
 
 // backwards returns the same events in reverse. It takes the stream's newest event from the caller,
 // because most backward reads want only that one.
-func (l *ledger) backwards(ctx context.Context, newest eventstore.Recorded, from, to uint64, since time.Time) iter.Seq2[eventstore.Recorded, error] {
+func (l *ledger) backwards(
+	ctx context.Context, newest eventstore.Recorded, from, to uint64, since time.Time,
+) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		stream := newest.Stream
 		if from <= to && to == uint64(newest.Revision) {

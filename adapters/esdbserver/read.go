@@ -80,7 +80,9 @@ func (s *streamsService) readStream(ctx context.Context, r readRequest, out stre
 
 // withFirst sends the revision of the first event before that event if the first r.count revisions, or
 // the first 32 if that is fewer, are missing. EventStoreDB does the same.
-func withFirst(r readRequest, last uint64, events iter.Seq2[eventstore.Recorded, error], out streams.Streams_ReadServer) iter.Seq2[eventstore.Recorded, error] {
+func withFirst(
+	r readRequest, last uint64, events iter.Seq2[eventstore.Recorded, error], out streams.Streams_ReadServer,
+) iter.Seq2[eventstore.Recorded, error] {
 	send := func(next uint64) error {
 		return out.Send(&streams.ReadResp{Content: &streams.ReadResp_FirstStreamPosition{FirstStreamPosition: next}})
 	}
@@ -133,7 +135,9 @@ func (s *streamsService) readAll(ctx context.Context, r readRequest, out streams
 }
 
 // send sends at most r.count events.
-func (s *streamsService) send(ctx context.Context, r readRequest, events iter.Seq2[eventstore.Recorded, error], out streams.Streams_ReadServer) error {
+func (s *streamsService) send(
+	ctx context.Context, r readRequest, events iter.Seq2[eventstore.Recorded, error], out streams.Streams_ReadServer,
+) error {
 	sent := uint64(0)
 	for e, err := range events {
 		if err != nil {
@@ -149,7 +153,8 @@ func (s *streamsService) send(ctx context.Context, r readRequest, events iter.Se
 		if err != nil {
 			return err
 		}
-		if sent++; sent == r.count {
+		sent++
+		if sent == r.count {
 			break
 		}
 	}
@@ -169,18 +174,22 @@ func (s *streamsService) message(ctx context.Context, r readRequest, e eventstor
 	return linkedEvent(e, &target, r.uuids), nil
 }
 
-// linked parses the target of a link, revision@stream. is is false for events that are not valid links.
-func linked(e eventstore.Recorded) (stream eventstore.StreamID, revision uint64, is bool) {
+// linked parses the target of a link, revision@stream. valid is false for all other events.
+func linked(e eventstore.Recorded) (stream eventstore.StreamID, revision uint64, valid bool) {
 	number, name, ok := strings.Cut(string(e.Data), "@")
 	revision, err := strconv.ParseUint(number, 10, 63)
-	return eventstore.StreamID(name), revision, isLink(e) && ok && err == nil && name != ""
+	hasTarget := ok && err == nil && name != ""
+	return eventstore.StreamID(name), revision, isLink(e) && hasTarget
 }
 
 // target reads the target of a link. It returns false if the event is missing or hidden.
 func (s *streamsService) target(ctx context.Context, stream eventstore.StreamID, revision uint64) (eventstore.Recorded, bool, error) {
 	state, err := s.ledger.state(ctx, stream)
-	if err != nil || state.tombstoned || state.deleted() || revision < state.first() {
+	if err != nil {
 		return eventstore.Recorded{}, false, err
+	}
+	if state.tombstoned || state.deleted() || revision < state.first() {
+		return eventstore.Recorded{}, false, nil
 	}
 	e, ok, err := s.ledger.event(ctx, stream, eventstore.Revision(revision))
 	if err != nil || !ok || e.RecordedAt.Before(state.since(s.ledger.now())) {

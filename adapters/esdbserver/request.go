@@ -81,7 +81,8 @@ func parseRead(req *streams.ReadReq) (r readRequest, err error) {
 	}
 	switch n := o.GetCountOption().(type) {
 	case *streams.ReadReq_Options_Count:
-		if r.count = n.Count; r.count == 0 {
+		r.count = n.Count
+		if r.count == 0 {
 			return r, fail(codes.InvalidArgument, "read: count must be above 0")
 		}
 	case *streams.ReadReq_Options_Subscription:

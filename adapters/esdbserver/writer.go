@@ -33,7 +33,9 @@ func at(last int64) eventstore.Expected {
 }
 
 // write appends events to a stream whose state is s. That restores a soft-deleted stream.
-func (w *writer) write(ctx context.Context, stream eventstore.StreamID, s streamState, events []eventstore.Proposed) (eventstore.Appended, error) {
+func (w *writer) write(
+	ctx context.Context, stream eventstore.StreamID, s streamState, events []eventstore.Proposed,
+) (eventstore.Appended, error) {
 	if of, is := owner(stream); is {
 		return w.writeMetadata(ctx, stream, of, s, events)
 	}
@@ -51,7 +53,9 @@ func (w *writer) write(ctx context.Context, stream eventstore.StreamID, s stream
 
 // writeMetadata appends to a stream's metadata. That restores a soft-deleted stream, whose old events
 // must stay hidden: one append does both, so that readers never see the deleted events.
-func (w *writer) writeMetadata(ctx context.Context, stream, of eventstore.StreamID, s streamState, events []eventstore.Proposed) (eventstore.Appended, error) {
+func (w *writer) writeMetadata(
+	ctx context.Context, stream, of eventstore.StreamID, s streamState, events []eventstore.Proposed,
+) (eventstore.Appended, error) {
 	state, err := w.ledger.state(ctx, of)
 	if err != nil {
 		return eventstore.Appended{}, err
@@ -89,7 +93,9 @@ func (w *writer) writeMetadata(ctx context.Context, stream, of eventstore.Stream
 // The store limits the events of an append, so put writes longer ones in parts. If a later part fails,
 // or the process crashes between two, the first ones are on record. When the client repeats the append,
 // byRevision finds them at the end of the stream, and only the rest is written.
-func (w *writer) put(ctx context.Context, stream eventstore.StreamID, last int64, events []eventstore.Proposed) (eventstore.Appended, error) {
+func (w *writer) put(
+	ctx context.Context, stream eventstore.StreamID, last int64, events []eventstore.Proposed,
+) (eventstore.Appended, error) {
 	first := events[:min(len(events), eventstore.MaxAppendEvents)]
 	done, err := w.store.Append(ctx, stream, at(last), first...)
 	if err != nil {
@@ -100,7 +106,10 @@ func (w *writer) put(ctx context.Context, stream eventstore.StreamID, last int64
 		// Finish the append even if the client disconnects.
 		next, err := w.store.Append(context.WithoutCancel(ctx), stream, eventstore.At(done.Revision), part...)
 		if err != nil {
-			return done, fail(codes.Aborted, "append %s: the outcome is unknown from revision %d on: %v; repeat the append", stream, done.Revision+1, err)
+			return done, fail(
+				codes.Aborted, "append %s: the outcome is unknown from revision %d on: %v; repeat the append", stream,
+				done.Revision+1, err,
+			)
 		}
 		w.recent.add(stream, done.Revision+1, part)
 		done = next
@@ -151,8 +160,12 @@ func (w *writer) undelete(ctx context.Context, stream eventstore.StreamID, s str
 // newer than the deletion but still hidden: state makes them visible first. The caller holds the lock.
 func (w *writer) state(ctx context.Context, stream eventstore.StreamID) (streamState, error) {
 	s, err := w.ledger.state(ctx, stream)
-	if err != nil || !s.deleted() || s.last < 0 || s.newest.Position < s.metaAt {
+	if err != nil {
 		return s, err
+	}
+	wasInterrupted := s.deleted() && s.last >= 0 && s.newest.Position >= s.metaAt
+	if !wasInterrupted {
+		return s, nil
 	}
 	first, err := w.firstSince(ctx, stream, uint64(s.last), s.metaAt)
 	if err != nil {
@@ -164,7 +177,7 @@ func (w *writer) state(ctx context.Context, stream eventstore.StreamID) (streamS
 	return w.ledger.state(ctx, stream)
 }
 
-// firstSince returns the first revision of a stream after a position. The last revision must be.
+// firstSince returns the first revision of a stream after a position. The revision last must be after it.
 func (w *writer) firstSince(ctx context.Context, stream eventstore.StreamID, last uint64, since eventstore.Position) (uint64, error) {
 	low, high := uint64(0), last
 	for low < high {
@@ -221,7 +234,8 @@ func (l *locks) lock(ctx context.Context, stream eventstore.StreamID) (unlock fu
 	forget := func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if s.want--; s.want == 0 {
+		s.want--
+		if s.want == 0 {
 			delete(l.held, stream)
 		}
 	}

@@ -52,7 +52,14 @@ func (a *API) handle(o *route.Recorder, r *http.Request) {
 			o.Release = sync.OnceFunc(func() { <-a.slots })
 			defer o.Release()
 		default:
-			route.SendProblem(o, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many concurrent requests; nothing was done, retry later"), a.Log)
+			route.SendProblem(
+				o,
+				route.NewProblem(
+					http.StatusServiceUnavailable, route.Busy,
+					"too many concurrent requests; nothing was done, retry later",
+				),
+				a.Log,
+			)
 			return
 		}
 	}
@@ -79,7 +86,13 @@ func (a *API) dispatch(w *route.Recorder, r *http.Request) {
 	a.mux.ServeHTTP(said, r)
 	if said.status == http.StatusMethodNotAllowed {
 		w.Header().Set("Allow", said.header.Get("Allow"))
-		route.SendProblem(w, route.NewProblem(http.StatusMethodNotAllowed, route.WrongMethod, "this path only allows "+said.header.Get("Allow")), a.Log)
+		route.SendProblem(
+			w,
+			route.NewProblem(
+				http.StatusMethodNotAllowed, route.WrongMethod, "this path only allows "+said.header.Get("Allow"),
+			),
+			a.Log,
+		)
 		return
 	}
 	route.SendProblem(w, route.NewProblem(http.StatusNotFound, route.NotFound, "no such path; see /openapi.json"), a.Log)
@@ -113,7 +126,11 @@ func (a *API) logRequest(r *http.Request, w *route.Recorder, began time.Time) {
 	case w.Status >= http.StatusInternalServerError:
 		level = slog.LevelWarn
 	}
-	if !a.Log.Enabled(r.Context(), level) || level > slog.LevelDebug && w.Caller == "" && !a.anonymousLog.Allow(r.RemoteAddr) {
+	if !a.Log.Enabled(r.Context(), level) {
+		return
+	}
+	isRateLimited := level > slog.LevelDebug && w.Caller == ""
+	if isRateLimited && !a.anonymousLog.Allow(r.RemoteAddr) {
 		return
 	}
 	a.Log.Log(r.Context(), level, "request", "method", route.Clip(r.Method), "path", logPath(r.URL.Path), "status", w.Status,
@@ -129,7 +146,7 @@ func logPath(p string) string {
 
 // probe reports whether programs poll a path.
 func probe(p string) bool {
-	return p == healthPath || p == readyPath || p == metricsPath || p == record.ChangesPath
+	return slices.Contains([]string{healthPath, readyPath, metricsPath, record.ChangesPath}, p)
 }
 
 // discardedResponse records a response without sending it.

@@ -90,8 +90,8 @@ func (a *API) ready(ctx context.Context, _ *struct{}) (*readyOutput, error) {
 	return out, nil
 }
 
-// holds returns how long the cached results stay valid.
-func (r *readiness) holds() time.Duration {
+// lifetime returns how long the cached results stay valid.
+func (r *readiness) lifetime() time.Duration {
 	for _, failed := range r.failed {
 		if failed != "" {
 			return failingAge
@@ -139,7 +139,7 @@ func (a *API) check(ctx context.Context) map[string]string {
 	r := &a.readiness
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if age := a.Now().Sub(r.at); r.failed == nil || age >= r.holds() || age < 0 {
+	if age := a.Now().Sub(r.at); r.failed == nil || age >= r.lifetime() || age < 0 {
 		was := r.failed
 		r.failed = make(map[string]string)
 		errs := runChecks(ctx, a.cfg.Ready)

@@ -117,7 +117,10 @@ type API struct {
 
 // New returns an API.
 func New(cfg Config) (*API, error) {
-	if cfg.Engine == nil || cfg.Ledger == nil || cfg.Queue == nil || cfg.QueueLag == nil || cfg.Log == nil || cfg.Now == nil || cfg.StoreName == "" {
+	hasLedger := cfg.Ledger != nil && cfg.StoreName != ""
+	hasQueue := cfg.Queue != nil && cfg.QueueLag != nil
+	hasState := cfg.Engine != nil && hasLedger && hasQueue
+	if !hasState || cfg.Log == nil || cfg.Now == nil {
 		return nil, errors.New("httpapi: engine, ledger, store name, queue, its lag, log and clock are required")
 	}
 	if cfg.MaxConcurrent == 0 {

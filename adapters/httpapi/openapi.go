@@ -22,7 +22,8 @@ func openAPIConfig(version string) huma.Config {
 				License: &huma.License{Name: "Apache-2.0", Identifier: "Apache-2.0"},
 				Version: version,
 				Description: "Signed one-shot orders for destructive operations on Proxmox VE, each at most once. " +
-					"2xx for a submission means that the operation took effect or still may. Submitting the same writ again is always safe.",
+					"2xx for a submission means that the operation took effect or still may. " +
+					"Submitting the same writ again is always safe.",
 			},
 			Tags:    sectionTags(),
 			Servers: []*huma.Server{{URL: "/", Description: "The service that serves this document."}},
@@ -30,7 +31,9 @@ func openAPIConfig(version string) huma.Config {
 				Schemas: huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer),
 				SecuritySchemes: map[string]*huma.SecurityScheme{
 					route.Bearer: {
-						Type: "http", Scheme: "bearer", Description: "A token from writ token create, with some of the scopes submit, read, resolve, void, request and backup. A client certificate works too, if its subject is configured.",
+						Type: "http", Scheme: "bearer",
+						Description: "A token from writ token create, with some of the scopes submit, read, resolve, " +
+							"void, request and backup. A client certificate works too, if its subject is configured.",
 					},
 				},
 			},
@@ -79,7 +82,10 @@ var sections = []section{
 	{"recovery", "Operations in flight, and those that people must settle.", []string{"/v1/recovery"}},
 	{"record", "Follow, verify and copy the ledger.", []string{"/v1/events", "/v1/changes", "/v1/audit", "/v1/store"}},
 	{"callers", "Sessions, roles and keys.", []string{"/v1/session", "/v1/policy", "/v1/people", "/v1/passkeys"}},
-	{"service", "The health of the service, and the release of its host.", []string{statusPath, healthPath, readyPath, metricsPath, "/v1/release"}},
+	{
+		"service", "The health of the service, and the release of its host.",
+		[]string{statusPath, healthPath, readyPath, metricsPath, "/v1/release"},
+	},
 }
 
 func sectionTags() (tags []*huma.Tag) {

@@ -133,7 +133,7 @@ func stateOf(k gate.Key, now time.Time) string {
 	return KeyValid
 }
 
-// commentOf returns the words of a key's comments that tell it from the person's other keys.
+// commentOf returns the words of a key's comments that distinguish it from the person's other keys.
 func commentOf(k gate.Key, person string) string {
 	words := strings.Fields(k.Key + " " + k.Comment)[2:]
 	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == person || strings.HasPrefix(w, idMark) }), " ")
@@ -142,7 +142,10 @@ func commentOf(k gate.Key, person string) string {
 func (a *API) reloadPolicy(ctx context.Context, in *reloadInput) (*policyOutput, error) {
 	// Only administrators decide when a file takes effect: it may hold a change that isn't meant to apply yet.
 	if route.CallerFrom(ctx).By != route.BySocket {
-		return nil, route.NewProblem(http.StatusForbidden, route.ScopeMissing, "only an administrator of the service's machine can reload the policy")
+		return nil, route.NewProblem(
+			http.StatusForbidden, route.ScopeMissing,
+			"only an administrator of the service's machine can reload the policy",
+		)
 	}
 	var file op.Digest
 	if err := file.UnmarshalText([]byte(in.Body.PolicySHA256)); err != nil {

@@ -87,10 +87,13 @@ func (a *API) registerSession() {
 	}
 	signIn := a.Post(huma.Operation{
 		OperationID: "sign-in", Path: sessionPath, Summary: "Sign a browser in to the web page",
-		Description: "Takes the secret of a link from writ token create --web, which works once and expires after ten minutes. The response sets a cookie, which only the service's own page can use. Programs use a token instead.",
+		Description: "Takes the secret of a link from writ token create --web, " +
+			"which works once and expires after ten minutes. " +
+			"The response sets a cookie, which only the service's own page can use. Programs use a token instead.",
 	}, Session{}, map[int]string{200: "The browser is signed in."}, map[int]string{
 		401: "The link is unknown or was revoked.", 403: "The request didn't come from the service's own page.",
-		409: "The browser is signed in as another person, who must sign out first.", 410: "The link was already used, or is older than ten minutes.",
+		409: "The browser is signed in as another person, who must sign out first.",
+		410: "The link was already used, or is older than ten minutes.",
 	})
 	signIn.Middlewares = huma.Middlewares{a.fromPage, a.BufferBody}
 	delete(signIn.Responses, "429")
@@ -104,7 +107,9 @@ func (a *API) registerSession() {
 	signOut := a.Get(huma.Operation{
 		OperationID: "sign-out", Path: sessionPath, Summary: "Sign out", DefaultStatus: http.StatusNoContent,
 		Description: "Ends this browser's session. Tokens stay valid.",
-	}, Session{}, "", map[int]string{409: "The caller didn't sign in with a link or a passkey, so there is no session to end."}, route.Scopes()...)
+	}, Session{}, "", map[int]string{
+		409: "The caller didn't sign in with a link or a passkey, so there is no session to end.",
+	}, route.Scopes()...)
 	signOut.Method = http.MethodDelete
 	signOut.Responses["204"] = &huma.Response{Description: "The browser is signed out."}
 	huma.Register(a.API, signOut, func(ctx context.Context, in *signOutInput) (*signOutOutput, error) {
@@ -170,7 +175,10 @@ func (a *API) fromPage(ctx huma.Context, next func(huma.Context)) {
 	r, w := humago.Unwrap(ctx)
 	p := a.Callers.CheckPage(r)
 	if p == nil && r.Header.Get("Origin") == "" {
-		p = route.NewProblem(http.StatusForbidden, route.WrongOrigin, "sign-in only works from the service's own page; programs must send a token")
+		p = route.NewProblem(
+			http.StatusForbidden, route.WrongOrigin,
+			"sign-in only works from the service's own page; programs must send a token",
+		)
 	}
 	if p != nil {
 		route.SendProblem(w, p, a.Log)

@@ -14,7 +14,8 @@ type Certificate struct {
 }
 
 var descExpiry = desc("writ_certificate_remaining_seconds",
-	"Time until a certificate expires; negative afterwards. certificate: api, gateway, events, node NAME, host, or notify NAME.", "certificate")
+	"Time until a certificate expires; negative afterwards. "+
+		"certificate: api, gateway, events, node NAME, host, or notify NAME.", "certificate")
 
 // certificates collects the time until certificates expire.
 type certificates struct {

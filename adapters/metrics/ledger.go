@@ -22,7 +22,9 @@ type store struct {
 }
 
 // Append implements [eventstore.Appender].
-func (s *store) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (s *store) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	began := s.m.now()
 	done, err := s.Store.Append(ctx, stream, expected, events...)
 	ended := s.m.now()

@@ -87,12 +87,15 @@ var (
 	descCorrupt       = desc("writ_ops_corrupt", "ALARM: ops with a corrupt stream. They never run.")
 	descQueueLimit    = desc("writ_queue_limit", "Maximum number of ops in flight. Further submissions are rejected.")
 	descIndeterminate = desc("writ_ops_indeterminate", "Ops with an unknown outcome. People may have to settle them.")
-	descUndecided     = desc("writ_ops_indeterminate_oldest_seconds", "The longest time that an op with an unknown outcome has spent in its current state.")
-	descHalted        = desc("writ_launching_halted", "ALARM: 1 if launching is halted until an operator intervenes.")
-	descPosition      = desc("writ_ledger_position", "Position of the newest op event that this process has recorded; 0 before the first.")
-	descFree          = desc("writ_ledger_disk_free_bytes", "Free bytes on the ledger's disk.")
-	descTotal         = desc("writ_ledger_disk_bytes", "Size of the ledger's disk in bytes.")
-	descKept          = desc("writ_ledger_disk_kept_bytes",
+	descUndecided     = desc(
+		"writ_ops_indeterminate_oldest_seconds",
+		"The longest time that an op with an unknown outcome has spent in its current state.",
+	)
+	descHalted   = desc("writ_launching_halted", "ALARM: 1 if launching is halted until an operator intervenes.")
+	descPosition = desc("writ_ledger_position", "Position of the newest op event that this process has recorded; 0 before the first.")
+	descFree     = desc("writ_ledger_disk_free_bytes", "Free bytes on the ledger's disk.")
+	descTotal    = desc("writ_ledger_disk_bytes", "Size of the ledger's disk in bytes.")
+	descKept     = desc("writ_ledger_disk_kept_bytes",
 		"Bytes reserved on the ledger's disk for compaction and for recording how ops end. With less free space, no op is claimed.")
 	descUsers = desc("writ_host_user_config_bytes",
 		"Approximate size in bytes of the host's file of users, tokens and permissions. Launching stops at three quarters of the maximum.")
@@ -101,8 +104,11 @@ var (
 	descSyncs        = desc("writ_fsync_seconds", "Duration of fsyncs of the ledger's log. An append waits for one or two.")
 	descViewPosition = desc("writ_view_position", "The ledger position that the view has reached.", "view")
 	descViewCaughtUp = desc("writ_view_caught_up", "1 if the view has caught up with the ledger.", "view")
-	descViewLag      = desc("writ_view_lag_seconds", "How far the view's newest event lags behind the newest event that this process has recorded.", "view")
-	descBuilding     = desc("writ_view_building_position",
+	descViewLag      = desc(
+		"writ_view_lag_seconds",
+		"How far the view's newest event lags behind the newest event that this process has recorded.", "view",
+	)
+	descBuilding = desc("writ_view_building_position",
 		"The position that a view has reached while it is being built; compare with writ_ledger_position.", "view")
 )
 
@@ -110,7 +116,8 @@ var (
 func (s *state) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		descInFlight, descOldest, descCorrupt, descQueueLimit, descIndeterminate, descUndecided, descHalted,
-		descPosition, descFree, descTotal, descKept, descUsers, descUsersMost, descTokens, descSyncs, descViewPosition, descViewCaughtUp, descViewLag, descBuilding,
+		descPosition, descFree, descTotal, descKept, descUsers, descUsersMost, descTokens, descSyncs, descViewPosition,
+		descViewCaughtUp, descViewLag, descBuilding,
 	} {
 		ch <- d
 	}
@@ -248,7 +255,10 @@ type Notices struct {
 func (m *Metrics) Notices(recipients []string) *Notices {
 	n := &Notices{
 		now: m.now, since: make(map[string]time.Time),
-		sent: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "writ_notices_sent_total", Help: "Notices that a recipient accepted."}, []string{"recipient"}),
+		sent: prometheus.NewCounterVec(
+			prometheus.CounterOpts{Name: "writ_notices_sent_total", Help: "Notices that a recipient accepted."},
+			[]string{"recipient"},
+		),
 		lost: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "writ_notices_given_up_total", Help: "Notices that a recipient refused, or that couldn't be delivered for a day.",
 		}, []string{"recipient"}),
@@ -258,7 +268,8 @@ func (m *Metrics) Notices(recipients []string) *Notices {
 		n.sent.WithLabelValues(r)
 		n.lost.WithLabelValues(r)
 		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "writ_notice_waiting_seconds", Help: "How long a notice has been waiting for an unreachable recipient; 0 if none is waiting.",
+			Name:        "writ_notice_waiting_seconds",
+			Help:        "How long a notice has been waiting for an unreachable recipient; 0 if none is waiting.",
 			ConstLabels: prometheus.Labels{"recipient": r},
 		}, func() float64 { return n.waiting(r) }))
 	}
@@ -290,6 +301,7 @@ func (n *Notices) NoticeWaits(recipient string, since time.Time) {
 // Traces counts dropped spans. Call it at most once.
 func (m *Metrics) Traces(dropped func() uint64) {
 	m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-		Name: "writ_trace_spans_dropped_total", Help: "Spans that the trace collector rejected, or didn't accept in time. Ops never wait for the collector.",
+		Name: "writ_trace_spans_dropped_total",
+		Help: "Spans that the trace collector rejected, or didn't accept in time. Ops never wait for the collector.",
 	}, func() float64 { return float64(dropped()) }))
 }

@@ -16,10 +16,17 @@ import (
 var (
 	descOpenRequests = desc("writ_requests_open",
 		"Open requests of the ledger. state: needs-approval, or approved (it waits for its day, or can't run yet).", "state")
-	descOldestRequest = desc("writ_requests_open_oldest_seconds", "Age of the oldest open request in each state; 0 if there is none.", "state")
-	descBinGuests     = desc("writ_bin_guests", "Guests in the ledger's recycle bin, by state. A stranded guest stays until people decide.", "state")
-	descBinBytes      = desc("writ_bin_bytes",
-		"Size of the disks of guests in the recycle bin, as of their requests. Thin disks may use less. Unknown sizes are left out.", "storage")
+	descOldestRequest = desc(
+		"writ_requests_open_oldest_seconds", "Age of the oldest open request in each state; 0 if there is none.",
+		"state",
+	)
+	descBinGuests = desc(
+		"writ_bin_guests", "Guests in the ledger's recycle bin, by state. A stranded guest stays until people decide.",
+		"state",
+	)
+	descBinBytes = desc("writ_bin_bytes",
+		"Size of the disks of guests in the recycle bin, as of their requests. Thin disks may use less. "+
+			"Unknown sizes are left out.", "storage")
 )
 
 // The states of an open request.

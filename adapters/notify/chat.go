@@ -130,7 +130,8 @@ func (t *ntfy) Send(ctx context.Context, n notice.Notice) error {
 	fitting(cmp.Or(n.Text, n.Title), func(text string) bool { // ntfy would replace an empty message with "triggered"
 		message.Message = withoutLinks(n, text)
 		body, err = json.Marshal(message)
-		return err != nil || len(message.Message) <= ntfyMost && len(body) <= ntfyBodyMost
+		fits := len(message.Message) <= ntfyMost && len(body) <= ntfyBodyMost
+		return err != nil || fits
 	})
 	if err != nil {
 		return &notice.RefusedError{Why: "it can't be encoded as JSON: " + err.Error()}

@@ -19,7 +19,7 @@ var (
 	afterDot  = regexp.MustCompile(`(?:\.[\p{L}\p{N}_-]+)+`)
 	www       = regexp.MustCompile(`(?i)(www)\.`)
 	ipAndPath = regexp.MustCompile(`(\d+\.\d+\.\d+)\.(\d+[/:]\S)`)
-	// mention leaves out user@realm, which chats don't take for a mention.
+	// mention skips user@realm, which chats don't treat as a mention.
 	mention = regexp.MustCompile(`(^|[^\p{L}\p{N}])@+`)
 	// discordMention works inside a word, too.
 	discordMention = regexp.MustCompile(`@(everyone|here)`)
@@ -58,7 +58,7 @@ func breakLinks(text string) string {
 	})
 }
 
-// topLevel reports whether a program could take the beginning of a label for a top-level domain.
+// topLevel reports whether a program could treat the beginning of a label as a top-level domain.
 func topLevel(label string) bool {
 	label, _, _ = strings.Cut(strings.ToLower(label), "-")
 	label = strings.TrimRight(label, "_") // underscores end emphasis

@@ -118,11 +118,13 @@ func (t *mailer) client(ctx context.Context, conn net.Conn) (*mail.Client, error
 		helo = ownName(ctx, conn.LocalAddr(), os.Hostname, net.DefaultResolver.LookupCNAME)
 	}
 	config := &tls.Config{ServerName: t.host, MinVersion: tls.VersionTLS12, RootCAs: t.m.CAs}
-	starttls, plain, login := mail.TLSMandatory, mail.SMTPAuthPlain, mail.SMTPAuthLogin
+	starttls := mail.TLSMandatory
+	plain, login := mail.SMTPAuthPlain, mail.SMTPAuthLogin
 	if isLoopback(conn.RemoteAddr()) {
 		// Nothing leaves this machine. Its server may have no certificate, or a self-signed one.
 		config.InsecureSkipVerify = t.m.CAs == nil
-		starttls, plain, login = mail.TLSOpportunistic, mail.SMTPAuthPlainNoEnc, mail.SMTPAuthLoginNoEnc
+		starttls = mail.TLSOpportunistic
+		plain, login = mail.SMTPAuthPlainNoEnc, mail.SMTPAuthLoginNoEnc
 	}
 	if t.port == 465 {
 		conn, starttls = tls.Client(conn, config), mail.TLSOpportunistic // without another STARTTLS
@@ -147,7 +149,10 @@ func isLoopback(a net.Addr) bool {
 
 // ownName returns this machine's name for a greeting. RFC 5321 demands a full name, or else the
 // address.
-func ownName(ctx context.Context, local net.Addr, hostname func() (string, error), canonical func(context.Context, string) (string, error)) string {
+func ownName(
+	ctx context.Context, local net.Addr, hostname func() (string, error),
+	canonical func(context.Context, string) (string, error),
+) string {
 	ctx, cancel := context.WithTimeout(ctx, sendTime/3) // the server is waiting
 	defer cancel()
 	name, err := hostname()

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -29,7 +30,7 @@ type poster struct {
 
 func newPoster(address string, secure TLS) (*poster, error) {
 	u, err := url.Parse(strings.TrimSpace(address))
-	if err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Host == "" {
+	if err != nil || !slices.Contains([]string{"https", "http"}, u.Scheme) || u.Host == "" {
 		return nil, errors.New("not an address that begins with https:// or http://")
 	}
 	if u.Scheme == "http" && secure.Certificate != nil {

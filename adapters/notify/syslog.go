@@ -54,11 +54,18 @@ type syslog struct {
 	lost chan error // gets why the connection has ended
 }
 
+func isSyslogAddress(u *url.URL) bool {
+	hasScheme := u.Scheme == "tcp" || u.Scheme == "tls"
+	hasHostAndPort := u.Hostname() != "" && u.Port() != ""
+	hasExtras := u.Path != "" || u.User != nil
+	return hasScheme && hasHostAndPort && !hasExtras
+}
+
 // Syslog sends events as RFC 5424 messages, each with a JSON object.
 // The address is tcp://HOST:PORT or tls://HOST:PORT.
 func Syslog(address string, framing Framing, secure TLS) (notice.EventTarget, error) {
 	u, err := url.Parse(strings.TrimSpace(address))
-	if err != nil || u.Scheme != "tcp" && u.Scheme != "tls" || u.Hostname() == "" || u.Port() == "" || u.Path != "" || u.User != nil {
+	if err != nil || !isSyslogAddress(u) {
 		return nil, errors.New("not an address such as tls://siem.example.org:6514 or tcp://127.0.0.1:514")
 	}
 	s := &syslog{address: u.Host, hostname: "-", framing: framing, handshaker: &handshaker{TLS: secure}}
@@ -116,7 +123,10 @@ func (s *syslog) connect(ctx context.Context) error {
 			return nil
 		}
 	}
-	dialer := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: syslogDead / 4, Interval: syslogDead / 4, Count: 3}, Control: limitSilence}
+	dialer := net.Dialer{
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: syslogDead / 4, Interval: syslogDead / 4, Count: 3},
+		Control:         limitSilence,
+	}
 	conn, err := dialer.DialContext(ctx, "tcp", s.address)
 	if err != nil {
 		return err
@@ -145,7 +155,7 @@ func (s *syslog) hangUp() {
 	}
 }
 
-// frame appends an event to text.
+// frame appends an event to frames.
 func (s *syslog) frame(frames []byte, e notice.Event) ([]byte, error) {
 	kind := e.Kind
 	body, err := json.Marshal(e, sameTimes)
@@ -175,8 +185,8 @@ func severity(e notice.Event) int {
 	return 5
 }
 
-// ascii escapes the other characters in JSON. For UTF-8, RFC 5424 demands a byte order mark, at
-// which parsers of JSON stumble.
+// ascii escapes the non-ASCII characters in JSON. For UTF-8, RFC 5424 demands a byte order mark, which
+// JSON parsers reject.
 func ascii(text []byte) []byte {
 	out := make([]byte, 0, len(text))
 	for len(text) > 0 {

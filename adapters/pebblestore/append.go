@@ -38,7 +38,9 @@ func newRequest(stream eventstore.StreamID, expected eventstore.Expected, events
 }
 
 // Append implements [eventstore.Appender].
-func (s *Store) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (s *Store) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	check := eventstore.CheckAppend
 	if s.system {
 		check = checkSystemAppend

@@ -153,6 +153,8 @@ func (s *Store) compare(ctx context.Context, dir string) (end eventstore.Positio
 }
 
 func same(a, b eventstore.Recorded) bool {
-	return a.Stream == b.Stream && a.Revision == b.Revision && a.Position == b.Position && a.ID == b.ID && a.Type == b.Type &&
-		a.RecordedAt.Equal(b.RecordedAt) && bytes.Equal(a.Data, b.Data) && bytes.Equal(a.Metadata, b.Metadata)
+	isSamePlace := a.Stream == b.Stream && a.Revision == b.Revision && a.Position == b.Position
+	isSameEvent := a.ID == b.ID && a.Type == b.Type && a.RecordedAt.Equal(b.RecordedAt)
+	isSameContent := bytes.Equal(a.Data, b.Data) && bytes.Equal(a.Metadata, b.Metadata)
+	return isSamePlace && isSameEvent && isSameContent
 }

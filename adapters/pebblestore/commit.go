@@ -99,7 +99,10 @@ type groupBuilder struct {
 }
 
 func newGroupBuilder(s *Store, end eventstore.Position) *groupBuilder {
-	return &groupBuilder{store: s, batch: s.db.NewBatch(), now: s.clock().UTC(), end: end, added: make(map[eventstore.StreamID][]eventstore.Recorded)}
+	return &groupBuilder{
+		store: s, batch: s.db.NewBatch(), now: s.clock().UTC(), end: end,
+		added: make(map[eventstore.StreamID][]eventstore.Recorded),
+	}
 }
 
 // decide adds the events of an append to the group, or returns why not.
@@ -145,6 +148,12 @@ func (b *groupBuilder) endsBefore(stream eventstore.StreamID, next eventstore.Re
 	return has(b.stored, stream, next-1)
 }
 
+// isRecordOf reports whether a stored event is exactly the proposed one.
+func isRecordOf(stored eventstore.Recorded, p eventstore.Proposed) bool {
+	isSameEvent := stored.ID == p.ID && stored.Type == p.Type
+	return isSameEvent && bytes.Equal(stored.Data, p.Data) && bytes.Equal(stored.Metadata, p.Metadata)
+}
+
 // repeated answers an append whose stream isn't at the expected revision. If exactly its events
 // are on record there, the answer is that of the first time.
 func (b *groupBuilder) repeated(r *request) (eventstore.Appended, error) {
@@ -156,7 +165,7 @@ func (b *groupBuilder) repeated(r *request) (eventstore.Appended, error) {
 			return eventstore.Appended{}, b.wrong(r)
 		case err != nil:
 			return eventstore.Appended{}, fmt.Errorf("append %s at %s: %w", r.stream, r.expected, err)
-		case on.ID != e.ID || on.Type != e.Type || !bytes.Equal(on.Data, e.Data) || !bytes.Equal(on.Metadata, e.Metadata):
+		case !isRecordOf(on, e):
 			return eventstore.Appended{}, b.wrong(r)
 		}
 		last = on

@@ -131,7 +131,8 @@ func (s *compactionScheduler) retry() {
 	s.mu.Lock()
 	s.retrying = false
 	// During a compaction the disk has less space than before and after it.
-	hopeless := s.stalled && !s.compacting && !s.postponedAt.IsZero() && time.Since(s.postponedAt) >= s.stallTimeout
+	waitedTooLong := !s.postponedAt.IsZero() && time.Since(s.postponedAt) >= s.stallTimeout
+	hopeless := s.stalled && !s.compacting && waitedTooLong
 	s.mu.Unlock()
 	// Releasing a permission wakes the compactions that wait for one.
 	if granted, permission := s.TrySchedule(); granted {

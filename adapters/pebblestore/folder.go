@@ -80,12 +80,16 @@ func readMarker(disk vfs.FS, dir string) (marker, error) {
 	case err != nil:
 		return marker{}, fmt.Errorf("open ledger %s: %w", dir, err)
 	case len(names) == 0:
-		return marker{}, fmt.Errorf("open ledger %s: the folder is empty: check that its disk is mounted, or make a new ledger with writ init", dir)
+		return marker{}, fmt.Errorf(
+			"open ledger %s: the folder is empty: check that its disk is mounted, or make a new ledger with writ init",
+			dir,
+		)
 	}
 	b, err := readFile(disk, disk.PathJoin(dir, markerFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return marker{}, fmt.Errorf(
-			"open ledger %s: the folder holds no file %s, so it is not a ledger, or creating it or backing up to it was interrupted: use another folder",
+			"open ledger %s: the folder holds no file %s, so it is not a ledger, "+
+				"or creating it or backing up to it was interrupted: use another folder",
 			dir, markerFile)
 	}
 	if err != nil {
@@ -93,7 +97,9 @@ func readMarker(disk vfs.FS, dir string) (marker, error) {
 	}
 	m, err := decodeMarker(b)
 	if err != nil {
-		return marker{}, &eventstore.CorruptError{Why: fmt.Sprintf("%s: %s: restore the folder from a backup", disk.PathJoin(dir, markerFile), err)}
+		return marker{}, &eventstore.CorruptError{
+			Why: fmt.Sprintf("%s: %s: restore the folder from a backup", disk.PathJoin(dir, markerFile), err),
+		}
 	}
 	if m.oldestWriter > formatVersion {
 		return marker{}, fmt.Errorf("open ledger %s: it needs a program that knows format %d, this one knows %d: run a newer writ",

@@ -109,7 +109,9 @@ func (f *follower) report(n eventstore.Notice) bool {
 
 // ledgerPage returns the next events after a position that pass a filter, and the position up to
 // which it has searched.
-func (s *Store) ledgerPage(ctx context.Context, at, end eventstore.Position, filter eventstore.Filter) (page []eventstore.Recorded, reached eventstore.Position, err error) {
+func (s *Store) ledgerPage(
+	ctx context.Context, at, end eventstore.Position, filter eventstore.Filter,
+) (page []eventstore.Recorded, reached eventstore.Position, err error) {
 	done, err := s.reading(ctx)
 	if err != nil {
 		return nil, at, err
@@ -125,7 +127,9 @@ func (s *Store) ledgerPage(ctx context.Context, at, end eventstore.Position, fil
 
 // indexAfter returns the next index entries after a position whose streams pass a filter, and
 // the position up to which it has searched. After an error it returns those before the damage.
-func (s *Store) indexAfter(at, end eventstore.Position, filter eventstore.Filter) (passing []indexEntry, reached eventstore.Position, err error) {
+func (s *Store) indexAfter(
+	at, end eventstore.Position, filter eventstore.Filter,
+) (passing []indexEntry, reached eventstore.Position, err error) {
 	if at >= end {
 		return nil, at, nil
 	}
@@ -144,7 +148,8 @@ func (s *Store) indexAfter(at, end eventstore.Position, filter eventstore.Filter
 			return passing, reached, err
 		}
 		looked++
-		if reached = p.last; p.stream != "" && filter.Passes(p.stream) {
+		reached = p.last
+		if p.stream != "" && filter.Passes(p.stream) {
 			passing = append(passing, p)
 		}
 	}
@@ -215,11 +220,16 @@ func (s *Store) eventsAt(entries []indexEntry) (events []eventstore.Recorded, er
 func eventAt(it *pebble.Iterator, p indexEntry) (eventstore.Recorded, error) {
 	e, err := seekEvent(it, p.stream, p.revision)
 	if errors.Is(err, errNoEvent) {
-		err = &eventstore.CorruptError{Stream: p.stream, Why: fmt.Sprintf("revision %d, which is at position %d, is missing", p.revision, p.last)}
+		err = &eventstore.CorruptError{
+			Stream: p.stream, Why: fmt.Sprintf("revision %d, which is at position %d, is missing", p.revision, p.last),
+		}
 	}
 	if err == nil && e.Position != p.last {
 		err = &eventstore.CorruptError{
-			Stream: p.stream, Why: fmt.Sprintf("revision %d says it is at position %d, but the index says %d", p.revision, e.Position, p.last),
+			Stream: p.stream,
+			Why: fmt.Sprintf(
+				"revision %d says it is at position %d, but the index says %d", p.revision, e.Position, p.last,
+			),
 		}
 	}
 	return e, err

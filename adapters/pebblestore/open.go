@@ -223,7 +223,10 @@ func openPebble(dir string, o Options, g *failstop.FS, with func(*pebble.Options
 	g.Halt(err)
 	var broken *fs.PathError
 	if lockErr := g.LockError(); lockErr != nil && !errors.As(lockErr, &broken) {
-		return nil, fmt.Errorf("it is held by %s: stop that one first, two must never write to one ledger (%w)", describeOwner(o.FS, dir), lockErr)
+		return nil, fmt.Errorf(
+			"it is held by %s: stop that one first, two must never write to one ledger (%w)", describeOwner(o.FS, dir),
+			lockErr,
+		)
 	}
 	return nil, errors.Join(translate(err, ""), g.Unlock())
 }
@@ -246,7 +249,12 @@ func (s *Store) checkComplete(ctx context.Context, keys uint64, every bool) erro
 		return translate(err, "")
 	}
 	if got != s.ledger {
-		return &eventstore.CorruptError{Why: fmt.Sprintf("%s names ledger %s, the events are of ledger %.40q: the folder is mixed of two", markerFile, s.ledger, got)}
+		return &eventstore.CorruptError{
+			Why: fmt.Sprintf(
+				"%s names ledger %s, the events are of ledger %.40q: the folder is mixed of two", markerFile, s.ledger,
+				got,
+			),
+		}
 	}
 	if s.end, err = s.lastPosition(); err != nil {
 		return err
@@ -260,7 +268,11 @@ func (s *Store) checkComplete(ctx context.Context, keys uint64, every bool) erro
 	}
 	if known = max(known, uint64(s.imported.end)); uint64(s.end) < known {
 		return &eventstore.CorruptError{
-			Why: fmt.Sprintf("the ledger ends at position %d, but it had reached %d: events are missing, restore the folder from a backup", s.end, known),
+			Why: fmt.Sprintf(
+				"the ledger ends at position %d, but it had reached %d: "+
+					"events are missing, restore the folder from a backup",
+				s.end, known,
+			),
 		}
 	}
 	// Keys are written once and never removed, so their number follows from the end.

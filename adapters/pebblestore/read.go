@@ -74,7 +74,8 @@ func has(it *pebble.Iterator, stream eventstore.StreamID, r eventstore.Revision)
 // exists returns eventstore.ErrStreamNotFound unless the stream has an event up to end.
 func (s *Store) exists(stream eventstore.StreamID, end eventstore.Position) error {
 	first, err := s.get(stream, 0)
-	if errors.Is(err, errNoEvent) || err == nil && first.Position > end {
+	isNotYetDurable := err == nil && first.Position > end
+	if isNotYetDurable || errors.Is(err, errNoEvent) {
 		return eventstore.ErrStreamNotFound
 	}
 	return err
@@ -118,8 +119,8 @@ func (s *Store) Head(ctx context.Context, stream eventstore.StreamID) (eventstor
 // maxHeads limits the remembered heads. Each op asks for those of the policies and the leaders.
 const maxHeads = 32
 
-// knownHead returns the place for a stream's head as of the returned end. An append to the stream removes the
-// place from the store before its caller is answered. So later readers never get a head that was stored too late.
+// knownHead returns the cache entry for a stream's head as of the returned end. An append to the stream removes the
+// entry before its caller is answered, so later readers never get a stale head.
 func (s *Store) knownHead(stream eventstore.StreamID) (*atomic.Pointer[eventstore.Recorded], eventstore.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +169,9 @@ func decodeValue(it *pebble.Iterator) (eventstore.Recorded, error) {
 }
 
 // ReadStream implements [eventstore.Reader].
-func (s *Store) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (s *Store) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		next, last := from, eventstore.Position(0)
 		for more := true; more; {
@@ -195,7 +198,9 @@ func (s *Store) ReadStream(ctx context.Context, stream eventstore.StreamID, from
 
 // streamPage returns the events of a stream from next on, and whether there may be more.
 // last is the position of the event before; 0 for the first page.
-func (s *Store) streamPage(ctx context.Context, stream eventstore.StreamID, next eventstore.Revision, last eventstore.Position) (page []eventstore.Recorded, more bool, err error) {
+func (s *Store) streamPage(
+	ctx context.Context, stream eventstore.StreamID, next eventstore.Revision, last eventstore.Position,
+) (page []eventstore.Recorded, more bool, err error) {
 	done, err := s.reading(ctx)
 	if err != nil {
 		return nil, false, err
@@ -227,7 +232,8 @@ func (s *Store) streamPage(ctx context.Context, stream eventstore.StreamID, next
 		}
 		page = append(page, e)
 		next, last = e.Revision+1, e.Position
-		if size += len(e.Data) + len(e.Metadata); size >= pageBytes || len(page) == pageEvents {
+		size += len(e.Data) + len(e.Metadata)
+		if size >= pageBytes || len(page) == pageEvents {
 			return page, true, nil
 		}
 	}

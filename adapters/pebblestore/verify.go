@@ -124,7 +124,11 @@ func (s *Store) verifyStreams(ctx context.Context, end eventstore.Position) (n u
 		}
 		if e.Revision != want || e.Position <= from {
 			return n, &eventstore.CorruptError{
-				Stream: e.Stream, Why: fmt.Sprintf("revision %d at position %d follows position %d, want revision %d", e.Revision, e.Position, from, want),
+				Stream: e.Stream,
+				Why: fmt.Sprintf(
+					"revision %d at position %d follows position %d, want revision %d", e.Revision, e.Position, from,
+					want,
+				),
 			}
 		}
 		before = e

@@ -113,7 +113,9 @@ func (d *delivery) Shutdown(ctx context.Context) error {
 // fails records that a try has failed. It is not called concurrently.
 func (d *delivery) fails(why string) {
 	// An overloaded collector may accept some batches and refuse others for hours.
-	if d.failing.Swap(true) || !d.warnedAt.IsZero() && time.Since(d.warnedAt) < logEvery {
+	wasFailing := d.failing.Swap(true)
+	warnedRecently := !d.warnedAt.IsZero() && time.Since(d.warnedAt) < logEvery
+	if wasFailing || warnedRecently {
 		return
 	}
 	d.warned, d.warnedAt = true, time.Now()

@@ -107,7 +107,9 @@ func (o *opTrace) sendPiece(now time.Time) {
 	if s == nil || now.Sub(s.sentTo) < s.piece {
 		return
 	}
-	_, span := o.tracer.tracer.Start(below(s.span), s.name+" (not over)", trace.WithTimestamp(s.sentTo), trace.WithAttributes(describe(o.about)...))
+	_, span := o.tracer.tracer.Start(
+		below(s.span), s.name+" (not over)", trace.WithTimestamp(s.sentTo), trace.WithAttributes(describe(o.about)...),
+	)
 	span.End(trace.WithTimestamp(now))
 	s.sentTo, s.piece = now, min(2*s.piece, longestPiece)
 }
@@ -209,7 +211,9 @@ func (s *stage) add(name string, began time.Time, failed string, kind trace.Span
 	if !s.shows(now.Sub(began), failed) {
 		return
 	}
-	_, span := s.trace.tracer.tracer.Start(below(s.span), name, trace.WithTimestamp(began), trace.WithSpanKind(kind), trace.WithAttributes(about...))
+	_, span := s.trace.tracer.tracer.Start(
+		below(s.span), name, trace.WithTimestamp(began), trace.WithSpanKind(kind), trace.WithAttributes(about...),
+	)
 	if failed != "" {
 		span.SetAttributes(attribute.String("error.type", failed))
 		span.SetStatus(codes.Error, failed)
@@ -292,7 +296,9 @@ func (*Tracer) Store(s eventstore.Store) eventstore.Store { return &store{s} }
 type store struct{ eventstore.Store }
 
 // Append implements [eventstore.Appender].
-func (t *store) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (t *store) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	s := stageOf(ctx)
 	if s == nil {
 		return t.Store.Append(ctx, stream, expected, events...)

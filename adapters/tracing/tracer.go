@@ -121,7 +121,8 @@ func newTracer(c Config, exporter sdktrace.SpanExporter, d *delivery) *Tracer {
 	t.provider = sdktrace.NewTracerProvider(
 		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(c.Sample))),
 		sdktrace.WithResource(resource.NewSchemaless(
-			attribute.String("service.name", "writ"), attribute.String("service.version", c.Version), attribute.String("service.instance.id", c.Instance),
+			attribute.String("service.name", "writ"), attribute.String("service.version", c.Version),
+			attribute.String("service.instance.id", c.Instance),
 		)),
 		sdktrace.WithSpanProcessor(&admission{
 			delivery: d,
@@ -137,11 +138,18 @@ func newTracer(c Config, exporter sdktrace.SpanExporter, d *delivery) *Tracer {
 	return t
 }
 
+func isCollectorURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	hasExtras := u.User != nil || u.RawQuery != "" || u.Fragment != ""
+	return isHTTP && u.Host != "" && !hasExtras
+}
+
 // tracesURL returns the URL to send traces to.
 func tracesURL(endpoint string) (*url.URL, error) {
 	u, err := url.Parse(endpoint)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
-		return nil, errors.New("not the URL of a collector, such as http://127.0.0.1:4318") // without the URL, which may contain a password
+	if err != nil || !isCollectorURL(u) {
+		// Don't quote the URL, which may contain a password.
+		return nil, errors.New("not the URL of a collector, such as http://127.0.0.1:4318")
 	}
 	if !strings.HasSuffix(u.Path, tracesPath) {
 		u = u.JoinPath(tracesPath)

@@ -55,7 +55,9 @@ func (s *delayedStore) await(e eventstore.Recorded) {
 	}
 }
 
-func (s *delayedStore) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (s *delayedStore) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	if c, _ := ctx.Value(callKey{}).(*call); c != nil && s.delay > 0 {
 		s.mu.Lock()
 		if s.isVisible(stream, expected.Next()) {
@@ -84,17 +86,22 @@ func (s *delayedStore) Head(ctx context.Context, stream eventstore.StreamID) (ev
 	return head, err
 }
 
-func (s *delayedStore) ReadStream(ctx context.Context, stream eventstore.StreamID, from eventstore.Revision) iter.Seq2[eventstore.Recorded, error] {
+func (s *delayedStore) ReadStream(
+	ctx context.Context, stream eventstore.StreamID, from eventstore.Revision,
+) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		for e, err := range s.Store.ReadStream(ctx, stream, from) {
-			if err == nil && reads(ctx) && !s.visible(stream, e.Revision) || !yield(e, err) {
+			isHidden := err == nil && reads(ctx) && !s.visible(stream, e.Revision)
+			if isHidden || !yield(e, err) {
 				return
 			}
 		}
 	}
 }
 
-func (s *delayedStore) ReadAll(ctx context.Context, after eventstore.Cursor, filter eventstore.Filter) iter.Seq2[eventstore.Recorded, error] {
+func (s *delayedStore) ReadAll(
+	ctx context.Context, after eventstore.Cursor, filter eventstore.Filter,
+) iter.Seq2[eventstore.Recorded, error] {
 	return func(yield func(eventstore.Recorded, error) bool) {
 		for e, err := range s.Store.ReadAll(ctx, after, filter) {
 			s.await(e)
@@ -105,7 +112,9 @@ func (s *delayedStore) ReadAll(ctx context.Context, after eventstore.Cursor, fil
 	}
 }
 
-func (s *delayedStore) Subscribe(ctx context.Context, after eventstore.Cursor, filter eventstore.Filter) iter.Seq2[eventstore.Notice, error] {
+func (s *delayedStore) Subscribe(
+	ctx context.Context, after eventstore.Cursor, filter eventstore.Filter,
+) iter.Seq2[eventstore.Notice, error] {
 	return func(yield func(eventstore.Notice, error) bool) {
 		for n, err := range s.Store.Subscribe(ctx, after, filter) {
 			s.await(n.Event)

@@ -123,6 +123,7 @@ func (c *call) checkRead(o *streams.ReadReq_Options) error {
 	if o.GetAll() != nil {
 		stream = "$all"
 	}
+	fromEnd := o.GetStream().GetEnd() != nil || o.GetStream().GetRevision() == math.MaxUint64
 	switch {
 	case o.GetFilterOption() == nil:
 		return status.Error(codes.InvalidArgument, "neither filter nor no_filter is set")
@@ -130,7 +131,7 @@ func (c *call) checkRead(o *streams.ReadReq_Options) error {
 		return status.Error(codes.InvalidArgument, "the filter has no window")
 	case limited && !subscribes && limit.Max == math.MaxUint32:
 		return status.Error(codes.InvalidArgument, "EventStoreDB never answers a read with this window")
-	case (o.GetStream().GetEnd() != nil || o.GetStream().GetRevision() == math.MaxUint64) && !subscribes && !backwards:
+	case fromEnd && !subscribes && !backwards:
 		return status.Error(codes.Unknown, "a stream can't be read forwards from its end")
 	}
 	if err := c.authorize(stream); err != nil {

@@ -37,7 +37,9 @@ func All() (map[string]*jsonschema.Schema, error) {
 		allowUnknownMembers(s)
 		// Readers over HTTP may get the event without its withheld member.
 		s.Required = slices.DeleteFunc(s.Required, func(member string) bool { return member == row.Withheld })
-		s.Schema, s.Title, s.Description = dialect, row.Type, describe(row)
+		s.Schema = dialect
+		s.Title = row.Type
+		s.Description = describe(row)
 		schemas[row.Type] = s
 	}
 	return schemas, nil

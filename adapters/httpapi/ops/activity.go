@@ -92,7 +92,8 @@ func (a *api) registerActivity() {
 	}
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-activity", Path: "/v1/activity", Summary: "List operations and other changes, newest first",
-		Description: "Besides operations, the list has the changes that passed the gateway for Proxmox VE, the attempts that it refused, and what was destroyed without an order. Items must match all filters. " +
+		Description: "Besides operations, the list has the changes that passed the gateway for Proxmox VE, " +
+			"the attempts that it refused, and what was destroyed without an order. Items must match all filters. " +
 			"Changes have no state, class, identity, signer or attempt, so these filters exclude them.",
 	}, Activity{}, "A page of operations and changes.", map[int]string{
 		412: "The cursor belongs to another ledger, store or version of the view.",
@@ -141,9 +142,12 @@ func (a *api) listActivity(ctx context.Context, in *activityInput) (*activityOut
 	if !ours || len(from) != len(lists) {
 		return nil, route.NewProblem(http.StatusPreconditionFailed, route.ForeignCursor, errActivityCursor.Error())
 	}
-	onlyOps := in.Kind == "operation" || len(q.States) > 0 || q.Class != "" || q.Identity != "" || q.Signer != "" || q.OpID != ""
+	filtersByAttempt := len(q.States) > 0 || q.OpID != ""
+	filtersByWrit := q.Class != "" || q.Identity != "" || q.Signer != ""
+	onlyOps := in.Kind == "operation" || filtersByAttempt || filtersByWrit
+	excluded := []bool{in.Kind == "change", onlyOps, onlyOps} // in the order of lists
 	for i, list := range lists {
-		if from[i] == "" || i == 0 && in.Kind == "change" || i > 0 && onlyOps {
+		if from[i] == "" || excluded[i] {
 			continue
 		}
 		var err error
@@ -173,7 +177,9 @@ func merge(parts []activityPart, limit int) (items []ActivityItem, next string) 
 		first := &parts[0]
 		for i := range parts[1:] {
 			p := &parts[i+1]
-			if order := p.newest().Compare(first.newest()); order > 0 || order == 0 && len(first.items) == 0 {
+			order := p.newest().Compare(first.newest())
+			winsTie := order == 0 && len(first.items) == 0
+			if order > 0 || winsTie {
 				first = p
 			}
 		}
@@ -185,7 +191,8 @@ func merge(parts []activityPart, limit int) (items []ActivityItem, next string) 
 	}
 	cursors := make([]string, len(parts))
 	for i, p := range parts {
-		if cursors[i] = p.next; len(p.items) > 0 {
+		cursors[i] = p.next
+		if len(p.items) > 0 {
 			cursors[i] = p.items[0].cursor
 		}
 	}
@@ -268,7 +275,9 @@ func itemOfChange(c *change.Change) ActivityItem {
 		params = append(params, ChangeParam(p))
 	}
 	return ActivityItem{Change: &ChangeItem{
-		ID: c.ID, At: c.At, User: c.User, Token: c.Token, Client: c.Client, Address: c.Address, Method: c.Method, Path: c.Path, Name: c.Name, Params: params,
-		Outcome: string(c.Outcome), Status: c.Status, Task: c.Task, Ended: c.Ended, ForwardedFor: c.ForwardedFor, Reason: c.Reason, Count: c.Count,
+		ID: c.ID, At: c.At, User: c.User, Token: c.Token, Client: c.Client, Address: c.Address, Method: c.Method,
+		Path: c.Path, Name: c.Name, Params: params,
+		Outcome: string(c.Outcome), Status: c.Status, Task: c.Task, Ended: c.Ended, ForwardedFor: c.ForwardedFor,
+		Reason: c.Reason, Count: c.Count,
 	}}
 }

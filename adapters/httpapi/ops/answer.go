@@ -59,7 +59,9 @@ func Result(a job.Answer) (status int, body Answer, p *route.Problem) {
 func Refusal(a job.Answer) *route.Problem {
 	status, reason := refusalStatus(a)
 	p := route.NewProblem(status, reason, a.Detail)
-	p.OpID, p.Attempt, p.State = a.OpID, a.Attempt, stateName(a.State)
+	p.OpID = a.OpID
+	p.Attempt = a.Attempt
+	p.State = stateName(a.State)
 	if p.Detail == "" {
 		p.Detail = "the engine returned no outcome; read the op's state"
 	}

@@ -71,7 +71,9 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 		}
 		p, err := strconv.ParseUint(text, 10, 64)
 		if !ours || err != nil || p == 0 {
-			return nil, route.InvalidField("query.cursor", errors.New("not a cursor of this list: use the value of next from the previous page"))
+			return nil, route.InvalidField(
+				"query.cursor", errors.New("not a cursor of this list: use the value of next from the previous page"),
+			)
 		}
 		after = eventstore.Position(p)
 	}
@@ -84,7 +86,8 @@ func (a *api) listApplied(ctx context.Context, in *appliedInput) (*appliedListOu
 	}}
 	for _, e := range page.Entries {
 		out.Body.Nonces = append(out.Body.Nonces, SpentNonce{
-			Nonce: string(e.Nonce), Applied: e.Applied(), State: stateName(e.State), OpID: e.OpID, Attempt: e.Attempt, Since: e.At.UTC(), Corrupt: e.Corrupt,
+			Nonce: string(e.Nonce), Applied: e.Applied(), State: stateName(e.State), OpID: e.OpID, Attempt: e.Attempt,
+			Since: e.At.UTC(), Corrupt: e.Corrupt,
 		})
 	}
 	if page.Next != 0 {

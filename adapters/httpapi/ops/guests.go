@@ -67,14 +67,17 @@ func (a *api) registerGuests() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-guests", Path: "/v1/guests", Summary: "List the guests of the host",
 		Description: "Use it to choose a guest. The list may be a few seconds old, and Proxmox VE reuses numbers.",
-	}, GuestList{}, "The guests that the service may see.", map[int]string{503: "The host can't be reached."}, route.ScopeRead, route.ScopeAgent),
+	}, GuestList{}, "The guests that the "+
+		"service may see.", map[int]string{503: "The host can't be reached."}, route.ScopeRead, route.ScopeAgent),
 		func(ctx context.Context, _ *struct{}) (*guestsOutput, error) {
 			ctx, cancel := context.WithTimeout(ctx, guestsTimeout)
 			defer cancel()
 			guests, err := a.Guests(ctx)
 			if err != nil {
 				a.Log.Warn("can't list the guests", "err", err)
-				return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "can't list the guests: "+route.Clip(err.Error()))
+				return nil, route.NewProblem(
+					http.StatusServiceUnavailable, route.Unavailable, "can't list the guests: "+route.Clip(err.Error()),
+				)
 			}
 			return &guestsOutput{Body: GuestList{Guests: append([]Guest{}, guests...)}}, nil
 		})

@@ -155,9 +155,16 @@ func (a *api) getOp(ctx context.Context, in *route.NonceInput) (*opOutput, error
 // describe fills in the state.
 func (b *Op) describe(o *op.Op) {
 	ans := job.AnswerFor(o)
-	b.NonceShort, b.State, b.OpID, b.Attempt, b.Since = o.Nonce.Short(), stateName(o.State), o.OpID, o.Attempt, o.Since.UTC()
-	b.Applied, b.Spent = o.Applied() && b.Corrupt == "", o.Spent() && b.Corrupt == ""
-	b.UPID, b.Detail, b.LeftBehind = ans.UPID, ans.Detail, ans.LeftBehind
+	b.NonceShort = o.Nonce.Short()
+	b.State = stateName(o.State)
+	b.OpID = o.OpID
+	b.Attempt = o.Attempt
+	b.Since = o.Since.UTC()
+	b.Applied = o.Applied() && b.Corrupt == ""
+	b.Spent = o.Spent() && b.Corrupt == ""
+	b.UPID = ans.UPID
+	b.Detail = ans.Detail
+	b.LeftBehind = ans.LeftBehind
 	if b.Corrupt != "" {
 		b.Detail = "the stream is corrupt, so the op won't run: compare the ledger with a backup or another replica"
 	}

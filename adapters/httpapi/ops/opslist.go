@@ -253,23 +253,23 @@ func (a *api) awaitList(ctx context.Context, text string) *route.Problem {
 	ctx, cancel := context.WithTimeout(ctx, behindTime)
 	defer cancel()
 	for {
-		lacks, found, err := a.lacks(ctx, want)
+		missing, found, err := a.newestMissing(ctx, want)
 		if err != nil {
 			return a.Fault(ctx, "check the list's progress", err)
 		}
 		if !found {
 			return nil
 		}
-		if err := a.Status.WaitFor(ctx, lacks); err != nil {
+		if err := a.Status.WaitFor(ctx, missing); err != nil {
 			return route.NewProblem(http.StatusServiceUnavailable, route.ViewBehind, fmt.Sprintf(
 				"the list hasn't reached position %d yet; retry, or omit at_least", want))
 		}
 	}
 }
 
-// lacks returns the position of an event up to want that the list lacks, if there is one. The progress of the
-// list can't be compared with want: it only advances with events of ops and requests.
-func (a *api) lacks(ctx context.Context, want eventstore.Position) (last eventstore.Position, found bool, err error) {
+// newestMissing returns the position of an event up to want that the list lacks, if there is one. The progress of
+// the list can't be compared with want: it only advances with events of ops and requests.
+func (a *api) newestMissing(ctx context.Context, want eventstore.Position) (last eventstore.Position, found bool, err error) {
 	applied := a.Status.Lag().Applied
 	if at, ok := applied.Position(); ok && at >= want {
 		return 0, false, nil
@@ -286,7 +286,8 @@ func (a *api) lacks(ctx context.Context, want eventstore.Position) (last eventst
 			break
 		}
 		last, found = e.Position, true
-		if n++; n == lookAhead {
+		n++
+		if n == lookAhead {
 			break
 		}
 	}
@@ -296,9 +297,12 @@ func (a *api) lacks(ctx context.Context, want eventstore.Position) (last eventst
 func itemOf(o *status.Op) OpItem {
 	return OpItem{
 		Nonce: string(o.Nonce), OpID: o.OpID, State: stateName(o.Last), Attempt: o.Attempt, Began: o.Began.UTC(), Since: o.Since.UTC(),
-		Class: string(o.Class), Target: TargetOf(o.Target), Name: o.Name, Node: o.Node, UPID: o.UPID, Effect: string(o.Effect), Kind: string(o.Kind),
-		Detail: detailOf(o), Signers: slices.Clone(o.Signers), Role: o.Role, Keyless: o.Keyless, StandingOrder: string(o.Standing), Corrupt: o.Corrupt,
-		Outcome: string(o.Outcome), Identity: o.Identity, Reason: o.Reason, RequestedBy: o.RequestedBy, SetAside: string(o.SetAside), EndedBy: o.VoidedBy,
+		Class: string(o.Class), Target: TargetOf(o.Target), Name: o.Name, Node: o.Node, UPID: o.UPID,
+		Effect: string(o.Effect), Kind: string(o.Kind),
+		Detail: detailOf(o), Signers: slices.Clone(o.Signers), Role: o.Role, Keyless: o.Keyless,
+		StandingOrder: string(o.Standing), Corrupt: o.Corrupt,
+		Outcome: string(o.Outcome), Identity: o.Identity, Reason: o.Reason, RequestedBy: o.RequestedBy,
+		SetAside: string(o.SetAside), EndedBy: o.VoidedBy,
 		Title: o.Title, Values: o.Values,
 	}
 }

@@ -62,8 +62,9 @@ func (in *planInput) intent() (op.Intent, *route.Problem) {
 		Params: op.Params{
 			Purge: boolOf(in.Purge), Force: boolOf(in.Force), Unique: boolOf(in.Unique), Start: boolOf(in.Start),
 			CleanupDisks: boolOf(in.CleanupDisks), CleanupConfig: boolOf(in.CleanupConfig),
-			DestroyUnreferencedDisks: boolOf(in.DestroyUnreferencedDisks), ForceStop: boolOf(in.ForceStop), OverruleShutdown: boolOf(in.OverruleShutdown),
-			Snapshot: in.Snapshot, Archive: in.Archive, Storage: in.Storage, AllowIdentityMismatch: boolOf(in.AllowIdentityMismatch),
+			DestroyUnreferencedDisks: boolOf(in.DestroyUnreferencedDisks), ForceStop: boolOf(in.ForceStop),
+			OverruleShutdown: boolOf(in.OverruleShutdown),
+			Snapshot:         in.Snapshot, Archive: in.Archive, Storage: in.Storage, AllowIdentityMismatch: boolOf(in.AllowIdentityMismatch),
 			SyncTimeOnResume: boolOf(in.SyncTimeOnResume),
 		},
 	}
@@ -138,7 +139,8 @@ type PlanGap struct {
 // PlanOf returns the JSON form of a plan.
 func PlanOf(p op.Plan) Plan {
 	v := Plan{
-		Class: string(p.Class), Target: TargetOf(p.Target), TakesAway: planItems(p.TakesAway), Stops: planItems(p.Stops), Remains: planItems(p.Remains),
+		Class: string(p.Class), Target: TargetOf(p.Target), TakesAway: planItems(p.TakesAway),
+		Stops: planItems(p.Stops), Remains: planItems(p.Remains),
 		Obstacles: append([]string{}, p.Obstacles.Strings()...), Unknown: make([]PlanGap, 0, len(p.Unknown)),
 	}
 	for _, g := range p.Unknown {

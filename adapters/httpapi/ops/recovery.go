@@ -79,7 +79,8 @@ type recoveryOutput struct{ Body Recovery }
 func (a *recoveryAPI) registerRecovery() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-recovery", Path: "/v1/recovery", Summary: "Show the recovery queue",
-		Description: "Returns every operation in flight and what it is waiting for. An operation with an unknown outcome ends with evidence from the host " +
+		Description: "Returns every operation in flight and what it is waiting for. " +
+			"An operation with an unknown outcome ends with evidence from the host " +
 			"or with a signed resolution.",
 	}, Recovery{}, "The queue.", nil, route.ScopeRead), a.listRecovery)
 }
@@ -154,7 +155,8 @@ func (a *recoveryAPI) recoveryItem(ctx context.Context, it recoveryqueue.Item, l
 	}
 	newest := o.Tail.Next - 1
 	item = RecoveryItem{
-		Nonce: string(o.Nonce), OpID: o.OpID, Class: string(o.Started.Class), Target: TargetOf(o.Started.Target), Name: o.Started.Facts.Name,
+		Nonce: string(o.Nonce), OpID: o.OpID, Class: string(o.Started.Class), Target: TargetOf(o.Started.Target),
+		Name:    o.Started.Facts.Name,
 		Attempt: o.Attempt, Revision: &newest, State: stateName(o.State), Since: o.Since.UTC(),
 		WaitsFor: waitsFor(&o), Look: whatToCheck(&o),
 	}
@@ -202,19 +204,40 @@ func whatToCheck(o *op.Op) []string {
 	l := o.Launching
 	var steps []string
 	if o.State == op.StateTaskRunning && o.Running.UPID != "" {
-		steps = append(steps, fmt.Sprintf("on node %s, the task %s: has it ended, how, and what does its log say was removed?", l.Node, o.Running.UPID))
+		steps = append(
+			steps,
+			fmt.Sprintf(
+				"on node %s, the task %s: has it ended, how, and what does its log say was removed?", l.Node,
+				o.Running.UPID,
+			),
+		)
 	} else {
 		steps = append(steps, fmt.Sprintf("on node %s, the list of tasks from %s on: did %s start one, for %s %s?",
 			l.Node, l.At.UTC().Format(time.RFC3339), l.Credential, l.Request.Method, l.Request.Path))
 	}
-	steps = append(steps, fmt.Sprintf("%s: is it still there, untouched, and the one that was signed for (%s)?", l.Target, identity(l.Observed)))
+	steps = append(
+		steps,
+		fmt.Sprintf(
+			"%s: is it still there, untouched, and the one that was signed for (%s)?", l.Target, identity(l.Observed),
+		),
+	)
 	if len(l.Observed.Volumes) > 0 {
 		steps = append(steps, "its volumes: does each still exist? "+strings.Join(l.Observed.Volumes, ", "))
 	}
 	if o.State == op.StateLaunching {
-		steps = append(steps, fmt.Sprintf("whether the request may still be pending on node %s: until you can rule that out, the effect is unknown", l.Node))
+		steps = append(
+			steps,
+			fmt.Sprintf(
+				"whether the request may still be pending on node %s: until you can rule that out, the effect is unknown",
+				l.Node,
+			),
+		)
 		if o.Started.Intent.About().Requests[l.Target.Kind()].Protection != class.Ignored {
-			steps = append(steps, "its protection: recovery sets it (protection=1), so that a late request does nothing. Leave it on until the op is settled")
+			steps = append(
+				steps,
+				"its protection: recovery sets it (protection=1), so that a late request does nothing. "+
+					"Leave it on until the op is settled",
+			)
 		}
 	}
 	return steps

@@ -53,12 +53,16 @@ func (a *recoveryAPI) registerSettle() {
 	}
 	huma.Register(a.API, settles(huma.Operation{
 		OperationID: "resolve", Path: "/v1/recovery/{nonce}/resolve", Summary: "Settle an operation with an unknown outcome",
-		Description: "Takes a resolution: a statement of one attempt's outcome, signed by people whose role may settle operations. It is safe to retry.",
+		Description: "Takes a resolution: a statement of one attempt's outcome, " +
+			"signed by people whose role may settle operations. It is safe to retry.",
 	}, route.ScopeResolve, map[int]string{
 		403: "The gate refused it (see reason), or the caller lacks the scope.",
-		409: "Nothing was changed. The resolution names another operation, another attempt or an older state; the operation has ended; recovery is working on it (reason held: retry shortly); or the resolution claims no effect while an effect is still possible.",
+		409: "Nothing was changed. The resolution names another operation, another attempt or an older state; " +
+			"the operation has ended; recovery is working on it (reason held: retry shortly); " +
+			"or the resolution claims no effect while an effect is still possible.",
 		422: "The resolution or the request is malformed.",
-		503: "The ledger or the host is unreachable, or the service is stopping. The resolution may have been recorded: submit it again to find out.",
+		503: "The ledger or the host is unreachable, or the service is stopping. " +
+			"The resolution may have been recorded: submit it again to find out.",
 	}), a.resolve)
 	huma.Register(a.API, settles(huma.Operation{
 		OperationID: "void", Path: "/v1/ops/{nonce}/void", Summary: "Void a writ before it runs",
@@ -117,11 +121,20 @@ func tooLate(a job.Answer) *route.Problem {
 	p := Refusal(a)
 	switch a.Outcome { //nolint:exhaustive // Refusal handles all other outcomes
 	case job.InFlight, job.Indeterminate:
-		p = route.NewProblem(http.StatusConflict, route.InFlight, "too late to void the op: it is "+a.State.String()+" and may take effect. Nothing was changed")
+		p = route.NewProblem(
+			http.StatusConflict, route.InFlight,
+			"too late to void the op: it is "+a.State.String()+" and may take effect. Nothing was changed",
+		)
 	case job.Succeeded, job.AlreadyApplied, job.Failed:
-		p = route.NewProblem(http.StatusConflict, "nonce-spent", "the op has ended, and its nonce can never run again: "+route.Clip(a.Detail)+". Nothing was changed")
+		p = route.NewProblem(
+			http.StatusConflict, "nonce-spent",
+			"the op has ended, and its nonce can never run again: "+route.Clip(a.Detail)+". Nothing was changed",
+		)
 	}
-	p.OpID, p.Attempt, p.State, p.NonceShort = a.OpID, a.Attempt, stateName(a.State), a.Nonce.Short()
+	p.OpID = a.OpID
+	p.Attempt = a.Attempt
+	p.State = stateName(a.State)
+	p.NonceShort = a.Nonce.Short()
 	if a.Failure != nil {
 		p.Effect = string(a.Failure.Effect)
 	}
@@ -155,8 +168,11 @@ type resolutionOutput struct{ Body Resolution }
 
 func (a *recoveryAPI) registerSign() {
 	huma.Register(a.API, a.Post(huma.Operation{
-		OperationID: "sign-resolution", Path: "/v1/recovery/{nonce}/signatures", Summary: "Store a resolution until enough people have signed it",
-		Description: "The next signer finds the resolution in the recovery queue. This call settles nothing: after the last signature, submit the envelope from the response. It is safe to retry.",
+		OperationID: "sign-resolution", Path: "/v1/recovery/{nonce}/signatures",
+		Summary: "Store a resolution until enough people have signed it",
+		Description: "The next signer finds the resolution in the recovery queue. " +
+			"This call settles nothing: after the last signature, submit the envelope from the response. " +
+			"It is safe to retry.",
 	}, Resolution{}, map[int]string{200: "The resolution with all its signatures."}, map[int]string{
 		403: "A signature doesn't count (see reason), or the caller lacks the scope.",
 		503: "The ledger is unreachable. The signature may have been recorded: send it again.",
@@ -182,7 +198,7 @@ func (a *recoveryAPI) sign(ctx context.Context, in *resolveInput) (*resolutionOu
 	return &resolutionOutput{Body: resolutionOf(r)}, nil
 }
 
-// signedResolutions returns those that the engine would still accept.
+// signedResolutions returns the stored resolutions that the engine would still accept.
 func (a *recoveryAPI) signedResolutions(ctx context.Context, o *op.Op) ([]Resolution, error) {
 	if a.settlements == nil {
 		return nil, nil
@@ -203,7 +219,8 @@ func (a *recoveryAPI) signedResolutions(ctx context.Context, o *op.Op) ([]Resolu
 
 func resolutionOf(r settlement.Resolution) Resolution {
 	v := Resolution{
-		Envelope: r.Envelope, SignedBy: []string{}, Needed: r.Approvals.Needed, Missing: r.Approvals.Missing, MaySign: append([]string{}, r.Approvals.MaySign...),
+		Envelope: r.Envelope, SignedBy: []string{}, Needed: r.Approvals.Needed, Missing: r.Approvals.Missing,
+		MaySign: append([]string{}, r.Approvals.MaySign...),
 	}
 	for _, s := range r.Approvals.Signatures {
 		if s.Fault == "" {

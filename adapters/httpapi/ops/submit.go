@@ -90,8 +90,10 @@ func (a *api) registerSubmit() {
 	o := a.Post(huma.Operation{
 		OperationID: "submit", Path: "/v1/ops", Summary: "Submit a writ",
 		Description: "A writ takes effect at most once, however often it is submitted. " +
-			"2xx means that the operation is recorded, and took effect or still may. After 503 it may be recorded: submit the same writ again. " +
-			"Benign classes need no writ, and each submission is a new operation. If the response is lost, check the list before you repeat it.",
+			"2xx means that the operation is recorded, and took effect or still may. " +
+			"After 503 it may be recorded: submit the same writ again. " +
+			"Benign classes need no writ, and each submission is a new operation. " +
+			"If the response is lost, check the list before you repeat it.",
 	}, Answer{}, map[int]string{
 		200: "The operation has taken effect: it succeeded, or was already applied.",
 		202: "The operation is recorded and may still take effect: it is in flight, or indeterminate.",
@@ -103,7 +105,8 @@ func (a *api) registerSubmit() {
 		422: "The writ or the request is malformed.",
 		424: "The host refused the request, or its task failed. The target may have changed: see effect.",
 		429: "The queue is full, or the caller exceeded its rate limit. Nothing was done.",
-		503: "The ledger or the host is unreachable, or the service is stopping. The claim may have been recorded: submit the same writ again.",
+		503: "The ledger or the host is unreachable, or the service is stopping. " +
+			"The claim may have been recorded: submit the same writ again.",
 	}, route.ScopeSubmit)
 	o.Middlewares = huma.Middlewares{a.Requires(route.ScopeSubmit), a.bufferWrit}
 	huma.Register(a.API, o, a.submit)
@@ -120,7 +123,10 @@ func (a *api) submit(ctx context.Context, in *submitInput) (*submitOutput, error
 		return nil, route.InvalidField("body.envelope", err)
 	}
 	if a.Stopping.Err() != nil {
-		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; nothing was done, send the same writ again")
+		return nil, route.NewProblem(
+			http.StatusServiceUnavailable, route.Stopping,
+			"the service is stopping; nothing was done, send the same writ again",
+		)
 	}
 	admit, cancel := context.WithTimeout(ctx, ClaimTimeout)
 	defer cancel()
@@ -193,7 +199,11 @@ func (a *api) bufferWrit(ctx huma.Context, next func(huma.Context)) {
 		route.SendProblem(w, route.InvalidField("body", err), a.Log)
 		return
 	}
-	body, err := json.Marshal(map[string]any{"intent": writ.UnverifiedDocument().Intent(), "envelope": base64.StdEncoding.EncodeToString(envelope)})
+	body, err := json.Marshal(
+		map[string]any{
+			"intent": writ.UnverifiedDocument().Intent(), "envelope": base64.StdEncoding.EncodeToString(envelope),
+		},
+	)
 	if err != nil {
 		route.SendProblem(w, route.InvalidField("body", err), a.Log)
 		return

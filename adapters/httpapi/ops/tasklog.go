@@ -50,7 +50,9 @@ func (a *api) taskLog(ctx context.Context, in *route.NonceInput) (*taskLogOutput
 	lines, err := a.ReadTaskLog(ctx, o.Running.UPID)
 	if err != nil {
 		a.Log.Warn("can't read the log of a task", "upid", o.Running.UPID, "err", err)
-		return nil, route.NewProblem(http.StatusServiceUnavailable, route.Unavailable, "can't read the task's log: "+route.Clip(err.Error()))
+		return nil, route.NewProblem(
+			http.StatusServiceUnavailable, route.Unavailable, "can't read the task's log: "+route.Clip(err.Error()),
+		)
 	}
 	return &taskLogOutput{Body: TaskLog{UPID: o.Running.UPID, Lines: append([]string{}, lines...)}}, nil
 }

@@ -65,19 +65,23 @@ func (a *api) registerAudit() {
 	}
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-report", Path: "/v1/audit/report", Summary: "Verify the whole ledger",
-		Description: "Checks every event, hash chain, transition, signature and decision, and the record of changes that passed the gateway. This can take long; " +
+		Description: "Checks every event, hash chain, transition, signature and decision, " +
+			"and the record of changes that passed the gateway. This can take long; " +
 			"meanwhile the service sends an empty line every 15 s. An incomplete report says why. Auditors who don't trust the service " +
 			"verify an export instead.",
 	}, "application/json", "The report, as writ audit verify --json prints it.", route.ScopeRead,
 		&huma.Schema{Type: huma.TypeObject, AdditionalProperties: true}), a.auditReport)
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-period", Path: periodPath, Summary: "Download the report for a period or a guest",
-		Description: "Verifies the whole ledger, which can take long, and returns the same report as writ audit report. The service has no independent copies of its seals, " +
+		Description: "Verifies the whole ledger, which can take long, " +
+			"and returns the same report as writ audit report. The service has no independent copies of its seals, " +
 			"so the report says that completeness was not checked.",
-	}, zipType, "An archive with report.html and operations.csv.", route.ScopeRead, &huma.Schema{Type: huma.TypeString, Format: "binary"}), a.auditPeriod)
+	}, zipType, "An archive with report.html and "+
+		"operations.csv.", route.ScopeRead, &huma.Schema{Type: huma.TypeString, Format: "binary"}), a.auditPeriod)
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-export", Path: "/v1/audit/export", Summary: "Export the ledger as lines of JSON",
-		Description: "One event per line with its data in base64, then a manifest with counts and a digest. An export without a manifest is incomplete. " +
+		Description: "One event per line with its data in base64, then a manifest with counts and a digest. " +
+			"An export without a manifest is incomplete. " +
 			"It includes writs that can still be submitted, so it needs the scope backup.",
 	}, linesType, "The lines.", route.ScopeBackup, &huma.Schema{Type: huma.TypeString}), a.auditExport)
 	huma.Register(a.API, stream(huma.Operation{
@@ -96,11 +100,22 @@ func (a *api) streamed(kind string, scope route.Scope, write func(ctx context.Co
 		case a.audits <- struct{}{}:
 			defer func() { <-a.audits }()
 		default:
-			route.SendProblem(w, route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many audits are running; retry later"), a.Log)
+			route.SendProblem(
+				w,
+				route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many audits are running; retry later"),
+				a.Log,
+			)
 			return
 		}
 		if a.Stopping.Err() != nil {
-			route.SendProblem(w, route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; retry after it has restarted"), a.Log)
+			route.SendProblem(
+				w,
+				route.NewProblem(
+					http.StatusServiceUnavailable, route.Stopping,
+					"the service is stopping; retry after it has restarted",
+				),
+				a.Log,
+			)
 			return
 		}
 		route.RecordStreaming(w)
@@ -112,7 +127,7 @@ func (a *api) streamed(kind string, scope route.Scope, write func(ctx context.Co
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
 		defer context.AfterFunc(a.Stopping, cancel)()
-		go a.endWithout(ctx, r, scope, cancel)
+		go a.cancelOnLostScope(ctx, r, scope, cancel)
 		rc := http.NewResponseController(w)
 		err := rc.SetReadDeadline(time.Time{}) // see feed.run
 		if err == nil || errors.Is(err, http.ErrNotSupported) {
@@ -125,9 +140,9 @@ func (a *api) streamed(kind string, scope route.Scope, write func(ctx context.Co
 	}}
 }
 
-// endWithout calls end when the caller loses the scope, for example because the token was revoked. It returns
-// when ctx ends.
-func (a *api) endWithout(ctx context.Context, r *http.Request, scope route.Scope, end func()) {
+// cancelOnLostScope calls end when the caller loses the scope, for example because the token was revoked. It
+// returns when ctx ends.
+func (a *api) cancelOnLostScope(ctx context.Context, r *http.Request, scope route.Scope, end func()) {
 	beat := time.NewTicker(heartbeat)
 	defer beat.Stop()
 	for {
@@ -165,7 +180,8 @@ func (p *slowClientWriter) Write(b []byte) (int, error) {
 }
 
 func (a *api) auditReport(context.Context, *struct{}) (*huma.StreamResponse, error) {
-	return a.streamed("application/json", route.ScopeRead, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // the context is the request's, and also ends with the service
+	//nolint:contextcheck // the context is the request's, and also ends with the service
+	return a.streamed("application/json", route.ScopeRead, func(ctx context.Context, w io.Writer) error {
 		type result struct {
 			report *audit.Report
 			err    error

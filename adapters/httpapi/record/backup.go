@@ -72,7 +72,8 @@ func (a *api) registerRebuild() {
 	}
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "rebuild-view", Path: "/v1/store/rebuild-view", Summary: "Rebuild a view", DefaultStatus: http.StatusAccepted,
-		Description: "Clears the view and builds it from the whole ledger. Until that is done, its lists are incomplete and caught_up is false.",
+		Description: "Clears the view and builds it from the whole ledger. " +
+			"Until that is done, its lists are incomplete and caught_up is false.",
 	}, Rebuild{}, map[int]string{202: "The rebuild has started, or is about to."}, nil, route.ScopeBackup), a.rebuildView)
 }
 

@@ -56,9 +56,11 @@ type eventsInput struct {
 func (a *api) registerEvents() {
 	o := a.Get(huma.Operation{
 		OperationID: "follow-events", Path: eventsPath, Summary: "Follow the ledger",
-		Description: "Server-sent events: those after a cursor, then each new one as soon as it is durable, in order, without gaps or duplicates. " +
+		Description: "Server-sent events: those after a cursor, then each new one as soon as it is durable, " +
+			"in order, without gaps or duplicates. " +
 			"The event caught-up (data: a cursor) comes once, after all earlier events. " +
-			"If there is nothing else to send, a comment and an id come every 15 s, as the cursor advances even if the filters reject all events. " +
+			"If there is nothing else to send, a comment and an id come every 15 s, " +
+			"as the cursor advances even if the filters reject all events. " +
 			"The event end (data: a problem) says why the service ends the stream. Clients that read nothing for 10 s are disconnected. " +
 			"Reconnect with the last id received.",
 	}, LedgerEvent{}, "", map[int]string{
@@ -67,7 +69,8 @@ func (a *api) registerEvents() {
 		503: "The service is stopping, there are too many subscribers, or the ledger is unavailable.",
 	}, route.ScopeRead)
 	o.Responses["200"] = &huma.Response{
-		Description: "The events, until either side disconnects. Each is an unnamed server-sent event with this object as data and its cursor as id.",
+		Description: "The events, until either side disconnects. " +
+			"Each is an unnamed server-sent event with this object as data and its cursor as id.",
 		Content: map[string]*huma.MediaType{
 			eventStreamType: {Schema: a.API.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[LedgerEvent](), true, "")},
 		},
@@ -147,7 +150,10 @@ func (a *api) serveEvents(w http.ResponseWriter, r *http.Request, s subscription
 	leave, p := a.subscribers.join(s.caller, a.Callers.Identified())
 	if p == nil && a.Stopping.Err() != nil {
 		leave(leftStopping)
-		p = route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; connect to another instance, or retry after it has restarted")
+		p = route.NewProblem(
+			http.StatusServiceUnavailable, route.Stopping,
+			"the service is stopping; connect to another instance, or retry after it has restarted",
+		)
 	}
 	if p != nil {
 		route.SendProblem(w, p, a.Log)

@@ -109,7 +109,12 @@ func (f *feed) run(ctx context.Context) (why string) {
 			}
 			f.buf.WriteByte('\n')
 		case <-f.api.Stopping.Done():
-			return f.end(route.NewProblem(http.StatusServiceUnavailable, route.Stopping, "the service is stopping; resume from the last id"), leftStopping)
+			return f.end(
+				route.NewProblem(
+					http.StatusServiceUnavailable, route.Stopping, "the service is stopping; resume from the last id",
+				),
+				leftStopping,
+			)
 		case <-ctx.Done():
 			return leftGone
 		}
@@ -283,7 +288,8 @@ func (s *subscribers) join(caller string, identified bool) (leave func(why strin
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.n--
-		if s.of[caller]--; s.of[caller] == 0 {
+		s.of[caller]--
+		if s.of[caller] == 0 {
 			delete(s.of, caller)
 		}
 		s.observer.Subscribers(s.n)

@@ -40,7 +40,8 @@ func (f *feed) ledgerEvent(ctx context.Context, cursor string, rec eventstore.Re
 	}
 	line, err := json.Marshal(LedgerEvent{
 		Cursor: cursor, Stream: strings.ToValidUTF8(string(rec.Stream), "\ufffd"), Revision: uint64(rec.Revision),
-		Type: route.Clip(strings.ToValidUTF8(rec.Type, "\ufffd")), ID: op.ID(rec.ID).String(), RecordedAt: rec.RecordedAt.UTC(), Withheld: withheld,
+		Type: route.Clip(strings.ToValidUTF8(rec.Type, "\ufffd")), ID: op.ID(rec.ID).String(),
+		RecordedAt: rec.RecordedAt.UTC(), Withheld: withheld,
 	})
 	if err != nil {
 		return nil, err

@@ -105,7 +105,8 @@ func (a *api) listBin(ctx context.Context, _ *struct{}) (*recycledOutput, error)
 	for i := range all {
 		r := &all[i]
 		g := RecycledGuest{
-			Nonce: string(r.Nonce), State: string(r.State), Target: ops.TargetOf(op.Target{Node: r.Node, Guest: &r.Guest}), Name: r.Name, Size: r.Size,
+			Nonce: string(r.Nonce), State: string(r.State),
+			Target: ops.TargetOf(op.Target{Node: r.Node, Guest: &r.Guest}), Name: r.Name, Size: r.Size,
 			Wait: *waitOf(r.Wait), Storages: spacesOf(r.Sizes, r.Unmeasured), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
 			DestroyedAt: r.RunsAt.UTC(), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent, Reason: r.Cause,
 			Signed: len(r.Approvals), Needed: r.Needed, Missing: r.Missing, NoBackup: r.NoBackup, Why: r.Why,
@@ -137,7 +138,10 @@ func (a *api) keepGuest(ctx context.Context, in *keepInput) (*requestOutput, err
 	r, p := a.changeRequest(ctx, func(ctx context.Context) (request.Request, error) {
 		r, err := a.desk.Keep(ctx, keeper(ctx), op.Guest{Type: op.GuestType(in.Type), VMID: in.VMID}, in.Body.Reason)
 		if errors.Is(err, request.ErrNotFound) {
-			err = route.NewProblem(http.StatusNotFound, route.NotFound, fmt.Sprintf("%s %d isn't in the recycle bin, or you may not see it there", in.Type, in.VMID))
+			err = route.NewProblem(
+				http.StatusNotFound, route.NotFound,
+				fmt.Sprintf("%s %d isn't in the recycle bin, or you may not see it there", in.Type, in.VMID),
+			)
 		}
 		return r, err
 	})

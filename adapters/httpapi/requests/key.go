@@ -22,7 +22,11 @@ func keyed(by route.Caller, key string, body any) (op.Nonce, op.Digest, *route.P
 	if inner, quoted := strings.CutPrefix(key, `"`); quoted {
 		key = strings.TrimSuffix(inner, `"`)
 	}
-	if key == "" || len(key) > 128 || strings.ContainsFunc(key, func(r rune) bool { return r < '!' || r > '~' || r == '"' || r == '\\' }) {
+	isForbidden := func(r rune) bool {
+		isVisible := r >= '!' && r <= '~'
+		return !isVisible || r == '"' || r == '\\'
+	}
+	if key == "" || len(key) > 128 || strings.ContainsFunc(key, isForbidden) {
 		return wrong(errors.New("must be 1 to 128 visible ASCII characters other than quotes and backslashes, enclosed in double quotes"))
 	}
 	said, err := json.Marshal(body)

@@ -110,7 +110,9 @@ func RegisterPasskeys(routes *route.Routes, cfg PasskeyConfig) {
 	}
 	huma.Register(a.API, a.Post(huma.Operation{
 		OperationID: "add-passkey", Path: "/v1/passkeys", Summary: "Show a new passkey to the people who maintain the policy",
-		Description: "The response has a number, which the owner reads to an administrator. writ passkey confirm PERSON NUMBER then adds the passkey to the policy. Until then, its signatures don't count.",
+		Description: "The response has a number, which the owner reads to an administrator. " +
+			"writ passkey confirm PERSON NUMBER then adds the passkey to the policy. " +
+			"Until then, its signatures don't count.",
 	}, NewPasskey{}, map[int]string{200: "The passkey, with its number."}, map[int]string{
 		422: "OpenSSH would reject the passkey's signatures (see detail), or the request is invalid.",
 		429: "The caller exceeded its rate limit, or this person has too many unconfirmed passkeys.",
@@ -125,20 +127,22 @@ func RegisterPasskeys(routes *route.Routes, cfg PasskeyConfig) {
 	}, NewPasskey{}, "The passkey.", unknown, route.ScopeSubmit)
 	confirm := a.Post(huma.Operation{
 		OperationID: "confirm-passkey", Path: "/v1/passkeys/{person}/{number}/confirm", Summary: "Load a policy that has a new passkey",
-		Description: "Reloads the policy file. An administrator must have added the passkey to it. On the service's machine this needs no token.",
+		Description: "Reloads the policy file. An administrator must have added the passkey to it. " +
+			"On the service's machine this needs no token.",
 	}, NewPasskey{}, map[int]string{200: "The passkey counts from now on."}, map[int]string{
-		403: unknown[403], 404: unknown[404], 409: "The policy file lacks the passkey, has a different digest, or can't be loaded: see detail.",
+		403: unknown[403], 404: unknown[404],
+		409: "The policy file lacks the passkey, has a different digest, or can't be loaded: see detail.",
 	}, route.ScopeSubmit)
 	for _, o := range []*huma.Operation{&get, &confirm} {
-		o.Middlewares[0] = a.unlessHere(o.Middlewares[0])
+		o.Middlewares[0] = a.unlessLocal(o.Middlewares[0])
 	}
 	huma.Register(a.API, get, a.get)
 	huma.Register(a.API, confirm, a.confirm)
 }
 
-// unlessHere lets programs on the service's machine call without a token, because administrators often have none. They
-// still need a number, and the digest of the policy file.
-func (a *passkeyAPI) unlessHere(authenticate func(huma.Context, func(huma.Context))) func(huma.Context, func(huma.Context)) {
+// unlessLocal lets programs on the service's machine call without a token, because administrators often have none.
+// They still need a number, and the digest of the policy file.
+func (a *passkeyAPI) unlessLocal(authenticate func(huma.Context, func(huma.Context))) func(huma.Context, func(huma.Context)) {
 	return func(ctx huma.Context, next func(huma.Context)) {
 		r, w := humago.Unwrap(ctx)
 		if !fromThisMachine(r) {
@@ -167,7 +171,8 @@ func fromThisMachine(r *http.Request) bool {
 	}
 	addr := from.Addr().Unmap()
 	at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	return addr.IsLoopback() || ok && at.AddrPort().Addr().Unmap() == addr
+	isOwnAddress := ok && at.AddrPort().Addr().Unmap() == addr
+	return addr.IsLoopback() || isOwnAddress
 }
 
 var credentialForm = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
@@ -259,7 +264,8 @@ func (a *passkeyAPI) find(person, number string) (NewPasskey, error) {
 		}
 	}
 	return NewPasskey{}, route.NewProblem(http.StatusNotFound, route.NotFound,
-		fmt.Sprintf("%s has no new passkey with this number. Numbers expire after a day, and when the service restarts: open your own page again to get a new one",
+		fmt.Sprintf("%s has no new passkey with this number. "+
+			"Numbers expire after a day, and when the service restarts: open your own page again to get a new one",
 			route.Clip(person)))
 }
 

@@ -23,7 +23,10 @@ func (a *api) requestProblem(ctx context.Context, err error) *route.Problem {
 	case errors.As(err, &made):
 		return made
 	case errors.Is(err, request.ErrNotFound):
-		return route.NewProblem(http.StatusNotFound, route.NotFound, err.Error()+", or you may not see it: the scope request only shows your own requests")
+		return route.NewProblem(
+			http.StatusNotFound, route.NotFound,
+			err.Error()+", or you may not see it: the scope request only shows your own requests",
+		)
 	case errors.As(err, &no):
 		p := route.NewProblem(refusedRequestStatus(no.Reason), no.Reason, no.Why)
 		if no.Field != "" {

@@ -100,9 +100,11 @@ type OpRequestList struct {
 func requestItem(r *request.Request) OpRequest {
 	v := OpRequest{
 		Nonce: string(r.Nonce), State: string(r.State), RequestedBy: r.RequestedBy, AskedBy: r.AskedBy, ByAgent: r.ByAgent,
-		MadeAt: r.MadeAt.UTC(), After: string(r.After), SetAside: string(r.SetAside), NotBefore: r.NotBefore.UTC(), ExpiresAt: r.ExpiresAt.UTC(),
+		MadeAt: r.MadeAt.UTC(), After: string(r.After), SetAside: string(r.SetAside), NotBefore: r.NotBefore.UTC(),
+		ExpiresAt:      r.ExpiresAt.UTC(),
 		DocumentSHA256: op.DigestOf(r.Document).String(),
-		Approvals:      make([]Approval, 0, len(r.Approvals)), Needed: r.Needed, Missing: r.Missing, MaySign: append([]string{}, r.MaySign...),
+		Approvals:      make([]Approval, 0, len(r.Approvals)), Needed: r.Needed, Missing: r.Missing,
+		MaySign: append([]string{}, r.MaySign...),
 		EndedBy: r.EndedBy, Why: r.Why,
 		RunsAt: r.RunsAt.UTC(), Wait: waitOf(r.Wait), AtOnce: r.AtOnce, Replaces: string(r.Replaces),
 		GuestInBin: r.GuestInBin, GuestWaits: r.GuestWaits, KeptAt: r.KeptAt.UTC(),
@@ -121,7 +123,11 @@ func requestItem(r *request.Request) OpRequest {
 	if raw, err := signedop.Assemble(r.Document); err == nil {
 		if u, err := signedop.Parse(raw); err == nil {
 			d := u.UnverifiedDocument()
-			v.Class, v.Target, v.Name, v.Reason, v.Role = string(d.Class), ops.TargetOf(d.Target), d.Expect.Name, d.Reason, d.Role
+			v.Class = string(d.Class)
+			v.Target = ops.TargetOf(d.Target)
+			v.Name = d.Expect.Name
+			v.Reason = d.Reason
+			v.Role = d.Role
 			v.Title, v.NoUndo = d.Params.CallTitle(), request.HasNoUndo(d)
 		}
 	}

@@ -102,7 +102,8 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "make-request", Path: "/v1/requests", Summary: "Request an operation", DefaultStatus: http.StatusCreated,
 		Description: "The service reads the target, writes the order, and submits it once enough people have signed it. " +
-			"The caller counts as the requester. If the response is lost, retry with the same Idempotency-Key. Without a key, a retry creates a second request.",
+			"The caller counts as the requester. If the response is lost, retry with the same Idempotency-Key. " +
+			"Without a key, a retry creates a second request.",
 	}, map[int]string{201: "The request."}, map[int]string{
 		403: "The policy doesn't allow the operation, or the caller lacks the scope.",
 		412: "The target doesn't exist, or its state doesn't allow the operation. No request was created.",
@@ -111,9 +112,12 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 	}, route.ScopeRequest, route.ScopeAgent), a.makeRequest)
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "sign-request", Path: "/v1/requests/{nonce}/signatures", Summary: "Sign a request",
-		Description: "The service checks the signature immediately, and submits the operation after the last required signature. It is safe to retry. " +
+		Description: "The service checks the signature immediately, " +
+			"and submits the operation after the last required signature. It is safe to retry. " +
 			"Sign the DSSE pre-authentication encoding of the document, which writ cosign --pae prints. " +
-			"One signature can approve up to 100 requests: sign the list of their digests, {\"documents\":[…],\"version\":1} in ascending order, of the type application/vnd.writ.batch.v1+json.",
+			"One signature can approve up to 100 requests: " +
+			"sign the list of their digests, {\"documents\":[…],\"version\":1} in ascending order, " +
+			"of the type application/vnd.writ.batch.v1+json.",
 	}, map[int]string{200: "The request, with the signature recorded."}, map[int]string{
 		403: "The signature doesn't count (see reason, such as self-approval), or the caller lacks the scope.",
 		404: "There is no such request.",
@@ -121,7 +125,9 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 	}, route.ScopeSubmit), a.signRequest)
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "withdraw-request", Path: "/v1/requests/{nonce}/withdraw", Summary: "Withdraw or decline a request",
-		Description: "The operation can then never run. If the request made a guest wait, the guest is kept. Holders of the request's role need the scope submit. Other callers, except the requester, need the scope void. It is safe to retry.",
+		Description: "The operation can then never run. If the request made a guest wait, the guest is kept. " +
+			"Holders of the request's role need the scope submit. " +
+			"Other callers, except the requester, need the scope void. It is safe to retry.",
 	}, map[int]string{200: "The request, withdrawn."}, map[int]string{
 		403: "The caller is neither the requester nor a holder of the role, and lacks the scope void.",
 		404: "There is no such request, or the caller may not see it.",
@@ -133,12 +139,17 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 	}, OpRequestList{}, "A page of requests.", nil, route.ScopeRead, route.ScopeRequest, route.ScopeAgent), a.listRequests)
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-bin", Path: "/v1/bin", Summary: "List the guests in the recycle bin",
-		Description: "If the policy has undo, guests wait here until their day. With only the scope request, callers see the guests of their own requests.",
+		Description: "If the policy has undo, guests wait here until their day. " +
+			"With only the scope request, callers see the guests of their own requests.",
 	}, RecycledList{}, "The guests.", nil, route.ScopeRead, route.ScopeRequest), a.listBin)
 	huma.Register(a.API, a.changes(huma.Operation{
 		OperationID: "keep-guest", Path: "/v1/bin/{type}/{vmid}/keep", Summary: "Keep a guest that waits",
-		Description: "Earlier orders can then no longer remove data from the guest. Callers other than the requester need the scope void. It is safe to retry.",
-	}, map[int]string{200: "The request that was the guest's order. While wait.state is leaving, the guest still has the marks of the recycle bin."},
+		Description: "Earlier orders can then no longer remove data from the guest. " +
+			"Callers other than the requester need the scope void. It is safe to retry.",
+	}, map[int]string{
+		200: "The request that was the guest's order. " +
+			"While wait.state is leaving, the guest still has the marks of the recycle bin.",
+	},
 		map[int]string{
 			403: "The caller isn't the requester and lacks the scope void.",
 			404: "The guest has never waited, or the caller may not see its request.",
@@ -156,7 +167,8 @@ func Register(routes *route.Routes, desk Desk, engine Engine) {
 // changes completes an operation that changes a request.
 func (a *api) changes(o huma.Operation, ok, errors map[int]string, scopes ...route.Scope) huma.Operation {
 	all := map[int]string{
-		503: "The ledger or the host is unreachable, this instance is not the leader, or the service is stopping. The detail says whether anything may have been recorded.",
+		503: "The ledger or the host is unreachable, this instance is not the leader, or the service is stopping. " +
+			"The detail says whether anything may have been recorded.",
 	}
 	maps.Copy(all, errors)
 	return a.Post(o, OpRequest{}, ok, all, scopes...)
@@ -166,7 +178,8 @@ func (a *api) changes(o huma.Operation, ok, errors map[int]string, scopes ...rou
 func requester(ctx context.Context) request.Caller {
 	c := route.CallerFrom(ctx)
 	return request.Caller{
-		Name: c.Name, Owner: c.Owner, ReadsAll: c.May(route.ScopeRead), Voids: c.May(route.ScopeVoid), Approves: c.May(route.ScopeSubmit), Agent: c.IsAgent(),
+		Name: c.Name, Owner: c.Owner, ReadsAll: c.May(route.ScopeRead), Voids: c.May(route.ScopeVoid),
+		Approves: c.May(route.ScopeSubmit), Agent: c.IsAgent(),
 	}
 }
 
@@ -182,7 +195,9 @@ func (a *api) makeRequest(ctx context.Context, in *askInput) (*requestOutput, er
 		return nil, p
 	}
 	asked := request.Spec{
-		Intent: ops.IntentBody{Class: in.Body.Intent.Class, Target: ops.TargetBody(in.Body.Intent.Target), Params: in.Body.Intent.Params}.Op(),
+		Intent: ops.IntentBody{
+			Class: in.Body.Intent.Class, Target: ops.TargetBody(in.Body.Intent.Target), Params: in.Body.Intent.Params,
+		}.Op(),
 		Reason: in.Body.Reason, Role: in.Body.Role, Strict: in.Body.Strict, ShutDown: in.Body.ShutDown, AtOnce: in.Body.AtOnce,
 		SetAside: op.Nonce(in.Body.SetAside),
 	}

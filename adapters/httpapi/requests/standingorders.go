@@ -111,7 +111,8 @@ func RegisterStandingOrders(routes *route.Routes, desk StandingDesk) {
 	a := &standingAPI{Routes: routes, desk: desk}
 	changes := func(o huma.Operation, body any, done string, scope route.Scope, errors map[int]string) huma.Operation {
 		all := map[int]string{
-			503: "The ledger can't be reached, this instance is not the leader, or the service is stopping. The detail says whether anything may have been recorded.",
+			503: "The ledger can't be reached, this instance is not the leader, or the service is stopping. " +
+				"The detail says whether anything may have been recorded.",
 		}
 		maps.Copy(all, errors)
 		return a.Post(o, body, map[int]string{200: done}, all, scope)
@@ -133,11 +134,13 @@ func RegisterStandingOrders(routes *route.Routes, desk StandingDesk) {
 	}, StandingOrder{}, "The standing order.", map[int]string{404: "There is no such standing order."}, route.ScopeRead), a.getStanding)
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "void-standing-order", Path: "/v1/standing/{nonce}/void", Summary: "Void a standing order",
-		Description: "No operation can then begin under it. You can also void a standing order that wasn't added yet, which prevents adding it. It is safe to retry.",
+		Description: "No operation can then begin under it. " +
+			"You can also void a standing order that wasn't added yet, which prevents adding it. It is safe to retry.",
 	}, StandingOrder{}, "The voided standing order.", route.ScopeVoid, nil), a.voidStanding)
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "freeze", Path: "/v1/freeze", Summary: "Stop all standing orders",
-		Description: "No operation then runs under any standing order until people sign the end of the freeze. Writs that people sign still run. Each call starts a new freeze.",
+		Description: "No operation then runs under any standing order until people sign the end of the freeze. " +
+			"Writs that people sign still run. Each call starts a new freeze.",
 	}, StandingFreeze{}, "The freeze.", route.ScopeVoid, nil), a.freeze)
 	huma.Register(a.API, changes(huma.Operation{
 		OperationID: "end-freeze", Path: "/v1/freeze/end", Summary: "End a freeze",
@@ -154,8 +157,14 @@ func standingView(s *standing.Shown) StandingOrder {
 		return v
 	}
 	o := s.Order
-	v.Client, v.Role, v.RequestedBy, v.Reason = o.Client, o.Role, o.RequestedBy, o.Reason
-	v.NotBefore, v.ExpiresAt, v.AddedAt, v.AddedBy = o.NotBefore, o.ExpiresAt, s.AddedAt.UTC(), s.AddedBy
+	v.Client = o.Client
+	v.Role = o.Role
+	v.RequestedBy = o.RequestedBy
+	v.Reason = o.Reason
+	v.NotBefore = o.NotBefore
+	v.ExpiresAt = o.ExpiresAt
+	v.AddedAt = s.AddedAt.UTC()
+	v.AddedBy = s.AddedBy
 	v.DocumentSHA256 = s.Digest.String()
 	if !s.LastUsed.IsZero() {
 		v.LastUsed = s.LastUsed.UTC()

@@ -134,8 +134,12 @@ func (a *Authenticator) Authorize(r *http.Request, scopes ...Scope) (Caller, *Pr
 		return Caller{}, p
 	}
 	if !slices.ContainsFunc(scopes, c.May) {
-		scopes = slices.DeleteFunc(slices.Clone(scopes), func(s Scope) bool { return s == ScopeAgent }) // people and scripts need another one
-		return Caller{}, NewProblem(http.StatusForbidden, ScopeMissing, fmt.Sprintf("the caller %s lacks the scope %s", c.Name, joinScopes(scopes, " or ")))
+		// People and scripts need another scope than agent, so don't suggest it.
+		scopes = slices.DeleteFunc(slices.Clone(scopes), func(s Scope) bool { return s == ScopeAgent })
+		return Caller{}, NewProblem(
+			http.StatusForbidden, ScopeMissing,
+			fmt.Sprintf("the caller %s lacks the scope %s", c.Name, joinScopes(scopes, " or ")),
+		)
 	}
 	return c, nil
 }
@@ -181,7 +185,7 @@ func (a *Authenticator) identify(r *http.Request) (Caller, *Problem) {
 	switch {
 	case found == nil:
 		return unknown("unknown token")
-	case !found.Expires.IsZero() && !a.now().Before(found.Expires):
+	case found.hasExpired(a.now):
 		return unknown("the token of " + found.Name + " has expired; create a new one with: writ token create")
 	}
 	return Caller{Name: found.Name, Owner: found.Owner, Scopes: found.Scopes, By: ByToken, Until: found.Expires}, nil
@@ -197,14 +201,19 @@ func CheckListen(addr string, identified bool) error {
 		return fmt.Errorf("%q is not a port", port)
 	}
 	if !identified && !loopbackHost(host) {
-		return fmt.Errorf("%s is not a loopback address, and without tokens any client could submit: configure tokens, or listen on 127.0.0.1", addr)
+		return fmt.Errorf(
+			"%s is not a loopback address, and without tokens any client could submit: "+
+				"configure tokens, or listen on 127.0.0.1",
+			addr,
+		)
 	}
 	return nil
 }
 
 func loopbackHost(host string) bool {
 	ip := net.ParseIP(strings.Trim(host, "[]"))
-	return strings.EqualFold(host, "localhost") || ip != nil && ip.IsLoopback()
+	isLoopback := ip != nil && ip.IsLoopback()
+	return isLoopback || strings.EqualFold(host, "localhost")
 }
 
 // AddressedHere reports whether a request may be answered without authentication. A web page can make a
@@ -242,11 +251,12 @@ func (a *Authenticator) ownOrigin(r *http.Request) string {
 func (a *Authenticator) CheckPage(r *http.Request) *Problem {
 	given, own := r.Header.Values("Origin"), a.ownOrigin(r)
 	site := r.Header.Get("Sec-Fetch-Site")
-	switch {
-	case len(given) > 0 && (len(given) > 1 || given[0] != own):
-	case site != "" && site != "same-origin" && site != "none" && (isChange(r) || r.Header.Get("Sec-Fetch-Dest") != "document"):
-	default:
-		// This includes responses that people open by a link from elsewhere. No page can read those.
+	isForeignOrigin := len(given) > 0 && !slices.Equal(given, []string{own})
+	isForeignSite := site != "" && site != "same-origin" && site != "none"
+	// People may open a response by a link from elsewhere. No page can read it.
+	isNavigation := !isChange(r) && r.Header.Get("Sec-Fetch-Dest") == "document"
+	isForeignFetch := isForeignSite && !isNavigation
+	if !isForeignOrigin && !isForeignFetch {
 		return nil
 	}
 	if own == "" {

@@ -31,10 +31,9 @@ func (a *Authenticator) tokenOfKey(k signin.Key) *Token {
 		return nil
 	}
 	t := &tokens[i]
-	expired := !t.Expires.IsZero() && !a.now().Before(t.Expires)
-	// People make a passkey after they have used a link. So a passkey that is older than the token was made under an earlier
-	// token, which was revoked. A new link must not let the device in again that the revocation locked out.
-	if expired || !k.Since.After(t.Created) {
+	// People make a passkey after they have used a link. So a passkey that is older than the token was made under an
+	// earlier token, which was revoked. A new link must not readmit the device that the revocation locked out.
+	if t.hasExpired(a.now) || !k.Since.After(t.Created) {
 		return nil
 	}
 	return t
@@ -59,7 +58,8 @@ func (a *Authenticator) SignInWithPasskey(r *http.Request, proof signin.Proof) (
 	t := a.tokenOfKey(key)
 	if t == nil {
 		return "", Caller{}, NewProblem(http.StatusUnauthorized, Unauthorized,
-			"this passkey can't sign in, because the access of "+key.Person+" was revoked or has expired. Make a new one with: writ invite "+key.Person)
+			"this passkey can't sign in, because the access of "+key.Person+" was revoked or has expired. "+
+				"Make a new one with: writ invite "+key.Person)
 	}
 	own := rand.Text() + rand.Text() // 256 bits
 	id, until, err := a.cfg.Passkeys.SignIn(ctx, key, proof.Challenge, op.DigestOf([]byte(own)))

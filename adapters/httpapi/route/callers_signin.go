@@ -79,7 +79,7 @@ func (a *Authenticator) signedIn(r *http.Request, cookie string) (Caller, *Probl
 		return Caller{}, ended
 	}
 	t, _ := a.tokenOf(link)
-	if t == nil || !t.Expires.IsZero() && !a.now().Before(t.Expires) {
+	if t == nil || t.hasExpired(a.now) {
 		return Caller{}, ended
 	}
 	if p := requireOrigin(r); p != nil {
@@ -159,7 +159,7 @@ func (a *Authenticator) SignIn(r *http.Request, secret string) (cookie string, c
 	}
 	// Abs, because a clock that was set back must not extend it.
 	age := a.now().Sub(l.Made)
-	late := age.Abs() > LinkLifetime || !t.Expires.IsZero() && !a.now().Before(t.Expires)
+	late := age.Abs() > LinkLifetime || t.hasExpired(a.now)
 	own := rand.Text() + rand.Text() // 256 bits
 	ctx, cancel := context.WithTimeout(r.Context(), signInTimeout)
 	defer cancel()

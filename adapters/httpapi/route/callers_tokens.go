@@ -69,12 +69,18 @@ type Link struct {
 // LinkLifetime is how long a link works.
 const LinkLifetime = 10 * time.Minute
 
+// hasExpired reports whether the token has expired. It only reads the clock for a token that can expire.
+func (t Token) hasExpired(now func() time.Time) bool {
+	return !t.Expires.IsZero() && !now().Before(t.Expires)
+}
+
 // Check validates a token. Errors name the field.
 func (t Token) Check() error {
 	if err := signedop.CheckName(t.Name); err != nil {
 		return fmt.Errorf("name: %w", err)
 	}
-	if t.SHA256 == (op.Digest{}) && len(t.Links) == 0 || t.SHA256 == op.DigestOf(nil) {
+	hasNoSecret := t.SHA256 == (op.Digest{}) && len(t.Links) == 0
+	if hasNoSecret || t.SHA256 == op.DigestOf(nil) {
 		return fmt.Errorf("sha256: missing, or the hash of an empty token; create a token with: writ token create")
 	}
 	return checkRights(t.Scopes, t.Owner)

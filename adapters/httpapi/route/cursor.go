@@ -33,11 +33,15 @@ func (a *Routes) LedgerText() string {
 func (a *Routes) ReadCursor(ctx context.Context, location, text string) (eventstore.Cursor, *Problem) {
 	parts := strings.Split(text, ":")
 	if len(parts) != 3 || parts[0] == "" || parts[1] == "" {
-		return eventstore.Cursor{}, InvalidField(location, fmt.Errorf("not a cursor; expected <ledger id>:<store>:<position>, as in an event's id"))
+		return eventstore.Cursor{}, InvalidField(
+			location, fmt.Errorf("not a cursor; expected <ledger id>:<store>:<position>, as in an event's id"),
+		)
 	}
 	p, err := strconv.ParseUint(parts[2], 10, 64)
 	if err != nil || parts[2] != strconv.FormatUint(p, 10) {
-		return eventstore.Cursor{}, InvalidField(location, fmt.Errorf("the cursor's position must be a decimal number without sign or leading zeros"))
+		return eventstore.Cursor{}, InvalidField(
+			location, fmt.Errorf("the cursor's position must be a decimal number without sign or leading zeros"),
+		)
 	}
 	if ledger := string(a.Ledger.LedgerID()); parts[0] != ledger || parts[1] != a.StoreName {
 		return eventstore.Cursor{}, NewProblem(http.StatusPreconditionFailed, ForeignCursor, fmt.Sprintf(

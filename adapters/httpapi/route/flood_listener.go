@@ -101,12 +101,17 @@ func (b *LimitedListener) evictable() *Conn {
 			from[p.from]++
 		}
 	}
+	evictsBefore := func(p, q *Conn) bool {
+		if from[p.from] != from[q.from] {
+			return from[p.from] > from[q.from]
+		}
+		return p.lastActive.Before(q.lastActive)
+	}
 	var stranger, idle *Conn
 	for p := range b.open {
 		switch {
 		case !p.known:
-			if stranger == nil || from[p.from] > from[stranger.from] ||
-				from[p.from] == from[stranger.from] && p.lastActive.Before(stranger.lastActive) {
+			if stranger == nil || evictsBefore(p, stranger) {
 				stranger = p
 			}
 		case p.requests == 0 && (idle == nil || p.lastActive.Before(idle.lastActive)):

@@ -31,7 +31,10 @@ func (d *LimitedLog) Rotate(now time.Time) (folded int) {
 		return 0
 	}
 	folded = d.folded
-	d.minute, d.lines, d.from, d.folded = now, 0, make(map[string]int), 0
+	d.minute = now
+	d.lines = 0
+	d.from = make(map[string]int)
+	d.folded = 0
 	return folded
 }
 

@@ -94,8 +94,12 @@ func ReadBody(w http.ResponseWriter, r *http.Request, kinds ...string) ([]byte, 
 	tooLarge := NewProblem(http.StatusRequestEntityTooLarge, TooLarge, fmt.Sprintf("the body may have at most %d bytes", MaxBodyBytes))
 	kind, params, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	charset, given := params["charset"]
-	if err != nil || !slices.Contains(kinds, kind) || given && !strings.EqualFold(charset, "utf-8") {
-		return nil, NewProblem(http.StatusUnsupportedMediaType, WrongMediaType, "the body must be JSON, with the header Content-Type: "+strings.Join(kinds, " or "))
+	isOtherCharset := given && !strings.EqualFold(charset, "utf-8")
+	if err != nil || !slices.Contains(kinds, kind) || isOtherCharset {
+		return nil, NewProblem(
+			http.StatusUnsupportedMediaType, WrongMediaType,
+			"the body must be JSON, with the header Content-Type: "+strings.Join(kinds, " or "),
+		)
 	}
 	if enc := r.Header.Get("Content-Encoding"); enc != "" {
 		return nil, NewProblem(http.StatusUnsupportedMediaType, WrongMediaType, "the body must not be compressed")

@@ -190,7 +190,10 @@ func Corruption(err error) string {
 // faultProblem returns the problem for a failed read.
 func faultProblem(ctx context.Context, log *slog.Logger, what string, err error) *Problem {
 	if why := Corruption(err); why != "" {
-		return NewProblem(http.StatusInternalServerError, Corrupt, why+". The op won't run; compare the ledger with a backup or another replica")
+		return NewProblem(
+			http.StatusInternalServerError, Corrupt,
+			why+". The op won't run; compare the ledger with a backup or another replica",
+		)
 	}
 	if ctx.Err() == nil {
 		log.Error("can't serve a request", "what", what, "err", err)

@@ -63,7 +63,8 @@ func (o *Recorder) begin(status int) {
 		// Unauthenticated responses are quick, unless the client reads slowly. They don't use the slots of authenticated
 		// callers.
 		o.Release()
-		if o.admitted = o.conn.BeginAnonymous(); !o.admitted {
+		o.admitted = o.conn.BeginAnonymous()
+		if !o.admitted {
 			panic(http.ErrAbortHandler)
 		}
 	}

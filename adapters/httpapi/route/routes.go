@@ -49,7 +49,9 @@ const Bearer = "bearer"
 
 // Get completes a read-only operation. means describes the response; it is empty if the operation describes that itself.
 func (a *Routes) Get(o huma.Operation, answer any, means string, errors map[int]string, scopes ...Scope) huma.Operation {
-	o.Method, o.Security, o.Middlewares = http.MethodGet, anyOf(scopes), huma.Middlewares{a.Requires(scopes...)}
+	o.Method = http.MethodGet
+	o.Security = anyOf(scopes)
+	o.Middlewares = huma.Middlewares{a.Requires(scopes...)}
 	var ok map[int]string
 	if means != "" {
 		ok = map[int]string{http.StatusOK: means}
@@ -61,7 +63,8 @@ func (a *Routes) Get(o huma.Operation, answer any, means string, errors map[int]
 // Post completes an operation that takes a JSON body. ok describes each success status.
 func (a *Routes) Post(o huma.Operation, answer any, ok, errors map[int]string, scopes ...Scope) huma.Operation {
 	all := forCallers(map[int]string{
-		400: "The body is not JSON.", 408: "Reading the body timed out.", 413: "The body is too large.", 415: "The body is not application/json.",
+		400: "The body is not JSON.", 408: "Reading the body timed out.", 413: "The body is too large.",
+		415: "The body is not application/json.",
 	})
 	maps.Copy(all, errors)
 	o.Method, o.Security = http.MethodPost, anyOf(scopes)
@@ -148,7 +151,7 @@ func (a *Routes) Fault(ctx context.Context, what string, err error) *Problem {
 	return faultProblem(ctx, a.Log, what, err)
 }
 
-// CheckLedger returns an error if the ledger doesn't answer. A view can't tell that from a ledger without new events.
+// CheckLedger returns an error if the ledger doesn't respond. To a view, that looks like a ledger without new events.
 func (a *Routes) CheckLedger(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, BriefRead)
 	defer cancel()

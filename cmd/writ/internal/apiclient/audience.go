@@ -60,7 +60,10 @@ func askAudience(ctx context.Context, c *console.Console, service *Client, confi
 	case ctx.Err() != nil:
 		return "", err
 	case errors.As(err, &refused) && refused.Status == http.StatusUnauthorized:
-		return "", unknownAudience("the service at %s requires sign-in: $%s names the file with your token", service.Base, config.TokenFileVariable)
+		return "", unknownAudience(
+			"the service at %s requires sign-in: $%s names the file with your token", service.Base,
+			config.TokenFileVariable,
+		)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "", unknownAudience("no service runs at %s, start it, or name another place by $%s", service.Base, config.URLVariable)
 	case err != nil:
@@ -82,7 +85,10 @@ func awaitSession(ctx context.Context, c *console.Console, service *Client) (htt
 			return s, err
 		}
 		if waited == serviceQuiet {
-			fmt.Fprintf(c.Err, "Waiting for the service at %s, which knows the audience. --audience makes this unnecessary.\n", service.Base)
+			fmt.Fprintf(
+				c.Err, "Waiting for the service at %s, which knows the audience. --audience makes this unnecessary.\n",
+				service.Base,
+			)
 		}
 		if err := (clock.System{}).Wait(ctx, serviceLook); err != nil {
 			return s, err

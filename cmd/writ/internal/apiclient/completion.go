@@ -26,7 +26,13 @@ func (f *Flags) CompleteRequests(cmd *cobra.Command) {
 			words = f.ask(cmd, func(ctx context.Context, c *Client) (words []string) {
 				list, _ := c.Requests(ctx, url.Values{"state": {"open"}})
 				for _, r := range list.Requests {
-					words = append(words, fmt.Sprintf("%.8s\t%s of %s, for %s", r.Nonce, r.Class, TargetText(r.Target, r.Name), console.OneLine(r.RequestedBy)))
+					words = append(
+						words,
+						fmt.Sprintf(
+							"%.8s\t%s of %s, for %s", r.Nonce, r.Class, TargetText(r.Target, r.Name),
+							console.OneLine(r.RequestedBy),
+						),
+					)
 				}
 				return words
 			})

@@ -102,7 +102,9 @@ func (e *closedSocketError) Error() string {
 
 // send sends a request through the socket.
 func (s *socket) send(req *http.Request) (*http.Response, error) {
-	req.URL.Scheme, req.URL.Host, req.Host = "http", "localhost", "localhost"
+	req.URL.Scheme = "http"
+	req.URL.Host = "localhost"
+	req.Host = "localhost"
 	if s.person != "" {
 		req.Header.Set(route.PersonHeader, s.person)
 	}

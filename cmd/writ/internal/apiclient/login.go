@@ -84,14 +84,17 @@ func (f *Flags) useLogin(l *login) {
 		f.caFile = l.CAFile
 	}
 	if f.tokenFile == "" && f.certFile == "" && f.keyFile == "" {
-		f.token, f.certFile, f.keyFile = l.Token, l.CertFile, l.KeyFile
+		f.token = l.Token
+		f.certFile = l.CertFile
+		f.keyFile = l.KeyFile
 	}
 }
 
 // UseLoginKey makes a command that signs use the key of writ login, unless its flags say how to sign.
 func UseLoginKey(cmd *cobra.Command) error {
 	fl := cmd.Flags()
-	if fl.Lookup("format") == nil || fl.Lookup("agent-key") == nil || len(console.Given(cmd, "key", "agent-key", "attach", "pae", "unsigned")) > 0 {
+	canSign := fl.Lookup("format") != nil && fl.Lookup("agent-key") != nil
+	if !canSign || len(console.Given(cmd, "key", "agent-key", "attach", "pae", "unsigned")) > 0 {
 		return nil
 	}
 	l, err := readLogin()

@@ -131,7 +131,12 @@ func (o OpOutcome) Text(w io.Writer) {
 	case o.Code == console.ExitFailed:
 		fmt.Fprintf(w, "not delivered: %s\n", o.Error)
 	case o.Benign:
-		fmt.Fprintf(w, "undecided: %s\nIt may have been done. Check writ ops ls --all before you repeat it: that would be another op.\n", o.Error)
+		fmt.Fprintf(
+			w,
+			"undecided: %s\nIt may have been done. "+
+				"Check writ ops ls --all before you repeat it: that would be another op.\n",
+			o.Error,
+		)
 	default:
 		fmt.Fprintf(w, "undecided: %s\nSubmit the same writ again; it takes effect at most once.\n", o.Error)
 	}

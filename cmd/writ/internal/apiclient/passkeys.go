@@ -27,11 +27,14 @@ type ConfirmedPasskey struct {
 // ConfirmPasskey adds the passkey with a number to the policy file, and puts that in force. A wrong number
 // changes nothing, and returns a *route.Problem with the status 404.
 func (c *Client) ConfirmPasskey(ctx context.Context, policyPath, person, number string) (ConfirmedPasskey, error) {
-	return c.ConfirmPasskeyBy(ctx, policyPath, person, number, func(key gate.Key) (op.Digest, error) { return config.AddKey(policyPath, person, key) })
+	addKey := func(key gate.Key) (op.Digest, error) { return config.AddKey(policyPath, person, key) }
+	return c.ConfirmPasskeyBy(ctx, policyPath, person, number, addKey)
 }
 
 // ConfirmPasskeyBy is ConfirmPasskey for a caller that writes the policy itself. write returns the new file's digest.
-func (c *Client) ConfirmPasskeyBy(ctx context.Context, policyPath, person, number string, write func(gate.Key) (op.Digest, error)) (ConfirmedPasskey, error) {
+func (c *Client) ConfirmPasskeyBy(
+	ctx context.Context, policyPath, person, number string, write func(gate.Key) (op.Digest, error),
+) (ConfirmedPasskey, error) {
 	at := "/v1/passkeys/" + url.PathEscape(person) + "/" + url.PathEscape(number)
 	var made requests.NewPasskey
 	if err := c.Get(ctx, at, &made); err != nil {
@@ -58,9 +61,15 @@ func (c *Client) ConfirmPasskeyBy(ctx context.Context, policyPath, person, numbe
 	}
 	if err != nil {
 		return ConfirmedPasskey{},
-			fmt.Errorf("%s has the passkey now, but is not in force: %v. Correct that, then reload the service: systemctl reload writ", policyPath, err)
+			fmt.Errorf(
+				"%s has the passkey now, but is not in force: %v. "+
+					"Correct that, then reload the service: systemctl reload writ",
+				policyPath, err,
+			)
 	}
 	p, err := c.Policy(ctx) // callers without a token may not read it
 	holds := func(r httpapi.PolicyRole) bool { return slices.Contains(r.Holders, person) }
-	return ConfirmedPasskey{NewPasskey: made, Fingerprint: key.Fingerprint, Roleless: err == nil && !slices.ContainsFunc(p.Roles, holds)}, nil
+	return ConfirmedPasskey{
+		NewPasskey: made, Fingerprint: key.Fingerprint, Roleless: err == nil && !slices.ContainsFunc(p.Roles, holds),
+	}, nil
 }

@@ -72,7 +72,8 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 			}
 			// The open ones come first. All of them are read, so that it is never unclear which one gets approved.
 			pastOpen := slices.ContainsFunc(list.Requests, func(r requests.OpRequest) bool { return r.State != "open" })
-			if err != nil || list.Next == "" || pastOpen && len(nonces) > 0 {
+			hasAllCandidates := pastOpen && len(nonces) > 0
+			if err != nil || list.Next == "" || hasAllCandidates {
 				return nonces, err
 			}
 			query.Set("cursor", list.Next)
@@ -91,7 +92,11 @@ func (c *Client) FindRequest(ctx context.Context, given string) (op.Nonce, error
 // isForGuest reports whether a request's target is the guest with a name or VMID.
 func isForGuest(r *requests.OpRequest, guest string) bool {
 	g := r.Target.Guest
-	return g != nil && (guest != "" && strings.EqualFold(r.Name, guest) || strconv.Itoa(g.VMID) == guest)
+	if g == nil {
+		return false
+	}
+	hasName := guest != "" && strings.EqualFold(r.Name, guest)
+	return hasName || strconv.Itoa(g.VMID) == guest
 }
 
 // OpenRequests returns all open requests that the caller may see, the newest first.
@@ -99,7 +104,8 @@ func (c *Client) OpenRequests(ctx context.Context) ([]requests.OpRequest, error)
 	var all []requests.OpRequest
 	for query := (url.Values{"state": {"open"}, "limit": {"200"}}); ; {
 		list, err := c.Requests(ctx, query)
-		if all = append(all, list.Requests...); err != nil || list.Next == "" {
+		all = append(all, list.Requests...)
+		if err != nil || list.Next == "" {
 			return all, err
 		}
 		query.Set("cursor", list.Next)
@@ -123,7 +129,10 @@ func (c *Client) findRequestOfGuest(ctx context.Context, guest string) (op.Nonce
 	case 1:
 		return found, nil
 	case 0:
-		return "", console.Usagef("%q is neither an id of %d digits or more, nor a guest with an open request: see writ requests", guest, minPrefix)
+		return "", console.Usagef(
+			"%q is neither an id of %d digits or more, nor a guest with an open request: see writ requests", guest,
+			minPrefix,
+		)
 	}
 	return "", console.Usagef("%s has %d open requests, so name one by its id: %s", guest, len(choices), strings.Join(choices, ", "))
 }
