@@ -55,8 +55,8 @@ func (c *client) pageOver(ctx context.Context, l *nodeConn, stream eventstore.St
 			return false, &eventstore.CorruptError{
 				Stream: stream,
 				Why: fmt.Sprintf(
-					"revision %d is missing, the next readable one is %d: the stream was deleted or truncated", next,
-					e.Revision,
+					"revision %d is missing, the next readable one is %d: the stream was deleted or truncated",
+					next, e.Revision,
 				),
 			}
 		}
@@ -138,9 +138,10 @@ func allFrom(at eventstore.Cursor) *streams.ReadReq_Options_AllOptions {
 	if p == 0 {
 		return &streams.ReadReq_Options_AllOptions{AllOption: &streams.ReadReq_Options_AllOptions_Start{Start: &shared.Empty{}}}
 	}
-	return &streams.ReadReq_Options_AllOptions{AllOption: &streams.ReadReq_Options_AllOptions_Position{Position: &streams.ReadReq_Options_Position{
-		CommitPosition: uint64(p), PreparePosition: uint64(p),
-	}}}
+	position := &streams.ReadReq_Options_Position{CommitPosition: uint64(p), PreparePosition: uint64(p)}
+	return &streams.ReadReq_Options_AllOptions{
+		AllOption: &streams.ReadReq_Options_AllOptions_Position{Position: position},
+	}
 }
 
 func (c *client) newest(

@@ -47,8 +47,8 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 			s.id = id // first connection; Open has not returned yet
 		case s.id != id:
 			return fmt.Errorf(
-				"the node holds ledger %s in store %s, want ledger %s in store %s", id.Ledger, id.Store, s.id.Ledger,
-				s.id.Store,
+				"the node holds ledger %s in store %s, want ledger %s in store %s",
+				id.Ledger, id.Store, s.id.Ledger, s.id.Store,
 			)
 		}
 		return nil

@@ -68,7 +68,7 @@ func recorded(r *streams.ReadResp_ReadEvent) (eventstore.Recorded, error) {
 	e := r.GetEvent()
 	switch {
 	case e == nil:
-		return eventstore.Recorded{}, invalidReply("an event without an event")
+		return eventstore.Recorded{}, invalidReply("an event message without an event")
 	case r.GetLink() != nil:
 		return eventstore.Recorded{}, invalidReply("a resolved link, which was not asked for")
 	}

@@ -107,8 +107,8 @@ func (w *writer) put(
 		next, err := w.store.Append(context.WithoutCancel(ctx), stream, eventstore.At(done.Revision), part...)
 		if err != nil {
 			return done, fail(
-				codes.Aborted, "append %s: the outcome is unknown from revision %d on: %v; repeat the append", stream,
-				done.Revision+1, err,
+				codes.Aborted, "append %s: the outcome is unknown from revision %d on: %v; repeat the append",
+				stream, done.Revision+1, err,
 			)
 		}
 		w.recent.add(stream, done.Revision+1, part)

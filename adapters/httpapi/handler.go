@@ -52,14 +52,11 @@ func (a *API) handle(o *route.Recorder, r *http.Request) {
 			o.Release = sync.OnceFunc(func() { <-a.slots })
 			defer o.Release()
 		default:
-			route.SendProblem(
-				o,
-				route.NewProblem(
-					http.StatusServiceUnavailable, route.Busy,
-					"too many concurrent requests; nothing was done, retry later",
-				),
-				a.Log,
+			p := route.NewProblem(
+				http.StatusServiceUnavailable, route.Busy,
+				"too many concurrent requests; nothing was done, retry later",
 			)
+			route.SendProblem(o, p, a.Log)
 			return
 		}
 	}
@@ -86,13 +83,10 @@ func (a *API) dispatch(w *route.Recorder, r *http.Request) {
 	a.mux.ServeHTTP(said, r)
 	if said.status == http.StatusMethodNotAllowed {
 		w.Header().Set("Allow", said.header.Get("Allow"))
-		route.SendProblem(
-			w,
-			route.NewProblem(
-				http.StatusMethodNotAllowed, route.WrongMethod, "this path only allows "+said.header.Get("Allow"),
-			),
-			a.Log,
+		p := route.NewProblem(
+			http.StatusMethodNotAllowed, route.WrongMethod, "this path only allows "+said.header.Get("Allow"),
 		)
+		route.SendProblem(w, p, a.Log)
 		return
 	}
 	route.SendProblem(w, route.NewProblem(http.StatusNotFound, route.NotFound, "no such path; see /openapi.json"), a.Log)

@@ -69,7 +69,7 @@ func TestLintersAcceptTheDocument(t *testing.T) {
 			seen[o.OperationID] = true
 			wrong(o.Summary == "" || o.Description == "", at, "it has no summary, or no description")
 			wrong(len(o.Tags) != 1 || !slices.Contains(tags, o.Tags[0]), at, "it belongs to no section")
-			wrong(o.Security == nil, at, "it does not say who may call it: {} if anybody may")
+			wrong(o.Security == nil, at, "it has no security requirement: use {} for a public operation")
 			for _, either := range o.Security {
 				for scheme, scopes := range either {
 					secured++

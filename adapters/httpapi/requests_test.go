@@ -190,7 +190,7 @@ func TestRequestOverHTTP(t *testing.T) {
 
 	wantStatus(t, s.do(calls["approve"]), 200)
 	if s.desk.signature.Key != "SHA256:x" || string(s.desk.signature.Signature) != "sig" {
-		t.Errorf("handed in %+v", s.desk.signature)
+		t.Errorf("submitted %+v", s.desk.signature)
 	}
 	wantStatus(t, s.do(calls["withdraw"]), 200)
 	if s.desk.reason != "changed my mind" {

@@ -45,7 +45,7 @@ func TestMail(t *testing.T) {
 func TestMailRejectsInvalidSettings(t *testing.T) {
 	for name, m := range map[string]notify.Mailing{
 		"no port":      {Server: "mail.example.org", From: "writ@example.org", To: "a@example.org"},
-		"nobody":       {Server: "mail.example.org:587", From: "writ@example.org"},
+		"no recipient": {Server: "mail.example.org:587", From: "writ@example.org"},
 		"no address":   {Server: "mail.example.org:587", From: "writ@example.org", To: "alice"},
 		"from nowhere": {Server: "mail.example.org:587", To: "a@example.org"},
 	} {

@@ -25,14 +25,15 @@ type handshaker struct {
 }
 
 func (h *handshaker) config() *tls.Config {
-	return &tls.Config{RootCAs: h.CAs, MinVersion: tls.VersionTLS12, GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+	getCertificate := func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		h.asked.Store(true)
 		if h.Certificate == nil {
 			return new(tls.Certificate), nil
 		}
 		c, err := h.Certificate()
 		return &c, err
-	}}
+	}
+	return &tls.Config{RootCAs: h.CAs, MinVersion: tls.VersionTLS12, GetClientCertificate: getCertificate}
 }
 
 // explain adds a likely cause to the error of a connection. In TLS 1.3, a server rejects a client after the handshake has

@@ -108,5 +108,5 @@ func checkSystemAppend(stream eventstore.StreamID, expected eventstore.Expected,
 // halted is the error of appends after a halt. It isn't definite, because the outcome of
 // appends in progress at that moment is unknown.
 func (s *Store) halted() error {
-	return fmt.Errorf("the ledger has stopped, open it again to go on: %w", s.fs.Reason())
+	return fmt.Errorf("the ledger has stopped, reopen it to continue: %w", s.fs.Reason())
 }

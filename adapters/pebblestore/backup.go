@@ -61,7 +61,7 @@ func (s *Store) checkTarget(dir string) error {
 	for up := dir; ; up = s.disk.PathDir(up) {
 		if up != dir {
 			if _, err := s.disk.Stat(s.disk.PathJoin(up, markerFile)); err == nil {
-				return fmt.Errorf("the folder lies in %s, which is a ledger: name one outside", up)
+				return fmt.Errorf("the folder is inside %s, which is a ledger: choose one outside it", up)
 			}
 		}
 		if up == s.disk.PathDir(up) {

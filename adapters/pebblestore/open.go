@@ -224,8 +224,8 @@ func openPebble(dir string, o Options, g *failstop.FS, with func(*pebble.Options
 	var broken *fs.PathError
 	if lockErr := g.LockError(); lockErr != nil && !errors.As(lockErr, &broken) {
 		return nil, fmt.Errorf(
-			"it is held by %s: stop that one first, two must never write to one ledger (%w)", describeOwner(o.FS, dir),
-			lockErr,
+			"it is held by %s: stop that process first, because a ledger must only have one writer (%w)",
+			describeOwner(o.FS, dir), lockErr,
 		)
 	}
 	return nil, errors.Join(translate(err, ""), g.Unlock())
@@ -251,8 +251,8 @@ func (s *Store) checkComplete(ctx context.Context, keys uint64, every bool) erro
 	if got != s.ledger {
 		return &eventstore.CorruptError{
 			Why: fmt.Sprintf(
-				"%s names ledger %s, the events are of ledger %.40q: the folder is mixed of two", markerFile, s.ledger,
-				got,
+				"%s names ledger %s, the events are of ledger %.40q: the files of two ledgers are mixed",
+				markerFile, s.ledger, got,
 			),
 		}
 	}

@@ -126,8 +126,8 @@ func (s *Store) verifyStreams(ctx context.Context, end eventstore.Position) (n u
 			return n, &eventstore.CorruptError{
 				Stream: e.Stream,
 				Why: fmt.Sprintf(
-					"revision %d at position %d follows position %d, want revision %d", e.Revision, e.Position, from,
-					want,
+					"revision %d at position %d follows position %d, want revision %d",
+					e.Revision, e.Position, from, want,
 				),
 			}
 		}

@@ -67,8 +67,9 @@ func (a *api) registerGuests() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "list-guests", Path: "/v1/guests", Summary: "List the guests of the host",
 		Description: "Use it to choose a guest. The list may be a few seconds old, and Proxmox VE reuses numbers.",
-	}, GuestList{}, "The guests that the "+
-		"service may see.", map[int]string{503: "The host can't be reached."}, route.ScopeRead, route.ScopeAgent),
+	}, GuestList{}, "The guests that the service may see.", map[int]string{
+		503: "The host can't be reached.",
+	}, route.ScopeRead, route.ScopeAgent),
 		func(ctx context.Context, _ *struct{}) (*guestsOutput, error) {
 			ctx, cancel := context.WithTimeout(ctx, guestsTimeout)
 			defer cancel()

@@ -64,8 +64,9 @@ func (in *planInput) intent() (op.Intent, *route.Problem) {
 			CleanupDisks: boolOf(in.CleanupDisks), CleanupConfig: boolOf(in.CleanupConfig),
 			DestroyUnreferencedDisks: boolOf(in.DestroyUnreferencedDisks), ForceStop: boolOf(in.ForceStop),
 			OverruleShutdown: boolOf(in.OverruleShutdown),
-			Snapshot:         in.Snapshot, Archive: in.Archive, Storage: in.Storage, AllowIdentityMismatch: boolOf(in.AllowIdentityMismatch),
-			SyncTimeOnResume: boolOf(in.SyncTimeOnResume),
+			Snapshot:         in.Snapshot, Archive: in.Archive, Storage: in.Storage,
+			AllowIdentityMismatch: boolOf(in.AllowIdentityMismatch),
+			SyncTimeOnResume:      boolOf(in.SyncTimeOnResume),
 		},
 	}
 	if in.Timeout != 0 {

@@ -204,34 +204,25 @@ func whatToCheck(o *op.Op) []string {
 	l := o.Launching
 	var steps []string
 	if o.State == op.StateTaskRunning && o.Running.UPID != "" {
-		steps = append(
-			steps,
-			fmt.Sprintf(
-				"on node %s, the task %s: has it ended, how, and what does its log say was removed?", l.Node,
-				o.Running.UPID,
-			),
-		)
+		steps = append(steps, fmt.Sprintf(
+			"on node %s, the task %s: has it ended, how, and what does its log say was removed?",
+			l.Node, o.Running.UPID,
+		))
 	} else {
 		steps = append(steps, fmt.Sprintf("on node %s, the list of tasks from %s on: did %s start one, for %s %s?",
 			l.Node, l.At.UTC().Format(time.RFC3339), l.Credential, l.Request.Method, l.Request.Path))
 	}
-	steps = append(
-		steps,
-		fmt.Sprintf(
-			"%s: is it still there, untouched, and the one that was signed for (%s)?", l.Target, identity(l.Observed),
-		),
-	)
+	steps = append(steps, fmt.Sprintf(
+		"%s: is it still there, untouched, and the one that was signed for (%s)?", l.Target, identity(l.Observed),
+	))
 	if len(l.Observed.Volumes) > 0 {
 		steps = append(steps, "its volumes: does each still exist? "+strings.Join(l.Observed.Volumes, ", "))
 	}
 	if o.State == op.StateLaunching {
-		steps = append(
-			steps,
-			fmt.Sprintf(
-				"whether the request may still be pending on node %s: until you can rule that out, the effect is unknown",
-				l.Node,
-			),
-		)
+		steps = append(steps, fmt.Sprintf(
+			"whether the request may still be pending on node %s: until you can rule that out, the effect is unknown",
+			l.Node,
+		))
 		if o.Started.Intent.About().Requests[l.Target.Kind()].Protection != class.Ignored {
 			steps = append(
 				steps,

@@ -199,11 +199,9 @@ func (a *api) bufferWrit(ctx huma.Context, next func(huma.Context)) {
 		route.SendProblem(w, route.InvalidField("body", err), a.Log)
 		return
 	}
-	body, err := json.Marshal(
-		map[string]any{
-			"intent": writ.UnverifiedDocument().Intent(), "envelope": base64.StdEncoding.EncodeToString(envelope),
-		},
-	)
+	body, err := json.Marshal(map[string]any{
+		"intent": writ.UnverifiedDocument().Intent(), "envelope": base64.StdEncoding.EncodeToString(envelope),
+	})
 	if err != nil {
 		route.SendProblem(w, route.InvalidField("body", err), a.Log)
 		return

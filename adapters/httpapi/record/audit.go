@@ -43,12 +43,13 @@ func (a *api) registerAudit() {
 	huma.Register(a.API, a.Get(huma.Operation{
 		OperationID: "last-audit", Path: "/v1/audit", Summary: "Show when the ledger was last verified",
 		Description: "The service verifies its ledger only when GET /v1/audit/report asks for it.",
-	}, LastAudit{}, "The result. It has no time if no audit has finished.", nil, route.ScopeRead), func(context.Context, *struct{}) (*lastAuditOutput, error) {
-		if last := a.lastAudit.Load(); last != nil {
-			return &lastAuditOutput{Body: *last}, nil
-		}
-		return &lastAuditOutput{}, nil
-	})
+	}, LastAudit{}, "The result. It has no time if no audit has finished.", nil, route.ScopeRead),
+		func(context.Context, *struct{}) (*lastAuditOutput, error) {
+			if last := a.lastAudit.Load(); last != nil {
+				return &lastAuditOutput{Body: *last}, nil
+			}
+			return &lastAuditOutput{}, nil
+		})
 	stream := func(o huma.Operation, kind, what string, scope route.Scope, schema *huma.Schema) huma.Operation {
 		o = a.Get(o, "", "", map[int]string{
 			412: "The cursor belongs to another ledger or store, or points past the end of this ledger.",
@@ -76,8 +77,8 @@ func (a *api) registerAudit() {
 		Description: "Verifies the whole ledger, which can take long, " +
 			"and returns the same report as writ audit report. The service has no independent copies of its seals, " +
 			"so the report says that completeness was not checked.",
-	}, zipType, "An archive with report.html and "+
-		"operations.csv.", route.ScopeRead, &huma.Schema{Type: huma.TypeString, Format: "binary"}), a.auditPeriod)
+	}, zipType, "An archive with report.html and operations.csv.",
+		route.ScopeRead, &huma.Schema{Type: huma.TypeString, Format: "binary"}), a.auditPeriod)
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-export", Path: "/v1/audit/export", Summary: "Export the ledger as lines of JSON",
 		Description: "One event per line with its data in base64, then a manifest with counts and a digest. " +
@@ -87,9 +88,10 @@ func (a *api) registerAudit() {
 	huma.Register(a.API, stream(huma.Operation{
 		OperationID: "audit-changes", Path: "/v1/audit/changes", Summary: "Export the changes that passed the gateway, as lines of JSON",
 		Description: "Returns this instance's record exactly as stored. Each line has the SHA-256 of the previous line.",
-	}, linesType, "The lines.", route.ScopeBackup, &huma.Schema{Type: huma.TypeString}), func(context.Context, *struct{}) (*huma.StreamResponse, error) {
-		return a.streamed(linesType, route.ScopeBackup, a.Config.Changes), nil //nolint:contextcheck // the context is the request's
-	})
+	}, linesType, "The lines.", route.ScopeBackup, &huma.Schema{Type: huma.TypeString}),
+		func(context.Context, *struct{}) (*huma.StreamResponse, error) {
+			return a.streamed(linesType, route.ScopeBackup, a.Config.Changes), nil //nolint:contextcheck // the context is the request's
+		})
 }
 
 // streamed returns a response of any length. It ends with the service, or when the caller loses the scope.
@@ -100,22 +102,16 @@ func (a *api) streamed(kind string, scope route.Scope, write func(ctx context.Co
 		case a.audits <- struct{}{}:
 			defer func() { <-a.audits }()
 		default:
-			route.SendProblem(
-				w,
-				route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many audits are running; retry later"),
-				a.Log,
-			)
+			p := route.NewProblem(http.StatusServiceUnavailable, route.Busy, "too many audits are running; retry later")
+			route.SendProblem(w, p, a.Log)
 			return
 		}
 		if a.Stopping.Err() != nil {
-			route.SendProblem(
-				w,
-				route.NewProblem(
-					http.StatusServiceUnavailable, route.Stopping,
-					"the service is stopping; retry after it has restarted",
-				),
-				a.Log,
+			p := route.NewProblem(
+				http.StatusServiceUnavailable, route.Stopping,
+				"the service is stopping; retry after it has restarted",
 			)
+			route.SendProblem(w, p, a.Log)
 			return
 		}
 		route.RecordStreaming(w)
@@ -180,8 +176,7 @@ func (p *slowClientWriter) Write(b []byte) (int, error) {
 }
 
 func (a *api) auditReport(context.Context, *struct{}) (*huma.StreamResponse, error) {
-	//nolint:contextcheck // the context is the request's, and also ends with the service
-	return a.streamed("application/json", route.ScopeRead, func(ctx context.Context, w io.Writer) error {
+	return a.streamed("application/json", route.ScopeRead, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // the context is the request's
 		type result struct {
 			report *audit.Report
 			err    error

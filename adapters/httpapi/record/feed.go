@@ -109,12 +109,10 @@ func (f *feed) run(ctx context.Context) (why string) {
 			}
 			f.buf.WriteByte('\n')
 		case <-f.api.Stopping.Done():
-			return f.end(
-				route.NewProblem(
-					http.StatusServiceUnavailable, route.Stopping, "the service is stopping; resume from the last id",
-				),
-				leftStopping,
+			p := route.NewProblem(
+				http.StatusServiceUnavailable, route.Stopping, "the service is stopping; resume from the last id",
 			)
+			return f.end(p, leftStopping)
 		case <-ctx.Done():
 			return leftGone
 		}

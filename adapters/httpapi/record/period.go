@@ -36,8 +36,7 @@ func (a *api) auditPeriod(_ context.Context, in *periodInput) (*huma.StreamRespo
 			query.Set(name, value)
 		}
 	}
-	//nolint:contextcheck // the context is the request's
-	return a.streamed(zipType, route.ScopeRead, func(ctx context.Context, w io.Writer) error {
+	return a.streamed(zipType, route.ScopeRead, func(ctx context.Context, w io.Writer) error { //nolint:contextcheck // the context is the request's
 		if _, err := w.Write(nil); err != nil { // sends the headers, and lifts the server's timeout for the replay
 			return err
 		}

@@ -259,7 +259,8 @@ func (a *passkeyAPI) find(person, number string) (NewPasskey, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, k := range a.kept {
-		if k.Person == person && strings.ReplaceAll(k.Number, "-", "") == strings.ReplaceAll(number, "-", "") && a.Now().Before(k.ExpiresAt) {
+		hasNumber := strings.ReplaceAll(k.Number, "-", "") == strings.ReplaceAll(number, "-", "")
+		if k.Person == person && hasNumber && a.Now().Before(k.ExpiresAt) {
 			return k, nil
 		}
 	}

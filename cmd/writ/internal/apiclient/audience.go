@@ -61,11 +61,11 @@ func askAudience(ctx context.Context, c *console.Console, service *Client, confi
 		return "", err
 	case errors.As(err, &refused) && refused.Status == http.StatusUnauthorized:
 		return "", unknownAudience(
-			"the service at %s requires sign-in: $%s names the file with your token", service.Base,
-			config.TokenFileVariable,
+			"the service at %s requires sign-in: $%s names the file with your token",
+			service.Base, config.TokenFileVariable,
 		)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "", unknownAudience("no service runs at %s, start it, or name another place by $%s", service.Base, config.URLVariable)
+		return "", unknownAudience("no service runs at %s, start it, or set its address in $%s", service.Base, config.URLVariable)
 	case err != nil:
 		return "", unknownAudience("the service returned no audience: %w", err)
 	case s.Ledger == "":

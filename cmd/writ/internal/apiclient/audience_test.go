@@ -13,17 +13,17 @@ import (
 	"github.com/writ-pve/writ/cmd/writ/internal/console"
 )
 
-// nobody refuses every connection, as a machine does on which no service runs.
-type nobody struct{}
+// closedPort refuses every connection, like a machine without a service.
+type closedPort struct{}
 
-func (nobody) RoundTrip(*http.Request) (*http.Response, error) { return nil, syscall.ECONNREFUSED }
+func (closedPort) RoundTrip(*http.Request) (*http.Response, error) { return nil, syscall.ECONNREFUSED }
 
 func TestAudienceOfExplainsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var told bytes.Buffer
 		c := &console.Console{Err: &told}
 		began := time.Now()
-		_, err := askAudience(t.Context(), c, &Client{Base: "http://lab:7420", HTTP: &http.Client{Transport: nobody{}}}, "writ.yaml", "3f9c2ab41d6e4a70")
+		_, err := askAudience(t.Context(), c, &Client{Base: "http://lab:7420", HTTP: &http.Client{Transport: closedPort{}}}, "writ.yaml", "3f9c2ab41d6e4a70")
 		var usage *console.UsageError
 		if !errors.As(err, &usage) {
 			t.Fatalf("got %v, want an error of the command line", err)

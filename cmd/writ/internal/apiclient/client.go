@@ -59,7 +59,10 @@ func (f *Flags) Register(cmd *cobra.Command) {
 
 func (f *Flags) registerCredentials(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	fl.StringVar(&f.tokenFile, "token-file", os.Getenv(config.TokenFileVariable), "file with the bearer token; $"+config.TokenFileVariable+" names a default")
+	fl.StringVar(
+		&f.tokenFile, "token-file", os.Getenv(config.TokenFileVariable),
+		"file with the bearer token; $"+config.TokenFileVariable+" names a default",
+	)
 	fl.StringVar(&f.caFile, "service-ca-file", "", "certificate authority of the service, in place of the system's")
 	fl.StringVar(&f.certFile, "client-cert-file", "", "certificate to show the service, in place of a token")
 	fl.StringVar(&f.keyFile, "client-key-file", "", "its private key")
@@ -73,7 +76,8 @@ func (f Flags) WithoutToken() Flags {
 
 // locate decides which service is meant, and reports whether that is the one of f.local.
 func (f *Flags) locate() (local bool, err error) {
-	named := f.URL != "" || f.urlFlag != nil && f.urlFlag.Changed
+	urlFlagGiven := f.urlFlag != nil && f.urlFlag.Changed
+	named := f.URL != "" || urlFlagGiven
 	if !named && f.local == nil {
 		f.URL = os.Getenv(config.URLVariable)
 		named = f.URL != ""
@@ -106,7 +110,7 @@ func (f *Flags) locate() (local bool, err error) {
 }
 
 // prefersConfig reports whether a configuration has priority over a login. Commands that are meant for a trial must
-// never reach the real service, even if the trial's configuration is broken. That of a package is only root's.
+// never reach the real service, even if the trial's configuration is broken. A package's configuration is only for root.
 func prefersConfig(path string, valid bool) bool {
 	if path == config.PackagedPath {
 		return valid && os.Geteuid() == 0
@@ -129,8 +133,11 @@ func (f Flags) Open() (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.person != "" && (!local || f.tokenFile != "" || f.certFile != "") {
-		return nil, console.Usagef("--as only works on the service's machine, with its configuration, and without a URL, token or certificate")
+	hasCredentials := f.tokenFile != "" || f.certFile != ""
+	if f.person != "" && (!local || hasCredentials) {
+		return nil, console.Usagef(
+			"--as only works on the service's machine, with its configuration, and without a URL, token or certificate",
+		)
 	}
 	c, err := f.connect()
 	if err == nil && local && f.usesSocket() {
@@ -139,10 +146,16 @@ func (f Flags) Open() (*Client, error) {
 	return c, err
 }
 
+func isServiceURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	hasExtras := strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil
+	return isHTTP && u.Host != "" && !hasExtras
+}
+
 // connect returns a client for f.URL.
 func (f Flags) connect() (*Client, error) {
 	u, err := url.Parse(f.URL)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
+	if err != nil || !isServiceURL(u) {
 		return nil, console.Usagef("--url: %q is not the URL of a service, such as http://%s", f.URL, config.DefaultListen)
 	}
 	c := &Client{Base: u.Scheme + "://" + u.Host}
@@ -276,7 +289,8 @@ func (c *Client) readReply(resp *http.Response, data []byte) (Reply, error) {
 		}
 		switch {
 		case resp.StatusCode == http.StatusUnauthorized && c.token == nil:
-			r.Problem.Detail = "sign-in required: on the service's machine use sudo, elsewhere run writ login URL, or name the file that holds your token with --token-file or $" + config.TokenFileVariable +
+			r.Problem.Detail = "sign-in required: on the service's machine use sudo, elsewhere run writ login URL, " +
+				"or name the file that holds your token with --token-file or $" + config.TokenFileVariable +
 				". The service's administrator creates one: writ token create"
 		case r.Problem.Reason == "scope-missing":
 			r.Problem.Detail += ". The service's administrator creates a token that has it: writ token create NAME --scope"
@@ -284,7 +298,10 @@ func (c *Client) readReply(resp *http.Response, data []byte) (Reply, error) {
 	case resp.StatusCode == http.StatusBadRequest && bytes.HasPrefix(data, []byte("Client sent an HTTP request to an HTTPS server")):
 		return Reply{}, fmt.Errorf("ask %s: %w", c.Base, &AddressError{errors.New("it speaks TLS"), "--url must begin with https://"})
 	case resp.StatusCode < 200 || resp.StatusCode > 299 || kind != "application/json":
-		return Reply{}, fmt.Errorf("ask %s: the answer is not one of writ's (%s, %s): is there something else in between?", c.Base, resp.Status, kind)
+		return Reply{}, fmt.Errorf(
+			"ask %s: the answer is not one of writ's (%s, %s): is there something else in between?",
+			c.Base, resp.Status, kind,
+		)
 	}
 	return r, nil
 }

@@ -26,13 +26,9 @@ func (f *Flags) CompleteRequests(cmd *cobra.Command) {
 			words = f.ask(cmd, func(ctx context.Context, c *Client) (words []string) {
 				list, _ := c.Requests(ctx, url.Values{"state": {"open"}})
 				for _, r := range list.Requests {
-					words = append(
-						words,
-						fmt.Sprintf(
-							"%.8s\t%s of %s, for %s", r.Nonce, r.Class, TargetText(r.Target, r.Name),
-							console.OneLine(r.RequestedBy),
-						),
-					)
+					target := TargetText(r.Target, r.Name)
+					requester := console.OneLine(r.RequestedBy)
+					words = append(words, fmt.Sprintf("%.8s\t%s of %s, for %s", r.Nonce, r.Class, target, requester))
 				}
 				return words
 			})

@@ -95,7 +95,11 @@ func logIn(ctx context.Context, c *console.Console, f Flags, l login) (loginResu
 		return loginResult{}, err
 	}
 	r := loginResult{URL: service.Base, Name: cmp.Or(s.Person, s.Name)}
-	l.URL, l.Token, l.CAFile, l.CertFile, l.KeyFile = service.Base, string(service.token), f.caFile, f.certFile, f.keyFile
+	l.URL = service.Base
+	l.Token = string(service.token)
+	l.CAFile = f.caFile
+	l.CertFile = f.certFile
+	l.KeyFile = f.keyFile
 	if l.Token != "" {
 		r.Warnings = unencrypted(l.URL)
 	}
@@ -122,7 +126,11 @@ func logIn(ctx context.Context, c *console.Console, f Flags, l login) (loginResu
 
 // unencrypted returns a warning if a token for an address would cross the network in plain text.
 func unencrypted(address string) []string {
-	if u, err := url.Parse(address); err != nil || u.Scheme != "http" || u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback() {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "http" {
+		return nil
+	}
+	if u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback() {
 		return nil
 	}
 	return []string{"your token is sent unencrypted: ask the service's administrator for an address with https"}
@@ -133,7 +141,10 @@ func askToken(ctx context.Context, c *console.Console, address string) ([]byte, 
 		console.PrintWarnings(c.Err, unencrypted(address)) // while people can still stop
 	}
 	if !c.CanAsk() {
-		return nil, console.Usagef("the service needs a token: name its file with --token-file. The service's administrator creates one: writ token create")
+		return nil, console.Usagef(
+			"the service needs a token: name its file with --token-file. " +
+				"The service's administrator creates one: writ token create",
+		)
 	}
 	typed, err := c.AskSecret(ctx, "Your token: ")
 	token := strings.TrimSpace(string(typed))
@@ -166,7 +177,11 @@ func (l *login) chooseKey(person string, listed []httpapi.PolicyKey) (warning st
 			return "", fmt.Errorf("--key: %w", err)
 		}
 		if fingerprint = order.FingerprintOf(l.Key); fingerprint == "" {
-			return "", fmt.Errorf("--key: %s is not a private key that writ can read: give the file without .pub, or --agent-key for a FIDO key", l.Key)
+			return "", fmt.Errorf(
+				"--key: %s is not a private key that writ can read: "+
+					"give the file without .pub, or --agent-key for a FIDO key",
+				l.Key,
+			)
 		}
 	}
 	if i := find(fingerprint); i >= 0 {

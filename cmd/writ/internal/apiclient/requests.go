@@ -130,8 +130,8 @@ func (c *Client) findRequestOfGuest(ctx context.Context, guest string) (op.Nonce
 		return found, nil
 	case 0:
 		return "", console.Usagef(
-			"%q is neither an id of %d digits or more, nor a guest with an open request: see writ requests", guest,
-			minPrefix,
+			"%q is neither an id of %d digits or more, nor a guest with an open request: see writ requests",
+			guest, minPrefix,
 		)
 	}
 	return "", console.Usagef("%s has %d open requests, so name one by its id: %s", guest, len(choices), strings.Join(choices, ", "))
