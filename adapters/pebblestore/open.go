@@ -213,7 +213,7 @@ func openPebble(dir string, o Options, g *failstop.FS, with func(*pebble.Options
 	p.Experimental.CompactionScheduler = merging
 	opened := make(chan *pebble.DB, 1)
 	err := g.UnlessHalted(func() error {
-		db, err := pebble.Open(dir, p)
+		db, err := openWithinCache(dir, p)
 		opened <- db
 		return err
 	})

@@ -1,0 +1,63 @@
+package pebblestore
+
+import (
+	"encoding/binary"
+	"errors"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+func TestBlocksStayWithinTheirCacheUntilWritesBegin(t *testing.T) {
+	const blocks, table = 1 << 20, 4 << 20
+	disk := vfs.NewMem()
+	open := func() *pebble.DB {
+		db, err := openWithinCache("db", &pebble.Options{
+			FS: disk, CacheSize: blocks + 2*table, MemTableSize: table, EventListener: &pebble.EventListener{},
+			DisableAutomaticCompactions: true, // they would drop the blocks of replaced tables
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return db
+	}
+	write := func(db *pebble.DB, keys uint32) {
+		for i := range keys {
+			if err := db.Set(binary.BigEndian.AppendUint32(nil, i), make([]byte, 4096), pebble.NoSync); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := db.Flush(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cachedAfterScan := func(db *pebble.DB) int64 {
+		it, err := db.NewIter(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for ok := it.First(); ok; {
+			ok = it.Next()
+		}
+		if err := errors.Join(it.Error(), it.Close()); err != nil {
+			t.Fatal(err)
+		}
+		return db.Metrics().BlockCache.Size
+	}
+
+	db := open()
+	write(db, 1000)
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	db = open()
+	defer db.Close()
+	if got := cachedAfterScan(db); got > blocks {
+		t.Errorf("got %d bytes of blocks before any write, want at most %d", got, blocks)
+	}
+	write(db, 1)
+	if got := cachedAfterScan(db); got <= blocks {
+		t.Errorf("got %d bytes of blocks after the first table, want the reserved memory back", got)
+	}
+}
