@@ -61,7 +61,8 @@ func (d *Desk) recycledAt(ctx context.Context, t Task) (time.Time, error) {
 		}
 		// The guest's stream hides it from its tool, and records the marks a moment after the stay does.
 		entering := g.Order.SetAside == r.SetAside && g.State == bin.StateEntering && !g.Removed()
-		if known = stay.SetAside != nil && !entering; known {
+		known = stay.SetAside != nil && !entering
+		if known {
 			at = stay.SetAside.At
 		}
 		if known && at.Before(o.At) {
@@ -104,7 +105,8 @@ func (d *Desk) Keep(ctx context.Context, name string, guest op.Guest, did string
 		return "", convertRequestError(err)
 	}
 	g, err := d.loadGuest(ctx, guest.VMID)
-	if err != nil || r.Wait == nil || g.State == bin.StateKept && !g.Left.Protected {
+	unprotected := err == nil && g.State == bin.StateKept && !g.Left.Protected
+	if err != nil || r.Wait == nil || unprotected {
 		return "", nil //nolint:nilerr // it is kept, and the page shows whether it is protected
 	}
 	return cmp.Or(r.Wait.Remark, "writ is removing the protection"), nil
@@ -159,5 +161,6 @@ func (d *Desk) HasRemoved(ctx context.Context, name string, vmid int) (bool, err
 
 // isStillInBin reports whether the host agrees that a guest is in the recycle bin. The stream learns of changes up to a minute later.
 func isStillInBin(g bin.Guest, seen op.Observed) bool {
-	return seen.Found && seen.Protection && seen.Status != "running" && !g.Order.Identity.Other(bin.IdentityOf(seen))
+	sameGuest := seen.Found && !g.Order.Identity.Other(bin.IdentityOf(seen))
+	return sameGuest && seen.Protection && seen.Status != "running"
 }

@@ -58,10 +58,12 @@ func (d *Desk) recycledLog(ctx context.Context, r request.Request, reader Reader
 	slices.SortStableFunc(lines, func(a, b logLine) int { return a.at.Compare(b.at) })
 	// Some tools show no line but the first.
 	log := []string{
-		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. Approve that, or keep the guest: %s", date(day), d.cfg.Link(r.Nonce)),
+		fmt.Sprintf("the guest is in the recycle bin, and can be destroyed from %s on. Approve that, or keep the guest: %s",
+			date(day), d.cfg.Link(r.Nonce)),
 		"nothing is destroyed without approval; " + HowToKeep,
 	}
-	if warnings := r.Plan.PruneWarnings(); reader.SeesJobs {
+	warnings := r.Plan.PruneWarnings()
+	if reader.SeesJobs {
 		log = append(log, warnings...)
 	} else if len(warnings) > 0 {
 		log = append(log, "a backup job may prune its backups while it waits")

@@ -24,10 +24,10 @@ type Condition struct {
 	Why string
 }
 
-// VolumePlaceholder stands in Condition.Why for the flag that names the disk's volume, whose id the call doesn't have.
+// VolumePlaceholder is replaced in Condition.Why by the flag that names the disk's volume, whose id the call doesn't have.
 const VolumePlaceholder = "--volume ID"
 
-// A Fact is what a condition is about.
+// A Fact is the property that a condition requires.
 type Fact uint8
 
 // The facts. "Own" guests are those that the client made.
@@ -42,9 +42,12 @@ const (
 
 func (f Fact) String() string {
 	return map[Fact]string{
-		Stopped: "is stopped", MayUnprotect: "is not protected, or only by the client itself", SoleUser: "is the only user of the disk",
-		NeverStarted: "is the client's own, the only user of the disk, and was never started", OwnImage: "is the client's own and the only user of the image",
-		RemovedSeed: "was removed by the client, and only such guests use the file",
+		Stopped:      "is stopped",
+		MayUnprotect: "is not protected, or only by the client itself",
+		SoleUser:     "is the only user of the disk",
+		NeverStarted: "is the client's own, the only user of the disk, and was never started",
+		OwnImage:     "is the client's own and the only user of the image",
+		RemovedSeed:  "was removed by the client, and only such guests use the file",
 	}[f]
 }
 
@@ -74,7 +77,7 @@ type ConditionChecker struct {
 	InBin func(ctx context.Context, vmid int) bool
 }
 
-// A Evidence is what a call was judged by.
+// Evidence is what was read to judge a call.
 type Evidence struct {
 	Client string
 	Seen   op.Observed  // the guest whose configuration the call changes; zero if it changes none
@@ -111,8 +114,12 @@ func (j *ConditionChecker) Unprotected(ctx context.Context, name string, person 
 		return nil
 	}
 	own, err := j.Book.Own(ctx, name, seen)
+	if err != nil {
+		return nil
+	}
 	// While an op has the guest, its fence may come to rely on this protection.
-	if err != nil || own == nil && (!person || j.Protects(at) != "") {
+	mayUnprotectLater := own != nil || (person && j.Protects(at) == "")
+	if !mayUnprotectLater {
 		return nil
 	}
 	return &Evidence{Client: name, Seen: seen, Own: own}
@@ -269,7 +276,10 @@ func (j *ConditionChecker) unsafeToDelete(ctx context.Context, l *Evidence, cond
 		return fmt.Sprintf("%s: the same disk is in use as %s: leave it", cond.Disk, strings.Join(disk.Users, ", ")), nil
 	case len(disk.Users) > 0:
 		return fmt.Sprintf("delete: the same disk is in use as %s: leave it out, and the source stays", strings.Join(disk.Users, ", ")), nil
-	case cond.Fact == SoleUser && (disk.VMID == 0 || disk.VMID == l.Seen.VMID && l.Own == nil):
+	}
+	hasNoOwner := disk.VMID == 0
+	belongsToForeignGuest := disk.VMID == l.Seen.VMID && l.Own == nil
+	if cond.Fact == SoleUser && (hasNoOwner || belongsToForeignGuest) {
 		return "", nil // the host deletes it only after it has made the copy
 	}
 	if l.Own != nil && disk.VMID == l.Seen.VMID {
@@ -351,12 +361,15 @@ func (j *ConditionChecker) whyImageNotOwn(ctx context.Context, name string, cond
 func (j *ConditionChecker) whySeedInUse(ctx context.Context, name string, cond Condition) (string, error) {
 	const no = "it isn't a cloud-init file of a guest that the client has removed"
 	volume, err := j.Host.ReadVolumeUsers(ctx, cond.Node, cond.Disk)
-	if err != nil || volume == nil || len(volume.Users) == 0 && cond.Fact == RemovedSeed {
+	if err != nil || volume == nil {
 		return no, err
 	}
+	if cond.Fact == RemovedSeed && len(volume.Users) == 0 {
+		return no, nil
+	}
 	isSeed := slices.ContainsFunc(volume.Guests, func(u op.VolumeUser) bool { return u.CloudInit })
-	// Hook scripts are snippets, too.
-	if volume.OtherUsers || volume.Content == "snippets" && !isSeed {
+	mayBeHookScript := volume.Content == "snippets" && !isSeed
+	if volume.OtherUsers || mayBeHookScript {
 		return no, nil
 	}
 	for _, user := range volume.Guests {
@@ -373,8 +386,11 @@ func (j *ConditionChecker) whySeedInUse(ctx context.Context, name string, cond C
 // find reads a guest wherever it is. None is found if the number has a guest of another type.
 func (j *ConditionChecker) find(ctx context.Context, guest op.Guest) (op.Observed, error) {
 	at, found, err := j.Host.FindGuest(ctx, guest.VMID)
-	if err != nil || !found || guest.Type != "" && at.Guest.Type != guest.Type {
+	if err != nil || !found {
 		return op.Observed{}, err
+	}
+	if guest.Type != "" && at.Guest.Type != guest.Type {
+		return op.Observed{}, nil
 	}
 	return j.Host.ReadGuest(ctx, at)
 }

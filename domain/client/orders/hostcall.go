@@ -88,7 +88,8 @@ func (d *Desk) AwaitCall(ctx context.Context, n op.Nonce) error {
 	case job.Failed, job.Voided:
 		return refused("%s", a.Detail)
 	case job.Indeterminate:
-		return refused("the outcome of this call is unknown, and writ doesn't send it again: people must settle it (writ recovery show %s)", n.Short())
+		return refused("the outcome of this call is unknown, and writ doesn't send it again: "+
+			"people must settle it (writ recovery show %s)", n.Short())
 	}
 	return unavailable("the approved call hasn't ended yet: see writ ops show %s before you repeat it", n.Short())
 }
@@ -151,7 +152,8 @@ func dataAtRisk(c op.Call) string {
 func (d *Desk) checkDiskNotShared(ctx context.Context, guest op.Target, key string) error {
 	seen, err := d.cfg.Calls.ReadDisk(ctx, guest, key)
 	disk, othersNumber := seen.Volume, false
-	if err == nil && disk != nil && disk.VMID != 0 && disk.VMID != seen.VMID {
+	namedAfterAnother := disk != nil && disk.VMID != 0 && disk.VMID != seen.VMID
+	if err == nil && namedAfterAnother {
 		_, othersNumber, err = d.cfg.Host.FindGuest(ctx, disk.VMID)
 	}
 	switch {
@@ -222,7 +224,8 @@ func (d *Desk) takesFrom(ctx context.Context, c op.Call, g bin.Guest) (string, e
 		held, err := d.cfg.Calls.HeldOn(ctx, g.Order.Target, storage)
 		if err != nil {
 			return "", unavailable(
-				"%s is or was in the recycle bin, and may have backups there: %v. Try again when the storage is enabled and online, or make this change on a node",
+				"%s is or was in the recycle bin, and may have backups there: %v. "+
+					"Try again when the storage is enabled and online, or make this change on a node",
 				g.Name(), err)
 		}
 		for _, v := range held {

@@ -104,7 +104,7 @@ func (d *Desk) keepCovering(ctx context.Context, name string, g bin.Guest, seen 
 	return k, nil
 }
 
-// withKeepOnHost has it recorded if people have removed the protection of a guest in the recycle bin, which keeps the guest.
+// withKeepOnHost records a keep if people have removed the protection of a guest in the recycle bin.
 func (d *Desk) withKeepOnHost(ctx context.Context, g bin.Guest, seen op.Observed) (bin.Guest, error) {
 	if !g.KeepPending(seen, false) || g.State == bin.StateDestroying { // then writ has removed it
 		return g, nil
@@ -119,7 +119,9 @@ func (d *Desk) withKeepOnHost(ctx context.Context, g bin.Guest, seen op.Observed
 
 // repeatsDestroyOfKept reports whether a tool repeats a destroy from before the guest's keep, unless it kept the guest itself.
 func (w opCall) repeatsDestroyOfKept(before Task) bool {
-	if w.kept == nil || w.kept.By == w.by.Client || w.by.Page || w.in.Class != op.GuestDestroy {
+	keptByOthers := w.kept != nil && w.kept.By != w.by.Client
+	toolDestroys := !w.by.Page && w.in.Class == op.GuestDestroy
+	if !keptByOthers || !toolDestroys {
 		return false
 	}
 	return before.Order.At.Before(w.kept.At) && !before.untried && before.Phase != Running

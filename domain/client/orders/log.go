@@ -68,7 +68,8 @@ func (d *Desk) Log(ctx context.Context, t Task, reader Reader) (log []string, er
 			}
 			// Deleting a volume doesn't change the guest's configuration.
 			if disk != nil && (disk.Content == "images" || disk.Content == "rootdir") {
-				log = append(log, fmt.Sprintf("if guest %d still lists the disk as unused, select it there and click Remove again: only its name is left", disk.VMID))
+				log = append(log, fmt.Sprintf("if guest %d still lists the disk as unused, "+
+					"select it there and click Remove again: only its name is left", disk.VMID))
 			}
 		case *op.Failed:
 			if !reader.SeesGuests && namesOthers(e.Kind, e.Evidence) {

@@ -7,7 +7,6 @@
 package orders
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 	"time"
 
 	"github.com/writ-pve/writ/domain/bin"
-	"github.com/writ-pve/writ/domain/class"
 	"github.com/writ-pve/writ/domain/client"
 	"github.com/writ-pve/writ/domain/engine"
 	"github.com/writ-pve/writ/domain/engine/job"
@@ -126,8 +124,14 @@ type Desk struct {
 
 // NewDesk returns a desk that prepares orders until Stop is called.
 func NewDesk(ctx context.Context, cfg Config) *Desk {
-	d := &Desk{cfg: cfg, busy: make(map[op.Nonce]chan struct{}), done: make(map[op.Nonce]Task), recycled: make(map[op.Nonce]time.Time)}
-	d.origins, d.stays = make(map[op.Nonce]origin), make(map[op.Nonce]stay)
+	d := &Desk{
+		cfg:      cfg,
+		busy:     make(map[op.Nonce]chan struct{}),
+		done:     make(map[op.Nonce]Task),
+		recycled: make(map[op.Nonce]time.Time),
+		origins:  make(map[op.Nonce]origin),
+		stays:    make(map[op.Nonce]stay),
+	}
 	d.serviceCtx, d.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	return d
 }
@@ -184,8 +188,9 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		}
 		w.seen, w.guest = seen, new(client.GuestOf(seen))
 		stops := in.Class == op.GuestStop || in.Class == op.GuestShutdown
-		if w.needless = stops && seen.Status == "stopped"; w.needless && seen.Type == op.LXC {
-			// The host says so of containers, and lets machines pass.
+		w.needless = stops && seen.Status == "stopped"
+		if w.needless && seen.Type == op.LXC {
+			// The host returns this error for containers, but accepts the call for virtual machines.
 			return Task{}, refused("CT %d not running", seen.VMID)
 		}
 		switch {
@@ -226,9 +231,10 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 		}
 		t = d.awaitBriefly(ctx, t.Order)
 	case t.Phase == Preparing, t.Phase == Waiting:
-		d.prepare(t.Order, func(context.Context) (opCall, client.Meaning, error) { return w, meaning, nil }) //nolint:contextcheck // it outlives this call
+		readCall := func(context.Context) (opCall, client.Meaning, error) { return w, meaning, nil }
+		d.prepare(t.Order, readCall) //nolint:contextcheck // it outlives this call
 		if by.Page {
-			return t, nil // which shows what becomes of the task
+			return t, nil // the page shows the task's progress
 		}
 		t = d.awaitBriefly(ctx, t.Order) // programs expect the host's refusals at once
 	case t.mayRunAgain(by, d.cfg.Clock.Now()):
@@ -240,14 +246,14 @@ func (d *Desk) Order(ctx context.Context, by Caller, in op.Intent) (Task, error)
 	if t.namesOthers && by.isLimited() {
 		t = t.WithoutOthers()
 	}
-	if t.refusedByState() || t.Phase == Ended && d.cfg.Clock.Now().Before(t.Until) {
+	recentlyRefused := t.Phase == Ended && d.cfg.Clock.Now().Before(t.Until)
+	if t.refusedByState() || recentlyRefused {
 		return Task{}, refused("%s", t.Exit)
 	}
 	return t, nil
 }
 
-// soon is for how long an op is waited for that may run at once. Some tools wait 5 s for an
-// answer.
+// soon is how long a call waits for an op that may run at once. Some tools time out after 5 s.
 const soon = 2 * time.Second
 
 // awaitBriefly returns an order's task after a short wait. If the guest's state rules the op out,
@@ -286,134 +292,4 @@ type opCall struct {
 	askedAt time.Time
 	// refusal is why people are not asked again yet; empty: they can be.
 	refusal string
-}
-
-// matches reports whether an order has the same intent as the call. Options such as purge make no
-// difference.
-func (w opCall) matches(o *client.Order) bool {
-	a, b := w.in, o.Intent
-	if a.Class != b.Class || a.Target.Key() != b.Target.Key() || a.Params.Snapshot != b.Params.Snapshot || a.Params.Archive != b.Params.Archive {
-		return false
-	}
-	if a.About().CarriesCall && !a.Params.Equal(b.Params) { // people approve one exact call
-		return false
-	}
-	return w.guest == nil && o.Guest == nil && a.Target.Equal(b.Target) ||
-		w.guest != nil && o.Guest != nil && o.Guest.Compare(*w.guest) >= op.MatchPerhapsSame
-}
-
-// findOrRecordOrder returns the order that a call joins, or records a new one. It notes earlier decisions.
-func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (t Task, m client.Meaning, err error) {
-	var no error // the recorded refusal
-	var made *client.Ordered
-	err = d.cfg.Book.Record(ctx, w.by.Client, func(h *client.History) (client.Event, error) {
-		now := d.cfg.Clock.Now()
-		t, m, no, made = Task{}, client.Meaning{Verdict: client.Means}, nil, nil
-		w.askedAt, w.refusal = time.Time{}, ""
-		if w.guest != nil {
-			// People see on the page which guest they click on, so they mean that one. Others judge it, too.
-			if m = h.Judge(*w.guest, now); m.Verdict == client.Wrong && w.by.Page {
-				m.Verdict = client.Unproven
-			}
-		}
-		for _, o := range h.OrdersOn(w.in.Target) {
-			if !w.matches(o) || o.Needless != w.needless {
-				continue
-			}
-			before := d.task(ctx, o)
-			if (before.Phase == Ended || before.untried) && olderThanGuest(o, m) {
-				break // what people have said was about the one before
-			}
-			if (before.Phase == Ended || before.Phase == Waiting) && olderThanRun(o, w.seen, now) {
-				break // it would be refused, as the guest was restarted since
-			}
-			if w.repeatsDestroyOfKept(before) {
-				// The keep decides, however that order has ended. It may only have asked for the guest's number.
-				w.refusal = cmp.Or(w.refusal, refusalByKeep(w.kept, now))
-				break
-			}
-			if w.isBarredByKeep(before, now) {
-				break // approvals from before the keep don't count, so people are asked again
-			}
-			if w.held.stops(before) {
-				break // the same for what people said before the guest's wait began
-			}
-			if w.by.Page && d.isAbandoned(before, now) {
-				continue // people look for their click at the top of the list of tasks
-			}
-			if !before.untried && (before.Phase == Waiting || now.Before(before.Until)) {
-				w.refusal, w.askedAt = cmp.Or(w.refusal, before.refusal(w.by)), o.At
-			}
-			if t.Order == nil && (before.untried || before.Phase != Ended || now.Before(before.approved) || o.Needless && now.Sub(o.At) < rememberIdle) {
-				if t = before; before.untried {
-					t.Phase = Preparing // no new one is put on record
-				}
-			}
-			if !before.untried {
-				break // older ones have ended before
-			}
-		}
-		if t.Order != nil && !(t.untried && w.obstacle != nil) {
-			return nil, nil //nolint:nilnil // it joins this one
-		}
-		if m.Verdict == client.Wrong {
-			why := fmt.Sprintf("%s: nothing was done. If it is to go all the same, order it yourself: writ request --%s %d",
-				m.Why, w.guest.Type, w.guest.VMID)
-			no = refused("%s", why)
-			if h.Refuses(w.in, w.guest, now) {
-				return nil, no
-			}
-			return &client.Refused{Intent: w.in, Guest: w.guest, Why: why, Until: now.Add(rememberWrong).UTC()}, nil
-		}
-		if w.obstacle != nil {
-			no = w.obstacle
-			return nil, nil //nolint:nilnil,nilerr // the host would refuse it, too
-		}
-		claim := d.cfg.Draw()
-		n := op.NonceOf(claim)
-		made = &client.Ordered{Nonce: n, Intent: w.in, Guest: w.guest, Needless: w.needless, UPID: d.cfg.UPID(w.by, w.in, now, taskSuffix(n))}
-		return made, nil
-	})
-	var final *RefusedError
-	switch {
-	case errors.As(err, &final):
-		return Task{}, m, final
-	case err != nil:
-		return Task{}, m, unavailable("the order can't be put on record: %v; nothing was done", err)
-	case no != nil:
-		return Task{}, m, no
-	case made != nil:
-		t = Task{Order: &client.Order{Ordered: *made}, Phase: Preparing}
-		if made.Needless {
-			t = d.task(ctx, t.Order)
-		}
-	}
-	return t, m, nil
-}
-
-// isAbandoned reports whether an order was refused before people were asked, or was given up then.
-func (d *Desk) isAbandoned(t Task, now time.Time) bool {
-	if !t.untried || d.isPreparing(t.Order.Nonce) {
-		return false
-	}
-	return t.Phase == Ended || now.Sub(t.Order.At) > prepareTime
-}
-
-// olderThanGuest reports whether an order is older than the guest that its client means now. That
-// guest can look just like the one before it.
-func olderThanGuest(o *client.Order, m client.Meaning) bool {
-	return m.Own != nil && o.At.Before(m.Own.At)
-}
-
-// olderThanRun reports whether an order to stop or reboot a guest was given before the guest's present run began.
-func olderThanRun(o *client.Order, seen op.Observed, now time.Time) bool {
-	const rounding = 2 * time.Second // of the uptime, which is read a moment before now
-	began := now.Add(-time.Duration(seen.Uptime)*time.Second - rounding)
-	return o.Intent.About().Requires(class.Running) && seen.Status == "running" && o.At.Before(began)
-}
-
-// taskSuffix derives the unique part of a task's name from the nonce, without revealing the nonce.
-func taskSuffix(n op.Nonce) [8]byte {
-	sum := op.DigestOf([]byte("writ-gateway-task-v1" + string(n)))
-	return [8]byte(sum[:8])
 }

@@ -53,14 +53,17 @@ func (d *Desk) ordersInState(ctx context.Context, state request.State, match fun
 			if err != nil {
 				return nil, err
 			}
-			if o.order == nil || !open && !o.bin || !match(o.order) {
+			noteworthy := open || o.bin
+			if o.order == nil || !noteworthy || !match(o.order) {
 				continue
 			}
-			if all = append(all, o.order); len(all) == most {
+			all = append(all, o.order)
+			if len(all) == most {
 				return all, nil
 			}
 		}
-		if q.After = next; next == "" || !open {
+		q.After = next
+		if next == "" || !open {
 			return all, nil
 		}
 	}
@@ -81,7 +84,9 @@ func (d *Desk) originOf(ctx context.Context, n op.Nonce) (origin, error) {
 		return o, nil
 	}
 	r, err := request.Load(ctx, d.cfg.Store, n)
-	if _, corrupt := errors.AsType[*op.CorruptStreamError](err); corrupt || err == nil && r.State == "" {
+	_, corrupt := errors.AsType[*op.CorruptStreamError](err)
+	missing := err == nil && r.State == ""
+	if corrupt || missing {
 		return o, nil
 	}
 	if err == nil {

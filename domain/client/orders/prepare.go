@@ -71,7 +71,7 @@ func (d *Desk) awaitPrepared(ctx context.Context, n op.Nonce) error {
 	}
 }
 
-// prepare carries an order on in the background, once for all who want the same.
+// prepare continues an order in the background, unless that is already happening.
 func (d *Desk) prepare(o *client.Order, readCall func(ctx context.Context) (opCall, client.Meaning, error)) {
 	if !d.startPreparing(o.Nonce) {
 		return
@@ -108,7 +108,7 @@ func (d *Desk) Follow(ctx context.Context, by Caller, upid string) (Task, error)
 	return t, err
 }
 
-// callOf finds out what an order on record wants.
+// callOf rebuilds the call of a recorded order.
 func (d *Desk) callOf(ctx context.Context, by Caller, o *client.Order) (w opCall, m client.Meaning, _ error) {
 	w = opCall{by: by, in: o.Intent, guest: o.Guest}
 	m.Verdict = client.Means
@@ -124,11 +124,15 @@ func (d *Desk) callOf(ctx context.Context, by Caller, o *client.Order) (w opCall
 		m = h.Judge(client.GuestOf(w.seen), d.cfg.Clock.Now())
 		begun, _ = h.Begun(o.Guest.VMID)
 	})
-	// The client's next guest can look just like the one that was meant.
-	if err == nil && (!w.seen.Found || client.GuestOf(w.seen).Compare(*o.Guest) != op.MatchSame || begun.After(o.At)) {
+	if err != nil {
+		return w, m, err
+	}
+	sameIdentity := w.seen.Found && client.GuestOf(w.seen).Compare(*o.Guest) == op.MatchSame
+	recreated := begun.After(o.At) // the client's next guest can look just like the one that was meant
+	if !sameIdentity || recreated {
 		return w, m, refused("guest %d is not the one any more that this was ordered for", o.Guest.VMID)
 	}
-	return w, m, err
+	return w, m, nil
 }
 
 // runOrAsk has a standing order let the op run, or asks people.
@@ -153,7 +157,7 @@ func (d *Desk) runOrAsk(ctx context.Context, w opCall, o *client.Order, m client
 	return d.askPeople(ctx, w, o, m, why)
 }
 
-// recordRefusal ends an order that neither people nor a standing order have had to do with.
+// recordRefusal ends an order that has reached neither people nor a standing order.
 func (d *Desk) recordRefusal(ctx context.Context, o *client.Order, no *RefusedError) error {
 	remember := rememberNo
 	if o.Refused != nil {

@@ -38,7 +38,9 @@ type otherUse struct {
 //
 // What matters is when that use ended. The client knows that only if its own op has destroyed the guest. All
 // other uses count until the client began to make the next guest there.
-func (d *Desk) otherUse(ctx context.Context, w opCall, now op.Nonce, guest client.Guest, m client.Meaning) (*otherUse, error) {
+func (d *Desk) otherUse(
+	ctx context.Context, w opCall, current op.Nonce, guest client.Guest, m client.Meaning,
+) (*otherUse, error) {
 	var all, calls []*client.Order
 	var begun, before time.Time
 	err := d.cfg.Book.Read(ctx, w.by.Client, func(h *client.History) {
@@ -59,7 +61,8 @@ func (d *Desk) otherUse(ctx context.Context, w opCall, now op.Nonce, guest clien
 	known := before.IsZero() // how the use before the newest guest ended
 	for _, o := range all {
 		takes := o.Intent.About().Takes
-		if takes != class.TakesGuest && takes != class.TakesGuestsStead || o.Nonce == now {
+		endsUse := takes == class.TakesGuest || takes == class.TakesGuestsStead
+		if !endsUse || o.Nonce == current {
 			continue
 		}
 		earlier, err := journal.LoadOp(ctx, d.cfg.Store, d.cfg.Store.LedgerID(), o.Nonce)
@@ -71,16 +74,24 @@ func (d *Desk) otherUse(ctx context.Context, w opCall, now op.Nonce, guest clien
 		if !earlier.Applied() && !olderThanGuest(o, m) && o.Guest.Compare(guest) == op.MatchSame {
 			continue
 		}
-		restored = restored || takes == class.TakesGuest && earlier.Applied() && earlier.Launching.At.After(begun)
-		known = known || earlier.Applied() && !o.At.Before(before)
+		if earlier.Applied() {
+			if takes == class.TakesGuest && earlier.Launching.At.After(begun) {
+				restored = true
+			}
+			if !o.At.Before(before) {
+				known = true
+			}
+		}
 		at := o.At
 		if earlier.Launching != nil {
 			at = earlier.Since
 		}
-		ended(at, "destroyed another guest under number %d, or wanted to, %s ago, and may mean that one still", guest.VMID, d.ago(at))
+		ended(at, "destroyed another guest under number %d, or wanted to, %s ago, and may mean that one still",
+			guest.VMID, d.ago(at))
 	}
 	if !known {
-		ended(begun, "began to make a guest under number %d %s ago, and had used the number before: it may mean the earlier guest", guest.VMID, d.ago(begun))
+		ended(begun, "began to make a guest under number %d %s ago, and had used the number before: it may mean the earlier guest",
+			guest.VMID, d.ago(begun))
 	}
 	if !m.Shown.IsZero() && !w.by.Page { // people see which guest they click on
 		made, err := d.cfg.Book.LastBegun(ctx, guest.VMID)
@@ -88,7 +99,8 @@ func (d *Desk) otherUse(ctx context.Context, w opCall, now op.Nonce, guest clien
 			return nil, unavailable("%v; nothing was done", err)
 		}
 		if made.After(m.Shown) {
-			ended(made, "was shown a guest under number %d before another program began to make this one, %s ago: it may mean the earlier guest",
+			ended(made, "was shown a guest under number %d before another program began to make this one, %s ago: "+
+				"it may mean the earlier guest",
 				guest.VMID, d.ago(made))
 		}
 	}
@@ -98,16 +110,27 @@ func (d *Desk) otherUse(ctx context.Context, w opCall, now op.Nonce, guest clien
 	last.restored = restored
 	stopped := func(o *client.Order) bool {
 		stops := o.Intent.Class == op.GuestStop || o.Intent.Class == op.GuestShutdown
-		return stops && !o.Needless && o.At.After(last.until) && o.Guest.Compare(guest) == op.MatchSame && host.Succeeded(d.task(ctx, o).Exit)
+		if !stops || o.Needless || !o.At.After(last.until) {
+			return false
+		}
+		return o.Guest.Compare(guest) == op.MatchSame && host.Succeeded(d.task(ctx, o).Exit)
 	}
 	if w.guest == nil && slices.ContainsFunc(all, stopped) {
 		return nil, nil //nolint:nilnil // it was allowed to stop this very guest, so it means its volumes
 	}
 	late := func(at time.Time) bool { return at.Sub(last.until) < gate.VMIDCooldown }
-	last.meant = late(d.cfg.Clock.Now()) || slices.ContainsFunc(calls, func(o *client.Order) bool {
-		// A client that repeats its call for hours still means what it meant at first.
-		return w.matches(o) && (w.guest == nil || !olderThanGuest(o, m) && !o.At.Before(last.until)) && late(o.At) && !host.Succeeded(d.task(ctx, o).Exit)
-	})
+	// A client that repeats its call for hours still means what it meant at first.
+	beganLateCall := func(o *client.Order) bool {
+		if !w.matches(o) || !late(o.At) {
+			return false
+		}
+		predatesGuest := olderThanGuest(o, m) || o.At.Before(last.until)
+		if w.guest != nil && predatesGuest {
+			return false
+		}
+		return !host.Succeeded(d.task(ctx, o).Exit)
+	}
+	last.meant = late(d.cfg.Clock.Now()) || slices.ContainsFunc(calls, beganLateCall)
 	return last, nil
 }
 
@@ -146,8 +169,13 @@ func (d *Desk) whyVolumeUnclear(ctx context.Context, name string, in op.Intent, 
 		if why, err := kept(ctx, seen); why != "" || err != nil {
 			return why, err
 		}
-		guest, m, used := client.GuestOf(seen), client.Meaning{}, false
-		err = d.cfg.Book.Read(ctx, name, func(h *client.History) { m, used = h.Judge(guest, d.cfg.Clock.Now()), h.Used(vmid) })
+		guest := client.GuestOf(seen)
+		var m client.Meaning
+		var used bool
+		err = d.cfg.Book.Read(ctx, name, func(h *client.History) {
+			m = h.Judge(guest, d.cfg.Clock.Now())
+			used = h.Used(vmid)
+		})
 		if err != nil {
 			return "", unavailable("%v; nothing was done", err)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/writ-pve/writ/domain/standing"
 )
 
-// orderStanding lets the op run by itself if a standing order covers it, or says why none does.
+// orderStanding submits the op if a standing order covers it. Otherwise it returns the reason.
 //
 // The engine would also refuse an op that a wait holds or a keep bars, but only after it has used up the order's nonce and a part
 // of the limit.
@@ -46,7 +46,9 @@ func (d *Desk) orderStanding(ctx context.Context, w opCall, o *client.Order, m c
 }
 
 // tryStanding submits the op under a standing order, unless the client may mean another guest.
-func (d *Desk) tryStanding(ctx context.Context, w opCall, o *client.Order, m client.Meaning, keeps []standing.Kept) (why string, covered bool, _ error) {
+func (d *Desk) tryStanding(
+	ctx context.Context, w opCall, o *client.Order, m client.Meaning, keeps []standing.Kept,
+) (why string, covered bool, _ error) {
 	kept := whyKept(newest(keeps))
 	var before *time.Time
 	if w.guest != nil {

@@ -50,7 +50,7 @@ type Task struct {
 	awaitsCall bool
 	// recycled: it has ended with its guest in the recycle bin.
 	recycled bool
-	// untried: neither people nor a standing order have had to do with it.
+	// untried: it has reached neither people nor a standing order.
 	untried bool
 	// namesOthers: see NamesOthers.
 	namesOthers bool
@@ -138,7 +138,8 @@ func (d *Desk) task(ctx context.Context, o *client.Order) Task {
 	if known {
 		return t
 	}
-	if t = d.readTask(ctx, o); host.Succeeded(t.Exit) {
+	t = d.readTask(ctx, o)
+	if host.Succeeded(t.Exit) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if len(d.done) >= maxDone {
@@ -196,7 +197,11 @@ func (d *Desk) readTask(ctx context.Context, o *client.Order) Task {
 	return t
 }
 
-func (t *Task) end(exit string, at time.Time) { t.Phase, t.Exit, t.EndAt = Ended, exit, at }
+func (t *Task) end(exit string, at time.Time) {
+	t.Phase = Ended
+	t.Exit = exit
+	t.EndAt = at
+}
 
 // taskWithoutOp returns the state of an order that has no op yet.
 func (d *Desk) taskWithoutOp(ctx context.Context, t Task) Task {
@@ -235,7 +240,8 @@ func (d *Desk) Withdraw(ctx context.Context, clientName, upid string) error {
 	case t.Phase != Waiting:
 		return refused("it has begun, and can't be stopped any more")
 	}
-	_, err = d.cfg.Requests.Withdraw(ctx, request.Caller{Name: clientName}, t.Order.Nonce, personOf(clientName)+" stopped the task in Proxmox VE")
+	reason := personOf(clientName) + " stopped the task in Proxmox VE"
+	_, err = d.cfg.Requests.Withdraw(ctx, request.Caller{Name: clientName}, t.Order.Nonce, reason)
 	return convertRequestError(err)
 }
 
@@ -271,7 +277,8 @@ func (d *Desk) withdrawOrders(ctx context.Context, clientName string, at op.Targ
 		if seen.Found {
 			return nil // so the host makes no other one
 		}
-		_, err = d.cfg.Requests.Withdraw(ctx, request.Caller{Name: clientName}, o.Nonce, "its guest is gone, and the next one gets the number")
+		const reason = "its guest is gone, and the next one gets the number"
+		_, err = d.cfg.Requests.Withdraw(ctx, request.Caller{Name: clientName}, o.Nonce, reason)
 		var begun *request.RefusedError
 		if err != nil && !errors.As(err, &begun) && !errors.Is(err, request.ErrNotFound) {
 			return convertRequestError(err)

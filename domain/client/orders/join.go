@@ -1,0 +1,207 @@
+package orders
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/writ-pve/writ/domain/class"
+	"github.com/writ-pve/writ/domain/client"
+	"github.com/writ-pve/writ/domain/op"
+)
+
+// This file decides whether a call joins an earlier order, is rejected, or starts a new order.
+
+// findOrRecordOrder returns the order that a call joins, or records a new one. It also sets w.refusal and w.askedAt.
+func (d *Desk) findOrRecordOrder(ctx context.Context, w *opCall) (Task, client.Meaning, error) {
+	var meaning client.Meaning
+	var earlier precedent
+	var decided decision
+	// Record calls this again if another event was appended first. Only the last result counts.
+	err := d.cfg.Book.Record(ctx, w.by.Client, func(h *client.History) (client.Event, error) {
+		now := d.cfg.Clock.Now()
+		meaning = w.meaningIn(h, now)
+		earlier = d.findPrecedent(ctx, *w, h, meaning, now)
+		decided = d.decide(*w, h, meaning, earlier.open, now)
+		return decided.event, nil
+	})
+	if err != nil {
+		return Task{}, meaning, unavailable("the order can't be put on record: %v; nothing was done", err)
+	}
+	if decided.rejection != nil {
+		return Task{}, meaning, decided.rejection
+	}
+	w.refusal = earlier.refusal
+	w.askedAt = earlier.askedAt
+	if ordered, isNew := decided.event.(*client.Ordered); isNew {
+		return d.taskOfNewOrder(ctx, ordered), meaning, nil
+	}
+	return earlier.open, meaning, nil
+}
+
+// meaningIn returns whether the client means the guest that has the VMID now.
+func (w opCall) meaningIn(h *client.History, now time.Time) client.Meaning {
+	if w.guest == nil {
+		return client.Meaning{Verdict: client.Means}
+	}
+	m := h.Judge(*w.guest, now)
+	if m.Verdict == client.Wrong && w.by.Page {
+		m.Verdict = client.Unproven // people see which guest they click on, so the approvers decide
+	}
+	return m
+}
+
+// A precedent is what a client's earlier orders mean for a call with the same intent.
+type precedent struct {
+	open    Task      // that the call can join; zero if there is none
+	refusal string    // see opCall
+	askedAt time.Time // see opCall
+}
+
+// findPrecedent searches the client's orders, newest first. It stops at the first one that has reached people or a
+// standing order, because all older ones had ended by then.
+func (d *Desk) findPrecedent(ctx context.Context, w opCall, h *client.History, m client.Meaning, now time.Time) precedent {
+	var p precedent
+	for _, o := range h.OrdersOn(w.in.Target) {
+		if !w.matches(o) || o.Needless != w.needless {
+			continue
+		}
+		before := d.task(ctx, o)
+		switch {
+		case before.isForEarlierGuest(m), before.isForEarlierRun(w.seen, now):
+			return p
+		case w.repeatsDestroyOfKept(before):
+			// The keep decides, however that order has ended. It may only have asked for the guest's number.
+			p.refusal = refusalByKeep(w.kept, now)
+			return p
+		case w.isBarredByKeep(before, now), w.held.stops(before):
+			return p // approvals from before the keep or the wait don't count, so people are asked again
+		case w.by.Page && d.isAbandoned(before, now):
+			continue // people look for their click at the top of the list of tasks
+		case before.untried:
+			before.Phase = Preparing // the call retries this order instead of recording a new one
+			p.offer(before)
+			continue
+		}
+		recentlyRefused := now.Before(before.Until)
+		if before.Phase == Waiting || recentlyRefused {
+			p.refusal = before.refusal(w.by)
+			p.askedAt = o.At
+		}
+		if before.canBeJoined(now) {
+			p.offer(before)
+		}
+		return p
+	}
+	return p
+}
+
+// offer lets the call join a task, unless a newer one was offered.
+func (p *precedent) offer(t Task) {
+	if p.open.Order == nil {
+		p.open = t
+	}
+}
+
+// A decision says how a call is handled. The zero decision joins the open order.
+type decision struct {
+	event     client.Event // to record; nil if there is none
+	rejection error        // for the client
+}
+
+// decide joins the open order, rejects the call, or makes a new order.
+func (d *Desk) decide(w opCall, h *client.History, m client.Meaning, open Task, now time.Time) decision {
+	retryWouldFail := open.untried && w.obstacle != nil
+	switch {
+	case open.Order != nil && !retryWouldFail:
+		return decision{}
+	case m.Verdict == client.Wrong:
+		return w.rejectWrongGuest(h, m, now)
+	case w.obstacle != nil:
+		return decision{rejection: w.obstacle} // the host would refuse it, too
+	}
+	n := op.NonceOf(d.cfg.Draw())
+	upid := d.cfg.UPID(w.by, w.in, now, taskSuffix(n))
+	return decision{event: &client.Ordered{Nonce: n, Intent: w.in, Guest: w.guest, Needless: w.needless, UPID: upid}}
+}
+
+// rejectWrongGuest rejects a call that means another guest. Repeated calls are recorded once per rememberWrong.
+func (w opCall) rejectWrongGuest(h *client.History, m client.Meaning, now time.Time) decision {
+	why := fmt.Sprintf("%s: nothing was done. If it is to go all the same, order it yourself: writ request --%s %d",
+		m.Why, w.guest.Type, w.guest.VMID)
+	rejected := decision{rejection: refused("%s", why)}
+	if !h.Refuses(w.in, w.guest, now) {
+		rejected.event = &client.Refused{Intent: w.in, Guest: w.guest, Why: why, Until: now.Add(rememberWrong).UTC()}
+	}
+	return rejected
+}
+
+func (d *Desk) taskOfNewOrder(ctx context.Context, ordered *client.Ordered) Task {
+	o := &client.Order{Ordered: *ordered}
+	if o.Needless {
+		return d.task(ctx, o)
+	}
+	return Task{Order: o, Phase: Preparing}
+}
+
+// matches reports whether an order has the same intent as the call. Options such as purge make no difference.
+func (w opCall) matches(o *client.Order) bool {
+	a, b := w.in, o.Intent
+	switch {
+	case a.Class != b.Class, a.Target.Key() != b.Target.Key():
+		return false
+	case a.Params.Snapshot != b.Params.Snapshot, a.Params.Archive != b.Params.Archive:
+		return false
+	case a.About().CarriesCall && !a.Params.Equal(b.Params): // people approve one exact call
+		return false
+	case w.guest == nil:
+		return o.Guest == nil && a.Target.Equal(b.Target)
+	}
+	return o.Guest != nil && o.Guest.Compare(*w.guest) >= op.MatchPerhapsSame
+}
+
+// canBeJoined reports whether a repeated call gets this task instead of a new one.
+func (t Task) canBeJoined(now time.Time) bool {
+	stillApproved := now.Before(t.approved)
+	justFoundNeedless := t.Order.Needless && now.Sub(t.Order.At) < rememberIdle
+	return t.Phase != Ended || stillApproved || justFoundNeedless
+}
+
+// isAbandoned reports whether an order was refused before people were asked, or was given up then.
+func (d *Desk) isAbandoned(t Task, now time.Time) bool {
+	if !t.untried || d.isPreparing(t.Order.Nonce) {
+		return false
+	}
+	return t.Phase == Ended || now.Sub(t.Order.At) > prepareTime
+}
+
+// isForEarlierGuest reports whether an order that isn't under way was about the previous guest with that VMID.
+func (t Task) isForEarlierGuest(m client.Meaning) bool {
+	idle := t.Phase == Ended || t.untried
+	return idle && olderThanGuest(t.Order, m)
+}
+
+// isForEarlierRun reports whether an order can't run any more, because its guest was restarted since.
+func (t Task) isForEarlierRun(seen op.Observed, now time.Time) bool {
+	idle := t.Phase == Ended || t.Phase == Waiting
+	return idle && olderThanRun(t.Order, seen, now)
+}
+
+// olderThanGuest reports whether an order is older than the guest that its client means now. That
+// guest can look just like the one before it.
+func olderThanGuest(o *client.Order, m client.Meaning) bool {
+	return m.Own != nil && o.At.Before(m.Own.At)
+}
+
+// olderThanRun reports whether an order to stop or reboot a guest was given before the guest's present run began.
+func olderThanRun(o *client.Order, seen op.Observed, now time.Time) bool {
+	const rounding = 2 * time.Second // of the uptime, which is read a moment before now
+	began := now.Add(-time.Duration(seen.Uptime)*time.Second - rounding)
+	return o.Intent.About().Requires(class.Running) && seen.Status == "running" && o.At.Before(began)
+}
+
+// taskSuffix derives the unique part of a task's name from the nonce, without revealing the nonce.
+func taskSuffix(n op.Nonce) [8]byte {
+	sum := op.DigestOf([]byte("writ-gateway-task-v1" + string(n)))
+	return [8]byte(sum[:8])
+}
