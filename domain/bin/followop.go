@@ -34,10 +34,10 @@ func (g Guest) followOp(l Look, now time.Time) (s Step, decided bool) {
 	return Step{}, false
 }
 
-// isOwnOp reports whether an op with the order's nonce is that of the order's document, or can still become that.
+// isOwnOp reports whether an op with the order's nonce is pinned to the order's document, or isn't pinned yet.
 func (g Guest) isOwnOp(o *op.Op) bool { return !o.Pinned || o.Payload == g.Order.Document }
 
-// failureOf returns why the order's op can never succeed; empty if it can, or if [Guest.expire] gives the reason.
+// failureOf returns why the order's op can never succeed; empty if it can, or if [Guest.expire] returns the reason.
 func (g Guest) failureOf(o *op.Op, now time.Time) (Cause, string) {
 	voided := o.State == op.StateVoided
 	expired := !now.Before(g.Order.ExpiresAt) && g.State != StateDestroying

@@ -136,9 +136,17 @@ func (g *Guest) setOrder(n op.Nonce, o Order) error {
 	case !sameStay && !g.MarkedAt.IsZero():
 		return errors.New("the guest has the marks of another stay in the recycle bin")
 	case !sameStay:
-		g.Began, g.Autostart, g.RemovedBy, g.RemovedByTool = nil, o.Autostart, o.AskedBy, o.ByTool
+		g.Began = nil
+		g.Autostart = o.Autostart
+		g.RemovedBy = o.AskedBy
+		g.RemovedByTool = o.ByTool
 	}
-	g.Request, g.Order, g.Terms, g.Day, g.Cause, g.Reason = n, o, o.Terms, o.NotBefore, "", ""
+	g.Request = n
+	g.Order = o
+	g.Terms = o.Terms
+	g.Day = o.NotBefore
+	g.Cause = ""
+	g.Reason = ""
 	return nil
 }
 
@@ -146,7 +154,11 @@ func (g *Guest) setOrder(n op.Nonce, o Order) error {
 func (g *Guest) applyToOrder(e Event) error {
 	switch e := e.(type) {
 	case *Began:
-		g.Began, g.Check, g.Restart, g.MarkedAt, g.Autostart = e, e.Check, false, e.MarkedAt, e.Autostart
+		g.Began = e
+		g.Check = e.Check
+		g.Restart = false
+		g.MarkedAt = e.MarkedAt
+		g.Autostart = e.Autostart
 		return g.moveDay(e.Day, e.Terms)
 	case *Unchanged:
 		g.Check = e.Check
@@ -157,12 +169,16 @@ func (g *Guest) applyToOrder(e Event) error {
 		g.Cause, g.Reason = "", ""
 		return g.notBeforeDay(e.At)
 	case *Released:
-		g.Check, g.Attempt, g.Reason = e.Check, e.Attempt, ""
+		g.Check = e.Check
+		g.Attempt = e.Attempt
+		g.Reason = ""
 		return g.notBeforeDay(e.At)
 	case *Interrupted:
 		g.Reason = e.Reason
 	case *Stranded:
-		g.Cause, g.Reason, g.MarkedAt = e.Cause, e.Reason, cmp.Or(g.MarkedAt, e.MarkedAt)
+		g.Cause = e.Cause
+		g.Reason = e.Reason
+		g.MarkedAt = cmp.Or(g.MarkedAt, e.MarkedAt)
 		g.Restart = g.Restart || e.Cause == StrandedChanged || e.Cause == StrandedHistory
 	case *Failed:
 		g.Cause, g.Reason = StrandedFailed, e.Reason

@@ -65,9 +65,12 @@ func (s Stay) Apply(setAside op.Nonce, typ string, data []byte) (Stay, error) {
 		if s.SetAside != nil {
 			return s, errors.New("the guest is already in the recycle bin")
 		}
-		about, at, s.SetAside, s.Node = e.SetAside, e.At, e, e.Node
+		about, at = e.SetAside, e.At
+		s.SetAside = e
+		s.Node = e.Node
 	case *StayedOff:
-		about, at, s.Node = e.SetAside, e.At, e.Node
+		about, at = e.SetAside, e.At
+		s.Node = e.Node
 	}
 	switch {
 	case about != setAside:

@@ -27,7 +27,12 @@ func (f Fingerprint) matches(seen op.Observed) bool {
 }
 
 func fingerprintOf(seen op.Observed) Fingerprint {
-	return Fingerprint{Config: seen.Config.Fingerprint, Protection: seen.Protection, Autostart: seen.Config.Autostart, Line: seen.InBin != ""}
+	return Fingerprint{
+		Config:     seen.Config.Fingerprint,
+		Protection: seen.Protection,
+		Autostart:  seen.Config.Autostart,
+		Line:       seen.InBin != "",
+	}
 }
 
 // A Disk is a volume of a guest.

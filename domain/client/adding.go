@@ -11,7 +11,9 @@ import (
 // Adds must be called before a client adds new disks to a guest, on these storages. Call the returned function once the
 // host has answered, with its task if there is one: it records the disks that the client's own guest got, and waits for
 // that until ctx ends. Adds returns nil if older disks can't be ruled out, or the guest isn't the client's own.
-func (m *TaskWatcher) Adds(ctx context.Context, client string, at op.Target, storages []string) (added func(ctx context.Context, upid string)) {
+func (m *TaskWatcher) Adds(
+	ctx context.Context, client string, at op.Target, storages []string,
+) (added func(ctx context.Context, upid string)) {
 	before, err := m.host.ReadGuest(ctx, at)
 	if err != nil || !before.Found {
 		return nil

@@ -122,7 +122,8 @@ func (b *Book) See(ctx context.Context, client string, guests []Guest) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.unrecorded = p.h.newGuests(slices.Concat(p.unrecorded, news)); len(p.unrecorded) > maxUnrecorded {
+	p.unrecorded = p.h.newGuests(slices.Concat(p.unrecorded, news))
+	if len(p.unrecorded) > maxUnrecorded {
 		p.unrecorded = p.unrecorded[:maxUnrecorded] // the first ones matter most
 	}
 	if reachable {
@@ -225,7 +226,8 @@ func (b *Book) recordSeen(ctx context.Context, p *clientCache, guests []Guest) e
 		}
 		err := b.record(ctx, p, func(h *History) (Event, error) {
 			news := h.newGuests(all)
-			if more = len(news) > maxGuestsPerEvent; len(news) == 0 {
+			more = len(news) > maxGuestsPerEvent
+			if len(news) == 0 {
 				return nil, nil
 			}
 			return &SawGuests{Guests: news[:min(len(news), maxGuestsPerEvent)]}, nil

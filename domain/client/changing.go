@@ -26,7 +26,8 @@ func (m *TaskWatcher) Changes(ctx context.Context, client string, at op.Target) 
 		if before.Found {
 			meaning = h.Judge(GuestOf(before), m.clock.Now())
 		}
-		if c.own = meaning.Own; meaning.Verdict == Means || !h.canBeDisguised(at.Guest.VMID) {
+		c.own = meaning.Own
+		if meaning.Verdict == Means || !h.canBeDisguised(at.Guest.VMID) {
 			return nil, nil // it can't come to look like one that the client means
 		}
 		return &Disguised{VMID: at.Guest.VMID}, nil
@@ -35,15 +36,19 @@ func (m *TaskWatcher) Changes(ctx context.Context, client string, at op.Target) 
 		return nil, fmt.Errorf("the ledger can't be written to: %w", err)
 	}
 	return func(ctx context.Context, upid string) {
-		m.watchChange(ctx, &watchedTask{client: client, at: at, upid: upid, record: func(ctx context.Context, now op.Observed, err error) error {
-			if errors.Is(err, errGone) || err == nil && c.harmless(now) {
+		record := func(ctx context.Context, now op.Observed, err error) error {
+			if errors.Is(err, errGone) {
+				return nil
+			}
+			if err == nil && c.harmless(now) {
 				return nil
 			}
 			if err != nil || !c.changedOwnGuest(now) {
 				return m.book.Disguised(ctx, client, at.Guest.VMID)
 			}
 			return m.recordIdentity(ctx, c, now)
-		}})
+		}
+		m.watchChange(ctx, &watchedTask{client: client, at: at, upid: upid, record: record})
 	}, nil
 }
 

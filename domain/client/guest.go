@@ -46,7 +46,8 @@ func (g Guest) Compare(o Guest) op.Match {
 
 func (g Guest) identity() op.Identity {
 	return op.Identity{
-		Guest: op.Guest{Type: g.Type, VMID: g.VMID}, Name: g.Name, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, WritID: g.WritID, MACs: g.MACs,
+		Guest: op.Guest{Type: g.Type, VMID: g.VMID}, Name: g.Name,
+		SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, WritID: g.WritID, MACs: g.MACs,
 		UID: g.UID, RTime: g.RTime,
 	}
 }
@@ -65,5 +66,6 @@ func (g Guest) isPlaceholder() bool { return g.Name == "" && !g.Identified() }
 // Identified reports whether more than the name is known. A uid alone doesn't count: a guest has one while it is still
 // being made, and a restore may replace it at its end.
 func (g Guest) Identified() bool {
-	return g.SMBIOSUUID != "" || g.VMGenID != "" || g.WritID != "" || len(g.MACs) > 0
+	hasID := g.SMBIOSUUID != "" || g.VMGenID != "" || g.WritID != ""
+	return hasID || len(g.MACs) > 0
 }

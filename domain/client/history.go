@@ -137,7 +137,9 @@ func (h *History) apply(e Event, revision uint64) {
 		h.vmidHistory(e.VMID).disguised = e.At
 	case *Ordered:
 		o := &Order{Ordered: *e}
-		h.orders[e.Nonce], h.byUPID[e.UPID], h.newest = o, o, append(h.newest, o)
+		h.orders[e.Nonce] = o
+		h.byUPID[e.UPID] = o
+		h.newest = append(h.newest, o)
 		for h.at.Sub(h.newest[0].At) > Memory {
 			delete(h.orders, h.newest[0].Nonce)
 			delete(h.byUPID, h.newest[0].UPID)
@@ -147,7 +149,9 @@ func (h *History) apply(e Event, revision uint64) {
 		if i := slices.IndexFunc(h.newest, func(o *Order) bool { return o.Nonce == e.Nonce }); i >= 0 {
 			// Others may be reading the order, so it is replaced, not changed.
 			o := &Order{Ordered: h.newest[i].Ordered, Refused: e}
-			h.newest[i], h.orders[o.Nonce], h.byUPID[o.UPID] = o, o, o
+			h.newest[i] = o
+			h.orders[o.Nonce] = o
+			h.byUPID[o.UPID] = o
 		}
 		h.refused = append(slices.DeleteFunc(h.refused, func(r *Refused) bool { return !e.At.Before(r.Until) }), e)
 	}
@@ -247,7 +251,8 @@ func (g Guest) isUpdatedBy(next Guest) bool {
 	case op.MatchPerhapsSame:
 		return next.hasMoreIdentityThan(g)
 	case op.MatchUnknown:
-		return next.hasMoreIdentityThan(g) || g.Name == "" && next.Name != ""
+		gainedName := g.Name == "" && next.Name != ""
+		return next.hasMoreIdentityThan(g) || gainedName
 	case op.MatchOther, op.MatchPerhapsOther:
 	}
 	return true

@@ -51,11 +51,12 @@ func (n *vmidHistory) intendedGuest(now time.Time) (sighting, []sighting) {
 func (h *History) Judge(found Guest, now time.Time) Meaning {
 	n := h.vmids[found.VMID]
 	if n != nil && !n.disguised.IsZero() {
-		return Meaning{Verdict: Unproven, Why: fmt.Sprintf(
-			"%s did not make it, and gave it another identity on %s, so it is unclear which guest is meant", h.Client, formatTime(n.disguised))}
+		return unproven("%s did not make it, and gave it another identity on %s, so it is unclear which guest is meant",
+			h.Client, formatTime(n.disguised))
 	}
-	if n == nil || len(n.sightings) == 0 && n.taken.IsZero() {
-		return Meaning{Verdict: Unproven, Unseen: true, Why: fmt.Sprintf("%s has not read this guest through the gateway before", h.Client)}
+	unseen := n == nil || (len(n.sightings) == 0 && n.taken.IsZero())
+	if unseen {
+		return Meaning{Verdict: Unproven, Unseen: true, Why: h.Client + " has not read this guest through the gateway before"}
 	}
 	var m sighting
 	var since []sighting
@@ -64,32 +65,40 @@ func (h *History) Judge(found Guest, now time.Time) Meaning {
 		m, since = n.intendedGuest(now)
 		match = m.guest.Compare(found)
 	}
+	mayBeFound := func(later sighting) bool { return later.guest.Compare(found) >= op.MatchPerhapsSame }
 	switch {
 	case m.made != nil && match == op.MatchSame && !op.CompareGuests(m.guest.identity(), found.identity()).OnlyByMACs():
 		return Meaning{Verdict: Means, Own: m.made, Why: fmt.Sprintf("%s made it itself on %s", h.Client, formatTime(m.made.At))}
 	case !n.taken.IsZero():
-		return Meaning{Verdict: Unproven, Why: fmt.Sprintf(
-			"%s did not make it: it wanted to make a guest there on %s, and this number was taken", h.Client, formatTime(n.taken))}
+		return unproven("%s did not make it: it wanted to make a guest there on %s, and this number was taken",
+			h.Client, formatTime(n.taken))
 	case m.made != nil && match != op.MatchOther:
-		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("%s made a guest there on %s, and nothing proves that it is this one", h.Client, formatTime(m.made.At))}
+		return unproven("%s made a guest there on %s, and nothing proves that it is this one", h.Client, formatTime(m.made.At))
 	case m.made != nil:
-		return Meaning{Verdict: Wrong, Why: fmt.Sprintf("%s made %s there on %s, and this is %s", h.Client, m.guest, formatTime(m.made.At), found)}
+		return wrong("%s made %s there on %s, and this is %s", h.Client, m.guest, formatTime(m.made.At), found)
 	case match == op.MatchSame, match == op.MatchPerhapsSame:
-		return Meaning{Verdict: Means, Shown: m.since, Why: fmt.Sprintf("%s did not make it, and was shown it first on %s", h.Client, formatTime(m.since))}
+		why := fmt.Sprintf("%s did not make it, and was shown it first on %s", h.Client, formatTime(m.since))
+		return Meaning{Verdict: Means, Shown: m.since, Why: why}
 	case m.guest.isPlaceholder():
-		return Meaning{
-			Verdict: Unproven, Why: fmt.Sprintf("%s wanted to make a guest there on %s, and nothing proves that it is this one", h.Client, formatTime(m.since)),
-		}
+		return unproven("%s wanted to make a guest there on %s, and nothing proves that it is this one",
+			h.Client, formatTime(m.since))
 	case match == op.MatchUnknown:
-		return Meaning{Verdict: Unproven, Why: fmt.Sprintf("it is unclear whether %s was shown this one or another", h.Client)}
-	case match != op.MatchOther && slices.ContainsFunc(since, func(later sighting) bool { return later.guest.Compare(found) >= op.MatchPerhapsSame }):
-		return Meaning{Verdict: Unproven, Why: fmt.Sprintf(
-			"%s was first shown %s there: this one has another name, or is another one", h.Client, m.guest)}
+		return unproven("it is unclear whether %s was shown this one or another", h.Client)
+	case match != op.MatchOther && slices.ContainsFunc(since, mayBeFound):
+		return unproven("%s was first shown %s there: this one has another name, or is another one", h.Client, m.guest)
 	}
-	return Meaning{Verdict: Wrong, Why: fmt.Sprintf("%s was shown %s there, and this is %s", h.Client, m.guest, found)}
+	return wrong("%s was shown %s there, and this is %s", h.Client, m.guest, found)
 }
 
-// String is for people.
+func unproven(format string, args ...any) Meaning {
+	return Meaning{Verdict: Unproven, Why: fmt.Sprintf(format, args...)}
+}
+
+func wrong(format string, args ...any) Meaning {
+	return Meaning{Verdict: Wrong, Why: fmt.Sprintf(format, args...)}
+}
+
+// String describes the guest for people.
 func (g Guest) String() string {
 	name := g.Name
 	if name == "" {
@@ -124,8 +133,15 @@ func (h *History) OrdersOn(t op.Target) []*Order {
 // Refuses reports whether the same call was rejected, and still is.
 func (h *History) Refuses(in op.Intent, found *Guest, now time.Time) bool {
 	return slices.ContainsFunc(h.refused, func(r *Refused) bool {
-		return now.Before(r.Until) && r.Nonce == "" && r.Intent.Class == in.Class && r.Intent.Target.Equal(in.Target) &&
-			(r.Guest == nil) == (found == nil) && (found == nil || r.Guest.Compare(*found) == op.MatchSame)
+		inForce := now.Before(r.Until) && r.Nonce == ""
+		sameCall := r.Intent.Class == in.Class && r.Intent.Target.Equal(in.Target)
+		if !inForce || !sameCall {
+			return false
+		}
+		if r.Guest == nil || found == nil {
+			return r.Guest == nil && found == nil
+		}
+		return r.Guest.Compare(*found) == op.MatchSame
 	})
 }
 

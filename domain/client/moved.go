@@ -28,7 +28,7 @@ type Moved struct {
 	VMID int    `json:"vmid"`
 	Node string `json:"node"`
 	UPID string `json:"upid"` // of the host's task, which succeeded
-	// From and To are the storages with their locations. The proof ends if one of them is defined anew.
+	// From and To are the storages with their locations. The proof ends if one of them is redefined.
 	From string `json:"from"`
 	To   string `json:"to"`
 }
@@ -110,7 +110,10 @@ func MovedBetween(ctx context.Context, store eventstore.Store, clock journal.Clo
 		return false, fmt.Errorf("read the moves of guest %d: %w", vmid, err)
 	}
 	return slices.ContainsFunc(all, func(m Moved) bool {
-		return (node == "" || m.Node == node) && (m.From == a && m.To == b || m.From == b && m.To == a)
+		onNode := node == "" || m.Node == node
+		forward := m.From == a && m.To == b
+		backward := m.From == b && m.To == a
+		return onNode && (forward || backward)
 	}), nil
 }
 

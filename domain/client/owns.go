@@ -79,7 +79,8 @@ func (b *Book) ChangeOwns(ctx context.Context, client string, vmid int, madeBy s
 		before := newest.of(client, vmid, madeBy)
 		after := before
 		after.Disks = slices.Clone(before.Disks)
-		if change(&after); reflect.DeepEqual(before, after) {
+		change(&after)
+		if reflect.DeepEqual(before, after) {
 			return nil, nil
 		}
 		after.Header = b.header(client, b.clock.Now())
@@ -88,7 +89,7 @@ func (b *Book) ChangeOwns(ctx context.Context, client string, vmid int, madeBy s
 	return err
 }
 
-// Disown records that disks of a guest may get data from another guest, so that no client may delete them by itself any more.
+// Disown records that disks of a guest may get data from another guest, so that no client may delete them without approval.
 func (b *Book) Disown(ctx context.Context, vmid int, isShared func(volid string) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
 	defer cancel()

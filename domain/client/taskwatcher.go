@@ -48,17 +48,17 @@ type watchedTask struct {
 	existed bool
 	// live: the guest runs before the task has ended.
 	live    bool
-	pollNow chan struct{} // holds one if the task is to be asked for at once
+	pollNow chan struct{} // requests an immediate poll
 	done    chan struct{} // closed when the guest is on record, or was not made
 }
 
-// How often a task is asked for, and for how long: a clone takes hours on a slow storage.
+// The poll interval and timeouts. A clone takes hours on a slow storage.
 const (
 	pollInterval       = 500 * time.Millisecond
 	taskTimeout        = 24 * time.Hour
 	guestRecordTimeout = 5 * time.Minute
-	// sameGuestWindow is for how long after its task was last seen at work a guest is taken for the one
-	// that the task has made. Later another guest may have its number.
+	// sameGuestWindow is how long after its task was last seen running a guest counts as the one that
+	// the task has made. Later, another guest may have its number.
 	sameGuestWindow = 30 * time.Second
 )
 
@@ -74,7 +74,7 @@ func NewTaskWatcher(ctx context.Context, book *Book, host TaskHost, clock journa
 	return m
 }
 
-// Stop ends it. Guests whose tasks still run are not recorded, so people decide about them.
+// Stop stops polling. Guests whose tasks still run are not recorded, so people decide about them.
 func (m *TaskWatcher) Stop() {
 	m.cancel()
 	m.active.Wait()
@@ -89,7 +89,7 @@ type Creation struct {
 // Begun says that the host has started a task that makes a guest for a client.
 func (m *TaskWatcher) Begun(client string, at op.Target, upid string, how Creation) {
 	vmid := at.Guest.VMID
-	m.watch(&watchedTask{client: client, at: at, upid: upid, live: how.Live, record: func(ctx context.Context, seen op.Observed, err error) error {
+	record := func(ctx context.Context, seen op.Observed, err error) error {
 		if err != nil {
 			return err
 		}
@@ -110,7 +110,8 @@ func (m *TaskWatcher) Begun(client string, at op.Target, upid string, how Creati
 				}
 			})
 		})
-	}})
+	}
+	m.watch(&watchedTask{client: client, at: at, upid: upid, live: how.Live, record: record})
 }
 
 func (m *TaskWatcher) watch(g *watchedTask) {
@@ -128,7 +129,8 @@ func (m *TaskWatcher) watch(g *watchedTask) {
 		ctx, cancel := context.WithTimeout(m.serviceCtx, taskTimeout)
 		defer cancel()
 		if err := m.poll(ctx, g); err != nil {
-			m.log.Warn("a guest is not on record as its client's own", "client", g.client, "vmid", g.at.Guest.VMID, "task", g.upid, "err", err)
+			m.log.Warn("a guest is not on record as its client's own",
+				"client", g.client, "vmid", g.at.Guest.VMID, "task", g.upid, "err", err)
 		}
 	})
 }

@@ -103,7 +103,8 @@ func (d *Desk) canStillRun(ctx context.Context, h History) error {
 		return refused(reasonNotOpen, "", "%s", d.keeper.WaitOf(ctx, g).Why)
 	case !g.DayIfApproved(d.cfg.Clock.Now()).Before(h.Order.ExpiresAt):
 		return refused(reasonNotOpen, "",
-			"it is too late: people get time to keep %s after a late approval, and the request expires before that. Request it again", g.Name())
+			"it is too late: people get time to keep %s after a late approval, "+
+				"and the request expires before that. Request it again", g.Name())
 	}
 	return nil
 }
@@ -147,7 +148,10 @@ func (d *Desk) verifyApproval(ctx context.Context, h History, s Signature) (*App
 	if worth.Fault != "" {
 		return nil, refused(string(worth.Fault), "signature", "%s", worth.Why)
 	}
-	return &Approved{Person: worth.Person, Key: s.Key, OffWeb: worth.OffWeb, Signature: s.Signature, Batch: s.Batch, PolicySerial: p.Serial()}, nil
+	return &Approved{
+		Person: worth.Person, Key: s.Key, OffWeb: worth.OffWeb,
+		Signature: s.Signature, Batch: s.Batch, PolicySerial: p.Serial(),
+	}, nil
 }
 
 // notOpen says why a request accepts no signatures.

@@ -34,7 +34,12 @@ func roleWithoutUndo(roles map[string]gate.Role, like string) string {
 	for i := 2; len(roles[name].Holders) > 0; i++ {
 		name = stem + "-now-" + strconv.Itoa(i)
 	}
-	lines := []string{"  " + name + ":", "    holders: " + yamlList(r.Holders), "    quorum: " + strconv.Itoa(r.Quorum), "    max_lifetime: " + r.MaxLifetime}
+	lines := []string{
+		"  " + name + ":",
+		"    holders: " + yamlList(r.Holders),
+		"    quorum: " + strconv.Itoa(r.Quorum),
+		"    max_lifetime: " + r.MaxLifetime,
+	}
 	if r.RequesterCounts {
 		lines = append(lines, "    requester_counts: true")
 	}

@@ -133,7 +133,8 @@ func KeepFirst(obstacles op.Obstacles, t op.Target) op.Obstacles {
 		return obstacles
 	}
 	obstacles = slices.Clone(obstacles)
-	obstacles[i] = op.Obstaclef("set_aside", "the guest is in the recycle bin: keep it first (writ keep --%s %d)", t.Guest.Type, t.Guest.VMID)
+	obstacles[i] = op.Obstaclef("set_aside", "the guest is in the recycle bin: keep it first (writ keep --%s %d)",
+		t.Guest.Type, t.Guest.VMID)
 	return obstacles
 }
 

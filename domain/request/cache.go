@@ -63,14 +63,20 @@ func (d *Desk) updateCache(h History) {
 	}
 	if entry.events == 0 { // it was reserved before the request was made
 		made := newCacheEntry(h)
-		entry.waits, entry.inBin, entry.hasWait, entry.owner = made.waits, made.inBin, made.hasWait, made.owner
+		entry.waits = made.waits
+		entry.inBin = made.inBin
+		entry.hasWait = made.hasWait
+		entry.owner = made.owner
 	}
 	entry.events = h.events()
 	if entry.submitAt.IsZero() {
 		entry.submitAt = h.Order.NotBefore
 	}
-	entry.expiresAt, entry.ended, entry.hasApprovals = h.Order.ExpiresAt, h.State != StateOpen, len(h.Approvals) > 0
-	if entry.tooFewUnder = 0; entry.ended {
+	entry.expiresAt = h.Order.ExpiresAt
+	entry.ended = h.State != StateOpen
+	entry.hasApprovals = len(h.Approvals) > 0
+	entry.tooFewUnder = 0
+	if entry.ended {
 		entry.problem = ""
 	}
 }
@@ -81,7 +87,9 @@ func (d *Desk) cacheIfMissing(h History) {
 	term := d.cfg.Engine.Leadership()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if n := h.Made.Nonce; h.State == StateOpen && d.cache != nil && d.cache[n] == nil && term.Leads && term.Epoch == d.epoch {
+	n := h.Made.Nonce
+	cacheIsCurrent := d.cache != nil && term.Leads && term.Epoch == d.epoch
+	if cacheIsCurrent && h.State == StateOpen && d.cache[n] == nil {
 		d.cache[n] = newCacheEntry(h)
 	}
 }

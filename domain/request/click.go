@@ -12,7 +12,8 @@ type Click struct {
 // String returns the start of the reason. The person's address and further sentences may follow.
 func (c Click) String() string { return c.Person + " clicked " + c.Button + " in Proxmox VE" }
 
-var clickForm = regexp.MustCompile(`^(\S+) clicked ([A-Za-z ]{1,24}) in Proxmox VE(?:, from [0-9a-f.:]+(?: via [0-9a-f.:]+)?)?(?:\. (.+))?$`)
+var clickForm = regexp.MustCompile(`^(\S+) clicked ([A-Za-z ]{1,24}) in Proxmox VE` +
+	`(?:, from [0-9a-f.:]+(?: via [0-9a-f.:]+)?)?(?:\. (.+))?$`)
 
 // DecodeClick returns the click in a reason, and the sentences after it. Any requester can write such a reason, so check who
 // made the request before you believe it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,7 +42,7 @@ type Lister interface {
 	Open(ctx context.Context) ([]op.Nonce, error)
 }
 
-// Config is what a desk needs. The limits are optional, and so is what says so.
+// Config is what a desk needs. Only the limits and the members that say so are optional.
 type Config struct {
 	Identity journal.Identity
 	Store    eventstore.Store
@@ -111,12 +112,16 @@ const (
 
 // NewDesk returns a desk.
 func NewDesk(cfg Config) (*Desk, error) {
-	if cfg.Store == nil || cfg.Policies == nil || cfg.Engine == nil || cfg.Host == nil || cfg.Requests == nil || cfg.OnGuest == nil ||
-		cfg.Guests == nil || cfg.Clock == nil || cfg.Draw == nil || cfg.Room == nil || cfg.Frozen == nil {
+	required := []bool{
+		cfg.Store != nil, cfg.Policies != nil, cfg.Engine != nil, cfg.Host != nil, cfg.Requests != nil, cfg.OnGuest != nil,
+		cfg.Guests != nil, cfg.Clock != nil, cfg.Draw != nil, cfg.Room != nil, cfg.Frozen != nil,
+	}
+	if slices.Contains(required, false) {
 		return nil, errors.New("request: store, policies, engine, host, requests, ops, guests, clock, draw, room and frozen are required")
 	}
 	if cfg.PerCaller < 0 || cfg.InAll < 0 || cfg.WaitingPerCaller < 0 {
-		return nil, fmt.Errorf("request: limits of %d and %d for each caller and %d in all must not be negative", cfg.PerCaller, cfg.WaitingPerCaller, cfg.InAll)
+		return nil, fmt.Errorf("request: limits of %d and %d for each caller and %d in all must not be negative",
+			cfg.PerCaller, cfg.WaitingPerCaller, cfg.InAll)
 	}
 	if cfg.PerCaller == 0 {
 		cfg.PerCaller = 100
@@ -128,7 +133,10 @@ func NewDesk(cfg Config) (*Desk, error) {
 		cfg.WaitingPerCaller = 1000
 	}
 	d := &Desk{
-		cfg: cfg, hostSlots: make(chan struct{}, maxHostReads), initLock: make(chan struct{}, 1), callerSlots: make(map[string]chan struct{}),
+		cfg:           cfg,
+		hostSlots:     make(chan struct{}, maxHostReads),
+		initLock:      make(chan struct{}, 1),
+		callerSlots:   make(map[string]chan struct{}),
 		obstacleCache: make(map[op.Nonce]cachedObstacles),
 		batches:       make(map[op.Digest]time.Time),
 	}
@@ -155,7 +163,8 @@ func (d *Desk) opsSince(ctx context.Context, h History) ([]op.Nonce, error) {
 func (d *Desk) leaderEpoch() (uint64, error) {
 	s := d.cfg.Engine.Leadership()
 	if !s.Leads {
-		return 0, unavailable("this instance is not the leader (%s), so it accepts no requests or signatures; nothing was done", s.WhoLeads())
+		return 0, unavailable("this instance is not the leader (%s), so it accepts no requests or signatures; "+
+			"nothing was done", s.WhoLeads())
 	}
 	return s.Epoch, nil
 }

@@ -41,7 +41,8 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	if spec.SetAside != "" && (spec.SetAside != w.setAside || !w.marked) {
 		return w, refused(reasonNotNow, "set_aside", "%s has left the recycle bin meanwhile: see writ bin ls", in.Target)
 	}
-	if w.atOnce = !waits && w.marked; !waits && !w.atOnce {
+	w.atOnce = !waits && w.marked
+	if !waits && !w.atOnce {
 		return draftWait{}, nil
 	}
 	if err := d.mayReplace(ctx, by, g, w.atOnce); err != nil {
@@ -56,11 +57,13 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	case undo == 0 && !w.atOnce:
 		return w, nil
 	case !d.cfg.Bin:
-		return w, refused(reasonNoExecutor, "", "the policy puts this guest into the recycle bin (undo), which needs a service user (host.proxmox.user)")
+		return w, refused(reasonNoExecutor, "",
+			"the policy puts this guest into the recycle bin (undo), which needs a service user (host.proxmox.user)")
 	case w.atOnce:
 		return w, nil
 	case spec.Strict:
-		return w, refused(reasonMalformed, "strict", "the guest's configuration changes when it is put into the recycle bin: leave this out")
+		return w, refused(reasonMalformed, "strict",
+			"the guest's configuration changes when it is put into the recycle bin: leave this out")
 	}
 	if err := d.fitsBin(ctx, spec, seen, w.marked, terms.Backup); err != nil {
 		return w, err
@@ -73,7 +76,8 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 	} else if !w.marked && (by.Agent || repeatsRemoval) {
 		undo += firstApprovalTimeout // so that its document doesn't expire too early
 	}
-	if w.wait = max(spec.In, undo); w.setAside == "" {
+	w.wait = max(spec.In, undo)
+	if w.setAside == "" {
 		w.setAside = op.NonceOf(d.cfg.Draw())
 	}
 	return w, nil
@@ -84,7 +88,8 @@ func (d *Desk) draftWait(ctx context.Context, by Caller, spec Spec, in op.Intent
 func (d *Desk) mayReplace(ctx context.Context, by Caller, g bin.Guest, atOnce bool) error {
 	switch {
 	case g.State == bin.StateDestroying:
-		return refused(reasonNotNow, "", "the operation of request %s is running on %s: wait until it has ended", g.Request.Short(), g.Name())
+		return refused(reasonNotNow, "", "the operation of request %s is running on %s: wait until it has ended",
+			g.Request.Short(), g.Name())
 	case g.State == bin.StateLeaving:
 		return refused(reasonNotNow, "", "%s was kept, and is still leaving the recycle bin: see writ bin ls", g.Name())
 	case !g.State.Active() || g.State == bin.StateStranded || atOnce:
@@ -92,7 +97,8 @@ func (d *Desk) mayReplace(ctx context.Context, by Caller, g bin.Guest, atOnce bo
 	}
 	h, err := d.load(ctx, g.Request)
 	if err == nil && !by.mayWithdraw(h) {
-		return refused(reasonNotNow, "", "another request for %s is open: only its requester, or a caller with the scope void, can replace it", g.Name())
+		return refused(reasonNotNow, "",
+			"another request for %s is open: only its requester, or a caller with the scope void, can replace it", g.Name())
 	}
 	return err
 }
@@ -108,10 +114,12 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 		if err != nil {
 			return refusedOrUnavailable(err)
 		}
-		if seen.Config.Pending = fresh.Config.Pending; spec.after != "" {
+		seen.Config.Pending = fresh.Config.Pending
+		if spec.after != "" {
 			seen.Status = "stopped" // it will be, or never be put into the recycle bin
 		}
-		if why = host.QuickObstacles(in, seen); seen.Status == "running" {
+		why = host.QuickObstacles(in, seen)
+		if seen.Status == "running" {
 			why[len(why)-1].Text += ". With --shut-down, writ shuts it down first"
 		}
 	}
@@ -130,10 +138,12 @@ func (d *Desk) fitsBin(ctx context.Context, spec Spec, seen op.Observed, marked 
 // expect returns what the document for a guest in the recycle bin expects. The marks change the configuration, so the digest of
 // a container can't identify it. The mark in its notes does.
 func (w draftWait) expect(x signedop.Expect, seen op.Observed) signedop.Expect {
-	if seen.Type == op.LXC && x.WritID == "" && !w.marked && !seen.Config.NotesFull {
+	getsNote := !w.marked && !seen.Config.NotesFull
+	if seen.Type == op.LXC && x.WritID == "" && getsNote {
 		x.WritID = string(w.setAside)
 	}
-	if x.Digest = ""; w.atOnce {
+	x.Digest = ""
+	if w.atOnce {
 		x.Digest = seen.Digest
 	}
 	return x

@@ -106,7 +106,8 @@ func (d *Desk) endIfDue(ctx context.Context, epoch uint64, n op.Nonce) (History,
 	var end Event
 	var listed bool // its guest is still in the recycle bin
 	h, err := d.update(ctx, n, func(h History) (_ Event, err error) {
-		if end = nil; h.State != StateOpen {
+		end = nil
+		if h.State != StateOpen {
 			return nil, nil
 		}
 		if o, end, err = d.voidIfRuledOut(ctx, epoch, h); err != nil {
@@ -149,7 +150,8 @@ func (d *Desk) voidIfRuledOut(ctx context.Context, epoch uint64, h History) (op.
 			return o, end, nil
 		}
 		if d.predatesRestore(h) {
-			if err := d.void(ctx, n, byRestore, "writ was restored from a backup, which voids all earlier requests; make a new one"); err != nil {
+			const why = "writ was restored from a backup, which voids all earlier requests; make a new one"
+			if err := d.void(ctx, n, byRestore, why); err != nil {
 				return o, nil, err
 			}
 			continue
@@ -263,9 +265,15 @@ func (d *Desk) runOp(ctx context.Context, h History) (job.Answer, error) {
 		Intent: h.Order.Intent(), Envelope: raw, SubmittedBy: h.Approvals[len(h.Approvals)-1].HandedInBy, BatchBegan: batchBegan(ctx, h),
 	})
 	if a.Outcome == job.RefusedByGate && !isTemporary(a.Reason) {
-		err = d.void(ctx, h.Made.Nonce, byGate, fmt.Sprintf("enough people had signed, but the gate refuses it (%s): %s", a.Reason, a.Detail))
+		err = d.voidRefused(ctx, h.Made.Nonce, a)
 	}
 	return a, err
+}
+
+// voidRefused voids the nonce of an approved request that the gate has refused for good.
+func (d *Desk) voidRefused(ctx context.Context, n op.Nonce, a job.Answer) error {
+	why := fmt.Sprintf("enough people had signed, but the gate refuses it (%s): %s", a.Reason, a.Detail)
+	return d.void(ctx, n, byGate, why)
 }
 
 // Again submits the writ of a request once more, after its op has failed without an effect. A valid writ may be
@@ -303,7 +311,8 @@ func (d *Desk) Again(ctx context.Context, by Caller, n op.Nonce) error {
 // isTemporary reports whether more signatures, or time, can change a refusal.
 func isTemporary(r gate.Reason) bool {
 	switch r { //nolint:exhaustive // the others are final
-	case gate.QuorumNotMet, gate.KeyRevoked, gate.KeyExpired, gate.UnknownKey, gate.BadSignature, gate.NotYetValid, gate.Expired, gate.TooEarly:
+	case gate.QuorumNotMet, gate.KeyRevoked, gate.KeyExpired, gate.UnknownKey, gate.BadSignature,
+		gate.NotYetValid, gate.Expired, gate.TooEarly:
 		return true
 	}
 	return false

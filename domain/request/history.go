@@ -97,6 +97,8 @@ func (h History) begin(e *Made) (History, error) {
 	}
 	doc := u.UnverifiedDocument()
 	digest, planErr := e.Plan.Digest()
+	// A document for the recycle bin expects no plan.
+	expectsOtherPlan := doc.SetAside == "" && doc.Expect.Plan != digest.String()
 	switch {
 	case u.Digest() != e.DocumentSHA256:
 		return h, errors.New("document_sha256 is not the digest of the document")
@@ -104,10 +106,12 @@ func (h History) begin(e *Made) (History, error) {
 		return h, fmt.Errorf("the document is of nonce %s, the request of %s", doc.Nonce.Short(), e.Nonce.Short())
 	case doc.RequestedBy != e.RequestedBy:
 		return h, fmt.Errorf("the document was requested by %q, the request by %q", doc.RequestedBy, e.RequestedBy)
-	case planErr != nil || doc.SetAside == "" && doc.Expect.Plan != digest.String():
+	case planErr != nil || expectsOtherPlan:
 		return h, errors.New("the document expects another plan")
 	}
-	h.State, h.Made, h.Order = StateOpen, e, doc
+	h.State = StateOpen
+	h.Made = e
+	h.Order = doc
 	return h, nil
 }
 

@@ -50,7 +50,7 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 		return unavailable("%s", a.Detail)
 	case job.RefusedByGate:
 		if !isTemporary(a.Reason) {
-			if err := d.void(ctx, n, byGate, fmt.Sprintf("enough people had signed, but the gate refuses it (%s): %s", a.Reason, a.Detail)); err != nil {
+			if err := d.voidRefused(ctx, n, a); err != nil {
 				return err
 			}
 		}
@@ -65,7 +65,8 @@ func (d *Desk) RunCall(ctx context.Context, n op.Nonce, in op.Intent, as host.Ca
 func (d *Desk) CheckFences(ctx context.Context, vmid int) error {
 	until, err := d.keeper.FencedUntil(ctx, vmid, &op.Op{})
 	if err == nil && d.cfg.Clock.Now().Before(until) {
-		return unavailable("the guest stays protected until %s, as a lost request may still arrive: try again after that", until.UTC().Format(time.RFC3339))
+		return unavailable("the guest stays protected until %s, as a lost request may still arrive: try again after that",
+			until.UTC().Format(time.RFC3339))
 	}
 	return err
 }

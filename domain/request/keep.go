@@ -73,7 +73,8 @@ func (d *Desk) Void(ctx context.Context, n op.Nonce, by, reason string) job.Answ
 	case final:
 		return job.Answer{Outcome: job.Conflict, Nonce: n, State: a.State, Detail: "it can't run, but its guest isn't kept: " + err.Error()}
 	}
-	return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: "it can't run, but its guest isn't kept yet: " + err.Error()}
+	detail := "it can't run, but its guest isn't kept yet: " + err.Error()
+	return job.Answer{Outcome: job.Unavailable, Nonce: n, State: a.State, Detail: detail}
 }
 
 // keepAfterVoid keeps the guest of a request whose nonce a caller has voided.
@@ -218,7 +219,8 @@ func (h History) endsWait(draft *Drafted, g bin.Guest) (bool, error) {
 		return true, nil // it is from an earlier wait, and no newer one can be harmed
 	case g.State.Active():
 		// This may be a late repetition, which must not end the newer wait.
-		return false, refused(reasonNotOpen, "", "this request has ended, but %s waits again, for request %s: to keep it, withdraw that one, or run writ keep",
+		return false, refused(reasonNotOpen, "", "this request has ended, but %s waits again, for request %s: "+
+			"to keep it, withdraw that one, or run writ keep",
 			g.Name(), g.Request.Short())
 	}
 	return false, nil

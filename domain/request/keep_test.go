@@ -237,7 +237,7 @@ func TestKeepOfAGuestThatAnotherOrderHasDestroyedFails(t *testing.T) {
 	}
 }
 
-// writ has kept the guest by itself, because it was started.
+// writ has kept the guest automatically, because it was started.
 func TestWithdrawalAfterTheWaitHasEnded(t *testing.T) {
 	for name, withdraw := range map[string]func(*world, op.Nonce) bool{
 		"withdrawn": func(w *world, n op.Nonce) bool {

@@ -40,9 +40,7 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 		return Request{}, err
 	}
 	// The view that lists the open requests may still be rebuilding.
-	counting, enough := context.WithTimeout(ctx, listTimeout)
-	err = d.initTerm(counting, epoch)
-	if enough(); err != nil {
+	if err := d.initTermBriefly(ctx, epoch); err != nil {
 		return Request{}, err
 	}
 	n := spec.Nonce
@@ -78,7 +76,7 @@ func (d *Desk) Make(ctx context.Context, by Caller, spec Spec) (Request, error) 
 		return Request{}, err
 	}
 	// The shutdown comes second. Without it, the other op can't run and is withdrawn; on its own, it would stop a guest that
-	// nobody removes.
+	// is never removed.
 	if stop != nil && h.Order.After != stop.Nonce { // another call with this nonce was faster, and has its own shutdown
 		d.releaseQuota(stop.Nonce)
 	} else if stop != nil {
@@ -151,7 +149,8 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 	if err != nil {
 		return nil, false, err
 	}
-	if doc.After = spec.after; spec.after != "" {
+	doc.After = spec.after
+	if spec.after != "" {
 		plan.Obstacles = plan.Obstacles.Without(op.FieldStatus)
 	}
 	if doc.SetAside != "" {
@@ -182,11 +181,12 @@ func (d *Desk) buildRequest(ctx context.Context, epoch uint64, n op.Nonce, by Ca
 			return nil, false, unavailable("can't confirm the time: %v; nothing was asked for", err)
 		}
 	}
+	alreadyStopped := doc.Expect.Status == "stopped" && doc.Intent().About().Requires(class.Running)
 	return &Made{
 		Header: head, AskedBy: by.Name, RequestedBy: by.Requester(),
 		Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: p.Serial(),
 		ByAgent: by.Agent, Call: spec.Call, draft: drafted,
-	}, doc.Expect.Status == "stopped" && doc.Intent().About().Requires(class.Running), nil
+	}, alreadyStopped, nil
 }
 
 // draft reads the target, and writes the document.
@@ -239,8 +239,8 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 		return none(refused(string(no.Reason), "", "%s", cmp.Or(d.howToDestroyAtOnce(p, in, facts, by, spec), no.Detail)))
 	}
 	if spec.ValidFor > terms.MaxLifetime {
-		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s", text.FormatDuration(spec.ValidFor), terms.Role,
-			text.FormatDuration(terms.MaxLifetime)))
+		return none(refused(reasonLifetime, "valid_for", "%s, and role %s allows at most %s",
+			text.FormatDuration(spec.ValidFor), terms.Role, text.FormatDuration(terms.MaxLifetime)))
 	}
 	seen, err := ReadTarget(ctx, d.cfg.Host, in)
 	if err != nil {
@@ -251,9 +251,12 @@ func (d *Desk) draft(ctx context.Context, p *gate.Policy, n op.Nonce, by Caller,
 			return none(refused(reasonOther, "target", "%s", other))
 		}
 	}
-	if force := in.Params.Force; force != nil && *force && spec.In > 0 && spec.after == "" && seen.Status == "running" {
+	forced := in.Params.Force != nil && *in.Params.Force
+	waitsWhileRunning := spec.In > 0 && spec.after == "" && seen.Status == "running"
+	if forced && waitsWhileRunning {
 		// The desk would see it running, assume that people have started it again, and withdraw the request.
-		return none(refused(reasonNotNow, "", "a running container can't wait to be destroyed with force: stop it first, or add --shut-down"))
+		return none(refused(reasonNotNow, "",
+			"a running container can't wait to be destroyed with force: stop it first, or add --shut-down"))
 	}
 	in.Target.Node = seen.Node
 	var inBin bin.Terms
@@ -320,7 +323,8 @@ func fitPlan(p op.Plan) (op.Plan, error) {
 	p.Unknown = append(slices.Clone(p.Unknown), op.PlanGap{})
 	for size() > maxPlanBytes {
 		if len(p.Remains) == 0 {
-			return p, refused(reasonTooLarge, "", "the list of what would be lost is too long for a request: sign the order on your own (writ sign --plan)")
+			return p, refused(reasonTooLarge, "",
+				"the list of what would be lost is too long for a request: sign the order on your own (writ sign --plan)")
 		}
 		p.Remains = p.Remains[:len(p.Remains)/2]
 		p.Unknown[len(p.Unknown)-1] = op.PlanGap{

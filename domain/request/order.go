@@ -31,7 +31,8 @@ func (r Request) HasLapsed() bool {
 	endedByService := r.State == StateWithdrawn && r.EndedBy == ""
 	neverWaited := r.SetAside != "" && r.Since.IsZero() && r.Wait == nil
 	unanswered := len(r.Approvals) == 0 && r.EndedAt.Sub(r.MadeAt) >= firstApprovalTimeout
-	return r.State == StateExpired || (endedByService && neverWaited && unanswered)
+	lackedFirstApproval := endedByService && neverWaited && unanswered
+	return r.State == StateExpired || lackedFirstApproval
 }
 
 // inBin reports whether the request is for a guest in the recycle bin.
@@ -239,9 +240,17 @@ func (h History) asOrder(draft *Drafted) bin.Order {
 	if o.Identity.Type == "" {
 		o.Identity = bin.IdentityIn(doc) // which lacks the addresses of a virtual machine
 	}
-	o.Document, o.Class, o.Target, o.Disks = h.Made.DocumentSHA256, doc.Class, doc.Target, bin.DisksOf(doc, h.Made.Plan)
-	o.AskedBy, o.MadeAt, o.NotBefore, o.ExpiresAt = h.Made.AskedBy, h.Made.At, doc.NotBefore, doc.ExpiresAt
-	o.SetAside, o.AtOnce, o.Running = doc.SetAside, doc.AtOnce, h.wasRunning()
+	o.Document = h.Made.DocumentSHA256
+	o.Class = doc.Class
+	o.Target = doc.Target
+	o.Disks = bin.DisksOf(doc, h.Made.Plan)
+	o.AskedBy = h.Made.AskedBy
+	o.MadeAt = h.Made.At
+	o.NotBefore = doc.NotBefore
+	o.ExpiresAt = doc.ExpiresAt
+	o.SetAside = doc.SetAside
+	o.AtOnce = doc.AtOnce
+	o.Running = h.wasRunning()
 	return o
 }
 

@@ -20,9 +20,10 @@ func (d *Desk) reserveQuota(n op.Nonce, by Caller, waits bool, now time.Time) er
 		entry.reservations++
 		return nil
 	}
-	mine, all, open := 0, 0, 0
+	var mine, all, open int
 	for n, entry := range d.cache {
-		if entry.caller == by.Name && !entry.ended && !(entry.inBin && entry.hasApprovals) { // people have read those
+		reviewed := entry.inBin && entry.hasApprovals // people have read it
+		if entry.caller == by.Name && !entry.ended && !reviewed {
 			open++
 		}
 		if entry.ended && !now.Before(entry.countsUntil) {
@@ -34,20 +35,28 @@ func (d *Desk) reserveQuota(n op.Nonce, by Caller, waits bool, now time.Time) er
 			}
 		}
 	}
-	most, key, what := d.cfg.PerCaller, "open_requests_per_caller", "requests"
+	most := d.cfg.PerCaller
+	key := "open_requests_per_caller"
+	what := "requests"
 	if waits {
-		most, key, what = d.cfg.WaitingPerCaller, "waiting_requests_per_caller", "requests for a later day"
+		most = d.cfg.WaitingPerCaller
+		key = "waiting_requests_per_caller"
+		what = "requests for a later day"
 	}
 	const how = "withdraw some, or let them end: a place is free an hour after its request was made, if that has ended"
 	switch {
 	case by.Agent && open >= MaxOpenOfAgent:
-		return refused(reasonTooMany, "", "%s has %d open requests, and an agent may have no more: withdraw one, or wait for people to decide", by.Name, open)
+		return refused(reasonTooMany, "",
+			"%s has %d open requests, and an agent may have no more: withdraw one, or wait for people to decide", by.Name, open)
 	case mine >= most:
 		return refused(reasonTooMany, "", "%s has %d %s, no more are allowed (limits.%s): %s", by.Name, mine, what, key, how)
 	case all >= d.cfg.InAll:
 		return refused(reasonTooMany, "", "there are %d %s, no more are allowed (limits.open_requests): %s", all, what, how)
 	}
-	d.cache[n] = &cacheEntry{caller: by.Name, reservations: 1, countsUntil: now.Add(minQuotaTime), waits: waits, expiresAt: now.Add(minQuotaTime)}
+	d.cache[n] = &cacheEntry{
+		caller: by.Name, reservations: 1, waits: waits,
+		countsUntil: now.Add(minQuotaTime), expiresAt: now.Add(minQuotaTime),
+	}
 	return nil
 }
 
@@ -59,7 +68,8 @@ func (d *Desk) releaseQuota(n op.Nonce) {
 	if entry == nil || entry.events > 0 {
 		return
 	}
-	if entry.reservations--; entry.reservations <= 0 {
+	entry.reservations--
+	if entry.reservations <= 0 {
 		delete(d.cache, n)
 	}
 }

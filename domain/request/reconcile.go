@@ -88,13 +88,19 @@ func (d *Desk) takeDueRequests(serial uint64) []op.Nonce {
 // mayBeReady reports whether the op may have to be submitted now, under the policy with a serial.
 func (entry *cacheEntry) mayBeReady(serial uint64, now time.Time) bool {
 	inTime := now.Before(entry.expiresAt) && !now.Before(entry.submitAt)
-	return inTime && entry.hasApprovals && !entry.hasWait && (entry.tooFewUnder == 0 || entry.tooFewUnder != serial)
+	knownTooFew := entry.tooFewUnder != 0 && entry.tooFewUnder == serial
+	mayBeApproved := entry.hasApprovals && !knownTooFew
+	return inTime && mayBeApproved && !entry.hasWait
 }
 
 // needsRecheck reports whether the request's regular check is due.
 func (entry *cacheEntry) needsRecheck(now time.Time) bool {
 	age := now.Sub(entry.checkedAt)
-	return entry.events > 0 && age >= recheckEvery && (!entry.isGuestOrder || age >= recheckWaitingEvery)
+	interval := recheckEvery
+	if entry.isGuestOrder {
+		interval = recheckWaitingEvery
+	}
+	return entry.events > 0 && age >= interval
 }
 
 func (d *Desk) reconcileRequest(ctx context.Context, epoch uint64, n op.Nonce) error {

@@ -13,7 +13,7 @@ const (
 	reasonTooLarge     = "too-large"         // for the record
 	reasonNotThere     = refusal.NotFound    // the target
 	reasonOther        = "another-target"    // not the target that is meant
-	reasonNoIdentity   = "no-identity"       // the target can't be told from another one
+	reasonNoIdentity   = "no-identity"       // the target has no unique identity
 	reasonNoExecutor   = "no-executor"       // no executor for the class
 	reasonPlan         = "plan-incomplete"   // some of what would be lost is unknown
 	reasonNotNow       = "not-now"           // the guest must be changed first

@@ -52,7 +52,9 @@ type Caller struct {
 
 // owns reports whether a request is the caller's own, or was made in its name.
 func (c Caller) owns(h History) bool {
-	return h.Made.AskedBy == c.Name || h.Made.RequestedBy == c.Name && !c.Agent
+	madeIt := h.Made.AskedBy == c.Name
+	inItsName := h.Made.RequestedBy == c.Name && !c.Agent
+	return madeIt || inItsName
 }
 
 // mayWithdraw reports whether a caller may end a request.
@@ -64,7 +66,8 @@ func (c Caller) checkWithdraw(h History) error {
 	case !may && !c.ReadsAll:
 		return ErrNotFound
 	case !may:
-		return refused(reasonScopeMissing, "", "%s has asked for it: withdrawing it takes their token, or one with the scope void", h.Made.AskedBy)
+		return refused(reasonScopeMissing, "",
+			"%s has asked for it: withdrawing it takes their token, or one with the scope void", h.Made.AskedBy)
 	}
 	return nil
 }
@@ -122,7 +125,7 @@ type Approval struct {
 	Key    string
 	OffWeb bool
 	At     time.Time
-	By     string // the caller that handed it in
+	By     string // the caller that submitted it
 }
 
 // A Request is a request's present state.

@@ -130,7 +130,8 @@ func (d *Desk) reload(ctx context.Context, n op.Nonce) (Request, error) {
 func (d *Desk) show(ctx context.Context, h History) Request {
 	var g bin.Guest
 	// Without its guest's record, people can still read the request.
-	if owner := h.Order.Target.Owner(); h.hasWait() {
+	owner := h.Order.Target.Owner()
+	if h.hasWait() {
 		g, _ = d.keeper.Load(ctx, bin.StreamOf(h.Order.Target))
 	} else if owner != 0 && h.State == StateOpen {
 		g, _ = d.keeper.Load(ctx, bin.GuestStream(owner))
@@ -155,7 +156,8 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 		r.Plan.Obstacles = KeepFirst(r.Plan.Obstacles, h.Order.Target)
 	}
 	if g.Request != r.Nonce {
-		if r.State == StateOpen && h.inBin() && !r.AtOnce && len(h.Approvals) == 0 {
+		awaitsFirstApproval := h.inBin() && !r.AtOnce && len(h.Approvals) == 0
+		if r.State == StateOpen && awaitsFirstApproval {
 			if ends := r.MadeAt.Add(firstApprovalTimeout); ends.Before(r.ExpiresAt) {
 				r.ExpiresAt = ends
 			}
@@ -165,15 +167,18 @@ func (d *Desk) showWith(ctx context.Context, h History, g bin.Guest) Request {
 		}
 		return r
 	}
-	r.Wait, r.Replaces, r.RunsAt = d.keeper.WaitOf(ctx, g), g.Replaces(), g.Day
+	r.Wait = d.keeper.WaitOf(ctx, g)
+	r.Replaces = g.Replaces()
+	r.RunsAt = g.Day
 	if r.Missing != "" {
 		r.RunsAt = g.DayIfApproved(d.cfg.Clock.Now())
 	}
 	r.NoBackup = d.keeper.LacksBackup(g)
+	approved := r.State == StateOpen && r.Missing == ""
 	switch {
 	case r.Wait.Why != "" && (r.State == StateOpen || g.State != bin.StateGone):
 		r.Why = r.Wait.Why
-	case r.State == StateOpen && r.Missing == "" && r.Why == "" && g.State == bin.StateWaiting:
+	case approved && r.Why == "" && g.State == bin.StateWaiting:
 		r.Why = runsOnItsDay
 	}
 	return r
@@ -204,8 +209,10 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 		}
 	}
 	r := Request{
-		Nonce: h.Made.Nonce, State: h.State, RequestedBy: h.Made.RequestedBy, AskedBy: h.Made.AskedBy, ByAgent: h.Made.ByAgent, MadeAt: h.Made.At,
-		After: h.Order.After, SetAside: h.Order.SetAside, AtOnce: h.Order.AtOnce, NotBefore: h.Order.NotBefore, ExpiresAt: h.Order.ExpiresAt,
+		Nonce: h.Made.Nonce, State: h.State,
+		RequestedBy: h.Made.RequestedBy, AskedBy: h.Made.AskedBy, ByAgent: h.Made.ByAgent, MadeAt: h.Made.At,
+		After: h.Order.After, SetAside: h.Order.SetAside, AtOnce: h.Order.AtOnce,
+		NotBefore: h.Order.NotBefore, ExpiresAt: h.Order.ExpiresAt,
 		Document: slices.Clone(h.Made.Document), Plan: h.Made.Plan,
 	}
 	if h.inBin() {
@@ -236,7 +243,9 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 	}
 	switch e := h.End.(type) {
 	case nil:
-		r.Missing, r.MaySign, r.Why = count.Missing, count.MaySign, why
+		r.Missing = count.Missing
+		r.MaySign = count.MaySign
+		r.Why = why
 		if count.Enough && why == "" && at.Before(r.NotBefore) {
 			r.Why = runsOnItsDay
 		}
@@ -248,7 +257,8 @@ func (d *Desk) showRequest(ctx context.Context, h History) Request {
 	case *Withdrawn:
 		r.EndedBy, r.Why = e.By, e.Reason
 	case *Expired:
-		if r.Why = "its document expired before enough people had signed"; count.Enough {
+		r.Why = "its document expired before enough people had signed"
+		if count.Enough {
 			r.Why = "enough people had signed, but its document expired before it could run"
 		}
 	}

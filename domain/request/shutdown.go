@@ -75,7 +75,8 @@ func (d *Desk) whyShutdownFailed(ctx context.Context, h History) (why string, un
 	case stop.State == op.StateVoided:
 		why = "the guest's shutdown was withdrawn: " + stop.Voided.Reason
 	case stop.State == op.StateFailed || stop.State == op.StateFailedClean:
-		why = fmt.Sprintf("the guest's shutdown has failed: %s; if it ignores shutdowns, request this again with force_stop", stop.Failed.Message)
+		why = fmt.Sprintf("the guest's shutdown has failed: %s; "+
+			"if it ignores shutdowns, request this again with force_stop", stop.Failed.Message)
 	case stop.State == op.StateSucceeded:
 		why = fmt.Sprintf("%s %s did not stop this guest", stop.Started.Class, h.Order.After.Short())
 	case stop.State != op.Absent:

@@ -24,11 +24,13 @@ func ReadTarget(ctx context.Context, at TargetReader, in op.Intent) (op.Observed
 	case err != nil:
 		return op.Observed{}, err
 	case !seen.Found && in.Target.Guest != nil:
-		return op.Observed{}, refused(reasonNotThere, "", "%s %d: the guest went away while it was read", in.Target.Guest.Type, in.Target.Guest.VMID)
+		return op.Observed{}, refused(reasonNotThere, "", "%s %d: the guest went away while it was read",
+			in.Target.Guest.Type, in.Target.Guest.VMID)
 	case !seen.Found:
 		return op.Observed{}, refused(reasonNotThere, "", "the host has no %s", in.Target)
 	case in.Params.Snapshot != "" && seen.Snapshot == nil:
-		return op.Observed{}, refused(reasonNotThere, "params.snapshot", "%s: %s %d has no such snapshot", in.Params.Snapshot, seen.Type, seen.VMID)
+		return op.Observed{}, refused(reasonNotThere, "params.snapshot", "%s: %s %d has no such snapshot",
+			in.Params.Snapshot, seen.Type, seen.VMID)
 	case in.Params.Archive != "" && seen.Archive == nil:
 		return op.Observed{}, refused(reasonNotThere, "params.archive", "%s: node %s has no such backup", in.Params.Archive, seen.Node)
 	}
@@ -58,7 +60,8 @@ func findNode(ctx context.Context, host Host, g op.Guest, named string) (string,
 		return "", refused(reasonNotThere, "target.guest.type",
 			"guest %d is of type %s, not %s: request that if it is the one you mean", g.VMID, found.Guest.Type, g.Type)
 	case named != "" && named != found.Node:
-		return "", refused(reasonNotThere, "target.node", "the guest is on %s, not on %.64q: leave the node out, or look again", found.Node, named)
+		return "", refused(reasonNotThere, "target.node",
+			"the guest is on %s, not on %.64q: leave the node out, or look again", found.Node, named)
 	}
 	return found.Node, nil
 }

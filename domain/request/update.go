@@ -19,12 +19,14 @@ func (d *Desk) journal(n op.Nonce) *journal.Journal[History] {
 func (d *Desk) update(ctx context.Context, n op.Nonce, decide func(History) (Event, error)) (History, error) {
 	var refused error
 	h, err := d.journal(n).Update(ctx, func(h History) (journal.Event, error) {
-		if refused = nil; h.State == "" {
+		refused = nil
+		if h.State == "" {
 			refused = ErrNotFound
 			return nil, refused
 		}
 		e, err := decide(h)
-		if refused = err; e == nil || err != nil {
+		refused = err
+		if e == nil || err != nil {
 			return nil, err
 		}
 		return e, nil
@@ -59,12 +61,20 @@ type positionTracker struct {
 	newest *atomic.Uint64
 }
 
-func (t positionTracker) Append(ctx context.Context, stream eventstore.StreamID, at eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (t positionTracker) Append(
+	ctx context.Context, stream eventstore.StreamID, at eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	got, err := t.Store.Append(ctx, stream, at, events...)
-	for seen := t.newest.Load(); err == nil && uint64(got.Position) > seen && !t.newest.CompareAndSwap(seen, uint64(got.Position)); {
-		seen = t.newest.Load()
+	if err != nil {
+		return got, err
 	}
-	return got, err
+	position := uint64(got.Position)
+	for {
+		seen := t.newest.Load()
+		if position <= seen || t.newest.CompareAndSwap(seen, position) {
+			return got, nil
+		}
+	}
 }
 
 func (d *Desk) position() eventstore.Position { return eventstore.Position(d.newest.Load()) }

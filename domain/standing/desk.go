@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -50,7 +51,11 @@ type Desk struct{ cfg Config }
 
 // NewDesk returns a desk.
 func NewDesk(cfg Config) (*Desk, error) {
-	if cfg.Store == nil || cfg.Book == nil || cfg.Policies == nil || cfg.Engine == nil || cfg.Host == nil || cfg.Clock == nil || cfg.Room == nil {
+	required := []bool{
+		cfg.Store != nil, cfg.Book != nil, cfg.Policies != nil, cfg.Engine != nil,
+		cfg.Host != nil, cfg.Clock != nil, cfg.Room != nil,
+	}
+	if slices.Contains(required, false) {
 		return nil, errors.New("standing: store, book, policies, engine, host, clock and room are required")
 	}
 	return &Desk{cfg}, nil
@@ -103,7 +108,8 @@ func (d *Desk) ownGuest(ctx context.Context, name string, at *OwnGuest) (*OwnEvi
 		}
 		event, err := client.Decode(e.Type, e.Data)
 		made, ok := event.(*client.MadeGuest)
-		if err != nil || !ok || made.Client != name || client.Stream(name) != at.Stream {
+		madeByClient := err == nil && ok && made.Client == name
+		if !madeByClient || at.Stream != client.Stream(name) {
 			return nil, fmt.Errorf("%w: the event that should prove that %s made the guest does not say so", ErrNotCovered, name)
 		}
 		guest, err := IdentityOf(made.Guest)

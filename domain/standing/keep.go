@@ -48,7 +48,8 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 			switch {
 			case h.Voided != nil:
 				return nil, &RefusedError{
-					Reason: ReasonVoided, Why: "the standing order was taken back " + byWhom(h.Voided.By, h.Voided.Reason, h.Voided.At) + ": sign a new one",
+					Reason: ReasonVoided,
+					Why:    "the standing order was taken back " + byWhom(h.Voided.By, h.Voided.Reason, h.Voided.At) + ": sign a new one",
 				}
 			case h.Made != nil && h.Order.Digest() != u.Digest():
 				return nil, &RefusedError{Reason: ReasonConflict, Why: "nonce: another standing order has it; each needs its own"}
@@ -56,7 +57,8 @@ func (d *Desk) Add(ctx context.Context, by string, envelope []byte) (Shown, erro
 				return nil, nil
 			}
 			return &Made{
-				Header: d.header(epoch, h.at), Order: u.Nonce(), Envelope: envelope, Signers: accepted.Signers, PolicySerial: p.Serial(), HandedInBy: by,
+				Header: d.header(epoch, h.at), Order: u.Nonce(), Envelope: envelope,
+				Signers: accepted.Signers, PolicySerial: p.Serial(), HandedInBy: by,
 			}, nil
 		})
 	}
@@ -148,7 +150,8 @@ func (d *Desk) Unfreeze(ctx context.Context, by string, envelope []byte) (Freeze
 			return nil, &RefusedError{Reason: ReasonNotFrozen, Why: notThisFreeze(r, ends)}
 		}
 		return &Unfrozen{
-			Header: d.header(epoch, r.at), Freeze: ends, Envelope: envelope, Signers: accepted.Signers, PolicySerial: p.Serial(), HandedInBy: by,
+			Header: d.header(epoch, r.at), Freeze: ends, Envelope: envelope,
+			Signers: accepted.Signers, PolicySerial: p.Serial(), HandedInBy: by,
 		}, nil
 	})
 	if err != nil {

@@ -155,9 +155,11 @@ func (d *Desk) readTarget(ctx context.Context, w *candidate) error {
 		return fmt.Errorf("%w: disks would go with guest %d that its configuration does not name (%s): people have to check them",
 			ErrNotCovered, seen.VMID, strings.Join(seen.Stray, ", "))
 	case len(seen.Unread) > 0:
-		return fmt.Errorf("%w: %s can't be read, and may use disks of guest %d: people have to decide", ErrNotCovered, strings.Join(seen.Unread, "; "), seen.VMID)
+		return fmt.Errorf("%w: %s can't be read, and may use disks of guest %d: people have to decide",
+			ErrNotCovered, strings.Join(seen.Unread, "; "), seen.VMID)
 	}
-	if w.Seen = seen; seen.Node != "" {
+	w.Seen = seen
+	if seen.Node != "" {
 		w.Intent.Target.Node = seen.Node
 	}
 	return nil
@@ -278,7 +280,8 @@ func (d *Desk) usedEvent(w candidate, doc signedop.Document, h History, r Regist
 	}
 	record := recordOf(h, r).With(use)
 	site := d.cfg.Identity.Site
-	auth, no := gate.Authenticate(e.At, w.policy, site, gate.Submission{Intent: doc.Intent(), Envelope: raw, Caller: w.Client, Standing: &record})
+	submission := gate.Submission{Intent: doc.Intent(), Envelope: raw, Caller: w.Client, Standing: &record}
+	auth, no := gate.Authenticate(e.At, w.policy, site, submission)
 	if auth != nil {
 		no = gate.Permit(e.At, w.policy, site, auth, w.facts)
 	}

@@ -206,7 +206,9 @@ func (a *advance) gatherLedger(ctx context.Context) (err error) {
 // gatherService adds what this process knows.
 func (a *advance) gatherService() {
 	l, entry := &a.look, a.cachedGuest(a.guest.Stream)
-	l.Wanted, l.SeenAt, l.Backup = entry.readWanted, entry.seenAt, entry.backup
+	l.Wanted = entry.readWanted
+	l.SeenAt = entry.seenAt
+	l.Backup = entry.backup
 	l.Outage = a.Heartbeat()
 	l.Keep, l.Halted = nil, ""
 	if entry.pendingKeepOf == a.guest.Request {

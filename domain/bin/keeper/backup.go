@@ -43,7 +43,8 @@ func (a *advance) protectBackup(ctx context.Context) {
 	// No fence stops a lost request of this class, so people settle it. Each further try could give them one more to settle.
 	if last := a.cachedGuest(g.Stream).protectOp; last != "" {
 		if o, err := a.loadOp(ctx, last); err != nil || o.State.InFlight() {
-			a.look.Failure = fmt.Sprintf("the outcome of operation %s is unknown: protect the backup in Proxmox VE, or settle the operation", last.Short())
+			a.look.Failure = fmt.Sprintf("the outcome of operation %s is unknown: "+
+				"protect the backup in Proxmox VE, or settle the operation", last.Short())
 			return
 		}
 	}

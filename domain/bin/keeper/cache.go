@@ -29,7 +29,7 @@ type guestEntry struct {
 	readWanted bool // see bin.Look
 	seenAt     time.Time
 	node       string // where the host has last shown it
-	// historyLost is the result of the last look. It only gives a new order a later day: bin.Next sees the gap itself.
+	// historyLost is the result of the last look. It only postpones a new order's day: bin.Next detects the gap.
 	historyLost bool
 	clones      []int    // the VMIDs of the linked clones that hold it back
 	offline     []string // the nodes that were off when it was last held
@@ -121,7 +121,9 @@ func (a *advance) backOff(why string, by time.Time) {
 		if by.After(now) && by.Before(entry.retryAt) {
 			entry.retryAt = by
 		}
-		entry.failures, entry.next, entry.why = entry.failures+1, entry.retryAt, why
+		entry.failures++
+		entry.next = entry.retryAt
+		entry.why = why
 		entry.updateWatch(a.guest)
 	})
 }
@@ -246,7 +248,9 @@ func (k *Keeper) watchHost(ctx context.Context) {
 		started := starts[entry.vmid].After(k.watch.starts[entry.vmid])
 		changed := err == nil && k.watch.compare(entry, guests)
 		if started || changed {
-			entry.readWanted, entry.woken, entry.retryAt = true, true, time.Time{}
+			entry.readWanted = true
+			entry.woken = true
+			entry.retryAt = time.Time{}
 		}
 	}
 	if k.watch.starts == nil {

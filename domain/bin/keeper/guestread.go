@@ -43,7 +43,8 @@ func TermsOf(p *gate.Policy, doc signedop.Document, facts op.Facts, left time.Du
 // read looks at the guest. That takes a few requests, however large the cluster is.
 func (a *advance) read(ctx context.Context) (err error) {
 	g := a.guest
-	a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = false }) // before the read, so that a later call for one isn't lost
+	// Clear this before the read, so that a request for another read isn't lost.
+	a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = false })
 	defer func() {
 		if err != nil {
 			a.editGuestEntry(g.Stream, func(entry *guestEntry) { entry.readWanted = entry.readWanted || a.look.Wanted })
@@ -75,7 +76,9 @@ func (a *advance) read(ctx context.Context) (err error) {
 	}
 	a.look.Guest, a.look.Survey = seen, nil
 	a.editGuestEntry(g.Stream, func(entry *guestEntry) {
-		entry.seenAt, entry.node, entry.historyLost = seen.At, seen.Node, seen.HistoryLost != ""
+		entry.seenAt = seen.At
+		entry.node = seen.Node
+		entry.historyLost = seen.HistoryLost != ""
 		if seen.NodeOff != "" && g.State != bin.StateStranded {
 			entry.readWanted = true // after the pause
 		}

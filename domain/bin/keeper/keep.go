@@ -24,7 +24,8 @@ func (k *Keeper) Keep(ctx context.Context, epoch uint64, g bin.Guest, by, reason
 			// writ no longer watches it, and people mean the guest that has the VMID now.
 			seen, err := k.ReadGuestBriefly(ctx, g.Order.Target)
 			if err != nil {
-				return g, refusal.Unavailable("%s no longer waits, and writ can't check whether it still has its VMID: %v; try again", g.Name(), err)
+				return g, refusal.Unavailable("%s no longer waits, and writ can't check whether it still has its VMID: %v; try again",
+					g.Name(), err)
 			}
 			if !seen.Found {
 				return g, isGone(g)
@@ -67,7 +68,8 @@ func isGone(g bin.Guest) error {
 
 // TooLate returns the refusal to keep a guest that is gone.
 func TooLate(g bin.Guest) error {
-	return refusal.Refused(refusal.InFlight, "", "too late: %s no longer waits, because its operation has run, or it was destroyed", g.Name())
+	return refusal.Refused(refusal.InFlight, "",
+		"too late: %s no longer waits, because its operation has run, or it was destroyed", g.Name())
 }
 
 // attemptTimeout is how long a keep waits for the end of an attempt.
@@ -80,7 +82,9 @@ const attemptTimeout = 5 * time.Second
 func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *bin.Kept) (bin.Guest, error) {
 	// If this fails because the ledger is away, or an attempt is in flight that turns out to have no effect, none must follow.
 	k.editGuestEntry(g.Stream, func(entry *guestEntry) {
-		entry.pendingKeep, entry.pendingKeepOf, entry.woken = op.CloneOf(e), g.Request, true
+		entry.pendingKeep = op.CloneOf(e)
+		entry.pendingKeepOf = g.Request
+		entry.woken = true
 	})
 	request, err := k.cfg.Desk.Request(ctx, g.Request)
 	if err == nil {
@@ -108,7 +112,9 @@ func (k *Keeper) recordKeep(ctx context.Context, epoch uint64, g bin.Guest, e *b
 	}
 	// Any other op on the guest has either ended by now, or reads this stream after the keep.
 	err = k.whileKeeping(ctx, g.Order.Target, func() (err error) {
-		e.Header, e.By, e.Reason = k.guestHeader(g.Request, epoch), journal.FitName(e.By), journal.FitText(e.Reason)
+		e.Header = k.guestHeader(g.Request, epoch)
+		e.By = journal.FitName(e.By)
+		e.Reason = journal.FitText(e.Reason)
 		g, err = k.appendGuest(ctx, g, e)
 		return err
 	})
@@ -120,7 +126,8 @@ func (k *Keeper) whileKeeping(ctx context.Context, t op.Target, do func() error)
 	ctx, cancel := context.WithTimeout(ctx, shortHostTimeout)
 	defer cancel()
 	if busy := k.cfg.Engine.WhileKeeping(ctx, t, func() { err = do() }); busy != nil {
-		return refusal.Unavailable("its own request can't run any more, but the guest isn't kept yet: %v; see writ ops ls, and try again", busy)
+		return refusal.Unavailable("its own request can't run any more, but the guest isn't kept yet: %v; "+
+			"see writ ops ls, and try again", busy)
 	}
 	return err
 }

@@ -69,7 +69,8 @@ func (s *Story) Made(askedBy, requestedBy string) eventstore.Recorded {
 		s.t.Fatal(err)
 	}
 	return s.Append(&request.Made{
-		Header: s.Header(), AskedBy: askedBy, RequestedBy: requestedBy, Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: 1,
+		Header: s.Header(), AskedBy: askedBy, RequestedBy: requestedBy,
+		Document: payload, DocumentSHA256: op.DigestOf(payload), Plan: plan, PolicySerial: 1,
 	})
 }
 

@@ -73,8 +73,9 @@ func (w *World) Start(instance string, lease time.Duration) *Service {
 	s.Engine, err = engine.New(context.Background(), engine.Config{
 		Identity: who, Store: s.Store, Policies: s.Policies, Host: w.Host, StandingOrders: book,
 		Executors: w.Host.Executors(), Clock: clocktest.Clock{}, Draw: w.Draw,
-		Log: slog.New(slog.DiscardHandler), Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.Memory) },
-		Lease: lease, RecoverEvery: 30 * time.Second,
+		Log:     slog.New(slog.DiscardHandler),
+		Pending: func(ctx context.Context) ([]op.Nonce, error) { return hosttest.Pending(ctx, w.Memory) },
+		Lease:   lease, RecoverEvery: 30 * time.Second,
 		OnLead: func(ctx context.Context) error {
 			_, err := s.Policies.Enforce(ctx, w.Policy, op.Digest{})
 			return err
@@ -132,15 +133,16 @@ func Policy() gate.PolicyDocument {
 	doc := gate.PolicyDocument{Version: 1, People: make(map[string]gate.Person)}
 	for _, name := range []string{"alice", "bob", "carol"} {
 		k := Signer(name).Key()
-		doc.People[name] = gate.Person{
-			Keys: []gate.Key{{Key: k.Public.Type() + " " + base64.StdEncoding.EncodeToString(k.Public.Marshal()), Format: k.Format.String()}},
-		}
+		line := k.Public.Type() + " " + base64.StdEncoding.EncodeToString(k.Public.Marshal())
+		doc.People[name] = gate.Person{Keys: []gate.Key{{Key: line, Format: k.Format.String()}}}
 	}
 	holders := []string{"alice", "bob", "carol"}
 	doc.Roles = map[string]gate.Role{
 		"operator": {
 			Holders: holders, Quorum: 2, MaxLifetime: "24h", MaxStandingLifetime: "90d",
-			Allow: []gate.Rule{{Classes: []op.Class{op.GuestDestroy, op.GuestStop}, On: gate.On{VMIDs: []string{"100-199"}}, Standing: true}},
+			Allow: []gate.Rule{
+				{Classes: []op.Class{op.GuestDestroy, op.GuestStop}, On: gate.On{VMIDs: []string{"100-199"}}, Standing: true},
+			},
 		},
 		"chief": {Holders: holders, Quorum: 1, MaxLifetime: "24h", Unfreeze: true},
 	}
