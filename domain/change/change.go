@@ -91,8 +91,9 @@ const NoAnswer = 596
 
 // Outcome returns what is known after the answer.
 func (r Result) Outcome() Outcome {
+	proxyGaveUp := r.Status == 502 || r.Status == 504
 	switch {
-	case r.Status == 0 || r.Status >= NoAnswer || r.Status == 502 || r.Status == 504: // the last two are from proxies
+	case r.Status == 0 || r.Status >= NoAnswer || proxyGaveUp:
 		return Unknown
 	case r.Status >= 400:
 		return Failed
@@ -156,15 +157,20 @@ func (c *Call) Concerns(vmid int) bool {
 	if _, volume, found := strings.Cut(c.Path, "/content/"); found && op.ParseVolumeName(volume).NamedAfter == vmid {
 		return true
 	}
+	isSeparator := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 	in := func(value *string) bool {
-		return value != nil && slices.Contains(strings.FieldsFunc(*value, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }), number)
+		return value != nil && slices.Contains(strings.FieldsFunc(*value, isSeparator), number)
 	}
 	return slices.ContainsFunc(c.Params, func(p Param) bool { return slices.Contains(namesGuests, p.Name) && (in(p.Value) || in(p.Old)) })
 }
 
 // On reports whether the call names a node.
 func (c *Call) On(node string) bool {
-	return strings.HasPrefix(c.Path+"/", "/nodes/"+node+"/") || slices.ContainsFunc(c.Params, func(p Param) bool {
-		return (p.Name == "node" || p.Name == "target") && p.Value != nil && *p.Value == node
+	if strings.HasPrefix(c.Path+"/", "/nodes/"+node+"/") {
+		return true
+	}
+	return slices.ContainsFunc(c.Params, func(p Param) bool {
+		namesNode := p.Name == "node" || p.Name == "target"
+		return namesNode && p.Value != nil && *p.Value == node
 	})
 }

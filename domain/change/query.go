@@ -37,16 +37,23 @@ func (q *Query) Matches(c *Change) bool {
 	if c.Gap != nil && c.Gap.From.Before(began) {
 		began = c.Gap.From
 	}
-	if !q.From.IsZero() && c.At.Before(q.From) || !q.Until.IsZero() && !began.Before(q.Until) {
+	tooEarly := !q.From.IsZero() && c.At.Before(q.From)
+	tooLate := !q.Until.IsZero() && !began.Before(q.Until)
+	switch {
+	case tooEarly, tooLate:
+		return false
+	case len(q.Outcomes) > 0 && !slices.Contains(q.Outcomes, c.Outcome):
+		return false
+	case c.Gap != nil:
+		return true
+	case q.VMID != 0 && !c.Concerns(q.VMID):
+		return false
+	case q.Node != "" && !c.On(q.Node):
+		return false
+	case q.Person != "" && !slices.Contains(c.people(), q.Person):
 		return false
 	}
-	if len(q.Outcomes) > 0 && !slices.Contains(q.Outcomes, c.Outcome) {
-		return false
-	}
-	return c.Gap != nil || (q.VMID == 0 || c.Concerns(q.VMID)) &&
-		(q.Node == "" || c.On(q.Node)) &&
-		(q.Person == "" || slices.Contains(c.people(), q.Person)) &&
-		(q.Search == "" || c.contains(strings.ToLower(q.Search)))
+	return q.Search == "" || c.contains(strings.ToLower(q.Search))
 }
 
 // people returns the names under which a caller is known.

@@ -109,7 +109,9 @@ func inDocument(is func(signedop.Document) bool) []mark {
 
 // isUnmarkedContainer reports whether a document names a container without digest and writ_id. Only those in the recycle bin may.
 func isUnmarkedContainer(d signedop.Document) bool {
-	return d.Target.Guest != nil && d.Target.Guest.Type == op.LXC && d.SetAside != "" && d.Expect.Digest == "" && d.Expect.WritID == ""
+	isContainer := d.Target.Guest != nil && d.Target.Guest.Type == op.LXC
+	unmarked := d.Expect.Digest == "" && d.Expect.WritID == ""
+	return isContainer && unmarked && d.SetAside != ""
 }
 
 // lacksFormerOption reports whether an OpLaunching of the recycle bin omits an option that version 7bebeb9 always wrote.
@@ -119,7 +121,10 @@ func lacksFormerOption(v jsontext.Value) bool {
 		return false
 	}
 	query, _ := url.ParseQuery(e.Request.Query) // what can't be parsed is missing
-	return e.Class == op.GuestSetAside && !(query.Has("onboot") && query.Has("description")) || e.Class == op.GuestKeep && !query.Has("description")
+	if e.Class == op.GuestSetAside {
+		return !query.Has("onboot") || !query.Has("description")
+	}
+	return e.Class == op.GuestKeep && !query.Has("description")
 }
 
 func endsOneRun(u *signedop.Unverified) bool { return u.UnverifiedDocument().Expect.Run != nil }
@@ -207,7 +212,8 @@ var features = append([]Feature{
 	{"one-run", "0.1.0", "an order to stop, shut down or reboot a guest that is not for a later run of it", []mark{
 		inEnvelope(endsOneRun),
 	}},
-	{"disks-out-of-reach", "0.1.0", "an op on a guest with disks that can't be removed, or that guests on a node that is off may use", []mark{
+	{"disks-out-of-reach", "0.1.0", "an op on a guest with disks that can't be removed, " +
+		"or that guests on a node that is off may use", []mark{
 		member(op.TypeLaunching, "observed.stays"), member(op.TypeLaunching, "observed.not_seen"),
 	}},
 	{"waiting-request", "0.1.0", "a request that waits for its day", []mark{
@@ -240,13 +246,16 @@ var features = append([]Feature{
 		member(standing.TypeUsed, "own.guest.vmgenid"),
 		inStandingOrder("guests.*.vmgenid"),
 	}},
-	{"guest-state", AfterThirdRelease, "the state of a guest that waits, such as a keep that bars earlier orders", []mark{{typ: bin.TypeOrdered}}},
+	{"guest-state", AfterThirdRelease, "the state of a guest that waits, such as a keep that bars earlier orders", []mark{
+		{typ: bin.TypeOrdered},
+	}},
 	{"lifted-keep", AfterFourthRelease, "a standing order that lists guests under kept", []mark{inStandingOrder("kept")}},
 	{"node-clock", AfterFourthRelease, "a guest that waits on a node whose clock is some seconds off the service's", []mark{
 		member(request.TypeDrafted, "node_ahead_seconds"),
 		member(bin.TypeOrdered, "node_ahead_seconds"), member(bin.TypeReplaced, "node_ahead_seconds"),
 	}},
-	{"bin-marks", AfterThirdRelease, "an op that marks or unmarks a guest in the recycle bin, and writes only the options that change", append(
+	{"bin-marks", AfterThirdRelease, "an op that marks or unmarks a guest in the recycle bin, " +
+		"and writes only the options that change", append(
 		parameter("autostart"),
 		mark{op.TypeLaunching, []string{}, []byte(strconv.Quote(string(op.GuestSetAside))), lacksFormerOption},
 		mark{op.TypeLaunching, []string{}, []byte(strconv.Quote(string(op.GuestKeep))), lacksFormerOption},
@@ -255,12 +264,17 @@ var features = append([]Feature{
 		member(gate.TypeLoaded, "policy.roles.*.allow.*.protect_backup"), value(op.TypeStarted, "class", string(op.BackupProtect)),
 		member(op.TypeStarted, "facts.backup.protected"), member(op.TypeLaunching, "facts.backup.protected"),
 	}},
-	{"empty-bin", AfterThirdRelease, "a request to destroy a guest in the recycle bin at once", inDocument(func(d signedop.Document) bool { return d.AtOnce })},
-	{"unmarked-container", AfterThirdRelease, "a request for a container whose notes have no room for the recycle bin's line", inDocument(isUnmarkedContainer)},
+	{"empty-bin", AfterThirdRelease, "a request to destroy a guest in the recycle bin at once", inDocument(
+		func(d signedop.Document) bool { return d.AtOnce },
+	)},
+	{"unmarked-container", AfterThirdRelease, "a request for a container whose notes have no room for the recycle bin's line", inDocument(
+		isUnmarkedContainer,
+	)},
 	{"without-approval", AfterThirdRelease, "a policy with without_approval", []mark{member(gate.TypeLoaded, "policy.without_approval")}},
 	{"host-call", AfterThirdRelease, "a policy with the class host-call, or such a call, whose effect writ doesn't verify", slices.Concat(
 		ordered("call"), ordered("form"), ordered("old"), ordered("caller"), []mark{
-			value(gate.TypeLoaded, "policy.roles.*.allow.*.classes.*", string(op.HostCall)), member(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics"),
+			value(gate.TypeLoaded, "policy.roles.*.allow.*.classes.*", string(op.HostCall)),
+			member(gate.TypeLoaded, "policy.roles.*.allow.*.on.topics"),
 			member(op.TypeLaunching, "observed.old"), member(op.TypeStarted, "facts.guests"), member(op.TypeLaunching, "facts.guests"),
 		},
 	)},
@@ -276,9 +290,13 @@ var features = append([]Feature{
 		ordered("sync_time_on_resume"),
 		inRequest(func(_ request.Made, d signedop.Document) bool { return d.Params.SyncTimeOnResume != nil }),
 	)},
-	{"ha-maintenance", AfterFourthRelease, "a host-call that switches a node's maintenance mode", clientCalls(`PUT /nodes/[^/]+/maintenance`)},
+	{"ha-maintenance", AfterFourthRelease, "a host-call that switches a node's maintenance mode", clientCalls(
+		`PUT /nodes/[^/]+/maintenance`,
+	)},
 	{"pool-member", AfterFourthRelease, "a host-call that adds guests to a pool", clientCalls(`PUT /pools(/[^/]+)?`)},
-	{"uncovered-guest", AfterFourthRelease, "a kept guest that a backup job no longer covers", []mark{member(bin.TypeMarksRemoved, "uncovered")}},
+	{"uncovered-guest", AfterFourthRelease, "a kept guest that a backup job no longer covers", []mark{
+		member(bin.TypeMarksRemoved, "uncovered"),
+	}},
 	{"vmid-reuse", AfterFourthRelease, "a policy with the topic vmid-reuse, or such a call", []mark{
 		grantedTopic(class.VMIDReuse),
 		value(client.TypeOrdered, "intent.params.call", changeOptions), value(client.TypeRefused, "intent.params.call", changeOptions),
@@ -334,7 +352,8 @@ func newerClasses() []Feature {
 	for _, name := range class.Names() {
 		if d := class.Find(name, 0); d.Since != "" && d.OrderedBy == "" {
 			all = append(all, Feature{d.Name, d.Since, "a policy with the class " + d.Name, []mark{
-				value(gate.TypeLoaded, "policy.benign.*.classes.*", d.Name), value(gate.TypeLoaded, "policy.roles.*.allow.*.classes.*", d.Name),
+				value(gate.TypeLoaded, "policy.benign.*.classes.*", d.Name),
+				value(gate.TypeLoaded, "policy.roles.*.allow.*.classes.*", d.Name),
 			}})
 		}
 	}

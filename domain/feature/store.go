@@ -76,7 +76,9 @@ func NewStore(store eventstore.Store, who journal.Identity, now func() time.Time
 }
 
 // Append implements [eventstore.Appender].
-func (s *Store) Append(ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed) (eventstore.Appended, error) {
+func (s *Store) Append(
+	ctx context.Context, stream eventstore.StreamID, expected eventstore.Expected, events ...eventstore.Proposed,
+) (eventstore.Appended, error) {
 	for _, e := range events {
 		for _, f := range Of(e.Type, e.Data) {
 			if !s.has(f) {

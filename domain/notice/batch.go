@@ -51,17 +51,22 @@ func merge(all []Notice) Notice {
 		if m.title != title {
 			title = "Approve # requests?" // only those differ
 		}
-		if warned[m.warning]++; m.warning != "" && warned[m.warning] == 1 {
+		warned[m.warning]++
+		if m.warning != "" && warned[m.warning] == 1 {
 			warnings = append(warnings, m.warning)
 		}
 		if m.why != "" && len(whys) < 3 && !slices.Contains(whys, m.why) {
 			whys = append(whys, m.why)
 		}
 		if i < maxListed {
-			lines, nonces, short = append(lines, one.Title), append(nonces, string(m.request)), append(short, shortNonce(m.request))
+			lines = append(lines, one.Title)
+			nonces = append(nonces, string(m.request))
+			short = append(short, shortNonce(m.request))
 		}
 	}
-	n.ID, n.Title, n.view = fmt.Sprint(n.ID, "-and-", len(all)-1), strings.Replace(title, "#", fmt.Sprint(len(all)), 1), n.member.view
+	n.ID = fmt.Sprint(n.ID, "-and-", len(all)-1)
+	n.Title = strings.Replace(title, "#", fmt.Sprint(len(all)), 1)
+	n.view = n.member.view
 	switch {
 	case noUndo == len(all):
 		n.Title = request.NoBinLabel + ": " + n.Title
@@ -84,7 +89,8 @@ func merge(all []Notice) Notice {
 	case len(all) > maxListed:
 		lines = append(lines, "To approve or decline them, find them with: writ requests ls")
 	default:
-		lines, n.view = append(lines, "Approve or decline them: writ approve "+strings.Join(short, " ")), "together/"+strings.Join(nonces, ",")
+		lines = append(lines, "Approve or decline them: writ approve "+strings.Join(short, " "))
+		n.view = "together/" + strings.Join(nonces, ",")
 	}
 	n.Text = strings.Join(append(whys, lines...), "\n")
 	return n
@@ -125,7 +131,9 @@ func (d *delivery) sendOrHold(ctx context.Context, build builder) error {
 	}
 	h := &d.held
 	if h.ids == nil {
-		h.ids, h.batches, h.since = make(map[string]bool), make(map[string][]builder), d.cfg.Clock.Now()
+		h.ids = make(map[string]bool)
+		h.batches = make(map[string][]builder)
+		h.since = d.cfg.Clock.Now()
 	} else {
 		h.stop()
 	}

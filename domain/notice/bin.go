@@ -61,7 +61,8 @@ func (w waitingTarget) delayNotice(now time.Time) *Notice {
 	case wait.State == bin.StateEntering && w.isHeldOnItsWayIn(now):
 		return new(w.notice("held", now, w.name+" has not reached the recycle bin yet", Plain(wait.Why)))
 	case wait.State == bin.StateWaiting && wait.Cause != "":
-		return new(w.notice(fmt.Sprint("moved-", wait.Day.Unix()), now, fmt.Sprintf("The day of %s has moved to %s", w.name, clockTime(wait.Day)), Plain(wait.Why)))
+		title := fmt.Sprintf("The day of %s has moved to %s", w.name, clockTime(wait.Day))
+		return new(w.notice(fmt.Sprint("moved-", wait.Day.Unix()), now, title, Plain(wait.Why)))
 	}
 	return nil
 }
@@ -91,7 +92,9 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 	}
 	dayBefore := day.Add(-24 * time.Hour)
 	// After an outage or a late approval, the notice of the move is the reminder. Its reason doesn't hold the guest back.
-	justMoved, held := r.Wait.Cause == bin.MovedByOutage || r.Wait.Cause == bin.MovedByApproval, r.Wait.State == bin.StateDue && r.Why != ""
+	justMoved := r.Wait.Cause == bin.MovedByOutage || r.Wait.Cause == bin.MovedByApproval
+	held := r.Wait.State == bin.StateDue && r.Why != ""
+	isLastDay := !now.Before(dayBefore) && now.Before(day)
 	switch {
 	case !waits:
 	case now.After(day.Add(cannotGo)) && (r.Missing != "" || held): // without a reason it may only be late, such as after an outage
@@ -100,7 +103,7 @@ func OfRecycled(r request.Recycled, now time.Time) (all []Notice) {
 			why += "\n" + r.Why
 		}
 		all = append(all, w.notice("stays", now, w.name+" can't be destroyed and stays in the recycle bin", Plain(why)))
-	case !justMoved && r.Since.Before(dayBefore) && !now.Before(dayBefore) && now.Before(day):
+	case !justMoved && r.Since.Before(dayBefore) && isLastDay:
 		text := "It is approved."
 		if r.Missing != "" {
 			text = "Only if it is approved: " + r.Missing + ". An approval this late moves its day."

@@ -94,7 +94,10 @@ func (g *runningFeed) run(ctx context.Context) error {
 	defer cancel()
 	for _, s := range g.sources {
 		// What may have been lost is sent again.
-		s.items, s.next, s.unconfirmed, s.caughtUp = make(chan Happened, maxEvents), nil, nil, false
+		s.items = make(chan Happened, maxEvents)
+		s.next = nil
+		s.unconfirmed = nil
+		s.caughtUp = false
 		after := s.after
 		parts.Go(func() { g.read(ctx, s, after) })
 	}
@@ -217,7 +220,8 @@ func (g *runningFeed) save(ctx context.Context, s *sourceReader) {
 	}
 	now, _ := s.after.Position()
 	before, _ := s.saved.Position()
-	if now == before || !s.hasUnsaved && now-before < saveAfter {
+	worthSaving := s.hasUnsaved || now-before >= saveAfter
+	if now == before || !worthSaving {
 		return
 	}
 	s.saved, s.hasUnsaved = *s.after, false

@@ -461,7 +461,7 @@ func TestRefusedBatchIsSentInParts(t *testing.T) {
 	})
 }
 
-// Otherwise a feed would fill the ledger by itself.
+// Otherwise a feed would fill the ledger with its own records.
 func TestIdleFeedRecordsLittle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)

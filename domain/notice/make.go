@@ -74,10 +74,13 @@ func OfOp(e op.Event, d signedop.Document) *Notice {
 			n.Text = "Proxmox VE left behind: " + strings.Join(e.Residue, ", ")
 			break
 		}
-		n.member = batchMember{batch: "done " + string(h.Class), title: "# " + plural(d) + " were " + d.Intent().About().Outcome, view: "ops"}
+		title := "# " + plural(d) + " were " + d.Intent().About().Outcome
+		n.member = batchMember{batch: "done " + string(h.Class), title: title, view: "ops"}
 	case *op.Failed:
 		verb := map[op.Effect]string{op.EffectNone: "was not", op.EffectPartial: "was only partly"}[e.Effect]
-		n.Kind, n.Title, n.Text = OpFailed, outcomeText(d, cmp.Or(verb, "may have been")), Plain(e.Message)
+		n.Kind = OpFailed
+		n.Title = outcomeText(d, cmp.Or(verb, "may have been"))
+		n.Text = Plain(e.Message)
 		n.Details["effect"] = string(e.Effect)
 	default:
 		return nil
@@ -94,7 +97,9 @@ func OfOutside(id op.ID, e journal.Event) *Notice {
 		if e.Expected {
 			return nil
 		}
-		n.At, n.Title, n.Text = e.At, Plain(e.String()), "It is on record. Check whether it was meant to go."
+		n.At = e.At
+		n.Title = Plain(e.String())
+		n.Text = "It is on record. Check whether it was meant to go."
 		if e.User != "" {
 			n.Text = fmt.Sprintf("If %s may do that without writ, say so in its configuration: host.proxmox.no_alarm_for", e.User)
 		}
@@ -103,7 +108,9 @@ func OfOutside(id op.ID, e journal.Event) *Notice {
 		if len(e.Missed) == 0 {
 			return nil
 		}
-		n.At, n.Title, n.Text = e.At, "Some tasks of Proxmox VE were never read", Plain(outside.Missed(e.Missed))
+		n.At = e.At
+		n.Title = "Some tasks of Proxmox VE were never read"
+		n.Text = Plain(outside.Missed(e.Missed))
 	}
 	return n
 }

@@ -33,7 +33,10 @@ const (
 
 // Kinds returns the kinds that a recipient can choose.
 func Kinds() []Kind {
-	return []Kind{RequestWaiting, RequestExpired, OpSucceeded, OpFailed, GuestRecycled, OpUnresolved, Alarm, PolicyChanged, HostChanged, Seal}
+	return []Kind{
+		RequestWaiting, RequestExpired, OpSucceeded, OpFailed, GuestRecycled,
+		OpUnresolved, Alarm, PolicyChanged, HostChanged, Seal,
+	}
 }
 
 // A Notice is one message. It contains no credential, and opening its link changes nothing.
@@ -100,7 +103,10 @@ func (r Recipient) wants(n Notice) bool {
 	if (len(r.Kinds) > 0 || n.Kind == Seal) && !slices.Contains(r.Kinds, n.Kind) {
 		return false
 	}
-	return len(r.People) == 0 || n.people == nil || slices.ContainsFunc(r.People, func(p string) bool { return slices.Contains(n.people, p) })
+	if len(r.People) == 0 || n.people == nil {
+		return true
+	}
+	return slices.ContainsFunc(r.People, func(p string) bool { return slices.Contains(n.people, p) })
 }
 
 // Send tries once to deliver a notice, with a link to the web page at an address unless that is empty.
@@ -123,7 +129,11 @@ const ellipsis = "…"
 // signature. Standard Webhooks also forbids full stops.
 func plainID(id string) string {
 	return strings.Map(func(r rune) rune {
-		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || r == '-' {
+		isLower := 'a' <= r && r <= 'z'
+		isUpper := 'A' <= r && r <= 'Z'
+		isLetter := isLower || isUpper
+		isDigit := '0' <= r && r <= '9'
+		if isLetter || isDigit || r == '-' {
 			return r
 		}
 		return '_'

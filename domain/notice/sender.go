@@ -217,7 +217,8 @@ func (d *delivery) handle(ctx context.Context, i item) error {
 		d.held.upTo = &i.at
 		return nil
 	}
-	if d.after = i.at; d.unsaved >= readEvery {
+	d.after = i.at
+	if d.unsaved >= readEvery {
 		return d.save(ctx, Handled{})
 	}
 	return nil

@@ -68,7 +68,7 @@ type batchMark struct {
 	events bool // there were some
 }
 
-// read reads a source until ctx ends. It retries by itself, because a source that can't be read must not keep the events
+// read reads a source until ctx ends. It has its own retry loop, because a source that can't be read must not keep the events
 // of the others from the collector.
 func (g *runningFeed) read(ctx context.Context, s *sourceReader, after *eventstore.Cursor) {
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
@@ -88,7 +88,7 @@ func (g *runningFeed) read(ctx context.Context, s *sourceReader, after *eventsto
 				g.Observer.NoticeWaits(g.To.Name, s.failingSince)
 			}
 			// If the collector is too slow, the channel fills, and later events get old before they are read. The source is then
-			// followed anew, which reports when it has caught up again.
+			// followed again, which reports when it has caught up again.
 			caughtUp = caughtUp || h.CaughtUp
 			behind = caughtUp && len(s.items) >= cap(s.items)-1
 			h.CaughtUp = caughtUp && !behind
@@ -160,6 +160,8 @@ func (s *sourceReader) markBatched(h Happened, now time.Time) {
 func (s *sourceReader) confirm(now time.Time, unsure time.Duration) {
 	for len(s.unconfirmed) > 0 && now.Sub(s.unconfirmed[0].at) >= unsure {
 		sure := s.unconfirmed[0]
-		s.after, s.hasUnsaved, s.unconfirmed = &sure.upTo, s.hasUnsaved || sure.events, s.unconfirmed[1:]
+		s.after = &sure.upTo
+		s.hasUnsaved = s.hasUnsaved || sure.events
+		s.unconfirmed = s.unconfirmed[1:]
 	}
 }

@@ -25,7 +25,8 @@ const (
 // Test sends a test event. If the collector acknowledges nothing, Test then checks the connection as a feed does.
 func (c Collector) Test(ctx context.Context, clock journal.Clock, agent, instance string) error {
 	n := OfTest(agent, c.Name, clock.Now())
-	err := c.Target.Send(ctx, []Event{{ID: n.ID, Time: n.At, Kind: TestEvent, Type: "Test", Message: n.Text, Agent: agent, Instance: instance}})
+	event := Event{ID: n.ID, Time: n.At, Kind: TestEvent, Type: "Test", Message: n.Text, Agent: agent, Instance: instance}
+	err := c.Target.Send(ctx, []Event{event})
 	for i := 0; i < testChecks && err == nil && c.Target.Unsure() > 0; i++ {
 		if err = clock.Wait(ctx, testPause); err == nil {
 			err = c.Target.Send(ctx, nil)

@@ -117,8 +117,9 @@ func whoAsked(r request.Request, reason string) string {
 	user, _, ofHost := strings.Cut(r.AskedBy, "@")
 	reason = plainQuotes.Replace(reason)
 	click, more, clicked := request.DecodeClick(reason)
+	clickedByAsker := clicked && ofHost && click.Person == user
 	switch {
-	case !clicked || r.ByAgent || !ofHost || click.Person != user:
+	case r.ByAgent || !clickedByAsker:
 		return fmt.Sprintf("%s says: “%s”", asker(r), reason)
 	case more != "":
 		return fmt.Sprintf("%s: “%s”", click, more)

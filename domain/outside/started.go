@@ -9,7 +9,11 @@ func (t Task) StartedBy(events []op.Event) bool {
 	for _, event := range events {
 		switch e := event.(type) {
 		case *op.Launching:
-			open = t.UPID == "" && !e.At.Before(t.Began.Add(-clocksApart)) || t.UPID != "" && e.Credential == t.User
+			if t.UPID == "" {
+				open = !e.At.Before(t.Began.Add(-clocksApart))
+			} else {
+				open = e.Credential == t.User
+			}
 		case *op.TaskRunning:
 			if t.UPID != "" && e.UPID == t.UPID {
 				return true

@@ -192,7 +192,8 @@ func (w *Watcher) resume(ctx context.Context) error {
 		for typ, vmids := range types {
 			for _, vmid := range vmids {
 				if !slices.Contains(s.gone, vmid) {
-					w.guests[vmid] = &listedGuest{Guest: Guest{Guest: op.Guest{Type: typ, VMID: vmid}, Node: node}, first: s.read.At, last: s.read.At}
+					guest := Guest{Guest: op.Guest{Type: typ, VMID: vmid}, Node: node}
+					w.guests[vmid] = &listedGuest{Guest: guest, first: s.read.At, last: s.read.At}
 				}
 			}
 		}
@@ -235,7 +236,10 @@ func (w *Watcher) checkTasks(ctx context.Context, read []newTasks) error {
 		}
 		w.marks[r.node] = r.Last
 		w.tasks[r.node] += r.Read
-		w.needsSave = w.needsSave || r.after == nil || r.Forgot || w.tasks[r.node] >= recordAfter
+		isNewNode := r.after == nil
+		if isNewNode || r.Forgot || w.tasks[r.node] >= recordAfter {
+			w.needsSave = true
+		}
 	}
 	return nil
 }
@@ -290,7 +294,10 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 		if g.Name == "" {
 			g.Name = before.Name // the list omits names for some seconds
 		}
-		before.Guest, before.last, before.missedPolls, before.moved = g, now, 0, false
+		before.Guest = g
+		before.last = now
+		before.missedPolls = 0
+		before.moved = false
 	}
 	lookups := 0
 	for vmid, g := range w.guests {
@@ -301,7 +308,8 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 			delete(w.guests, vmid)
 			continue
 		}
-		if g.missedPolls++; g.missedPolls < missingFor || lookups == maxLookups {
+		g.missedPolls++
+		if g.missedPolls < missingFor || lookups == maxLookups {
 			continue
 		}
 		lookups++
@@ -310,7 +318,8 @@ func (w *Watcher) compareGuests(ctx context.Context) error {
 			return err
 		}
 		if !taken { // otherwise the token may not see it any more
-			if err := w.report(ctx, Task{Target: op.Target{Node: g.Node, Guest: &g.Guest.Guest}, Began: g.last, Ended: g.last}, g.Name); err != nil {
+			vanished := Task{Target: op.Target{Node: g.Node, Guest: &g.Guest.Guest}, Began: g.last, Ended: g.last}
+			if err := w.report(ctx, vanished, g.Name); err != nil {
 				return err
 			}
 		}
@@ -331,7 +340,8 @@ func (w *Watcher) report(ctx context.Context, t Task, name string) error {
 	}
 	fresh := false
 	_, err := w.journal.Update(ctx, func(s state) (journal.Event, error) {
-		if fresh = e.UPID == "" || !slices.Contains(s.reported, e.UPID); !fresh {
+		fresh = e.UPID == "" || !slices.Contains(s.reported, e.UPID)
+		if !fresh {
 			return nil, nil
 		}
 		return e, nil
@@ -367,7 +377,9 @@ func (w *Watcher) save(ctx context.Context) error {
 	if len(w.missed) > 0 {
 		journal.Alarm(w.cfg.Log, "some tasks of the host were never read", "detail", Missed(w.missed))
 	}
-	w.missed, w.reports, w.needsSave = nil, 0, false
+	w.missed = nil
+	w.reports = 0
+	w.needsSave = false
 	clear(w.tasks)
 	return nil
 }
@@ -382,5 +394,6 @@ func Missed(gaps []Gap) string {
 }
 
 func (w *Watcher) header() Header {
-	return Header{Agent: w.cfg.Identity.Site.Agent, Instance: w.cfg.Identity.Instance, Epoch: w.cfg.Identity.Epoch, At: w.cfg.Clock.Now().UTC()}
+	id := w.cfg.Identity
+	return Header{Agent: id.Site.Agent, Instance: id.Instance, Epoch: id.Epoch, At: w.cfg.Clock.Now().UTC()}
 }

@@ -44,7 +44,8 @@ func (r Run) warning() string {
 	if r.Storage != "" {
 		where = " on storage " + r.Storage
 	}
-	return fmt.Sprintf("Backup job %s goes on while the guest waits, and prunes its older backups%s (%s)%s", r.Job, where, r.Rule, condition)
+	return fmt.Sprintf("Backup job %s goes on while the guest waits, and prunes its older backups%s (%s)%s",
+		r.Job, where, r.Rule, condition)
 }
 
 // stepToStop returns a step that the gateway lets pass, and that doesn't strand the guest.

@@ -107,7 +107,8 @@ func (b *Book) Sign(ctx context.Context, caller string, n op.Nonce, envelope []b
 			return nil, nil // on record
 		case s.events >= maxEvents:
 			return nil, refused(gate.Malformed, fmt.Sprintf(
-				"%d signatures for this operation are on record, and none of them settled it: submit the resolution with all its signatures", maxEvents))
+				"%d signatures for this operation are on record, and none of them settled it: "+
+					"submit the resolution with all its signatures", maxEvents))
 		}
 		return Signed{Envelope: envelope, HandedInBy: caller, Instance: b.cfg.Identity.Instance, At: now.UTC()}, nil
 	})

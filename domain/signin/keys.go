@@ -147,7 +147,12 @@ func parseKey(person string, listed gate.Key) (Key, error) {
 	if err == nil && len(listed.Origins) > 0 {
 		key.Key, err = key.WithOrigins(listed.Origins)
 	}
-	for to, text := range map[*time.Time]string{&key.notBefore: listed.NotBefore, &key.notAfter: listed.NotAfter, &key.revokedAt: listed.RevokedAt} {
+	times := map[*time.Time]string{
+		&key.notBefore: listed.NotBefore,
+		&key.notAfter:  listed.NotAfter,
+		&key.revokedAt: listed.RevokedAt,
+	}
+	for to, text := range times {
 		if err == nil && text != "" {
 			*to, err = time.Parse(time.RFC3339, text)
 		}
