@@ -101,7 +101,11 @@ func (h *Host) ArchiveStorages(ctx context.Context, node, archive string) (all, 
 var nonStartingTasks = []string{"qmcreate", "qmclone", "qmconfig", "qmmove", "resize", "vzclone", "vzcreate", "move_volume"}
 
 // startingTasks may start a guest with the disks that it has then.
-var startingTasks = []string{"qmstart", "qmreboot", "qmrestore", "qmrollback", "vzstart", "vzreboot", "vzrestore", "vzrollback", "vzmount", "hastart"}
+var startingTasks = []string{
+	"qmstart", "qmreboot", "qmrestore", "qmrollback",
+	"vzstart", "vzreboot", "vzrestore", "vzrollback", "vzmount",
+	"hastart",
+}
 
 // NeverStarted reports whether a guest that a task made has never run since and got no disk from another guest. It
 // returns false if it can't tell, for example because the node's task list doesn't go back far enough.

@@ -123,7 +123,8 @@ func (c *Config) check() error {
 		return api.FieldError("Secret", "empty, or holds a character that no token's secret has")
 	}
 	if len(c.Fingerprints) > 0 && len(c.CAPEM) > 0 {
-		return api.FieldError("Fingerprints", "not together with a certificate authority: a pinned certificate is all that is checked")
+		return api.FieldError("Fingerprints",
+			"not together with a certificate authority: a pinned certificate is all that is checked")
 	}
 	if err := c.checkService(); err != nil {
 		return err
@@ -147,13 +148,15 @@ func (c *Config) checkService() error {
 	switch {
 	case !roleForm.MatchString(c.RolePrefix) || strings.HasPrefix(strings.ToUpper(c.RolePrefix), "PVE"):
 		return api.FieldError("RolePrefix",
-			"%q can't begin the name of a role: letters, digits, dots, dashes and underscores can, but not PVE, which is the host's own", api.Clip(c.RolePrefix))
+			"%q can't begin the name of a role: letters, digits, dots, dashes and underscores can, but not PVE, "+
+				"which is the host's own", api.Clip(c.RolePrefix))
 	case c.ServiceUser == "" && c.ServicePassword == "":
 		return nil
 	case c.ServiceUser == "root@pam":
 		return api.FieldError("ServiceUser", "root@pam may do everything, make a user of its own for this")
 	case !userForm.MatchString(c.ServiceUser) || len(c.ServiceUser) > maxUser:
-		return api.FieldError("ServiceUser", "%q is not a user, user@realm, of at most %d characters", api.Clip(c.ServiceUser), maxUser)
+		return api.FieldError("ServiceUser", "%q is not a user, user@realm, of at most %d characters",
+			api.Clip(c.ServiceUser), maxUser)
 	case c.ServicePassword == "":
 		return api.FieldError("ServicePassword", "missing, ServiceUser is given")
 	case !roleForm.MatchString(c.AttemptRole):

@@ -56,14 +56,14 @@ func (h *Host) Enrol(ctx context.Context, target op.Target) (Enrolment, error) {
 		}
 		return Enrolment{Node: seen.Node, WritID: id}, nil
 	}
-	return Enrolment{}, fmt.Errorf("enrol %s: its configuration changes all the time", target)
+	return Enrolment{}, fmt.Errorf("enrol %s: its configuration keeps changing", target)
 }
 
 // mark appends the mark to a guest's description.
 func (h *Host) mark(ctx context.Context, config inventory.GuestConfig, g op.Guest) (string, error) {
 	description := config.Option("description")
 	if strings.Contains(description, "writ-id:") {
-		return "", fmt.Errorf("its description holds something that reads like a mark and is none: take it out by hand")
+		return "", fmt.Errorf("its description contains a malformed writ-id mark: remove it by hand")
 	}
 	var bits [16]byte
 	_, _ = rand.Read(bits[:]) // never fails
@@ -71,7 +71,8 @@ func (h *Host) mark(ctx context.Context, config inventory.GuestConfig, g op.Gues
 	marked := inventory.AddLine(description, "writ-id:"+id)
 	query := url.Values{"description": {marked}, "digest": {config.Seen.Digest}}
 	if !inventory.NotesFit(marked) {
-		return "", fmt.Errorf("its description has no room for a mark (the host accepts %d characters): shorten it", inventory.MaxNotes)
+		return "", fmt.Errorf("its description has no room for a mark (the host accepts %d characters): shorten it",
+			inventory.MaxNotes)
 	}
 	node := config.Seen.Node
 	m := api.Mutation{

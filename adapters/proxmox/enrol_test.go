@@ -45,8 +45,8 @@ func TestEnrolRefuses(t *testing.T) {
 		entitled    bool
 		want        string
 	}{
-		"half a mark":                {"writ-id:0a0b", true, "reads like a mark and is none"},
-		"two marks":                  {"writ-id:" + strings.Repeat("0a", 16) + "\nwrit-id:" + strings.Repeat("0b", 16), true, "reads like a mark"},
+		"half a mark":                {"writ-id:0a0b", true, "malformed writ-id mark"},
+		"two marks":                  {"writ-id:" + strings.Repeat("0a", 16) + "\nwrit-id:" + strings.Repeat("0b", 16), true, "malformed writ-id mark"},
 		"a description without room": {strings.Repeat("x", 8190), true, "no room"},
 		"a token without the right":  {"", false, "VM.Config.Options"},
 	} {

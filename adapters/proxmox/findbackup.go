@@ -75,7 +75,8 @@ func (h *Host) FindBackup(ctx context.Context, q host.BackupQuery) (host.Backup,
 	if len(unreadable) > 0 {
 		return host.Backup{}, errors.New(strings.Join(unreadable, "; "))
 	}
-	none := fmt.Sprintf("none was made since %s. Make one in Proxmox VE, or wait for its backup job", q.Since.UTC().Format(time.RFC3339))
+	none := fmt.Sprintf("none was made since %s. Make one in Proxmox VE, or wait for its backup job",
+		q.Since.UTC().Format(time.RFC3339))
 	return host.Backup{Lacks: cmp.Or(lacks, none)}, nil
 }
 
@@ -111,7 +112,8 @@ func noRoomToProtect(b inventory.ListedBackup, all []inventory.ListedBackup, sto
 		}
 	}
 	for _, other := range all {
-		if bool(other.Protected) && other.Node == b.Node && other.Subtype == b.Subtype && strings.HasPrefix(other.VolID, name+":") {
+		sameStorage := other.Node == b.Node && strings.HasPrefix(other.VolID, name+":")
+		if bool(other.Protected) && sameStorage && other.Subtype == b.Subtype {
 			protected++
 		}
 	}

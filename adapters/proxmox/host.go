@@ -59,7 +59,10 @@ func New(c Config, log *slog.Logger) (*Host, error) {
 		return planDigest(ctx, cluster, a, seen)
 	}
 	return &Host{
-		Cluster: cluster, Access: &access.Reader{Cluster: cluster, Service: service, RolePrefix: c.RolePrefix}, service: service, launcher: l,
+		Cluster:  cluster,
+		Access:   &access.Reader{Cluster: cluster, Service: service, RolePrefix: c.RolePrefix},
+		service:  service,
+		launcher: l,
 	}, nil
 }
 
@@ -113,7 +116,10 @@ func (h *Host) Unable(ctx context.Context, in op.Intent) op.Obstacles {
 		}
 	case h.Signer == nil || h.service != nil: // a signer's own token says nothing about the service
 		if has, err := h.Access.HasWipeRights(ctx); err == nil && !has {
-			return op.Obstacles{op.Obstaclef("rights", "an administrator must first run %s, which gives writ the rights to wipe pools", access.GrantWipeCommand)}
+			return op.Obstacles{
+				op.Obstaclef("rights", "an administrator must first run %s, which gives writ the rights to wipe pools",
+					access.GrantWipeCommand),
+			}
 		}
 	}
 	return nil

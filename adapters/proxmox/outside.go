@@ -33,7 +33,9 @@ func (h *Host) PresentGuests(ctx context.Context) ([]outside.Guest, error) {
 	named, err := h.NamedGuests(ctx)
 	all := make([]outside.Guest, 0, len(named))
 	for _, g := range named {
-		all = append(all, outside.Guest{Guest: g.Guest, Node: g.Node, Name: g.Name, Unfinished: g.Lock == "create" || g.Lock == "clone"})
+		all = append(all, outside.Guest{
+			Guest: g.Guest, Node: g.Node, Name: g.Name, Unfinished: g.Lock == "create" || g.Lock == "clone",
+		})
 	}
 	return all, err
 }
@@ -139,7 +141,10 @@ func (h *Host) destroyedBy(ctx context.Context, row inventory.TaskRow) (t outsid
 		return guest(typ)
 	}
 	d, known := destroyers()[u.Type]
-	if !known || t.Failed != "" && d.changedNothing(row.Status) {
+	if !known {
+		return t, false, nil
+	}
+	if t.Failed != "" && d.changedNothing(row.Status) {
 		return t, false, nil
 	}
 	t.Restores = d.class == op.RestoreOverwrite

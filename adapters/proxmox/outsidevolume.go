@@ -68,7 +68,8 @@ func (h *Host) foundNothing(ctx context.Context, storage string, log []string) b
 		return slices.ContainsFunc(log, noSuchFile.MatchString)
 	}
 	all, err := h.Storages(ctx)
-	return err == nil && slices.ContainsFunc(all, func(s inventory.Storage) bool { return s.Name == storage && s.Type == "lvmthin" })
+	return err == nil && slices.ContainsFunc(all,
+		func(s inventory.Storage) bool { return s.Name == storage && s.Type == "lvmthin" })
 }
 
 // maxNodeClockSkew is how many seconds the clocks of two nodes may differ.
@@ -97,14 +98,22 @@ func (h *Host) abortedCopy(ctx context.Context, deletion api.UPID, vmid, volid s
 		rows, _ := h.ListTasks(ctx, node, url.Values{"typefilter": {"qmigrate"}, "vmid": {vmid}, "source": {"all"}})
 		for _, row := range rows {
 			u, err := api.ParseUPID(row.UPID)
-			if err != nil || u.StartTime().Unix() > at+maxNodeClockSkew || row.End != nil && int64(*row.End) < at-maxNodeClockSkew {
+			if err != nil {
+				continue
+			}
+			began := u.StartTime().Unix()
+			beganLater := began > at+maxNodeClockSkew
+			endedEarlier := row.End != nil && int64(*row.End) < at-maxNodeClockSkew
+			if beganLater || endedEarlier {
 				continue
 			}
 			lines, _ := h.TaskLog(ctx, row.UPID)
 			log := strings.Join(lines, "\n")
-			if strings.Contains(log, " to node '"+deletion.Node+"'") && copied.MatchString(log) && strings.Contains(log, " aborting phase ") {
+			copiedHere := strings.Contains(log, " to node '"+deletion.Node+"'") && copied.MatchString(log)
+			if copiedHere && strings.Contains(log, " aborting phase ") {
 				// After a second, successful migration, the same volume is the guest's disk.
-				return !slices.ContainsFunc(rows, func(r inventory.TaskRow) bool { return r.Status == "OK" && endedBetween(r, u.StartTime().Unix(), at) })
+				succeededSince := func(r inventory.TaskRow) bool { return r.Status == "OK" && endedBetween(r, began, at) }
+				return !slices.ContainsFunc(rows, succeededSince)
 			}
 		}
 	}

@@ -78,7 +78,10 @@ func (h *Host) wasNoDataset(ctx context.Context, deletion api.UPID, volid string
 			return false
 		}
 		age := deletion.StartTime().Sub(list.at)
-		listed = listed || known && age > maxNodeClockSkew*time.Second && age < maxZFSListAge
+		isShortlyBefore := age > maxNodeClockSkew*time.Second && age < maxZFSListAge
+		if known && isShortlyBefore {
+			listed = true
+		}
 	}
 	if !listed || h.WouldList(ctx, deletion.Node, storage, name) != nil {
 		return false

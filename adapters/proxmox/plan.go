@@ -28,7 +28,8 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 			return op.Plan{}, fmt.Errorf("plan: %w", err)
 		}
 		if !ok || found.Guest.Type != in.Target.Guest.Type {
-			p.Obstacles = op.Obstacles{op.Obstaclef("target", "no %s guest %d is listed, or token %s does not see it (VM.Audit on /vms/%d)",
+			p.Obstacles = op.Obstacles{op.Obstaclef("target", "no %s guest %d is listed, "+
+				"or token %s does not see it (VM.Audit on /vms/%d)",
 				in.Target.Guest.Type, in.Target.Guest.VMID, h.TokenID, in.Target.Guest.VMID)}
 			p.Unknown = []op.PlanGap{noTargetGap}
 			return p, nil
@@ -81,7 +82,8 @@ func (h *Host) Plan(ctx context.Context, in op.Intent) (op.Plan, error) {
 // noTargetGap keeps plans for missing or hidden targets from having a digest. Otherwise they would seem to take
 // nothing away.
 var noTargetGap = op.PlanGap{
-	What: "what would be taken away", Why: "there is nothing that the op could act on: see what keeps it from running", TakenAway: true,
+	What: "what would be taken away", Why: "there is nothing that the op could act on: see what keeps it from running",
+	TakenAway: true,
 }
 
 // planDigest returns the digest of what an op would take away from an observed target. It doesn't read the rest of the
@@ -198,7 +200,8 @@ func (x *planner) readLosses(ctx context.Context) {
 // noteStop notes whether the op would stop a running guest. If the class requires a stopped guest, only force does.
 func (x *planner) noteStop() {
 	about := x.in.About()
-	if x.seen.Status != "running" || about.Stops == "" || about.Requires(class.Stopped) && !isSet(x.in.Params.Force) {
+	needsForce := about.Requires(class.Stopped) && !isSet(x.in.Params.Force)
+	if x.seen.Status != "running" || about.Stops == "" || needsForce {
 		return
 	}
 	note := about.Stops
@@ -252,7 +255,8 @@ func (x *planner) findSharers(ctx context.Context) {
 		return
 	}
 	looked := x.in.About().Requires(class.DisksNotShared)
-	if len(x.disks) == 0 || looked && len(x.seen.Users) == 0 {
+	knownUnshared := looked && len(x.seen.Users) == 0
+	if len(x.disks) == 0 || knownUnshared {
 		return
 	}
 	m, err := inventory.ReadStorages(ctx, x.host)
@@ -260,7 +264,9 @@ func (x *planner) findSharers(ctx context.Context) {
 		x.unread("other guests that refer to its disks", err)
 		return
 	}
-	uses, skipped, err := m.Users(ctx, inventory.VolumeQuery{Node: x.seen.Node, VolIDs: x.disks, Own: x.in.Target.Guest, SkipUnreadable: true})
+	uses, skipped, err := m.Users(ctx, inventory.VolumeQuery{
+		Node: x.seen.Node, VolIDs: x.disks, Own: x.in.Target.Guest, SkipUnreadable: true,
+	})
 	if err != nil {
 		x.unread("other guests that refer to its disks", err)
 		return
@@ -270,7 +276,8 @@ func (x *planner) findSharers(ctx context.Context) {
 	}
 	for i := range x.plan.TakesAway {
 		if item := &x.plan.TakesAway[i]; item.Kind == op.PlanVolume || item.Kind == op.PlanContent {
-			item.Users = inventory.UseTexts(slices.DeleteFunc(slices.Clone(uses), func(u inventory.VolumeUse) bool { return u.VolID != item.Name }))
+			item.Users = inventory.UseTexts(slices.DeleteFunc(slices.Clone(uses),
+				func(u inventory.VolumeUse) bool { return u.VolID != item.Name }))
 		}
 	}
 }
@@ -286,9 +293,11 @@ func NotSeen(h *inventory.Cluster, all, unread []string) []op.PlanGap {
 		why := "not seen, as their nodes are off: " + strings.Join(off, "; ")
 		gaps = append(gaps, op.PlanGap{What: "other guests that refer to its disks", Why: api.ClipTo(why, api.MaxReason)})
 	}
-	why := "the host refuses to show the configuration, and a guest that uses one would lose it. writ doctor says which right is missing"
+	why := "the host refuses to show the configuration, and a guest that uses one would lose it. " +
+		"writ doctor says which right is missing"
 	if h.Signer != nil && h.UserReader == nil {
-		why = "the role PVEAuditor can't show a container with environment variables; the service reads it if writ doctor finds no right missing"
+		why = "the role PVEAuditor can't show a container with environment variables; " +
+			"the service reads it if writ doctor finds no right missing"
 	}
 	for _, guests := range unread {
 		gaps = append(gaps, op.PlanGap{What: "whether its disks are used by " + guests, Why: why})

@@ -20,10 +20,10 @@ import (
 // Storages list backups by VMID, which earlier guests may have had. Only the archive shows which guest was backed up.
 
 const (
-	archivesInARow = 3                // read before checking whether one is the guest's
-	archivesRead   = 12               // at most, beside the one that is restored or deleted
-	archivesAtOnce = 2                // a node's daemon handles three such calls at a time
-	archivesTime   = 15 * time.Second // for all of them
+	archivesInARow       = 3                // read before checking whether one is the guest's
+	archivesRead         = 12               // at most, beside the one that is restored or deleted
+	parallelArchiveReads = 2                // a node's daemon handles three such calls at a time
+	archivesTime         = 15 * time.Second // for all of them
 )
 
 // A backup is one that a plan lists.
@@ -104,7 +104,7 @@ func (x *planner) readArchives(ctx context.Context, all []*backup) {
 	if len(all) > 1 {
 		ctx = x.host.ChooseLister(ctx)
 	}
-	places := make(chan struct{}, archivesAtOnce)
+	places := make(chan struct{}, parallelArchiveReads)
 	var wg sync.WaitGroup
 	for _, b := range all {
 		if b.read {
@@ -210,7 +210,9 @@ func (x *planner) drivesNotIn(a inventory.Archive) []string {
 		value, there := a.Holds[key]
 		text, _ := inventory.Property(value, "size")
 		size, known := inventory.ParseSize(text)
-		if !held[volid] && (!there || known && size != x.sizes[volid]) {
+		sizeDiffers := known && size != x.sizes[volid]
+		wasOnlyMoved := there && !sizeDiffers
+		if !held[volid] && !wasOnlyMoved {
 			lacks = append(lacks, key)
 		}
 	}

@@ -41,7 +41,8 @@ func (x *planner) section(ctx context.Context, query string) (section, error) {
 
 func sectionOf(c inventory.GuestConfig) section {
 	s := section{
-		digest: c.Seen.Digest, volumes: c.Seen.Volumes, where: make(map[string][]string), sizes: c.Sizes(), discs: make(map[string]bool),
+		digest: c.Seen.Digest, volumes: c.Seen.Volumes, where: make(map[string][]string), sizes: c.Sizes(),
+		discs:   make(map[string]bool),
 		unsaved: make(map[string]bool), owners: c.Owners, ownerErrors: c.OwnerErrors,
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Drives)) {
@@ -58,7 +59,8 @@ func sectionOf(c inventory.GuestConfig) section {
 		}
 		// qemu-server QemuConfig.pm, pve-container LXC/Config.pm: #get_backup_volumes
 		saved := c.DriveOption(key, "backup")
-		if saved == "0" || strings.HasPrefix(key, "unused") || strings.HasPrefix(key, "mp") && saved != "1" {
+		lacksOptIn := strings.HasPrefix(key, "mp") && saved != "1" // mount points are left out by default
+		if saved == "0" || strings.HasPrefix(key, "unused") || lacksOptIn {
 			s.unsaved[volid] = true
 		}
 	}

@@ -21,7 +21,10 @@ func (x *planner) hostCall(ctx context.Context) {
 		for _, g := range guests {
 			if g.Node == x.seen.Node && g.Status == "running" {
 				x.plan.Stops = append(x.plan.Stops,
-					op.PlanItem{Kind: op.PlanGuest, Name: fmt.Sprintf("%s/%d", g.Guest.Type, g.Guest.VMID), Note: "is shut down with its node"})
+					op.PlanItem{
+						Kind: op.PlanGuest, Name: fmt.Sprintf("%s/%d", g.Guest.Type, g.Guest.VMID),
+						Note: "is shut down with its node",
+					})
 			}
 		}
 	case class.StorageRemoval:

@@ -36,7 +36,8 @@ func (x *planner) memberships(ctx context.Context, put putItem, failed putGap) {
 	for _, e := range entries {
 		_, token, _ := strings.Cut(e.Who, "!")
 		// Entries of attempts' tokens are writ's own, and change with every attempt.
-		if e.Path != "/vms/"+api.FormatVMID(x.vmid()) || e.Kind == "token" && api.AttemptTokenForm.MatchString(token) {
+		isOfAttempt := e.Kind == "token" && api.AttemptTokenForm.MatchString(token)
+		if e.Path != "/vms/"+api.FormatVMID(x.vmid()) || isOfAttempt {
 			continue
 		}
 		put(op.PlanItem{Kind: op.PlanACL, Name: fmt.Sprintf("%s %s: %s", e.Kind, e.Who, e.Role)})

@@ -15,7 +15,9 @@ func (x *planner) loseVolume() {
 	v := x.seen.Volume
 	item := op.PlanItem{Kind: op.PlanVolume, Name: v.ID, Size: &v.Size, Note: v.Content, Users: slices.Clone(v.Users)}
 	if v.Content == "backup" {
-		item.Kind, item.Time, item.Note = op.PlanBackup, v.CTime, "with its notes and log"
+		item.Kind = op.PlanBackup
+		item.Time = v.CTime
+		item.Note = "with its notes and log"
 	}
 	x.addLoss(item)
 }
@@ -31,7 +33,10 @@ func (x *planner) losePool(ctx context.Context) {
 		return
 	}
 	p := x.seen.Pool
-	pool := op.PlanItem{Kind: op.PlanPool, Name: p.Pool.String(), Note: "on " + strings.Join(p.Members, ", "), Users: slices.Clone(p.Users)}
+	pool := op.PlanItem{
+		Kind: op.PlanPool, Name: p.Pool.String(), Note: "on " + strings.Join(p.Members, ", "),
+		Users: slices.Clone(p.Users),
+	}
 	if p.Size > 0 { // unknown for directories
 		pool.Size = &p.Size
 	}
@@ -48,7 +53,8 @@ func (x *planner) losePool(ctx context.Context) {
 		}
 	}
 	if p.Kind == op.ZFS || p.Kind == op.Directory {
-		x.addGap("what lies on "+p.Pool.String()+" and is on no storage", "the host's API does not list it: look on the node ("+listCommand(p.Pool)+")", false)
+		x.addGap("what lies on "+p.Pool.String()+" and is on no storage",
+			"the host's API does not list it: look on the node ("+listCommand(p.Pool)+")", false)
 	}
 	if p.Kind == op.ZFS || p.Kind == op.LVMThin { // a volume group with a file system is an obstacle
 		x.unplacedStorages(ctx, p)
@@ -87,7 +93,8 @@ func (x *planner) unplacedStorages(ctx context.Context, p *op.PoolSeen) {
 	}
 	for _, s := range rows {
 		if s.Type == "dir" && s.On(x.seen.Node) && !slices.Contains(p.Storages, s.Name) {
-			x.addGap("whether storage "+s.Name+" lies on "+p.Pool.String(), "the host's API doesn't show mount points: look on the node (findmnt -T "+s.Path+")", false)
+			x.addGap("whether storage "+s.Name+" lies on "+p.Pool.String(),
+				"the host's API doesn't show mount points: look on the node (findmnt -T "+s.Path+")", false)
 		}
 	}
 }
@@ -118,7 +125,8 @@ func (x *planner) contentOf(ctx context.Context, storage string) {
 	for _, row := range rows {
 		i := contentItem(row)
 		if i.Size == nil {
-			x.unreadLoss("size of "+api.Clip(row.VolID), fmt.Errorf("storage %s of node %s doesn't report it", storage, x.seen.Node))
+			x.unreadLoss("size of "+api.Clip(row.VolID),
+				fmt.Errorf("storage %s of node %s doesn't report it", storage, x.seen.Node))
 		}
 		x.addLoss(i)
 	}
@@ -199,7 +207,8 @@ func (x *planner) backups(ctx context.Context, vmid int, taken string) {
 		listed := &backup{PlanItem: i, node: b.Node}
 		if b.NameOnly != "" {
 			storage, _, _ := strings.Cut(b.VolID, ":")
-			x.addGap(what+" on storage "+storage, "only names and times are shown, not sizes, verification or content: "+b.NameOnly, false)
+			x.addGap(what+" on storage "+storage,
+				"only names and times are shown, not sizes, verification or content: "+b.NameOnly, false)
 			listed.read, listed.err = true, errHidden
 		}
 		x.found = append(x.found, listed)

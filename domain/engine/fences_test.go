@@ -156,7 +156,7 @@ func TestProtectionIsLeftToPeople(t *testing.T) {
 		when time.Duration // it is released by then
 		says string
 	}{
-		"the setting is 0":               {noLift, nil, time.Minute, "this service lifts no protection, as it is configured. If the guest is to go: qm set 105 --delete protection"},
+		"the setting is 0":               {noLift, nil, time.Minute, "this service lifts no protection, as it is configured. To remove it: qm set 105 --delete protection"},
 		"the configuration was changed":  {func(*engine.Config) {}, edit(func(g *op.Observed) { g.Digest = "changed" }), hold + time.Minute, "protected by others"},
 		"others had protected it before": {func(*engine.Config) {}, nil, hold + time.Minute, "protected by others"},
 	} {

@@ -34,7 +34,7 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 	}
 	if r.cfg.Timing.LiftFence == 0 {
 		return job.FenceLifted{Lifting: host.Lifting{
-			State: host.LeftToPeople, Reason: "this service lifts no protection, as it is configured. If the guest is to go: " + unprotectCommand(c.Announced),
+			State: host.LeftToPeople, Reason: "this service lifts no protection, as it is configured. To remove it: " + unprotectCommand(c.Announced),
 		}}
 	}
 	x := r.cfg.Executors[c.Announced.Class]
@@ -72,7 +72,7 @@ func (r *recovery) liftFence(ctx context.Context, j *recoveryJob, c job.LiftFenc
 		r.retryLiftAfter(n, liftRetry, "")
 	case got.State == host.NotYet && r.cfg.Clock.Now().Sub(dueHere) >= giveUpLiftAfter:
 		// For example a stale lock, which people must remove.
-		got.State, got.Reason = host.LeftToPeople, fmt.Sprintf("it could not be lifted for %s: %s. If the guest is to go: %s", giveUpLiftAfter,
+		got.State, got.Reason = host.LeftToPeople, fmt.Sprintf("it could not be lifted for %s: %s. To remove it: %s", giveUpLiftAfter,
 			got.Reason, unprotectCommand(c.Announced))
 	case got.State == host.NotYet:
 		r.retryLiftAfter(n, liftRetry, got.Reason)

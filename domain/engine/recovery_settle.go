@@ -86,7 +86,7 @@ func (r *recovery) settleHeld(ctx context.Context, t *leader.Term, now time.Time
 	a := r.appendVerdict(ctx, o, events)
 	if doc.Effect != op.EffectNone && raised.Fence.Digest != "" && (a.Outcome == job.Succeeded || a.Outcome == job.Failed) {
 		// The nonce is spent, so no list will show the guest.
-		a.Detail += ". The guest stays protected against a late request. If it is to go: " + unprotectCommand(o.Launching)
+		a.Detail += ". The guest stays protected against a late request. To remove the protection: " + unprotectCommand(o.Launching)
 	}
 	return a
 }

@@ -66,11 +66,12 @@ func (c *Client) LogIn(ctx context.Context, at Endpoint, user string, password S
 	if err == nil {
 		err = r.Decode(&answer)
 	}
+	needsTFA := answer.NeedTFA != nil && bool(*answer.NeedTFA)
 	switch {
 	case err != nil:
 		// The answer may have a ticket in it, which a decoding error would quote.
-		return nil, errors.New("the answer is not one to a login")
-	case answer.NeedTFA != nil && bool(*answer.NeedTFA) || strings.HasPrefix(answer.Ticket, "PVE:!tfa!"):
+		return nil, errors.New("the answer is not a login response")
+	case needsTFA || strings.HasPrefix(answer.Ticket, "PVE:!tfa!"):
 		return nil, errors.New("the user has a second factor, which a service can't give: use a user without one")
 	case answer.Username != user || answer.Ticket == "" || answer.CSRF == "":
 		return nil, errors.New("the answer holds no ticket of this user")
@@ -97,5 +98,9 @@ func (Secret) MarshalText() ([]byte, error) { return []byte(Redacted), nil }
 
 // ValidSecret reports whether a token's secret can be sent in a header.
 func ValidSecret(s string) bool {
-	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == ';' || r == '%' })
+	isForbidden := func(r rune) bool {
+		isVisibleASCII := r > ' ' && r < 0x7f
+		return !isVisibleASCII || r == ';' || r == '%'
+	}
+	return s != "" && !strings.ContainsFunc(s, isForbidden)
 }

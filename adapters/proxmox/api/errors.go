@@ -110,7 +110,9 @@ func readStatusError(req *http.Request, res *http.Response) *StatusError {
 		Errors  map[string]string `json:"errors"`
 	}
 	if err := json.Unmarshal(body, &shape, jsontext.AllowInvalidUTF8(true)); err == nil && shape.Data != nil {
-		e.FromAPI, e.Message, e.Errors = true, shape.Message, shape.Errors
+		e.FromAPI = true
+		e.Message = shape.Message
+		e.Errors = shape.Errors
 	}
 	return e
 }

@@ -24,17 +24,17 @@ type Mutation struct {
 type MutationKind uint8
 
 const (
-	ActOnTarget MutationKind = iota + 1 // on the target: the announced request
-	LogIn                               // the service user
-	MakeToken                           // the attempt's, or its tombstone
-	GrantRight                          // one right to the attempt's token
-	ExpireToken                         // the attempt's token, forever
-	Protect                             // the guest from being destroyed
-	Unprotect                           // the guest, as a fence had protected it
-	RemoveToken                         // the tombstone of an attempt that can't be repeated
-	Mark                                // the guest, in its description
-	Outdate                             // the digest of the guest's configuration, by a change without effect
-	Abort                               // the task with which another attempt shuts the guest down
+	ActOnTarget MutationKind = iota + 1 // sends the announced request
+	LogIn                               // logs a user in
+	MakeToken                           // creates the attempt's token, or its tombstone
+	GrantRight                          // grants one right to the attempt's token
+	ExpireToken                         // expires the attempt's token for good
+	Protect                             // protects the guest from being destroyed
+	Unprotect                           // removes the protection that a fence has set
+	RemoveToken                         // removes the tombstone of an attempt that can't be repeated
+	Mark                                // adds a mark to the guest's description
+	Outdate                             // changes the digest of the guest's configuration, and nothing that matters
+	Abort                               // aborts the task with which another attempt shuts the guest down
 )
 
 // Scope is what an attempt is about. A mutation may name nothing else.
@@ -129,7 +129,7 @@ func (m Mutation) Check() error {
 	switch m.Kind {
 	case ActOnTarget:
 		if s.Form == nil {
-			return errors.New("it is of no class")
+			return errors.New("it belongs to no class")
 		}
 		return m.fits(*s.Form)
 	case LogIn:
@@ -139,11 +139,13 @@ func (m Mutation) Check() error {
 		return m.is(http.MethodPost, ticketPath, nil, nil)
 	case MakeToken:
 		if s.isEntry() {
-			return m.is(http.MethodPost, s.TokenPath(), Params{"comment": anyText, "expire": Exactly("1"), "privsep": Exactly("1")}, nil)
+			return m.is(http.MethodPost, s.TokenPath(), Params{
+				"comment": anyText, "expire": Exactly("1"), "privsep": Exactly("1"),
+			}, nil)
 		}
 		return m.ofAttempt(http.MethodPost, s.TokenPath(), Params{"comment": anyText, "expire": unixForm, "privsep": Exactly("1")})
 	case GrantRight:
-		return m.grantsNoMore()
+		return m.grantsNeededRight()
 	case ExpireToken:
 		return m.ofAttempt(http.MethodPut, s.TokenPath(), Params{"expire": Exactly("1")})
 	case RemoveToken:
@@ -165,7 +167,7 @@ func (m Mutation) Check() error {
 		}
 		return m.is(http.MethodDelete, s.Task.Path(), nil, nil)
 	}
-	return fmt.Errorf("kind %d is none", m.Kind)
+	return fmt.Errorf("unknown kind %d", m.Kind)
 }
 
 // outdates allows a line in the notes, or another spelling of autostart that is off.
@@ -218,13 +220,17 @@ func (m Mutation) ofAttempt(method, path string, must Params) error {
 	return m.is(method, path, must, nil)
 }
 
-// grantsNoMore allows only the rights that the attempt's request needs.
-func (m Mutation) grantsNoMore() error {
+// grantsNeededRight allows only the rights that the attempt's request needs.
+func (m Mutation) grantsNeededRight() error {
 	err := errors.New("the attempt needs no rights")
 	for _, r := range m.Scope.Rights {
-		if err = m.ofAttempt(http.MethodPut, ACLPath, Params{
-			"path": Exactly(r.Object), "propagate": Exactly("0"), "roles": Exactly(m.Scope.RoleFor(r.Privilege)), "tokens": Exactly(m.Scope.FullToken()),
-		}); err == nil {
+		grant := Params{
+			"path":      Exactly(r.Object),
+			"propagate": Exactly("0"),
+			"roles":     Exactly(m.Scope.RoleFor(r.Privilege)),
+			"tokens":    Exactly(m.Scope.FullToken()),
+		}
+		if err = m.ofAttempt(http.MethodPut, ACLPath, grant); err == nil {
 			return nil
 		}
 	}
@@ -235,7 +241,8 @@ func (m Mutation) grantsNoMore() error {
 func (m Mutation) fits(f Form) error {
 	path := f.Path
 	if f.pathForm != nil {
-		if path = m.Request.Path; !f.pathForm.MatchString(path) {
+		path = m.Request.Path
+		if !f.pathForm.MatchString(path) {
 			return fmt.Errorf("%s is not of the form %s", Clip(path), f.pathForm)
 		}
 	}

@@ -73,9 +73,14 @@ func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // ShellQuote quotes a name for a shell.
 func ShellQuote(s string) string {
-	if !strings.ContainsFunc(s, func(r rune) bool {
-		return !strings.ContainsRune("@._-", r) && (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z')
-	}) {
+	needsQuotes := func(r rune) bool {
+		isUpper := 'A' <= r && r <= 'Z'
+		isLower := 'a' <= r && r <= 'z'
+		isLetter := isUpper || isLower
+		isDigit := '0' <= r && r <= '9'
+		return !isLetter && !isDigit && !strings.ContainsRune("@._-", r)
+	}
+	if !strings.ContainsFunc(s, needsQuotes) {
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"

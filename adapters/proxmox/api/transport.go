@@ -187,9 +187,9 @@ func (c *guardedTransport) refuse(req *http.Request, x *call) error {
 	case !c.mutating && req.Method != http.MethodGet:
 		return fmt.Errorf("refused: %s over the connection for reads", req.Method)
 	case c.mutating != (x.change != nil):
-		return errors.New("refused: what changes something and what reads go over different connections")
+		return errors.New("refused: reads and writes must use different connections")
 	case x.as.isTicketOf(RootUser) != x.change.needsRoot():
-		return errors.New("refused: a ticket of root@pam is for the wipe of a disk and nothing else, and that for it alone")
+		return errors.New("refused: a disk wipe needs a ticket of root@pam, and no other request may use one")
 	case c.mutating && (pathBelowRoot(req) != x.want.Path || req.URL.RawQuery != x.want.Query):
 		return fmt.Errorf("refused: %s?%s is not what was announced", pathBelowRoot(req), req.URL.RawQuery)
 	}

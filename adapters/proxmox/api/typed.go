@@ -156,7 +156,8 @@ func (t *typedTransport) read(req *http.Request) ([]byte, error) {
 	if req.Method != http.MethodGet || t.path != "" {
 		return nil, &RequestError{Method: req.Method, Path: path, Err: errors.New("refused: a typed call may send only one GET")}
 	}
-	if t.path = path; req.URL.RawQuery != "" {
+	t.path = path
+	if req.URL.RawQuery != "" {
 		t.path += "?" + req.URL.RawQuery
 	}
 	r, err := t.get(req.Context(), t.at, t.path)

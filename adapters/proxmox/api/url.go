@@ -18,7 +18,8 @@ func parseBase(field, raw string) (*url.URL, error) {
 	if err != nil {
 		return nil, FieldError(field, "not a URL, such as https://pve1.example:8006") // not shown: it may hold a password
 	}
-	if u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
+	hasExtraParts := u.User != nil || u.RawQuery != "" || u.Fragment != ""
+	if u.Host == "" || hasExtraParts {
 		return nil, FieldError(field, "%q is not the URL of a node, such as https://pve1.example:8006", Clip(u.Redacted()))
 	}
 	switch p := strings.TrimSuffix(u.Path, "/"); p {
@@ -36,8 +37,11 @@ func parseBase(field, raw string) (*url.URL, error) {
 }
 
 func isLoopback(host string) bool {
+	if host == "localhost" {
+		return true
+	}
 	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return ip != nil && ip.IsLoopback()
 }
 
 // ConfigError is an error in a field of the configuration.

@@ -76,14 +76,16 @@ func (h *Connection) tokenOf(l *op.Launching) (attemptToken, error) {
 		return attemptToken{}, nil
 	}
 	if want := access.TokenName(l.Nonce, l.Attempt); name != want {
-		return attemptToken{}, fmt.Errorf("the announced credential %s is not that of attempt %d of this op", api.Clip(l.Credential), l.Attempt)
+		return attemptToken{}, fmt.Errorf("the announced credential %s is not that of attempt %d of this op",
+			api.Clip(l.Credential), l.Attempt)
 	}
 	s := attemptToken{Name: name}
 	switch {
 	case h.Service == nil:
 		s.Untouchable = "no service user is configured: give the password of " + user
 	case h.Service.User != user:
-		s.Untouchable = fmt.Sprintf("the service user is %s: give the password of %s for as long as attempts of it are open", h.Service.User, user)
+		s.Untouchable = fmt.Sprintf("the service user is %s: "+
+			"give the password of %s for as long as attempts of it are open", h.Service.User, user)
 	}
 	return s, nil
 }

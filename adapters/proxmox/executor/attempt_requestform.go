@@ -29,7 +29,8 @@ func requestForm(t Attempt) api.Form {
 		}
 		r.Path = strings.ReplaceAll(r.Path, "{"+name+"}", value)
 	}
-	if f.Path = r.Path; strings.Contains(f.Path, "{") {
+	f.Path = r.Path
+	if strings.Contains(f.Path, "{") {
 		return api.Form{} // a name without an observed value
 	}
 	for into, args := range map[*api.Params]map[string]string{&f.Must: r.Must, &f.May: r.May} {

@@ -13,7 +13,8 @@ import (
 func rightsOf(t Attempt) []api.Right {
 	var rights []api.Right
 	for _, r := range t.Class.On(t.Target).Rights {
-		if !t.appliesTo(r.When) || r.On == class.OnGivenStorage && t.orderedStorage() == "" {
+		lacksStorage := r.On == class.OnGivenStorage && t.orderedStorage() == ""
+		if !t.appliesTo(r.When) || lacksStorage {
 			continue
 		}
 		if x := (api.Right{Object: t.object(r.On), Privilege: r.Privilege}); !slices.Contains(rights, x) {

@@ -20,8 +20,8 @@ import (
 const (
 	// clockTolerance is how much a clock's present offset may differ from that at the announcement.
 	clockTolerance = 10 * time.Second
-	// asideTimeout limits optional reads.
-	asideTimeout = 5 * time.Second
+	// optionalReadTimeout limits optional reads.
+	optionalReadTimeout = 5 * time.Second
 )
 
 // A Connection is how executors reach the host: they read the cluster with it, find the tasks of attempts, and raise fences.
@@ -89,10 +89,12 @@ func (h *Connection) searchNode(ctx context.Context, t inventory.TaskFilter, s *
 		s.Reasons = append(s.Reasons, fmt.Sprintf("node %s was asked for all its tasks since %s", t.Node, since))
 	case reaches:
 		s.Reasons = append(s.Reasons,
-			fmt.Sprintf("node %s was asked for its tasks since %s by its clock, but how that stood at the launch can't be told: %s", t.Node, since, t.Unsure))
+			fmt.Sprintf("node %s was asked for its tasks since %s by its clock, "+
+				"but writ can't tell what that clock showed at the launch: %s", t.Node, since, t.Unsure))
 	default:
 		s.Reasons = append(s.Reasons,
-			fmt.Sprintf("the task history of node %s does not reach back to %s: it has been cut off, or the node had none before", t.Node, since))
+			fmt.Sprintf("the task history of node %s does not reach back to %s: "+
+				"it has been cut off, or the node had none before", t.Node, since))
 	}
 	return nil
 }
@@ -104,10 +106,12 @@ func (h *Connection) searchLog(ctx context.Context, t inventory.TaskFilter, s *h
 		if h.Service != nil {
 			who = h.Service.User
 		}
-		s.Reasons = append(s.Reasons, fmt.Sprintf("the cluster's log, which shows tasks that never got into a list, is hidden from %s: give it Sys.Syslog on /", who))
+		s.Reasons = append(s.Reasons,
+			fmt.Sprintf("the cluster's log, which shows tasks that never got into a list, is hidden from %s: "+
+				"give it Sys.Syslog on /", who))
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	tasks, err := h.LoggedTasks(ctx)
 	if err != nil {
@@ -123,11 +127,11 @@ func (h *Connection) searchLog(ctx context.Context, t inventory.TaskFilter, s *h
 
 // searchOtherNodes searches the other nodes that are online.
 func (h *Connection) searchOtherNodes(ctx context.Context, t inventory.TaskFilter, s *host.TaskSearch) {
-	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
+	ctx, cancel := context.WithTimeout(ctx, optionalReadTimeout)
 	defer cancel()
 	state, err := h.State(ctx, h.Front)
 	if err != nil {
-		s.Reasons = append(s.Reasons, "which other nodes there are could not be asked: "+err.Error())
+		s.Reasons = append(s.Reasons, "the other nodes could not be listed: "+err.Error())
 		return
 	}
 	query := url.Values{"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {t.Type}}
@@ -137,7 +141,8 @@ func (h *Connection) searchOtherNodes(ctx context.Context, t inventory.TaskFilte
 		}
 		rows, err := h.ListTasks(ctx, node, query)
 		if err != nil {
-			s.Reasons = append(s.Reasons, fmt.Sprintf("node %s, which can't have run the request, could not be asked: %v", node, err))
+			s.Reasons = append(s.Reasons,
+				fmt.Sprintf("node %s, which can't have run the request, could not be asked: %v", node, err))
 			continue
 		}
 		for _, row := range rows {

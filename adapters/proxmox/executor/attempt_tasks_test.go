@@ -58,7 +58,7 @@ func TestFindTasks(t *testing.T) {
 				t.Errorf("tasks: got %q, want found: %v, %s", s.UPIDs, c.found, upid)
 			}
 			if !s.Exact || s.Complete != c.complete || !strings.Contains(strings.Join(s.Reasons, "; "), c.reason) {
-				t.Errorf("got %+v, want exact, complete: %v, and to be told %q", s, c.complete, c.reason)
+				t.Errorf("got %+v, want exact, complete: %v, and the reason %q", s, c.complete, c.reason)
 			}
 		})
 	}
@@ -94,7 +94,7 @@ func TestFindTasksIsNotComplete(t *testing.T) {
 				return
 			}
 			if err != nil || s.Complete || len(s.UPIDs) != 0 || !strings.Contains(strings.Join(s.Reasons, "; "), c.reason) {
-				t.Errorf("got %+v, %v, want nothing, not complete, and to be told %q", s, err, c.reason)
+				t.Errorf("got %+v, %v, want nothing, not complete, and the reason %q", s, err, c.reason)
 			}
 		})
 	}
@@ -246,8 +246,8 @@ func TestFindTasksWithoutTheTokensWord(t *testing.T) {
 			proxmoxtest.WantKind(t, err, "ambiguous")
 			do(r, l.Credential)
 			s := r.Tasks(l)
-			if s.Complete || len(s.UPIDs) != 0 || !strings.Contains(strings.Join(s.Reasons, "; "), "at the launch can't be told") {
-				t.Errorf("got %+v, want nothing, not complete, and to be told why", s)
+			if s.Complete || len(s.UPIDs) != 0 || !strings.Contains(strings.Join(s.Reasons, "; "), "can't tell what that clock showed at the launch") {
+				t.Errorf("got %+v, want nothing, not complete, and a reason", s)
 			}
 		})
 	}

@@ -21,9 +21,12 @@ func backupDriver() *Driver {
 		Observe: observeGuest,
 		Compose: func(in op.Intent, seen op.Observed) op.Request {
 			query := url.Values{
-				"vmid": {api.FormatVMID(in.Target.Guest.VMID)}, "storage": {in.Params.Storage}, "mode": {"snapshot"}, "remove": {"0"},
+				"vmid": {api.FormatVMID(in.Target.Guest.VMID)}, "storage": {in.Params.Storage}, "mode": {"snapshot"},
+				"remove": {"0"},
 			}
-			return op.Request{Method: http.MethodPost, Path: "/nodes/" + url.PathEscape(seen.Node) + "/vzdump", Query: query.Encode()}
+			return op.Request{
+				Method: http.MethodPost, Path: "/nodes/" + url.PathEscape(seen.Node) + "/vzdump", Query: query.Encode(),
+			}
 		},
 		NoEffect: backupTaskTexts,
 		// The host ignores guests on other nodes (pve-manager API2/VZDump.pm#vzdump).
@@ -41,7 +44,11 @@ func offlineDriver() *Driver {
 	d.Compose = func(in op.Intent, seen op.Observed) op.Request {
 		r := online(in, seen)
 		r.Query = url.Values{
-			"vmid": {api.FormatVMID(in.Target.Guest.VMID)}, "storage": {in.Params.Storage}, "mode": {"stop"}, "remove": {"0"}, "compress": {"zstd"},
+			"vmid":           {api.FormatVMID(in.Target.Guest.VMID)},
+			"storage":        {in.Params.Storage},
+			"mode":           {"stop"},
+			"remove":         {"0"},
+			"compress":       {"zstd"},
 			"notes-template": {"{{guestname}}"},
 		}.Encode()
 		return r
@@ -52,7 +59,8 @@ func offlineDriver() *Driver {
 // probeOffline finds out whether a backup was made, and what became of the guest, which the task shuts down and starts again.
 func probeOffline(ctx context.Context, p *Probe) (host.Finding, error) {
 	f, err := probeBackup(ctx, p)
-	if err != nil || f.Evidence.Effect != op.EffectDone && f.Evidence.Effect != op.EffectNone {
+	isDecided := f.Evidence.Effect == op.EffectDone || f.Evidence.Effect == op.EffectNone
+	if err != nil || !isDecided {
 		return f, err
 	}
 	w, err := readPowerState(ctx, p)
@@ -63,12 +71,15 @@ func probeOffline(ctx context.Context, p *Probe) (host.Finding, error) {
 	told := slices.ContainsFunc(p.Log, func(line string) bool { return strings.Contains(line, "stopping virtual guest") })
 	switch {
 	case f.Evidence.Effect == op.EffectDone && w.now.Status == "stopped":
-		f.Evidence.Reasons = append(f.Evidence.Reasons, w.state()+": the task starts it again, so that has failed, or it was stopped since; start it")
+		f.Evidence.Reasons = append(f.Evidence.Reasons,
+			w.state()+": either the task failed to restart it, or it was stopped later; start it")
 	case f.Evidence.Effect == op.EffectDone:
 	case told:
-		f = newFinding(op.EffectPartial, nil, append(f.Evidence.Reasons, "but the guest was told to shut down, and by now "+w.state())...)
+		f = newFinding(op.EffectPartial, nil,
+			append(f.Evidence.Reasons, "but the guest was told to shut down, and by now "+w.state())...)
 	case !w.taskRan() && !untouched:
-		f = newFinding(op.EffectUnknown, nil, append(f.Evidence.Reasons, "but the guest was stopped since, and it can't be told by whom: "+w.state())...)
+		f = newFinding(op.EffectUnknown, nil,
+			append(f.Evidence.Reasons, "but the guest was stopped since, and writ can't tell by whom: "+w.state())...)
 	}
 	return f, nil
 }
@@ -94,38 +105,46 @@ func probeBackup(ctx context.Context, p *Probe) (host.Finding, error) {
 	own := namedInLog(p, made)
 	listed := "backups of the guest that were made since: " + strings.Join(made, ", ")
 	locked := s.Gone == "" && s.Now.Lock == "backup"
+	noneListed := len(made) == 0 && blind == ""
 	switch {
 	case p.taskSucceeded() && len(made) > 0:
 		return newFinding(op.EffectDone, nil, s.taskOutcome, "the storage lists "+listed), nil
 	case p.taskSucceeded():
-		return newFinding(op.EffectDone, nil, s.taskOutcome, strings.TrimSpace("by now the storage shows no backup of the guest that was made since "+blind)), nil
+		return newFinding(op.EffectDone, nil, s.taskOutcome,
+			strings.TrimSpace("by now the storage shows no backup of the guest that was made since "+blind)), nil
 	case own != "" && locked:
-		return s.unclear(op.EffectPartial, "the backup was made: "+own, s.taskOutcome, "the guest is still locked (backup): "+unlockAfterBackup(p, s.Now.Node)), nil
+		return s.unclear(op.EffectPartial, "the backup was made: "+own, s.taskOutcome,
+			"the guest is still locked (backup): "+unlockAfterBackup(p, s.Now.Node)), nil
 	case own != "":
 		return newFinding(op.EffectDone, nil, "the backup was made: "+own+", as the task's log names it", s.taskOutcome), nil
-	case backupCompleteLine(p.Log) != "" && len(made) == 0 && blind == "" && !locked:
+	case backupCompleteLine(p.Log) != "" && noneListed && !locked:
 		return newFinding(op.EffectDone, nil, s.taskOutcome, "a backup was made, says the task's log ("+backupCompleteLine(p.Log)+
 			"); by now the storage shows no backup of the guest that was made since"), nil
 	case len(made) > 0:
-		return s.unclear(op.EffectUnknown, "the storage lists "+listed+"; whether one of them is the attempt's can't be told", s.taskOutcome), nil
+		return s.unclear(op.EffectUnknown,
+			"the storage lists "+listed+"; writ can't tell whether the attempt made one of them", s.taskOutcome), nil
 	case blind != "":
-		return s.unclear(op.EffectUnknown, "whether a backup was made can't be told "+blind, s.taskOutcome), nil
+		return s.unclear(op.EffectUnknown, "writ can't tell whether a backup was made "+blind, s.taskOutcome), nil
 	case locked && s.taskRan():
-		return s.unclear(op.EffectPartial, "no backup was made, and the guest is locked (backup): "+unlockAfterBackup(p, s.Now.Node), s.taskOutcome), nil
+		return s.unclear(op.EffectPartial, "no backup was made, and the guest is locked (backup): "+unlockAfterBackup(p,
+			s.Now.Node), s.taskOutcome), nil
 	case locked:
-		return s.unclear(op.EffectUnknown, "no backup was made, and the guest is locked (backup), it can't be told for whom: "+unlockAfterBackup(p, s.Now.Node)), nil
+		return s.unclear(op.EffectUnknown,
+			"no backup was made, and the guest is locked (backup), "+
+				"but writ can't tell by which task: "+unlockAfterBackup(p, s.Now.Node)), nil
 	case s.Gone != "":
 		return s.vanished(), nil
 	case p.ExitStatus != "" && !inventory.HasLog(p.Log):
 		// Only the log would show a backup that was made and deleted since.
 		return s.unclear(op.EffectUnknown,
-			"no backup is listed that was made since, and whether the task made one can't be told: its log can't be read", s.taskOutcome), nil
+			"no new backup is listed, and writ can't tell whether the task made one: its log can't be read", s.taskOutcome), nil
 	}
 	return s.unchanged("the guest is not locked by a backup, and its storage lists no backup of it that was made since"), nil
 }
 
 func unlockAfterBackup(p *Probe, node string) string {
-	text := "if no backup of it is running, " + unlockAdvice(p.Guest, node) + ", and remove what is half written from the storage's folder dump"
+	text := "if no backup of it is running, " + unlockAdvice(p.Guest,
+		node) + ", and remove incomplete files from the storage's dump folder"
 	if p.Guest.Type == op.LXC {
 		text += ", and the container's snapshot vzdump if there is one"
 	}
@@ -149,16 +168,19 @@ func backupsSince(ctx context.Context, p *Probe) (made []string, blind string, e
 		return nil, "", err
 	}
 	if tr.Unsure != "" {
-		blind = fmt.Sprintf("(how the clock of node %s stood at the launch can't be told: %s)", p.Attempt.Node, tr.Unsure)
+		blind = fmt.Sprintf("(writ can't tell what the clock of node %s showed at the launch: %s)", p.Attempt.Node, tr.Unsure)
 	}
 	for _, row := range rows {
-		if row.Content == "backup" && row.VMID != nil && int(*row.VMID) == p.Guest.VMID && (row.CTime == nil || int64(*row.CTime) >= tr.From) {
+		isOfGuest := row.Content == "backup" && row.VMID != nil && int(*row.VMID) == p.Guest.VMID
+		mayBeNew := row.CTime == nil || int64(*row.CTime) >= tr.From
+		if isOfGuest && mayBeNew {
 			made = append(made, row.VolID)
 		}
 	}
 	sees, err := p.Host.SeesBackups(ctx, storage, p.Guest.VMID)
 	if err == nil && !sees {
-		blind = fmt.Sprintf("(%s would need Datastore.AllocateSpace on /storage/%s and VM.Backup on /vms/%d to see it)", p.Host.Lister(), storage, p.Guest.VMID)
+		blind = fmt.Sprintf("(%s would need Datastore.AllocateSpace on /storage/%s and VM.Backup on /vms/%d to see it)",
+			p.Host.Lister(), storage, p.Guest.VMID)
 	}
 	slices.Sort(made)
 	return made, blind, err

@@ -76,7 +76,7 @@ func TestOfflineBackup(t *testing.T) {
 		o := offline(r, pvesim.LXC)
 		upid, err := o.X.Launch(t.Context(), o.A, o.L)
 		r.Sim.PowerGuest(107, false)
-		o.Settle(upid, err).Want(t, "none", op.EffectDone, "the guest is stopped: the task starts it again")
+		o.Settle(upid, err).Want(t, "none", op.EffectDone, "the guest is stopped: either the task failed to restart it")
 	})
 }
 
@@ -147,7 +147,7 @@ func TestBackupWorkerKilled(t *testing.T) {
 		"job":     {op.EffectUnknown, "lists no backup of it"},
 		"mark":    {op.EffectUnknown, "lists no backup of it"},
 		"stop":    {op.EffectPartial, "no backup was made, and the guest is locked (backup)"},
-		"archive": {op.EffectPartial, "what is half written"},
+		"archive": {op.EffectPartial, "remove incomplete files"},
 		"store":   {op.EffectPartial, "unlock it on node pve1 (qm unlock 107)"},
 		"prune":   {op.EffectPartial, "the backup was made: local:backup/vzdump-qemu-107-"},
 		"unlock":  {op.EffectPartial, "the guest is still locked (backup)"},
@@ -185,7 +185,7 @@ func TestBackupBesideOthers(t *testing.T) {
 		r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: "POST", Path: "/nodes/*/vzdump"})
 		upid, err := o.X.Launch(t.Context(), o.A, o.L)
 		r.Backup(107)
-		o.Settle(upid, err).Want(t, "ambiguous", op.EffectUnknown, "whether one of them is the attempt's can't be told")
+		o.Settle(upid, err).Want(t, "ambiguous", op.EffectUnknown, "can't tell whether the attempt made one of them")
 	})
 	t.Run("a token that can't see backups", func(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)

@@ -19,9 +19,12 @@ func protectDriver() *Driver {
 		Class:   op.BackupProtect,
 		Observe: observeVolume,
 		Compose: func(in op.Intent, seen op.Observed) op.Request {
-			line := fmt.Sprintf("Protected by writ (%.8s): the policy only lets its guest be destroyed with this backup.", in.Params.SetAside)
+			line := fmt.Sprintf("Protected by writ (%.8s): "+
+				"the policy only lets its guest be destroyed with this backup.", in.Params.SetAside)
 			query := url.Values{"protected": {"1"}, "notes": {line}}
-			return op.Request{Method: http.MethodPut, Path: inventory.VolumePath(seen.Node, in.Target.Volume), Query: query.Encode()}
+			return op.Request{
+				Method: http.MethodPut, Path: inventory.VolumePath(seen.Node, in.Target.Volume), Query: query.Encode(),
+			}
 		},
 		Complete: addBackupNotes,
 		Refusals: func(Attempt) []api.Pattern { return beforeProtection },

@@ -40,7 +40,8 @@ func binDrivers() []*Driver {
 			if p.LeaveProtected == nil || !*p.LeaveProtected {
 				query.Set("delete", "protection")
 			}
-			if config.StartedAtBoot || p.Autostart != nil && *p.Autostart {
+			wantsAutostart := p.Autostart != nil && *p.Autostart
+			if config.StartedAtBoot || wantsAutostart {
 				query.Set("onboot", "1")
 			}
 			return query
@@ -55,7 +56,10 @@ func binDriver(class op.Class, changes func(op.Params, op.Guest, op.ConfigSeen) 
 		Compose: func(in op.Intent, seen op.Observed) op.Request {
 			query := changes(in.Params, *in.Target.Guest, seen.Config)
 			query.Set("digest", in.Params.Digest)
-			return op.Request{Method: http.MethodPut, Path: api.GuestPath(seen.Node, *in.Target.Guest) + "/config", Query: query.Encode()}
+			return op.Request{
+				Method: http.MethodPut, Path: api.GuestPath(seen.Node, *in.Target.Guest) + "/config",
+				Query: query.Encode(),
+			}
 		},
 		Complete: addNotes,
 		Refusals: beforeConfigWrite,
@@ -133,8 +137,10 @@ func probeMarks(ctx context.Context, p *Probe) (host.Finding, error) {
 
 // hasWrittenValues reports whether a configuration has what an announced write sets.
 func hasWrittenValues(t Attempt, config inventory.GuestConfig) bool {
-	query, now, before := t.query(), config.Seen, t.Seen
-	line, notes := inventory.ReadNotes(query.Get("description")), inventory.ReadNotes(config.Option("description"))
+	query := t.query()
+	before, now := t.Seen, config.Seen
+	line := inventory.ReadNotes(query.Get("description"))
+	notes := inventory.ReadNotes(config.Option("description"))
 	switch {
 	case line.InBin != "":
 		return notes.InBin == line.InBin && now.Protection
@@ -142,10 +148,13 @@ func hasWrittenValues(t Attempt, config inventory.GuestConfig) bool {
 		return notes.Kept == line.Kept
 	}
 	before.WritID = "" // it may have been in the line that this removes
+	identityDiffers := len(op.CompareGuests(before.Identity(), now.Identity()).Evidence().Unequal) > 0
+	hasBinLine := notes.InBin != "" && !notes.Stuck()
+	autostartDiffers := query.Has("onboot") && now.Config.Autostart != (query.Get("onboot") == "1")
 	switch {
-	case len(op.CompareGuests(before.Identity(), now.Identity()).Evidence().Unequal) > 0,
-		notes.InBin != "" && !notes.Stuck(), now.Config.FenceLine, // the write removes all of writ's lines
-		query.Has("onboot") && now.Config.Autostart != (query.Get("onboot") == "1"):
+	case identityDiffers, autostartDiffers:
+		return false
+	case hasBinLine, now.Config.FenceLine: // the write removes all of writ's lines
 		return false
 	case t.Class == op.GuestSetAside:
 		return now.Protection

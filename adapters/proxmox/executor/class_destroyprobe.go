@@ -25,7 +25,8 @@ func probeDestroy(ctx context.Context, p *Probe) (host.Finding, error) {
 	if v.Free {
 		if !v.Quorate {
 			return newFinding(op.EffectUnknown, nil, fmt.Sprintf(
-				"VMID %d seems free, but the node that says so is not part of a quorate cluster, and its copy may be old", p.Guest.VMID)), nil
+				"VMID %d seems free, but the node that says so is not part of a quorate cluster, "+
+					"and its copy may be old", p.Guest.VMID)), nil
 		}
 		return guestGone(ctx, p, nil, fmt.Sprintf("no node of the quorate cluster has a guest with VMID %d", p.Guest.VMID))
 	}
@@ -96,7 +97,7 @@ func compareGuest(ctx context.Context, p *Probe, now op.Observed, quorate bool) 
 		return guestGone(ctx, p, now.Volumes, reason)
 	case op.Undecided:
 		f := newFinding(op.EffectUnknown, nil, fmt.Sprintf(
-			"VMID %d is in use, and it can't be told whether by the same guest: %s", p.Guest.VMID, evidence.String()))
+			"VMID %d is in use, and writ can't tell whether by the same guest: %s", p.Guest.VMID, evidence.String()))
 		f.Passing = len(evidence.Equal)+len(evidence.Unequal) == 0 // a guest that is being created has no identity yet
 		return f, nil
 	case op.SameGuest:
@@ -145,7 +146,8 @@ func guestRemains(ctx context.Context, p *Probe, now op.Observed, quorate bool, 
 		reasons = append(reasons, left)
 	}
 	if len(moved) > 0 {
-		reasons = append(reasons, fmt.Sprintf("it no longer has these volumes, and node %s does not list them: %s", now.Node, strings.Join(moved, ", ")))
+		reasons = append(reasons, fmt.Sprintf("it no longer has these volumes, and node %s does not list them: %s",
+			now.Node, strings.Join(moved, ", ")))
 	}
 	reasons = append(reasons, vols.Reasons...)
 	stopped, err := forcedStop(ctx, p, now)
@@ -217,7 +219,8 @@ func forcedStop(ctx context.Context, p *Probe, now op.Observed) (string, error) 
 		if p.ExitStatus == "" {
 			return "", nil
 		}
-		return "it was stopped at the announcement; whether someone had started it before the task stopped it can't be told", nil
+		return "the guest was not running when the request was announced, but someone may have started it since. " +
+			"In that case, the task may have stopped it", nil
 	}
 	if err := p.Host.ReadStatus(ctx, p.Guest, &now, false); err != nil {
 		return "", err
@@ -225,11 +228,13 @@ func forcedStop(ctx context.Context, p *Probe, now op.Observed) (string, error) 
 	if now.Status != "running" {
 		return "it was running and is stopped now, as the request asked for first", nil
 	}
-	if _, stayed, err := sameRun(ctx, p, now); err != nil {
+	_, stayed, err := sameRun(ctx, p, now)
+	if err != nil {
 		return "", err
-	} else if !stayed && p.ExitStatus != "" {
-		return fmt.Sprintf("it is running, for %d s, and was for %d s at the announcement: the request asked to stop it first, "+
-			"and whether someone has started it again since can't be told", now.Uptime, p.Before.Uptime), nil
+	}
+	if !stayed && p.ExitStatus != "" {
+		return fmt.Sprintf("the guest is running, but the task may have stopped it and someone may have started it again "+
+			"(its uptime is %d s, and was %d s when the request was announced)", now.Uptime, p.Before.Uptime), nil
 	}
 	return "", nil
 }
@@ -263,7 +268,7 @@ func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (ho
 			return host.Finding{}, err
 		case migration != "":
 			return newFinding(op.EffectUnknown, nil, reason, fmt.Sprintf(
-				"task %s has migrated the guest since: look at its log whether to another cluster, where it lives on", migration)), nil
+				"task %s has migrated the guest since: check its log, as the guest may now be in another cluster", migration)), nil
 		}
 	}
 	look := slices.DeleteFunc(freedVolumes(p), func(volid string) bool { return slices.Contains(taken, volid) })
@@ -272,13 +277,13 @@ func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (ho
 	reasons := append([]string{reason}, vols.Reasons...)
 	if len(residue) > 0 && taken == nil {
 		if why := whyVolumesMayBeReused(ctx, p); why != "" {
-			reasons = append(reasons, "listed are "+strings.Join(residue, ", ")+", but "+why)
+			reasons = append(reasons, "the storage still lists "+strings.Join(residue, ", ")+", but "+why)
 			residue = nil
 		}
 	}
 	for _, volid := range vols.Unclear {
 		why := notRemovedText(p, volid)
-		if why == "" && !warnedOfAll(p) && slices.Contains(vols.Unusable, volid) {
+		if why == "" && !logHasAllWarnings(p) && slices.Contains(vols.Unusable, volid) {
 			why = "no log of the task says that it was removed"
 		}
 		if why != "" && !slices.Contains(residue, volid) {
@@ -287,7 +292,8 @@ func guestGone(ctx context.Context, p *Probe, taken []string, reason string) (ho
 		}
 	}
 	left, why := notRemoved(ctx, p, look, false)
-	residue, reasons = append(residue, left...), append(reasons, why...)
+	residue = append(residue, left...)
+	reasons = append(reasons, why...)
 	if len(residue) > 0 {
 		reasons = append(reasons, "volumes left behind: "+strings.Join(residue, ", "))
 	}
@@ -303,7 +309,8 @@ func freedVolumes(p *Probe) []string {
 		volid := unremovedVolume(line)
 		_, name, _ := strings.Cut(volid, ":")
 		owner := op.ParseVolumeName(name).DiskOwner // 0 if unknown
-		if volid != "" && (owner == p.Guest.VMID || owner == 0) && !slices.Contains(all, volid) {
+		mayBeOwn := owner == p.Guest.VMID || owner == 0
+		if volid != "" && mayBeOwn && !slices.Contains(all, volid) {
 			all = append(all, volid)
 		}
 	}
@@ -329,8 +336,8 @@ func notRemovedText(p *Probe, volid string) string {
 	return "by the task's log: " + api.Clip(p.Log[i])
 }
 
-// warnedOfAll reports whether the task succeeded and the log contains all of its warnings. Then everything else succeeded.
-func warnedOfAll(p *Probe) bool {
+// logHasAllWarnings reports whether the task succeeded and the log contains all of its warnings. Then everything else succeeded.
+func logHasAllWarnings(p *Probe) bool {
 	if p.ExitStatus == "OK" {
 		return true
 	}
@@ -351,7 +358,7 @@ func whyVolumesMayBeReused(ctx context.Context, p *Probe) string {
 	free, err := p.Host.VMIDFree(ctx, p.Host.Front, p.Guest.VMID)
 	switch {
 	case err != nil:
-		return "it can't be told whose: " + err.Error()
+		return "writ can't tell whose they are: " + err.Error()
 	case !free:
 		return fmt.Sprintf("VMID %d is in use again, and they may be its new guest's", p.Guest.VMID)
 	}

@@ -26,7 +26,9 @@ func diskDriver() *Driver {
 		ByRoot:  true,
 		Observe: observeDisk,
 		Compose: func(in op.Intent, seen op.Observed) op.Request {
-			return op.Request{Method: http.MethodPut, Path: wipePath(seen.Node), Query: url.Values{"disk": {in.Target.Disk}}.Encode()}
+			return op.Request{
+				Method: http.MethodPut, Path: wipePath(seen.Node), Query: url.Values{"disk": {in.Target.Disk}}.Encode(),
+			}
 		},
 		Refusals: func(Attempt) []api.Pattern { return beforeWipeFork },
 		NoEffect: api.WholeTexts(`Couldn't get the size of the device [^\n]*`), // pve-storage Diskmanage.pm#wipe_blockdev
@@ -79,7 +81,8 @@ func observeDisk(ctx context.Context, h *inventory.Cluster, a host.Attempt) (op.
 // with its serial number or WWN. Links that show neither always count, because the host even wipes disks that a running guest
 // has open.
 func passedTo(d *inventory.Disk, device string) bool {
-	if device = path.Clean(device); !strings.HasPrefix(device, "/dev/") {
+	device = path.Clean(device)
+	if !strings.HasPrefix(device, "/dev/") {
 		return false
 	}
 	for _, folder := range anonymousLinks {
@@ -88,7 +91,9 @@ func passedTo(d *inventory.Disk, device string) bool {
 		}
 	}
 	for _, known := range []string{d.Seen.Path, d.ByID} {
-		if rest, ok := strings.CutPrefix(device, known); ok && known != "" && (rest == "" || partitionForm.MatchString(rest)) {
+		rest, hasPrefix := strings.CutPrefix(device, known)
+		isDiskOrPartition := rest == "" || partitionForm.MatchString(rest)
+		if known != "" && hasPrefix && isDiskOrPartition {
 			return true
 		}
 	}
@@ -119,7 +124,8 @@ func sameDisk(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 	case now == nil:
 		return fmt.Errorf("there is no %s any more", t.Target)
 	case !isDisk(now.Seen, *t.Seen.Disk):
-		return fmt.Errorf("at %s there is another disk than before: %s, it was %s", t.Target, describeDisk(now.Seen), describeDisk(*t.Seen.Disk))
+		return fmt.Errorf("at %s there is another disk than before: %s, it was %s", t.Target, describeDisk(now.Seen),
+			describeDisk(*t.Seen.Disk))
 	case now.Seen.Used != "":
 		return fmt.Errorf("%s is in use by now: %s", t.Target, now.Seen.Used)
 	case !slices.Equal(now.Seen.Holds, t.Seen.Disk.Holds):
@@ -130,7 +136,8 @@ func sameDisk(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 
 // isDisk reports whether two observations show the same disk.
 func isDisk(a, b op.DiskSeen) bool {
-	return a.Serial == b.Serial && a.WWN == b.WWN && a.Model == b.Model && a.Size == b.Size
+	sameIDs := a.Serial == b.Serial && a.WWN == b.WWN
+	return sameIDs && a.Model == b.Model && a.Size == b.Size
 }
 
 // describeDisk describes a disk.
@@ -159,11 +166,14 @@ func probeDisk(ctx context.Context, p *Probe) (host.Finding, error) {
 	switch {
 	case now == nil:
 		return unknownEffect(ctx, p,
-			fmt.Sprintf("node %s lists no disk at %s any more: it was %s, look at that one", p.Attempt.Node, before.Path, describeDisk(before)))
+			fmt.Sprintf("node %s lists no disk at %s any more: it was %s, look at that one", p.Attempt.Node, before.Path,
+				describeDisk(before)))
 	case !isDisk(*now, before):
 		// Another disk may have got the path.
-		return unknownEffect(ctx, p, fmt.Sprintf("at %s there is another disk now: %s; it was %s. Which of them a wipe of %s found there can't be told: look at both",
-			before.Path, describeDisk(*now), describeDisk(before), before.Path))
+		return unknownEffect(ctx, p,
+			fmt.Sprintf("at %s there is another disk now: %s; it was %s. A wipe of %s may have hit either of them: "+
+				"check both",
+				before.Path, describeDisk(*now), describeDisk(before), before.Path))
 	}
 	held := fmt.Sprintf("%s (%s) holds %s", before.Path, describeDisk(*now), describeContent(now.Holds))
 	same := slices.Equal(now.Holds, before.Holds)
@@ -177,13 +187,14 @@ func probeDisk(ctx context.Context, p *Probe) (host.Finding, error) {
 	case p.ExitStatus == "" && same && len(before.Holds) > 0:
 		return newFinding(op.EffectNone, nil, held+", as it did before", "no task of the attempt is known to have begun"), nil
 	case p.ExitStatus == "" && same:
-		return newFinding(op.EffectUnknown, nil, held+", as it did before: whether it was wiped can't be told"), nil
+		return newFinding(op.EffectUnknown, nil, held+", as it did before: writ can't tell whether it was wiped"), nil
 	case p.ExitStatus == "":
-		return newFinding(op.EffectUnknown, nil, held+", it held "+describeContent(before.Holds)+", and it can't be told who has changed that"), nil
+		return newFinding(op.EffectUnknown, nil,
+			held+", it held "+describeContent(before.Holds)+", and writ can't tell who changed it"), nil
 	case same && api.MatchAny(busyDisk, p.ExitStatus) && !hasPartitions(before):
 		return newFinding(op.EffectNone, nil, held+", as it did before", said+": nothing was written to it"), nil
 	case same:
-		return unknownEffect(ctx, p, held+", as it did before, which says nothing of what was overwritten")
+		return unknownEffect(ctx, p, held+", as it did before, but parts of it may have been overwritten")
 	case slices.ContainsFunc(now.Holds, func(text string) bool { return !slices.Contains(before.Holds, text) }):
 		return unknownEffect(ctx, p, held+", it held "+describeContent(before.Holds)+": someone has used it since")
 	}
@@ -193,7 +204,8 @@ func probeDisk(ctx context.Context, p *Probe) (host.Finding, error) {
 // halfWiped decides about a disk that lost its content to a failed task.
 func halfWiped(ctx context.Context, p *Probe, held string, before op.DiskSeen) (host.Finding, error) {
 	f, err := unknownEffect(ctx, p, held+", it held "+describeContent(before.Holds),
-		fmt.Sprintf("its wipe was begun and not ended: what was on it is out of reach, but its beginning may not be overwritten; sign another wipe of %s",
+		fmt.Sprintf("the wipe did not finish: the disk's data is inaccessible, "+
+			"but its beginning may not be overwritten; sign another wipe of %s",
 			before.Path))
 	f.Evidence.Effect = op.EffectPartial
 	return f, err
@@ -227,7 +239,8 @@ func readWipedDisk(ctx context.Context, p *Probe) (*op.DiskSeen, error) {
 		if err != nil || disk == nil {
 			return nil, err
 		}
-		stale := p.taskSucceeded() && isDisk(disk.Seen, *p.Before.Disk) && len(disk.Seen.Holds) > 0 && slices.Equal(disk.Seen.Holds, p.Before.Disk.Holds)
+		holdsOldContent := len(disk.Seen.Holds) > 0 && slices.Equal(disk.Seen.Holds, p.Before.Disk.Holds)
+		stale := p.taskSucceeded() && isDisk(disk.Seen, *p.Before.Disk) && holdsOldContent
 		if !stale || time.Now().After(limit) {
 			return &disk.Seen, nil
 		}

@@ -264,7 +264,7 @@ func TestWipeDiskBusyPartition(t *testing.T) {
 		Kind: cluster.TaskFail, TaskType: "wipedisk", Stage: cluster.StageWipe,
 		Text: "error wiping '/dev/sdb': wipefs: error: /dev/sdb2: probing initialization failed: Device or resource busy",
 	})
-	r.Order(proxmoxtest.WipeDisk()).Play().Want(t, "none", op.EffectUnknown, "which says nothing of what was overwritten")
+	r.Order(proxmoxtest.WipeDisk()).Play().Want(t, "none", op.EffectUnknown, "parts of it may have been overwritten")
 }
 
 // People must settle an op whose answer is lost: there is no fence, and the task may be an administrator's.
@@ -275,10 +275,10 @@ func TestWipeDiskAnswerLost(t *testing.T) {
 		says  string
 	}{
 		"cut before":               {cluster.Fault{Kind: cluster.FaultCut}, false, "as it did before"},
-		"cut after":                {cluster.Fault{Kind: cluster.FaultCut, After: true}, true, "can't be told who has changed that"},
-		"596, executed":            {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true, "can't be told who has changed that"},
+		"cut after":                {cluster.Fault{Kind: cluster.FaultCut, After: true}, true, "can't tell who changed it"},
+		"596, executed":            {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out", After: true}, true, "can't tell who changed it"},
 		"596, not executed":        {cluster.Fault{Kind: cluster.FaultAnswer, Status: 596, Reason: "Connection timed out"}, false, "as it did before"},
-		"the task can't be listed": {cluster.Fault{Kind: cluster.FaultActiveLock}, true, "can't be told who has changed that"},
+		"the task can't be listed": {cluster.Fault{Kind: cluster.FaultActiveLock}, true, "can't tell who changed it"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -303,7 +303,7 @@ func TestWipeDiskAnswerLost(t *testing.T) {
 		r.WithDisk(blank)
 		o := r.Order(proxmoxtest.WipeDisk())
 		r.Fault(wipeFault(cluster.Fault{Kind: cluster.FaultCut, After: true}))
-		o.Play().Want(t, "ambiguous", op.EffectUnknown, "whether it was wiped can't be told")
+		o.Play().Want(t, "ambiguous", op.EffectUnknown, "can't tell whether it was wiped")
 	})
 }
 
@@ -330,8 +330,8 @@ func TestWipeDiskEndsEarly(t *testing.T) {
 		kill, fail op.Effect
 		says       string
 	}{
-		{cluster.StageStart, op.EffectUnknown, "", "as it did before, which says nothing"},
-		{cluster.StageWipe, op.EffectUnknown, op.EffectUnknown, "as it did before, which says nothing"},
+		{cluster.StageStart, op.EffectUnknown, "", "as it did before, but parts of it may have been overwritten"},
+		{cluster.StageWipe, op.EffectUnknown, op.EffectUnknown, "as it did before, but parts of it may have been overwritten"},
 		{cluster.StageZero, op.EffectUnknown, op.EffectPartial, "sign another wipe of /dev/sdb"},
 		{cluster.StageEnd, op.EffectUnknown, op.EffectPartial, "sign another wipe of /dev/sdb"},
 	}
@@ -364,7 +364,7 @@ func TestWipeDiskAfterwards(t *testing.T) {
 	}{
 		"in use again":               {func(r *proxmoxtest.ClassRig) { r.Plug(func(d *pvesim.Disk) { d.Used = "xfs" }) }, op.EffectDone, "and since: /dev/sdb (model Samsung_870, serial S4EWNX0M"},
 		"pulled":                     {func(r *proxmoxtest.ClassRig) { r.Sim.RemoveDisk("pve1", "/dev/sdb") }, op.EffectUnknown, "lists no disk at /dev/sdb any more: it was model Samsung_870, serial S4EWNX0M"},
-		"another under its name":     {func(r *proxmoxtest.ClassRig) { r.Plug(otherDisk) }, op.EffectUnknown, "look at both"},
+		"another under its name":     {func(r *proxmoxtest.ClassRig) { r.Plug(otherDisk) }, op.EffectUnknown, "check both"},
 		"as if nothing had happened": {func(r *proxmoxtest.ClassRig) { r.Plug() }, op.EffectUnknown, "as it did before; yet the task ended"},
 	}
 	for name, c := range cases {

@@ -48,7 +48,7 @@ func TestMigratedGuestLeavesTheOutcomeUnknown(t *testing.T) {
 	for _, class := range []op.Class{op.GuestStop, op.SnapshotRollback} {
 		r := proxmoxtest.NewClassRig(t, true)
 		e := r.Order(r.Live(class, pvesim.QEMU)).PlayAfter(func() { _ = r.Sim.MoveGuest(107, "pve2") })
-		e.Want(t, "none", op.EffectUnknown, "can't be told")
+		e.Want(t, "none", op.EffectUnknown, "can't tell")
 	}
 }
 

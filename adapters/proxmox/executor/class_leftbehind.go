@@ -38,11 +38,11 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 		reasons = append(reasons, "these nodes are off, and may have volumes of these names: "+strings.Join(off, ", "))
 	}
 	if err != nil {
-		reasons = append(reasons, "whether another node has volumes of the guest can't be told: "+err.Error())
+		reasons = append(reasons, "writ can't tell whether another node has volumes of the guest: "+err.Error())
 	}
 	if len(left) > 0 && !replaced {
 		if why := whyVolumesMayBeReused(ctx, p); why != "" {
-			reasons = append(reasons, fmt.Sprintf("listed are %s, but %s", strings.Join(left, ", "), why))
+			reasons = append(reasons, fmt.Sprintf("the storage still lists %s, but %s", strings.Join(left, ", "), why))
 			left, listed = nil, nil
 		}
 	}
@@ -50,7 +50,9 @@ func notRemoved(ctx context.Context, p *Probe, volids []string, replaced bool) (
 		found := slices.ContainsFunc(listed, func(v inventory.VolumeOnNode) bool { return v.VolID == volid })
 		if !found && !p.Before.IsMissing(volid) && logSaysNotFound(p.Log, volid) {
 			left = append(left, volid)
-			reasons = append(reasons, volid+": by the task's log it did not exist, though it did right before the launch; look for it on the other nodes")
+			reasons = append(reasons,
+				volid+": by the task's log it did not exist, though it did right before the launch; "+
+					"look for it on the other nodes")
 		}
 	}
 	return left, reasons

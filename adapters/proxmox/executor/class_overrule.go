@@ -40,7 +40,9 @@ func (h *Launcher) overruleOwnShutdowns(ctx context.Context, t Attempt, log *slo
 		if scope.Task, err = api.ParseUPID(row.UPID); err != nil || !scope.IsOwnShutdown(scope.Task) {
 			continue
 		}
-		abort := api.Mutation{Kind: api.Abort, Scope: scope, Request: op.Request{Method: http.MethodDelete, Path: scope.Task.Path()}}
+		abort := api.Mutation{
+			Kind: api.Abort, Scope: scope, Request: op.Request{Method: http.MethodDelete, Path: scope.Task.Path()},
+		}
 		if _, err := h.Service.SendAsUser(ctx, h.At(t.Node), abort); err != nil {
 			log.Warn("can't abort a shutdown that the stop overrules", "upid", row.UPID, "err", err)
 		}
@@ -61,10 +63,12 @@ func (p *Probe) overrulingStop(ctx context.Context) (string, error) {
 	var stops []api.UPID
 	var began, ended int64
 	_, err = p.Host.EachTask(ctx, p.Attempt.Node, own.From, func(row inventory.TaskRow, u api.UPID) {
+		isStop := u.Type == stopType && u.ID == p.Attempt.TaskID
+		hasFailed := row.End != nil && !host.Succeeded(row.Status)
 		switch {
 		case own.Matches(u) && row.End != nil:
 			began, ended = int64(u.Start), int64(*row.End)
-		case u.Type == stopType && u.ID == p.Attempt.TaskID && (row.End == nil || host.Succeeded(row.Status)):
+		case isStop && !hasFailed:
 			stops = append(stops, u)
 		}
 	})
@@ -78,5 +82,6 @@ func (p *Probe) overrulingStop(ctx context.Context) (string, error) {
 // overruled is the finding for a shutdown that a stop has ended. Processes that it left can only do what the stop does, so the op
 // ends, and people needn't settle it.
 func (w *powerResult) overruled() host.Finding {
-	return newFinding(op.EffectPartial, nil, w.state(), fmt.Sprintf("it was asked to shut down, and a stop overruled that (%s)", w.overruledBy))
+	return newFinding(op.EffectPartial, nil, w.state(),
+		fmt.Sprintf("it was asked to shut down, and a stop overruled that (%s)", w.overruledBy))
 }

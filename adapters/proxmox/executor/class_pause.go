@@ -53,13 +53,15 @@ func probeResume(w *powerResult) host.Finding {
 	if f, decided := w.unclear(); decided {
 		return f
 	}
-	switch running, same := w.now.Status == "running", w.now.Status == w.p.Before.Status && w.now.Lock == w.p.Before.Lock; {
+	running := w.now.Status == "running"
+	same := w.now.Status == w.p.Before.Status && w.now.Lock == w.p.Before.Lock
+	switch {
 	case w.p.taskSucceeded() && running:
 		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome())
 	case w.p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome()+"; it has been paused or stopped again since")
 	case !same:
-		return w.causedByOthers(": it was resumed or stopped since, and it can't be told by whom")
+		return w.causedByOthers(": it was resumed or stopped since, and writ can't tell by whom")
 	case w.taskRan():
 		return newFinding(op.EffectNone, nil, w.state()+", as it was before", w.taskOutcome())
 	}

@@ -121,7 +121,8 @@ func unlistedVolumes(ctx context.Context, h *inventory.Cluster, node string, p o
 		if used == 0 {
 			return "", err
 		}
-		return fmt.Sprintf("thin volumes with %d bytes of data that are on no storage (lvs -S pool_lv=%s %s)", used, p.Name, p.VolumeGroup), nil
+		return fmt.Sprintf("thin volumes with %d bytes of data that are on no storage (lvs -S pool_lv=%s %s)", used,
+			p.Name, p.VolumeGroup), nil
 	}
 	return "", nil
 }
@@ -135,7 +136,8 @@ func samePool(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 	case now == nil:
 		return fmt.Errorf("there is no %s any more", t.Target)
 	case now.Size != t.Seen.Pool.Size || !slices.Equal(now.Members, t.Seen.Pool.Members):
-		return fmt.Errorf("%s is not as it was: %d bytes on %v, it was %d on %v", t.Target, now.Size, now.Members, t.Seen.Pool.Size, t.Seen.Pool.Members)
+		return fmt.Errorf("%s is not as it was: %d bytes on %v, it was %d on %v", t.Target, now.Size, now.Members,
+			t.Seen.Pool.Size, t.Seen.Pool.Members)
 	case !slices.Equal(now.Storages, t.Seen.Pool.Storages):
 		return fmt.Errorf("%s has other storages than before: %q, they were %q", t.Target, now.Storages, t.Seen.Pool.Storages)
 	case len(now.Users) > 0:
@@ -181,9 +183,9 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 	case p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, gone, said), nil
 	case p.ExitStatus == "":
-		return newFinding(op.EffectUnknown, nil, gone+", and it can't be told who took it down"), nil
+		return newFinding(op.EffectUnknown, nil, gone+", and writ can't tell who destroyed it"), nil
 	case pool.Kind == op.ZFS && api.MatchAny(zpoolFailed, p.ExitStatus):
-		return newFinding(op.EffectNone, nil, said+": the request itself took nothing down", gone+": someone else has"), nil
+		return newFinding(op.EffectNone, nil, said+": the request itself destroyed nothing", gone+": someone else has"), nil
 	}
 	// After a reboot, a node doesn't list pools that it hasn't imported, or whose disks are missing. The mount unit of a
 	// directory stays until it is removed.
@@ -192,9 +194,14 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 		case err != nil:
 			return host.Finding{}, err
 		case restarted:
-			return newFinding(op.EffectUnknown, nil, gone, said,
-				fmt.Sprintf("the node may have restarted since, and not have found the pool: see on node %s whether it is on its disks (%s): %s",
-					p.Attempt.Node, strings.Join(p.Before.Pool.Members, ", "), map[bool]string{true: "zpool import", false: "vgscan, lvs -a"}[pool.Kind == op.ZFS])), nil
+			command := "vgscan, lvs -a"
+			if pool.Kind == op.ZFS {
+				command = "zpool import"
+			}
+			advice := fmt.Sprintf("the node may have restarted since, and failed to find the pool: "+
+				"check on node %s whether the pool is still on its disks (%s): %s",
+				p.Attempt.Node, strings.Join(p.Before.Pool.Members, ", "), command)
+			return newFinding(op.EffectUnknown, nil, gone, said, advice), nil
 		}
 	}
 	if !config && !disks {
@@ -213,8 +220,10 @@ func poolGone(ctx context.Context, p *Probe, said string) (host.Finding, error) 
 		}
 	}
 	if disks {
-		reasons = append(reasons, fmt.Sprintf("it is not known whether its disks were wiped (%s): look at them on node %s (wipefs -n), and wipe what is not blank",
-			strings.Join(p.Before.Pool.Members, ", "), p.Attempt.Node))
+		reasons = append(reasons,
+			fmt.Sprintf("it is not known whether its disks were wiped (%s): "+
+				"look at them on node %s (wipefs -n), and wipe what is not blank",
+				strings.Join(p.Before.Pool.Members, ", "), p.Attempt.Node))
 	}
 	return newFinding(op.EffectPartial, nil, reasons...), nil
 }
@@ -231,7 +240,8 @@ func poolRemains(ctx context.Context, p *Probe, said string) (host.Finding, erro
 		return newFinding(op.EffectNone, nil, still, "no task of the attempt is known to have begun"), nil
 	case pool.Kind == op.ZFS && api.MatchAny(zpoolFailed, p.ExitStatus):
 		return newFinding(op.EffectPartial, nil, still+": nothing that was on it is lost", said,
-			fmt.Sprintf("its import at the start of node %s may be disabled: systemctl enable zfs-import@%s.service", p.Attempt.Node, pool.Name),
+			fmt.Sprintf("its import at the start of node %s may be disabled: systemctl enable zfs-import@%s.service",
+				p.Attempt.Node, pool.Name),
 			"some of its datasets may be unmounted: zfs mount -a"), nil
 	}
 	reasons := []string{still, said}
@@ -250,10 +260,12 @@ func poolCheckAdvice(ctx context.Context, p *Probe) string {
 	pool, node := *p.Attempt.Target.Pool, p.Attempt.Node
 	switch pool.Kind {
 	case op.ZFS:
-		return fmt.Sprintf("a pool is destroyed whole or not at all, but its import at the node's start is disabled before: zpool status %s, systemctl enable zfs-import@%s.service on node %s",
+		return fmt.Sprintf("a pool is destroyed whole or not at all, but the host first disables its import at boot: "+
+			"run zpool status %s, systemctl enable zfs-import@%s.service on node %s",
 			pool.Name, pool.Name, node)
 	case op.Directory:
-		return fmt.Sprintf("what is on its disk is there, but it may be unmounted, and not mounted at the start of node %s: look at %s%s and its mount unit",
+		return fmt.Sprintf("what is on its disk is there, but it may be unmounted, "+
+			"and not mounted at the start of node %s: look at %s%s and its mount unit",
 			node, inventory.MountFolder, pool.Name)
 	case op.LVM, op.LVMThin:
 	}
@@ -265,5 +277,6 @@ func poolCheckAdvice(ctx context.Context, p *Probe) string {
 	if vg, err := p.Host.VolumeGroup(ctx, node, group); err == nil && vg != nil && vg.Volumes != nil {
 		has = fmt.Sprintf("the group has %d now", *vg.Volumes)
 	}
-	return fmt.Sprintf("its volumes are removed one by one, and some may be gone: %s; lvs %s on node %s shows which", has, group, node)
+	return fmt.Sprintf("its volumes are removed one by one, and some may be gone: %s; lvs %s on node %s shows which",
+		has, group, node)
 }

@@ -251,7 +251,7 @@ func TestWipeAnswerLost(t *testing.T) {
 		r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: "/nodes/*/disks/**"})
 		upid, err := o.X.Launch(t.Context(), o.A, o.L)
 		r.ByHand(proxmoxtest.ZFSPool)()
-		o.Settle(upid, err).Want(t, "ambiguous", op.EffectUnknown, "can't be told who took it down")
+		o.Settle(upid, err).Want(t, "ambiguous", op.EffectUnknown, "can't tell who destroyed it")
 	})
 }
 
@@ -340,7 +340,7 @@ func TestWipeBeforeReboot(t *testing.T) {
 			r.Node("pve1", pvesim.NodeControl{Up: new(false)})
 			r.Node("pve1", pvesim.NodeControl{Up: new(true)})
 			r.ByHand(p)() // what is not listed looks the same
-			o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "see on node pve1 whether it is on its disks")
+			o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "check on node pve1 whether the pool is still on its disks")
 		})
 	}
 }

@@ -41,7 +41,10 @@ func powerDriver(class op.Class, call string, decide func(*powerResult) host.Fin
 			}
 			setBool(query, "forceStop", in.Params.ForceStop)
 			setBool(query, "overrule-shutdown", in.Params.OverruleShutdown)
-			return op.Request{Method: http.MethodPost, Path: api.GuestPath(seen.Node, *in.Target.Guest) + "/status/" + call, Query: query.Encode()}
+			return op.Request{
+				Method: http.MethodPost, Path: api.GuestPath(seen.Node, *in.Target.Guest) + "/status/" + call,
+				Query: query.Encode(),
+			}
 		},
 		Refusals: powerRefusals(call),
 		NoEffect: powerTaskTexts,
@@ -81,7 +84,10 @@ func powerRefusals(call string) func(Attempt) []api.Pattern {
 // notRunningTexts are the refusals of calls that need a running guest.
 func notRunningTexts(t Attempt) []string {
 	id := api.FormatVMID(t.Guest.VMID)
-	return []string{`VM ` + id + ` not running`, `unable to find configuration file for VM ` + id + ` on node '` + regexp.QuoteMeta(t.Node) + `'`}
+	return []string{
+		`VM ` + id + ` not running`,
+		`unable to find configuration file for VM ` + id + ` on node '` + regexp.QuoteMeta(t.Node) + `'`,
+	}
 }
 
 // powerTaskTexts come before a task touches the guest (qemu-server QemuServer.pm#vm_stop, #vm_start, pve-container
@@ -150,7 +156,7 @@ func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 		return w, nil
 	case op.Undecided:
 		if !w.now.HasDigest(p.Before.Digest) {
-			w.unknown = fmt.Sprintf("it can't be told whether VMID %d is the same guest: %s", p.Guest.VMID, evidence.String())
+			w.unknown = fmt.Sprintf("writ can't tell whether VMID %d is the same guest: %s", p.Guest.VMID, evidence.String())
 			return w, nil
 		}
 	case op.SameGuest:
@@ -178,33 +184,46 @@ func readPowerState(ctx context.Context, p *Probe) (*powerResult, error) {
 // starts it in another task (qemu-server qmeventd, cleanup).
 func awaitRestart(ctx context.Context, p *Probe, w *powerResult) (*powerResult, error) {
 	limit := time.Now().Add(p.Host.SyncTimeout)
-	var err error
-	for pause := inventory.FirstPause; err == nil && p.taskSucceeded() && w.now.Status == "stopped" &&
-		time.Now().Before(limit); pause = min(2*pause, inventory.LastPause) {
-		if err = inventory.Wait(ctx, pause); err == nil {
-			w, err = readPowerState(ctx, p)
+	for pause := inventory.FirstPause; ; pause = min(2*pause, inventory.LastPause) {
+		awaitsStart := p.taskSucceeded() && w.now.Status == "stopped"
+		if !awaitsStart || !time.Now().Before(limit) {
+			return w, nil
+		}
+		err := inventory.Wait(ctx, pause)
+		if err != nil {
+			return nil, err
+		}
+		if w, err = readPowerState(ctx, p); err != nil {
+			return nil, err
 		}
 	}
-	return w, err
 }
 
 // sameRun finds out whether a guest that was running at the announcement was restarted since, or stayed running. Both are false
 // if that is unknown. It compares the PID, if that is on record, and the uptime. The uptime alone can't show the restart of a
 // guest that had just started. It also restarts with a live migration, and needs a correct clock here.
 func sameRun(ctx context.Context, p *Probe, now op.Observed) (restarted, stayed bool, err error) {
-	before, elapsed := p.Before, time.Since(p.Attempt.Announced.At)
-	if now.Status != "running" || before.Status != "running" || now.Node != before.Node || elapsed < 0 {
+	before := p.Before
+	elapsed := time.Since(p.Attempt.Announced.At)
+	runningThenAndNow := before.Status == "running" && now.Status == "running"
+	if !runningThenAndNow || now.Node != before.Node || elapsed < 0 {
 		return false, false, nil
 	}
-	known, same := before.PID > 0 && now.PID > 0, now.PID == before.PID
-	if !known {
+	pidsKnown := before.PID > 0 && now.PID > 0
+	if !pidsKnown {
 		if ok, err := clockAgrees(ctx, p.Host.Cluster, now.Node); err != nil || !ok {
 			return false, false, err
 		}
 	}
-	was, is := time.Duration(before.Uptime)*time.Second, time.Duration(now.Uptime)*time.Second
-	restarted = known && !same || is+uptimeTolerance < was+elapsed
-	return restarted, !restarted && (known || was > uptimeTolerance), nil
+	uptimeBefore := time.Duration(before.Uptime) * time.Second
+	uptimeNow := time.Duration(now.Uptime) * time.Second
+	hasNewPID := pidsKnown && now.PID != before.PID
+	uptimeTooShort := uptimeNow+uptimeTolerance < uptimeBefore+elapsed
+	if hasNewPID || uptimeTooShort {
+		return true, false, nil
+	}
+	restartWouldShow := pidsKnown || uptimeBefore > uptimeTolerance
+	return false, restartWouldShow, nil
 }
 
 // clockAgrees reports whether this machine's clock agrees with the node's. After a crash it may be off by an hour. The tolerance
@@ -224,7 +243,8 @@ func (w *powerResult) state() string {
 	}
 	text := fmt.Sprintf("the guest is running, for %d s", w.now.Uptime)
 	if w.p.Before.Status == "running" {
-		text += fmt.Sprintf("; when the request was announced, %d s ago, it was for %d s", int64(w.elapsed.Seconds()), w.p.Before.Uptime)
+		text += fmt.Sprintf("; when the request was announced, %d s ago, it was for %d s", int64(w.elapsed.Seconds()),
+			w.p.Before.Uptime)
 	}
 	if w.now.Node != w.p.Before.Node {
 		text += ", and on node " + w.p.Before.Node
@@ -244,11 +264,11 @@ func (w *powerResult) taskRan() bool { return w.p.ExitStatus != "" }
 // state may have another cause.
 func (w *powerResult) unfinished() host.Finding {
 	if w.noOrphans != "" {
-		return newFinding(op.EffectUnknown, nil, w.state(), w.noOrphans, "whether the task had begun anything can't be told")
+		return newFinding(op.EffectUnknown, nil, w.state(), w.noOrphans, "writ can't tell whether the task had changed anything")
 	}
 	f := newFinding(op.EffectUnknown, nil, w.state(),
-		fmt.Sprintf("but the task's worker was killed or interrupted (%q): what it had begun, such as the guest's own process "+
-			"that starts or ends, may still go on, and whether it had begun anything can't be told. Look at the guest once more before it is settled",
+		fmt.Sprintf("but the task's worker was killed or interrupted (%q): the guest may still be starting or stopping, "+
+			"and writ can't tell whether the task had changed anything. Check the guest again before you settle the operation",
 			api.Clip(w.p.ExitStatus)))
 	f.MayStillAct = true
 	return f
@@ -258,11 +278,11 @@ func (w *powerResult) unfinished() host.Finding {
 func (w *powerResult) unclear() (host.Finding, bool) {
 	switch {
 	case w.unknown != "" && w.p.taskSucceeded():
-		return w.p.doneBefore(w.unknown), true
+		return w.p.succeededOnGoneGuest(w.unknown), true
 	case w.unknown != "":
 		return newFinding(op.EffectUnknown, nil, w.unknown), true
 	case w.gone != "" && w.p.taskSucceeded():
-		return w.p.doneBefore(w.gone), true
+		return w.p.succeededOnGoneGuest(w.gone), true
 	case w.gone != "":
 		return newFinding(op.EffectUnknown, nil, w.gone), true
 	case w.overruledBy != "":
@@ -287,7 +307,7 @@ func probeStop(w *powerResult) host.Finding {
 	case w.p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome()+"; someone has started it again since")
 	case stopped || w.restarted:
-		return w.causedByOthers(": it was stopped since, and it can't be told by whom")
+		return w.causedByOthers(": it was stopped since, and writ can't tell by whom")
 	}
 	return w.neverStopped()
 }
@@ -306,17 +326,19 @@ func (w *powerResult) causedByOthers(what string) host.Finding {
 func (w *powerResult) neverStopped() host.Finding {
 	switch {
 	case !w.stayed:
-		return newFinding(op.EffectUnknown, nil, w.state()+": whether it was stopped between can't be told by that")
+		return newFinding(op.EffectUnknown, nil, w.state()+": writ can't tell whether it was stopped in between")
 	case !w.taskRan():
 		return newFinding(op.EffectNone, nil, w.state()+": it was not stopped since")
 	case w.p.Attempt.Class == op.GuestStop:
 		// A process that hangs in the kernel may still die of the signal later.
 		return newFinding(op.EffectPartial, nil, w.state(), fmt.Sprintf(
-			"it was told to stop and has not (%q); it may still do so. Look at its process on node %s", api.Clip(w.p.ExitStatus), w.now.Node))
+			"it was told to stop and has not (%q); it may still do so. Look at its process on node %s",
+			api.Clip(w.p.ExitStatus), w.now.Node))
 	}
 	// The guest has received the request to shut down, and may still do so.
 	return newFinding(op.EffectPartial, nil, w.state(), fmt.Sprintf(
-		"it was asked to shut down and has not (%q); it may still do so. Look at it, and order a stop if that is meant", api.Clip(w.p.ExitStatus)))
+		"it was asked to shut down and has not (%q); it may still do so. "+
+			"Check the guest, and request a stop if it must go down", api.Clip(w.p.ExitStatus)))
 }
 
 // probeReboot decides about a guest that should restart. For machines, another task starts them again.
@@ -333,7 +355,7 @@ func probeReboot(w *powerResult) host.Finding {
 	case stopped && w.taskRan() && !api.MatchAny(shutdownTimeoutTexts, w.p.ExitStatus):
 		return newFinding(op.EffectPartial, nil, w.state(), w.taskOutcome(), "it was shut down and not started again; start it")
 	case stopped || w.restarted:
-		return w.causedByOthers(": it was stopped since, and it can't be told by whom")
+		return w.causedByOthers(": it was stopped since, and writ can't tell by whom")
 	}
 	return w.neverStopped()
 }
@@ -349,7 +371,7 @@ func probeReset(w *powerResult) host.Finding {
 	case w.taskRan():
 		return newFinding(op.EffectPartial, nil, w.state(), w.taskOutcome(), "it may have been reset all the same; look at it")
 	}
-	return w.causedByOthers(": whether it was reset can't be told by that")
+	return w.causedByOthers(": writ can't tell whether it was reset")
 }
 
 // probeStart decides about a guest that should be started.
@@ -363,7 +385,7 @@ func probeStart(w *powerResult) host.Finding {
 	case w.p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, w.state(), w.taskOutcome()+"; it has stopped again since")
 	case running:
-		return w.causedByOthers(": it can't be told who started it")
+		return w.causedByOthers(": writ can't tell who started it")
 	case w.taskRan():
 		return newFinding(op.EffectNone, nil, w.state()+", as it was before", w.taskOutcome())
 	}

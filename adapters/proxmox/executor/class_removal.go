@@ -22,13 +22,13 @@ func observeRemoval(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 	stray := a.Intent.Params.DestroyUnreferencedDisks
 	whole, err := inventory.ObserveVolumes(ctx, h, *t.Guest, seen, config, stray != nil && *stray)
 	if err != nil {
-		return unlessSearchFailed(t, seen, err)
+		return seenOrUnsettled(t, seen, err)
 	}
 	return whole, nil
 }
 
-// unlessSearchFailed returns seen, unless the search for other users of the guest's volumes has failed.
-func unlessSearchFailed(t op.Target, seen op.Observed, err error) (op.Observed, error) {
+// seenOrUnsettled returns seen, unless the search for other users of the guest's volumes has failed.
+func seenOrUnsettled(t op.Target, seen op.Observed, err error) (op.Observed, error) {
 	if err != nil {
 		return op.Observed{}, &inventory.UnsettledError{Seen: seen, Err: fmt.Errorf("read who uses the volumes of %s: %w", t, err)}
 	}
@@ -36,12 +36,15 @@ func unlessSearchFailed(t op.Target, seen op.Observed, err error) (op.Observed, 
 }
 
 // withUnreadGuests makes a probe name the guests that couldn't be read, which may have used a removed disk.
-func withUnreadGuests(look func(context.Context, *Probe) (host.Finding, error)) func(context.Context, *Probe) (host.Finding, error) {
+func withUnreadGuests(
+	look func(context.Context, *Probe) (host.Finding, error),
+) func(context.Context, *Probe) (host.Finding, error) {
 	return func(ctx context.Context, p *Probe) (host.Finding, error) {
 		f, err := look(ctx, p)
 		if err == nil && f.Evidence.Effect != op.EffectNone && len(p.Before.NotSeen) > 0 {
 			f.Evidence.Reasons = append(f.Evidence.Reasons,
-				"not seen whether these guests use its volumes, as their nodes were off or they couldn't be read: "+strings.Join(p.Before.NotSeen, "; "))
+				"not seen whether these guests use its volumes, "+
+					"as their nodes were off or they couldn't be read: "+strings.Join(p.Before.NotSeen, "; "))
 		}
 		return f, err
 	}
@@ -55,7 +58,8 @@ func lostVolumes(ctx context.Context, p *Probe, node string, missing []string) (
 	}
 	there := p.Host.CheckVolumes(ctx, p.Before.Node, p.Guest.VMID, missing)
 	if stay := slices.Concat(there.Present, there.Unclear); len(stay) > 0 {
-		left = fmt.Sprintf("node %s does not list volumes that the guest's configuration refers to: they may be on node %s, where it was: %s",
+		left = fmt.Sprintf("node %s does not list volumes that the guest's configuration refers to: "+
+			"they may be on node %s, where it was: %s",
 			node, p.Before.Node, strings.Join(stay, ", "))
 	}
 	return there.Missing, left

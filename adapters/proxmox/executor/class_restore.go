@@ -68,13 +68,15 @@ func observeRestore(ctx context.Context, h *inventory.Cluster, a host.Attempt) (
 		return op.Observed{}, fmt.Errorf("read the archive: %w", err)
 	}
 	if seen.Archive != nil && seen.Archive.Content != "backup" {
-		return op.Observed{}, fmt.Errorf("read the archive: %s holds %s, not a backup", seen.Archive.ID, api.Clip(seen.Archive.Content))
+		return op.Observed{}, fmt.Errorf("read the archive: %s holds %s, not a backup", seen.Archive.ID,
+			api.Clip(seen.Archive.Content))
 	}
 	if seen.Archive != nil && inventory.Unfinished(seen.Archive.ID, seen.Archive.Size) {
-		return op.Observed{}, fmt.Errorf("read the archive: %s is not finished: wait for the end of its backup, or choose another one", seen.Archive.ID)
+		return op.Observed{}, fmt.Errorf("read the archive: %s is not finished: "+
+			"wait for the end of its backup, or choose another one", seen.Archive.ID)
 	}
 	err = inventory.ObserveForeignMemory(ctx, h, *a.Intent.Target.Guest, &seen)
-	return unlessSearchFailed(a.Intent.Target, seen, err)
+	return seenOrUnsettled(a.Intent.Target, seen, err)
 }
 
 // beforeRestoreFork are the refusals before the guest is locked and a task starts (qemu-server API2/Qemu.pm#create_vm,
@@ -93,7 +95,8 @@ func beforeRestoreFork(t Attempt) []api.Pattern {
 		`unable to restore (?:VM|CT) `+id+` - protection mode enabled`,
 		`unable to restore (?:VM|CT) `+id+` - can't lock file '[^'\n]+' - got timeout`,
 		// A guest of the other kind, or on another node, has the VMID.
-		`unable to restore (?:VM|CT) `+id+` - close \(rename\) atomic file '/etc/pve/nodes/[A-Za-z0-9-]+/(?:qemu-server|lxc)/`+id+`\.conf' failed: File exists`,
+		`unable to restore (?:VM|CT) `+id+` - close \(rename\) atomic file `+
+			`'/etc/pve/nodes/[A-Za-z0-9-]+/(?:qemu-server|lxc)/`+id+`\.conf' failed: File exists`,
 		`CT `+id+` already exists on node '[A-Za-z0-9-]+'`,
 		`VM `+id+` already exists on node '[A-Za-z0-9-]+'`,
 		`can't overwrite running container`,

@@ -280,7 +280,7 @@ func TestRestoreEndsEarly(t *testing.T) {
 			{"allocate:0", op.EffectPartial, op.EffectPartial, lost, 1},
 			{"extract", op.EffectPartial, op.EffectPartial, lost, 2},
 			{"config", op.EffectPartial, op.EffectPartial, lost, 2},
-			{"end", op.EffectUnknown, "", "look whether it is the guest of the backup", 0},
+			{"end", op.EffectUnknown, "", "check that it is the guest from the backup", 0},
 		},
 		pvesim.LXC: {
 			{"start", op.EffectPartial, "", whole, 0},
@@ -292,7 +292,7 @@ func TestRestoreEndsEarly(t *testing.T) {
 			{"stub", op.EffectPartial, op.EffectPartial, lost, 1},
 			{"extract", op.EffectPartial, op.EffectPartial, lost, 1},
 			{"config", op.EffectPartial, op.EffectPartial, lost, 1},
-			{"end", op.EffectUnknown, "", "look whether it is the guest of the backup", 0},
+			{"end", op.EffectUnknown, "", "check that it is the guest from the backup", 0},
 		},
 	} {
 		for _, c := range stages {

@@ -11,9 +11,9 @@ import (
 	"github.com/writ-pve/writ/domain/op"
 )
 
-// restoreTaskTexts come before a task touches the guest, except for lateRestoreTexts. The host locks the guest (create) before
-// the task starts, and the task removes
-// that lock when it ends (qemu-server API2/Qemu.pm#create_vm, pve-container API2/LXC.pm#create_vm).
+// restoreTaskTexts come before a task touches the guest, except for lateRestoreTexts. The host locks the guest (create)
+// before the task starts, and the task removes that lock when it ends (qemu-server API2/Qemu.pm#create_vm,
+// pve-container API2/LXC.pm#create_vm).
 var restoreTaskTexts = api.WholeTexts(
 	`unable to restore VM [0-9]+ - - protection mode enabled`,
 	`unable to restore VM [0-9]+ - vm is running`,
@@ -66,18 +66,20 @@ func probeRestore(ctx context.Context, p *Probe) (host.Finding, error) {
 	case s.Gone != "":
 		return goneInRestore(ctx, s)
 	case p.taskSucceeded():
-		return withOldVolumes(ctx, s, reportedRestored(s)), nil
+		return withOldVolumes(ctx, s, afterSuccessfulRestore(s)), nil
 	case emptied(p.Before, s.Now) && s.taskRan():
 		return stubOfRestore(ctx, s), nil
 	case emptied(p.Before, s.Now):
-		return s.unclear(op.EffectUnknown, "what is left of the guest is a stub, without disks, and it can't be told by whose doing"), nil
+		return s.unclear(op.EffectUnknown,
+			"what is left of the guest is a stub, without disks, and writ can't tell what caused that"), nil
 	}
 	return halfRestored(ctx, s)
 }
 
 // lostGuestText tells people that the guest can't be saved.
 func lostGuestText(p *Probe) string {
-	return fmt.Sprintf("the guest that was there is lost, and %s is not restored; the backup is untouched: restore it once more by hand", p.Attempt.archive())
+	return fmt.Sprintf("the guest that was there is lost, and %s is not restored; the backup is untouched: "+
+		"restore it once more by hand", p.Attempt.archive())
 }
 
 func unlockAdvice(g op.Guest, node string) string {
@@ -86,29 +88,34 @@ func unlockAdvice(g op.Guest, node string) string {
 
 // lockedButIntactText tells people how to unlock a guest that has lost nothing.
 func lockedButIntactText(p *Probe, now op.Observed) string {
-	return fmt.Sprintf("the guest is locked (create), which its restore writes first, and all its volumes are there: nothing is lost; %s",
+	return fmt.Sprintf("the guest is locked (create), which its restore writes first, and all its volumes are there: "+
+		"nothing is lost; %s",
 		unlockAdvice(p.Guest, now.Node))
 }
 
-// reportedRestored decides about a guest whose task reports success.
-func reportedRestored(s *guestResult) host.Finding {
+// afterSuccessfulRestore decides about a guest whose task reports success.
+func afterSuccessfulRestore(s *guestResult) host.Finding {
 	now, before := s.Now, s.Probe.Before
 	switch {
 	case now.Lock == "create":
 		return s.unclear(op.EffectUnknown, "the guest is locked (create)", "yet "+s.taskOutcome)
 	case now.HasDigest(before.Digest) && before.VMGenID != "":
 		return s.unclear(op.EffectUnknown,
-			fmt.Sprintf("the guest is as it was, to the byte (digest %s), with the generation id that a restore renews", now.Digest), "yet "+s.taskOutcome)
+			fmt.Sprintf("the guest is as it was, to the byte (digest %s), with the generation id that a restore renews",
+				now.Digest), "yet "+s.taskOutcome)
 	case now.HasDigest(before.Digest) && s.Probe.Guest.Type == op.LXC:
 		return s.unclear(op.EffectUnknown,
-			fmt.Sprintf("the container is as it was, to the byte (digest %s), with the volumes in whose place a restore makes others", now.Digest), "yet "+s.taskOutcome)
+			fmt.Sprintf("the container is as it was, to the byte (digest %s), "+
+				"with the volumes that a restore would have replaced", now.Digest), "yet "+s.taskOutcome)
 	case now.HasDigest(before.Digest):
 		// New disks have the names of those that were removed before.
 		return newFinding(op.EffectDone, nil, s.taskOutcome,
-			fmt.Sprintf("the machine's configuration is as it was, to the byte (digest %s): it has no generation id, and a restore of its own backup gives it that",
+			fmt.Sprintf("the machine's configuration is as it was, to the byte (digest %s): "+
+				"that is expected if a machine without a generation id is restored from its own backup",
 				now.Digest))
 	}
-	return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("the guest's configuration is another one: digest %s, it was %s", now.Digest, before.Digest))
+	return newFinding(op.EffectDone, nil, s.taskOutcome,
+		fmt.Sprintf("the guest's configuration is another one: digest %s, it was %s", now.Digest, before.Digest))
 }
 
 // withOldVolumes adds the old guest's remaining volumes to a finding. If the host can't remove a machine's disk, it only logs
@@ -118,7 +125,8 @@ func withOldVolumes(ctx context.Context, s *guestResult, f host.Finding) host.Fi
 	if f.Evidence.Effect != op.EffectDone {
 		return f
 	}
-	old := slices.DeleteFunc(slices.Clone(s.Probe.Before.Volumes), func(volid string) bool { return slices.Contains(s.Now.Volumes, volid) })
+	old := slices.DeleteFunc(slices.Clone(s.Probe.Before.Volumes),
+		func(volid string) bool { return slices.Contains(s.Now.Volumes, volid) })
 	vols := s.Probe.Host.FindLeftovers(ctx, s.Now.Node, s.Probe.Guest.VMID, old)
 	elsewhere, why := notRemoved(ctx, s.Probe, old, true)
 	f.Evidence.Reasons = slices.Concat(f.Evidence.Reasons, why)
@@ -136,10 +144,13 @@ func withOldVolumes(ctx context.Context, s *guestResult, f host.Finding) host.Fi
 func goneInRestore(ctx context.Context, s *guestResult) (host.Finding, error) {
 	p := s.Probe
 	v, err := p.Host.VMIDStatus(ctx, p.Guest.VMID)
-	switch {
-	case err != nil:
+	if err != nil {
 		return host.Finding{}, err
-	case p.Guest.Type != op.LXC || !s.taskRan() || !v.Free || !v.Quorate:
+	}
+	// Only a container's failed restore removes the guest.
+	taskCanRemove := p.Guest.Type == op.LXC && s.taskRan()
+	provenGone := v.Free && v.Quorate
+	if !taskCanRemove || !provenGone {
 		return s.unclear(op.EffectUnknown, s.Gone, s.taskOutcome), nil
 	}
 	switch migration, err := p.findMigration(ctx); {
@@ -147,7 +158,7 @@ func goneInRestore(ctx context.Context, s *guestResult) (host.Finding, error) {
 		return host.Finding{}, err
 	case migration != "":
 		return s.unclear(op.EffectUnknown, s.Gone, s.taskOutcome, "task "+migration+
-			" has migrated the guest since: look at its log whether to another cluster, where it lives on"), nil
+			" has migrated the guest since: check its log, as the guest may now be in another cluster"), nil
 	}
 	residue, reasons := remainingVolumes(ctx, p, p.Before.Node, nil, true)
 	return partlyRestored(s, residue, append([]string{s.Gone, s.taskOutcome, lostGuestText(p)}, reasons...)...), nil
@@ -155,7 +166,9 @@ func goneInRestore(ctx context.Context, s *guestResult) (host.Finding, error) {
 
 // sameDisks reports whether a guest still has its volumes and, if it is a machine, its generation id.
 func sameDisks(before, now op.Observed) bool {
-	return !emptied(before, now) && op.CompareGuests(before.Identity(), now.Identity()).SameGeneration() && slices.Equal(before.Volumes, now.Volumes)
+	return !emptied(before, now) &&
+		op.CompareGuests(before.Identity(), now.Identity()).SameGeneration() &&
+		slices.Equal(before.Volumes, now.Volumes)
 }
 
 // emptied reports whether the configuration has lost the guest's identity and disks. A restore replaces it by such a stub.
@@ -164,16 +177,19 @@ func emptied(before, now op.Observed) bool {
 }
 
 func isEmptyConfig(o op.Observed) bool {
-	return o.Name == "" && o.SMBIOSUUID == "" && o.VMGenID == "" && len(o.MACs) == 0 && len(o.Volumes) == 0
+	hasIDs := o.SMBIOSUUID != "" || o.VMGenID != "" || len(o.MACs) > 0
+	return o.Name == "" && !hasIDs && len(o.Volumes) == 0
 }
 
 func stubOfRestore(ctx context.Context, s *guestResult) host.Finding {
 	p := s.Probe
 	reasons := []string{
-		fmt.Sprintf("what is left of %s %d on node %s is a stub, without disks", p.Guest.Type, p.Guest.VMID, s.Now.Node), s.taskOutcome, lostGuestText(p),
+		fmt.Sprintf("what is left of %s %d on node %s is a stub, without disks", p.Guest.Type, p.Guest.VMID, s.Now.Node),
+		s.taskOutcome, lostGuestText(p),
 	}
 	if s.Now.Lock != "" {
-		reasons = append(reasons, fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(s.Now.Lock), unlockAdvice(p.Guest, s.Now.Node)))
+		reasons = append(reasons,
+			fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(s.Now.Lock), unlockAdvice(p.Guest, s.Now.Node)))
 	}
 	residue, more := remainingVolumes(ctx, p, s.Now.Node, nil, true)
 	return partlyRestored(s, residue, append(reasons, more...)...)
@@ -181,7 +197,8 @@ func stubOfRestore(ctx context.Context, s *guestResult) host.Finding {
 
 // halfRestored decides about a guest with a complete configuration whose restore isn't known to have succeeded.
 func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
-	p, now, before := s.Probe, s.Now, s.Probe.Before
+	p := s.Probe
+	before, now := p.Before, s.Now
 	var referred []string // old volumes in the present configuration
 	for _, volid := range before.Volumes {
 		if slices.Contains(now.Volumes, volid) {
@@ -198,28 +215,36 @@ func halfRestored(ctx context.Context, s *guestResult) (host.Finding, error) {
 	switch {
 	case !renewed && len(vols.Missing) > 0 && !s.taskRan():
 		return s.unclear(op.EffectUnknown,
-			"its configuration refers to volumes that are gone, and it can't be told by whose doing: "+strings.Join(vols.Missing, ", ")), nil
+			"its configuration refers to volumes that are gone, "+
+				"and writ can't tell what caused that: "+strings.Join(vols.Missing, ", ")), nil
 	case !renewed && len(vols.Missing) > 0:
 		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
-		reasons := []string{"its configuration refers to volumes that are gone: " + strings.Join(vols.Missing, ", "), s.taskOutcome, lostGuestText(p)}
+		reasons := []string{
+			"its configuration refers to volumes that are gone: " + strings.Join(vols.Missing, ", "), s.taskOutcome,
+			lostGuestText(p),
+		}
 		if now.Lock != "" {
-			reasons = append(reasons, fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(now.Lock), unlockAdvice(p.Guest, now.Node)))
+			reasons = append(reasons,
+				fmt.Sprintf("it is locked (%s): before that, %s", api.Clip(now.Lock), unlockAdvice(p.Guest, now.Node)))
 		}
 		return partlyRestored(s, residue, append(reasons, more...)...), nil
 	case renewed || !slices.Equal(now.Volumes, before.Volumes):
 		return s.unclear(op.EffectUnknown,
-			"the guest has other volumes, or another generation id, than when the request was announced, but no task says that the restore was finished: "+
-				"look whether it is the guest of the backup, and whole", s.taskOutcome), nil
+			"the guest has other volumes, or another generation id, than when the request was announced, "+
+				"but no task says that the restore was finished: "+
+				"check that it is the guest from the backup, and that it is complete", s.taskOutcome), nil
 	case vols.Failed != nil:
 		return host.Finding{}, vols.Failed
 	case now.Lock == "create" && len(vols.Unclear) == 0 && s.taskRan():
 		residue, more := remainingVolumes(ctx, p, now.Node, before.Volumes, false)
 		return partlyRestored(s, residue, append([]string{lockedButIntactText(p, now), s.taskOutcome}, more...)...), nil
 	case len(vols.Unclear) > 0 || now.Lock != "" || !now.HasDigest(before.Digest):
-		reason := fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q", now.Digest, before.Digest, api.Clip(now.Lock))
+		reason := fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q", now.Digest, before.Digest,
+			api.Clip(now.Lock))
 		return s.unclear(op.EffectUnknown, append([]string{reason, s.taskOutcome}, vols.Reasons...)...), nil
 	}
-	return s.unchanged(fmt.Sprintf("the guest is as it was, to the byte (digest %s), and all %d volumes that it had are there", now.Digest,
+	return s.unchanged(fmt.Sprintf("the guest is as it was, to the byte (digest %s), "+
+		"and all %d volumes that it had are there", now.Digest,
 		len(before.Volumes))), nil
 }
 
@@ -237,7 +262,7 @@ func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string,
 	if storages[0] == "" {
 		archive, err := p.Host.ReadArchive(ctx, node, p.Attempt.archive())
 		if err != nil {
-			reasons = append(reasons, fmt.Sprintf("on which storages the restore makes disks could not be read: %v", err))
+			reasons = append(reasons, fmt.Sprintf("the restore's target storages could not be read: %v", err))
 		}
 		storages = archive.Storages()
 	}
@@ -253,9 +278,11 @@ func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string,
 			continue
 		}
 		for _, row := range rows {
-			disk := row.Content == "images" || row.Content == "rootdir"
-			memory := strings.Contains(row.VolID, fmt.Sprintf("vm-%d-state-", p.Guest.VMID))
-			if disk && row.VMID != nil && int(*row.VMID) == p.Guest.VMID && !slices.Contains(kept, row.VolID) && (snapshotsLost || !memory) {
+			isDisk := row.Content == "images" || row.Content == "rootdir"
+			isOfGuest := row.VMID != nil && int(*row.VMID) == p.Guest.VMID
+			isMemory := strings.Contains(row.VolID, fmt.Sprintf("vm-%d-state-", p.Guest.VMID))
+			isReferred := slices.Contains(kept, row.VolID) || (isMemory && !snapshotsLost)
+			if isDisk && isOfGuest && !isReferred {
 				residue = append(residue, row.VolID)
 			}
 		}
@@ -265,10 +292,13 @@ func remainingVolumes(ctx context.Context, p *Probe, node string, kept []string,
 	made := slices.DeleteFunc(slices.Clone(residue), func(volid string) bool { return slices.Contains(p.Before.Volumes, volid) })
 	if len(old) > 0 {
 		reasons = append(reasons,
-			"of its volumes these are listed yet, and no configuration refers to them (under the same name they may be new and empty): "+strings.Join(old, ", "))
+			"these of its volumes are still listed, and no configuration refers to them (under the same name they may "+
+				"be new and empty): "+strings.Join(old, ", "))
 	}
 	if len(made) > 0 {
-		reasons = append(reasons, "volumes that were not the guest's are listed, and no configuration refers to them: "+strings.Join(made, ", "))
+		reasons = append(reasons,
+			"volumes that were not the guest's are listed, "+
+				"and no configuration refers to them: "+strings.Join(made, ", "))
 	}
 	return residue, reasons
 }

@@ -19,10 +19,9 @@ var (
 	nameForm     = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_.-]*$`)
 )
 
-// archivedRights returns the rights for the bridges and mapped devices in the backup's configuration, and for its storages if
-// the order names none. The host checks them
-// in the task, before any effect (qemu-server QemuServer.pm#restore_vma_archive, pve-guest-common
-// GuestHelpers.pm#check_vnet_access).
+// archivedRights returns the rights for the bridges and mapped devices in the backup's configuration, and for its
+// storages if the writ names none. The host checks them in the task, before any effect (qemu-server
+// QemuServer.pm#restore_vma_archive, pve-guest-common GuestHelpers.pm#check_vnet_access).
 //
 // Only the nodes' own bridges are supported. If an interface is on a virtual network of another zone, or has a list of
 // VLANs, the task refuses, and people have to restore the backup.
@@ -77,7 +76,7 @@ func rightFor(kind, value string) (api.Right, error) {
 	object := "/sdn/zones/localnetwork/" + bridge
 	if tag, tagged := inventory.Property(value, "tag"); tagged {
 		if _, err := strconv.ParseUint(tag, 10, 16); err != nil {
-			return api.Right{}, fmt.Errorf("the backup's configuration has an interface on VLAN %q, which is none", api.Clip(tag))
+			return api.Right{}, fmt.Errorf("the backup's configuration has an interface with the invalid VLAN %q", api.Clip(tag))
 		}
 		object += "/" + tag
 	} else if _, list := inventory.Property(value, "trunks"); list {
@@ -99,5 +98,6 @@ func noteLeftLocked(ctx context.Context, h *inventory.Cluster, t Attempt, refusa
 	if err != nil || config.Seen.Lock != "create" || t.Seen.Lock == "create" {
 		return refusal // the next attempt reports a lock, too
 	}
-	return fmt.Errorf("%w; the guest is whole, and the restore has left it locked (create): %s", refusal, unlockAdvice(t.Guest, t.Node))
+	return fmt.Errorf("%w; the guest is whole, and the restore has left it locked (create): %s", refusal,
+		unlockAdvice(t.Guest, t.Node))
 }

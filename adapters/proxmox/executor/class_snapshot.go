@@ -19,30 +19,47 @@ import (
 func snapshotDrivers() []*Driver {
 	return []*Driver{
 		{
-			Class: op.SnapshotRollback, Observe: observeInSnapshot, NoEffect: rollbackTexts, Recheck: sameConfig, Probe: withUnreadGuests(probeRollback),
+			Class:       op.SnapshotRollback,
+			Observe:     observeInSnapshot,
+			NoEffect:    rollbackTexts,
+			Recheck:     sameConfig,
+			Probe:       withUnreadGuests(probeRollback),
 			SideEffects: replicationLines,
 			Compose: func(in op.Intent, seen op.Observed) op.Request {
 				query := url.Values{}
 				setBool(query, "start", in.Params.Start)
 				setBool(query, "sync-time-on-resume", in.Params.SyncTimeOnResume)
-				return op.Request{Method: http.MethodPost, Path: snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot) + "/rollback", Query: query.Encode()}
+				path := snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot) + "/rollback"
+				return op.Request{Method: http.MethodPost, Path: path, Query: query.Encode()}
 			},
 		},
 		{
-			Class: op.SnapshotDelete, Observe: observeInSnapshot, NoEffect: snapshotDeleteTexts, Recheck: sameConfig, Probe: withUnreadGuests(probeSnapshotDelete),
+			Class:    op.SnapshotDelete,
+			Observe:  observeInSnapshot,
+			NoEffect: snapshotDeleteTexts,
+			Recheck:  sameConfig,
+			Probe:    withUnreadGuests(probeSnapshotDelete),
 			Compose: func(in op.Intent, seen op.Observed) op.Request {
 				return op.Request{Method: http.MethodDelete, Path: snapshotPath(seen.Node, *in.Target.Guest, in.Params.Snapshot)}
 			},
 		},
 		{
-			Class: op.SnapshotCreate, Observe: observeSnapshot, NoEffect: snapshotCreateTexts, Recheck: sameConfig, Probe: probeSnapshotCreate,
+			Class:    op.SnapshotCreate,
+			Observe:  observeSnapshot,
+			NoEffect: snapshotCreateTexts,
+			Recheck:  sameConfig,
+			Probe:    probeSnapshotCreate,
 			Compose: func(in op.Intent, seen op.Observed) op.Request {
 				query := url.Values{"snapname": {in.Params.Snapshot}}
-				return op.Request{Method: http.MethodPost, Path: api.GuestPath(seen.Node, *in.Target.Guest) + "/snapshot", Query: query.Encode()}
+				return op.Request{
+					Method: http.MethodPost, Path: api.GuestPath(seen.Node, *in.Target.Guest) + "/snapshot",
+					Query: query.Encode(),
+				}
 			},
 			// qemu-server API2/Qemu.pm#snapshot, pve-container API2/LXC/Snapshot.pm#snapshot
 			Refusals: func(t Attempt) []api.Pattern {
-				return api.WholeTexts(regexp.QuoteMeta(inventory.NoConfigText(t.Node, t.Guest)), `unable to use snapshot name '[^'\n]+' \(reserved name\)`)
+				return api.WholeTexts(regexp.QuoteMeta(inventory.NoConfigText(t.Node, t.Guest)),
+					`unable to use snapshot name '[^'\n]+' \(reserved name\)`)
 			},
 		},
 	}
@@ -120,12 +137,14 @@ func observeInSnapshot(ctx context.Context, h *inventory.Cluster, a host.Attempt
 	default:
 		err = m.ObserveSnapshotDelete(ctx, g, &seen, volids, memory)
 	}
-	return unlessSearchFailed(a.Intent.Target, seen, err)
+	return seenOrUnsettled(a.Intent.Target, seen, err)
 }
 
 // volumesInSnapshot returns the volumes in a snapshot, without those in CD drives, the one among them that holds its memory,
 // and the sizes that they must have now.
-func volumesInSnapshot(ctx context.Context, h *inventory.Cluster, node string, g op.Guest, name string) (volids []string, memory string, sizes map[string]int64, err error) {
+func volumesInSnapshot(
+	ctx context.Context, h *inventory.Cluster, node string, g op.Guest, name string,
+) (volids []string, memory string, sizes map[string]int64, err error) {
 	then, err := h.ReadConfigOf(ctx, node, g, "?snapshot="+url.QueryEscape(name), h.ListOnce())
 	if err != nil {
 		return nil, "", nil, err
@@ -144,13 +163,20 @@ func volumesInSnapshot(ctx context.Context, h *inventory.Cluster, node string, g
 }
 
 // readSnapshot reads the guest and one of its snapshots; nil if there is none of that name.
-func readSnapshot(ctx context.Context, p *Probe, atGuest func(context.Context) (*guestResult, error), name string) (*guestResult, *op.SnapshotSeen, error) {
+func readSnapshot(
+	ctx context.Context, p *Probe, atGuest func(context.Context) (*guestResult, error), name string,
+) (*guestResult, *op.SnapshotSeen, error) {
 	s, err := atGuest(ctx)
 	if err != nil || s.Gone != "" {
 		return s, nil, err
 	}
 	snap, err := p.Host.ReadSnapshot(ctx, s.Now.Node, p.Guest, name)
 	return s, snap, err
+}
+
+// isAnnouncedSnapshot reports whether a snapshot is the announced one, and not a later one with its name.
+func (p *Probe) isAnnouncedSnapshot(snap *op.SnapshotSeen) bool {
+	return snap != nil && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time
 }
 
 // goneOrUnreadable returns the result if the guest is gone or could not be read.
@@ -170,10 +196,11 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil || s.Gone != "" {
 		return goneOrUnreadable(s, err)
 	}
-	if is := snap != nil && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time; !is {
+	if !p.isAnnouncedSnapshot(snap) {
 		// A rollback also restores the guest's identity at the snapshot's time. If the guest still has that snapshot, it is
 		// the same one.
-		if s.Gone = s.otherGuest(); s.Gone != "" {
+		s.Gone = s.otherGuest()
+		if s.Gone != "" {
 			return s.vanished(), nil
 		}
 	}
@@ -185,21 +212,28 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 			return s.unclear(op.EffectPartial, lost, s.taskOutcome), nil
 		}
 	}
-	current := snap != nil && snap.Current && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time
+	current := p.isAnnouncedSnapshot(snap) && snap.Current
 	renewed := op.CompareGuests(p.Before.Identity(), s.Now.Identity()).Renewed()
 	switch {
 	case p.taskSucceeded() && current:
-		return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("the guest's present state comes from snapshot %s", name)), nil
+		return newFinding(op.EffectDone, nil, s.taskOutcome,
+			fmt.Sprintf("the guest's present state comes from snapshot %s", name)), nil
 	case p.taskSucceeded():
 		// The guest may have changed since. For containers, the task's success is the only proof.
-		return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("by now the guest's present state no longer comes from snapshot %s", name)), nil
+		return newFinding(op.EffectDone, nil, s.taskOutcome,
+			fmt.Sprintf("by now the guest's present state no longer comes from snapshot %s", name)), nil
 	case s.Now.Lock == "rollback" && s.taskRan():
-		return s.unclear(op.EffectPartial, fmt.Sprintf("the guest is locked (rollback): some of its volumes may be of the time of %s and some not. "+
-			"Unlock it on node %s (qm unlock or pct unlock %d), and sign another rollback", name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
+		return s.unclear(op.EffectPartial,
+			fmt.Sprintf("the guest is locked (rollback): only some of its volumes may have been rolled back to %s. "+
+				"Unlock it on node %s (qm unlock or pct unlock %d), and sign another rollback", name, s.Now.Node,
+				p.Guest.VMID), s.taskOutcome), nil
 	case s.Now.Lock == "rollback":
-		return s.unclear(op.EffectUnknown, "the guest is locked (rollback), and it can't be told by whom: look for the task that has begun it"), nil
+		return s.unclear(op.EffectUnknown,
+			"the guest is locked (rollback), and writ can't tell by whom: look for the task that locked it"), nil
 	case current && renewed && s.taskRan():
-		return s.reached(ctx, fmt.Sprintf("the guest's present state comes from snapshot %s, and its generation id is a new one", name), nil)
+		return s.reached(ctx,
+			fmt.Sprintf("the guest's present state comes from snapshot %s, "+
+				"and its generation id is a new one", name), nil)
 	}
 	restarted, stayed, err := sameRun(ctx, p, s.Now)
 	if err != nil {
@@ -214,26 +248,31 @@ func probeRollback(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil || now {
 		return f, err
 	}
-	return s.unclear(op.EffectUnknown, append(f.Evidence.Reasons, s.taskOutcome+" a while ago: had it locked the guest and rolled back some of its volumes, "+
-		"someone may have unlocked it since. Look at the data, or sign another rollback")...), nil
+	return s.unclear(op.EffectUnknown, append(f.Evidence.Reasons,
+		s.taskOutcome+" a while ago: had it locked the guest and rolled back some of its volumes, "+
+			"someone may have unlocked it since. Look at the data, or sign another rollback")...), nil
 }
 
 // notRolledBack decides if neither the guest's state nor a task shows a rollback.
 func notRolledBack(s *guestResult, restarted, stayed bool) host.Finding {
 	now, before := s.Now, s.Probe.Before
 	same := "the guest is as it was, to the byte (digest " + now.Digest + ")"
+	failedByItself := s.taskRan() && !s.Killed
 	switch {
 	case before.Status == "running" && now.Status == "stopped" && s.taskRan():
-		return s.unclear(op.EffectPartial, "the guest was running and is stopped, as a rollback does first", s.taskOutcome+"; start it, or sign another rollback")
-	case stayed && s.taskRan() && !s.Killed && !now.HasDigest(before.Digest):
-		return s.unchanged("others have changed the guest, but it has kept running, and a rollback stops it first; " + s.taskOutcome)
+		return s.unclear(op.EffectPartial, "the guest was running and is stopped, as a rollback does first",
+			s.taskOutcome+"; start it, or sign another rollback")
+	case stayed && failedByItself && !now.HasDigest(before.Digest):
+		return s.unchanged("others have changed the guest, but it has kept running, " +
+			"and a rollback stops it first; " + s.taskOutcome)
 	case !now.HasDigest(before.Digest) || now.Lock != "" || before.Status != now.Status:
 		return s.unclear(op.EffectUnknown, fmt.Sprintf("the guest has changed since: digest %s, it was %s; lock %q; %s, it was %s",
 			now.Digest, before.Digest, api.Clip(now.Lock), now.Status, before.Status))
 	case restarted && s.taskRan():
-		return s.unclear(op.EffectPartial, same+", but was stopped since, as a rollback does first, and started again", s.taskOutcome)
+		return s.unclear(op.EffectPartial, same+", but was stopped since, as a rollback does first, and started again",
+			s.taskOutcome)
 	case before.Status == "running" && !stayed:
-		return s.unclear(op.EffectUnknown, same+", but whether it was stopped since, as a rollback does first, can't be told, or not by whom")
+		return s.unclear(op.EffectUnknown, same+", but a rollback first stops the guest, and writ can't tell whether that happened")
 	case s.Probe.Guest.Type == op.QEMU && before.VMGenID != "":
 		return s.unchanged(same + ", with the same generation id, which a rollback renews")
 	case !s.taskRan():
@@ -242,7 +281,8 @@ func notRolledBack(s *guestResult, restarted, stayed bool) host.Finding {
 		// An error after the guest was locked leaves the lock. Before that, the task only stops a running guest.
 		return s.unchanged(same + " and not locked, as a rollback that fails half-way leaves it; " + s.taskOutcome)
 	}
-	return s.unclear(op.EffectUnknown, same+", which it can be after a rollback too: only the task's end tells, and that is not known", s.taskOutcome)
+	return s.unclear(op.EffectUnknown,
+		same+", but it could look the same after a rollback, and the task's result is unknown", s.taskOutcome)
 }
 
 // probeSnapshotDelete finds out whether a snapshot was deleted. The task locks the guest, marks the snapshot, and deletes it
@@ -253,28 +293,33 @@ func probeSnapshotDelete(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil || s.Gone != "" {
 		return goneOrUnreadable(s, err)
 	}
-	is := snap != nil && p.Before.Snapshot != nil && snap.Time == p.Before.Snapshot.Time
+	exists := p.isAnnouncedSnapshot(snap)
+	isMarked := exists && snap.State != ""
+	halfDeleted := isMarked || s.Now.Lock == "snapshot-delete"
 	gone := fmt.Sprintf("the guest has no such snapshot %s any more", name)
 	switch {
-	case p.taskSucceeded() && is:
+	case p.taskSucceeded() && exists:
 		return s.unclear(op.EffectUnknown, fmt.Sprintf("snapshot %s is still there", name), "yet "+s.taskOutcome), nil
 	case p.taskSucceeded():
 		return newFinding(op.EffectDone, nil, s.taskOutcome, gone), nil
-	case s.taskRan() && (is && snap.State != "" || s.Now.Lock == "snapshot-delete"):
+	case halfDeleted && s.taskRan():
 		return s.unclear(op.EffectPartial,
-			fmt.Sprintf("the deletion of snapshot %s was begun and not ended: some volumes may have lost it, and it can't be rolled back to. "+
-				"Unlock the guest on node %s (qm unlock or pct unlock %d) and delete it there with force", name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
-	case is && snap.State != "" || s.Now.Lock == "snapshot-delete":
+			fmt.Sprintf("the deletion of snapshot %s did not finish: "+
+				"some volumes may have lost it, and it can't be rolled back to. "+
+				"Unlock the guest on node %s (qm unlock or pct unlock %d) and delete it there with force", name,
+				s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
+	case halfDeleted:
 		return s.unclear(op.EffectUnknown,
-			fmt.Sprintf("a snapshot of the guest is being deleted, or was and the deletion has not ended (lock %q, snapshot %s), and it can't be told by whom",
+			fmt.Sprintf("a snapshot of the guest is being deleted, or its deletion did not finish (lock %q, "+
+				"snapshot %s), and writ can't tell by whom",
 				api.Clip(s.Now.Lock), name)), nil
-	case !is && p.ExitStatus == fmt.Sprintf("snapshot '%s' does not exist", name):
+	case !exists && p.ExitStatus == fmt.Sprintf("snapshot '%s' does not exist", name):
 		// In a later stage, this error leaves the guest locked.
 		return s.unchanged(gone + ", and the task didn't find it: " + s.taskOutcome), nil
-	case !is && s.taskRan():
+	case !exists && s.taskRan():
 		return s.reached(ctx, gone, nil)
-	case !is:
-		return s.unclear(op.EffectUnknown, gone+", and it can't be told who deleted it"), nil
+	case !exists:
+		return s.unclear(op.EffectUnknown, gone+", and writ can't tell who deleted it"), nil
 	}
 	return s.unchanged(fmt.Sprintf("snapshot %s of the same time is there, and whole", name)), nil
 }
@@ -287,25 +332,31 @@ func probeSnapshotCreate(ctx context.Context, p *Probe) (host.Finding, error) {
 	if err != nil || s.Gone != "" {
 		return goneOrUnreadable(s, err)
 	}
+	isMarked := snap != nil && snap.State != ""
+	halfMade := isMarked || s.Now.Lock == "snapshot"
 	switch {
 	case p.taskSucceeded() && snap != nil && snap.State == "":
 		return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("the guest has snapshot %s", name)), nil
 	case p.taskSucceeded():
-		return newFinding(op.EffectDone, nil, s.taskOutcome, fmt.Sprintf("since then snapshot %s was deleted, or is being", name)), nil
-	case s.taskRan() && (snap != nil && snap.State != "" || s.Now.Lock == "snapshot"):
-		return s.unclear(op.EffectPartial, fmt.Sprintf("snapshot %s was begun and not ended; unlock the guest on node %s (qm unlock or pct unlock %d) and delete it",
-			name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
-	case snap != nil && snap.State != "" || s.Now.Lock == "snapshot":
+		return newFinding(op.EffectDone, nil, s.taskOutcome,
+			fmt.Sprintf("since then snapshot %s was deleted, or is being deleted", name)), nil
+	case halfMade && s.taskRan():
+		return s.unclear(op.EffectPartial,
+			fmt.Sprintf("snapshot %s is incomplete; "+
+				"unlock the guest on node %s (qm unlock or pct unlock %d) and delete it",
+				name, s.Now.Node, p.Guest.VMID), s.taskOutcome), nil
+	case halfMade:
 		return s.unclear(op.EffectUnknown,
-			fmt.Sprintf("a snapshot of the guest is being made, or was begun and not ended (lock %q), and it can't be told by whom", api.Clip(s.Now.Lock))), nil
+			fmt.Sprintf("a snapshot of the guest is being made, or was left incomplete (lock %q), "+
+				"and writ can't tell by whom", api.Clip(s.Now.Lock))), nil
 	case snap != nil && s.taskRan():
 		return s.reached(ctx, fmt.Sprintf("the guest has snapshot %s", name), snap)
 	case snap != nil:
-		return s.unclear(op.EffectUnknown, fmt.Sprintf("the guest has snapshot %s, and it can't be told who made it", name)), nil
+		return s.unclear(op.EffectUnknown, fmt.Sprintf("the guest has snapshot %s, and writ can't tell who made it", name)), nil
 	}
 	reason := fmt.Sprintf("the guest has no snapshot %s", name)
 	if s.taskRan() {
-		reason += "; " + s.taskOutcome + ": what it had made it takes away again, and its log says what it could not"
+		reason += "; " + s.taskOutcome + ": a failed task removes what it has created, and logs anything that it can't remove"
 	}
 	return s.unchanged(reason), nil
 }

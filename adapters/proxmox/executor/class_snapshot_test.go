@@ -100,7 +100,7 @@ func TestRollbackToAnIncompleteSnapshot(t *testing.T) {
 	proxmoxtest.InBothModes(t, func(t *testing.T, r *proxmoxtest.ClassRig) {
 		in := r.Live(op.SnapshotDelete, pvesim.QEMU)
 		r.Fault(cluster.Fault{Kind: cluster.TaskFail, VMID: 107, Stage: cluster.StageVolume + "1", Text: "lvremove failed"})
-		r.Order(in).Play().Want(t, "none", op.EffectPartial, "begun and not ended")
+		r.Order(in).Play().Want(t, "none", op.EffectPartial, "did not finish")
 		r.Sim.EditGuest(107, map[string]string{"lock": ""}) // a person has unlocked it
 		o := r.Order(op.Intent{Class: op.SnapshotRollback, Target: in.Target, Params: in.Params})
 		if s := o.L.Observed.Snapshot; s == nil || s.State != "delete" {
@@ -166,7 +166,7 @@ func TestSnapshotFindings(t *testing.T) {
 		{"fails half-way", qemu, op.SnapshotRollback, fails("volume:1", lv), nothing, op.EffectPartial, "qm unlock or pct unlock 107"},
 		{"fails half-way", lxc, op.SnapshotRollback, fails("volume:1", lv), nothing, op.EffectPartial, "locked (rollback)"},
 		{"fails half-way", qemu, op.SnapshotDelete, fails("volume:1", lv), nothing, op.EffectPartial, "delete it there with force"},
-		{"fails half-way", lxc, op.SnapshotDelete, fails("volume:1", lv), nothing, op.EffectPartial, "begun and not ended"},
+		{"fails half-way", lxc, op.SnapshotDelete, fails("volume:1", lv), nothing, op.EffectPartial, "did not finish"},
 		{"fails half-way, and is undone", qemu, op.SnapshotCreate, fails("volume:1", lv), nothing, op.EffectNone, "has no snapshot next"},
 		{"fails half-way, and is undone", lxc, op.SnapshotCreate, fails("volume:1", lv), nothing, op.EffectNone, "has no snapshot next"},
 
@@ -174,34 +174,34 @@ func TestSnapshotFindings(t *testing.T) {
 		{"fails with the guest stopped", lxc, op.SnapshotRollback, fails("mark", lv), nothing, op.EffectPartial, "as a rollback does first"},
 		{"fails because HA has started the guest again", qemu, op.SnapshotRollback, fails("mark", "unable to rollback vm 107: vm is running"), start, op.EffectPartial, "stopped since, as a rollback does first, and started again"},
 		{"fails because HA has started the guest again", lxc, op.SnapshotRollback, fails("mark", "unable to rollback vm 107: vm is running"), start, op.EffectPartial, "stopped since, as a rollback does first, and started again"},
-		{"is lost, and the guest is restarted by another hand", qemu, op.SnapshotRollback, lost, func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, false); start(r) }, op.EffectUnknown, "not by whom"},
+		{"is lost, and the guest is restarted by someone else", qemu, op.SnapshotRollback, lost, func(r *proxmoxtest.ClassRig) { r.Sim.PowerGuest(107, false); start(r) }, op.EffectUnknown, "can't tell whether that happened"},
 		{"fails before anything", qemu, op.SnapshotRollback, fails("check", lv), nothing, op.EffectNone, "as it was, to the byte"},
 		{"fails before anything", lxc, op.SnapshotRollback, fails("check", lv), nothing, op.EffectNone, "not locked, as a rollback that fails half-way leaves it"},
 		{"fails before anything", lxc, op.SnapshotDelete, fails("check", lv), nothing, op.EffectNone, "and whole"},
 
 		// The lock file is taken more than once: its timeout alone tells nothing.
 		{"can't lock at first", qemu, op.SnapshotDelete, fails("mark", flock[qemu]), nothing, op.EffectNone, "and whole"},
-		{"can't lock in the end", qemu, op.SnapshotDelete, fails("finish", flock[qemu]), nothing, op.EffectPartial, "begun and not ended"},
+		{"can't lock in the end", qemu, op.SnapshotDelete, fails("finish", flock[qemu]), nothing, op.EffectPartial, "did not finish"},
 		{"can't lock at first", lxc, op.SnapshotRollback, fails("check", flock[lxc]), nothing, op.EffectNone, "as it was"},
 		{"can't lock in the end", lxc, op.SnapshotRollback, fails("finish", flock[lxc]), nothing, op.EffectPartial, "locked (rollback)"},
 		{"can't lock in the end", qemu, op.SnapshotRollback, fails("finish", flock[qemu]), nothing, op.EffectPartial, "locked (rollback)"},
 		{"can't lock at first", qemu, op.SnapshotCreate, fails("prepare", flock[qemu]), nothing, op.EffectNone, "no snapshot next"},
-		{"is a template, with the lock written", qemu, op.SnapshotDelete, fails("prepare", "you can't delete a snapshot if vm is a template"), nothing, op.EffectPartial, "begun and not ended"},
+		{"is a template, with the lock written", qemu, op.SnapshotDelete, fails("prepare", "you can't delete a snapshot if vm is a template"), nothing, op.EffectPartial, "did not finish"},
 
 		{"ends well, with warnings", qemu, op.SnapshotDelete, fails("end", "WARNINGS: 1"), nothing, op.EffectDone, "WARNINGS: 1"},
 		{"says that it ended well, and did not", qemu, op.SnapshotDelete, fails("check", "OK"), nothing, op.EffectUnknown, "still there"},
 		{"ends well, and goes on to another snapshot", lxc, op.SnapshotRollback, nothing, func(r *proxmoxtest.ClassRig) { r.Sim.AddSnapshot(107, "later", "") }, op.EffectDone, "no longer comes from"},
-		{"is made, and deleted by another hand", qemu, op.SnapshotCreate, nothing, func(r *proxmoxtest.ClassRig) { r.Sim.DropSnapshot(107, proxmoxtest.Next) }, op.EffectDone, "was deleted"},
+		{"is made, and deleted by someone else", qemu, op.SnapshotCreate, nothing, func(r *proxmoxtest.ClassRig) { r.Sim.DropSnapshot(107, proxmoxtest.Next) }, op.EffectDone, "was deleted"},
 
-		{"is lost, and another hand deletes it", qemu, op.SnapshotDelete, lost, func(r *proxmoxtest.ClassRig) { r.Sim.DropSnapshot(107, proxmoxtest.Before) }, op.EffectUnknown, "can't be told who deleted it"},
-		{"is lost, and another hand makes it", qemu, op.SnapshotCreate, lost, func(r *proxmoxtest.ClassRig) { r.Sim.AddSnapshot(107, proxmoxtest.Next, "") }, op.EffectUnknown, "can't be told who made it"},
-		{"is lost, and another hand locks the guest", lxc, op.SnapshotRollback, lost, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"lock": "rollback"}) }, op.EffectUnknown, "can't be told by whom"},
-		{"is lost, and another hand edits the guest", qemu, op.SnapshotRollback, lost, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"name": "web-2"}) }, op.EffectUnknown, "has changed since"},
+		{"is lost, and someone else deletes it", qemu, op.SnapshotDelete, lost, func(r *proxmoxtest.ClassRig) { r.Sim.DropSnapshot(107, proxmoxtest.Before) }, op.EffectUnknown, "can't tell who deleted it"},
+		{"is lost, and someone else makes it", qemu, op.SnapshotCreate, lost, func(r *proxmoxtest.ClassRig) { r.Sim.AddSnapshot(107, proxmoxtest.Next, "") }, op.EffectUnknown, "can't tell who made it"},
+		{"is lost, and someone else locks the guest", lxc, op.SnapshotRollback, lost, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"lock": "rollback"}) }, op.EffectUnknown, "can't tell by whom"},
+		{"is lost, and someone else edits the guest", qemu, op.SnapshotRollback, lost, func(r *proxmoxtest.ClassRig) { r.Sim.EditGuest(107, map[string]string{"name": "web-2"}) }, op.EffectUnknown, "has changed since"},
 		{"is lost", lxc, op.SnapshotRollback, lost, nothing, op.EffectUnknown, "no task of the attempt is known"},
 
 		{"is forgotten", qemu, op.SnapshotRollback, forget, nothing, op.EffectUnknown, "has changed since"},
-		{"is forgotten", lxc, op.SnapshotDelete, forget, nothing, op.EffectUnknown, "can't be told who deleted it"},
-		{"is forgotten", qemu, op.SnapshotCreate, forget, nothing, op.EffectUnknown, "can't be told who made it"},
+		{"is forgotten", lxc, op.SnapshotDelete, forget, nothing, op.EffectUnknown, "can't tell who deleted it"},
+		{"is forgotten", qemu, op.SnapshotCreate, forget, nothing, op.EffectUnknown, "can't tell who made it"},
 
 		{"is killed at once, and another task does it", qemu, op.SnapshotDelete, kill("start"), byRoot("DELETE", "/nodes/pve1/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "it can have been task UPID:"},
 		{"is killed at once, and another task does it", qemu, op.SnapshotRollback, kill("start"), byRoot("POST", "/nodes/pve1/qemu/107/snapshot/before-upgrade/rollback"), op.EffectUnknown, "it can have been task UPID:"},
@@ -212,8 +212,8 @@ func TestSnapshotFindings(t *testing.T) {
 		// A task may never get into its node's list, or be forgotten by it.
 		{"is killed at once, and a task that no list shows does it", qemu, op.SnapshotDelete, kill("start"), unlisted("DELETE", "/nodes/pve1/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "of which only the cluster's log knows"},
 		{"is killed at once, and a task that no list shows does it", qemu, op.SnapshotRollback, kill("start"), unlisted("POST", "/nodes/pve1/qemu/107/snapshot/before-upgrade/rollback"), op.EffectUnknown, "of which only the cluster's log knows"},
-		{"is killed at once, and another hand makes it later", qemu, op.SnapshotCreate, kill("start"), muchLater, op.EffectUnknown, "another has made it"},
-		{"is killed at once, and another hand makes it later", lxc, op.SnapshotCreate, kill("start"), muchLater, op.EffectUnknown, "another has made it"},
+		{"is killed at once, and someone else makes it later", qemu, op.SnapshotCreate, kill("start"), muchLater, op.EffectUnknown, "another has made it"},
+		{"is killed at once, and someone else makes it later", lxc, op.SnapshotCreate, kill("start"), muchLater, op.EffectUnknown, "another has made it"},
 		{"is killed in the end, with the snapshot made", lxc, op.SnapshotCreate, kill("end"), nothing, op.EffectDone, "nor does the cluster's log"},
 	}
 	for _, c := range cases {
@@ -260,7 +260,7 @@ func TestRollbackWithoutATrace(t *testing.T) {
 		upid, err := o.X.Launch(t.Context(), o.A, o.L)
 		r.Node("pve1", pvesim.NodeControl{Up: &down})
 		r.Node("pve1", pvesim.NodeControl{Up: &up})
-		o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "which it can be after a rollback too")
+		o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "it could look the same after a rollback")
 	})
 }
 

@@ -32,7 +32,7 @@ func TestBackupByAnotherTask(t *testing.T) {
 		r.Fault(cluster.Fault{Kind: cluster.TaskKill, TaskType: "vzdump", Stage: "job"})
 		upid, err := o.X.Launch(t.Context(), o.A, o.L)
 		r.Backup(107)
-		o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "whether one of them is the attempt's can't be told", "unexpected status")
+		o.Settle(upid, err).Want(t, "none", op.EffectUnknown, "can't tell whether the attempt made one of them", "unexpected status")
 	})
 }
 

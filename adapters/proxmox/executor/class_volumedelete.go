@@ -112,7 +112,8 @@ func observeVolume(ctx context.Context, h *inventory.Cluster, a host.Attempt) (o
 	}
 	for _, job := range jobs {
 		if job.Target == t.Node {
-			v.Users, v.OtherUsers = append(v.Users, "replication "+job.String()), true
+			v.Users = append(v.Users, "replication "+job.String())
+			v.OtherUsers = true
 		}
 	}
 	return seen, nil
@@ -136,7 +137,8 @@ func sameVolume(ctx context.Context, h *inventory.Cluster, t Attempt) error {
 // sameAs compares a volume with an earlier look at it. Where the size varies, the time has to do: the host activates a qcow2
 // image before it removes it (pve-storage LVMPlugin.pm#free_image), so the image has another size after a failure.
 func sameAs(now, before *op.VolumeSeen) bool {
-	sameSize := now.Size == before.Size || inventory.SizeVaries(now.ID) && now.CTime != 0
+	timeSuffices := inventory.SizeVaries(now.ID) && now.CTime != 0
+	sameSize := now.Size == before.Size || timeSuffices
 	return now.ID == before.ID && sameSize && now.CTime == before.CTime
 }
 
@@ -147,22 +149,27 @@ func probeVolume(ctx context.Context, p *Probe) (host.Finding, error) {
 	now, rows, err := p.Host.ReadVolume(ctx, p.Attempt.Node, p.Attempt.Target.Volume)
 	switch {
 	case inventory.IsNoStorage(err, storage) && p.taskSucceeded():
-		return newFinding(op.EffectDone, nil, said, fmt.Sprintf("storage %s has been taken out of the configuration since", storage)), nil
+		return newFinding(op.EffectDone, nil, said,
+			fmt.Sprintf("storage %s has been taken out of the configuration since", storage)), nil
 	case inventory.IsNoStorage(err, storage):
-		return newFinding(op.EffectUnknown, nil, fmt.Sprintf("storage %s has been taken out of the configuration, so whether the volume is on it can't be told: "+
-			"define it again and look", storage), said), nil
+		return newFinding(op.EffectUnknown, nil,
+			fmt.Sprintf("storage %s has been taken out of the configuration, "+
+				"so writ can't tell whether the volume is on it: "+
+				"define it again and look", storage), said), nil
 	case err != nil:
 		return host.Finding{}, err
 	case now == nil && p.ExitStatus != "":
 		return volumeGone(ctx, p, rows, said)
 	case now == nil:
-		return newFinding(op.EffectUnknown, nil, fmt.Sprintf("storage %s does not list it any more, and it can't be told who removed it", storage)), nil
+		return newFinding(op.EffectUnknown, nil,
+			fmt.Sprintf("storage %s does not list it any more, and writ can't tell who removed it", storage)), nil
 	case !sameAs(now, p.Before.Volume):
 		return otherVolume(p, *now, said), nil
 	case p.taskSucceeded():
 		f := newFinding(op.EffectUnknown, []string{now.ID}, fmt.Sprintf("storage %s still lists it", storage), "yet "+said)
 		if now.CTime == 0 {
-			f.Evidence.Reasons = append(f.Evidence.Reasons, "the storage does not tell when a volume was made: it may be another one of the same size")
+			f.Evidence.Reasons = append(f.Evidence.Reasons,
+				"the storage does not tell when a volume was made: it may be another one of the same size")
 		}
 		return f, nil
 	}
@@ -214,7 +221,8 @@ func volumeGone(ctx context.Context, p *Probe, rows []inventory.Volume, said str
 	storage := p.Attempt.Target.Storage()
 	gone := fmt.Sprintf("storage %s does not list it any more", storage)
 	removed := p.taskSucceeded() || slices.Contains(p.Log, "Removed volume '"+before.ID+"'")
-	if _, name, _ := strings.Cut(before.ID, ":"); !removed && len(rows) == 0 && strings.Contains(name, "/") {
+	_, name, _ := strings.Cut(before.ID, ":")
+	if !removed && len(rows) == 0 && strings.Contains(name, "/") {
 		// The rows only cover this guest, which may have had no other volume.
 		all, err := p.Host.ListVolumes(ctx, p.Attempt.Node, storage)
 		switch {
@@ -222,7 +230,8 @@ func volumeGone(ctx context.Context, p *Probe, rows []inventory.Volume, said str
 			return host.Finding{}, err
 		case len(all) == 0:
 			return newFinding(op.EffectUnknown, nil, gone, said, fmt.Sprintf(
-				"it lists nothing at all: if what its folder lies on is not mounted on node %s, the volume is still there; mount it, and look again", p.Attempt.Node)), nil
+				"it lists nothing at all: if its file system is not mounted on node %s, the volume is still there; "+
+					"mount it, and look again", p.Attempt.Node)), nil
 		}
 	}
 	if before.VMID == 0 || before.Content == "backup" {

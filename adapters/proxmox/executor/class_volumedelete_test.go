@@ -364,7 +364,7 @@ func TestVolumeBesideOthers(t *testing.T) {
 		r.Fault(cluster.Fault{Kind: cluster.FaultCut, Method: "DELETE", Path: "/nodes/*/storage/**"})
 		upid, err := o.X.Launch(t.Context(), o.A, o.L)
 		r.Sim.DropVolume("pve1", proxmoxtest.ThinDisk)
-		o.Settle(upid, err).Want(t, "ambiguous", op.EffectUnknown, "can't be told who removed it")
+		o.Settle(upid, err).Want(t, "ambiguous", op.EffectUnknown, "can't tell who removed it")
 	})
 	t.Run("the storage taken away after the task failed", func(t *testing.T) {
 		r := proxmoxtest.NewClassRig(t, true)

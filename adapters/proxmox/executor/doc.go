@@ -1,6 +1,7 @@
 // Package executor carries out ops of all classes: it observes targets, launches requests, finds an attempt's tasks and
 // probes their effects.
 //
+// executor.go observes targets and composes requests, and launch.go sends them.
 // Each launch uses a token made for it (tokenissuer.go), or a login of root@pam to wipe a disk (rootlogin.go).
 // verdict.go lists the failures that prove that nothing was started. All others are ambiguous.
 //

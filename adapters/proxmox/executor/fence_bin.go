@@ -38,7 +38,9 @@ func openBin(ctx context.Context, h *Connection, t Attempt) error {
 	}
 	// If the error came before the host compared the digest, only this comparison shows that nothing else has changed.
 	after, unread := h.ReadConfig(ctx, t.Node, t.Guest)
-	if now := after.Seen; unread != nil || now.Protection || now.Lock != "" || !now.Config.Matches(before.Seen.Config.Fingerprint) {
+	now := after.Seen
+	isUnprotected := unread == nil && !now.Protection && now.Lock == ""
+	if !isUnprotected || !now.Config.Matches(before.Seen.Config.Fingerprint) {
 		return err
 	}
 	return nil

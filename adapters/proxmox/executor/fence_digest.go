@@ -31,15 +31,29 @@ func invalidateDigest(ctx context.Context, h *Connection, t Attempt) (host.Fence
 		}
 		now := at.Config.Seen
 		changed := at.Found && now.Digest != t.Seen.Digest
+		hasOwnLine := strings.Contains(at.Config.Option("description"), line)
+		changedByFence := changed && written && now.Protection == t.Seen.Protection
+		refused := api.AsStatus(last) != nil && !inventory.IsConfigConflict(last) // such as a lock, or a missing right
 		switch {
-		case strings.Contains(at.Config.Option("description"), line), changed && written && now.Protection == t.Seen.Protection:
-			return host.Fence{Confirmed: true, Digest: now.Digest, Reasons: []string{"the guest's configuration was changed, so the request no longer matches it"}}, nil
+		case hasOwnLine, changedByFence:
+			return host.Fence{
+				Confirmed: true, Digest: now.Digest, Reasons: []string{
+					"the guest's configuration was changed, so the request no longer matches it",
+				},
+			}, nil
 		case !at.Found || changed:
 			return host.Fence{
-				Confirmed: true, Gone: !at.Found, Reasons: []string{"others have changed the guest's configuration, so the request no longer matches it"},
+				Confirmed: true, Gone: !at.Found, Reasons: []string{
+					"others have changed the guest's configuration, so the request no longer matches it",
+				},
 			}, nil
-		case try == protectTries, errors.Is(last, errPending), api.AsStatus(last) != nil && !inventory.IsConfigConflict(last): // such as a lock, or a missing right
-			return host.Fence{Reasons: []string{fmt.Sprintf("the guest's configuration could not be changed, so the request may still match it: %v", last)}}, ctx.Err()
+		case try == protectTries, errors.Is(last, errPending), refused:
+			return host.Fence{
+				Reasons: []string{
+					fmt.Sprintf("the guest's configuration could not be changed, "+
+						"so the request may still match it: %v", last),
+				},
+			}, ctx.Err()
 		}
 		query := harmlessChange(&at.Config, line)
 		query.Set("digest", now.Digest)

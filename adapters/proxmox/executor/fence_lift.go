@@ -29,8 +29,8 @@ func liftFence(ctx context.Context, h *Connection, t Attempt, own *op.Protection
 		case l.State != 0:
 			return l, nil
 		case written:
-			return host.Lifting{State: host.LeftToPeople, Reason: "the fence was lifted, and the guest was protected again right after it. If it is to go: " +
-				unprotectCommand(now, own)}, nil
+			reason := "the fence was lifted, and the guest was protected again right after it. To remove the protection: "
+			return host.Lifting{State: host.LeftToPeople, Reason: reason + unprotectCommand(now, own)}, nil
 		}
 		// Check the node's clock as well as the caller's, as one of them may have been changed.
 		switch at, err := h.NodeTime(ctx, now.Node); {
@@ -38,12 +38,16 @@ func liftFence(ctx context.Context, h *Connection, t Attempt, own *op.Protection
 			return host.Lifting{}, host.Definite(err)
 		case at.Before(notBefore):
 			return host.Lifting{
-				State: host.NotYet, Reason: fmt.Sprintf("the clock of node %s says %s, it is due at %s", now.Node, api.FormatTime(at), api.FormatTime(notBefore)),
+				State: host.NotYet, Reason: fmt.Sprintf("the clock of node %s says %s, it is due at %s", now.Node,
+					api.FormatTime(at), api.FormatTime(notBefore)),
 			}, nil
 		}
 		err = unprotect(ctx, h, now, t.Guest, &op.Protection{After: now.Digest, Line: own.Line})
 		if errors.Is(err, errPending) {
-			return host.Lifting{State: host.LeftToPeople, Reason: fmt.Sprintf("%v. If it is to go: %s", err, unprotectCommand(now, own))}, nil
+			return host.Lifting{
+				State:  host.LeftToPeople,
+				Reason: fmt.Sprintf("%v. To remove the protection: %s", err, unprotectCommand(now, own)),
+			}, nil
 		}
 		written = err == nil
 		if written || inventory.IsConfigConflict(err) || inventory.IsNoGuest(err, now.Node, t.Guest) {
@@ -57,7 +61,7 @@ func liftFence(ctx context.Context, h *Connection, t Attempt, own *op.Protection
 		}
 		return host.Lifting{}, err
 	}
-	return host.Lifting{}, host.Definite(errors.New("the guest's configuration changes all the time"))
+	return host.Lifting{}, host.Definite(errors.New("the guest's configuration keeps changing"))
 }
 
 // checkOwnProtection checks whether the guest is as the fence has left it, with the fence's own protection. If not, it returns
@@ -91,12 +95,16 @@ func checkOwnProtection(ctx context.Context, h *Connection, t Attempt, own *op.P
 		return says(host.NotYet, "the guest is locked (%s)", now.Lock)
 	case h.Service == nil:
 		return says(host.LeftToPeople,
-			"no service user is configured any more, and without one no protection is taken back. If the guest is to go: %s", unprotectCommand(now, own))
+			"no service user is configured any more, and without one no protection is taken back. To remove it: %s",
+			unprotectCommand(now, own))
 	case own == nil:
 		return says(host.LeftToPeople,
-			"nothing on record says that this fence has protected the guest, so someone may want it protected. If it is to go: %s", unprotectCommand(now, nil))
+			"nothing on record says that this fence has protected the guest, so someone may want it protected. "+
+				"To remove the protection: %s", unprotectCommand(now, nil))
 	case !now.HasDigest(own.After):
-		return says(host.LeftToPeople, "the guest's configuration is not the one that the fence had left, so someone may want it protected. If it is to go: %s",
+		return says(host.LeftToPeople,
+			"the guest's configuration is not the one that the fence had left, so someone may want it protected. "+
+				"To remove the protection: %s",
 			unprotectCommand(now, own))
 	}
 	return now, host.Lifting{}, nil

@@ -72,8 +72,8 @@ func TestOnlyTheFencesOwnProtectionIsLifted(t *testing.T) {
 		reason        string
 		protected     bool
 	}{
-		"protected by others before":  {edit(map[string]string{"protection": "1"}), none, host.LeftToPeople, "nothing on record says that this fence has protected the guest, so someone may want it protected. If it is to go: qm set 107 --delete protection", true},
-		"changed by others since":     {none, edit(map[string]string{"tags": "keep"}), host.LeftToPeople, "someone may want it protected. If it is to go: qm set 107 --delete protection", true},
+		"protected by others before":  {edit(map[string]string{"protection": "1"}), none, host.LeftToPeople, "nothing on record says that this fence has protected the guest, so someone may want it protected. To remove the protection: qm set 107 --delete protection", true},
+		"changed by others since":     {none, edit(map[string]string{"tags": "keep"}), host.LeftToPeople, "someone may want it protected. To remove the protection: qm set 107 --delete protection", true},
 		"the line was there, changed": {edit(map[string]string{"protection": "0"}), edit(map[string]string{"tags": "keep"}), host.LeftToPeople, "qm set 107 --protection 0", true},
 		"locked for now":              {none, edit(map[string]string{"lock": "backup"}), host.NotYet, "locked (backup)", true},
 		"destroyed half-way":          {none, edit(map[string]string{"lock": "destroyed"}), host.LeftToPeople, "someone may want", true},
@@ -212,7 +212,7 @@ func TestLiftingAGuestThatCantBeRead(t *testing.T) {
 	f := r.Fence(l)
 	r.Fault(cluster.Fault{Kind: cluster.FaultAnswer, Method: "GET", Path: proxmoxtest.GuestPath + "/config", Status: 596, Times: -1})
 	if got, err := r.Exec.LiftFence(t.Context(), l, onRecord(f), f.VoidAt); !host.IsDefinite(err) {
-		t.Errorf("got %+v and %v, want to be told that nothing was sent", got, err)
+		t.Errorf("got %+v and %v, want an error that says that nothing was sent", got, err)
 	}
 }
 

@@ -29,7 +29,7 @@ func (f *fencing) protect(ctx context.Context) bool {
 		now := config.Seen
 		_, planned := f.recorded.Planned()
 		if now.Protection && planned && now.Lock != "" {
-			f.addReason("the guest is locked (%s), so it can't be told yet by whose hand it is protected", now.Lock)
+			f.addReason("the guest is locked (%s), so writ can't tell yet who protected it", now.Lock)
 			return false
 		}
 		if now.Protection {
@@ -60,7 +60,7 @@ func (f *fencing) protect(ctx context.Context) bool {
 		}
 		return false
 	}
-	f.addReason("the guest could not be protected: its configuration changes all the time")
+	f.addReason("the guest could not be protected: its configuration keeps changing")
 	return false
 }
 
@@ -92,7 +92,8 @@ func (f *fencing) inForce(ctx context.Context, node string) bool {
 	case err != nil:
 		f.addReason("the guest's protection could not be checked: %v", err)
 	case !current.Seen.Protection:
-		f.addReason("the guest's protection is only pending, so it doesn't stop a destroy. To apply it: qm set %d --protection 1 (on node %s)", g.VMID, node)
+		f.addReason("the guest's protection is only pending, so it doesn't stop a destroy. To apply it: "+
+			"qm set %d --protection 1 (on node %s)", g.VMID, node)
 	}
 	return err == nil && current.Seen.Protection
 }
@@ -111,7 +112,8 @@ func (f *fencing) onlyProtected(config *inventory.GuestConfig) bool {
 // one since. A container has no identity if it has no network, and no room for writ's line.
 func (f *fencing) stayedInBin(ctx context.Context, now op.Observed) bool {
 	before := f.attempt.Seen
-	if !before.Protection || now.Node != before.Node || now.Name != before.Name || !slices.Equal(now.Volumes, before.Volumes) {
+	looksSame := now.Node == before.Node && now.Name == before.Name && slices.Equal(now.Volumes, before.Volumes)
+	if !before.Protection || !looksSame {
 		return false
 	}
 	task, moved, err := f.host.StartedOn(ctx, now.Node, now.VMID, f.attempt.Announced.At)
@@ -155,7 +157,8 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 		return inventory.GuestConfig{}, false
 	case !where.Found:
 		f.gone = true
-		f.addReason("there is no guest to protect: a request already past the check of its token could hit the next guest with VMID %d", f.attempt.Guest.VMID)
+		f.addReason("there is no guest to protect: a request already past the check of its token could hit the next "+
+			"guest with VMID %d", f.attempt.Guest.VMID)
 		return inventory.GuestConfig{}, false
 	}
 	now := where.Config.Seen
@@ -165,24 +168,34 @@ func (f *fencing) identify(ctx context.Context) (inventory.GuestConfig, bool) {
 		f.addReason("whether node %s is part of the quorum could not be asked, so the guest was not protected: %v", now.Node, err)
 		return inventory.GuestConfig{}, false
 	case !state.Quorate || !state.Online[now.Node]:
-		f.addReason("node %s is not part of a quorate cluster: nothing can be written there and nothing is proven; try again when it is back", now.Node)
+		f.addReason("node %s is not part of a quorate cluster: nothing can be written there and nothing is proven; "+
+			"try again when it is back", now.Node)
 		return inventory.GuestConfig{}, false
 	case now.Lock == "destroyed":
-		f.addReason("a destroy of the guest ended half-way (lock: destroyed), it can't be protected; only root on node %s can remove what is left", now.Node)
+		f.addReason("a destroy of the guest ended half-way (lock: destroyed), it can't be protected; "+
+			"only root on node %s can remove what is left", now.Node)
 		return inventory.GuestConfig{}, false
 	}
 	evidence := op.CompareGuests(f.attempt.Seen.Identity(), now.Identity()).Evidence()
-	switch is := evidence.Verdict(false); {
-	case is == op.SameGuest, is == op.Undecided && len(evidence.Unequal) == 0 &&
-		(now.Digest == f.attempt.Seen.Digest || f.onlyProtected(&where.Config) || f.stayedInBin(ctx, now)):
+	verdict := evidence.Verdict(false)
+	nothingDiffers := verdict == op.Undecided && len(evidence.Unequal) == 0
+	switch {
+	case verdict == op.SameGuest, nothingDiffers && f.isUntouched(ctx, &where.Config):
 		return where.Config, true
-	case is == op.OtherGuest:
+	case verdict == op.OtherGuest:
 		f.gone = true
 		f.addReason("VMID %d is another guest by now, which is not writ's to protect: %s", f.attempt.Guest.VMID, evidence.String())
 	default:
-		f.addReason("it can't be told whether the guest is the announced one, so it was not protected: %s", evidence.String())
+		f.addReason("writ can't tell whether the guest is the announced one, so it was not protected: %s", evidence.String())
 	}
 	return inventory.GuestConfig{}, false
+}
+
+// isUntouched reports whether only writ has changed a guest since the announcement. That identifies a guest that has
+// no identity of its own.
+func (f *fencing) isUntouched(ctx context.Context, config *inventory.GuestConfig) bool {
+	now := config.Seen
+	return now.Digest == f.attempt.Seen.Digest || f.onlyProtected(config) || f.stayedInBin(ctx, now)
 }
 
 // setProtection makes the host refuse to destroy the guest, if the configuration hasn't changed since it was read. The
@@ -191,6 +204,8 @@ func (f *fencing) setProtection(ctx context.Context, now op.Observed) error {
 	query := url.Values{"digest": {now.Digest}, "protection": {"1"}}
 	return f.host.Configure(ctx, api.Mutation{
 		Kind: api.Protect, Scope: api.Scope{Node: now.Node, Guest: f.attempt.Guest},
-		Request: op.Request{Method: http.MethodPut, Path: api.GuestPath(now.Node, f.attempt.Guest) + "/config", Query: query.Encode()},
+		Request: op.Request{
+			Method: http.MethodPut, Path: api.GuestPath(now.Node, f.attempt.Guest) + "/config", Query: query.Encode(),
+		},
 	})
 }

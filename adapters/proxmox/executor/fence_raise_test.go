@@ -192,7 +192,7 @@ func TestFenceParts(t *testing.T) {
 		}, false, false, "only root", "dead"},
 		{"what it was told by has changed", func(r *proxmoxtest.Rig, _ *op.Launching) {
 			r.Sim.EditGuest(107, map[string]string{"vmgenid": "0b9e0000-0000-4000-8000-000000000000"})
-		}, false, false, "can't be told", "dead"},
+		}, false, false, "can't tell", "dead"},
 
 		{"the tasks can't be read", inject(cluster.FaultAnswer, "GET", "/nodes/*/tasks", 596, false), false, false, "could not be looked through", "dead"},
 	}

@@ -48,9 +48,13 @@ func (x *executor) findTasks(ctx context.Context, announced *op.Launching) (host
 		err = h.searchNode(ctx, tr, &s)
 	}
 	if err != nil {
-		tr = inventory.TaskFilter{Node: t.Node, Type: t.TaskType, ID: t.TaskID, User: announced.Credential, Own: s.Exact, From: announced.At.Unix()}
+		tr = inventory.TaskFilter{
+			Node: t.Node, Type: t.TaskType, ID: t.TaskID, User: announced.Credential, Own: s.Exact,
+			From: announced.At.Unix(),
+		}
 		s.Complete = false
-		s.Reasons = append(s.Reasons, fmt.Sprintf("node %s, which alone can have run the request, could not be asked: %v", t.Node, err))
+		s.Reasons = append(s.Reasons,
+			fmt.Sprintf("node %s, which alone can have run the request, could not be asked: %v", t.Node, err))
 	}
 	h.searchLog(ctx, tr, &s)
 	if s.Exact {
@@ -62,11 +66,12 @@ func (x *executor) findTasks(ctx context.Context, announced *op.Launching) (host
 	return s, nil
 }
 
-// sharedTasks is for a credential that people use too, whose tasks look just like the attempt's. It names the tasks for a
-// person to compare, and takes none for the attempt's.
+// sharedTasks is for a credential that people use too, whose tasks look just like the attempt's. It lists the tasks for
+// the operator to compare, and attributes none to the attempt.
 func sharedTasks(s host.TaskSearch) host.TaskSearch {
 	for _, upid := range s.UPIDs {
-		s.Reasons = append(s.Reasons, fmt.Sprintf("%s is the attempt's task, or a person's who did the same at that time: look at its log", upid))
+		s.Reasons = append(s.Reasons,
+			fmt.Sprintf("%s is the attempt's task, or a person's who did the same at that time: look at its log", upid))
 	}
 	s.UPIDs = nil
 	return s
@@ -96,7 +101,8 @@ func neverStarted(ctx context.Context, h *inventory.Cluster, upid string) bool {
 		t, err := h.Task(ctx, upid)
 		switch {
 		case err == nil && t.Phase == host.TaskEnded:
-			return t.ExitStatus == noVerdict && (len(t.Log) == 0 || len(t.Log) == 1 && api.MatchAny(emptyLogs, t.Log[0]))
+			isPlaceholder := len(t.Log) == 1 && api.MatchAny(emptyLogs, t.Log[0])
+			return t.ExitStatus == noVerdict && (len(t.Log) == 0 || isPlaceholder)
 		case err == nil && t.Phase == host.TaskForgotten:
 			// Without a log there is no status, but the list has it.
 			return listedAs(ctx, h, upid, noVerdict)
@@ -116,7 +122,9 @@ func listedAs(ctx context.Context, h *inventory.Cluster, upid, status string) bo
 		return false
 	}
 	rows, err := h.ListTasks(ctx, u.Node, url.Values{
-		"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {u.Type}, "since": {fmt.Sprint(u.Start)}, "until": {fmt.Sprint(u.Start)},
+		"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {u.Type},
+		"since": {fmt.Sprint(u.Start)}, "until": {fmt.Sprint(u.Start)},
 	})
-	return err == nil && slices.ContainsFunc(rows, func(row inventory.TaskRow) bool { return row.UPID == upid && row.Status == status })
+	return err == nil && slices.ContainsFunc(rows,
+		func(row inventory.TaskRow) bool { return row.UPID == upid && row.Status == status })
 }

@@ -56,7 +56,8 @@ func (x callExecutor) readTarget(ctx context.Context, t op.Target) (op.Observed,
 		return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
 	}
 	seen := op.Observed{Node: t.Node, Quorate: state.Quorate}
-	if seen.NodeOnline, seen.Found = state.Online[t.Node]; seen.Found && t.Volume != "" {
+	seen.NodeOnline, seen.Found = state.Online[t.Node]
+	if seen.Found && t.Volume != "" {
 		if seen.Volume, _, err = h.ReadVolume(ctx, t.Node, t.Volume); err != nil && !inventory.IsNoStorage(err, t.Storage()) {
 			return op.Observed{}, fmt.Errorf("read %s: %w", t, err)
 		}
@@ -83,11 +84,14 @@ func (x callExecutor) Request(a host.Attempt, seen op.Observed) (op.Request, str
 func (x callExecutor) Launch(ctx context.Context, a host.Attempt, announced *op.Launching) (string, error) {
 	h := x.host
 	want, credential, err := x.Request(a, announced.Observed)
-	if err != nil || a.Caller == nil || announced.Request != want || announced.Credential != credential || announced.Nonce != a.Nonce {
-		return "", host.Definite(errors.Join(errors.New("launch: refused before anything was sent: the announcement isn't this attempt's call"), err))
+	isAnnounced := announced.Request == want && announced.Credential == credential && announced.Nonce == a.Nonce
+	if err != nil || a.Caller == nil || !isAnnounced {
+		refusal := errors.New("launch: refused before anything was sent: the announcement isn't this attempt's call")
+		return "", host.Definite(errors.Join(refusal, err))
 	}
 	if !h.claimLaunch(announced.OpID) {
-		return "", fmt.Errorf("launch: the request of op id %s was let go before, what became of it is not known here", announced.OpID)
+		return "", fmt.Errorf("launch: the request of op id %s may already have been sent, and its outcome is unknown",
+			announced.OpID)
 	}
 	if err := x.prepare(ctx, a, announced); err != nil {
 		if host.IsDefinite(err) && api.Unavailable(err) {
@@ -100,7 +104,8 @@ func (x callExecutor) Launch(ctx context.Context, a host.Attempt, announced *op.
 		return "", err
 	}
 	if u, err := api.ParseUPID(upid); err != nil || u.User != a.Intent.Params.Caller {
-		return "", fmt.Errorf("launch: the host answered with %s, which is not a task of %s", api.Clip(upid), a.Intent.Params.Caller)
+		return "", fmt.Errorf("launch: the host answered with %s, which is not a task of %s", api.Clip(upid),
+			a.Intent.Params.Caller)
 	}
 	return upid, nil
 }
@@ -133,7 +138,9 @@ func (callExecutor) FindTasks(context.Context, *op.Launching) (host.TaskSearch, 
 
 // Fence implements host.Executor.
 func (callExecutor) Fence(context.Context, *op.Launching, *op.Fenced) (host.Fence, error) {
-	return host.Fence{Reasons: []string{"a host-call has no fence: it was sent with its caller's credential, which writ can't revoke"}}, nil
+	return host.Fence{
+		Reasons: []string{"a host-call has no fence: it was sent with its caller's credential, which writ can't revoke"},
+	}, nil
 }
 
 // LiftFence implements host.Executor.

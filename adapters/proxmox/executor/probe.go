@@ -21,12 +21,12 @@ type Probe struct {
 	Log        []string
 
 	Attempt Attempt
-	// NoEffect and decide come from the class: errors of a task that has changed nothing, and the function that
+	// NoEffect and Decide come from the class: errors of a task that has changed nothing, and the function that
 	// decides by the host's state.
 	NoEffect []api.Pattern
 	Decide   func(ctx context.Context, p *Probe) (host.Finding, error)
 
-	neverStarted string // why the task is known not to have started; see Run
+	neverStarted string // why the task is known not to have started; see run
 	replaced     bool   // the target is gone or replaced although the op should keep it
 }
 
@@ -91,14 +91,21 @@ func (p *Probe) proofNeverStarted(ctx context.Context) string {
 		return ""
 	}
 	log, err := p.Host.Log(ctx, at)
+	if err != nil {
+		return ""
+	}
 	// All nodes share the log, which drops its oldest lines. It has everything that this node wrote after its oldest
 	// line.
 	older := func(r inventory.LogRow) bool { return r.Node == task.Node && int64(r.Time) < int64(task.Start) }
 	says := func(what string) bool {
-		return slices.ContainsFunc(log, func(r inventory.LogRow) bool { return strings.HasPrefix(r.Message, what+" task "+tasks[0]) })
+		return slices.ContainsFunc(log, func(r inventory.LogRow) bool {
+			return strings.HasPrefix(r.Message, what+" task "+tasks[0])
+		})
 	}
-	if err != nil || !slices.ContainsFunc(log, older) || says("starting") || !says("end") {
+	reachesBack := slices.ContainsFunc(log, older)
+	if !reachesBack || says("starting") || !says("end") {
 		return ""
 	}
-	return fmt.Sprintf("the host could not start the task: its log is empty, and the cluster's log has its end, but no start (%s)", tasks[0])
+	return fmt.Sprintf("the host could not start the task: "+
+		"its log is empty, and the cluster's log has its end, but no start (%s)", tasks[0])
 }

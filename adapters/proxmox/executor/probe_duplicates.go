@@ -38,7 +38,8 @@ func (p *Probe) endedEarly(ctx context.Context, texts []api.Pattern) (f host.Fin
 	}
 	further := slices.DeleteFunc(all, func(t host.Task) bool { return api.MatchAny(texts, t.ExitStatus) })
 	if len(further) == 0 {
-		return newFinding(op.EffectNone, nil, raised, fmt.Sprintf("the attempt has no other task on node %s that came further", p.Attempt.Node)), true, nil
+		return newFinding(op.EffectNone, nil, raised,
+			fmt.Sprintf("the attempt has no other task on node %s that came further", p.Attempt.Node)), true, nil
 	}
 	p.useTask(further)
 	return host.Finding{}, false, nil
@@ -76,7 +77,8 @@ func (p *Probe) checkRootTasks(ctx context.Context, untouched host.Finding) (hos
 		return untouched, err
 	}
 	return newFinding(op.EffectUnknown, nil, append(untouched.Evidence.Reasons,
-		fmt.Sprintf("yet node %s has more than one such task of %s since: a person's, or the request was delivered more than once; look at the logs of %s",
+		fmt.Sprintf("yet node %s has more than one such task of %s since: "+
+			"a person's, or the request was delivered more than once; look at the logs of %s",
 			p.Attempt.Node, api.RootUser, strings.Join(found, ", ")))...), nil
 }
 
@@ -102,7 +104,8 @@ func (p *Probe) duplicateTasks(ctx context.Context) (all []host.Task, running st
 // anotherRuns returns the finding while another task of the attempt runs.
 func anotherRuns(upid string, reasons ...string) host.Finding {
 	f := newFinding(op.EffectUnknown, nil,
-		append(slices.Clone(reasons), "yet the request was delivered more than once, and another task of the attempt has not ended: "+upid)...)
+		append(slices.Clone(reasons),
+			"yet the request was delivered more than once, and another task of the attempt has not ended: "+upid)...)
 	f.MayStillAct = true
 	return f
 }

@@ -48,7 +48,7 @@ func (p *Probe) findVolumeMove(ctx context.Context, vmid int, removed, everywher
 			if row.End != nil {
 				ended = max(ended, int64(*row.End))
 			}
-		case slices.Contains(movingTasks, u.Type) && ownerInID(u.ID) == vmid && (row.End == nil || int64(*row.End) >= tr.From):
+		case slices.Contains(movingTasks, u.Type) && ownerInID(u.ID) == vmid && ranSince(row, tr.From):
 			moves = append(moves, row)
 		}
 	}
@@ -69,7 +69,7 @@ func (p *Probe) findVolumeMove(ctx context.Context, vmid int, removed, everywher
 					return volumeMove{}, err
 				}
 			case !removed:
-				why = append(why, fmt.Sprintf("node %s is off, so whether a task there has taken it elsewhere can't be told", node))
+				why = append(why, fmt.Sprintf("node %s is off, so writ can't tell whether a task there has moved it", node))
 			}
 		}
 	}
@@ -106,11 +106,17 @@ func (p *Probe) findMigration(ctx context.Context) (upid string, err error) {
 		return "", err
 	}
 	_, err = p.Host.EachTask(ctx, p.Before.Node, tr.From, func(row inventory.TaskRow, u api.UPID) {
-		if (u.Type == "qmigrate" || u.Type == "vzmigrate") && u.ID == api.FormatVMID(p.Guest.VMID) && (row.End == nil || int64(*row.End) >= tr.From) {
+		isMigration := u.Type == "qmigrate" || u.Type == "vzmigrate"
+		if isMigration && u.ID == api.FormatVMID(p.Guest.VMID) && ranSince(row, tr.From) {
 			upid = row.UPID
 		}
 	})
 	return upid, err
+}
+
+// ranSince reports whether a task is still running, or ended at or after a time.
+func ranSince(row inventory.TaskRow, from int64) bool {
+	return row.End == nil || int64(*row.End) >= from
 }
 
 var ownerForm = regexp.MustCompile(`^[1-9]\d{2,8}(?:-|$)`)

@@ -72,7 +72,8 @@ func withGainedUID(now op.Observed, reasons ...string) []string {
 	if now.DigestBeforeUID == "" {
 		return reasons
 	}
-	return append(reasons, "the one difference is the uid that the host has given it: without that, its digest is "+now.DigestBeforeUID)
+	return append(reasons, "the one difference is the uid that the host has given it: "+
+		"without that, its digest is "+now.DigestBeforeUID)
 }
 
 // readSameGuest is readGuest for an op that keeps the guest's identity: another guest with the VMID means that it
@@ -92,7 +93,7 @@ func (s *guestResult) otherGuest() string {
 	case evidence.Verdict(s.Probe.taskSucceeded()) == op.OtherGuest:
 		return fmt.Sprintf("VMID %d is now another guest: %s", s.Probe.Guest.VMID, evidence.String())
 	case len(evidence.Equal) == 0 && len(evidence.Unequal) > 0:
-		return fmt.Sprintf("it can't be told whether VMID %d is the same guest: %s", s.Probe.Guest.VMID, evidence.String())
+		return fmt.Sprintf("writ can't tell whether VMID %d is the same guest: %s", s.Probe.Guest.VMID, evidence.String())
 	}
 	return ""
 }
@@ -115,18 +116,18 @@ func (s *guestResult) vanished() host.Finding {
 	if !s.Probe.taskSucceeded() {
 		return s.unclear(op.EffectUnknown, s.Gone)
 	}
-	return s.Probe.doneBefore(s.Gone)
+	return s.Probe.succeededOnGoneGuest(s.Gone)
 }
 
-// doneBefore decides about a successful task on a VMID whose guest is gone or unknown. An attempt's own token lost its
+// succeededOnGoneGuest decides about a successful task on a VMID whose guest is gone or unknown. An attempt's own token lost its
 // right with the announced guest, so the task was on that guest. With a shared token, it may have been on a later
 // guest.
-func (p *Probe) doneBefore(gone string) host.Finding {
+func (p *Probe) succeededOnGoneGuest(gone string) host.Finding {
 	said := fmt.Sprintf("the task ended with %q", api.Clip(p.ExitStatus))
 	if p.Attempt.Token.Name == "" {
 		return newFinding(op.EffectUnknown, nil, said, "and by now: "+gone,
-			"whether the guest was still the announced one when the task began can't be told with a token "+
-				"whose rights do not go with the guest: compare when it was removed with the task's start")
+			"with a shared token, writ can't tell whether the task acted on the announced guest or on a later one: "+
+				"compare the time of the guest's removal with the task's start")
 	}
 	p.replaced = true
 	return newFinding(op.EffectDone, nil, said, "and since: "+gone)
@@ -146,7 +147,8 @@ func (s *guestResult) reached(ctx context.Context, reason string, made *op.Snaps
 	if s.Now.Node != s.Probe.Attempt.Node {
 		// One node's tasks don't show what happened to the guest on others.
 		return s.unclear(op.EffectUnknown, reason,
-			fmt.Sprintf("%s, and the guest is on node %s by now: it can have been a task there, look at its tasks", s.taskOutcome, s.Now.Node)), nil
+			fmt.Sprintf("%s, and the guest is on node %s by now: it may have been a task there, look at its tasks",
+				s.taskOutcome, s.Now.Node)), nil
 	}
 	own, rival, err := s.Probe.competingTask(ctx)
 	if err == nil && rival == "" && made != nil {
@@ -187,7 +189,8 @@ func (p *Probe) competingTask(ctx context.Context) (own inventory.TaskRow, rival
 		return own, "", err
 	}
 	rows, err := p.Host.ListTasks(ctx, p.Attempt.Node, url.Values{
-		"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {tr.Type}, "vmid": {tr.ID}, "since": {fmt.Sprint(tr.From)},
+		"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {tr.Type}, "vmid": {tr.ID},
+		"since": {fmt.Sprint(tr.From)},
 	})
 	if err != nil {
 		return own, "", err
@@ -202,7 +205,7 @@ func (p *Probe) competingTask(ctx context.Context) (own inventory.TaskRow, rival
 			continue // a task is briefly in both lists
 		}
 		if own.UPID != "" || !tr.Matches(u) {
-			return own, "it can have been task " + row.UPID + ": compare their times", nil
+			return own, "it may have been task " + row.UPID + ": compare their times", nil
 		}
 		own = row
 	}
@@ -210,8 +213,9 @@ func (p *Probe) competingTask(ctx context.Context) (own inventory.TaskRow, rival
 		return own, fmt.Sprintf("node %s does not list it any more, nor what else was done", p.Attempt.Node), nil
 	}
 	for _, u := range logged {
-		if u.Node == tr.Node && u.Type == tr.Type && u.ID == tr.ID && int64(u.Start) >= tr.From && u.String() != own.UPID {
-			return own, "it can have been task " + u.String() + ", of which only the cluster's log knows: compare their times", nil
+		doesTheSame := u.Node == tr.Node && u.Type == tr.Type && u.ID == tr.ID
+		if doesTheSame && int64(u.Start) >= tr.From && u.String() != own.UPID {
+			return own, "it may have been task " + u.String() + ", of which only the cluster's log knows: compare their times", nil
 		}
 	}
 	return own, "", nil

@@ -39,7 +39,8 @@ func (p *Probe) orphanProcesses(ctx context.Context) (whyMayRun, proof string, e
 	if p.Attempt.Target.Disk != "" {
 		child, look = "wipefs or dd, may still be writing to the disk", "disk"
 	}
-	what := fmt.Sprintf("the task's worker was killed or interrupted (%q), and a child of it, such as %s", api.Clip(p.ExitStatus), child)
+	what := fmt.Sprintf("the task's worker was killed or interrupted (%q), and a child of it, such as %s",
+		api.Clip(p.ExitStatus), child)
 	found, err := p.tasks(ctx)
 	if err != nil {
 		return "", "", err
@@ -49,7 +50,8 @@ func (p *Probe) orphanProcesses(ctx context.Context) (whyMayRun, proof string, e
 		return "", "", err
 	}
 	if len(found) == 0 {
-		return what + fmt.Sprintf("; node %s lists no such task any more, so whether it has restarted since can't be told", node), "", nil
+		return what + fmt.Sprintf("; node %s lists no such task any more, "+
+			"so writ can't tell whether it has restarted since", node), "", nil
 	}
 	for _, upid := range found {
 		u, err := api.ParseUPID(upid)
@@ -58,11 +60,14 @@ func (p *Probe) orphanProcesses(ctx context.Context) (whyMayRun, proof string, e
 		}
 		// Equal isn't enough, as the shown uptime is rounded.
 		if began := u.PStart / ticksPerSecond; u.Node != node || up >= began {
-			return what + fmt.Sprintf("; node %s may not have restarted since (it is up for %d s, and was for %d s when the task began): "+
-				"restart it, or see that no such process of task %s is left, and look again at the %s", node, up, began, upid, look), "", nil
+			return what + fmt.Sprintf("; node %s may not have restarted since (it is up for %d s, "+
+				"and was for %d s when the task began): "+
+				"restart it, or see that no such process of task %s is left, and look again at the %s", node, up, began,
+				upid, look), "", nil
 		}
 	}
-	return "", fmt.Sprintf("the task's worker was killed or interrupted (%q), but node %s has restarted since, and no child of it is left",
+	return "", fmt.Sprintf("the task's worker was killed or interrupted (%q), but node %s has restarted since, "+
+		"and no child of it is left",
 		api.Clip(p.ExitStatus), node), nil
 }
 
@@ -76,7 +81,7 @@ func (p *Probe) tasks(ctx context.Context) ([]string, error) {
 	return found, err
 }
 
-// mayHaveRestarted reports whether the attempt's node may have restarted since its task began. It is false if no such
+// mayHaveRestarted reports whether the attempt's node may have restarted since its task began. It is true if no such
 // task is listed any more.
 func (p *Probe) mayHaveRestarted(ctx context.Context) (bool, error) {
 	found, err := p.tasks(ctx)

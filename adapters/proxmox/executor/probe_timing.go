@@ -59,7 +59,9 @@ func (p *Probe) identitySurvives() bool {
 // on a storage or pool stays when its content changes.
 func (p *Probe) noteProvenByTime(ctx context.Context, f *host.Finding) error {
 	f.IdentityUnproven = true
-	if since := time.Since(p.Attempt.Announced.At); p.Attempt.Token.Name == "" || since >= 0 && since < promptEnd {
+	since := time.Since(p.Attempt.Announced.At)
+	endedPromptly := since >= 0 && since < promptEnd
+	if p.Attempt.Token.Name == "" || endedPromptly {
 		return nil
 	}
 	// The attempt's token was made after the announcement, and then the target was read again.
@@ -95,7 +97,8 @@ func (p *Probe) restoredOver(ctx context.Context, again time.Time) (string, erro
 	}
 	typ := op.RestoreOverwrite.On(p.Attempt.Target).Requests[p.Attempt.Target.Kind()].Task
 	rows, err := p.Host.ListTasks(ctx, p.Attempt.Node, url.Values{
-		"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {typ}, "vmid": {api.FormatVMID(p.Guest.VMID)}, "since": {fmt.Sprint(since)},
+		"limit": {fmt.Sprint(inventory.PageRows)}, "source": {"all"}, "typefilter": {typ},
+		"vmid": {api.FormatVMID(p.Guest.VMID)}, "since": {fmt.Sprint(since)},
 	})
 	if err != nil {
 		return "", err

@@ -19,7 +19,8 @@ type rootLogin struct{ password api.Secret }
 // Format implements fmt.Formatter, for every verb.
 func (*rootLogin) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, api.Redacted) }
 
-var errNoRoot = fmt.Errorf("%w: only root@pam with its password can wipe a disk, and none is configured (host.proxmox.wipe_password_file)", host.ErrNoExecutor)
+var errNoRoot = fmt.Errorf("%w: only root@pam with its password can wipe a disk, "+
+	"and none is configured (host.proxmox.wipe_password_file)", host.ErrNoExecutor)
 
 // NoDiskWipe returns why disks can't be wiped, or nil.
 func (h *Launcher) NoDiskWipe() error {

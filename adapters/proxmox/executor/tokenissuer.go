@@ -93,7 +93,8 @@ func (p *tokenIssuer) checkNode(ctx context.Context) error {
 		return fmt.Errorf("node %s is not online", p.attempt.Node)
 	}
 	if _, listed := p.host.Nodes[p.attempt.Node]; listed && state.Local != p.attempt.Node {
-		return fmt.Errorf("at the URL configured for node %s it is node %q that answers: correct the URLs of the nodes", p.attempt.Node, state.Local)
+		return fmt.Errorf("the URL configured for node %s leads to node %q: correct the URLs of the nodes",
+			p.attempt.Node, state.Local)
 	}
 	return nil
 }
@@ -115,7 +116,10 @@ func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 	for _, t := range list {
 		n, ok := access.AttemptNumber(t.Name, p.stem)
 		if ok && !slices.Contains(p.earlier, n) {
-			return &host.OtherCopyError{Why: fmt.Sprintf("the host has token %s, of attempt %d of this op, which this ledger has not announced", t.Name, n)}
+			return &host.OtherCopyError{
+				Why: fmt.Sprintf("the host has token %s, of attempt %d of this op, "+
+					"which this ledger has not announced", t.Name, n),
+			}
 		}
 		delete(missing, n)
 	}
@@ -124,7 +128,10 @@ func (p *tokenIssuer) checkRegister(ctx context.Context) error {
 		by.Token = fmt.Sprintf("%s%d", p.stem, n)
 		_, err := p.host.Make(ctx, p.at, by, access.VoidExpiry, fmt.Sprintf("writ tombstone attempt=%d %s", n, p.what))
 		if errors.Is(err, access.ErrTokenExists) {
-			return &host.OtherCopyError{Why: fmt.Sprintf("token %s, of attempt %d of this op, came into being while attempt %d was prepared", by.Token, n, p.number)}
+			return &host.OtherCopyError{
+				Why: fmt.Sprintf("token %s, of attempt %d of this op, was created while attempt %d was prepared",
+					by.Token, n, p.number),
+			}
 		}
 		if err != nil {
 			return fmt.Errorf("take the name of the missing token of attempt %d: %w", n, err)
@@ -148,14 +155,16 @@ func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
 	// forgotten the attempt's tombstone, so that its name is free.
 	if late := now.Sub(p.expires); late > maxLaunchDelay {
 		return "", host.Definite(
-			fmt.Errorf("by the clock of node %s this attempt could be launched until %s ago: the machine has slept meanwhile, or the clocks are not set right",
+			fmt.Errorf("by the clock of node %s this attempt's launch deadline passed %s ago: "+
+				"this machine was suspended, or a clock is wrong",
 				p.attempt.Node, late.Round(time.Second)))
 	}
 	// The random part distinguishes our token from that of a copy of this process with the same op id, as a running
 	// virtual machine can be cloned.
 	var launch [8]byte
 	_, _ = rand.Read(launch[:]) // never fails
-	p.comment = fmt.Sprintf("writ op=%s attempt=%d %s launch=%s %s", p.opID, p.number, p.what, hex.EncodeToString(launch[:]), access.ClockNote(now))
+	p.comment = fmt.Sprintf("writ op=%s attempt=%d %s launch=%s %s", p.opID, p.number, p.what,
+		hex.EncodeToString(launch[:]), access.ClockNote(now))
 	secret, err := p.host.Make(ctx, p.at, p.by, now.Add(p.host.Lease).Unix(), p.comment)
 	switch {
 	case err == nil:
@@ -174,7 +183,10 @@ func (p *tokenIssuer) makeToken(ctx context.Context) (api.Secret, error) {
 // write the file, for example because it is full.
 func refusedUnderLock(err error) bool {
 	e := api.AsStatus(err)
-	return e != nil && !e.HTML && e.Status == http.StatusInternalServerError && strings.HasPrefix(e.Text(), "generating token failed: ")
+	if e == nil || e.HTML {
+		return false
+	}
+	return e.Status == http.StatusInternalServerError && strings.HasPrefix(e.Text(), "generating token failed: ")
 }
 
 // onRefused trusts the refusal, as the host shows a secret only after success. Only another copy of the ledger may
@@ -182,7 +194,9 @@ func refusedUnderLock(err error) bool {
 // does.
 func (p *tokenIssuer) onRefused(ctx context.Context, refusal error) error {
 	if t, found, err := p.host.Read(ctx, p.at, p.by); err == nil && found && t.Comment != p.comment {
-		return &host.OtherCopyError{Why: fmt.Sprintf("the host's token of attempt %d of this op was made by another copy", p.number)}
+		return &host.OtherCopyError{
+			Why: fmt.Sprintf("the host's token of attempt %d of this op was made by another copy", p.number),
+		}
 	}
 	return host.Definite(fmt.Errorf("the host could not make the attempt's token: %w", refusal))
 }
@@ -221,10 +235,12 @@ func (p *tokenIssuer) onLostAnswer(ctx context.Context, cause error) error {
 		// The token is ours. If err isn't nil, it stays valid until its lease ends, but no one has its secret.
 		return host.Definite(fmt.Errorf("the answer with the token's secret is lost, so it can never be used: %w", cause))
 	case found.Comment != "", err == nil:
-		return &host.OtherCopyError{Why: fmt.Sprintf("the host's token of attempt %d of this op was made by another copy", p.number)}
+		return &host.OtherCopyError{
+			Why: fmt.Sprintf("the host's token of attempt %d of this op was made by another copy", p.number),
+		}
 	}
 	return fmt.Errorf("the answer to the creation of the token is lost (%w), and the host can't be asked about it: %v; "+
-		"this process has not sent the request, but whether another copy of the ledger has can't be told", cause, err)
+		"this process has not sent the request, but writ can't tell whether another copy of the ledger has", cause, err)
 }
 
 // grantRights grants the token its rights and checks them.
@@ -288,7 +304,8 @@ func (p *tokenIssuer) discard(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 	defer cancel()
 	if _, err := p.revoke(ctx); err != nil {
-		p.log.Warn("the token of an attempt that was not launched stays until its lease ends", "token", p.by.FullToken(), "err", err)
+		p.log.Warn("the token of an attempt that was not launched stays until its lease ends", "token",
+			p.by.FullToken(), "err", err)
 	}
 }
 
@@ -316,7 +333,7 @@ func (h *Launcher) credentialFor(a host.Attempt) (string, error) {
 	}
 	name := access.TokenName(a.Nonce, a.Number)
 	if !api.AttemptTokenForm.MatchString(name) {
-		return "", fmt.Errorf("attempt %d is not the number of one", a.Number)
+		return "", fmt.Errorf("%d is not a valid attempt number", a.Number)
 	}
 	return h.Service.User + "!" + name, nil
 }

@@ -405,7 +405,7 @@ func TestLauncherThatSleptMakesNoToken(t *testing.T) {
 			proxmoxtest.WantKind(t, err, "definite")
 			r.WantToken(l, "absent")
 			if !strings.Contains(fmt.Sprint(err), "clock") || r.Launches() != 0 {
-				t.Errorf("got %v and %q, want to be told of the clocks, and no launch", err, r.Writes())
+				t.Errorf("got %v and %q, want an error about the clocks, and no launch", err, r.Writes())
 			}
 		})
 	}

@@ -58,7 +58,10 @@ func rules(refusals func(Attempt) []api.Pattern) []rule {
 		{
 			source: "pve-common RESTEnvironment.pm#fork_worker and what comes before it",
 			proves: onStatus(http.StatusInternalServerError, func(a Attempt, e *api.StatusError) bool {
-				return api.MatchAny(beforeFork(), e.Text()) || refusals != nil && api.MatchAny(refusals(a), e.Text())
+				if api.MatchAny(beforeFork(), e.Text()) {
+					return true
+				}
+				return refusals != nil && api.MatchAny(refusals(a), e.Text())
 			}),
 		},
 	}
@@ -70,7 +73,8 @@ func always(Attempt, *api.StatusError) bool { return true }
 func onStatus(status int, proves func(Attempt, *api.StatusError) bool) func(Attempt, error) bool {
 	return func(a Attempt, err error) bool {
 		e := api.AsStatus(err)
-		return e != nil && e.Status == status && !e.HTML && proves(a, e)
+		isFromHost := e != nil && !e.HTML
+		return isFromHost && e.Status == status && proves(a, e)
 	}
 }
 
