@@ -177,7 +177,7 @@ func (c *guardedTransport) refuse(req *http.Request, x *call) error {
 	case x == nil:
 		return errors.New("refused: no call was opened for this request")
 	case req.URL.Host != x.host:
-		return fmt.Errorf("refused: the call is to %s, not with %s", x.host, req.URL.Host)
+		return fmt.Errorf("refused: the call is to %s, not to %s", x.host, req.URL.Host)
 	case req.Body != nil && req.Body != http.NoBody:
 		return errors.New("refused: the request has a body")
 	case req.Header.Get("Idempotency-Key") != "" || req.Header.Get("X-Idempotency-Key") != "":

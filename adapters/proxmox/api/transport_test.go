@@ -90,7 +90,7 @@ func TestGuardKeepsRootsTicketForOneRequest(t *testing.T) {
 			switch {
 			case c.let && (err != nil || len(r.Requests()) != 1):
 				t.Errorf("got %v, requests %q, want it let through", err, r.Requests())
-			case !c.let && (err == nil || !strings.Contains(err.Error(), "needs a ticket of root@pam") || len(r.Requests()) != 0):
+			case !c.let && (err == nil || !strings.Contains(err.Error(), "refused: a disk wipe needs a ticket of root@pam") || len(r.Requests()) != 0):
 				t.Errorf("got %v, requests %q, want a refusal", err, r.Requests())
 			}
 		})

@@ -203,9 +203,9 @@ func TestSnapshotFindings(t *testing.T) {
 		{"is forgotten", lxc, op.SnapshotDelete, forget, nothing, op.EffectUnknown, "can't tell who deleted it"},
 		{"is forgotten", qemu, op.SnapshotCreate, forget, nothing, op.EffectUnknown, "can't tell who made it"},
 
-		{"is killed at once, and another task does it", qemu, op.SnapshotDelete, kill("start"), byRoot("DELETE", "/nodes/pve1/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "it can have been task UPID:"},
-		{"is killed at once, and another task does it", qemu, op.SnapshotRollback, kill("start"), byRoot("POST", "/nodes/pve1/qemu/107/snapshot/before-upgrade/rollback"), op.EffectUnknown, "it can have been task UPID:"},
-		{"is killed at once, and another task does it", lxc, op.SnapshotCreate, kill("start"), byRoot("POST", "/nodes/pve1/lxc/107/snapshot?snapname=next"), op.EffectUnknown, "it can have been task UPID:"},
+		{"is killed at once, and another task does it", qemu, op.SnapshotDelete, kill("start"), byRoot("DELETE", "/nodes/pve1/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "it may have been task UPID:"},
+		{"is killed at once, and another task does it", qemu, op.SnapshotRollback, kill("start"), byRoot("POST", "/nodes/pve1/qemu/107/snapshot/before-upgrade/rollback"), op.EffectUnknown, "it may have been task UPID:"},
+		{"is killed at once, and another task does it", lxc, op.SnapshotCreate, kill("start"), byRoot("POST", "/nodes/pve1/lxc/107/snapshot?snapname=next"), op.EffectUnknown, "it may have been task UPID:"},
 		{"is killed at once, and another task does it where the guest is by then", qemu, op.SnapshotDelete, kill("start"), onPVE2("DELETE", "/nodes/pve2/qemu/107/snapshot/before-upgrade"), op.EffectUnknown, "on node pve2 by now"},
 		{"is killed at once, and another task does it where the guest is by then", lxc, op.SnapshotCreate, kill("start"), onPVE2("POST", "/nodes/pve2/lxc/107/snapshot?snapname=next"), op.EffectUnknown, "on node pve2 by now"},
 

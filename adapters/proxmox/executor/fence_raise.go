@@ -81,10 +81,13 @@ func raiseFence(ctx context.Context, h *Connection, t Attempt, recorded *op.Fenc
 		// Never confirmed: the request may wait for the guest's lock after it has checked the old protection,
 		// and effect none must not be recorded then.
 		f.protect(ctx)
-		f.addReason("the host reads the protection of a container before it takes the lock of its configuration, and not again: a %s that waits in between is not held back. "+
-			"Look whether one is still waiting on node %s, or restart pvedaemon and pveproxy there, before it is settled", t.Class, t.Node)
+		f.addReason("the host reads the protection of a container before it takes the lock of its configuration, "+
+			"and not again: a %s that waits in between is not held back. "+
+			"Look whether one is still waiting on node %s, or restart pvedaemon and pveproxy there, "+
+			"before it is settled", t.Class, t.Node)
 	case !t.ByRoot:
-		f.addReason("nothing at the host holds back a request of class %s that had passed the check of its token: look whether one is still waiting on node %s, "+
+		f.addReason("nothing at the host holds back a request of class %s that had passed the check of its token: "+
+			"look whether one is still waiting on node %s, "+
 			"or restart pvedaemon and pveproxy there, before it is settled", t.Class, t.Node)
 	}
 	if _, planned := f.protection.Planned(); planned {
@@ -96,7 +99,9 @@ func raiseFence(ctx context.Context, h *Connection, t Attempt, recorded *op.Fenc
 	if err := ctx.Err(); err != nil {
 		return host.Fence{}, fmt.Errorf("fence %s: %w", t.Target, err)
 	}
-	fence := host.Fence{Confirmed: token && guest && tasks, Gone: f.gone, Digest: f.digest, Protection: f.protection, Reasons: f.reasons}
+	fence := host.Fence{
+		Confirmed: token && guest && tasks, Gone: f.gone, Digest: f.digest, Protection: f.protection, Reasons: f.reasons,
+	}
 	if fence.Confirmed {
 		fence.VoidAt = f.voidAt
 	}
@@ -107,12 +112,15 @@ func raiseFence(ctx context.Context, h *Connection, t Attempt, recorded *op.Fenc
 func (f *fencing) revokeToken(ctx context.Context) bool {
 	switch {
 	case f.attempt.ByRoot:
-		f.addReason("the request was sent with a ticket of %s, which can't be made void: one still waiting in the host would wipe whatever disk is at %s then; "+
+		f.addReason("the request was sent with a ticket of %s, which can't be made void: "+
+			"one still waiting in the host would wipe whatever disk is at %s then; "+
 			"restart pvedaemon and pveproxy on node %s before it is settled", api.RootUser, f.attempt.Target.Disk, f.attempt.Node)
 		return false
 	case f.attempt.Token.Name == "":
-		f.addReason("the request was sent with a token that others use too, so it can't be made void: once the guest's protection is lifted, "+
-			"a request still waiting in the host would destroy the guest; restart pvedaemon and pveproxy on node %s before", f.attempt.Node)
+		f.addReason("the request was sent with a token that others use too, so it can't be made void: "+
+			"once the guest's protection is lifted, "+
+			"a request still waiting in the host would destroy the guest; "+
+			"restart pvedaemon and pveproxy on node %s before", f.attempt.Node)
 		return false
 	case f.attempt.Token.Untouchable != "":
 		f.addReason("the attempt's token can't be made void: %s", f.attempt.Token.Untouchable)
@@ -122,7 +130,8 @@ func (f *fencing) revokeToken(ctx context.Context) bool {
 	at, other, err := f.host.QuorateEndpoint(ctx, f.attempt.Node)
 	if err == nil {
 		_, err = f.host.Service.Revoke(ctx, at,
-			by, fmt.Sprintf("writ tombstone op=%s attempt=%d %s", f.attempt.Announced.OpID, f.attempt.Announced.Attempt, f.attempt.tokenComment()))
+			by, fmt.Sprintf("writ tombstone op=%s attempt=%d %s", f.attempt.Announced.OpID, f.attempt.Announced.Attempt,
+				f.attempt.tokenComment()))
 	}
 	switch {
 	case err != nil:
@@ -134,14 +143,15 @@ func (f *fencing) revokeToken(ctx context.Context) bool {
 	}
 	// Read even after an error, as the write may have succeeded or the token may have been revoked before.
 	if err := f.awaitRevocation(ctx, by); err != nil {
-		f.addReason("node %s is not known to refuse the attempt's token: %v. If it can't be asked, its own clock ends the token at the end of its lease, "+
+		f.addReason("node %s is not known to refuse the attempt's token: %v. "+
+			"If it can't be asked, its own clock ends the token at the end of its lease, "+
 			"after which it starts nothing new; ask again, and look at its tasks, when it is back", f.attempt.Node, err)
 		return false
 	}
 	f.addReason("node %s itself shows the token as void", f.attempt.Node)
 	if f.voidAt, err = f.host.NodeTime(ctx, f.attempt.Node); err != nil {
 		// Without the time, it isn't known when the guest's protection may be removed.
-		f.addReason("what time it is there could not be asked: %v", err)
+		f.addReason("its clock could not be read: %v", err)
 		return false
 	}
 	return true
