@@ -45,7 +45,7 @@ func TestFromPackageToPhone(t *testing.T) {
 
 	setup := m.atTerminal("writ", "setup")
 	setup.answers("Password of root@pam", nodePassword)
-	setup.answers("Your name, best as in Proxmox VE [alice]", "")
+	setup.answers("Your name (ideally your Proxmox VE user name) [alice]", "")
 	setup.answers("recycle bin [14 days]", "")
 	setup.answers("need approval [no]", "")
 	setup.answers("Certificate [node]", "")

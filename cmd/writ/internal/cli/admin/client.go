@@ -96,7 +96,8 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 	if err != nil {
 		return err
 	}
-	entry, own := config.GatewayClient{Name: name, Credential: f.credential, Created: a.Now().UTC().Truncate(time.Second)}, ""
+	entry := config.GatewayClient{Name: name, Credential: f.credential, Created: a.Now().UTC().Truncate(time.Second)}
+	var own string // the secret that only works at the gateway
 	if f.secretFile != "" {
 		if err := files.CheckNew(f.out); err != nil {
 			return err
@@ -113,7 +114,7 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
 		for _, other := range file.Clients {
 			if other.Credential == f.credential {
-				return fmt.Errorf("%s is that of client %s: remove it first (writ gateway client remove %s --credential '%s')", f.credential,
+				return fmt.Errorf("%s belongs to client %s: remove it first (writ gateway client remove %s --credential '%s')", f.credential,
 					other.Name, other.Name, f.credential)
 			}
 		}
@@ -129,7 +130,8 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 		return err
 	}
 	v := viewGatewayClient(entry)
-	if v.File = f.out; own != "" && f.out == "" {
+	v.File = f.out
+	if own != "" && f.out == "" {
 		v.Token = f.credential + "=" + own
 	}
 	return a.Show(v, func(w io.Writer) { gatewayClientText(w, v) })

@@ -74,7 +74,8 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	if from.Agent != to.Agent {
 		return console.Usagef("agent: %s is %q and %s is %q: the agent's name is part of every audience and can't change", f.config, from.Agent, f.to, to.Agent)
 	}
-	if old, other := files.Stat(from.Store.Embedded.Path), files.Stat(to.Store.Embedded.Path); old != nil && other != nil && os.SameFile(old, other) {
+	old, other := files.Stat(from.Store.Embedded.Path), files.Stat(to.Store.Embedded.Path)
+	if old != nil && other != nil && os.SameFile(old, other) {
 		return sameStore(f)
 	}
 	log := slog.New(slog.DiscardHandler)

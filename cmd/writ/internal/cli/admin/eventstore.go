@@ -131,7 +131,7 @@ func (f eventstoreFlags) open(o pebblestore.Options) (*pebblestore.Store, error)
 	} else if f.writable {
 		if _, err := os.Lstat(config.DefaultHighWater(f.store)); err == nil {
 			return nil, fmt.Errorf(
-				"serve %s: the ledger belongs to writ serve (%s is beside it), which alone may write to it: leave --writable away, or make another with --create",
+				"serve %s: the ledger belongs to writ serve (%s is beside it), which alone may write to it: omit --writable, or make another with --create",
 				f.store, config.DefaultHighWater(f.store))
 		}
 	}

@@ -75,7 +75,7 @@ func newUnfreezeCmd(a *app) *cobra.Command {
 		Use: "unfreeze FILE", Short: "End a freeze of standing orders",
 		Long: "Submits what people have signed with writ sign --unfreeze. It ends one freeze, but no later one." + standingExitCodes,
 		Args: console.OneArg("the file that people have signed"),
-		RunE: handIn(a, &f, "/v1/freeze/end", func(file *order.File) bool { return file.Unfreeze != nil }, freezeText),
+		RunE: submitFile(a, &f, "/v1/freeze/end", func(file *order.File) bool { return file.Unfreeze != nil }, freezeText),
 	}
 	f.Register(cmd)
 	return cmd

@@ -32,7 +32,8 @@ func (a *app) createLink(f tokenFlags, c *config.Config, entry config.TokenEntry
 	var link string
 	until := entry.Created.Truncate(time.Second).Add(route.LinkLifetime)
 	entry, err = c.AddLink(page, entry, func(made string) error {
-		if link = made; f.out == "" {
+		link = made
+		if f.out == "" {
 			return nil
 		}
 		return files.WriteNew(f.out, []byte(link+"\n"), 0o600)

@@ -63,7 +63,7 @@ func (a *app) testNotify(cmd *cobra.Command, path string, names []string) error 
 		}
 	}
 	if len(tests) == 0 {
-		return errors.New("" + path + " lists no recipients under notify")
+		return errors.New(path + " lists no recipients under notify")
 	}
 	results := []notifyTest{}
 	failed := false

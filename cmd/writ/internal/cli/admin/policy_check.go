@@ -199,7 +199,7 @@ func (s policySummary) text(w io.Writer, err error) {
 		for _, rule := range r.Allow {
 			fmt.Fprintf(w, "  - %s\n", ruleWords(rule))
 			if rule.Standing {
-				fmt.Fprintf(w, "    and programs by themselves, under standing orders of at most %s\n", inWords(r.MaxStandingLifetime))
+				fmt.Fprintf(w, "    and programs without approval, under standing orders of at most %s\n", inWords(r.MaxStandingLifetime))
 			}
 			if rule.Undo != "" {
 				fmt.Fprintf(w, "    guests spend %s in the recycle bin before they are destroyed\n", inWords(rule.Undo))

@@ -27,7 +27,7 @@ Exit codes:
 
 func newStandingCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "standing", Short: "Let programs order certain operations by themselves",
+		Use: "standing", Short: "Let programs run certain operations without approval",
 		Long: `A standing order lets one client of the Proxmox VE gateway run certain operations without asking,
 within limits and until a date. People sign it first:
 
@@ -47,7 +47,7 @@ func newStandingAddCmd(a *app) *cobra.Command {
 		Use: "add FILE", Short: "Put a signed standing order in force",
 		Long: "Submits a standing order that enough people have signed. Adding it again is safe." + standingExitCodes,
 		Args: console.OneArg("the file of a standing order"),
-		RunE: handIn(a, &f, "/v1/standing", func(file *order.File) bool { return file.Standing != nil }, standingText),
+		RunE: submitFile(a, &f, "/v1/standing", func(file *order.File) bool { return file.Standing != nil }, standingText),
 	}
 	f.Register(cmd)
 	return cmd
@@ -109,7 +109,8 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
 		Use: "void ID|FILE --reason TEXT", Short: "Void a standing order",
-		Long: "No operation starts under it any more; running ones continue. A standing order that isn't in force\nyet can be voided with its file or complete nonce. The token needs the scope void." + standingExitCodes,
+		Long: "No operation starts under it any more; running ones continue. A standing order that isn't in force\n" +
+			"yet can be voided with its file or complete nonce. The token needs the scope void." + standingExitCodes,
 		Args: console.OneArg("the standing order's id, or its file"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if reason == "" {
@@ -166,8 +167,8 @@ func findStanding(ctx context.Context, c *apiclient.Client, given string) (op.No
 	return file.Nonce(), nil
 }
 
-// handIn returns a command's function that submits one kind of signed file.
-func handIn[T any](a *app, f *apiclient.Flags, path string, takes func(*order.File) bool, text func(io.Writer, T)) func(*cobra.Command, []string) error {
+// submitFile returns a command's function that submits one kind of signed file.
+func submitFile[T any](a *app, f *apiclient.Flags, path string, takes func(*order.File) bool, text func(io.Writer, T)) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		file, err := order.ReadFile(args[0])
 		if err != nil {

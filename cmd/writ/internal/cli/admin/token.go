@@ -106,7 +106,7 @@ passkey. Revoking the name signs all of them out. The default scopes are read, s
 	fl.StringSliceVar(&f.scopes, "scope", nil, "what the caller may do: submit, read, resolve, void, request, agent, backup (required without --web)")
 	fl.BoolVar(&f.web, "web", false, "print a link with which a person signs in to the web page")
 	fl.StringVar(&f.owner, "owner", "", "the person for whom the caller acts, as named in the policy")
-	fl.DurationVar(&f.expires, "expires", 0, "for how long it is good, such as 12h, 90d or 2w; 0: until it is revoked")
+	fl.DurationVar(&f.expires, "expires", 0, "how long it is valid, such as 12h, 90d or 2w; 0: until it is revoked")
 	fl.StringVarP(&f.out, "out", "o", "", "write the token to this new file, readable by you alone, in place of showing it")
 	console.Complete(cmd, "scope", route.Scopes())
 	return cmd
@@ -164,7 +164,8 @@ func (a *app) createToken(f tokenFlags, name string) error {
 	}
 	v := viewToken(entry, a.Now())
 	v.Warnings = ownerWarnings(c, entry.Owner)
-	if v.File = f.out; f.out == "" {
+	v.File = f.out
+	if f.out == "" {
 		v.Token = secret
 	}
 	return a.Show(v, func(w io.Writer) { createdText(w, v) })

@@ -45,7 +45,8 @@ func listBypass(ctx context.Context, c *console.Console, o Options, emergency ne
 
 		Firewall firewall `json:"firewall"`
 	}{b, f}
-	if err := c.Show(shown, func(w io.Writer) { bypassText(console.SafeWriter{W: w}, palette(console.IsColoured(c.Out)), b, f) }); err != nil {
+	colours := palette(console.IsColoured(c.Out))
+	if err := c.Show(shown, func(w io.Writer) { bypassText(console.SafeWriter{W: w}, colours, b, f) }); err != nil {
 		return err
 	}
 	if !b.Complete {
@@ -66,7 +67,8 @@ func markHidden(c *config.Config, holders []access.Holder) error {
 			if client.Secret == "" || client.Credential != holders[i].Who {
 				continue
 			}
-			if holders[i].Gateway = client.Name; !makesCredentials(holders[i], holders) {
+			holders[i].Gateway = client.Name
+			if !makesCredentials(holders[i], holders) {
 				holders[i].Close = nil
 			}
 		}
@@ -77,8 +79,16 @@ func markHidden(c *config.Config, holders []access.Holder) error {
 // makesCredentials reports whether a token or user can create another credential through the
 // gateway.
 func makesCredentials(h access.Holder, all []access.Holder) bool {
-	return access.GainsRights(h.By) ||
-		h.As != "" && slices.ContainsFunc(all, func(user access.Holder) bool { return user.Who == h.As && makesCredentials(user, all) })
+	if access.GainsRights(h.By) {
+		return true
+	}
+	if h.As == "" {
+		return false
+	}
+	// The token has all rights of its user.
+	return slices.ContainsFunc(all, func(user access.Holder) bool {
+		return user.Who == h.As && makesCredentials(user, all)
+	})
 }
 
 // bypassText prints who can do what, and the responsible entries of the host's access control.
@@ -97,7 +107,7 @@ func bypassText(w console.SafeWriter, p palette, b access.Bypass, f firewall) {
 		holderText(w, p, h)
 	}
 	if len(b.Own) == 0 {
-		fmt.Fprint(w, "  nothing of it was found\n\n")
+		fmt.Fprint(w, "  none of its users or tokens were found\n\n")
 	}
 	if len(b.Spare) > 0 {
 		fmt.Fprintf(w, "These rights of writ's API token can go: %s.\nThe service user can read in its place. writ doctor prints the commands.\n\n",

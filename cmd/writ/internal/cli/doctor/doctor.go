@@ -81,9 +81,9 @@ type doctor struct {
 	progress  func(what string)
 	diagnosis Diagnosis
 
-	classes     map[op.Class]access.Reach // that the policy allows
-	lifetime    time.Duration             // the maximum lifetime of signed files
-	hostUnasked bool                      // the host could not be asked
+	classes         map[op.Class]access.Reach // that the policy allows
+	lifetime        time.Duration             // the maximum lifetime of signed files
+	hostUnavailable bool                      // the host could not be asked
 
 	tokenRefused bool // the host rejects the API token
 
@@ -97,8 +97,8 @@ func (dr *doctor) fileMissing(key string) bool {
 	return slices.ContainsFunc(dr.missingFiles, func(e *pvehost.FileError) bool { return e.Key == key })
 }
 
-// secretLacking reports whether a secret has to be created, because it is missing or rejected.
-func (dr *doctor) secretLacking() bool {
+// needsNewSecret reports whether a secret has to be created, because it is missing or rejected.
+func (dr *doctor) needsNewSecret() bool {
 	return dr.tokenRefused || dr.lacks(pvehost.TokenFileKey) || dr.lacks(pvehost.PasswordFileKey)
 }
 
@@ -150,7 +150,8 @@ func Run(ctx context.Context, c *console.Console, o Options) error {
 		return err
 	}
 	dr.diagnosis.OK = !slices.ContainsFunc(dr.diagnosis.Checks, func(o Finding) bool { return o.State == Fail })
-	if err := c.Show(dr.diagnosis, func(w io.Writer) { dr.diagnosis.text(console.SafeWriter{W: w}, palette(console.IsColoured(c.Out))) }); err != nil {
+	colours := palette(console.IsColoured(c.Out))
+	if err := c.Show(dr.diagnosis, func(w io.Writer) { dr.diagnosis.text(console.SafeWriter{W: w}, colours) }); err != nil {
 		return err
 	}
 	if !dr.diagnosis.OK {
@@ -238,7 +239,10 @@ func (dr *doctor) checkListening() {
 			"serve.proxmox_tls", func() error { _, _, err := dr.conf.LoadGatewayTLS(slog.New(slog.DiscardHandler)); return err },
 			"put certificate and key there; or take serve.proxmox_tls out, and listen on a loopback address",
 		},
-		{"serve.proxmox_clients_file", func() error { _, err := dr.conf.ReadGatewayClients(); return err }, "correct it; writ gateway client add names clients"},
+		{
+			"serve.proxmox_clients_file", func() error { _, err := dr.conf.ReadGatewayClients(); return err },
+			"correct it; writ gateway client add names clients",
+		},
 	} {
 		if err := f.read(); err != nil {
 			dr.diagnosis.add(Fail, "listening", f.remedy, "%s: %v", f.key, err)

@@ -155,7 +155,8 @@ func parseEmergency(s string) (netip.Addr, error) {
 		return netip.Addr{}, nil
 	}
 	a, err := netip.ParseAddr(s)
-	if err != nil || a.IsLoopback() || a.IsUnspecified() || a.IsMulticast() {
+	isOtherMachine := !a.IsLoopback() && !a.IsUnspecified() && !a.IsMulticast()
+	if err != nil || !isOtherMachine {
 		return netip.Addr{}, fmt.Errorf("--emergency: %q is not the IP address of another machine, such as 192.0.2.10", s)
 	}
 	return a, nil

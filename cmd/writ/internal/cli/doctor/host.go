@@ -30,10 +30,11 @@ func (dr *doctor) checkHost(ctx context.Context) {
 		dr.diagnosis.add(Fail, "secrets", e.Remedy, "%s: %v", e.Key, e.Err)
 	}
 	dr.progress("ask who answers")
-	look, askable := dr.host.CheckEndpoints, !dr.fileMissing(pvehost.TokenFileKey)
+	look := dr.host.CheckEndpoints
+	askable := !dr.fileMissing(pvehost.TokenFileKey)
 	switch {
 	case dr.fileMissing(pvehost.CAFileKey):
-		dr.hostUnasked = true
+		dr.hostUnavailable = true
 		return // without the CA, no answer can be trusted
 	case !askable:
 		look = dr.host.CheckConnections
@@ -41,7 +42,7 @@ func (dr *doctor) checkHost(ctx context.Context) {
 	endpoints := look(ctx)
 	first := endpoints[0]
 	if first.Err != nil || !askable {
-		dr.hostUnasked = true
+		dr.hostUnavailable = true
 	}
 	switch {
 	case first.Err != nil:
@@ -61,7 +62,7 @@ func (dr *doctor) checkHost(ctx context.Context) {
 	if first.Quorate {
 		dr.diagnosis.ok("quorum", "the cluster has quorum, by node %s", console.OrDash(first.Node))
 	} else {
-		dr.diagnosis.add(Fail, "quorum", "bring the other nodes back; nothing is launched before", "node %s has no quorum", console.OrDash(first.Node))
+		dr.diagnosis.add(Fail, "quorum", "bring the other nodes back; nothing is launched until then", "node %s has no quorum", console.OrDash(first.Node))
 	}
 	dr.checkNodes(ctx, endpoints)
 }
@@ -99,7 +100,9 @@ func (dr *doctor) offerRenewals() {
 }
 
 func (dr *doctor) checkCertificates(endpoints []inventory.EndpointCheck) {
-	seen, trust, follows := make(map[string]bool), hosttrust.New(dr.conf), dr.conf.Host.Proxmox.FollowsRenewals()
+	seen := make(map[string]bool)
+	trust := hosttrust.New(dr.conf)
+	follows := dr.conf.Host.Proxmox.FollowsRenewals()
 	dr.offerRenewals()
 	for _, s := range endpoints {
 		c := s.Certificate
@@ -160,7 +163,7 @@ func (dr *doctor) checkNodes(ctx context.Context, endpoints []inventory.Endpoint
 		case s.Err != nil:
 			dr.diagnosis.add(Fail, "node "+node, "correct host.proxmox.nodes, or its certificate", "%s: %v", s.URL, s.Err)
 		case s.Node != node:
-			dr.diagnosis.add(Fail, "node "+node, "correct host.proxmox.nodes", "at %s it is node %s that answers", s.URL, console.OrDash(s.Node))
+			dr.diagnosis.add(Fail, "node "+node, "correct host.proxmox.nodes", "%s is answered by node %s", s.URL, console.OrDash(s.Node))
 		case !s.Quorate:
 			dr.diagnosis.add(Fail, "node "+node, "bring it back into the cluster", "at %s it answers, but has no quorum", s.URL)
 		default:
@@ -217,7 +220,7 @@ func (dr *doctor) checkHistory(ctx context.Context, node string) {
 		return
 	case t.Oldest.IsZero():
 		dr.diagnosis.add(Warn, check+node, "let any task run there once, such as the start of a guest",
-			"it lists no task that has ended: if the reply to a launch is lost, that no task began can't be shown")
+			"it lists no finished task: if the reply to a launch is lost, writ can't prove that no task began")
 		return
 	}
 	found := fmt.Sprintf("%s, the oldest ended %s ago, %d within a day", console.Count(t.Rows, "task is listed", "tasks are listed"),
@@ -258,7 +261,7 @@ func roughDuration(d time.Duration) string {
 // it is full the API of the whole cluster stops.
 func (dr *doctor) checkUserConfig(ctx context.Context) {
 	const check = "user.cfg"
-	if dr.hostUnasked || dr.host.Mode() != access.ModeAttempt {
+	if dr.hostUnavailable || dr.host.Mode() != access.ModeAttempt {
 		return
 	}
 	dr.progress("work out how long user.cfg is")

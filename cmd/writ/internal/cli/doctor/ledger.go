@@ -103,7 +103,7 @@ func (dr *doctor) askAboutMark(ctx context.Context) {
 const (
 	policyCheck = "policy in force"
 	markCheck   = "high-water mark"
-	askLater    = "run writ doctor again once the service runs, which alone knows whether it can write there"
+	askLater    = "run writ doctor again once the service is running: only the service knows whether it can write there"
 )
 
 // askReady asks the service for its readiness, and returns its address, too.
@@ -179,7 +179,7 @@ func (dr *doctor) comparePolicy(inForce op.Digest, which string) {
 	}
 	if digest, err := file.Document.Digest(); err != nil || digest != inForce {
 		dr.diagnosis.add(Warn, policyCheck,
-			"put the file in force: systemctl reload writ, or send the service SIGHUP. Its next start does the same", "%s says something else than the file", which)
+			"put the file in force: systemctl reload writ, or send the service SIGHUP. Its next start does the same", "%s differs from the file", which)
 		return
 	}
 	dr.diagnosis.ok(policyCheck, "%s as in the file", which)
@@ -231,7 +231,7 @@ func (dr *doctor) checkFsync() {
 	case err != nil:
 		dr.diagnosis.add(Warn, "fsync", "", "could not be timed: %v", err)
 	case took > fsyncSlow:
-		dr.diagnosis.add(Warn, "fsync", "put the ledger on a faster disk: an op waits for some ten of them", "%s", took.Round(time.Millisecond))
+		dr.diagnosis.add(Warn, "fsync", "put the ledger on a faster disk: an operation waits for about ten of them", "%s", took.Round(time.Millisecond))
 	default:
 		dr.diagnosis.ok("fsync", "under %s", max(time.Millisecond, took.Round(time.Millisecond)+time.Millisecond))
 	}

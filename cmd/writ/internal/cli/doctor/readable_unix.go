@@ -32,10 +32,13 @@ func (dr *doctor) checkReadable(ctx context.Context) {
 	for _, path := range dr.conf.Files() {
 		// Only the system knows what links, parent folders and access lists add up to.
 		probe := exec.CommandContext(ctx, "/bin/sh", "-c", `test -r "$1"`, "sh", path) //nolint:gosec // the path is an argument, not code
-		probe.SysProcAttr, probe.Dir, probe.Env = &syscall.SysProcAttr{Credential: as}, "/", []string{}
+		probe.SysProcAttr = &syscall.SysProcAttr{Credential: as}
+		probe.Dir = "/"
+		probe.Env = []string{}
 		if exit, ok := errors.AsType[*exec.ExitError](probe.Run()); ok && exit.ExitCode() == 1 {
-			dr.diagnosis.add(Fail, "files", "chown "+name+" "+files.ShellQuote(path)+"\nIf a folder above it is closed to "+name+", use a copy in another folder",
-				"the service's user, %s, can't read %s", name, path)
+			remedy := "chown " + name + " " + files.ShellQuote(path) +
+				"\nIf a folder above it is closed to " + name + ", use a copy in another folder"
+			dr.diagnosis.add(Fail, "files", remedy, "the service's user, %s, can't read %s", name, path)
 		}
 	}
 }

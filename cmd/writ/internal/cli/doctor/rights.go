@@ -23,14 +23,14 @@ func (dr *doctor) checkRights(ctx context.Context) {
 			"every request is sent as %s: %s", dr.host.Credential(), pvehost.WithoutServiceUser)
 	}
 	if p := dr.conf.Host.Proxmox; p.WipePasswordFile != "" || p.WipePassword != "" {
-		dr.diagnosis.add(Warn, "root@pam", "take host.proxmox.wipe_password_file out where no single disks are to be wiped",
+		dr.diagnosis.add(Warn, "root@pam", "remove host.proxmox.wipe_password_file unless you need to wipe single disks",
 			"its password is configured: everyone who can read the file controls the cluster")
 	}
-	if dr.hostUnasked {
+	if dr.hostUnavailable {
 		dr.diagnosis.add(Fail, "privileges", "see above", "the host could not be asked")
 		// The commands create new secrets. If only a node is down, they would lock the service out.
-		if dr.secretLacking() {
-			dr.addCommandsUnseen(ctx)
+		if dr.needsNewSecret() {
+			dr.addCommandsForUnreadHost(ctx)
 		}
 		return
 	}
@@ -74,9 +74,9 @@ func (dr *doctor) checkWipeRights(ctx context.Context, have *access.Access, logi
 	dr.diagnosis.ok("wiping pools", "off, because it takes nearly an administrator's rights. To grant them:\n%s", access.GrantWipeCommand)
 }
 
-// addCommandsUnseen adds the commands for a host that can't be read. It keeps a service user that
+// addCommandsForUnreadHost adds the commands for a host that can't be read. It keeps a service user that
 // may exist, because a new password would lock the service out.
-func (dr *doctor) addCommandsUnseen(ctx context.Context) {
+func (dr *doctor) addCommandsForUnreadHost(ctx context.Context) {
 	there := &access.Access{}
 	if user := dr.conf.Host.Proxmox.User; user != "" && !dr.lacks(pvehost.PasswordFileKey) && !dr.host.Access.RefusesLogin(ctx) {
 		there.Users = map[string]access.User{user: {Enabled: true}}
@@ -90,13 +90,14 @@ func (dr *doctor) addCommandsUnseen(ctx context.Context) {
 func (dr *doctor) addCommands(ctx context.Context, have *access.Access) {
 	setup := dr.host.Access.Setup(dr.classes)
 	setup.Now = dr.now()
-	if !dr.hostUnasked {
+	if !dr.hostUnavailable {
 		setup.TokenPolicy, _ = dr.host.Access.TokenPolicy(ctx) // if it is unknown, pveum names what it demands
 	}
 	if have != nil {
 		dr.checkSharedRoles(setup.Contested(have))
 	}
-	dr.diagnosis.FromNothing, dr.diagnosis.looking = have == nil, len(dr.classes) == 0
+	dr.diagnosis.FromNothing = have == nil
+	dr.diagnosis.looking = len(dr.classes) == 0
 	dr.diagnosis.commonRoles = setup.Prefix == proxmox.DefaultRolePrefix
 	dr.diagnosis.Commands = append(dr.diagnosis.Commands, setup.Commands(have)...)
 }
@@ -110,8 +111,8 @@ func (dr *doctor) checkSharedRoles(roles map[string][]string) {
 	for _, role := range slices.Sorted(maps.Keys(roles)) {
 		lines = append(lines, fmt.Sprintf("%s is given to %s, too", role, strings.Join(roles[role], ", ")))
 	}
-	dr.diagnosis.add(Warn, "roles", "name roles of this ledger's own: host.proxmox.role_prefix, such as Writ-lab2-. Then run this again",
-		"these hold something else than is needed here, and no command below changes them, because others would gain or lose rights\n%s", strings.Join(lines, "\n"))
+	dr.diagnosis.add(Warn, "roles", "give this ledger its own roles: set host.proxmox.role_prefix, for example to Writ-lab2-. Then run this again",
+		"these roles don't have the privileges that this ledger needs. The commands below don't change them, because others would gain or lose rights\n%s", strings.Join(lines, "\n"))
 }
 
 // checkService reports whether the service user can log in, if there is one.
@@ -200,7 +201,7 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 	dr.checkPlans(ctx, plans)
 	if have != nil {
 		for _, e := range dr.host.Access.Exceptions(have, needs) {
-			dr.diagnosis.add(Warn, "privileges", "take the entry away if ops there are meant to run", "%s", e)
+			dr.diagnosis.add(Warn, "privileges", "remove the entry if operations should run there", "%s", e)
 		}
 	}
 	var fit []op.Class

@@ -85,10 +85,10 @@ func (d Diagnosis) text(w console.SafeWriter, p palette) {
 		}
 		if d.FromNothing && d.commonRoles {
 			// Otherwise this service would get the rights of another one's roles.
-			fmt.Fprint(w, "\nIf another ledger uses this cluster stop at a role that exists already: first name roles of this\nledger's own, host.proxmox.role_prefix.\n")
+			fmt.Fprint(w, "\nIf a role already exists and another ledger uses this cluster, stop. First give this ledger\nits own roles with host.proxmox.role_prefix.\n")
 		}
 		if d.FromNothing {
-			fmt.Fprint(w, "\nWhere a command is refused because something exists already go on, and run this again in the end.\n")
+			fmt.Fprint(w, "\nIf a command fails because something already exists, continue. Then run writ doctor again.\n")
 		}
 		if d.looking {
 			fmt.Fprint(w, "\nRun this again once the policy allows something: that needs more rights.\n")

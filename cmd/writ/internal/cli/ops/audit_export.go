@@ -3,6 +3,7 @@ package ops
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,9 +89,10 @@ func (a *app) openExportSource(ctx context.Context, folder string, service apicl
 		if err != nil {
 			return exportSource{}, err
 		}
-		return exportSource{store.LedgerID(), func(ctx context.Context, x *audit.Exporter, progress func(audit.Progress)) (audit.Manifest, error) {
+		write := func(ctx context.Context, x *audit.Exporter, progress func(audit.Progress)) (audit.Manifest, error) {
 			return x.Export(ctx, store, progress)
-		}, a.changesBeside(folder), store.Close}, nil
+		}
+		return exportSource{store.LedgerID(), write, a.changesBeside(folder), store.Close}, nil
 	}
 	c, err := service.Open()
 	if err != nil {
@@ -141,10 +143,7 @@ func (a *app) auditExport(ctx context.Context, from exportSource, out string) er
 	if out == "-" {
 		w := bufio.NewWriterSize(a.Out, 1<<20)
 		_, err := from.write(ctx, audit.NewExporter(w, from.ledger, eventstore.Cursor{}), progress)
-		if flushed := w.Flush(); err == nil {
-			err = flushed
-		}
-		return err
+		return cmp.Or(err, w.Flush())
 	}
 	manifest, err := exportToFile(ctx, from, out, progress, func() error {
 		m.End()
@@ -185,9 +184,7 @@ func exportToFile(ctx context.Context, from exportSource, out string, progress f
 			err = errors.Join(err, f.Truncate(good))
 		}
 		// The next run can resume here.
-		if flushed := w.Flush(); err == nil {
-			err = flushed
-		}
+		err = cmp.Or(err, w.Flush())
 		if errors.Is(err, syscall.ENOSPC) || errors.Is(err, io.ErrUnexpectedEOF) || ctx.Err() != nil {
 			err = fmt.Errorf("%w; the same command resumes", err)
 		}

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/spf13/cobra"
@@ -81,10 +82,7 @@ func (f *auditFlags) nonceOf(a *app, cmd *cobra.Command, given string) (string, 
 			return "", err
 		}
 		n, err = audit.NonceOfAttempt(cmd.Context(), src.source, given)
-		if closed := src.close(); err == nil {
-			err = closed
-		}
-		if err != nil {
+		if err := cmp.Or(err, src.close()); err != nil {
 			return "", err
 		}
 	}

@@ -35,10 +35,12 @@ func describeEvent(typ string, data []byte) string {
 
 // shortStream shortens the nonce or digest in the name of a stream.
 func shortStream(stream string) string {
-	if kind, rest, _ := strings.Cut(stream, "-"); !client.IsStream(stream) { // a client's name may look like a nonce
-		if n, err := op.ParseNonce(rest); err == nil {
-			return kind + "-" + n.Short()
-		}
+	if client.IsStream(stream) { // a client's name may look like a nonce
+		return stream
+	}
+	kind, rest, _ := strings.Cut(stream, "-")
+	if n, err := op.ParseNonce(rest); err == nil {
+		return kind + "-" + n.Short()
 	}
 	return stream
 }

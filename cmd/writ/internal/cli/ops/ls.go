@@ -168,7 +168,7 @@ func pointInTime(typed string, now time.Time) (string, error) {
 	return at.Format(time.RFC3339Nano), nil
 }
 
-// unknownList stands in for an empty list that lags behind the ledger.
+// unknownList is printed instead of an empty list that lags behind the ledger.
 const unknownList = "Whether there are any is unknown. See writ status"
 
 func listText(w io.Writer, list ops.OpList, inFlight bool, now time.Time) {

@@ -177,9 +177,11 @@ func (f recoverySignFlags) fillFromService(ctx context.Context, nonce string, re
 	case it.Corrupt != "" || it.Revision == nil:
 		return nil, fmt.Errorf("op %s can't be settled, its stream is corrupt: %s", n.Short(), it.Corrupt)
 	case *it.Revision == 0:
-		return nil, fmt.Errorf("op %s has not sent anything to the host and ends by itself: there is nothing to settle", n.Short())
+		return nil, fmt.Errorf("op %s has not sent anything to the host and will end automatically: there is nothing to settle", n.Short())
 	}
-	res.Nonce, res.Attempt, res.Revision = n, it.Attempt, *it.Revision
+	res.Nonce = n
+	res.Attempt = it.Attempt
+	res.Revision = *it.Revision
 	return &it, nil
 }
 
@@ -197,7 +199,7 @@ func (a *app) showClaim(res signedop.Resolution, it *ops.RecoveryItem) {
 		fmt.Fprintf(w, "  Known:  %s\n", it.Detail)
 	}
 	if !it.Indeterminate {
-		fmt.Fprint(w, "  Note: it is not indeterminate. writ is still working on it, and it may end by itself.\n")
+		fmt.Fprint(w, "  Note: it is not indeterminate. writ is still working on it, and it may end without a resolution.\n")
 	}
 	fmt.Fprint(w, "\n  Have you looked at:\n")
 	for _, l := range it.Look {

@@ -208,11 +208,15 @@ func submit(ctx context.Context, c *apiclient.Client, d submission, wait time.Du
 	case err != nil:
 		out.Error, out.Code = err.Error(), apiclient.ExitCodeOfError(err)
 	case r.Problem != nil:
-		out.Problem, out.Code, out.Again = r.Problem, apiclient.ExitCodeOfProblem(r.Problem), r.RetryAfter
+		out.Problem = r.Problem
+		out.Code = apiclient.ExitCodeOfProblem(r.Problem)
+		out.Again = r.RetryAfter
 	default:
 		out.Answer = new(ops.Answer)
 		if err := json.Unmarshal(r.Body, out.Answer); err != nil {
-			out.Answer, out.Error, out.Code = nil, "the answer can't be read: "+err.Error(), console.ExitTryAgain
+			out.Answer = nil
+			out.Error = "the answer can't be read: " + err.Error()
+			out.Code = console.ExitTryAgain
 			return out
 		}
 		out.Code = apiclient.ExitCodeOfAnswer(r.Status, out.Answer)

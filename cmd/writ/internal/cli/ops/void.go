@@ -81,7 +81,8 @@ func findOpOrRequest(ctx context.Context, c *apiclient.Client, id string) (op.No
 		}
 		return n, err
 	}
-	if id = strings.TrimRight(id, "…."); err != nil || len(id) >= op.OpIDDigits {
+	id = strings.TrimRight(id, "….")
+	if err != nil || len(id) >= op.OpIDDigits {
 		return n, err
 	}
 	open, err := c.OpenRequests(ctx)

@@ -76,7 +76,8 @@ func (d *drill) runStep(ctx context.Context, s step, progress string, do func(co
 			defer func() { <-slots }()
 			limited, cancel := context.WithTimeout(ctx, 2*d.patience) // some steps wait twice
 			defer cancel()
-			if err := do(limited, g); ctx.Err() == nil {
+			err := do(limited, g)
+			if ctx.Err() == nil {
 				d.judge(g, s, err)
 			}
 		})

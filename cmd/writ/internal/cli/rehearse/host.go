@@ -86,7 +86,8 @@ func (h host) look(ctx context.Context, g *guest) (inventory.GuestConfig, error)
 	if err != nil {
 		return inventory.GuestConfig{}, err
 	}
-	if g.exists = g.is(at.Config.Seen); !g.exists {
+	g.exists = g.is(at.Config.Seen)
+	if !g.exists {
 		return inventory.GuestConfig{}, errGone
 	}
 	g.Node, g.volumes = at.Config.Seen.Node, at.Config.Seen.Volumes

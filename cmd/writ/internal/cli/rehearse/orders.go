@@ -62,7 +62,7 @@ func (d *drill) post(ctx context.Context, path string, body any) (*requests.OpRe
 	var err error
 	d.poll(ctx, d.patience/6, func() bool {
 		reply, err = d.service.DoWith(ctx, http.Header{"Idempotency-Key": {key}}, http.MethodPost, path, body)
-		return err == nil && !mayPass(reply.Problem)
+		return err == nil && !isTemporary(reply.Problem)
 	})
 	if err == nil && reply.Problem != nil {
 		return nil, refusal(reply.Problem)
@@ -77,8 +77,11 @@ func (d *drill) post(ctx context.Context, path string, body any) (*requests.OpRe
 	return r, nil
 }
 
-func mayPass(p *route.Problem) bool {
-	return p != nil && (p.Status == http.StatusServiceUnavailable || p.Reason == route.RateLimited || p.Reason == "not-now")
+func isTemporary(p *route.Problem) bool {
+	if p == nil {
+		return false
+	}
+	return p.Status == http.StatusServiceUnavailable || p.Reason == route.RateLimited || p.Reason == "not-now"
 }
 
 // refusal returns the verdict for a request that the service has refused.
@@ -209,7 +212,8 @@ func (d *drill) askPeople(ctx context.Context, what string, nonces []string) {
 	var short, people []string
 	for _, g := range d.guests {
 		if g.pending != nil {
-			short, people = append(short, fmt.Sprintf("%.8s", g.pending.Nonce)), append(people, g.pending.MaySign...)
+			short = append(short, fmt.Sprintf("%.8s", g.pending.Nonce))
+			people = append(people, g.pending.MaySign...)
 		}
 	}
 	slices.Sort(people)
@@ -295,7 +299,7 @@ func (d *drill) withdrawEarlierRequests(ctx context.Context) {
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		d.paragraph(fmt.Sprintf("Can't withdraw the requests of an earlier run, which expire by themselves: %v", err))
+		d.paragraph(fmt.Sprintf("Can't withdraw the requests of an earlier run, which will expire: %v", err))
 	}
 }
 

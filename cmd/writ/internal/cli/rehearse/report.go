@@ -156,9 +156,11 @@ func (r *report) reasons() []string {
 			}
 			at := slices.IndexFunc(all, func(known *reason) bool { return known.verdict == v })
 			if at < 0 {
-				all, at = append(all, &reason{verdict: v}), len(all)
+				at = len(all)
+				all = append(all, &reason{verdict: v})
 			}
-			all[at].rows, all[at].steps = addOnce(all[at].rows, "#"+strconv.Itoa(i+1)), addOnce(all[at].steps, string(s))
+			all[at].rows = addOnce(all[at].rows, "#"+strconv.Itoa(i+1))
+			all[at].steps = addOnce(all[at].steps, string(s))
 		}
 	}
 	lines := make([]string, len(all))

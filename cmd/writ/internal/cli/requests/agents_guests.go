@@ -63,7 +63,8 @@ func (s *server) findGuest(ctx context.Context, _ *mcp.CallToolRequest, in findI
 		switch {
 		case g.VMID <= in.After:
 		case len(out.Guests) == maxGuests:
-			out.More, out.NextAfter = out.More+1, out.Guests[maxGuests-1].VMID
+			out.More++
+			out.NextAfter = out.Guests[maxGuests-1].VMID
 		default:
 			out.Guests = append(out.Guests, guestOf(g))
 		}
@@ -90,7 +91,9 @@ func (s *server) withDetails(ctx context.Context, listed guest, notes bool) gues
 		return listed
 	}
 	g := guestOf(d.Guest)
-	g.Size, g.Created, g.LastStart = d.Size, d.Created, d.LastStart
+	g.Size = d.Size
+	g.Created = d.Created
+	g.LastStart = d.LastStart
 	if !d.Created.IsZero() {
 		g.AgeDays = new(max(0, int(time.Since(d.Created)/(24*time.Hour))))
 	}

@@ -35,7 +35,10 @@ func offerLink(ctx context.Context, session *mcp.ServerSession, v requestView) *
 // opensLinks reports whether the client can ask its user to open a link.
 func opensLinks(call *mcp.CallToolRequest) bool {
 	p := call.Session.InitializeParams()
-	return p != nil && p.Capabilities != nil && p.Capabilities.Elicitation != nil && p.Capabilities.Elicitation.URL != nil
+	if p == nil || p.Capabilities == nil {
+		return false
+	}
+	return p.Capabilities.Elicitation != nil && p.Capabilities.Elicitation.URL != nil
 }
 
 // markShown reports whether the link of a request is shown for the first time.

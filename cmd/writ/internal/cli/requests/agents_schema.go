@@ -62,8 +62,9 @@ func schemaOf[T any]() *jsonschema.Schema {
 // describeOperation limits classes and parameters to those that can be requested, and describes them as writ does everywhere.
 func describeOperation(s *jsonschema.Schema) {
 	s.Properties["class"].Enum = enum(slices.DeleteFunc(slices.Clone(op.Orderable()), op.Class.Benign)).Enum
+	params := s.Properties["params"]
 	for _, p := range new(op.Params).Fields() {
-		if params := s.Properties["params"]; p.Orderable() {
+		if p.Orderable() {
 			params.Properties[p.Name].Description = p.Doc
 		} else {
 			delete(params.Properties, p.Name)
@@ -101,7 +102,8 @@ func withoutEmpty(value json.RawMessage) json.RawMessage {
 		return value // not an object
 	}
 	for name, member := range members {
-		if members[name] = withoutEmpty(member); string(member) == "null" || string(member) == `""` {
+		members[name] = withoutEmpty(member)
+		if string(member) == "null" || string(member) == `""` {
 			delete(members, name)
 		}
 	}

@@ -41,7 +41,7 @@ func needsApproval(r requests.OpRequest) bool {
 	return r.State == "open" && r.Missing != "" && stateOf(r) != bin.StateStranded
 }
 
-// statusOf says how a request and its guest stand.
+// statusOf describes the state of a request and its guest.
 func statusOf(r requests.OpRequest) string {
 	guest, day := guestInWords(r), console.Time(cmp.Or(r.RunsAt, r.NotBefore))
 	switch {
@@ -74,12 +74,16 @@ func guestInWords(r requests.OpRequest) string {
 	return ""
 }
 
+func hasSucceeded(r requests.OpRequest) bool {
+	return r.Op != nil && r.Op.Answer != nil && r.Op.Answer.State == op.StateSucceeded.String()
+}
+
 // whatWasDone says what a request has done although its own operation has had no effect, and what to do next.
 func (s *server) whatWasDone(ctx context.Context, r requests.OpRequest) string {
 	done := guestInWords(r)
 	if r.After != "" {
 		switch stop, err := s.service.Request(ctx, op.Nonce(r.After)); {
-		case err == nil && stop.Op != nil && stop.Op.Answer != nil && stop.Op.Answer.State == op.StateSucceeded.String():
+		case err == nil && hasSucceeded(stop):
 			done += "The guest was shut down for this request, and writ doesn't start it again. "
 		case err != nil || stop.State == "open" || stop.State == "submitted":
 			done += "The guest may have been shut down for this request: follow request " + r.After + ". "

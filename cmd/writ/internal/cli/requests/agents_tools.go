@@ -210,7 +210,8 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 	switch {
 	case r.Op != nil && r.Op.Problem != nil:
 		add(r.Op.Problem.Error())
-		if out.Next = s.whatWasDone(ctx, r); r.Op.Problem.Effect != string(op.EffectNone) {
+		out.Next = s.whatWasDone(ctx, r)
+		if r.Op.Problem.Effect != string(op.EffectNone) {
 			out.Next = "It may have taken effect, at least in part. Ask people to check the target before you do anything else."
 		}
 	case r.Op != nil && r.Op.Answer != nil:
@@ -219,11 +220,13 @@ func (s *server) explain(ctx context.Context, _ *mcp.CallToolRequest, in explain
 	case r.State == "open":
 		add(r.Obstacles...)
 		add(r.Why, r.Missing)
-		if out.Next = statusOf(r); len(r.Obstacles) > 0 {
+		out.Next = statusOf(r)
+		if len(r.Obstacles) > 0 {
 			out.Next += " The obstacles that are listed must be removed."
 		}
 	default:
-		if add(r.Why); r.EndedBy != "" {
+		add(r.Why)
+		if r.EndedBy != "" {
 			add("it was withdrawn by " + r.EndedBy)
 		}
 		out.Next = s.whatWasDone(ctx, r)

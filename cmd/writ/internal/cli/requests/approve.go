@@ -126,8 +126,12 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 		return err
 	}
 	o := postRequest(ctx, c, "/v1/requests/"+string(n)+"/signatures", body, "Approve it again: a signature that is on record already changes nothing.")
-	if err := a.showRequest(o, approvedText); err != nil || o.Request.State == "open" || a.JSON || !console.IsTerminal(a.Out) {
+	if err := a.showRequest(o, approvedText); err != nil {
 		return err
+	}
+	interactive := !a.JSON && console.IsTerminal(a.Out)
+	if o.Request.State == "open" || !interactive {
+		return nil
 	}
 	return a.follow(ctx, c, o.Request)
 }
@@ -167,15 +171,15 @@ func (a *app) follow(ctx context.Context, c *apiclient.Client, r *requests.OpReq
 	return nil
 }
 
-// A handedIn is the body of the request.
-type handedIn struct {
+// A signatureBody is the body of the call that submits a signature.
+type signatureBody struct {
 	Key       string `json:"key"`
 	Signature string `json:"signature"`
 	Batch     string `json:"batch,omitempty"`
 }
 
 // lastSignature returns the newest signature of a writ.
-func lastSignature(raw []byte) (handedIn, error) {
+func lastSignature(raw []byte) (signatureBody, error) {
 	var envelope struct {
 		Signatures []struct {
 			KeyID string `json:"keyid"`
@@ -184,13 +188,13 @@ func lastSignature(raw []byte) (handedIn, error) {
 		} `json:"signatures"`
 	}
 	if err := json.Unmarshal(raw, &envelope); err != nil {
-		return handedIn{}, err
+		return signatureBody{}, err
 	}
 	if len(envelope.Signatures) == 0 {
-		return handedIn{}, errors.New("no signature was made")
+		return signatureBody{}, errors.New("no signature was made")
 	}
 	s := envelope.Signatures[len(envelope.Signatures)-1]
-	return handedIn{s.KeyID, s.Sig, s.Batch}, nil
+	return signatureBody{s.KeyID, s.Sig, s.Batch}, nil
 }
 
 func approvedText(w io.Writer, r *requests.OpRequest) {

@@ -244,5 +244,5 @@ func (a *app) destroyNow(ctx context.Context, c *apiclient.Client, f requestFlag
 		return err
 	}
 	in := op.Intent{Class: op.GuestDestroy, Target: op.Target{Guest: &g}, Params: v.order.Params}
-	return a.request(ctx, f, asking{Intent: in, Reason: f.reason, Role: f.role, AtOnce: true, SetAside: v.order.SetAside})
+	return a.request(ctx, f, requestBody{Intent: in, Reason: f.reason, Role: f.role, AtOnce: true, SetAside: v.order.SetAside})
 }

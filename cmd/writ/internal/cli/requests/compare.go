@@ -29,7 +29,7 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 	if g := in.Target.Guest; g != nil {
 		found, ok, err := onHost.FindGuest(ctx, g.VMID)
 		if err != nil {
-			return unseen(err)
+			return errHostUnread(err)
 		}
 		if ok && found.Guest.Type == g.Type {
 			in.Target.Node = found.Node // the operation follows a guest that migrates
@@ -39,12 +39,12 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 	var no *request.RefusedError
 	switch {
 	case errors.As(err, &no):
-		return fmt.Errorf("nothing is signed: the host shows something else than the order: %w", no)
+		return fmt.Errorf("nothing is signed: the host's state differs from the order: %w", no)
 	case err != nil:
-		return unseen(err)
+		return errHostUnread(err)
 	}
 	if err := onHost.CompareBeforeUID(ctx, &seen, v.order.Expect.Digest); err != nil {
-		return unseen(err)
+		return errHostUnread(err)
 	}
 	// Obstacles that don't depend on the expectations may be temporary.
 	passing := host.Obstacles(in, seen)
@@ -59,11 +59,11 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 	}
 	other := slices.DeleteFunc(host.Unmet(in, expected, seen), func(why op.Obstacle) bool { return slices.Contains(passing, why) })
 	if len(other) > 0 {
-		return fmt.Errorf("nothing is signed: the host shows something else than the order: %s", other)
+		return fmt.Errorf("nothing is signed: the host's state differs from the order: %s", other)
 	}
 	plan, err := onHost.Plan(ctx, in)
 	if err != nil {
-		return unseen(err)
+		return errHostUnread(err)
 	}
 	fmt.Fprint(w, "\nThe host, read from here and not by the service:\n")
 	digest, err := plan.Digest()
@@ -95,22 +95,28 @@ func (v *review) volumes() map[string]*op.VolumeSeen {
 		if i.Kind != op.PlanVolume && i.Kind != op.PlanContent {
 			continue
 		}
-		if all[i.Name] = nil; i.Size != nil {
+		all[i.Name] = nil
+		if i.Size != nil {
 			all[i.Name] = &op.VolumeSeen{Size: *i.Size}
 		}
 	}
-	for volid, x := range map[string]*signedop.VolumeExpect{v.order.Target.Volume: v.order.Expect.Volume, v.order.Params.Archive: v.order.Expect.Archive} {
+	expected := map[string]*signedop.VolumeExpect{
+		v.order.Target.Volume:  v.order.Expect.Volume,
+		v.order.Params.Archive: v.order.Expect.Archive,
+	}
+	for volid, x := range expected {
 		if x == nil {
 			continue
 		}
-		if all[volid] = (&op.VolumeSeen{Size: x.Size}); x.CTime != nil {
+		all[volid] = &op.VolumeSeen{Size: x.Size}
+		if x.CTime != nil {
 			all[volid].CTime = *x.CTime
 		}
 	}
 	return all
 }
 
-// unseen adds how to approve without reading the host.
-func unseen(err error) error {
+// errHostUnread adds how to approve without reading the host.
+func errHostUnread(err error) error {
 	return fmt.Errorf("nothing is signed: the host can't be read: %w. Without --config and --host-url you rely on what the service has read", err)
 }

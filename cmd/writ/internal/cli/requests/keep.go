@@ -78,7 +78,13 @@ func (a *app) keep(ctx context.Context, c *apiclient.Client, g op.Guest, reason 
 
 // isKept reports whether a keep has done all that it can. Older services report no wait.
 func isKept(w *requests.GuestWait) bool {
-	return w == nil || bin.State(w.State) == bin.StateKept || bin.State(w.State) == bin.StateLeaving && !w.ProtectedUntil.IsZero()
+	if w == nil {
+		return true
+	}
+	state := bin.State(w.State)
+	// The protection stays while a lost request to destroy the guest may still arrive.
+	staysProtected := state == bin.StateLeaving && !w.ProtectedUntil.IsZero()
+	return state == bin.StateKept || staysProtected
 }
 
 // keptText says what became of a guest that was kept for a reason.

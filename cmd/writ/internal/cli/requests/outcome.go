@@ -44,10 +44,11 @@ func (a *app) addOutcome(all *outcomes, o requestOutcome, text func(w io.Writer,
 	if a.JSON {
 		return nil
 	}
-	if err := a.showRequest(o, text); o.Code == console.ExitOK {
+	err := a.showRequest(o, text)
+	if o.Code == console.ExitOK {
 		return err
 	}
-	return nil
+	return nil // showOutcomes returns the exit code
 }
 
 // showOutcomes prints all outcomes as JSON, if wanted, and returns the exit code of the first failure.
@@ -118,7 +119,9 @@ func awaitRequest(ctx context.Context, c *apiclient.Client, r *requests.OpReques
 		var p *route.Problem
 		switch {
 		case err == nil:
-			r, away, pause = &next, 0, min(2*pause, 2*time.Second)
+			r = &next
+			away = 0
+			pause = min(2*pause, 2*time.Second)
 			continue
 		case ctx.Err() != nil:
 			return r, console.ErrInterrupted

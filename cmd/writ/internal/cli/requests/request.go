@@ -30,8 +30,8 @@ type requestFlags struct {
 	now, shutDown bool
 }
 
-// An asking is the body of a new request.
-type asking struct {
+// A requestBody is the body of a new request.
+type requestBody struct {
 	Intent   op.Intent `json:"intent"`
 	Reason   string    `json:"reason"`
 	Role     string    `json:"role,omitempty"`
@@ -82,7 +82,7 @@ With --wait also:
 			if err := f.findGuests(cmd.Context(), args); err != nil {
 				return err
 			}
-			bodies, err := f.asking()
+			bodies, err := f.bodies()
 			switch {
 			case err != nil:
 				return err
@@ -127,8 +127,8 @@ func (f *requestFlags) findGuests(ctx context.Context, names []string) error {
 	return err
 }
 
-// asking returns the body of each request.
-func (f *requestFlags) asking() ([]asking, error) {
+// bodies returns the body of each request.
+func (f *requestFlags) bodies() ([]requestBody, error) {
 	intents, err := f.what.Intents()
 	if err != nil {
 		return nil, err
@@ -143,14 +143,14 @@ func (f *requestFlags) asking() ([]asking, error) {
 	case f.in < 0 || f.in%time.Second != 0:
 		return nil, console.Usagef("--in: %s is not a time in whole seconds", f.in)
 	}
-	body := asking{Reason: f.reason, Role: f.role, Strict: f.strict, ShutDown: f.shutDown, AtOnce: f.now}
+	body := requestBody{Reason: f.reason, Role: f.role, Strict: f.strict, ShutDown: f.shutDown, AtOnce: f.now}
 	if f.validFor > 0 {
 		body.ValidFor = f.validFor.String()
 	}
 	if f.in > 0 {
 		body.In = f.in.String()
 	}
-	bodies := make([]asking, len(intents))
+	bodies := make([]requestBody, len(intents))
 	for i, in := range intents {
 		bodies[i] = body
 		bodies[i].Intent = in
@@ -160,7 +160,7 @@ func (f *requestFlags) asking() ([]asking, error) {
 
 const checkBeforeRepeating = "Check writ requests ls before you ask again: that would be another request."
 
-func (a *app) request(ctx context.Context, f requestFlags, body asking) error {
+func (a *app) request(ctx context.Context, f requestFlags, body requestBody) error {
 	c, err := f.client.Open()
 	if err != nil {
 		return err
@@ -189,7 +189,7 @@ func (a *app) request(ctx context.Context, f requestFlags, body asking) error {
 }
 
 // requestSeveral makes a request for each guest.
-func (a *app) requestSeveral(ctx context.Context, f requestFlags, bodies []asking) error {
+func (a *app) requestSeveral(ctx context.Context, f requestFlags, bodies []requestBody) error {
 	c, err := f.client.Open()
 	if err != nil {
 		return err
@@ -232,7 +232,8 @@ func requestedText(w io.Writer, r *requests.OpRequest) {
 	}
 	fmt.Fprintf(w, "requested: %s of %s, for %s\n", r.Class, apiclient.TargetText(r.Target, r.Name), r.RequestedBy)
 	fmt.Fprintf(w, "  nonce     %s\n", r.Nonce)
-	if signersText(w, r); r.State != "open" {
+	signersText(w, r)
+	if r.State != "open" {
 		endedText(w, r)
 	}
 }

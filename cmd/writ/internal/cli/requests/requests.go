@@ -68,7 +68,7 @@ func newRequestsLsCmd(a *app) *cobra.Command {
 	fl.StringVar(&state, "state", string(request.StateOpen), "only those in this state: open, submitted, withdrawn, expired")
 	fl.BoolVar(&all, "all", false, "in every state")
 	fl.IntVar(&limit, "limit", 0, "the most requests to list, up to 200 (default 50)")
-	fl.StringVar(&cursor, "cursor", "", "go on where the list before ended, as it says")
+	fl.StringVar(&cursor, "cursor", "", "continue after the previous page")
 	console.Complete(cmd, "state", request.States())
 	return cmd
 }

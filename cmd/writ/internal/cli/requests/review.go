@@ -36,7 +36,7 @@ func reviewOf(n op.Nonce, r requests.OpRequest) (*review, error) {
 		return nil, fmt.Errorf("the service's document can't be signed: %w", err)
 	}
 	if u.Nonce() != n {
-		return nil, fmt.Errorf("the service gave the document of request %s, not of %s: sign nothing, and tell its administrator", u.Nonce().Short(), n.Short())
+		return nil, fmt.Errorf("the service returned the document of request %s, not of %s: sign nothing, and tell its administrator", u.Nonce().Short(), n.Short())
 	}
 	v := &review{said: r, unsigned: raw, order: u.UnverifiedDocument()}
 	v.lost = op.Plan{Class: v.order.Class, Target: v.order.Target}
@@ -116,7 +116,8 @@ func lostTotal(items []op.PlanItem) string {
 	incomplete := false
 	for _, i := range items {
 		if i.Size != nil {
-			bytes, incomplete = bytes+*i.Size, incomplete || *i.Size == 0
+			bytes += *i.Size
+			incomplete = incomplete || *i.Size == 0
 		}
 	}
 	total := console.Count(len(items), "thing", "things")

@@ -176,7 +176,7 @@ func (s *status) countRunning(queue ops.Recovery) {
 func (s *status) addRequests(open []requests.OpRequest) {
 	for _, r := range open {
 		switch {
-		case r.Missing == "" || r.Wait != nil && bin.State(r.Wait.State) == bin.StateStranded: // no approval helps
+		case r.Missing == "" || stateOf(r) == bin.StateStranded: // no approval helps
 		case s.Person == "" || slices.Contains(r.MaySign, s.Person):
 			s.ToApprove = append(s.ToApprove, r)
 		default:

@@ -46,17 +46,28 @@ const kept = "kept"
 
 // stateWord returns a request's state as the page and notices call it. On record, a keep and a decline are both withdrawals.
 func stateWord(r *requests.OpRequest) string {
-	wasOrder := !r.AtOnce && (!r.ByAgent || len(r.Approvals) > 0) // these only become their guest's order with an approval
 	switch {
 	case r.State != "withdrawn":
 		return r.State
-	case r.Wait != nil && (bin.State(r.Wait.State) == bin.StateKept || bin.State(r.Wait.State) == bin.StateLeaving),
-		r.Wait == nil && r.EndedBy != "" && !r.SetAsideAt.IsZero() && wasOrder && !r.GuestInBin: // its guest has had a newer request since
+	case wasKept(r):
 		return kept
 	case r.EndedBy == "":
 		return "ended" // by the service
 	}
 	return "declined"
+}
+
+// wasKept reports whether a withdrawn request ended because its guest was kept.
+func wasKept(r *requests.OpRequest) bool {
+	if r.Wait != nil {
+		state := bin.State(r.Wait.State)
+		return state == bin.StateKept || state == bin.StateLeaving
+	}
+	// The guest has had a newer request since, so only this request's own record is left.
+	// Requests of agents, and those to destroy at once, only become the guest's order with an approval.
+	wasOrder := !r.AtOnce && (!r.ByAgent || len(r.Approvals) > 0)
+	leftBin := !r.SetAsideAt.IsZero() && !r.GuestInBin
+	return r.EndedBy != "" && wasOrder && leftBin
 }
 
 // stateText names the recorded state of a request's wait, and explains it.
@@ -67,7 +78,8 @@ func stateText(r *requests.OpRequest) string {
 		bin.StateLeaving: "it is kept, and can't be destroyed any more", bin.StateKept: "no earlier order can take data from it", bin.StateGone: "it no longer waits",
 	}
 	if r.SetAside != "" {
-		means[bin.StateEntering], means[bin.StateWaiting] = "it is on its way into the recycle bin", "it is in the recycle bin"
+		means[bin.StateEntering] = "it is on its way into the recycle bin"
+		means[bin.StateWaiting] = "it is in the recycle bin"
 		means[bin.StateLeaving] += ", but it still has the marks of the recycle bin"
 		means[bin.StateGone] = "it was destroyed"
 	}
@@ -102,7 +114,7 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		notes = append(notes, "The guest is in the recycle bin. Keeping it won't bring back what this takes.")
 	}
 	if !r.KeptAt.IsZero() {
-		notes = append(notes, fmt.Sprintf("The guest was to go before, and was kept on %s.", console.Time(r.KeptAt)))
+		notes = append(notes, fmt.Sprintf("The guest was due for removal before, and was kept on %s.", console.Time(r.KeptAt)))
 	}
 	if r.State == "open" {
 		order.PlanTexts(w, "NOTE, the service says:", append(notes, pruneWarnings(r)...))

@@ -129,7 +129,7 @@ func (a *app) sayAffected(ctx context.Context, c *config.Config, p policyDraft) 
 		open, err = service.OpenRequests(ctx)
 	}
 	if err != nil {
-		a.say("\nThis can affect open requests, even approved ones. To see which, start the service first. It can't be asked: %v", err)
+		a.say("\nThis can affect open requests, even approved ones. To see which, start the service first. It doesn't answer: %v", err)
 		return nil
 	}
 	lines := affectedRequests(stricter, open, time.Now())

@@ -31,7 +31,8 @@ const usualRecycleBin = 14 * 24 * time.Hour
 func (g *guide) askPerson(ctx context.Context) (err error) {
 	if !g.fresh {
 		doc := g.policy.document()
-		for _, name := range slices.Concat([]string{g.f.person, currentUserName()}, doc.Roles[ownerRole].Holders, doc.Roles[everydayRole].Holders) {
+		holders := slices.Concat(doc.Roles[ownerRole].Holders, doc.Roles[everydayRole].Holders)
+		for _, name := range append([]string{g.f.person, currentUserName()}, holders...) {
 			if _, known := doc.People[name]; known {
 				g.person = name
 				break
@@ -43,12 +44,13 @@ func (g *guide) askPerson(ctx context.Context) (err error) {
 	if usual == "root" { // many people work as root
 		usual = cmp.Or(nameInKey(cmp.Or(g.f.key, usualKey())), usual)
 	}
-	g.person, err = g.answerOr(ctx, "person", g.f.person, "Your name, best as in Proxmox VE", usual, func(typed string) (string, error) {
-		return typed, signedop.CheckName(typed)
-	})
+	const question = "Your name (ideally your Proxmox VE user name)"
+	g.person, err = g.answerOr(ctx, "person", g.f.person, question, usual, checkName)
 	g.policy.addRoles(g.person, g.f.vmids)
 	return err
 }
+
+func checkName(typed string) (string, error) { return typed, signedop.CheckName(typed) }
 
 // canChange reports whether a question about the policy applies. Setup only knows how to change the everyday role.
 func (g *guide) canChange(flag, given string) (bool, error) {
@@ -89,7 +91,8 @@ func (g *guide) askRecycleBin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if g.policy.setRecycleBin(stay); stay > 0 {
+	g.policy.setRecycleBin(stay)
+	if stay > 0 {
 		g.say("Removed guests can be kept for %s.", text.DurationInWords(stay))
 	}
 	return nil
@@ -107,7 +110,8 @@ func parseStay(typed string) (time.Duration, error) {
 		answer = m[1] + cmp.Or(strings.Join(m[2:], ""), "d")
 	}
 	stay, err := text.ParseDuration(answer)
-	if err != nil || stay != 0 && stay < time.Second || stay > gate.MaxUndo {
+	tooShort := stay != 0 && stay < time.Second
+	if err != nil || tooShort || stay > gate.MaxUndo {
 		return 0, fmt.Errorf("%q is not a time of up to %s, such as 14 days or 12h, or none", typed, text.DurationInWords(gate.MaxUndo))
 	}
 	return stay, nil
@@ -159,9 +163,7 @@ func (g *guide) askKey(ctx context.Context) (err error) {
 	if g.route != nil {
 		page = cmp.Or(g.route.proxy, "https://"+g.route.name)
 	}
-	// Root must not run a package's service itself: the service's user couldn't read what it writes.
-	canEnrol := g.CanAsk() && page != "" && (g.route != nil || g.conf.TokensFile != "") && g.f.start == "" && (g.systemd || g.f.config != config.PackagedPath)
-	canEnrol = canEnrol && !g.route.isOwn()
+	canEnrol := g.canEnrolAt(page)
 	if g.f.key == "" && canEnrol && hostOf(page) != "localhost" {
 		g.needsPasskey = true
 		return nil
@@ -185,7 +187,17 @@ func (g *guide) askKey(ctx context.Context) (err error) {
 	return g.useKeyFile()
 }
 
-// useKeyFile gives the first person the public key g.key.
+// canEnrolAt reports whether the user can make a passkey on the page during this run.
+func (g *guide) canEnrolAt(page string) bool {
+	hasSignIn := g.route != nil || g.conf.TokensFile != ""
+	makesPasskeys := page != "" && hasSignIn && !g.route.isOwn()
+	runsHere := g.f.start == ""
+	// Root must not run a package's service directly: the service's user couldn't read what it writes.
+	canStart := runsHere && (g.systemd || g.f.config != config.PackagedPath)
+	return g.CanAsk() && makesPasskeys && canStart
+}
+
+// useKeyFile adds the public key g.key to the first person.
 func (g *guide) useKeyFile() error {
 	line, _, err := readPublicKey(g.key)
 	if thisnode.IsClusterKey(line, nil) {

@@ -119,7 +119,8 @@ func setValue(text string, path keyPath, value string) (string, error) {
 	}
 	// Follow the path as far as it exists. key and entry are the last entry that has lines of its own.
 	var key, entry *yaml.Node
-	at, parent, rest := root, root, path
+	at, parent := root, root
+	rest := path
 	for len(rest) > 0 {
 		i := indexOf(at, rest[0])
 		if i < 0 {
@@ -128,7 +129,9 @@ func setValue(text string, path keyPath, value string) (string, error) {
 		if at.Kind == yaml.MappingNode && at.Style&yaml.FlowStyle == 0 {
 			key, entry = at.Content[i-1], at.Content[i]
 		}
-		at, parent, rest = at.Content[i], at, rest[1:]
+		parent = at
+		at = at.Content[i]
+		rest = rest[1:]
 	}
 	if value == "" && len(rest) > 0 {
 		return text, nil
@@ -136,7 +139,8 @@ func setValue(text string, path keyPath, value string) (string, error) {
 	for i := len(rest) - 1; i >= 0; i-- {
 		value = entryText(rest[i], value)
 	}
-	before, lines := plainValue(root), strings.Split(text, "\n")
+	before := plainValue(root)
+	lines := strings.Split(text, "\n")
 	inserts := len(rest) > 0 && at.Style&yaml.FlowStyle == 0 && len(at.Content) > 0
 	if inserts {
 		lines = insertEntry(lines, at, at == root, value)
@@ -272,7 +276,7 @@ func endOf(lines []string, start *yaml.Node) int {
 		depth := len(lines[i]) - len(rest) + 1
 		switch {
 		case isComment(rest):
-		case depth > start.Column || depth == start.Column && (strings.HasPrefix(rest, "- ") || rest[0] == ']' || rest[0] == '}'):
+		case depth > start.Column, depth == start.Column && continuesEntry(rest):
 			end = i + 1
 		default:
 			return end
@@ -281,12 +285,18 @@ func endOf(lines []string, start *yaml.Node) int {
 	return end
 }
 
+// continuesEntry reports whether an unindented line belongs to the entry above: as a list item or a closing bracket.
+func continuesEntry(line string) bool {
+	return strings.HasPrefix(line, "- ") || line[0] == ']' || line[0] == '}'
+}
+
 // insertEntry adds an entry to a mapping or list.
 func insertEntry(lines []string, to *yaml.Node, top bool, entry string) []string {
 	if top {
 		// In place of a commented example of the key. People who later uncomment that would define the key twice.
 		key, _, _ := strings.Cut(entry, ":")
-		if i := slices.IndexFunc(lines, func(l string) bool { return strings.HasPrefix(l, "# "+key+":") || l == "#"+key+":" }); i >= 0 {
+		isExample := func(l string) bool { return strings.HasPrefix(l, "# "+key+":") || l == "#"+key+":" }
+		if i := slices.IndexFunc(lines, isExample); i >= 0 {
 			return slices.Replace(lines, i, i+1, entry)
 		}
 		return append(lines, entry, "")

@@ -87,8 +87,11 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags) error {
 		return nil
 	}
 	shown, err := api.ShownCertificate(ctx, p.URL)
-	if err != nil || shown == nil || slices.ContainsFunc(p.Fingerprints, func(pin string) bool { return strings.EqualFold(pin, shown.Fingerprint) }) {
+	if err != nil || shown == nil {
 		return err
+	}
+	if slices.ContainsFunc(p.Fingerprints, func(pin string) bool { return strings.EqualFold(pin, shown.Fingerprint) }) {
+		return nil
 	}
 	if len(p.Fingerprints) > 0 {
 		return a.followCertificate(ctx, f, p, shown)
@@ -104,7 +107,7 @@ func (a *app) keepConfig(ctx context.Context, f setupFlags) error {
 
 // followCertificate accepts a host's new certificate, such as the one that people have just ordered for their phones.
 func (a *app) followCertificate(ctx context.Context, f setupFlags, p config.Proxmox, shown *api.Certificate) error {
-	a.say("The host has another certificate than the configuration names.")
+	a.say("The host's certificate differs from the one in the configuration.")
 	shown.Trusted = false // the configuration trusts no authority
 	fingerprint, err := a.confirmHost(ctx, p.URL, f.fingerprint, shown)
 	if err != nil {
@@ -119,7 +122,9 @@ func (a *app) followCertificate(ctx context.Context, f setupFlags, p config.Prox
 		pins = append(p.Fingerprints, fingerprint)
 	}
 	d.set(yamlList(pins), "host", "proxmox", "fingerprints")
-	if url, own := findThisNode(ctx); url != "" && own.Trusted && own.Fingerprint == fingerprint && len(p.Nodes) == 0 {
+	url, own := findThisNode(ctx)
+	needsNoPin := url != "" && own.Trusted && own.Fingerprint == fingerprint
+	if needsNoPin && len(p.Nodes) == 0 {
 		d.set(yamlWord(url), "host", "proxmox", "url")
 		d.set("", "host", "proxmox", "fingerprints")
 	}
@@ -135,7 +140,8 @@ func (a *app) chooseHost(ctx context.Context, f setupFlags) (url string, shown *
 			return url, shown, nil
 		}
 	}
-	url, err = a.answer(ctx, "url", f.url, "Address of one node, such as pve1.example", "https://127.0.0.1:8006", func(typed string) (string, error) {
+	const question, usual = "Address of one node, such as pve1.example", "https://127.0.0.1:8006"
+	url, err = a.answer(ctx, "url", f.url, question, usual, func(typed string) (string, error) {
 		url, err := nodeURL(typed)
 		if err == nil {
 			shown, err = api.ShownCertificate(ctx, url)

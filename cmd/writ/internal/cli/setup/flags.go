@@ -43,7 +43,7 @@ func (a *app) checkAnswers(ctx context.Context, f setupFlags) error {
 		return err
 	}
 	return cmp.Or(
-		checkFlag("person", f.person, func(name string) (string, error) { return name, signedop.CheckName(name) }),
+		checkFlag("person", f.person, checkName),
 		checkVMIDs(f.vmids),
 		checkFlag("within", f.within, parseWithin),
 		checkFlag("recycle-bin", f.recycleBin, parseStay),
@@ -66,7 +66,8 @@ func (a *app) checkFlags(ctx context.Context, f *setupFlags) error {
 	if f.adminToken == "" && f.adminPassword == "" && !a.CanAsk() {
 		return errNoPassword(f.admin)
 	}
-	if f.mailUser != "" && f.mailUser != none && f.noticesSecret == "" && !f.asks(a.Console) {
+	needsMailPassword := f.mailUser != "" && f.mailUser != none
+	if needsMailPassword && f.noticesSecret == "" && !f.asks(a.Console) {
 		return console.Usagef("--notices-secret-file must hold the password of %s", f.mailUser)
 	}
 	readNoticesSecret := files.ReadSecret
@@ -93,7 +94,8 @@ func (a *app) checkPageFlags(ctx context.Context, f *setupFlags) error {
 			return err
 		}
 	}
-	if f.pagePort != 0 && f.route == nil && (f.certificate != "" || !f.asks(a.Console)) {
+	asksForRoute := f.certificate == "" && f.asks(a.Console)
+	if f.pagePort != 0 && f.route == nil && !asksForRoute {
 		return errPagePortAlone
 	}
 	r := cmp.Or(f.route, &pageRoute{listen: loopback})

@@ -48,17 +48,19 @@ func (a *app) removeFirstGuest(ctx context.Context, host *setupSession, yes bool
 		return false, err
 	}
 	if !yes {
-		if ok, err := a.Confirm(ctx, fmt.Sprintf("Setup made the virtual machine %d, %s. Destroy it?", vmid, firstGuest)); err != nil || !ok {
+		question := fmt.Sprintf("Setup made the virtual machine %d, %s. Destroy it?", vmid, firstGuest)
+		if ok, err := a.Confirm(ctx, question); err != nil || !ok {
 			return true, err
 		}
 	}
-	// Looked at last, because people may have used it, or its number, since. A guest that takes the number between this and
+	// Check last, because people may have used it, or its number, since. A guest that takes the number between this and
 	// the next request is still locked by its creation, or so new that nothing on it can be lost.
 	d, there, err := host.reader.DescribeGuest(ctx, vmid)
-	switch {
-	case err != nil:
+	if err != nil {
 		return true, err
-	case !there || d.Seen.Name != firstGuest || d.Memory != firstMemory<<20 || d.Disks > 0 || d.Seen.Status != "stopped":
+	}
+	unchanged := d.Seen.Name == firstGuest && d.Memory == firstMemory<<20 && d.Disks <= 0
+	if !there || !unchanged || d.Seen.Status != "stopped" {
 		a.say("The virtual machine %d, %s, stays: it was changed, or is running.", vmid, firstGuest)
 		return true, nil
 	}

@@ -89,7 +89,7 @@ func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err 
 	if g.conf.Serve.ProxmoxListen != "" {
 		r.Gateway = g.conf.Host.Proxmox.WebURL
 	}
-	if changed && !g.systemd || !changed && !isRunning(ctx, g.conf) {
+	if g.needsManualStart(ctx, changed) {
 		r.Next = startCommands(g.f)
 	}
 	if r.Gateway == "" && r.Guest != 0 {
@@ -104,6 +104,14 @@ func (g *guide) run(ctx context.Context, host *setupSession, leave func()) (err 
 		return err
 	}
 	return console.ExitWith(console.ExitFailed)
+}
+
+// needsManualStart reports whether the user has to start or restart the service.
+func (g *guide) needsManualStart(ctx context.Context, changed bool) bool {
+	if changed {
+		return !g.systemd
+	}
+	return !isRunning(ctx, g.conf)
 }
 
 // ask collects the answers.
@@ -154,11 +162,13 @@ func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) 
 	if err != nil {
 		return false, err
 	}
-	if !g.config.changed() && !g.policy.changed() && len(steps)+len(g.secrets) == 0 && g.route == nil {
+	changesFiles := g.config.changed() || g.policy.changed() || len(g.secrets) > 0
+	if !changesFiles && len(steps) == 0 && g.route == nil {
 		g.testNotices(ctx)
 		return false, nil
 	}
-	makesGuest := !g.f.noGuest && (g.fresh || g.route != nil && g.conf.Serve.ProxmoxListen == "")
+	addsGateway := g.route != nil && g.conf.Serve.ProxmoxListen == ""
+	makesGuest := !g.f.noGuest && (g.fresh || addsGateway)
 	g.showFiles()
 	r.Affected = g.sayAffected(ctx, g.conf, g.policy)
 	if len(steps) > 0 || makesGuest {
@@ -174,7 +184,7 @@ func (g *guide) change(ctx context.Context, host *setupSession, r *setupResult) 
 		if ok, err := g.Confirm(ctx, "\nChange it?"); err != nil {
 			return false, err
 		} else if !ok {
-			g.say("Nothing of this was changed.")
+			g.say("None of these changes were made.")
 			return false, console.ExitWith(console.ExitFailed)
 		}
 	}
@@ -272,13 +282,14 @@ func (g *guide) bringUp(ctx context.Context) error {
 	if err := g.enrol(ctx); err != nil {
 		return err
 	}
-	if g.service == nil && g.route != nil || len(g.warnings) > 0 { // doctor would miss the page, or repeat a warning
+	pageNotStarted := g.service == nil && g.route != nil
+	if pageNotStarted || len(g.warnings) > 0 { // doctor would miss the page, or repeat a warning
 		return nil
 	}
 	return g.diagnose(ctx)
 }
 
-// enrol gives the person a passkey for a new page.
+// enrol lets the person make a passkey for a new page.
 func (g *guide) enrol(ctx context.Context) error {
 	page := g.conf.Serve.LinkedPage()
 	suitsPhones := g.route != nil && !g.route.own && hostOf(page) != "localhost"
@@ -287,7 +298,8 @@ func (g *guide) enrol(ctx context.Context) error {
 		return nil
 	}
 	err := errLater
-	if g.service != nil && g.CanAsk() && (g.asks || g.needsPasskey) {
+	waitsForPasskey := g.asks || g.needsPasskey
+	if g.service != nil && g.CanAsk() && waitsForPasskey {
 		err = enrolment{g.app, g.conf, g.service, g.policy, g.person}.await(ctx)
 	}
 	switch {

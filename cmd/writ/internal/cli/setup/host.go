@@ -64,7 +64,8 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 		if err != nil {
 			return nil, nil, err
 		}
-		id, secret, signOut = token.ID, token.Secret, token.Remove
+		id, secret = token.ID, token.Secret
+		signOut = token.Remove
 	}
 	as := proxmox.Config{BaseURL: p.URL, TokenID: id, Secret: secret, CAPEM: ca, Fingerprints: p.Fingerprints, TLSAt: trust.TLSAt}
 	reader, err := proxmox.New(as, nil)
@@ -72,7 +73,11 @@ func (a *app) signIn(ctx context.Context, c *config.Config, f setupFlags) (s *se
 		signOut()
 		return nil, nil, err
 	}
-	return &setupSession{access.AdministratorWithToken(p.URL, conf, id, secret), reader, as}, func() { reader.Close(); signOut() }, nil
+	leave = func() {
+		reader.Close()
+		signOut()
+	}
+	return &setupSession{access.AdministratorWithToken(p.URL, conf, id, secret), reader, as}, leave, nil
 }
 
 // withPassword signs the administrator in, and asks again after a wrong password.
@@ -112,7 +117,7 @@ func (a *app) adminPassword(ctx context.Context, f setupFlags) (api.Secret, erro
 		return "", errNoPassword(f.admin)
 	}
 	for try := 1; ; try++ {
-		text, err := a.AskSecret(ctx, "Password of "+f.admin+" on the host (used now, kept nowhere): ")
+		text, err := a.AskSecret(ctx, "Password of "+f.admin+" on the host (not stored): ")
 		if err != nil || len(text) > 0 {
 			return api.Secret(text), err
 		}
@@ -152,7 +157,8 @@ func (a *app) hostSteps(ctx context.Context, c *config.Config, host *setupSessio
 	if err != nil {
 		return nil, err
 	}
-	classes, had := doctor.ReachOf(policy), service.Access.HasWipeRightsIn(have)
+	classes := doctor.ReachOf(policy)
+	had := service.Access.HasWipeRightsIn(have)
 	wipes, err := a.yesOrNo(ctx, false, "wipe-rights", wipeRights, "", had)
 	if err != nil {
 		return nil, err
@@ -196,7 +202,7 @@ func (a *app) changeHost(ctx context.Context, p config.Proxmox, host *setupSessi
 			return err
 		}
 		if !ok {
-			a.say("Nothing was changed on the host. The same by hand: run these commands as root on a node.")
+			a.say("Nothing was changed on the host. To make the changes by hand, run these commands as root on a node.")
 			return console.ExitWith(console.ExitFailed)
 		}
 	}

@@ -96,7 +96,7 @@ services can share it: one leads, the others stand by.`,
 		},
 	}
 	cmd.Flags().StringVar(&f.db.Connection, "eventstoredb", "", "make the ledger in this KurrentDB (EventStoreDB): kurrentdb://node:2113?tlsCAFile=ca.crt")
-	cmd.Flags().StringVar(&f.db.Username, "eventstoredb-username", "", "whom to sign in to it as")
+	cmd.Flags().StringVar(&f.db.Username, "eventstoredb-username", "", "user name for that database")
 	cmd.Flags().StringVar(&f.db.PasswordFile, "eventstoredb-password-file", "", "file with the user's password alone")
 	cmd.Flags().StringVar(&f.state, "state", "", "folder for the ledger and what belongs to it; default: DIR, or /var/lib/writ for a package's files")
 	cmd.Flags().StringVar(&f.agent, "agent", "lab", "this agent's name, the first half of the audience")
@@ -136,7 +136,8 @@ func (a *app) initialize(ctx context.Context, dir string, f initFlags) (m initRe
 	m.Store = filepath.Join(state, config.LedgerFolder)
 	// Check all first, so that a folder in use stays unchanged.
 	taken := []string{m.Store, config.DefaultHighWater(m.Store)}
-	if m.ledgerWasThere = f.keepsLedger && files.Stat(m.Store) != nil; m.ledgerWasThere {
+	m.ledgerWasThere = f.keepsLedger && files.Stat(m.Store) != nil
+	if m.ledgerWasThere {
 		taken = nil
 	}
 	if isShipped(m) {

@@ -59,9 +59,9 @@ Without a terminal it takes two steps: the first prints the link, and the second
 	}
 	fl := cmd.Flags()
 	config.RegisterFlag(fl, &f.config)
-	fl.StringVar(&f.role, "role", "", "the everyday role, if it has another name than "+everydayRole)
+	fl.StringVar(&f.role, "role", "", "the everyday role, if it isn't named "+everydayRole)
 	fl.StringVar(&f.number, "number", "", "the number that the person's page shows for their new passkey")
-	fl.StringVar(&f.secondPerson, "second-person", "", "whether another person than the requester must approve from now on: yes or no")
+	fl.StringVar(&f.secondPerson, "second-person", "", "whether a person other than the requester must approve from now on: yes or no")
 	fl.StringVar(&f.approveShell, "approve-shell", "", "whether a shell on a node needs approval from now on: yes or no")
 	fl.StringVar(&f.destroyNow, "destroy-now", "", "whether the person joins the role "+ownerRole+", which empties the recycle bin: yes or no")
 	fl.StringVar(&f.retireOld, "retire-old", "", "whether the new passkey replaces the person's other passkeys: yes or no")
@@ -118,7 +118,8 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 			err = errLater
 		}
 	}
-	if r.Confirmed = err == nil; err != nil && !errors.Is(err, errLater) {
+	r.Confirmed = err == nil
+	if err != nil && !errors.Is(err, errLater) {
 		return err
 	}
 	return a.Show(r, func(w io.Writer) { r.text(w, f, second, owner) })
@@ -153,7 +154,8 @@ func (a *app) openEnrolment(ctx context.Context, configPath, person string) (e e
 // the record couldn't tell the two apart, and revoking either would lock out both.
 func (e enrolment) checkCaller() error {
 	inConfig := slices.ContainsFunc(e.conf.Tokens, func(t config.Token) bool { return t.Name == e.person })
-	if inConfig || slices.ContainsFunc(e.conf.Clients.Certificates, func(c config.Client) bool { return c.Name == e.person }) {
+	hasName := func(c config.Client) bool { return c.Name == e.person }
+	if inConfig || slices.ContainsFunc(e.conf.Clients.Certificates, hasName) {
 		return console.Usagef("%s is the name of a caller in the configuration: choose another name, or rename that caller", e.person)
 	}
 	file, err := config.ReadTokens(e.conf.TokensFile)
@@ -198,7 +200,8 @@ func (e enrolment) addHolder(named string) (string, error) {
 	if len(held) > 0 {
 		e.say("%s is already in the policy, so a new passkey can approve as %s.\nFor another person, choose another name.", e.person, strings.Join(held, ", "))
 	}
-	if named == "" && len(held) > 0 || slices.Contains(held, named) {
+	keepsRoles := named == "" && len(held) > 0
+	if keepsRoles || slices.Contains(held, named) {
 		return "", nil
 	}
 	name := cmp.Or(named, everydayRole)
@@ -209,7 +212,7 @@ func (e enrolment) addHolder(named string) (string, error) {
 	case !found:
 		return "", console.Usagef("--role: the policy has no role %s: name the everyday one of %s", name, strings.Join(slices.Sorted(maps.Keys(doc.Roles)), ", "))
 	case destroysAtOnce(role) && (doc.HasUndo() || name == ownerRole):
-		return "", console.Usagef("--role: %s can empty the recycle bin, and writ invite adds nobody to such a role: name another one, or edit %s",
+		return "", console.Usagef("--role: %s can empty the recycle bin, and writ invite doesn't add people to such a role: name another one, or edit %s",
 			name, e.policy.path)
 	}
 	e.policy.add(yamlWord(e.person), "roles", name, "holders")

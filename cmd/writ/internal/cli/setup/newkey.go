@@ -22,7 +22,7 @@ type newKey struct {
 	passphrase []byte
 }
 
-// planKey gives the first person a new key, or the one that an earlier setup has made for them.
+// planKey prepares a new key for the first person, or reuses the one from an earlier setup.
 func (g *guide) planKey(ctx context.Context) error {
 	path := filepath.Join(personalFolder(), ".ssh", "writ_"+g.person)
 	g.key = path + ".pub"

@@ -76,7 +76,7 @@ func (s *setupSession) reach(ctx context.Context, reached *config.Proxmox, nodes
 		conf.Nodes[n.Name] = addressOf(conf.BaseURL, n)
 		address := hosttrust.AddressOf(conf.Nodes[n.Name])
 		listed.Nodes = append(listed.Nodes, hosttrust.Node{Address: address, PublicName: hosttrust.NameIn(address), Fingerprint: n.SSLFingerprint})
-		if len(reached.Fingerprints) > 0 && n.SSLFingerprint != "" { // told by a node that is known
+		if len(reached.Fingerprints) > 0 && n.SSLFingerprint != "" { // reported by a trusted node
 			fingerprints[n.Name] = n.SSLFingerprint
 		}
 	}
@@ -100,7 +100,7 @@ func (s *setupSession) reach(ctx context.Context, reached *config.Proxmox, nodes
 		case e.Err != nil:
 			failed[e.For] = fmt.Sprintf("%s: %v", e.URL, e.Err)
 		case e.Node != e.For:
-			failed[e.For] = fmt.Sprintf("at %s it is node %s that answers", e.URL, e.Node)
+			failed[e.For] = fmt.Sprintf("%s is answered by node %s", e.URL, e.Node)
 		default:
 			reached.Nodes[e.For] = e.URL
 			if f := fingerprints[e.For]; f != "" && !slices.Contains(reached.Fingerprints, f) {
@@ -111,7 +111,7 @@ func (s *setupSession) reach(ctx context.Context, reached *config.Proxmox, nodes
 	return failed, nil
 }
 
-// addressByName returns the address of a node if nodes are called in the way of the one at a URL.
+// addressByName guesses a node's address from its name, and the domain and port of base.
 func addressByName(base string, n *api.NodeStatus) string {
 	u, err := url.Parse(base)
 	if err != nil || n.Local == 1 || net.ParseIP(u.Hostname()) != nil {
@@ -140,7 +140,8 @@ func (a *app) writeNodes(path string, before, after config.Proxmox) error {
 		return err
 	}
 	text := string(data)
-	for _, section := range []func(config.Proxmox) string{func(p config.Proxmox) string { return nodesSection(p.Nodes) }, certificateSection} {
+	nodes := func(p config.Proxmox) string { return nodesSection(p.Nodes) }
+	for _, section := range []func(config.Proxmox) string{nodes, certificateSection} {
 		if section(before) != section(after) && !strings.Contains(text, section(before)) {
 			a.say("The nodes have addresses of their own. Write below host.proxmox in %s:\n\n    %s\n    %s\n", path, nodesSection(after.Nodes),
 				certificateSection(after))

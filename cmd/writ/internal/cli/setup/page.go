@@ -102,7 +102,8 @@ func (g *guide) askGatewayOnly() error {
 	}
 	port, err := choosePort("gateway-port", g.f.gatewayPort, host, g.conf.Serve.ProxmoxListen, gatewayPort, 0)
 	g.config.set(yamlWord(net.JoinHostPort(host, strconv.Itoa(port))), "serve", "proxmox_listen")
-	if old, _ := url.Parse(g.conf.Host.Proxmox.WebURL); old != nil && old.Port() != "" && strings.HasSuffix(g.conf.Serve.ProxmoxListen, ":"+old.Port()) {
+	old, _ := url.Parse(g.conf.Host.Proxmox.WebURL)
+	if old != nil && old.Port() != "" && strings.HasSuffix(g.conf.Serve.ProxmoxListen, ":"+old.Port()) {
 		g.config.set(yamlWord(origin(old.Scheme, old.Hostname(), port)), "host", "proxmox", "web_url")
 	}
 	return err
@@ -139,7 +140,8 @@ func (g *guide) chooseRoute(ctx context.Context, typed string) (*pageRoute, erro
 		return g.ownRoute(ctx)
 	case word == "node":
 		r, err := g.certificateRoute(ctx, nodeSource())
-		if errors.Is(err, os.ErrNotExist) || err == nil && !trusted(r.pair, g.Now()) {
+		untrusted := err == nil && !trusted(r.pair, g.Now())
+		if errors.Is(err, os.ErrNotExist) || untrusted {
 			return nil, errors.New("this machine is not a node with a trusted pveproxy-ssl.pem. On a node, order one under System, Certificates, ACME, or answer own")
 		}
 		return r, err
@@ -201,7 +203,10 @@ func (g *guide) filesRoute(ctx context.Context, typed string) (*pageRoute, error
 // findKey returns the file with a certificate's key, if it has one of the usual names, or "".
 func findKey(cert string) string {
 	stem, folder := strings.TrimSuffix(cert, filepath.Ext(cert)), filepath.Dir(cert)
-	for _, key := range []string{cert, stem + ".key", stem + "-key.pem", filepath.Join(folder, "privkey.pem"), filepath.Join(folder, "key.pem")} {
+	candidates := []string{
+		cert, stem + ".key", stem + "-key.pem", filepath.Join(folder, "privkey.pem"), filepath.Join(folder, "key.pem"),
+	}
+	for _, key := range candidates {
 		if _, err := files.ReadKeyPair(cert, key); err == nil {
 			return key
 		}
@@ -225,8 +230,10 @@ func (g *guide) certificateRoute(ctx context.Context, source certificateSource) 
 	if current := hostOf(g.conf.Serve.URL); name == "" && current != "" && pair.Leaf.VerifyHostname(current) == nil {
 		name = current
 	}
-	if name = cmp.Or(name, nameIn(pair.Leaf)); name == "" || g.f.name != "" {
-		name, err = g.answer(ctx, "name", name, "Name of this machine", strings.Replace(pair.Leaf.DNSNames[0], "*", "writ", 1), func(typed string) (string, error) {
+	name = cmp.Or(name, nameIn(pair.Leaf))
+	if name == "" || g.f.name != "" {
+		usual := strings.Replace(pair.Leaf.DNSNames[0], "*", "writ", 1)
+		name, err = g.answer(ctx, "name", name, "Name of this machine", usual, func(typed string) (string, error) {
 			return strings.TrimSuffix(strings.ToLower(typed), "."), pair.Leaf.VerifyHostname(typed)
 		})
 		if err != nil {
@@ -240,11 +247,19 @@ func (g *guide) certificateRoute(ctx context.Context, source certificateSource) 
 // proxyAddress returns an address in the form that browsers send.
 func proxyAddress(typed string) (string, error) {
 	u, err := url.Parse(strings.ToLower(typed))
-	if err != nil || u.Scheme != "https" || u.Hostname() == "" || net.ParseIP(u.Hostname()) != nil ||
-		strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" || u.User != nil {
+	if err != nil || !isNamedHTTPSOrigin(u) {
 		return "", fmt.Errorf("%q is not https:// and a name without a path, such as https://writ.example.org", typed)
 	}
 	return "https://" + strings.TrimSuffix(u.Host, ":443"), nil
+}
+
+// isNamedHTTPSOrigin reports whether a URL only has https, a DNS name, and perhaps a port.
+func isNamedHTTPSOrigin(u *url.URL) bool {
+	hasName := u.Hostname() != "" && net.ParseIP(u.Hostname()) == nil
+	hasPath := strings.Trim(u.Path, "/") != ""
+	hasExtras := u.RawQuery != "" || u.Fragment != "" || u.User != nil
+	onlyOrigin := !hasPath && !hasExtras
+	return u.Scheme == "https" && hasName && onlyOrigin
 }
 
 // gatewayAddress parses the proxy's address for the gateway.
@@ -363,8 +378,9 @@ func hasPasskey(p gate.Person, page string) bool {
 func choosePort(flag string, given int, host, inUse string, usual, taken int) (int, error) {
 	_, text, _ := net.SplitHostPort(inUse)
 	current, _ := strconv.Atoi(text)
+	canKeep := current != 0 && current != taken
 	switch {
-	case current != 0 && current != taken && (given == 0 || given == current):
+	case canKeep && (given == 0 || given == current):
 		return current, nil // the service itself may be listening there
 	case given != 0 && (given < 1024 || given > 65535):
 		return 0, console.Usagef("--%s: %d is not from 1024 to 65535, the ports that the service may open", flag, given)

@@ -44,7 +44,8 @@ var vmidsForm = regexp.MustCompile(`^[1-9][0-9]{2,8}(-[1-9][0-9]{2,8})?$`)
 
 func checkVMIDs(vmids string) error {
 	first, last, isRange := strings.Cut(vmids, "-")
-	if !vmidsForm.MatchString(vmids) || isRange && cmp.Or(cmp.Compare(len(first), len(last)), strings.Compare(first, last)) >= 0 {
+	ascends := cmp.Or(cmp.Compare(len(first), len(last)), strings.Compare(first, last)) < 0
+	if !vmidsForm.MatchString(vmids) || (isRange && !ascends) {
 		return console.Usagef("--vmids: %q is neither a number nor a range, such as 100-199", vmids)
 	}
 	return nil

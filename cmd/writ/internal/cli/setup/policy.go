@@ -100,7 +100,7 @@ func (a *app) publicKey(ctx context.Context, given, instead string) (string, err
 			return typed, nil
 		}
 		if typed == "" {
-			return "", errors.New("a key is needed to sign with; make one with writ keygen, best on another machine than the service's")
+			return "", errors.New("a key is needed to sign with; make one with writ keygen, ideally not on the service's machine")
 		}
 		if given == "" {
 			typed = typedPath(typed, home)

@@ -20,6 +20,7 @@ func explainReadOnly(err error, policy string) error {
 	}
 	return fmt.Errorf(`%w
 So writ can't change %s. Edit that file where you keep it, which is site/policy.yaml with Docker Compose.
-To add a person, create their link with writ token create NAME --web. They make a passkey on the page, which then shows the line for the policy.
+To add a person, create their link with writ token create NAME --web.
+They make a passkey on the page, which then shows the line for the policy.
 Afterwards, send the service SIGHUP: docker compose kill -s HUP SERVICE`, err, policy)
 }

@@ -318,7 +318,9 @@ func (r *restoration) finish(ctx context.Context) error {
 	if err := os.Rename(r.unpacked(archive.LedgerFolder), r.conf.Store.Embedded.Path); err != nil { // fails if a ledger has appeared
 		return err
 	}
-	r.result.Restored, r.result.Ledger, r.result.MadeAt = true, r.backup.Ledger, r.backup.MadeAt
+	r.result.Restored = true
+	r.result.Ledger = r.backup.Ledger
+	r.result.MadeAt = r.backup.MadeAt
 	err := syncFolder(r.state)
 	switch {
 	case err != nil:
@@ -338,8 +340,11 @@ func (r *restoration) enableUnits(ctx context.Context) error {
 	if err := systemctl(ctx, "enable", serviceUnit); err != nil {
 		return err
 	}
-	if err := enableTrustTimer(ctx, r.f.config); err != nil || files.Missing(filepath.Join(filepath.Dir(r.f.config), sourceName)) {
+	if err := enableTrustTimer(ctx, r.f.config); err != nil {
 		return err
+	}
+	if files.Missing(filepath.Join(filepath.Dir(r.f.config), sourceName)) {
+		return nil // there is no certificate to renew
 	}
 	return systemctl(ctx, "enable", "--now", renewalUnit)
 }

@@ -168,7 +168,7 @@ func (r *restoration) chooseSelf(ctx context.Context, guests []hostGuest) ([]str
 
 // askSelf returns the guest of --within, or asks for it.
 func (r *restoration) askSelf(ctx context.Context, guests []hostGuest) ([]string, error) {
-	const question = "If writ now runs in a guest of that cluster, which one, such as qemu/100"
+	const question = "If writ now runs in a guest on this cluster, which one (such as qemu/100)"
 	named, err := r.answer(ctx, "within", r.f.within, question, none, func(typed string) (string, error) {
 		id, err := parseWithin(typed)
 		exists := slices.ContainsFunc(guests, func(g hostGuest) bool { return guestRef(g.Guest) == id })

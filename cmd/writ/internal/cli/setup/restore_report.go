@@ -138,7 +138,7 @@ func (r restoreResult) text(out io.Writer) {
 	printList(w, "These guests were waiting. They stay until you keep them or request them again:", r.Stranded)
 	printList(w, "These guests were kept after the backup, and stay:", r.KeptSince)
 	printList(w, "These guests have the marks of the recycle bin, but aren't in the restored ledger.\n"+
-		"writ never destroys them by itself. Remove their protection and writ's line in\n"+
+		"writ never destroys them automatically. Remove their protection and writ's line in\n"+
 		"their notes. Then use them, or remove them again:", r.UnknownMarks)
 	printList(w, "These guests could not be checked for the marks of the recycle bin:", r.Unread)
 	printList(w, "These keys are valid. If you revoked one after the backup, do that again:", r.Keys)

@@ -136,7 +136,8 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 		}
 	}
 	roles := p.document().Roles
-	if _, taken := roles[ownerRole]; stay == 0 || taken || slices.ContainsFunc(slices.Collect(maps.Values(roles)), destroysAtOnce) {
+	_, taken := roles[ownerRole]
+	if stay == 0 || taken || slices.ContainsFunc(slices.Collect(maps.Values(roles)), destroysAtOnce) {
 		return
 	}
 	// The same people, with the same demands, could destroy these guests at once before.
@@ -231,7 +232,8 @@ func (p policyDraft) gaps() []gap {
 		}
 		i := slices.IndexFunc(gaps, func(o gap) bool { return o.role == g.role && onText(o.rule.On) == onText(g.rule.On) })
 		if i < 0 {
-			gaps, i = append(gaps, g), len(gaps)
+			i = len(gaps)
+			gaps = append(gaps, g)
 		}
 		gaps[i].rule.Classes = append(gaps[i].rule.Classes, c)
 	}

@@ -15,7 +15,7 @@ import (
 
 // askWithin asks for the guest in which the service runs. It returns "" if there is none.
 func (a *app) askWithin(ctx context.Context, host *setupSession, given string) (string, error) {
-	const question = "If writ runs in a guest of that cluster, which one, such as qemu/100"
+	const question = "If writ runs in a guest on this cluster, which one (such as qemu/100)"
 	return a.answer(ctx, "within", given, question, none, func(typed string) (string, error) {
 		id, err := parseWithin(typed)
 		if err != nil || id == "" {
@@ -48,7 +48,8 @@ func parseWithin(typed string) (string, error) {
 
 // findSelf protects the guest in which the service runs. It only asks if it can't read every guest.
 func (g *guide) findSelf(ctx context.Context, host *setupSession) error {
-	if !g.fresh || !g.f.findsSelf(g.Console) || len(g.conf.Self.Guests) > 0 || thisnode.IsNode() {
+	needsSearch := g.fresh && g.f.findsSelf(g.Console) && len(g.conf.Self.Guests) == 0
+	if !needsSearch || thisnode.IsNode() {
 		return nil
 	}
 	g.say("Looking for this machine among the guests.")

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,7 +75,9 @@ func (f setupFlags) findsSelf(c *console.Console) bool {
 
 // guided reports whether setup goes beyond the host's rights and a first key.
 func (f setupFlags) guided(c *console.Console) bool {
-	return f.asks(c) || f.recycleBin+f.approveStop+f.completePolicy+f.certificate+f.notices != "" || f.pagePort != 0 || f.gatewayPort != 0
+	hasAnswer := cmp.Or(f.recycleBin, f.approveStop, f.completePolicy, f.certificate, f.notices) != ""
+	hasPort := f.pagePort != 0 || f.gatewayPort != 0
+	return f.asks(c) || hasAnswer || hasPort
 }
 
 func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
@@ -172,7 +175,7 @@ func newSetupCmd(a *app) *cobra.Command {
 	fl.BoolVar(&f.yes, "yes", false, "make the changes without asking")
 	fl.BoolVar(&f.undo, "undo", false, "remove what setup made on the host")
 	fl.BoolVar(&f.noGuest, "no-guest", false, "make no virtual machine to try the first order on")
-	fl.StringVar(&f.start, "start", "", "commands that start the service, one a line, where they are others than usual; they are shown at the end")
+	fl.StringVar(&f.start, "start", "", "commands that start the service, one a line, if they differ from the usual ones; they are shown at the end")
 	f.registerAnswers(fl)
 	return cmd
 }
@@ -183,7 +186,7 @@ func (a *app) setup(ctx context.Context, f setupFlags) error {
 		if files.Stat(f.config) == nil {
 			a.say("Interrupted. Nothing was written.")
 		} else {
-			a.say("Interrupted. What is there stays, and writ setup goes on from there.")
+			a.say("Interrupted. The changes so far are kept: run writ setup again to continue.")
 		}
 		return console.ExitWith(console.ExitFailed)
 	}

@@ -239,9 +239,11 @@ func (r *certificateReview) describe(ctx context.Context, s *sighting) (node, au
 
 // result checks the nodes against the files as they are now, which is what the service does.
 func (r *certificateReview) result() (result trustResult, all bool) {
-	written, all := hosttrust.ForAdministrator(r.conf), true
+	written := hosttrust.ForAdministrator(r.conf)
+	all = true
 	for _, s := range r.nodes {
-		n, err := nodeResult{Node: s.Node.Node, Address: s.Address}, s.err
+		n := nodeResult{Node: s.Node.Node, Address: s.Address}
+		err := s.err
 		if s.shown != nil {
 			n.Fingerprint = s.shown.Fingerprint
 		}
@@ -400,7 +402,9 @@ func (a *app) recordTrust(ctx context.Context, configPath string, host *setupSes
 		return err
 	}
 	p := &c.Host.Proxmox
-	p.TokenID, p.Secret, p.TokenSecretFile = host.conf.TokenID, config.Secret(host.conf.Secret), ""
+	p.TokenID = host.conf.TokenID
+	p.Secret = config.Secret(host.conf.Secret)
+	p.TokenSecretFile = ""
 	r := a.reviewCertificates(ctx, c)
 	for _, s := range r.pending() {
 		// addNodes has also accepted a public certificate for the node's address, such as that of a proxy.

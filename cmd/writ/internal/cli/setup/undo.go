@@ -81,7 +81,11 @@ func (a *app) undo(ctx context.Context, f setupFlags) (err error) {
 		return err
 	}
 	p := c.Host.Proxmox
-	for path, made := range map[string]bool{p.TokenSecretFile: p.TokenID == names.reader, p.PasswordFile: p.User == names.launcher} {
+	madeBySetup := map[string]bool{
+		p.TokenSecretFile: p.TokenID == names.reader,
+		p.PasswordFile:    p.User == names.launcher,
+	}
+	for path, made := range madeBySetup {
 		if made && !files.Missing(path) {
 			err = errors.Join(err, os.Remove(path)) // the host no longer accepts what it holds
 		}
@@ -96,7 +100,9 @@ func undoSteps(names hostNames, have *access.Access) []access.Step {
 	var steps []access.Step
 	reader, token, _ := strings.Cut(names.reader, "!")
 	ours := func(who string) bool {
-		return who == names.reader || who == reader || who == names.launcher || strings.HasPrefix(who, names.launcher+"!")
+		isReader := who == names.reader || who == reader
+		isLauncher := who == names.launcher || strings.HasPrefix(who, names.launcher+"!")
+		return isReader || isLauncher
 	}
 	if _, there := have.Users[names.launcher]; there {
 		steps = append(steps, access.RemoveUser(names.launcher))
@@ -104,10 +110,13 @@ func undoSteps(names hostNames, have *access.Access) []access.Step {
 	// Other ledgers have tokens of the same reader.
 	user, there := have.Users[reader]
 	_, hasToken := user.Tokens[token]
-	others := len(user.Tokens) > 1 || len(user.Tokens) == 1 && !hasToken || len(user.Groups) > 0 ||
-		slices.ContainsFunc(have.ACL, func(e access.Entry) bool { return e.Who == reader && !strings.HasPrefix(e.Role, names.roles) })
+	hasOtherTokens := len(user.Tokens) > 1 || (len(user.Tokens) == 1 && !hasToken)
+	hasOtherRoles := slices.ContainsFunc(have.ACL, func(e access.Entry) bool {
+		return e.Who == reader && !strings.HasPrefix(e.Role, names.roles)
+	})
+	shared := hasOtherTokens || hasOtherRoles || len(user.Groups) > 0
 	switch {
-	case there && !others:
+	case there && !shared:
 		steps = append(steps, access.RemoveUser(reader))
 	case there:
 		if hasToken {

@@ -74,7 +74,8 @@ func (a *app) explainMalformed(f signFlags, err error) error {
 		"role":                "--role",
 	}
 	hint, ok := hints[bad.Field]
-	if !ok || f.host.Given() && strings.HasPrefix(bad.Field, "expect.") {
+	readFromHost := f.host.Given() && strings.HasPrefix(bad.Field, "expect.")
+	if !ok || readFromHost {
 		return fmt.Errorf("this can't be ordered: %s: %s", bad.Field, bad.Why)
 	}
 	return fmt.Errorf("this can't be ordered: %s: %s (give %s)", bad.Field, bad.Why, hint)

@@ -52,7 +52,7 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 	var cannot *request.RefusedError
 	switch {
 	case errors.Is(err, host.ErrNoExecutor):
-		return nil, fmt.Errorf("%w. To sign it all the same leave --config and --url out, and say what to expect by flags", err)
+		return nil, fmt.Errorf("%w. To sign it anyway, omit --config and --url, and describe the target with the --expect flags", err)
 	case errors.As(err, &cannot) && strings.HasPrefix(cannot.Field, "params."):
 		return nil, fmt.Errorf("--%s %s", strings.TrimPrefix(cannot.Field, "params."), cannot.Why)
 	case err != nil:

@@ -140,7 +140,8 @@ func (v *inspection) verify(now time.Time, f inspectFlags) error {
 	site := gate.Site{Agent: agent, Ledger: ledger}
 	v.Decision = &decisionView{At: now, Policy: f.policy, Audience: f.audience}
 	said := func(accepted bool, r gate.Reason, detail string) {
-		if v.Verified = accepted; !accepted {
+		v.Verified = accepted
+		if !accepted {
 			v.Decision.Reason, v.Decision.Detail = r, detail
 		}
 	}

@@ -123,7 +123,7 @@ func (a *app) makeKey(ctx context.Context, f keygenFlags) (made keygenResult, er
 func (r keygenResult) text(w io.Writer) {
 	protection := "encrypted with your passphrase"
 	if !r.Encrypted {
-		protection = "NOT encrypted: who can read the file can sign"
+		protection = "NOT encrypted: anyone who can read the file can sign"
 	}
 	fmt.Fprintf(w, "Private key  %s (%s)\nPublic key   %s\nFingerprint  %s\n\n%s\n\n",
 		r.Private, protection, r.PublicFile, r.Fingerprint, r.Public)

@@ -118,8 +118,8 @@ func (f *signFlags) register(cmd *cobra.Command) {
 	fl.StringVar(&f.Reason, "reason", "", "why, in one line, for the record (required)")
 	fl.StringVar(&f.nonce, "nonce", "", "the op's identity, 32 to 128 hex digits (default: 128 random bits)")
 	fl.BoolVar(&f.strict, "strict", false, "expect every detail of a guest that was read, so that any change to it voids the order")
-	fl.BoolVar(&f.plan, "plan", false, "show what would be taken away, as writ plan does, and expect that nothing more, less or else is")
-	fl.StringVar(&f.standing, "standing", "", "sign a standing order with the terms in this file: what a program may order by itself")
+	fl.BoolVar(&f.plan, "plan", false, "show what would be taken away, as writ plan does, and expect exactly that")
+	fl.StringVar(&f.standing, "standing", "", "sign a standing order with the terms in this file: what a program may run without approval")
 	fl.Uint64Var(&f.unfreeze, "unfreeze", 0, "sign the end of the freeze of this number, as writ standing ls shows it")
 	f.SignFlags.Register(cmd, "writ", "CLASS-TARGET-NONCE.writ")
 	f.host.Register(cmd)
@@ -137,7 +137,7 @@ func (f *signFlags) takeDefault(cmd *cobra.Command) {
 
 // checkAudience requires --audience without a configuration.
 func (f *signFlags) checkAudience(cmd *cobra.Command) error {
-	if f.audience == "" && (f.host.Config == "" || cmd.Flags().Changed("audience")) { // such as of a variable that is not set
+	if f.audience == "" && (f.host.Config == "" || cmd.Flags().Changed("audience")) { // an unset shell variable
 		return console.Usagef("--audience is required: agent/ledger, as writ serve prints it when it starts")
 	}
 	return nil
@@ -155,14 +155,14 @@ func (f *signFlags) check(cmd *cobra.Command) error {
 		return err
 	}
 	switch {
-	case f.expect.Plan == "" && len(console.Given(cmd, "expect-plan")) > 0: // such as of a variable that is not set
+	case f.expect.Plan == "" && len(console.Given(cmd, "expect-plan")) > 0: // an unset shell variable
 		return console.Usagef("--expect-plan is empty, and nothing would be expected; give the digest that writ plan has shown")
 	case !f.host.Given() && f.what.Node == "":
 		return console.Usagef("--node is required when the host is not read; or give --config, or --url and a token")
 	case !f.host.Given() && f.strict:
 		return console.Usagef("--strict is about what is read from the host: give --config, or --url and a token")
 	case !f.host.Given() && f.plan:
-		return console.Usagef("--plan reads the host: give --config, or --url and a token; offline give what writ plan has shown by --expect-plan")
+		return console.Usagef("--plan reads the host: give --config, or --url and a token; offline, pass the digest from writ plan to --expect-plan")
 	}
 	return cmp.Or(f.checkAudience(cmd), f.host.Check(cmd))
 }

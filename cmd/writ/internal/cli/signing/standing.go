@@ -68,7 +68,8 @@ func (f *signFlags) checkOther(cmd *cobra.Command) error {
 	if err := console.OneOf(cmd, "standing", "unfreeze"); err != nil {
 		return err
 	}
-	for _, name := range append(order.ExpectFlagNames(), "class", "qemu", "lxc", "volume", "pool", "disk", "node", "strict", "plan", "purge", "force") {
+	onlyForWrits := []string{"class", "qemu", "lxc", "volume", "pool", "disk", "node", "strict", "plan", "purge", "force"}
+	for _, name := range append(order.ExpectFlagNames(), onlyForWrits...) {
 		if fl := cmd.Flags().Lookup(name); fl != nil && fl.Changed {
 			return console.Usagef("--%s can't be combined with --standing or --unfreeze", name)
 		}
@@ -137,7 +138,9 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 	if _, err := files.ReadYAML(f.standing, &t); err != nil {
 		return err
 	}
-	s.Client, s.Classes, s.On = t.Client, t.Classes, signedop.On(t.On)
+	s.Client = t.Client
+	s.Classes = t.Classes
+	s.On = signedop.On(t.On)
 	s.Only = signedop.Only(t.Only)
 	for _, l := range t.Limits {
 		s.Limits = append(s.Limits, signedop.Limit{Ops: l.Ops, Per: inOneUnit(l.Per)})
