@@ -82,7 +82,7 @@ func TestDoctorGuidesSetup(t *testing.T) {
 	}
 	text := w.run(console.ExitFailed, "doctor", "--config", w.file(config.FileName))
 	if !strings.Contains(text, "To let writ look at the host and no more, as the policy allows nothing yet, on a host that knows nothing of it\nyet, as root on any node:\n\n  pveum role add Writ-") ||
-		!strings.Contains(text, "Run this again once the policy allows something") || strings.Contains(text, "If another ledger") {
+		!strings.Contains(text, "Run this again once the policy allows something") || strings.Contains(text, "another ledger uses this cluster") {
 		t.Errorf("got\n%s\nwant commands, and for what they are", text)
 	}
 	w.obey(first)

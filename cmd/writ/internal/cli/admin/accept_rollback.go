@@ -82,7 +82,8 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 	defer host.Close()
 	strangers, err := ledger.LostAttempts(ctx, store, was, host)
 	if err != nil {
-		return fmt.Errorf("without the host's answer another copy may still be in use: %w", pvehost.Flags{Config: f.config}.Explain(err))
+		return fmt.Errorf("without the host's answer another copy may still be in use: %w",
+			pvehost.Flags{Config: f.config}.Explain(err))
 	}
 	done := acceptRollbackResult{Ledger: string(store.LedgerID()), Was: c.Agent + "/" + was.Audience, Attempts: strangers}
 	fmt.Fprintf(a.Err, "Ledger %s, audience %s.\nThe host remembers %d attempts that this copy doesn't know.\n"+
@@ -105,7 +106,8 @@ func (a *app) acceptRollback(ctx context.Context, f acceptFlags) (err error) {
 	}
 	return a.Show(done, func(w io.Writer) {
 		fmt.Fprintf(w, "This copy counts from now on. Its audience is %s.\nWrits that were signed for %s are void.\n\n"+
-			"Next: start the service, and sign again what is still wanted. With --config, writ sign asks the service for its audience;\n"+
+			"Next: start the service, and sign again what is still wanted. "+
+			"With --config, writ sign asks the service for its audience;\n"+
 			"without --config, give --audience %s\n", done.Audience, done.Was, done.Audience)
 	})
 }

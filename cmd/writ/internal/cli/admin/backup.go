@@ -47,7 +47,8 @@ one, see writ store accept-rollback --help. writ backup saves the whole installa
 				return err
 			}
 			return a.Show(made, func(w io.Writer) {
-				fmt.Fprintf(w, "Backup of ledger %s up to position %d, opened, read and compared:\n%s\n", made.Ledger, made.Position, made.Path)
+				fmt.Fprintf(w, "Backup of ledger %s up to position %d, opened, read and compared:\n%s\n",
+					made.Ledger, made.Position, made.Path)
 			})
 		},
 	}

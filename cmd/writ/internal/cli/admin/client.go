@@ -60,9 +60,12 @@ recreate the token first: pveum user token remove, then add.`,
 	}
 	config.RegisterFlag(cmd.Flags(), &f.config)
 	fl := cmd.Flags()
-	fl.StringVar(&f.credential, "credential", "", "the user, user@realm, or API token, user@realm!token, as the host knows it (required)")
-	fl.StringVar(&f.secretFile, "secret-file", "", "file with the API token's secret, for writ to keep: the client gets another one")
-	fl.StringVarP(&f.out, "out", "o", "", "write the client's token to this new file, readable by you alone, in place of showing it")
+	fl.StringVar(&f.credential, "credential", "",
+		"the user, user@realm, or API token, user@realm!token, as the host knows it (required)")
+	fl.StringVar(&f.secretFile, "secret-file", "",
+		"file with the API token's secret, for writ to keep: the client gets another one")
+	fl.StringVarP(&f.out, "out", "o", "",
+		"write the client's token to this new file, readable by you alone, in place of showing it")
 	return cmd
 }
 
@@ -114,7 +117,8 @@ func (a *app) addGatewayClient(ctx context.Context, f gatewayClientFlags, name s
 	err = c.ChangeGatewayClients(func(file *config.GatewayClients) error {
 		for _, other := range file.Clients {
 			if other.Credential == f.credential {
-				return fmt.Errorf("%s belongs to client %s: remove it first (writ gateway client remove %s --credential '%s')", f.credential,
+				return fmt.Errorf("%s belongs to client %s: "+
+					"remove it first (writ gateway client remove %s --credential '%s')", f.credential,
 					other.Name, other.Name, f.credential)
 			}
 		}
@@ -158,7 +162,8 @@ func gatewayClientText(w io.Writer, v gatewayClientView) {
 	fmt.Fprintf(w, "%s is %s\n", v.Credential, v.Name)
 	switch {
 	case v.Token != "":
-		fmt.Fprintf(w, "\n%s\n\nThe client uses this token at the gateway. It is shown only once, and doesn't work at the host.\n", v.Token)
+		fmt.Fprintf(w, "\n%s\n\nThe client uses this token at the gateway. "+
+			"It is shown only once, and doesn't work at the host.\n", v.Token)
 	case v.File != "":
 		fmt.Fprintf(w, "The client uses the token in %s at the gateway. It doesn't work at the host.\n", v.File)
 	}

@@ -58,6 +58,7 @@ func newStoreCmd(a *app) *cobra.Command {
 		Use:   "store",
 		Short: "Back up, check, move and repair the ledger",
 	}
-	cmd.AddCommand(newBackupCmd(a), newStoreVerifyCmd(a), newStoreCopyCmd(a), newRebuildViewsCmd(a), newAcceptRollbackCmd(a), newAllowAccountCmd(a))
+	cmd.AddCommand(newBackupCmd(a), newStoreVerifyCmd(a), newStoreCopyCmd(a),
+		newRebuildViewsCmd(a), newAcceptRollbackCmd(a), newAllowAccountCmd(a))
 	return cmd
 }

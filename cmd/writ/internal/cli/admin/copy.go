@@ -53,7 +53,8 @@ beginning.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.copyStore(cmd.Context(), f) },
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&f.config, "config", config.DefaultPath(), "configuration of the current store; $"+config.PathVariable+" changes the default")
+	fl.StringVar(&f.config, "config", config.DefaultPath(),
+		"configuration of the current store; $"+config.PathVariable+" changes the default")
 	fl.StringVar(&f.to, "to", "", "configuration with the new place of the ledger (required)")
 	fl.BoolVar(&f.yes, "yes", false, "do not ask")
 	return cmd
@@ -72,7 +73,8 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 		return err
 	}
 	if from.Agent != to.Agent {
-		return console.Usagef("agent: %s is %q and %s is %q: the agent's name is part of every audience and can't change", f.config, from.Agent, f.to, to.Agent)
+		return console.Usagef("agent: %s is %q and %s is %q: "+
+			"the agent's name is part of every audience and can't change", f.config, from.Agent, f.to, to.Agent)
 	}
 	old, other := files.Stat(from.Store.Embedded.Path), files.Stat(to.Store.Embedded.Path)
 	if old != nil && other != nil && os.SameFile(old, other) {
@@ -115,7 +117,8 @@ func (a *app) copyStore(ctx context.Context, f copyFlags) (err error) {
 	// Their positions are those of the source. The service rebuilds them.
 	if files.Stat(to.Store.Views) != nil {
 		if err := service.ClearViews(ctx, to.Store.Views, service.ViewNames); err != nil {
-			return fmt.Errorf("the ledger has moved, but its views can't be cleared. Stop the service, and repeat this command: %w", err)
+			return fmt.Errorf("the ledger has moved, but its views can't be cleared. "+
+				"Stop the service, and repeat this command: %w", err)
 		}
 	}
 	done := copyResult{

@@ -71,7 +71,8 @@ TLS.`,
 	fl.StringVar(&f.access.User, "user", "", "the name with which clients sign in")
 	fl.StringVar(&f.access.PasswordFile, "password-file", "", "file with the password, on its first line")
 	fl.BoolVar(&f.access.Insecure, "insecure", false, "listen on other than loopback addresses without --user or without TLS")
-	fl.StringVar(&f.addressFile, "address-file", "", "write address and port to this file as soon as it answers, for scripts that listen on port 0")
+	fl.StringVar(&f.addressFile, "address-file", "",
+		"write address and port to this file as soon as it answers, for scripts that listen on port 0")
 	fl.DurationVar(&f.grace, "grace", 5*time.Second, "how long to wait for appends in flight before exiting")
 	fl.StringVar(&f.importFile, "import", "", "fill the ledger that --create makes with events from a file of test data")
 	_ = fl.MarkHidden("import") // can't fail
@@ -131,7 +132,8 @@ func (f eventstoreFlags) open(o pebblestore.Options) (*pebblestore.Store, error)
 	} else if f.writable {
 		if _, err := os.Lstat(config.DefaultHighWater(f.store)); err == nil {
 			return nil, fmt.Errorf(
-				"serve %s: the ledger belongs to writ serve (%s is beside it), which alone may write to it: omit --writable, or make another with --create",
+				"serve %s: the ledger belongs to writ serve (%s is beside it), which alone may write to it: "+
+					"omit --writable, or make another with --create",
 				f.store, config.DefaultHighWater(f.store))
 		}
 	}

@@ -36,7 +36,8 @@ To end it, click the freeze on the web page, or run:
 			if err != nil {
 				return err
 			}
-			if err := changeStanding(cmd.Context(), a, c, "/v1/freeze", map[string]string{"reason": reason}, freezeText); err != nil {
+			if err := changeStanding(cmd.Context(), a, c, "/v1/freeze",
+				map[string]string{"reason": reason}, freezeText); err != nil {
 				return err
 			}
 			// The freeze comes first, and also works with a token that may not read the policy.
@@ -73,7 +74,8 @@ func newUnfreezeCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	cmd := &cobra.Command{
 		Use: "unfreeze FILE", Short: "End a freeze of standing orders",
-		Long: "Submits what people have signed with writ sign --unfreeze. It ends one freeze, but no later one." + standingExitCodes,
+		Long: "Submits what people have signed with writ sign --unfreeze. " +
+			"It ends one freeze, but no later one." + standingExitCodes,
 		Args: console.OneArg("the file that people have signed"),
 		RunE: submitFile(a, &f, "/v1/freeze/end", func(file *order.File) bool { return file.Unfreeze != nil }, freezeText),
 	}

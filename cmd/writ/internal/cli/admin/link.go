@@ -41,7 +41,14 @@ func (a *app) createLink(f tokenFlags, c *config.Config, entry config.TokenEntry
 	if err != nil {
 		return err
 	}
-	v := linkView{Name: entry.Name, Scopes: entry.Scopes, Owner: entry.Owner, File: f.out, Until: until, Warnings: ownerWarnings(c, entry.Owner)}
+	v := linkView{
+		Name:     entry.Name,
+		Scopes:   entry.Scopes,
+		Owner:    entry.Owner,
+		File:     f.out,
+		Until:    until,
+		Warnings: ownerWarnings(c, entry.Owner),
+	}
 	if f.out == "" {
 		v.Link = link
 	}
@@ -54,6 +61,7 @@ func linkText(w io.Writer, v linkView) {
 	if link == "" {
 		link = "It is in " + v.File + " and nowhere else."
 	}
-	fmt.Fprintf(w, "%s signs in to the web page with this link, once, until %s:\n\n%s\n\n", v.Name, v.Until.Format("15:04 UTC"), link)
+	fmt.Fprintf(w, "%s signs in to the web page with this link, once, until %s:\n\n%s\n\n",
+		v.Name, v.Until.Format("15:04 UTC"), link)
 	fmt.Fprintf(w, "The browser that opens it may %s for 30 days, or until: writ token revoke %s\n", scopesText(v.Scopes), v.Name)
 }

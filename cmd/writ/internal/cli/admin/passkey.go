@@ -62,6 +62,7 @@ func (a *app) confirmPasskey(ctx context.Context, path, person, number string) e
 			fmt.Fprintf(w, "%s holds no role, and can't approve yet. To add them to the everyday role: writ invite %[1]s\n", person)
 			return
 		}
-		fmt.Fprintf(w, "%s can now sign on %s with the passkey %s. It is in %s.\n", person, made.Origin, made.Fingerprint, c.Policy.Path)
+		fmt.Fprintf(w, "%s can now sign on %s with the passkey %s. It is in %s.\n",
+			person, made.Origin, made.Fingerprint, c.Policy.Path)
 	})
 }

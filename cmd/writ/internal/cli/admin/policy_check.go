@@ -83,7 +83,12 @@ type roleSummary struct {
 
 func (a *app) policyCheck(path string) error {
 	s := policySummary{
-		File: path, Problems: []policyProblem{}, Warnings: []string{}, People: []personSummary{}, Roles: []roleSummary{}, Benign: []gate.BenignRule{},
+		File:     path,
+		Problems: []policyProblem{},
+		Warnings: []string{},
+		People:   []personSummary{},
+		Roles:    []roleSummary{},
+		Benign:   []gate.BenignRule{},
 	}
 	file, err := config.ReadPolicy(path)
 	var policy *gate.Policy
@@ -121,7 +126,14 @@ func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
 		p := personSummary{Name: name, Roles: []string{}}
 		for _, k := range doc.People[name].Keys {
 			key, _ := config.ParseKey(k)
-			sum := keySummary{Fingerprint: key.Fingerprint, Type: key.Public.Type(), Format: k.Format, Origins: key.Origins, State: "counts", Comment: k.Comment}
+			sum := keySummary{
+				Fingerprint: key.Fingerprint,
+				Type:        key.Public.Type(),
+				Format:      k.Format,
+				Origins:     key.Origins,
+				State:       "counts",
+				Comment:     k.Comment,
+			}
 			if state := config.WhyKeyDoesNotCount(now, k); state != "" {
 				sum.State = state
 			} else if until := config.KeyEnd(k); until != "" {
@@ -140,7 +152,11 @@ func (s *policySummary) fill(now time.Time, doc gate.PolicyDocument) {
 		r := doc.Roles[name]
 		s.Roles = append(s.Roles, roleSummary{
 			Name: name, Quorum: r.Quorum, Holders: r.Holders, RequesterCounts: r.RequesterCounts, FIDO: r.FIDO, OffWeb: r.OffWeb,
-			MaxLifetime: r.MaxLifetime, Resolve: r.Resolve, Unfreeze: r.Unfreeze, MaxStandingLifetime: standingLifetime(r), Allow: append([]gate.Rule{}, r.Allow...),
+			MaxLifetime:         r.MaxLifetime,
+			Resolve:             r.Resolve,
+			Unfreeze:            r.Unfreeze,
+			MaxStandingLifetime: standingLifetime(r),
+			Allow:               append([]gate.Rule{}, r.Allow...),
 		})
 	}
 	s.Benign = append(s.Benign, doc.Benign...)
@@ -161,7 +177,8 @@ func standingLifetime(r gate.Role) string {
 
 func (s policySummary) text(w io.Writer, err error) {
 	if !s.OK {
-		fmt.Fprintf(w, "%v\n\n%s: %s; a service keeps the policy it has.\n", err, s.File, console.Count(len(s.Problems), "problem", "problems"))
+		fmt.Fprintf(w, "%v\n\n%s: %s; a service keeps the policy it has.\n",
+			err, s.File, console.Count(len(s.Problems), "problem", "problems"))
 		return
 	}
 	t := console.NewTable(w)
@@ -199,7 +216,8 @@ func (s policySummary) text(w io.Writer, err error) {
 		for _, rule := range r.Allow {
 			fmt.Fprintf(w, "  - %s\n", ruleWords(rule))
 			if rule.Standing {
-				fmt.Fprintf(w, "    and programs without approval, under standing orders of at most %s\n", inWords(r.MaxStandingLifetime))
+				fmt.Fprintf(w, "    and programs without approval, under standing orders of at most %s\n",
+					inWords(r.MaxStandingLifetime))
 			}
 			if rule.Undo != "" {
 				fmt.Fprintf(w, "    guests spend %s in the recycle bin before they are destroyed\n", inWords(rule.Undo))
@@ -216,7 +234,8 @@ func (s policySummary) text(w io.Writer, err error) {
 		if i == 0 {
 			fmt.Fprint(w, "\nWITHOUT A SIGNATURE\n")
 		}
-		fmt.Fprintf(w, "  - %s: %s\n", strings.Join(b.Callers, ", "), ruleWords(gate.Rule{Classes: b.Classes, On: b.On, Only: b.Only}))
+		fmt.Fprintf(w, "  - %s: %s\n",
+			strings.Join(b.Callers, ", "), ruleWords(gate.Rule{Classes: b.Classes, On: b.On, Only: b.Only}))
 	}
 	for i, r := range s.WithoutApproval {
 		if i == 0 {
@@ -233,7 +252,8 @@ func (s policySummary) text(w io.Writer, err error) {
 	}
 	for i, f := range s.Features {
 		if i == 0 {
-			fmt.Fprint(w, "\nOnce it is in force, there is no simple way back to an older version that can't read these (docs/upgrade.md):\n")
+			fmt.Fprint(w, "\nOnce it is in force, "+
+				"there is no simple way back to an older version that can't read these (docs/upgrade.md):\n")
 		}
 		fmt.Fprintf(w, "  - %s\n", f.What)
 	}
@@ -312,8 +332,10 @@ func ruleWords(r gate.Rule) string {
 		topics = append(topics, string(t))
 	}
 	s := strings.Join(classes, ", ") + " on " + join(", or ",
-		named("VMID", r.On.VMIDs), named("pool", r.On.Pools), named("all volumes on storage", r.On.Storages), named("topic", topics))
-	if only := join(" and ", named("name", r.Only.Names), named("every tag of", r.Only.Tags), named("node", r.Only.Nodes)); only != "" {
+		named("VMID", r.On.VMIDs), named("pool", r.On.Pools),
+		named("all volumes on storage", r.On.Storages), named("topic", topics))
+	if only := join(" and ", named("name", r.Only.Names),
+		named("every tag of", r.Only.Tags), named("node", r.Only.Nodes)); only != "" {
 		s += "; only with " + only
 	}
 	return s

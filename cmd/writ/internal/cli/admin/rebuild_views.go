@@ -54,7 +54,8 @@ The last one is behind writ ops ls.`,
 					return err
 				}
 				return a.Show(rebuildViewsResult{args}, func(w io.Writer) {
-					fmt.Fprintf(w, "The service builds again: %s. Until that is done, lists are incomplete and say so.\n", strings.Join(args, ", "))
+					fmt.Fprintf(w, "The service builds again: %s. "+
+						"Until that is done, lists are incomplete and say so.\n", strings.Join(args, ", "))
 				})
 			}
 			c, err := config.Load(path, os.Environ())

@@ -124,7 +124,8 @@ func newStandingVoidCmd(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return changeStanding(cmd.Context(), a, c, "/v1/standing/"+string(n)+"/void", map[string]string{"reason": reason}, standingText)
+			return changeStanding(cmd.Context(), a, c, "/v1/standing/"+string(n)+"/void",
+				map[string]string{"reason": reason}, standingText)
 		},
 	}
 	f.Register(cmd)
@@ -155,7 +156,8 @@ func findStanding(ctx context.Context, c *apiclient.Client, given string) (op.No
 		case 1:
 			return found[0], nil
 		}
-		return "", fmt.Errorf("%d standing orders on record have an id that begins with %s; writ --json standing ls shows them completely", len(found), short)
+		return "", fmt.Errorf("%d standing orders on record have an id that begins with %s; "+
+			"writ --json standing ls shows them completely", len(found), short)
 	}
 	file, err := order.ReadFile(given)
 	if err != nil {
@@ -168,7 +170,9 @@ func findStanding(ctx context.Context, c *apiclient.Client, given string) (op.No
 }
 
 // submitFile returns a command's function that submits one kind of signed file.
-func submitFile[T any](a *app, f *apiclient.Flags, path string, takes func(*order.File) bool, text func(io.Writer, T)) func(*cobra.Command, []string) error {
+func submitFile[T any](
+	a *app, f *apiclient.Flags, path string, takes func(*order.File) bool, text func(io.Writer, T),
+) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		file, err := order.ReadFile(args[0])
 		if err != nil {
@@ -233,7 +237,8 @@ func standingListText(w io.Writer, list requests.StandingList) {
 	t := console.NewTable(w)
 	fmt.Fprintln(t, "ID\tFOR\tCLASSES\tSTATE\tLEFT\tUNTIL\tREASON")
 	for _, s := range list.StandingOrders {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", op.Nonce(s.Nonce).Short(), s.Client, strings.Join(s.Classes, ","), s.State, leftText(s.Limits),
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
+			op.Nonce(s.Nonce).Short(), s.Client, strings.Join(s.Classes, ","), s.State, leftText(s.Limits),
 			console.Time(s.ExpiresAt), console.OneLine(s.Reason))
 	}
 	_ = t.Flush()

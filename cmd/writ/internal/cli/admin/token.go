@@ -68,7 +68,13 @@ type tokenView struct {
 }
 
 func viewToken(t config.TokenEntry, now time.Time) tokenView {
-	v := tokenView{Name: t.Name, Scopes: t.Scopes, Owner: t.Owner, Created: t.Created.UTC().Truncate(time.Second), Browsers: len(t.Links)}
+	v := tokenView{
+		Name:     t.Name,
+		Scopes:   t.Scopes,
+		Owner:    t.Owner,
+		Created:  t.Created.UTC().Truncate(time.Second),
+		Browsers: len(t.Links),
+	}
 	if t.SHA256 != (op.Digest{}) {
 		v.SHA256 = t.SHA256.String()
 	}
@@ -103,7 +109,8 @@ passkey. Revoking the name signs all of them out. The default scopes are read, s
 	}
 	config.RegisterFlag(cmd.Flags(), &f.config)
 	fl := cmd.Flags()
-	fl.StringSliceVar(&f.scopes, "scope", nil, "what the caller may do: submit, read, resolve, void, request, agent, backup (required without --web)")
+	fl.StringSliceVar(&f.scopes, "scope", nil,
+		"what the caller may do: submit, read, resolve, void, request, agent, backup (required without --web)")
 	fl.BoolVar(&f.web, "web", false, "print a link with which a person signs in to the web page")
 	fl.StringVar(&f.owner, "owner", "", "the person for whom the caller acts, as named in the policy")
 	fl.DurationVar(&f.expires, "expires", 0, "how long it is valid, such as 12h, 90d or 2w; 0: until it is revoked")
@@ -117,7 +124,8 @@ func (a *app) createToken(f tokenFlags, name string) error {
 		return console.Usagef("%v", err)
 	}
 	if len(f.scopes) == 0 && !f.web {
-		return console.Usagef("--scope is required: what the caller may do, some of submit, read, resolve, void, request, agent, backup")
+		return console.Usagef("--scope is required: " +
+			"what the caller may do, some of submit, read, resolve, void, request, agent, backup")
 	}
 	if len(f.scopes) > 1 && slices.Contains(f.scopes, string(route.ScopeAgent)) {
 		return console.Usagef("--scope: agent stands alone, so that the agent can only ask")
@@ -193,7 +201,8 @@ func createdText(w io.Writer, v tokenView) {
 	fmt.Fprintf(w, "token of %s (%s), good %s\n", whose, scopesText(v.Scopes), untilText(v))
 	if v.Owner == "" && (slices.Contains(v.Scopes, route.ScopeRequest) || slices.Contains(v.Scopes, route.ScopeAgent)) {
 		// Without an owner, the service can't connect a script with its person.
-		fmt.Fprintf(w, "Whatever it asks for is requested by %s. If it asks for a person, make it with --owner, or that person can approve it.\n", v.Name)
+		fmt.Fprintf(w, "Whatever it asks for is requested by %s. "+
+			"If it asks for a person, make it with --owner, or that person can approve it.\n", v.Name)
 	}
 	if v.Token == "" {
 		fmt.Fprintf(w, "It is in %s and nowhere else.\n", v.File)
@@ -251,7 +260,8 @@ func tokensText(w io.Writer, views []tokenView, inline int) {
 		t := console.NewTable(w)
 		fmt.Fprintln(t, "NAME\tSCOPES\tMADE\tGOOD\tBROWSERS\tOWNER")
 		for _, v := range views {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\n", v.Name, scopesText(v.Scopes), console.Time(v.Created), untilText(v), v.Browsers, cmp.Or(v.Owner, "-"))
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\n",
+				v.Name, scopesText(v.Scopes), console.Time(v.Created), untilText(v), v.Browsers, cmp.Or(v.Owner, "-"))
 		}
 		_ = t.Flush()
 	}
@@ -283,7 +293,9 @@ run writ people revoke. Without any tokens, the service only accepts client cert
 			if err != nil {
 				return err
 			}
-			return a.Show(map[string]string{"revoked": args[0]}, func(w io.Writer) { fmt.Fprintf(w, "revoked the token of %s\n", args[0]) })
+			return a.Show(map[string]string{"revoked": args[0]}, func(w io.Writer) {
+				fmt.Fprintf(w, "revoked the token of %s\n", args[0])
+			})
 		},
 	}
 	config.RegisterFlag(cmd.Flags(), &f.config)

@@ -60,7 +60,11 @@ func (a *app) verifyStore(ctx context.Context, path string) (err error) {
 		return err
 	}
 	v := storeVerifyResult{
-		Ledger: string(store.LedgerID()), Events: chains.Events, Streams: chains.Streams, Broken: chains.Broken, OK: len(chains.Broken) == 0,
+		Ledger:  string(store.LedgerID()),
+		Events:  chains.Events,
+		Streams: chains.Streams,
+		Broken:  chains.Broken,
+		OK:      len(chains.Broken) == 0,
 	}
 	if err := a.Show(v, v.text); err != nil {
 		return err
@@ -76,7 +80,8 @@ func (v storeVerifyResult) text(w io.Writer) {
 		fmt.Fprintf(w, "Ledger %s is whole: %d events in %d streams, every chain holds.\n", v.Ledger, v.Events, v.Streams)
 		return
 	}
-	fmt.Fprintf(w, "Ledger %s is NOT whole: %d events in %d streams, and these chains do not hold:\n", v.Ledger, v.Events, v.Streams)
+	fmt.Fprintf(w, "Ledger %s is NOT whole: %d events in %d streams, and these chains do not hold:\n",
+		v.Ledger, v.Events, v.Streams)
 	for _, why := range v.Broken {
 		fmt.Fprintln(w, "  "+why)
 	}

@@ -110,7 +110,8 @@ func bypassText(w console.SafeWriter, p palette, b access.Bypass, f firewall) {
 		fmt.Fprint(w, "  none of its users or tokens were found\n\n")
 	}
 	if len(b.Spare) > 0 {
-		fmt.Fprintf(w, "These rights of writ's API token can go: %s.\nThe service user can read in its place. writ doctor prints the commands.\n\n",
+		fmt.Fprintf(w, "These rights of writ's API token can go: %s.\n"+
+			"The service user can read in its place. writ doctor prints the commands.\n\n",
 			strings.Join(b.Spare, ", "))
 	}
 	if len(b.Attempts) > 0 {

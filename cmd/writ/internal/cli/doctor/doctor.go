@@ -105,7 +105,9 @@ func (dr *doctor) needsNewSecret() bool {
 // lacks reports whether the file of a key doesn't exist or is invalid. One that this user may not
 // read does exist.
 func (dr *doctor) lacks(key string) bool {
-	return slices.ContainsFunc(dr.missingFiles, func(e *pvehost.FileError) bool { return e.Key == key && !errors.Is(e, fs.ErrPermission) })
+	return slices.ContainsFunc(dr.missingFiles, func(e *pvehost.FileError) bool {
+		return e.Key == key && !errors.Is(e, fs.ErrPermission)
+	})
 }
 
 // open reads the configuration. If secrets are missing, the diagnosis says how to create them.
@@ -121,7 +123,13 @@ func open(c *console.Console, o Options) (*doctor, func(), error) {
 	}
 	line := newWaitLine(c)
 	dr := &doctor{
-		conf: cfg, options: o, now: c.Now, host: host, missingFiles: lacking, progress: line.show, diagnosis: Diagnosis{Checks: []Finding{}, Commands: []string{}},
+		conf:         cfg,
+		options:      o,
+		now:          c.Now,
+		host:         host,
+		missingFiles: lacking,
+		progress:     line.show,
+		diagnosis:    Diagnosis{Checks: []Finding{}, Commands: []string{}},
 	}
 	return dr, func() { line.end(); host.Close() }, nil
 }
@@ -223,12 +231,15 @@ func (dr *doctor) checkListening() {
 			"put certificate and key there; or take tls out, and listen on a loopback address",
 		},
 		{
-			"clients.ca_file", func() error { return dr.conf.Clients.RequestCertificates(&tls.Config{MinVersion: tls.VersionTLS12}) },
+			"clients.ca_file", func() error {
+				return dr.conf.Clients.RequestCertificates(&tls.Config{MinVersion: tls.VersionTLS12})
+			},
 			"put the certificates of the clients' authorities there; or remove clients",
 		},
 		{
 			"serve.events_password_file", func() error { _, err := events.Users(); return err },
-			"write a password into it: (umask 077; head -c 18 /dev/urandom | base64 > " + files.ShellQuote(events.PasswordFile) + ")\n" +
+			"write a password into it: " +
+				"(umask 077; head -c 18 /dev/urandom | base64 > " + files.ShellQuote(events.PasswordFile) + ")\n" +
 				"Without events_user and events_password_file, everyone who reaches the address can read complete writs",
 		},
 		{"serve.events_tls", func() error {
@@ -249,7 +260,8 @@ func (dr *doctor) checkListening() {
 		}
 	}
 	if path := dr.conf.TokensFile; files.Missing(path) {
-		dr.diagnosis.add(Warn, "listening", "create it with writ token create, or correct the path", "tokens_file: %s does not exist, so it lets no caller in", path)
+		dr.diagnosis.add(Warn, "listening", "create it with writ token create, or correct the path",
+			"tokens_file: %s does not exist, so it lets no caller in", path)
 	}
 }
 
@@ -267,7 +279,8 @@ func (dr *doctor) checkChanges(ctx context.Context) {
 	}
 	for _, c := range page.Changes {
 		if c.Gap != nil {
-			dr.diagnosis.add(Warn, check, "the ALARM in the service's log says why", "%d changes passed the gateway without being recorded, from %s until %s",
+			dr.diagnosis.add(Warn, check, "the ALARM in the service's log says why",
+				"%d changes passed the gateway without being recorded, from %s until %s",
 				c.Gap.Missed, console.Time(c.Gap.From), console.Time(c.Gap.Until))
 			return
 		}
@@ -289,7 +302,8 @@ func (dr *doctor) checkTraces(ctx context.Context) {
 	dr.progress("the collector of traces")
 	if err := tracing.Try(ctx, conf); err != nil {
 		dr.diagnosis.add(Warn, check,
-			"ops run without it; tracing.endpoint must accept OTLP over HTTP, most often at port 4318", "the collector rejects traces: %v", err)
+			"ops run without it; tracing.endpoint must accept OTLP over HTTP, most often at port 4318",
+			"the collector rejects traces: %v", err)
 		return
 	}
 	dr.diagnosis.ok(check, "%s accepts traces", conf.Endpoint)

@@ -47,7 +47,8 @@ func (dr *doctor) proposeFirewall(ctx context.Context, emergency netip.Addr) fir
 		f.Missing = append(f.Missing, "add the addresses of all nodes, which can't be read: "+err.Error())
 	}
 	if dr.conf.Serve.ProxmoxListen == "" {
-		f.Missing = append(f.Missing, "set up the gateway (serve.proxmox_listen): without it, people and tools lose access to Proxmox VE")
+		f.Missing = append(f.Missing,
+			"set up the gateway (serve.proxmox_listen): without it, people and tools lose access to Proxmox VE")
 	}
 	return f
 }
@@ -98,7 +99,8 @@ func newFirewall(nodes map[string]netip.Addr, own []netip.Addr, emergency netip.
 	if emergency.IsValid() {
 		allow(emergency, "emergency")
 	} else {
-		f.Missing = append(f.Missing, "choose a machine for emergencies, such as when writ is down, and run this again with --emergency ADDRESS")
+		f.Missing = append(f.Missing,
+			"choose a machine for emergencies, such as when writ is down, and run this again with --emergency ADDRESS")
 	}
 	f.Rules = []string{"[IPSET writ-direct]"}
 	for _, a := range f.Allowed {
@@ -107,13 +109,15 @@ func newFirewall(nodes map[string]netip.Addr, own []netip.Addr, emergency netip.
 	// After all rules, the firewall accepts this port from the local network, whatever policy_in says (pve-firewall
 	// Firewall.pm#enable_host_firewall). So the DROP is needed. The set has its scope, because proxmox-firewall before 1.2.0
 	// can't parse a name without one, and then builds no rules at all.
-	f.Rules = append(f.Rules, "", "[RULES]", "IN ACCEPT -source +dc/writ-direct -p tcp -dport "+apiPort, "IN DROP -p tcp -dport "+apiPort)
+	f.Rules = append(f.Rules, "", "[RULES]",
+		"IN ACCEPT -source +dc/writ-direct -p tcp -dport "+apiPort, "IN DROP -p tcp -dport "+apiPort)
 	return f
 }
 
 // text prints the rules with their instructions. editors can undo them.
 func (f firewall) text(w io.Writer, editors []string) {
-	fmt.Fprint(w, "To close the bypass, close the host's own address. Don't remove people's rights: they need them at the gateway, too.\n"+
+	fmt.Fprint(w, "To close the bypass, close the host's own address. "+
+		"Don't remove people's rights: they need them at the gateway, too.\n"+
 		"writ applies nothing. As root on a node, add this to /etc/pve/firewall/cluster.fw, with these rules first in [RULES]:\n\n")
 	for _, line := range f.Rules {
 		fmt.Fprintln(w, strings.TrimRight("  "+line, " "))
@@ -126,7 +130,8 @@ func (f firewall) text(w io.Writer, editors []string) {
 	for _, a := range f.Allowed {
 		addresses = append(addresses, a.Address.String())
 	}
-	fmt.Fprintf(w, `  - check that the nodes see writ at its listed address: behind NAT or a proxy, or in a container, they see another one
+	fmt.Fprintf(w,
+		`  - check that the nodes see writ at its listed address: behind NAT or a proxy, or in a container, they see another one
   - add writ's other instances, and move other programs that use port %[1]s to the gateway
   - keep an SSH session to a node open: pve-firewall stop lifts the rules there
 

@@ -62,7 +62,8 @@ func (dr *doctor) checkHost(ctx context.Context) {
 	if first.Quorate {
 		dr.diagnosis.ok("quorum", "the cluster has quorum, by node %s", console.OrDash(first.Node))
 	} else {
-		dr.diagnosis.add(Fail, "quorum", "bring the other nodes back; nothing is launched until then", "node %s has no quorum", console.OrDash(first.Node))
+		dr.diagnosis.add(Fail, "quorum", "bring the other nodes back; nothing is launched until then",
+			"node %s has no quorum", console.OrDash(first.Node))
 	}
 	dr.checkNodes(ctx, endpoints)
 }
@@ -85,7 +86,8 @@ func (dr *doctor) judgeVersion(version string) {
 	case release.After(hostversion.Release{Major: 8, Minor: 3}):
 		dr.diagnosis.ok("version", "Proxmox VE %s", version)
 	case release.After(hostversion.Release{Major: 8, Minor: 0}):
-		dr.diagnosis.add(Warn, "version", "upgrade to 8.4 or 9", "Proxmox VE %s: tests run against what 8.4 and 9.2 accept", version)
+		dr.diagnosis.add(Warn, "version", "upgrade to 8.4 or 9",
+			"Proxmox VE %s: tests run against what 8.4 and 9.2 accept", version)
 	default:
 		dr.diagnosis.add(Fail, "version", "upgrade to 8.4 or 9", "Proxmox VE %s is not supported", version)
 	}
@@ -108,7 +110,8 @@ func (dr *doctor) checkCertificates(endpoints []inventory.EndpointCheck) {
 		c := s.Certificate
 		if c == nil || seen[c.Fingerprint] {
 			if c == nil && s.Err == nil {
-				dr.diagnosis.add(Warn, "certificate", "use https for anything but trials", "%s is plain HTTP, on this machine alone", s.URL)
+				dr.diagnosis.add(Warn, "certificate", "use https for anything but trials",
+					"%s is plain HTTP, on this machine alone", s.URL)
 			}
 			continue
 		}
@@ -126,7 +129,8 @@ func (dr *doctor) checkCertificates(endpoints []inventory.EndpointCheck) {
 			// A pinned certificate doesn't expire, but its renewal changes the fingerprint.
 			dr.diagnosis.ok("certificate", "%s: %s, until it is renewed (%s)", s.URL, how, until)
 		case left < certificateSoon:
-			dr.diagnosis.add(Warn, "certificate", "pvenode cert, or pvecm updatecerts on the node", "%s: %s, expires on %s", s.URL, how, until)
+			dr.diagnosis.add(Warn, "certificate",
+				"pvenode cert, or pvecm updatecerts on the node", "%s: %s, expires on %s", s.URL, how, until)
 		default:
 			dr.diagnosis.ok("certificate", "%s: %s, until %s", s.URL, how, until)
 		}
@@ -150,7 +154,8 @@ func (dr *doctor) checkNodes(ctx context.Context, endpoints []inventory.Endpoint
 	for _, node := range slices.Sorted(maps.Keys(online)) {
 		dr.progress("look at node " + node)
 		if !online[node] {
-			dr.diagnosis.add(Warn, "node "+node, "bring it back: nothing is launched on it, and what was in flight there waits", "it is offline")
+			dr.diagnosis.add(Warn, "node "+node,
+				"bring it back: nothing is launched on it, and what was in flight there waits", "it is offline")
 			continue
 		}
 		s, listed := urls[node]
@@ -163,7 +168,8 @@ func (dr *doctor) checkNodes(ctx context.Context, endpoints []inventory.Endpoint
 		case s.Err != nil:
 			dr.diagnosis.add(Fail, "node "+node, "correct host.proxmox.nodes, or its certificate", "%s: %v", s.URL, s.Err)
 		case s.Node != node:
-			dr.diagnosis.add(Fail, "node "+node, "correct host.proxmox.nodes", "%s is answered by node %s", s.URL, console.OrDash(s.Node))
+			dr.diagnosis.add(Fail, "node "+node, "correct host.proxmox.nodes",
+				"%s is answered by node %s", s.URL, console.OrDash(s.Node))
 		case !s.Quorate:
 			dr.diagnosis.add(Fail, "node "+node, "bring it back into the cluster", "at %s it answers, but has no quorum", s.URL)
 		default:
@@ -191,9 +197,11 @@ func (dr *doctor) checkClock(ctx context.Context, node string) {
 	case err != nil:
 		dr.diagnosis.add(Fail, check+node, nodeRemedy(node, err), "%v", err)
 	case size > limit:
-		dr.diagnosis.add(Fail, check+node, remedy, "it is off by %s, more than limits.clock_skew (%s): nothing is launched", clockOffset(ahead), limit)
+		dr.diagnosis.add(Fail, check+node, remedy,
+			"it is off by %s, more than limits.clock_skew (%s): nothing is launched", clockOffset(ahead), limit)
 	case size > limit/4:
-		dr.diagnosis.add(Warn, check+node, remedy, "it is off by %s; beyond %s (limits.clock_skew) nothing is launched", clockOffset(ahead), limit)
+		dr.diagnosis.add(Warn, check+node, remedy,
+			"it is off by %s; beyond %s (limits.clock_skew) nothing is launched", clockOffset(ahead), limit)
 	default:
 		dr.diagnosis.ok(check+node, "within %s of this machine's", max(time.Second, (ahead.Abs()+margin).Round(time.Second)))
 	}
@@ -223,12 +231,14 @@ func (dr *doctor) checkHistory(ctx context.Context, node string) {
 			"it lists no finished task: if the reply to a launch is lost, writ can't prove that no task began")
 		return
 	}
-	found := fmt.Sprintf("%s, the oldest ended %s ago, %d within a day", console.Count(t.Rows, "task is listed", "tasks are listed"),
+	found := fmt.Sprintf("%s, the oldest ended %s ago, %d within a day",
+		console.Count(t.Rows, "task is listed", "tasks are listed"),
 		roughDuration(now.Sub(t.Oldest)), t.LastDay)
 	need := max(dr.lifetime, dr.lease())
 	if t.Kept > 0 && t.Kept < need {
 		dr.diagnosis.add(Warn, check+node, "recover within that time: after that, people must settle launches whose reply was lost",
-			"%s: at that rate a task may be forgotten after %s, and documents may be valid for %s", found, roughDuration(t.Kept), roughDuration(need))
+			"%s: at that rate a task may be forgotten after %s, and documents may be valid for %s",
+			found, roughDuration(t.Kept), roughDuration(need))
 		return
 	}
 	if t.Kept > 0 {
@@ -268,11 +278,13 @@ func (dr *doctor) checkUserConfig(ctx context.Context) {
 	u, err := dr.host.Access.UserConfig(ctx)
 	switch {
 	case err != nil:
-		dr.diagnosis.add(Warn, check, "see what the host says to GET /access/users and /access/acl", "its size can't be determined: %v", err)
+		dr.diagnosis.add(Warn, check, "see what the host says to GET /access/users and /access/acl",
+			"its size can't be determined: %v", err)
 	case u.Bytes >= access.UserConfigStop:
 		dr.diagnosis.add(Fail, check, pvehost.UserConfigRemedy(u), "%s: nothing is launched", pvehost.UserConfigSize(u))
 	case u.Bytes >= access.UserConfigWarn:
-		dr.diagnosis.add(Warn, check, pvehost.UserConfigRemedy(u), "%s; at %s launching stops", pvehost.UserConfigSize(u), config.ByteSize(access.UserConfigStop))
+		dr.diagnosis.add(Warn, check, pvehost.UserConfigRemedy(u),
+			"%s; at %s launching stops", pvehost.UserConfigSize(u), config.ByteSize(access.UserConfigStop))
 	default:
 		dr.diagnosis.ok(check, "some %s of %s; %s of attempts", config.ByteSize(u.Bytes), config.ByteSize(access.UserConfigMax),
 			console.Count(u.Attempts, "token", "tokens"))

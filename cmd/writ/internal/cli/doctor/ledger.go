@@ -55,7 +55,8 @@ func (dr *doctor) checkLedger(ctx context.Context) {
 func (dr *doctor) askService(ctx context.Context, cause error) {
 	url, ready, err := dr.askReady(ctx)
 	if err != nil {
-		dr.diagnosis.add(Fail, "ledger", "if a service runs, use sudo, or name it by --url", "%v; and no service answers for it: %v", cause, err)
+		dr.diagnosis.add(Fail, "ledger", "if a service runs, use sudo, or name it by --url",
+			"%v; and no service answers for it: %v", cause, err)
 		return
 	}
 	dr.diagnosis.ok("ledger", "held by the service at %s", url)
@@ -66,7 +67,8 @@ func (dr *doctor) askService(ctx context.Context, cause error) {
 		}
 	}
 	if !ready.Ready || len(failing) > 0 {
-		dr.diagnosis.add(Fail, "service", "its log says why; see docs/runbooks/WritNotReady.md", "it is not ready:\n%s", strings.Join(failing, "\n"))
+		dr.diagnosis.add(Fail, "service",
+			"its log says why; see docs/runbooks/WritNotReady.md", "it is not ready:\n%s", strings.Join(failing, "\n"))
 	} else {
 		dr.diagnosis.ok("service", "it says that it is healthy")
 	}
@@ -94,7 +96,8 @@ func (dr *doctor) askAboutMark(ctx context.Context) {
 	case err != nil || said == "": // older services don't say it
 		dr.diagnosis.ok(markCheck, "kept in %s; %s", dr.conf.Store.HighWater, askLater)
 	case said != "ok":
-		dr.diagnosis.add(Fail, markCheck, "see docs/installing.md, Another disk", "the service at %s can't write %s: %s", url, dr.conf.Store.HighWater, said)
+		dr.diagnosis.add(Fail, markCheck, "see docs/installing.md, Another disk",
+			"the service at %s can't write %s: %s", url, dr.conf.Store.HighWater, said)
 	default:
 		dr.diagnosis.ok(markCheck, "the service at %s writes it", url)
 	}
@@ -179,7 +182,8 @@ func (dr *doctor) comparePolicy(inForce op.Digest, which string) {
 	}
 	if digest, err := file.Document.Digest(); err != nil || digest != inForce {
 		dr.diagnosis.add(Warn, policyCheck,
-			"put the file in force: systemctl reload writ, or send the service SIGHUP. Its next start does the same", "%s differs from the file", which)
+			"put the file in force: systemctl reload writ, or send the service SIGHUP. "+
+				"Its next start does the same", "%s differs from the file", which)
 		return
 	}
 	dr.diagnosis.ok(policyCheck, "%s as in the file", which)
@@ -200,7 +204,8 @@ func (dr *doctor) checkFeatures(ctx context.Context, store *ledger.Ledger) {
 		// Builds between releases may not have recorded the features they used.
 		dr.diagnosis.ok(check, "can read all of the ledger, as far as was noted (docs/upgrade.md, Going back)")
 	default:
-		dr.diagnosis.ok(check, "can't read all of the ledger: see docs/upgrade.md before you go back to one\n%s", strings.Join(texts, "\n"))
+		dr.diagnosis.ok(check,
+			"can't read all of the ledger: see docs/upgrade.md before you go back to one\n%s", strings.Join(texts, "\n"))
 	}
 }
 
@@ -231,7 +236,8 @@ func (dr *doctor) checkFsync() {
 	case err != nil:
 		dr.diagnosis.add(Warn, "fsync", "", "could not be timed: %v", err)
 	case took > fsyncSlow:
-		dr.diagnosis.add(Warn, "fsync", "put the ledger on a faster disk: an operation waits for about ten of them", "%s", took.Round(time.Millisecond))
+		dr.diagnosis.add(Warn, "fsync", "put the ledger on a faster disk: an operation waits for about ten of them",
+			"%s", took.Round(time.Millisecond))
 	default:
 		dr.diagnosis.ok("fsync", "under %s", max(time.Millisecond, took.Round(time.Millisecond)+time.Millisecond))
 	}

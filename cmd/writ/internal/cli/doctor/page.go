@@ -36,7 +36,8 @@ func (dr *doctor) checkOwnCertificates() {
 
 // checkExpiry reports each certificate once.
 func (dr *doctor) checkExpiry(where string, cert *x509.Certificate) {
-	const check, renew = "own certificate", "renew it, and find out why automatic renewal failed; the service loads new files within seconds"
+	const check = "own certificate"
+	const renew = "renew it, and find out why automatic renewal failed; the service loads new files within seconds"
 	if slices.ContainsFunc(dr.certificates, cert.Equal) {
 		return
 	}
@@ -61,7 +62,8 @@ func (dr *doctor) checkPage(ctx context.Context) {
 		return
 	}
 	if _, _, err := dr.askReady(ctx); err != nil {
-		dr.diagnosis.add(Warn, check, "start the service, and run writ doctor again", "serve.url: %s can't be checked while the service doesn't answer", page)
+		dr.diagnosis.add(Warn, check, "start the service, and run writ doctor again",
+			"serve.url: %s can't be checked while the service doesn't answer", page)
 		return
 	}
 	dr.progress("open " + page)

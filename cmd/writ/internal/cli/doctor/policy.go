@@ -53,7 +53,8 @@ func (dr *doctor) checkPolicy() []Finding {
 			end, err := time.Parse(time.RFC3339, config.KeyEnd(k))
 			if config.WhyKeyDoesNotCount(now, k) == "" && err == nil && end.Sub(now) < keysSoon {
 				key, _ := config.ParseKey(k)
-				d.add(Warn, "keys", "enrol a new key of "+name+" before that", "key %s of %s counts only until %s", key.Fingerprint, name, config.KeyEnd(k))
+				d.add(Warn, "keys", "enrol a new key of "+name+" before that",
+					"key %s of %s counts only until %s", key.Fingerprint, name, config.KeyEnd(k))
 			}
 		}
 	}
@@ -174,7 +175,8 @@ func (dr *doctor) warnOfClusterKeys(d *Diagnosis, people map[string]gate.Person)
 		for _, k := range people[name].Keys {
 			if config.WhyKeyDoesNotCount(dr.now(), k) == "" && thisnode.IsClusterKey(k.Key, nodes) {
 				key, _ := config.ParseKey(k)
-				d.add(Warn, "keys", "enrol a key of "+name+"'s own, and revoke this one", "key %s of %s is %s", key.Fingerprint, name, thisnode.ClusterKeyText)
+				d.add(Warn, "keys", "enrol a key of "+name+"'s own, and revoke this one", "key %s of %s is %s",
+					key.Fingerprint, name, thisnode.ClusterKeyText)
 			}
 		}
 	}

@@ -81,7 +81,8 @@ func (dr *doctor) checkDisks(ctx context.Context, guests []inventory.Placement) 
 			continue
 		}
 		if found := dr.host.CheckVolumes(ctx, g.Node, g.Guest.VMID, c.Seen.Volumes); len(found.Unclear) > 0 {
-			dr.diagnosis.add(Warn, check, "run the commands below, if there are any, or check the storage", "%s", strings.Join(found.Reasons, "\n"))
+			dr.diagnosis.add(Warn, check, "run the commands below, if there are any, or check the storage", "%s",
+				strings.Join(found.Reasons, "\n"))
 		} else {
 			dr.diagnosis.ok(check, "%s listed those of %s", dr.host.Lister(), g)
 		}

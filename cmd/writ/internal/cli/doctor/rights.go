@@ -17,7 +17,8 @@ import (
 func (dr *doctor) checkRights(ctx context.Context) {
 	attempt := dr.host.Mode() == access.ModeAttempt
 	if attempt {
-		dr.diagnosis.ok("credentials", "each attempt gets its own API token, created by %s; reads are sent as %s", dr.conf.Host.Proxmox.User, dr.host.Credential())
+		dr.diagnosis.ok("credentials", "each attempt gets its own API token, created by %s; reads are sent as %s",
+			dr.conf.Host.Proxmox.User, dr.host.Credential())
 	} else {
 		dr.diagnosis.add(Warn, "credentials", "give a service user: host.proxmox.user and password_file",
 			"every request is sent as %s: %s", dr.host.Credential(), pvehost.WithoutServiceUser)
@@ -71,7 +72,8 @@ func (dr *doctor) checkWipeRights(ctx context.Context, have *access.Access, logi
 		GrantWipe(dr.classes)
 		return
 	}
-	dr.diagnosis.ok("wiping pools", "off, because it takes nearly an administrator's rights. To grant them:\n%s", access.GrantWipeCommand)
+	dr.diagnosis.ok("wiping pools",
+		"off, because it takes nearly an administrator's rights. To grant them:\n%s", access.GrantWipeCommand)
 }
 
 // addCommandsForUnreadHost adds the commands for a host that can't be read. It keeps a service user that
@@ -111,8 +113,10 @@ func (dr *doctor) checkSharedRoles(roles map[string][]string) {
 	for _, role := range slices.Sorted(maps.Keys(roles)) {
 		lines = append(lines, fmt.Sprintf("%s is given to %s, too", role, strings.Join(roles[role], ", ")))
 	}
-	dr.diagnosis.add(Warn, "roles", "give this ledger its own roles: set host.proxmox.role_prefix, for example to Writ-lab2-. Then run this again",
-		"these roles don't have the privileges that this ledger needs. The commands below don't change them, because others would gain or lose rights\n%s", strings.Join(lines, "\n"))
+	dr.diagnosis.add(Warn, "roles",
+		"give this ledger its own roles: set host.proxmox.role_prefix, for example to Writ-lab2-. Then run this again",
+		"these roles don't have the privileges that this ledger needs. The commands below don't change them, "+
+			"because others would gain or lose rights\n%s", strings.Join(lines, "\n"))
 }
 
 // checkService reports whether the service user can log in, if there is one.
@@ -128,7 +132,8 @@ func (dr *doctor) checkService(ctx context.Context) bool {
 		return false
 	}
 	if err := dr.host.Access.CheckLogin(ctx); err != nil {
-		dr.diagnosis.add(Fail, check, "make it by the commands below, without a second factor; or correct its password: pveum passwd "+user, "%v", err)
+		dr.diagnosis.add(Fail, check, "make it by the commands below, without a second factor; "+
+			"or correct its password: pveum passwd "+user, "%v", err)
 		return false
 	}
 	alive, spent, others, err := dr.host.Access.OwnTokens(ctx, dr.now())
@@ -139,7 +144,8 @@ func (dr *doctor) checkService(ctx context.Context) bool {
 		dr.diagnosis.add(Warn, check, "remove them: the user must only serve this ledger",
 			"%s can log in, and has tokens that are not of attempts: %s", user, strings.Join(others, ", "))
 	default:
-		dr.diagnosis.ok(check, "%s can log in; the host has %d tokens of attempts in use, and remembers %d more", user, alive, spent)
+		dr.diagnosis.ok(check,
+			"%s can log in; the host has %d tokens of attempts in use, and remembers %d more", user, alive, spent)
 	}
 	return true
 }
@@ -195,7 +201,8 @@ func (dr *doctor) checkPrivileges(ctx context.Context, have *access.Access) {
 	}
 	if len(toMove) > 0 {
 		dr.diagnosis.add(Warn, "privileges", "run the commands below: the token then only needs audit rights",
-			"%s still makes the reads that %s should make, for which that user lacks\n%s", dr.credential(false), dr.credential(true), strings.Join(toMove, "\n"))
+			"%s still makes the reads that %s should make, for which that user lacks\n%s",
+			dr.credential(false), dr.credential(true), strings.Join(toMove, "\n"))
 	}
 	plans := access.PlanNeeds(dr.host.Mode(), dr.classes)
 	dr.checkPlans(ctx, plans)
@@ -233,12 +240,14 @@ func (dr *doctor) checkPlans(ctx context.Context, plans []access.Need) {
 	var without []string
 	for _, l := range lacks {
 		if !l.WithToken {
-			without = append(without, fmt.Sprintf("%s: %s on %s for %s (to %s)", forClasses(l.Classes), l.Privilege, l.Object, dr.credential(l.Launch), l.Why))
+			without = append(without, fmt.Sprintf("%s: %s on %s for %s (to %s)",
+				forClasses(l.Classes), l.Privilege, l.Object, dr.credential(l.Launch), l.Why))
 		}
 	}
 	if len(without) > 0 {
 		dr.diagnosis.ok("plans",
-			"plans (writ plan, writ sign --plan, requests) would also take\n%s\nOnly grant it if you need complete plans: it also allows deleting",
+			"plans (writ plan, writ sign --plan, requests) would also take\n%s\n"+
+				"Only grant it if you need complete plans: it also allows deleting",
 			strings.Join(without, "\n"))
 	}
 }

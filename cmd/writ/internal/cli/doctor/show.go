@@ -85,7 +85,8 @@ func (d Diagnosis) text(w console.SafeWriter, p palette) {
 		}
 		if d.FromNothing && d.commonRoles {
 			// Otherwise this service would get the rights of another one's roles.
-			fmt.Fprint(w, "\nIf a role already exists and another ledger uses this cluster, stop. First give this ledger\nits own roles with host.proxmox.role_prefix.\n")
+			fmt.Fprint(w, "\nIf a role already exists and another ledger uses this cluster, stop. "+
+				"First give this ledger\nits own roles with host.proxmox.role_prefix.\n")
 		}
 		if d.FromNothing {
 			fmt.Fprint(w, "\nIf a command fails because something already exists, continue. Then run writ doctor again.\n")

@@ -61,7 +61,8 @@ type auditSource struct {
 }
 
 func (f *auditFlags) open(ctx context.Context, a *app, cmd *cobra.Command) (*auditSource, error) {
-	if err := errors.Join(console.OneOf(cmd, "store", "export", "url"), console.NotEmpty(cmd, "store", "export", "url")); err != nil {
+	if err := errors.Join(console.OneOf(cmd, "store", "export", "url"),
+		console.NotEmpty(cmd, "store", "export", "url")); err != nil {
 		return nil, err
 	}
 	switch {
@@ -87,7 +88,11 @@ func (f *auditFlags) openExport(ctx context.Context, a *app) (*auditSource, erro
 		if err != nil {
 			return nil, err
 		}
-		return &auditSource{source: src, close: func() error { return nil }, changes: func(context.Context, io.Writer) error { return nil }}, nil
+		return &auditSource{
+			source:  src,
+			close:   func() error { return nil },
+			changes: func(context.Context, io.Writer) error { return nil },
+		}, nil
 	}
 	file, err := os.Open(f.export)
 	if err != nil {

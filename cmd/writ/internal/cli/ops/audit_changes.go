@@ -29,7 +29,8 @@ func (a *app) changesBeside(ledger string) changes {
 			say = a.Err
 		}
 		if _, err := os.Stat(folder); errors.Is(err, fs.ErrNotExist) {
-			fmt.Fprintf(say, "Changes that passed the gateway are left out: there is no %s. If serve.proxmox_changes names another folder, link it there.\n", folder)
+			fmt.Fprintf(say, "Changes that passed the gateway are left out: there is no %s. "+
+				"If serve.proxmox_changes names another folder, link it there.\n", folder)
 			return nil
 		}
 		fmt.Fprintf(say, "Changes that passed the gateway are from %s.\n", folder)
@@ -65,7 +66,8 @@ func changesAt(path string) (changes, error) {
 	const beginning = `{"kind":`
 	first := make([]byte, len(beginning))
 	if _, err := io.ReadFull(file, first); err != nil || string(first) != beginning {
-		return nil, fmt.Errorf("%s is no record of changes: writ audit export --out FILE writes them to FILE%s", path, changesSuffix)
+		return nil, fmt.Errorf("%s is no record of changes: writ audit export --out FILE writes them to FILE%s",
+			path, changesSuffix)
 	}
 	return func(_ context.Context, w io.Writer) error { return copyFile(w, path) }, nil
 }

@@ -21,7 +21,8 @@ type evidenceFlags struct{ seals, known, changes []string }
 
 func (f *evidenceFlags) register(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	fl.StringArrayVar(&f.seals, "seals", nil, "text with seals that were kept elsewhere, such as a mailbox or a collector's export; can be repeated")
+	fl.StringArrayVar(&f.seals, "seals", nil,
+		"text with seals that were kept elsewhere, such as a mailbox or a collector's export; can be repeated")
 	fl.StringArrayVar(&f.known, "known-policy", nil,
 		"policy file that you know, or a folder of them; can be repeated. Any other policy on record is a finding")
 	fl.StringArrayVar(&f.changes, "changes", nil,
@@ -102,7 +103,8 @@ func (a *app) readSeals(path string) ([]seal.Seal, error) {
 		console.PrintWarnings(a.Err, []string{fmt.Sprintf("%s: ignored %s, cut off, garbled or of a newer version", path, ignored)})
 	}
 	if len(seals) == 0 {
-		return nil, fmt.Errorf("%s has no line such as writ-seal v1 LEDGER EVENTS HASH. Unpack it if it is compressed, and save mail as mbox or text", path)
+		return nil, fmt.Errorf("%s has no line such as writ-seal v1 LEDGER EVENTS HASH. "+
+			"Unpack it if it is compressed, and save mail as mbox or text", path)
 	}
 	return seals, nil
 }

@@ -160,7 +160,9 @@ func (a *app) auditExport(ctx context.Context, from exportSource, out string) er
 
 // exportToFile writes to a temporary file, resumes an earlier attempt, and renames the file once it
 // is complete and finish has succeeded.
-func exportToFile(ctx context.Context, from exportSource, out string, progress func(audit.Progress), finish func() error) (manifest audit.Manifest, err error) {
+func exportToFile(
+	ctx context.Context, from exportSource, out string, progress func(audit.Progress), finish func() error,
+) (manifest audit.Manifest, err error) {
 	part := out + ".part"
 	release, err := files.TryLock(part)
 	if err != nil {

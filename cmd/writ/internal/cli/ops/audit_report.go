@@ -46,7 +46,8 @@ can't be read to its end, the exit code is 1, and nothing is written.`,
 	f.auditFlags.register(cmd)
 	f.evidenceFlags.register(cmd)
 	fl := cmd.Flags()
-	fl.StringVar(&f.from, "from", "", "first day of the period in UTC, such as 2026-10-01, or a time such as '2026-10-01 12:00+02:00'")
+	fl.StringVar(&f.from, "from", "",
+		"first day of the period in UTC, such as 2026-10-01, or a time such as '2026-10-01 12:00+02:00'")
 	fl.StringVar(&f.until, "until", "", "first day or time after the period")
 	fl.IntVar(&f.vmid, "vmid", 0, "only the guests with this number, and their disks and backups")
 	fl.StringVar(&f.out, "out", "", "folder for the two files; an earlier report there is replaced")
@@ -88,14 +89,18 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 		return err
 	}
 	s := reportSummary{
-		Page: filepath.Join(f.out, period.PageFile), CSV: filepath.Join(f.out, period.CSVFile), Operations: len(r.Operations), SecondPerson: r.Second(),
-		Exceptions: make(map[period.Kind]int), Sound: r.Audit.Sound, Sealed: r.Sealed(), UnknownRequester: r.UnknownRequesters(),
+		Page:         filepath.Join(f.out, period.PageFile),
+		CSV:          filepath.Join(f.out, period.CSVFile),
+		Operations:   len(r.Operations),
+		SecondPerson: r.Second(),
+		Exceptions:   make(map[period.Kind]int), Sound: r.Audit.Sound, Sealed: r.Sealed(), UnknownRequester: r.UnknownRequesters(),
 	}
 	for _, x := range r.Exceptions {
 		s.Exceptions[x.Kind]++
 	}
 	err = a.Show(s, func(w io.Writer) {
-		fmt.Fprintf(w, "%s\n%s.\n%s\nWrote %s and %s. For a PDF, print the page in a browser.\n", r.Headline(), r.Audit.Verdict(), r.Coverage(), s.Page, s.CSV)
+		fmt.Fprintf(w, "%s\n%s.\n%s\nWrote %s and %s. For a PDF, print the page in a browser.\n",
+			r.Headline(), r.Audit.Verdict(), r.Coverage(), s.Page, s.CSV)
 	})
 	if err == nil && !s.Sound {
 		return console.ExitWith(console.ExitUnsound)
@@ -103,7 +108,9 @@ func (a *app) auditReport(cmd *cobra.Command, f *auditReportFlags) error {
 	return err
 }
 
-func (a *app) writeReport(cmd *cobra.Command, f *auditReportFlags, scope period.Scope, o audit.Options) (_ *period.Report, err error) {
+func (a *app) writeReport(
+	cmd *cobra.Command, f *auditReportFlags, scope period.Scope, o audit.Options,
+) (_ *period.Report, err error) {
 	style, err := webpage.BaseStyle()
 	if err != nil {
 		return nil, err

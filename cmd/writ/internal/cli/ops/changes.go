@@ -27,7 +27,9 @@ func newChangesCmd(a *app) *cobra.Command {
 func newChangesLsCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	var cursor, guest string
-	filters := []string{"state", "class", "signer", "vmid", "node", "person", "search", "outcome", "from", "until", "limit"} // as the service calls them
+	filters := []string{
+		"state", "class", "signer", "vmid", "node", "person", "search", "outcome", "from", "until", "limit",
+	} // as the service calls them
 	cmd := &cobra.Command{
 		Use:   "ls",
 		Short: "List operations and other changes",
@@ -123,7 +125,8 @@ func activity(ctx context.Context, c *apiclient.Client, query url.Values) (list 
 
 func activityText(w io.Writer, list ops.Activity) {
 	if !list.RecordsChanges {
-		console.Paragraph(w, "The gateway is off, so most changes by others aren't recorded. To record all, set serve.proxmox_listen, and have clients use that address.")
+		console.Paragraph(w, "The gateway is off, so most changes by others aren't recorded. "+
+			"To record all, set serve.proxmox_listen, and have clients use that address.")
 	}
 	if !list.CaughtUp {
 		fmt.Fprintln(w, "The list lags behind the ledger: operations may be missing.")
@@ -147,7 +150,8 @@ func activityRow(item ops.ActivityItem) string {
 	}
 	switch {
 	case item.Gap != nil:
-		return row(item.Gap.From, "", "unknown", fmt.Sprintf("%d changes until %s could not be recorded", item.Gap.Missed, console.ExactTime(item.Gap.Until)))
+		return row(item.Gap.From, "", "unknown",
+			fmt.Sprintf("%d changes until %s could not be recorded", item.Gap.Missed, console.ExactTime(item.Gap.Until)))
 	case item.Outside != nil:
 		return row(item.Outside.Found, item.Outside.User, item.Outside.Outcome, notice.PlainTimes(item.Outside.Detail))
 	case item.Op != nil:

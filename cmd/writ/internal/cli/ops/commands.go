@@ -15,7 +15,9 @@ func Commands(c *console.Console) []*cobra.Command {
 	a := &app{c}
 	events := &cobra.Command{Use: "events", Short: "Follow the ledger"}
 	events.AddCommand(newEventsTailCmd(a), newEventsSchemasCmd(a))
-	return []*cobra.Command{newOpsCmd(a), newChangesCmd(a), newSubmitCmd(a), newVoidCmd(a), newRecoveryCmd(a), newAppliedCmd(a), newAuditCmd(a), events}
+	return []*cobra.Command{
+		newOpsCmd(a), newChangesCmd(a), newSubmitCmd(a), newVoidCmd(a), newRecoveryCmd(a), newAppliedCmd(a), newAuditCmd(a), events,
+	}
 }
 
 func newOpsCmd(a *app) *cobra.Command {

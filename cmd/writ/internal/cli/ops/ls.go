@@ -54,7 +54,8 @@ it, but not filters by class, guest, node or signer.`,
   writ ops ls --guest web-3`,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := console.NotEmpty(cmd, "state", "class", "guest", "vmid", "node", "signer", "op-id", "from", "until"); err != nil {
+			if err := console.NotEmpty(cmd, "state", "class", "guest", "vmid",
+				"node", "signer", "op-id", "from", "until"); err != nil {
 				return err
 			}
 			if err := console.OneOf(cmd, "guest", "vmid"); err != nil {
@@ -102,7 +103,9 @@ it, but not filters by class, guest, node or signer.`,
 	return cmd
 }
 
-var listStates = []string{"in-flight", "started", "launching", "task-running", "succeeded", "failed", "failed-clean", "voided", "corrupt"}
+var listStates = []string{
+	"in-flight", "started", "launching", "task-running", "succeeded", "failed", "failed-clean", "voided", "corrupt",
+}
 
 // query returns the query of the request to the service.
 func (l *listFlags) query(now time.Time) (url.Values, error) {

@@ -74,7 +74,8 @@ func printAlarms(w io.Writer, r ops.Recovery) {
 		fmt.Fprintf(w, "ALARM: nothing is launched: %s\n%s\n\n", r.Halted, r.Remedy)
 	}
 	if !r.Surveyed {
-		fmt.Fprint(w, "This instance launches nothing: it is a standby, or is still recovering what was in flight at its start.\n\n")
+		fmt.Fprint(w, "This instance launches nothing: "+
+			"it is a standby, or is still recovering what was in flight at its start.\n\n")
 	}
 	if !r.CaughtUp {
 		fmt.Fprint(w, "The list lags behind the ledger: ops may be missing.\n\n")
@@ -96,13 +97,15 @@ func recoveryText(w io.Writer, r ops.Recovery, now time.Time) {
 		if it.Indeterminate {
 			stuck++
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\n", op.Nonce(it.Nonce).Short(), it.Class, apiclient.TargetText(it.Target, it.Name), it.Attempt,
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\n",
+			op.Nonce(it.Nonce).Short(), it.Class, apiclient.TargetText(it.Target, it.Name), it.Attempt,
 			recoveryState(it), now.Sub(it.Since).Round(time.Second), notice.PlainTimes(it.WaitsFor))
 	}
 	_ = t.Flush()
 	if stuck > 0 {
 		fmt.Fprintln(w)
-		console.Paragraph(w, console.Count(stuck, "op is", "ops are")+" indeterminate: writ recovery show ID says what is known and what to look at.")
+		console.Paragraph(w, console.Count(stuck, "op is", "ops are")+
+			" indeterminate: writ recovery show ID says what is known and what to look at.")
 	}
 }
 
@@ -117,7 +120,8 @@ func protectedGuestsText(w io.Writer, guests []ops.FencedGuest) {
 		if g.LeftToPeople {
 			who = "LEFT TO YOU"
 		}
-		fmt.Fprintf(w, "  %s, %s %s: %s: %s\n", apiclient.TargetText(g.Target, g.Name), g.Class, op.Nonce(g.Nonce).Short(), who, console.OneLine(notice.PlainTimes(g.Detail)))
+		fmt.Fprintf(w, "  %s, %s %s: %s: %s\n", apiclient.TargetText(g.Target, g.Name), g.Class,
+			op.Nonce(g.Nonce).Short(), who, console.OneLine(notice.PlainTimes(g.Detail)))
 	}
 }
 
@@ -157,7 +161,8 @@ func recoveryItemText(w io.Writer, it ops.RecoveryItem, now time.Time) {
 	row("what", it.Class)
 	row("target", apiclient.TargetText(it.Target, it.Name))
 	row("op", fmt.Sprintf("%s, attempt %d", it.OpID, it.Attempt))
-	row("state", fmt.Sprintf("%s since %s (%s)", recoveryState(it), console.ExactTime(it.Since), now.Sub(it.Since).Round(time.Second)))
+	row("state", fmt.Sprintf("%s since %s (%s)",
+		recoveryState(it), console.ExactTime(it.Since), now.Sub(it.Since).Round(time.Second)))
 	if it.Revision != nil {
 		row("revision", fmt.Sprint(*it.Revision))
 	}
@@ -174,7 +179,8 @@ func recoveryItemText(w io.Writer, it ops.RecoveryItem, now time.Time) {
 		fmt.Fprintf(w, "  - %s\n", notice.PlainTimes(l))
 	}
 	if it.Indeterminate {
-		fmt.Fprintf(w, "\nSettle it once you know the result, or know that it can't be determined:\n  writ recovery sign %s --verdict ... --effect ... --reason ... (see writ recovery sign --help)\n",
+		fmt.Fprintf(w, "\nSettle it once you know the result, or know that it can't be determined:\n"+
+			"  writ recovery sign %s --verdict ... --effect ... --reason ... (see writ recovery sign --help)\n",
 			op.Nonce(it.Nonce).Short())
 	}
 }

@@ -74,10 +74,12 @@ func newRecoverySignCmd(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	fl.StringVar(&f.verdict, "verdict", "", "succeeded or failed (required)")
-	fl.StringVar(&f.effect, "effect", "", "what it did: none, partial, unknown; done goes with succeeded alone (required with failed)")
+	fl.StringVar(&f.effect, "effect", "",
+		"what it did: none, partial, unknown; done goes with succeeded alone (required with failed)")
 	fl.StringVar(&f.Reason, "reason", "", "what you have seen and why you are certain, in one line, for the record (required)")
 	fl.StringVar(&f.role, "role", "resolver", "the role in which you sign, as named in the policy; it must have resolve: true")
-	fl.StringVar(&f.audience, "audience", "", "whose op it is: agent/ledger, as writ serve prints it (default: the service is asked; required offline)")
+	fl.StringVar(&f.audience, "audience", "",
+		"whose op it is: agent/ledger, as writ serve prints it (default: the service is asked; required offline)")
 	fl.IntVar(&f.attempt, "attempt", 0, "offline, with --revision: the attempt that is in flight")
 	fl.Uint64Var(&f.revision, "revision", 0, "offline, with --attempt: the number of the newest event of the op")
 	f.SignFlags.Register(cmd, "resolution", "NONCE-attemptN.resolution")
@@ -148,7 +150,13 @@ func (a *app) recoverySign(ctx context.Context, f recoverySignFlags, nonce strin
 		return err
 	}
 	return a.Show(resolutionResult{
-		SignedFile: signed, Attempt: res.Attempt, Revision: res.Revision, Verdict: res.Verdict, Effect: res.Effect, Audience: res.Audience, ExpiresAt: res.ExpiresAt,
+		SignedFile: signed,
+		Attempt:    res.Attempt,
+		Revision:   res.Revision,
+		Verdict:    res.Verdict,
+		Effect:     res.Effect,
+		Audience:   res.Audience,
+		ExpiresAt:  res.ExpiresAt,
 	}, signed.Text)
 }
 
@@ -165,7 +173,8 @@ func (f recoverySignFlags) fillFromService(ctx context.Context, nonce string, re
 	case f.audience == "":
 		res.Audience = s.Audience
 	case err == nil && s.Audience != f.audience: // without an answer the gate decides
-		return nil, fmt.Errorf("--audience %s: the service accepts resolutions for %s: leave --audience out, or name the service you mean by --url",
+		return nil, fmt.Errorf("--audience %s: the service accepts resolutions for %s: "+
+			"leave --audience out, or name the service you mean by --url",
 			f.audience, s.Audience)
 	}
 	it, err := c.FindInFlight(ctx, nonce)
@@ -177,7 +186,8 @@ func (f recoverySignFlags) fillFromService(ctx context.Context, nonce string, re
 	case it.Corrupt != "" || it.Revision == nil:
 		return nil, fmt.Errorf("op %s can't be settled, its stream is corrupt: %s", n.Short(), it.Corrupt)
 	case *it.Revision == 0:
-		return nil, fmt.Errorf("op %s has not sent anything to the host and will end automatically: there is nothing to settle", n.Short())
+		return nil, fmt.Errorf(
+			"op %s has not sent anything to the host and will end automatically: there is nothing to settle", n.Short())
 	}
 	res.Nonce = n
 	res.Attempt = it.Attempt
@@ -194,7 +204,8 @@ func (a *app) showClaim(res signedop.Resolution, it *ops.RecoveryItem) {
 		fmt.Fprint(w, "\n  The service was not asked: check yourself that operation, attempt and event are correct.\n\n")
 		return
 	}
-	fmt.Fprintf(w, "\n  The op: %s of %s, %s since %s\n", it.Class, apiclient.TargetText(it.Target, it.Name), recoveryState(*it), console.ExactTime(it.Since))
+	fmt.Fprintf(w, "\n  The op: %s of %s, %s since %s\n",
+		it.Class, apiclient.TargetText(it.Target, it.Name), recoveryState(*it), console.ExactTime(it.Since))
 	if it.Detail != "" {
 		fmt.Fprintf(w, "  Known:  %s\n", it.Detail)
 	}

@@ -98,7 +98,8 @@ func resolve(ctx context.Context, c *apiclient.Client, file *order.File, retry t
 	waiting, cancel := context.WithTimeout(ctx, retry)
 	defer cancel()
 	for {
-		s := postSettlement(ctx, c, "/v1/recovery/"+string(file.Nonce())+"/resolve", body, "Submit the same resolution again; it settles the op at most once.")
+		s := postSettlement(ctx, c, "/v1/recovery/"+string(file.Nonce())+"/resolve", body,
+			"Submit the same resolution again; it settles the op at most once.")
 		if s.Problem != nil {
 			s.Code = exitCodeOfResolve(s.Problem)
 		}

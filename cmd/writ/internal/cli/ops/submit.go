@@ -104,11 +104,13 @@ func (f *submitFlags) benign(ctx context.Context) (submission, error) {
 	case err != nil:
 		return submission{}, err
 	case !in.Class.Benign():
-		return submission{}, console.Usagef("--class %s: it is ordered by a writ: writ sign --class %s, then writ submit FILE", in.Class, in.Class)
+		return submission{}, console.Usagef(
+			"--class %s: it is ordered by a writ: writ sign --class %s, then writ submit FILE", in.Class, in.Class)
 	case f.intent != "":
 		return submission{}, console.Usagef("--intent goes with a writ only")
 	case f.retry > 0:
-		return submission{}, console.Usagef("--retry: a benign op that was sent twice can be done twice; look at writ ops ls, then ask again")
+		return submission{}, console.Usagef("--retry: a benign op that was sent twice can be done twice; " +
+			"look at writ ops ls, then ask again")
 	}
 	if in.Target.Node == "" && in.Target.Guest != nil {
 		if in.Target.Node, err = f.findNode(ctx, *in.Target.Guest); err != nil {
@@ -136,7 +138,8 @@ func (f *submitFlags) findNode(ctx context.Context, g op.Guest) (string, error) 
 		switch {
 		case found.VMID != g.VMID:
 		case found.Type != string(g.Type):
-			return "", console.Usagef("--%s %d: the host has a guest of type %s under this VMID: use --%s if it is the one you mean",
+			return "", console.Usagef(
+				"--%s %d: the host has a guest of type %s under this VMID: use --%s if it is the one you mean",
 				g.Type, g.VMID, found.Type, found.Type)
 		default:
 			return found.Node, nil
@@ -225,7 +228,9 @@ func submit(ctx context.Context, c *apiclient.Client, d submission, wait time.Du
 }
 
 // submitAgain retries while that may help.
-func (a *app) submitAgain(ctx context.Context, c *apiclient.Client, d submission, f submitFlags, last apiclient.OpOutcome) apiclient.OpOutcome {
+func (a *app) submitAgain(
+	ctx context.Context, c *apiclient.Client, d submission, f submitFlags, last apiclient.OpOutcome,
+) apiclient.OpOutcome {
 	trying, cancel := context.WithTimeout(ctx, f.retry)
 	defer cancel()
 	pause := 250 * time.Millisecond

@@ -45,7 +45,8 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			s := postSettlement(cmd.Context(), c, "/v1/ops/"+string(n)+"/void", map[string]string{"reason": reason}, "Void it again to be certain.")
+			s := postSettlement(cmd.Context(), c, "/v1/ops/"+string(n)+"/void", map[string]string{"reason": reason},
+				"Void it again to be certain.")
 			if s.Problem != nil {
 				s.Code = apiclient.ExitCodeOfVoid(s.Problem)
 			}
@@ -77,7 +78,8 @@ func findOpOrRequest(ctx context.Context, c *apiclient.Client, id string) (op.No
 	n, err := c.FindNonce(ctx, id)
 	if errors.Is(err, apiclient.ErrUnknownID) {
 		if n, err = c.FindRequest(ctx, id); errors.Is(err, apiclient.ErrUnknownID) {
-			err = fmt.Errorf("no op or request has an id that begins with %s. If the writ was never submitted, give its file or its complete id (writ inspect)", id)
+			err = fmt.Errorf("no op or request has an id that begins with %s. "+
+				"If the writ was never submitted, give its file or its complete id (writ inspect)", id)
 		}
 		return n, err
 	}
@@ -91,7 +93,8 @@ func findOpOrRequest(ctx context.Context, c *apiclient.Client, id string) (op.No
 	}
 	for _, r := range open {
 		if r.Nonce != string(n) && strings.HasPrefix(r.Nonce, id) {
-			return "", fmt.Errorf("more than one op or request has an id that begins with %s: give more digits, which lists have with --json", id)
+			return "", fmt.Errorf("more than one op or request has an id that begins with %s: "+
+				"give more digits, which lists have with --json", id)
 		}
 	}
 	return n, nil

@@ -90,7 +90,8 @@ func newCommand(c *console.Console, version string, patience time.Duration) *cob
 	f.login.Register(cmd)
 	f.client.Register(cmd)
 	fl := cmd.Flags()
-	fl.StringVar(&f.config, "config", config.DefaultPath(), "configuration file of the service; $"+config.PathVariable+" changes the default")
+	fl.StringVar(&f.config, "config", config.DefaultPath(),
+		"configuration file of the service; $"+config.PathVariable+" changes the default")
 	fl.StringSliceVar(&f.storages, "storage", nil, "storages to try, or all (default: ask, or one of each type without a terminal)")
 	fl.StringVar(&f.node, "node", "", "node for the test guests (default: the one whose address writ uses)")
 	fl.StringVar(&f.pool, "pool", "", "resource pool for the test guests, if the policy grants guests by pool")

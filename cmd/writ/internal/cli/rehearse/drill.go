@@ -248,7 +248,11 @@ func (d *drill) requestDestroy(ctx context.Context, g *guest) error {
 		return skip(why, "")
 	}
 	if err == nil {
-		err = d.requestApproval(ctx, g, stepDestroy, order{Intent: op.Intent{Class: op.GuestDestroy}, Reason: reasonDestroy, AtOnce: true})
+		err = d.requestApproval(ctx, g, stepDestroy, order{
+			Intent: op.Intent{Class: op.GuestDestroy},
+			Reason: reasonDestroy,
+			AtOnce: true,
+		})
 	}
 	if err != nil && g.earlier && d.checkGone(ctx, g) == nil {
 		return nil // people had approved its destroy before the earlier run ended

@@ -93,7 +93,9 @@ func refusal(p *route.Problem) error {
 }
 
 // follow reads a request until done accepts it.
-func (d *drill) follow(ctx context.Context, r *requests.OpRequest, done func(*requests.OpRequest) bool) (*requests.OpRequest, error) {
+func (d *drill) follow(
+	ctx context.Context, r *requests.OpRequest, done func(*requests.OpRequest) bool,
+) (*requests.OpRequest, error) {
 	var unread error
 	ended := done(r) || d.poll(ctx, d.patience, func() bool {
 		var now requests.OpRequest
@@ -305,7 +307,8 @@ func (d *drill) withdrawEarlierRequests(ctx context.Context) {
 
 // reportToService ends the suggestion to rehearse.
 func (d *drill) reportToService(ctx context.Context, hostVersion string) {
-	_, f := apiclient.Post[httpapi.HostRelease](ctx, d.service, "/v1/release/rehearsals", map[string]string{"version": hostVersion}, "")
+	_, f := apiclient.Post[httpapi.HostRelease](ctx, d.service,
+		"/v1/release/rehearsals", map[string]string{"version": hostVersion}, "")
 	if f.Code != console.ExitOK {
 		d.say("The service didn't record this rehearsal, so writ status may still suggest one.\n")
 	}

@@ -169,7 +169,8 @@ func (d *drill) confirmSkips(ctx context.Context) error {
 	if i < 0 {
 		return nil
 	}
-	d.paragraph("The test guests will stay for now, because this rehearsal can't destroy them: " + d.guests[i].allowed.skips[stepDestroy] + ".")
+	d.paragraph("The test guests will stay for now, because this rehearsal can't destroy them: " +
+		d.guests[i].allowed.skips[stepDestroy] + ".")
 	if !d.CanAsk() {
 		return nil
 	}
@@ -203,7 +204,8 @@ func (d *drill) addEarlierGuests(ctx context.Context) error {
 			})
 		case used || !mayAppear:
 			if used {
-				d.paragraph(fmt.Sprintf("%s of an earlier run was started or changed since, so it stays. To remove it, use writ request.", e))
+				d.paragraph(fmt.Sprintf("%s of an earlier run was started or changed since, so it stays. "+
+					"To remove it, use writ request.", e))
 			}
 			if err := d.record.forget(e); err != nil {
 				return err

@@ -61,7 +61,10 @@ func (p policy) judge(e entry) allowed {
 	}
 	remove := roleFor(op.GuestDestroy, false)
 	a := allowed{
-		removable: remove.Role != "", hasBin: remove.Undo > 0, skips: make(map[step]string), lifetimes: make(map[step]time.Duration),
+		removable: remove.Role != "",
+		hasBin:    remove.Undo > 0,
+		skips:     make(map[step]string),
+		lifetimes: make(map[step]time.Duration),
 	}
 	if !a.removable {
 		for _, s := range steps {

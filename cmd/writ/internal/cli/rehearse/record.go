@@ -39,7 +39,8 @@ func openRecord(conf *config.Config) (*record, error) {
 	}
 	if err := json.Unmarshal(data, &r.entries); err != nil {
 		unlock()
-		return nil, fmt.Errorf("%s is damaged: %w\nDelete it, and remove the guests named writ-rehearsal-… with writ request", r.path, err)
+		return nil, fmt.Errorf("%s is damaged: %w\n"+
+			"Delete it, and remove the guests named writ-rehearsal-… with writ request", r.path, err)
 	}
 	return r, nil
 }

@@ -184,7 +184,8 @@ func (r *report) summary() string {
 	} else if r.count(failed) > 0 {
 		outcome = "The rehearsal has FAILED"
 	}
-	text := fmt.Sprintf("%s: %d passed, %d failed, %d skipped, in %d s.", outcome, r.count(passed), r.count(failed), r.count(skipped), r.Seconds)
+	text := fmt.Sprintf("%s: %d passed, %d failed, %d skipped, in %d s.",
+		outcome, r.count(passed), r.count(failed), r.count(skipped), r.Seconds)
 	if r.Remaining > 0 {
 		text += " " + console.Count(r.Remaining, "test guest remains.", "test guests remain.")
 	}

@@ -35,7 +35,8 @@ It takes a token with the scope agent and no other. docs/agents.md has the set-u
 			if err != nil {
 				return err
 			}
-			err = newAgentServer(service, version).Run(cmd.Context(), &mcp.IOTransport{Reader: io.NopCloser(c.In), Writer: unclosed{c.Out}})
+			err = newAgentServer(service, version).Run(cmd.Context(),
+				&mcp.IOTransport{Reader: io.NopCloser(c.In), Writer: unclosed{c.Out}})
 			if errors.Is(err, context.Canceled) { // the usual way for an agent to stop the server
 				return nil
 			}
@@ -77,7 +78,8 @@ func newAgentServer(service *apiclient.Client, version string) *mcp.Server {
 	asks := &mcp.ToolAnnotations{DestructiveHint: &no, IdempotentHint: true}
 	add(m, s, &mcp.Tool{
 		Name: "find_guest", Annotations: reads,
-		Description: "Find virtual machines and containers by number, or by a part of their name or tags, with their age and last start. If only one matches, its notes are returned, too.",
+		Description: "Find virtual machines and containers by number, or by a part of their name or tags, " +
+			"with their age and last start. If only one matches, its notes are returned, too.",
 	}, s.findGuest)
 	add(m, s, &mcp.Tool{
 		Name: "show_plan", Annotations: reads,
@@ -85,21 +87,31 @@ func newAgentServer(service *apiclient.Client, version string) *mcp.Server {
 	}, s.showPlan)
 	add(m, s, &mcp.Tool{
 		Name: "request_operation", Annotations: asks,
-		Description: "Ask people to approve an operation. It runs once, after they have. Give them the link in the answer. If the call fails without an answer, repeat it with the same key.",
+		Description: "Ask people to approve an operation. It runs once, after they have. " +
+			"Give them the link in the answer. If the call fails without an answer, repeat it with the same key.",
 	}, s.request)
-	add(m, s, &mcp.Tool{Name: "follow_request", Annotations: reads, Description: "Show the state of one of your requests, or list your newest ones."}, s.follow)
+	add(m, s, &mcp.Tool{
+		Name:        "follow_request",
+		Annotations: reads,
+		Description: "Show the state of one of your requests, or list your newest ones.",
+	}, s.follow)
 	add(m, s, &mcp.Tool{
 		Name: "withdraw_request", Annotations: asks,
-		Description: "Withdraw one of your requests, so that it can never run. A guest that it has put into the recycle bin is kept.",
+		Description: "Withdraw one of your requests, so that it can never run. " +
+			"A guest that it has put into the recycle bin is kept.",
 	}, s.withdraw)
 	add(m, s, &mcp.Tool{
-		Name: "explain_refusal", Annotations: reads, Description: "Explain why one of your requests was refused, has failed or can't run, and what to do about it.",
+		Name:        "explain_refusal",
+		Annotations: reads,
+		Description: "Explain why one of your requests was refused, has failed or can't run, and what to do about it.",
 	}, s.explain)
 	return m
 }
 
 // add adds a tool that only works with an agent's own token.
-func add[In, Out any](m *mcp.Server, s *server, t *mcp.Tool, call func(context.Context, *mcp.CallToolRequest, In) (*mcp.CallToolResult, Out, error)) {
+func add[In, Out any](
+	m *mcp.Server, s *server, t *mcp.Tool, call func(context.Context, *mcp.CallToolRequest, In) (*mcp.CallToolResult, Out, error),
+) {
 	t.InputSchema, t.OutputSchema = schemaOf[In](), schemaOf[Out]()
 	mcp.AddTool(m, t, func(ctx context.Context, r *mcp.CallToolRequest, in In) (*mcp.CallToolResult, Out, error) {
 		if err := s.checkToken(ctx); err != nil {
@@ -128,7 +140,9 @@ func (s *server) checkToken(ctx context.Context) error {
 		for i, scope := range session.Scopes {
 			names[i] = string(scope)
 		}
-		return fmt.Errorf("an agent needs a token of its own with the scope agent alone, and this one has %s; the service's administrator creates it: writ token create NAME --scope agent --owner PERSON", strings.Join(names, ", "))
+		return fmt.Errorf("an agent needs a token of its own with the scope agent alone, and this one has %s; "+
+			"the service's administrator creates it: "+
+			"writ token create NAME --scope agent --owner PERSON", strings.Join(names, ", "))
 	}
 	s.allowed = true
 	return nil

@@ -15,7 +15,8 @@ import (
 func parseID(id string) (op.Nonce, error) {
 	n, err := op.ParseNonce(id)
 	if err != nil {
-		return "", fmt.Errorf("request: %q is not the whole id of a request; follow_request without an id lists yours", short(id, maxName))
+		return "", fmt.Errorf("request: %q is not the whole id of a request; follow_request without an id lists yours",
+			short(id, maxName))
 	}
 	return n, nil
 }

@@ -104,7 +104,13 @@ func (s *server) withDetails(ctx context.Context, listed guest, notes bool) gues
 }
 
 func guestOf(g ops.Guest) guest {
-	out := guest{Type: op.GuestType(g.Type), VMID: g.VMID, Node: g.Node, State: guestState(g.State), Untrusted: untrusted{Name: short(g.Name, maxName)}}
+	out := guest{
+		Type:      op.GuestType(g.Type),
+		VMID:      g.VMID,
+		Node:      g.Node,
+		State:     guestState(g.State),
+		Untrusted: untrusted{Name: short(g.Name, maxName)},
+	}
 	for _, tag := range g.Tags[:min(len(g.Tags), 10)] {
 		out.Untrusted.Tags = append(out.Untrusted.Tags, short(tag, maxName))
 	}

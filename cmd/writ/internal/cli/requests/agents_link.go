@@ -19,12 +19,17 @@ const (
 // link whatever becomes of the offer. It returns nil, or a result that the tool must return in place of its own.
 func offerLink(ctx context.Context, session *mcp.ServerSession, v requestView) *mcp.CallToolResult {
 	offer := &mcp.ElicitParams{
-		Mode: "url", ElicitationID: v.Request, URL: v.Link, Message: fmt.Sprintf("An agent requests %s of %s. Open the request to approve it?", v.Class, v.Target),
+		Mode:          "url",
+		ElicitationID: v.Request,
+		URL:           v.Link,
+		Message:       fmt.Sprintf("An agent requests %s of %s. Open the request to approve it?", v.Class, v.Target),
 	}
 	if session.InitializeParams().ProtocolVersion >= inputRequestsSince {
 		// The client makes the offer and repeats the call, which returns the same request by its key. If the client fails
 		// instead, the server never hears of it. So id and link are in the offer's name, which the client's error can quote.
-		return &mcp.CallToolResult{InputRequests: mcp.InputRequestMap{"request " + v.Request + " was made and waits at " + v.Link: offer}}
+		return &mcp.CallToolResult{
+			InputRequests: mcp.InputRequestMap{"request " + v.Request + " was made and waits at " + v.Link: offer},
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, offerTime)
 	defer cancel()

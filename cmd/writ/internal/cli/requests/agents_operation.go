@@ -23,7 +23,11 @@ type operation struct {
 }
 
 func (o operation) intent() op.Intent {
-	in := op.Intent{Class: op.Class(o.Class), Target: op.Target{Node: o.Node, Volume: o.Volume, Pool: o.Pool, Disk: o.Disk}, Params: o.Params}
+	in := op.Intent{
+		Class:  op.Class(o.Class),
+		Target: op.Target{Node: o.Node, Volume: o.Volume, Pool: o.Pool, Disk: o.Disk},
+		Params: o.Params,
+	}
 	if o.VMID != 0 || o.Type != "" {
 		in.Target.Guest = &op.Guest{Type: o.Type, VMID: o.VMID}
 	}

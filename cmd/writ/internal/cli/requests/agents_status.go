@@ -54,7 +54,8 @@ func statusOf(r requests.OpRequest) string {
 	case needsApproval(r):
 		return guest + "The operation runs on " + day + " at the earliest, and only if more people approve the request."
 	case stateOf(r) == bin.StateEntering || stateOf(r) == bin.StateWaiting:
-		return guest + "People have approved the request. The operation runs on " + day + " at the earliest, unless people keep the guest."
+		return guest + "People have approved the request. " +
+			"The operation runs on " + day + " at the earliest, unless people keep the guest."
 	}
 	return guest + "People have approved the request. The operation runs as soon as it can."
 }
@@ -93,7 +94,8 @@ func (s *server) whatWasDone(ctx context.Context, r requests.OpRequest) string {
 		return done + "Ask people before you request it again."
 	}
 	if done != "" || r.Wait != nil {
-		return done + "The operation itself has had no effect. If it is still wanted, remove the cause and request it again, with a new key."
+		return done + "The operation itself has had no effect. " +
+			"If it is still wanted, remove the cause and request it again, with a new key."
 	}
 	return "Nothing was done. If it is still wanted, remove the cause and request it again, with a new key."
 }

@@ -53,7 +53,12 @@ func (s *server) showPlan(ctx context.Context, _ *mcp.CallToolRequest, in planIn
 	if err := s.service.Get(ctx, "/v1/plan?"+in.Operation.query().Encode(), &p); err != nil {
 		return nil, planOutput{}, err
 	}
-	out := planOutput{Destroys: planItems(p.TakesAway), Stops: planItems(p.Stops), Remains: planItems(p.Remains), Obstacles: texts(p.Obstacles)}
+	out := planOutput{
+		Destroys:  planItems(p.TakesAway),
+		Stops:     planItems(p.Stops),
+		Remains:   planItems(p.Remains),
+		Obstacles: texts(p.Obstacles),
+	}
 	for _, gap := range p.Unknown {
 		out.Unknown = append(out.Unknown, short(gap.What+": "+gap.Why, maxText))
 	}
@@ -66,9 +71,13 @@ func planItems(items []ops.PlanItem) []planItem {
 		if i.Size != nil && *i.Size == 0 {
 			i.Size = nil // unknown, and an agent would read it as empty
 		}
-		out = append(out, planItem{Kind: op.PlanKind(i.Kind), Size: i.Size, Made: i.Made, UsedBy: texts(i.Users), Untrusted: untrusted{
-			Name: short(i.Name, maxID), Notes: short(i.Note, maxNotes),
-		}})
+		out = append(out, planItem{
+			Kind:      op.PlanKind(i.Kind),
+			Size:      i.Size,
+			Made:      i.Made,
+			UsedBy:    texts(i.Users),
+			Untrusted: untrusted{Name: short(i.Name, maxID), Notes: short(i.Note, maxNotes)},
+		})
 	}
 	return out
 }
@@ -107,7 +116,9 @@ type requestView struct {
 	Untrusted untrusted    `json:"untrusted"`
 }
 
-func (s *server) request(ctx context.Context, call *mcp.CallToolRequest, in requestInput) (*mcp.CallToolResult, requestView, error) {
+func (s *server) request(
+	ctx context.Context, call *mcp.CallToolRequest, in requestInput,
+) (*mcp.CallToolResult, requestView, error) {
 	r, err := s.post(ctx, http.Header{"Idempotency-Key": {strconv.Quote(in.Key)}}, "/v1/requests",
 		map[string]any{"intent": in.Operation.intent(), "reason": in.Reason, "shut_down": in.ShutDown})
 	if err != nil {
@@ -269,9 +280,18 @@ func (s *server) viewWithLink(ctx context.Context, r requests.OpRequest) request
 
 func viewOf(r requests.OpRequest) requestView {
 	v := requestView{
-		Request: r.Nonce, State: requestState(r.State), Class: op.Class(r.Class), Target: apiclient.TargetText(r.Target, ""), Reason: r.Reason,
+		Request:   r.Nonce,
+		State:     requestState(r.State),
+		Class:     op.Class(r.Class),
+		Target:    apiclient.TargetText(r.Target, ""),
+		Reason:    r.Reason,
 		Approvals: fmt.Sprintf("%d of %d", len(r.Approvals), r.Needed),
-		Status:    statusOf(r), Wait: waitOf(r), MaySign: r.MaySign, ExpiresAt: r.ExpiresAt, After: r.After, Obstacles: texts(r.Obstacles),
+		Status:    statusOf(r),
+		Wait:      waitOf(r),
+		MaySign:   r.MaySign,
+		ExpiresAt: r.ExpiresAt,
+		After:     r.After,
+		Obstacles: texts(r.Obstacles),
 		Untrusted: untrusted{Name: short(r.Name, maxName)},
 	}
 	if warnings := pruneWarnings(&r); r.State == "open" && len(warnings) > 0 {

@@ -125,7 +125,8 @@ func (a *app) approve(ctx context.Context, f approveFlags, nonces []string) erro
 	if err != nil {
 		return err
 	}
-	o := postRequest(ctx, c, "/v1/requests/"+string(n)+"/signatures", body, "Approve it again: a signature that is on record already changes nothing.")
+	o := postRequest(ctx, c, "/v1/requests/"+string(n)+"/signatures", body,
+		"Approve it again: a signature that is on record already changes nothing.")
 	if err := a.showRequest(o, approvedText); err != nil {
 		return err
 	}

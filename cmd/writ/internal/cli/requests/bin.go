@@ -54,7 +54,8 @@ func emptyBinText(partial bool) string {
 }
 
 func unreadableText(guests int) string {
-	return console.Count(guests, "guest has", "guests have") + " a damaged record, and may be in the recycle bin. See writ audit verify"
+	return console.Count(guests, "guest has", "guests have") + " a damaged record, and may be in the recycle bin. " +
+		"See writ audit verify"
 }
 
 func binText(w io.Writer, list requests.RecycledList) {
@@ -74,7 +75,8 @@ func binText(w io.Writer, list requests.RecycledList) {
 		if g.Size > 0 {
 			size = console.HumanBytes(g.Size)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", apiclient.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g, ": see below"),
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n",
+			apiclient.TargetText(g.Target, g.Name), g.Wait.State, destroyed(g, ": see below"),
 			size, console.OneLine(g.RequestedBy), console.OneLine(g.Reason))
 	}
 	_ = t.Flush()
@@ -131,7 +133,8 @@ func (f *guestFlags) register(cmd *cobra.Command) {
 // open returns a client, and the guest that the flags or the argument name.
 func (f *guestFlags) open(ctx context.Context, service apiclient.Flags, args []string) (*apiclient.Client, op.Guest, error) {
 	if len(args) == 0 && (f.qemu == 0) == (f.lxc == 0) {
-		return nil, op.Guest{}, console.Usagef("name exactly one guest: by its name or number, or with either --qemu VMID or --lxc VMID")
+		return nil, op.Guest{}, console.Usagef("name exactly one guest: " +
+			"by its name or number, or with either --qemu VMID or --lxc VMID")
 	}
 	c, err := service.Open()
 	switch {
@@ -146,7 +149,8 @@ func (f *guestFlags) open(ctx context.Context, service apiclient.Flags, args []s
 	return c, g, err
 }
 
-// findWaiting prefers the guests that wait, in the recycle bin or outside: a guest's successor often has its name, and the host may be down.
+// findWaiting prefers the guests that wait, in the recycle bin or outside.
+// A guest's successor often has its name, and the host may be down.
 func findWaiting(ctx context.Context, c *apiclient.Client, name string) (op.Guest, error) {
 	list, err := c.Bin(ctx)
 	if err != nil {
@@ -192,7 +196,8 @@ func findInBin(ctx context.Context, c *apiclient.Client, g op.Guest) (*requests.
 		}
 	}
 	// A guest that was restored from a backup can have the marks, but writ only changes guests that are on record.
-	return nil, fmt.Errorf("%s %d isn't in the recycle bin, or you may not see it there (writ bin ls). If it was restored from a backup made there, "+
+	return nil, fmt.Errorf("%s %d isn't in the recycle bin, or you may not see it there (writ bin ls). "+
+		"If it was restored from a backup made there, "+
 		"remove its protection and the line in its notes in Proxmox VE", g.Type, g.VMID)
 }
 

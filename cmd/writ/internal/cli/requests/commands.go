@@ -13,6 +13,7 @@ type app struct{ *console.Console }
 func Commands(c *console.Console, version string) []*cobra.Command {
 	a := &app{c}
 	return []*cobra.Command{
-		newRequestCmd(a), newRequestsCmd(a), newApproveCmd(a), newDeclineCmd(a), newBinCmd(a), newKeepCmd(a), newStatusCmd(a), newMCPCmd(c, version),
+		newRequestCmd(a), newRequestsCmd(a), newApproveCmd(a), newDeclineCmd(a),
+		newBinCmd(a), newKeepCmd(a), newStatusCmd(a), newMCPCmd(c, version),
 	}
 }

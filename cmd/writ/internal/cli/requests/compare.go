@@ -72,7 +72,8 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 		fmt.Fprintf(w, "\n  Your token can't see all that would be lost, so the list is not compared: %v\n", err)
 	case v.order.SetAside == "" && digest.String() != v.order.Expect.Plan:
 		order.PlanList(w, "Would be taken away for good now:", plan.TakesAway, "nothing")
-		return errors.New("nothing is signed: the list of what would be lost has changed, so the request would be refused; request it again (writ request)")
+		return errors.New("nothing is signed: the list of what would be lost has changed, " +
+			"so the request would be refused; request it again (writ request)")
 	default:
 		fmt.Fprintln(w, "\n  It shows the same list of what would be lost.")
 	}
@@ -82,7 +83,8 @@ func (a *app) compareWithHost(ctx context.Context, f pvehost.Flags, v *review) e
 	case v.said.GuestInBin:
 		passing = request.KeepFirst(passing, in.Target)
 	}
-	order.PlanList(w, "Backups that remain:", slices.DeleteFunc(plan.Remains, func(i op.PlanItem) bool { return i.Kind != op.PlanBackup }), "")
+	backups := slices.DeleteFunc(plan.Remains, func(i op.PlanItem) bool { return i.Kind != op.PlanBackup })
+	order.PlanList(w, "Backups that remain:", backups, "")
 	order.PlanGaps(w, plan.Unknown)
 	order.PlanTexts(w, "Would keep it from running now:", passing.Strings())
 	return nil
@@ -118,5 +120,6 @@ func (v *review) volumes() map[string]*op.VolumeSeen {
 
 // errHostUnread adds how to approve without reading the host.
 func errHostUnread(err error) error {
-	return fmt.Errorf("nothing is signed: the host can't be read: %w. Without --config and --host-url you rely on what the service has read", err)
+	return fmt.Errorf("nothing is signed: the host can't be read: %w. "+
+		"Without --config and --host-url you rely on what the service has read", err)
 }

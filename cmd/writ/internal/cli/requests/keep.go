@@ -101,7 +101,8 @@ func keptText(w io.Writer, r *requests.OpRequest, reason string) {
 	case bin.State(wait.State) != bin.StateLeaving:
 		fmt.Fprintf(w, "%s: %s has changed its state since it was kept: see writ bin ls\n", wait.State, name)
 	case !wait.ProtectedUntil.IsZero():
-		fmt.Fprintf(w, "kept: %s\nIt stays protected until %s, because a lost request to destroy it may still arrive. Don't remove the protection: writ removes its marks then.\n",
+		fmt.Fprintf(w, "kept: %s\nIt stays protected until %s, because a lost request to destroy it may still arrive. "+
+			"Don't remove the protection: writ removes its marks then.\n",
 			name, console.Time(wait.ProtectedUntil))
 	default:
 		fmt.Fprintf(w, "leaving: %s can't be destroyed any more, but it still has the marks of the recycle bin.\n%s\n"+

@@ -109,7 +109,9 @@ func opOf(r *requests.OpRequest) apiclient.OpOutcome {
 
 // awaitRequest waits until a request and its operation have ended, or ctx ends. It survives
 // restarts of the service.
-func awaitRequest(ctx context.Context, c *apiclient.Client, r *requests.OpRequest, wait func(context.Context, time.Duration) error) (*requests.OpRequest, error) {
+func awaitRequest(
+	ctx context.Context, c *apiclient.Client, r *requests.OpRequest, wait func(context.Context, time.Duration) error,
+) (*requests.OpRequest, error) {
 	pause := 250 * time.Millisecond
 	for away := time.Duration(0); opOf(r).Code == console.ExitInFlight; {
 		if wait(ctx, pause) != nil {

@@ -103,7 +103,8 @@ With --wait also:
 	fl.StringVar(&f.role, "role", "", "the role in which people approve (default: the one that needs the fewest)")
 	fl.DurationVar(&f.validFor, "valid-for", 0,
 		"how long people have to sign, such as 8h or 2d (default: as the role allows, a day at most, or a week if the guest waits)")
-	fl.DurationVar(&f.in, "in", 0, "let the approved operation wait, such as 12h or 14d; --valid-for begins then, and withdrawing the request keeps the target")
+	fl.DurationVar(&f.in, "in", 0, "let the approved operation wait, such as 12h or 14d; "+
+		"--valid-for begins then, and withdrawing the request keeps the target")
 	fl.BoolVar(&f.strict, "strict", false, "expect every detail of a guest, so that any change to it voids the order")
 	fl.BoolVar(&f.now, "now", false, "destroy the guest at once, even if it is in the recycle bin, if the policy allows that")
 	fl.BoolVar(&f.shutDown, "shut-down", false, "shut down the guest first, if it is running (with --timeout and --force-stop)")
@@ -178,7 +179,8 @@ func (a *app) request(ctx context.Context, f requestFlags, body requestBody) err
 	r, err := awaitRequest(ctx, c, made.Request, clock.System{}.Wait)
 	short := op.Nonce(r.Nonce).Short()
 	if errors.Is(err, console.ErrInterrupted) {
-		fmt.Fprintf(a.Err, "The request stays open: see writ requests show %s, or withdraw it with writ requests withdraw %s.\n", short, short)
+		fmt.Fprintf(a.Err, "The request stays open: "+
+			"see writ requests show %s, or withdraw it with writ requests withdraw %s.\n", short, short)
 		return console.ExitWith(console.ExitInFlight)
 	}
 	if err != nil {

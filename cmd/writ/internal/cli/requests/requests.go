@@ -138,7 +138,8 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			o := postRequest(cmd.Context(), c, "/v1/requests/"+string(n)+"/withdraw", map[string]string{"reason": reason}, "Withdraw it again to be certain.")
+			o := postRequest(cmd.Context(), c, "/v1/requests/"+string(n)+"/withdraw",
+				map[string]string{"reason": reason}, "Withdraw it again to be certain.")
 			if o.Problem != nil {
 				o.Code = apiclient.ExitCodeOfVoid(o.Problem)
 			}

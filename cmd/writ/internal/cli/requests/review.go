@@ -36,7 +36,8 @@ func reviewOf(n op.Nonce, r requests.OpRequest) (*review, error) {
 		return nil, fmt.Errorf("the service's document can't be signed: %w", err)
 	}
 	if u.Nonce() != n {
-		return nil, fmt.Errorf("the service returned the document of request %s, not of %s: sign nothing, and tell its administrator", u.Nonce().Short(), n.Short())
+		return nil, fmt.Errorf("the service returned the document of request %s, not of %s: "+
+			"sign nothing, and tell its administrator", u.Nonce().Short(), n.Short())
 	}
 	v := &review{said: r, unsigned: raw, order: u.UnverifiedDocument()}
 	v.lost = op.Plan{Class: v.order.Class, Target: v.order.Target}
@@ -53,7 +54,8 @@ func reviewOf(n op.Nonce, r requests.OpRequest) (*review, error) {
 	case v.order.Expect.Plan == "":
 		v.differs = "the order is bound to no list of what would be lost"
 	case v.order.Expect.Plan != digest.String():
-		v.differs = fmt.Sprintf("the service's list of what would be lost has the digest %s, and the order is bound to %s", digest, v.order.Expect.Plan)
+		v.differs = fmt.Sprintf("the service's list of what would be lost has the digest %s, "+
+			"and the order is bound to %s", digest, v.order.Expect.Plan)
 	}
 	return v, nil
 }
@@ -70,10 +72,12 @@ func (v *review) print(w io.Writer, now time.Time) {
 	fmt.Fprintf(w, "  %-13s %s\n", "SHA-256", op.DigestOf(v.said.Document))
 	switch {
 	case v.differs == "" && v.order.SetAside != "":
-		order.PlanList(w, fmt.Sprintf("Taken away for good, %s as it is now (backups and snapshots can change that while the guest waits):",
+		order.PlanList(w, fmt.Sprintf(
+			"Taken away for good, %s as it is now (backups and snapshots can change that while the guest waits):",
 			lostTotal(v.lost.TakesAway)), v.lost.TakesAway, "nothing")
 	case v.differs == "":
-		order.PlanList(w, fmt.Sprintf("Taken away for good, %s (the order is bound to exactly this list):", lostTotal(v.lost.TakesAway)), v.lost.TakesAway, "nothing")
+		order.PlanList(w, fmt.Sprintf("Taken away for good, %s (the order is bound to exactly this list):",
+			lostTotal(v.lost.TakesAway)), v.lost.TakesAway, "nothing")
 	default:
 		fmt.Fprintf(w, "\n  DON'T SIGN: %s.\n", v.differs)
 	}

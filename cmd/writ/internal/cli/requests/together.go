@@ -88,7 +88,8 @@ func (a *app) approveTogether(ctx context.Context, c *apiclient.Client, f approv
 		return console.ExitWith(console.ExitOK)
 	}
 	if len(open) > signedop.MaxBatch {
-		return console.Usagef("%d requests: one signature approves at most %d, so approve them in several steps", len(open), signedop.MaxBatch)
+		return console.Usagef("%d requests: one signature approves at most %d, so approve them in several steps",
+			len(open), signedop.MaxBatch)
 	}
 	fmt.Fprintf(a.Err, "\nYour signature approves all of these %d requests, and nothing else.\n", len(open))
 	slices.SortStableFunc(open, func(x, y *review) int { return cmp.Compare(follows(y), follows(x)) })
@@ -125,14 +126,16 @@ func (a *app) submitSignatures(ctx context.Context, c *apiclient.Client, open []
 	needless := make(map[op.Nonce]bool) // shutdowns
 	for i, v := range open {
 		if needless[v.order.Nonce] {
-			fmt.Fprintf(a.Err, "The shutdown, request %s, is left out: the operation that needs it is not approved.\n", v.order.Nonce.Short())
+			fmt.Fprintf(a.Err, "The shutdown, request %s, is left out: the operation that needs it is not approved.\n",
+				v.order.Nonce.Short())
 			continue
 		}
 		body, err := lastSignature(signed[i])
 		if err != nil {
 			return err
 		}
-		o := postRequest(ctx, c, "/v1/requests/"+string(v.order.Nonce)+"/signatures", body, "Approve them again: those that you have approved are left out.")
+		o := postRequest(ctx, c, "/v1/requests/"+string(v.order.Nonce)+"/signatures", body,
+			"Approve them again: those that you have approved are left out.")
 		if o.Code != console.ExitOK {
 			needless[v.order.After] = true
 		}

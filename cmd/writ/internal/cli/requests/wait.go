@@ -33,7 +33,8 @@ func waitText(w io.Writer, r *requests.OpRequest) {
 	case day.After(r.MadeAt):
 		keep := "to keep the target, decline the request"
 		if r.SetAside != "" && r.Target.Guest != nil {
-			keep = fmt.Sprintf("it waits in the recycle bin until then, and writ keep --%s %d keeps it", r.Target.Guest.Type, r.Target.Guest.VMID)
+			keep = fmt.Sprintf("it waits in the recycle bin until then, and writ keep --%s %d keeps it",
+				r.Target.Guest.Type, r.Target.Guest.VMID)
 		}
 		fmt.Fprintf(w, "  runs      on %s at the earliest; %s\n", console.Time(day), keep)
 	}
@@ -73,9 +74,13 @@ func wasKept(r *requests.OpRequest) bool {
 // stateText names the recorded state of a request's wait, and explains it.
 func stateText(r *requests.OpRequest) string {
 	means := map[bin.State]string{
-		bin.StateEntering: "its wait hasn't begun", bin.StateWaiting: "it must stay unchanged until its day", bin.StateDue: "its day has come",
+		bin.StateEntering:   "its wait hasn't begun",
+		bin.StateWaiting:    "it must stay unchanged until its day",
+		bin.StateDue:        "its day has come",
 		bin.StateDestroying: "its operation is running", bin.StateStranded: "this request can't run any more",
-		bin.StateLeaving: "it is kept, and can't be destroyed any more", bin.StateKept: "no earlier order can take data from it", bin.StateGone: "it no longer waits",
+		bin.StateLeaving: "it is kept, and can't be destroyed any more",
+		bin.StateKept:    "no earlier order can take data from it",
+		bin.StateGone:    "it no longer waits",
 	}
 	if r.SetAside != "" {
 		means[bin.StateEntering] = "it is on its way into the recycle bin"
@@ -107,7 +112,8 @@ func warnOfGuest(w io.Writer, r *requests.OpRequest) {
 		notes = append(notes, "The guest waits for the day of another request. Keeping it won't bring back what this takes.")
 	case !r.GuestInBin:
 	case r.AtOnce:
-		notes = append(notes, "The guest is in the recycle bin. Once approved, it is destroyed at once, and can't be kept any more.")
+		notes = append(notes,
+			"The guest is in the recycle bin. Once approved, it is destroyed at once, and can't be kept any more.")
 	case r.SetAside != "":
 		notes = append(notes, "The guest is in the recycle bin already. Once approved, this replaces the order that it has.")
 	default:

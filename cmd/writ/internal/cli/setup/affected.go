@@ -66,7 +66,8 @@ func (t tightening) effectOn(r *requests.OpRequest, now time.Time) string {
 	}
 	byRequester := func(a requests.Approval) bool { return strings.EqualFold(a.Person, r.RequestedBy) }
 	if t.secondPerson && slices.ContainsFunc(r.Approvals, byRequester) {
-		effects = append(effects, fmt.Sprintf("the approval of %s no longer counts, so another person must approve it", r.RequestedBy))
+		effects = append(effects,
+			fmt.Sprintf("the approval of %s no longer counts, so another person must approve it", r.RequestedBy))
 	}
 	return strings.Join(effects, "; ")
 }
@@ -107,7 +108,8 @@ func affectedRequests(stricter map[string]tightening, open []requests.OpRequest,
 	for i := range open {
 		r := &open[i]
 		if effect := stricter[r.Role].effectOn(r, now); effect != "" {
-			lines = append(lines, fmt.Sprintf("%.8s  %s of %s: %s", r.Nonce, r.Class, apiclient.TargetText(r.Target, r.Name), effect))
+			lines = append(lines,
+				fmt.Sprintf("%.8s  %s of %s: %s", r.Nonce, r.Class, apiclient.TargetText(r.Target, r.Name), effect))
 		}
 	}
 	return lines
@@ -129,7 +131,8 @@ func (a *app) sayAffected(ctx context.Context, c *config.Config, p policyDraft) 
 		open, err = service.OpenRequests(ctx)
 	}
 	if err != nil {
-		a.say("\nThis can affect open requests, even approved ones. To see which, start the service first. It doesn't answer: %v", err)
+		a.say("\nThis can affect open requests, even approved ones. "+
+			"To see which, start the service first. It doesn't answer: %v", err)
 		return nil
 	}
 	lines := affectedRequests(stricter, open, time.Now())

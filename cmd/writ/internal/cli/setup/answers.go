@@ -56,7 +56,8 @@ func checkName(typed string) (string, error) { return typed, signedop.CheckName(
 func (g *guide) canChange(flag, given string) (bool, error) {
 	_, found := everyday.Rule(g.policy.document())
 	if !found && given != "" {
-		return false, console.Usagef("--%s: %s has no role %s that destroys guests: make this change in an editor, as docs/policy.md says", flag,
+		return false, console.Usagef(
+			"--%s: %s has no role %s that destroys guests: make this change in an editor, as docs/policy.md says", flag,
 			g.policy.path, everydayRole)
 	}
 	return found, nil
@@ -112,7 +113,8 @@ func parseStay(typed string) (time.Duration, error) {
 	stay, err := text.ParseDuration(answer)
 	tooShort := stay != 0 && stay < time.Second
 	if err != nil || tooShort || stay > gate.MaxUndo {
-		return 0, fmt.Errorf("%q is not a time of up to %s, such as 14 days or 12h, or none", typed, text.DurationInWords(gate.MaxUndo))
+		return 0, fmt.Errorf("%q is not a time of up to %s, such as 14 days or 12h, or none",
+			typed, text.DurationInWords(gate.MaxUndo))
 	}
 	return stay, nil
 }
@@ -212,14 +214,15 @@ func (a *app) yesOrNo(ctx context.Context, asks bool, flag, given, question stri
 	if given == "" && !asks {
 		return usual, nil
 	}
-	word, err := a.answer(ctx, flag, given, question, map[bool]string{true: "yes", false: "no"}[usual], func(typed string) (string, error) {
-		switch strings.ToLower(typed) {
-		case "y", "yes", "true":
-			return "yes", nil
-		case "n", "no", "false":
-			return "no", nil
-		}
-		return "", fmt.Errorf("%q is neither yes nor no", typed)
-	})
+	word, err := a.answer(ctx, flag, given, question,
+		map[bool]string{true: "yes", false: "no"}[usual], func(typed string) (string, error) {
+			switch strings.ToLower(typed) {
+			case "y", "yes", "true":
+				return "yes", nil
+			case "n", "no", "false":
+				return "no", nil
+			}
+			return "", fmt.Errorf("%q is neither yes nor no", typed)
+		})
 	return word == "yes", err
 }

@@ -114,7 +114,8 @@ func (a *app) backup(ctx context.Context, configPath, to string) (err error) {
 func (a *app) chooseBackupFile(named string, m archive.Manifest) (string, error) {
 	if named == standardStream {
 		if console.IsTerminal(a.Out) {
-			return "", console.Usagef("standard output is a terminal: redirect it, or name a file. With docker compose exec, add -T")
+			return "", console.Usagef("standard output is a terminal: " +
+				"redirect it, or name a file. With docker compose exec, add -T")
 		}
 		return named, nil
 	}
@@ -257,7 +258,8 @@ func (r backupResult) text(w io.Writer) {
 		name = "the backup"
 	}
 	fmt.Fprintf(w, "Wrote %s, with ledger %s up to position %d.\n", name, r.Ledger, r.Position)
-	fmt.Fprintln(w, "It holds credentials with which anyone can destroy guests. Keep it as safe as a\nroot password, and on another machine.")
+	fmt.Fprintln(w, "It holds credentials with which anyone can destroy guests. Keep it as safe as a\n"+
+		"root password, and on another machine.")
 	if r.LeftOut != "" {
 		fmt.Fprintf(w, "It leaves out the password of root@pam in %s.\n", r.LeftOut)
 	}

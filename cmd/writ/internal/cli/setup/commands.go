@@ -12,5 +12,7 @@ type app struct{ *console.Console }
 // Commands returns the commands.
 func Commands(c *console.Console) []*cobra.Command {
 	a := &app{c}
-	return []*cobra.Command{newSetupCmd(a), newInviteCmd(a), newPeopleCmd(a), newInitCmd(a), newTrustCmd(a), newBackupCmd(a), newRestoreCmd(a)}
+	return []*cobra.Command{
+		newSetupCmd(a), newInviteCmd(a), newPeopleCmd(a), newInitCmd(a), newTrustCmd(a), newBackupCmd(a), newRestoreCmd(a),
+	}
 }

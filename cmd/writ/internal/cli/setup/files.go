@@ -64,7 +64,8 @@ func (a *app) setupFiles(ctx context.Context, f setupFlags, login *hostLogin) er
 		return err
 	}
 	if m.ledgerWasThere {
-		a.say("Made %s for the ledger of an earlier installation, %s.\nIts record, its tokens and its sign-ins stay: see writ token ls.", m.Config, m.Store)
+		a.say("Made %s for the ledger of an earlier installation, %s.\n"+
+			"Its record, its tokens and its sign-ins stay: see writ token ls.", m.Config, m.Store)
 	} else {
 		a.say("Made the ledger %s, and %s.", m.Audience, m.Config)
 	}
@@ -195,10 +196,12 @@ func (a *app) confirmHost(ctx context.Context, url, expected string, shown *api.
 		return shown.Fingerprint, nil
 	}
 	a.say("The host at %s shows this certificate:\n\n  %s\n  SHA-256\n  %s\n\nCompare it on the node itself:\n\n"+
-		"  openssl x509 -noout -fingerprint -sha256 -in /etc/pve/local/pve-ssl.pem\n  (or pveproxy-ssl.pem, if that file is there)\n",
+		"  openssl x509 -noout -fingerprint -sha256 -in /etc/pve/local/pve-ssl.pem\n"+
+		"  (or pveproxy-ssl.pem, if that file is there)\n",
 		url, shown.Subject, shown.Fingerprint)
 	if !a.CanAsk() {
-		return "", console.Usagef("the certificate can't be confirmed without a terminal: compare it, and add --fingerprint %s", shown.Fingerprint)
+		return "", console.Usagef("the certificate can't be confirmed without a terminal: "+
+			"compare it, and add --fingerprint %s", shown.Fingerprint)
 	}
 	ok, err := a.Confirm(ctx, "Is it the same?")
 	if err != nil {

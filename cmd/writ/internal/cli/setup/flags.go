@@ -105,7 +105,8 @@ func (a *app) checkPageFlags(ctx context.Context, f *setupFlags) error {
 		}
 	}
 	if f.gatewayPort != 0 {
-		if _, err := choosePort("gateway-port", f.gatewayPort, r.listen, c.Serve.ProxmoxListen, gatewayPort, f.pagePort); err != nil {
+		if _, err := choosePort("gateway-port", f.gatewayPort, r.listen,
+			c.Serve.ProxmoxListen, gatewayPort, f.pagePort); err != nil {
 			return err
 		}
 	}
@@ -124,7 +125,8 @@ func (a *app) warnOfIgnoredFlags(c *config.Config, f setupFlags) ([]string, erro
 		warnings = append(warnings, warning)
 	}
 	if rule, _ := everyday.Rule(p.document()); f.vmids != allGuests && !slices.Contains(rule.On.VMIDs, f.vmids) {
-		warnings = append(warnings, fmt.Sprintf("--vmids: setup only uses this for a new policy. To change the guests, edit %s", p.path))
+		warnings = append(warnings,
+			fmt.Sprintf("--vmids: setup only uses this for a new policy. To change the guests, edit %s", p.path))
 	}
 	if guest := new(config.GuestRef); guest.UnmarshalText([]byte(f.within)) == nil && !slices.Contains(c.Self.Guests, *guest) {
 		warnings = append(warnings, fmt.Sprintf("--within: setup only uses this for a new configuration, so %s is not protected. "+
@@ -162,7 +164,8 @@ func whyNotEnrolled(p policyDraft, f setupFlags) string {
 		"Add this line to the keys of %s in %s, and reload the service:\n\n  - {key: %q, format: %s}\n",
 		cmp.Or(f.person, "its owner"), p.path, line, signedop.SSH)
 	if f.person != "" && !known {
-		warning += fmt.Sprintf("\n%s is new, so also add the name to people, and to the holders of a role (docs/policy.md).", f.person)
+		warning += fmt.Sprintf(
+			"\n%s is new, so also add the name to people, and to the holders of a role (docs/policy.md).", f.person)
 	}
 	return warning
 }

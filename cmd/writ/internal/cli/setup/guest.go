@@ -59,7 +59,7 @@ func (a *app) removeFirstGuest(ctx context.Context, host *setupSession, yes bool
 	if err != nil {
 		return true, err
 	}
-	unchanged := d.Seen.Name == firstGuest && d.Memory == firstMemory<<20 && d.Disks <= 0
+	unchanged := d.Seen.Name == firstGuest && d.Memory == firstMemory<<20 && d.Disks == 0
 	if !there || !unchanged || d.Seen.Status != "stopped" {
 		a.say("The virtual machine %d, %s, stays: it was changed, or is running.", vmid, firstGuest)
 		return true, nil

@@ -47,7 +47,14 @@ type guide struct {
 }
 
 func (a *app) guideThrough(ctx context.Context, c *config.Config, f setupFlags, login *hostLogin) (err error) {
-	g := &guide{app: a, f: f, conf: c, asks: f.asks(a.Console), systemd: runsInSystemd(ctx, f.config), secrets: make(map[string]string)}
+	g := &guide{
+		app:     a,
+		f:       f,
+		conf:    c,
+		asks:    f.asks(a.Console),
+		systemd: runsInSystemd(ctx, f.config),
+		secrets: make(map[string]string),
+	}
 	if g.policy, err = readPolicyDraft(c.Policy.Path); err != nil {
 		return err
 	}
@@ -254,7 +261,8 @@ func (g *guide) writeFiles() (err error) {
 		return err
 	}
 	if r := g.route; r != nil && r.source == nil && !files.Missing(filepath.Join(folder, sourceName)) {
-		if err := errors.Join(os.Remove(filepath.Join(folder, sourceName)), os.Remove(filepath.Join(folder, copyName))); err != nil {
+		source, copied := filepath.Join(folder, sourceName), filepath.Join(folder, copyName)
+		if err := errors.Join(os.Remove(source), os.Remove(copied)); err != nil {
 			return err
 		}
 	}
@@ -274,7 +282,8 @@ func (g *guide) bringUp(ctx context.Context) error {
 	page := g.conf.Serve.LinkedPage()
 	if g.service != nil && page != "" {
 		if err := g.checkPage(ctx); err != nil {
-			g.warn("the page doesn't answer at %s: %v\nCheck that the name leads to this machine, and that firewall and proxy let it through", page, err)
+			g.warn("the page doesn't answer at %s: %v\n"+
+				"Check that the name leads to this machine, and that firewall and proxy let it through", page, err)
 		} else {
 			g.say("The page answers at %s.", page)
 		}
@@ -306,7 +315,8 @@ func (g *guide) enrol(ctx context.Context) error {
 	case !errors.Is(err, errLater):
 		return err
 	case g.needsPasskey:
-		return errors.New("without a passkey no one can approve, so the policy is still empty: run writ setup again. To approve in the terminal instead, add --key FILE.pub")
+		return errors.New("without a passkey no one can approve, so the policy is still empty: " +
+			"run writ setup again. To approve in the terminal instead, add --key FILE.pub")
 	}
 	g.say("To make a passkey once the service is running: writ invite %s", g.person)
 	return nil
@@ -324,10 +334,12 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 		headline = "Nothing needs to change."
 	}
 	if r := g.route; r != nil && r.source != nil && !g.systemd {
-		fmt.Fprintf(w, "\nTo renew the certificate's copy, run this every 15 minutes:\n\n  writ setup --renew-certificate --config %s\n", files.ShellQuote(g.f.config))
+		fmt.Fprintf(w, "\nTo renew the certificate's copy, run this every 15 minutes:\n\n"+
+			"  writ setup --renew-certificate --config %s\n", files.ShellQuote(g.f.config))
 	}
 	if rules := thisnode.PortRules(g.conf); len(rules) > 0 {
-		fmt.Fprintf(w, "\nProxmox VE's firewall closes writ's ports. If you use it, put this first\nin [RULES] of /etc/pve/firewall/cluster.fw:\n\n  %s\n",
+		fmt.Fprintf(w, "\nProxmox VE's firewall closes writ's ports. If you use it, put this first\n"+
+			"in [RULES] of /etc/pve/firewall/cluster.fw:\n\n  %s\n",
 			strings.Join(rules, "\n  "))
 	}
 	if len(r.Next) == 0 {
@@ -349,7 +361,9 @@ func (g *guide) printSummary(w io.Writer, r setupResult, changed bool) {
 }
 
 // answerOr is answer for a question that takes its default if nothing is asked.
-func (g *guide) answerOr(ctx context.Context, flag, given, question, usual string, check func(string) (string, error)) (string, error) {
+func (g *guide) answerOr(
+	ctx context.Context, flag, given, question, usual string, check func(string) (string, error),
+) (string, error) {
 	if !g.asks {
 		given = cmp.Or(given, usual)
 	}

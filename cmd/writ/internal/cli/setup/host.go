@@ -102,7 +102,8 @@ func (a *app) withPassword(ctx context.Context, url string, conf *tls.Config, f 
 }
 
 func errNoPassword(admin string) error {
-	return console.Usagef("the password of %s can't be typed without a terminal: give --admin-password-file or --admin-token", admin)
+	return console.Usagef(
+		"the password of %s can't be typed without a terminal: give --admin-password-file or --admin-token", admin)
 }
 
 func (a *app) adminPassword(ctx context.Context, f setupFlags) (api.Secret, error) {
@@ -146,7 +147,9 @@ func (a *app) setupHost(ctx context.Context, c *config.Config, host *setupSessio
 
 // hostSteps returns the changes that give the service exactly the rights that a policy needs. Only wipeRights changes
 // whether it may wipe pools.
-func (a *app) hostSteps(ctx context.Context, c *config.Config, host *setupSession, policy gate.PolicyDocument, wipeRights string) ([]access.Step, error) {
+func (a *app) hostSteps(
+	ctx context.Context, c *config.Config, host *setupSession, policy gate.PolicyDocument, wipeRights string,
+) ([]access.Step, error) {
 	conf, _ := pvehost.Settings(c) // the steps create missing secrets
 	service, err := proxmox.New(conf, nil)
 	if err != nil {
@@ -164,7 +167,8 @@ func (a *app) hostSteps(ctx context.Context, c *config.Config, host *setupSessio
 		return nil, err
 	}
 	if wipes && !doctor.GrantWipe(classes) && wipeRights != "" {
-		return nil, console.Usagef("--wipe-rights: no role in %s allows %s: add --complete-policy yes", c.Policy.Path, op.StorageWipe)
+		return nil, console.Usagef("--wipe-rights: no role in %s allows %s: add --complete-policy yes",
+			c.Policy.Path, op.StorageWipe)
 	}
 	if wipes && !had {
 		a.say("To wipe pools, writ gets nearly an administrator's rights. Take them away\nafterwards: writ setup --wipe-rights no")
@@ -269,7 +273,8 @@ func writeSecret(path, secret string) error {
 // of attempts.
 func lostToken(p config.Proxmox, have *access.Access) ([]access.Step, error) {
 	if _, there := have.Users[p.User]; there && p.User != "" && files.Missing(p.PasswordFile) {
-		return nil, fmt.Errorf("%s is on the host, and its password is not in %s: put it there. If it is lost, set a new one first: pveum passwd %s",
+		return nil, fmt.Errorf("%s is on the host, and its password is not in %s: put it there. "+
+			"If it is lost, set a new one first: pveum passwd %s",
 			p.User, p.PasswordFile, p.User)
 	}
 	owner, name, _ := strings.Cut(p.TokenID, "!")

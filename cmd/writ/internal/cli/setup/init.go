@@ -95,16 +95,19 @@ services can share it: one leads, the others stand by.`,
 			return a.Show(m, m.text)
 		},
 	}
-	cmd.Flags().StringVar(&f.db.Connection, "eventstoredb", "", "make the ledger in this KurrentDB (EventStoreDB): kurrentdb://node:2113?tlsCAFile=ca.crt")
+	cmd.Flags().StringVar(&f.db.Connection, "eventstoredb", "",
+		"make the ledger in this KurrentDB (EventStoreDB): kurrentdb://node:2113?tlsCAFile=ca.crt")
 	cmd.Flags().StringVar(&f.db.Username, "eventstoredb-username", "", "user name for that database")
 	cmd.Flags().StringVar(&f.db.PasswordFile, "eventstoredb-password-file", "", "file with the user's password alone")
-	cmd.Flags().StringVar(&f.state, "state", "", "folder for the ledger and what belongs to it; default: DIR, or /var/lib/writ for a package's files")
+	cmd.Flags().StringVar(&f.state, "state", "",
+		"folder for the ledger and what belongs to it; default: DIR, or /var/lib/writ for a package's files")
 	cmd.Flags().StringVar(&f.agent, "agent", "lab", "this agent's name, the first half of the audience")
 	cmd.Flags().BoolVar(&f.sharedToken, "shared-token", false,
 		"configure no service user: every request is sent with one API token, and more ops wait for people after a crash")
 	cmd.Flags().StringVar(&f.key, "key", "", "public key of a person who may order alone")
 	cmd.Flags().StringVar(&f.person, "person", "", "with --key: their name in the policy (default: your login name)")
-	cmd.Flags().StringVar(&f.pvesim, "pvesim", "", "act on the simulated cluster of this folder, and wait for it if it is just starting")
+	cmd.Flags().StringVar(&f.pvesim, "pvesim", "",
+		"act on the simulated cluster of this folder, and wait for it if it is just starting")
 	return cmd
 }
 
@@ -212,7 +215,8 @@ func createLedger(ctx context.Context, state string, db config.EventStoreDB) (st
 func readLedgerID(state string) (string, error) {
 	store, err := ledger.OpenEmbedded(filepath.Join(state, config.LedgerFolder), 0, slog.New(slog.DiscardHandler))
 	if err != nil {
-		return "", fmt.Errorf("%w\nIf a service is running, stop it. To begin with a new ledger, move what is in %s elsewhere", err, state)
+		return "", fmt.Errorf("%w\nIf a service is running, stop it. "+
+			"To begin with a new ledger, move what is in %s elsewhere", err, state)
 	}
 	id := string(store.LedgerID())
 	return id, errors.Join(store.Close(), files.GiveToOwnerOf(state, config.LedgerFolder))
@@ -230,7 +234,8 @@ func isShipped(m initResult) bool {
 
 func (m initResult) text(w io.Writer) {
 	fmt.Fprintf(w, "Made a new ledger.\n\n")
-	fmt.Fprintf(w, "  ledger    %s\n  audience  %s\n  store     %s\n  config    %s\n  policy    %s\n\n", m.Ledger, m.Audience, m.Store, m.Config, m.Policy)
+	fmt.Fprintf(w, "  ledger    %s\n  audience  %s\n  store     %s\n  config    %s\n  policy    %s\n\n",
+		m.Ledger, m.Audience, m.Store, m.Config, m.Policy)
 	if m.ordersAlone != "" {
 		fmt.Fprintf(w, "%s\nBefore others rely on it, let two sign: the comments in %s say how.\n\n", m.ordersAlone, m.Policy)
 	}

@@ -61,9 +61,11 @@ Without a terminal it takes two steps: the first prints the link, and the second
 	config.RegisterFlag(fl, &f.config)
 	fl.StringVar(&f.role, "role", "", "the everyday role, if it isn't named "+everydayRole)
 	fl.StringVar(&f.number, "number", "", "the number that the person's page shows for their new passkey")
-	fl.StringVar(&f.secondPerson, "second-person", "", "whether a person other than the requester must approve from now on: yes or no")
+	fl.StringVar(&f.secondPerson, "second-person", "",
+		"whether a person other than the requester must approve from now on: yes or no")
 	fl.StringVar(&f.approveShell, "approve-shell", "", "whether a shell on a node needs approval from now on: yes or no")
-	fl.StringVar(&f.destroyNow, "destroy-now", "", "whether the person joins the role "+ownerRole+", which empties the recycle bin: yes or no")
+	fl.StringVar(&f.destroyNow, "destroy-now", "",
+		"whether the person joins the role "+ownerRole+", which empties the recycle bin: yes or no")
 	fl.StringVar(&f.retireOld, "retire-old", "", "whether the new passkey replaces the person's other passkeys: yes or no")
 	return cmd
 }
@@ -98,7 +100,12 @@ func (a *app) invite(ctx context.Context, f inviteFlags, person string) error {
 		return err
 	}
 	doc := e.policy.document()
-	r := inviteResult{Person: e.person, Roles: rolesOf(doc, e.person), Retired: retired, Warnings: e.hostWarnings(ctx, doc.Roles[role], second)}
+	r := inviteResult{
+		Person:   e.person,
+		Roles:    rolesOf(doc, e.person),
+		Retired:  retired,
+		Warnings: e.hostWarnings(ctx, doc.Roles[role], second),
+	}
 	r.Warnings = append(r.Warnings, e.ownerWarnings()...)
 	r.Warnings = append(r.Warnings, e.retirementWarnings(retired)...)
 	console.PrintWarnings(console.SafeWriter{W: a.Err}, r.Warnings)
@@ -132,7 +139,8 @@ func (a *app) openEnrolment(ctx context.Context, configPath, person string) (e e
 		return e, err
 	}
 	if _, err := e.conf.PageURL(); err != nil || e.conf.TokensFile == "" {
-		return e, errors.New("the service has no page that people can sign in to: run writ setup, and answer its question about the certificate")
+		return e, errors.New("the service has no page that people can sign in to: " +
+			"run writ setup, and answer its question about the certificate")
 	}
 	if e.policy, err = readPolicyDraft(e.conf.Policy.Path); err != nil {
 		return e, err
@@ -156,7 +164,8 @@ func (e enrolment) checkCaller() error {
 	inConfig := slices.ContainsFunc(e.conf.Tokens, func(t config.Token) bool { return t.Name == e.person })
 	hasName := func(c config.Client) bool { return c.Name == e.person }
 	if inConfig || slices.ContainsFunc(e.conf.Clients.Certificates, hasName) {
-		return console.Usagef("%s is the name of a caller in the configuration: choose another name, or rename that caller", e.person)
+		return console.Usagef(
+			"%s is the name of a caller in the configuration: choose another name, or rename that caller", e.person)
 	}
 	file, err := config.ReadTokens(e.conf.TokensFile)
 	if err != nil {
@@ -166,7 +175,8 @@ func (e enrolment) checkCaller() error {
 		switch {
 		case t.Name != e.person || t.Token().IsPersonal():
 		case t.Owner != "" && t.Owner != e.person:
-			return console.Usagef("%[1]s is the name of a token that belongs to %[2]s: choose another name, or run writ token revoke %[1]s", t.Name, t.Owner)
+			return console.Usagef("%[1]s is the name of a token that belongs to %[2]s: "+
+				"choose another name, or run writ token revoke %[1]s", t.Name, t.Owner)
 		default:
 			return console.Usagef("%[1]s is the name of a program's token: choose another name, or run writ token revoke %[1]s. "+
 				"If %[1]s uses that token in person, first run writ token create %[1]s --web", t.Name)
@@ -190,7 +200,9 @@ func (e enrolment) writeRole(ctx context.Context) error {
 }
 
 func rolesOf(doc gate.PolicyDocument, person string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(doc.Roles)), func(name string) bool { return !slices.Contains(doc.Roles[name].Holders, person) })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(doc.Roles)), func(name string) bool {
+		return !slices.Contains(doc.Roles[name].Holders, person)
+	})
 }
 
 // addHolder adds the person to the everyday role, unless they hold a role already. It returns the role that they have joined, or "".
@@ -198,7 +210,8 @@ func (e enrolment) addHolder(named string) (string, error) {
 	doc := e.policy.document()
 	held := rolesOf(doc, e.person)
 	if len(held) > 0 {
-		e.say("%s is already in the policy, so a new passkey can approve as %s.\nFor another person, choose another name.", e.person, strings.Join(held, ", "))
+		e.say("%s is already in the policy, so a new passkey can approve as %s.\n"+
+			"For another person, choose another name.", e.person, strings.Join(held, ", "))
 	}
 	keepsRoles := named == "" && len(held) > 0
 	if keepsRoles || slices.Contains(held, named) {
@@ -210,9 +223,11 @@ func (e enrolment) addHolder(named string) (string, error) {
 	case len(doc.Roles) == 0:
 		return "", errors.New("the policy has no roles yet: run writ setup")
 	case !found:
-		return "", console.Usagef("--role: the policy has no role %s: name the everyday one of %s", name, strings.Join(slices.Sorted(maps.Keys(doc.Roles)), ", "))
+		return "", console.Usagef("--role: the policy has no role %s: name the everyday one of %s",
+			name, strings.Join(slices.Sorted(maps.Keys(doc.Roles)), ", "))
 	case destroysAtOnce(role) && (doc.HasUndo() || name == ownerRole):
-		return "", console.Usagef("--role: %s can empty the recycle bin, and writ invite doesn't add people to such a role: name another one, or edit %s",
+		return "", console.Usagef("--role: %s can empty the recycle bin, "+
+			"and writ invite doesn't add people to such a role: name another one, or edit %s",
 			name, e.policy.path)
 	}
 	e.policy.add(yamlWord(e.person), "roles", name, "holders")
@@ -228,12 +243,14 @@ func (e enrolment) askSecondPerson(ctx context.Context, given, role string) (boo
 	role = cmp.Or(role, everydayRole)
 	r := doc.Roles[role]
 	already := !r.RequesterCounts || r.Quorum > 1
-	second, err := e.yesOrNo(ctx, e.CanAsk() && !already, "second-person", given, "Must a second person approve from now on", already)
+	second, err := e.yesOrNo(ctx, e.CanAsk() && !already, "second-person", given,
+		"Must a second person approve from now on", already)
 	if err != nil || second == already {
 		return second, err
 	}
 	if len(r.Holders) < 2 || r.Quorum > 1 {
-		return false, console.Usagef("--second-person: the role %s needs two holders and quorum: 1 for this: edit %s", role, e.policy.path)
+		return false, console.Usagef("--second-person: the role %s needs two holders and quorum: 1 for this: edit %s",
+			role, e.policy.path)
 	}
 	e.policy.set(strconv.FormatBool(!second), "roles", role, "requester_counts")
 	// Otherwise its holders could still destroy every guest alone.
@@ -261,7 +278,8 @@ func (e enrolment) askDestroyNow(ctx context.Context, given string, mayAsk bool)
 	}
 	asks := mayAsk && e.CanAsk() && e.ownerNeedsSecondPerson()
 	if asks && given == "" {
-		e.say("\"Destroy now\" skips the recycle bin. To approve it, %s needs the role %s,\nwith all of its other rights.", e.person, ownerRole)
+		e.say("\"Destroy now\" skips the recycle bin. To approve it, %s needs the role %s,\n"+
+			"with all of its other rights.", e.person, ownerRole)
 	}
 	joins, err := e.yesOrNo(ctx, asks, "destroy-now", given, fmt.Sprintf(`May %s approve "Destroy now"`, e.person), false)
 	if err != nil || !joins {
@@ -312,7 +330,10 @@ func (e enrolment) retirementWarnings(retired []string) []string {
 	if len(retired) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("until the new passkey is confirmed, the old one still works. If it is lost, first run writ people revoke %s", e.person)}
+	return []string{
+		fmt.Sprintf("until the new passkey is confirmed, the old one still works. "+
+			"If it is lost, first run writ people revoke %s", e.person),
+	}
 }
 
 // hostWarnings names people whose clicks writ can't recognise as their own.
@@ -328,8 +349,9 @@ func (e enrolment) hostWarnings(ctx context.Context, role gate.Role, second bool
 	var warnings []string
 	for _, person := range people {
 		if !slices.ContainsFunc(users, func(user string) bool { return request.IsHostUserOf(user, person) }) {
-			warnings = append(warnings, fmt.Sprintf("Proxmox VE has no user named %[1]s. writ recognises a person's own click by that name: "+
-				"under another one, such as root@pam, %[1]s counts as a second person and can approve it", person))
+			warnings = append(warnings,
+				fmt.Sprintf("Proxmox VE has no user named %[1]s. writ recognises a person's own click by that name: "+
+					"under another one, such as root@pam, %[1]s counts as a second person and can approve it", person))
 		}
 	}
 	return warnings

@@ -18,7 +18,8 @@ import (
 func (f *setupFlags) registerLogin(fl *pflag.FlagSet) {
 	fl.StringVar(&f.admin, "admin", "root@pam", "administrator of the host who signs in for this")
 	fl.StringVar(&f.adminPassword, "admin-password-file", "", "file with their password alone")
-	fl.StringVar(&f.adminToken, "admin-token", "", "API token of an administrator, in place of a password: user@realm!name, with all of its rights")
+	fl.StringVar(&f.adminToken, "admin-token", "",
+		"API token of an administrator, in place of a password: user@realm!name, with all of its rights")
 	fl.StringVar(&f.adminSecret, "admin-token-secret-file", "", "file with its secret alone")
 }
 

@@ -38,7 +38,8 @@ func (g *guide) planKey(ctx context.Context) error {
 		return err
 	}
 	if len(passphrase) == 0 {
-		g.say("Without a passphrase, every program that can read the key can approve.\nTo add one later: ssh-keygen -p -f %s", files.ShellQuote(path))
+		g.say("Without a passphrase, every program that can read the key can approve.\n"+
+			"To add one later: ssh-keygen -p -f %s", files.ShellQuote(path))
 	}
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {

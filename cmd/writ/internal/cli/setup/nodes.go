@@ -43,7 +43,12 @@ func (a *app) addNodes(ctx context.Context, path string, p config.Proxmox, host 
 			nodes[i].SSLFingerprint = c.SSLFingerprint
 		}
 	}
-	reached := config.Proxmox{TrustFile: p.TrustFile, CAFile: p.CAFile, Fingerprints: slices.Clone(p.Fingerprints), Nodes: maps.Clone(p.Nodes)}
+	reached := config.Proxmox{
+		TrustFile:    p.TrustFile,
+		CAFile:       p.CAFile,
+		Fingerprints: slices.Clone(p.Fingerprints),
+		Nodes:        maps.Clone(p.Nodes),
+	}
 	if reached.Nodes == nil {
 		reached.Nodes = make(map[string]string)
 	}
@@ -54,7 +59,8 @@ func (a *app) addNodes(ctx context.Context, path string, p config.Proxmox, host 
 		}
 	}
 	for _, node := range slices.Sorted(maps.Keys(failed)) {
-		a.say("Node %s could not be reached: %s\nRun writ setup again once it can, or add its address below host.proxmox.nodes in %s.", node, failed[node], path)
+		a.say("Node %s could not be reached: %s\nRun writ setup again once it can, "+
+			"or add its address below host.proxmox.nodes in %s.", node, failed[node], path)
 	}
 	if len(reached.Nodes) == len(p.Nodes) {
 		return nil
@@ -64,7 +70,9 @@ func (a *app) addNodes(ctx context.Context, path string, p config.Proxmox, host 
 
 // reach adds the nodes that answer at their addresses, and show their own certificates. It returns
 // why others don't.
-func (s *setupSession) reach(ctx context.Context, reached *config.Proxmox, nodes []*api.NodeStatus, addressOf func(string, *api.NodeStatus) string) (failed map[string]string, err error) {
+func (s *setupSession) reach(
+	ctx context.Context, reached *config.Proxmox, nodes []*api.NodeStatus, addressOf func(string, *api.NodeStatus) string,
+) (failed map[string]string, err error) {
 	conf := s.conf
 	conf.Nodes, failed = make(map[string]string), make(map[string]string)
 	fingerprints := make(map[string]string)
@@ -75,7 +83,11 @@ func (s *setupSession) reach(ctx context.Context, reached *config.Proxmox, nodes
 		}
 		conf.Nodes[n.Name] = addressOf(conf.BaseURL, n)
 		address := hosttrust.AddressOf(conf.Nodes[n.Name])
-		listed.Nodes = append(listed.Nodes, hosttrust.Node{Address: address, PublicName: hosttrust.NameIn(address), Fingerprint: n.SSLFingerprint})
+		listed.Nodes = append(listed.Nodes, hosttrust.Node{
+			Address:     address,
+			PublicName:  hosttrust.NameIn(address),
+			Fingerprint: n.SSLFingerprint,
+		})
 		if len(reached.Fingerprints) > 0 && n.SSLFingerprint != "" { // reported by a trusted node
 			fingerprints[n.Name] = n.SSLFingerprint
 		}
@@ -143,7 +155,8 @@ func (a *app) writeNodes(path string, before, after config.Proxmox) error {
 	nodes := func(p config.Proxmox) string { return nodesSection(p.Nodes) }
 	for _, section := range []func(config.Proxmox) string{nodes, certificateSection} {
 		if section(before) != section(after) && !strings.Contains(text, section(before)) {
-			a.say("The nodes have addresses of their own. Write below host.proxmox in %s:\n\n    %s\n    %s\n", path, nodesSection(after.Nodes),
+			a.say("The nodes have addresses of their own. Write below host.proxmox in %s:\n\n    %s\n    %s\n",
+				path, nodesSection(after.Nodes),
 				certificateSection(after))
 			return nil
 		}

@@ -130,7 +130,8 @@ func (g *guide) mailEntry(ctx context.Context, to string) (string, error) {
 	if strings.Contains(user, "@") {
 		from = user
 	}
-	entry := fmt.Sprintf("name: %s\ntype: mail\nmail:\n  server: %q\n  from: %q\n  to: [%q]", recipientName, server, cmp.Or(g.f.mailFrom, from), to)
+	entry := fmt.Sprintf("name: %s\ntype: mail\nmail:\n  server: %q\n  from: %q\n  to: [%q]",
+		recipientName, server, cmp.Or(g.f.mailFrom, from), to)
 	if user == "" || user == none {
 		return entry, nil
 	}

@@ -142,7 +142,8 @@ func (g *guide) chooseRoute(ctx context.Context, typed string) (*pageRoute, erro
 		r, err := g.certificateRoute(ctx, nodeSource())
 		untrusted := err == nil && !trusted(r.pair, g.Now())
 		if errors.Is(err, os.ErrNotExist) || untrusted {
-			return nil, errors.New("this machine is not a node with a trusted pveproxy-ssl.pem. On a node, order one under System, Certificates, ACME, or answer own")
+			return nil, errors.New("this machine is not a node with a trusted pveproxy-ssl.pem. " +
+				"On a node, order one under System, Certificates, ACME, or answer own")
 		}
 		return r, err
 	case strings.Contains(word, "://"):
@@ -313,7 +314,8 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 		if gateway, err = g.answerOr(ctx, "gateway-url", g.f.gatewayURL, question, usual, r.gatewayAddress); err != nil {
 			return err
 		}
-		g.say("Let the proxy forward all paths, and WebSockets:\n\n  %s  to  %s\n  %s  to  %s\n", page, origin("http", loopback, port), gateway,
+		g.say("Let the proxy forward all paths, and WebSockets:\n\n  %s  to  %s\n  %s  to  %s\n",
+			page, origin("http", loopback, port), gateway,
 			origin("http", loopback, secondPort))
 	case r.own:
 		gateway = origin(scheme, cmp.Or(r.nodeIP, r.name), secondPort) // people reach a stock node by its address
@@ -321,7 +323,8 @@ func (g *guide) useRoute(ctx context.Context, r *pageRoute) error {
 	case r.source == nil:
 		g.say("%s", withoutPhoneText)
 	case !trusted(r.pair, g.Now()):
-		g.say("Warning: this machine doesn't trust the certificate. Phones only make a passkey\nif the file has the whole chain, and they trust its authority.")
+		g.say("Warning: this machine doesn't trust the certificate. Phones only make a passkey\n" +
+			"if the file has the whole chain, and they trust its authority.")
 	}
 	if err := g.checkNewAddress(ctx, page); err != nil {
 		return err
@@ -356,7 +359,8 @@ func (g *guide) checkNewAddress(ctx context.Context, page string) error {
 		return nil
 	}
 	old, _ := g.conf.PageURL()
-	problem := fmt.Sprintf("the passkeys of %s only work on %s, and the page would move to %s", strings.Join(losers, ", "), old, page)
+	problem := fmt.Sprintf("the passkeys of %s only work on %s, and the page would move to %s",
+		strings.Join(losers, ", "), old, page)
 	if g.asks {
 		g.say("Warning: %s. Everyone would need a new passkey (writ invite).", problem)
 		if move, err := g.Confirm(ctx, "Move the page anyway?"); err != nil || move {

@@ -63,7 +63,8 @@ func peopleText(w io.Writer, list httpapi.PeopleList) {
 	for _, p := range list.People {
 		name, roles := p.Name, cmp.Or(strings.Join(p.Roles, ", "), "none")
 		for _, k := range p.Keys {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", name, roles, shortKey(k.Fingerprint), kindText(k), stateText(k), lastUseText(k, list.UsesKnown))
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n",
+				name, roles, shortKey(k.Fingerprint), kindText(k), stateText(k), lastUseText(k, list.UsesKnown))
 			name, roles = "", ""
 		}
 	}

@@ -78,7 +78,9 @@ type changeResult struct {
 }
 
 // newChangeCmd completes a command whose first argument is a person. prepare gets the other arguments.
-func (a *app) newChangeCmd(cmd *cobra.Command, least, most int, prepare func(*personChange, context.Context, []string) error) *cobra.Command {
+func (a *app) newChangeCmd(
+	cmd *cobra.Command, least, most int, prepare func(*personChange, context.Context, []string) error,
+) *cobra.Command {
 	var path string
 	var yes bool
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -131,7 +133,8 @@ func (c *personChange) revoke(_ context.Context, args []string) error {
 	// A key that the file has already revoked may still be in force, after a run that couldn't reach the service.
 	c.policy.revoke(person, key, c.Now())
 	c.result.Revoked = []string{key.fingerprint}
-	c.done = fmt.Sprintf("The %s is revoked, and the browsers of %s are signed out.\nFor a new phone, run: writ invite %[2]s", key, person)
+	c.done = fmt.Sprintf("The %s is revoked, and the browsers of %s are signed out.\n"+
+		"For a new phone, run: writ invite %[2]s", key, person)
 	return nil
 }
 
@@ -164,7 +167,8 @@ func (c *personChange) findTokens() error {
 	}
 	for _, client := range c.conf.Clients.Certificates {
 		if client.Name == person || client.Owner == person {
-			c.warn("the certificate %s stays valid: delete it under clients in the configuration, and restart the service", client.Name)
+			c.warn("the certificate %s stays valid: "+
+				"delete it under clients in the configuration, and restart the service", client.Name)
 		}
 	}
 	if c.conf.TokensFile == "" {
@@ -209,7 +213,8 @@ func (c *personChange) addKey(_ context.Context, args []string) error {
 	case i < 0:
 		c.policy.addKey(person, gate.Key{Key: line, Format: signedop.SSH.String()})
 	case !keys[i].isValid(c.Now()):
-		return console.Usagef("%s has this key already, and it %s: make a new one", person, config.WhyKeyDoesNotCount(c.Now(), keys[i].Key))
+		return console.Usagef("%s has this key already, and it %s: make a new one",
+			person, config.WhyKeyDoesNotCount(c.Now(), keys[i].Key))
 	}
 	if len(rolesOf(c.policy.document(), person)) == 0 {
 		c.warn("%s holds no role, so the key can't approve yet. To add them to the everyday role: writ invite %[1]s", person)
@@ -275,7 +280,9 @@ func (c *personChange) revokeTokens() error {
 		return nil
 	}
 	return c.conf.ChangeTokens(func(file *config.TokensFile) error {
-		file.Tokens = slices.DeleteFunc(file.Tokens, func(t config.TokenEntry) bool { return slices.Contains(c.result.RevokedTokens, t.Name) })
+		file.Tokens = slices.DeleteFunc(file.Tokens, func(t config.TokenEntry) bool {
+			return slices.Contains(c.result.RevokedTokens, t.Name)
+		})
 		return nil
 	})
 }

@@ -69,10 +69,12 @@ func chooseKey(person string, keys []listedKey, args []string, now time.Time) (l
 	var commands []string
 	for _, k := range keys {
 		if !k.isRevoked(now) {
-			commands = append(commands, fmt.Sprintf("\n  writ people revoke %s %s    # %s", person, shortKey(k.fingerprint), kindOfKey(k.Format)))
+			commands = append(commands, fmt.Sprintf("\n  writ people revoke %s %s    # %s",
+				person, shortKey(k.fingerprint), kindOfKey(k.Format)))
 		}
 	}
-	return listedKey{}, console.Usagef("name exactly one key of %s; writ people shows when each was last used%s", person, strings.Join(commands, ""))
+	return listedKey{}, console.Usagef("name exactly one key of %s; writ people shows when each was last used%s",
+		person, strings.Join(commands, ""))
 }
 
 // revoke revokes a key from now on, unless it is revoked already. The key stays listed, so that it can't be added again
@@ -128,8 +130,9 @@ func (p policyDraft) newShortages(now time.Time) []string {
 	for _, name := range slices.Sorted(maps.Keys(after.Roles)) {
 		role, able := after.Roles[name], ableHolders(after, name, now)
 		if !role.RequesterCounts && len(able) == role.Quorum && len(ableHolders(before, name, now)) > role.Quorum {
-			all = append(all, fmt.Sprintf("role %s can no longer be met for requests of %s, because another person must approve them",
-				name, strings.Join(able, " or ")))
+			all = append(all,
+				fmt.Sprintf("role %s can no longer be met for requests of %s, because another person must approve them",
+					name, strings.Join(able, " or ")))
 		}
 	}
 	return all

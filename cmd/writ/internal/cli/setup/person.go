@@ -116,7 +116,8 @@ func (p firstPerson) enrol(policyPath string) error {
 		return err
 	}
 	if len(policy.Document.People) == 0 || len(policy.Document.Roles) == 0 {
-		return fmt.Errorf("%s: people and roles are written in a way that can't be filled in: enrol yourself as its comments say", policyPath)
+		return fmt.Errorf("%s: people and roles are written in a way that can't be filled in: "+
+			"enrol yourself as its comments say", policyPath)
 	}
 	if _, err := policy.Compile(1); err != nil {
 		return err

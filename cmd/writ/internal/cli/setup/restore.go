@@ -51,8 +51,10 @@ func newRestoreCmd(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	config.RegisterFlag(fl, &f.config)
-	fl.StringVar(&f.state, "state", "", "allow writing to this folder, if the backup has its ledger neither beside the configuration nor in a package's place")
-	fl.StringVar(&f.within, "within", "", "guest of the cluster in which the service runs now, such as qemu/100, or none (default: found by its MAC address)")
+	fl.StringVar(&f.state, "state", "", "allow writing to this folder, "+
+		"if the backup has its ledger neither beside the configuration nor in a package's place")
+	fl.StringVar(&f.within, "within", "", "guest of the cluster in which the service runs now, "+
+		"such as qemu/100, or none (default: found by its MAC address)")
 	fl.BoolVar(&f.yes, "yes", false, "confirm that the old machine is off for good, and ask nothing")
 	return cmd
 }
@@ -192,7 +194,8 @@ func (r *restoration) prepare(ctx context.Context, file *os.File) (err error) {
 		err = r.adopt(ctx, store)
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nThe ledger is not restored yet. Fix that, and run writ restore again: it keeps your changes to %s", err, r.f.config)
+		return fmt.Errorf("%w\nThe ledger is not restored yet. "+
+			"Fix that, and run writ restore again: it keeps your changes to %s", err, r.f.config)
 	}
 	return nil
 }
@@ -203,7 +206,8 @@ func (r *restoration) unpack(ctx context.Context, file *os.File) (*ledger.Ledger
 		return nil, err
 	}
 	if free, err := pebblestore.FreeSpace(r.work); err == nil && free < uint64(r.backup.FolderBytes) {
-		return nil, fmt.Errorf("the backup needs %s in %s, and %s are free", config.ByteSize(r.backup.FolderBytes), r.state, config.ByteSize(free))
+		return nil, fmt.Errorf("the backup needs %s in %s, and %s are free",
+			config.ByteSize(r.backup.FolderBytes), r.state, config.ByteSize(free))
 	}
 	r.say("Unpacking and checking the ledger.")
 	if _, err := archive.Unpack(ctx, fromStart(file), r.work); err != nil {

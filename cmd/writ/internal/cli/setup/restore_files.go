@@ -122,8 +122,10 @@ func (r *restoration) planFiles() error {
 		}
 	}
 	if len(missing) > 0 {
-		return fmt.Errorf("the configuration names files outside of writ's folders, where writ restore doesn't write. Check their names, "+
-			"and put them back first:\n\n  tar -xzf FILE -C / --strip-components=1 %s\n\nThen run writ restore again", strings.Join(missing, " "))
+		return fmt.Errorf("the configuration names files outside of writ's folders, where writ restore doesn't write. "+
+			"Check their names, "+
+			"and put them back first:\n\n  tar -xzf FILE -C / --strip-components=1 %s\n\n"+
+			"Then run writ restore again", strings.Join(missing, " "))
 	}
 	return nil
 }
@@ -274,7 +276,8 @@ func (r *restoration) fitAddresses(d *draft) {
 			return
 		}
 		d.set(yamlWord(net.JoinHostPort(loopback, port)), key...)
-		r.warn("%s: this machine doesn't have the address %s, so only it can reach port %s. To change that, run writ setup", keyPath(key), host, port)
+		r.warn("%s: this machine doesn't have the address %s, so only it can reach port %s. "+
+			"To change that, run writ setup", keyPath(key), host, port)
 	}
 	fit(r.conf.Listen, "listen")
 	fit(r.conf.Serve.ProxmoxListen, "serve", "proxmox_listen")

@@ -45,7 +45,8 @@ func (r *restoration) compare(ctx context.Context, store *ledger.Ledger, host *p
 	}
 	for _, attempt := range r.result.Attempts {
 		if m := takenBackForm.FindStringSubmatch(attempt); m != nil {
-			r.warn("people have kept guest %s, or replaced its request, after the backup. Proxmox VE only remembers the newest such decision", m[1])
+			r.warn("people have kept guest %s, or replaced its request, after the backup. "+
+				"Proxmox VE only remembers the newest such decision", m[1])
 		}
 	}
 	if err := r.listOpenRequests(ctx, store); err != nil {

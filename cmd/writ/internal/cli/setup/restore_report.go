@@ -83,7 +83,9 @@ func (r *restoration) listAccess() error {
 	for _, name := range slices.Sorted(maps.Keys(people)) {
 		for _, k := range people[name].Keys {
 			if key, valid := config.ParseKey(k); valid && config.WhyKeyDoesNotCount(r.Now(), k) == "" {
-				r.result.Keys = append(r.result.Keys, validAccess{name, strings.TrimSpace(key.Fingerprint + " " + k.Format + " " + k.Comment)})
+				r.result.Keys = append(r.result.Keys, validAccess{
+					name, strings.TrimSpace(key.Fingerprint + " " + k.Format + " " + k.Comment),
+				})
 			}
 		}
 	}

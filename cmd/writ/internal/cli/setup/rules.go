@@ -141,7 +141,8 @@ func (p policyDraft) setRecycleBin(stay time.Duration) {
 		return
 	}
 	// The same people, with the same demands, could destroy these guests at once before.
-	owner := fmt.Sprintf("# Empties the recycle bin: it destroys guests at once.\nholders: %s\nquorum: %d\nrequester_counts: %t\nmax_lifetime: %s",
+	owner := fmt.Sprintf("# Empties the recycle bin: it destroys guests at once.\n"+
+		"holders: %s\nquorum: %d\nrequester_counts: %t\nmax_lifetime: %s",
 		yamlList(role.Holders), role.Quorum, role.RequesterCounts, role.MaxLifetime)
 	if role.FIDO != (gate.FIDO{}) {
 		owner += fmt.Sprintf("\nfido: {touch: %t, pin: %t}", role.FIDO.Touch, role.FIDO.PIN)

@@ -83,9 +83,11 @@ func (f setupFlags) guided(c *console.Console) bool {
 func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.StringVar(&f.recycleBin, "recycle-bin", "", "how long removed guests can be kept, such as 14d, or none")
 	fl.StringVar(&f.approveStop, "approve-stop", "", "whether stopping or rebooting a guest needs approval: yes or no")
-	fl.StringVar(&f.completePolicy, "complete-policy", "", "whether to add the classes, topics and storages that the policy lacks: yes or no")
+	fl.StringVar(&f.completePolicy, "complete-policy", "",
+		"whether to add the classes, topics and storages that the policy lacks: yes or no")
 	fl.StringVar(&f.wipeRights, "wipe-rights", "",
-		"whether writ gets the rights to wipe pools, which are nearly an administrator's: yes or no (default: unchanged, at first no)")
+		"whether writ gets the rights to wipe pools, which are nearly an administrator's: "+
+			"yes or no (default: unchanged, at first no)")
 	fl.StringVar(&f.certificate, "certificate", "",
 		"turn on page and gateway, with a certificate from: tailscale, node, own, a file, a proxy's https:// address, or none")
 	fl.StringVar(&f.certificateKey, "certificate-key", "", "file with the certificate's private key (default: found beside it)")
@@ -99,13 +101,15 @@ func (f *setupFlags) registerAnswers(fl *pflag.FlagSet) {
 	fl.StringVar(&f.noticesSecret, "notices-secret-file", "", "file with the token of ntfy, or the password of --mail-user")
 	fl.StringVar(&f.mailServer, "mail-server", "", "host and port of the mail server (default: localhost:25)")
 	fl.StringVar(&f.mailUser, "mail-user", "", "user name at the mail server")
-	fl.StringVar(&f.mailFrom, "mail-from", "", "sender of the mail (default: --mail-user if that is an address, or else the recipient)")
+	fl.StringVar(&f.mailFrom, "mail-from", "",
+		"sender of the mail (default: --mail-user if that is an address, or else the recipient)")
 }
 
 // checkAnswerFlags rejects flags that would be ignored.
 func checkAnswerFlags(cmd *cobra.Command) error {
 	for main, others := range map[string][]string{
-		"certificate": {"certificate-key", "name", "change-name", "gateway-url"}, "notices": {"notices-secret-file", "mail-server", "mail-user", "mail-from"},
+		"certificate": {"certificate-key", "name", "change-name", "gateway-url"},
+		"notices":     {"notices-secret-file", "mail-server", "mail-user", "mail-from"},
 	} {
 		if given := console.Given(cmd, others...); len(given) > 0 && !cmd.Flags().Changed(main) {
 			return console.Usagef("%s goes with --%s", given[0], main)
@@ -164,7 +168,8 @@ func newSetupCmd(a *app) *cobra.Command {
 		},
 	}
 	fl := cmd.Flags()
-	fl.StringVar(&f.config, "config", config.DefaultPath(), "configuration file, created if it doesn't exist; $"+config.PathVariable+" changes the default")
+	fl.StringVar(&f.config, "config", config.DefaultPath(),
+		"configuration file, created if it doesn't exist; $"+config.PathVariable+" changes the default")
 	fl.StringVar(&f.url, "url", "", "address of one node's API, such as https://pve1.example:8006")
 	fl.StringVar(&f.fingerprint, "fingerprint", "", "SHA-256 fingerprint of its certificate, which is then not asked about")
 	fl.StringVar(&f.within, "within", "", "guest of the cluster in which the service runs, such as qemu/100: no order can touch it")
@@ -175,7 +180,8 @@ func newSetupCmd(a *app) *cobra.Command {
 	fl.BoolVar(&f.yes, "yes", false, "make the changes without asking")
 	fl.BoolVar(&f.undo, "undo", false, "remove what setup made on the host")
 	fl.BoolVar(&f.noGuest, "no-guest", false, "make no virtual machine to try the first order on")
-	fl.StringVar(&f.start, "start", "", "commands that start the service, one a line, if they differ from the usual ones; they are shown at the end")
+	fl.StringVar(&f.start, "start", "",
+		"commands that start the service, one a line, if they differ from the usual ones; they are shown at the end")
 	f.registerAnswers(fl)
 	return cmd
 }

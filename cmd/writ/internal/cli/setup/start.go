@@ -47,7 +47,8 @@ func runsInSystemd(ctx context.Context, configPath string) bool {
 func systemctl(ctx context.Context, args ...string) error {
 	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput() //nolint:gosec // constants
 	if err != nil {
-		return fmt.Errorf("systemctl %s: %w: %s\nThe log says why: journalctl -u writ -n 20", strings.Join(args, " "), err, bytes.TrimSpace(out))
+		return fmt.Errorf("systemctl %s: %w: %s\nThe log says why: journalctl -u writ -n 20",
+			strings.Join(args, " "), err, bytes.TrimSpace(out))
 	}
 	return nil
 }
@@ -73,7 +74,8 @@ func (g *guide) start(ctx context.Context) (stop func(), err error) {
 	case g.needsPasskey:
 		s, err := service.Start(ctx, service.Options{Config: g.conf, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
-			return nil, fmt.Errorf("start the service for your passkey: %w\nIf it is running, stop it, and run writ setup again", err)
+			return nil, fmt.Errorf("start the service for your passkey: %w\n"+
+				"If it is running, stop it, and run writ setup again", err)
 		}
 		stop = func() {
 			ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), 20*time.Second)

@@ -50,9 +50,11 @@ func (f initFlags) fill(ledger string) *strings.Replacer {
 		self = "self:\n  guests: [" + f.within + "]\n"
 	}
 	return strings.NewReplacer(
-		noGuestOfItsOwn, self, "@url@", host.URL, "@nodes@", nodesSection(host.Nodes), "@certificate@", certificateSection(host), "@state@",
+		noGuestOfItsOwn, self, "@url@", host.URL, "@nodes@", nodesSection(host.Nodes),
+		"@certificate@", certificateSection(host), "@state@",
 		state, "@secrets@", secrets,
-		"@store@", storeSection(f.db, state), "@agent@", f.agent, "@audience@", f.agent+"/"+ledger, "@listen@", config.DefaultListen,
+		"@store@", storeSection(f.db, state), "@agent@", f.agent, "@audience@", f.agent+
+			"/"+ledger, "@listen@", config.DefaultListen,
 		"@reader@", host.TokenID, "@reader_secret@", yamlText(host.TokenSecretFile),
 		"@launcher@", launcherSection(host.User, yamlText(host.PasswordFile), f.sharedToken), "@roles@", host.RolePrefix,
 	)
@@ -130,7 +132,8 @@ func storeSection(db config.EventStoreDB, state string) string {
     path: ` + state + config.LedgerFolder
 	}
 	lines := []string{
-		"  eventstoredb:", "    # The ledger, and the user for it. No credentials in the connection string.", fmt.Sprintf("    connection: %q", db.Connection),
+		"  eventstoredb:", "    # The ledger, and the user for it. No credentials in the connection string.",
+		fmt.Sprintf("    connection: %q", db.Connection),
 	}
 	if db.Username != "" {
 		lines = append(lines, fmt.Sprintf("    username: %q", db.Username))
@@ -138,7 +141,8 @@ func storeSection(db config.EventStoreDB, state string) string {
 	if db.PasswordFile != "" {
 		lines = append(lines, fmt.Sprintf("    password_file: %q", db.PasswordFile))
 	}
-	return strings.Join(append(lines, "    # How long the leader may be silent before a standby takes over.", "    # lease: 30s"), "\n")
+	return strings.Join(append(lines,
+		"    # How long the leader may be silent before a standby takes over.", "    # lease: 30s"), "\n")
 }
 
 // next lists the remaining steps before an operation can run.

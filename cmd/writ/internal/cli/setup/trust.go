@@ -92,7 +92,8 @@ func newTrustCmd(a *app) *cobra.Command {
 	}
 	fl := cmd.Flags()
 	config.RegisterFlag(fl, &f.config)
-	fl.StringSliceVar(&f.fingerprints, "fingerprint", nil, "SHA-256 fingerprint of a certificate that you have compared on its node")
+	fl.StringSliceVar(&f.fingerprints, "fingerprint", nil,
+		"SHA-256 fingerprint of a certificate that you have compared on its node")
 	fl.BoolVar(&f.yes, "yes", false, "change the configuration without asking; this confirms no certificate")
 	fl.BoolVar(&f.thisNode, "this-node", false, "only accept a certificate from this node's own files, as a package's timer does")
 	return cmd
@@ -223,7 +224,11 @@ func (r *certificateReview) describe(ctx context.Context, s *sighting) (node, au
 	}
 	// The pin makes sure that the answer comes from the server whose certificate was accepted.
 	host, err := proxmox.New(proxmox.Config{
-		BaseURL: "https://" + s.Address, TokenID: p.TokenID, Secret: api.Secret(secret), Fingerprints: []string{s.shown.Fingerprint}, ForSigner: true,
+		BaseURL:      "https://" + s.Address,
+		TokenID:      p.TokenID,
+		Secret:       api.Secret(secret),
+		Fingerprints: []string{s.shown.Fingerprint},
+		ForSigner:    true,
 	}, nil)
 	if err != nil {
 		return "", "", err

@@ -129,7 +129,9 @@ func undoSteps(names hostNames, have *access.Access) []access.Step {
 		}
 	}
 	for _, role := range slices.Sorted(maps.Keys(have.Roles)) {
-		used := slices.ContainsFunc(have.ACL, func(e access.Entry) bool { return e.Role == role && (e.Kind == "group" || !ours(e.Who)) })
+		used := slices.ContainsFunc(have.ACL, func(e access.Entry) bool {
+			return e.Role == role && (e.Kind == "group" || !ours(e.Who))
+		})
 		if strings.HasPrefix(role, names.roles) && !used {
 			steps = append(steps, access.RemoveRole(role))
 		}

@@ -86,7 +86,13 @@ func (a *app) cosign(ctx context.Context, path string, f cosignFlags) error {
 		if err != nil {
 			return err
 		}
-		res := cosignResult{File: path, NonceShort: file.Nonce().Short(), SHA256: file.Digest(), Signatures: len(file.Signatures()), PAE: f.PAE}
+		res := cosignResult{
+			File:       path,
+			NonceShort: file.Nonce().Short(),
+			SHA256:     file.Digest(),
+			Signatures: len(file.Signatures()),
+			PAE:        f.PAE,
+		}
 		return f.WritePAE(a.Console, pae, file.Namespace(), "cosign "+path, res)
 	}
 	signed, err := f.AddTo(ctx, a.Console, file.Raw)

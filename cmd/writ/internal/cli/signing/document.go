@@ -20,7 +20,8 @@ func (f signFlags) document(now time.Time) (signedop.Document, error) {
 	case err != nil:
 		return signedop.Document{}, err
 	case in.Class.Benign():
-		return signedop.Document{}, console.Usagef("--class %s: it is benign and is not ordered by a writ: writ submit --class %s", in.Class, in.Class)
+		return signedop.Document{}, console.Usagef(
+			"--class %s: it is benign and is not ordered by a writ: writ submit --class %s", in.Class, in.Class)
 	}
 	d := signedop.Document{
 		Version: signedop.Version, Audience: f.audience, Class: in.Class, Target: in.Target, Params: in.Params, Role: f.role,
@@ -54,7 +55,8 @@ func (a *app) explainMalformed(f signFlags, err error) error {
 	}
 	hints := map[string]string{
 		"expect.volumes": "--expect-volume ID for each, or --no-volumes",
-		"expect.smbios_uuid": "--expect-smbios-uuid, --expect-vmgenid or --expect-mac; a machine that has none of them gets a generation id on its node by " +
+		"expect.smbios_uuid": "--expect-smbios-uuid, --expect-vmgenid or --expect-mac; " +
+			"a machine that has none of them gets a generation id on its node by " +
 			inventory.NewIdentity(f.what.QEMU),
 		"expect.name":         "--expect-name HOSTNAME",
 		"expect.macs":         "--expect-mac ADDRESS for each, or --no-macs",

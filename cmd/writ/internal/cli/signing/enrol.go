@@ -84,7 +84,8 @@ func (a *app) enrol(ctx context.Context, f enrolFlags) error {
 
 func (e enrolResult) text(w io.Writer) {
 	if e.Already {
-		fmt.Fprintf(w, "%s %d (node %s) was marked before: writ-id:%s. Nothing was written.\n", e.Guest.Type, e.Guest.VMID, e.Node, e.WritID)
+		fmt.Fprintf(w, "%s %d (node %s) was marked before: writ-id:%s. Nothing was written.\n",
+			e.Guest.Type, e.Guest.VMID, e.Node, e.WritID)
 		return
 	}
 	fmt.Fprintf(w, "%s %d (node %s) is marked: writ-id:%s\n", e.Guest.Type, e.Guest.VMID, e.Node, e.WritID)

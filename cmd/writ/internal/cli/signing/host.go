@@ -52,7 +52,8 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 	var cannot *request.RefusedError
 	switch {
 	case errors.Is(err, host.ErrNoExecutor):
-		return nil, fmt.Errorf("%w. To sign it anyway, omit --config and --url, and describe the target with the --expect flags", err)
+		return nil, fmt.Errorf(
+			"%w. To sign it anyway, omit --config and --url, and describe the target with the --expect flags", err)
 	case errors.As(err, &cannot) && strings.HasPrefix(cannot.Field, "params."):
 		return nil, fmt.Errorf("--%s %s", strings.TrimPrefix(cannot.Field, "params."), cannot.Why)
 	case err != nil:
@@ -67,7 +68,8 @@ func (a *app) fillFromHost(ctx context.Context, f signFlags, d *signedop.Documen
 		seen.Plan = d.Expect.Plan
 	} else {
 		a.showBackups(ctx, pve, d.Intent())
-		order.PlanGaps(console.SafeWriter{W: a.Err}, append(pve.Signer.Hidden(), proxmox.NotSeen(pve.Cluster, seen.NotSeen, seen.Unread)...))
+		order.PlanGaps(console.SafeWriter{W: a.Err},
+			append(pve.Signer.Hidden(), proxmox.NotSeen(pve.Cluster, seen.NotSeen, seen.Unread)...))
 	}
 	return withBinAdvice(host.Unmet(d.Intent(), *d, seen), d.Intent(), seen).Strings(), err
 }

@@ -204,7 +204,8 @@ func (v inspection) text(w io.Writer, now time.Time) {
 		case v.Unfreeze != nil:
 			provided = fmt.Sprintf("freeze %d is the one that lasts", v.Unfreeze.Freeze)
 		case v.Resolution != nil:
-			provided = fmt.Sprintf("the op is still in attempt %d, and event %d its newest", v.Resolution.Attempt, v.Resolution.Revision)
+			provided = fmt.Sprintf("the op is still in attempt %d, and event %d its newest",
+				v.Resolution.Attempt, v.Resolution.Revision)
 		}
 		fmt.Fprintf(w, "\nVerified by %s as of %s: ACCEPTED, provided that %s.\n", d.Policy, console.ExactTime(d.At), provided)
 		if d.Audience == "" {

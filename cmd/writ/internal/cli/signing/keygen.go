@@ -127,7 +127,8 @@ func (r keygenResult) text(w io.Writer) {
 	}
 	fmt.Fprintf(w, "Private key  %s (%s)\nPublic key   %s\nFingerprint  %s\n\n%s\n\n",
 		r.Private, protection, r.PublicFile, r.Fingerprint, r.Public)
-	fmt.Fprintf(w, "For the policy file (writ init --key puts it into a new one). Check the fingerprint\nwith its owner before anyone signs:\n\n%s", r.Policy)
+	fmt.Fprintf(w, "For the policy file (writ init --key puts it into a new one). "+
+		"Check the fingerprint\nwith its owner before anyone signs:\n\n%s", r.Policy)
 }
 
 // newPassphrase returns the passphrase for a new key, or nil for none.
@@ -141,11 +142,13 @@ func (a *app) newPassphrase(ctx context.Context, f keygenFlags) ([]byte, error) 
 			return nil, err
 		}
 		if !utf8.Valid(meanings[0]) {
-			fmt.Fprintf(a.Err, "%s is not saved as UTF-8: only this file can decrypt the key, because its passphrase can't be typed.\n", f.passphraseFile)
+			fmt.Fprintf(a.Err, "%s is not saved as UTF-8: "+
+				"only this file can decrypt the key, because its passphrase can't be typed.\n", f.passphraseFile)
 		}
 		return meanings[0], nil
 	case !a.CanAsk():
-		return nil, console.Usagef("standard input is not a terminal, so the passphrase can't be typed: use --passphrase-file or --no-passphrase")
+		return nil, console.Usagef("standard input is not a terminal, so the passphrase can't be typed: " +
+			"use --passphrase-file or --no-passphrase")
 	}
 	first, err := a.AskSecret(ctx, "Passphrase for the new key (empty for none): ")
 	if err != nil {

@@ -113,13 +113,15 @@ func newSignCmd(a *app) *cobra.Command {
 func (f *signFlags) register(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	f.what.Register(cmd, op.GuestDestroy)
-	fl.StringVar(&f.audience, "audience", "", "who may carry it out: agent/ledger, as writ serve prints it (default: the service of --config is asked)")
+	fl.StringVar(&f.audience, "audience", "",
+		"who may carry it out: agent/ledger, as writ serve prints it (default: the service of --config is asked)")
 	fl.StringVar(&f.role, "role", "operator", "the role in which you sign, as named in the policy")
 	fl.StringVar(&f.Reason, "reason", "", "why, in one line, for the record (required)")
 	fl.StringVar(&f.nonce, "nonce", "", "the op's identity, 32 to 128 hex digits (default: 128 random bits)")
 	fl.BoolVar(&f.strict, "strict", false, "expect every detail of a guest that was read, so that any change to it voids the order")
 	fl.BoolVar(&f.plan, "plan", false, "show what would be taken away, as writ plan does, and expect exactly that")
-	fl.StringVar(&f.standing, "standing", "", "sign a standing order with the terms in this file: what a program may run without approval")
+	fl.StringVar(&f.standing, "standing", "",
+		"sign a standing order with the terms in this file: what a program may run without approval")
 	fl.Uint64Var(&f.unfreeze, "unfreeze", 0, "sign the end of the freeze of this number, as writ standing ls shows it")
 	f.SignFlags.Register(cmd, "writ", "CLASS-TARGET-NONCE.writ")
 	f.host.Register(cmd)
@@ -146,7 +148,8 @@ func (f *signFlags) checkAudience(cmd *cobra.Command) error {
 // check validates flags.
 func (f *signFlags) check(cmd *cobra.Command) error {
 	if expected := console.Given(cmd, order.ExpectFlagNames()...); len(expected) > 0 && f.host.Given() {
-		return console.Usagef("%s: what is expected is read from the host; leave it out, or sign offline without --config and --url", expected[0])
+		return console.Usagef("%s: what is expected is read from the host; "+
+			"leave it out, or sign offline without --config and --url", expected[0])
 	}
 	if _, err := f.what.Intent(); err != nil {
 		return err
@@ -162,7 +165,8 @@ func (f *signFlags) check(cmd *cobra.Command) error {
 	case !f.host.Given() && f.strict:
 		return console.Usagef("--strict is about what is read from the host: give --config, or --url and a token")
 	case !f.host.Given() && f.plan:
-		return console.Usagef("--plan reads the host: give --config, or --url and a token; offline, pass the digest from writ plan to --expect-plan")
+		return console.Usagef("--plan reads the host: give --config, or --url and a token; " +
+			"offline, pass the digest from writ plan to --expect-plan")
 	}
 	return cmp.Or(f.checkAudience(cmd), f.host.Check(cmd))
 }
@@ -206,7 +210,13 @@ func (a *app) sign(ctx context.Context, f signFlags) error {
 		return err
 	}
 	return a.Show(signResult{
-		SignedFile: signed, Class: d.Class, Target: d.Target, Expect: d.Expect, Audience: d.Audience, ExpiresAt: d.ExpiresAt, Obstacles: obstacle,
+		SignedFile: signed,
+		Class:      d.Class,
+		Target:     d.Target,
+		Expect:     d.Expect,
+		Audience:   d.Audience,
+		ExpiresAt:  d.ExpiresAt,
+		Obstacles:  obstacle,
 	}, signed.Text)
 }
 

@@ -93,8 +93,13 @@ func (a *app) signOther(ctx context.Context, f signFlags) error {
 	var raw []byte
 	if f.unfreeze > 0 {
 		u := signedop.Unfreeze{
-			Version: signedop.UnfreezeVersion, Nonce: nonce, Audience: f.audience, Freeze: f.unfreeze, Role: f.role, RequestedBy: f.RequestedBy,
-			NotBefore: from, ExpiresAt: until, Reason: f.Reason,
+			Version:     signedop.UnfreezeVersion,
+			Nonce:       nonce,
+			Audience:    f.audience,
+			Freeze:      f.unfreeze,
+			Role:        f.role,
+			RequestedBy: f.RequestedBy,
+			NotBefore:   from, ExpiresAt: until, Reason: f.Reason,
 		}
 		name = fmt.Sprintf("freeze-%d.unfreeze", f.unfreeze)
 		raw, err = signedop.SealUnfreeze(u)
@@ -165,9 +170,18 @@ func (a *app) fillStanding(ctx context.Context, f signFlags, s *signedop.Standin
 }
 
 // identities returns the identities of listed guests: from the host if its flags are given, otherwise as they are written.
-func (a *app) identities(ctx context.Context, host pvehost.Flags, guests []standingGuest) (all []signedop.GuestIdentity, err error) {
+func (a *app) identities(
+	ctx context.Context, host pvehost.Flags, guests []standingGuest,
+) (all []signedop.GuestIdentity, err error) {
 	for _, g := range guests {
-		id := signedop.GuestIdentity{Type: g.Type, VMID: g.VMID, SMBIOSUUID: g.SMBIOSUUID, VMGenID: g.VMGenID, Name: g.Name, MACs: g.MACs}
+		id := signedop.GuestIdentity{
+			Type:       g.Type,
+			VMID:       g.VMID,
+			SMBIOSUUID: g.SMBIOSUUID,
+			VMGenID:    g.VMGenID,
+			Name:       g.Name,
+			MACs:       g.MACs,
+		}
 		id.UID, id.RTime = g.UID, g.RTime
 		if host.Given() {
 			if id, err = a.identityOnHost(ctx, host, op.Guest{Type: g.Type, VMID: g.VMID}); err != nil {
@@ -218,7 +232,8 @@ func (a *app) identityOnHost(ctx context.Context, flags pvehost.Flags, g op.Gues
 	}
 	id, err := signedop.IdentityOf(seen)
 	if err != nil {
-		return id, fmt.Errorf("guest %d can't be listed, because it can't be distinguished from a later one with the same VMID: %w", g.VMID, err)
+		return id, fmt.Errorf("guest %d can't be listed, "+
+			"because it can't be distinguished from a later one with the same VMID: %w", g.VMID, err)
 	}
 	return id, nil
 }
