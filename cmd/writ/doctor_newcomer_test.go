@@ -254,7 +254,7 @@ func TestDoctorWithSharedRoles(t *testing.T) {
 		each.edit(config.FileName, `(?m)^    role_prefix: .*\n`, "")
 	}
 	w.obey(w.examine(console.ExitFailed))
-	if text := o.run(console.ExitFailed, "doctor", "--config", o.file(config.FileName)); !strings.Contains(text, "stop at a role that exists already") {
+	if text := o.run(console.ExitFailed, "doctor", "--config", o.file(config.FileName)); !strings.Contains(text, "If a role already exists") {
 		t.Errorf("got\n%s\nwant a warning of roles that another ledger has", text)
 	}
 	o.obey(o.examine(console.ExitFailed)) // who has nothing yet can't know: what is there is refused

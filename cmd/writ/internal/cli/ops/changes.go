@@ -27,9 +27,10 @@ func newChangesCmd(a *app) *cobra.Command {
 func newChangesLsCmd(a *app) *cobra.Command {
 	var f apiclient.Flags
 	var cursor, guest string
+	// These flags have the names of the service's query parameters.
 	filters := []string{
 		"state", "class", "signer", "vmid", "node", "person", "search", "outcome", "from", "until", "limit",
-	} // as the service calls them
+	}
 	cmd := &cobra.Command{
 		Use:   "ls",
 		Short: "List operations and other changes",

@@ -304,7 +304,7 @@ func TestSetupFollowsNewCertificateOfHost(t *testing.T) {
 	s.setup(0, "", "--yes")
 	pin := s.flags[slices.Index(s.flags, "--fingerprint")+1]
 	s.pin(strings.Repeat("AA:", 31) + "AA")
-	s.setup(0, "another certificate", "--yes")
+	s.setup(0, "certificate differs", "--yes")
 	if got := s.config().Host.Proxmox.Fingerprints; len(got) != 1 || got[0] != pin {
 		t.Errorf("got %v, want %s", got, pin)
 	}
