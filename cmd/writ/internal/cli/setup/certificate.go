@@ -56,7 +56,7 @@ func (s certificateSource) read(ctx context.Context) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// checkCertificate returns why no browser would accept a certificate for a name, whoever issued it.
+// checkCertificate reports a wrong name or date, which browsers reject regardless of the issuer.
 func checkCertificate(pair tls.Certificate, name string, now time.Time) error {
 	switch leaf := pair.Leaf; {
 	case leaf.VerifyHostname(name) != nil:
@@ -116,7 +116,7 @@ func (s certificateSource) checkPlaceOfCopy(folder string) error {
 	return nil
 }
 
-// writeCopy gives the service a copy of a certificate, and reports whether that differs from the last one.
+// writeCopy writes the service's copy of a certificate, and reports whether the copy has changed.
 func writeCopy(c *config.Config, folder string, pair tls.Certificate) (changed bool, err error) {
 	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
 	if err != nil {
@@ -139,7 +139,8 @@ func (s certificateSource) write(folder string) error {
 	if err != nil {
 		return err
 	}
-	const head = "# writ setup --renew-certificate copies this certificate to " + copyName + ".\n# Without files, it comes from Tailscale.\n"
+	const head = "# writ setup --renew-certificate copies this certificate to " +
+		copyName + ".\n# Without files, it comes from Tailscale.\n"
 	return files.Replace(filepath.Join(folder, sourceName), append([]byte(head), text...))
 }
 
@@ -193,7 +194,8 @@ func readTailnet(ctx context.Context) (net tailnet, err error) {
 	case err != nil || json.Unmarshal(status, &net) != nil || net.BackendState != "Running":
 		return net, errNoTailscale
 	case len(net.CertDomains) == 0:
-		return net, errors.New("your tailnet issues no certificates: turn on MagicDNS and HTTPS on the DNS page of Tailscale's admin console")
+		return net, errors.New("your tailnet issues no certificates: " +
+			"turn on MagicDNS and HTTPS on the DNS page of Tailscale's admin console")
 	}
 	return net, nil
 }

@@ -25,7 +25,10 @@ For a link that signs you in there, run: writ token create %s --web`
 
 // ownRoute lets workstations reach a node that has no trusted certificate.
 func (g *guide) ownRoute(ctx context.Context) (*pageRoute, error) {
-	source := certificateSource{CertFile: filepath.Join(machine.NodeFolder, "pve-ssl.pem"), KeyFile: filepath.Join(machine.NodeFolder, "pve-ssl.key")}
+	source := certificateSource{
+		CertFile: filepath.Join(machine.NodeFolder, "pve-ssl.pem"),
+		KeyFile:  filepath.Join(machine.NodeFolder, "pve-ssl.key"),
+	}
 	pair, err := source.read(ctx)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, errors.New("this machine is not a node of Proxmox VE, so it has no certificate of its own")

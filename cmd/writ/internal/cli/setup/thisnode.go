@@ -18,7 +18,10 @@ import (
 
 // nodeSource names the certificate that an administrator or ACME has given this node.
 func nodeSource() certificateSource {
-	return certificateSource{CertFile: filepath.Join(machine.NodeFolder, "pveproxy-ssl.pem"), KeyFile: filepath.Join(machine.NodeFolder, "pveproxy-ssl.key")}
+	return certificateSource{
+		CertFile: filepath.Join(machine.NodeFolder, "pveproxy-ssl.pem"),
+		KeyFile:  filepath.Join(machine.NodeFolder, "pveproxy-ssl.key"),
+	}
 }
 
 // isThisNode reports whether a certificate is one of this machine's own as a node. That is the comparison that people would
