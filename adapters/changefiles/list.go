@@ -73,7 +73,9 @@ func (f Folder) list(ctx context.Context, q change.Query, running func(id string
 		if part != nil && bytes.HasPrefix(raw.text, callPrefix) && !has(raw.text) {
 			// A search also looks at the task in the result.
 			id := idIn(raw.text)
-			if end, ok := results.found[id]; q.Search == "" || ok && !has(end.text) {
+			end, ended := results.found[id]
+			resultMisses := ended && !has(end.text)
+			if q.Search == "" || resultMisses {
 				delete(results.found, id)
 				continue
 			}
@@ -85,9 +87,14 @@ func (f Folder) list(ctx context.Context, q change.Query, running func(id string
 		case l.Gap != nil:
 			c.Gap = l.Gap
 		case l.Kind == change.MoreDenied:
-			c.Outcome, c.Count, c.Reason = change.Refused, l.Counted(), change.MoreText(l.Counted())
+			c.Outcome = change.Refused
+			c.Count = l.Counted()
+			c.Reason = change.MoreText(l.Counted())
 		case l.Kind == change.Denied && l.Call != nil && l.Result != nil:
-			c.Call, c.Result, c.Outcome, c.Reason = *l.Call, *l.Result, change.Refused, l.Text
+			c.Call = *l.Call
+			c.Result = *l.Result
+			c.Outcome = change.Refused
+			c.Reason = l.Text
 		case l.Call != nil:
 			c.Call, c.Outcome = *l.Call, change.Unknown
 			if running(l.ID) {
@@ -95,7 +102,9 @@ func (f Folder) list(ctx context.Context, q change.Query, running func(id string
 			} else if end, err := results.of(l.ID); err != nil {
 				return change.Page{}, fmt.Errorf("list changes: %w", err)
 			} else if end.Result != nil {
-				c.Result, c.Ended, c.Outcome = *end.Result, end.At, end.Result.Outcome()
+				c.Result = *end.Result
+				c.Ended = end.At
+				c.Outcome = end.Result.Outcome()
 			}
 		default:
 			continue // its call wasn't passed, or can't be read
@@ -174,7 +183,8 @@ func (r *results) of(id string) (Line, error) {
 		if err != nil {
 			return Line{}, err
 		}
-		if r.complete = !more; more {
+		r.complete = !more
+		if more {
 			r.add(l)
 		}
 	}

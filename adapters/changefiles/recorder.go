@@ -210,7 +210,9 @@ func (r *Recorder) run() {
 		}
 		r.endMinute(false)
 		r.mu.Lock()
-		batch, gap, closing := r.waiting, r.gap, r.closing
+		batch := r.waiting
+		gap := r.gap
+		closing := r.closing
 		r.waiting = nil
 		r.mu.Unlock()
 		var entries []change.Entry

@@ -50,7 +50,10 @@ func (r *Recorder) endMinute(early bool) {
 	r.mu.Lock()
 	m := r.minute
 	// Abs, because a clock that was set back must not extend the minute.
-	over := early || m != (minute{}) && r.opts.Now().Sub(m.began).Abs() >= time.Minute
+	over := early
+	if !early && m != (minute{}) {
+		over = r.opts.Now().Sub(m.began).Abs() >= time.Minute
+	}
 	if over {
 		r.minute = minute{}
 	}

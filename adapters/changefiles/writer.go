@@ -128,7 +128,9 @@ func (w *writer) begin(today change.Position) error {
 	if err := syncFolder(w.dir); err != nil {
 		return errors.Join(err, file.Close())
 	}
-	w.file, w.end, w.day = file, next.first, next.day
+	w.file = file
+	w.end = next.first
+	w.day = next.day
 	return w.expire()
 }
 

@@ -17,7 +17,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// Updating tells whether golden files are being rewritten, for tests whose files another
+// Updating reports whether golden files are being rewritten, for tests whose files another
 // package compares.
 func Updating() bool { return *update }
 

@@ -112,7 +112,9 @@ func describe(programs []string, version, date string) (document, error) {
 		}
 	}
 	writ := partOf(&debug.Module{Path: path, Version: "v" + version})
-	writ.SPDXID, writ.Name, writ.VersionInfo = program, "writ", version
+	writ.SPDXID = program
+	writ.Name = "writ"
+	writ.VersionInfo = version
 	writ.LicenseConcluded, writ.LicenseDeclared = "Apache-2.0", "Apache-2.0"
 	d := document{
 		SPDXVersion: "SPDX-2.3", DataLicense: "CC0-1.0", SPDXID: list, Name: "writ-" + version,

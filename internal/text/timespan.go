@@ -22,7 +22,10 @@ func ParseDuration(text string) (time.Duration, error) {
 	}
 	wrong := fmt.Errorf("%q is not a duration such as 90m, 24h, 30d or 2w", text)
 	m := inDays.FindStringSubmatch(text)
-	if m == nil || m[1] == "" && m[2] == "" {
+	if m == nil {
+		return 0, wrong
+	}
+	if m[1] == "" && m[2] == "" { // neither weeks nor days
 		return 0, wrong
 	}
 	weeks, _ := strconv.Atoi(m[1]) // at most five digits; none count as 0

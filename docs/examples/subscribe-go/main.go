@@ -1,6 +1,6 @@
 // Subscribe-go follows the ops of a ledger with the official EventStoreDB
 // client, and shows what every subscriber needs: a checkpoint, a filter, and
-// going on by itself after the subscription was dropped.
+// resuming automatically after the subscription was dropped.
 //
 //	SUBSCRIBE_TO='esdb://reader:secret@writ.example:2113?tlsCAFile=ca.crt' subscribe-go -checkpoint ops.checkpoint
 //
@@ -48,7 +48,8 @@ func main() {
 		}
 		wanted = eventsOfRequest(*request)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) //nolint:forbidigo // the first context of the program
+	//nolint:forbidigo // the first context of the program
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := follow(ctx, os.Getenv("SUBSCRIBE_TO"), wanted, checkpoint(*file))
 	stop()
 	if err != nil {
@@ -96,7 +97,9 @@ func follow(ctx context.Context, url string, wanted selection, c checkpoint) err
 //
 // Each try has a client of its own: a client of version 4.2.0 whose tries to
 // connect have all failed stays dead, and answers ConnectionClosed for ever.
-func subscribe(ctx context.Context, conf *esdb.Configuration, wanted selection, from esdb.AllPosition, c checkpoint) (came bool, err error) {
+func subscribe(
+	ctx context.Context, conf *esdb.Configuration, wanted selection, from esdb.AllPosition, c checkpoint,
+) (came bool, err error) {
 	client, err := esdb.NewClient(conf)
 	if err != nil {
 		return false, err
@@ -147,8 +150,7 @@ func handle(e *esdb.RecordedEvent) error {
 	return err
 }
 
-// final tells whether trying again is of no use until a person has done
-// something.
+// final reports whether retrying is pointless until an operator intervenes.
 func final(err error) bool {
 	var e *esdb.Error
 	if !errors.As(err, &e) { // esdb.FromError only looks at the outermost error

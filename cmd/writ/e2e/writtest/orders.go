@@ -22,7 +22,8 @@ func Order() signedop.Document {
 
 // Orders returns documents for every signed class and every kind of target.
 func Orders() []signedop.Document {
-	at, yes, no, limit := int64(1793498400), true, false, 60
+	at, limit := int64(1793498400), 60
+	yes, no := true, false
 	vm := func(c op.Class, p op.Params) signedop.Document {
 		d := Order()
 		d.Class, d.Params = c, p
@@ -42,7 +43,9 @@ func Orders() []signedop.Document {
 	}
 	on := func(c op.Class, t op.Target, x signedop.Expect) signedop.Document {
 		d := Order()
-		d.Class, d.Target, d.Expect = c, t, x
+		d.Class = c
+		d.Target = t
+		d.Expect = x
 		return d
 	}
 	snapshot := func(d signedop.Document) signedop.Document {

@@ -42,7 +42,9 @@ type reloadingCertificate struct {
 // and the current certificate stays.
 func (k *reloadingCertificate) read() error {
 	// Before reading, so that files replaced meanwhile are read again.
-	k.cert, k.key, k.checked = files.Stat(k.files.CertFile), files.Stat(k.files.KeyFile), time.Now()
+	k.cert = files.Stat(k.files.CertFile)
+	k.key = files.Stat(k.files.KeyFile)
+	k.checked = time.Now()
 	cert, err := files.ReadKeyPair(k.files.CertFile, k.files.KeyFile)
 	if err != nil {
 		return fmt.Errorf("tls: %w", err)

@@ -213,7 +213,12 @@ func (c *Config) paths() []*string {
 func (c *Config) Files() []string {
 	var all []string
 	for _, p := range c.paths() {
-		if info := files.Stat(*p); info != nil && info.Mode().IsRegular() && filepath.Base(filepath.Dir(*p)) != "credentials" && !slices.Contains(all, *p) {
+		info := files.Stat(*p)
+		if info == nil || !info.Mode().IsRegular() {
+			continue
+		}
+		isCredential := filepath.Base(filepath.Dir(*p)) == "credentials"
+		if !isCredential && !slices.Contains(all, *p) {
 			all = append(all, *p)
 		}
 	}

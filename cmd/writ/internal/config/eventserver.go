@@ -39,8 +39,7 @@ func (e EventAccess) Check(listen string) error {
 	if _, err := net.LookupPort("tcp", port); err != nil {
 		return console.Usagef("--listen: %q is not a port", port)
 	}
-	ip := net.ParseIP(host)
-	if e.Insecure || host == "localhost" || ip != nil && ip.IsLoopback() {
+	if e.Insecure || onThisMachine(host) {
 		return nil
 	}
 	switch {
@@ -91,7 +90,7 @@ const maxConnections = 1024
 type EventServer struct {
 	URL  string // a connection string for clients, without credentials
 	Addr string // where it listens
-	// Failed receives the error if the server stops by itself. Stop must still be called.
+	// Failed receives the error if the server stops unexpectedly. Stop must still be called.
 	Failed <-chan error
 
 	server *esdbserver.Server

@@ -70,7 +70,9 @@ func (c *Config) checkNotify() *keyError {
 			return bad("type", "one of "+strings.Join(notifyTypes, ", "), "%q is unknown", n.Type)
 		}
 		m := n.Mail
-		if n.Type != "mail" && (m.Server != "" || m.User != "" || m.From != "" || len(m.To) > 0 || m.Helo != "") {
+		hasAccount := m.Server != "" || m.User != "" || m.Helo != ""
+		hasAddresses := m.From != "" || len(m.To) > 0
+		if n.Type != "mail" && (hasAccount || hasAddresses) {
 			return bad("mail", "leave it out, or say type: mail", "type %s sends no mail", n.Type)
 		}
 		if n.Type != "mail" && n.URLFile == "" {

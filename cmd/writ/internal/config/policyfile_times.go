@@ -12,7 +12,9 @@ func normalizeTimes(d *gate.PolicyDocument) {
 	for _, person := range d.People {
 		for i := range person.Keys {
 			k := &person.Keys[i]
-			k.NotBefore, k.NotAfter, k.RevokedAt = inUTC(k.NotBefore), inUTC(k.NotAfter), inUTC(k.RevokedAt)
+			k.NotBefore = inUTC(k.NotBefore)
+			k.NotAfter = inUTC(k.NotAfter)
+			k.RevokedAt = inUTC(k.RevokedAt)
 		}
 	}
 }

@@ -55,8 +55,7 @@ func (c *Config) checkTracing() *keyError {
 }
 
 func onThisMachine(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // Collector returns the configuration of the traces' exporter, or false if there is none.

@@ -79,7 +79,9 @@ type GuestRef op.Guest
 func (g *GuestRef) UnmarshalText(text []byte) error {
 	kind, number, ok := strings.Cut(string(text), "/")
 	id, err := strconv.Atoi(number)
-	if !ok || err != nil || kind != string(op.QEMU) && kind != string(op.LXC) || id < op.MinVMID || id > op.MaxVMID {
+	knownKind := kind == string(op.QEMU) || kind == string(op.LXC)
+	validID := err == nil && id >= op.MinVMID && id <= op.MaxVMID
+	if !ok || !knownKind || !validID {
 		return fmt.Errorf("%q is not a guest such as qemu/100 or lxc/101", text)
 	}
 	*g = GuestRef{Type: op.GuestType(kind), VMID: id}

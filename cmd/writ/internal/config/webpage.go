@@ -36,12 +36,14 @@ const exampleURL = "such as https://writ.example.org"
 // do. Origins are compared byte by byte.
 func originProblem(address string) (why, hint string) {
 	u, err := url.Parse(address)
-	if err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http" {
+	if err != nil || u.Hostname() == "" || !slices.Contains([]string{"https", "http"}, u.Scheme) {
 		return "is not an address", exampleURL
 	}
-	origin := u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), map[string]string{"https": ":443", "http": ":80"}[u.Scheme])
+	defaultPort := map[string]string{"https": ":443", "http": ":80"}[u.Scheme]
+	origin := u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), defaultPort)
+	hasSuffix := strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != ""
 	switch {
-	case u.User != nil || u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "":
+	case u.User != nil || hasSuffix:
 		return "has more than a host and a port", "write " + origin
 	case strings.ContainsFunc(origin, func(r rune) bool { return r > '~' }):
 		return "has letters that addresses write in another way", "write the host as browsers send it: it begins with xn--"
@@ -88,7 +90,7 @@ func (c *Config) PageURL() (string, error) {
 		return c.Serve.URL, nil
 	}
 	host, port, err := net.SplitHostPort(c.Listen)
-	if ip := net.ParseIP(host); err != nil || port == "0" || host != "localhost" && (ip == nil || !ip.IsLoopback()) {
+	if err != nil || port == "0" || !onThisMachine(host) {
 		return "", errors.New("serve.url: missing: give the address at which people find the web page, " + exampleURL)
 	}
 	scheme := "http"

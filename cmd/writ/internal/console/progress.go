@@ -73,7 +73,8 @@ func (m *ProgressMeter) text(p Progress, passed time.Duration) string {
 	if p.Total > 0 {
 		part = min(float64(p.Done)/float64(p.Total), 1)
 		const width = 30
-		if full := int(part * width); m.bar {
+		if m.bar {
+			full := int(part * width)
 			fmt.Fprintf(&b, "[%s%s] ", strings.Repeat("#", full), strings.Repeat("-", width-full))
 		}
 		fmt.Fprintf(&b, "%2.0f %%, ", 100*part)

@@ -193,7 +193,9 @@ func OneLine(s string) string {
 // Safe replaces control characters, which untrusted text could use to manipulate the terminal.
 func Safe(text string) string {
 	return strings.Map(func(r rune) rune {
-		if r != '\n' && r != '\t' && (unicode.IsControl(r) || unicode.Is(unicode.Cf, r)) {
+		isLayout := r == '\n' || r == '\t'
+		isControl := unicode.IsControl(r) || unicode.Is(unicode.Cf, r)
+		if isControl && !isLayout {
 			return '·'
 		}
 		return r

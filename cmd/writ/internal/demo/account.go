@@ -54,7 +54,10 @@ func (w *world) touched(g pvesim.Guest) int {
 // alive reports whether this very machine exists unchanged, with all its disks.
 func (w *world) alive(g pvesim.Guest) bool {
 	now, ok := w.sim.Guest(g.VMID)
-	return ok && now.Instance == g.Instance && slices.Equal(now.Disks, g.Disks) && w.touched(g) == 0
+	if !ok || now.Instance != g.Instance {
+		return false
+	}
+	return slices.Equal(now.Disks, g.Disks) && w.touched(g) == 0
 }
 
 // claimAlive claims that a machine exists unchanged.

@@ -69,9 +69,11 @@ func playScenes(ctx context.Context, c *console.Console, o Options, scenes []sce
 	for i, s := range scenes {
 		show.scene(i+1, s)
 		w.beginScene(i + 1)
-		if err := s.play(playing, w); ctx.Err() != nil {
+		err := s.play(playing, w)
+		if ctx.Err() != nil {
 			return console.ErrInterrupted
-		} else if err != nil {
+		}
+		if err != nil {
 			return fmt.Errorf("scene %d: %w", i+1, err)
 		}
 		claims, err := s.claims(playing, w)

@@ -119,7 +119,11 @@ func (w *world) refusedAttempts(ctx context.Context, vmid int) (all []*ops.Chang
 	var page ops.Activity
 	_, err := w.call(ctx, http.MethodGet, fmt.Sprintf("/v1/activity?outcome=refused&vmid=%d", vmid), w.token, nil, &page)
 	for _, item := range page.Items {
-		if c := item.Change; c != nil && c.User != "" && c.Address != "" && c.Reason != "" {
+		c := item.Change
+		if c == nil {
+			continue
+		}
+		if c.User != "" && c.Address != "" && c.Reason != "" {
 			all = append(all, c)
 		}
 	}
@@ -157,7 +161,8 @@ func playIncident(ctx context.Context, sim *pvesim.Sim, c controller) (i inciden
 		if err != nil {
 			return i, err
 		}
-		if i.last = got.answer(); got.code == http.StatusOK {
+		i.last = got.answer()
+		if got.code == http.StatusOK {
 			i.accepted++
 		} else {
 			i.refused++
@@ -199,15 +204,24 @@ func (w *world) withoutWrit(ctx context.Context, vmid int) (i incident, err erro
 
 // letDestroyItsOwn adds a standing order for the controller's own machines.
 func (w *world) letDestroyItsOwn(ctx context.Context) (op.Nonce, error) {
-	return w.letDestroy(ctx, signedop.StandingOrder{Client: controllerID, Only: signedop.Only{Own: true}, Reason: "OPS-125: the controller scales down by itself"})
+	return w.letDestroy(ctx, signedop.StandingOrder{
+		Client: controllerID,
+		Only:   signedop.Only{Own: true},
+		Reason: "OPS-125: the controller scales down automatically",
+	})
 }
 
 // letDestroy completes and adds a standing order to destroy guests.
 func (w *world) letDestroy(ctx context.Context, s signedop.StandingOrder) (op.Nonce, error) {
 	now := w.show.now().UTC().Truncate(time.Second)
-	s.Version, s.Nonce, s.Audience = signedop.StandingOrderVersion, order.NewNonce(), w.site.Audience()
+	s.Version = signedop.StandingOrderVersion
+	s.Nonce = order.NewNonce()
+	s.Audience = w.site.Audience()
 	s.Classes, s.Limits = []op.Class{op.GuestDestroy}, []signedop.Limit{{Ops: 20, Per: "1h"}}
-	s.Role, s.RequestedBy, s.NotBefore, s.ExpiresAt = "operator", "alice", now, now.Add(time.Hour)
+	s.Role = "operator"
+	s.RequestedBy = "alice"
+	s.NotBefore = now
+	s.ExpiresAt = now.Add(time.Hour)
 	signed, err := signedop.SealStandingOrder(s, w.signers("bob", "carol")...)
 	if err != nil {
 		return "", err

@@ -80,7 +80,9 @@ func sceneRefused() scene {
 					return err
 				}
 				w.show.answer(f.name, got)
-				nonces, wanted, reasons = append(nonces, doc.Nonce), append(wanted, f.reason), append(reasons, got.word())
+				nonces = append(nonces, doc.Nonce)
+				wanted = append(wanted, f.reason)
+				reasons = append(reasons, got.word())
 				w.row(f.name, decisionText(got), w.effectsText())
 			}
 			return nil

@@ -108,7 +108,7 @@ func (r *regret) removeAndKeep(ctx context.Context, w *world) (err error) {
 // retry gives the tool a standing order, and lets it remove the kept machine and another one.
 func (r *regret) retry(ctx context.Context, w *world) (err error) {
 	if _, err := w.letDestroy(ctx, signedop.StandingOrder{
-		Client: cleanerID, On: signedop.On{VMIDs: []string{"200-299"}}, Reason: "OPS-129: the cleanup runs by itself",
+		Client: cleanerID, On: signedop.On{VMIDs: []string{"200-299"}}, Reason: "OPS-129: the cleanup runs unattended",
 	}); err != nil {
 		return err
 	}

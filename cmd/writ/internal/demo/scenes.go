@@ -17,7 +17,10 @@ import (
 
 // allScenes returns new scenes in order. They keep state for their claims.
 func allScenes() []scene {
-	return []scene{sceneClicked(), sceneUnsigned(), sceneSigned(), sceneRedelivered(), sceneRefused(), sceneReused(), sceneCrash(), sceneRegret(), sceneAccount()}
+	return []scene{
+		sceneClicked(), sceneUnsigned(), sceneSigned(), sceneRedelivered(), sceneRefused(),
+		sceneReused(), sceneCrash(), sceneRegret(), sceneAccount(),
+	}
 }
 
 func mustGuest(w *world, vmid int) (pvesim.Guest, error) {

@@ -273,7 +273,9 @@ func (w *world) startService(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.service, w.base, w.ledger = s, s.URL, s.Store
+	w.service = s
+	w.base = s.URL
+	w.ledger = s.Store
 	if host, port, err := net.SplitHostPort(strings.TrimPrefix(s.URL, "http://")); err == nil && net.ParseIP(host).IsUnspecified() {
 		w.base = "http://" + net.JoinHostPort("127.0.0.1", port)
 	}

@@ -72,8 +72,9 @@ func WriteNew(path string, data []byte, mode fs.FileMode) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
+	closeErr := f.Close()
+	if err == nil {
+		err = closeErr
 	}
 	if err != nil {
 		_ = os.Remove(path)
@@ -116,8 +117,9 @@ func replace(path string, data []byte, reader fs.FileInfo) error {
 	if err == nil {
 		err = tmp.Sync()
 	}
-	if cerr := tmp.Close(); err == nil {
-		err = cerr
+	closeErr := tmp.Close()
+	if err == nil {
+		err = closeErr
 	}
 	if err == nil {
 		err = os.Rename(tmp.Name(), path)
@@ -256,9 +258,9 @@ func ShellQuote(path string) string { return ShellWord(filepath.Clean(path)) }
 
 // ShellWord quotes a text for a shell, and changes nothing in it.
 func ShellWord(word string) string {
-	if !strings.ContainsFunc(word, func(r rune) bool {
-		return !strings.ContainsRune("/._-", r) && (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z')
-	}) {
+	const plain = "/._-0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+	needsQuotes := func(r rune) bool { return !strings.ContainsRune(plain, r) }
+	if !strings.ContainsFunc(word, needsQuotes) {
 		return word
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"

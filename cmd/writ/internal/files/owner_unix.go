@@ -59,8 +59,11 @@ func CheckOnlyRootWrites(paths ...string) error {
 				continue
 			}
 			mode := info.Mode()
-			open := mode&0o002 != 0 || mode&0o020 != 0 && s.Gid != 0
-			if sticky := mode.IsDir() && mode&fs.ModeSticky != 0; s.Uid != 0 || open && !sticky {
+			worldWritable := mode&0o002 != 0
+			groupWritable := mode&0o020 != 0 && s.Gid != 0
+			sticky := mode.IsDir() && mode&fs.ModeSticky != 0 // users can only replace their own entries
+			othersCanWrite := (worldWritable || groupWritable) && !sticky
+			if s.Uid != 0 || othersCanWrite {
 				return fmt.Errorf("another user than root can change %s", path)
 			}
 		}

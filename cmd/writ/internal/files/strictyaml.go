@@ -218,7 +218,7 @@ func (y *YAMLFile) check(n *yaml.Node, t reflect.Type, path string) error {
 		return wrong("is this the right file?", "the file holds plain text instead of keys and values")
 	case n.Kind == yaml.ScalarNode && t.Kind() == reflect.Slice:
 		return wrong("write ["+n.Value+"]", "%s: a list is required", named)
-	case n.Kind == yaml.ScalarNode && !ReadsText(t) && (t.Kind() == reflect.Map || t.Kind() == reflect.Struct):
+	case n.Kind == yaml.ScalarNode && !ReadsText(t) && hasKeys(t):
 		return wrong("put its keys on lines of their own, indented", "%s: keys are required, not the one value %q", named, n.Value)
 	case n.Kind != yaml.ScalarNode:
 		return wrong("", "%s: one value is required, not a list or keys", named)
@@ -230,7 +230,8 @@ func (y *YAMLFile) check(n *yaml.Node, t reflect.Type, path string) error {
 		return wrong("", "%s: a whole number is required, not %q", named, n.Value)
 	case t.Kind() == reflect.Float64 && n.Tag != "!!int" && n.Tag != "!!float":
 		return wrong("", "%s: a number such as 0.5 is required, not %q", named, n.Value)
-	case t.Kind() == reflect.Int && !decimalNumber.MatchString(n.Value), t.Kind() == reflect.Float64 && !decimalFraction.MatchString(n.Value): // 010 would be read as 8
+	case t.Kind() == reflect.Int && !decimalNumber.MatchString(n.Value), // 010 would be read as 8
+		t.Kind() == reflect.Float64 && !decimalFraction.MatchString(n.Value):
 		return wrong("write digits alone, none of them a leading 0", "%s: numbers are decimal, %q is not", named, n.Value)
 	case t.Kind() == reflect.Bool && n.Tag != "!!bool":
 		return wrong("", "%s: true or false is required, not %q", named, n.Value)
@@ -341,8 +342,11 @@ func (y *YAMLFile) LineOf(path string) int {
 			longest := -1
 			for key, value := range pairs(n) {
 				rest, ok := strings.CutPrefix(path, key.Value)
-				if ok && (rest == "" || rest[0] == '.' || rest[0] == '[') && len(key.Value) > longest {
-					longest, next, line = len(key.Value), value, key.Line
+				wholeKey := rest == "" || rest[0] == '.' || rest[0] == '['
+				if ok && wholeKey && len(key.Value) > longest {
+					longest = len(key.Value)
+					next = value
+					line = key.Line
 				}
 			}
 			if next != nil {
@@ -351,7 +355,8 @@ func (y *YAMLFile) LineOf(path string) int {
 		case yaml.SequenceNode:
 			index, rest, ok := strings.Cut(strings.TrimPrefix(path, "["), "]")
 			i, err := strconv.Atoi(index)
-			if ok && err == nil && i >= 0 && i < len(n.Content) {
+			inRange := err == nil && i >= 0 && i < len(n.Content)
+			if ok && inRange {
 				next = n.Content[i]
 				line = next.Line
 				path = strings.TrimPrefix(rest, ".")
@@ -362,3 +367,5 @@ func (y *YAMLFile) LineOf(path string) int {
 	}
 	return line
 }
+
+func hasKeys(t reflect.Type) bool { return t.Kind() == reflect.Map || t.Kind() == reflect.Struct }

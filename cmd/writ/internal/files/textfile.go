@@ -78,9 +78,9 @@ func inUTF8(data []byte) ([]byte, error) {
 		return fromUTF16(data[2:], binary.LittleEndian)
 	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
 		return fromUTF16(data[2:], binary.BigEndian)
-	case len(data) >= 4 && data[0] != 0 && data[1] == 0 && data[2] != 0 && data[3] == 0:
+	case startsWithUTF16(data, 1):
 		return fromUTF16(data, binary.LittleEndian)
-	case len(data) >= 4 && data[0] == 0 && data[1] != 0 && data[2] == 0 && data[3] != 0:
+	case startsWithUTF16(data, 0):
 		return fromUTF16(data, binary.BigEndian)
 	}
 	return bytes.TrimPrefix(data, []byte("\ufeff")), nil
@@ -139,4 +139,11 @@ func firstInvalid(data []byte) int {
 		at += size
 	}
 	return -1
+}
+
+// startsWithUTF16 reports whether data begins with two Latin-1 characters in UTF-16. high is the index of a
+// character's high byte, which is zero: 0 for big-endian, 1 for little-endian.
+func startsWithUTF16(data []byte, high int) bool {
+	isLatin1 := func(char []byte) bool { return char[high] == 0 && char[1-high] != 0 }
+	return len(data) >= 4 && isLatin1(data[0:2]) && isLatin1(data[2:4])
 }

@@ -89,7 +89,8 @@ func (t *Trust) TLSAt(address string) *tls.Config {
 		_, err := t.Check(address, chain)
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		if delete(t.refused, address); err != nil {
+		delete(t.refused, address)
+		if err != nil {
 			t.refused[address] = chain
 		}
 		return err
@@ -118,7 +119,9 @@ func (t *Trust) Knows(address string, chain []*x509.Certificate) bool {
 // known is Check without asking other nodes.
 func (t *Trust) known(address string, chain []*x509.Certificate) (Basis, *UntrustedError) {
 	t.mu.Lock()
-	r, n, confirmed := t.refresh(), t.node(address), t.confirmed[address]
+	r := t.refresh()
+	n := t.node(address)
+	confirmed := t.confirmed[address]
 	t.mu.Unlock()
 	shown := api.FingerprintOf(chain[0])
 	if shown == confirmed {

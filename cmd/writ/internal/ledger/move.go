@@ -25,7 +25,9 @@ import (
 )
 
 // Move copies the ledger, closes the source, and copies again what was written meanwhile.
-func Move(ctx context.Context, agent string, source, target *Ledger, progress func(eventstore.CopyProgress)) (eventstore.CopyReport, error) {
+func Move(
+	ctx context.Context, agent string, source, target *Ledger, progress func(eventstore.CopyProgress),
+) (eventstore.CopyReport, error) {
 	o := eventstore.CopyOptions{
 		Chain: func(s eventstore.StreamID) func(eventstore.Recorded) error { return CheckChain(source.LedgerID(), s) },
 		Leave: []eventstore.StreamID{op.StoreStream}, Progress: progress,

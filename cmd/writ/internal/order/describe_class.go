@@ -42,7 +42,9 @@ func inWords(d signedop.Document) (headline string, losses []string) {
 	}
 	for _, f := range d.Params.Fields() {
 		set, ok := f.At.(**bool)
-		if param, taken := about.Param(f.Name, d.Target.Kind()); ok && taken && isTrue(*set) && param.Loss != "" {
+		param, accepted := about.Param(f.Name, d.Target.Kind())
+		enabled := ok && isTrue(*set)
+		if enabled && accepted && param.Loss != "" {
 			losses = append(losses, param.Loss)
 		}
 	}

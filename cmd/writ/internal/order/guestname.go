@@ -35,8 +35,10 @@ func FindGuest(all []NamedGuest, given string) (op.Guest, error) {
 	var flags, names []string
 	for _, g := range all {
 		names = append(names, g.Name)
-		if given != "" && strings.EqualFold(g.Name, given) || strconv.Itoa(g.VMID) == given {
-			found, flags = g.Guest, append(flags, fmt.Sprintf("--%s %d", g.Type, g.VMID))
+		sameName := given != "" && strings.EqualFold(g.Name, given)
+		if sameName || strconv.Itoa(g.VMID) == given {
+			found = g.Guest
+			flags = append(flags, fmt.Sprintf("--%s %d", g.Type, g.VMID))
 		}
 	}
 	switch len(flags) {
@@ -97,7 +99,9 @@ func GuestArgs(most int) cobra.PositionalArgs {
 
 // SetGuests makes guests the targets, as if their flags were given.
 func (f *Flags) SetGuests(guests ...op.Guest) {
-	f.named, f.QEMU, f.LXC = guests, 0, 0
+	f.named = guests
+	f.QEMU = 0
+	f.LXC = 0
 	if g := guests[0]; g.Type == op.LXC {
 		f.LXC = g.VMID
 	} else {

@@ -88,9 +88,10 @@ func PlanGaps(w io.Writer, gaps []op.PlanGap) {
 	PlanTexts(w, "Could not be read:", texts)
 }
 
-// PlanBackups warns if no backup of a lost guest was found, or if it can't be known.
+// PlanBackups warns if no backup of a lost guest was found, or if its backups are unknown.
 func PlanBackups(w io.Writer, p op.Plan) {
-	if len(p.TakesAway) == 0 || p.Class != op.GuestDestroy && p.Class != op.RestoreOverwrite {
+	losesGuest := p.Class == op.GuestDestroy || p.Class == op.RestoreOverwrite
+	if len(p.TakesAway) == 0 || !losesGuest {
 		return
 	}
 	unknown := slices.ContainsFunc(p.Unknown, op.PlanGap.AboutBackups)

@@ -29,7 +29,9 @@ func (f *Flags) Register(cmd *cobra.Command) { f.register(cmd, "url") }
 
 // TakeDefault uses the machine's configuration unless the flags name a host.
 func (f *Flags) TakeDefault() {
-	if f.Given() || f.tokenID != "" || f.tokenSecretFile != "" || f.caFile != "" || len(f.fingerprints) > 0 {
+	hasToken := f.tokenID != "" || f.tokenSecretFile != ""
+	hasTrust := f.caFile != "" || len(f.fingerprints) > 0
+	if f.Given() || hasToken || hasTrust {
 		return
 	}
 	if path := config.DefaultPath(); files.Stat(path) != nil {

@@ -223,7 +223,7 @@ func Remedy(err error) string {
 		return "the host does not take the API token: compare host.proxmox.token_id with what pveum user token list USER shows, and its secret.\n" +
 			"If the token has expired, writ setup renews it.\n" +
 			"The secret of a token that is there can't be shown again: remove the token, and create it again with the commands of writ doctor"
-	case answered || asked && broke.Written:
+	case answered, asked && broke.Written:
 		return "see what the host logs: journalctl -u pveproxy -u pvedaemon"
 	case dial || errors.Is(err, context.DeadlineExceeded):
 		return "correct host.proxmox.url; or see whether the node runs, lets this machine in, and answers: systemctl status pveproxy"
@@ -238,7 +238,9 @@ func Remedy(err error) string {
 func (f Flags) Explain(err error) error {
 	broke, asked := errors.AsType[*api.RequestError](err)
 	answer, answered := errors.AsType[*api.StatusError](err)
-	if (!asked || broke.Written || errors.Is(err, context.Canceled)) && (!answered || answer.Status != http.StatusUnauthorized) {
+	unreachable := asked && !broke.Written && !errors.Is(err, context.Canceled)
+	unauthorized := answered && answer.Status == http.StatusUnauthorized
+	if !unreachable && !unauthorized {
 		return err
 	}
 	remedy := Remedy(err)

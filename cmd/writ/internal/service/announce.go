@@ -30,14 +30,23 @@ func (s *Service) announce(ctx context.Context, e *notice.Event, rec eventstore.
 			return nil, err
 		}
 		n = notice.OfPolicy(id, before, policy)
-		e.Kind, e.Time, e.Instance = notice.PolicyEvent, policy.At, policy.Instance
+		e.Kind = notice.PolicyEvent
+		e.Time = policy.At
+		e.Instance = policy.Instance
 		e.Message = fmt.Sprintf("policy %d is in force: %s", policy.Serial, strings.Join(gate.Diff(before.Policy, policy.Policy), " "))
 	case rec.Type == op.TypeRollbackAccepted && op.Unmarshal(rec.Data, &rollback) == nil:
 		n = notice.OfRollback(id, rollback)
-		e.Kind, e.Time, e.User, e.Reason, e.Message = notice.AlarmEvent, rollback.At, rollback.By, rollback.Reason, n.Title
+		e.Kind = notice.AlarmEvent
+		e.Time = rollback.At
+		e.User = rollback.By
+		e.Reason = rollback.Reason
+		e.Message = n.Title
 	case rec.Type == seal.TypeSealed && op.Unmarshal(rec.Data, &sealed) == nil:
 		n = notice.OfSeal(id, sealed)
-		e.Kind, e.Time, e.Instance, e.Message = notice.SealEvent, sealed.At, sealed.Instance, sealed.Seal.String()
+		e.Kind = notice.SealEvent
+		e.Time = sealed.At
+		e.Instance = sealed.Instance
+		e.Message = sealed.Seal.String()
 	}
 	return n, nil
 }

@@ -41,7 +41,7 @@ func (s *Service) policyAttention(ctx context.Context) ([]attention.Entry, error
 	return append(s.policyFileEntries(policy), approverEntries(policy, serve.LinkedPage(), serve.AllowOrigins, clock.System{}.Now())...), nil
 }
 
-// policyFileEntries reads the file anew, because a file that no reload has seen yet still decides the next start.
+// policyFileEntries rereads the file, because the next start uses it even if it was never reloaded.
 func (s *Service) policyFileEntries(inForce *gate.Policy) []attention.Entry {
 	path := s.opts.Config.Policy.Path
 	file, err := config.ReadPolicy(path)

@@ -134,7 +134,9 @@ func binEntries(guests []request.Recycled, now time.Time) (all []attention.Entry
 		}
 		switch state := g.Wait.State; {
 		case state == bin.StateStranded:
-			e.Kind, e.Text, e.Remedy = attention.Stuck, name+" is stuck in the recycle bin", "Keep it, or request it again"
+			e.Kind = attention.Stuck
+			e.Text = name + " is stuck in the recycle bin"
+			e.Remedy = "Keep it, or request it again"
 		case state == bin.StateDue && g.Why != "":
 			e.Text, e.Remedy = name+" is overdue: "+g.Why, "Remove the cause, or keep the guest"
 		case state == bin.StateWaiting && g.Missing != "" && now.After(g.Wait.Day):

@@ -75,7 +75,8 @@ func (s *Service) reminders(ctx context.Context, now time.Time) (all []notice.No
 				}
 			}
 		}
-		if q.After = page.Next; err != nil || q.After == "" {
+		q.After = page.Next
+		if err != nil || q.After == "" {
 			return all
 		}
 	}

@@ -113,10 +113,16 @@ func (s *Service) changeEvent(l changefiles.Line) *notice.Event {
 		e.Message = fmt.Sprintf("%d changes passed without being recorded, from %s to %s", l.Gap.Missed, l.Gap.From.Format(time.RFC3339),
 			l.Gap.Until.Format(time.RFC3339))
 	case l.Kind == change.MoreDenied:
-		e.Type, e.Outcome, e.Count, e.Message = "ChangesRefused", notice.Failure, l.Counted(), change.MoreText(l.Counted())
+		e.Type = "ChangesRefused"
+		e.Outcome = notice.Failure
+		e.Count = l.Counted()
+		e.Message = change.MoreText(l.Counted())
 	case l.Kind == change.Denied && l.Call != nil && l.Result != nil:
 		describeCall(e, l.Call)
-		e.Type, e.Outcome, e.Refusal, e.Message = "ChangeRefused", notice.Failure, l.Text, text.Shorten(l.Call.String()+": "+l.Text, maxMessage)
+		e.Type = "ChangeRefused"
+		e.Outcome = notice.Failure
+		e.Refusal = l.Text
+		e.Message = text.Shorten(l.Call.String()+": "+l.Text, maxMessage)
 		if l.Result.Status == http.StatusUnauthorized {
 			e.Type = "SignInFailed"
 		}
@@ -143,7 +149,12 @@ func (s *Service) changeEvent(l changefiles.Line) *notice.Event {
 
 // describeCall adds the caller and the call to an event.
 func describeCall(e *notice.Event, c *change.Call) {
-	e.User, e.Client, e.Address, e.ForwardedFor, e.Method, e.Path = c.User, c.Client, c.Address, c.ForwardedFor, c.Method, c.Path
+	e.User = c.User
+	e.Client = c.Client
+	e.Address = c.Address
+	e.ForwardedFor = c.ForwardedFor
+	e.Method = c.Method
+	e.Path = c.Path
 	if c.Token != "" {
 		e.User += "!" + c.Token
 	}

@@ -90,7 +90,8 @@ func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*noti
 	var requested op.Nonce // the request that names the event's target
 	switch v := event.Value.(type) {
 	case op.Event:
-		if ofOp(e, v); e.Target == "" { // the void of a writ that never ran
+		ofOp(e, v)
+		if e.Target == "" { // the void of a writ that never ran
 			requested = op.HeaderOf(v).Nonce
 		}
 		if err := s.describeGuestOfOp(ctx, e, rec); err != nil {
@@ -104,26 +105,41 @@ func (s *Service) collected(ctx context.Context, rec eventstore.Recorded) (*noti
 		ofStanding(e, v)
 	case *settlement.Signed:
 		n, _ := settlement.NonceOf(stream)
-		e.Nonce, e.User, e.Instance = n.Short(), v.HandedInBy, v.Instance
+		e.Nonce = n.Short()
+		e.User = v.HandedInBy
+		e.Instance = v.Instance
 	case *op.Refused:
-		e.Outcome, e.Time, e.Instance, e.User, e.Nonce = notice.Failure, v.At, v.Instance, v.SubmittedBy, v.NonceShort
+		e.Outcome = notice.Failure
+		e.Time = v.At
+		e.Instance = v.Instance
+		e.User = v.SubmittedBy
+		e.Nonce = v.NonceShort
 		aim(e, v.Intent.Class, v.Intent.Target)
 	case *op.RefusalsCounted:
-		e.Outcome, e.Time, e.Instance = notice.Failure, v.To, v.Instance
+		e.Outcome = notice.Failure
+		e.Time = v.To
+		e.Instance = v.Instance
 	case *notice.RaisedAlarm:
-		e.Time, e.Instance, e.Message = v.At, v.Instance, v.Message
+		e.Time = v.At
+		e.Instance = v.Instance
+		e.Message = v.Message
 	case *outside.Destroyed:
 		if v.Expected {
 			e.Kind = notice.Operation
 		}
-		e.Time, e.Instance, e.User, e.Message = v.Time, v.Instance, v.User, v.String()
+		e.Time = v.Time
+		e.Instance = v.Instance
+		e.User = v.User
+		e.Message = v.String()
 		e.GuestName = v.Name
 		aim(e, "", v.Target)
 	case *outside.TasksRead:
 		if len(v.Missed) == 0 {
 			return nil, nil //nolint:nilnil // collectors only get the gaps
 		}
-		e.Time, e.Instance, e.Message = v.At, v.Instance, outside.Missed(v.Missed)
+		e.Time = v.At
+		e.Instance = v.Instance
+		e.Message = outside.Missed(v.Missed)
 	case *gate.Loaded, *op.RollbackAccepted, *seal.Sealed:
 		e.Kind = ""
 		if _, err := s.announce(ctx, e, rec); err != nil || e.Kind == "" {
@@ -156,7 +172,10 @@ func (s *Service) describeRequest(ctx context.Context, e *notice.Event, n op.Non
 // ofOp adds the details of an op's event.
 func ofOp(e *notice.Event, event op.Event) {
 	h := op.HeaderOf(event)
-	e.Time, e.Instance, e.Op, e.Nonce = h.At, h.Instance, h.OpID, h.Nonce.Short()
+	e.Time = h.At
+	e.Instance = h.Instance
+	e.Op = h.OpID
+	e.Nonce = h.Nonce.Short()
 	switch event := event.(type) {
 	case *op.Started:
 		e.User = event.SubmittedBy
@@ -177,10 +196,14 @@ func ofOp(e *notice.Event, event op.Event) {
 // ofRequest adds the details of a request's event, and returns the request's nonce.
 func ofRequest(e *notice.Event, event request.Event) op.Nonce {
 	h := request.HeaderOf(event)
-	e.Time, e.Instance, e.Nonce = h.At, h.Instance, h.Nonce.Short()
+	e.Time = h.At
+	e.Instance = h.Instance
+	e.Nonce = h.Nonce.Short()
 	switch event := event.(type) {
 	case *request.Made:
-		e.User, e.AskedBy, e.ByAgent = event.RequestedBy, event.AskedBy, event.ByAgent
+		e.User = event.RequestedBy
+		e.AskedBy = event.AskedBy
+		e.ByAgent = event.ByAgent
 	case *request.Approved:
 		e.User = event.Person
 	case *request.Withdrawn:
@@ -194,7 +217,9 @@ func ofRequest(e *notice.Event, event request.Event) op.Nonce {
 // ofGuest adds the details of a waiting guest's event, and returns the nonce of the guest's request.
 func ofGuest(e *notice.Event, event bin.Event) op.Nonce {
 	h := event.Head()
-	e.Time, e.Instance, e.Nonce = h.At, h.Instance, h.Request.Short()
+	e.Time = h.At
+	e.Instance = h.Instance
+	e.Nonce = h.Request.Short()
 	switch event := event.(type) {
 	case *bin.Ordered:
 		e.User = event.AskedBy
@@ -219,7 +244,9 @@ func ofStanding(e *notice.Event, event standing.Event) {
 			e.Approvers = append(e.Approvers, signer.Person)
 		}
 	case *standing.Voided:
-		e.User, e.Nonce, e.Reason = event.By, event.Order.Short(), event.Reason
+		e.User = event.By
+		e.Nonce = event.Order.Short()
+		e.Reason = event.Reason
 	case *standing.Frozen:
 		e.User, e.Reason = event.By, event.Reason
 	case *standing.Unfrozen:

@@ -105,11 +105,14 @@ func (s *Service) waitingOn(ctx context.Context, desk *orders.Desk, vmid int) (t
 			return texts, err
 		}
 		for _, r := range page.Requests {
-			if g := r.Plan.Target.Guest; g != nil && g.VMID == vmid && (r.SetAside == "" || r.Wait == nil) { // or else its own notes say so
+			g := r.Plan.Target.Guest
+			inBin := r.SetAside != "" && r.Wait != nil // the guest's own notes already name the request
+			if g != nil && g.VMID == vmid && !inBin {
 				texts = append(texts, desk.WaitsFor(r.Nonce))
 			}
 		}
-		if q.After = page.Next; q.After == "" {
+		q.After = page.Next
+		if q.After == "" {
 			return texts, nil
 		}
 	}

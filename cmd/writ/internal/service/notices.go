@@ -126,7 +126,9 @@ func (s *Service) documentOf(ctx context.Context, n op.Nonce) (d signedop.Docume
 	for rec, err := range s.Store.ReadStream(ctx, eventstore.StreamID(op.StreamPrefix+string(n)), 0) {
 		var started op.Started
 		if err == nil && rec.Type == op.TypeStarted && op.Unmarshal(rec.Data, &started) == nil {
-			d.Class, d.Target, d.Params = started.Class, started.Target, started.Intent.Params
+			d.Class = started.Class
+			d.Target = started.Target
+			d.Params = started.Intent.Params
 			if u, err := signedop.Parse(started.Envelope); err == nil {
 				d = u.UnverifiedDocument()
 			}
@@ -137,7 +139,9 @@ func (s *Service) documentOf(ctx context.Context, n op.Nonce) (d signedop.Docume
 }
 
 // noticeOfRequest returns a notification about a request as it is now, or nil.
-func (s *Service) noticeOfRequest(ctx context.Context, n op.Nonce, of func(request.Request, signedop.Document) *notice.Notice) (*notice.Notice, error) {
+func (s *Service) noticeOfRequest(
+	ctx context.Context, n op.Nonce, of func(request.Request, signedop.Document) *notice.Notice,
+) (*notice.Notice, error) {
 	r, err := s.desk.Get(ctx, request.Caller{Name: "notify", ReadsAll: true}, n)
 	if errors.Is(err, request.ErrNotFound) {
 		return nil, nil //nolint:nilnil // no notification

@@ -79,7 +79,8 @@ func (s *Service) startedByOp(ctx context.Context, t outside.Task) (bool, error)
 				}
 			}
 		}
-		if q.After = page.Next; q.After == nil {
+		q.After = page.Next
+		if q.After == nil {
 			return false, nil
 		}
 	}

@@ -73,7 +73,8 @@ func (s *Service) opsOnGuest(ctx context.Context, vmid int, since time.Time) (no
 				nonces = append(nonces, o.Nonce)
 			}
 		}
-		if q.After = page.Next; q.After == nil {
+		q.After = page.Next
+		if q.After == nil {
 			return nonces, nil
 		}
 	}

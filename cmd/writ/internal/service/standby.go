@@ -22,7 +22,7 @@ func (s *Service) policyInForce(ctx context.Context) (*gate.Policy, error) {
 	return s.policies.OnRecord(ctx)
 }
 
-// A sharedPolicy gives the desks the policy in force. They check by themselves that this instance leads before they accept anything.
+// A sharedPolicy provides the policy in force. Before a desk accepts anything, it checks that this instance leads.
 type sharedPolicy struct{ service *Service }
 
 func (p sharedPolicy) Current(ctx context.Context) (*gate.Policy, error) {

@@ -93,7 +93,8 @@ func (s *Service) startView(
 		// Run ends early only if retrying is pointless. A view that holds more than this
 		// ledger may mean that the ledger is an old copy, which must not act: so the whole
 		// service stops, not just the view.
-		if err := v.Run(ctx); ctx.Err() == nil {
+		err := v.Run(ctx)
+		if ctx.Err() == nil {
 			s.reportFailure(s.viewFailure(p.Name(), err))
 		}
 	})
