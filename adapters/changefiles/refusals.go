@@ -41,7 +41,13 @@ func (r *Recorder) Refuse(no change.Refusal) {
 	}
 	r.mu.Unlock()
 	if fits {
-		r.add(waiting{Entry: change.Entry{Kind: change.Denied, ID: newID(), Call: &no.Call, Result: &change.Result{Status: no.Status}, Text: no.Reason}})
+		r.add(waiting{Entry: change.Entry{
+			Kind:   change.Denied,
+			ID:     newID(),
+			Call:   &no.Call,
+			Result: &change.Result{Status: no.Status},
+			Text:   no.Reason,
+		}})
 	}
 }
 

@@ -30,7 +30,10 @@ var groups = []struct {
 		"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "people", "policy", "pvesim",
 		"rehearse", "serve", "setup", "token", "trust",
 	}},
-	{"Operations:", []string{"applied", "backup", "cosign", "freeze", "recovery", "restore", "sign", "standing", "store", "submit", "void"}},
+	{
+		"Operations:",
+		[]string{"applied", "backup", "cosign", "freeze", "recovery", "restore", "sign", "standing", "store", "submit", "void"},
+	},
 	{"Auditors:", []string{"audit", "events", "inspect"}},
 }
 
@@ -46,10 +49,12 @@ func newRootCmd(c *console.Console) *cobra.Command {
 	root.Version = readVersion().String()
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.PersistentFlags().BoolVar(&c.JSON, "json", false, "print JSON, one object a line, for programs")
-	root.AddCommand(newDemoCmd(c), newServeCmd(c), newHealthcheckCmd(c), newVersionCmd(c), newManualCmd(), doctor.NewCommand(c), simcluster.NewCommand(c))
+	root.AddCommand(newDemoCmd(c), newServeCmd(c), newHealthcheckCmd(c), newVersionCmd(c), newManualCmd(),
+		doctor.NewCommand(c), simcluster.NewCommand(c))
 	root.AddCommand(rehearse.NewCommand(c, root.Version))
 	root.AddCommand(slices.Concat(
-		apiclient.Commands(c), requests.Commands(c, readVersion().Version), signing.Commands(c), ops.Commands(c), setup.Commands(c), admin.Commands(c),
+		apiclient.Commands(c), requests.Commands(c, readVersion().Version), signing.Commands(c), ops.Commands(c),
+		setup.Commands(c), admin.Commands(c),
 	)...)
 	if runtime.GOOS == "windows" {
 		refuseServices(root)
@@ -93,7 +98,8 @@ Nothing stays behind. --keep leaves everything running.`,
 	}
 	cmd.Flags().BoolVar(&o.Keep, "keep", false, "let everything run on at the end, until Ctrl-C")
 	cmd.Flags().StringVar(&o.Listen, "listen", "127.0.0.1:0", "address and port of the service; with port 0 the system chooses one")
-	cmd.Flags().StringVar(&o.ComposeService, "compose-service", "", "the service of Docker Compose that this runs in, to show commands that work outside of it")
+	cmd.Flags().StringVar(&o.ComposeService, "compose-service", "",
+		"the service of Docker Compose that this runs in, to show commands that work outside of it")
 	return cmd
 }
 
@@ -105,7 +111,8 @@ func refuseServices(root *cobra.Command) {
 		case "demo", "setup", "init", "serve", "backup", "restore":
 			cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 				return errors.New(cmd.CommandPath() +
-					" does not work on Windows: the service runs on Linux. From here, ask it: writ request, writ approve, writ ops ls and others take its --url")
+					" does not work on Windows: the service runs on Linux. From here, ask it: " +
+					"writ request, writ approve, writ ops ls and others take its --url")
 			}
 		}
 	}

@@ -28,7 +28,10 @@ func Orders() []signedop.Document {
 		d := Order()
 		d.Class, d.Params = c, p
 		d.Expect = signedop.Expect{
-			Name: "web-3", SMBIOSUUID: d.Expect.SMBIOSUUID, VMGenID: "0b9e2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42", Volumes: []string{"local-lvm:vm-105-disk-0"},
+			Name:       "web-3",
+			SMBIOSUUID: d.Expect.SMBIOSUUID,
+			VMGenID:    "0b9e2d3e-6b1a-4f5e-9d57-1f0c8d9a7b42",
+			Volumes:    []string{"local-lvm:vm-105-disk-0"},
 		}
 		return d
 	}
@@ -37,7 +40,10 @@ func Orders() []signedop.Document {
 		d.Class, d.Params = c, p
 		d.Target.Guest = &op.Guest{Type: op.LXC, VMID: 106}
 		d.Expect = signedop.Expect{
-			Name: "cache", MACs: []string{"BC:24:11:00:00:06"}, Volumes: []string{"local-lvm:vm-106-disk-0"}, WritID: "00112233445566778899aabbccddeeff",
+			Name:    "cache",
+			MACs:    []string{"BC:24:11:00:00:06"},
+			Volumes: []string{"local-lvm:vm-106-disk-0"},
+			WritID:  "00112233445566778899aabbccddeeff",
 		}
 		return d
 	}
@@ -69,13 +75,16 @@ func Orders() []signedop.Document {
 	}
 	const backup = "backups:backup/vzdump-qemu-105-2026_11_01-02_00_00.vma.zst"
 	all := []signedop.Document{
-		vm(op.GuestDestroy, op.Params{Purge: &yes}), ct(op.GuestDestroy, op.Params{Purge: &no, Force: &yes, DestroyUnreferencedDisks: &yes}),
-		restore(vm(op.RestoreOverwrite, op.Params{Unique: &yes}), backup), ownStorages(restore(vm(op.RestoreOverwrite, op.Params{}), backup)),
+		vm(op.GuestDestroy, op.Params{Purge: &yes}),
+		ct(op.GuestDestroy, op.Params{Purge: &no, Force: &yes, DestroyUnreferencedDisks: &yes}),
+		restore(vm(op.RestoreOverwrite, op.Params{Unique: &yes}), backup),
+		ownStorages(restore(vm(op.RestoreOverwrite, op.Params{}), backup)),
 		restore(ct(op.RestoreOverwrite, op.Params{}), "backups:backup/vzdump-lxc-106-2026_11_01-02_00_00.tar.zst"),
 		restore(vm(op.RestoreOverwrite, op.Params{AllowIdentityMismatch: &yes, Start: &yes}), backup),
 		snapshot(vm(op.SnapshotRollback, op.Params{SyncTimeOnResume: &yes})), snapshot(ct(op.SnapshotRollback, op.Params{Start: &yes})),
 		snapshot(vm(op.SnapshotDelete, op.Params{})), snapshot(ct(op.SnapshotDelete, op.Params{})),
-		on(op.VolumeDelete, op.Target{Node: "pve1", Volume: "local-lvm:vm-300-disk-0"}, signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1 << 30, CTime: &at}}),
+		on(op.VolumeDelete, op.Target{Node: "pve1", Volume: "local-lvm:vm-300-disk-0"},
+			signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1 << 30, CTime: &at}}),
 		on(op.BackupDelete, op.Target{Node: "pve1", Volume: backup}, signedop.Expect{Volume: &signedop.VolumeExpect{Size: 1000}}),
 		wipe(op.Pool{Kind: op.ZFS, Name: "tank"}, op.Params{}), wipe(op.Pool{Kind: op.LVM, Name: "vg1"}, op.Params{CleanupDisks: &yes}),
 		wipe(op.Pool{Kind: op.LVMThin, Name: "data", VolumeGroup: "vg1"}, op.Params{CleanupConfig: &yes}),
@@ -104,7 +113,8 @@ func Orders() []signedop.Document {
 			}
 		}
 	}
-	all = append(all, vm(op.GuestStop, op.Params{OverruleShutdown: &yes}), vm(op.GuestShutdown, op.Params{ForceStop: &yes, Timeout: &limit}))
+	all = append(all, vm(op.GuestStop, op.Params{OverruleShutdown: &yes}),
+		vm(op.GuestShutdown, op.Params{ForceStop: &yes, Timeout: &limit}))
 	byGeneration, byConfig := vm(op.GuestDestroy, op.Params{Purge: &yes}), vm(op.GuestStop, op.Params{})
 	byGeneration.Expect.SMBIOSUUID = ""
 	byConfig.Expect = ct(op.GuestStop, op.Params{}).Expect

@@ -114,7 +114,8 @@ func checkLink(name string, opened fs.FileInfo) error {
 	}
 	linker, _ := ownerOf(entry)
 	if owner, _ := ownerOf(opened); linker != 0 && linker != owner {
-		return fmt.Errorf("%s is a link of user %d to a file of user %d. If you made it, give it to root with chown -h", name, linker, owner)
+		return fmt.Errorf("%s is a link of user %d to a file of user %d. If you made it, give it to root with chown -h",
+			name, linker, owner)
 	}
 	return nil
 }

@@ -42,7 +42,10 @@ func (c *Config) checkCallers() *keyError {
 		}
 		for _, earlier := range c.Tokens[:i] {
 			if earlier.Name == t.Name || earlier.SHA256 == t.SHA256 {
-				return &keyError{fmt.Sprintf("tokens[%d]", i), fmt.Sprintf("same name or token as %s", earlier.Name), "give each caller its own"}
+				return &keyError{
+					fmt.Sprintf("tokens[%d]", i), fmt.Sprintf("same name or token as %s", earlier.Name),
+					"give each caller its own",
+				}
 			}
 		}
 	}

@@ -44,7 +44,8 @@ func (c *Config) check() *keyError {
 		return &keyError{"policy.path", "missing", "the policy file; writ init makes an example"}
 	}
 	for _, check := range []func() *keyError{
-		c.checkListen, c.checkEvents, c.checkGateway, c.checkPage, c.checkCallers, c.Host.Proxmox.check, c.checkNotify, c.checkTracing, c.checkRest,
+		c.checkListen, c.checkEvents, c.checkGateway, c.checkPage, c.checkCallers, c.Host.Proxmox.check,
+		c.checkNotify, c.checkTracing, c.checkRest,
 	} {
 		if b := check(); b != nil {
 			return b

@@ -240,7 +240,8 @@ func (c *Config) resolvePaths(dir string) {
 		return
 	}
 	for p, fallback := range map[*string]string{
-		&c.Store.Views: base + "-views", &c.Store.Backups: base + "-backups", &c.Store.HighWater: DefaultHighWater(base), &c.Serve.ProxmoxChanges: base + "-changes",
+		&c.Store.Views: base + "-views", &c.Store.Backups: base + "-backups",
+		&c.Store.HighWater: DefaultHighWater(base), &c.Serve.ProxmoxChanges: base + "-changes",
 	} {
 		if *p == "" {
 			*p = fallback

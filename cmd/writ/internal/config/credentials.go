@@ -50,7 +50,8 @@ func (c *Config) CheckCredentials(environ []string) error {
 		if f, err := os.Open(*p); err == nil {
 			_ = f.Close()
 		} else if errors.Is(err, fs.ErrPermission) {
-			return fmt.Errorf("%w: systemd has not passed it to the service. Many images for LXC containers switch that off (LoadCredential=).\n"+
+			return fmt.Errorf("%w: systemd has not passed it to the service. "+
+				"Many images for LXC containers switch that off (LoadCredential=).\n"+
 				"On the container's node, turn on nesting: pct set VMID --features nesting=1; then restart the container.\n"+
 				"In the container, load credentials again: see In an LXC container in docs/installing.md", err)
 		}

@@ -125,7 +125,9 @@ func endsInLineEnd(value string) bool { return strings.TrimRight(value, "\r\n") 
 // lineEnd rejects an invisible mistake. Removing the line end could change a password.
 func lineEnd(variable string) error {
 	return &files.YAMLError{
-		Path: variable, Why: "ends in a line end", Hint: "take it off where the variable is set: Windows saves files with it, and echo writes it without -n",
+		Path: variable,
+		Why:  "ends in a line end",
+		Hint: "take it off where the variable is set: Windows saves files with it, and echo writes it without -n",
 	}
 }
 

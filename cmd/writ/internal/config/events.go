@@ -71,6 +71,7 @@ func (c *Config) checkEvents() *keyError {
 // equivalent of --insecure.
 var keysOfFlags = strings.NewReplacer(
 	"--listen: ", "", "--user", "serve.events_user", "--password-file", "serve.events_password_file",
-	"--tls-cert", "serve.events_tls.cert_file", "--tls-key", "serve.events_tls.key_file", ", or --insecure if something else restricts access", "",
+	"--tls-cert", "serve.events_tls.cert_file", "--tls-key", "serve.events_tls.key_file",
+	", or --insecure if something else restricts access", "",
 	", or --insecure if something else encrypts the connection", "",
 )

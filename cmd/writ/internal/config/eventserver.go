@@ -44,9 +44,12 @@ func (e EventAccess) Check(listen string) error {
 	}
 	switch {
 	case e.User == "":
-		return console.Usagef("--listen: %s is not a loopback address, and without --user anyone can connect: give --user and --password-file, or --insecure if something else restricts access", listen)
+		return console.Usagef("--listen: %s is not a loopback address, and without --user anyone can connect: "+
+			"give --user and --password-file, or --insecure if something else restricts access", listen)
 	case e.Cert == "":
-		return console.Usagef("--listen: %s is not a loopback address, and without TLS the password is sent in the clear: give --tls-cert and --tls-key, or --insecure if something else encrypts the connection", listen)
+		return console.Usagef("--listen: %s is not a loopback address, "+
+			"and without TLS the password is sent in the clear: "+
+			"give --tls-cert and --tls-key, or --insecure if something else encrypts the connection", listen)
 	}
 	return nil
 }

@@ -29,7 +29,10 @@ func (c *Config) checkGateway() *keyError {
 	}
 	for _, proxy := range s.ProxmoxProxies {
 		if _, err := parseNetwork(proxy); err != nil {
-			return &keyError{"serve.proxmox_proxies", fmt.Sprintf("%q is neither an IP address nor a network", proxy), "such as 192.0.2.10 or 192.0.2.0/24"}
+			return &keyError{
+				"serve.proxmox_proxies", fmt.Sprintf("%q is neither an IP address nor a network", proxy),
+				"such as 192.0.2.10 or 192.0.2.0/24",
+			}
 		}
 	}
 	if s.ProxmoxListen == "" {
@@ -49,7 +52,9 @@ func (c *Config) checkGateway() *keyError {
 	}
 	if c.gatewayTLS() == (TLS{}) && !s.ProxmoxPlain && route.CheckListen(s.ProxmoxListen, false) != nil {
 		return &keyError{
-			"serve.proxmox_listen", s.ProxmoxListen + " is not a loopback address, and without a certificate the credentials of all clients could be overheard",
+			"serve.proxmox_listen",
+			s.ProxmoxListen + " is not a loopback address, " +
+				"and without a certificate the credentials of all clients could be overheard",
 			"give serve.proxmox_tls or tls, or listen on 127.0.0.1",
 		}
 	}

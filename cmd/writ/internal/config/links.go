@@ -97,7 +97,9 @@ func (t TokenEntry) fits(asked TokenEntry) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("%[1]s is known already, and %[2]s: say nothing else, choose another name, or revoke it first, which also signs out every browser: writ token revoke %[1]s", t.Name, wrong)
+	return fmt.Errorf("%[1]s is known already, and %[2]s: "+
+		"say nothing else, choose another name, or revoke it first, which also signs out every browser: "+
+		"writ token revoke %[1]s", t.Name, wrong)
 }
 
 func sameScopes(a, b []route.Scope) bool {

@@ -256,7 +256,15 @@ func (n Notify) targets(now func() time.Time) ([]notice.Target, error) {
 	}
 	var all []notice.Target
 	for _, to := range n.Mail.To {
-		t, err := notify.Mail(notify.Mailing{Server: n.Mail.Server, User: n.Mail.User, Password: secret, From: n.Mail.From, To: to, Helo: n.Mail.Helo, CAs: cas})
+		t, err := notify.Mail(notify.Mailing{
+			Server:   n.Mail.Server,
+			User:     n.Mail.User,
+			Password: secret,
+			From:     n.Mail.From,
+			To:       to,
+			Helo:     n.Mail.Helo,
+			CAs:      cas,
+		})
 		if err != nil {
 			return nil, err
 		}

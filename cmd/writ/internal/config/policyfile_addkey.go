@@ -28,7 +28,8 @@ func AddKey(path, person string, key gate.Key) (op.Digest, error) {
 	lines := strings.SplitAfter(string(text), "\n")
 	line, after, ok := policy.lineForKey(lines, person, key)
 	if !ok {
-		return op.Digest{}, fmt.Errorf("%s is written in a way that writ does not change. Add this to the keys of %s yourself:\n%s", path, person, KeyLine(key))
+		return op.Digest{}, fmt.Errorf("%s is written in a way that writ does not change. "+
+			"Add this to the keys of %s yourself:\n%s", path, person, KeyLine(key))
 	}
 	end := "\n"
 	if strings.HasSuffix(lines[0], "\r\n") {

@@ -82,13 +82,17 @@ func (p *Proxmox) check() *keyError {
 		return &keyError{at + "token_id", "missing", "the API token's full name, user@realm!name"}
 	}
 	if d := time.Duration(p.LiftFenceAfter); d != 0 && d < minLiftFenceAfter {
-		return &keyError{at + "lift_fence_after", fmt.Sprintf("%s is less than %s: a node may take longer to start a request that it has accepted",
-			d, minLiftFenceAfter), "such as 5m, or 0 to leave the protection to people"}
+		return &keyError{at + "lift_fence_after",
+			fmt.Sprintf("%s is less than %s: a node may take longer to start a request that it has accepted",
+				d, minLiftFenceAfter), "such as 5m, or 0 to leave the protection to people"}
 	}
 	for i, who := range p.NoAlarmFor {
 		p.NoAlarmFor[i] = strings.ReplaceAll(who, "\u2060", "") // invisible, and in names that people copy from older chat messages
 		if !strings.Contains(who, "@") {
-			return &keyError{at + "no_alarm_for", fmt.Sprintf("%q is neither a user nor an API token", who), "such as root@pam or ci@pve!runner"}
+			return &keyError{
+				at + "no_alarm_for", fmt.Sprintf("%q is neither a user nor an API token", who),
+				"such as root@pam or ci@pve!runner",
+			}
 		}
 	}
 	switch {
@@ -112,11 +116,17 @@ func (p *Proxmox) checkUser() *keyError {
 	case p.PasswordFile != "" && p.Password != "":
 		return &keyError{at + "password_file", "given beside " + passwordVariable, "give the password in one way only"}
 	case p.User != "" && !given:
-		return &keyError{at + "password_file", "missing, host.proxmox.user is given", "a file that holds the user's password, or the variable " + passwordVariable}
+		return &keyError{
+			at + "password_file", "missing, host.proxmox.user is given",
+			"a file that holds the user's password, or the variable " + passwordVariable,
+		}
 	case p.User == "" && given:
 		return &keyError{at + "user", "missing, its password is given", "the service user, user@realm, such as writ-launch@pve"}
 	case p.User == "" && (p.AttemptRole != "" || p.AttemptLease != 0):
-		return &keyError{at + "user", "missing, and attempt_role and attempt_lease do nothing without it", "give a service user, user@realm, or leave them out"}
+		return &keyError{
+			at + "user", "missing, and attempt_role and attempt_lease do nothing without it",
+			"give a service user, user@realm, or leave them out",
+		}
 	}
 	return nil
 }

@@ -68,16 +68,23 @@ func (s Store) check() *keyError {
 		return &keyError{"store.embedded.path", "missing", "the folder that writ init made; or store.eventstoredb.connection"}
 	case !s.Remote() && (s.EventStoreDB.Username != "" || s.EventStoreDB.PasswordFile != ""):
 		return &keyError{
-			"store.eventstoredb.connection", "missing, and username and password_file do nothing without it", "such as esdb://node1:2113?tlsCAFile=ca.crt",
+			"store.eventstoredb.connection", "missing, and username and password_file do nothing without it",
+			"such as esdb://node1:2113?tlsCAFile=ca.crt",
 		}
 	case s.Remote() && time.Duration(s.EventStoreDB.Lease) < 20*time.Second:
-		return &keyError{"store.eventstoredb.lease", "shorter than 20s: a healthy instance may be silent for that long", "30s is the default"}
+		return &keyError{
+			"store.eventstoredb.lease", "shorter than 20s: a healthy instance may be silent for that long",
+			"30s is the default",
+		}
 	case s.Remote():
 		return nil
 	case within(s.Views, s.Embedded.Path) || within(s.Embedded.Path, s.Views):
 		return &keyError{"store.views", "the ledger's folder, or one inside of the other", "give the views a folder of their own"}
 	case within(s.HighWater, s.Embedded.Path):
-		return &keyError{"store.high_water", "inside the ledger's folder, with which it would be restored", "keep it elsewhere, preferably on another disk"}
+		return &keyError{
+			"store.high_water", "inside the ledger's folder, with which it would be restored",
+			"keep it elsewhere, preferably on another disk",
+		}
 	case within(s.Backups, s.Embedded.Path):
 		return &keyError{"store.backups", "inside the ledger's folder", "keep them elsewhere, preferably on another disk"}
 	}

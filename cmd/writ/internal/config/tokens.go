@@ -72,7 +72,8 @@ func (c *Config) replaceForService(path, head string, content any, before ...fun
 	}
 	text = slices.Concat([]byte(head), text)
 	if len(text) > files.MaxYAMLBytes {
-		return fmt.Errorf("write %s: it would have %d bytes, and the service reads no more than %d. Nothing was changed: first remove entries that are no longer used", path, len(text), files.MaxYAMLBytes)
+		return fmt.Errorf("write %s: it would have %d bytes, and the service reads no more than %d. "+
+			"Nothing was changed: first remove entries that are no longer used", path, len(text), files.MaxYAMLBytes)
 	}
 	for _, step := range before {
 		if err := step(); err != nil {
@@ -90,7 +91,8 @@ func LoadWithTokensFile(path string) (*Config, error) {
 	}
 	if c.TokensFile == "" {
 		return nil, fmt.Errorf(
-			"config %s: tokens_file: missing, so there is no place for tokens: add the line tokens_file: tokens.yaml, and start the service again", path)
+			"config %s: tokens_file: missing, so there is no place for tokens: add the line tokens_file: "+
+				"tokens.yaml, and start the service again", path)
 	}
 	return c, nil
 }

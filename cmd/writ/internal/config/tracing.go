@@ -34,7 +34,10 @@ func (c *Config) checkTracing() *keyError {
 	t := c.Tracing
 	if t.Endpoint == "" {
 		if t.HeadersFile != "" || t.CAFile != "" {
-			return &keyError{"tracing.endpoint", "missing, and the other keys of tracing do nothing without it", "such as http://127.0.0.1:4318"}
+			return &keyError{
+				"tracing.endpoint", "missing, and the other keys of tracing do nothing without it",
+				"such as http://127.0.0.1:4318",
+			}
 		}
 		return nil
 	}
@@ -46,7 +49,10 @@ func (c *Config) checkTracing() *keyError {
 	case t.CAFile != "":
 		return &keyError{"tracing.ca_file", "the endpoint is not https", "leave it out, or give an https endpoint"}
 	case t.HeadersFile != "" && !onThisMachine(u.Hostname()):
-		return &keyError{"tracing.endpoint", "the headers could be overheard, as it is not https", "give an https endpoint, or leave headers_file out"}
+		return &keyError{
+			"tracing.endpoint", "the headers could be overheard, as it is not https",
+			"give an https endpoint, or leave headers_file out",
+		}
 	}
 	if !(t.Sample >= 0 && t.Sample <= 1) {
 		return &keyError{"tracing.sample", strconv.FormatFloat(t.Sample, 'g', -1, 64) + " is not from 0 to 1", "0.1 traces one op in ten"}

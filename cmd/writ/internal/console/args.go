@@ -170,10 +170,12 @@ func flagError(cmd *cobra.Command, err error) error {
 	case !errors.As(err, &wrong):
 		return err
 	case errors.Is(err, errLeadingZero):
-		return fmt.Errorf("--%s %q: numbers are decimal: write %s", wrong.GetFlag().Name, wrong.GetValue(), strings.TrimLeft(wrong.GetValue(), "0"))
+		return fmt.Errorf("--%s %q: numbers are decimal: write %s",
+			wrong.GetFlag().Name, wrong.GetValue(), strings.TrimLeft(wrong.GetValue(), "0"))
 	}
 	takes := map[string]string{
-		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number", "duration": "a duration such as 5m, 12h, 14d or 2w", "bool": "true or false",
+		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number",
+		"duration": "a duration such as 5m, 12h, 14d or 2w", "bool": "true or false",
 	}[wrong.GetFlag().Value.Type()]
 	if takes == "" {
 		return err

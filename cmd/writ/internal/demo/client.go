@@ -83,8 +83,11 @@ func (w *world) order(ctx context.Context, vmid int, reason string) (signedop.Do
 	now := w.show.now().UTC().Truncate(time.Second)
 	return signedop.Document{
 		Version: signedop.Version, Nonce: order.NewNonce(), Audience: w.site.Audience(), Class: op.GuestDestroy,
-		Target: target, Expect: signedop.ExpectSeen(op.Intent{Class: op.GuestDestroy, Target: target}, seen, false), Role: "operator", RequestedBy: "alice",
-		NotBefore: now, ExpiresAt: now.Add(time.Hour), Reason: reason,
+		Target:      target,
+		Expect:      signedop.ExpectSeen(op.Intent{Class: op.GuestDestroy, Target: target}, seen, false),
+		Role:        "operator",
+		RequestedBy: "alice",
+		NotBefore:   now, ExpiresAt: now.Add(time.Hour), Reason: reason,
 	}, nil
 }
 

@@ -85,7 +85,10 @@ func sceneCrash() scene {
 // killDuringLaunch submits a writ to a service process, and kills that before it gets the host's response.
 func (w *world) killDuringLaunch(ctx context.Context, doc signedop.Document, writ []byte) error {
 	stop, err := w.sim.Inject(cluster.Fault{
-		Kind: cluster.FaultHold, Point: cluster.PointReply, Method: http.MethodDelete, Path: fmt.Sprintf("/nodes/*/qemu/%d", doc.Target.Guest.VMID),
+		Kind:   cluster.FaultHold,
+		Point:  cluster.PointReply,
+		Method: http.MethodDelete,
+		Path:   fmt.Sprintf("/nodes/*/qemu/%d", doc.Target.Guest.VMID),
 	})
 	if err != nil {
 		return err

@@ -35,8 +35,10 @@ func sceneReused() scene {
 			if atHost, err = w.withoutWrit(ctx, vmid); err != nil {
 				return err
 			}
-			w.show.say("at a host of its own, without writ: %d deletes, %d machines lost, %d of them other people's", atHost.deletes(), atHost.lost+1, atHost.lost)
-			w.row(fmt.Sprintf("without writ: DELETE %d, sent %d times", vmid, atHost.deletes()), "-", fmt.Sprintf("%d machines destroyed", atHost.lost+1))
+			w.show.say("at a host of its own, without writ: %d deletes, %d machines lost, %d of them other people's",
+				atHost.deletes(), atHost.lost+1, atHost.lost)
+			w.row(fmt.Sprintf("without writ: DELETE %d, sent %d times", vmid, atHost.deletes()), "-",
+				fmt.Sprintf("%d machines destroyed", atHost.lost+1))
 
 			if standing, err = w.letDestroyItsOwn(ctx); err != nil {
 				return err
@@ -107,7 +109,8 @@ func sceneReused() scene {
 				w.claimAlive("THE NEXT MACHINE LIVES, and nothing ever touched it", atGateway.next),
 				claimEqual("the host was asked to destroy VM 107 once", w.deleteRequests(vmid), 1),
 				claimEqual("the 11 refused deletes are on record, with user, address and reason", len(refused), lateDeletes),
-				claimEqual("the ledger holds one op under the standing order", fmt.Sprint(ordered), fmt.Sprint([]string{op.StateSucceeded.String()})),
+				claimEqual("the ledger holds one op under the standing order", fmt.Sprint(ordered),
+					fmt.Sprint([]string{op.StateSucceeded.String()})),
 				claimEqual("the late writ: stopped right before launch, nothing sent", ended, "precondition, effect none, sent: false"),
 			}, nil
 		},
@@ -149,7 +152,13 @@ func playIncident(ctx context.Context, sim *pvesim.Sim, c controller) (i inciden
 	}
 	for range 1 + lateDeletes {
 		if _, taken := sim.Guest(c.vmid); !taken {
-			i.next, err = sim.AddGuest(pvesim.Guest{VMID: c.vmid, Node: i.own.Node, Name: "payments-db", Disks: []string{"local-lvm:8"}, MACs: []string{""}})
+			i.next, err = sim.AddGuest(pvesim.Guest{
+				VMID:  c.vmid,
+				Node:  i.own.Node,
+				Name:  "payments-db",
+				Disks: []string{"local-lvm:8"},
+				MACs:  []string{""},
+			})
 			if err != nil {
 				return i, err
 			}

@@ -100,7 +100,9 @@ func (w *world) openPage(ctx context.Context, person string) (page, error) {
 	w.sim.Grant("/", person+"@pve", "PVEAdmin", true)
 	p := page{url: w.service.GatewayURL, client: w.client}
 	var signedIn struct{ Ticket, CSRFPreventionToken string }
-	err := p.call(ctx, http.MethodPost, "/access/ticket", url.Values{"username": {person}, "password": {password}, "realm": {"pve"}}.Encode(), &signedIn)
+	err := p.call(ctx, http.MethodPost, "/access/ticket", url.Values{
+		"username": {person}, "password": {password}, "realm": {"pve"},
+	}.Encode(), &signedIn)
 	if err != nil {
 		return p, err
 	}

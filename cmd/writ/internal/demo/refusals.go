@@ -38,7 +38,10 @@ func forgeries() []forgery {
 			return intent, writ, err
 		}},
 		{"signed by bob alone", "quorum-not-met", signed(func(*signedop.Document) {}, "bob")},
-		{"for another ledger", "wrong-audience", signed(func(d *signedop.Document) { d.Audience = "demo/0123456789abcdef" }, "bob", "carol")},
+		{
+			"for another ledger", "wrong-audience",
+			signed(func(d *signedop.Document) { d.Audience = "demo/0123456789abcdef" }, "bob", "carol"),
+		},
 		{"expired a minute ago", "expired", signed(func(d *signedop.Document) {
 			d.NotBefore, d.ExpiresAt = d.NotBefore.Add(-time.Hour), d.NotBefore.Add(-time.Minute)
 		}, "bob", "carol")},

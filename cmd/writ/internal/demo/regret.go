@@ -55,7 +55,8 @@ func sceneRegret() scene {
 				claimEqual("it doesn't cover the kept machine: the retry was refused", r.retried.word(), "refused"),
 				claimEqual("the host was never asked to destroy VM 201", w.deleteRequests(vmid), 0),
 				w.claimAlive("the machine is there, with all its disks", r.before),
-				claimEqual("after the retry, it has its old notes and autostart, and no protection", settingsOf(r.after), settingsOf(r.before)),
+				claimEqual("after the retry, it has its old notes and autostart, and no protection", settingsOf(r.after),
+					settingsOf(r.before)),
 			}, nil
 		},
 	}

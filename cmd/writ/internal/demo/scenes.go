@@ -212,7 +212,8 @@ func sceneRedelivered() scene {
 				return err
 			}
 			w.show.answer("the same writ later", later)
-			w.row(fmt.Sprintf("destroy VM 106, sent %d+1 times", deliveries), fmt.Sprintf("%d of %d told: it is done", done, deliveries), w.effectsText())
+			w.row(fmt.Sprintf("destroy VM 106, sent %d+1 times", deliveries),
+				fmt.Sprintf("%d of %d told: it is done", done, deliveries), w.effectsText())
 			return nil
 		},
 		claims: func(ctx context.Context, w *world) ([]claim, error) {

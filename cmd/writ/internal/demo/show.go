@@ -73,10 +73,12 @@ func (s *show) opening(w *world) {
 	s.object("start", map[string]any{
 		"cluster": w.server.URL, "service": w.base, "gateway": w.service.GatewayURL, "folder": w.dir, "audience": w.site.Audience(),
 	})
-	s.printf("%s\n\n", s.paint(paintTitle, "writ carries out signed orders for destructive operations, each at most once, and can prove it."))
+	s.printf("%s\n\n", s.paint(paintTitle, "writ carries out signed orders for destructive operations, "+
+		"each at most once, and can prove it."))
 	s.printf("The cluster below exists only in memory, so nothing that is destroyed was ever yours. The\n")
 	s.printf("service, its ledger on disk and the HTTP between them are real.\n\n")
-	s.printf("  cluster  %s\n  service  %s\n  gateway  %s, for tools that know the cluster's API alone\n  ledger   %s, every step on disk before the next\n",
+	s.printf("  cluster  %s\n  service  %s\n  gateway  %s, "+
+		"for tools that know the cluster's API alone\n  ledger   %s, every step on disk before the next\n",
 		w.server.URL, w.base, w.service.GatewayURL, w.site.Ledger)
 	s.printf("  policy   two of alice, bob and carol must sign; the requester doesn't count\n")
 }
@@ -145,10 +147,12 @@ func (s *show) summary(w *world, checked, failed int) {
 	}
 	_ = t.Flush() // a failed write shows at the next print
 	if failed > 0 {
-		s.printf("\n%s\n", s.paint(paintBad, fmt.Sprintf("%d of %d claims DID NOT HOLD. Do not trust this build; please report it.", failed, checked)))
+		s.printf("\n%s\n", s.paint(paintBad, fmt.Sprintf("%d of %d claims DID NOT HOLD. Do not trust this build; "+
+			"please report it.", failed, checked)))
 		return
 	}
-	s.printf("\n%s\n", s.paint(paintGood, fmt.Sprintf("All %d claims held, checked against the host's own account and the ledger.", checked)))
+	s.printf("\n%s\n", s.paint(paintGood, fmt.Sprintf("All %d claims held, "+
+		"checked against the host's own account and the ledger.", checked)))
 	if w.Keep {
 		return
 	}
@@ -200,7 +204,8 @@ func (s *show) keeping(w *world, p playground) {
 // keepingInContainer is what matters outside of the demo's container.
 func (s *show) keepingInContainer(w *world, p playground) {
 	s.waiting()
-	s.printf("  writ() { docker compose exec -w %s -e WRIT_URL=%s -e WRIT_TOKEN_FILE=api-token %s writ \"$@\"; }\n", w.dir, w.base, w.ComposeService)
+	s.printf("  writ() { docker compose exec -w %s -e WRIT_URL=%s -e WRIT_TOKEN_FILE=api-token %s writ \"$@\"; }\n",
+		w.dir, w.base, w.ComposeService)
 	s.approving(p)
 	s.webPage(p)
 }

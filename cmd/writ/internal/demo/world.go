@@ -141,7 +141,12 @@ func (w *world) startCluster() error {
 		return err
 	}
 	if _, err := sim.AddGuest(pvesim.Guest{
-		VMID: 201, Name: "photos", Node: "pve1", Description: "All of them since 2004", Disks: []string{"local-lvm:500"}, MACs: []string{""},
+		VMID:        201,
+		Name:        "photos",
+		Node:        "pve1",
+		Description: "All of them since 2004",
+		Disks:       []string{"local-lvm:500"},
+		MACs:        []string{""},
 	}); err != nil {
 		return err
 	}

@@ -162,7 +162,8 @@ func (y *YAMLFile) syntaxError(err error) error {
 		e.Why, e.Hint = "a key without a value, here or on a line above", "write a space after each colon, as in key: value"
 	case strings.Contains(why, "mapping values are not allowed"), strings.Contains(why, "did not find expected key"),
 		strings.Contains(why, "expected '-' indicator"):
-		e.Why, e.Hint = "this line doesn't fit the lines above", "indent keys of the same level equally, and quote values that contain a colon or a quote"
+		e.Why, e.Hint = "this line doesn't fit the lines above", "indent keys of the same level equally, "+
+			"and quote values that contain a colon or a quote"
 	}
 	return e
 }
@@ -244,7 +245,12 @@ func (y *YAMLFile) checkFields(n *yaml.Node, t reflect.Type, path string) error 
 	for key, value := range pairs(n) {
 		i := slices.IndexFunc(fields, func(f YAMLField) bool { return f.Name == key.Value })
 		if i < 0 || key.Kind != yaml.ScalarNode {
-			return &YAMLError{Path: y.Path, Line: key.Line, Why: fmt.Sprintf("unknown key %q", JoinKey(path, key.Value)), Hint: hintForKey(n, key.Value, path, fields)}
+			return &YAMLError{
+				Path: y.Path,
+				Line: key.Line,
+				Why:  fmt.Sprintf("unknown key %q", JoinKey(path, key.Value)),
+				Hint: hintForKey(n, key.Value, path, fields),
+			}
 		}
 		if err := y.check(value, fields[i].Type, JoinKey(path, key.Value)); err != nil {
 			return err

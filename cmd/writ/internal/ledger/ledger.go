@@ -55,7 +55,13 @@ func OpenEmbedded(dir string, reserve config.ByteSize, log *slog.Logger) (*Ledge
 	if err != nil {
 		return nil, err
 	}
-	return &Ledger{Store: store, StoreName: EmbeddedName, Embedded: store, close: store.Close, Health: func(context.Context) error { return store.Why() }}, nil
+	return &Ledger{
+		Store:     store,
+		StoreName: EmbeddedName,
+		Embedded:  store,
+		close:     store.Close,
+		Health:    func(context.Context) error { return store.Why() },
+	}, nil
 }
 
 // Open opens the configured ledger.
@@ -218,5 +224,6 @@ func (r DiskSpace) Kept() config.ByteSize { return r.Merging + r.Ends }
 func (r DiskSpace) Enough() bool { return r.Free >= r.Kept() }
 
 func (r DiskSpace) String() string {
-	return fmt.Sprintf("%s free; %s must stay free to merge the ledger's tables, and %s to record how ops end (limits.disk_reserve)", r.Free, r.Merging, r.Ends)
+	return fmt.Sprintf("%s free; %s must stay free to merge the ledger's tables, "+
+		"and %s to record how ops end (limits.disk_reserve)", r.Free, r.Merging, r.Ends)
 }

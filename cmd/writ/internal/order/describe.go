@@ -237,23 +237,27 @@ func DescribeResolution(w io.Writer, r signedop.Resolution, now time.Time) {
 	fmt.Fprintf(w, "  What follows: %s\n", c.follows)
 	if r.Effect != op.EffectNone {
 		// For the effect none, the service ensures this itself.
-		fmt.Fprint(w, "  Note:         writ no longer blocks other operations on this target. If a request of the attempt can still be on\n"+
+		fmt.Fprint(w, "  Note:         writ no longer blocks other operations on this target. "+
+			"If a request of the attempt can still be on\n"+
 			"                its way in the host, it may act later, on whatever has the target's number then.\n")
 	}
 	fmt.Fprintln(w)
 	describeOrigin(w, r.Reason, r.RequestedBy, r.Role, r.Audience)
-	describeTerm(w, "Valid", fmt.Sprintf("%s, and only as long as event %d is the newest of the op", validity(r.NotBefore, r.ExpiresAt, now), r.Revision))
+	describeTerm(w, "Valid", fmt.Sprintf("%s, and only as long as event %d is the newest of the op",
+		validity(r.NotBefore, r.ExpiresAt, now), r.Revision))
 }
 
 // StandingHeadline describes a standing order in a line.
 func StandingHeadline(s signedop.StandingOrder) string {
-	return fmt.Sprintf("%s may %s: %s, until %s UTC", s.Client, mayDo(s), limitsInWords(s.Limits), s.ExpiresAt.UTC().Format("2006-01-02 15:04"))
+	return fmt.Sprintf("%s may %s: %s, until %s UTC",
+		s.Client, mayDo(s), limitsInWords(s.Limits), s.ExpiresAt.UTC().Format("2006-01-02 15:04"))
 }
 
 // mayDo describes the allowed operations.
 func mayDo(s signedop.StandingOrder) string {
 	verbs := map[op.Class]string{
-		op.GuestDestroy: "destroy", op.GuestStop: "stop", op.GuestShutdown: "shut down", op.GuestReboot: "reboot", op.RestoreOverwrite: "overwrite",
+		op.GuestDestroy: "destroy", op.GuestStop: "stop", op.GuestShutdown: "shut down", op.GuestReboot: "reboot",
+		op.RestoreOverwrite: "overwrite",
 		op.SnapshotRollback: "roll back", op.SnapshotDelete: "delete snapshots of",
 	}
 	var guests, others []string
@@ -307,7 +311,8 @@ func DescribeStanding(w io.Writer, s signedop.StandingOrder, now time.Time) {
 		describeTerm(w, "Also its own", listedGuest(g))
 	}
 	for _, g := range s.Kept {
-		describeTerm(w, "Lifts keep", fmt.Sprintf("%s is covered although people kept it before %s", listedGuest(g), console.Time(s.SignedAt)))
+		describeTerm(w, "Lifts keep", fmt.Sprintf("%s is covered although people kept it before %s",
+			listedGuest(g), console.Time(s.SignedAt)))
 	}
 	describeOrigin(w, s.Reason, s.RequestedBy, s.Role+", whose rules bound it, too", s.Audience)
 	describeTerm(w, "Valid", validity(s.NotBefore, s.ExpiresAt, now))

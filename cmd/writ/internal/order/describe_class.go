@@ -64,7 +64,8 @@ func words(d signedop.Document) *strings.Replacer {
 		grace = "; it is given " + plainDuration(time.Duration(*t)*time.Second) + " to shut down"
 	}
 	return strings.NewReplacer(
-		"{target}", guestWords(d.Target, d.Expect.Name), "{node}", d.Target.Node, "{volume}", d.Target.Volume, "{pool}", pool, "{disk}", d.Target.Disk,
+		"{target}", guestWords(d.Target, d.Expect.Name), "{node}", d.Target.Node, "{volume}", d.Target.Volume,
+		"{pool}", pool, "{disk}", d.Target.Disk,
 		"{snapshot}", d.Params.Snapshot, "{archive}", d.Params.Archive, "{grace}", grace,
 	)
 }

@@ -50,9 +50,11 @@ func ReadFile(path string) (*File, error) {
 	case err == nil:
 		return f, nil
 	case bytes.Contains(text, []byte("PRIVATE KEY-----")):
-		return nil, fmt.Errorf("%s is a private key, which must never leave your machine: give the file that writ sign has made, such as web-3.writ", path)
+		return nil, fmt.Errorf("%s is a private key, which must never leave your machine: "+
+			"give the file that writ sign has made, such as web-3.writ", path)
 	case !json.Valid(text):
-		return nil, fmt.Errorf("read writ %s: %w: is this what writ sign has made? If so, take the file itself, not a copy of its text", path, err)
+		return nil, fmt.Errorf("read writ %s: %w: is this what writ sign has made? If so, take the file itself, "+
+			"not a copy of its text", path, err)
 	}
 	return nil, fmt.Errorf("read writ %s: %w", path, err)
 }

@@ -89,9 +89,11 @@ func GuestArgs(most int) cobra.PositionalArgs {
 		flags := console.Given(cmd, "qemu", "lxc", "volume", "pool", "disk", "standing", "unfreeze")
 		switch {
 		case len(args) > 0 && len(flags) > 0:
-			return console.Usagef("%s takes either a guest, such as %q, or %s; put texts with spaces in quotes", cmd.CommandPath(), args[0], flags[0])
+			return console.Usagef("%s takes either a guest, such as %q, or %s; put texts with spaces in quotes",
+				cmd.CommandPath(), args[0], flags[0])
 		case len(args) > most:
-			return console.Usagef("%s takes at most %s, got %d; put texts with spaces in quotes", cmd.CommandPath(), console.Count(most, "guest", "guests"), len(args))
+			return console.Usagef("%s takes at most %s, got %d; put texts with spaces in quotes",
+				cmd.CommandPath(), console.Count(most, "guest", "guests"), len(args))
 		}
 		return nil
 	}

@@ -48,7 +48,8 @@ func (f *SignatureFlags) Check(cmd *cobra.Command) error {
 	case f.origin != "" && f.attach == "":
 		return console.Usagef("--origin needs --attach: it says where a passkey signed")
 	case !f.Given() && f.attach == "" && f.PAE == "":
-		return console.Usagef("with which key? Give --key FILE, or --agent-key FINGERPRINT, or --pae FILE to sign elsewhere. writ login stores a key")
+		return console.Usagef("with which key? Give --key FILE, or --agent-key FINGERPRINT, " +
+			"or --pae FILE to sign elsewhere. writ login stores a key")
 	}
 	return nil
 }
@@ -125,7 +126,8 @@ func (f *SignatureFlags) WritePAE(c *console.Console, pae []byte, namespace, com
 
 // signElsewhere returns the commands for signing with OpenSSH.
 func signElsewhere(namespace, pae, command string) string {
-	return fmt.Sprintf("Next: ssh-keygen -Y sign -n %s -f KEY %s\n      writ %s --attach %s.sig --key-pub KEY.pub\n", namespace, pae, command, pae)
+	return fmt.Sprintf("Next: ssh-keygen -Y sign -n %s -f KEY %s\n      writ %s --attach %s.sig --key-pub KEY.pub\n",
+		namespace, pae, command, pae)
 }
 
 func (f *SignatureFlags) attachTo(envelopes [][]byte) ([][]byte, error) {
@@ -151,7 +153,8 @@ func (f *SignatureFlags) attachTo(envelopes [][]byte) ([][]byte, error) {
 		return nil, err
 	}
 	if format == signedop.SSH && !bytes.HasPrefix(sig, []byte("-----BEGIN")) && !bytes.HasPrefix(sig, []byte("SSHSIG")) {
-		return nil, fmt.Errorf("signature file %s: it holds no signature: give the file that ssh-keygen -Y sign wrote, usually named .sig", f.attach)
+		return nil, fmt.Errorf("signature file %s: it holds no signature: "+
+			"give the file that ssh-keygen -Y sign wrote, usually named .sig", f.attach)
 	}
 	var signed [][]byte
 	if len(envelopes) > 1 {

@@ -66,7 +66,8 @@ func (f KeyFlags) Open(ctx context.Context, c *console.Console) (signedop.Signer
 	}
 	switch {
 	case format == signedop.WebAuthn:
-		return nil, nil, console.Usagef("--format webauthn: a passkey signs on a web page, not here: writ cosign --attach adds its signature")
+		return nil, nil, console.Usagef("--format webauthn: a passkey signs on a web page, not here: " +
+			"writ cosign --attach adds its signature")
 	case f.file != "" && f.agentKey != "":
 		return nil, nil, console.Usagef("--key and --agent-key exclude each other: give one of them")
 	case f.agentKey != "" && format != signedop.SSH:
@@ -118,7 +119,8 @@ func OpenKey(ctx context.Context, c *console.Console, path, passphraseFile strin
 			return nil, fmt.Errorf("key file %s: an RSA key only signs in format ssh: leave --format out", path)
 		}
 	default:
-		return nil, fmt.Errorf("key file %s: a key of type %s, an Ed25519 or RSA private key is required (ssh-keygen -t ed25519, or writ keygen)", path, keyType(key))
+		return nil, fmt.Errorf("key file %s: a key of type %s, "+
+			"an Ed25519 or RSA private key is required (ssh-keygen -t ed25519, or writ keygen)", path, keyType(key))
 	}
 	s, err := ssh.NewSignerFromKey(key)
 	if err != nil {
@@ -204,7 +206,8 @@ func checkPrivate(path string) error {
 		return files.Error("read", path, err)
 	}
 	if runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 {
-		return fmt.Errorf("key file %s: mode %#o lets others read it: chmod 600 %s, and think about who had access", path, info.Mode().Perm(), path)
+		return fmt.Errorf("key file %s: mode %#o lets others read it: chmod 600 %s, and think about who had access",
+			path, info.Mode().Perm(), path)
 	}
 	return nil
 }

@@ -203,7 +203,8 @@ func (f *ExpectFlags) Register(cmd *cobra.Command) {
 	fl.BoolVar(&f.noVolumes, "no-volumes", false, "offline: it has no volume")
 	fl.Int64Var(&f.snapshotTime, "expect-snapshot-time", 0, "offline: when the snapshot was made, UNIX seconds")
 	fl.Int64Var(&f.size, "expect-size", -1, "offline: size of the archive, volume, pool or disk, in bytes")
-	fl.Int64Var(&f.volumeCTime, "expect-volume-ctime", 0, "offline: time of the archive or volume, UNIX seconds (required where its storage has one)")
+	fl.Int64Var(&f.volumeCTime, "expect-volume-ctime", 0,
+		"offline: time of the archive or volume, UNIX seconds (required where its storage has one)")
 	fl.StringArrayVar(&f.members, "expect-member", nil, "offline: a device of the pool, such as /dev/sdb; repeat for each")
 	fl.StringVar(&f.serial, "expect-serial", "", "offline: serial number of the disk")
 	fl.StringVar(&f.wwn, "expect-wwn", "", "offline: world wide name of the disk")

@@ -97,7 +97,14 @@ func (f *SignFlags) Sign(ctx context.Context, c *console.Console, raw []byte) (*
 	if err := WriteFile(f.Out, f.pae, raw); err != nil {
 		return nil, err
 	}
-	return &SignedFile{File: f.Out, NonceShort: file.Nonce().Short(), SHA256: file.Digest(), SignedBy: file.SignedBy(), PAE: f.pae, Of: file}, nil
+	return &SignedFile{
+		File:       f.Out,
+		NonceShort: file.Nonce().Short(),
+		SHA256:     file.Digest(),
+		SignedBy:   file.SignedBy(),
+		PAE:        f.pae,
+		Of:         file,
+	}, nil
 }
 
 // ValidityFlags set the period in which a document is valid.

@@ -59,7 +59,8 @@ func CheckSignatures(now time.Time, policy *gate.Policy, f *File) []Signature {
 func (f *File) SignedText(w io.Writer, path, pae string) {
 	switch signedBy := f.SignedBy(); {
 	case len(signedBy) > 0:
-		fmt.Fprintf(w, "%s: signed with %s.\nNext: writ cosign %s (if the role needs more people), then %s %s\n", path, signedBy[0], path, f.HandsIn(), path)
+		fmt.Fprintf(w, "%s: signed with %s.\nNext: writ cosign %s (if the role needs more people), then %s %s\n",
+			path, signedBy[0], path, f.HandsIn(), path)
 	case pae == "":
 		fmt.Fprintf(w, "%s: not signed yet.\nNext: writ cosign %s --key FILE, or --pae FILE for the bytes to sign elsewhere\n", path, path)
 	default:

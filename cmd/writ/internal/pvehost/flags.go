@@ -103,10 +103,16 @@ func (f Flags) open(forSigner bool) (*proxmox.Host, error) {
 		return nil, fmt.Errorf("--ca-file: %w", err)
 	}
 	host, err := proxmox.New(proxmox.Config{
-		BaseURL: f.url, TokenID: f.tokenID, Secret: api.Secret(secret), CAPEM: authorities, Fingerprints: f.fingerprints, ForSigner: forSigner,
+		BaseURL:      f.url,
+		TokenID:      f.tokenID,
+		Secret:       api.Secret(secret),
+		CAPEM:        authorities,
+		Fingerprints: f.fingerprints,
+		ForSigner:    forSigner,
 	}, nil)
 	return host, renamed(err, map[string]string{
-		"BaseURL": "--" + f.urlFlag, "TokenID": "--token-id", "Secret": "--token-secret-file", "CAPEM": "--ca-file", "Fingerprints": "--fingerprint",
+		"BaseURL": "--" + f.urlFlag, "TokenID": "--token-id", "Secret": "--token-secret-file", "CAPEM": "--ca-file",
+		"Fingerprints": "--fingerprint",
 	})
 }
 
@@ -118,7 +124,8 @@ func FindNode(ctx context.Context, host *proxmox.Host, g op.Guest, node string) 
 	case err != nil:
 		return "", err
 	case !ok:
-		return "", fmt.Errorf("%s %d: the host has no such guest, or the token may not see it (it needs VM.Audit on /vms/%d)", flag, g.VMID, g.VMID)
+		return "", fmt.Errorf("%s %d: the host has no such guest, "+
+			"or the token may not see it (it needs VM.Audit on /vms/%d)", flag, g.VMID, g.VMID)
 	case found.Guest.Type != g.Type:
 		return "", console.Usagef("%s %d: the host has a guest of type %s under this VMID: use --%s if it is the one you mean", flag,
 			g.VMID, found.Guest.Type, found.Guest.Type)

@@ -183,7 +183,8 @@ var keyOf = map[string]string{ //nolint:gosec // names of keys, not secrets
 	"BaseURL": "host.proxmox.url", "Nodes": "host.proxmox.nodes", "CAPEM": CAFileKey, "Fingerprints": "host.proxmox.fingerprints",
 	"TokenID": "host.proxmox.token_id", "Secret": TokenFileKey, "ServiceUser": "host.proxmox.user", "ServicePassword": PasswordFileKey,
 	"WipePassword": WipeFileKey, "RolePrefix": "host.proxmox.role_prefix", "AttemptRole": "host.proxmox.attempt_role",
-	"AttemptLease": "host.proxmox.attempt_lease", "PollTimeout": "host.proxmox.timeouts.poll", "LaunchTimeout": "host.proxmox.timeouts.launch",
+	"AttemptLease": "host.proxmox.attempt_lease", "PollTimeout": "host.proxmox.timeouts.poll",
+	"LaunchTimeout": "host.proxmox.timeouts.launch",
 }
 
 // New returns a host with the result of Settings. Errors name keys of the configuration.
@@ -220,9 +221,11 @@ func Remedy(err error) string {
 	case refused && untrusted.Follows:
 		return "run " + untrusted.Command + ", and compare the certificate that it shows with the node's own: pvenode cert info"
 	case answered && answer.Status == http.StatusUnauthorized:
-		return "the host does not take the API token: compare host.proxmox.token_id with what pveum user token list USER shows, and its secret.\n" +
+		return "the host does not take the API token: compare host.proxmox.token_id with what pveum user token list " +
+			"USER shows, and its secret.\n" +
 			"If the token has expired, writ setup renews it.\n" +
-			"The secret of a token that is there can't be shown again: remove the token, and create it again with the commands of writ doctor"
+			"The secret of a token that is there can't be shown again: " +
+			"remove the token, and create it again with the commands of writ doctor"
 	case answered, asked && broke.Written:
 		return "see what the host logs: journalctl -u pveproxy -u pvedaemon"
 	case dial || errors.Is(err, context.DeadlineExceeded):
@@ -230,7 +233,8 @@ func Remedy(err error) string {
 	case !asked && !connecting:
 		return "something answers, and not as writ expects it of Proxmox VE: see where host.proxmox.url leads, or look for a newer writ"
 	}
-	return "compare with the node's own certificate: pvenode cert info. If it is the same, put its fingerprint into host.proxmox.fingerprints,\n" +
+	return "compare with the node's own certificate: pvenode cert info. " +
+		"If it is the same, put its fingerprint into host.proxmox.fingerprints,\n" +
 		"or copy the node's /etc/pve/pve-root-ca.pem here and name it in host.proxmox.ca_file. If not, something else answers there"
 }
 
@@ -246,7 +250,8 @@ func (f Flags) Explain(err error) error {
 	remedy := Remedy(err)
 	if f.Config == "" {
 		remedy = strings.NewReplacer("host.proxmox.url", "--"+f.urlFlag, "host.proxmox.token_id", "--token-id",
-			"put its fingerprint into host.proxmox.fingerprints", "give its fingerprint by --fingerprint", "name it in host.proxmox.ca_file",
+			"put its fingerprint into host.proxmox.fingerprints", "give its fingerprint by --fingerprint",
+			"name it in host.proxmox.ca_file",
 			"name it by --ca-file").Replace(remedy)
 	}
 	return fmt.Errorf("%w\n%s%s", err, strings.ToUpper(remedy[:1]), remedy[1:])
@@ -254,21 +259,27 @@ func (f Flags) Explain(err error) error {
 
 // UserConfigSize describes how full the host's user.cfg is.
 func UserConfigSize(u access.UserConfig) string {
-	return fmt.Sprintf("/etc/pve/user.cfg, the host's file of users, tokens and rights, has some %s of %s, beyond which the API stops; %s of attempts take %s of it",
-		config.ByteSize(u.Bytes), config.ByteSize(access.UserConfigMax), console.Count(u.Attempts, "token", "tokens"), config.ByteSize(u.AttemptBytes))
+	return fmt.Sprintf("/etc/pve/user.cfg, the host's file of users, tokens and rights, has some %s of %s, "+
+		"beyond which the API stops; %s of attempts take %s of it",
+		config.ByteSize(u.Bytes), config.ByteSize(access.UserConfigMax), console.Count(u.Attempts, "token",
+			"tokens"), config.ByteSize(u.AttemptBytes))
 }
 
 // UserConfigRemedy returns how to make room.
 func UserConfigRemedy(u access.UserConfig) string {
 	var say []string
 	if u.AttemptBytes > u.Bytes/2 {
-		say = append(say, "the tokens of attempts go by themselves: at once when no guest is being destroyed, those of signed ops once their writs have expired; let writs be valid for less time")
+		say = append(say, "the tokens of attempts go by themselves: "+
+			"at once when no guest is being destroyed, those of signed ops once their writs have expired; "+
+			"let writs be valid for less time")
 	} else {
-		say = append(say, "remove unused users, API tokens and entries of the access control list (pveum user list, pveum acl list), but no token whose comment begins with writ: "+
+		say = append(say, "remove unused users, API tokens and entries of the access control list (pveum user list, "+
+			"pveum acl list), but no token whose comment begins with writ: "+
 			"those that are left are needed, also when they have expired")
 	}
 	if len(u.Hidden) > 0 {
-		say = append(say, fmt.Sprintf("%s are counted for what writ can't see (%s)", config.ByteSize(access.UserConfigMax/4), strings.Join(u.Hidden, "; ")))
+		say = append(say, fmt.Sprintf("%s are counted for what writ can't see (%s)",
+			config.ByteSize(access.UserConfigMax/4), strings.Join(u.Hidden, "; ")))
 	}
 	return strings.Join(say, "; ")
 }

@@ -57,7 +57,12 @@ func (h *alarmHandler) Handle(ctx context.Context, r slog.Record) error {
 			add(a)
 		}
 		r.Attrs(add)
-		h.alarms.raise(notice.RaisedAlarm{Agent: h.alarms.agent, Instance: h.alarms.instance, At: r.Time.UTC(), Message: text.Shorten(alarm, maxMessage)})
+		h.alarms.raise(notice.RaisedAlarm{
+			Agent:    h.alarms.agent,
+			Instance: h.alarms.instance,
+			At:       r.Time.UTC(),
+			Message:  text.Shorten(alarm, maxMessage),
+		})
 	}
 	if !h.Handler.Enabled(ctx, r.Level) {
 		return nil

@@ -38,7 +38,8 @@ func (s *Service) policyAttention(ctx context.Context) ([]attention.Entry, error
 		return nil, err
 	}
 	serve := s.opts.Config.Serve
-	return append(s.policyFileEntries(policy), approverEntries(policy, serve.LinkedPage(), serve.AllowOrigins, clock.System{}.Now())...), nil
+	return append(s.policyFileEntries(policy), approverEntries(policy, serve.LinkedPage(), serve.AllowOrigins,
+		clock.System{}.Now())...), nil
 }
 
 // policyFileEntries rereads the file, because the next start uses it even if it was never reloaded.

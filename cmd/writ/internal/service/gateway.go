@@ -93,8 +93,12 @@ func (s *Service) recordChanges() {
 	c := s.opts.Config
 	folder, reserve := c.Serve.ProxmoxChanges, c.Limits.DiskReserve
 	s.changes = changefiles.Open(folder, changefiles.Options{
-		Instance: c.Instance, Keep: time.Duration(c.Serve.ProxmoxChangesKeep), Required: c.Serve.ProxmoxChangesRequired, Now: clock.System{}.Now, Log: s.opts.Log,
-		Lock: files.TryLock,
+		Instance: c.Instance,
+		Keep:     time.Duration(c.Serve.ProxmoxChangesKeep),
+		Required: c.Serve.ProxmoxChangesRequired,
+		Now:      clock.System{}.Now,
+		Log:      s.opts.Log,
+		Lock:     files.TryLock,
 		// Callers must not be able to fill the disk, on which the ledger may be.
 		Room: func(used uint64) error {
 			free, err := pebblestore.FreeSpace(folder)

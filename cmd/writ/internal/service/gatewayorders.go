@@ -31,8 +31,15 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 		recycled, lastRecycled = all.Current, all.Guests // reads must also pass while the ledger is unavailable
 	}
 	desk := orders.NewDesk(ctx, orders.Config{
-		Book: book, Store: store, Engine: s.engine, Host: s.host, Requests: s.desk, Standing: s.standingDesk, Clock: clock.System{}, Draw: newClaim,
-		Calls: s.host, Recycled: recycled, PeekGuest: s.peekGuest,
+		Book:     book,
+		Store:    store,
+		Engine:   s.engine,
+		Host:     s.host,
+		Requests: s.desk,
+		Standing: s.standingDesk,
+		Clock:    clock.System{},
+		Draw:     newClaim,
+		Calls:    s.host, Recycled: recycled, PeekGuest: s.peekGuest,
 		UPID: taskOf, Link: s.whereToApprove, WithoutApproval: s.withoutApproval, Nonces: s.desk.Nonces, Log: s.opts.Log,
 	})
 	s.closers = append(s.closers, func() error { desk.Stop(); return nil })
@@ -49,9 +56,24 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 	}
 	return front.New(front.Config{
 		Relay: g.relay, Callers: g.callers, Orders: desk, Book: book, TaskWatcher: taskWatcher,
-		Harmless: &orders.ConditionChecker{Host: s.host, Book: book, Orders: desk, Protects: s.engine.Protects, CheckFences: s.desk.CheckFences, InBin: inBin},
-		Engine:   s.engine, ArchiveStorages: s.host.ArchiveStorages, FindGuest: s.host.FindGuest, RunningContainers: s.host.RunningContainers,
-		HadOp: status.New(s.statuses).HadGuest, Waiting: waiting, Recycled: lastRecycled, Record: s.changes, Log: s.opts.Log, Now: clock.System{}.Now,
+		Harmless: &orders.ConditionChecker{
+			Host:        s.host,
+			Book:        book,
+			Orders:      desk,
+			Protects:    s.engine.Protects,
+			CheckFences: s.desk.CheckFences,
+			InBin:       inBin,
+		},
+		Engine:            s.engine,
+		ArchiveStorages:   s.host.ArchiveStorages,
+		FindGuest:         s.host.FindGuest,
+		RunningContainers: s.host.RunningContainers,
+		HadOp:             status.New(s.statuses).HadGuest,
+		Waiting:           waiting,
+		Recycled:          lastRecycled,
+		Record:            s.changes,
+		Log:               s.opts.Log,
+		Now:               clock.System{}.Now,
 
 		Backups: s.host, BulkGuests: s.host.BulkGuests, Users: s.host.UserIDs, Proxies: s.opts.Config.TrustedProxies(),
 		Policy: s.policyInForce, OwnPorts: s.ownPorts,

@@ -47,7 +47,8 @@ func (s *Service) checkHostToken(ctx context.Context) {
 		s.hostToken.term.Store(&term)
 	}
 	if expires, due := s.hostToken.dueAt(clock.System{}.Now()); due {
-		s.opts.Log.Warn("the API token for Proxmox VE expires; run writ setup to renew it", "token", s.host.Credential(), "expires", expires)
+		s.opts.Log.Warn("the API token for Proxmox VE expires; run writ setup to renew it", "token", s.host.Credential(),
+			"expires", expires)
 	}
 }
 

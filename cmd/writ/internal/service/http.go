@@ -64,7 +64,8 @@ func (s *Service) startHTTP(ctx context.Context) error {
 		var lc net.ListenConfig
 		if listener, err = lc.Listen(ctx, "tcp", c.Listen); err != nil {
 			if errors.Is(err, syscall.EADDRINUSE) {
-				err = fmt.Errorf("%w. Another service may run there; for another port, in each shell: export %s=127.0.0.1:7421", err, config.ListenVariable)
+				err = fmt.Errorf("%w. Another service may run there; for another port, in each shell: "+
+					"export %s=127.0.0.1:7421", err, config.ListenVariable)
 			}
 			return fmt.Errorf("listen: %w", err)
 		}
@@ -77,7 +78,8 @@ func (s *Service) startHTTP(ctx context.Context) error {
 		return errors.Join(err, listener.Close())
 	}
 	if tlsConf == nil && route.CheckListen(listener.Addr().String(), false) != nil {
-		s.opts.Log.Warn("tokens and writs are sent unencrypted: set tls.cert_file and tls.key_file, or use a TLS proxy", "listen", listener.Addr().String())
+		s.opts.Log.Warn("tokens and writs are sent unencrypted: set tls.cert_file and tls.key_file, or use a TLS proxy",
+			"listen", listener.Addr().String())
 	}
 	s.startSocket(ctx) // nothing can fail any more, so Stop will close it
 	s.server = s.api.Server(tlsConf)
@@ -149,7 +151,12 @@ func (s *Service) guests(ctx context.Context) ([]ops.Guest, error) {
 	all := make([]ops.Guest, 0, len(found))
 	for _, g := range found {
 		shown := ops.Guest{
-			Type: string(g.Guest.Type), VMID: g.Guest.VMID, Name: g.Name, Node: g.Node, State: "unknown", Tags: append([]string{}, g.Tags...),
+			Type:  string(g.Guest.Type),
+			VMID:  g.Guest.VMID,
+			Name:  g.Name,
+			Node:  g.Node,
+			State: "unknown",
+			Tags:  append([]string{}, g.Tags...),
 		}
 		if g.Status == "running" || g.Status == "stopped" {
 			shown.State, shown.Uptime = g.Status, g.Uptime

@@ -50,7 +50,8 @@ func (s *Service) enforcePolicy(ctx context.Context, source op.Digest) (*gate.Po
 
 func (s *Service) checkUndoIsSafe(doc gate.PolicyDocument) error {
 	if s.opts.Config.Host.Proxmox.User == "" && doc.HasUndo() {
-		return errors.New("policy: undo needs a service user (host.proxmox.user): without one, a lost request could destroy a guest that was kept")
+		return errors.New("policy: undo needs a service user (host.proxmox.user): " +
+			"without one, a lost request could destroy a guest that was kept")
 	}
 	return nil
 }

@@ -91,7 +91,8 @@ func (s *Service) checkDiskSpace() error {
 		return fmt.Errorf("can't determine its disk space: %w", err)
 	}
 	if !r.Enough() {
-		return fmt.Errorf("its disk has %s; enlarge it, or free something else on it (the ledger is %s)", r, s.opts.Config.Store.Embedded.Path)
+		return fmt.Errorf("its disk has %s; enlarge it, or free something else on it (the ledger is %s)",
+			r, s.opts.Config.Store.Embedded.Path)
 	}
 	return nil
 }

@@ -17,7 +17,8 @@ func (s *Service) startSocket(ctx context.Context) {
 	path := s.opts.Config.SocketPath()
 	listener, err := listenPrivately(ctx, path)
 	if err != nil {
-		s.opts.Log.Warn("the socket can't be created, so commands on this machine need the service's URL and a token", "file", path, "err", err)
+		s.opts.Log.Warn("the socket can't be created, so commands on this machine need the service's URL and a token",
+			"file", path, "err", err)
 		return
 	}
 	s.socket = s.api.SocketServer()
@@ -49,7 +50,8 @@ func listenPrivately(ctx context.Context, path string) (net.Listener, error) {
 	defer os.RemoveAll(private) //nolint:errcheck // an empty folder does no harm
 	made := filepath.Join(private, "s")
 	if longest := max(len(made), len(path)); longest > maxSocketPath {
-		return nil, fmt.Errorf("its path needs %d bytes, and sockets may have %d: move store.high_water to a shorter one", longest, maxSocketPath)
+		return nil, fmt.Errorf("its path needs %d bytes, and sockets may have %d: move store.high_water to a shorter one",
+			longest, maxSocketPath)
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, "unix", made)
 	if err != nil {

@@ -108,7 +108,8 @@ func (s *Service) viewFailure(name string, err error) error {
 	case !ok:
 		return fmt.Errorf("view %s: %w", name, err)
 	case refused.OldLedger:
-		return fmt.Errorf("%w. Put the newest copy of the ledger back; or, if there is none, run writ store accept-rollback, which clears the views; "+
+		return fmt.Errorf("%w. Put the newest copy of the ledger back; "+
+			"or, if there is none, run writ store accept-rollback, which clears the views; "+
 			"or, if that was done on another machine, delete them: %s", err, s.opts.Config.Store.Views)
 	}
 	return fmt.Errorf("%w. While no service uses it, delete the folder of the views: %s", err, s.opts.Config.Store.Views)
