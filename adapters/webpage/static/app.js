@@ -72,7 +72,9 @@ async function route() {
     document.getElementById('main').replaceWith(place);
     frame(partOf[name] ?? name);
     if (tries === 0) arrive(first, scroll, select);
-    if (!problem || problem.status >= 400 && problem.status < 500 && problem.status !== 429) return;
+    if (!problem) return;
+    const permanent = problem.status >= 400 && problem.status < 500 && problem.status !== 429;
+    if (permanent) return;
     // After an outage the view opens without a click.
     await pause(Math.min(1_000 * 2 ** tries, 15_000), signal);
   }

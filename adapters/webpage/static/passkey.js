@@ -15,7 +15,9 @@ const string = value => {
 // whyNoPasskeys says why this page can't use passkeys; empty if it can.
 export function whyNoPasskeys() {
   if (/^[\d.]+$|^\[/.test(location.hostname)) {
-    return `Browsers have no passkeys on a page whose address is a number. ${/^127\.|^\[::1/.test(location.hostname) ? `Open http://localhost:${location.port}/ instead.` : 'Open this page by its name.'}`;
+    const isLoopback = /^127\.|^\[::1/.test(location.hostname);
+    const remedy = isLoopback ? `Open http://localhost:${location.port}/ instead.` : 'Open this page by its name.';
+    return `Browsers have no passkeys on a page whose address is a number. ${remedy}`;
   }
   if (!isSecureContext) return 'Browsers have passkeys only on pages with https.';
   return navigator.credentials?.create && window.PublicKeyCredential ? '' : 'This browser has no passkeys.';
@@ -101,7 +103,9 @@ async function assertion({ credentials, namespace, message, signal }) {
 function integers(der) {
   const at = start => der.slice(start + 2, start + 2 + der[start + 1]);
   const r = at(2), s = at(4 + r.length);
-  if (der[0] !== 0x30 || der[1] !== der.length - 2 || der[2] !== 2 || der[4 + r.length] !== 2 || der.length !== 6 + r.length + s.length) {
+  const validTags = der[0] === 0x30 && der[2] === 2 && der[4 + r.length] === 2; // a sequence of two integers
+  const validLengths = der[1] === der.length - 2 && der.length === 6 + r.length + s.length;
+  if (!validTags || !validLengths) {
     throw new Error('The passkey’s signature is malformed.');
   }
   return [r, s];

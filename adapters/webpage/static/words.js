@@ -78,10 +78,18 @@ export function newsText(op, unknown = false) {
 
 // isKept reports whether a guest has left the recycle bin, and not because it was gone or requested again. Only
 // the newest request for a guest has its recorded state. An AI agent's request only makes a guest wait with an approval.
-export const isKept = op => Boolean(op.set_aside) &&
-  (op.wait ? ['leaving', 'kept'].includes(op.wait.state) : !op.at_once && !(op.by_agent && op.approvals?.length === 0) && (Boolean(op.ended_by) || saysKept(op.detail ?? op.why)));
+export function isKept(op) {
+  if (!op.set_aside) return false;
+  if (op.wait) return ['leaving', 'kept'].includes(op.wait.state);
+  const neverWaited = op.by_agent && op.approvals?.length === 0;
+  if (op.at_once || neverWaited) return false;
+  return Boolean(op.ended_by) || saysKept(op.detail ?? op.why);
+}
 
-const isUnknown = op => op.outcome === 'unknown' || Boolean(op.corrupt) || op.state === 'failed' && op.effect === 'unknown';
+function isUnknown(op) {
+  const effectUnknown = op.state === 'failed' && op.effect === 'unknown';
+  return op.outcome === 'unknown' || Boolean(op.corrupt) || effectUnknown;
+}
 
 // outcomeOf returns the word, the sign and the colour of how an operation stands.
 export function outcomeOf(op, unknown = false) {
@@ -102,9 +110,12 @@ const reasons = {
   users: 'has disks that other guests use', replication: 'is replicated', run: 'was restarted since the request', template: 'is a template',
 };
 
-// isBlocked reports whether writ found something else than people had signed for, and did nothing.
-export const isBlocked = op => op.outcome ? op.outcome === 'blocked'
-  : op.state === 'failed' && op.effect === 'none' && op.kind === 'precondition' && obstaclesIn(op.detail).some(isUnexpected);
+// isBlocked reports whether writ found something other than what people had signed for, and did nothing.
+export function isBlocked(op) {
+  if (op.outcome) return op.outcome === 'blocked';
+  const failedPrecondition = op.state === 'failed' && op.effect === 'none' && op.kind === 'precondition';
+  return failedPrecondition && obstaclesIn(op.detail).some(isUnexpected);
+}
 
 const namesIn = detail => obstaclesIn(detail).map(differenceOf).find(d => d?.member === 'name');
 

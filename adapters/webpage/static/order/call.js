@@ -8,8 +8,11 @@ import { isNode, isStorage, isVolume } from './text.js';
 const isVMID = text => /^[1-9]\d{2,8}$/.test(text);
 
 const inPath = {
-  node: text => isNode(text) && text !== 'localhost', vmid: isVMID, storage: isStorage,
-  volume: (text, { storage }) => isVolume(text) && text.startsWith(`${storage}:`), id: text => /^[A-Za-z0-9][A-Za-z0-9_:.-]{0,127}$/.test(text),
+  node: text => isNode(text) && text !== 'localhost',
+  vmid: isVMID,
+  storage: isStorage,
+  volume: (text, { storage }) => isVolume(text) && text.startsWith(`${storage}:`),
+  id: text => /^[A-Za-z0-9][A-Za-z0-9_:.-]{0,127}$/.test(text),
   name: text => /^\.?[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/.test(text),
 };
 
@@ -35,8 +38,10 @@ function parseForm(field, text = '') {
   let last = '';
   for (const pair of text === '' ? [] : text.split('&')) {
     const [, name, value] = /^([a-z][a-z0-9_-]{0,63})=([^]*)$/.exec(pair) ?? [];
-    if (name === undefined || name < last || !isEncoded(value) || text.length > 8192) throw new Malformed(field, 'not URL-encoded and sorted by name');
-    form.set(last = name, [...form.get(name) ?? [], value]);
+    const wellFormed = name !== undefined && isEncoded(value);
+    if (!wellFormed || name < last || text.length > 8192) throw new Malformed(field, 'not URL-encoded and sorted by name');
+    form.set(name, [...form.get(name) ?? [], value]);
+    last = name;
   }
   return form;
 }
@@ -44,24 +49,46 @@ function parseForm(field, text = '') {
 // parseCall returns the listed call of a host-call's parameters, with its values.
 export function parseCall(params) {
   const [, method, path] = /^(\S+) ([^]*)$/.exec(params.call ?? '') ?? [];
-  const samePath = calls.filter(c => c.method === method && fitPath(c.path, path)), pairs = (params.form ?? '').split('&');
+  const samePath = calls.filter(c => c.method === method && fitPath(c.path, path));
+  const pairs = (params.form ?? '').split('&');
   const hasRequiredValues = c => Object.entries(c.must ?? {}).every(([name, only]) => !only || pairs.includes(`${name}=${only}`));
   const listed = samePath.findLast(hasRequiredValues) ?? samePath[0];
   if (!listed) throw new Malformed('params.call', 'not a call that people can approve');
-  const call = { ...listed, at: path, named: fitPath(listed.path, path), form: parseForm('params.form', params.form), old: parseForm('params.old', params.old) };
-  const only = new Map(Object.entries({ ...call.must, ...call.may }));
-  const allowed = ([name, values]) => !Object.hasOwn(call.named, name) && name !== 'digest' && name !== 'skiplock' &&
-    (call.open || only.has(name) && values.length === 1) && (!only.get(name) || values[0] === only.get(name)) && (name !== 'target-vmid' || isVMID(values[0]));
-  if (!Object.keys(call.must ?? {}).every(name => call.form.has(name)) || ![...call.form].every(allowed)) throw new Malformed('params.form', 'not the parameters of this call');
+  const call = {
+    ...listed,
+    at: path,
+    named: fitPath(listed.path, path),
+    form: parseForm('params.form', params.form),
+    old: parseForm('params.old', params.old),
+  };
+  const complete = Object.keys(call.must ?? {}).every(name => call.form.has(name));
+  const allowed = [...call.form].every(([name, values]) => allowsParameter(call, name, values));
+  if (!complete || !allowed) throw new Malformed('params.form', 'not the parameters of this call');
   return call;
 }
+
+// allowsParameter reports whether a call's form may contain this parameter with these values.
+function allowsParameter(call, name, values) {
+  if (Object.hasOwn(call.named, name)) return false; // the path already has it
+  if (name === 'digest' || name === 'skiplock') return false;
+  const listed = new Map(Object.entries({ ...call.must, ...call.may }));
+  const listedAndSingle = listed.has(name) && values.length === 1;
+  if (!call.open && !listedAndSingle) return false;
+  const fixedValue = listed.get(name);
+  if (fixedValue && values[0] !== fixedValue) return false;
+  return name !== 'target-vmid' || isVMID(values[0]);
+}
+
+const isCaller = text => /^[!-~]{1,128}@[A-Za-z][A-Za-z0-9._-]{1,63}(![A-Za-z][A-Za-z0-9._-]{1,63})?$/.test(text);
 
 // checkCall validates a host-call, whose target must be the one that its call names.
 export function checkCall({ params, target: { node, guest, volume, pool, disk } }) {
   const { named, at } = parseCall(params);
-  if (!/^[!-~]{1,128}@[A-Za-z][A-Za-z0-9._-]{1,63}(![A-Za-z][A-Za-z0-9._-]{1,63})?$/.test(params.caller ?? '')) throw new Malformed('params.caller', 'not a user or token of the host');
+  if (!isCaller(params.caller ?? '')) throw new Malformed('params.caller', 'not a user or token of the host');
   const sameGuest = named.vmid ? guest?.vmid === Number(named.vmid) && guest.type === at.split('/')[3] : !guest;
-  if (!sameGuest || node !== (named.node ?? node) || volume !== named.volume || pool || disk) throw new Malformed('target', 'not what the call is about');
+  const sameNode = node === (named.node ?? node);
+  const sameTarget = sameGuest && sameNode && volume === named.volume;
+  if (!sameTarget || pool || disk) throw new Malformed('target', 'not what the call is about');
 }
 
 // say fills in the placeholders of one of a call's texts. `target` describes the target.
@@ -87,7 +114,8 @@ export function changes({ form, old }) {
   const unknown = names.filter(name => !form.has(name) && !old.has(name));
   const all = names.flatMap(name => {
     const now = joined(form.get(name)), before = joined(old.get(name));
-    if (unknown.includes(name) || form.has(name) && old.has(name) && now === before) return [];
+    const unchanged = form.has(name) && old.has(name) && now === before;
+    if (unknown.includes(name) || unchanged) return [];
     if (!form.has(name)) return `${name}: ${shown(before)} is removed`;
     return old.has(name) ? `${name}: ${shown(before)} becomes ${shown(now)}` : `${name}: ${shown(now)}`;
   });

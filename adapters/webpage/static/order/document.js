@@ -10,11 +10,14 @@ import { isHex, isName, isNonce, isText, isTime } from './text.js';
 const frame = {
   version: whole, nonce: text, audience: text, role: text, requested_by: text, not_before: text, expires_at: text, reason: text,
 };
-const order = { ...frame, class: text, target, params, expect: expectations, 'set_aside?': text, 'at_once?': truth, 'after?': text, 'signed_at?': text };
+const order = {
+  ...frame, class: text, target, params, expect: expectations,
+  'set_aside?': text, 'at_once?': truth, 'after?': text, 'signed_at?': text,
+};
 const resolution = { ...frame, attempt: whole, revision: whole, verdict: text, effect: text };
 
 // The two kinds, each with its own payload type and its own namespace of signatures, so that
-// neither is ever taken for the other.
+// a signature on one never counts for the other.
 export const orders = { type: 'application/vnd.writ.op.v1+json', namespace: 'writ-op@v1' };
 export const resolutions = { type: 'application/vnd.writ.resolution.v1+json', namespace: 'writ-resolution@v1' };
 
@@ -32,7 +35,8 @@ export function readOrder(payload) {
 // checkSetAside is for guests that wait in the recycle bin until they are destroyed.
 function checkSetAside(document) {
   const { set_aside: name, nonce, expect } = document;
-  if (document.at_once !== undefined && (!document.at_once || name === undefined)) throw new Malformed('at_once', 'only true, and only with set_aside');
+  const validAtOnce = document.at_once && name !== undefined;
+  if (document.at_once !== undefined && !validAtOnce) throw new Malformed('at_once', 'only true, and only with set_aside');
   if (name === undefined) return;
   if (!isHex(32)(name) || name === nonce) throw new Malformed('set_aside', 'not the name of a stay in the recycle bin');
   if (document.class !== 'guest-destroy') throw new Malformed('set_aside', 'only guest-destroy has it');
@@ -89,8 +93,12 @@ function checkFrame(document) {
   if (document.version !== 1) throw new Malformed('version', `${document.version}, and this page knows only 1`);
   const [agent, ...rest] = document.audience.split('/');
   const checks = {
-    nonce: isNonce(document.nonce), audience: isName(agent) && isHex(16)(rest.join('/')), role: isName(document.role),
-    requested_by: isName(document.requested_by), not_before: isTime(document.not_before), expires_at: isTime(document.expires_at),
+    nonce: isNonce(document.nonce),
+    audience: isName(agent) && isHex(16)(rest.join('/')),
+    role: isName(document.role),
+    requested_by: isName(document.requested_by),
+    not_before: isTime(document.not_before),
+    expires_at: isTime(document.expires_at),
     reason: isText(document.reason, 1024),
   };
   for (const [name, right] of Object.entries(checks)) if (!right) throw new Malformed(name, 'invalid value');

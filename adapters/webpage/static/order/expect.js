@@ -22,8 +22,9 @@ export function checkExpectations(order) {
   const { expect, target } = order;
   checkForms(expect);
   for (const name of Object.keys(expect)) {
-    const guests = Object.hasOwn(ofGuest, `${name}?`);
-    if (guests && !target.guest || onlyOfMachines.includes(name) && target.guest?.type === 'lxc') {
+    const lacksGuest = Object.hasOwn(ofGuest, `${name}?`) && !target.guest;
+    const wrongGuestType = onlyOfMachines.includes(name) && target.guest?.type === 'lxc';
+    if (lacksGuest || wrongGuestType) {
       throw new Malformed(`expect.${name}`, 'the target has no such thing');
     }
   }
@@ -41,14 +42,19 @@ function identity({ expect, target, set_aside }) {
   const config = has('writ_id') || set_aside ? [] : ['digest']; // the marks of the recycle bin change the digest
   if (target.guest.type !== 'qemu') return ['volumes', 'name', 'macs', ...config];
   if (has('smbios_uuid') || has('vmgenid')) return ['volumes'];
-  return ['volumes', ...expect.macs?.length || has('ctime') ? ['macs', ...config] : ['smbios_uuid']];
+  if (expect.macs?.length || has('ctime')) return ['volumes', 'macs', ...config];
+  return ['volumes', 'smbios_uuid'];
 }
 
 function checkForms(expect) {
   const forms = {
     name: isText, smbios_uuid: isUUID, vmgenid: isUUID, digest: isHex(40), writ_id: isHex(32), plan: isHex(64),
-    status: s => s === 'running' || s === 'stopped', ctime: isMoment, macs: list => list.length <= 256 && list.every(isMAC), volumes: isSorted,
-    uid: s => /^[a-z2-7]{20}$/.test(s), rtime: isMoment,
+    status: s => s === 'running' || s === 'stopped',
+    ctime: isMoment,
+    macs: list => list.length <= 256 && list.every(isMAC),
+    volumes: isSorted,
+    uid: s => /^[a-z2-7]{20}$/.test(s),
+    rtime: isMoment,
     run: ({ started, pid = 1 }) => isMoment(started) && pid >= 1,
   };
   for (const [name, right] of Object.entries(forms)) {
@@ -59,19 +65,25 @@ function checkForms(expect) {
 
 const isMoment = seconds => seconds >= 1;
 const isSize = bytes => bytes >= 0;
-const isSorted = list => list.length <= 256 && list.every((item, i) => isText(item) && (i === 0 || compare(list[i - 1], item) < 0));
 
-// checkSubject is about the one thing that an order is bound to beside a guest, or instead of one.
+function isSorted(list) {
+  const followsPrevious = i => i === 0 || compare(list[i - 1], list[i]) < 0;
+  return list.length <= 256 && list.every((item, i) => isText(item) && followsPrevious(i));
+}
+
+// checkSubject validates the snapshot, archive, volume, pool or disk that an order is bound to.
 function checkSubject(order) {
   const must = classOf(order).expects, { expect } = order;
   for (const name of subjects) {
     if (Object.hasOwn(expect, name) !== (name === must)) throw new Malformed(`expect.${name}`, name === must ? 'missing' : `${order.class} is not about one`);
   }
   if (!must) return;
-  const it = expect[must];
-  const texts = [it.serial, it.wwn, it.model].filter(t => t !== undefined);
-  const right = (it.time === undefined || isMoment(it.time)) && (it.ctime === undefined || isMoment(it.ctime)) && (it.size === undefined || isSize(it.size)) &&
-    (it.members === undefined || it.members.length > 0 && isSorted(it.members)) && texts.every(t => isText(t)) &&
-    (must !== 'disk' || it.serial !== undefined || it.wwn !== undefined);
-  if (!right) throw new Malformed(`expect.${must}`, 'invalid value');
+  const subject = expect[must];
+  const rules = {
+    time: isMoment, ctime: isMoment, size: isSize, serial: isText, wwn: isText, model: isText,
+    members: list => list.length > 0 && isSorted(list),
+  };
+  const valid = Object.entries(rules).every(([name, rule]) => subject[name] === undefined || rule(subject[name]));
+  const unidentifiedDisk = must === 'disk' && subject.serial === undefined && subject.wwn === undefined;
+  if (!valid || unidentifiedDisk) throw new Malformed(`expect.${must}`, 'invalid value');
 }

@@ -8,7 +8,10 @@ import { expectationWords, orderWords, totalSize } from './words.js';
 // orderTitle says in a line what the order does, with the node and the guest's name.
 function orderTitle({ target: { node }, expect: { name } }, { headline, act }) {
   const plain = name && /^[\w.-]+$/.test(name);
-  return capital(act.toLowerCase()) + headline.slice(act.length).replace(` (node ${node})`, `, on node ${node}`).replace(` "${name}"`, plain ? `, ${name}` : `, “${name}”`);
+  const rest = headline.slice(act.length)
+    .replace(` (node ${node})`, `, on node ${node}`)
+    .replace(` "${name}"`, plain ? `, ${name}` : `, “${name}”`);
+  return capital(act.toLowerCase()) + rest;
 }
 
 // orderFrame shows an order that was read from the signed bytes, with the list whose digest it holds.
@@ -40,13 +43,17 @@ const maxSkew = 5 * 60_000; // ms by which an order may run before its time
 // losses lists what the order takes away. Guests in the recycle bin can change until their day, so their orders sign neither
 // sizes nor snapshots: `lost` is empty then.
 function losses(signed, words, lost) {
-  const inBin = signed.set_aside !== undefined, waits = inBin && !signed.at_once, later = waits || Date.parse(signed.not_before) > Date.now();
+  const inBin = signed.set_aside !== undefined;
+  const waits = inBin && !signed.at_once;
+  const later = waits || Date.parse(signed.not_before) > Date.now();
   const disks = lostDisks(signed, words, lost);
   const snapshots = lost.filter(i => i.kind === 'snapshot').length;
   const rest = words.losses.filter(l => !disks.some(d => l === `volume ${d.name}`))
     .flatMap(l => l === 'its configuration and snapshots' && !inBin ? [snapshots > 0 && count(snapshots, 'snapshot'), 'its configuration'] : l).filter(Boolean);
+  let heading = words.changes ? 'Could be lost' : 'What this costs';
+  if (words.takes) heading = ['Lost for good', later && [' ', time(signed.not_before, 'on'), ' at the earliest']];
   return element('div', { key: 'lost' },
-    element('h3', { class: words.takes && 'lost' }, words.takes ? ['Lost for good', later && [' ', time(signed.not_before, 'on'), ' at the earliest']] : words.changes ? 'Could be lost' : 'What this costs'),
+    element('h3', { class: words.takes && 'lost' }, heading),
     element('ul', { class: 'things' },
       disks.length > 0 && element('li', {}, count(disks.length, 'disk') + withSize(disks)),
       rest.map(l => element('li', {}, capital(l)))),
@@ -107,7 +114,9 @@ const thing = ({ name, size, time }) => [element('code', {}, name), size !== und
 function expectations(signed, lost) {
   const disks = disksOf(signed, lost), others = [...new Set(lost.map(i => i.kind))].filter(k => k !== 'volume');
   const pairs = expectationWords(signed).filter(([name]) => name !== 'volumes');
-  const short = ([name, value]) => ['name', 'created', 'status', 'running since'].includes(name) && value.length <= 24 || / (size|time)$/.test(name);
+  const mayBeShort = ['name', 'created', 'status', 'running since'];
+  const isSizeOrTime = name => / (size|time)$/.test(name);
+  const short = ([name, value]) => isSizeOrTime(name) || (mayBeShort.includes(name) && value.length <= 24);
   const shown = ([name, value]) => [labels[name] ?? capital(name), value.replace(/\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC/, at => utcText(at.replace(' UTC', 'Z').replace(' ', 'T')))];
   return element('div', { key: 'expected' },
     element('h3', {}, signed.target.guest ? 'Only if it is still this machine' : 'Only if nothing has changed'),

@@ -51,9 +51,12 @@ export function checkIntent(order) {
 function checkTarget({ node, guest, volume, pool, disk }) {
   const checks = {
     node: isNode(node),
-    'guest.type': !guest || guests.includes(guest.type), 'guest.vmid': !guest || guest.vmid >= 100 && guest.vmid <= 999_999_999,
-    volume: !volume || isVolume(volume), disk: !disk || isDisk(disk),
-    'pool.kind': !pool || pools.includes(pool.kind), 'pool.name': !pool || isStorage(pool.name),
+    'guest.type': !guest || guests.includes(guest.type),
+    'guest.vmid': !guest || (guest.vmid >= 100 && guest.vmid <= 999_999_999),
+    volume: !volume || isVolume(volume),
+    disk: !disk || isDisk(disk),
+    'pool.kind': !pool || pools.includes(pool.kind),
+    'pool.name': !pool || isStorage(pool.name),
     'pool.volume_group': !pool || (pool.kind === 'lvmthin' ? isStorage(pool.volume_group ?? '') : pool.volume_group === undefined),
   };
   for (const [name, right] of Object.entries(checks)) if (!right) throw new Malformed(`target.${name}`, 'invalid value');

@@ -4,13 +4,13 @@
 import { bytesOf, hex, sha256 } from './bytes.js';
 import { compare } from './text.js';
 
-// lostItems takes out of the service's list what the digest is over, and nothing else. A list
-// that can't have been made by the service is an error.
+// lostItems extracts the members that the digest covers from the service's list. It throws if the list is malformed.
 export function lostItems(items) {
   return items.map(({ kind, name, size, made }) => {
     const time = made === undefined ? 0 : Date.parse(made) / 1000;
-    const right = typeof kind === 'string' && typeof name === 'string' && (size === undefined || Number.isSafeInteger(size)) && Number.isSafeInteger(time);
-    if (!right) throw new Error('the service’s list of what would be lost is malformed');
+    const named = typeof kind === 'string' && typeof name === 'string';
+    const validSize = size === undefined || Number.isSafeInteger(size);
+    if (!named || !validSize || !Number.isSafeInteger(time)) throw new Error('the service’s list of what would be lost is malformed');
     return { kind, name, ...(size !== undefined && { size }), ...(time !== 0 && { time }) };
   });
 }
@@ -25,4 +25,9 @@ export async function planDigest(order, lost) {
   return hex(await sha256(bytesOf(JSON.stringify({ class: order.class, target, takes_away: once }))));
 }
 
-const compareItems = (a, b) => compare(a.kind, b.kind) || compare(a.name, b.name) || (a.time ?? 0) - (b.time ?? 0) || (a.size ?? -1) - (b.size ?? -1);
+function compareItems(a, b) {
+  const byName = compare(a.kind, b.kind) || compare(a.name, b.name);
+  const byTime = (a.time ?? 0) - (b.time ?? 0);
+  const bySize = (a.size ?? -1) - (b.size ?? -1);
+  return byName || byTime || bySize;
+}

@@ -28,7 +28,7 @@ export function read(what, bytes, shape) {
 
 // Shapes: an object whose names end in ? where the member may be left out, a list of one
 // shape, or one of these.
-export const text = value => typeof value === 'string' && value !== '' || 'text is required';
+export const text = value => (typeof value === 'string' && value !== '') || 'text is required';
 export const whole = value => Number.isSafeInteger(value) || 'a whole number is required';
 export const truth = value => typeof value === 'boolean' || 'true or false is required';
 

@@ -28,10 +28,15 @@ function isDeceptive(character) {
 
 // visible makes text from outside an order safe to show: it replaces each deceptive character by
 // its code point.
-export const visible = text => Array.from(String(text), c => isDeceptive(c) ? `⟨U+${c.codePointAt(0).toString(16).toUpperCase().padStart(4, '0')}⟩` : c).join('');
+export const visible = text => Array.from(String(text), c => isDeceptive(c) ? codePoint(c) : c).join('');
+
+const codePoint = c => `⟨U+${c.codePointAt(0).toString(16).toUpperCase().padStart(4, '0')}⟩`;
 
 // isText reports whether a text can be shown as it is.
-export const isText = (text, most = 512) => text !== '' && bytesOf(text).length <= most && text.trim() === text && !Array.from(text).some(isDeceptive);
+export function isText(text, maxBytes = 512) {
+  if (text === '' || bytesOf(text).length > maxBytes) return false;
+  return text.trim() === text && !Array.from(text).some(isDeceptive);
+}
 
 const matches = pattern => text => pattern.test(text);
 
@@ -49,8 +54,9 @@ export const isDisk = text => text.length <= 64 && /^\/dev(\/[A-Za-z0-9]+)+$/.te
 export function isVolume(text) {
   const [storage, ...rest] = text.split(':');
   const name = rest.join(':');
-  return text.length <= 255 && isStorage(storage) && /^[A-Za-z0-9._+=@:/-]+$/.test(name) &&
-    name.split('/').every(part => part !== '' && part !== '.' && part !== '..');
+  if (text.length > 255 || !isStorage(storage)) return false;
+  const isFileName = part => !['', '.', '..'].includes(part);
+  return /^[A-Za-z0-9._+=@:/-]+$/.test(name) && name.split('/').every(isFileName);
 }
 
 // isTime reports whether a text is a UTC time in whole seconds, in its canonical form.

@@ -106,7 +106,9 @@ export function roundSize(bytes) {
 // durationWords formats whole seconds: 1h, 1m30s.
 function durationWords(seconds) {
   const h = Math.floor(seconds / 3600), m = Math.floor(seconds / 60) % 60, s = seconds % 60;
-  return `${h ? `${h}h` : ''}${m || h && s ? `${m}m` : ''}${s || !h && !m ? `${s}s` : ''}`;
+  if (seconds < 60) return `${s}s`;
+  const showMinutes = m > 0 || s > 0; // 1h0m5s, but 1h
+  return `${h ? `${h}h` : ''}${showMinutes ? `${m}m` : ''}${s ? `${s}s` : ''}`;
 }
 
 // claimWords says what a resolution claims, and what follows from it.

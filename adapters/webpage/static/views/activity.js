@@ -70,7 +70,11 @@ export async function show(place, [wanted = '', outcome = '', person = '', span 
     const found = more ? Math.max(items.length, sum(counts.groups, has(outcome))) : items.length;
     const headline = wanted ? `${atLeast(counts.complete && counted(outcome) || !more, found, 'match', 'matches')} for “${wanted}”`
       : `${atLeast(chartOf.complete, sum(week), 'operation', 'operations')} this week${blocked > 0 ? `, ${countText(blocked, '', '').trim().toLowerCase()} blocked` : ''}`;
-    const present = Object.keys(outcomes).filter(name => kind !== 'change' || shared.includes(name)).filter(name => name === outcome || !counted(name) || !counts.complete && name !== recycled && name !== 'refused' && name !== 'started' || counts.groups.some(has(name)));
+    const mayBeUncounted = name => !counts.complete && ![recycled, 'refused', 'started'].includes(name);
+    const mayOccur = name => !counted(name) || mayBeUncounted(name) || counts.groups.some(has(name));
+    const present = Object.keys(outcomes)
+      .filter(name => kind !== 'change' || shared.includes(name))
+      .filter(name => name === outcome || mayOccur(name));
     const people = [...new Set([...counts.people, ...items.map(i => i.change ? callerText(i.change) : i.destroyed_outside?.user), person])].filter(Boolean).sort();
     context.title('Activity');
     renew(place,

@@ -126,7 +126,9 @@ export async function show(place, [type, vmid], context) {
   async function whatBecame(form, began) {
     try {
       const { requests } = await get('/v1/requests?state=open&limit=50');
-      const made = requests.find(r => r.asked_by === session.name && r.class === form.get('class') && r.reason === form.get('reason').trim() && Date.parse(r.made_at) >= began - 60_000);
+      const matchesForm = r => r.class === form.get('class') && r.reason === form.get('reason').trim();
+      const isRecent = r => Date.parse(r.made_at) >= began - 60_000;
+      const made = requests.find(r => r.asked_by === session.name && matchesForm(r) && isRecent(r));
       if (made) return element('a', { href: `#/request/${made.nonce}` }, 'But the request is on record.');
       return ['It is not in ', element('a', { href: '#/' }, 'the list'), ' yet. Look there again before you send another one.'];
     } catch {

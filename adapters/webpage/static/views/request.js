@@ -107,7 +107,7 @@ export async function show(place, [nonce], context) {
           request.ended_by ? `${quotedReason(request.why, ': ') || '.'} ` : `: ${fullStop(request.why)} `],
         approved() && [`${haveSigned()} `, stay ? !stranded() && 'On its day it is destroyed for good, unless it is kept. ' : waitsFor(request)],
         `${askerText(request)} requested it `, time(request.made_at), ': ', element('q', {}, request.reason),
-        request.by_agent && request.set_aside && request.approvals.length === 0 && request.state === 'open' && ` ${fullStop(request.why)}`,
+        request.by_agent && awaitsFirstApproval(request) && ` ${fullStop(request.why)}`,
       ],
       body: request.state === 'open' && warnings(request, guest, plan, approved()),
     };
@@ -126,7 +126,11 @@ export async function show(place, [nonce], context) {
 
   // declines reports whether the page offers Decline. A guest in the recycle bin has Keep once nothing is left to approve.
   function declines() {
-    return mayDecline(request, policy?.roles.find(r => r.name === order.signed?.role), session) && !(stay && mayWithdraw(request, session) && (approved() || stranded()));
+    const role = policy?.roles.find(r => r.name === order.signed?.role);
+    if (!mayDecline(request, role, session)) return false;
+    const canKeep = stay && mayWithdraw(request, session);
+    if (!canKeep) return true;
+    return !approved() && !stranded();
   }
 
   // decide offers yes and no, or says why the reader can't approve here.
@@ -310,3 +314,6 @@ export function standing(request, order, policy, session) {
   const { keys, lacks, make } = passkeysOf(policy, local ? request.may_sign : [me]);
   return lacks ? { why: lacks, command, make } : { passkeys: keys };
 }
+
+// awaitsFirstApproval reports whether a request for the recycle bin is open, and has no approval yet.
+const awaitsFirstApproval = r => r.set_aside && r.approvals.length === 0 && r.state === 'open';
