@@ -134,7 +134,7 @@ func idIn(line []byte) string {
 // partOf returns a text that is part of every matching call or its result. It is nil if there is none, or if JSON could
 // write it in another way. That of a search is in lower case.
 func partOf(q change.Query) []byte {
-	user, _, _ := strings.Cut(q.Person, "!") // its token stands elsewhere
+	user, _, _ := strings.Cut(q.Person, "!") // the token is in another member
 	for _, text := range []string{strings.ToLower(q.Search), user, q.Node} {
 		plain := strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_.@/:=") == ""
 		switch {

@@ -62,10 +62,10 @@ type waiting struct {
 }
 
 const (
-	// patience is how long a call waits until it is on record. Some tools have a timeout of 5 s.
-	patience = 2 * time.Second
-	// again is the pause before a failed write is repeated without a new call.
-	again = 10 * time.Second
+	// recordTimeout is how long a call waits until it is on record. Some tools have a timeout of 5 s.
+	recordTimeout = 2 * time.Second
+	// retryInterval is the pause before a failed write is repeated without a new call.
+	retryInterval = 10 * time.Second
 	// maxWaiting limits the memory that entries take while the disk hangs or is full.
 	maxWaiting = 10_000
 )
@@ -89,7 +89,7 @@ func (r *Recorder) Begin(ctx context.Context, c change.Call) (ended func(change.
 	id := newID()
 	written := make(chan error, 1)
 	r.add(waiting{change.Entry{Kind: change.Called, ID: id, Call: &c}, written})
-	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), patience, errors.New("the disk doesn't respond"))
+	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), recordTimeout, errors.New("the disk doesn't respond"))
 	defer cancel()
 	select {
 	case err = <-written:
@@ -125,7 +125,7 @@ func (r *Recorder) ended(id string, result change.Result) {
 	}
 }
 
-// add has an entry written.
+// add queues an entry for writing.
 func (r *Recorder) add(w waiting) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -201,7 +201,7 @@ func (r *Recorder) run() {
 			w.release()
 		}
 	}()
-	retry := time.NewTimer(again)
+	retry := time.NewTimer(retryInterval)
 	defer retry.Stop()
 	for {
 		select {
@@ -238,7 +238,7 @@ func (r *Recorder) run() {
 		if closing {
 			return
 		}
-		retry.Reset(again)
+		retry.Reset(retryInterval)
 	}
 }
 

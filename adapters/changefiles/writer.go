@@ -59,7 +59,9 @@ func (w *writer) write(entries []change.Entry) error {
 		if err != nil {
 			return err
 		}
-		prev, text = change.Digest(line), append(append(text, line...), '\n')
+		prev = change.Digest(line)
+		text = append(text, line...)
+		text = append(text, '\n')
 	}
 	w.start = cmp.Or(w.start, w.end)
 	w.dirty = true

@@ -30,10 +30,9 @@ var groups = []struct {
 		"demo", "doctor", "gateway", "init", "invite", "keygen", "login", "mcp", "notify", "passkey", "people", "policy", "pvesim",
 		"rehearse", "serve", "setup", "token", "trust",
 	}},
-	{
-		"Operations:",
-		[]string{"applied", "backup", "cosign", "freeze", "recovery", "restore", "sign", "standing", "store", "submit", "void"},
-	},
+	{"Operations:", []string{
+		"applied", "backup", "cosign", "freeze", "recovery", "restore", "sign", "standing", "store", "submit", "void",
+	}},
 	{"Auditors:", []string{"audit", "events", "inspect"}},
 }
 
@@ -111,8 +110,8 @@ func refuseServices(root *cobra.Command) {
 		case "demo", "setup", "init", "serve", "backup", "restore":
 			cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 				return errors.New(cmd.CommandPath() +
-					" does not work on Windows: the service runs on Linux. From here, ask it: " +
-					"writ request, writ approve, writ ops ls and others take its --url")
+					" does not work on Windows: the service runs on Linux. " +
+					"From here, use writ request, writ approve, writ ops ls and others with its --url")
 			}
 		}
 	}

@@ -162,7 +162,7 @@ func TestDoctorWithoutHost(t *testing.T) {
 		"a token that the host does not know": {
 			func(w *doctorWorld) { w.write("proxmox-token-secret", "0badbeef-0000-4000-8000-000000000000\n") },
 			"api",
-			[]string{"401", "does not take the API token"},
+			[]string{"401", "rejects the API token"},
 			true,
 		},
 	} {

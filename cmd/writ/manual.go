@@ -33,7 +33,8 @@ func newManualCmd() *cobra.Command {
 			if d, err := time.Parse(time.RFC3339, readVersion().Date); err == nil {
 				at = &d
 			}
-			if err := doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "writ " + readVersion().Version, Manual: "writ", Date: at}, args[0]); err != nil {
+			header := &doc.GenManHeader{Section: "1", Source: "writ " + readVersion().Version, Manual: "writ", Date: at}
+			if err := doc.GenManTree(root, header, args[0]); err != nil {
 				return fmt.Errorf("write manual pages: %w", err)
 			}
 			return nil

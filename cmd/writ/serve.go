@@ -96,12 +96,14 @@ func serve(ctx context.Context, c *console.Console, f serveFlags) (err error) {
 
 	service.LimitMemory(ctx)
 	s, conf, log, err := startService(ctx, c, f)
-	for said := ""; f.awaitFiles && console.FileForbidden(err) && ctx.Err() == nil; s, conf, log, err = startService(ctx, c, f) {
-		if said != err.Error() {
-			said = err.Error()
+	lastPrinted := ""
+	for f.awaitFiles && console.FileForbidden(err) && ctx.Err() == nil {
+		if lastPrinted != err.Error() {
+			lastPrinted = err.Error()
 			c.PrintError(fmt.Errorf("%w. The service starts as soon as it can read them", err))
 		}
 		_ = clock.System{}.Wait(ctx, time.Second) // ctx is checked above
+		s, conf, log, err = startService(ctx, c, f)
 	}
 	if err != nil {
 		if console.IsTerminal(c.Out) && !console.IsTerminal(c.Err) { // as with writ serve 2>serve.log &

@@ -47,7 +47,7 @@ func write(file string, data []byte) error {
 	return os.WriteFile(file, data, 0o644)
 }
 
-// CompareSection compares a part of a file: what stands between the lines "<!-- begin NAME -->" and "<!-- end NAME -->".
+// CompareSection compares a part of a file: the text between the lines "<!-- begin NAME -->" and "<!-- end NAME -->".
 func CompareSection(t testing.TB, file, name, got string) {
 	t.Helper()
 	page, err := os.ReadFile(file)

@@ -11,7 +11,7 @@ import (
 	"github.com/writ-pve/writ/internal/golden"
 )
 
-// A failing test keeps what it is told instead of failing.
+// A failing test records its errors instead of failing.
 type failing struct {
 	testing.TB
 	said string

@@ -13,7 +13,7 @@ import (
 // something in one store alone, so each store needs a file of its own.
 type checkpoint string
 
-// load gives where to go on: the start, if nothing was stored yet.
+// load returns the position to resume from, or the start if nothing was stored yet.
 func (c checkpoint) load() (esdb.AllPosition, error) {
 	text, err := os.ReadFile(string(c))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -29,7 +29,7 @@ func (c checkpoint) load() (esdb.AllPosition, error) {
 	return p, nil
 }
 
-// store puts a position in the place of the one before, whole or not at all.
+// store replaces the position atomically.
 func (c checkpoint) store(p esdb.Position) error {
 	f, err := os.Create(string(c) + ".new")
 	if err != nil {

@@ -1,6 +1,6 @@
 // Subscribe-go follows the ops of a ledger with the official EventStoreDB
 // client, and shows what every subscriber needs: a checkpoint, a filter, and
-// resuming automatically after the subscription was dropped.
+// a new subscription after the old one was dropped.
 //
 //	SUBSCRIBE_TO='esdb://reader:secret@writ.example:2113?tlsCAFile=ca.crt' subscribe-go -checkpoint ops.checkpoint
 //
@@ -58,8 +58,8 @@ func main() {
 	}
 }
 
-// follow subscribes until ctx ends, again and again behind the last event that
-// was handled. It returns an error only for what trying again can't mend.
+// follow subscribes until ctx ends, and resumes after the last handled event.
+// It only returns errors that a retry can't fix.
 func follow(ctx context.Context, url string, wanted selection, c checkpoint) error {
 	conf, err := esdb.ParseConnectionString(url)
 	if err != nil {
@@ -93,7 +93,7 @@ func follow(ctx context.Context, url string, wanted selection, c checkpoint) err
 }
 
 // subscribe follows once, until the subscription is dropped, which always ends
-// in an error. It says whether anything came.
+// in an error. It reports whether it received anything.
 //
 // Each try has a client of its own: a client of version 4.2.0 whose tries to
 // connect have all failed stays dead, and answers ConnectionClosed for ever.
@@ -106,7 +106,7 @@ func subscribe(
 	}
 	defer func() { _ = client.Close() }()
 	s, err := client.SubscribeToAll(ctx, esdb.SubscribeToAllOptions{
-		From:   from, // exclusive: what comes is behind it
+		From:   from, // exclusive: the first event comes after it
 		Filter: wanted.filter,
 	})
 	if err != nil {

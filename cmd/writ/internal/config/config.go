@@ -121,7 +121,7 @@ type Log struct {
 	Format string `yaml:"format"` // text, json
 }
 
-// Names of what writ init makes, if nothing else is said.
+// Default names of what writ init creates.
 const (
 	FileName     = "writ.yaml"
 	LedgerFolder = "ledger"

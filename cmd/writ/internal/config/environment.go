@@ -13,9 +13,8 @@ import (
 
 const EnvPrefix = "WRIT_"
 
-// Variables that give secrets: that of the Proxmox VE token, the service user's
-// password, and that of root@pam. They have no key in the file: secrets stand in files of their
-// own, or in the environment.
+// Variables that hold secrets: the Proxmox VE token's, and the passwords of the service user and of root@pam. They have no
+// key in the file, because secrets belong in their own files or in the environment.
 const (
 	secretVariable       = EnvPrefix + "HOST_PROXMOX_TOKEN_SECRET"
 	passwordVariable     = EnvPrefix + "HOST_PROXMOX_PASSWORD"
@@ -25,7 +24,7 @@ const (
 // ListenVariable overrides the key listen. Clients read it, too.
 const ListenVariable = EnvPrefix + "LISTEN"
 
-// Variables that clients and tests read; they are no keys of the file.
+// Variables that clients and tests read; they aren't keys of the file.
 const (
 	PathVariable      = EnvPrefix + "CONFIG"     // where the configuration is
 	URLVariable       = EnvPrefix + "URL"        // where the service is
@@ -127,7 +126,7 @@ func lineEnd(variable string) error {
 	return &files.YAMLError{
 		Path: variable,
 		Why:  "ends in a line end",
-		Hint: "take it off where the variable is set: Windows saves files with it, and echo writes it without -n",
+		Hint: "remove it where the variable is set: Windows editors add one, and so does echo without -n",
 	}
 }
 

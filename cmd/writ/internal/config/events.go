@@ -25,7 +25,7 @@ type Serve struct {
 	// ProxmoxTLS is the gateway's certificate. Default: that of the HTTP interface. Without either
 	// the gateway needs a loopback address.
 	ProxmoxTLS TLS `yaml:"proxmox_tls"`
-	// ProxmoxNotes has the notes of guests say what waits for approval, on the host's own page at the gateway.
+	// ProxmoxNotes shows pending requests in the notes of guests, on the host's own page at the gateway.
 	ProxmoxNotes bool `yaml:"proxmox_notes"`
 	// ProxmoxClientsFile is where writ gateway client keeps the gateway's clients.
 	ProxmoxClientsFile string `yaml:"proxmox_clients_file"`

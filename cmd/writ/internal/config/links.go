@@ -62,7 +62,8 @@ func (c *Config) AddLink(page string, as TokenEntry, save func(link string) erro
 			if as.Owner == "" {
 				as.Owner = as.Name // so that they can't approve their own requests
 			}
-			file.Tokens, i = append(file.Tokens, as), len(file.Tokens)
+			i = len(file.Tokens)
+			file.Tokens = append(file.Tokens, as)
 		} else if err := file.Tokens[i].fits(as); err != nil {
 			return err
 		}
@@ -93,12 +94,12 @@ func (t TokenEntry) fits(asked TokenEntry) error {
 	case asked.Owner != "" && asked.Owner != t.Owner:
 		wrong = fmt.Sprintf("has the owner %q", t.Owner)
 	case !asked.Expires.IsZero() && !asked.Expires.Equal(t.Expires):
-		wrong = "has another end"
+		wrong = "has another expiry time"
 	default:
 		return nil
 	}
 	return fmt.Errorf("%[1]s is known already, and %[2]s: "+
-		"say nothing else, choose another name, or revoke it first, which also signs out every browser: "+
+		"leave out the flags that differ, choose another name, or revoke it first, which also signs out every browser: "+
 		"writ token revoke %[1]s", t.Name, wrong)
 }
 

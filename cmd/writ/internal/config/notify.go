@@ -276,7 +276,7 @@ func (n Notify) targets(now func() time.Time) ([]notice.Target, error) {
 // readCAs returns nil, for those of the system, if the path is empty.
 func readCAs(path string) (*x509.CertPool, error) {
 	if path == "" {
-		return nil, nil //nolint:nilnil // as TLS has it
+		return nil, nil //nolint:nilnil // crypto/tls uses the system's for nil
 	}
 	pem, err := files.ReadCertificates(path)
 	if err != nil {

@@ -28,7 +28,7 @@ func AddKey(path, person string, key gate.Key) (op.Digest, error) {
 	lines := strings.SplitAfter(string(text), "\n")
 	line, after, ok := policy.lineForKey(lines, person, key)
 	if !ok {
-		return op.Digest{}, fmt.Errorf("%s is written in a way that writ does not change. "+
+		return op.Digest{}, fmt.Errorf("%s has a layout that writ can't edit. "+
 			"Add this to the keys of %s yourself:\n%s", path, person, KeyLine(key))
 	}
 	end := "\n"

@@ -7,7 +7,7 @@ import (
 )
 
 // normalizeTimes rewrites the times of keys in the one form that the gate accepts. So the ledger only holds that form,
-// and older versions can read it. The gate reports what is no time.
+// and older versions can read it. The gate reports invalid times.
 func normalizeTimes(d *gate.PolicyDocument) {
 	for _, person := range d.People {
 		for i := range person.Keys {

@@ -82,9 +82,9 @@ func (p *Proxmox) check() *keyError {
 		return &keyError{at + "token_id", "missing", "the API token's full name, user@realm!name"}
 	}
 	if d := time.Duration(p.LiftFenceAfter); d != 0 && d < minLiftFenceAfter {
-		return &keyError{at + "lift_fence_after",
-			fmt.Sprintf("%s is less than %s: a node may take longer to start a request that it has accepted",
-				d, minLiftFenceAfter), "such as 5m, or 0 to leave the protection to people"}
+		why := fmt.Sprintf("%s is less than %s: a node may take longer to start a request that it has accepted",
+			d, minLiftFenceAfter)
+		return &keyError{at + "lift_fence_after", why, "such as 5m, or 0 to leave the protection to people"}
 	}
 	for i, who := range p.NoAlarmFor {
 		p.NoAlarmFor[i] = strings.ReplaceAll(who, "\u2060", "") // invisible, and in names that people copy from older chat messages

@@ -137,7 +137,7 @@ func parseTree(t *testing.T, text string) (tree map[string]any) {
 	return tree
 }
 
-// without removes a key, of the first entry where there is a list, and tells whether it was there.
+// without removes a key, of the first entry where there is a list, and reports whether it was there.
 func without(tree map[string]any, key string) bool {
 	first, rest, below := strings.Cut(key, ".")
 	if !below {

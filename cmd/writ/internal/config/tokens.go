@@ -91,8 +91,8 @@ func LoadWithTokensFile(path string) (*Config, error) {
 	}
 	if c.TokensFile == "" {
 		return nil, fmt.Errorf(
-			"config %s: tokens_file: missing, so there is no place for tokens: add the line tokens_file: "+
-				"tokens.yaml, and start the service again", path)
+			"config %s: tokens_file: missing, so there is no place for tokens: "+
+				"add the line tokens_file: tokens.yaml, and start the service again", path)
 	}
 	return c, nil
 }

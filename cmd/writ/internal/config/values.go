@@ -63,11 +63,13 @@ func (b *ByteSize) UnmarshalText(text []byte) error {
 // String formats the size in the largest fitting unit, rounded down to a tenth.
 func (b ByteSize) String() string {
 	for _, u := range byteUnits {
-		if tenth := b % u.size * 10 / u.size; b >= u.size && tenth > 0 {
-			return fmt.Sprintf("%d.%d %s", b/u.size, tenth, u.name)
-		} else if b >= u.size {
-			return fmt.Sprintf("%d %s", b/u.size, u.name)
+		if b < u.size {
+			continue
 		}
+		if tenth := b % u.size * 10 / u.size; tenth > 0 {
+			return fmt.Sprintf("%d.%d %s", b/u.size, tenth, u.name)
+		}
+		return fmt.Sprintf("%d %s", b/u.size, u.name)
 	}
 	return fmt.Sprintf("%d bytes", uint64(b))
 }

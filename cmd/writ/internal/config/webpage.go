@@ -59,7 +59,7 @@ func pageProblem(address string) (why, hint string) {
 		return why, hint
 	}
 	u, err := url.Parse(address)
-	if err != nil { // it was parsed just now: can't be
+	if err != nil { // unreachable: originProblem has parsed it
 		return "is not an address", exampleURL
 	}
 	host := u.Hostname()

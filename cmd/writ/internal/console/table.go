@@ -74,8 +74,8 @@ func (t *Table) Flush() error {
 	}
 	t.text.Reset()
 	if t.width > 0 && len(widths) > 0 {
-		if last := len(widths) - 1; last > 1 && widths[last] > minColumn && lineWidth(widths[:last])+columnGap+min(widths[last], minLast) > t.width {
-			widths = widths[:last]
+		if t.lastColumnGoesBelow(widths) {
+			widths = widths[:len(widths)-1]
 		}
 		t.narrow(widths, func(i int) int { return max(minColumn, min(words[i], minLast)) })
 		t.narrow(widths, func(int) int { return minColumn / 2 }) // this breaks words
@@ -90,6 +90,15 @@ func (t *Table) Flush() error {
 		}
 	}
 	return nil
+}
+
+// lastColumnGoesBelow reports whether a long last column has too little room beside the others.
+func (t *Table) lastColumnGoesBelow(widths []int) bool {
+	last := len(widths) - 1
+	if last <= 1 || widths[last] <= minColumn {
+		return false
+	}
+	return lineWidth(widths[:last])+columnGap+min(widths[last], minLast) > t.width
 }
 
 func lineWidth(widths []int) int {

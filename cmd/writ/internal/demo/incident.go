@@ -264,8 +264,8 @@ func (w *world) effectsSince(n int) string {
 	return w.effectsText()
 }
 
-// sceneAccount compares the two witnesses as a whole, with the service stopped,
-// and then lets it start again.
+// sceneAccount compares the whole ledger with the host's account while the service is stopped,
+// and then restarts the service.
 func sceneAccount() scene {
 	var ops []op.Op
 	var again answer
@@ -309,7 +309,9 @@ func sceneAccount() scene {
 				if e.Kind == cluster.GuestDestroyed {
 					destroyed = append(destroyed, e.UPID)
 				}
-				if !slices.Contains(succeeded, e.UPID) && (e.UPID != "" || !slices.Contains(tokens, e.Auth)) {
+				byRecordedTask := slices.Contains(succeeded, e.UPID)
+				byRecordedToken := e.UPID == "" && slices.Contains(tokens, e.Auth)
+				if !byRecordedTask && !byRecordedToken {
 					strangers++
 				}
 			}

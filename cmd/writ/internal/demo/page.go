@@ -36,7 +36,8 @@ func sceneClicked() scene {
 				return err
 			}
 			var upid string
-			if err := p.call(ctx, http.MethodDelete, "/nodes/"+wiki.Node+"/qemu/109?purge=0&destroy-unreferenced-disks=0", "", &upid); err != nil {
+			path := "/nodes/" + wiki.Node + "/qemu/109?purge=0&destroy-unreferenced-disks=0"
+			if err := p.call(ctx, http.MethodDelete, path, "", &upid); err != nil {
 				return err
 			}
 			if asked, err = w.waitingRequest(ctx); err != nil {
@@ -100,9 +101,8 @@ func (w *world) openPage(ctx context.Context, person string) (page, error) {
 	w.sim.Grant("/", person+"@pve", "PVEAdmin", true)
 	p := page{url: w.service.GatewayURL, client: w.client}
 	var signedIn struct{ Ticket, CSRFPreventionToken string }
-	err := p.call(ctx, http.MethodPost, "/access/ticket", url.Values{
-		"username": {person}, "password": {password}, "realm": {"pve"},
-	}.Encode(), &signedIn)
+	form := url.Values{"username": {person}, "password": {password}, "realm": {"pve"}}
+	err := p.call(ctx, http.MethodPost, "/access/ticket", form.Encode(), &signedIn)
 	if err != nil {
 		return p, err
 	}

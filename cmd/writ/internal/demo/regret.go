@@ -106,7 +106,7 @@ func (r *regret) removeAndKeep(ctx context.Context, w *world) (err error) {
 	return nil
 }
 
-// retry gives the tool a standing order, and lets it remove the kept machine and another one.
+// retry adds a standing order for the tool, and lets the tool remove the kept machine and another one.
 func (r *regret) retry(ctx context.Context, w *world) (err error) {
 	if _, err := w.letDestroy(ctx, signedop.StandingOrder{
 		Client: cleanerID, On: signedop.On{VMIDs: []string{"200-299"}}, Reason: "OPS-129: the cleanup runs unattended",

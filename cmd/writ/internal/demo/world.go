@@ -137,7 +137,8 @@ func (w *world) startCluster() error {
 			return err
 		}
 	}
-	if _, err := sim.AddGuest(pvesim.Guest{VMID: 202, Name: "thumbnails", Node: "pve1", Disks: []string{"local-lvm:8"}, MACs: []string{""}}); err != nil {
+	thumbnails := pvesim.Guest{VMID: 202, Name: "thumbnails", Node: "pve1", Disks: []string{"local-lvm:8"}, MACs: []string{""}}
+	if _, err := sim.AddGuest(thumbnails); err != nil {
 		return err
 	}
 	if _, err := sim.AddGuest(pvesim.Guest{
@@ -250,7 +251,8 @@ host:
     password_file: pve-password
     ca_file: ca.pem
     nodes:
-`, agent, w.instance, w.Listen, op.DigestOf([]byte(w.token)), op.DigestOf([]byte(w.scriptToken)), w.server.URL, simcluster.TokenID, simcluster.ServiceUser)
+`, agent, w.instance, w.Listen, op.DigestOf([]byte(w.token)), op.DigestOf([]byte(w.scriptToken)),
+		w.server.URL, simcluster.TokenID, simcluster.ServiceUser)
 	for node, url := range w.server.URLs {
 		fmt.Fprintf(&config, "      %s: %s\n", node, url)
 	}

@@ -209,7 +209,8 @@ func Error(verb, path string, err error) error {
 	if errors.As(err, &pe) {
 		err = pe.Err
 	}
-	if named := path + ".txt"; errors.Is(err, fs.ErrNotExist) && Stat(named) != nil {
+	named := path + ".txt"
+	if errors.Is(err, fs.ErrNotExist) && Stat(named) != nil {
 		return fmt.Errorf("%s %s: %w, but there is %s: an editor has added .txt to its name", verb, path, err, named)
 	}
 	return fmt.Errorf("%s %s: %w", verb, path, err)

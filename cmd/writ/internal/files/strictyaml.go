@@ -36,7 +36,7 @@ type YAMLFile struct {
 	Source op.Digest
 }
 
-// An YAMLError is a problem in a file.
+// A YAMLError is a problem in a file.
 type YAMLError struct {
 	Path string
 	Line int // from 1; 0 for the whole file
@@ -162,8 +162,8 @@ func (y *YAMLFile) syntaxError(err error) error {
 		e.Why, e.Hint = "a key without a value, here or on a line above", "write a space after each colon, as in key: value"
 	case strings.Contains(why, "mapping values are not allowed"), strings.Contains(why, "did not find expected key"),
 		strings.Contains(why, "expected '-' indicator"):
-		e.Why, e.Hint = "this line doesn't fit the lines above", "indent keys of the same level equally, "+
-			"and quote values that contain a colon or a quote"
+		e.Why = "this line doesn't fit the lines above"
+		e.Hint = "indent keys of the same level equally, and quote values that contain a colon or a quote"
 	}
 	return e
 }

@@ -99,7 +99,7 @@ func plain(r rune) rune {
 	return r
 }
 
-// DecodePlainText is Decode for configuration, keys and signed files. It also replaces special spaces and
+// DecodePlainText is DecodeText for configuration, keys and signed files. It also replaces special spaces and
 // removes invisible characters, so don't use it for passwords.
 func DecodePlainText(data []byte) ([]byte, error) {
 	text, err := DecodeText(data)
@@ -117,7 +117,8 @@ func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
 	for at := 0; at < len(data); at += 2 {
 		r := rune(order.Uint16(data[at:]))
 		if utf16.IsSurrogate(r) { // the first half of a character
-			if at += 2; at == len(data) {
+			at += 2
+			if at == len(data) {
 				return nil, errUTF16
 			}
 			if r = utf16.DecodeRune(r, rune(order.Uint16(data[at:]))); r == utf8.RuneError {

@@ -145,7 +145,8 @@ func (t *Trust) refresh() *rules {
 	} else {
 		t.rules = old.current(t.conf.Source)
 	}
-	if old == nil || (old != t.rules && !reflect.DeepEqual(old.record, t.rules.record)) {
+	recordChanged := old != nil && old != t.rules && !reflect.DeepEqual(old.record, t.rules.record)
+	if old == nil || recordChanged {
 		t.vouched = readMemory(t.memory, t.rules.record)
 	}
 	return t.rules

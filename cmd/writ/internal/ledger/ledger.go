@@ -82,8 +82,8 @@ func Open(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, err
 
 // How long a service waits for a database that is started with it.
 const (
-	databaseTime  = time.Minute
-	databaseLooks = 2 * time.Second
+	databaseTimeout       = time.Minute
+	databaseRetryInterval = 2 * time.Second
 )
 
 // Await is Open for a service that may start before its database.
@@ -91,13 +91,13 @@ func Await(ctx context.Context, c *config.Config, log *slog.Logger) (*Ledger, er
 	if !c.Store.Remote() {
 		return Open(ctx, c, log)
 	}
-	for waited := time.Duration(0); ; waited += databaseLooks {
+	for waited := time.Duration(0); ; waited += databaseRetryInterval {
 		l, err := Open(ctx, c, log)
-		if err == nil || waited >= databaseTime {
+		if err == nil || waited >= databaseTimeout {
 			return l, err
 		}
 		log.Warn("the database can't be used yet, trying again", "err", err)
-		if wait := (clock.System{}).Wait(ctx, databaseLooks); wait != nil {
+		if wait := (clock.System{}).Wait(ctx, databaseRetryInterval); wait != nil {
 			return nil, errors.Join(err, wait)
 		}
 	}

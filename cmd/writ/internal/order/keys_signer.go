@@ -206,7 +206,7 @@ func checkPrivate(path string) error {
 		return files.Error("read", path, err)
 	}
 	if runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 {
-		return fmt.Errorf("key file %s: mode %#o lets others read it: chmod 600 %s, and think about who had access",
+		return fmt.Errorf("key file %s: mode %#o lets others read it: chmod 600 %s, and check who had access",
 			path, info.Mode().Perm(), path)
 	}
 	return nil

@@ -221,15 +221,15 @@ func Remedy(err error) string {
 	case refused && untrusted.Follows:
 		return "run " + untrusted.Command + ", and compare the certificate that it shows with the node's own: pvenode cert info"
 	case answered && answer.Status == http.StatusUnauthorized:
-		return "the host does not take the API token: compare host.proxmox.token_id with what pveum user token list " +
-			"USER shows, and its secret.\n" +
+		return "the host rejects the API token: " +
+			"compare host.proxmox.token_id with what pveum user token list USER shows, and check its secret.\n" +
 			"If the token has expired, writ setup renews it.\n" +
-			"The secret of a token that is there can't be shown again: " +
+			"The secret of an existing token can't be shown again: " +
 			"remove the token, and create it again with the commands of writ doctor"
 	case answered, asked && broke.Written:
 		return "see what the host logs: journalctl -u pveproxy -u pvedaemon"
 	case dial || errors.Is(err, context.DeadlineExceeded):
-		return "correct host.proxmox.url; or see whether the node runs, lets this machine in, and answers: systemctl status pveproxy"
+		return "correct host.proxmox.url; or check that the node is running and reachable from this machine: systemctl status pveproxy"
 	case !asked && !connecting:
 		return "something answers, and not as writ expects it of Proxmox VE: see where host.proxmox.url leads, or look for a newer writ"
 	}
@@ -251,8 +251,7 @@ func (f Flags) Explain(err error) error {
 	if f.Config == "" {
 		remedy = strings.NewReplacer("host.proxmox.url", "--"+f.urlFlag, "host.proxmox.token_id", "--token-id",
 			"put its fingerprint into host.proxmox.fingerprints", "give its fingerprint by --fingerprint",
-			"name it in host.proxmox.ca_file",
-			"name it by --ca-file").Replace(remedy)
+			"name it in host.proxmox.ca_file", "name it by --ca-file").Replace(remedy)
 	}
 	return fmt.Errorf("%w\n%s%s", err, strings.ToUpper(remedy[:1]), remedy[1:])
 }
@@ -261,20 +260,20 @@ func (f Flags) Explain(err error) error {
 func UserConfigSize(u access.UserConfig) string {
 	return fmt.Sprintf("/etc/pve/user.cfg, the host's file of users, tokens and rights, has some %s of %s, "+
 		"beyond which the API stops; %s of attempts take %s of it",
-		config.ByteSize(u.Bytes), config.ByteSize(access.UserConfigMax), console.Count(u.Attempts, "token",
-			"tokens"), config.ByteSize(u.AttemptBytes))
+		config.ByteSize(u.Bytes), config.ByteSize(access.UserConfigMax),
+		console.Count(u.Attempts, "token", "tokens"), config.ByteSize(u.AttemptBytes))
 }
 
 // UserConfigRemedy returns how to make room.
 func UserConfigRemedy(u access.UserConfig) string {
 	var say []string
 	if u.AttemptBytes > u.Bytes/2 {
-		say = append(say, "the tokens of attempts go by themselves: "+
-			"at once when no guest is being destroyed, those of signed ops once their writs have expired; "+
-			"let writs be valid for less time")
+		say = append(say, "the tokens of attempts are removed automatically: "+
+			"at once when no guest is being destroyed, and those of signed ops once their writs have expired; "+
+			"give writs a shorter lifetime")
 	} else {
-		say = append(say, "remove unused users, API tokens and entries of the access control list (pveum user list, "+
-			"pveum acl list), but no token whose comment begins with writ: "+
+		say = append(say, "remove unused users, API tokens and entries of the access control list "+
+			"(pveum user list, pveum acl list), but no token whose comment begins with writ: "+
 			"those that are left are needed, also when they have expired")
 	}
 	if len(u.Hidden) > 0 {

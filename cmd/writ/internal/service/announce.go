@@ -24,7 +24,8 @@ func (s *Service) announce(ctx context.Context, e *notice.Event, rec eventstore.
 	var rollback op.RollbackAccepted
 	var sealed seal.Sealed
 	switch {
-	case rec.Type == gate.TypeLoaded && rec.Revision > 0 && op.Unmarshal(rec.Data, &policy) == nil: // the first one changes nothing
+	// The first policy, at revision 0, isn't a change.
+	case rec.Type == gate.TypeLoaded && rec.Revision > 0 && op.Unmarshal(rec.Data, &policy) == nil:
 		before, err := s.policyBefore(ctx, rec.Revision)
 		if err != nil {
 			return nil, err

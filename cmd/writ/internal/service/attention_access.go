@@ -38,8 +38,8 @@ func (s *Service) policyAttention(ctx context.Context) ([]attention.Entry, error
 		return nil, err
 	}
 	serve := s.opts.Config.Serve
-	return append(s.policyFileEntries(policy), approverEntries(policy, serve.LinkedPage(), serve.AllowOrigins,
-		clock.System{}.Now())...), nil
+	all := s.policyFileEntries(policy)
+	return append(all, approverEntries(policy, serve.LinkedPage(), serve.AllowOrigins, clock.System{}.Now())...), nil
 }
 
 // policyFileEntries rereads the file, because the next start uses it even if it was never reloaded.
@@ -100,7 +100,8 @@ func approverEntries(policy *gate.Policy, page string, otherPages []string, now 
 			case slices.ContainsFunc(origins, func(o string) bool { return o == page || slices.Contains(otherPages, o) }):
 				works = true
 			default:
-				madeFor, keys[i].RevokedAt = origins[0], now.UTC().Format(time.RFC3339)
+				madeFor = origins[0]
+				keys[i].RevokedAt = now.UTC().Format(time.RFC3339) // in this copy only, so that it doesn't count below
 			}
 		}
 		usable[name] = gate.Person{Keys: keys}
@@ -144,7 +145,7 @@ func (s *Service) certificateAttention(context.Context) (all []attention.Entry, 
 			err = unreadable
 		} else if attention.ExpiresSoon(cert.Leaf.NotBefore, cert.Leaf.NotAfter, now) {
 			all = append(all, expiryEntry(attention.Certificate, "The service's certificate "+pair.CertFile, cert.Leaf.NotAfter, now,
-				"Renew it, and find out why automatic renewal failed. The service loads the new files by itself"))
+				"Renew it, and find out why automatic renewal failed. The service loads the new files automatically"))
 		}
 	}
 	return all, err

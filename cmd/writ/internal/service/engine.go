@@ -66,13 +66,16 @@ func (s *Service) startEngine(ctx context.Context) error {
 	var err error
 	s.engine, err = engine.New(ctx, engine.Config{
 		Identity: who, Store: store, Tracer: tracer, Policies: s.policies, Host: s.metrics.Host(s.host),
-		Executors:      s.metrics.Executors(s.host.Executors()),
-		Clock:          clock.Monotonic{},
-		Draw:           newClaim,
-		Log:            s.opts.Log,
-		Pending:        inFlightOf(s.Store, s.inFlightView),
-		StandingOrders: s.standingOrders,
-		Waits:          request.WaitsIn(store), ReadOwner: keeper.OwnerOn(s.host), Started: s.host.Started, FindBackup: s.host.FindBackup,
+		Executors:         s.metrics.Executors(s.host.Executors()),
+		Clock:             clock.Monotonic{},
+		Draw:              newClaim,
+		Log:               s.opts.Log,
+		Pending:           inFlightOf(s.Store, s.inFlightView),
+		StandingOrders:    s.standingOrders,
+		Waits:             request.WaitsIn(store),
+		ReadOwner:         keeper.OwnerOn(s.host),
+		Started:           s.host.Started,
+		FindBackup:        s.host.FindBackup,
 		RollbackDetection: s.rollbackDetection(), Lease: s.opts.Config.Store.LeaderLease(), OnLead: onLead,
 		Timing: pace, Queue: s.opts.Config.Limits.Queue, Parallel: s.opts.Config.Limits.Parallel,
 	})

@@ -31,16 +31,22 @@ func (s *Service) gatewayHandler(ctx context.Context, g *gatewayServer) *front.G
 		recycled, lastRecycled = all.Current, all.Guests // reads must also pass while the ledger is unavailable
 	}
 	desk := orders.NewDesk(ctx, orders.Config{
-		Book:     book,
-		Store:    store,
-		Engine:   s.engine,
-		Host:     s.host,
-		Requests: s.desk,
-		Standing: s.standingDesk,
-		Clock:    clock.System{},
-		Draw:     newClaim,
-		Calls:    s.host, Recycled: recycled, PeekGuest: s.peekGuest,
-		UPID: taskOf, Link: s.whereToApprove, WithoutApproval: s.withoutApproval, Nonces: s.desk.Nonces, Log: s.opts.Log,
+		Book:            book,
+		Store:           store,
+		Engine:          s.engine,
+		Host:            s.host,
+		Requests:        s.desk,
+		Standing:        s.standingDesk,
+		Clock:           clock.System{},
+		Draw:            newClaim,
+		Calls:           s.host,
+		Recycled:        recycled,
+		PeekGuest:       s.peekGuest,
+		UPID:            taskOf,
+		Link:            s.whereToApprove,
+		WithoutApproval: s.withoutApproval,
+		Nonces:          s.desk.Nonces,
+		Log:             s.opts.Log,
 	})
 	s.closers = append(s.closers, func() error { desk.Stop(); return nil })
 	var waiting func(ctx context.Context, vmid int) ([]string, error)
@@ -96,7 +102,7 @@ func (s *Service) movedBetween(ctx context.Context, vmid int, node, a, b string)
 	return client.MovedBetween(ctx, s.Store, clock.System{}, vmid, node, a, b)
 }
 
-// The window of a task in the host's page has the type in the task's id as its title.
+// The host's page uses the type in a task's id as the title of the task's window.
 var notInTaskTypes = regexp.MustCompile(`[^A-Za-z0-9_.]+`)
 
 const maxTaskType = 60

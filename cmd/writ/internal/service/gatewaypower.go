@@ -38,7 +38,7 @@ func (s *Service) withoutApproval(ctx context.Context, in op.Intent) (bool, erro
 	return policy.Passes(site, in, facts), nil
 }
 
-// peekGuest reads who a guest is, without its status.
+// peekGuest reads a guest's identity, without its status.
 func (s *Service) peekGuest(ctx context.Context, target op.Target) (op.Observed, error) {
 	c, err := s.host.PeekConfig(ctx, target)
 	return c.Seen, err

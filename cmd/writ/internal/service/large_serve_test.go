@@ -68,7 +68,7 @@ func serveLarge(b *testing.B, l *largeLedger, cold bool) (*servingProcess, time.
 	if cold {
 		for _, dir := range []string{program, l.dir} {
 			if err := forgetFiles(dir); errors.Is(err, errors.ErrUnsupported) {
-				b.Skip("this system can't be told to forget files")
+				b.Skip("this system can't drop files from its cache")
 			} else if err != nil {
 				b.Fatal(err)
 			}

@@ -72,8 +72,10 @@ func (s *Service) startedByOp(ctx context.Context, t outside.Task) (bool, error)
 			return false, err
 		}
 		for _, o := range page.Ops {
-			same := (o.Target.Guest == nil) == (t.Target.Guest == nil) && (o.Target.Volume == "") == (t.Target.Volume == "")
-			if same && !o.Class.Benign() {
+			agreeOnGuest := (o.Target.Guest == nil) == (t.Target.Guest == nil)
+			agreeOnVolume := (o.Target.Volume == "") == (t.Target.Volume == "")
+			sameKindOfTarget := agreeOnGuest && agreeOnVolume
+			if sameKindOfTarget && !o.Class.Benign() {
 				if sent, err := s.mayHaveStarted(ctx, o.Nonce, t); err != nil || sent {
 					return sent, err
 				}

@@ -13,7 +13,7 @@ import (
 
 // This file lets a standby read from the ledger what the leader has in memory.
 
-// policyInForce returns the policy that the leader goes by. Only the engine may use s.policies.Current, which fails at a standby.
+// policyInForce returns the policy that the leader enforces. Only the engine may use s.policies.Current, which fails at a standby.
 func (s *Service) policyInForce(ctx context.Context) (*gate.Policy, error) {
 	lead := s.engine.Leadership()
 	if lead.Leads || lead.Suspended != nil { // an old copy of the ledger doesn't show what is in force

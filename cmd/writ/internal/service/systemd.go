@@ -17,7 +17,7 @@ func ReportReady(log *slog.Logger) { notify(log, daemon.SdNotifyReady) }
 func ReportStopping(log *slog.Logger) { notify(log, daemon.SdNotifyStopping) }
 
 // RunWatchdog reports that the service is alive as long as answers returns in time. Otherwise systemd
-// restarts the service. Watch returns when ctx ends, or at once without a watchdog.
+// restarts the service. It returns when ctx ends, or at once without a watchdog.
 func RunWatchdog(ctx context.Context, log *slog.Logger, answers func(context.Context)) {
 	limit, err := daemon.SdWatchdogEnabled(false)
 	if err != nil {

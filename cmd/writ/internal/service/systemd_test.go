@@ -81,5 +81,5 @@ func TestWatchWithoutWatchdog(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
 	t.Setenv("WATCHDOG_USEC", "")
 	service.ReportReady(slog.Default())
-	service.RunWatchdog(t.Context(), slog.Default(), func(context.Context) { t.Error("asked though nobody watches") })
+	service.RunWatchdog(t.Context(), slog.Default(), func(context.Context) { t.Error("called without a watchdog") })
 }

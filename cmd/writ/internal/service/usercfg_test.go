@@ -71,7 +71,7 @@ func TestFullUserConfigStopsLaunching(t *testing.T) {
 			_, err := w.sim.AddToken(fmt.Sprintf("%s!w-%040x-1", launcher, n), pvesim.Token{Expire: 1, Comment: strings.Repeat("x", 150)})
 			w.must(err)
 		}
-		if err := s.checkUserConfig(t.Context()); err == nil || !strings.Contains(err.Error(), "go by themselves") || !strings.Contains(err.Error(), "3800 tokens of attempts") {
+		if err := s.checkUserConfig(t.Context()); err == nil || !strings.Contains(err.Error(), "removed automatically") || !strings.Contains(err.Error(), "3800 tokens of attempts") {
 			t.Errorf("full of tokens: got %v, want writ's own tokens named", err)
 		}
 	})
